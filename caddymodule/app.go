@@ -89,6 +89,13 @@ type App struct {
 	// To spread reconnects, each connection ends at 80% to 100% of this age. Default: 0 (no limit).
 	MaxConnectionAge caddy.Duration `json:"max_connection_age,omitempty"`
 
+	// How long a wait must be to be recorded in the history and logged. Default: 1s.
+	LongWait caddy.Duration `json:"long_wait,omitempty"`
+
+	// How many bytes the history's records may take. The most frequent ones are dropped first.
+	// Default: 16777216.
+	MaxHistory int `json:"max_history,omitempty"`
+
 	// The rules that say which client may lock which keys. Default: any client that can connect may
 	// do anything.
 	Access *Access `json:"access,omitempty"`

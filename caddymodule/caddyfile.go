@@ -29,6 +29,8 @@ var appOptions = []option.Option[App]{
 	option.Duration("reconnect_grace", "5s", func(a *App) *caddy.Duration { return &a.ReconnectGrace }),
 	option.Duration("client_timeout", "15s", func(a *App) *caddy.Duration { return &a.ClientTimeout }),
 	option.Duration("max_connection_age", "1h", func(a *App) *caddy.Duration { return &a.MaxConnectionAge }),
+	option.Duration("long_wait", "1s", func(a *App) *caddy.Duration { return &a.LongWait }),
+	option.Number("max_history", "16777216", func(a *App) *int { return &a.MaxHistory }),
 	option.Block("access", accessOptions, func(a *App) **Access { return &a.Access }),
 	option.List("crl_file", "the path of a certificate revocation list", "/etc/caddy/clients-crl.pem", func(a *App) *[]string { return &a.CRLFile }),
 	option.Flag("audit", func(a *App) *bool { return &a.Audit }),
@@ -66,6 +68,8 @@ var peerTLSOptions = []option.Option[PeerTLS]{
 //			reconnect_grace     <duration>
 //			client_timeout      <duration>
 //			max_connection_age  <duration>
+//			long_wait           <duration>
+//			max_history         <number>
 //			access {
 //				allow|deny acquire|release|query <key...>
 //				client <name> {

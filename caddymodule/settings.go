@@ -50,6 +50,8 @@ func (a *App) resolve(maxClients int, log *zap.Logger) (settings, error) {
 	o.ReconnectGrace = cmp.Or(time.Duration(a.ReconnectGrace), o.ReconnectGrace)
 	o.ClientTimeout = cmp.Or(time.Duration(a.ClientTimeout), o.ClientTimeout)
 	o.MaxConnectionAge = cmp.Or(time.Duration(a.MaxConnectionAge), o.MaxConnectionAge)
+	o.LongWait = cmp.Or(time.Duration(a.LongWait), o.LongWait)
+	o.MaxHistory = cmp.Or(a.MaxHistory, o.MaxHistory)
 	o.Heartbeat = cmp.Or(time.Duration(a.Heartbeat), o.Heartbeat)
 	o.FailureTimeout = cmp.Or(time.Duration(a.FailureTimeout), o.FailureTimeout)
 	o.FailbackDelay = cmp.Or(time.Duration(a.FailbackDelay), o.FailbackDelay)

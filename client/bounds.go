@@ -131,6 +131,16 @@ func (l *Lock) keptUntil() int64 {
 	return l.bounds.keepUntil
 }
 
+// isRun reports whether work has run under a lock with WithAtLeast.
+func (l *Lock) isRun() bool {
+	if l.bounds == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.bounds.enforced && l.bounds.keepUntil != 0
+}
+
 // renewInstead turns the release of an ended lock into a final renewal, which makes the lease end
 // with the time of WithAtLeast. It does nothing if the key may be freed now.
 func (l *Lock) renewInstead(ctx context.Context, release *idempotentCall) {

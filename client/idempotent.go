@@ -33,6 +33,8 @@ type idempotentCall struct {
 	attemptTimeout time.Duration // for the next attempt
 	// keepUntil, if not 0, replaces lease. Each attempt requests the time left until this instant.
 	keepUntil int64
+	// endsRun marks the release of a lock with an at-least time, so that the server records a run.
+	endsRun bool
 	// owner, if set, is the identity that holds the lock. The call fails once it is copied.
 	owner *identity
 	// prefer is the connection for the first attempt, or nil.
@@ -168,6 +170,8 @@ func (ic *idempotentCall) newCall(tag uint64) *call {
 	cl.sent = c.now()
 	if ic.keepUntil != 0 {
 		cl.req.Lease = max(time.Millisecond, time.Duration(ic.keepUntil-cl.sent))
+	}
+	if ic.keepUntil != 0 || ic.endsRun {
 		cl.req.Tag = wire.FinalTag(tag)
 	}
 	cl.deadline = cl.sent + int64(ic.attemptTimeout)

@@ -150,7 +150,7 @@ func (l *Lock) releaseEnded(ctx context.Context, reason error) error {
 func (l *Lock) sendRelease(ctx context.Context, lease time.Duration) error {
 	began := l.client.startEvent()
 	ic := idempotentCall{op: wire.OpRelease, key: l.key, token: l.token, client: l.client, owner: l.owner}
-	ic.outlastsRefusal = true
+	ic.outlastsRefusal, ic.endsRun = true, l.isRun()
 	l.renewInstead(ctx, &ic)
 	err := ic.release(ctx, lease)
 	l.emit(EventRelease, began, err)

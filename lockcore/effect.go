@@ -17,9 +17,11 @@ const (
 	Queued
 	// TimedOut answers an acquire whose wait ended without a grant.
 	TimedOut
-	// Withdrawn records that a waiter was cancelled or refused. It has no reply.
+	// Withdrawn records that a waiter was cancelled or refused. It has no reply. For a cancel, Age is
+	// how long it waited.
 	Withdrawn
-	// Abandoned records that a waiter ended because it had no connection. It has no reply.
+	// Abandoned records that a waiter ended because it had no connection. It has no reply. Age is
+	// how long it had waited when it lost the connection, and Wait how long ago that was.
 	Abandoned
 	// Released answers a release. If a cancel freed the key, it has no reply.
 	Released

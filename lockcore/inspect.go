@@ -49,6 +49,19 @@ func (t *Table) HoldersAfter(now Instant, key []byte, after uint64, limit int) (
 	return holders
 }
 
+// Glance describes the longest-standing holder of a key, and counts its holders and waiters. Unlike
+// [Table.Look], it visits no waiter.
+func (t *Table) Glance(now Instant, key []byte) (oldest Held, holders, waiters int) {
+	l := t.locks.find(key)
+	if l == nil {
+		return Held{}, 0, 0
+	}
+	if l.held() {
+		oldest, holders = t.describeHolder(now, t.holderAfter(l, 0)), t.holderCount(l)
+	}
+	return oldest, holders, t.waitersFor(l)
+}
+
 // Look describes a key and up to limit of its waiters, in order of arrival. ok is false if the key
 // has no holder or waiter. The results are valid until the table changes.
 func (t *Table) Look(now Instant, key []byte, limit int) (seen Seen, queue []Waiting, ok bool) {

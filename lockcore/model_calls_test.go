@@ -141,7 +141,7 @@ func (m *model) cancel(now Instant, c *Cancel) []Effect {
 	switch same := m.find(string(c.Key), c.Owner, c.Target); {
 	case same == nil:
 	case same.waits():
-		m.emitAbout(same, Effect{Kind: Withdrawn, Owner: same.owner, Acquire: c.Target, Key: c.Key})
+		m.emitAbout(same, Effect{Kind: Withdrawn, Owner: same.owner, Acquire: c.Target, Key: c.Key, Age: now.Since(same.since)})
 		m.drop(same)
 		m.grantNext(now, same.key)
 	default:
@@ -189,7 +189,7 @@ func (m *model) dropConn(now Instant, conn Conn) []Effect {
 			continue
 		}
 		if a.owner.Client == "" || a.tag == 0 || m.limits.Grace <= 0 {
-			m.emitAbout(a, Effect{Kind: Abandoned, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key)})
+			m.emitAbout(a, Effect{Kind: Abandoned, Owner: a.owner, Acquire: a.tag, Key: []byte(a.key), Age: now.Since(a.since)})
 			m.drop(a)
 		} else {
 			m.setGrace(now, a)

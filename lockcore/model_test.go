@@ -241,7 +241,8 @@ func (m *model) expire(now Instant, a *modelAcquire) {
 		m.drop(a)
 		m.grantNext(now, a.key)
 	case a.disconnected() && a.graceEnd < a.end:
-		e.Kind = Abandoned
+		left := max(a.since, a.graceEnd.Add(-m.limits.Grace))
+		e.Kind, e.Age, e.Wait = Abandoned, min(left, now).Since(a.since), now.Since(left)
 		m.emit(e)
 		m.drop(a)
 		m.noteUnblocked(a.key)

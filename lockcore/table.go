@@ -233,7 +233,7 @@ func (t *Table) Cancel(now Instant, c *Cancel) []Effect {
 	t.begin(now)
 	if l := t.locks.find(c.Key); l != nil {
 		if w := t.findWaiter(l, c.Owner, c.Target); w != nil {
-			t.emit(Effect{Kind: Withdrawn, Owner: w.owner, Acquire: w.tag, Key: t.key(l), Limit: w.limit})
+			t.emit(Effect{Kind: Withdrawn, Owner: w.owner, Acquire: w.tag, Key: t.key(l), Limit: w.limit, Age: t.ageTime(now).Since(w.queued)})
 			t.dequeue(w)
 			t.grantWaiters(now, l)
 		} else if holder := t.holderByAcquire(l, c.Owner, c.Target); holder != nil {

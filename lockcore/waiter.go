@@ -154,7 +154,7 @@ func (t *Table) expireWaiter(now Instant, w *waiter) {
 		return
 	}
 	l := t.lockOf(w)
-	t.abandon(w)
+	t.abandon(now, w)
 	t.noteUnblocked(l)
 }
 
@@ -168,15 +168,20 @@ func (t *Table) timeOut(now Instant, w *waiter) {
 	t.noteUnblocked(l)
 }
 
-func (t *Table) abandon(w *waiter) {
-	t.emit(Effect{Kind: Abandoned, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Limit: w.limit})
+func (t *Table) abandon(now Instant, w *waiter) {
+	queued := t.ageTime(now).Since(w.queued)
+	var away time.Duration
+	if w.disconnected() {
+		away = min(queued, now.Since(w.graceEnd.Add(-t.limits.Grace)))
+	}
+	t.emit(Effect{Kind: Abandoned, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Limit: w.limit, Age: queued - away, Wait: away})
 	t.dequeue(w)
 }
 
 // disconnectWaiter handles a waiter that has lost its last connection.
 func (t *Table) disconnectWaiter(now Instant, w *waiter, awaited bool) {
 	if !resendable(w.owner, w.tag) || t.limits.Grace <= 0 {
-		t.abandon(w)
+		t.abandon(now, w)
 		return
 	}
 	if !awaited {

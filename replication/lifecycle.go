@@ -113,6 +113,7 @@ func (n *Node) configure(s Settings) {
 	n.relaysOut.Configure(peer.Config{
 		Self: s.Cluster.Advertise, Peers: s.Cluster.Peers, Secrets: s.Cluster.Secrets, Dial: s.Cluster.Dial, Timeout: s.Options.FailureTimeout,
 	})
+	n.history.Configure()
 }
 
 // SetRevoked replaces only the revocation lists. They apply to open connections too.
@@ -139,6 +140,7 @@ func (n *Node) housekeep() {
 	n.store.Journal.Housekeep()
 	n.store.Doubts.Housekeep()
 	n.trail.Housekeep()
+	n.history.Housekeep()
 	n.sessions.Housekeep()
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
+	"github.com/caddylock/caddylock/replication/internal/history"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
@@ -33,6 +34,7 @@ type Node struct {
 	hub        *events.Hub
 	trail      *audit.Trail
 	denials    *audit.Denials
+	history    *history.History
 	reconciler *reconcile.Reconciler
 	store      *store.Store
 	sessions   *session.Server
@@ -71,6 +73,7 @@ func NewNodeIn(w World) *Node {
 	n.ledger.Configure(e.Options())
 	n.denials = audit.NewDenials(n.trail)
 	n.shards = shards.New(e, n.state, n.ledger)
+	n.history = history.New(e, n.shards, n.ledger)
 	n.reconciler = reconcile.New(e, n.shards, n.trail, n.hub)
 	n.store = store.New(e, n.shards, log)
 	n.sessions = session.NewServer(session.Parts{
@@ -81,7 +84,11 @@ func NewNodeIn(w World) *Node {
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub, Store: n.store, Clients: n.sessions,
 		Agreement: engine.NewAgreement(e), NewTransport: w.NewTransport, ServeRelay: n.relaysIn.Serve,
 	}
-	n.relaysIn.State, n.relaysIn.ServeClient, n.state.OnSet = n.state, n.serveRelayed, n.relaysOut.Follow
+	n.relaysIn.State, n.relaysIn.ServeClient = n.state, n.serveRelayed
+	n.state.OnSet = func(status service.Status) {
+		n.history.NoteStatus(status)
+		n.relaysOut.Follow(status)
+	}
 	n.priority = priority.New(n.parts, priority.Parts{
 		Sender:     logship.NewSender(e, log, n.shards, &n.ledger.Memory, &n.state.Gate),
 		Receiver:   logship.NewReceiver(e, log, n.shards, &n.ledger.Memory),
@@ -122,7 +129,7 @@ func (n *Node) turnedAway() uint64 {
 type observers Node
 
 // Observe implements [shards.Observer]. It skips a plain grant or release that no part needs,
-// because the three calls would cost about 4% of a pipelined request.
+// because the calls would cost about 5% of a pipelined request.
 func (n *observers) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
 	plain := len(effects) == 1 && cause.ForcedBy == nil && (effects[0].Kind == lockcore.Granted || effects[0].Kind == lockcore.Released)
 	if !plain || n.reconciler.Tracks(shard, effects[0].Token) {
@@ -131,7 +138,12 @@ func (n *observers) Observe(shard int, effects []lockcore.Effect, cause shards.C
 	if n.trail.Enabled() {
 		n.trail.Observe(shard, effects, cause)
 	}
-	if !plain || n.hub.WantsOrdinary() {
+	// A new waiter is no event, and its wait becomes history only when it ends.
+	queued := !plain && len(effects) == 1 && effects[0].Kind == lockcore.Queued
+	if plain && !n.history.Brief(effects[0].Age) || !plain && !queued {
+		n.history.Observe(shard, effects, cause)
+	}
+	if !plain && !queued || n.hub.WantsOrdinary() {
 		n.hub.Observe(shard, effects, cause)
 	}
 }

@@ -76,6 +76,8 @@ type Record struct {
 	KeptFor Seconds `json:"kept_for,omitempty"`
 	// By names the operator who forced a release.
 	By string `json:"by,omitempty"`
+	// ShortenedBy is the client of another identity that made a lease expire early.
+	ShortenedBy *Owner `json:"shortened_by,omitempty"`
 }
 
 // PastHold is a hold that delayed an acquire.

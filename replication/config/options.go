@@ -50,6 +50,10 @@ type Options struct {
 	ClientTimeout time.Duration
 	// MaxConnectionAge is how long a client may use one connection; 0 means no limit.
 	MaxConnectionAge time.Duration
+	// LongWait is the length from which a wait is recorded in the history and logged; 0 means never.
+	LongWait time.Duration
+	// MaxHistory bounds the bytes of the history's records.
+	MaxHistory int
 	// Access holds the access rules; nil allows everything.
 	Access *access.Rules
 	// Revoked lists the revoked client certificates. It may be nil.
@@ -113,6 +117,8 @@ func DefaultOptions() Options {
 		MaxOutbox:        1 << 20,
 		ReconnectGrace:   5 * time.Second,
 		ClientTimeout:    15 * time.Second,
+		LongWait:         time.Second,
+		MaxHistory:       16 << 20,
 		Heartbeat:        250 * time.Millisecond,
 		FailureTimeout:   2 * time.Second,
 		FailbackDelay:    5 * time.Second,
@@ -141,6 +147,7 @@ func (o Options) Validate() error {
 		{"max_connections", o.MaxConnections, 1, math.MaxInt32},
 		{"max_key_bytes", o.MaxKeyBytes, 1, wire.MaxKey},
 		{"max_outbox", o.MaxOutbox, LeastMaxOutbox, math.MaxInt32},
+		{"max_history", o.MaxHistory, 0, math.MaxInt32},
 	} {
 		if c.value < c.min || c.value > c.max {
 			return fmt.Errorf("%s is %d; write a number from %d to %d", c.name, c.value, c.min, c.max)
@@ -154,6 +161,7 @@ func (o Options) Validate() error {
 		{"reconnect_grace", o.ReconnectGrace, 0, time.Hour},
 		{"client_timeout", o.ClientTimeout, time.Second, 24 * time.Hour},
 		{"max_connection_age", o.MaxConnectionAge, 0, LongestMaxLease},
+		{"long_wait", o.LongWait, 0, LongestMaxLease},
 		{"heartbeat", o.Heartbeat, ShortestHeartbeat, time.Minute},
 		{"failure_timeout", o.FailureTimeout, 10 * time.Millisecond, time.Hour},
 		{"failback_delay", o.FailbackDelay, 0, time.Hour},

@@ -49,6 +49,7 @@ var commandSynonyms = map[string][]string{
 	"events":        {"monitor", "tail", "watch"},
 	"force-release": {"break", "delete", "rm", "steal"},
 	"handoff":       {"failover", "promote"},
+	"history":       {"log", "past", "slowlog"},
 	"keep":          {"extend", "refresh", "renew"},
 	"ls":            {"keys", "list"},
 	"may":           {"can", "check", "dryrun", "permission", "test"},

@@ -19,7 +19,7 @@ type Caddy struct {
 func Commands(sys *cli.System, caddy *Caddy) []*cobra.Command {
 	list := []*cobra.Command{
 		newAccessToken(sys), newStatus(sys, caddy), newList(sys, caddy), newShow(sys, caddy),
-		newForceRelease(sys, caddy), newEvents(sys, caddy), newDenials(sys, caddy), newMay(sys, caddy),
+		newForceRelease(sys, caddy), newEvents(sys, caddy), newHistory(sys, caddy), newDenials(sys, caddy), newMay(sys, caddy),
 		newHandoff(sys, caddy), newDrain(sys, caddy), newRecover(sys, caddy),
 	}
 	if caddy == nil {

@@ -23,6 +23,7 @@ const (
 	eventRenewed     = "renewed"
 	eventReleased    = "released"
 	eventCancelled   = "cancelled"
+	eventTimedOut    = "timed-out"
 	eventExpired     = "expired"
 	eventForced      = "forced"
 	eventConflict    = "conflict"
@@ -88,6 +89,10 @@ func describe(e *lockcore.Effect, following []lockcore.Effect, cause shards.Caus
 			event = eventTakenOver
 		}
 		return event, []zap.Field{zap.Duration("waited", e.Age), zap.Duration("lease", e.Lease)}
+	case lockcore.TimedOut:
+		if e.Waited {
+			return eventTimedOut, []zap.Field{zap.Duration("waited", e.Age)}
+		}
 	case lockcore.Expired:
 		if e.Planned {
 			return eventReleased, []zap.Field{zap.Duration("held", e.Age), zap.Bool("delayed", true)}

@@ -60,7 +60,7 @@ type Status struct {
 type State struct {
 	// RecheckClock is called when the clock lease turns out to have ended. It must not block.
 	RecheckClock func()
-	// OnSet is called with each new status, unless it is nil. It must not block.
+	// OnSet is called with every new status. It must not block.
 	OnSet func(Status)
 	// Gate is open until an engine advances it.
 	Gate Gate
@@ -76,7 +76,7 @@ type State struct {
 
 // NewState returns the state of a node that has not started.
 func NewState() *State {
-	s := &State{RecheckClock: func() {}}
+	s := &State{RecheckClock: func() {}, OnSet: func(Status) {}}
 	s.Set(Status{Mode: Buffering})
 	s.Gate.Advance(GateOpen)
 	return s
@@ -102,10 +102,8 @@ func (s *State) Status() Status { return *s.status.Load() }
 
 // Set changes the mode.
 func (s *State) Set(status Status) {
+	s.OnSet(status)
 	s.status.Store(&status)
-	if s.OnSet != nil {
-		s.OnSet(status)
-	}
 }
 
 // Ready reports whether this node is active, or a standby in sync. Another node may stop then.

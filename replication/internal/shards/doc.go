@@ -2,7 +2,7 @@
 // every decision without knowing about connections, peers or logs.
 //
 //	Shard.Lock ─► lockcore.Table ─► Shard.Commit ─┬─► Recorder  (the running engine)
-//	 may decide?     decides                      ├─► Observers (audit, events, reconcile)
+//	 may decide?     decides                      ├─► Observers (audit, events, history, reconcile)
 //	                                              └─► Receivers (client connections)
 //
 // # Invariants

@@ -71,6 +71,9 @@ type Shard struct {
 // Index returns the shard's number.
 func (s *Shard) Index() int { return s.index }
 
+// Time returns the table's time at its latest call. The caller holds the mutex.
+func (s *Shard) Time() lockcore.Instant { return s.latest }
+
 // Lock takes the mutex and returns the instant to pass to the table. It reports whether the table
 // may decide. Either way the caller must call Commit or Unlock.
 func (s *Shard) Lock(now lockcore.Instant) (at lockcore.Instant, mayDecide bool) {

@@ -1,0 +1,186 @@
+package api
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+	"github.com/caddylock/caddylock/replication"
+)
+
+// defaultRecords is the number of records in a response without the parameter limit.
+const defaultRecords = 200
+
+var historyEvents = []string{"wait", "skipped", "run", "expired", "forced"}
+
+// historyNode is a [Node] that has a history.
+type historyNode interface {
+	History(q replication.HistoryQuery) replication.HistoryPage
+	MostContended(limit int, filter func(key []byte) bool) (hour, day []*replication.Contention)
+	Load() []replication.LoadPoint
+	Coverage() replication.Coverage
+}
+
+var _ historyNode = (*replication.Node)(nil)
+
+// history returns the node's history, and a filter for the keys that the operator may see.
+func (v *view) history() (node historyNode, may func(key []byte) bool, err error) {
+	node, ok := v.node.(historyNode)
+	if !ok {
+		return nil, nil, errorf(http.StatusNotImplemented, "this node keeps no history")
+	}
+	if !v.seesAll() {
+		may = v.Includes
+	}
+	return node, may, nil
+}
+
+func serveHistory(v *view, w http.ResponseWriter, r *http.Request) error {
+	q, err := parseHistoryQuery(r)
+	if err != nil {
+		return err
+	}
+	if q.Key != "" && !v.Includes([]byte(q.Key)) {
+		return v.forbidden("look at", "look", q.Key)
+	}
+	node, may, err := v.history()
+	if err != nil {
+		return err
+	}
+	q.May = may
+	page, options := node.History(q), v.node.Options()
+	response := adminapi.History{
+		Source: source(v.node), Coverage: coverageOf(node), LongWait: adminapi.Seconds(options.LongWait),
+		Records: make([]adminapi.Record, len(page.Records)), More: page.More,
+		ThinnedUntil: timeOf(page.ThinnedUntil), Bytes: page.Bytes, MaxBytes: options.MaxHistory,
+	}
+	for i, record := range page.Records {
+		response.Records[i] = recordOf(record)
+	}
+	if page.More {
+		response.Before = page.Records[len(page.Records)-1].Number
+	}
+	return writeJSON(w, response)
+}
+
+func parseHistoryQuery(r *http.Request) (q replication.HistoryQuery, err error) {
+	p, err := parseParameters(r, "key", "prefix", "event", "since", "until", "limit", "before")
+	if err != nil {
+		return q, err
+	}
+	if q.Key = p.Get("key"); q.Key == "" && p.Has("key") {
+		return q, errorf(http.StatusBadRequest, "the key is empty; leave it out to get all keys")
+	}
+	if q.Before, err = strconv.ParseUint(cmp.Or(p.Get("before"), "0"), 10, 64); err != nil {
+		return q, errorf(http.StatusBadRequest, "invalid before %q; use the value from the previous page", p.Get("before"))
+	}
+	if q.Since, err = p.pastTime("since"); err != nil {
+		return q, err
+	}
+	if q.Until, err = p.pastTime("until"); err != nil {
+		return q, err
+	}
+	q.Prefix, q.Events = p.Get("prefix"), strings.FieldsFunc(p.Get("event"), func(r rune) bool { return r == ',' })
+	for _, event := range q.Events {
+		if !slices.Contains(historyEvents, event) {
+			return q, errorf(http.StatusBadRequest, "unknown event %q; choose from %s", event, strings.Join(historyEvents, ", "))
+		}
+	}
+	q.Limit, err = p.number("limit", defaultRecords, maxPageSize)
+	return q, err
+}
+
+// pastTime parses a time, or a duration before now. It returns the zero time if the parameter is
+// absent.
+func (p parameters) pastTime(name string) (time.Time, error) {
+	text := p.Get(name)
+	if at, err := time.Parse(time.RFC3339, text); err == nil || text == "" {
+		return at, nil
+	}
+	if ago, err := input.Duration(text); err == nil && ago > 0 {
+		return time.Now().Add(-ago), nil
+	}
+	return time.Time{}, errorf(http.StatusBadRequest, "invalid %s %q; use a duration such as 12h, or a time such as 2030-01-31T22:00:00Z", name, text)
+}
+
+func serveMostContended(v *view, w http.ResponseWriter, r *http.Request) error {
+	p, err := parseParameters(r, "limit")
+	if err != nil {
+		return err
+	}
+	limit, err := p.number("limit", defaultContended, maxPageSize)
+	if err != nil {
+		return err
+	}
+	node, may, err := v.history()
+	if err != nil {
+		return err
+	}
+	hour, day := node.MostContended(limit, may)
+	return writeJSON(w, adminapi.MostContended{Source: source(v.node), Coverage: coverageOf(node), Hour: contentionsOf(hour), Day: contentionsOf(day)})
+}
+
+// serveSeries serves every operator, because it has only totals that /status has too.
+func serveSeries(v *view, w http.ResponseWriter, r *http.Request) error {
+	if _, err := parseParameters(r); err != nil {
+		return err
+	}
+	node, _, err := v.history()
+	if err != nil {
+		return err
+	}
+	series := adminapi.Series{Source: source(v.node), Coverage: coverageOf(node), Step: adminapi.Seconds(replication.LoadStep), Points: []adminapi.Point{}}
+	for _, p := range node.Load() {
+		point := adminapi.Point{Time: timeOf(p.Time), Active: p.Active, GrantsPerSecond: p.Rate, Waiting: p.Waiting, LongestWait: adminapi.Seconds(p.LongestWait)}
+		if p.Rate > 0 {
+			point.MeanWait = &p.MeanWait
+		}
+		series.Points = append(series.Points, point)
+	}
+	return writeJSON(w, series)
+}
+
+func timeOf(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }
+
+func coverageOf(node historyNode) adminapi.Coverage {
+	c := node.Coverage()
+	periods := make([]adminapi.Period, len(c.Periods))
+	for i, p := range c.Periods {
+		periods[i] = adminapi.Period{From: timeOf(p.From), Until: timeOf(p.Until), This: p.Other == "", Node: p.Other}
+	}
+	return adminapi.Coverage{Now: timeOf(time.Now()), Started: timeOf(c.Started), KnownSince: timeOf(c.KnownSince), AskBefore: c.AskBefore, Periods: periods}
+}
+
+func recordOf(r *replication.Record) adminapi.Record {
+	record := adminapi.Record{
+		Event: r.Kind.Event(), Outcome: r.Kind.Outcome(), Key: adminapi.KeyOf(r.Key),
+		Who: ownerOf(r.Who), Machine: r.Machine(), Token: r.Token, Sharing: sharingOf(r.Limit),
+		From: timeOf(r.From()), Until: timeOf(r.Until), For: adminapi.Seconds(r.For),
+		HolderCount: r.HolderCount, Similar: r.Similar(), Waiters: r.Waiters, KeptFor: adminapi.Seconds(r.KeptFor), By: r.By,
+	}
+	if r.ShortenedBy != nil {
+		record.ShortenedBy = new(ownerOf(*r.ShortenedBy))
+	}
+	for i := range r.Holders {
+		h := &r.Holders[i]
+		record.Holders = append(record.Holders, adminapi.PastHold{
+			Holder: ownerOf(h.Who), Token: h.Token, Sharing: sharingOf(h.Limit), From: timeOf(h.From()), Until: timeOf(h.Until), End: string(h.End),
+		})
+	}
+	return record
+}
+
+func contentionsOf(list []*replication.Contention) []adminapi.Contention {
+	all := make([]adminapi.Contention, len(list))
+	for i, c := range list {
+		all[i] = adminapi.Contention{
+			Key: adminapi.KeyOf(c.Key), TotalWait: adminapi.Seconds(c.Total), LongestWait: adminapi.Seconds(c.Longest), Waits: c.Waits, TimedOut: c.TimedOut,
+		}
+	}
+	return all
+}

@@ -1,0 +1,229 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+const historyHelp = `Lists what happened to KEY, or to all keys, oldest first:
+
+  granted, timed-out, cancelled  a long wait ended; those who held the key meanwhile follow
+  skipped                        an acquire with --try found a key that had been held for long
+  run                            a job with --at-least ran
+  expired, forced                a lease ran out, or an operator released the lock
+
+A node remembers what it decided itself since its start. The last lines say from
+when on it knows, and which node to ask about other times.
+
+` + adminExitHelp
+
+const historyExample = `
+  caddylock history nightly-sync --since 12h
+  caddylock history --contended
+  caddylock history --json | jq -r 'select(.event == "run").machine'`
+
+// historyPage is the most records that one response may have.
+const historyPage = 1000
+
+func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
+	h := &history{sys: sys}
+	cmd := sys.Subcommand("history [KEY] [flags]", "Lists past waits, runs, expiries and forced releases", historyHelp, historyExample, h.run)
+	cmd.Flags().Var(&cli.DurationValue{Value: &h.since, Zero: "leave it out to get everything"}, "since", "go back only this far, such as 12h")
+	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys")
+	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day")
+	cmd.Flags().BoolVar(&h.json, "json", false, "print a JSON object for each record, or one for --contended")
+	h.admin = addAdminFlags(cmd, sys, caddy)
+	cmd.ValidArgsFunction = h.admin.completeKey
+	return cmd
+}
+
+type history struct {
+	sys             *cli.System
+	admin           *adminClient
+	since           time.Duration
+	limit           int
+	contended, json bool
+}
+
+func (h *history) run(ctx context.Context, args []string) error {
+	switch {
+	case h.limit < 1:
+		return cli.UsageErrorf("--limit is %d; it must be at least 1", h.limit)
+	case h.contended && (len(args) > 0 || h.since != 0):
+		return cli.UsageErrorf("--contended covers all keys in the last hour and day; leave out the key and --since")
+	case h.contended:
+		return h.printContended(ctx)
+	}
+	query := url.Values{}
+	if len(args) > 0 {
+		key, err := cli.OneKey(args)
+		if err != nil {
+			return err
+		}
+		query.Set("key", key)
+	}
+	if h.since != 0 {
+		query.Set("since", h.since.String())
+	}
+	past, err := h.fetch(ctx, query)
+	if err != nil {
+		return err
+	}
+	return h.printRecords(past)
+}
+
+// fetch returns the newest records up to the limit, oldest first.
+func (h *history) fetch(ctx context.Context, query url.Values) (*adminapi.History, error) {
+	var records []adminapi.Record
+	for {
+		var page adminapi.History
+		query.Set("limit", strconv.Itoa(min(h.limit-len(records), historyPage)))
+		if err := h.admin.get(ctx, "/lock/history", query, &page); err != nil {
+			return nil, err
+		}
+		if records = append(records, page.Records...); !page.More || len(page.Records) == 0 || len(records) >= h.limit {
+			slices.Reverse(records)
+			page.Records = records
+			return &page, nil
+		}
+		query.Set("before", strconv.FormatUint(page.Before, 10))
+	}
+}
+
+func (h *history) printRecords(past *adminapi.History) (err error) {
+	switch screen := newScreen(h.sys); {
+	case len(past.Records) == 0:
+		h.sys.PrintStderr("nothing is recorded; waits count from " + formatDuration(past.LongWait))
+	case h.json:
+		err = screen.print(jsonLines(past.Records))
+	default:
+		err = screen.print(screen.table(recordRows(past.Records)...))
+	}
+	if past.More {
+		h.sys.PrintStderr("there are older records; raise --limit to see them")
+	}
+	if !past.ThinnedUntil.IsZero() {
+		h.sys.PrintStderr("some records up to " + localTime(past.ThinnedUntil) + " were dropped, the most frequent ones first")
+	}
+	h.printCoverage(&past.Coverage, h.since)
+	return err
+}
+
+func (h *history) printContended(ctx context.Context) (err error) {
+	var most adminapi.MostContended
+	if err := h.admin.get(ctx, "/lock/history/contended", url.Values{"limit": {strconv.Itoa(min(h.limit, historyPage))}}, &most); err != nil {
+		return err
+	}
+	switch screen := newScreen(h.sys); {
+	case h.json:
+		return screen.print(string(cli.JSONLine(most)))
+	case len(most.Day) == 0:
+		h.sys.PrintStderr("no wait has ended in the last day")
+	default:
+		header := [][]cell{cells("LAST", "KEY", "TOTAL WAIT", "WAITS", "LONGEST", "TIMED OUT")}
+		err = screen.print(screen.table(slices.Concat(header, contentionRows("hour", most.Hour), contentionRows("day", most.Day))...))
+	}
+	h.printCoverage(&most.Coverage, day)
+	return err
+}
+
+func (h *history) printCoverage(c *adminapi.Coverage, since time.Duration) {
+	for _, line := range coverageLines(c, since) {
+		h.sys.PrintStderr(line)
+	}
+}
+
+// coverageLines says from when on a node knows, and whom to ask about the rest of the time since.
+// A since of 0 means all time.
+func coverageLines(c *adminapi.Coverage, since time.Duration) []string {
+	asked := func(until time.Time) bool { return since == 0 || until.IsZero() || c.Now.Sub(until) < since }
+	first := "this node knows the time since " + localTime(c.KnownSince)
+	if c.KnownSince.IsZero() {
+		first = "this node has not been active since its start at " + localTime(c.Started)
+	}
+	switch {
+	case c.KnownSince.IsZero(), !asked(c.KnownSince):
+	case c.AskBefore != "":
+		first += "; ask " + printable(c.AskBefore) + " about the time before"
+	default:
+		first += "; for the time before, see the log, or ask the other nodes if there are any"
+	}
+	lines := []string{first}
+	for _, p := range c.Periods {
+		switch {
+		case p.This, p.From.Before(c.KnownSince) && p.Node == c.AskBefore, !asked(p.Until):
+		case p.Until.IsZero():
+			lines = append(lines, fmt.Sprintf("ask %s about the time since %s", printable(p.Node), localTime(p.From)))
+		default:
+			lines = append(lines, fmt.Sprintf("ask %s about %s to %s", printable(p.Node), localTime(p.From), localTime(p.Until)))
+		}
+	}
+	return lines
+}
+
+func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }
+
+func recordRows(records []adminapi.Record) [][]cell {
+	rows := [][]cell{cells("ENDED", "KEY", "EVENT", "FOR", "CLIENT", "NOTE")}
+	for i := range records {
+		r := &records[i]
+		event, length := r.Event, formatDuration(r.For)
+		switch r.Event {
+		case "wait":
+			event = r.Outcome
+		case "skipped":
+			length = ""
+		}
+		rows = append(rows, cells(localTime(r.Until), cli.QuoteKey(r.Raw()), printable(event), length, ownerText(&r.Who), recordNote(r)))
+		for _, hold := range r.Holders {
+			rows = append(rows, cells("", "", "  held by", formatDuration(hold.Until.Sub(hold.From)), ownerText(&hold.Holder), holdNote(&hold)))
+		}
+		if more := r.HolderCount - len(r.Holders); more > 0 {
+			rows = append(rows, cells("", "", "  held by", "", "at least "+cli.Count(more, "other", "others"), ""))
+		}
+	}
+	return rows
+}
+
+func recordNote(r *adminapi.Record) string {
+	var notes []string
+	note := func(applies bool, text string) {
+		if applies {
+			notes = append(notes, text)
+		}
+	}
+	note(r.Event == "run", "on "+printable(r.Machine))
+	note(r.KeptFor > 0, "key kept for "+formatDuration(r.KeptFor))
+	note(r.By != "", "by "+printable(r.By))
+	note(r.Waiters > 0, cli.Count(r.Waiters, "waiter", "waiters"))
+	note(r.Similar > 0, fmt.Sprintf("and %d similar", r.Similar))
+	if r.ShortenedBy != nil {
+		notes = append(notes, "shortened by "+ownerText(r.ShortenedBy))
+	}
+	return strings.Join(notes, ", ")
+}
+
+func holdNote(h *adminapi.PastHold) string {
+	if h.End == "held" {
+		return "still held then"
+	}
+	return printable(h.End) + " at " + h.Until.Local().Format(time.TimeOnly)
+}
+
+func contentionRows(window string, keys []adminapi.Contention) (rows [][]cell) {
+	for _, c := range keys {
+		rows = append(rows, cells(window, cli.QuoteKey(c.Raw()), formatDuration(c.TotalWait), strconv.Itoa(c.Waits),
+			formatDuration(c.LongestWait), strconv.Itoa(c.TimedOut)))
+	}
+	return rows
+}

@@ -1,0 +1,163 @@
+package history
+
+import (
+	"cmp"
+	"math/bits"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+const (
+	// levels is the number of levels. Each has records that are four times as frequent as those of
+	// the one before.
+	levels = 7
+	// crowded is the count in one hour from which records are of the last level.
+	crowded = 1 << (2 * (levels - 1))
+	// crowdSlots is the number of counters for keys, and for clients.
+	crowdSlots = 2048
+)
+
+// crowd estimates how frequent a record is. It counts the records of this hour that have the same
+// kind, a similar length, and the same key or the same client.
+type crowd struct {
+	until         lockcore.Instant
+	keys, clients [crowdSlots]uint16
+}
+
+// count counts the record of an effect, and returns its level.
+func (c *crowd) count(now lockcore.Instant, kind Kind, e *lockcore.Effect) (level int) {
+	if now >= c.until {
+		*c = crowd{until: now.Add(time.Hour)}
+	}
+	class := hash(0, []byte{byte(kind), byte(bits.Len64(uint64(e.Age/time.Second)) / 2)}) //nolint:gosec // ages are positive
+	key := &c.keys[hash(class, e.Key)%crowdSlots]
+	client := &c.clients[hash(class, cmp.Or(e.Owner.Client, e.Owner.Addr))%crowdSlots]
+	// Stop at the last level, or one client's million keys would fill the counters of all keys.
+	if max(*key, *client) < crowded {
+		*key++
+		*client++
+	}
+	return (bits.Len16(max(*key, *client)) - 1) / 2
+}
+
+// hash continues an FNV-1a hash. It has no random seed, so that a simulation can be repeated.
+func hash[T string | []byte](sum uint32, text T) uint32 {
+	for i := range len(text) {
+		sum = (sum ^ uint32(text[i])) * 16777619
+	}
+	return sum ^ sum>>16
+}
+
+// archive keeps records within a number of bytes. When it is full, the level that takes the most
+// loses its oldest record.
+type archive struct {
+	levels          [levels]shelf
+	bytes, maxBytes int
+	lastNumber      uint64
+	thinnedUntil    time.Time
+}
+
+// shelf has the records of one level, oldest first.
+type shelf struct {
+	records []*Record
+	bytes   int
+}
+
+func (a *archive) add(r *Record, level int) {
+	a.lastNumber++
+	r.Number = a.lastNumber
+	s, size := &a.levels[level], r.bytes()
+	s.records = append(s.records, r)
+	s.bytes += size
+	a.bytes += size
+	a.resize(a.maxBytes)
+}
+
+func (a *archive) resize(maxBytes int) {
+	for a.maxBytes = maxBytes; a.bytes > maxBytes; {
+		s := &a.levels[0]
+		for i := range a.levels {
+			if a.levels[i].bytes >= s.bytes {
+				s = &a.levels[i]
+			}
+		}
+		size := s.records[0].bytes()
+		a.noteDropped(s.records[0].Until)
+		s.records[0], s.records = nil, s.records[1:]
+		s.bytes -= size
+		a.bytes -= size
+	}
+}
+
+func (a *archive) noteDropped(at time.Time) {
+	if at.After(a.thinnedUntil) {
+		a.thinnedUntil = at
+	}
+}
+
+// keep archives and logs a new record.
+func (h *History) keep(r *Record, level int) {
+	h.mu.Lock()
+	h.archive.add(r, level)
+	h.mu.Unlock()
+	r.log(h.env.ClientLog())
+}
+
+// Query selects records.
+type Query struct {
+	// Key selects one key, and Prefix the keys that begin with it, unless they are empty.
+	Key, Prefix string
+	// Events selects values of [Kind.Event], unless it is empty.
+	Events []string
+	// May selects the keys that the caller may see. Nil selects all.
+	May func(key []byte) bool
+	// Since and Until leave out the records that ended earlier or later, unless they are zero.
+	Since, Until time.Time
+	// Before leaves out the records from this number on, unless it is 0.
+	Before uint64
+	Limit  int
+}
+
+func (q *Query) selects(r *Record) bool {
+	switch {
+	case q.Key != "" && q.Key != r.Key, !strings.HasPrefix(r.Key, q.Prefix):
+	case len(q.Events) > 0 && !slices.Contains(q.Events, r.Kind.Event()):
+	case r.Until.Before(q.Since), !q.Until.IsZero() && r.Until.After(q.Until), q.Before != 0 && r.Number >= q.Before:
+	default:
+		return q.May == nil || q.May([]byte(r.Key))
+	}
+	return false
+}
+
+// Page is the result of a [Query].
+type Page struct {
+	// Records are the newest that match, newest first. More reports whether older ones match too.
+	Records []*Record
+	More    bool
+	// ThinnedUntil is the end of the newest record that was dropped. It is zero if that is before
+	// Query.Since.
+	ThinnedUntil time.Time
+	// Bytes is the memory of all records.
+	Bytes int
+}
+
+// Records returns the records that a query selects.
+func (h *History) Records(q Query) Page {
+	h.mu.Lock()
+	page := Page{Bytes: h.archive.bytes, ThinnedUntil: h.archive.thinnedUntil}
+	var all []*Record
+	for i := range h.archive.levels {
+		all = append(all, h.archive.levels[i].records...)
+	}
+	h.mu.Unlock()
+	if page.ThinnedUntil.Before(q.Since) {
+		page.ThinnedUntil = time.Time{}
+	}
+	all = slices.DeleteFunc(all, func(r *Record) bool { return !q.selects(r) })
+	slices.SortFunc(all, func(a, b *Record) int { return cmp.Compare(b.Number, a.Number) })
+	page.Records, page.More = all[:min(len(all), q.Limit)], len(all) > q.Limit
+	return page
+}

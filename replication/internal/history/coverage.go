@@ -1,0 +1,85 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/replication/internal/service"
+)
+
+// maxPeriods is how many changes of the active node are remembered.
+const maxPeriods = 100
+
+// Coverage says which times the node knows about, and which node knows about the others.
+type Coverage struct {
+	Started time.Time
+	// KnownSince is when the node first became active, or zero.
+	KnownSince time.Time
+	// AskBefore is the last node that was active before KnownSince, if this node saw any.
+	AskBefore string
+	// Periods are sorted by time, oldest first.
+	Periods []Period
+}
+
+// Period is a time in which one node was active, and no other in between.
+type Period struct {
+	// Until is zero while the period goes on.
+	From, Until time.Time
+	// Other is the address of the active node. It is empty for this node.
+	Other string
+}
+
+// current returns the period that goes on, or nil.
+func (c *Coverage) current() *Period {
+	if last := len(c.Periods) - 1; last >= 0 && c.Periods[last].Until.IsZero() {
+		return &c.Periods[last]
+	}
+	return nil
+}
+
+func (c *Coverage) active() bool { return c.current() != nil && c.current().Other == "" }
+
+func (c *Coverage) end(now time.Time) {
+	if p := c.current(); p != nil {
+		p.Until = now
+	}
+}
+
+func (c *Coverage) begin(now time.Time, other string) {
+	if last := len(c.Periods) - 1; last >= 0 && c.Periods[last].Other == other {
+		c.Periods[last].Until = time.Time{}
+		return
+	}
+	c.end(now)
+	c.Periods = append(c.Periods[max(0, len(c.Periods)+1-maxPeriods):], Period{From: now, Other: other})
+	switch {
+	case !c.KnownSince.IsZero():
+	case other == "":
+		c.KnownSince = now
+	default:
+		c.AskBefore = other
+	}
+}
+
+// NoteStatus follows the node's service state.
+func (h *History) NoteStatus(s service.Status) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch now := h.env.Wall(); {
+	case s.Mode == service.Deciding:
+		h.coverage.begin(now, "")
+	case s.Mode == service.Redirecting && s.Active != "":
+		h.coverage.begin(now, s.Active)
+	case s.Mode != service.Frozen:
+		h.coverage.end(now)
+	}
+}
+
+// Coverage returns which node was active when.
+func (h *History) Coverage() Coverage {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c := h.coverage
+	c.Periods = slices.Clone(c.Periods)
+	return c
+}

@@ -1,0 +1,132 @@
+package history
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+)
+
+// maxBrief is the length from which no wait or hold is brief.
+const maxBrief = 50 * time.Millisecond
+
+// History is the memory of one node. Its methods may be called concurrently.
+type History struct {
+	env    *env.Env
+	shards *shards.Set
+	ledger *quota.Ledger
+	// brief is the length from which a wait or hold is not brief.
+	brief     atomic.Int64
+	observers [shards.Count]observer
+
+	mu        sync.Mutex
+	archive   archive
+	crowd     crowd
+	hour, day window
+	series    series
+	coverage  Coverage
+}
+
+// New returns an empty history of the shards' decisions.
+func New(e *env.Env, set *shards.Set, ledger *quota.Ledger) *History {
+	h := &History{
+		env: e, shards: set, ledger: ledger,
+		hour: newWindow(time.Hour, 5*time.Minute), day: newWindow(24*time.Hour, time.Hour),
+		series: series{stepStart: e.Now()}, coverage: Coverage{Started: e.Wall()},
+	}
+	for i := range h.observers {
+		h.observers[i].history, h.observers[i].shard = h, set.At(i)
+	}
+	h.Configure()
+	return h
+}
+
+// Configure applies the current options.
+func (h *History) Configure() {
+	h.brief.Store(int64(max(1, min(h.longWait()/20, maxBrief))))
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.archive.resize(h.env.Options().MaxHistory)
+}
+
+func (h *History) longWait() time.Duration {
+	if long := h.env.Options().LongWait; long > 0 {
+		return long
+	}
+	return lockcore.Forever
+}
+
+// Brief reports whether a wait or hold is too short to matter. The caller may leave out Observe for
+// a single grant or release of that age.
+func (h *History) Brief(age time.Duration) bool { return int64(age) < h.brief.Load() }
+
+// Observe implements [shards.Observer].
+func (h *History) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
+	o, notable := &h.observers[shard], cause.ForcedBy != nil
+	for i := range effects {
+		e := &effects[i]
+		switch e.Kind {
+		case lockcore.Granted, lockcore.TimedOut, lockcore.Withdrawn, lockcore.Abandoned:
+			if e.Age > 0 && endsWait(e, &cause) {
+				o.waits.count(e)
+			}
+			notable = notable || !h.Brief(e.Age) || e.Kind == lockcore.TimedOut
+		case lockcore.Released:
+			notable = notable || !h.Brief(e.Age)
+		case lockcore.Expired:
+			notable = true
+		case lockcore.Kept:
+			notable = notable || lockcore.IsFinal(e.Term)
+		}
+	}
+	if notable {
+		o.examine(effects, &cause)
+	}
+}
+
+// endsWait reports whether the end of an acquire is news. It is not if it only repeats a reply, or a
+// grant of another node.
+func endsWait(e *lockcore.Effect, cause *shards.Cause) bool {
+	return !e.Echo && (cause.MergedToken == 0 || e.Token != cause.MergedToken)
+}
+
+// Housekeep sums up the recent waits and samples the load. Call it once a second.
+func (h *History) Housekeep() {
+	h.collect()
+	now := h.env.Now()
+	h.mu.Lock()
+	h.series.sample(h.ledger.Waiters.Used(), h.coverage.active())
+	due := h.series.due(now)
+	h.mu.Unlock()
+	if due {
+		stats := h.shards.Stats()
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.series.finishStep(now, h.env.Wall(), &stats)
+	}
+}
+
+// collect moves the shards' sums to the windows, and lets the shards forget what they no longer need.
+func (h *History) collect() {
+	now := h.env.Now()
+	for i := range h.observers {
+		o := &h.observers[i]
+		var waits summary
+		o.shard.Replay(func(*lockcore.Table) {
+			waits = o.waits.take()
+			o.watches.prune(o.shard)
+			o.frequent = 0
+		})
+		if len(waits) > 0 {
+			h.mu.Lock()
+			h.hour.add(now, waits)
+			h.day.add(now, waits)
+			h.series.noteWaits(waits)
+			h.mu.Unlock()
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package history
+
+import (
+	"cmp"
+	"net"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+)
+
+// Kind says what a record is about.
+type Kind uint8
+
+// The kinds of records. Those up to Skipped are about an acquire, and the others about a hold.
+const (
+	// Granted, TimedOut and Cancelled are the ends of a long wait. A wait is also cancelled if its
+	// client disconnects for good.
+	Granted Kind = iota
+	TimedOut
+	Cancelled
+	// Skipped means that an acquire did not wait, and found a key that had been held for long.
+	Skipped
+	// Run is a hold with an at-least time, which marks a scheduled job.
+	Run
+	Expired
+	Forced
+)
+
+// Outcome returns how a wait ended, or "" for another kind.
+func (k Kind) Outcome() string {
+	return [...]string{Granted: "granted", TimedOut: "timed-out", Cancelled: "cancelled", Forced: ""}[k]
+}
+
+// Event returns the kind's name, which is the same for all waits.
+func (k Kind) Event() string {
+	return cmp.Or([...]string{Skipped: "skipped", Run: "run", Expired: "expired", Forced: "forced"}[k], "wait")
+}
+
+// End says how a hold ended.
+type End string
+
+// The ends of a hold.
+const (
+	// EndHeld means that the hold outlasted the acquire that it delayed.
+	EndHeld     End = "held"
+	EndReleased End = "released"
+	EndExpired  End = "expired"
+	EndForced   End = "forced"
+)
+
+// Span is the time for which a client held a key or waited for it.
+type Span struct {
+	Who lockcore.Owner
+	// Token is 0 for an acquire that was not granted.
+	Token uint64
+	Limit lockcore.Limit
+	Until time.Time
+	For   time.Duration
+}
+
+// From returns the span's start.
+func (s *Span) From() time.Time { return s.Until.Add(-s.For) }
+
+// Machine returns the host in the client's name, or else in its address.
+func (s *Span) Machine() string {
+	if _, host, ok := strings.Cut(wire.ClientName(s.Who.Client), "@"); ok {
+		return host
+	}
+	if host, _, err := net.SplitHostPort(s.Who.Addr); err == nil {
+		return host
+	}
+	return s.Who.Addr
+}
+
+func textBytes(o *lockcore.Owner) int { return len(o.Client) + len(o.Identity) + len(o.Addr) }
+
+// Hold is a hold that delayed an acquire.
+type Hold struct {
+	Span
+	End End
+}
+
+// Record is an acquire or a hold that has ended. It must not be changed.
+type Record struct {
+	// Number grows with every record.
+	Number uint64
+	Kind   Kind
+	Key    string
+	Span
+	// Holders are the holds that delayed an acquire most, oldest first. At least HolderCount holds
+	// overlapped it.
+	Holders     []Hold
+	HolderCount int
+	// Waiters is the length of the queue when a lease expired.
+	Waiters int
+	// KeptFor is how long the key stays held after a run.
+	KeptFor time.Duration
+	// By is the operator who forced a release.
+	By string
+	// ShortenedBy is the client of another identity that made a lease expire early, or nil.
+	ShortenedBy *lockcore.Owner
+
+	similar *atomic.Int64
+}
+
+// Similar counts the later acquires of this key and kind that came too fast for records of their own.
+func (r *Record) Similar() int {
+	if r.similar == nil {
+		return 0
+	}
+	return int(r.similar.Load())
+}
+
+// bytes estimates the record's memory. The added quarter covers the allocator's rounding and the
+// archive's lists.
+func (r *Record) bytes() int {
+	size := int(unsafe.Sizeof(*r)) + len(r.Key) + len(r.By) + textBytes(&r.Who) + cap(r.Holders)*int(unsafe.Sizeof(Hold{}))
+	for i := range r.Holders {
+		size += textBytes(&r.Holders[i].Who)
+	}
+	if r.ShortenedBy != nil {
+		size += int(unsafe.Sizeof(*r.ShortenedBy)) + textBytes(r.ShortenedBy)
+	}
+	return size + size/4
+}
+
+// log writes the record's line. The admin API logs a forced release, and the shard logs an expiry
+// with waiters.
+func (r *Record) log(log *zap.Logger) {
+	switch {
+	case r.Kind == TimedOut:
+		log.Info("a long wait timed out", r.acquireFields(zap.String("event", "wait-timed-out"), zap.Duration("waited", r.For))...)
+	case r.Kind == Granted, r.Kind == Cancelled:
+		log.Info("a long wait ended", r.acquireFields(zap.String("event", "long-wait"),
+			zap.String("outcome", r.Kind.Outcome()), zap.Duration("waited", r.For))...)
+	case r.Kind == Skipped:
+		log.Info("an acquire that does not wait found the key held", r.acquireFields(zap.String("event", "try-skipped"))...)
+	case r.Kind == Run:
+		log.Info("a scheduled job ran", r.holdFields(zap.String("event", "job-ran"), zap.Duration("kept_for", r.KeptFor))...)
+	case r.Kind == Expired && r.Waiters == 0:
+		log.Info("lease expired with nobody waiting", append(r.holdFields(zap.String("event", "lease-lapsed")), shards.ByFields(r.ShortenedBy)...)...)
+	}
+}
+
+func (r *Record) fields(first []zap.Field, last ...zap.Field) []zap.Field {
+	fields := append(first, zap.String("key", r.Key))
+	if r.Who.Identity != "" {
+		fields = append(fields, zap.String("identity", r.Who.Identity))
+	}
+	fields = append(fields, zap.String("client", r.Who.Client), logline.ClientName(r.Who.Client), zap.String("client_addr", r.Who.Addr))
+	return append(fields, last...)
+}
+
+func (r *Record) holdFields(first ...zap.Field) []zap.Field {
+	return r.fields(first, zap.String("machine", r.Machine()), zap.String("token", wire.FormatToken(r.Token)), zap.Duration("held", r.For))
+}
+
+func (r *Record) acquireFields(first ...zap.Field) []zap.Field {
+	holders := make([]string, len(r.Holders))
+	for i := range r.Holders {
+		h := &r.Holders[i]
+		name := strings.TrimSpace(h.Who.Identity + " " + cmp.Or(wire.ClientName(h.Who.Client), h.Who.Client))
+		holders[i] = strings.TrimSpace(name+" at "+h.Who.Addr) + " for " + h.For.Round(time.Millisecond).String() + ", " + string(h.End)
+	}
+	return r.fields(first, zap.String("held_by", strings.Join(holders, "; ")), zap.Int("holders", r.HolderCount))
+}
