@@ -21,6 +21,9 @@ type Access struct {
 	// `clients`.
 	Deny Allowed `json:"deny,omitzero"`
 
+	// Limits of holders that all clients must use for certain keys. Default: each acquire chooses its own.
+	Limits []AccessLimit `json:"limits,omitempty"`
+
 	// Clients with additional rights. If a credential matches several clients, the first one
 	// applies.
 	Clients []AccessClient `json:"clients,omitempty"`
@@ -39,6 +42,10 @@ type Access struct {
 type Allowed struct {
 	// Keys that the client may acquire. It may also renew and release its own locks on them.
 	Acquire []string `json:"acquire,omitempty"`
+
+	// Keys that the client may acquire only as a shared lock, or with the limit that a rule fixes. A
+	// rule for `acquire` includes this right.
+	AcquireShared []string `json:"acquire_shared,omitempty"`
 
 	// Keys that the client may release or renew even if another client holds them. It must know the
 	// fencing token.
@@ -68,6 +75,9 @@ type AccessClient struct {
 
 	// Rights denied to the client, even if another rule allows them.
 	Deny Allowed `json:"deny,omitzero"`
+
+	// Limits of holders that the client may use beside the ones for all clients.
+	Limits []AccessLimit `json:"limits,omitempty"`
 
 	// The client's quota. It takes precedence over quotas selected by patterns.
 	Quota
@@ -118,6 +128,9 @@ func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 	if p.Grants, p.Denials, err = resolveRules(repl, &a.Allow, &a.Deny); err != nil {
 		return nil, err
 	}
+	if p.Limits, err = resolveLimits(repl, a.Limits); err != nil {
+		return nil, err
+	}
 	allowed := len(p.Grants)
 	seen := make(map[string]bool)
 	for i, c := range a.Clients {
@@ -162,6 +175,9 @@ func (c *AccessClient) client(repl *caddy.Replacer) (client access.Client, err e
 		return client, errors.New("has no credential; add certificate or token_sha256")
 	}
 	if client.Quota, err = c.quota(); err != nil {
+		return client, err
+	}
+	if client.Limits, err = resolveLimits(repl, c.Limits); err != nil {
 		return client, err
 	}
 	client.Grants, client.Denials, err = resolveRules(repl, &c.Allow, &c.Deny)

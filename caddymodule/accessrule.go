@@ -34,7 +34,9 @@ func withOtherForms(denials []access.Grant) []access.Grant {
 }
 
 func (a *Allowed) grants(repl *caddy.Replacer) ([]access.Grant, error) {
-	return parseGrants(repl, []rule{{access.Acquire, a.Acquire}, {access.Release, a.Release}, {access.Query, a.Query}})
+	return parseGrants(repl, []rule{
+		{access.Acquire, a.Acquire}, {access.AcquireShared, a.AcquireShared}, {access.Release, a.Release}, {access.Query, a.Query},
+	})
 }
 
 // rule is a right with its configured keys.

@@ -23,7 +23,7 @@ func TestRuleCredentialAndQuotaErrors(t *testing.T) {
 	}
 	token := "token_sha256 " + hashOf(nil)
 	for _, c := range []struct{ options, want string }{
-		{twoTeams("deny"), "option deny is incomplete; write acquire, release or query and the keys, such as 'deny acquire backup/*'"},
+		{twoTeams("deny"), "option deny is incomplete; write acquire, acquire_shared, release or query and the keys, such as 'deny acquire backup/*'"},
 		{twoTeams("deny read x"), "option deny cannot be 'read'"},
 		{twoTeams("deny acquire */x"), "access denies '*/x'; use * only at the end"},
 		{twoTeams(`deny acquire ""`), "access denies a key of 0 bytes; the length must be 1 to 1024"},

@@ -27,6 +27,11 @@ func warnOfIneffectiveRules(rules *access.Rules, now time.Time, log *zap.Logger)
 		log.Warn("some allow rules have no effect: deny rules cover all their keys, and deny always wins",
 			zap.String("event", "access-rules-denied"), zap.Int("count", len(shadowed)), zap.Strings("rules", lines))
 	}
+	loose := rules.LooseRules()
+	for _, l := range loose[:min(len(loose), maxLoggedRules)] {
+		log.Warn("an access rule restricts less than it seems to",
+			zap.String("event", "access-rule-loose"), zap.String("rule", l.Rule), zap.String("advice", l.Advice))
+	}
 	for _, shared := range rules.SharedCredentials() {
 		credential := "certificate"
 		if shared.Token {

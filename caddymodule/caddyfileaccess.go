@@ -18,6 +18,7 @@ import (
 var accessOptions = []option.Option[Access]{
 	ruleOption("allow", func(a *Access) *Allowed { return &a.Allow }),
 	ruleOption("deny", func(a *Access) *Allowed { return &a.Deny }),
+	limitOption(func(a *Access) *[]AccessLimit { return &a.Limits }),
 	{Name: "client", Repeatable: true, Read: readAccessClient},
 	{Name: "quota", Repeatable: true, Read: readAccessQuota},
 	{Name: "operator", Repeatable: true, Read: readOperator},
@@ -31,25 +32,26 @@ var accessClientOptions = append([]option.Option[AccessClient]{
 	{Name: "token_sha256", Repeatable: true, Secret: true, Read: readTokens},
 	ruleOption("allow", func(c *AccessClient) *Allowed { return &c.Allow }),
 	ruleOption("deny", func(c *AccessClient) *Allowed { return &c.Deny }),
+	limitOption(func(c *AccessClient) *[]AccessLimit { return &c.Limits }),
 }, quotaOptions(func(c *AccessClient) *Quota { return &c.Quota })...)
 
 // clientRights are the rights that an allow or deny rule for clients can name.
-var clientRights = []string{"acquire", "release", "query"}
+var clientRights = []string{"acquire", "acquire_shared", "release", "query"}
 
 // ruleOption is an allow or deny rule, which takes a right and its keys.
 func ruleOption[T any](name string, field func(*T) *Allowed) option.Option[T] {
 	example := name + " acquire backup/*"
-	errIncomplete := errors.New("is incomplete; write acquire, release or query and the keys, such as '" + example + "'")
+	errIncomplete := errors.New("is incomplete; write acquire, acquire_shared, release or query and the keys, such as '" + example + "'")
 	read := func(d *caddyfile.Dispenser, into *T) error {
 		if !d.NextArg() {
 			return errIncomplete
 		}
 		right := d.Val()
 		rule := field(into)
-		lists := map[string]*[]string{"acquire": &rule.Acquire, "release": &rule.Release, "query": &rule.Query}
+		lists := map[string]*[]string{"acquire": &rule.Acquire, "acquire_shared": &rule.AcquireShared, "release": &rule.Release, "query": &rule.Query}
 		list := lists[input.Word(right)]
 		if list == nil {
-			return fmt.Errorf("cannot be '%s'; write acquire, release or query and the keys, such as '%s'", right, example)
+			return fmt.Errorf("cannot be '%s'; write acquire, acquire_shared, release or query and the keys, such as '%s'", right, example)
 		}
 		keys, err := readRuleKeys(d, name, clientRights)
 		if err != nil {

@@ -70,11 +70,16 @@ func (a *Access) unusualKeys(repl *caddy.Replacer) (keys []string) {
 			}
 		}
 	}
+	limits := slices.Clone(a.Limits)
 	add(a.Allow.grants(repl))
 	add(a.Deny.grants(repl))
 	for _, c := range a.Clients {
 		add(c.Allow.grants(repl))
 		add(c.Deny.grants(repl))
+		limits = append(limits, c.Limits...)
+	}
+	for _, l := range limits {
+		add(l.keys(repl))
 	}
 	for _, o := range a.Operators {
 		add(operatorGrants(repl, o.Allow.Look, o.Allow.ForceRelease))

@@ -1,14 +1,17 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 	"github.com/caddylock/caddylock/replication/access"
 )
 
@@ -23,7 +26,11 @@ func (q AccessQuery) Evaluate(rules *access.Rules) (*adminapi.AccessDecision, er
 	if err := checkQuery(q); err != nil {
 		return nil, err
 	}
-	d := &adminapi.AccessDecision{Op: q.Op, Key: adminapi.KeyOf(q.Key)}
+	limit, limitText, err := parseLimit(q.Limit)
+	if err != nil {
+		return nil, err
+	}
+	d := &adminapi.AccessDecision{Op: q.Op, Key: adminapi.KeyOf(q.Key), Limit: limitText}
 	if rules == nil {
 		d.Identity, d.Allowed = withoutAnonymous(q.Identity), true
 		if q.Holder != nil {
@@ -32,7 +39,6 @@ func (q AccessQuery) Evaluate(rules *access.Rules) (*adminapi.AccessDecision, er
 		d.Because = "there are no access rules, so every client may do everything"
 		return d, nil
 	}
-	var err error
 	if d.Identity, err = resolveIdentity(rules, q.Identity); err != nil {
 		return nil, err
 	}
@@ -43,7 +49,11 @@ func (q AccessQuery) Evaluate(rules *access.Rules) (*adminapi.AccessDecision, er
 		}
 		d.Holder = &holder
 	}
-	decide(d, rules, holder)
+	if q.Op == "acquire" {
+		decideAcquire(d, rules, limit)
+	} else {
+		decideOther(d, rules, holder)
+	}
 	if d.Holder != nil && holder != "" && !rules.Knows(holder) {
 		d.Because += fmt.Sprintf("; the rules have no client %q, so its locks are treated as anonymous", holder)
 	}
@@ -69,8 +79,25 @@ func checkQuery(q AccessQuery) error {
 		return fmt.Errorf("invalid key %q; use 1 to %d bytes without line breaks", q.Key, wire.MaxKey)
 	case q.Holder != nil && q.Op != "keep" && q.Op != "release":
 		return errors.New("a holder applies only to keep and release; leave it out")
+	case q.Limit != "" && q.Op != "acquire":
+		return errors.New("a limit applies only to acquire; leave it out")
 	}
 	return nil
+}
+
+// parseLimit returns the limit of an acquire, and its text unless it is exclusive.
+func parseLimit(text string) (limit uint32, normal string, err error) {
+	if text == "*" {
+		return wire.Unlimited, text, nil
+	}
+	n, err := input.Number(cmp.Or(text, "1"))
+	switch {
+	case err != nil || n < 1 || n > wire.MaxLimit:
+		return 0, "", fmt.Errorf("invalid limit %q; use a number from 1 to %d, or * for a shared lock", text, wire.MaxLimit)
+	case n == 1:
+		return 1, "", nil
+	}
+	return uint32(n), strconv.Itoa(n), nil
 }
 
 // resolveIdentity returns the identity for name. A client that is really called "anonymous" takes
@@ -90,14 +117,33 @@ func resolveIdentity(rules *access.Rules, name string) (identity string, err err
 	return "", fmt.Errorf("the access rules have no client %q; use one of %s", name, strings.Join(names, ", "))
 }
 
-func decide(d *adminapi.AccessDecision, rules *access.Rules, holder string) {
-	rights := access.Acquire
-	switch d.Op {
-	case "query":
-		rights = access.Query
-	case "keep", "release":
-		rights = rules.RightsToRelease(d.Identity, holder)
+func decideAcquire(d *adminapi.AccessDecision, rules *access.Rules, limit uint32) {
+	key := []byte(d.Raw())
+	terms := rules.Terms(d.Identity, key, limit)
+	decide(d, rules, terms.Right)
+	switch {
+	case !d.Allowed && d.Rule == "" && rules.Decide(d.Identity, access.AcquireShared, key).Allowed:
+		d.Because += "; 'allow acquire_shared' covers only a shared lock, or a limit that a rule fixes"
+	case d.Allowed && !terms.Accepts(limit):
+		fixed := cmp.Or(terms.Shared, terms.Own)
+		d.Allowed, d.Rule, d.RuleOf = false, fixed.Text(), ""
+		if fixed == terms.Own {
+			d.RuleOf = d.Identity
+		}
+		d.Because = fmt.Sprintf("%s requires the limit %d", ruleWithOwner(d), fixed.Holders)
 	}
+}
+
+func decideOther(d *adminapi.AccessDecision, rules *access.Rules, holder string) {
+	if d.Op == "query" {
+		decide(d, rules, access.Query)
+	} else {
+		decide(d, rules, rules.RightsToRelease(d.Identity, holder))
+	}
+}
+
+// decide answers by the rule that gives or takes the rights.
+func decide(d *adminapi.AccessDecision, rules *access.Rules, rights access.Right) {
 	decision := rules.Decide(d.Identity, rights, []byte(d.Raw()))
 	d.Allowed, d.RuleOf = decision.Allowed, decision.Owner
 	if decision.Rule.Right == 0 {
@@ -111,18 +157,22 @@ func decide(d *adminapi.AccessDecision, rules *access.Rules, holder string) {
 	if d.Allowed {
 		d.Rule = "allow " + decision.Rule.Text()
 	}
-	d.Because = fmt.Sprintf("'%s' for all clients", d.Rule)
+	d.Because = ruleWithOwner(d)
+}
+
+func ruleWithOwner(d *adminapi.AccessDecision) string {
 	if d.RuleOf != "" {
-		d.Because = fmt.Sprintf("'%s' in the block of %s", d.Rule, d.RuleOf)
+		return fmt.Sprintf("'%s' in the block of %s", d.Rule, d.RuleOf)
 	}
+	return fmt.Sprintf("'%s' for all clients", d.Rule)
 }
 
 func serveMay(v *view, w http.ResponseWriter, r *http.Request) error {
-	p, err := parseParameters(r, "identity", "op", "key", "holder")
+	p, err := parseParameters(r, "identity", "op", "key", "holder", "limit")
 	if err != nil {
 		return err
 	}
-	q := AccessQuery{Identity: p.Get("identity"), Op: p.Get("op"), Key: p.Get("key")}
+	q := AccessQuery{Identity: p.Get("identity"), Op: p.Get("op"), Key: p.Get("key"), Limit: p.Get("limit")}
 	if p.Has("holder") {
 		q.Holder = new(p.Get("holder"))
 	}

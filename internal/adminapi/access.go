@@ -15,6 +15,9 @@ type AccessQuery struct {
 	Key string
 	// Holder is the identity that holds the lock to renew or release. Nil means the client itself.
 	Holder *string
+	// Limit is the limit of holders of an acquire: a number, "*" for a shared lock, or empty for an
+	// exclusive one.
+	Limit string
 }
 
 // AccessDecision is the answer to an [AccessQuery].
@@ -24,8 +27,10 @@ type AccessDecision struct {
 	Op       string `json:"op"`
 	Key
 	// Holder is the identity that holds the lock. Nil means the client itself.
-	Holder  *string `json:"holder,omitempty"`
-	Allowed bool    `json:"allowed"`
+	Holder *string `json:"holder,omitempty"`
+	// Limit is the limit of an acquire that is not exclusive: a number or "*".
+	Limit   string `json:"limit,omitempty"`
+	Allowed bool   `json:"allowed"`
 	// Rule is the deciding rule, such as "allow acquire deploy/*". It is empty if no rule matches.
 	Rule string `json:"rule"`
 	// RuleOf is the client whose block contains the rule. It is empty for a global rule.
@@ -53,9 +58,10 @@ type Denials struct {
 // Denial is a denied request together with its repetitions.
 type Denial struct {
 	// Reason is "no-right", "unknown-access-token", "ended-access-token", "revoked-certificate",
-	// "lock-of-another-identity", "wrong-token" or "quota".
+	// "lock-of-another-identity", "wrong-token", "wrong-limit" or "quota".
 	Reason string `json:"reason"`
-	// Limit is the quota that was reached: "max_keys", "max_waiters" or "max_lease".
+	// Limit is the quota that was reached: "max_keys", "max_waiters", "max_waiters_per_key" or
+	// "max_lease".
 	Limit string `json:"limit,omitempty"`
 	// Op is "acquire", "release", "keep", "query", "cancel" or "hello". A hello has no key.
 	Op string `json:"op"`

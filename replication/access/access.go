@@ -55,8 +55,10 @@ func (g *Grant) Text() string {
 	return text
 }
 
-func (g *Grant) covers(rights Right, key []byte) bool {
-	if g.Right&rights == 0 || len(key) < len(g.Key) || !g.Prefix && len(key) > len(g.Key) {
+func (g *Grant) covers(rights Right, key []byte) bool { return g.Right&rights != 0 && g.matches(key) }
+
+func (g *Grant) matches(key []byte) bool {
+	if len(key) < len(g.Key) || !g.Prefix && len(key) > len(g.Key) {
 		return false
 	}
 	return string(key[:len(g.Key)]) == g.Key

@@ -20,8 +20,8 @@ type FixedLimit struct {
 // Text returns the rule as it is written in a configuration.
 func (f *FixedLimit) Text() string { return fmt.Sprintf("limit %d %s", f.Holders, f.keys().Text()) }
 
-// keys returns a grant on the keys of the rule. Look is a right that no text names.
-func (f *FixedLimit) keys() *Grant { return &Grant{Right: Look, Key: f.Key, Prefix: f.Prefix} }
+// keys returns the keys of the rule as a grant without a right.
+func (f *FixedLimit) keys() *Grant { return &Grant{Key: f.Key, Prefix: f.Prefix} }
 
 // sortedLimits sorts exact keys first, then prefixes from the longest to the shortest.
 func sortedLimits(limits []FixedLimit) []FixedLimit {
@@ -33,7 +33,7 @@ func sortedLimits(limits []FixedLimit) []FixedLimit {
 // limitFor returns the first of the sorted rules that covers the key, or nil.
 func limitFor(limits []FixedLimit, key []byte) *FixedLimit {
 	for i := range limits {
-		if limits[i].keys().covers(Look, key) {
+		if limits[i].keys().matches(key) {
 			return &limits[i]
 		}
 	}

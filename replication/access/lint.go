@@ -97,3 +97,49 @@ func (r *Rules) ShadowedGrants() (shadowed []Decision) {
 	}
 	return shadowed
 }
+
+// LooseRule is a rule that restricts less than its author probably expects.
+type LooseRule struct{ Rule, Advice string }
+
+// LooseRules returns the readers that may also write, and the limits that protect no key.
+func (r *Rules) LooseRules() (loose []LooseRule) {
+	everyone := append([]Client{r.anonymous}, r.clients...)
+	for _, f := range r.policy.Limits {
+		if !slices.ContainsFunc(everyone, func(c Client) bool { return c.mayAcquireAny(f.keys()) }) {
+			loose = append(loose, LooseRule{f.Text(), "no client may acquire these keys; check their spelling"})
+		}
+	}
+	loose = append(loose, r.anonymous.writingReaders(r.policy.Grants, "")...)
+	for i := range r.clients {
+		own := &r.policy.Clients[i]
+		owner := fmt.Sprintf(" (client %s)", own.Name)
+		loose = append(loose, r.clients[i].writingReaders(own.Grants, owner)...)
+		for _, f := range own.Limits {
+			if !slices.ContainsFunc(r.policy.Limits, func(shared FixedLimit) bool { return shared.keys().includes(f.keys()) }) {
+				loose = append(loose, LooseRule{f.Text() + owner, "it binds only this client; write a limit outside the client blocks to bind all"})
+			}
+		}
+	}
+	return loose
+}
+
+// mayAcquireAny reports whether a grant lets the client acquire one of the keys.
+func (c *Client) mayAcquireAny(keys *Grant) bool {
+	return slices.ContainsFunc(c.Grants, func(g Grant) bool {
+		return c.remaining(&g)&(Acquire|AcquireShared) != 0 && (g.includes(keys) || keys.includes(&g))
+	})
+}
+
+// writingReaders returns the grants of AcquireShared whose keys the client may all lock exclusively too.
+// written are its first grants, as they were configured.
+func (c *Client) writingReaders(written []Grant, owner string) (loose []LooseRule) {
+	for i := range written {
+		if g := &c.Grants[i]; g.Right == AcquireShared && c.remaining(g) != 0 && includesWith(c.Grants, Acquire, g) {
+			loose = append(loose, LooseRule{
+				"allow " + written[i].Text() + owner,
+				"a rule 'allow acquire' gives the same client exclusive locks on these keys; move that rule into the blocks of the writers",
+			})
+		}
+	}
+	return loose
+}

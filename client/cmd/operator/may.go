@@ -17,6 +17,7 @@ const mayHelp = `Tests whether the access rules allow an operation, and prints t
 changes nothing. CLIENT is a name in the rules, or "anonymous". OPERATION is acquire,
 keep, release or query.
 
+acquire refers to an exclusive lock, unless you add --shared or --limit.
 keep and release refer to the client's own lock, unless --holder names another client.
 
 It uses the admin endpoint of a running node. With --config it reads the rules from a
@@ -33,6 +34,7 @@ Exit codes:
 
 const mayExample = `
   caddylock may team-a acquire deploy/prod
+  caddylock may team-a acquire pools/encoders --limit 5
   caddylock may team-a release deploy/prod --holder team-b
   caddylock may anonymous query deploy/prod --config Caddyfile`
 
@@ -41,6 +43,8 @@ func newMay(sys *cli.System, caddy *Caddy) *cobra.Command {
 	cmd := sys.Subcommand("may CLIENT OPERATION KEY [flags]", "Tests whether the access rules allow an operation", mayHelp, mayExample, m.run)
 	flags := cmd.Flags()
 	flags.StringVar(&m.holder, "holder", "", "`client` that holds the lock to keep or release (default CLIENT)")
+	flags.BoolVar(&m.shared, "shared", false, "test the acquire of a shared lock")
+	flags.StringVar(&m.limit, "limit", "", "test an acquire with a limit of `N` holders")
 	flags.BoolVar(&m.json, "json", false, "print a JSON object")
 	flags.StringVar(&m.admin.address, "address", "", addressUsage)
 	flags.StringVarP(&m.config, "config", "c", "", "configuration `file` to take the rules from, instead of a running node")
@@ -53,8 +57,8 @@ type may struct {
 	sys             *cli.System
 	admin           *adminClient
 	config, adapter string
-	holder          string
-	json            bool
+	holder, limit   string
+	shared, json    bool
 }
 
 func (m *may) run(ctx context.Context, args []string) error {
@@ -87,8 +91,16 @@ func (m *may) parseQuery(args []string) (q adminapi.AccessQuery, err error) {
 		return q, cli.UsageErrorf("--address and --config cannot be combined; test either a running node or a file")
 	case m.config == "" && m.adapter != "":
 		return q, cli.UsageErrorf("--adapter requires --config")
+	case m.shared && m.limit != "":
+		return q, cli.UsageErrorf("--shared and --limit contradict each other: --shared allows any number of holders")
 	}
-	q = adminapi.AccessQuery{Identity: args[0], Op: args[1]}
+	q = adminapi.AccessQuery{Identity: args[0], Op: args[1], Limit: m.limit}
+	if q.Op == "acquire_shared" { // The rules use this word.
+		q.Op, q.Limit = "acquire", cmp.Or(q.Limit, "*")
+	}
+	if m.shared {
+		q.Limit = "*"
+	}
 	if m.holder != "" {
 		q.Holder = &m.holder
 	}
@@ -104,6 +116,9 @@ func (m *may) evaluate(ctx context.Context, q adminapi.AccessQuery) (*adminapi.A
 	if q.Holder != nil {
 		query.Set("holder", *q.Holder)
 	}
+	if q.Limit != "" {
+		query.Set("limit", q.Limit)
+	}
 	answer := new(adminapi.AccessDecision)
 	return answer, m.admin.get(ctx, "/lock/may", query, answer)
 }
@@ -115,6 +130,11 @@ func mayText(m *adminapi.AccessDecision) string {
 		answer, may = "no", "may not"
 	}
 	action := m.Op + " " + cli.QuoteKey(m.Raw())
+	if m.Limit == "*" {
+		action += " as a shared lock"
+	} else if m.Limit != "" {
+		action += " with the limit " + m.Limit
+	}
 	if m.Holder != nil && *m.Holder != m.Identity {
 		action += ", which " + nameOrAnonymous(*m.Holder) + " holds"
 	}
