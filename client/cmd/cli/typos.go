@@ -30,6 +30,15 @@ func useDecimal(flag *pflag.Flag) {
 	}
 }
 
+// emptyAnnotation marks the flags of [WarnIfEmpty].
+const emptyAnnotation = "warn-if-empty"
+
+// WarnIfEmpty makes cmd warn if a flag is set to "". Use it for a flag that narrows what the command
+// does, because an unset variable in a script would widen it.
+func WarnIfEmpty(cmd *cobra.Command, flag string) {
+	cmd.Flags().Lookup(flag).Annotations = map[string][]string{emptyAnnotation: {}}
+}
+
 // warnOfTypos warns of arguments and flags that are valid, but probably not what the user meant.
 // The command's usage line tells which arguments are keys or prefixes.
 func (s *System) warnOfTypos(cmd *cobra.Command, args []string) {
@@ -57,6 +66,9 @@ func (s *System) warnOfFlag(cmd *cobra.Command, flag *pflag.Flag) {
 	}
 	if name, _ := pflag.UnquoteUsage(flag); name == "KEY" {
 		s.warnOfKeys("key", typo.InKey, values...)
+	}
+	if _, marked := flag.Annotations[emptyAnnotation]; marked && flag.Value.String() == "" {
+		s.PrintStderr(fmt.Sprintf("warning: --%s is empty, so it is ignored; give it a value, or leave it out", flag.Name))
 	}
 	// An unset variable in a script leaves a flag without its value, so it takes the next flag.
 	for _, value := range values {

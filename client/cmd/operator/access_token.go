@@ -63,7 +63,7 @@ func (e *expiryValue) String() string {
 }
 
 // durationLike matches text that is meant as a duration and not as a date.
-var durationLike = regexp.MustCompile(`^[0-9]{1,3}([.,][0-9]+)?([a-zA-Z]{1,6}[0-9]*)*$`)
+var durationLike = regexp.MustCompile(`^[0-9]{1,3}([.,][0-9]+)?([a-zA-Z]{1,6}[0-9]*)+$`)
 
 // Set parses a date, a time or a duration. A duration of a day or more is rounded up to midnight
 // UTC.

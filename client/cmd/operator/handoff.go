@@ -31,6 +31,7 @@ func newHandoff(sys *cli.System, caddy *Caddy) *cobra.Command {
 	cmd := sys.Subcommand("handoff [flags]", "Makes another node of the cluster active", handoffHelp, handoffExample, h.run)
 	flags := cmd.Flags()
 	flags.StringVar(&h.to, "to", "", "the node to make active, as `host:port` from peers (default the best standby)")
+	cli.WarnIfEmpty(cmd, "to")
 	flags.Var(&cli.DurationValue{Value: &h.holdOff, Minimum: time.Millisecond}, "for", "how long to suspend failback to the node that hands off")
 	h.admin = addAdminFlags(cmd, sys, caddy)
 	return cmd

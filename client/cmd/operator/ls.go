@@ -40,6 +40,7 @@ func newList(sys *cli.System, caddy *Caddy) *cobra.Command {
 	cmd := sys.Subcommand("ls [PREFIX] [flags]", "Lists keys that are held or waited for", listHelp, listExample, l.run)
 	cmd.Flags().BoolVar(&l.waiting, "waiting", false, "only keys with waiters")
 	cmd.Flags().StringVar(&l.holder, "holder", "", "only keys held by the client `NAME`: its identity, name, ID or address")
+	cli.WarnIfEmpty(cmd, "holder")
 	cmd.Flags().IntVar(&l.limit, "limit", l.limit, "maximum number of keys")
 	cmd.Flags().BoolVar(&l.json, "json", false, "print a JSON object for each key, in no order")
 	l.admin = addAdminFlags(cmd, sys, caddy)

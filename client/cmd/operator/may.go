@@ -43,6 +43,7 @@ func newMay(sys *cli.System, caddy *Caddy) *cobra.Command {
 	cmd := sys.Subcommand("may CLIENT OPERATION KEY [flags]", "Tests whether the access rules allow an operation", mayHelp, mayExample, m.run)
 	flags := cmd.Flags()
 	flags.StringVar(&m.holder, "holder", "", "`client` that holds the lock to keep or release (default CLIENT)")
+	cli.WarnIfEmpty(cmd, "holder")
 	flags.BoolVar(&m.shared, "shared", false, "test the acquire of a shared lock")
 	flags.StringVar(&m.limit, "limit", "", "test an acquire with a limit of `N` holders")
 	flags.BoolVar(&m.json, "json", false, "print a JSON object")

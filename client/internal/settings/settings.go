@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -31,7 +32,7 @@ type Source struct {
 	// Flags holds the values of the flags that the user set, by name. It is nil in a program
 	// without flags, whose errors then name the variables.
 	Flags map[string]string
-	// Warn reports a secret that other users can read.
+	// Warn reports a secret that other users can read, or a file with several tokens.
 	Warn func(message string)
 	// Command is the command line's name in errors, such as "caddylock".
 	Command string
@@ -118,8 +119,13 @@ func (s Source) ReadAccessToken(file string) (string, error) {
 	case err != nil:
 		return "", fmt.Errorf("reading the access token: %w", err)
 	}
+	if len(tokenLine.FindAll(text, 2)) > 1 {
+		s.Warn(fmt.Sprintf("%s sets %s more than once, and only the first line counts; remove the others", file, AccessTokenVariable))
+	}
 	return s.parseAccessToken(string(text), file)
 }
+
+var tokenLine = regexp.MustCompile(`(?m)^(export )?` + AccessTokenVariable + `=`)
 
 func (s Source) parseAccessToken(text, from string) (string, error) {
 	token := input.Token(AccessTokenVariable, text)

@@ -20,7 +20,8 @@ func TestDurationAcceptsCommonForms(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"30": "it needs a unit: write 30s for seconds", "1.5": "write 1.5s for seconds", "1m30": "30 needs a unit: write 30s for seconds", "0.0": "0.0 needs a unit",
+		"30": "it needs a unit: write 30s for seconds", "1.5": "write 1.5s for seconds", "1m30": "30 needs a unit: write 1m30s", "1d 2h30": "write 1d 2h30m", "1 hour 30": "write 1 hour 30m",
+		"01:30:00": "it has colons", "0.0": "0.0 needs a unit",
 		"": "expected a duration, such as 10s or 1m30s", "soon": "expected a duration", "1.2.3s": `"1.2.3" is not a number`, ".s": `"." is not a number`,
 		"-": "expected a duration", "+": "expected a duration", "inf": "expected a duration", "1" + strings.Repeat("1s", maxDurationText/2): "expected a duration",
 		"29": "it needs a unit", "1 30s": "1 needs a unit", "999999999.5h": "it is too long",

@@ -1,6 +1,7 @@
 package input
 
 import (
+	"strings"
 	"testing"
 	"unicode/utf16"
 )
@@ -25,5 +26,21 @@ func TestValueExtractsSecret(t *testing.T) {
 		if got := Value("LOCK_X", text); got != text {
 			t.Errorf("Value(%q) = %q, want it unchanged", text, got)
 		}
+	}
+}
+
+func TestTokenDropsComments(t *testing.T) {
+	t.Parallel()
+	const token = "SBQMZ3#UVYEPNKMZ5O2J4YTI4A"
+	for _, format := range []string{
+		"T", "# why\nT\n", "\ufeff#why\r\n\r\nT\r\n#OLD\r\n", "# why\rT\r", "T # why", "'T'\t#why", "// why\n; why\nT", "LOCK_X=T # why", "#LOCK_X=OLD\nLOCK_X=\"T\" # it's new",
+	} {
+		text := strings.Replace(format, "T", token, 1)
+		if got := Token("LOCK_X", text); got != token {
+			t.Errorf("Token(%q) = %q, want the token", text, got)
+		}
+	}
+	if got := Token("LOCK_X", "#"+token+"\n"); got != "#"+token {
+		t.Errorf("a token that begins with # became %q", got)
 	}
 }

@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+)
+
+func TestArgumentsThatLookLikeMistakesGetWarnings(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ use, args, want string }{
+		{"do KEY TOKEN [flags]", "deploy/prod a? --to x", ""},
+		{"do KEY [flags] -- COMMAND [ARG...]", "db -- ls *", ""},
+		{"do KEY [flags]", "“db”", `the key "“db”" is used as it is: it contains the character “ (U+201C)`},
+		{"do KEY... [flags]", "a b c?", `the key "c?"`},
+		{"do [PREFIX] [flags]", "jobs/*", "'*' is not a wildcard; write only the start of the keys"},
+		{"do [KEY] [flags]", "--and a --and b,c", `the key "b,c"`},
+		{"do [flags]", "--to --and", "--to took --and as its value"},
+		{"do [flags]", "--to=", "--to is empty, so it is ignored"},
+	} {
+		stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		sys, root := NewSystem("caddylock"), &cobra.Command{Use: "caddylock"}
+		sys.Stderr = stderr
+		cmd := sys.Subcommand(c.use, "", "", "", func(context.Context, []string) error { return nil })
+		cmd.Flags().StringArray("and", nil, "another `KEY`")
+		cmd.Flags().String("to", "", "a node")
+		WarnIfEmpty(cmd, "to")
+		sys.SetUp(root, cmd)
+		root.SetArgs(strings.Fields("do " + c.args))
+		err = root.Execute()
+		_ = stderr.Close()
+		got, _ := os.ReadFile(stderr.Name())
+		if err != nil || !strings.Contains(string(got), c.want) || c.want == "" && len(got) > 0 {
+			t.Errorf("%s with %s: got %q (%v), want %q", c.use, c.args, got, err, c.want)
+		}
+	}
+}
