@@ -75,9 +75,10 @@ func TestRuleCredentialAndQuotaErrors(t *testing.T) {
 func TestJSONQuotasAreValidated(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		`{"max_keys": -1}`:    "access client 'a' has the quota max_keys -1; write a value above 0, or leave it out for no limit",
-		`{"max_lease": 30}`:   `access client 'a' has the quota max_lease 30ns; write a duration with its unit, such as "1h"`,
-		`{"max_lease": "1m"}`: "",
+		`{"max_keys": -1}`:      "access client 'a' has the quota max_keys -1; write a value above 0, or leave it out for no limit",
+		`{"max_lease": 30}`:     `access.clients[0].max_lease is 30: a number without a unit means nanoseconds; write "30s" for seconds`,
+		`{"max_lease": "30ns"}`: `access client 'a' has the quota max_lease 30ns; write a duration with its unit, such as "1h"`,
+		`{"max_lease": "1m"}`:   "",
 	} {
 		fields := strings.Trim(text, "{}")
 		err := validate([]byte(`{"apps": {"lock": {"access": {"clients": [{"name": "a", "token_sha256": ["` + hashOf(nil) + `"], "allow": {"acquire": ["*"]}, ` + fields + `}]}}}}`))
