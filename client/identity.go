@@ -38,6 +38,13 @@ func WithName(name string) Option {
 // unique.
 func (c *Client) Name() string { return wire.ClientName(c.identity.Load().id) }
 
+// ChildEnv returns an entry for the environment of a child process that this program waits for while
+// it holds a lock. If the child then waits for a lock, the server knows that this client does too, and
+// can report a deadlock.
+func (c *Client) ChildEnv() string {
+	return wire.ParentsVariable + "=" + wire.Lineage(c.identity.Load().id)
+}
+
 func programName() string {
 	if len(os.Args) == 0 {
 		return ""
@@ -56,12 +63,14 @@ type identity struct {
 }
 
 // newIdentity returns an ID made of the name, the host and 128 random bits. Copies of a process may
-// draw the same random bytes, so the bits also depend on the time and the process ID.
+// draw the same random bytes, so the bits also depend on the time and the process ID. Under a parent
+// that holds a lock, some of them give way to the parent's mark.
 func newIdentity(name string) *identity {
 	// The text of a time has the wall clock and the monotonic clock, in nanoseconds.
 	random := sha256.Sum256(fmt.Append(nil, rand.Text(), time.Now(), os.Getpid()))
 	host, _ := os.Hostname() // an ID is valid without a host
-	return &identity{id: wire.ClientID(name, host, base64.RawURLEncoding.EncodeToString(random[:16]))}
+	text := wire.WithParents(base64.RawURLEncoding.EncodeToString(random[:16]), os.Getenv(wire.ParentsVariable))
+	return &identity{id: wire.ClientID(name, host, text)}
 }
 
 // newAcquireTag returns the tag for an acquire that begins now. With a counter, copies of a process

@@ -76,6 +76,7 @@ func holderBytes(key []byte, shared bool) int {
 // or the limit that was reached. inUse says that the key is free but still in the node's quota.
 func (t *Table) takeKey(owner *Owner, key []byte, limit Limit, inUse bool) Refusal {
 	if limit.Shared() && !t.shareFits(key) {
+		t.shortages().NoMemory(true)
 		return TooManyKeys
 	}
 	if t.limits.Counted && !owner.account().TakeKey(holderBytes(key, limit.Shared()), inUse) {

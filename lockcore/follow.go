@@ -34,6 +34,7 @@ func (t *Table) restoreHolder(now Instant, l *lock, h *Held) *lock {
 	t.forceKey(l, h)
 	holder := t.addHolder(l, h.Owner, h.Tag, h.Token, h.Limit, now.Add(h.Left))
 	holder.lease, holder.granted = h.Lease, t.ageTime(now)-Instant(h.Age)
+	t.noteGrant(holder)
 	return holder
 }
 
@@ -116,12 +117,15 @@ func (t *Table) useKey(key []byte) *lock {
 
 // Clear empties the table, for example before it loads a snapshot.
 func (t *Table) Clear() {
-	limits := t.limits
+	limits, monitored := t.limits, t.monitored
 	t.returnAll()
 	if t.limits.Memory != nil {
 		t.limits.Memory.Use(-int(t.lockMemory), -int(t.waiterMemory))
 	}
 	*t = *NewTable(t.tokens, t.quota, limits)
+	for _, m := range monitored {
+		t.monitored = append(t.monitored, monitoredKey{key: m.key})
+	}
 }
 
 // Promote prepares a standby's table for commands. Every waiter gets a grace period to reconnect, and

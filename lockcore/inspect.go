@@ -194,3 +194,30 @@ func (t *Table) Contended(now Instant, from int, visit func(*Seen)) (next int) {
 	}
 	return last
 }
+
+// pagesPerBatch is how many pages one call of HeldBy reads.
+const pagesPerBatch = 16
+
+// HeldBy visits the key of each holder whose owner is wanted, for a batch of holders. Start with from = 0
+// and continue with next until it is -1. It reads only the pages that have such an owner.
+func (t *Table) HeldBy(from int, wants func(*Owner) bool, visit func(key []byte)) (next int) {
+	s := &t.locks.slab
+	for next = from; next < min(from+pagesPerBatch, len(s.pages)); next++ {
+		var wanted [perPage]bool
+		for i, owner := range s.refs[next].owners {
+			wanted[i] = owner != nil && wants(owner)
+		}
+		if !slices.Contains(wanted[:], true) {
+			continue
+		}
+		for i := range perPage {
+			if l := &s.pages[next].locks[i]; l.exclusive() && wanted[l.owner] { // That includes the slots of shared holders.
+				visit(s.key(l))
+			}
+		}
+	}
+	if next >= len(s.pages) {
+		return -1
+	}
+	return next
+}

@@ -110,6 +110,7 @@ func (t *Table) waitersInLine(l *lock) int {
 // acquireNew grants a key that is not in the table.
 func (t *Table) acquireNew(now Instant, a *Acquire) {
 	if !t.lockFits(a.Key) {
+		t.shortages().NoMemory(true)
 		t.emit(refuse(a, TooManyKeys))
 		return
 	}
@@ -183,6 +184,7 @@ func (t *Table) grantTo(now Instant, l *lock, a *Acquire) {
 func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.Duration, limit Limit) *Effect {
 	holder := t.addHolder(l, owner, tag, t.tokens.Next(), limit, now.Add(lease))
 	holder.lease, holder.granted = lease, t.ageTime(now)
+	t.noteGrant(holder)
 	e := t.emitAbout(Granted, holder)
 	e.Tag, e.Lease, e.Term = tag, lease, lease
 	return e

@@ -134,3 +134,15 @@ func (t *Table) waiterFits() bool {
 }
 
 func (t *Table) waiterBytes() int { return t.waiters*WaiterBytes + len(t.queues)*queueBytes }
+
+type ignoredShortages struct{}
+
+func (ignoredShortages) NoMemory(bool) {}
+func (ignoredShortages) QueueFull()    {}
+
+func (t *Table) shortages() Shortages {
+	if t.limits.Shortages == nil {
+		return ignoredShortages{}
+	}
+	return t.limits.Shortages
+}

@@ -35,6 +35,16 @@ type Limits struct {
 	Accounts Accounts
 	// Counted turns on the per-identity accounting, which costs time.
 	Counted bool
+	// Shortages is told the cause of some refusals. It may be nil.
+	Shortages Shortages
+}
+
+// Shortages learns of the causes of TooManyKeys and TooManyWaiters that no [Quota] sees.
+type Shortages interface {
+	// NoMemory is called when [Memory] has no room for a lock, or else for a waiter.
+	NoMemory(forLock bool)
+	// QueueFull is called when a key has MaxWaiters.
+	QueueFull()
 }
 
 // Table is a set of locks. Every call takes the current instant, which must never decrease, and
@@ -97,6 +107,8 @@ type Table struct {
 
 	// lockMemory and waiterMemory are the amounts reported to Limits.Memory.
 	lockMemory, waiterMemory reservation
+
+	monitored []monitoredKey
 
 	effects []Effect
 }

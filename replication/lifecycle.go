@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/revocation"
 )
@@ -64,7 +65,9 @@ func (n *Node) Start(ctx context.Context, s Settings) error {
 	}
 	n.phase = running
 	n.sessions.IdentifyEarlyClients()
+	n.store.SyncLastGrants(ctx)
 	n.startEngine(ctx, restored)
+	n.started.Store(true)
 	n.env.StartLoop(n.runHousekeeping)
 	n.env.StartLoop(n.store.Run)
 	n.sessions.Start()
@@ -142,6 +145,10 @@ func (n *Node) housekeep() {
 	n.trail.Housekeep()
 	n.history.Housekeep()
 	n.sessions.Housekeep()
+	n.ledger.Reached.Set(quota.OpenFiles, n.turnedAwayByProcess())
+	n.ledger.LogReached(n.env.Wall(), n.env.Log())
+	n.shards.CollectGrants()
+	n.deadlocks.Housekeep(n.ledger.Waiters.Used() > 0 && n.Serving())
 }
 
 // BeginShutdown announces a planned stop without waiting. An active node begins to hand off.
@@ -193,6 +200,7 @@ const closeTime = 500 * time.Millisecond
 
 func (n *Node) finishShutdown(ctx context.Context) error {
 	n.sessions.RetryBuffered() // Apply the releases that waited for a handoff that failed.
+	defer n.saveLastGrants(ctx)
 	defer n.store.Journal.Close()
 	defer n.relaysIn.Close()
 	if mustSave := n.engine().Stop(); !mustSave {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/deadlock"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
@@ -40,6 +41,7 @@ type Node struct {
 	sessions   *session.Server
 	relaysOut  relay.Dialer
 	relaysIn   relay.Server
+	deadlocks  *deadlock.Watch
 
 	// current is the engine that runs. priority lasts as long as the node, and each quorum gets a new
 	// engine with the same parts.
@@ -50,6 +52,9 @@ type Node struct {
 	journalBudget journal.Budget
 	// turnedAwayEarly is Settings.TurnedAway.
 	turnedAwayEarly atomic.Pointer[func() uint64]
+
+	// started reports whether Start has restored the saved state.
+	started atomic.Bool
 
 	// notesMu orders the writes of the notes about a quorum.
 	notesMu sync.Mutex
@@ -75,6 +80,7 @@ func NewNodeIn(w World) *Node {
 	n.shards = shards.New(e, n.state, n.ledger)
 	n.history = history.New(e, n.shards, n.ledger)
 	n.reconciler = reconcile.New(e, n.shards, n.trail, n.hub)
+	n.deadlocks = &deadlock.Watch{Env: e, Shards: n.shards}
 	n.store = store.New(e, n.shards, log)
 	n.sessions = session.NewServer(session.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Trail: n.trail, Denials: n.denials,
@@ -117,12 +123,13 @@ func (n *Node) Serve(conn net.Conn) error {
 	return err
 }
 
-func (n *Node) turnedAway() uint64 {
-	count := n.sessions.Conns.TurnedAway()
+func (n *Node) turnedAway() uint64 { return n.sessions.Conns.TurnedAway() + n.turnedAwayByProcess() }
+
+func (n *Node) turnedAwayByProcess() uint64 {
 	if early := *n.turnedAwayEarly.Load(); early != nil {
-		count += early()
+		return early()
 	}
-	return count
+	return 0
 }
 
 // observers passes the shards' decisions to the parts that follow them.

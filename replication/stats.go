@@ -33,6 +33,14 @@ type Stats struct {
 	// Connections counts the open client connections.
 	Connections int
 	Memory      MemoryUse
+
+	// Limits has every limit with its rejections so far.
+	Limits []ReachedLimit
+	// Deadlocks has the possible deadlocks, the oldest first. Only the active node finds them. The
+	// caller must not change it.
+	Deadlocks []Deadlock
+	// Monitored has the keys of [Options.Monitor].
+	Monitored []MonitoredKey
 }
 
 // Stats returns the current statistics. It visits every key with waiters.
@@ -44,6 +52,7 @@ func (n *Node) Stats() Stats {
 		BytesIn: traffic.BytesIn, BytesOut: traffic.BytesOut, Overflows: traffic.Overflows,
 		Held: tables.Held, Waiting: tables.Waiting, Contended: tables.Contended, LongestWait: tables.LongestWait,
 		Holders: tables.Holders, Connections: n.sessions.Conns.Count(), Memory: n.Memory(),
+		Limits: n.ledger.ReachedLimits(n.env.Wall()), Deadlocks: n.deadlocks.Circles(), Monitored: n.monitoredKeys(),
 	}
 	for reason, count := range tables.Refused {
 		if count > 0 {

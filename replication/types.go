@@ -4,6 +4,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/deadlock"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/events"
 	"github.com/caddylock/caddylock/replication/internal/quota"
@@ -17,6 +18,7 @@ import (
 type (
 	Options   = config.Options
 	Cluster   = config.Cluster
+	Monitor   = config.Monitor
 	Storage   = store.Storage
 	Certified = session.Certified
 	Chained   = session.Chained
@@ -71,6 +73,9 @@ type (
 	Waiter         = shards.Waiter
 	Listing        = shards.Listing
 	KeyFilter      = shards.KeyFilter
+	OwnerFilter    = shards.OwnerFilter
+	Deadlock       = deadlock.Circle
+	BlockedWait    = deadlock.Wait
 	Directory      = shards.Directory
 	DirectoryEntry = shards.DirectoryEntry
 	Tally          = shards.Tally
@@ -123,6 +128,7 @@ type (
 	Usage        = quota.Usage
 	Allowance    = quota.Allowance
 	Bound        = quota.Bound
+	ReachedLimit = quota.ReachedLimit
 )
 
 // The reasons for a denial.

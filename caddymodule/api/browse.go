@@ -2,6 +2,7 @@ package api
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
@@ -43,6 +44,9 @@ func serveBrowse(v *view, w http.ResponseWriter, r *http.Request) error {
 	l, err := parseListing(r, maxDirectorySize, "delimiter")
 	if err != nil {
 		return err
+	}
+	if holder, ok := l.Holder.(namedHolder); ok {
+		l.Holder = searchedHolder(strings.ToLower(string(holder)))
 	}
 	found, err := node.Browse(r.Context(), v.restrict(l), r.URL.Query().Get("delimiter"))
 	if err != nil {

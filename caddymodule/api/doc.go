@@ -15,8 +15,8 @@
 //	DELETE /keys/{key}?token=        force-releases the lock that has this token
 //	DELETE /keys/{key}?through=      force-releases the key's locks up to this token
 //
-// With holder=, /keys and /browse select the keys of one holder: an identity, a client's ID, name or
-// host, or an address with or without its port.
+// With holder=, /keys selects the keys of a client by its identity, ID, name or address. /browse is for
+// people, and so takes any part of these, in any case.
 //
 // The [Handler] does not depend on Caddy. The admin endpoint and the status page each mount one.
 // Clients can decode responses into the types of this package.

@@ -1,8 +1,12 @@
 package api
 
 import (
+	"cmp"
+	"strings"
+
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -39,4 +43,24 @@ func (v *view) addHolds(lock *adminapi.Lock, after uint64, limit int) {
 	for i := range page.Locks {
 		lock.Holds[i] = *lockOf(&page.Locks[i]).Hold
 	}
+}
+
+// namedHolder selects the clients that have this identity, ID, name or address.
+type namedHolder string
+
+// Selects implements [replication.OwnerFilter].
+func (text namedHolder) Selects(client *lockcore.Owner) bool {
+	o := ownerOf(*client)
+	return o.Is(string(text)) || o.HasName(string(text))
+}
+
+// searchedHolder selects the clients whose identity, name or address contains this lower-case text. An
+// ID must be whole unless it has no name, because its random part would match short texts by chance.
+type searchedHolder string
+
+// Selects implements [replication.OwnerFilter].
+func (text searchedHolder) Selects(client *lockcore.Owner) bool {
+	o := ownerOf(*client)
+	shown := strings.Join([]string{o.Identity, cmp.Or(o.ClientName, o.Client), wire.DisplayName(o.ClientName), o.Address}, "\n")
+	return strings.Contains(strings.ToLower(shown), string(text)) || strings.EqualFold(o.Client, string(text))
 }

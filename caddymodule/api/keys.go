@@ -47,7 +47,7 @@ func serveKeys(v *view, w http.ResponseWriter, r *http.Request) error {
 
 // parseListing returns the selection in the query. more lists further allowed parameters.
 func parseListing(r *http.Request, maxLimit int, more ...string) (l replication.Listing, err error) {
-	p, err := parseParameters(r, append([]string{"prefix", "after", "limit", "held", "waiting"}, more...)...)
+	p, err := parseParameters(r, append([]string{"prefix", "after", "limit", "held", "waiting", "holder"}, more...)...)
 	if err != nil {
 		return l, err
 	}
@@ -56,6 +56,9 @@ func parseListing(r *http.Request, maxLimit int, more ...string) (l replication.
 		return l, errorf(http.StatusBadRequest, "invalid after %q; use the value from the previous page", p.Get("after"))
 	}
 	l.Prefix, l.After = p.Get("prefix"), string(after)
+	if holder := p.Get("holder"); holder != "" {
+		l.Holder = namedHolder(holder)
+	}
 	if l.Limit, err = p.number("limit", defaultPageSize, maxLimit); err != nil {
 		return l, err
 	}

@@ -40,6 +40,7 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 			Keys: stats.Memory.Keys, KeysLimitedBy: string(stats.Memory.KeysBound),
 		},
 		NearLimits: v.nearLimits(), TokenEnds: v.tokenExpiries(time.Now()), Operator: v.describeOperator(),
+		LimitsReached: limitsReached(stats.Limits, time.Now()), Deadlocks: v.deadlocks(stats.Deadlocks), Monitored: v.monitored(stats.Monitored, time.Now()),
 		Guesser:      v.guesser(&stats),
 		StorageError: status.StorageError, Journal: journalOf(status.Journal), Doubt: DoubtOf(status.Doubt),
 		Replication: status.Replication, Switching: status.Switching, Quorum: quorumOf(status.Quorum),

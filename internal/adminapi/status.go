@@ -40,7 +40,7 @@ type Status struct {
 	// Deadlocks lists up to 20 possible deadlocks, the oldest first. Only the active node finds them.
 	// One is listed only if the operator may see all its keys.
 	Deadlocks []Deadlock `json:"deadlocks"`
-	// Monitored lists the keys of the option monitor_keys that the operator may see.
+	// Monitored lists the keys of the option monitor that the operator may see.
 	Monitored []MonitoredKey `json:"monitored"`
 	// TokenEnds lists the access tokens that have expired or expire within two weeks.
 	TokenEnds []TokenExpiry `json:"access_token_ends"`
@@ -113,7 +113,7 @@ type Limits struct {
 	MaxConnections   int     `json:"max_connections"`
 	MaxKeyBytes      int     `json:"max_key_bytes"`
 	// Memory is the budget in bytes for keys, waiters and connections, or 0 for no limit.
-	// MemoryFrom is its source: "GOMEMLIMIT", "cgroup" or "machine".
+	// MemoryFrom is its source: "GOMEMLIMIT", "cgroup", "ulimit -v", "ulimit -d" or "machine".
 	Memory     int64  `json:"memory"`
 	MemoryFrom string `json:"memory_from"`
 	// Keys is the effective key limit. KeysLimitedBy is its source: "max_keys", "memory" or "memory

@@ -7,8 +7,8 @@ import "time"
 type Deadlock struct {
 	// Lasted is how long all waits and holds of the circle have existed together.
 	Lasted Seconds `json:"lasted"`
-	// Waits lists the circle in order. Each holder is the next waiter, or a process on the same host.
-	// The last holder leads back to the first waiter.
+	// Waits lists the circle in order. Each holder is the next waiter, its parent process, or a client
+	// with the same name and host. The last holder leads back to the first waiter.
 	Waits []BlockedWait `json:"waits"`
 }
 
@@ -37,4 +37,8 @@ type MonitoredKey struct {
 	// LastGrant is nil if the node knows of no grant since the time Since.
 	LastGrant *time.Time `json:"last_grant"`
 	Since     time.Time  `json:"since"`
+	// Interval is the longest expected time between two grants, if one is configured. Overdue reports
+	// whether more has passed since LastGrant, or else since Since.
+	Interval Seconds `json:"interval,omitempty"`
+	Overdue  bool    `json:"overdue"`
 }

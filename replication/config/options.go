@@ -58,6 +58,8 @@ type Options struct {
 	Access *access.Rules
 	// Revoked lists the revoked client certificates. It may be nil.
 	Revoked *revocation.Lists
+	// Monitor names the keys whose last grant is remembered. It may be nil.
+	Monitor *Monitor
 
 	// Sync delays each reply until every standby in sync has acknowledged the change.
 	Sync bool
@@ -171,6 +173,9 @@ func (o Options) Validate() error {
 		}
 	}
 	if err := o.validateModes(); err != nil {
+		return err
+	}
+	if err := o.Monitor.validate(o.MaxKeyBytes); err != nil {
 		return err
 	}
 	if o.Memory < 0 {

@@ -3,6 +3,7 @@ package limits
 import (
 	"math"
 	"runtime/debug"
+	"sync"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"go.uber.org/zap"
@@ -14,7 +15,7 @@ import (
 // Memory is the process's memory limit. The zero value means no limit.
 type Memory struct {
 	Bytes int64
-	// Source is "GOMEMLIMIT", "cgroup" or "machine".
+	// Source is "GOMEMLIMIT", "cgroup", "ulimit -v", "ulimit -d" or "machine".
 	Source string
 }
 
@@ -31,11 +32,20 @@ func ReadMemory() Memory {
 			lowest = Memory{int64(bytes), source.from}
 		}
 	}
+	for _, rlimit := range rlimits() {
+		if rlimit.Bytes <= lowest.Bytes {
+			lowest = rlimit
+			debug.SetMemoryLimit(lowest.Bytes) // Caddy does so only for the other limits.
+		}
+	}
 	if lowest.Bytes == math.MaxInt64 {
 		return Memory{}
 	}
 	return lowest
 }
+
+// rlimits is read once, so that a reload of a full server does not change its budget.
+var rlimits = sync.OnceValue(readRlimits)
 
 // baselineBytes is roughly the memory that Caddy and the replication log use without clients.
 const baselineBytes = 64 << 20

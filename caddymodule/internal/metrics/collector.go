@@ -34,6 +34,7 @@ func (c Collector) Collect(out chan<- prometheus.Metric) {
 	s := sink(out)
 	s.decisions(&stats)
 	s.load(&stats)
+	s.monitored(stats.Monitored)
 	s.identities(node.Usages())
 	s.cluster(&status)
 	s.transitions(&status.Moves)
@@ -102,6 +103,20 @@ func (s sink) load(stats *replication.Stats) {
 	s.count(metricOverflows, stats.Overflows)
 	s.count(metricWrongTokens, stats.WrongTokens)
 	s.count(metricGuessers, stats.WrongTokenCuts)
+	s.gauge(metricDeadlocks, float64(len(stats.Deadlocks)))
+	for _, l := range stats.Limits {
+		s.count(metricLimits, l.Refused, l.Name)
+	}
+}
+
+func (s sink) monitored(keys []replication.MonitoredKey) {
+	for _, k := range keys {
+		s.gauge(metricLastGrant, float64(max(0, k.LastGrant.UnixMilli()))/1000, k.Key)
+		s.gauge(metricMonitoredSince, float64(k.Since.UnixMilli())/1000, k.Key)
+		if k.Interval > 0 {
+			s.gauge(metricGrantInterval, k.Interval.Seconds(), k.Key)
+		}
+	}
 }
 
 // maxIdentities limits the identities that have their own series.

@@ -19,6 +19,12 @@ var (
 	metricHolders     = describe("holders", "Holders of all keys now. A shared key has several, and each counts against max_keys.")
 	metricWaiting     = describe("waiting_acquires", "Acquires waiting now. A standby counts only acquires from named clients.")
 	metricLongestWait = describe("longest_wait_seconds", "Age of the oldest waiting acquire.")
+	metricDeadlocks   = describe("possible_deadlocks", "Circles of clients that have waited for each other for some seconds. Only the active node finds them.")
+	metricLimits      = describe("limit_refusals_total", "Requests and connections rejected at a limit, by limit.", "limit")
+
+	metricLastGrant      = describe("last_grant_timestamp_seconds", "Unix time of the last grant of a monitored key by any node, or 0 if it was never granted.", "key")
+	metricMonitoredSince = describe("monitored_since_timestamp_seconds", "Unix time at which the monitoring of a key began.", "key")
+	metricGrantInterval  = describe("grant_interval_seconds", "Longest expected time between two grants of a monitored key, if one is configured.", "key")
 
 	metricStorage     = describe("storage_writable", "Whether the last write to Caddy's storage succeeded. If not, only the journal keeps the locks when the last node stops.")
 	metricConnections = describe("connections", "Client connections open now.")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/supervisor"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 const (
@@ -177,6 +179,7 @@ func (r *run) runLocked(locks *client.Client, lock *client.MultiLock, keys []str
 	if !r.passSecrets {
 		environ = withoutSecrets(environ)
 	}
+	environ = append(slices.DeleteFunc(slices.Clone(environ), sets(wire.ParentsVariable)), locks.ChildEnv())
 	command := &supervisor.Command{
 		Path: path, Args: argv, Environ: withLocks(environ, inOrder(lock, keys)),
 		Grace: r.grace, AtMost: r.atMost, Signals: r.signals, System: r.sys, Log: r.connection.logger(),

@@ -84,7 +84,7 @@ func (f *forceRelease) locksOf(ctx context.Context, prefix string) (locks []admi
 // withoutNamesakes drops the locks that match only by a client's own name, unless holder clearly
 // means that name. Any program can be called like an identity.
 func withoutNamesakes(locks []adminapi.Lock, holder string) ([]adminapi.Lock, error) {
-	owned := slices.DeleteFunc(slices.Clone(locks), func(l adminapi.Lock) bool { return !isOwner(&l.Holder, holder) })
+	owned := slices.DeleteFunc(slices.Clone(locks), func(l adminapi.Lock) bool { return !l.Holder.Is(holder) })
 	switch {
 	case len(owned) > 0:
 		return owned, nil

@@ -94,6 +94,14 @@ func kindText(s adminapi.Sharing) string {
 	return printable(cmp.Or(s.Kind, adminapi.KindExclusive))
 }
 
+// leftText formats the rest of a lease as one field, and marks a lock whose holder is done.
+func leftText(h *adminapi.Hold) string {
+	if h.Finished {
+		return formatDuration(h.LeaseLeft) + "(done)"
+	}
+	return formatDuration(h.LeaseLeft)
+}
+
 func isShared(s adminapi.Sharing) bool { return kindText(s) != adminapi.KindExclusive }
 
 // atLeast returns the prefix for a count that may be a lower bound.

@@ -3,10 +3,8 @@ package operator
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
@@ -41,28 +39,13 @@ func (a *adminClient) fetchRemainingHolds(ctx context.Context, l *adminapi.Lock)
 	return nil
 }
 
-// isOwner reports whether text is the client's identity, its ID, or its address with or without the
-// port.
-func isOwner(o *adminapi.Owner, text string) bool {
-	host, _, _ := net.SplitHostPort(o.Address)
-	return text != "" && slices.Contains([]string{o.Identity, o.Client, o.Address, host}, text)
-}
-
-// hasName reports whether text is the name that the client chose, as name@host, name@ or name. The
-// text may have the identity and the quotes that clientLabel adds.
-func hasName(o *adminapi.Owner, text string) bool {
-	text = strings.Trim(strings.TrimPrefix(text, o.Identity+":"), `"`)
-	name, _, _ := strings.Cut(o.ClientName, "@")
-	return name != "" && slices.Contains([]string{o.ClientName, name + "@", name}, text)
-}
-
 // holderTable lists up to limit of a key's holders, and says how many are left out.
 func (s *screen) holderTable(l *adminapi.Lock, limit int) string {
 	holds := holdsOf(l)
 	shown := holds[:min(len(holds), limit)]
 	rows := [][]cell{cells("TOKEN", "HOLDER", "KIND", "HELD", "LEFT")}
 	for _, h := range shown {
-		rows = append(rows, cells(wire.FormatToken(h.Token), ownerText(&h.Holder), kindText(h.Sharing), formatDuration(h.HeldFor), formatDuration(h.LeaseLeft)))
+		rows = append(rows, cells(wire.FormatToken(h.Token), ownerText(&h.Holder), kindText(h.Sharing), formatDuration(h.HeldFor), leftText(&h)))
 	}
 	text := s.clientTable(rows, func(i int) *adminapi.Owner { return &shown[i].Holder })
 	if len(shown) < len(holds) || l.HoldList != nil && l.MoreHolds {

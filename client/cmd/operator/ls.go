@@ -25,6 +25,7 @@ as described in "caddylock query --help".
 
 A key with several holders has a row for each of the first ten, or for each that
 matches --holder. A name in quotes is the client's own choice, and is not verified.
+A lock marked "done" belongs to a job that has ended, and waits out its --at-least.
 
 It uses one node's admin endpoint. A standby may lag by a few milliseconds.
 
@@ -100,13 +101,16 @@ func (l *list) run(ctx context.Context, args []string) error {
 // ended the listing.
 func (l *list) pages(ctx context.Context, query url.Values, visit func(adminapi.Source, []adminapi.Lock) error) (more bool, err error) {
 	size := pageSize
+	if l.holder != "" {
+		query.Set("holder", l.holder)
+	}
 	for left := l.limit; left > 0; {
 		if l.holder == "" {
 			size = min(left, pageSize)
 		}
 		query.Set("limit", strconv.Itoa(size))
 		var page adminapi.Page
-		if err := l.admin.get(ctx, "/lock/keys", query, &page); err != nil {
+		if err := l.fetchPage(ctx, query, &page); err != nil {
 			return false, err
 		}
 		found, err := l.filterByHolder(ctx, page.Keys)
@@ -125,6 +129,16 @@ func (l *list) pages(ctx context.Context, query url.Values, visit func(adminapi.
 	return true, nil
 }
 
+// fetchPage removes the holder from the query if the server is of a release that cannot search by it.
+func (l *list) fetchPage(ctx context.Context, query url.Values, page *adminapi.Page) error {
+	err := l.admin.get(ctx, "/lock/keys", query, page)
+	if err != nil && cli.ExitCode(err) == cli.ExitUsage && query.Has("holder") {
+		query.Del("holder")
+		return l.fetchPage(ctx, query, page)
+	}
+	return err
+}
+
 // filterByHolder applies --holder. The results describe only that client's locks, so that a script
 // cannot pick up another holder's token.
 func (l *list) filterByHolder(ctx context.Context, keys []adminapi.Lock) (found []adminapi.Lock, err error) {
@@ -135,7 +149,7 @@ func (l *list) filterByHolder(ctx context.Context, keys []adminapi.Lock) (found 
 		if err := l.admin.fetchRemainingHolds(ctx, &key); err != nil {
 			return nil, err
 		}
-		holds := slices.DeleteFunc(holdsOf(&key), func(h adminapi.Hold) bool { return !isOwner(&h.Holder, l.holder) && !hasName(&h.Holder, l.holder) })
+		holds := slices.DeleteFunc(holdsOf(&key), func(h adminapi.Hold) bool { return !h.Holder.Is(l.holder) && !h.Holder.HasName(l.holder) })
 		if len(holds) == 0 {
 			continue
 		}
@@ -163,7 +177,7 @@ func lockRows(locks []adminapi.Lock) [][]cell {
 func keyRows(l *adminapi.Lock) (rows [][]cell) {
 	key, holds := cli.QuoteKey(l.Raw()), holdsOf(l)
 	for _, h := range holds {
-		rows = append(rows, cells(key, printable(holderName(&h.Holder)), formatDuration(h.HeldFor), formatDuration(h.LeaseLeft), kindText(h.Sharing), "", ""))
+		rows = append(rows, cells(key, printable(holderName(&h.Holder)), formatDuration(h.HeldFor), leftText(&h), kindText(h.Sharing), "", ""))
 	}
 	switch others := l.Holders - len(holds); {
 	case len(holds) == 0:

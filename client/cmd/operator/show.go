@@ -93,6 +93,9 @@ func describe(l *adminapi.Lock, incomplete bool) string {
 		}
 		fmt.Fprintf(&text, "since     %s (%s)\n", since, formatDuration(l.HeldFor))
 		fmt.Fprintf(&text, "lease     %s, of which %s is left\n", formatDuration(l.Lease), formatDuration(l.LeaseLeft))
+		if l.Finished {
+			text.WriteString("state     done; the lock only waits out its at-least time\n")
+		}
 		fmt.Fprintf(&text, "token     %d\n", l.Token)
 	}
 	if incomplete && l.Waiters == 0 {

@@ -102,6 +102,7 @@ func (s *status) render(ctx context.Context, screen *screen) (string, error) {
 	var denied adminapi.Denials
 	_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // Earlier releases lack this endpoint.
 	text := screen.warn(clusterAlert(&state)) + screen.wrap(overview(&state)) + screen.durabilityWarnings(&state) +
+		screen.deadlockWarnings(state.Deadlocks) + screen.overdueWarnings(state.Monitored) + screen.reachedWarnings(state.LimitsReached) +
 		screen.limitWarnings(state.NearLimits) + screen.tokenWarnings(state.TokenEnds, time.Now()) +
 		screen.denialWarnings(denied.Denials, time.Now()) + screen.warn(guesserWarning(&state, screen.program))
 	if len(state.Peers) > 0 {

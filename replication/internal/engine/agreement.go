@@ -27,6 +27,8 @@ type Agreement struct {
 // PeerAgreement is the comparison with one peer. It lasts as long as the link.
 type PeerAgreement struct {
 	Addr string
+	// SentGrants is the version of the last grants that the peer has been sent.
+	SentGrants uint64
 
 	secretDiffers bool
 	settings      map[string]string

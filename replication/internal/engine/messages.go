@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -23,6 +24,8 @@ type ControlMessage struct {
 	Stalled bool `json:"Stalled,omitempty"`
 	// Settings goes with the first heartbeat on a link, and the first after each change.
 	Settings map[string]string `json:"Settings,omitempty"`
+	// LastGrants does so too. It tells a node about the grants that it missed while it was away.
+	LastGrants shards.GrantList `json:"LastGrants,omitempty"`
 }
 
 // ModeMessage goes with every heartbeat.

@@ -29,6 +29,7 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.MergesJournals = msg.MergesSaved && c.startup.mergesJournals
 		msg.Doubt, msg.Stalled = c.Store.Doubts.Current(), c.fitness.Stalled
 		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
+		msg.LastGrants = c.Shards.LastGrants.Changes(&l.agreement.SentGrants)
 		msg.Abilities, msg.ModeMessage = c.abilities(), c.modeMessage()
 	}
 	l.QueueControl(msg)
@@ -134,6 +135,7 @@ func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
 		c.noteStartGeneration(l.Addr(), msg.StartGeneration)
 		c.Agreement.Heard(&l.agreement, msg.Heartbeat.SecretMark, msg.Settings)
+		c.Shards.LastGrants.Merge(msg.LastGrants)
 	}
 	if msg.Offer != nil {
 		c.transitions.offeredAt = c.Env.Now()

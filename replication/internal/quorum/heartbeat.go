@@ -84,6 +84,7 @@ func (e *Engine) sendHeartbeat(p *peerState, answers uint64) {
 	msg.Heartbeat, msg.ModeMessage, msg.Abilities = h, e.modeMessage(), engine.Abilities{ReadsShared: true}
 	msg.Doubt = e.Store.Doubts.Current()
 	msg.Settings = e.Agreement.UnsentSettings(&p.link.agreement)
+	msg.LastGrants = e.Shards.LastGrants.Changes(&p.link.agreement.SentGrants)
 	p.link.queueControl(msg)
 }
 
@@ -108,6 +109,7 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 		e.view.endedQuorum = own
 	}
 	e.Agreement.Heard(&p.link.agreement, h.SecretMark, msg.Settings)
+	e.Shards.LastGrants.Merge(msg.LastGrants)
 	e.handoffs.holdOffs.Hear(p.addr, h, e.now, p.addr == e.view.active && p.claimsActive())
 }
 

@@ -28,6 +28,7 @@ import (
 type Ledger struct {
 	Keys, Waiters Counter
 	Memory        Memory
+	Reached       Reached
 
 	mu    sync.Mutex
 	rules *access.Rules
@@ -117,13 +118,18 @@ func (l *Ledger) Check(actual map[string]Holdings) error {
 }
 
 // Counter counts keys or waiters over all shards, up to a limit.
-type Counter struct{ used, limit atomic.Int64 }
+type Counter struct {
+	used, limit atomic.Int64
+	// refused counts the failures of Take.
+	refused atomic.Uint64
+}
 
 // Take counts one more, unless the limit is reached.
 func (c *Counter) Take() bool {
 	for {
 		used := c.used.Load()
 		if used >= c.limit.Load() {
+			c.refused.Add(1)
 			return false
 		}
 		if c.used.CompareAndSwap(used, used+1) {

@@ -9,6 +9,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/session/outbox"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
@@ -92,7 +93,20 @@ func (c *Conn) notify(r *wire.Reply) {
 
 func (c *Conn) refuse(r *wire.Request, code wire.Code) {
 	c.server.counters.countRefusal(code)
+	c.noteLimit(r, code)
 	c.out.Add(&wire.Reply{Kind: wire.KindError, Tag: r.Tag, Op: r.Op, Code: code, Target: r.Target, Key: r.Key})
+}
+
+// noteLimit counts a refusal that a limit has caused.
+func (c *Conn) noteLimit(r *wire.Request, code wire.Code) {
+	switch o, reached := c.options(), &c.server.Ledger.Reached; {
+	case code == wire.CodeBadKey && len(r.Key) > o.MaxKeyBytes:
+		reached.Note(quota.MaxKeyBytes)
+	case code == wire.CodeBadLease && r.Lease > o.MaxLease:
+		reached.Note(quota.MaxLease)
+	case code == wire.CodeBadLease && c.exceedsLeaseQuota(r), code == wire.CodeTooManyConns:
+		reached.Note(quota.IdentityQuota)
+	}
 }
 
 func (c *Conn) redirect(r *wire.Request, addr string) {
@@ -116,6 +130,7 @@ func (c *Conn) fatalReply(text wire.Malformed) {
 func (c *Conn) Overflowed() {
 	if !c.aborted.Load() {
 		c.server.counters.overflows.Add(1)
+		c.server.Ledger.Reached.Note(quota.MaxOutbox)
 		c.server.Env.ClientLog().Warn("disconnected a client that does not read its replies", zap.String("event", "slow-reader"),
 			zap.String("identity", c.Owner().Identity), zap.String("client_addr", c.addr), logline.ClientName(c.Owner().Client))
 	}

@@ -30,12 +30,17 @@ func (c *Conn) checkLimits(r *wire.Request) wire.Code {
 	switch {
 	case r.Op == wire.OpAcquire && len(r.Key) > o.MaxKeyBytes: // A lock from before a reload can still be released.
 		return wire.CodeBadKey
-	case r.Lease > o.MaxLease, o.Access != nil && r.Lease > c.Owner().Account.(*quota.Account).MaxLease():
+	case r.Lease > o.MaxLease, o.Access != nil && c.exceedsLeaseQuota(r):
 		return wire.CodeBadLease
 	case r.Op == wire.OpCancel && c.client == nil:
 		return wire.CodeNeedHello
 	}
 	return ""
+}
+
+func (c *Conn) exceedsLeaseQuota(r *wire.Request) bool {
+	account, ok := c.Owner().Account.(*quota.Account)
+	return ok && r.Lease > account.MaxLease()
 }
 
 // tryAnswer decides, redirects or refuses a request. It returns false if the request has to wait.

@@ -65,6 +65,7 @@ type entry struct {
 type Registry struct {
 	env        *env.Env
 	memory     *quota.Memory
+	reached    *quota.Reached
 	turnedAway atomic.Uint64
 
 	mu sync.Mutex
@@ -86,8 +87,8 @@ type Registry struct {
 // rules, even above max_connections. A real client needs a moment to authenticate during a flood.
 const MinEvictable = 256
 
-func newRegistry(e *env.Env, memory *quota.Memory) *Registry {
-	return &Registry{env: e, memory: memory, byIdentity: make(map[string]*group), byNetwork: make(map[string]int)}
+func newRegistry(e *env.Env, l *quota.Ledger) *Registry {
+	return &Registry{env: e, memory: &l.Memory, reached: &l.Reached, byIdentity: make(map[string]*group), byNetwork: make(map[string]int)}
 }
 
 // add registers a pending connection. If the node is full, it returns another connection that the
@@ -98,6 +99,7 @@ func (r *Registry) add(e *entry) (evicted *Conn, err error) {
 	if r.empty != nil {
 		err = env.ErrStopped
 	} else if r.full(e) {
+		r.reached.Note(r.fullLimit())
 		evicted, err = r.evict()
 	}
 	if err != nil {
@@ -137,6 +139,14 @@ func (r *Registry) full(e *entry) bool {
 		return open >= limit
 	}
 	return r.evictable() >= max(MinEvictable, limit-r.admitted)
+}
+
+// fullLimit returns the limit that makes the node full.
+func (r *Registry) fullLimit() quota.Limit {
+	if r.memory.ConnFits() {
+		return quota.MaxConnections
+	}
+	return quota.OwnMemory
 }
 
 func (r *Registry) evictable() int { return r.pending.Len() + r.unauthorized.Len() }

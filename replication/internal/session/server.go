@@ -60,7 +60,7 @@ type Server struct {
 // NewServer returns a server that has not started.
 func NewServer(p Parts) *Server {
 	return &Server{
-		Parts: p, Conns: newRegistry(p.Env, &p.Ledger.Memory), started: make(chan struct{}),
+		Parts: p, Conns: newRegistry(p.Env, p.Ledger), started: make(chan struct{}),
 		outboxes: outbox.Shared{Env: p.Env, Memory: &p.Ledger.Memory, Gate: &p.State.Gate, Journal: p.Journal},
 	}
 }

@@ -34,8 +34,11 @@ type DirectoryEntry struct {
 // A sorted index would slow down every grant. So Browse reads all keys, in short batches, and keeps
 // only one page in memory.
 func (set *Set) Browse(ctx context.Context, l Listing, delimiter string) (Directory, error) {
-	b := browser{listing: l, delimiter: []byte(delimiter)}
+	b := browser{listing: selection{Listing: l}, delimiter: []byte(delimiter)}
 	for i := range set.shards {
+		if !b.listing.enter(ctx, &set.shards[i]) {
+			continue
+		}
 		for cursor := lockcore.Place(0); cursor < lockcore.End; {
 			set.shards[i].read(func(t *lockcore.Table, at lockcore.Instant) { cursor = b.read(t, at, cursor) })
 			if err := ctx.Err(); err != nil {
@@ -52,7 +55,7 @@ func (set *Set) Browse(ctx context.Context, l Listing, delimiter string) (Direct
 
 // browser collects a page from keys that arrive in any order.
 type browser struct {
-	listing   Listing
+	listing   selection
 	delimiter []byte
 	// first holds the smallest names so far, sorted. A name that drops out can never return, so the
 	// counts of the remaining entries are complete.

@@ -105,6 +105,8 @@ type Listing struct {
 	Held, Waiting *bool
 	// May narrows the selection further, unless it is nil.
 	May KeyFilter
+	// Holder selects the keys that one of its clients holds, unless it is nil.
+	Holder OwnerFilter
 }
 
 // KeyFilter selects keys.
@@ -131,8 +133,12 @@ func (set *Set) List(ctx context.Context, l Listing) (locks []Lock, more bool, e
 		s.mu.Unlock()
 		first, cursor = s.index, afterPlace
 	}
+	sel := selection{Listing: l}
 	for i := first; i < Count; i, cursor = i+1, 0 {
 		s := &set.shards[i]
+		if !sel.enter(ctx, s) {
+			continue
+		}
 		collect := func(seen *lockcore.Seen) {
 			switch {
 			case i == first && string(seen.Key) <= l.After && s.Table.PlaceOf(seen.Key) == afterPlace:
@@ -144,7 +150,7 @@ func (set *Set) List(ctx context.Context, l Listing) (locks []Lock, more bool, e
 			}
 		}
 		for cursor < lockcore.End {
-			s.read(func(t *lockcore.Table, at lockcore.Instant) { cursor = t.Scan(at, cursor, l.matches, collect) })
+			s.read(func(t *lockcore.Table, at lockcore.Instant) { cursor = t.Scan(at, cursor, sel.matches, collect) })
 			if err := ctx.Err(); err != nil {
 				return nil, false, err
 			}
@@ -188,6 +194,21 @@ func (set *Set) visitContended(visit func(*lockcore.Seen)) {
 			s.read(func(t *lockcore.Table, at lockcore.Instant) { cursor = t.Contended(at, cursor, visit) })
 		}
 	}
+}
+
+// Stalls calls visit, under a shard's mutex, for the keys that [lockcore.Table.Stalls] finds. It returns
+// the sum of its work.
+func (set *Set) Stalls(minAge time.Duration, visit func(*lockcore.Stall)) (work int) {
+	var stall lockcore.Stall
+	for i := range set.shards {
+		for cursor, more := -1, true; more; more = cursor >= 0 {
+			set.shards[i].read(func(t *lockcore.Table, at lockcore.Instant) {
+				next, read := t.Stalls(at, cursor, minAge, &stall, visit)
+				cursor, work = next, work+read
+			})
+		}
+	}
+	return work
 }
 
 // The kinds of locks, as the API and the audit trail name them.

@@ -26,8 +26,9 @@ type Set struct {
 	ledger *quota.Ledger
 	shards [Count]Shard
 
-	clock  clock
-	Tokens Tokens
+	clock      clock
+	Tokens     Tokens
+	LastGrants LastGrants
 }
 
 // New returns empty shards.
@@ -49,13 +50,14 @@ func (set *Set) limits() lockcore.Limits {
 	o, l := set.env.Options(), set.ledger
 	return lockcore.Limits{
 		MaxWaiters: o.MaxWaitersPerKey, Grace: o.ReconnectGrace,
-		Memory: &l.Memory, Waiters: &l.Waiters, Accounts: l, Counted: o.Access != nil,
+		Memory: &l.Memory, Waiters: &l.Waiters, Accounts: l, Counted: o.Access != nil, Shortages: l,
 	}
 }
 
 // Configure applies the current options to the tables.
 func (set *Set) Configure() {
 	set.each(func(s *Shard) { s.Table.SetLimits(set.limits()) })
+	set.monitor()
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -9,6 +9,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/quota"
 )
 
 // Receiver is a client connection. Every non-nil [lockcore.Effect.Conn] must implement it. Its
@@ -114,6 +115,9 @@ func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) 
 		s.tally.count(e, cause.ForcedBy != nil)
 		if e.Conn != nil {
 			e.Conn.(Receiver).Deliver(e, cause.Requester, index)
+		}
+		if r := e.Refusal; r != 0 && !e.Echo && (r == lockcore.OwnKeys || r == lockcore.OwnWaiters || r == lockcore.OwnPlaces) {
+			s.set.ledger.Reached.Note(quota.IdentityQuota)
 		}
 		if e.Kind == lockcore.Expired && e.Waiters > 0 && !e.Planned {
 			s.noteExpiry(e)

@@ -82,7 +82,8 @@ func (s *Store) nextBound() uint64 { return max(s.bound, s.shards.Tokens.Generat
 
 func (s *Store) boundOutdated() bool { return s.boundErr != nil || len(s.boundRequested) > 0 }
 
-// Run stores requested bounds, retries failures and probes the storage until the node stops.
+// Run stores requested bounds and the last grants, retries failures and probes the storage until the
+// node stops.
 func (s *Store) Run() {
 	probe := time.NewTicker(ProbeInterval)
 	defer probe.Stop()
@@ -94,6 +95,7 @@ func (s *Store) Run() {
 			s.advanceBound(true)
 		case <-time.After(RetryInterval):
 			s.advanceBound(false)
+			s.SyncLastGrants(s.env.Context)
 		case <-probe.C:
 			s.probe()
 		}
@@ -108,6 +110,7 @@ func (s *Store) Step() {
 	default:
 		s.advanceBound(false)
 	}
+	s.SyncLastGrants(s.env.Context)
 }
 
 // advanceBound does nothing before Activate or Follow, because the state file must stay valid.

@@ -85,6 +85,7 @@ func StateOf(set *shards.Set, at lockcore.Instant, wall time.Time, position oplo
 	for i := range shards.Count {
 		set.At(i).Replay(func(t *lockcore.Table) {
 			t.Snapshot(at, e.AddHeld, e.AddWaiting)
+			set.LastGrants.Collect(t, at, wall)
 			t.Clear()
 		})
 	}

@@ -62,6 +62,8 @@ type Store struct {
 	unmerged       *State
 	unmergedMu     sync.Mutex
 
+	grants storedGrants
+
 	mu sync.Mutex
 	// bound is the last bound that this process tried to store, and boundErr the result.
 	bound    uint64

@@ -1,0 +1,61 @@
+package api
+
+import (
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/replication"
+)
+
+const (
+	// limitShownFor is how long a limit stays in the status after its last rejection.
+	limitShownFor = time.Hour
+	// The most deadlocks in the status.
+	maxDeadlocks = 20
+)
+
+func limitsReached(all []replication.ReachedLimit, now time.Time) []adminapi.ReachedLimit {
+	list := []adminapi.ReachedLimit{}
+	for _, l := range all {
+		if l.Refused > 0 && now.Sub(l.Last) <= limitShownFor {
+			list = append(list, adminapi.ReachedLimit{Limit: l.Name, Refused: l.Refused, Last: l.Last.UTC().Truncate(time.Second), Advice: l.Advice})
+		}
+	}
+	slices.SortStableFunc(list, func(a, b adminapi.ReachedLimit) int { return b.Last.Compare(a.Last) })
+	return list
+}
+
+// deadlocks returns the circles in which the operator may see every key.
+func (v *view) deadlocks(circles []replication.Deadlock) []adminapi.Deadlock {
+	list := []adminapi.Deadlock{}
+	hidden := func(w replication.BlockedWait) bool { return !v.Includes([]byte(w.Key)) }
+	for _, c := range circles {
+		if len(list) == maxDeadlocks || slices.ContainsFunc(c.Waits, hidden) {
+			continue
+		}
+		d := adminapi.Deadlock{Lasted: adminapi.Seconds(c.Lasted)}
+		for _, w := range c.Waits {
+			d.Waits = append(d.Waits, adminapi.BlockedWait{Key: adminapi.KeyOf(w.Key), Waiter: ownerOf(w.Waiter), Holder: ownerOf(w.Holder)})
+		}
+		list = append(list, d)
+	}
+	return list
+}
+
+func (v *view) monitored(keys []replication.MonitoredKey, now time.Time) []adminapi.MonitoredKey {
+	list := []adminapi.MonitoredKey{}
+	for _, k := range keys {
+		if !v.Includes([]byte(k.Key)) {
+			continue
+		}
+		m := adminapi.MonitoredKey{Key: adminapi.KeyOf(k.Key), Since: k.Since.Truncate(time.Millisecond), Interval: adminapi.Seconds(k.Interval)}
+		last := k.Since
+		if !k.LastGrant.IsZero() {
+			last, m.LastGrant = k.LastGrant, new(k.LastGrant.Truncate(time.Millisecond))
+		}
+		m.Overdue = k.Interval > 0 && now.Sub(last) > k.Interval
+		list = append(list, m)
+	}
+	return list
+}

@@ -1,0 +1,82 @@
+package lockcore
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// The most holders and waiters of one key that [Table.Stalls] looks at. It takes the oldest.
+const (
+	maxStallHolders = 1000
+	maxStallWaiters = 10_000
+)
+
+// Stall is a key that has not changed hands for a while, although acquires wait for it.
+type Stall struct {
+	Key []byte
+	// Holders leaves out the holders that are done, because their locks end by themselves. Waiters has
+	// the waiters in line, in order.
+	Holders, Waiters []Claim
+}
+
+// Claim is a holder or a waiter of a [Stall].
+type Claim struct {
+	Owner *Owner
+	Limit Limit
+	Age   time.Duration
+}
+
+// Stalls is like [Table.Contended] for the keys that have a holder and a waiter of at least minAge. It
+// leaves out the younger ones, and reuses s for each key. work counts the keys and claims that it read.
+func (t *Table) Stalls(now Instant, from int, minAge time.Duration, s *Stall, visit func(*Stall)) (next, work int) {
+	now, next = t.ageTime(now), len(t.queues)-1
+	if from >= 0 {
+		next = min(from, next)
+	}
+	for ; next >= 0 && work < scanBudget; next-- {
+		q := t.queues[next]
+		work++
+		if w := q.front(); w == nil || now.Since(w.queued) < minAge {
+			continue
+		}
+		if s.Holders = t.appendOldHolders(s.Holders[:0], q.lock, now, minAge); len(s.Holders) == 0 {
+			continue
+		}
+		s.Key, s.Waiters = t.key(q.lock), q.appendOldWaiters(s.Waiters[:0], now, minAge)
+		work += len(s.Holders) + len(s.Waiters)
+		visit(s)
+	}
+	return next, work
+}
+
+func (t *Table) appendOldHolders(claims []Claim, l *lock, now Instant, minAge time.Duration) []Claim {
+	h := t.holderAfter(l, 0)
+	for n := 0; n < maxStallHolders && h != nil && now.Since(h.granted) >= minAge; n++ {
+		if !IsFinal(h.lease) {
+			claims = append(claims, Claim{t.locks.owner(h), t.limitOf(h), now.Since(h.granted)})
+		}
+		h = t.holderAfter(l, h.token)
+	}
+	return claims
+}
+
+func (q *queue) appendOldWaiters(claims []Claim, now Instant, minAge time.Duration) []Claim {
+	add := func(w *waiter) (old bool) {
+		if old = now.Since(w.queued) >= minAge; old {
+			claims = append(claims, Claim{w.owner, w.limit, now.Since(w.queued)})
+		}
+		return old
+	}
+	resumed := q.reconnected.heap[:min(len(q.reconnected.heap), maxStallWaiters)]
+	for i := range resumed {
+		add(resumed[i].item)
+	}
+	for w := q.first; w != nil && len(claims) < maxStallWaiters && add(w); {
+		w = w.next
+	}
+	if len(resumed) > 0 {
+		slices.SortStableFunc(claims, func(a, b Claim) int { return cmp.Compare(b.Age, a.Age) })
+	}
+	return claims
+}

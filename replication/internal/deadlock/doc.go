@@ -1,0 +1,18 @@
+// Package deadlock finds clients that wait for each other in a circle. It only reads the tables, from
+// housekeeping, so no request pays for it.
+//
+// A wait depends on the holders of its key. A holder depends on the waits of
+//
+//   - the same client, which is a client ID with its identity, or else a connection,
+//   - its descendants, such as a nested "caddylock run" (see [wire.Ancestry]), and
+//   - clients with its identity, name and host, such as a later "caddylock acquire" of one script.
+//
+// One client can stand for many threads, so these do not count:
+//
+//   - a wait or a hold that is younger than [MinAge], because busy keys change hands,
+//   - a client's wait for its own lock, because threads queue for one key, and
+//   - a wait for a semaphore that has a place whose holder is not stuck.
+//
+// A circle that remains is still only a hint, because the thread that waits may not be the one that
+// holds.
+package deadlock

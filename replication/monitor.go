@@ -1,0 +1,45 @@
+package replication
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+)
+
+// MonitoredKey is a key of [Options.Monitor].
+type MonitoredKey struct {
+	Key string
+	// Interval is the longest expected time between two grants, or 0.
+	Interval time.Duration
+	// LastGrant is the last grant by any node. It is zero if there was none after Since, when the
+	// first node began to monitor the key.
+	LastGrant, Since time.Time
+}
+
+// monitoredKeys returns the keys in byte order, or none before the node has read the stored grants.
+func (n *Node) monitoredKeys() (keys []MonitoredKey) {
+	if !n.started.Load() {
+		return nil
+	}
+	n.shards.CollectGrants()
+	intervals := n.env.Options().Monitor.Intervals()
+	for _, key := range slices.Sorted(maps.Keys(intervals)) {
+		last := n.shards.LastGrants.Of(key)
+		k := MonitoredKey{Key: key, Interval: intervals[key], Since: time.UnixMilli(last.Since).UTC()}
+		if last.Token != 0 {
+			k.LastGrant = time.UnixMilli(last.Time).UTC()
+		}
+		if last.Since != 0 { // It is 0 while a reload adds the key.
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+func (n *Node) saveLastGrants(ctx context.Context) {
+	if n.started.Load() {
+		n.shards.CollectGrants()
+		n.store.SyncLastGrants(ctx)
+	}
+}
