@@ -1,4 +1,4 @@
-import { element, visible } from "./format.js";
+import { badge, element, visible } from "./format.js";
 
 // nameText quotes the name that a client chose, so that it cannot pass for an identity.
 export const nameText = (name) => `“${name.replace("@", " on ")}”`;
@@ -18,8 +18,15 @@ export function client({ identity, address, client: id, client_name: name }, { i
 
 export const isShared = ({ kind = "exclusive" }) => kind !== "exclusive";
 
-// kindBadge renders the kind of a lock or a waiter, after a space.
-export const kindBadge = ({ kind, max_holders: limit }) => [" ", element("span", { className: "kind" }, limit ? `1 of ${limit.toLocaleString("en")}` : kind)];
+// kindBadge renders the kind of a lock or a waiter, after a space. Only a whole key has a number
+// of holders.
+export function kindBadge({ kind, max_holders: limit, holders }) {
+	if (!limit) {
+		return badge(kind);
+	}
+	const places = limit.toLocaleString("en");
+	return holders ? badge(`${holders.toLocaleString("en")} of ${places} in use`, holders >= limit ? "warning" : "") : badge(`limit ${places}`);
+}
 
 // heldBy renders the holder of a lock, or of the lock in an event. Of several holders it names the
 // newest. It takes the options of client.
@@ -29,7 +36,8 @@ export function heldBy(lock, options) {
 	}
 	return [
 		...client(lock.holder, options),
-		...isShared(lock) ? kindBadge(lock) : [],
 		lock.holders > 1 ? ` and ${(lock.holders - 1).toLocaleString("en")}\u00a0more` : "",
+		...isShared(lock) ? kindBadge(lock) : [],
+		...lock.finished ? badge(lock.holders > 1 ? "newest finished" : "finished", "good") : [],
 	];
 }

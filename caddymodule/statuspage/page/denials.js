@@ -1,6 +1,6 @@
 import { client } from "./clients.js";
 import { number, timestamp, viewer } from "./format.js";
-import { keyLink } from "./overview.js";
+import { keyLink } from "./links.js";
 import { showRows } from "./rows.js";
 import { request, encodeKey } from "./server.js";
 

@@ -5,10 +5,11 @@ import { nodeLink } from "./links.js";
 import { poll } from "./poll.js";
 import { showRows } from "./rows.js";
 import { decodeKey, fetchKey, forceRelease } from "./server.js";
+import { showPresent, showTimeline } from "./timeline.js";
 import { keepFocus, rememberFocus, setChildren } from "./update.js";
 
-// The dialog with one key's holders and queue. The key is in the URL (#key=…), so that operators can
-// share a link to it.
+// The dialog with one key's holders, queue and timeline. The key is in the URL (#key=…), so that
+// operators can share a link to it.
 
 const interval = 1000;
 
@@ -48,7 +49,7 @@ function showFailure(error) {
 	}
 	if (error.status === 403) {
 		at(".state").textContent = `Access denied: ${error.message}.`;
-		at(".empty").textContent = "";
+		at("#queue").hidden = true;
 	} else if (error.status !== 404) {
 		at(".state").textContent = error.status ? `Could not refresh: ${error.message}.` : "No connection. This data is out of date.";
 	}
@@ -57,7 +58,7 @@ function showFailure(error) {
 function show(response) {
 	lock = response;
 	setChildren(at("#key-name"), ...visibleKey(lock));
-	at(".state").textContent = lock.holder ? "" : lock.waiters ? "Not held: all waiters are disconnected." : "This key is free.";
+	at(".state").textContent = stateText();
 	setChildren(at(".elsewhere"), ...lock.may_force_release && lock.holder && !isActive()
 		? ["To force-release it, open the page of the active node", ...lock.active ? [", ", nodeLink(lock.active, `key=${shown}`)] : [], "."]
 		: []);
@@ -76,6 +77,15 @@ function show(response) {
 	]);
 	const more = lock.waiters - lock.queue.length;
 	at(".empty").textContent = more ? `And ${count(more, "client")} more.` : lock.queue.length ? "" : noWaitersText(lock, true);
+	at("#queue").hidden = !lock.holder && !lock.waiters;
+	showPresent(lock);
+}
+
+function stateText() {
+	if (!lock.holder) {
+		return lock.waiters ? "Not held: all waiters are disconnected." : "This key is free.";
+	}
+	return lock.finished && lock.holders <= 1 ? "The job has finished. The key stays held for its at-least time, so that no other machine repeats the run." : "";
 }
 
 // isStillHeld reports whether any lock that the prompt names can still be held.
@@ -98,7 +108,7 @@ function showFacts() {
 	if (lock.holder) {
 		setChildren(at(".holder"), ...heldBy(lock, { inFull: true }));
 		setChildren(at(".held-for"), duration(lock.held_for));
-		setChildren(at(".lease"), `${duration(lock.lease)}, expires in ${duration(lock.lease_left)} unless renewed`);
+		setChildren(at(".lease"), lock.finished ? `ends by itself in ${duration(lock.lease_left)}` : `${duration(lock.lease)}, expires in ${duration(lock.lease_left)} unless renewed`);
 		setChildren(at(".token"), lock.token);
 	}
 }
@@ -125,7 +135,9 @@ function consequence(target) {
 	if (target.holders > 1) {
 		return ["The holders are not notified and may keep working until their next renewals fail. Clients that get the key from now on keep it."];
 	}
-	const warning = "The holder is not notified and may keep working until its next renewal fails. ";
+	const warning = target.finished
+		? `This job has finished, and its lock ends by itself in ${duration(target.lease_left)}. After a release, another machine can repeat the run. `
+		: "The holder is not notified and may keep working until its next renewal fails. ";
 	if (lock.holders > 1) {
 		return [warning, `${count(lock.holders - 1, "other holder keeps", "other holders keep")} the key.`];
 	}
@@ -178,6 +190,7 @@ function resetDialog() {
 	at("#key-name").replaceChildren(...visible(decodeKey(shown)));
 	at("dl").hidden = true;
 	at(".queue tbody").replaceChildren();
+	at("#queue").hidden = true;
 	resetHolders();
 	at(".confirm").hidden = true;
 	for (const text of [".state", ".elsewhere", ".outcome", ".empty"]) {
@@ -186,11 +199,21 @@ function resetDialog() {
 	showReleaseButton();
 }
 
+// inURL returns the percent-encoded key and the span of its timeline, as the URL has them.
+function inURL() {
+	const [, key = "", from, until] = location.hash.match(/^#key=(.*?)(?:&at=(\d{1,15})-(\d{1,15}))?$/) ?? [];
+	return { key, span: from ? [Number(from), Math.max(from, until)] : null };
+}
+
 // syncWithURL opens or closes the dialog to match the URL.
 function syncWithURL() {
-	shown = location.hash.startsWith("#key=") ? location.hash.slice("#key=".length) : "";
+	const { key, span } = inURL(), isSame = key === shown && dialog.open;
+	shown = key;
+	showTimeline(key, span);
 	if (!shown) {
 		dialog.close();
+	}
+	if (!shown || isSame) {
 		return;
 	}
 	resetDialog();
@@ -204,9 +227,10 @@ function syncWithURL() {
 // clearURL removes the key from the URL after the dialog closes, unless another key is already
 // open.
 function clearURL() {
-	if (shown && location.hash === `#key=${shown}` && !dialog.open) {
+	if (shown && inURL().key === shown && !dialog.open) {
 		history.pushState(null, "", location.pathname + location.search);
 		shown = "";
+		showTimeline("", null);
 	}
 }
 

@@ -1,7 +1,7 @@
-import { heldBy } from "./clients.js";
-import { clock, count, duration, element, timestamp } from "./format.js";
+import { client, heldBy } from "./clients.js";
+import { clock, count, duration, element, timestamp, visible } from "./format.js";
 import { roleText } from "./health.js";
-import { keyLink } from "./overview.js";
+import { keyLink } from "./links.js";
 import { addressOf } from "./server.js";
 import { keepFocus, setChildren } from "./update.js";
 
@@ -17,8 +17,9 @@ const list = section.querySelector("ol");
 const gap = section.querySelector(".gap");
 
 const sentences = {
-	expired: (event) => ["The lease of ", keyLink(event), ` expired while ${count(event.waiters, "client")} waited. It was held for ${duration(event.for)} by `, ...heldBy(event)],
-	forced: (event) => [keyLink(event), " was force-released from ", ...heldBy(event), ` after ${duration(event.for)}`],
+	expired: (event) => ["The lease of ", keyLink(event), ` expired while ${count(event.waiters, "client")} waited. It was held for ${duration(event.for)} by `, ...heldBy(event),
+		...event.by ? [". Its lease was shortened by ", ...client(event.by)] : []],
+	forced: (event) => [keyLink(event), " was force-released from ", ...heldBy(event), ` after ${duration(event.for)}`, ...event.forced_by ? [" by ", ...visible(event.forced_by)] : []],
 	conflict: (event) => [keyLink(event), " had two holders, because two nodes could not reach each other. The lock of ", ...heldBy(event.lost, { inFull: true }), " is void",
 		...event.holder.address ? ["; the lock of ", ...heldBy(event, { inFull: true }), " was kept"] : []],
 	role: (event) => [`This node is ${roleText(event.role)}`, event.role !== "standby" ? "" : event.active ? `; ${event.active} is active` : "; no active node is known"],

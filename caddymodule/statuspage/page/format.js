@@ -8,6 +8,9 @@ export function element(name, properties, ...children) {
 	return node;
 }
 
+// badge renders a short label, after a space. level is good, warning, bad or empty.
+export const badge = (text, level = "") => [" ", element("span", { className: `badge ${level}` }, text)];
+
 // duration formats seconds with at most two units.
 export function duration(seconds) {
 	if (seconds < 0.0005) {
@@ -40,8 +43,12 @@ export function number(value) {
 // count formats "1 waiter" or "1,234 waiters".
 export const count = (value, one, many = one + "s") => `${value.toLocaleString("en")} ${value === 1 ? one : many}`;
 
-// viewer holds the current operator's rights, from the latest status.
-export const viewer = { seesAll: true };
+// viewer holds the current operator's rights, from the latest status, and how many milliseconds the
+// node's clock is ahead of the browser's.
+export const viewer = { seesAll: true, skew: 0 };
+
+// serverNow returns the time on the node's clock, in milliseconds.
+export const serverNow = () => Date.now() + viewer.skew;
 
 // noWaitersText describes an empty list of waiters. The list may be incomplete on a standby, or
 // if the operator cannot see all the keys in question.
@@ -57,6 +64,9 @@ export function clock(moment) {
 	const time = moment.toLocaleTimeString("en-GB");
 	return moment.toDateString() === new Date().toDateString() ? time : `${moment.toLocaleDateString("en-CA")} ${time}`;
 }
+
+// minuteClock formats the hour and minute of a time.
+export const minuteClock = (moment) => moment.toLocaleTimeString("en-GB", { hour: "2-digit", minute: "2-digit" });
 
 // timestamp renders a moment. Its tooltip has the time in UTC, for searching logs.
 export const timestamp = (moment) => element("time", { dateTime: moment.toISOString(), title: moment.toISOString() }, clock(moment));

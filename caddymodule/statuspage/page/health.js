@@ -40,6 +40,14 @@ export function peerState(peer, { quorum, active }) {
 	return known ? copyState(peer) + vote : "reachable";
 }
 
+// peerLevel returns good, warning or bad for the state of a peer.
+export function peerLevel(peer, status) {
+	if (isUnreachable(peer)) {
+		return "bad";
+	}
+	return /^(serving clients|in sync)/.test(peerState(peer, status)) ? "good" : "warning";
+}
+
 function copyState(peer) {
 	if (isUnreachable(peer)) {
 		return "unreachable";

@@ -1,10 +1,11 @@
 import { heldBy } from "./clients.js";
 import { clock, count, duration, element, noWaitersText, number, viewer, visibleKey } from "./format.js";
-import { keyLink } from "./overview.js";
+import { keyLink } from "./links.js";
 import { poll } from "./poll.js";
 import { showRows } from "./rows.js";
 import { prefixLink, queryOf, revealKeys, selection, watchSelection } from "./search.js";
 import { request, encodeKey } from "./server.js";
+import { showSuggestions } from "./suggestions.js";
 import { keepFocus } from "./update.js";
 
 const interval = 4000;
@@ -61,6 +62,7 @@ function show(response) {
 	after = response.after ?? "";
 	showRows(section.querySelector("tbody"), entries, ({ lock, group }) => encodeKey(lock ?? group), ({ lock, group }) => lock ? lockCells(lock) : groupCells(group));
 	empty.textContent = entries.length ? "" : emptyText(response);
+	showSuggestions(entries);
 	// A disabled button would lose the focus.
 	first.ariaDisabled = previous.ariaDisabled = cursors.length === 0;
 	next.ariaDisabled = !more;
@@ -75,6 +77,9 @@ function show(response) {
 function emptyText(response) {
 	if (cursors.length) {
 		return "Nothing is left on this page.";
+	}
+	if (selection().holder) {
+		return `No holder of ${selection().prefix || selection().waiting ? "these keys" : viewer.seesAll ? "any key" : "a key that you can see"} has this in its name, identity or address.`;
 	}
 	if (selection().prefix && !selection().waiting) {
 		return `No keys match this prefix. The search is case-sensitive. A key that is not listed is free${viewer.seesAll ? "" : ", or hidden from you"}.`;

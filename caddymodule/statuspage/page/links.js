@@ -1,5 +1,12 @@
-import { element, visible } from "./format.js";
+import { element, visible, visibleKey } from "./format.js";
+import { timelineURL } from "./records.js";
+import { encodeKey } from "./server.js";
 import { setChildren } from "./update.js";
+
+// keyLink returns a link that opens the key's dialog. span can select a time in its timeline.
+export function keyLink(lock, span) {
+	return element("a", { className: "key", href: span ? timelineURL(encodeKey(lock), span) : `#key=${encodeKey(lock)}` }, ...visibleKey(lock));
+}
 
 // Links to the other nodes' pages. A node knows only its peers' lock addresses, so a page's URL is
 // either configured or guessed. Each link names its node (?node=…), and the page that opens checks

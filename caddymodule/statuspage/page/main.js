@@ -1,15 +1,16 @@
 import "./detail.js";
+import "./history.js";
 import "./keys.js";
 import { showDenials } from "./denials.js";
 import { updateDates, watchEvents } from "./events.js";
 import { clock } from "./format.js";
 import { updateLinks } from "./links.js";
-import { showContended, showStatus, showVerdict } from "./overview.js";
+import { showStatus, showVerdict } from "./overview.js";
 import { poll } from "./poll.js";
 import { request } from "./server.js";
+import { rankingLength, showWaits } from "./waits.js";
 
 const interval = 2000;
-const contendedLimit = 8;
 
 const live = document.querySelector("#live");
 
@@ -20,7 +21,7 @@ async function refresh() {
 	updateDates();
 	let status, contended, links;
 	try {
-		[status, contended, links] = await Promise.all([request("status"), request(`contended?limit=${contendedLimit}`), request("links")]);
+		[status, contended, links] = await Promise.all([request("status"), request(`contended?limit=${rankingLength}`), request("links")]);
 	} catch (error) {
 		showFailure(error);
 		return;
@@ -29,7 +30,7 @@ async function refresh() {
 	showLive(true, `live, ${clock(lastUpdate)}`);
 	updateLinks(status, links);
 	showStatus(status);
-	showContended(contended);
+	showWaits(contended, status.contended);
 	await showDenials().catch(() => {}); // The next refresh reports a lost connection.
 }
 

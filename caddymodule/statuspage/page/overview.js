@@ -1,28 +1,25 @@
-import { heldBy } from "./clients.js";
-import { count, duration, element, viewer, noWaitersText, number, visible, visibleKey } from "./format.js";
-import { assessHealth, peerState, roleText } from "./health.js";
-import { nodeLink } from "./links.js";
-import { Plot } from "./plot.js";
+import { showDeadlocks } from "./deadlocks.js";
+import { count, duration, element, viewer, number, timestamp, visible } from "./format.js";
+import { assessHealth, peerLevel, peerState, roleText } from "./health.js";
+import { showJobs } from "./jobs.js";
+import { keyLink, nodeLink } from "./links.js";
+import { addStatus } from "./plots.js";
 import { showRows } from "./rows.js";
-import { encodeKey } from "./server.js";
+import { addTroubles } from "./troubles.js";
 import { keepFocus, setChildren } from "./update.js";
 
 const at = (selector) => document.querySelector(selector);
 
-// keyLink returns a link that opens the key's dialog.
-export function keyLink(lock) {
-	return element("a", { className: "key", href: `#key=${encodeKey(lock)}` }, ...visibleKey(lock));
-}
-
 const marks = { good: "✓", warning: "!", bad: "✕" };
 
-// showVerdict renders the banner at the top of the page. See assessHealth for its argument.
+// showVerdict renders the banner at the top of the page. See assessHealth for its argument. A note
+// can end with keys.
 export function showVerdict({ level, headline, notes }) {
 	const verdict = at("#verdict");
 	const expanded = Array.from(verdict.querySelectorAll("details[open] summary"), (summary) => summary.textContent);
-	const renderNote = ({ text, detail }) => detail
+	const renderNote = ({ text, detail, keys = [] }) => detail
 		? element("details", { open: expanded.includes(text) }, element("summary", {}, text), element("samp", {}, detail))
-		: element("p", {}, text);
+		: element("p", {}, text, ...keys.flatMap((key, index) => [index ? ", " : " ", keyLink(key)]));
 	const next = [
 		element("span", { className: "mark", ariaHidden: "true" }, marks[level]),
 		element("div", {}, element("strong", {}, headline), ...notes.map(renderNote)),
@@ -35,20 +32,14 @@ export function showVerdict({ level, headline, notes }) {
 	document.title = `${level === "good" ? "" : marks[level] + " "}${headline}`;
 }
 
-const plots = {
-	granted: new Plot(at("#plots"), "Grants per second", number),
-	waited: new Plot(at("#plots"), "Mean wait", duration),
-	waiting: new Plot(at("#plots"), "Waiters", number),
-	longest: new Plot(at("#plots"), "Longest wait now", duration),
-};
-
-let before = null;
-
 // showStatus renders a response from /status.
 export function showStatus(status) {
 	viewer.seesAll = !status.operator || status.operator.sees_all;
-	showVerdict(assessHealth(status));
+	showVerdict(addTroubles(assessHealth(status), status));
+	showDeadlocks(status.deadlocks ?? []);
+	showJobs(status.monitored ?? []);
 	showOperator(status.operator);
+	showReachedLimits(status.limits_reached ?? []);
 	showNearLimits(status.near_limits);
 	at("#source").replaceChildren(
 		status.node ? `seen from ${status.node}, ${roleText(status.role)}` : "single node",
@@ -58,9 +49,9 @@ export function showStatus(status) {
 	showRows(at("#cluster tbody"), status.peers, (peer) => peer.address, (peer) => [
 		[nodeLink(peer.address), peer.this ? element("span", { className: "this" }, "this node") : ""],
 		element(peer.role === "active" ? "strong" : "span", {}, roleText(peer.role)),
-		element("span", { title: peer.lag ? `${count(peer.lag, "change")} behind` : "" }, peerState(peer, status)),
+		element("span", { className: `light ${peerLevel(peer, status)}`, title: peer.lag ? `${count(peer.lag, "change")} behind` : "" }, peerState(peer, status)),
 	]);
-	plot(status);
+	addStatus(status);
 }
 
 // showOperator shows the operator's rights. An administrator has no operator entry.
@@ -85,6 +76,13 @@ function keyList(allowed, denied) {
 	return [...allowed.includes("*") ? ["everything"] : list(allowed), ...denied.length ? [" but not ", ...list(denied)] : []];
 }
 
+function showReachedLimits(limits) {
+	at("#reached").hidden = limits.length === 0;
+	showRows(at("#reached tbody"), limits, ({ limit }) => limit, ({ limit, refused, last, advice }) => [
+		element("b", {}, limit), refused.toLocaleString("en"), timestamp(new Date(last)), visible(advice),
+	]);
+}
+
 const bounds = { limit: "server limit", quota: "quota", share: "fair share" };
 
 // showNearLimits lists the identities that are close to a limit.
@@ -98,36 +96,4 @@ function showNearLimits(usages) {
 		bounds[allowance.bound] ?? allowance.bound,
 		number(allowance.refused),
 	]);
-}
-
-// plot adds a point to each plot. Rates come from the difference to the previous status. Only the
-// active node grants, and a restart resets its counters.
-function plot(status) {
-	const now = Date.now();
-	const since = before?.started === status.started ? status.uptime - before.uptime : 0;
-	const granted = since > 0 ? status.totals.granted - before.totals.granted : null;
-	plots.granted.add(now, granted === null ? null : granted / since);
-	plots.waited.add(now, granted ? (status.totals.waited - before.totals.waited) / granted : null);
-	plots.waiting.add(now, status.waiting);
-	plots.longest.add(now, status.longest_wait);
-	before = status;
-	plots.granted.show(status.role === "active");
-	plots.waited.show(status.role === "active");
-	plots.longest.show(!status.waiters_incomplete);
-}
-
-// showContended renders a response from /contended.
-export function showContended(response) {
-	showRanking("#longest", response.longest, response);
-	showRanking("#crowded", response.crowded, response);
-}
-
-function showRanking(section, locks, source) {
-	showRows(at(`${section} tbody`), locks, encodeKey, (lock) => [
-		keyLink(lock),
-		duration(lock.longest_wait),
-		number(lock.waiters),
-		heldBy(lock),
-	]);
-	at(`${section} .empty`).textContent = locks.length ? "" : noWaitersText(source);
 }

@@ -10,12 +10,12 @@ const typingPause = 200;
 
 const form = document.querySelector("#search");
 const section = document.querySelector("#keys");
-const { prefix, delimiter, waiting } = form.elements;
+const { prefix, holder, delimiter, waiting } = form.elements;
 
 const parameter = (name) => location.search.match(`[?&]${name}=([^&]*)`)?.[1] ?? "";
 
 // selection returns the parameters for /browse.
-export const selection = () => ({ prefix: parameter("prefix"), delimiter: parameter("delimiter"), waiting: parameter("waiting") });
+export const selection = () => ({ prefix: parameter("prefix"), holder: parameter("holder"), delimiter: parameter("delimiter"), waiting: parameter("waiting") });
 
 // queryOf joins percent-encoded parameters and omits the empty ones.
 export const queryOf = (parameters) => Object.entries(parameters).filter(([, value]) => value).map((pair) => pair.join("=")).join("&");
@@ -24,6 +24,9 @@ const urlWith = (changes) => `?${queryOf({ node: parameter("node"), ...selection
 
 // prefixLink returns a link that selects the keys with a prefix.
 export const prefixLink = (encodedPrefix, ...children) => element("a", { className: "key prefix", href: urlWith({ prefix: encodedPrefix }) }, ...children);
+
+// holderLink returns a link that selects the keys of a holder.
+export const holderLink = (encodedHolder, ...children) => element("a", { className: "prefix", href: urlWith({ prefix: "", holder: encodedHolder }) }, ...children);
 
 // showPath renders the prefix, with a link for each group around it.
 function showPath() {
@@ -38,9 +41,11 @@ function showPath() {
 }
 
 function fillForm() {
-	const text = decodeKey(parameter("prefix"));
-	if (prefix.value !== text) { // An assignment can interrupt a phone's keyboard in mid-word.
-		prefix.value = text;
+	for (const field of [prefix, holder]) {
+		const text = decodeKey(parameter(field.name));
+		if (field.value !== text) { // An assignment can interrupt a phone's keyboard in mid-word.
+			field.value = text;
+		}
 	}
 	delimiter.value = decodeKey(parameter("delimiter"));
 	waiting.checked = parameter("waiting") === "true";
@@ -67,11 +72,18 @@ export function watchSelection(onChange) {
 		history.replaceState(null, "", urlWith(changes) + location.hash);
 		sync();
 	}
-	prefix.addEventListener("input", () => {
-		revealKeys();
-		clearTimeout(typing);
-		typing = setTimeout(() => select({ prefix: encodeURIComponent(prefix.value) }), typingPause);
-	});
+	const typed = new Map();
+	for (const field of [prefix, holder]) {
+		field.addEventListener("input", () => {
+			revealKeys();
+			typed.set(field.name, encodeURIComponent(field.value));
+			clearTimeout(typing);
+			typing = setTimeout(() => {
+				select(Object.fromEntries(typed));
+				typed.clear();
+			}, typingPause);
+		});
+	}
 	delimiter.addEventListener("change", () => select({ delimiter: encodeURIComponent(delimiter.value) }));
 	waiting.addEventListener("change", () => select({ waiting: waiting.checked }));
 	section.addEventListener("click", (event) => {

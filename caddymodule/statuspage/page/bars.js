@@ -1,0 +1,76 @@
+import { isAcquire, kindOf } from "./records.js";
+
+// The bars of a key's timeline. A bar has a client (who), a start and an end in milliseconds (from,
+// until), and a kind. This module does not touch the page.
+
+// holdBars returns a bar for each hold that the records or the key's present state tell of. Several
+// records can name one hold. The one that knows its end wins, or else the latest.
+export function holdBars(records, lock, now) {
+	const bars = new Map();
+	const add = (token, bar) => {
+		const known = bars.get(token);
+		if (!known || known.kind === "held" && (bar.kind !== "held" || bar.until > known.until)) {
+			bars.set(token, bar);
+		}
+	};
+	for (const record of records.filter((other) => !isAcquire(other))) {
+		const bar = { who: record.who, ...timesOf(record), kind: record.event };
+		// An expiry or a force-release says more about a hold than the record of its run.
+		bars.set(record.token, bar.kind === "run" && bars.get(record.token) || bar);
+		if (record.kept_for) {
+			bars.set(`${record.token} kept`, { who: record.who, from: bar.until, until: Math.min(bar.until + record.kept_for * 1000, now), kind: "kept" });
+		}
+	}
+	for (const hold of records.flatMap((record) => record.holders ?? [])) {
+		add(hold.token, { who: hold.holder, ...timesOf(hold), kind: hold.end });
+	}
+	for (const hold of [lock, ...lock?.holds ?? []].filter((other) => other?.holder)) {
+		add(hold.token, { who: hold.holder, from: Date.parse(hold.granted_at), until: now, kind: hold.finished ? "kept" : "holding" });
+	}
+	return [...bars.values()];
+}
+
+// waitBars returns a bar for each recorded acquire, and for each that waits now.
+export function waitBars(records, lock, now) {
+	return [
+		...records.filter(isAcquire).map((record) => ({ who: record.who, ...timesOf(record), kind: kindOf(record) })),
+		...(lock?.queue ?? []).map((waiter) => ({ who: waiter, from: now - waiter.waited * 1000, until: now, kind: "waiting" })),
+	];
+}
+
+const timesOf = ({ from, until }) => ({ from: Date.parse(from), until: Date.parse(until) });
+
+// lanesOf groups bars by client, in the order of their first bars. Each run of a job has another
+// port, so the port does not count. With more than limit clients, those with the least time share
+// the last lane, which has their number as others.
+export function lanesOf(bars, limit) {
+	const byClient = new Map();
+	for (const bar of bars.toSorted((a, b) => a.from - b.from)) {
+		const who = { identity: bar.who.identity, client_name: bar.who.client_name, address: bar.who.address.replace(/:\d+$/, "") };
+		const name = JSON.stringify([who.identity, who.client_name ?? who.address]);
+		const lane = byClient.get(name) ?? { who, bars: [], time: 0 };
+		lane.bars.push(bar);
+		lane.time += bar.until - bar.from;
+		byClient.set(name, lane);
+	}
+	const lanes = [...byClient.values()];
+	if (lanes.length <= limit) {
+		return lanes;
+	}
+	const rest = new Set(lanes.toSorted((a, b) => b.time - a.time).slice(limit - 1));
+	return [...lanes.filter((lane) => !rest.has(lane)), { others: rest.size, bars: [...rest].flatMap((lane) => lane.bars) }];
+}
+
+// rowsOf spreads a lane's bars over at most limit rows, so that they overlap only if they must.
+export function rowsOf(bars, limit) {
+	const rows = [];
+	for (const bar of bars.toSorted((a, b) => a.from - b.from)) {
+		const free = rows.find((row) => row.at(-1).until <= bar.from);
+		if (free || rows.length === limit) {
+			(free ?? rows.at(-1)).push(bar);
+		} else {
+			rows.push([bar]);
+		}
+	}
+	return rows;
+}

@@ -1,0 +1,69 @@
+import { client, isShared, kindBadge } from "./clients.js";
+import { badge, count, duration, element, timestamp, visible } from "./format.js";
+import { encodeKey } from "./server.js";
+
+// The wording of the history's records, for the front page and for a key's dialog.
+
+// kinds has the label and the level of each event, and of each outcome of a wait.
+const kinds = {
+	"granted": ["waited", ""],
+	"timed-out": ["timed out", "bad"],
+	"cancelled": ["gave up", "warning"],
+	"skipped": ["skipped", "bad"],
+	"run": ["ran", "good"],
+	"expired": ["expired", "warning"],
+	"forced": ["force-released", "warning"],
+};
+
+export const kindOf = (record) => record.event === "wait" ? record.outcome : record.event;
+export const isAcquire = ({ event }) => event === "wait" || event === "skipped";
+export const recordID = (record) => [kindOf(record), record.from, record.until, record.who.address, record.token, encodeKey(record)].join(" ");
+
+// spanOf returns the start and the end of a record in milliseconds. A skipped acquire takes no time,
+// so its span begins with the hold that caused it.
+export function spanOf({ event, from, until, holders }) {
+	return [Date.parse(event === "skipped" && holders?.length ? holders[0].from : from), Date.parse(until)];
+}
+
+// timelineURL returns the link that opens a key's timeline at a span of time.
+export const timelineURL = (encodedKey, span) => `#key=${encodedKey}&at=${span.map(Math.round).join("-")}`;
+
+export const whenCell = (record) => element("a", { href: timelineURL(encodeKey(record), spanOf(record)) }, timestamp(new Date(record.until)));
+
+export function whatCell(record) {
+	const kind = kindOf(record), [label, level] = kinds[kind] ?? [kind, ""];
+	const length = kind === "skipped" ? "" : ` ${kind === "granted" || kind === "run" ? "for" : "after"} ${duration(record.for)}`;
+	return [...badge(label, level), length, record.similar ? element("span", { className: "size" }, ` +\u00a0${record.similar.toLocaleString("en")}\u00a0similar`) : ""];
+}
+
+export const whoCell = (record) => [...client(record.who), ...isShared(record) ? kindBadge(record) : []];
+
+// whyCell names who held the key during an acquire, or tells how a hold ended.
+export function whyCell(record) {
+	switch (record.event) {
+	case "run":
+		return ["on ", ...visible(record.machine)];
+	case "expired":
+		return [...record.by ? ["lease shortened by ", element("b", {}, ...visible(record.by))] : ["not renewed"], record.waiters ? `, while ${count(record.waiters, "client")} waited` : ""];
+	case "forced":
+		return record.by ? ["by ", element("b", {}, ...visible(record.by))] : [];
+	default:
+		return blockers(record);
+	}
+}
+
+const endings = { expired: ", until its lease expired", forced: ", until it was force-released" };
+
+// blockers names the hold that overlapped an acquire longest, and counts the others.
+function blockers({ from, holders = [], holder_count: total = holders.length }) {
+	if (!holders.length) {
+		return [];
+	}
+	const overlap = (hold) => Date.parse(hold.until) - Math.max(Date.parse(hold.from), Date.parse(from));
+	const hold = holders.reduce((longest, other) => overlap(other) > overlap(longest) ? other : longest);
+	const length = duration((Date.parse(hold.until) - Date.parse(hold.from)) / 1000);
+	return [
+		"held by ", ...client(hold.holder), hold.end === "held" ? `, then already for ${length}` : ` for ${length}${endings[hold.end] ?? ""}`,
+		total > 1 ? `, and by ${count(total - 1, "other")}` : "",
+	];
+}

@@ -1,0 +1,29 @@
+import { requestHistory } from "./coverage.js";
+import { element, visible } from "./format.js";
+import { keyLink } from "./links.js";
+import { holderLink, selection } from "./search.js";
+import { decodeKey, encodeKey } from "./server.js";
+import { setChildren } from "./update.js";
+
+// What a search by prefix offers besides its results. The list of keys has no free keys, but an
+// operator who asks about last night looks for one.
+
+const maxRecords = 200, maxKeys = 8;
+
+const suggestions = document.querySelector("#keys .suggestions");
+const past = document.querySelector("#keys .past");
+
+// showSuggestions takes the entries that the search has found.
+export async function showSuggestions(entries) {
+	const { prefix, holder } = selection(), text = () => element("span", { className: "key" }, ...visible(decodeKey(prefix)));
+	setChildren(suggestions, ...prefix && !holder && !entries.length
+		? [element("a", { href: `#key=${prefix}` }, "Open the timeline of ", text()), " · ", holderLink(prefix, "Search the holders for ", text())]
+		: []);
+	const response = prefix && !holder ? await requestHistory(`history?prefix=${prefix}&limit=${maxRecords}`).catch(() => null) : null;
+	if (prefix !== selection().prefix) {
+		return;
+	}
+	const keys = new Map(response?.records.map((record) => [encodeKey(record), record]));
+	entries.forEach(({ lock, group }) => keys.delete(encodeKey(lock ?? group)));
+	setChildren(past, ...[...keys.values()].slice(0, maxKeys).flatMap((key, index) => [index ? ", " : "In the history: ", keyLink(key)]));
+}

@@ -1,0 +1,157 @@
+import { holdBars, waitBars } from "./bars.js";
+import { drawChart } from "./chart.js";
+import { coverageNote, requestHistory, unknownSpans } from "./coverage.js";
+import { count, duration, serverNow, timestamp } from "./format.js";
+import { overdueNote } from "./jobs.js";
+import { poll } from "./poll.js";
+import { recordID, spanOf, timelineURL, whatCell, whenCell, whoCell, whyCell } from "./records.js";
+import { showRows } from "./rows.js";
+import { setChildren } from "./update.js";
+
+// The past of the key in the dialog: a chart, and below it the same records as text. The span in view
+// is in the URL (&at=…), so that a link leads to one incident.
+
+const interval = 3000;
+const maxRecords = 200, maxRows = 20;
+// The shortest span in view, in milliseconds.
+const shortestSpan = 4000;
+
+const area = document.querySelector("#timeline");
+const at = (selector) => area.querySelector(selector);
+const chart = at(".chart");
+const overdue = document.querySelector("#key .overdue");
+
+// shown is the percent-encoded key, lock its present state and past its history. focus is the span
+// that the operator chose, or null for everything.
+let shown = "";
+let lock = null;
+let past = null;
+let focus = null;
+
+async function refresh() {
+	const encodedKey = shown;
+	if (!encodedKey) {
+		return;
+	}
+	try {
+		const response = await fetchPast(encodedKey);
+		if (encodedKey === shown) {
+			past = response;
+			drawUnlessRead();
+		}
+	} catch (error) {
+		// The dialog reports a lost connection and a denial.
+		if (encodedKey === shown && error.status && error.status !== 403) {
+			area.hidden = false;
+			setChildren(at(".note"), `Could not refresh the history: ${error.message}.`);
+		}
+	}
+}
+
+// fetchPast returns the newest records, and those of the chosen span if they are older.
+async function fetchPast(encodedKey) {
+	const path = `history?key=${encodedKey}&limit=${maxRecords}`;
+	const newest = await requestHistory(path);
+	if (!newest.more || !focus || focus[1] >= Date.parse(newest.records.at(-1).until)) {
+		return newest;
+	}
+	const older = await requestHistory(`${path}&until=${new Date(focus[1] + 1).toISOString()}`);
+	return { ...older, records: [...newest.records, ...older.records] };
+}
+
+// drawUnlessRead keeps the bar under a mouse, because a new one would lose its tooltip.
+function drawUnlessRead() {
+	if (!matchMedia("(hover: hover)").matches || !chart.querySelector(".track .bar:hover")) {
+		draw();
+	}
+}
+
+function draw() {
+	if (!past) {
+		return;
+	}
+	const now = serverNow(), holds = holdBars(past.records, lock, now), waits = waitBars(past.records, lock, now);
+	const [start, end] = padded(focus ?? wholeSpan([...holds, ...waits], now), now);
+	const isEmpty = holds.length + waits.length === 0, isNew = area.hidden;
+	area.hidden = false;
+	chart.hidden = at(".controls").hidden = isEmpty;
+	const width = chart.querySelector(".backdrop")?.clientWidth || 0.75 * chart.clientWidth || 300;
+	setChildren(chart, ...drawChart({ holds, waits, unknown: unknownSpans(past), start, end, width }));
+	chart.dataset.span = `${start} ${end}`;
+	setChildren(at(".span"), timestamp(new Date(start)), " to ", ...end < now ? [timestamp(new Date(end))] : ["now"]);
+	at("[name=all]").ariaDisabled = !focus;
+	showRecords(past.records.filter((record) => Date.parse(record.until) >= start && Date.parse(record.from) <= end), start);
+	setChildren(at(".coverage"), ...coverageNote(past, `key=${shown}`));
+	setChildren(overdue, ...overdueNote(shown, lock, past));
+	if (isNew && focus) {
+		chart.scrollIntoView({ block: "nearest" });
+	}
+}
+
+// wholeSpan returns the span of all bars. For a scheduled job it goes on until now, so that a missing
+// run shows as a gap.
+function wholeSpan(bars, now) {
+	const end = bars.length && !bars.some(({ kind }) => kind === "run") ? Math.max(...bars.map((bar) => bar.until)) : now;
+	return [Math.min(end, ...bars.map((bar) => bar.from)), end];
+}
+
+// padded returns a span with some room around it, but none in the future.
+function padded([from, until], now) {
+	const room = Math.max((until - from) / 25, (shortestSpan - (until - from)) / 2);
+	const end = Math.min(until + room, now);
+	return [Math.min(from - room, end - shortestSpan), end];
+}
+
+function showRecords(records, start) {
+	const isChosen = (record) => String(spanOf(record)) === String(focus);
+	const listed = records.filter((record, index) => index < maxRows || isChosen(record));
+	showRows(at("tbody"), listed, recordID, (record) => [whenCell(record), whatCell(record), whoCell(record), whyCell(record)]);
+	listed.forEach((record, index) => at("tbody").rows[index].classList.toggle("chosen", isChosen(record)));
+	const oldest = past.more && new Date(past.records.at(-1).until);
+	setChildren(at(".note"),
+		records.length > listed.length ? `And ${count(records.length - listed.length, "earlier record")}. Select a bar to see its time. ` : "",
+		...oldest && (!focus || oldest > start) ? ["Records before ", timestamp(oldest), " are not drawn. Press Earlier to see them. "] : [],
+		past.known_since ? `Past holds appear only if they were scheduled runs, expired, were force-released, or delayed a wait of ${duration(past.long_wait)} or more.` : "");
+}
+
+const refreshNow = poll(refresh, interval);
+
+// showTimeline starts to show a key, or moves to another span of it. An empty key stops it.
+export function showTimeline(encodedKey, span) {
+	if (encodedKey !== shown) {
+		lock = past = null;
+		area.hidden = true;
+		overdue.replaceChildren();
+	}
+	shown = encodedKey;
+	focus = span;
+	draw();
+	chart.scrollIntoView({ block: "nearest" });
+	refreshNow();
+}
+
+// showPresent adds the key's holders and queue to the timeline.
+export function showPresent(response) {
+	lock = response;
+	drawUnlessRead();
+}
+
+// Moving within a timeline adds no entry to the browser's history, so Back leaves the key.
+const moveTo = (span) => location.replace(span ? timelineURL(shown, span) : `#key=${shown}`);
+const spanIn = (node) => node.dataset.span.split(" ").map(Number);
+
+// moves has the new start and end for each button, as shares of the span in view.
+const moves = { backward: [-0.75, 0.25], forward: [0.75, 1.75], in: [0.3, 0.7], out: [-1, 2] };
+
+area.addEventListener("click", ({ target }) => {
+	const bar = target.closest(".track .bar"), name = target.closest("button")?.name;
+	if (bar) {
+		moveTo(spanIn(bar));
+	} else if (name === "all") {
+		moveTo(null);
+	} else if (name) {
+		const [start, end] = spanIn(chart), [from, until] = moves[name].map((share) => start + share * (end - start));
+		const excess = Math.max(until - serverNow(), 0);
+		moveTo([Math.max(from - excess, 0), until - excess]);
+	}
+});
