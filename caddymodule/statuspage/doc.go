@@ -1,6 +1,6 @@
 // Package statuspage serves a web page for the lock server in this process. It shows the cluster's
-// health, the most contended keys, and their holders and waiters. The Caddyfile directive is
-// lock_status.
+// health, the most contended keys, their holders and waiters, and the node's history. The Caddyfile
+// directive is lock_status.
 //
 // The page is embedded from the directory page. It is plain HTML, CSS and JavaScript modules, with
 // no build step. Its data comes from package api, which is mounted beside it:

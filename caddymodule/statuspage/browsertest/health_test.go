@@ -22,7 +22,8 @@ func TestPageShowsHandoffAndOutage(t *testing.T) {
 	p.await("#verdict strong", "2 of 3 nodes are unreachable")
 	p.await("#verdict", "✕", survivor.Addr+" is active.", "locks can be lost if the active node crashes",
 		others[0].Addr+" is unreachable.", others[1].Addr+" is unreachable.")
-	p.await("#cluster", "unreachable")
+	p.await("#cluster .bad", "unreachable")
+	p.awaitTrue(`new Set([".bad", ".good"].map((state) => getComputedStyle(document.querySelector("#cluster " + state)).color)).size === 2`)
 
 	const rawError = "connection refused"
 	p.await("#verdict details + details", others[1].Addr) // Both dials have failed.

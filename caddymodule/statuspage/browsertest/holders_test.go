@@ -3,8 +3,10 @@ package browsertest
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
 func share(t *testing.T, c *client.Client, n int, kind client.LockOption) (last *client.Lock) {
@@ -31,7 +33,7 @@ func TestPageListsAndReleasesSeveralHolders(t *testing.T) {
 	share(t, workers, 2, client.Shared())
 
 	p := open(t, browser, cluster.urls[cluster.Active()], phone)
-	p.await("#keys tbody", "“worker", "shared and 12")
+	p.await("#keys tbody", "“worker", "and 12\u00a0more shared")
 	p.click(linkTo("doc"))
 	p.await("#holders", "13 holders", "page 1")
 	p.awaitTrue(`document.querySelector("#key").scrollWidth <= document.querySelector("#key").clientWidth`)
@@ -39,7 +41,7 @@ func TestPageListsAndReleasesSeveralHolders(t *testing.T) {
 
 	p.click("button[name=newer]")
 	p.click(buttonOf(stuck))
-	p.await(".confirm", "“stuck", "1 of 50", "12 other holders keep the key.")
+	p.await(".confirm", "“stuck", "limit 50", "12 other holders keep the key.")
 	p.click("button[name=confirm]")
 	p.await("#key", "Released the lock held by “stuck", "12 holders")
 
@@ -57,5 +59,28 @@ func TestPageListsAndReleasesSeveralHolders(t *testing.T) {
 	p.await("#key", "12 holders", "exclusive")
 	p.click("button[name=confirm]")
 	p.await("#key", "Released 11 locks.", "Held by", fmt.Sprint(late.Token()))
+	p.wantCleanConsole()
+}
+
+func TestFullSemaphoreSaysPlacesInUse(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	share(t, newClient(t, cluster), 5, client.Limit(5))
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#keys tbody", "5 of 5 in use")
+	p.click(linkTo("doc"))
+	p.await("#holders h3", "5 of 5 in use")
+}
+
+func TestFinishedJobDiffersFromRunningOne(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	runJob(t, newClient(t, cluster), "backup", time.Minute)
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#keys tbody", "finished")
+	p.await("#history tbody", "backup", "ran")
+	p.click(linkTo("backup"))
+	p.await("#key", "The job has finished.", "ends by itself in", "kept for its at-least time")
+	p.click("button[name=release]")
+	p.await(".confirm", "another machine can repeat the run")
+	p.screenshot("finished")
 	p.wantCleanConsole()
 }

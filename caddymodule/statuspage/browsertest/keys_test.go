@@ -131,6 +131,25 @@ func doubleClickRelease(p *tab, name string) {
 	p.screenshot(name + "-confirm")
 }
 
+func TestSearchFindsKeysOfHolder(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	hold(t, newClient(t, cluster), "a", "b")
+	hold(t, newClient(t, cluster, client.WithName("mailer")), "outbox")
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.do(chromedp.SendKeys(chromedp.CSS("input[name=holder]"), "mail"))
+	p.await("#keys .moment", "1 key ")
+	p.awaitKeys("outbox")
+	p.do(chromedp.SendKeys(chromedp.CSS("input[name=holder]"), "&x"))
+	p.await("#keys .empty", "No holder of any key")
+
+	// A name in the field for keys leads to the same search.
+	p.do(chromedp.Navigate(cluster.urls[cluster.Nodes[0]] + "?prefix=worker"))
+	p.click(".suggestions a.prefix")
+	p.awaitKeys("a", "b")
+	p.await("#keys .moment", "2 keys")
+	p.wantCleanConsole()
+}
+
 func TestGroupOfInvalidUTF8Opens(t *testing.T) {
 	cluster := startPagesOf(t, clustertest.Config{Size: 1})
 	hold(t, newClient(t, cluster), "\xff&+/1", "\xff&+/2")

@@ -1,6 +1,7 @@
 package browsertest
 
 import (
+	"context"
 	"fmt"
 	"testing"
 
@@ -48,17 +49,25 @@ func TestUpdatesKeepFocusAndSelection(t *testing.T) {
 	}
 
 	// The focused row overtakes another.
-	queue("a", "a", "b")
-	p.focus(`#crowded tr:nth-child(2) a[href="#key=b"]`)
-	queue("b", "b")
-	p.awaitFocus(`#crowded tr:nth-child(1) a[href="#key=b"]`)
+	first, leave := context.WithCancel(t.Context())
+	defer leave()
+	early := newClient(t, cluster)
+	go func() { _, _ = early.Acquire(first, "a") }()
+	p.await("#longest tbody", "worker")
+	queue("b", "b", "b")
+	p.await("#longest tr:nth-child(2) td:nth-child(3)", "3")
+	queue("a")
+	p.await("#longest tr:nth-child(1) td:nth-child(3)", "2")
+	p.focus(`#longest tr:nth-child(2) a[href="#key=b"]`)
+	leave()
+	p.awaitFocus(`#longest tr:nth-child(1) a[href="#key=b"]`)
 
 	// A selected token outlasts a refresh of the dialog.
 	p.pressEnter()
 	p.await("#key .holder", "127.0.0.1")
 	p.run(`getSelection().selectAllChildren(document.querySelector(".token"))`)
 	queue("b")
-	p.await("#key tr:nth-child(4)", "never")
+	p.await("#queue tr:nth-child(4)", "never")
 	p.awaitTrue(`/^\d+$/.test(getSelection().toString())`)
 
 	// After a force-release, Enter does not aim at the next holder.
@@ -66,7 +75,7 @@ func TestUpdatesKeepFocusAndSelection(t *testing.T) {
 	p.click("button[name=confirm]")
 	p.awaitFocus("button[name=close]")
 	p.pressEnter()
-	p.awaitFocus(`#crowded a[href="#key=b"]`)
+	p.awaitFocus(`#longest a[href="#key=b"]`)
 
 	// The link that opened the dialog disappears.
 	p.focus(linkTo("c"))

@@ -1,4 +1,4 @@
-import { heldBy } from "./clients.js";
+import { heldBy, kindBadge } from "./clients.js";
 import { count, duration, element } from "./format.js";
 import { showRows } from "./rows.js";
 import { keepFocus, setChildren } from "./update.js";
@@ -26,7 +26,7 @@ export function showHolders(lock, mayRelease) {
 		duration(hold.lease_left),
 		mayRelease ? releaseButton(hold) : [],
 	]);
-	setChildren(area.querySelector("h3"), count(lock.holders ?? 0, "holder"));
+	setChildren(area.querySelector("h3"), count(lock.holders ?? 0, "holder"), ...lock.max_holders ? kindBadge(lock) : []);
 	setChildren(area.querySelector(".page"), holds.length ? `page ${cursors.length + 1}, oldest first` : "Nothing is left on this page.");
 	older.ariaDisabled = cursors.length === 0;
 	newer.ariaDisabled = !lock.more_holds;

@@ -44,7 +44,7 @@ export function whyCell(record) {
 	case "run":
 		return ["on ", ...visible(record.machine)];
 	case "expired":
-		return [...record.by ? ["lease shortened by ", element("b", {}, ...visible(record.by))] : ["not renewed"], record.waiters ? `, while ${count(record.waiters, "client")} waited` : ""];
+		return [...record.shortened_by ? ["lease shortened by ", ...client(record.shortened_by)] : ["not renewed"], record.waiters ? `, while ${count(record.waiters, "client")} waited` : ""];
 	case "forced":
 		return record.by ? ["by ", element("b", {}, ...visible(record.by))] : [];
 	default:

@@ -1,0 +1,200 @@
+package browsertest
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/clustertest"
+)
+
+// runJob takes a key as a scheduled job does, and finishes at once.
+func runJob(t *testing.T, c *client.Client, key string, atLeast time.Duration) {
+	t.Helper()
+	lock, err := c.TryAcquire(t.Context(), key, client.WithAtLeast(atLeast))
+	if err == nil {
+		err = lock.Release(t.Context())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// stickJob lets "migrate" hold a key until its lease expires. Meanwhile "invoice" times out, and
+// "export" waits until it gets the key. The key is free afterwards.
+func stickJob(t *testing.T, cluster pages, key string) {
+	t.Helper()
+	stuck, err := newClient(t, cluster, client.WithName("migrate")).Acquire(t.Context(), key, client.WithoutRenewal(), client.WithLease(time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := newClient(t, cluster, client.WithName("invoice")).Acquire(t.Context(), key, client.WithWait(300*time.Millisecond)); err == nil {
+		t.Fatal("a held key was granted")
+	}
+	export := newClient(t, cluster, client.WithName("export"))
+	if err := export.Renew(t.Context(), key, stuck.Token(), 2*time.Second); err != nil {
+		t.Fatal(err)
+	}
+	if err := hold(t, export, key)[0].Release(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestOperatorFindsCauseOfStuckJob(t *testing.T) {
+	const key = "db/<img src=x>&at=1-2"
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "long_wait 100ms"})
+	stickJob(t, cluster, key)
+	browser, url := startBrowser(t), cluster.urls[cluster.Nodes[0]]
+
+	for name, s := range map[string]screen{"desktop": desktop, "phone": phone} {
+		p := open(t, browser, url, s)
+		p.await("#contended tbody", key)
+		p.await("#history", key, "timed out", "“invoice", "held by “migrate", "until its lease expired", "Known since")
+		p.click("#history tbody a")
+		p.await("#key", key, "This key is free.")
+		p.await("#timeline .holders", "“migrate")
+		p.await("#timeline .waiters", "“invoice", "“export")
+		p.await("#timeline .chosen", "“")
+		p.awaitTrue(`document.querySelector("#key").scrollWidth <= document.querySelector("#key").clientWidth`)
+		p.screenshot("stuck-" + name)
+
+		// The wait that timed out lies beneath the hold that caused it.
+		p.click("button[name=all]")
+		p.awaitTrue(`{
+			const [hold, wait] = [".expired", ".timed-out"].map((kind) => document.querySelector(".track " + kind).getBoundingClientRect());
+			hold.left <= wait.left + 1 && wait.right < hold.right && hold.bottom < wait.top;
+		}`)
+		p.click(".track .timed-out")
+		p.await("#timeline .chosen", "timed out")
+	}
+
+	p := open(t, browser, url, desktop)
+	p.click("#history input[value=expired]")
+	p.awaitTrue(`[...document.querySelectorAll("#history .badge")].map((badge) => badge.textContent).join() === "expired"`)
+	p.do(chromedp.SendKeys(chromedp.CSS("input[name=prefix]"), "db/"))
+	p.await("#keys .past", key)
+	p.wantCleanConsole()
+}
+
+func TestOperatorFindsDeadlock(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	pay, refund := newClient(t, cluster, client.WithName("pay")), newClient(t, cluster, client.WithName("refund"))
+	hold(t, pay, "accounts/a")
+	hold(t, refund, "accounts/b")
+	go func() { _, _ = pay.Acquire(t.Context(), "accounts/b") }()
+	go func() { _, _ = refund.Acquire(t.Context(), "accounts/a") }()
+
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#verdict[data-level=warning]", "Possible deadlock", "accounts/a", "accounts/b")
+	p.await("#deadlocks", "waits for accounts/a, held by “pay", "waits for accounts/b, held by “refund")
+	p.screenshot("deadlock")
+	p.click("#deadlocks a")
+	p.click("button[name=release]")
+	p.click("button[name=confirm]")
+	p.await("#verdict[data-level=good]", "is active")
+	p.wantCleanConsole()
+}
+
+func TestOperatorFindsCauseOfSkippedRun(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "long_wait 100ms\nmonitor sync 1s\nmonitor never 1s"})
+	hold(t, newClient(t, cluster, client.WithName("yesterday")), "sync")
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#verdict[data-level=warning]", "2 jobs did not run", "sync", "never")
+	p.await("#jobs", "overdue", "none since")
+	if _, err := newClient(t, cluster, client.WithName("tonight")).TryAcquire(t.Context(), "sync"); err == nil {
+		t.Fatal("a held key was granted")
+	}
+
+	p.click(`#verdict a[href="#key=sync"]`)
+	p.await("#key", "The last holder still has the key")
+	p.await("#timeline tbody", "skipped", "“tonight", "held by “yesterday")
+	p.screenshot("skipped")
+	p.click("button[name=close]")
+	p.click(`#jobs a[href="#key=never"]`)
+	p.await("#key", "check the job's scheduler")
+}
+
+func TestBannerNamesReachedLimit(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "max_keys 2"})
+	c := newClient(t, cluster)
+	locks := hold(t, c, "a", "b")
+	if _, err := c.TryAcquire(t.Context(), "c"); !errors.Is(err, client.ErrRefused) {
+		t.Fatalf("got %v for a key past the limit, want a refusal", err)
+	}
+	if err := locks[0].Release(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#verdict[data-level=warning]", "Limit reached", "max_keys")
+	p.await("#reached tbody", "max_keys")
+	p.wantCleanConsole()
+}
+
+func TestHistoryNamesNodeToAsk(t *testing.T) {
+	cluster := startPages(t)
+	browser, first := startBrowser(t), cluster.Active()
+	open(t, browser, cluster.urls[cluster.Nodes[2]], desktop).await("#history .coverage", "has no history", "Ask "+first.Addr)
+	first.Kill()
+	p := open(t, browser, cluster.urls[cluster.Active()], desktop)
+	p.await("#history .coverage", "Known since", "For earlier times, ask "+first.Addr)
+}
+
+// yesterday gives the node a day of load, with a wait of 45 minutes ten hours ago.
+const yesterday = `const parse = Response.prototype.json;
+Response.prototype.json = async function () {
+	const body = await parse.call(this);
+	if (body.points) {
+		body.points = Array.from({ length: 1440 }, (_, index) => ({
+			time: new Date(Date.now() - (1440 - index) * 60000), active: true,
+			grants_per_second: 1, mean_wait: 0, waiting: 0, longest_wait: index === 840 ? 2700 : 0,
+		}));
+	}
+	return body;
+}`
+
+func TestPlotsOpenWithLastDay(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	runJob(t, newClient(t, cluster), "today", time.Minute)
+	url := cluster.urls[cluster.Nodes[0]]
+	p := open(t, startBrowser(t), url, desktop)
+	if _, err := chromedp.Call(p.ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: yesterday}); err != nil {
+		t.Fatal(err)
+	}
+	p.do(chromedp.Navigate(url))
+	p.await("figure:last-child", "24 h ago", "peak 45 min")
+	p.await("#history tbody", "today")
+
+	p.click("figure:last-child .peak")
+	p.await("#history .empty", "No such records.")
+	p.awaitTrue(`Math.round((Date.now() - new Date(document.querySelector("[name=until]").value)) / 3600000) === 10`)
+	p.click("button[name=newest]")
+	p.await("#history tbody", "today")
+
+	p.click(`#plots input[value="3600"]`)
+	p.await("figure:last-child", "1 h ago")
+	if text := p.text("figure:last-child"); strings.Contains(text, "45 min") {
+		t.Errorf("the last hour has a peak of ten hours ago: %q", text)
+	}
+	p.wantCleanConsole()
+}
+
+func TestHistoryTurnsPages(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	c := newClient(t, cluster)
+	for i := range 10 {
+		runJob(t, c, fmt.Sprintf("job/%d", i), time.Minute)
+	}
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#history tbody tr:first-child", "job/9")
+	p.click("button[name=earlier]")
+	p.await("#history tbody tr:last-child", "job/0")
+	p.click("button[name=later]")
+	p.await("#history tbody tr:first-child", "job/9")
+	p.wantCleanConsole()
+}
