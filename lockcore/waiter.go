@@ -169,12 +169,15 @@ func (t *Table) timeOut(now Instant, w *waiter) {
 }
 
 func (t *Table) abandon(now Instant, w *waiter) {
-	queued := t.ageTime(now).Since(w.queued)
-	var away time.Duration
+	left := now
 	if w.disconnected() {
-		away = min(queued, now.Since(w.graceEnd.Add(-t.limits.Grace)))
+		left = min(now, w.graceEnd.Add(-t.limits.Grace))
 	}
-	t.emit(Effect{Kind: Abandoned, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Limit: w.limit, Age: queued - away, Wait: away})
+	left = max(t.ageTime(left), w.queued)
+	t.emit(Effect{
+		Kind: Abandoned, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Limit: w.limit,
+		Age: left.Since(w.queued), Wait: t.ageTime(now).Since(left),
+	})
 	t.dequeue(w)
 }
 

@@ -7,7 +7,9 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -74,6 +76,76 @@ func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*replication
 		handleBatch(b, c, sock, releasesOf(sock.Output))
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*batch), "ns/pair")
+}
+
+// BenchmarkHandovers measures the server's work per handover, without system calls. Each waiter
+// queues once and is granted once. The node's clock advances by a microsecond for each reading, and
+// by the case's pause for each handover, so that the waits do not depend on the machine.
+func BenchmarkHandovers(b *testing.B) {
+	for _, c := range []struct {
+		name          string
+		keys, waiters int
+		pause         time.Duration
+	}{
+		{"one-key", 1, 1, 0},
+		{"many-keys", 10_000, 1, 0},
+		{"queue", 1, 100, 0},
+		{"long-queue", 1, 100_000, 20 * time.Microsecond},
+	} {
+		b.Run(c.name, func(b *testing.B) { benchmarkHandovers(b, c.keys, c.waiters, c.pause) })
+	}
+}
+
+func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
+	var clock atomic.Int64
+	world, origin := hosttest.RealWorld(), time.Now()
+	world.Runtime.Clock = func() (time.Duration, time.Time) {
+		now := time.Duration(clock.Add(int64(time.Microsecond)))
+		return now, origin.Add(now)
+	}
+	n, options := replication.NewNodeIn(world), replication.DefaultOptions()
+	options.MaxWaitersPerKey, options.ClientTimeout = waiters+1, time.Hour
+	if err := n.Start(b.Context(), replication.Settings{Options: options, Storage: hosttest.NewFakeStorage(), Log: zap.NewNop()}); err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(n.Kill)
+	sock := new(nodetest.ScriptedConn)
+	c, err := n.Open(sock)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(c.Close)
+	acquires := make([][]byte, keys)
+	for i := range acquires {
+		acquires[i] = fmt.Appendf(nil, "A 3000 0 bench/key-%06d\n", i)
+	}
+	var release []byte
+	// releaseLast releases the lock that the last reply granted.
+	releaseLast := func() {
+		release = append(release[:0], sock.Output[bytes.LastIndex(sock.Output, []byte("A ")):]...)
+		release, _, _ = bytes.Cut(release, []byte("\n"))
+		release[0], release = 'R', append(release, '\n')
+	}
+	hold := func(acquire []byte) {
+		handleBatch(b, c, sock, acquire)
+		releaseLast()
+		for range waiters - 1 {
+			clock.Add(int64(pause))
+			handleBatch(b, c, sock, acquire)
+		}
+	}
+	hold(acquires[0])
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		clock.Add(int64(pause))
+		handleBatch(b, c, sock, acquires[i%keys])
+		handleBatch(b, c, sock, release)
+		releaseLast()
+		if keys > 1 {
+			handleBatch(b, c, sock, release)
+			hold(acquires[(i+1)%keys])
+		}
+	}
 }
 
 // handleBatch processes lines as if they had arrived in one read.

@@ -176,13 +176,12 @@ func (o *observer) addHolders(r *Record, w *watch, effects []lockcore.Effect, i 
 	for j := max(0, i-nearby); j < min(len(effects), i+nearby) && r.Kind != Skipped; j++ {
 		e := &effects[j]
 		ended := (e.Kind == lockcore.Released || e.Kind == lockcore.Expired) && bytes.Equal(e.Key, key)
-		if ended && (w == nil || j > i) {
+		if ended && !slices.ContainsFunc(holds, func(h pastHold) bool { return h.token == e.Token }) {
 			holds = append(holds, pastHoldOf(e, now, endOf(e, cause)))
-			r.HolderCount++
 		}
 	}
 	current, count := o.currentHolds(key, effects)
-	r.HolderCount += count
+	r.HolderCount = max(r.HolderCount, len(holds)) + count
 	r.Holders = listHolds(append(holds, current...), from, now, wall)
 }
 
