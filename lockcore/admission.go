@@ -5,7 +5,11 @@ package lockcore
 // admitWaiter charges a new waiter of a lock. It returns 0 on success, or the limit that was reached.
 func (t *Table) admitWaiter(l *lock, owner *Owner) Refusal {
 	switch {
-	case t.waitersFor(l) >= t.limits.MaxWaiters || !t.waiterFits():
+	case t.waitersFor(l) >= t.limits.MaxWaiters:
+		t.shortages().QueueFull()
+		return TooManyWaiters
+	case !t.waiterFits():
+		t.shortages().NoMemory(false)
 		return TooManyWaiters
 	case !t.limits.Counted:
 	case !t.couldHold(l, owner):

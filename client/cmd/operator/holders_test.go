@@ -32,7 +32,7 @@ func TestHolderFlagMatchesWholeNames(t *testing.T) {
 		"sync": true, "sync@": true, "sync@web3": true, "team:sync@web3": true, holderName(o): true,
 		"": false, "@": false, "syn": false, "sync@web": false, "web3": false, "other:sync@web3": false,
 	} {
-		if got := hasName(o, text); got != want {
+		if got := o.HasName(text); got != want {
 			t.Errorf("%q: got %t, want %t", text, got, want)
 		}
 	}

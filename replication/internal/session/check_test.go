@@ -34,7 +34,7 @@ func TestCheckNamesEachKindOfLeak(t *testing.T) {
 		"connected clients":         func() { clients.open(withID("anna"), 1, &Conn{}) },
 		"absent clients":            func() { clients.lookup(withID("anna")) },
 	} {
-		conns, clients = newRegistry(env.New(env.Real()), new(quota.Memory)), new(clientTable)
+		conns, clients = newRegistry(env.New(env.Real()), new(quota.Ledger)), new(clientTable)
 		nodetest.ExpectLeakFound(t, check, leak, want)
 	}
 }
