@@ -37,7 +37,7 @@ func (s *stage) owner(path string) *lockcore.Owner {
 		slash := strings.LastIndexByte(path, '/')
 		process, _, _ := strings.Cut(path[slash+1:], "#")
 		if name, host, named := strings.Cut(process, "@"); named {
-			random := fmt.Sprintf("%04d%018d", len(s.owners), 0)
+			random := fmt.Sprintf("%04d%018d", len(s.owners)+1, 0)
 			if slash >= 0 {
 				random = wire.WithParents(random, wire.Lineage(s.owners[path[:slash]].Client))
 			}
@@ -103,7 +103,7 @@ func TestOnlyStuckCirclesAreFound(t *testing.T) {
 		"threads share a semaphore":  {"p s 2, q s 2, p s 2, q s 2, later", ""},
 
 		"one reader of several":      {"x a 99, p a 99, q b, p b, q a, later", "q a p, p b q"},
-		"two readers want to write":  {"p a 99, q a 99, p a, q a, later", "q a p, p a q"},
+		"two readers want to write":  {"p a 99, q a 99, p a, q a, later", "p a q, q a p"},
 		"one reader wants to write":  {"p a 99, q a 99, p a, later", ""},
 		"a reader behind a writer":   {"p a 99, w a, q b, q a 99, p b, later", "q a p, p b q"},
 		"a semaphore with a way out": {"p s 2, x s 2, q b, q s 2, p b, later", ""},
