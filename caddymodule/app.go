@@ -96,6 +96,10 @@ type App struct {
 	// Default: 16777216.
 	MaxHistory int `json:"max_history,omitempty"`
 
+	// The keys of scheduled jobs whose last grant the status and the metrics report, at most 500.
+	// Every reader of the metrics sees these keys. Default: none.
+	Monitor []MonitoredKey `json:"monitor,omitempty"`
+
 	// The rules that say which client may lock which keys. Default: any client that can connect may
 	// do anything.
 	Access *Access `json:"access,omitempty"`

@@ -31,6 +31,7 @@ var appOptions = []option.Option[App]{
 	option.Duration("max_connection_age", "1h", func(a *App) *caddy.Duration { return &a.MaxConnectionAge }),
 	option.Duration("long_wait", "1s", func(a *App) *caddy.Duration { return &a.LongWait }),
 	option.Number("max_history", "16777216", func(a *App) *int { return &a.MaxHistory }),
+	{Name: "monitor", Repeatable: true, Read: readMonitor},
 	option.Block("access", accessOptions, func(a *App) **Access { return &a.Access }),
 	option.List("crl_file", "the path of a certificate revocation list", "/etc/caddy/clients-crl.pem", func(a *App) *[]string { return &a.CRLFile }),
 	option.Flag("audit", func(a *App) *bool { return &a.Audit }),
@@ -70,6 +71,7 @@ var peerTLSOptions = []option.Option[PeerTLS]{
 //			max_connection_age  <duration>
 //			long_wait           <duration>
 //			max_history         <number>
+//			monitor             <key> [<interval>]
 //			access {
 //				allow|deny acquire|release|query <key...>
 //				client <name> {
@@ -115,7 +117,7 @@ var peerTLSOptions = []option.Option[PeerTLS]{
 //		}
 //	}
 //
-// crl_file, peers, secret and the options of access may be repeated. Their values accumulate.
+// monitor, crl_file, peers, secret and the options of access may be repeated. Their values accumulate.
 func parseGlobalOption(d *caddyfile.Dispenser, earlier any) (any, error) {
 	d.Next() // consume the option's name
 	if earlier != nil {

@@ -59,6 +59,9 @@ func (a *App) resolve(maxClients int, log *zap.Logger) (settings, error) {
 	if err != nil {
 		return settings{}, err
 	}
+	if o.Monitor, err = a.resolveMonitor(caddy.NewReplacer()); err != nil {
+		return settings{}, err
+	}
 	if err := o.Validate(); err != nil {
 		return settings{}, err
 	}

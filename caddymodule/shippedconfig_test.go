@@ -38,7 +38,7 @@ func TestUncommentedExampleIsValid(t *testing.T) {
 	cert, key := ca.files(ca.issue("lock-a.example.com"))
 	config := uncomment(t, string(file),
 		"max_lease ", "max_keys ", "max_connections ", "max_key_bytes ", "max_outbox ", "reconnect_grace ", "client_timeout ",
-		"max_connection_age ", "access ", "advertise ", "secret ", "peer_tls ", "trust_pool ", "client_auth ", "replication ", "heartbeat ",
+		"max_connection_age ", "monitor ", "access ", "advertise ", "secret ", "peer_tls ", "trust_pool ", "client_auth ", "replication ", "heartbeat ",
 		"shutdown_timeout ", "unix//run/caddy/lock.sock", ":7302 ", "status.example.com ", "lock.example.com ")
 	for _, oldnew := range [][2]string{
 		{"/etc/caddy/peers-ca.pem", ca.certFile()},

@@ -31,6 +31,11 @@ func (a *App) warnOfTypos(repl *caddy.Replacer, log *zap.Logger) {
 			found = appendDoubt(found, fmt.Sprintf("secret number %d", i+1), typo.InSecret(secrets[0]))
 		}
 	}
+	for _, m := range a.Monitor {
+		if key, err := expandKey(repl, m.Key); err == nil {
+			found = appendDoubt(found, fmt.Sprintf("monitor %q", key), typo.InKey(key))
+		}
+	}
 	option.Warn(log, found...)
 }
 

@@ -229,6 +229,19 @@ groups:
             A client has been waiting for a lock for {{ $value | humanizeDuration }}.
             `caddylock ls --waiting` lists the keys, and `caddylock show KEY` shows the holders.
 
+      - alert: CaddyLockJobDidNotRun
+        expr: >-
+          time() - (max by (job, key) (caddy_lock_last_grant_timestamp_seconds > 0)
+          or min by (job, key) (caddy_lock_monitored_since_timestamp_seconds))
+          > max by (job, key) (caddy_lock_grant_interval_seconds)
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            The job with the key {{ $labels.key }} has not run for {{ $value | humanizeDuration }}.
+            `caddylock history KEY` shows its last runs, and who held the key.
+
       - alert: CaddyLockHoldersDie
         expr: round(sum by (job) (increase(caddy_lock_expired_leases_total{awaited="true"}[15m]))) > 10
         labels:

@@ -182,6 +182,17 @@ var scenarios = map[string]struct {
 		`caddy_lock_identity_used{job="lock", instance="b", identity="team-a", of="keys"} 80x40
 		caddy_lock_identity_limit{job="lock", instance="b", identity="team-a", of="keys"} 90x40`, nil,
 	},
+	"a job has never run": {
+		`caddy_lock_last_grant_timestamp_seconds{job="lock", instance="a", key="k"} 0x40
+		caddy_lock_monitored_since_timestamp_seconds{job="lock", instance="a", key="k"} 1x40
+		caddy_lock_grant_interval_seconds{job="lock", instance="a", key="k"} 90x40`, []string{"CaddyLockJobDidNotRun"},
+	},
+	"a job runs, but one node does not know it": {
+		`caddy_lock_last_grant_timestamp_seconds{job="lock", instance="a", key="k"} 1+60x40
+		caddy_lock_last_grant_timestamp_seconds{job="lock", instance="b", key="k"} 0x40
+		caddy_lock_monitored_since_timestamp_seconds{job="lock", instance="b", key="k"} 1x40
+		caddy_lock_grant_interval_seconds{job="lock", instance="a", key="k"} 90x40`, nil,
+	},
 	"clients do not read": {
 		`caddy_lock_unread_disconnects_total{job="lock", instance="a"} 0+1x40`, []string{"CaddyLockClientsDoNotRead"},
 	},

@@ -130,7 +130,7 @@ func (c *Conn) fatalReply(text wire.Malformed) {
 func (c *Conn) Overflowed() {
 	if !c.aborted.Load() {
 		c.server.counters.overflows.Add(1)
-		c.server.Ledger.Reached.Note(quota.MaxOutbox)
+		c.server.Ledger.NoteUnread()
 		c.server.Env.ClientLog().Warn("disconnected a client that does not read its replies", zap.String("event", "slow-reader"),
 			zap.String("identity", c.Owner().Identity), zap.String("client_addr", c.addr), logline.ClientName(c.Owner().Client))
 	}
