@@ -179,10 +179,10 @@ func TestWaitBehindManyHoldersNamesTheLongest(t *testing.T) {
 func TestWriterNamesTheReadersThatItWaitedFor(t *testing.T) {
 	onStage(t, func(s stage) {
 		ann, bob := s.client("ann"), s.client("bob")
-		ann.Send("A* 60 0 k").Take()
+		ann.Send("A 60/* 0 k").Take()
 		first := s.token("k")
-		bob.Send("A* 60 0 k").Take()
-		s.client("crowd").Send(hosttest.Times(20, "A* 60 0 many")...).Take()
+		bob.Send("A 60/* 0 k").Take()
+		s.client("crowd").Send(hosttest.Times(20, "A 60/* 0 many")...).Take()
 		s.client("writer").Send("A#1 60 0 k", "A#2 60 4 many")
 		pass(time.Second)
 		ann.Send(fmt.Sprintf("R %d k", first))
@@ -197,7 +197,7 @@ func TestWriterNamesTheReadersThatItWaitedFor(t *testing.T) {
 func TestEveryReaderNamesTheWriterThatItWaitedFor(t *testing.T) {
 	onStage(t, func(s stage) {
 		s.client("writer").Send("A 2 0 k").Take()
-		s.client("reader").Send("A* 60 0 k", "A* 60 0 k")
+		s.client("reader").Send("A 60/* 0 k", "A 60/* 0 k")
 		pass(2 * time.Second)
 		s.expect("expired k writer 2s", "wait granted k reader 2s, writer 2s expired", "wait granted k reader 2s, writer 2s expired")
 	})
