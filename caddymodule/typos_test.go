@@ -210,6 +210,7 @@ func TestValuesThatOnlyAConfigurationHas(t *testing.T) {
 		twoTeams("deny acquire shared/"):         {warning: "write /* to match the keys below it"},
 		twoTeams("deny acquire orders.* a/b.c*"): {},
 		"max_keys 5 // why":                      {refusal: notComment},
+		"secret 0123456789abcdef // why":         {refusal: notComment},
 		"// why":                                 {refusal: notComment},
 
 		twoTeams("deny acquire {env.LOCK_TEST_PATTERN}"): {warning: "key:db?"},

@@ -43,12 +43,12 @@ func matching(pattern, advice string) check {
 
 // InKey checks a key to lock or to look up.
 func InKey(key string) string {
-	return first(key, comment, variable, keyPattern, list, character, decomposed)
+	return first(key, comment, variable, keyPattern, keyList, character, decomposed)
 }
 
 // InPrefix checks the prefix that selects the keys of a listing.
 func InPrefix(prefix string) string {
-	return first(prefix, comment, variable, prefixPattern, list, character, decomposed)
+	return first(prefix, comment, variable, prefixPattern, keyList, character, decomposed)
 }
 
 // InRule checks the key of an access rule, including the * that makes it a prefix.
@@ -103,7 +103,7 @@ func comment(text string) string {
 
 // patternSyntax matches the syntax of globs, regular expressions, SQL and message brokers. It
 // leaves the query of a URL alone.
-const patternSyntax = `\?+($|[^=]*$)|\[[!^]?(\w-\w)+\]|\{\w+\.\.\w+\}|\(.*\|.*\)|\.\+|\\[dw][+*{]|^\^|\$$|[/:_-]%$|/[#+]$|/\+/|\.>$`
+const patternSyntax = `\?+($|[^=]*$)|\[[!^]?(\w-\w)+\]|\{\w+((\.\.|,)\w+)+\}|\(.*\|.*\)|\.\+|\\[dw][+*{]|^\^|\$$|[/:_-]%$|/[#+]$|/\+/|\.>$`
 
 var (
 	keyPattern    = matching(`\*+|`+patternSyntax, "is not a wildcard, and keys are compared byte for byte; write one exact key")
@@ -140,6 +140,18 @@ func list(text string) string {
 		return "it looks like a list, but is one value; write each as a value of its own, without commas or semicolons"
 	}
 	return ""
+}
+
+// clearList matches a separator that is followed by a space or stands between two paths.
+var clearList = regexp.MustCompile(`[,;]\s|/.*[,;\s].*/`)
+
+// keyList is like list, but accepts a key such as "a,b". A command would warn at each run, whereas
+// a configuration warns once.
+func keyList(key string) string {
+	if !clearList.MatchString(key) {
+		return ""
+	}
+	return list(key)
 }
 
 func character(text string) string {

@@ -46,10 +46,12 @@ func ReadBlock[T any](d *caddyfile.Dispenser, into *T, options []Option[T]) erro
 		}
 		seen[name], last = true, i
 		marker, _ := Comment(d)
-		if err := options[i].Read(d, into); err != nil {
-			if marker != "" && !options[i].Secret {
-				err = CommentError(marker)
-			}
+		err := options[i].Read(d, into)
+		// A comment is the likely cause of an error. A short marker cannot be a valid secret either.
+		if marker != "" && len(marker) < MinSecretBytes && (err != nil || options[i].Secret) {
+			err = CommentError(marker)
+		}
+		if err != nil {
 			return fmt.Errorf("option %s %w", name, err)
 		}
 	}

@@ -57,6 +57,18 @@ func (s *System) warnOfTypos(cmd *cobra.Command, args []string) {
 		}
 	}
 	cmd.Flags().Visit(func(flag *pflag.Flag) { s.warnOfFlag(cmd, flag) })
+	s.warnOfBooleanValues(cmd)
+}
+
+// warnOfBooleanValues warns of "--flag false", which turns the flag on and adds an argument.
+func (s *System) warnOfBooleanValues(cmd *cobra.Command) {
+	for i := 1; i < len(s.Args) && s.Args[i] != "--"; i++ {
+		name, isFlag := strings.CutPrefix(s.Args[i-1], "--")
+		flag, value := cmd.Flags().Lookup(name), s.Args[i]
+		if isFlag && flag != nil && flag.Value.Type() == "bool" && (value == "true" || value == "false") {
+			s.PrintStderr(fmt.Sprintf("warning: %s is an argument, and not the value of --%s; write --%[2]s=%[1]s", value, name))
+		}
+	}
 }
 
 func (s *System) warnOfFlag(cmd *cobra.Command, flag *pflag.Flag) {

@@ -18,7 +18,9 @@ func TestArgumentsThatLookLikeMistakesGetWarnings(t *testing.T) {
 		{"do KEY [flags]", "“db”", `the key "“db”" is used as it is: it contains the character “ (U+201C)`},
 		{"do KEY... [flags]", "a b c?", `the key "c?"`},
 		{"do [PREFIX] [flags]", "jobs/*", "'*' is not a wildcard; write only the start of the keys"},
-		{"do [KEY] [flags]", "--and a --and b,c", `the key "b,c"`},
+		{"do [KEY] [flags]", "--and a,b --and a/1,b/2", `the key "a/1,b/2"`},
+		{"do [PREFIX] [flags]", "--all true", "true is an argument, and not the value of --all; write --all=true"},
+		{"do KEY [flags] -- COMMAND", "a,b --all -- true", ""},
 		{"do [flags]", "--to --and", "--to took --and as its value"},
 		{"do [flags]", "--to=", "--to is empty, so it is ignored"},
 	} {
@@ -31,9 +33,11 @@ func TestArgumentsThatLookLikeMistakesGetWarnings(t *testing.T) {
 		cmd := sys.Subcommand(c.use, "", "", "", func(context.Context, []string) error { return nil })
 		cmd.Flags().StringArray("and", nil, "another `KEY`")
 		cmd.Flags().String("to", "", "a node")
+		cmd.Flags().Bool("all", false, "")
 		WarnIfEmpty(cmd, "to")
 		sys.SetUp(root, cmd)
-		root.SetArgs(strings.Fields("do " + c.args))
+		sys.Args = strings.Fields("caddylock do " + c.args)
+		root.SetArgs(sys.Args[1:])
 		err = root.Execute()
 		_ = stderr.Close()
 		got, _ := os.ReadFile(stderr.Name())
