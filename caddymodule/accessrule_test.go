@@ -24,6 +24,17 @@ func TestRuleCredentialAndQuotaErrors(t *testing.T) {
 	token := "token_sha256 " + hashOf(nil)
 	for _, c := range []struct{ options, want string }{
 		{twoTeams("deny"), "option deny is incomplete; write acquire, acquire_shared, release or query and the keys, such as 'deny acquire backup/*'"},
+		{twoTeams("limit"), "option limit is incomplete; write the number of holders and then the keys"},
+		{twoTeams("limit 5"), "option limit is incomplete"},
+		{twoTeams("limit pool 5"), "option limit cannot be 'pool'; write the number of holders and then the keys"},
+		{twoTeams("limit * doc"), "option limit cannot be '*'; write a number, or give readers the right acquire_shared"},
+		{twoTeams("limit 0 pool"), "access has a limit of 0 holders; write a number from 1 to 1000000"},
+		{twoTeams("limit 1000001 pool"), "access has a limit of 1000001 holders"},
+		{twoTeams("limit 5 pool // why"), "option limit has '//', which does not make a comment"},
+		{twoTeams("limit 5 a, b"), "option limit has the key 'a,'"},
+		{twoTeams("limit 5 */pool"), "access has a limit for '*/pool'; use * only at the end"},
+		{twoTeams("limit 5 {identity}/pool"), "access has a limit for '{identity}/pool', which would not bind other clients"},
+		{twoTeams("limit 5 pool\nlimit 6 pool"), "access has the limits 5 and 6 for 'pool'; keep one"},
 		{twoTeams("deny read x"), "option deny cannot be 'read'"},
 		{twoTeams("deny acquire */x"), "access denies '*/x'; use * only at the end"},
 		{twoTeams(`deny acquire ""`), "access denies a key of 0 bytes; the length must be 1 to 1024"},
@@ -93,6 +104,15 @@ func rulesOf(t *testing.T, config string) *access.Rules {
 	rules, err := adaptApp(t, config).Access.rules(caddy.NewReplacer())
 	must(t, err)
 	return rules
+}
+
+func TestLimitsAndReadersReachTheRules(t *testing.T) {
+	t.Parallel()
+	rules := rulesOf(t, twoTeams("allow acquire_shared pools/*\nlimit 010 pools/*\nclient owner {\ntoken_sha256 "+hashOf(nil)+"\nlimit 1 pools/a\n}"))
+	terms := rules.Terms("owner", []byte("pools/a"), 10)
+	if terms.Own.Text() != "limit 1 pools/a" || terms.Shared.Text() != "limit 10 pools/*" || !rules.OnlyShares("owner", []byte("pools/a")) {
+		t.Errorf("got %+v, want both limits and a right to share", terms)
+	}
 }
 
 func TestAccessTokenExpiryFormats(t *testing.T) {

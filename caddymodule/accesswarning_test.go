@@ -16,6 +16,9 @@ func TestIneffectiveRulesLogWarnings(t *testing.T) {
 	}{
 		{twoTeams("allow acquire {identity}/* {user1000}.x"), nil},
 		{twoTeams("deny query a"), nil},
+		{twoTeams("allow acquire_shared pool\nlimit 5 pool"), nil},
+		{twoTeams("allow acquire *\nallow acquire_shared doc"), []string{"access-rule-loose"}},
+		{twoTeams("allow acquire *\nlimit 5 pool?"), []string{"access-key-unusual"}},
 		{twoTeams("deny query *"), []string{"access-rules-denied"}},
 		{twoTeams("client copy {\ntoken_sha256 " + hashOf([]byte("copied")) + "\n}\nclient paste {\ntoken_sha256 " + hashOf([]byte("copied")) + "\n}"),
 			[]string{"access-credential-twice"}},

@@ -60,6 +60,34 @@ func TestMayReportsDecidingRule(t *testing.T) {
 	s.wantError("GET", "/lock/may?"+mayQuery("team-c acquire x"), 400, `the access rules have no client "team-c"; use one of team-a, team-b, anonymous`)
 }
 
+func TestMayJudgesTheLimitOfAnAcquire(t *testing.T) {
+	t.Parallel()
+	rules := (&access.Policy{
+		Grants: []access.Grant{{Right: access.AcquireShared, Prefix: true}},
+		Limits: []access.FixedLimit{{Holders: 5, Key: "pool"}},
+	}).Rules()
+	for _, c := range []struct {
+		key, limit string
+		allowed    bool
+		because    string
+	}{
+		{"doc", "*", true, "'allow acquire_shared *' for all clients"},
+		{"doc", "", false, "no rule allows it; 'allow acquire_shared' covers only a shared lock, or a limit that a rule fixes"},
+		{"pool", "05", true, "'allow acquire_shared *' for all clients"},
+		{"pool", "3", false, "'limit 5 pool' for all clients requires the limit 5"},
+	} {
+		got, err := AccessQuery{Op: "acquire", Key: c.key, Limit: c.limit}.Evaluate(rules)
+		if err != nil || got.Allowed != c.allowed || got.Because != c.because {
+			t.Errorf("%s with the limit %q: got %+v, %v", c.key, c.limit, got, err)
+		}
+	}
+	for _, q := range []AccessQuery{{Op: "acquire", Key: "k", Limit: "0"}, {Op: "query", Key: "k", Limit: "2"}} {
+		if _, err := q.Evaluate(rules); err == nil {
+			t.Errorf("%+v is accepted", q)
+		}
+	}
+}
+
 // mayQuery turns "identity op key holder" into a query string.
 func mayQuery(words string) string {
 	values := make(url.Values)

@@ -25,7 +25,7 @@ func sharedKeysPolicy(limits ...access.FixedLimit) *access.Policy {
 		Grants: []access.Grant{onAllKeys(access.Query)},
 		Limits: limits,
 		Clients: []access.Client{
-			hosttest.Team("a", onAllKeys(access.Acquire)), hosttest.Team("b", onAllKeys(access.Acquire)),
+			hosttest.Team("video", onAllKeys(access.Acquire)), hosttest.Team("search", onAllKeys(access.Acquire)),
 			hosttest.Team("reader", onAllKeys(access.AcquireShared)), hosttest.Team("janitor", onAllKeys(access.Release)),
 		},
 	}
@@ -64,15 +64,15 @@ func TestTrailAndEventsNameWhoChangesAnothersLock(t *testing.T) {
 	}{
 		{"shortened", []string{"janitor K T 0.001"}, "renewed janitor, expired janitor"},
 		{"with the tag of a planned expiry", []string{"janitor " + final + " T 1"}, "renewed janitor, expired janitor"},
-		{"after the holder was done", []string{"a " + final + " T 20", "janitor K T 1"}, "renewed janitor, expired janitor"},
+		{"after the holder was done", []string{"video " + final + " T 20", "janitor K T 1"}, "renewed janitor, expired janitor"},
 		{"extended", []string{"janitor K T 60"}, "renewed janitor, expired"},
 		{"partly restored", []string{"janitor K T 1", "janitor K T 2"}, "renewed janitor, renewed janitor, expired janitor"},
 		{"restored", []string{"janitor K T 1", "janitor K T 30"}, "renewed janitor, renewed janitor, expired"},
-		{"renewed by its holder", []string{"janitor K T 5", "a K T 1"}, "renewed janitor, expired"},
-		{"resent by its holder", []string{"janitor K T 5", "a A#1 30LIMIT try"}, "renewed janitor, expired"},
-		{"released by its holder", []string{"janitor K T 5", "a R T"}, "renewed janitor, released"},
+		{"renewed by its holder", []string{"janitor K T 5", "video K T 1"}, "renewed janitor, expired"},
+		{"resent by its holder", []string{"janitor K T 5", "video A#1 30LIMIT try"}, "renewed janitor, expired"},
+		{"released by its holder", []string{"janitor K T 5", "video R T"}, "renewed janitor, released"},
 		{"released", []string{"janitor R T"}, "released janitor"},
-		{"planned by its holder", []string{"a " + final + " T 1"}, "released"},
+		{"planned by its holder", []string{"video " + final + " T 1"}, "released"},
 	} {
 		for _, limit := range []string{"", "/5"} {
 			hosttest.BubbleRun(t, c.name+limit, func(t *testing.T) {
@@ -80,8 +80,8 @@ func TestTrailAndEventsNameWhoChangesAnothersLock(t *testing.T) {
 				h := hosttest.NewHost(t)
 				h.Options.Access, h.Audit = sharedKeysPolicy().Rules(), zap.New(core)
 				h.Start()
-				callers := map[string]*nodetest.Caller{"a": h.ConnectAs("a"), "janitor": h.ConnectAs("janitor")}
-				token := nodetest.TokenOf(t, callers["a"].Call("A#1 30"+limit+" try k"))
+				callers := map[string]*nodetest.Caller{"video": h.ConnectAs("video"), "janitor": h.ConnectAs("janitor")}
+				token := nodetest.TokenOf(t, callers["video"].Call("A#1 30"+limit+" try k"))
 				watcher := h.Node.Watch(replication.Watch{Buffer: 1, Wants: func(e *replication.Event) bool { return e.Key == "k" }})
 				for _, step := range c.steps {
 					who, line, _ := strings.Cut(strings.NewReplacer(" T", " "+token, "LIMIT", limit).Replace(step), " ")
@@ -90,7 +90,7 @@ func TestTrailAndEventsNameWhoChangesAnothersLock(t *testing.T) {
 				end := <-watcher.C
 				h.MustStop()
 				var lines []string
-				for _, line := range trail.FilterField(zap.String("key", "k")).FilterField(zap.String("identity", "a")).All()[1:] {
+				for _, line := range trail.FilterField(zap.String("key", "k")).FilterField(zap.String("identity", "video")).All()[1:] {
 					by, _ := line.ContextMap()["by_identity"].(string)
 					lines = append(lines, strings.TrimSpace(line.Message+" "+by))
 				}
@@ -116,7 +116,7 @@ func TestLogNamesWhoShortenedALeaseWithWaiters(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := hosttest.HostWithRules(t, sharedKeysPolicy().Rules())
-		token, waiter := h.ConnectAs("a").Acquire("30", "k"), h.ConnectAs("b")
+		token, waiter := h.ConnectAs("video").Acquire("30", "k"), h.ConnectAs("search")
 		enqueue(waiter, "A 30 0 k")
 		h.ConnectAs("janitor").Call("K " + token + " 0.001 k")
 		nodetest.TokenOf(t, waiter.Receive())
@@ -139,7 +139,7 @@ func TestExpiryAtTheNextActiveNodeNamesWhoShortenedTheLease(t *testing.T) {
 				watchers = append(watchers, n.Node.Watch(replication.Watch{Buffer: 1, Notable: true, Wants: func(e *replication.Event) bool { return e.Key == "k" }}))
 			}
 			a, janitor := nodes[0].Caller(), nodes[0].Caller()
-			a.Call("H anna............ 1 " + hosttest.AccessToken("a"))
+			a.Call("H anna............ 1 " + hosttest.AccessToken("video"))
 			janitor.Call("H bert............ 1 " + hosttest.AccessToken("janitor"))
 			janitor.Call("K " + a.Acquire("600", "k") + " 1 k")
 			nodes[0].Stop()
@@ -165,7 +165,7 @@ func TestIdentityGetsOnlyAShareOfAKeysQueue(t *testing.T) {
 			h := hosttest.NewHost(t)
 			h.Options.Access, h.Options.MaxWaitersPerKey = sharedKeysPolicy().Rules(), places
 			h.Start()
-			a, b := h.ConnectAs("a"), h.ConnectAs("b")
+			a, b := h.ConnectAs("video"), h.ConnectAs("search")
 			b.Acquire("30", "k")
 			for i := range share {
 				enqueue(a, fmt.Sprintf("A#%d 30 0 k", i+1))
@@ -176,7 +176,7 @@ func TestIdentityGetsOnlyAShareOfAKeysQueue(t *testing.T) {
 			enqueue(a, "A#101 30 0 k")
 			if places > 1 {
 				enqueue(b, "A 30 0 k")
-				expectDenial(t, h, "a", "quota", "max_waiters_per_key")
+				expectDenial(t, h, "video", "quota", "max_waiters_per_key")
 			}
 			h.Check()
 		})
@@ -200,7 +200,7 @@ func TestReaderTakesOnlySharedLocks(t *testing.T) {
 			reader.Expect("K "+token+" 5 "+key, "K "+token+" "+key)
 			reader.Expect("R "+token+" "+key, "R "+token+" "+key)
 		}
-		others := h.ConnectAs("a").Acquire("30/*", "doc")
+		others := h.ConnectAs("video").Acquire("30/*", "doc")
 		reader.Expect("R "+others+" doc", "E R denied doc")
 		reader.Expect("R "+old+" anonymous", "E R denied anonymous")
 		reader.Expect("K "+old+" 1 anonymous", "E K denied anonymous")
@@ -211,7 +211,7 @@ func TestWriterThatBecomesAReaderLosesItsExclusiveWaiters(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := hosttest.HostWithRules(t, sharedKeysPolicy().Rules())
-		a, b := h.ConnectAs("a"), h.ConnectAs("b")
+		a, b := h.ConnectAs("video"), h.ConnectAs("search")
 		own := a.Acquire("30", "own")
 		b.Acquire("30/*", "doc")
 		enqueue(a, "A#1 30 0 doc")
@@ -233,12 +233,12 @@ func TestRuleFixesTheLimitOfAKey(t *testing.T) {
 		policy := sharedKeysPolicy(access.FixedLimit{Holders: 5, Key: "pool"})
 		policy.Clients[0].Limits = []access.FixedLimit{{Holders: 1, Key: "pool"}}
 		h := hosttest.HostWithRules(t, policy.Rules())
-		a, b := h.ConnectAs("a"), h.ConnectAs("b")
+		a, b := h.ConnectAs("video"), h.ConnectAs("search")
 		a.Call("R " + a.Acquire("30", "pool") + " pool")
 		for _, lease := range []string{"30", "30/3", "30/6", "30/*"} {
 			b.Expect("A "+lease+" 0 pool", "E A bad-limit pool")
 		}
-		expectDenial(t, h, "b", "wrong-limit", "")
+		expectDenial(t, h, "search", "wrong-limit", "")
 		for range 5 {
 			a.Acquire("30/5", "pool")
 		}
@@ -250,14 +250,14 @@ func TestNewLimitEndsWaitersAndSparesHolders(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := hosttest.HostWithRules(t, sharedKeysPolicy().Rules())
-		a, b, away := h.ConnectAs("a"), h.ConnectAs("b"), h.Connect()
+		a, b, away := h.ConnectAs("video"), h.ConnectAs("search"), h.Connect()
 		token := nodetest.TokenOf(t, b.Call("A#1 30/3 try pool"))
 		enqueue(b, "A#2 30 0 pool")
-		away.Call("H anna............ 1 " + hosttest.AccessToken("b"))
+		away.Call("H anna............ 1 " + hosttest.AccessToken("search"))
 		enqueue(away, "A#3 30 0 pool")
 		enqueue(a, "A#4 30/5 0 pool")
 		back := h.Connect()
-		back.Call("H anna............ 2 " + hosttest.AccessToken("b"))
+		back.Call("H anna............ 2 " + hosttest.AccessToken("search"))
 		back.Expect("X 1", "X 1")
 		h.Options.Access = sharedKeysPolicy(access.FixedLimit{Holders: 5, Key: "pool"}).Rules()
 		h.Reload()
@@ -279,17 +279,17 @@ func TestClientAtItsKeyQuotaCannotQueue(t *testing.T) {
 		policy := sharedKeysPolicy()
 		policy.Clients[0].Quota.MaxKeys = 1
 		h := hosttest.HostWithRules(t, policy.Rules())
-		a, reader := h.ConnectAs("a"), h.ConnectAs("reader")
+		a, reader := h.ConnectAs("video"), h.ConnectAs("reader")
 		reader.Acquire("30/*", "doc")
 		own := a.Acquire("30", "own")
 		a.Expect("A 30 0 doc", "E A too-many-keys doc")
 		reader.Acquire("30/*", "doc")
-		expectDenial(t, h, "a", "quota", "max_keys")
-		if refused := h.Usage("a").Keys.Refused; refused != 1 {
+		expectDenial(t, h, "video", "quota", "max_keys")
+		if refused := h.Usage("video").Keys.Refused; refused != 1 {
 			t.Errorf("%d refusals are counted, want 1", refused)
 		}
 		// The workers of one identity can still take turns at a key.
-		next := h.ConnectAs("a")
+		next := h.ConnectAs("video")
 		enqueue(next, "A 30 0 own")
 		a.Call("R " + own + " own")
 		nodetest.TokenOf(t, next.Receive())

@@ -62,7 +62,7 @@ type Shard struct {
 	alarmAt lockcore.Instant
 	tally   Tally
 	// expiries are logged by the next Commit.
-	expiries []Lock
+	expiries []expiry
 
 	// closedConns and deferred wait for the next decision.
 	closedConns []Receiver
@@ -201,9 +201,15 @@ func (s *Shard) expire() {
 	s.Commit(s.Table.Tick(at), Cause{})
 }
 
+// expiry is a lock that has expired. by shortened its lease, and may be nil.
+type expiry struct {
+	Lock
+	by *lockcore.Owner
+}
+
 // noteExpiry remembers a lease that expired while others waited. The caller holds the mutex.
 func (s *Shard) noteExpiry(e *lockcore.Effect) {
-	s.expiries = append(s.expiries, Lock{Key: string(e.Key), Token: e.Token, Holder: e.Owner.Named(), Waiters: e.Waiters})
+	s.expiries = append(s.expiries, expiry{Lock{Key: string(e.Key), Token: e.Token, Holder: e.Owner.Named(), Waiters: e.Waiters}, e.By()})
 }
 
 // unlockAndLogExpiries logs outside the mutex, because thousands of leases can expire at once.
@@ -216,7 +222,7 @@ func (s *Shard) unlockAndLogExpiries() {
 		if l.Holder.Identity != "" {
 			identity = zap.String("identity", l.Holder.Identity)
 		}
-		s.set.env.ClientLog().Info("lease expired while others waited", zap.String("event", "lease-expired"),
+		s.set.env.ClientLog().With(ByFields(l.by)...).Info("lease expired while others waited", zap.String("event", "lease-expired"),
 			zap.String("key", l.Key), zap.String("token", wire.FormatToken(l.Token)), zap.Int("waiters", l.Waiters),
 			identity, zap.String("client", l.Holder.Client), logline.ClientName(l.Holder.Client), zap.String("client_addr", l.Holder.Addr))
 	}
