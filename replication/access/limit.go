@@ -3,10 +3,12 @@ package access
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
-
-	"github.com/caddylock/caddylock/lockcore/wire"
 )
+
+// unlimited is the limit of a lock that tolerates any number of holders.
+const unlimited = math.MaxUint32
 
 // FixedLimit is a rule that fixes the limit of holders that acquires of a key must state.
 type FixedLimit struct {
@@ -62,13 +64,14 @@ type Terms struct {
 	Own, Shared *FixedLimit
 }
 
-// Terms returns the rules for an acquire. limit is as in [wire.Request].
+// Terms returns the rules for an acquire. Its limit is 0 or 1 if it is exclusive, and
+// [math.MaxUint32] for any number of holders.
 //
 // A limit that the client chooses freely needs Acquire, because two holders with the limit 2 keep out
 // all others as an exclusive one does. A denial of AcquireShared applies to it all the same.
 func (c *Client) Terms(key []byte, limit uint32) Terms {
 	t := Terms{Right: Acquire, Own: limitFor(c.Limits, key), Shared: limitFor(c.sharedLimits, key)}
-	if limit == wire.Unlimited || limit > 1 && (t.Fixed() || !c.May(AcquireShared, key)) {
+	if limit == unlimited || limit > 1 && (t.Fixed() || !c.May(AcquireShared, key)) {
 		t.Right = AcquireShared
 	}
 	return t

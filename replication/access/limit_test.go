@@ -3,8 +3,6 @@ package access
 import (
 	"slices"
 	"testing"
-
-	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 func TestJudgeAcquire(t *testing.T) {
@@ -17,7 +15,7 @@ func TestJudgeAcquire(t *testing.T) {
 			{Name: "reader", Grants: []Grant{{Right: AcquireShared, Prefix: true}}, Limits: []FixedLimit{{1, "pools/own", false}}},
 		},
 	}).Rules()
-	const shared = wire.Unlimited
+	const shared = unlimited
 	for _, c := range []struct {
 		key            string
 		limit          uint32
