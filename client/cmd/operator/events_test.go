@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
 // Every stream begins with the recent events. Two events can have the same time.
@@ -48,5 +49,19 @@ func TestOversizedEventIsFatal(t *testing.T) {
 	stream := "data: " + strings.Repeat("x", maxEventLine) + "\n"
 	if err := e.printStream(t.Context(), io.NopCloser(strings.NewReader(stream))); err == nil || !strings.Contains(err.Error(), "too long") {
 		t.Errorf("got %v, want a 'too long' error", err)
+	}
+}
+
+func TestEventsNameWhoEndedAnothersLock(t *testing.T) {
+	t.Parallel()
+	janitor := &adminapi.Owner{Identity: "janitor", Address: "10.0.0.9:1"}
+	for want, e := range map[string]adminapi.Event{
+		", lease shortened by janitor": {Event: "expired", LockEvent: &adminapi.LockEvent{By: janitor}},
+		", by janitor":                 {Event: "released", LockEvent: &adminapi.LockEvent{By: janitor}},
+		", by anna":                    {Event: "forced", LockEvent: &adminapi.LockEvent{ForcedBy: "anna"}},
+	} {
+		if got := eventText(&e); !strings.Contains(got, want) {
+			t.Errorf("got %q, want it to contain %q", got, want)
+		}
 	}
 }
