@@ -57,7 +57,7 @@ func (o lockOptions) boundsFrom(granted int64) *holdBounds {
 	if o.atLeast == 0 && o.atMost == 0 {
 		return nil
 	}
-	if o.provisional {
+	if o.provisional || o.atLeast == 0 {
 		return &holdBounds{}
 	}
 	return &holdBounds{keepUntil: granted + int64(o.atLeast)}

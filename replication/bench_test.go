@@ -48,6 +48,7 @@ func BenchmarkPipelinedPairs(b *testing.B) {
 
 func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*replication.Event) bool, change func(*replication.Settings)) {
 	n, settings := replication.NewNode(), replication.Settings{Options: replication.DefaultOptions(), Storage: hosttest.NewFakeStorage(), Log: zap.NewNop()}
+	settings.Options.FailureTimeout = time.Hour // Under a profiler, the node would suspect a pause.
 	if change != nil {
 		change(&settings)
 	}
@@ -104,7 +105,7 @@ func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
 		return now, origin.Add(now)
 	}
 	n, options := replication.NewNodeIn(world), replication.DefaultOptions()
-	options.MaxWaitersPerKey, options.ClientTimeout = waiters+1, time.Hour
+	options.MaxWaitersPerKey, options.ClientTimeout, options.FailureTimeout = waiters+1, time.Hour, time.Hour
 	if err := n.Start(b.Context(), replication.Settings{Options: options, Storage: hosttest.NewFakeStorage(), Log: zap.NewNop()}); err != nil {
 		b.Fatal(err)
 	}
@@ -145,6 +146,9 @@ func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
 			handleBatch(b, c, sock, release)
 			hold(acquires[(i+1)%keys])
 		}
+	}
+	if granted := n.Stats().Granted; granted <= uint64(b.N) {
+		b.Fatalf("got %d grants in %d rounds", granted, b.N)
 	}
 }
 

@@ -135,22 +135,32 @@ func (n *Node) turnedAwayByProcess() uint64 {
 // observers passes the shards' decisions to the parts that follow them.
 type observers Node
 
-// Observe implements [shards.Observer]. It skips a plain grant or release that no part needs,
+// Observe implements [shards.Observer]. It passes a routine decision only to the parts that need it,
 // because the calls would cost about 5% of a pipelined request.
 func (n *observers) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
-	plain := len(effects) == 1 && cause.ForcedBy == nil && (effects[0].Kind == lockcore.Granted || effects[0].Kind == lockcore.Released)
-	if !plain || n.reconciler.Tracks(shard, effects[0].Token) {
+	routine := cause.ForcedBy == nil && isRoutine(effects)
+	if !routine || n.reconciler.Tracks(shard, effects[0].Token) {
 		n.reconciler.Observe(shard, effects, cause)
 	}
 	if n.trail.Enabled() {
 		n.trail.Observe(shard, effects, cause)
 	}
-	// A new waiter is no event, and its wait becomes history only when it ends.
-	queued := !plain && len(effects) == 1 && effects[0].Kind == lockcore.Queued
-	if plain && !n.history.Brief(effects[0].Age) || !plain && !queued {
+	switch {
+	case !routine || !n.history.Brief(effects[0].Age):
 		n.history.Observe(shard, effects, cause)
+	case len(effects) == 2:
+		n.history.ObserveHandover(shard, effects, &cause)
 	}
-	if !plain && !queued || n.hub.WantsOrdinary() {
+	if !routine || n.hub.WantsOrdinary() {
 		n.hub.Observe(shard, effects, cause)
 	}
+}
+
+// isRoutine reports whether the effects are one grant, one release, one new waiter or one handover.
+func isRoutine(effects []lockcore.Effect) bool {
+	if len(effects) == 1 {
+		kind := effects[0].Kind
+		return kind == lockcore.Granted || kind == lockcore.Released || kind == lockcore.Queued
+	}
+	return len(effects) == 2 && effects[0].Kind == lockcore.Released && effects[1].Kind == lockcore.Granted
 }

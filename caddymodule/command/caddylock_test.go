@@ -123,6 +123,7 @@ func (in *installation) testResults() {
 		"ping":                            0,
 		"query free --json":               0,
 		"keep held --lease 1h " + token:   0,
+		"history" + admin:                 0,
 		"denials" + admin:                 0,
 		"run k -- ./job":                  3,
 		"run k -- ./missing":              cli.ExitNotFound,

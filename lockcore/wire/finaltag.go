@@ -7,7 +7,8 @@ const (
 )
 
 // FinalTag turns a client's request number into a tag for the last renewal of a lock. It tells the
-// server that the holder is done and leaves the lease to expire on purpose.
+// server that the holder is done and leaves the lease to expire on purpose. On a release, it
+// marks the end of a scheduled run that took longer than its at-least time.
 func FinalTag(n uint64) uint64 { return firstFinalTag + n%finalTags }
 
 // IsFinalTag reports whether tag is a result of [FinalTag].

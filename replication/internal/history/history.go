@@ -88,6 +88,17 @@ func (h *History) Observe(shard int, effects []lockcore.Effect, cause shards.Cau
 	}
 }
 
+// ObserveHandover is a faster Observe for the release of a brief hold, followed by one grant.
+func (h *History) ObserveHandover(shard int, effects []lockcore.Effect, cause *shards.Cause) {
+	o, grant := &h.observers[shard], &effects[1]
+	if grant.Age > 0 && endsWait(grant, cause) {
+		o.waits.count(grant)
+	}
+	if !h.Brief(grant.Age) && !o.absorbHandover(&effects[0], grant) {
+		o.examine(effects, cause)
+	}
+}
+
 // endsWait reports whether the end of an acquire is news. It is not if it only repeats a reply, or a
 // grant of another node.
 func endsWait(e *lockcore.Effect, cause *shards.Cause) bool {

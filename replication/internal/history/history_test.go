@@ -176,6 +176,23 @@ func TestWaitBehindManyHoldersNamesTheLongest(t *testing.T) {
 	})
 }
 
+func TestQuickHandoversAreNamedToTheWaiterBehindThem(t *testing.T) {
+	onStage(t, func(s stage) {
+		quick := s.client("quick")
+		quick.Send(hosttest.Times(30, "A 60 0 k")...).Take()
+		s.client("last").Send("A#1 60 0 k")
+		for range 30 {
+			pass(40 * time.Millisecond)
+			s.release(quick, "k")
+		}
+		// The first hold ends before any wait has lasted 50 ms.
+		want := "wait granted k last 1.2s" + strings.Repeat(", quick 40ms released", 8) + ", 21 more"
+		if records := s.records(); len(records) != 6 || describe(records[5]) != want {
+			t.Errorf("got %d records, the last %q; want 6 and %q", len(records), describe(records[len(records)-1]), want)
+		}
+	})
+}
+
 func TestWriterNamesTheReadersThatItWaitedFor(t *testing.T) {
 	onStage(t, func(s stage) {
 		ann, bob := s.client("ann"), s.client("bob")

@@ -50,6 +50,17 @@ func (o *observer) examine(effects []lockcore.Effect, cause *shards.Cause) {
 	}
 }
 
+// absorbHandover does the work of examine for a handover that needs no record, and reports whether it
+// did. That is the usual case for a watched key with a long queue.
+func (o *observer) absorbHandover(release, grant *lockcore.Effect) bool {
+	w, now := o.watches.find(grant.Key), o.shard.Time()
+	if w == nil || wire.IsFinalTag(release.Tag) || grant.Age >= o.history.longWait() && !w.bursts[Granted].absorb(now, grant.Age) {
+		return false
+	}
+	*w.past.next() = pastHoldOf(release, now, EndReleased)
+	return true
+}
+
 // kindOfAcquire reports whether the end of an acquire deserves a record, and of which kind.
 func (o *observer) kindOfAcquire(e *lockcore.Effect, long time.Duration) (Kind, bool) {
 	switch {
@@ -73,7 +84,7 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 		}
 	}
 	if w != nil {
-		w.past.add(pastHoldOf(e, o.shard.Time(), end))
+		*w.past.next() = pastHoldOf(e, o.shard.Time(), end)
 	}
 	switch {
 	case end == EndForced:

@@ -90,7 +90,7 @@ type pastHold struct {
 	until  lockcore.Instant
 	length time.Duration
 	end    End
-	// number is the hold's place among the key's ended holds, from 1.
+	// number is the hold's place among the key's ended holds, from 1. Only the longest ones store it.
 	number int
 }
 
@@ -106,15 +106,16 @@ type pastHolds struct {
 	longest [maxHolders]pastHold
 }
 
-func (p *pastHolds) add(h pastHold) {
+// next makes room for another hold, and returns its place.
+func (p *pastHolds) next() *pastHold {
 	p.count++
-	oldest := &p.latest[uint(p.count)%maxHolders] //nolint:gosec // count is positive
+	oldest := &p.latest[p.count%maxHolders]
 	if oldest.length > p.longest[maxHolders-1].length {
+		oldest.number = p.count - maxHolders
 		p.longest[maxHolders-1] = *oldest
 		p.sort()
 	}
-	h.number = p.count
-	*oldest = h
+	return oldest
 }
 
 func (p *pastHolds) sort() {
@@ -132,10 +133,16 @@ func (p *pastHolds) forgetBefore(at lockcore.Instant) {
 
 // since returns the known holds that ended after an instant, and how many there were at least.
 func (p *pastHolds) since(at lockcore.Instant) (holds []pastHold, count int) {
-	for _, h := range slices.Concat(p.longest[:], p.latest[:]) {
-		if h.number > 0 && h.until > at {
-			holds, count = append(holds, h), max(count, p.count-h.number+1)
+	note := func(h pastHold, number int) {
+		if number > 0 && h.until > at {
+			holds, count = append(holds, h), max(count, p.count-number+1)
 		}
+	}
+	for _, h := range p.longest {
+		note(h, h.number)
+	}
+	for number := p.count; number > max(0, p.count-maxHolders); number-- {
+		note(p.latest[number%maxHolders], number)
 	}
 	return holds, count
 }

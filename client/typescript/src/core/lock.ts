@@ -220,6 +220,7 @@ export class HeldLock implements Lock, Leased {
   newRelease(): Release {
     const keepUntil = this.#isKept() ? this.lease.keepUntil : 0;
     const release = new Release(this.#session, this.key, this.wireToken, keepUntil, this.#owner);
+    release.endsRun = this.#handedOut && this.lease.keepUntil !== 0;
     if (keepUntil !== 0) release.oldConnections = this.lease.unanswered;
     return release;
   }

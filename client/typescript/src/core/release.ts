@@ -9,6 +9,9 @@ export const RELEASE_TIMEOUT = 5000;
 
 /** Releases the lock of a token, or makes its lease end at keepUntil if that is not 0. */
 export class Release extends Repeatable {
+  /** Marks the release of a lock with atLeast, so that the server records a run. */
+  endsRun = false;
+
   /** @param owner The client ID that acquired the lock, if this client did. */
   constructor(
     session: Session,
@@ -47,7 +50,7 @@ export class Release extends Repeatable {
   }
 
   override request(tag: number): Request {
-    if (this.keepUntil === 0) return super.request(tag);
+    if (this.keepUntil === 0) return { ...super.request(tag), final: this.endsRun };
     const lease = formatTime(Math.max(1, this.keepUntil - this.clock.now()));
     return { op: "K", tag, args: `${this.token} ${lease}`, key: this.key, final: true };
   }

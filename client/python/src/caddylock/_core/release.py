@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from math import inf
 
 from .._errors import NOT_HELD, LockError
 from . import wire
@@ -121,7 +122,8 @@ class ReleaseHold(Release):
 
     def new_tag(self) -> int:
         tag = self.core.new_tag()
-        return tag if self.kind == b"R" else wire.FIRST_FINAL_TAG + tag % wire.FINAL_TAGS
+        ends_run = self._hold.keep_until > -inf  # The tag also makes the server record a run.
+        return wire.FIRST_FINAL_TAG + tag % wire.FINAL_TAGS if ends_run else tag
 
     def encode(self, tag: int) -> bytes:
         if self.kind == b"R":

@@ -288,6 +288,7 @@ public final class Grant {
         };
     Release release = new Release(core, key, token, until, traced);
     release.outlastsRefusal = true;
+    release.endsRun = delivered && !options.atLeast().isZero();
     if (until != 0) {
       release.toGiveUp = lease.unansweredConnections; // A late renewal would extend the lease.
     }

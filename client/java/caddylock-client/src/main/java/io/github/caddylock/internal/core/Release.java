@@ -13,6 +13,9 @@ final class Release extends Repeatable {
   private final Timer patience;
   private Outcome<Void> outcome;
 
+  /** Marks the release of a lock with an at-least time, so that the server records a run. */
+  boolean endsRun;
+
   /** If {@code keepUntil} is not 0, the request is a last renewal that ends the lease then. */
   Release(Core core, String key, long token, long keepUntil, Outcome<Void> outcome) {
     super(core, keepUntil == 0 ? 'R' : 'K', key);
@@ -37,7 +40,7 @@ final class Release extends Repeatable {
 
   @Override
   long nextTag() {
-    return keepUntil == 0 ? core.nextTag() : Wire.finalTag(core.nextTag());
+    return keepUntil != 0 || endsRun ? Wire.finalTag(core.nextTag()) : core.nextTag();
   }
 
   @Override
