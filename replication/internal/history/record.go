@@ -137,21 +137,21 @@ func (r *Record) bytes() int {
 func (r *Record) log(log *zap.Logger) {
 	switch {
 	case r.Kind == TimedOut:
-		log.Info("a long wait timed out", r.acquireFields(zap.String("event", "wait-timed-out"), zap.Duration("waited", r.For))...)
+		log.Info("a long wait timed out", r.acquireFields("wait-timed-out", zap.Duration("waited", r.For))...)
 	case r.Kind == Granted, r.Kind == Cancelled:
-		log.Info("a long wait ended", r.acquireFields(zap.String("event", "long-wait"),
+		log.Info("a long wait ended", r.acquireFields("long-wait",
 			zap.String("outcome", r.Kind.Outcome()), zap.Duration("waited", r.For))...)
 	case r.Kind == Skipped:
-		log.Info("an acquire that does not wait found the key held", r.acquireFields(zap.String("event", "try-skipped"))...)
+		log.Info("an acquire that does not wait found the key held", r.acquireFields("try-skipped")...)
 	case r.Kind == Run:
-		log.Info("a scheduled job ran", r.holdFields(zap.String("event", "job-ran"), zap.Duration("kept_for", r.KeptFor))...)
+		log.Info("a scheduled job ran", r.holdFields("job-ran", zap.Duration("kept_for", r.KeptFor))...)
 	case r.Kind == Expired && r.Waiters == 0:
-		log.Info("lease expired with nobody waiting", append(r.holdFields(zap.String("event", "lease-lapsed")), shards.ByFields(r.ShortenedBy)...)...)
+		log.Info("lease expired with nobody waiting", r.holdFields("lease-lapsed", shards.ByFields(r.ShortenedBy)...)...)
 	}
 }
 
-func (r *Record) fields(first []zap.Field, last ...zap.Field) []zap.Field {
-	fields := append(first, zap.String("key", r.Key))
+func (r *Record) fields(event string, first []zap.Field, last ...zap.Field) []zap.Field {
+	fields := append([]zap.Field{zap.String("event", event), zap.String("key", r.Key)}, first...)
 	if r.Who.Identity != "" {
 		fields = append(fields, zap.String("identity", r.Who.Identity))
 	}
@@ -159,16 +159,16 @@ func (r *Record) fields(first []zap.Field, last ...zap.Field) []zap.Field {
 	return append(fields, last...)
 }
 
-func (r *Record) holdFields(first ...zap.Field) []zap.Field {
-	return r.fields(first, zap.String("machine", r.Machine()), zap.String("token", wire.FormatToken(r.Token)), zap.Duration("held", r.For))
+func (r *Record) holdFields(event string, first ...zap.Field) []zap.Field {
+	return r.fields(event, first, zap.String("machine", r.Machine()), zap.String("token", wire.FormatToken(r.Token)), zap.Duration("held", r.For))
 }
 
-func (r *Record) acquireFields(first ...zap.Field) []zap.Field {
+func (r *Record) acquireFields(event string, first ...zap.Field) []zap.Field {
 	holders := make([]string, len(r.Holders))
 	for i := range r.Holders {
 		h := &r.Holders[i]
 		name := strings.TrimSpace(h.Who.Identity + " " + cmp.Or(wire.ClientName(h.Who.Client), h.Who.Client))
 		holders[i] = strings.TrimSpace(name+" at "+h.Who.Addr) + " for " + h.For.Round(time.Millisecond).String() + ", " + string(h.End)
 	}
-	return r.fields(first, zap.String("held_by", strings.Join(holders, "; ")), zap.Int("holders", r.HolderCount))
+	return r.fields(event, first, zap.String("held_by", strings.Join(holders, "; ")), zap.Int("holders", r.HolderCount))
 }

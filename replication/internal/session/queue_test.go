@@ -52,6 +52,7 @@ func TestWaitersCauseNoWorkBeforeTheirTurn(t *testing.T) {
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := hosttest.NewHost(t)
 		h.Options.ClientTimeout = time.Hour // The callers do not ping.
+		h.Options.LongWait = time.Hour      // A log line would start the timer of the log budget.
 		work := countWork(h)
 		h.Start()
 		inAMinute := func() int64 {
