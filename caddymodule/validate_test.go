@@ -52,6 +52,8 @@ func TestValidatingDoesNotAffectRunningServer(t *testing.T) {
 func TestOptionValidationErrors(t *testing.T) {
 	freshDirs(t)
 	for _, c := range []struct{ app, guard, want string }{
+		{`{"monitor": [{"key": "jobs/*"}]}`, "", "a pattern cannot find a job that never ran; name each key"},
+		{`{"monitor": [{"key": "a"}, {"key": "a"}]}`, "", `monitor names "a" twice`},
 		{`{"max_keys": -1}`, "", "max_keys is -1; write a number from 1 to "},
 		{`{"max_waiters_per_key": -1}`, "", "max_waiters_per_key is -1; write a number from 1 to "},
 		{`{"max_waiters": -1}`, "", "max_waiters is -1; write a number from 1 to "},

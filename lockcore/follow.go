@@ -34,7 +34,9 @@ func (t *Table) restoreHolder(now Instant, l *lock, h *Held) *lock {
 	t.forceKey(l, h)
 	holder := t.addHolder(l, h.Owner, h.Tag, h.Token, h.Limit, now.Add(h.Left))
 	holder.lease, holder.granted = h.Lease, t.ageTime(now)-Instant(h.Age)
-	t.noteGrant(holder)
+	if t.monitored != nil {
+		t.noteGrant(holder)
+	}
 	return holder
 }
 

@@ -184,7 +184,9 @@ func (t *Table) grantTo(now Instant, l *lock, a *Acquire) {
 func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.Duration, limit Limit) *Effect {
 	holder := t.addHolder(l, owner, tag, t.tokens.Next(), limit, now.Add(lease))
 	holder.lease, holder.granted = lease, t.ageTime(now)
-	t.noteGrant(holder)
+	if t.monitored != nil {
+		t.noteGrant(holder)
+	}
 	e := t.emitAbout(Granted, holder)
 	e.Tag, e.Lease, e.Term = tag, lease, lease
 	return e

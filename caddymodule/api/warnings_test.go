@@ -54,10 +54,10 @@ func TestKeysAreSelectedByHolder(t *testing.T) {
 	s := newServer(t)
 	s.actAsOperator()
 	s.acquire("own/alone")
-	s.acquire("own/shared", client.WithShared())
+	s.acquire("own/shared", client.Shared())
 	s.acquire("secret")
 	s.locks = s.newClient()
-	s.acquire("own/shared", client.WithShared())
+	s.acquire("own/shared", client.Shared())
 	s.acquire("own/other")
 	lock, _, _ := s.node.Lock("own/alone")
 	for holder, want := range map[string][2]int{lock.Holder.Client: {2, 2}, "tester": {3, 3}, "ESTE": {0, 3}, "nobody": {0, 0}} {
