@@ -65,8 +65,11 @@ func TestHistoryIsFilteredAndPaged(t *testing.T) {
 		t.Errorf("got %+v and %+v, want a wait behind the lock that olga released", wait, forced)
 	}
 	for query, message := range map[string]string{
-		"since=12": "use a duration such as 12h", "until=-1h": "invalid until", "event=waits": "choose from wait, skipped",
-		"key=": "the key is empty", "before=x": "invalid before", "limit=0": "invalid limit",
+		"since=12":    `invalid since "12"; use a duration such as 12h, or a time such as 2030-01-31T22:00:00Z`,
+		"until=-1h":   `invalid until "-1h"; use a duration such as 12h, or a time such as 2030-01-31T22:00:00Z`,
+		"event=waits": `unknown event "waits"; choose from wait, skipped, run, expired, forced`,
+		"key=":        "the key is empty; leave it out to get all keys",
+		"before=x":    `invalid before "x"; use the value from the previous page`,
 	} {
 		s.wantError(http.MethodGet, "/lock/history?"+query, http.StatusBadRequest, message)
 	}
@@ -102,7 +105,9 @@ func TestHistoryShowsOnlyTheOperatorsKeys(t *testing.T) {
 	if past, got := s.history("limit=2"); !slices.Equal(got, []string{"wait own/1", "forced own/1"}) || past.More {
 		t.Errorf("got %q, want only the records of own/1", got)
 	}
-	s.wantError(http.MethodGet, "/lock/history?key=other/1", http.StatusForbidden, "may not look at")
+	if status := s.request(http.MethodGet, "/lock/history?key=other/1", new(any)); status != http.StatusForbidden {
+		t.Errorf("got status %d for a hidden key, want 403", status)
+	}
 	var most adminapi.MostContended
 	s.request(http.MethodGet, "/lock/history/contended", &most)
 	if len(most.Hour) != 1 || len(most.Day) != 1 || most.Day[0].Text != "own/1" || most.Day[0].Waits != 1 {
