@@ -10,6 +10,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
+	"github.com/caddylock/caddylock/internal/logline"
 )
 
 func init() {
@@ -92,6 +93,7 @@ type Directive struct {
 	// A file with the access token, which is read again for each connection.
 	AccessTokenFile string `json:"access_token_file,omitempty"`
 
+	doubts  []option.Doubt
 	limiter *requestlock.Limiter
 }
 
@@ -120,6 +122,7 @@ func (*Directive) CaddyModule() caddy.ModuleInfo {
 
 // Provision checks the options. Without servers, it makes the configuration start a node.
 func (d *Directive) Provision(ctx caddy.Context) error {
+	option.Warn(logline.Printable(ctx.Logger()), d.doubts...)
 	settings, err := d.settings(ctx)
 	if err == nil {
 		d.limiter, err = requestlock.New(settings)
@@ -144,9 +147,10 @@ func (d *Directive) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 }
 
 // UnmarshalJSON accepts durations in the same formats as a Caddyfile.
-func (d *Directive) UnmarshalJSON(data []byte) error {
+func (d *Directive) UnmarshalJSON(data []byte) (err error) {
 	type plain Directive // has no UnmarshalJSON
-	return option.DecodeJSON(data, (*plain)(d))
+	d.doubts, err = option.DecodeJSON(data, (*plain)(d))
+	return err
 }
 
 // Interface guards
