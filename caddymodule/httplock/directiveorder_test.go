@@ -4,9 +4,14 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/client/fence"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 func TestRequestOutOfOrderGivesBackItsLaterKey(t *testing.T) {
@@ -70,4 +75,52 @@ func TestSameKeyTwiceTakesTheStricterLimit(t *testing.T) {
 			finish()
 		})
 	}
+}
+
+func TestKeyIsKeptOnceWorkHasRunUnderIt(t *testing.T) {
+	for name, directives := range map[string]string{
+		"handle_response": "reverse_proxy /both BACKEND {;handle_response {;lock a;respond 204;};}",
+		"intercept":       "intercept /both {;handle_response {;lock a;respond 204;};};reverse_proxy /both BACKEND",
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, "")
+			l.load("route {;lock /a a;lock /both b;" + strings.ReplaceAll(directives, "BACKEND", l.backend) + ";}")
+			_, finish := l.hold("/a")
+			both := l.get("/both")
+			l.next("/both").finish()
+			both.want(429)
+			finish()
+			both = l.get("/both")
+			l.next("/both").finish()
+			both.want(204)
+		})
+	}
+}
+
+func TestAuthenticationBeforeBothLocksIsNoWorkUnderThem(t *testing.T) {
+	l := newLab(t, "")
+	l.load("forward_auth /both " + l.backend + " {;uri /auth;};route {;lock /both b;lock a;}")
+	_, finish := l.hold("/a")
+	both := l.get("/both")
+	l.next("/auth").finish()
+	l.awaitKey("a", 1, 1)
+	finish()
+	l.next("/both").finish()
+	both.want(200)
+}
+
+func TestStricterLockThatPassesDoesNotReplaceOneThatRefuses(t *testing.T) {
+	if effort.Of(0, 1) == 0 {
+		t.Skip("takes 6 seconds; set CADDYLOCK_FULL_TESTS=1")
+	}
+	l, addr := newLab(t, ""), ports.Free(t)
+	stop := l.serveRemote(addr, nil, replication.DefaultOptions())
+	l.load(strings.ReplaceAll("route {;lock k {;limit 2;SERVERS;};lock /both k {;wait 2s;unavailable pass;SERVERS;};}", "SERVERS", "lease 8s;servers "+addr))
+	holder := l.remote.Connect(replication.Caller{})
+	defer holder.Close()
+	nodetest.NewCaller(t, holder).Acquire("30/2", "k")
+	both := l.get("/both")
+	l.awaitKey("k", 1, 1)
+	stop()
+	both.want(503)
 }

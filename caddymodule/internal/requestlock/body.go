@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"sync"
@@ -33,6 +34,9 @@ type bodyBuffer struct {
 	source  io.ReadCloser
 	length  int64 // -1 if unknown
 	limiter *Limiter
+	// The last read of source writes to arriving. That may happen in fill while a handler runs, so
+	// handlers get trailer, which only their own read writes to.
+	arriving, trailer http.Header
 	// ctx ends with the visit, or when the body cannot be buffered.
 	ctx  context.Context
 	fail context.CancelCauseFunc
@@ -55,6 +59,7 @@ type bodyBuffer struct {
 // and settle.
 func newBodyBuffer(ctx context.Context, l *Limiter, r *http.Request) *bodyBuffer {
 	b := &bodyBuffer{source: r.Body, length: r.ContentLength, limiter: l, filled: make(chan struct{})}
+	b.arriving, b.trailer = r.Trailer, r.Trailer.Clone()
 	b.ctx, b.fail = context.WithCancelCause(ctx)
 	b.timer = time.AfterFunc(slowTry, b.fill)
 	return b
@@ -123,7 +128,7 @@ func (b *bodyBuffer) stop(r *http.Request) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.stopped = true
-	r.Body = b
+	r.Body, r.Trailer = b, b.trailer
 	if b.length <= b.limiter.MaxBody {
 		r.Header.Del("Expect") // The first read has answered it.
 	}
@@ -141,6 +146,14 @@ func (b *bodyBuffer) isFilling() bool {
 
 // Read returns the buffered bytes, and then the rest of the source.
 func (b *bodyBuffer) Read(p []byte) (int, error) {
+	n, err := b.read(p)
+	if err == io.EOF {
+		maps.Copy(b.trailer, b.arriving)
+	}
+	return n, err
+}
+
+func (b *bodyBuffer) read(p []byte) (int, error) {
 	if n, _ := b.readBuffered(p); n > 0 || len(p) == 0 {
 		return n, nil
 	}

@@ -3,6 +3,7 @@ package requestlock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"time"
@@ -26,14 +27,16 @@ type visit struct {
 	holds    []*hold
 	// bodies are the buffers that wrap the request's body.
 	bodies []*bodyBuffer
-	ended  bool
+	// began tells whether work has run under the holds.
+	began progress
+	ended bool
 }
 
 // serveVisit handles a request at its first limiter.
 func serveVisit(l *Limiter, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) (err error) {
 	caller, v := r.Context(), &visit{response: response{ResponseWriter: w}}
 	ctx, cancel := context.WithCancel(context.WithValue(caller, visitKey{}, v))
-	v.ctx = ctx
+	v.ctx, v.began = ctx, progressOf(r)
 	v.response.onAbort(cancel)
 	setContext(r, ctx)
 	removeFencing(r)
@@ -48,8 +51,8 @@ func serveVisit(l *Limiter, w http.ResponseWriter, r *http.Request, next caddyht
 		v.response.reset(r)
 		err = refusal(w, aborted)
 	}
-	if err != nil {
-		setContext(r, caller) // for handle_errors
+	if err != nil || v.response.outlastCaller {
+		setContext(r, caller) // for handle_errors and intercept
 	}
 	return err
 }
@@ -141,7 +144,7 @@ func setPlaceholders(repl *caddy.Replacer, key string, lock *client.Lock, waited
 }
 
 // takeInOrder acquires h. If h is not free and the visit holds keys that must come after it, it
-// gives those back and takes them again afterwards.
+// gives those back and takes them again afterwards. It keeps them and fails if work has run under them.
 func (v *visit) takeInOrder(h *hold, r *http.Request) (*client.Lock, error) {
 	var later []*hold
 	for _, other := range v.holds {
@@ -164,20 +167,23 @@ func (v *visit) takeInOrder(h *hold, r *http.Request) (*client.Lock, error) {
 	err := h.acquire(v.ctx, 0)
 	upgrade := slices.ContainsFunc(later, func(other *hold) bool { return compare(other, h) == 0 })
 	if errors.Is(err, client.ErrHeld) && (h.mayWait() || upgrade) {
+		if progressOf(r) != v.began {
+			return nil, fmt.Errorf("%w: %w", err, errOutOfOrder)
+		}
 		err = v.retake(h, later, body)
 	}
 	return h.lock, h.limiter.unlessPassing(err)
 }
 
 // retake gives back the later keys, and takes h and them in order. If h has the key of one of them,
-// h has the stricter limit and replaces it.
+// h has the stricter limit and replaces it, unless h passes without a lock.
 func (v *visit) retake(h *hold, later []*hold, body *bodyBuffer) error {
 	for _, other := range later {
 		other.release()
 	}
 	slices.SortFunc(later, compare)
 	for _, next := range slices.Insert(later, 0, h) {
-		if next != h && compare(next, h) == 0 {
+		if next != h && h.lock != nil && compare(next, h) == 0 {
 			continue
 		}
 		if err := v.take(next, body); err != nil {
