@@ -121,7 +121,7 @@ func (o *options) newClient(addrs []string, opts []Option) (*Client, error) {
 		stopping: make(chan struct{}), idle: make(chan struct{}, 1), closed: make(chan struct{}),
 	}
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
-	c.identity.Store(newIdentity(o.name))
+	c.identity.Store(newIdentity(o))
 	c.clock.start(time.Now())
 	c.caughtUp.Store(c.clock.base.Load())
 	c.locks.init(c.sweep)

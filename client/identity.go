@@ -34,6 +34,16 @@ func WithName(name string) Option {
 	}
 }
 
+// WithIndependentCallers says that the client acts for many callers that do not wait for each other,
+// such as the requests of a web server. The server then leaves it out of its search for deadlocks, and
+// logs fewer of its long waits. The client does not warn when it waits for a key that it holds.
+func WithIndependentCallers() Option {
+	return func(o *options) error {
+		o.independent = true
+		return nil
+	}
+}
+
 // Name returns the name that others see in [Holder], such as "nightly-sync@web3". It need not be
 // unique.
 func (c *Client) Name() string { return wire.ClientName(c.identity.Load().id) }
@@ -65,12 +75,15 @@ type identity struct {
 // newIdentity returns an ID made of the name, the host and 128 random bits. Copies of a process may
 // draw the same random bytes, so the bits also depend on the time and the process ID. Under a parent
 // that holds a lock, some of them give way to the parent's mark.
-func newIdentity(name string) *identity {
+func newIdentity(o *options) *identity {
 	// The text of a time has the wall clock and the monotonic clock, in nanoseconds.
 	random := sha256.Sum256(fmt.Append(nil, rand.Text(), time.Now(), os.Getpid()))
 	host, _ := os.Hostname() // an ID is valid without a host
 	text := wire.WithParents(base64.RawURLEncoding.EncodeToString(random[:16]), os.Getenv(wire.ParentsVariable))
-	return &identity{id: wire.ClientID(name, host, text)}
+	if o.independent {
+		text = wire.WithIndependence(text)
+	}
+	return &identity{id: wire.ClientID(o.name, host, text)}
 }
 
 // newAcquireTag returns the tag for an acquire that begins now. With a counter, copies of a process
@@ -103,7 +116,7 @@ func (c *Client) replaceIfCopied(cn *conn) bool {
 	if !old.reconnects.Load() || cn.number != c.lastConnNumber.Load() || !old.copied.CompareAndSwap(false, true) {
 		return false
 	}
-	c.identity.Store(newIdentity(c.opts.name))
+	c.identity.Store(newIdentity(&c.opts))
 	return true
 }
 

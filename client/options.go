@@ -30,6 +30,7 @@ type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
 type options struct {
 	name             string
+	independent      bool
 	hooks            []Hook
 	tls              *settings.Renewable[*tls.Config] // nil without TLS
 	accessToken      *settings.Renewable[string]      // nil without a token

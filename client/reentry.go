@@ -14,7 +14,7 @@ const heldByThisClient = "held by this client"
 
 // warnOfReentry logs the client's only warning about an acquire that waits for its own client.
 func (c *Client) warnOfReentry(key string) {
-	if c.warnedOfReentry.CompareAndSwap(false, true) {
+	if !c.opts.independent && c.warnedOfReentry.CompareAndSwap(false, true) {
 		c.opts.log.Warn("an acquire waits for a key that this client holds: that is normal between goroutines, "+
 			"but a nested acquire would wait for itself, because locks are not reentrant", "key", key)
 	}

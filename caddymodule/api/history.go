@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/typo"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 	"github.com/caddylock/caddylock/replication"
 )
@@ -61,6 +62,9 @@ func serveHistory(v *view, w http.ResponseWriter, r *http.Request) error {
 	}
 	for i, record := range page.Records {
 		response.Records[i] = recordOf(record)
+	}
+	if len(page.Records) == 0 {
+		response.Warning = cmp.Or(typo.InKey(q.Key), typo.InPrefix(q.Prefix))
 	}
 	if page.More {
 		response.Before = page.Records[len(page.Records)-1].Number

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/typo"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -36,6 +37,9 @@ func serveKeys(v *view, w http.ResponseWriter, r *http.Request) error {
 		return nil // The client is gone.
 	}
 	page := adminapi.Page{Source: source(v.node), Keys: locksOf(locks), More: more}
+	if len(locks) == 0 {
+		page.Warning = typo.InPrefix(l.Prefix)
+	}
 	for i := range page.Keys {
 		v.addHolds(&page.Keys[i], 0, holdsPerListedKey)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
 	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/internal/typo"
 )
 
 func init() {
@@ -50,7 +51,7 @@ type Directive struct {
 	Shared bool `json:"shared,omitempty"`
 
 	// How long a request waits for the key: a duration, or `try` for not at all. Default: 30s.
-	Wait directiveWait `json:"wait,omitempty"`
+	Wait option.DurationOrWord `json:"wait,omitempty"`
 
 	// How long the key stays held after this process has died. The lock is renewed while the request
 	// runs. Default: 30s, or the `max_lease` of this process's node if that is shorter.
@@ -64,7 +65,7 @@ type Directive struct {
 	// `max_keys` and `max_waiters` of this process's node to others.
 	MaxRequests int `json:"max_requests,omitempty"`
 
-	// The largest body, in bytes, of a request that must wait. Default: 10485760.
+	// The largest body of a request that must wait, in bytes or as a size such as `10MiB`. Default: 10485760.
 	MaxBody int64 `json:"max_body,omitempty"`
 
 	// How many bytes the bodies of all waiting requests may take. Default: 268435456, or `max_body`
@@ -122,13 +123,17 @@ func (*Directive) CaddyModule() caddy.ModuleInfo {
 
 // Provision checks the options. Without servers, it makes the configuration start a node.
 func (d *Directive) Provision(ctx caddy.Context) error {
-	option.Warn(logline.Printable(ctx.Logger()), d.doubts...)
+	log := logline.Printable(ctx.Logger())
+	option.Warn(log, d.doubts...)
 	settings, err := d.settings(ctx)
 	if err == nil {
 		d.limiter, err = requestlock.New(settings)
 	}
 	if err != nil {
 		return fmt.Errorf("lock %s: %w", d.Key, err)
+	}
+	if advice := typo.InKey(settings.Key.Example()); advice != "" {
+		option.Warn(log, option.Doubt{Path: fmt.Sprintf("lock %q", d.Key), Advice: advice})
 	}
 	return nil
 }
@@ -146,7 +151,7 @@ func (d *Directive) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 	return d.limiter.ServeHTTP(w, r, next)
 }
 
-// UnmarshalJSON accepts durations in the same formats as a Caddyfile.
+// UnmarshalJSON accepts durations, numbers and sizes in the same formats as a Caddyfile.
 func (d *Directive) UnmarshalJSON(data []byte) (err error) {
 	type plain Directive // has no UnmarshalJSON
 	d.doubts, err = option.DecodeJSON(data, (*plain)(d))

@@ -371,6 +371,7 @@ func TestBadDirectiveIsRejectedWithAdvice(t *testing.T) {
 		"lock k {;wait try;max_queue 1;}":              "remove max_queue",
 		"lock k {;lease 2m;}":                          "exceeds the max_lease",
 		"lock k {;hash;}":                              "remove hash",
+		"lock k {;max_body 1,5MB;}":                    "has a comma",
 		"lock k {;max_body lots;}":                     "max_body 10MiB",
 		"lock k {;max_body 2MB;max_buffered 1MB;}":     "raise max_buffered",
 		"lock k {;unavailable allow;}":                 "refuse or pass",

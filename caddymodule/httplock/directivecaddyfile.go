@@ -24,8 +24,8 @@ var directiveOptions = []option.Option[Directive]{
 	option.Number("limit", "4", func(d *Directive) *int { return &d.Limit }),
 	option.Flag("shared", func(d *Directive) *bool { return &d.Shared }),
 	option.Value("wait", "a duration or try", "30s", func(d *Directive, value string) error {
-		d.Wait = directiveWait(value)
-		_, err := d.Wait.duration()
+		d.Wait = option.DurationOrWord(value)
+		_, err := parseWait(d.Wait)
 		return err
 	}),
 	option.Duration("lease", "30s", func(d *Directive) *caddy.Duration { return &d.Lease }),
@@ -89,6 +89,9 @@ func parseDirective(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error)
 //	}
 func (d *Directive) UnmarshalCaddyfile(tokens *caddyfile.Dispenser) error {
 	tokens.Next() // consume the directive's name
+	if marker, _ := option.Comment(tokens); marker != "" {
+		return tokens.WrapErr(fmt.Errorf("lock %w", option.CommentError(marker)))
+	}
 	if !tokens.Args(&d.Key) {
 		return tokens.Err("lock has no key; write one such as 'lock gpu' or 'lock /v1/* gpu'. " +
 			"A first word that begins with / or @ is a matcher, and the server's options belong in the global block")

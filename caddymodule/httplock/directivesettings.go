@@ -2,11 +2,8 @@ package httplock
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +17,6 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
-	"github.com/caddylock/caddylock/replication/access"
 )
 
 // Defaults of the directive.
@@ -31,24 +27,8 @@ const (
 	defaultMaxBuffered = 256 << 20
 )
 
-// directiveWait is a duration, or the word try.
-type directiveWait string
-
-// UnmarshalJSON also accepts a number of nanoseconds, like Caddy's other durations.
-func (w *directiveWait) UnmarshalJSON(data []byte) error {
-	if json.Unmarshal(data, (*string)(w)) == nil {
-		return nil
-	}
-	var d time.Duration
-	if json.Unmarshal(data, &d) != nil || d < time.Millisecond {
-		return fmt.Errorf(`wait is %s; write a duration such as "30s", or "try"`, data)
-	}
-	*w = directiveWait(fmt.Sprintf("%dms", d.Milliseconds()))
-	return nil
-}
-
-// duration returns 0 for a try.
-func (w directiveWait) duration() (time.Duration, error) {
+// parseWait returns 0 for a try.
+func parseWait(w option.DurationOrWord) (time.Duration, error) {
 	switch input.Word(string(w)) {
 	case "":
 		return defaultRequestWait, nil
@@ -75,7 +55,7 @@ func (d *Directive) settings(ctx caddy.Context) (s requestlock.Settings, err err
 		MaxBody:           cmp.Or(d.MaxBody, defaultMaxBody),
 		MaxBuffered:       cmp.Or(d.MaxBuffered, max(defaultMaxBuffered, d.MaxBody)),
 		HoldUntilAnswered: d.HoldUntilAnswered,
-		Pass:              d.Unavailable == "pass",
+		Pass:              input.Word(d.Unavailable) == "pass",
 	}
 	s.MaxBody = min(s.MaxBody, s.MaxBuffered)
 	if d.Shared {
@@ -84,7 +64,7 @@ func (d *Directive) settings(ctx caddy.Context) (s requestlock.Settings, err err
 	if s.Key, err = requestkey.Parse(d.Key, d.Hash); err != nil {
 		return s, fmt.Errorf("the key %w", err)
 	}
-	if s.Wait, err = d.Wait.duration(); err != nil {
+	if s.Wait, err = parseWait(d.Wait); err != nil {
 		return s, fmt.Errorf("wait is '%s': %w", d.Wait, err)
 	}
 	if err := d.checkCombinations(&s); err != nil {
@@ -168,68 +148,4 @@ func (d *Directive) servers() (s requestlock.Servers, err error) {
 	return s, nil
 }
 
-func cleanAccessToken(text string) string { return input.Value("LOCK_ACCESS_TOKEN", text) }
-
-// fitNode fits the defaults to the node of this process, and rejects what the node would refuse for
-// every request.
-func (d *Directive) fitNode(s *requestlock.Settings) error {
-	node := s.Node.Options()
-	keys := []string{s.Key.Sample()}
-	if d.MaxQueue > 0 {
-		keys = append(keys, keys[0]+requestkey.QueueSuffix)
-	}
-	if n := len(keys[len(keys)-1]); n > node.MaxKeyBytes {
-		return fmt.Errorf("the key needs %d bytes, but max_key_bytes is %d; shorten the key, or raise the limit", n, node.MaxKeyBytes)
-	}
-	quota, err := checkLocalRights(node.Access, s, keys)
-	if err != nil {
-		return err
-	}
-	maxLease := min(node.MaxLease, cmp.Or(quota.MaxLease, node.MaxLease))
-	if time.Duration(d.Lease) > maxLease {
-		return fmt.Errorf("the lease of %s exceeds the max_lease of %s; shorten it", s.Lease, maxLease)
-	}
-	s.Lease = min(s.Lease, maxLease)
-	if d.MaxRequests == 0 {
-		room := max(d.Limit, 1) + node.MaxWaiters/2
-		if s.Key.Varies() {
-			room = min(room, max(1, node.MaxKeys/4)) // A request can use two keys.
-		}
-		s.MaxRequests = min(s.MaxRequests, int64(room))
-	}
-	return nil
-}
-
-// checkLocalRights checks that the rules let the directive acquire keys, and returns its quota.
-func checkLocalRights(rules *access.Rules, s *requestlock.Settings, keys []string) (quota access.Quota, err error) {
-	if rules == nil {
-		return quota, nil
-	}
-	token := s.Servers.AccessToken
-	if path := s.Servers.AccessTokenFile; path != "" {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			return quota, fmt.Errorf("reading access_token_file: %w", err)
-		}
-		token = cleanAccessToken(string(text))
-	}
-	var credentials access.Credentials
-	if token != "" {
-		credentials.Token = new(sha256.Sum256([]byte(token)))
-	}
-	identity := rules.Identify(&credentials)
-	if identity == nil {
-		return quota, errors.New("no client in the access rules has the access token; add its token_sha256 to one")
-	}
-	for _, key := range keys {
-		// The rules may allow only some of a template's keys.
-		allowsSome := slices.ContainsFunc(identity.Grants, func(g access.Grant) bool {
-			return s.Key.Covers(g.Key) && identity.May(access.Acquire, []byte(g.Key))
-		})
-		if !allowsSome && !identity.May(access.Acquire, []byte(key)) {
-			return quota, fmt.Errorf("the access rules deny the key; add 'allow acquire %s' to them, "+
-				"or add the access_token of a client that has this right", s.Key.Pattern(key))
-		}
-	}
-	return rules.QuotaOf(identity.Name), nil
-}
+func cleanAccessToken(text string) string { return input.Token("LOCK_ACCESS_TOKEN", text) }

@@ -35,6 +35,8 @@ type History struct {
 	LongWait Seconds `json:"long_wait"`
 	// Records are sorted by their end, newest first.
 	Records []Record `json:"records"`
+	// Warning says why the key or the prefix looks like a mistake, if it selects nothing.
+	Warning string `json:"warning,omitempty"`
 	// More reports whether the limit left out older records. Pass Before as the parameter "before"
 	// to get them.
 	More   bool   `json:"more"`

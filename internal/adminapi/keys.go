@@ -88,6 +88,8 @@ type Detail struct {
 type Page struct {
 	Source
 	Keys []Lock `json:"keys"`
+	// Warning says why the prefix looks like a mistake, if it selects nothing.
+	Warning string `json:"warning,omitempty"`
 	// More reports whether there is a next page. Pass After as the parameter "after" to get it.
 	More  bool   `json:"more"`
 	After string `json:"after,omitempty"`

@@ -43,7 +43,21 @@ func matching(pattern, advice string) check {
 
 // InKey checks a key to lock or to look up.
 func InKey(key string) string {
+	if isPlain(key) {
+		return "" // lock_api checks the key of every request.
+	}
 	return first(key, comment, variable, keyPattern, keyList, character, decomposed)
+}
+
+// isPlain reports whether text has only ASCII letters and digits, with separators after the first.
+func isPlain(text string) bool {
+	for i, c := range []byte(text) {
+		alphanumeric := '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+		if !alphanumeric && (i == 0 || strings.IndexByte("/-_.:@=", c) < 0) {
+			return false
+		}
+	}
+	return true
 }
 
 // InPrefix checks the prefix that selects the keys of a listing.

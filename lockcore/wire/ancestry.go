@@ -51,3 +51,16 @@ func Ancestry(id string) (name, host, mark string, ancestors [maxAncestors]strin
 	}
 	return name, host, random[:markLength], ancestors
 }
+
+// independentMark takes the place of the nearest ancestor's mark.
+const independentMark = "solo"
+
+// WithIndependence marks the random part of an ID, to say that the client acts for many callers. None
+// of its holds then depends on any of its waits.
+func WithIndependence(random string) string { return WithParents(random, independentMark) }
+
+// IsIndependent reports whether an ID has a name and the mark of [WithIndependence].
+func IsIndependent(id string) bool {
+	_, _, _, ancestors := Ancestry(id)
+	return ancestors[0] == independentMark
+}

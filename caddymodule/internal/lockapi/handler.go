@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/client/fence"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/typo"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
@@ -42,6 +43,8 @@ type grant struct {
 	Token string `json:"token"`
 	// Lease is in seconds, like all durations in answers.
 	Lease float64 `json:"lease"`
+	// Warning says why the key looks like a mistake.
+	Warning string `json:"warning,omitempty"`
 }
 
 // state describes the holders and waiters of a key.
@@ -53,6 +56,8 @@ type state struct {
 	LeaseLeft float64 `json:"lease_left,omitempty"`
 	// Holder is the one that has had the key longest.
 	Holder *holder `json:"holder,omitempty"`
+	// Warning is as in a grant.
+	Warning string `json:"warning,omitempty"`
 }
 
 type holder struct {
@@ -116,7 +121,7 @@ func acquire(w http.ResponseWriter, r *http.Request, s *session, q *request) (or
 	case ctx.Err() != nil:
 		return true, newProblem(statusCallerLeft, wire.CodeNotReady, "the caller closed its side of the connection; keep it open until the answer")
 	case err != nil:
-		return s.inDoubt, err
+		return s.inDoubt, explainLimit(err, q)
 	case reply.Kind == wire.KindTimeout:
 		return false, conflict(ctx, s, q)
 	}
@@ -138,13 +143,26 @@ func acquire(w http.ResponseWriter, r *http.Request, s *session, q *request) (or
 func conflict(ctx context.Context, s *session, q *request) *problem {
 	p := newProblem(http.StatusConflict, wire.CodeTaken, "the key is in use")
 	p.retryAfter = 1
-	if p.state, _ = describe(ctx, s, q.key); p.state != nil && p.Holder != nil {
+	if p.state, _ = describe(ctx, s, q.key); p.state == nil {
+		return p
+	}
+	if p.Holder != nil {
 		p.Holder.Token = "" // A script that ignores the status must not take it for its own.
 		p.retryAfter = min(int(p.LeaseLeft)+1, maxRetryAfter)
-		p.Detail = fmt.Sprintf("the key is held by %s since %s", cmp.Or(wire.DisplayName(p.Holder.Name), "a client without a name"), p.Holder.Since.Format(time.RFC3339))
+		p.Detail = fmt.Sprintf("the key is held by %s since %s", nameOf(p.Holder.Name), p.Holder.Since.Format(time.RFC3339))
+	} else if p.Waiters > 0 {
+		p.Detail = "the key is free, but an earlier waiter is next"
+	}
+	if p.Waiters > 0 && q.holders() > 1 {
+		who, err := s.do(ctx, wire.Request{Op: wire.OpWho, Key: []byte(q.key), Limit: q.holders()})
+		if err == nil && who.Token == 0 && who.Holders > 0 {
+			p.Detail = fmt.Sprintf("the holders leave room, but a waiter is next: %s has waited for %s", nameOf(string(who.Name)), who.Age)
+		}
 	}
 	return p
 }
+
+func nameOf(name string) string { return cmp.Or(wire.DisplayName(name), "a client without a name") }
 
 func renew(ctx context.Context, w http.ResponseWriter, s *session, q *request) error {
 	_, err := s.do(ctx, wire.Request{Op: wire.OpKeep, Key: []byte(q.key), Token: q.token, Lease: q.lease})
@@ -155,7 +173,7 @@ func renew(ctx context.Context, w http.ResponseWriter, s *session, q *request) e
 }
 
 func writeGrant(w http.ResponseWriter, q *request, token uint64) error {
-	g := grant{adminapi.KeyOf(q.key), wire.FormatToken(token), seconds(q.lease)}
+	g := grant{adminapi.KeyOf(q.key), wire.FormatToken(token), seconds(q.lease), warningAbout(q.key)}
 	w.Header()[fence.Header] = []string{g.Token}
 	return writeJSON(w, http.StatusOK, "application/json", &g)
 }
@@ -185,7 +203,7 @@ func describe(ctx context.Context, s *session, key string) (*state, error) {
 	if err != nil {
 		return nil, err
 	}
-	found := &state{Key: adminapi.KeyOf(key), Waiters: queried.Waiters}
+	found := &state{Key: adminapi.KeyOf(key), Waiters: queried.Waiters, Warning: warningAbout(key)}
 	if queried.Token == 0 {
 		return found, nil
 	}
@@ -199,6 +217,13 @@ func describe(ctx context.Context, s *session, key string) (*state, error) {
 		found.Holder = &holder{string(who.Name), wire.FormatToken(who.Token), since, seconds(who.Age)}
 	}
 	return found, nil
+}
+
+func warningAbout(key string) string {
+	if advice := typo.InKey(key); advice != "" {
+		return "the key is used as it is: " + advice
+	}
+	return ""
 }
 
 // seconds converts a duration so that JSON shows at most three decimals.

@@ -48,7 +48,7 @@ var refusals = map[wire.Code]struct {
 	wire.CodeTaken:          {http.StatusConflict, "another token holds the key: this one has expired, was already released, or is wrong"},
 	wire.CodeBadKey:         {http.StatusBadRequest, "the key is longer than the server's max_key_bytes; use a shorter one"},
 	wire.CodeBadLease:       {http.StatusBadRequest, "the lease is longer than the max_lease of the server or of this client; pass a shorter lease, and renew it"},
-	wire.CodeBadLimit:       {http.StatusBadRequest, "this Idempotency-Key was sent with another limit; repeat limit and shared, or use a new Idempotency-Key"},
+	wire.CodeBadLimit:       {http.StatusBadRequest, "an access rule fixes another number of holders for this key; pass that number as limit"},
 	wire.CodeTooManyKeys:    {http.StatusTooManyRequests, "the limit on keys is reached; try again later"},
 	wire.CodeTooManyWaiters: {http.StatusTooManyRequests, "the limit on waiters is reached; try again later"},
 	wire.CodeTooManyConns:   {http.StatusTooManyRequests, "this client has reached its limit on connections, and each open request is one; try again later"},
@@ -61,6 +61,19 @@ var refusals = map[wire.Code]struct {
 func refusal(code wire.Code) *problem {
 	known := refusals[code]
 	return newProblem(cmp.Or(known.status, http.StatusServiceUnavailable), code, "%s", cmp.Or(known.detail, "the node rejected the request"))
+}
+
+// explainLimit adds the causes of a refused acquire that depend on its limit. The protocol does not
+// tell them apart.
+func explainLimit(err error, q *request) error {
+	switch p, ok := errors.AsType[*problem](err); {
+	case !ok:
+	case p.Code == wire.CodeBadLimit && q.idempotencyKey != "":
+		p.Detail += ". Or this Idempotency-Key was sent with another limit; repeat limit and shared, or use a new Idempotency-Key"
+	case p.Code == wire.CodeDenied && p.Status == http.StatusForbidden && !q.shared:
+		p.Detail += "; if it has the right acquire_shared, pass shared, or the limit that a rule fixes"
+	}
+	return err
 }
 
 // writeProblem answers with an error. One that is not a problem means that no node has answered.

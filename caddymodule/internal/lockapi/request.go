@@ -155,7 +155,7 @@ func (q *request) holders() uint32 {
 func parseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text) // The usual forms, which need no cleaning up.
 	if err != nil {
-		if seconds, notNumber := strconv.ParseFloat(strings.TrimSpace(text), 64); notNumber == nil {
+		if seconds, notNumber := strconv.ParseFloat(input.Word(text), 64); notNumber == nil {
 			text = strconv.FormatFloat(seconds, 'f', 9, 64) + "s"
 		}
 		d, err = input.Duration(text)
@@ -179,7 +179,7 @@ func parseLease(text string) (time.Duration, error) {
 
 // parseWait takes 0 for a try, unlike the protocol, because a computed wait can run down to 0.
 func parseWait(text string) (time.Duration, error) {
-	switch strings.ToLower(text) {
+	switch strings.ToLower(input.Word(text)) {
 	case "try":
 		return wire.Try, nil
 	case "forever":
@@ -189,16 +189,18 @@ func parseWait(text string) (time.Duration, error) {
 }
 
 func parseLimit(text string) (uint32, error) {
-	// JSON does not tell 5 from 5.0.
-	limit, err := strconv.ParseFloat(strings.TrimSpace(text), 64)
-	if err != nil || limit < 1 || limit > wire.MaxLimit || limit != float64(uint32(limit)) {
+	limit, err := input.Number(text)
+	if err != nil && !errors.Is(err, input.ErrNoNumber) {
+		return 0, err
+	}
+	if err != nil || limit < 1 || limit > wire.MaxLimit {
 		return 0, errors.New("write a whole number from 1 to 1000000, or pass shared for any number")
 	}
 	return uint32(limit), nil
 }
 
 func parseBool(text string) (bool, error) {
-	switch strings.ToLower(text) {
+	switch strings.ToLower(input.Word(text)) {
 	case "true", "1", "yes", "on":
 		return true, nil
 	case "false", "0", "no", "off":
@@ -209,7 +211,7 @@ func parseBool(text string) (bool, error) {
 
 func parseToken(text string) (uint64, error) {
 	// jq without -r leaves the quotes.
-	token, err := strconv.ParseUint(strings.Trim(text, "\" \r\n"), 10, 64)
+	token, err := strconv.ParseUint(input.Word(text), 10, 64)
 	if err != nil || token == 0 {
 		return 0, errors.New("pass the digits that POST returned, and keep them in a string, because a float rounds them")
 	}

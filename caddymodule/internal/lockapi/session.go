@@ -2,6 +2,7 @@ package lockapi
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -27,6 +28,8 @@ const (
 	quotaPatience = 3 * sweepInterval
 	// maxPause is the longest pause between two connections.
 	maxPause = 100 * time.Millisecond
+	// defaultName is the name of a caller that gives none.
+	defaultName = "http-caller"
 )
 
 var (
@@ -78,7 +81,8 @@ func (h *Handler) sessionFor(r *http.Request, q *request) *session {
 	return &session{handler: h, from: from, caller: caller, clientID: clientID(q)}
 }
 
-// clientID returns a random client ID, or the one that all repetitions of an acquire share.
+// clientID returns a random client ID, or the one that all repetitions of an acquire share. Callers
+// that have one name or one session know nothing of each other, so the ID says so.
 func clientID(q *request) string {
 	var id [16]byte
 	if q.idempotencyKey == "" {
@@ -88,7 +92,7 @@ func clientID(q *request) string {
 		copy(id[:], sum[:])
 	}
 	name, host, _ := strings.Cut(q.name, "@")
-	return wire.ClientID(name, host, base64.RawURLEncoding.EncodeToString(id[:]))
+	return wire.ClientID(cmp.Or(name, defaultName), host, wire.WithIndependence(base64.RawURLEncoding.EncodeToString(id[:])))
 }
 
 // do sends a request until the active node answers it. The slices of the reply are valid until the

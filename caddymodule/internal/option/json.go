@@ -32,8 +32,11 @@ func Warn(log *zap.Logger, doubts ...Doubt) {
 	}
 }
 
+// DurationOrWord is text that its option parses. In JSON it may be a number of nanoseconds too.
+type DurationOrWord string
+
 // DecodeJSON decodes a struct and rejects unknown fields. At any depth, it accepts the Caddyfile's
-// formats of durations and numbers, and a single string in place of a list.
+// formats of durations, numbers (int) and sizes (int64), and a single string in place of a list.
 func DecodeJSON[T any](data []byte, into *T) ([]Doubt, error) {
 	var n normalizer
 	normalized, err := n.value("", reflect.TypeFor[T](), data)
@@ -53,6 +56,14 @@ func (n *normalizer) value(path string, t reflect.Type, raw json.RawMessage) (js
 		return raw, nil
 	case t == reflect.TypeFor[caddy.Duration]():
 		return n.number(path, raw, n.duration)
+	case t == reflect.TypeFor[DurationOrWord]() && raw[0] != '"':
+		d, err := n.duration(path, string(raw), false)
+		if err != nil {
+			return nil, fmt.Errorf("%s is %s: %w", path, raw, err)
+		}
+		return json.Marshal(time.Duration(d).String())
+	case t.Kind() == reflect.Int64:
+		return n.number(path, raw, func(_, text string, _ bool) (int64, error) { return parseSize(text) })
 	case t.Kind() == reflect.Int:
 		return n.number(path, raw, func(_, text string, _ bool) (int64, error) {
 			number, err := input.Number(text)

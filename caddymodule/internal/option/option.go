@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
@@ -91,10 +93,36 @@ func Number[T any](name, example string, field func(*T) *int) Option[T] {
 // Size returns an option that takes a positive number of bytes, such as 512, 10MB or 1GiB.
 func Size[T any](name, example string, field func(*T) *int64) Option[T] {
 	return Value(name, "a size above 0", example, func(into *T, value string) error {
-		n, err := humanize.ParseBytes(input.Word(value))
-		*field(into) = int64(n)
-		return invalidUnless(err == nil && int64(n) > 0)
+		n, err := parseSize(value)
+		if err != nil && !errors.Is(err, errNoSize) {
+			return err
+		}
+		*field(into) = n
+		return invalidUnless(err == nil && n > 0)
 	})
+}
+
+var errNoSize = errors.New("expected a size, such as 512KiB or 10MB")
+
+// parseSize parses a whole number of bytes, or a number with a unit.
+func parseSize(text string) (int64, error) {
+	text = input.Word(text)
+	n, err := input.Number(text)
+	switch hasUnit := strings.TrimRightFunc(text, unicode.IsLetter) != text; {
+	case err == nil:
+		return int64(n), nil
+	case !hasUnit && errors.Is(err, input.ErrNoNumber):
+		return 0, errNoSize
+	case !hasUnit:
+		return 0, err
+	case strings.Contains(text, ","): // ParseBytes would read 1,5MB as 15MB.
+		return 0, errors.New("it has a comma in it; write a point, such as 1.5MB, or only digits")
+	}
+	size, err := humanize.ParseBytes(text)
+	if err != nil || size > math.MaxInt64 {
+		return 0, errNoSize
+	}
+	return int64(size), nil
 }
 
 // Text returns an option that takes one non-empty value, which errors describe as kind.

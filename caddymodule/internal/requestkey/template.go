@@ -12,16 +12,18 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/access"
 )
 
 // QueueSuffix turns a key into the key that counts its waiters. No escaped value contains a #.
-const QueueSuffix = "#queue"
+const QueueSuffix = access.QueueSuffix
 
 // maxKey leaves room for QueueSuffix.
 const maxKey = wire.MaxKey - len(QueueSuffix)
@@ -139,6 +141,11 @@ func (t *Template) check() error {
 
 // Sample returns a key of the template. Every request can get a key that is no longer than it.
 func (t *Template) Sample() string { return t.join(make([]string, len(t.fields)), appendShortened) }
+
+// Example returns the key of a request whose values are all x.
+func (t *Template) Example() string {
+	return t.join(slices.Repeat([]string{"x"}, len(t.fields)), appendEscaped)
+}
 
 // Varies reports whether the key depends on the request.
 func (t *Template) Varies() bool { return len(t.fields) > 0 }

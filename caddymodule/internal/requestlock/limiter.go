@@ -53,6 +53,7 @@ type Limiter struct {
 type usage struct {
 	key             *requestkey.Template
 	requests, bytes atomic.Int64
+	reached         [len(ownLimits)]reached
 }
 
 // Destruct implements [caddy.Destructor].

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net"
-	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
@@ -25,7 +24,9 @@ type Servers struct {
 
 // newClient returns a client. dial is nil for the network.
 func (s Servers) newClient(dial client.DialFunc, log slog.Handler) (*client.Client, error) {
-	options := []client.Option{client.WithName("caddy"), client.WithHook(abortOnLoss), client.WithLogger(slog.New(log))}
+	options := []client.Option{
+		client.WithName("caddy-request"), client.WithIndependentCallers(), client.WithHook(abortOnLoss), client.WithLogger(slog.New(log)),
+	}
 	if dial != nil {
 		options = append(options, client.WithDialer(dial))
 	}
@@ -53,10 +54,11 @@ func (s Servers) check() error {
 	return c.Close(context.Background())
 }
 
-// warn writes to the log of the current configuration.
+// logger returns the log of the current configuration.
+func logger() *zap.Logger { return logline.Printable(caddy.Log().Named("http.handlers.lock")) }
+
 func warn(detail string, fields ...zap.Field) {
-	logline.Printable(caddy.Log().Named("http.handlers.lock")).With(fields...).
-		Warn("the lock directive has a problem", zap.String("event", "directive-problem"), zap.String("detail", detail))
+	logger().With(fields...).Warn("the lock directive has a problem", zap.String("event", "directive-problem"), zap.String("detail", detail))
 }
 
 // clientLog passes the client's warnings to warn. The client uses neither groups nor With.
@@ -67,9 +69,6 @@ func (l clientLog) WithAttrs([]slog.Attr) slog.Handler             { return l }
 func (l clientLog) WithGroup(string) slog.Handler                  { return l }
 
 func (clientLog) Handle(_ context.Context, record slog.Record) error {
-	if strings.HasPrefix(record.Message, "an acquire waits for a key that this client holds") {
-		return nil // Requests are meant to wait for each other.
-	}
 	var fields []zap.Field
 	for attr := range record.Attrs {
 		fields = append(fields, zap.Stringer(attr.Key, attr.Value))

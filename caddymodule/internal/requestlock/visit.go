@@ -81,6 +81,7 @@ func (v *visit) end(r *http.Request) {
 func (v *visit) pass(l *Limiter, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	lock, err := v.lock(l, r)
 	if err = v.check(err); err != nil {
+		l.logReached(err)
 		if r.ProtoMajor == 1 && slices.ContainsFunc(v.bodies, (*bodyBuffer).isFilling) {
 			w.Header().Set("Connection", "close") // or net/http would wait for the rest of the body
 		}

@@ -10,7 +10,8 @@
 // One client can stand for many threads, so these do not count:
 //
 //   - a wait or a hold that is younger than [MinAge], because busy keys change hands,
-//   - a client's wait for its own lock, because threads queue for one key, and
+//   - a client's wait for its own lock, because threads queue for one key,
+//   - the waits of a client that acts for many callers, such as a proxy (see [wire.IsIndependent]), and
 //   - a wait for a semaphore that has a place whose holder is not stuck.
 //
 // A circle that remains is still only a hint, because the thread that waits may not be the one that

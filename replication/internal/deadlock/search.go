@@ -40,6 +40,9 @@ type kin struct {
 }
 
 func kinOf(o *lockcore.Owner) kin {
+	if wire.IsIndependent(o.Client) {
+		return kin{}
+	}
 	k := kin{client: clientOf(o)}
 	name, host, mark, ancestors := wire.Ancestry(o.Client)
 	if name == "" {

@@ -41,6 +41,9 @@ func (s *stage) owner(path string) *lockcore.Owner {
 			if slash >= 0 {
 				random = wire.WithParents(random, wire.Lineage(s.owners[path[:slash]].Client))
 			}
+			if name == "proxy" {
+				random = wire.WithIndependence(random)
+			}
 			o.Client = wire.ClientID(name, host, random)
 		}
 		s.owners[path] = o
@@ -101,6 +104,10 @@ func TestOnlyStuckCirclesAreFound(t *testing.T) {
 		"threads queue for one key":  {"p a, p a, p a, q a, later", ""},
 		"threads queue for two keys": {"p a, p b, p a, p b, later", ""},
 		"threads share a semaphore":  {"p s 2, q s 2, p s 2, q s 2, later", ""},
+
+		"two proxies":            {"proxy@h a, proxy@i b, proxy@h b, proxy@i a, later", ""},
+		"a proxy and a program":  {"proxy@h a, q b, proxy@h b, q a, later", ""},
+		"a proxy as a bystander": {"proxy@h a 99, p a 99, q b, proxy@h b, p b, q a, later", "q a p, p b q"},
 
 		"one reader of several":      {"x a 99, p a 99, q b, p b, q a, later", "q a p, p b q"},
 		"two readers want to write":  {"p a 99, q a 99, p a, q a, later", "p a q, q a p"},
@@ -163,5 +170,20 @@ func BenchmarkSearchOfMillionWaiters(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		s.circles()
+	}
+}
+
+// BenchmarkLargestSearch shows the memory of a search that reaches maxSize.
+func BenchmarkLargestSearch(b *testing.B) {
+	s := newStage()
+	for offset := range 2 { // Each client holds its own key, and waits for its neighbour's.
+		for i := range maxSize {
+			s.play(fmt.Sprintf("c%d %d", i, i^offset))
+		}
+	}
+	s.play("later")
+	b.ReportAllocs()
+	for b.Loop() {
+		s.search().circles()
 	}
 }

@@ -18,8 +18,8 @@ import (
 const (
 	// MinAge is how long every wait and hold of a circle must have lasted.
 	MinAge = 5 * time.Second
-	// pausePerItem spaces the searches by the keys and claims that the last one read. That keeps them
-	// at about 1% of a core.
+	// pausePerItem spaces the searches by the keys and claims that the last one read. Reading one
+	// takes about 0.12 µs in BenchmarkSearchOfMillionWaiters, so they use 1 to 2% of a core.
 	pausePerItem = 10 * time.Microsecond
 	// maxLoggedWaits bounds the length of a log line.
 	maxLoggedWaits = 10

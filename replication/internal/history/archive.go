@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 const (
@@ -98,12 +99,18 @@ func (a *archive) noteDropped(at time.Time) {
 	}
 }
 
+// routineLevel is the level from which the waits of HTTP requests are not logged. It begins with the
+// 16th record of its sort in an hour. Behind a busy limit, every request waits.
+const routineLevel = 2
+
 // keep archives and logs a new record.
 func (h *History) keep(r *Record, level int) {
 	h.mu.Lock()
 	h.archive.add(r, level)
 	h.mu.Unlock()
-	r.log(h.env.ClientLog())
+	if routine := level >= routineLevel && r.Kind <= Skipped && wire.IsIndependent(r.Who.Client); !routine {
+		r.log(h.env.ClientLog())
+	}
 }
 
 // Query selects records.

@@ -311,3 +311,22 @@ func TestContentionAndLoadCoverTheHourAndTheDay(t *testing.T) {
 		}
 	})
 }
+
+func TestRoutineWaitsOfAProxyAreRecordedButNotLogged(t *testing.T) {
+	onStage(t, func(s stage) {
+		s.client("job").Send("A 3600 0 k").Take()
+		proxy := s.ConnectAsync()
+		proxy.Send("H " + wire.ClientID("proxy", "web1", wire.WithIndependence(strings.Repeat("x", 22))) + " 1").Take()
+		for range 40 { // The log's budget allows a line a minute.
+			proxy.Send("A 60 2 k")
+			pass(time.Minute)
+		}
+		s.expectLogged("wait-timed-out", 15)
+		proxy.Send("A 60 30 k")
+		pass(time.Minute)
+		s.expectLogged("wait-timed-out", 16)
+		if got := len(s.records()); got != 41 {
+			s.t.Errorf("got %d records, want 41", got)
+		}
+	})
+}
