@@ -229,6 +229,7 @@ func TestConnectAcceptsNoPeer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		node := runNode(t, replication.NewNode(), func(s *replication.Settings) { s.Options.MaxConnections = 1 })
+		t.Cleanup(synctest.Wait) // Shutdown does not wait for a connection that it has rejected.
 		for _, state := range []string{"empty", "full"} {
 			conn := node.Connect(replication.Caller{})
 			c := nodetest.NewCaller(t, conn)

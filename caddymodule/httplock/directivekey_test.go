@@ -97,3 +97,23 @@ func TestUnsafeTemplateIsRejected(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyWithoutRoomForItsQueueStaysOneKey(t *testing.T) {
+	l := newLab(t, "")
+	l.global = "lock {;max_key_bytes 64;}"
+	l.load("lock k/{query.id} {;max_queue 1;}")
+	id := strings.Repeat("x", 62)
+	_, finish := l.hold("/?id=" + id)
+	second := l.get("/second?id=" + id)
+	l.await("the second request to wait or pass", func() bool {
+		_, queue, _ := l.node().Lock("k/" + id)
+		return len(queue)+len(l.arrivals) > 0
+	})
+	if len(l.arrivals) > 0 {
+		t.Fatal("two requests hold the key")
+	}
+	l.get("/?id=" + id).want(429)
+	finish()
+	l.next("/second").finish()
+	second.want(200)
+}

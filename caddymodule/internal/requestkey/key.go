@@ -43,6 +43,11 @@ func (t *Template) Key(r *http.Request, repl *caddy.Replacer, shorten bool) (str
 	return t.join(values, appendShortened), nil
 }
 
+// ShortQueueKey stands in for key plus [QueueSuffix] where a server finds that too long.
+func (t *Template) ShortQueueKey(key string) string {
+	return string(appendDigest([]byte(t.prefix+"%#"), key, 0)) + QueueSuffix
+}
+
 // isMissing reports whether the request has no value for a placeholder. Caddy gives some missing
 // values a text, such as the fingerprint of no certificate, which would be one key for everybody.
 func isMissing(r *http.Request, name string, value any, text string) bool {

@@ -73,18 +73,32 @@ func abortOnLoss(ctx context.Context, event client.Event) {
 // queue waits for the key for the rest of the limiter's wait. With max_queue it holds a slot of a
 // second semaphore meanwhile, which limits the waiters of all processes together.
 func (h *hold) queue(ctx context.Context) error {
-	if l := h.limiter; l.MaxQueue > 0 {
-		withoutVisit := context.WithValue(ctx, visitKey{}, nil) // The loss of this slot does no harm.
-		slot, err := h.client.acquire(withoutVisit, h.key+requestkey.QueueSuffix, l.MaxQueue, l.Lease, 0)
-		if errors.Is(err, client.ErrHeld) {
-			return fmt.Errorf("acquire %q: %w", h.key, errQueueFull)
-		}
+	if h.limiter.MaxQueue > 0 {
+		slot, err := h.takeQueueSlot(ctx)
 		if err != nil {
 			return err
 		}
 		defer h.client.release(slot)
 	}
 	return h.acquire(ctx, h.limiter.Wait-h.waited)
+}
+
+// takeQueueSlot never returns [client.CodeBadKey], which would make the request take another key than
+// the one that is held.
+func (h *hold) takeQueueSlot(ctx context.Context) (*client.Lock, error) {
+	l := h.limiter
+	ctx = context.WithValue(ctx, visitKey{}, nil) // The loss of this slot does no harm.
+	slot, err := h.client.acquire(ctx, h.key+requestkey.QueueSuffix, l.MaxQueue, l.Lease, 0)
+	if errors.Is(err, client.CodeBadKey) {
+		slot, err = h.client.acquire(ctx, l.Key.ShortQueueKey(h.key), l.MaxQueue, l.Lease, 0)
+	}
+	switch {
+	case errors.Is(err, client.ErrHeld):
+		return nil, fmt.Errorf("acquire %q: %w", h.key, errQueueFull)
+	case errors.Is(err, client.CodeBadKey):
+		return nil, fmt.Errorf("acquire %q: the key of its queue is too long; raise the server's max_key_bytes", h.key)
+	}
+	return slot, err
 }
 
 // release releases the key, if it is held.
