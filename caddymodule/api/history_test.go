@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,5 +117,17 @@ func TestHistoryShowsOnlyTheOperatorsKeys(t *testing.T) {
 	var series adminapi.Series
 	if s.request(http.MethodGet, "/lock/history/series", &series); series.Points == nil || series.Step != adminapi.Seconds(time.Minute) {
 		t.Errorf("got %+v, want a series of minutes", series)
+	}
+}
+
+func TestPrefixWithAWildcardIsWarnedOf(t *testing.T) {
+	s := newServer(t)
+	s.acquire("jobs/1")
+	for query, want := range map[string]bool{"keys?prefix=jobs/*": true, "history?prefix=jobs/*": true, "history?key=jobs/*": true, "keys?prefix=none/": false} {
+		var answer struct{ Warning string }
+		s.request(http.MethodGet, "/lock/"+query, &answer)
+		if strings.Contains(answer.Warning, "is not a wildcard") != want {
+			t.Errorf("%s: got the warning %q", query, answer.Warning)
+		}
 	}
 }

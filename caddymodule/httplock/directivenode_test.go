@@ -50,8 +50,8 @@ func TestAnonymousDirectiveLeavesHalfOfItsQuotaAndLogsItsLimit(t *testing.T) {
 		t.Errorf("got %d lines about the limit, want 1:\n%s", n, l.log())
 	}
 	lock, _, _ := l.node().Lock("k")
-	if id := lock.Owner.Client; !wire.IsIndependent(id) || !strings.HasPrefix(wire.ClientName(id), "caddy-request") {
-		t.Errorf("the holder is %+v, want an independent client with a name", lock.Owner)
+	if id := lock.Holder.Client; !wire.IsIndependent(id) || !strings.HasPrefix(wire.ClientName(id), "caddy-request") {
+		t.Errorf("the holder is %+v, want an independent client with a name", lock.Holder)
 	}
 	finish()
 	l.next("/").finish()

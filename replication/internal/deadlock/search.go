@@ -7,8 +7,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// maxSize bounds the parties and the edges of a search, and so its memory to about 30 MB. A search
-// ignores the rest.
+// maxSize bounds the parties and the edges of a search, which ignores the rest. The largest search
+// allocates about 60 MB (see BenchmarkLargestSearch), and one without dependent waits a few KB.
 const maxSize = 100_000
 
 // party is a set of clients that a holder may be waiting for.
