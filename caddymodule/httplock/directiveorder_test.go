@@ -124,3 +124,10 @@ func TestStricterLockThatPassesDoesNotReplaceOneThatRefuses(t *testing.T) {
 	stop()
 	both.want(503)
 }
+
+func TestSameKeyTwiceTakesOneSlot(t *testing.T) {
+	l := newLab(t, "route {;lock k {;limit 4;};lock k {;limit 2;};}")
+	_, finish := l.hold("/")
+	l.awaitKey("k", 1, 0)
+	finish()
+}

@@ -173,6 +173,11 @@ func (v *visit) takeInOrder(h *hold, r *http.Request) (*client.Lock, error) {
 		}
 		err = v.retake(h, later, body)
 	}
+	for _, other := range later {
+		if h.lock != nil && compare(other, h) == 0 {
+			other.release() // h has the stricter limit, and one request takes one slot.
+		}
+	}
 	return h.lock, h.limiter.unlessPassing(err)
 }
 
