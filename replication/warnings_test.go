@@ -104,6 +104,46 @@ func TestLastGrantSurvivesReloadsAndRestarts(t *testing.T) {
 	})
 }
 
+func TestLastGrantMovesToANewStorage(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		monitorJob(&h.Options)
+		h.Start()
+		runJob(h.Connect())
+		time.Sleep(time.Minute)
+		want := h.Node.Stats().Monitored
+		h.Storage = hosttest.NewFakeStorage()
+		h.Reload()
+		h.MustStop()
+		h.Start()
+		if got := h.Node.Stats().Monitored; !slices.Equal(got, want) {
+			t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}
+
+func TestDamagedLastGrantsAreReportedAndReplaced(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		monitorJob(&h.Options)
+		h.Start()
+		runJob(h.Connect())
+		h.MustStop()
+		h.Storage.Put("last-grants", strings.Replace(h.Storage.Get("last-grants"), `"T":`, `"T":1`, 1))
+		time.Sleep(time.Minute)
+		want := []replication.MonitoredKey{{Key: "job", Interval: time.Hour, LastGrant: time.Now().UTC(), Since: time.Now().UTC()}}
+		h.Start()
+		runJob(h.Connect())
+		h.MustStop()
+		h.Start()
+		if got, warnings := h.Node.Stats().Monitored, h.Logged("last-grants-unreadable"); !slices.Equal(got, want) || warnings != 1 {
+			t.Errorf("got %+v and %d warnings, want %+v and one", got, warnings, want)
+		}
+	})
+}
+
 // awaitLastGrant waits until a node reports a grant that was made between two times.
 func awaitLastGrant(t *testing.T, n *hosttest.ClusterNode, from, to time.Time) {
 	t.Helper()

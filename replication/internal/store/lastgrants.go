@@ -1,7 +1,9 @@
 package store
 
 import (
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"io/fs"
@@ -12,14 +14,23 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
-// lastGrantsFile exists only if keys are monitored, or once were.
-const lastGrantsFile = "last-grants"
+// The file of the last grants exists only if keys are monitored, or once were. It has this layout:
+//
+//	magic | JSON of a shards.GrantList | SHA-256 of all before
+//
+// Without the checksum, a token that damage has raised would hide all later grants, on every node.
+const (
+	lastGrantsFile = "last-grants"
+	grantsMagic    = "caddylock last-grants 1\n"
+)
 
 // storedGrants says how the file relates to [shards.LastGrants].
 type storedGrants struct {
-	mu      sync.Mutex
-	loaded  bool
+	mu     sync.Mutex
+	loaded bool
+	// version is the one that was last stored, and at says where.
 	version uint64
+	at      *place
 }
 
 // SyncLastGrants reads the last grants of the monitored keys from the storage once, and then stores
@@ -35,6 +46,9 @@ func (s *Store) syncLastGrants(ctx context.Context) error {
 	s.grants.mu.Lock()
 	defer s.grants.mu.Unlock()
 	at, version := s.place.Load(), s.grants.version
+	if at != s.grants.at { // A reload can change the storage.
+		version = 0
+	}
 	all := s.shards.LastGrants.Changes(&version)
 	if all == nil {
 		return nil
@@ -42,23 +56,48 @@ func (s *Store) syncLastGrants(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	if !s.grants.loaded {
-		text, err := at.Load(ctx, at.prefix+lastGrantsFile)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := s.loadLastGrants(ctx, at); err != nil {
 			return err
-		}
-		var stored shards.GrantList
-		if json.Unmarshal(text, &stored) == nil { // A damaged file is replaced.
-			s.shards.LastGrants.Merge(stored)
 		}
 		s.grants.loaded, version = true, 0
 		all = s.shards.LastGrants.Changes(&version)
 	}
-	text, err := json.Marshal(all)
+	err := at.Store(ctx, at.prefix+lastGrantsFile, encodeGrants(all))
 	if err == nil {
-		err = at.Store(ctx, at.prefix+lastGrantsFile, text)
-	}
-	if err == nil {
-		s.grants.version = version
+		s.grants.version, s.grants.at = version, at
 	}
 	return err
+}
+
+// loadLastGrants skips a file that it cannot decode, because no lock depends on it.
+func (s *Store) loadLastGrants(ctx context.Context, at *place) error {
+	file, err := at.Load(ctx, at.prefix+lastGrantsFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if stored, ok := decodeGrants(file); ok {
+		s.shards.LastGrants.Merge(stored)
+	} else {
+		s.env.Log().Warn("the stored last grants are damaged or from a later release: replacing them", zap.String("event", "last-grants-unreadable"))
+	}
+	return nil
+}
+
+func encodeGrants(all shards.GrantList) []byte {
+	text, _ := json.Marshal(all) // Numbers cannot fail.
+	file := append([]byte(grantsMagic), text...)
+	sum := sha256.Sum256(file)
+	return append(file, sum[:]...)
+}
+
+func decodeGrants(file []byte) (all shards.GrantList, ok bool) {
+	body := file[:max(0, len(file)-sha256.Size)]
+	sum := sha256.Sum256(body)
+	text, ok := bytes.CutPrefix(body, []byte(grantsMagic))
+	if !ok || !bytes.HasSuffix(file, sum[:]) || json.Unmarshal(text, &all) != nil {
+		return nil, false
+	}
+	return all, true
 }
