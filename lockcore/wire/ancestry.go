@@ -27,14 +27,11 @@ func WithParents(random, parents string) string {
 	return random[:ancestryAt] + "_" + parents + random[ancestryAt+1+len(parents):]
 }
 
-// Lineage returns the mark of a client, followed by those of its ancestors. It is empty for an ID
-// without a name.
+// Lineage returns the mark of a client, followed by those of its two nearest ancestors. It is empty for
+// an ID without a name. A child has no room for a third, which would leave only 30 bits of the ID unknown.
 func Lineage(id string) string {
 	_, _, mark, ancestors := Ancestry(id)
-	if mark == "" {
-		return ""
-	}
-	return mark + strings.Join(ancestors[:], "")
+	return mark + strings.Join(ancestors[:maxAncestors-1], "")
 }
 
 // Ancestry splits an ID that has a name. Random text can pass for an ancestor's mark, but it almost
