@@ -1,0 +1,81 @@
+package compat
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/nodetest"
+)
+
+// shortenLease takes the key "job" with a waiter, and shortens the lease under another identity. That
+// adds an entry to the replication log which earlier releases take for the removal of a waiter.
+func shortenLease(t *testing.T, n *clustertest.Node) (token string) {
+	t.Helper()
+	token = nodetest.TokenOf(t, dial(t, n).ask("A 3000 0 job"))
+	other := dial(t, n)
+	other.ask("H janitor......... 1 " + accessToken)
+	other.send("A#" + token + " 600 0 job") // The entry has the token in place of a tag.
+	if got, want := other.ask("K "+token+" 600 job"), "K "+token+" job"; got != want {
+		t.Fatalf("got %q, want %q", got, want)
+	}
+	return token
+}
+
+// wantShortened waits until the node reports what shortenLease has left.
+func wantShortened(t *testing.T, n *clustertest.Node, token string) {
+	t.Helper()
+	c := dial(t, n)
+	clustertest.Eventually(t, func() error {
+		got := c.ask("Q job")
+		text, _ := strings.CutPrefix(got, "Q "+token+" ")
+		text, _ = strings.CutSuffix(text, " 1 job")
+		if left, err := strconv.ParseFloat(text, 64); err != nil || left > 1000 {
+			return fmt.Errorf("got %q, want the token %s with the short lease and one waiter", got, token)
+		}
+		return nil
+	})
+	if log := n.Log(); strings.Contains(log, "malformed") || strings.Contains(log, "damaged") {
+		t.Errorf("the node could not read something:\n%s", log)
+	}
+}
+
+// monitorMost makes a current node monitor as many keys as it can, so that its heartbeats are long.
+func monitorMost(n *clustertest.Node, base string) string {
+	if n.Binary != "" {
+		return base
+	}
+	var lines strings.Builder
+	for i := range 499 {
+		fmt.Fprintf(&lines, "monitor job-%d\n", i)
+	}
+	return strings.Replace(base, "insecure_peers", lines.String()+"monitor job\ninsecure_peers", 1)
+}
+
+func TestRollingEarlierNodeIgnoresLastGrantsAndWhoShortenedALease(t *testing.T) {
+	t.Parallel()
+	eachMode(t, []string{"sync"}, func(t *testing.T, r *release, mode string) {
+		config := clustertest.Config{
+			Size: 2, Binaries: []string{"", r.program(t)}, Configure: monitorMost,
+			Options: "failback_delay 1h\nreconnect_grace 1h\nreplication " + mode + "\n" + options,
+		}
+		if mode == "quorum" {
+			config.Size = 3
+		}
+		cluster := clustertest.Start(t, config)
+		activate(t, cluster, cluster.Nodes[0])
+		token := shortenLease(t, cluster.Nodes[0])
+		activate(t, cluster, cluster.Nodes[1])
+		wantShortened(t, cluster.Nodes[1], token)
+	})
+}
+
+func TestJournalWithAShortenedLeaseIsRestored(t *testing.T) {
+	t.Parallel()
+	cluster := clustertest.Start(t, singleNode(""))
+	token := shortenLease(t, cluster.Nodes[0])
+	restartAll(cluster, (*clustertest.Node).Kill, func(int, *clustertest.Node) {})
+	wantShortened(t, cluster.Nodes[0], token)
+}
