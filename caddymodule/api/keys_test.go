@@ -162,7 +162,7 @@ func TestBadRequestsAreExplained(t *testing.T) {
 		{"POST", "/lock/status", 405, "method POST is not allowed; use GET"},
 		{"PUT", "/lock/keys/k", 405, "method PUT is not allowed; use DELETE or GET"},
 		{"GET", "/lock/status?a=1", 400, `unknown parameter "a"; leave it out`},
-		{"GET", "/lock/keys?prefx=1", 400, `unknown parameter "prefx"; choose from prefix, after, limit, held, waiting`},
+		{"GET", "/lock/keys?prefx=1", 400, `unknown parameter "prefx"; choose from prefix, after, limit, held, waiting, holder`},
 		{"GET", "/lock/keys?limit=1&limit=2", 400, "parameter limit is repeated; pass it once"},
 		{"GET", "/lock/keys?limit=0", 400, `invalid limit "0"; use a number from 1 to 10000`},
 		{"GET", "/lock/keys?limit=10001", 400, `invalid limit "10001"; use a number from 1 to 10000`},

@@ -17,6 +17,7 @@ const reasons = {
 	"revoked-certificate": "certificate was revoked",
 	"lock-of-another-identity": "lock of another client",
 	"wrong-token": "guessing tokens",
+	"wrong-limit": "a rule fixes another limit",
 	"quota": "quota",
 };
 

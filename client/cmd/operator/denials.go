@@ -21,6 +21,7 @@ one of these reasons:
   revoked-certificate       the client's certificate was revoked
   lock-of-another-identity  another client holds the lock, and this one may not release it
   wrong-token               the client is guessing fencing tokens
+  wrong-limit               a rule fixes another limit for the key
   quota                     the client has reached its quota
 
 Each node keeps its own list since its start, with ten entries per identity, or per
