@@ -53,7 +53,8 @@ type Guard struct {
 	timeout time.Duration
 	limit   int
 	log     *zap.Logger
-	doubts  []option.Doubt
+	// doubts is a pointer, so that a Guard is comparable. It is nil unless JSON was decoded.
+	doubts *[]option.Doubt
 }
 
 // CaddyModule returns the Caddy module information.
@@ -79,7 +80,9 @@ func (g *Guard) Provision(ctx caddy.Context) error {
 		g.limit = min(g.limit, g.MaxConnections)
 	}
 	g.log = logline.NewBudget().Logger(logline.Printable(ctx.Logger()))
-	option.Warn(g.log, g.doubts...)
+	if g.doubts != nil {
+		option.Warn(g.log, *g.doubts...)
+	}
 	return nil
 }
 
@@ -169,9 +172,10 @@ func (g *Guard) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 }
 
 // UnmarshalJSON reads durations as [App.UnmarshalJSON] does.
-func (g *Guard) UnmarshalJSON(data []byte) (err error) {
+func (g *Guard) UnmarshalJSON(data []byte) error {
 	type plain Guard
-	g.doubts, err = option.DecodeJSON(data, (*plain)(g))
+	doubts, err := option.DecodeJSON(data, (*plain)(g))
+	g.doubts = &doubts
 	return err
 }
 

@@ -63,8 +63,9 @@ func readFile(t *testing.T, path string) string {
 // The manual, the alert rules and the dashboard must match the metrics that a node exports.
 func TestProcessMetricsMatchDocsAndDashboards(t *testing.T) {
 	t.Parallel()
-	// An identity has metrics if it has a lock and a quota.
-	cluster := Start(t, Config{Options: `access {
+	// An identity has metrics if it has a lock and a quota, and a key if it is monitored.
+	cluster := Start(t, Config{Options: `monitor k 1h
+	access {
 		allow acquire *
 		quota anonymous {
 			max_keys 1000

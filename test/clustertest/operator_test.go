@@ -87,7 +87,7 @@ func TestProcessOperatorInspectsAndForceReleases(t *testing.T) {
 	active.HandOff()
 	Eventually(t, func() error {
 		output := printed()
-		forced, moved := strings.Index(output, " forced   deploy "), strings.Index(output, "this node is standby; active is ")
+		forced, moved := strings.Index(output, " forced   deploy "), strings.LastIndex(output, "this node is standby; active is ")
 		if forced < 0 || moved < forced {
 			return fmt.Errorf("want a forced release and then a handoff, got\n%s", output)
 		}
