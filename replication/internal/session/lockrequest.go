@@ -67,36 +67,45 @@ func (c *Conn) tryAnswer(now lockcore.Instant, r *wire.Request) bool {
 // decide authorizes and applies a request, and unlocks the shard. Only the active node authorizes,
 // because its rules may be newer than a standby's.
 func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
-	o, cause := c.options(), shards.Cause{Requester: c}
+	o := c.options()
 	var rights lockcore.Rights
 	if o.Access != nil {
 		c.updateIdentity(o.Access)
 		rights = (*foreignRights)(c)
 	}
-	verdict := c.principal.judge(o, r)
-	if verdict == access.NoRight || r.Op == wire.OpKeep && o.Access != nil && c.readerRenewsExclusive(o.Access, s.Table, at, r) {
-		s.Unlock()
-		c.deny(r, audit.DeniedRight)
-		return
+	verdict := access.Allowed
+	if o.Access != nil || c.principal.isRevoked(o.Revoked) {
+		verdict = c.principal.judge(o, r)
+		if verdict == access.NoRight || r.Op == wire.OpKeep && o.Access != nil && c.readerRenewsExclusive(o.Access, s.Table, at, r) {
+			s.Unlock()
+			c.deny(r, audit.DeniedRight)
+			return
+		}
 	}
 	if r.Op == wire.OpCancel {
 		for _, owner := range c.formerOwners {
 			effects := s.Table.Cancel(at, &lockcore.Cancel{Owner: owner, Target: r.Target, Key: r.Key})
-			c.batch.recorded = s.Publish(effects, cause) || c.batch.recorded
+			c.batch.recorded = s.Publish(effects, shards.Cause{Requester: c}) || c.batch.recorded
 		}
 	}
 	effects := c.apply(s.Table, at, r, rights, verdict)
-	last := &effects[len(effects)-1]
-	refusal := last.Refusal
-	if r.Op != wire.OpAcquire && last.Refuses(lockcore.OpAcquire) {
-		refusal = 0 // It is for a waiter whose turn has come.
+	// A refusal of an acquire after another request is for a waiter whose turn has come.
+	if last := &effects[len(effects)-1]; last.Kind == lockcore.Refused && (r.Op == wire.OpAcquire || last.Op != lockcore.OpAcquire) {
+		c.commitRefusal(s, at, r, effects)
+	} else {
+		c.batch.recorded = s.Commit(effects, shards.Cause{Requester: c}) || c.batch.recorded
 	}
-	wrongToken := (refusal == lockcore.Taken || refusal == lockcore.NotHeld) && !s.Table.HasHeld(r.Key, r.Token)
-	wrongToken = wrongToken && !c.server.mayBeOldShare(s.Table, at, r)
-	c.batch.recorded = s.Commit(effects, cause) || c.batch.recorded
 	for ; len(c.batch.overQuota) > 0; c.batch.overQuota = c.batch.overQuota[1:] {
 		c.reportDenial(&c.principal, &wire.Request{Op: wire.OpAcquire, Key: c.batch.overQuota[0]}, audit.DeniedQuota, "max_keys")
 	}
+}
+
+// commitRefusal commits effects that end with the refusal of r, and reports a denial or a wrong token.
+func (c *Conn) commitRefusal(s *shards.Shard, at lockcore.Instant, r *wire.Request, effects []lockcore.Effect) {
+	refusal := effects[len(effects)-1].Refusal
+	wrongToken := (refusal == lockcore.Taken || refusal == lockcore.NotHeld) && !s.Table.HasHeld(r.Key, r.Token)
+	wrongToken = wrongToken && !c.server.mayBeOldShare(s.Table, at, r)
+	c.batch.recorded = s.Commit(effects, shards.Cause{Requester: c}) || c.batch.recorded
 	switch {
 	case wrongToken:
 		c.noteWrongToken(c.server.Env.Now(), r)

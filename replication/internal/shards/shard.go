@@ -116,11 +116,10 @@ func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) 
 		if e.Conn != nil {
 			e.Conn.(Receiver).Deliver(e, cause.Requester, index)
 		}
-		if r := e.Refusal; r != 0 && !e.Echo && (r == lockcore.OwnKeys || r == lockcore.OwnWaiters || r == lockcore.OwnPlaces) {
-			s.set.ledger.Reached.Note(quota.IdentityQuota)
-		}
 		if e.Kind == lockcore.Expired && e.Waiters > 0 && !e.Planned {
 			s.noteExpiry(e)
+		} else if e.Kind == lockcore.Refused {
+			s.noteRefusal(e)
 		}
 	}
 	return recorded
@@ -199,6 +198,13 @@ func (s *Shard) expire() {
 		return
 	}
 	s.Commit(s.Table.Tick(at), Cause{})
+}
+
+// noteRefusal counts a refusal that an identity's quota has caused.
+func (s *Shard) noteRefusal(e *lockcore.Effect) {
+	if r := e.Refusal; !e.Echo && (r == lockcore.OwnKeys || r == lockcore.OwnWaiters || r == lockcore.OwnPlaces) {
+		s.set.ledger.Reached.Note(quota.IdentityQuota)
+	}
 }
 
 // expiry is a lock that has expired. by shortened its lease, and may be nil.
