@@ -206,7 +206,7 @@ func (e *Event) fill(effect *lockcore.Effect, forcedBy *shards.Operator) bool {
 	case lockcore.Released:
 		e.Kind = Released
 		if forcedBy != nil {
-			e.Kind, e.ForcedBy = Forced, cmp.Or(forcedBy.Operator, forcedBy.User, forcedBy.Addr)
+			e.Kind, e.ForcedBy = Forced, forcedBy.Name()
 		}
 	case lockcore.Expired:
 		e.Kind, e.Waiters = Expired, effect.Waiters

@@ -88,7 +88,7 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 	}
 	switch {
 	case end == EndForced:
-		o.recordHold(Forced, e, func(r *Record) { r.By = nameOf(cause.ForcedBy) })
+		o.recordHold(Forced, e, func(r *Record) { r.By = cause.ForcedBy.Name() })
 	case end == EndExpired:
 		o.recordHold(Expired, e, func(r *Record) {
 			if r.Waiters = e.Waiters; e.By() != nil {
@@ -98,14 +98,6 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 	case wire.IsFinalTag(e.Tag) && e.By() == nil: // The run took longer than its at-least time.
 		o.recordRun(e, 0)
 	}
-}
-
-func nameOf(by *shards.Operator) string {
-	addr := by.Addr
-	if addr == "@" { // Linux gives every client of a Unix socket this address.
-		addr = "a user of the admin socket"
-	}
-	return cmp.Or(by.Operator, by.User, addr)
 }
 
 func endOf(e *lockcore.Effect, cause *shards.Cause) End {

@@ -1,6 +1,7 @@
 package shards
 
 import (
+	"cmp"
 	"errors"
 
 	"go.uber.org/zap"
@@ -15,6 +16,15 @@ type Operator struct {
 	User, Operator string
 	// Addr is where the request came from.
 	Addr string
+}
+
+// Name returns the operator's name in the access rules, or else its login or its address.
+func (o *Operator) Name() string {
+	addr := o.Addr
+	if addr == "@" { // Linux gives every client of a Unix socket this address.
+		addr = "a user of the admin socket"
+	}
+	return cmp.Or(o.Operator, o.User, addr)
 }
 
 // Errors of ForceRelease.
