@@ -21,8 +21,9 @@ func TestProcessNestedRunsInOppositeOrdersAreAPossibleDeadlock(t *testing.T) {
 			inner, o.caddy().Path)
 		runs = append(runs, o.startRun(outer, []string{"--name", "outer-" + outer}, script))
 	}
+	admin := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // An idle connection would count as a leak.
 	o.eventually("the node sees the circle", func() bool {
-		response, err := http.Get("http://" + o.admin + "/lock/status")
+		response, err := admin.Get("http://" + o.admin + "/lock/status")
 		if err != nil {
 			t.Fatal(err)
 		}
