@@ -188,7 +188,7 @@ func (v *visit) retake(h *hold, later []*hold, body *bodyBuffer) error {
 		other.release()
 	}
 	slices.SortFunc(later, compare)
-	for _, next := range slices.Insert(later, 0, h) {
+	for _, next := range append([]*hold{h}, later...) {
 		if next != h && h.lock != nil && compare(next, h) == 0 {
 			continue
 		}
