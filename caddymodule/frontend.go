@@ -47,10 +47,18 @@ func (f *FrontEnd) Dial(ctx context.Context, caller replication.Caller) (net.Con
 	return f.host.node.Load().DialActive(ctx, caller)
 }
 
+// Exiting returns a context that ends when Caddy begins to exit. A reload does not end it.
+func (f *FrontEnd) Exiting() context.Context { return f.host.exit.began }
+
+// ExitingAlone is like Exiting, but never ends if the node has peers, which Dial still reaches.
+func (f *FrontEnd) ExitingAlone() context.Context { return f.host.exit.alone }
+
+// AddRequests changes the number of requests for whose end a single node waits briefly at an exit.
+func (f *FrontEnd) AddRequests(delta int64) { f.host.exit.requests.Add(delta) }
+
 // Retain keeps Dial working until release is called, even if a reload removes the node from the
-// configuration or Caddy exits. Only a single node with "journal off" does not wait at an exit. Call
-// Retain before the configuration stops, and release at the latest in [caddy.OnExit], because release
-// may be what shuts the node down.
+// configuration. Call Retain before the configuration stops, and release at the latest in
+// [caddy.OnExit], because release may be what shuts the node down.
 func (f *FrontEnd) Retain() (release func()) { return f.host.retain() }
 
 // CallerOf returns the sender of a request. Behind a trusted proxy, its address is the client's IP

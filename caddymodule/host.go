@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/gofrs/flock"
@@ -52,6 +53,7 @@ type host struct {
 	// node is never nil. It exists before it starts, so that it can take early connections, and it
 	// stays after it stops.
 	node atomic.Pointer[replication.Node]
+	exit *exit
 
 	// mu guards the fields below. It is held while the node starts or shuts down.
 	mu sync.Mutex
@@ -69,7 +71,7 @@ type host struct {
 }
 
 func newHost() *host {
-	h := &host{}
+	h := &host{exit: newExit()}
 	h.node.Store(replication.NewNode())
 	return h
 }
@@ -141,7 +143,7 @@ func (h *host) removeLocked(a *App) error {
 		return nil
 	}
 	if len(h.apps) == 1 {
-		err := h.shutdownLocked()
+		err := h.shutdownLocked(a.settings.shutdownTimeout)
 		h.apps = nil
 		return err
 	}
@@ -170,17 +172,6 @@ func (h *host) setApps(apps []*App) {
 	if !same && h.fileLock != nil {
 		h.node.Load().Reconfigure(h.nodeSettings(apps))
 	}
-}
-
-// shutdown stops the node while apps are still running, because the process is exiting. A node that
-// front ends retain stops with the last of them instead.
-func (h *host) shutdown() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.apps) > 0 && h.outlasts(newest(h.apps)) {
-		return nil
-	}
-	return h.shutdownLocked()
 }
 
 // newest returns the app whose options apply.
@@ -273,11 +264,11 @@ var hangingNode *flock.Flock
 
 // shutdownLocked stops the node, if it runs, and releases the file lock. The caller holds mu and
 // has not yet removed the last app.
-func (h *host) shutdownLocked() error {
+func (h *host) shutdownLocked(timeout time.Duration) error {
 	if h.fileLock == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), newest(h.apps).settings.shutdownTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	err := h.node.Load().Shutdown(ctx)
 	newest(h.apps).logQueue.Flush()

@@ -7,7 +7,6 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/internal/logline"
-	"github.com/caddylock/caddylock/replication"
 )
 
 // retain keeps the node running without a configuration until release is called.
@@ -26,19 +25,11 @@ func (h *host) retain() (release func()) {
 	})
 }
 
-// outlasts reports whether the node must keep running after its last app. A node with peers need not,
-// because front ends reach the others through a stopped node too. At an exit it may only with a journal,
-// because the process can be killed while it waits for requests. The caller holds mu.
-func (h *host) outlasts(last *App) bool {
-	s := &last.settings
-	return h.retained > 0 && h.fileLock != nil && len(s.cluster.Peers) < 2 &&
-		(!caddy.Exiting() || s.options.Journal != replication.JournalOff)
-}
-
 // addStandIn keeps a retained node running after its last app has stopped. The stand-in has that
 // app's settings, but Caddy's default log, because the app's own is about to be closed. The caller holds mu.
 func (h *host) addStandIn(last *App) {
-	if !h.outlasts(last) {
+	// A node with peers need not run, because front ends reach the others through a stopped node too.
+	if h.retained == 0 || h.fileLock == nil || len(last.settings.cluster.Peers) > 1 {
 		return
 	}
 	s := last.settings

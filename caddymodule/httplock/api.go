@@ -11,9 +11,11 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/caddylock/caddylock/caddymodule"
+	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/caddymodule/internal/lockapi"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/internal/logline"
 )
 
 func init() {
@@ -32,6 +34,7 @@ func init() {
 //	handle_path /locks/* {
 //		lock_api
 //	}
+//	respond 404
 //
 // It uses the node in its own process, and starts one if the configuration has none. On a standby
 // it passes each request to the active node. Without access rules, every caller may take or release
@@ -55,12 +58,18 @@ func (a *API) Provision(ctx caddy.Context) error {
 		return err
 	}
 	caddymodule.WarnOfOpenSite(ctx)
+	if pattern := listeners.UnstrippedPath(ctx); pattern != "" {
+		option.Warn(logline.Printable(ctx.Logger()), option.Doubt{Path: "lock_api " + pattern, Advice: "the whole path is the key, " +
+			"including the matched prefix; to leave that out, put lock_api without a matcher inside 'handle_path " + pattern + "'"})
+	}
 	a.handler = lockapi.Handler{
 		Dial:         node.Dial,
 		Caller:       caddymodule.CallerOf,
 		SentURL:      sentURL,
 		IsOwnHost:    isOwnHost,
 		DefaultLease: min(client.DefaultLease, node.Options().MaxLease),
+		MaxLease:     node.Options().MaxLease,
+		Exiting:      node.Exiting(),
 	}
 	return nil
 }

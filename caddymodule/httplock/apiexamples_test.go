@@ -68,7 +68,7 @@ func TestAPIExamplesHoldTheLockForTheirWork(t *testing.T) {
 			l.must(executable.Write(filepath.Join(dir, "deploy.sh"), apiWork))
 			l.must(os.WriteFile(filepath.Join(dir, "invoices.php"), []byte(apiInvoices), 0o600))
 			l.must(os.WriteFile(filepath.Join(dir, "example"), []byte(script), 0o600))
-			run := func(workStatus string, wantWork, wantSuccess bool) {
+			run := func(workStatus string, wantWork, wantSuccess bool) string {
 				t.Helper()
 				cmd := exec.CommandContext(t.Context(), c.command[0], append(c.command[1:], "example")...)
 				cmd.Dir = dir
@@ -85,6 +85,7 @@ func TestAPIExamplesHoldTheLockForTheirWork(t *testing.T) {
 				if wantWork && l.callAPI(http.MethodGet, "/locks/"+c.key).Holders != 0 {
 					t.Error("the example did not release its lock")
 				}
+				return string(output)
 			}
 			l.must(l.loadSite(l.apiExample("")))
 			run("0", true, true)
@@ -95,7 +96,9 @@ func TestAPIExamplesHoldTheLockForTheirWork(t *testing.T) {
 			defer release()
 			script = regexp.MustCompile(`(wait\W+)\d+m`).ReplaceAllString(script, "${1}1ms")
 			l.must(os.WriteFile(filepath.Join(dir, "example"), []byte(script), 0o600))
-			run("0", false, false)
+			if output := run("0", false, false); !strings.Contains(output, "held by") {
+				t.Errorf("got %q, want the holder", output)
+			}
 		})
 	}
 }

@@ -130,7 +130,7 @@ func TestExampleHandlesRefusalAndLogsToken(t *testing.T) {
 	finish()
 	entry := regexp.MustCompile(`"lock_token":"` + a.Header.Get(fence.Header) + `"`)
 	l.await("the access log", func() bool {
-		return entry.MatchString(l.log()) && regexp.MustCompile(`"lock_waited_ms":\d`).MatchString(l.log())
+		return entry.MatchString(l.log()) && regexp.MustCompile(`"lock_waited_ms":\d+(\.\d{1,3})?[,}]`).MatchString(l.log())
 	})
 }
 

@@ -328,44 +328,76 @@ func TestProcessFleetKeepsItsLimitAndOrder(t *testing.T) {
 func TestProcessSingleNodeServesItsRequestsToTheEnd(t *testing.T) {
 	t.Parallel()
 	f, n := newFleet(t), newNode(t, "proxy")
-	base := fmt.Sprintf("{\nadmin %s\npersist_config off\n}\n", n.Admin())
+	base := fmt.Sprintf("{\nadmin %s\npersist_config off\nlock {\nshutdown_timeout 2m\n}\n}\n", n.Admin())
 	n.Write(f.withSite(n, base, nil))
-	for _, event := range []func(){
-		func() { n.load(base) },
-		func() { n.Signal(syscall.SIGTERM); n.awaitLogged("servers shutting down") },
-	} {
+	for _, exits := range []bool{false, true} {
 		n.Start()
 		f.awaitServing(n)
 		awaitKey(t, func() *Node { return n }, "queue", 0, 0)
 		var requests sync.WaitGroup
+		t.Cleanup(requests.Wait)
 		var running []*visit
-		for i := range fleetLimit + 1 {
+		for i := range fleetLimit {
 			requests.Go(func() {
 				if err := f.wantOK(n, 0, fmt.Sprint("/queue/", i)); err != nil {
 					t.Error(err)
 				}
 			})
-			if i < fleetLimit {
-				running = append(running, f.backEnd.await(fmt.Sprint(i)))
-			}
+			running = append(running, f.backEnd.await(fmt.Sprint(i)))
 		}
-		t.Cleanup(requests.Wait)
+		waiter := make(chan int, 1)
+		requests.Go(func() {
+			status, _ := f.get(t.Context(), n, 0, "/queue/waiter")
+			waiter <- status
+		})
 		awaitKey(t, func() *Node { return n }, "queue", fleetLimit, 1)
-		event()
+		if exits {
+			n.Signal(syscall.SIGTERM)
+			if status := <-waiter; status != http.StatusServiceUnavailable {
+				t.Errorf("the waiter got %d at the exit, want 503", status)
+			}
+		} else {
+			n.load(fmt.Sprintf("{\nadmin %s\npersist_config off\n}\n", n.Admin()))
+		}
 		for _, v := range running {
 			close(v.end)
 		}
-		close(f.backEnd.await(fmt.Sprint(fleetLimit)).end)
-		requests.Wait()
-		if !strings.Contains(n.Log(), "SIGTERM") {
+		if !exits {
+			close(f.backEnd.await("waiter").end)
+			if status := <-waiter; status != http.StatusOK {
+				t.Errorf("the waiter got %d after the reload, want 200", status)
+			}
+			requests.Wait()
 			AwaitNoLeaks(t, n.checkIdle)
 			n.Kill()
 		}
+		requests.Wait()
 	}
 	n.AwaitExit()
 	n.Start()
 	awaitKey(t, func() *Node { return n }, "queue", 0, 0)
 	if strings.Contains(n.Log(), "no-listener") {
 		t.Error("the node warned that it serves no locks")
+	}
+}
+
+func TestProcessSingleNodeStopsUnderAnEndlessRequest(t *testing.T) {
+	t.Parallel()
+	f, n := newFleet(t), newNode(t, "proxy")
+	n.Write(f.withSite(n, fmt.Sprintf("{\nadmin %s\npersist_config off\nlock {\nshutdown_timeout 1s\n}\n}\n", n.Admin()), nil))
+	n.Start()
+	f.awaitServing(n)
+	var request sync.WaitGroup
+	t.Cleanup(request.Wait)
+	request.Go(func() {
+		if status, err := f.get(t.Context(), n, 0, "/queue/doomed"); status != http.StatusServiceUnavailable {
+			t.Errorf("got %d and %v, want 503 at the end of the lease", status, err)
+		}
+	})
+	f.backEnd.await("doomed")
+	n.Signal(syscall.SIGTERM)
+	request.Wait()
+	if effort.Of(false, true) { // The client retries its release for 5 seconds.
+		n.AwaitExit()
 	}
 }

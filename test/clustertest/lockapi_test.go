@@ -97,3 +97,36 @@ func TestProcessIdempotencyKeyWorksAcrossNodesAndAFailover(t *testing.T) {
 		})
 	}
 }
+
+func TestProcessExitEndsAPIWaitersAndKeepsTheLock(t *testing.T) {
+	t.Parallel()
+	n := newNode(t, "single")
+	c := apiCluster{&Cluster{tb: t}, map[*Node]string{n: ports.Free(t)}}
+	config := fmt.Sprintf("{\nadmin %s\npersist_config off\nlock {\nreconnect_grace 1m\n}\n}\nhttp://%s {\nbind 127.0.0.1\nlock_api\n}\n", n.Admin(), c.sites[n])
+	n.Write(config)
+	start := func() {
+		n.Start()
+		Eventually(t, func() error {
+			if status, _ := c.send(t.Context(), n, http.MethodGet, "", ""); status != http.StatusOK {
+				return fmt.Errorf("got the status %d", status)
+			}
+			return nil
+		})
+	}
+	var requests sync.WaitGroup
+	t.Cleanup(requests.Wait)
+	node := func() *Node { return n }
+	const acquire = "lease=5m&wait=forever"
+	start()
+	token := c.expect(n, http.MethodPost, acquire, "", http.StatusOK)
+	requests.Go(func() { c.expect(n, http.MethodPost, acquire, "first", http.StatusServiceUnavailable) })
+	awaitKey(t, node, "k", 1, 1)
+	n.load(config + "http://" + ports.Free(t) + " {\nbind 127.0.0.1\n}\n") // The waiter belongs to an earlier configuration.
+	n.Stop()
+	requests.Wait()
+
+	start()
+	c.expect(n, http.MethodDelete, "token="+token, "", http.StatusNoContent)
+	c.expect(n, http.MethodPost, "", "", http.StatusConflict) // The free key awaits the waiter.
+	c.expect(n, http.MethodPost, acquire, "first", http.StatusOK)
+}

@@ -59,12 +59,7 @@ func requiresClientCerts(server *caddyhttp.Server) bool {
 // that is being provisioned. It looks at the routes of the server, and of each subroute that
 // the handler is in.
 func hasLogin(ctx caddy.Context, server *caddyhttp.Server) bool {
-	lists := []caddyhttp.RouteList{server.Routes}
-	for _, module := range ctx.Modules() {
-		if sub, ok := module.(*caddyhttp.Subroute); ok {
-			lists = append(lists, sub.Routes)
-		}
-	}
+	lists := routesAround(ctx, server)
 	var paths []string
 	for _, routes := range lists {
 		if i := beingProvisioned(routes); i >= 0 {
@@ -72,6 +67,17 @@ func hasLogin(ctx caddy.Context, server *caddyhttp.Server) bool {
 		}
 	}
 	return slices.ContainsFunc(lists, func(routes caddyhttp.RouteList) bool { return loginIn(routes, paths) })
+}
+
+// routesAround returns the server's routes, and those of each subroute that the handler is in.
+func routesAround(ctx caddy.Context, server *caddyhttp.Server) []caddyhttp.RouteList {
+	lists := []caddyhttp.RouteList{server.Routes}
+	for _, module := range ctx.Modules() {
+		if sub, ok := module.(*caddyhttp.Subroute); ok {
+			lists = append(lists, sub.Routes)
+		}
+	}
+	return lists
 }
 
 // beingProvisioned returns the index of the route that contains the handler, or -1. It relies on

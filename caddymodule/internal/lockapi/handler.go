@@ -33,6 +33,10 @@ type Handler struct {
 	IsOwnHost func(*http.Request) bool
 	// DefaultLease is the lease of an acquire that names none.
 	DefaultLease time.Duration
+	// MaxLease is the max_lease of this node, for messages.
+	MaxLease time.Duration
+	// Exiting ends when the process begins to exit, which no waiter may delay.
+	Exiting context.Context
 
 	pool pool
 }
@@ -71,7 +75,7 @@ type holder struct {
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := h.serve(w, r); err != nil {
 		w.Header().Set("Cache-Control", "no-store")
-		writeProblem(w, err)
+		writeProblem(w, h.explain(err, r))
 	}
 }
 
@@ -91,9 +95,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	s := h.sessionFor(r, q)
 	if r.Method == http.MethodPost {
 		q.lease = cmp.Or(q.lease, h.DefaultLease)
-		orphaned, err := acquire(w, r, s, q)
+		orphaned, err := h.acquire(w, r, s, q)
 		if orphaned && q.idempotencyKey == "" {
-			go s.cancel(q.key)
+			h.abandon(s, q.key)
 		} else {
 			s.finish(r, q)
 		}
@@ -112,14 +116,34 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 }
 
+// abandon cancels an acquire. That happens in the background, unless the process would not live to do it.
+func (h *Handler) abandon(s *session, key string) {
+	if h.Exiting.Err() != nil {
+		s.cancel(key)
+	} else {
+		go s.cancel(key)
+	}
+}
+
 // acquire answers a POST. It reports whether the acquire may wait or hold the key without its caller's knowledge.
-func acquire(w http.ResponseWriter, r *http.Request, s *session, q *request) (orphaned bool, err error) {
+func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q *request) (orphaned bool, err error) {
 	ctx := r.Context()
+	if q.wait > 0 {
+		if h.Exiting.Err() != nil {
+			return false, exiting()
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(h.Exiting, cancel)()
+	}
 	s.tag++
 	reply, err := s.do(ctx, wire.Request{Op: wire.OpAcquire, Tag: s.tag, Key: []byte(q.key), Lease: q.lease, Wait: q.wait, Limit: q.holders()})
 	switch {
-	case ctx.Err() != nil:
+	case r.Context().Err() != nil:
 		return true, newProblem(statusCallerLeft, wire.CodeNotReady, "the caller closed its side of the connection; keep it open until the answer")
+	case err != nil && ctx.Err() != nil:
+		return true, exiting()
 	case err != nil:
 		return s.inDoubt, explainLimit(err, q)
 	case reply.Kind == wire.KindTimeout:

@@ -67,6 +67,8 @@ func (s *server) newHandler() *Handler {
 		SentURL:      func(r *http.Request) *url.URL { return r.URL },
 		IsOwnHost:    func(r *http.Request) bool { return r.Host == "locks.test" },
 		DefaultLease: 30 * time.Second,
+		MaxLease:     24 * time.Hour,
+		Exiting:      context.Background(),
 	}
 }
 

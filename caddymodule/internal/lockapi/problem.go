@@ -37,6 +37,10 @@ func invalid(code wire.Code, format string, args ...any) *problem {
 	return newProblem(http.StatusBadRequest, code, format, args...)
 }
 
+func exiting() *problem {
+	return newProblem(http.StatusServiceUnavailable, wire.CodeNotReady, "this server is stopping; try again, with the same Idempotency-Key if the request has one")
+}
+
 func (p *problem) Error() string { return p.Detail }
 
 // refusals explains the node's codes.
@@ -72,6 +76,18 @@ func explainLimit(err error, q *request) error {
 		p.Detail += ". Or this Idempotency-Key was sent with another limit; repeat limit and shared, or use a new Idempotency-Key"
 	case p.Code == wire.CodeDenied && p.Status == http.StatusForbidden && !q.shared:
 		p.Detail += "; if it has the right acquire_shared, pass shared, or the limit that a rule fixes"
+	}
+	return err
+}
+
+// explain adds to a refusal what the node's code does not tell.
+func (h *Handler) explain(err error, r *http.Request) error {
+	switch p, ok := errors.AsType[*problem](err); {
+	case !ok:
+	case p.Detail == refusals[wire.CodeBadLease].detail:
+		p.Detail += fmt.Sprintf(". This node allows %s, unless the client's quota is lower", h.MaxLease)
+	case p.Status == http.StatusUnauthorized && r.Header.Get("Authorization") != "" && accessToken(r.Header) == "":
+		p.Detail = "the Authorization header does not begin with Bearer; send Authorization: Bearer and an access token"
 	}
 	return err
 }

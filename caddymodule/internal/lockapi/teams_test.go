@@ -89,3 +89,16 @@ func TestCallersWithOneNameMayFillTheQueue(t *testing.T) {
 		s.wantProblem(429, "too-many-waiters", "POST /k?wait=1s")
 	})
 }
+
+func TestRefusalsNameTheMaximumAndTheMissingScheme(t *testing.T) {
+	run(t, func(o *replication.Options) {
+		o.Access = (&access.Policy{Clients: []access.Client{{
+			Name: "shop", Tokens: []access.TokenHash{sha256.Sum256([]byte(shopToken))},
+			Grants: []access.Grant{{Right: access.Acquire, Prefix: true}},
+		}}}).Rules()
+	}, func(s *server) {
+		s.wantText(s.want(400, "POST /k?lease=999h", asShop), "allows 24h")
+		s.wantText(s.want(401, "POST /k", "Authorization: "+shopToken), "does not begin with Bearer")
+		s.wantText(s.want(401, "POST /k"), "without credentials")
+	})
+}

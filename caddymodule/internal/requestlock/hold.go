@@ -54,9 +54,17 @@ func (h *hold) mayWait() bool { return h.waited < h.limiter.Wait }
 
 // acquire acquires the key within wait. A later loss aborts the visit that ctx carries.
 func (h *hold) acquire(ctx context.Context, wait time.Duration) (err error) {
+	if h.limiter.isExiting() {
+		return errExiting
+	}
+	ctx, stop := h.limiter.untilExit(ctx)
+	defer stop()
 	began := time.Now()
 	h.lock, err = h.client.acquire(ctx, h.key, h.limiter.Limit, h.limiter.Lease, wait)
 	h.waited += time.Since(began)
+	if err != nil && h.limiter.isExiting() {
+		return errExiting
+	}
 	return err
 }
 

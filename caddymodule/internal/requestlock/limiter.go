@@ -1,9 +1,13 @@
 package requestlock
 
 import (
+	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 	"unique"
@@ -101,6 +105,9 @@ func (l *Limiter) enter() (*sharedClient, error) {
 		l.usage.requests.Add(-1)
 		return nil, errTooManyRequests
 	}
+	if l.Node != nil {
+		l.Node.AddRequests(1)
+	}
 	shared := join(l.servers)
 	if err := shared.open(l.Node); err != nil {
 		l.exit()
@@ -110,12 +117,30 @@ func (l *Limiter) enter() (*sharedClient, error) {
 }
 
 func (l *Limiter) exit() {
+	if l.Node != nil {
+		l.Node.AddRequests(-1)
+	}
 	l.usage.requests.Add(-1)
 	if l.closed.Load() {
 		go leave(l.servers) // Closing the client must not delay the last answer.
 	} else {
 		leave(l.servers)
 	}
+}
+
+var errExiting = errors.New("caddy is exiting, and its lock node with it")
+
+// isExiting reports whether the limiter's only server is about to stop.
+func (l *Limiter) isExiting() bool { return l.Node != nil && l.Node.ExitingAlone().Err() != nil }
+
+// untilExit returns a context that also ends when isExiting becomes true.
+func (l *Limiter) untilExit(ctx context.Context) (_ context.Context, stop func()) {
+	if l.Node == nil {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	unwatch := context.AfterFunc(l.Node.ExitingAlone(), cancel)
+	return ctx, func() { unwatch(); cancel() }
 }
 
 // statusCallerLeft is what Caddy logs for a request whose caller has left.
@@ -134,7 +159,7 @@ func refusal(w http.ResponseWriter, err error) error {
 		status, retryAfter = http.StatusRequestEntityTooLarge, "1"
 	case errors.Is(err, errBadBody):
 		status = http.StatusBadRequest
-	case errors.Is(err, client.ErrLost), isOutage(err):
+	case errors.Is(err, client.ErrLost), errors.Is(err, errExiting), isOutage(err):
 		status, retryAfter = http.StatusServiceUnavailable, "5"
 	case isBusy(err):
 		status, retryAfter = http.StatusTooManyRequests, "1"
@@ -145,9 +170,22 @@ func refusal(w http.ResponseWriter, err error) error {
 	return caddyhttp.Error(status, err)
 }
 
-// isOutage reports whether no server answered. A server that refuses the credentials has answered.
+// isOutage reports whether no server answered. A server that refuses the credentials, or
+// disagrees about TLS, has answered.
 func isOutage(err error) bool {
-	return errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrRefused)
+	return errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrRefused) && !isTLSMismatch(err)
+}
+
+// isTLSMismatch reports whether a server answered without TLS, with a certificate that is not
+// trusted, or with an alert. A connection that only closes may be a load balancer without servers.
+func isTLSMismatch(err error) bool {
+	unavailable, ok := errors.AsType[*client.UnavailableError](err)
+	return ok && slices.ContainsFunc(unavailable.Addrs, func(addr client.AddrError) bool {
+		_, plain := errors.AsType[tls.RecordHeaderError](addr)
+		_, untrusted := errors.AsType[*tls.CertificateVerificationError](addr)
+		op, _ := errors.AsType[*net.OpError](addr)
+		return plain || untrusted || op != nil && op.Op == "remote error"
+	})
 }
 
 func isBusy(err error) bool {

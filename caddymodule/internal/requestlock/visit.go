@@ -141,7 +141,7 @@ func setPlaceholders(repl *caddy.Replacer, key string, lock *client.Lock, waited
 	repl.Set("http.lock.key", key)
 	repl.Set("http.lock.token", token)
 	repl.Set("http.lock.waited", waited)
-	repl.Set("http.lock.waited_ms", waited.Seconds()*1e3)
+	repl.Set("http.lock.waited_ms", float64(waited.Microseconds())/1e3)
 }
 
 // takeInOrder acquires h. If h is not free and the visit holds keys that must come after it, it

@@ -77,6 +77,9 @@ func ownerText(o *adminapi.Owner) string {
 	if o.ClientName == "" {
 		names = strings.TrimSpace(names + " " + o.Client)
 	}
+	if names != "" && o.Address == "memory" { // The client is an HTTP handler of the server.
+		return printable(names + " inside Caddy")
+	}
 	if names != "" {
 		return printable(names + " at " + o.Address)
 	}
