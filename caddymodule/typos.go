@@ -1,6 +1,7 @@
 package caddymodule
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/internal/typo"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 	"github.com/caddylock/caddylock/replication/access"
 )
 
@@ -33,10 +35,24 @@ func (a *App) warnOfTypos(repl *caddy.Replacer, log *zap.Logger) {
 	}
 	for _, m := range a.Monitor {
 		if key, err := expandKey(repl, m.Key); err == nil {
-			found = appendDoubt(found, fmt.Sprintf("monitor %q", key), typo.InKey(key))
+			found = appendDoubt(found, fmt.Sprintf("monitor %q", key), cmp.Or(adviceForMonitor(key, m.Interval), typo.InKey(key)))
 		}
 	}
+	if 0 < a.MaxHistory && a.MaxHistory < smallHistory {
+		found = appendDoubt(found, "max_history", fmt.Sprintf("it counts bytes, and %d leaves room for few records or none; write 16777216 for 16 MiB", a.MaxHistory))
+	}
 	option.Warn(log, found...)
+}
+
+// smallHistory is the max_history below which its author probably meant records or megabytes.
+const smallHistory = 64 << 10
+
+// adviceForMonitor finds an interval in the place of the key.
+func adviceForMonitor(key string, interval caddy.Duration) string {
+	if d, err := input.Duration(key); err != nil || d <= 0 || interval != 0 {
+		return ""
+	}
+	return "it looks like an interval, but is used as the key; write the key first, as in 'monitor nightly-sync " + key + "'"
 }
 
 // WarningsIn describes the keys and names that look like mistakes in the access rules of a Caddy

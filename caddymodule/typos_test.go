@@ -215,6 +215,19 @@ func TestValuesThatOnlyAConfigurationHas(t *testing.T) {
 
 		twoTeams("deny acquire {env.LOCK_TEST_PATTERN}"): {warning: "key:db?"},
 
+		"monitor 25h":         {warning: "write the key first, as in 'monitor nightly-sync 25h'"},
+		"monitor 25h 26h":     {},
+		"monitor 2026":        {},
+		"max_history 10":      {warning: "it counts bytes"},
+		"max_history 1000000": {},
+
+		twoTeams("deny acquire k (why)"):                                  {warning: "'(why)' is a value, and not a remark"},
+		twoTeams("deny acquire k (not yet)"):                              {warning: "not a remark"},
+		twoTeams("deny acquire a and b"):                                  {warning: "does not join"},
+		twoTeams(`deny acquire "report (old)" "q and a" "(eu)/x" orders`): {},
+
+		operator("user anna and ben"):                                     {warning: "'and' is a value of its own"},
+		operator("user anna (admin)"):                                     {warning: "not a remark"},
 		operator("user anna, ben"):                                        {},
 		operator("user anna,ben"):                                         {warning: "user 'anna,ben'"},
 		operator(`user "anna ben"`):                                       {warning: "is one name"},

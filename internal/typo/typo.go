@@ -67,7 +67,7 @@ func InPrefix(prefix string) string {
 
 // InRule checks the key of an access rule, including the * that makes it a prefix.
 func InRule(key string) string {
-	if advice := first(key, comment, joinedComment, variable, identity, negation, rulePattern, directory); advice != "" {
+	if advice := first(key, comment, joinedComment, remark, conjunction, variable, identity, negation, rulePattern, directory); advice != "" {
 		return advice
 	}
 	if stem, isPrefix := strings.CutSuffix(key, "*"); isPrefix {
@@ -78,7 +78,7 @@ func InRule(key string) string {
 
 // InName checks a login, or the name of a client or an operator.
 func InName(name string) string {
-	return first(name, comment, variable, list, nameList, character, decomposed)
+	return first(name, comment, remark, conjunction, variable, list, nameList, character, decomposed)
 }
 
 // InField checks the value of a certificate's field, which often has commas and spaces.
@@ -128,6 +128,8 @@ var (
 
 	variable      = matching(`\$\{?[A-Z][A-Z0-9_]+\}?|\{\$\w+\}|%[A-Z][A-Z_]{2,}%`, "was not replaced by a variable's value; write {env.NAME} in a configuration, or double quotes in a shell")
 	joinedComment = matching(`(#|//)$`, "at the end is part of the key; start a comment with a space and #")
+	remark        = matching(`^\([^()|]*\)?$`, "is a value, and not a remark; remove it, or in a Caddyfile start a comment with #")
+	conjunction   = matching(`^(?i:and|or|&&?)$`, "is a value of its own, and does not join the others; remove it")
 	negation      = matching(`^!`, "does not exclude keys; use a deny rule to forbid keys")
 	directory     = matching(`/$`, "at the end does not make a prefix; write /* to match the keys below it")
 	nameList      = matching(`^[a-z0-9@._-]+( [a-z0-9@._-]+)+$`, "is one name; write each name as a value of its own")
