@@ -116,7 +116,7 @@ func parseSize(text string) (int64, error) {
 	case !hasUnit:
 		return 0, err
 	case strings.Contains(text, ","): // ParseBytes would read 1,5MB as 15MB.
-		return 0, errors.New("it has a comma in it; write a point, such as 1.5MB, or only digits")
+		return 0, input.CommaError(text)
 	}
 	size, err := humanize.ParseBytes(text)
 	if err != nil || size > math.MaxInt64 {

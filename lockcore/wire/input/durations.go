@@ -36,7 +36,7 @@ func Duration(text string) (time.Duration, error) {
 	if rest == "" || len(rest) > maxDurationText {
 		return 0, errNoDuration
 	}
-	if err := checkLastUnit(rest); err != nil {
+	if err := checkForm(rest); err != nil {
 		return 0, err
 	}
 	sign := time.Duration(1)
@@ -67,8 +67,11 @@ func Duration(text string) (time.Duration, error) {
 }
 
 var (
-	bareNumber = regexp.MustCompile(`^[+-]?[0-9]*\.?[0-9]+$`)
-	clockTime  = regexp.MustCompile(`^[0-9]+(:[0-9]+)+$`)
+	bareNumber    = regexp.MustCompile(`^[+-]?[0-9]*\.?[0-9]+$`)
+	clockTime     = regexp.MustCompile(`^[0-9]+(:[0-9]+)+$`)
+	date          = regexp.MustCompile(`^[0-9]{4}-[0-9]{2}-[0-9]{2}`)
+	commaInNumber = regexp.MustCompile(`[0-9],[0-9]`)
+	thousands     = regexp.MustCompile(`[1-9][0-9]*,[0-9]{3}([^0-9]|$)`)
 	// lastNumber matches a duration whose last number has no unit, and captures the unit before it.
 	lastNumber = regexp.MustCompile(`^[^a-z]*(?:[a-z]+[0-9. ]+)*?([a-z]+) *([0-9.]*[0-9])$`)
 )
@@ -76,13 +79,27 @@ var (
 // smallerUnit maps a unit to the one that people leave out after it, as in 1h30.
 var smallerUnit = map[unit]string{units["w"]: "d", units["d"]: "h", units["h"]: "m", units["m"]: "s", units["s"]: "ms", units["ms"]: "us"}
 
-// checkLastUnit returns an error if text ends in a number without a unit. It suggests the whole
-// duration that the user probably meant.
-func checkLastUnit(text string) error {
+// CommaError returns the error for a number with a comma and a unit. Its advice keeps the user's
+// digits and unit.
+func CommaError(text string) error {
+	fraction := strings.ReplaceAll(text, ",", ".")
+	if thousands.MatchString(text) {
+		return fmt.Errorf("it has a comma in it; write %s, or %s if you mean a fraction", strings.ReplaceAll(text, ",", ""), fraction)
+	}
+	return fmt.Errorf("it has a comma in it; write a point, such as %s", fraction)
+}
+
+// checkForm returns an error if text is written in another notation, or ends in a number without a
+// unit. It suggests the whole duration that the user probably meant.
+func checkForm(text string) error {
 	last := lastNumber.FindStringSubmatch(text)
 	switch {
 	case bareNumber.MatchString(text) && strings.Trim(text, "+-0.") != "":
 		return fmt.Errorf("it needs a unit: write %ss for seconds", text)
+	case commaInNumber.MatchString(text):
+		return CommaError(text)
+	case date.MatchString(text):
+		return errors.New("it is a date; write a length of time, such as 12h")
 	case clockTime.MatchString(text):
 		return errors.New("it has colons in place of units; write units, such as 1h30m or 1m30s")
 	case last != nil && smallerUnit[units[last[1]]] != "":
@@ -108,10 +125,8 @@ func durationPart(text string) (part time.Duration, rest string, err error) {
 	word, rest := after[:end], after[end:]
 	u, known := units[word]
 	switch {
-	case number == "":
+	case number == "", strings.HasPrefix(after, ","):
 		return 0, "", errNoDuration
-	case strings.HasPrefix(after, ","):
-		return 0, "", errors.New("it has a comma in it; write a point, such as 1.5h")
 	case word == "":
 		return 0, "", fmt.Errorf("%s needs a unit; %s", number, unitAdvice)
 	case !known:

@@ -24,6 +24,7 @@ func TestDurationAcceptsCommonForms(t *testing.T) {
 		"01:30:00": "it has colons", "0.0": "0.0 needs a unit",
 		"": "expected a duration, such as 10s or 1m30s", "soon": "expected a duration", "1.2.3s": `"1.2.3" is not a number`, ".s": `"." is not a number`,
 		"-": "expected a duration", "+": "expected a duration", "inf": "expected a duration", "1" + strings.Repeat("1s", maxDurationText/2): "expected a duration",
+		"1,5s": "such as 1.5s", "1m2,5s": "such as 1m2.5s", "0,250s": "such as 0.250s", "1,500ms": "write 1500ms, or 1.500ms if", "2026-12-26T14:00:00Z": "it is a date",
 		"29": "it needs a unit", "1 30s": "1 needs a unit", "999999999.5h": "it is too long",
 		"5M": `there is no unit "M"; write ms, s, m, h or d, such as 1m30s`, "1,5h": "it has a comma in it; write a point", "999999999h": "it is too long", "200000d": "it is too long", "200y": `there is no unit "y"`,
 	} {
