@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -89,6 +90,9 @@ func TestOutageOfAQuorumCountsOnlyForAgesAndFinalLeases(t *testing.T) {
 				}
 			}
 			done, _, _ := w.active().proc.node.Lock("jobs/done")
+			if done.Left > 0 && !lockcore.IsFinal(done.Lease) {
+				t.Error("the lease is no longer final, so its end would count as an expiry")
+			}
 			if want := max(0, lease-(w.now-began-outage+c.seen)); (done.Left-want).Abs() > slack && c.seen > 0 || done.Left < want-slack {
 				t.Errorf("the final lease has %s left, want %s", done.Left, want)
 			}
