@@ -33,7 +33,7 @@ func serveDenials(v *view, w http.ResponseWriter, r *http.Request) error {
 
 func denialOf(d *replication.Denial) adminapi.Denial {
 	return adminapi.Denial{
-		Reason: string(d.Reason), Limit: d.Limit, Op: d.Op.Name(), Key: adminapi.KeyOf(d.Key),
+		Reason: string(d.Reason), Limit: d.Limit, Rule: d.Rule, Op: d.Op.Name(), Key: adminapi.KeyOf(d.Key),
 		Owner: ownerOf(lockcore.Owner{Client: d.Client, Identity: d.Identity, Addr: d.Addr}),
 		Count: d.Count, First: d.First.UTC().Truncate(time.Millisecond), Last: d.Last.UTC().Truncate(time.Millisecond),
 	}

@@ -63,6 +63,8 @@ type Denial struct {
 	// Limit is the quota that was reached: "max_keys", "max_waiters", "max_waiters_per_key" or
 	// "max_lease".
 	Limit string `json:"limit,omitempty"`
+	// Rule is the rule behind "wrong-limit", such as "limit 5 pools/*".
+	Rule string `json:"rule,omitempty"`
 	// Op is "acquire", "release", "keep", "query", "cancel" or "hello". A hello has no key.
 	Op string `json:"op"`
 	Key

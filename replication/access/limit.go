@@ -84,6 +84,18 @@ func (c *Client) Terms(key []byte, limit uint32) Terms {
 	return t
 }
 
+// LimitRule returns the text of a rule that fixes the key's limit for the client, or "". The client
+// may be nil.
+func (c *Client) LimitRule(key []byte) string {
+	if c == nil {
+		return ""
+	}
+	if fixed := cmp.Or(limitFor(c.Limits, key), limitFor(c.sharedLimits, key)); fixed != nil {
+		return fixed.Text()
+	}
+	return ""
+}
+
 // Fixed reports whether a rule fixes the limit.
 func (t *Terms) Fixed() bool { return t.Own != nil || t.Shared != nil }
 

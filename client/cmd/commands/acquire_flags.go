@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -134,4 +135,19 @@ func (f *acquireFlags) sharingHint(named client.Holder) string {
 		return ""
 	}
 	return "; a holder or an earlier waiter does not allow another reader"
+}
+
+// refusalHint says what to try if the access rules refused an acquire, or returns "". The server's
+// reply does not name the rule.
+func (f *acquireFlags) refusalHint(err error, program string) string {
+	refused, ok := errors.AsType[*client.RefusedError](err)
+	switch {
+	case !ok || refused.Op != wire.OpAcquire:
+		return ""
+	case refused.Code == wire.CodeBadLimit:
+		return "pass that number as --limit; '" + program + " denials' shows it to an operator"
+	case refused.Code == wire.CodeDenied && !f.shared:
+		return "if this client has only the right acquire_shared, use --shared, or the --limit that a rule fixes"
+	}
+	return ""
 }

@@ -80,6 +80,9 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 	if held, ok := errors.AsType[*client.HeldError](err); ok {
 		return nil, r.flags.conflict(held)
 	}
+	if hint := r.flags.refusalHint(err, r.connection.sys.Name); hint != "" {
+		return nil, fmt.Errorf("%w; %s", err, hint)
+	}
 	if err == nil || errors.Is(err, client.ErrRefused) || errors.Is(err, client.ErrUnavailable) {
 		return all, err
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
@@ -70,12 +71,24 @@ func denialRows(all []adminapi.Denial) [][]cell {
 	rows := [][]cell{cells("KEY", "OP", "CLIENT", "REASON", "TIMES", "LAST")}
 	for i := range all {
 		d := &all[i]
-		key := ""
-		if d.Raw() != "" {
-			key = cli.QuoteKey(d.Raw())
+		reason := strings.TrimSpace(d.Reason + " " + d.Limit)
+		if d.Rule != "" {
+			reason += " (rule: " + d.Rule + ")"
 		}
-		rows = append(rows, cells(key, printable(d.Op), ownerText(&d.Owner), printable(strings.TrimSpace(d.Reason+" "+d.Limit)),
+		rows = append(rows, cells(deniedKey(d.Raw()), printable(d.Op), ownerText(&d.Owner), printable(reason),
 			strconv.Itoa(d.Count), d.Last.Local().Format(time.DateTime)))
 	}
 	return rows
+}
+
+// deniedKey escapes a key that is not in the composed Unicode form. It would look like the key that
+// the rules allow.
+func deniedKey(key string) string {
+	switch {
+	case key == "":
+		return ""
+	case norm.NFC.IsNormalString(key):
+		return cli.QuoteKey(key)
+	}
+	return strings.ReplaceAll(strconv.QuoteToASCII(key), " ", `\x20`)
 }

@@ -22,6 +22,21 @@ func holdsOf(l *adminapi.Lock) []adminapi.Hold {
 	return nil
 }
 
+// placesInUse returns a text such as "3 of 5", or "" if no listed holder has a limit. The lowest limit
+// counts.
+func placesInUse(l *adminapi.Lock) string {
+	var limits []int
+	for _, h := range holdsOf(l) {
+		if h.Kind == adminapi.KindSemaphore {
+			limits = append(limits, int(h.MaxHolders))
+		}
+	}
+	if len(limits) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %d", l.Holders, slices.Min(limits))
+}
+
 // fetchRemainingHolds completes a lock's list of holders. It leaves out later grants, because a
 // busy key would otherwise never reach its last page.
 func (a *adminClient) fetchRemainingHolds(ctx context.Context, l *adminapi.Lock) error {

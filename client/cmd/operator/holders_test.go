@@ -43,3 +43,21 @@ func TestStatusNamesOlderPeer(t *testing.T) {
 	old := adminapi.Peer{Address: "b:7301", Linked: true, Role: "standby", BlocksShared: true, CopyWithheld: true}
 	wantParts(t, new(screen).peerWarnings([]adminapi.Peer{old})+peerState(&old).text, "shared locks are refused until b:7301 is upgraded", "no copy")
 }
+
+func TestSemaphoreSaysHowFullItIs(t *testing.T) {
+	t.Parallel()
+	pool := adminapi.Lock{Key: adminapi.KeyOf("pool"), Holders: 5, Hold: &adminapi.Hold{Sharing: adminapi.Sharing{Kind: adminapi.KindSemaphore, MaxHolders: 5}}}
+	locks := []adminapi.Lock{pool, {Holders: 1, Hold: &adminapi.Hold{}}, {}}
+	if got := semaphoreLines(locks); got != "semaphore pool: 5 of 5 in use\n" {
+		t.Errorf("got %q", got)
+	}
+	wantParts(t, describe(&pool, false), "holders   5\n", "in use    5 of 5\n")
+	wantParts(t, new(screen).table(lockRows(locks)...), " 1-of-5", " and 4 more") // Scripts read these.
+}
+
+func TestDenialsNameTheRuleAndTellUnicodeFormsApart(t *testing.T) {
+	t.Parallel()
+	wantParts(t, new(screen).table(denialRows([]adminapi.Denial{
+		{Key: adminapi.KeyOf("caf\u00e9"), Reason: "wrong-limit", Rule: "limit 5 caf*"}, {Key: adminapi.KeyOf("cafe\u0301 2")},
+	})...), "\ncaf\u00e9 ", "wrong-limit (rule: limit 5 caf*)", `"cafe\u0301\x202"`)
+}

@@ -98,6 +98,9 @@ func describe(l *adminapi.Lock, incomplete bool) string {
 		}
 		fmt.Fprintf(&text, "token     %d\n", l.Token)
 	}
+	if use := placesInUse(l); use != "" {
+		fmt.Fprintf(&text, "in use    %s\n", use)
+	}
 	if incomplete && l.Waiters == 0 {
 		text.WriteString("waiters   only the active node knows\n")
 	} else {

@@ -101,7 +101,7 @@ func (s *status) render(ctx context.Context, screen *screen) (string, error) {
 	}
 	var denied adminapi.Denials
 	_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // Earlier releases lack this endpoint.
-	text := screen.warn(clusterAlert(&state)) + screen.wrap(overview(&state)) + screen.durabilityWarnings(&state) +
+	text := screen.warn(clusterAlert(&state)) + screen.wrap(overview(&state)+semaphoreLines(contended.Longest)) + screen.durabilityWarnings(&state) +
 		screen.deadlockWarnings(state.Deadlocks) + screen.overdueWarnings(state.Monitored) + screen.reachedWarnings(state.LimitsReached) +
 		screen.limitWarnings(state.NearLimits) + screen.tokenWarnings(state.TokenEnds, time.Now()) +
 		screen.denialWarnings(denied.Denials, time.Now()) + screen.warn(guesserWarning(&state, screen.program))
@@ -137,6 +137,18 @@ func overview(s *adminapi.Status) string {
 	fmt.Fprintf(&text, ", %s\n", cli.Count(s.Connections, "connection", "connections"))
 	text.WriteString(connectionSummary(s))
 	text.WriteString(keyCapacity(s))
+	return text.String()
+}
+
+// semaphoreLines says how full the semaphores among locks are. The table of keys cannot, because
+// scripts read its fields.
+func semaphoreLines(locks []adminapi.Lock) string {
+	var text strings.Builder
+	for i := range locks {
+		if use := placesInUse(&locks[i]); use != "" {
+			fmt.Fprintf(&text, "semaphore %s: %s in use\n", cli.QuoteKey(locks[i].Raw()), use)
+		}
+	}
 	return text.String()
 }
 

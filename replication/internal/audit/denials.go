@@ -41,6 +41,8 @@ type Denial struct {
 	Key string
 	// Limit names the exceeded quota, such as max_keys, if the reason is DeniedQuota.
 	Limit string
+	// Rule is the rule that fixes the limit, if the reason is DeniedLimit.
+	Rule string
 	// Identity, Client and Addr are from the last request.
 	Identity, Client, Addr string
 	Count                  int

@@ -68,7 +68,11 @@ func (c *Conn) deny(r *wire.Request, reason audit.DenialReason) {
 
 // reportDenial logs a denial without answering it. limit names the exceeded quota, if any.
 func (c *Conn) reportDenial(p *principal, r *wire.Request, reason audit.DenialReason, limit string) {
-	c.server.Denials.Report(p.explain(c.denial(r, reason, limit), c.options().Access, c.server.Env.Wall()))
+	d, rules := c.denial(r, reason, limit), c.options().Access
+	if reason == audit.DeniedLimit && rules != nil {
+		d.Rule = p.clientIn(rules).LimitRule(r.Key)
+	}
+	c.server.Denials.Report(p.explain(d, rules, c.server.Env.Wall()))
 }
 
 func (c *Conn) denial(r *wire.Request, reason audit.DenialReason, limit string) audit.Denial {

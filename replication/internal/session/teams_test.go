@@ -239,6 +239,9 @@ func TestRuleFixesTheLimitOfAKey(t *testing.T) {
 			b.Expect("A "+lease+" 0 pool", "E A bad-limit pool")
 		}
 		expectDenial(t, h, "search", "wrong-limit", "")
+		if got := h.Node.Denials()[0].Rule; got != "limit 5 pool" {
+			t.Errorf("the denial names the rule %q", got)
+		}
 		for range 5 {
 			a.Acquire("30/5", "pool")
 		}
