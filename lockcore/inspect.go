@@ -62,6 +62,16 @@ func (t *Table) Glance(now Instant, key []byte) (oldest Held, holders, waiters i
 	return oldest, holders, t.waitersFor(l)
 }
 
+// WaiterAhead describes the first waiter in line, if the key's holders would tolerate a newcomer with
+// the limit. That waiter, and no holder, then keeps the newcomer from the key.
+func (t *Table) WaiterAhead(now Instant, key []byte, limit Limit) (ahead Waiting, ok bool) {
+	l := t.locks.find(key)
+	if l == nil || !limit.Shared() || !t.hasRoom(l, limit) || t.waitersInLine(l) == 0 {
+		return Waiting{}, false
+	}
+	return t.describeWaiter(now, t.queue(l).front()), true
+}
+
 // Look describes a key and up to limit of its waiters, in order of arrival. ok is false if the key
 // has no holder or waiter. The results are valid until the table changes.
 func (t *Table) Look(now Instant, key []byte, limit int) (seen Seen, queue []Waiting, ok bool) {

@@ -185,7 +185,7 @@ func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.
 	holder := t.addHolder(l, owner, tag, t.tokens.Next(), limit, now.Add(lease))
 	holder.lease, holder.granted = lease, t.ageTime(now)
 	if t.monitored != nil {
-		t.noteGrant(holder)
+		t.noteDecided(holder)
 	}
 	e := t.emitAbout(Granted, holder)
 	e.Tag, e.Lease, e.Term = tag, lease, lease

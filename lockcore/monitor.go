@@ -7,6 +7,9 @@ type monitoredKey struct {
 	key     string
 	token   uint64
 	granted Instant
+	// decided is the last grant that this table made itself. It has no token once it is taken.
+	decided   Held
+	decidedAt Instant
 }
 
 // Monitor makes the table note the last grant of these keys, also a replayed, restored or merged one.
@@ -32,6 +35,30 @@ func (t *Table) noteGrant(holder *lock) {
 	for i := range t.monitored {
 		if m := &t.monitored[i]; m.key == string(t.key(holder)) && holder.token > m.token {
 			m.token, m.granted = holder.token, holder.granted
+		}
+	}
+}
+
+// noteDecided is noteGrant for a grant that this table makes itself.
+func (t *Table) noteDecided(holder *lock) {
+	for i := range t.monitored {
+		if m := &t.monitored[i]; m.key == string(t.key(holder)) {
+			m.decided, m.decidedAt = Held{Token: holder.token, Owner: t.locks.owner(holder), Limit: t.limitOf(holder)}, holder.granted
+			t.noteGrant(holder)
+		}
+	}
+}
+
+// TakeDecided offers the last grant that the table itself made of each monitored key, until take
+// returns true. held reports whether that grant still holds the key.
+func (t *Table) TakeDecided(now Instant, take func(grant Held, held bool) bool) {
+	for i := range t.monitored {
+		if m := &t.monitored[i]; m.decided.Token != 0 {
+			grant := m.decided
+			grant.Key, grant.Age = []byte(m.key), t.ageTime(now).Since(m.decidedAt)
+			if h := t.holderAfter(t.locks.find(grant.Key), grant.Token-1); take(grant, h != nil && h.token == grant.Token) {
+				m.decided = Held{}
+			}
 		}
 	}
 }

@@ -80,7 +80,7 @@ func NewNodeIn(w World) *Node {
 	n.shards = shards.New(e, n.state, n.ledger)
 	n.history = history.New(e, n.shards, n.ledger)
 	n.reconciler = reconcile.New(e, n.shards, n.trail, n.hub)
-	n.deadlocks = &deadlock.Watch{Env: e, Shards: n.shards}
+	n.deadlocks = &deadlock.Watch{Env: e, Shards: n.shards, Found: n.history.NoteDeadlock}
 	n.store = store.New(e, n.shards, log)
 	n.sessions = session.NewServer(session.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Trail: n.trail, Denials: n.denials,

@@ -17,7 +17,7 @@ import (
 // defaultRecords is the number of records in a response without the parameter limit.
 const defaultRecords = 200
 
-var historyEvents = []string{"wait", "skipped", "run", "expired", "forced"}
+var historyEvents = []string{"wait", "skipped", "run", "expired", "forced", "deadlock"}
 
 // historyNode is a [Node] that has a history.
 type historyNode interface {
@@ -167,13 +167,16 @@ func recordOf(r *replication.Record) adminapi.Record {
 		From: timeOf(r.From()), Until: timeOf(r.Until), For: adminapi.Seconds(r.For),
 		HolderCount: r.HolderCount, Similar: r.Similar(), Waiters: r.Waiters, KeptFor: adminapi.Seconds(r.KeptFor), By: r.By,
 	}
+	if r.Behind != nil {
+		record.Behind = new(ownerOf(*r.Behind))
+	}
 	if r.ShortenedBy != nil {
 		record.ShortenedBy = new(ownerOf(*r.ShortenedBy))
 	}
 	for i := range r.Holders {
 		h := &r.Holders[i]
 		record.Holders = append(record.Holders, adminapi.PastHold{
-			Holder: ownerOf(h.Who), Token: h.Token, Sharing: sharingOf(h.Limit), From: timeOf(h.From()), Until: timeOf(h.Until), End: string(h.End),
+			Holder: ownerOf(h.Who), Machine: h.Machine(), Token: h.Token, Sharing: sharingOf(h.Limit), From: timeOf(h.From()), Until: timeOf(h.Until), End: string(h.End),
 		})
 	}
 	return record

@@ -53,8 +53,10 @@ type History struct {
 type Record struct {
 	// Event is "wait" or "skipped" for an acquire, and "run", "expired" or "forced" for a hold. An
 	// acquire is skipped if it does not wait, and finds a holder that has had the key for long.
+	// "deadlock" is one wait of a possible deadlock, at the time when that was found.
 	Event string `json:"event"`
-	// Outcome is "granted", "timed-out" or "cancelled" for a wait.
+	// Outcome is "granted", "timed-out" or "cancelled" for a wait. It is "already-ran" for a skip
+	// that found the key kept after a finished run.
 	Outcome string `json:"outcome,omitempty"`
 	Key
 	// Who is the waiter or the holder. Machine is the host in its name, or else in its address.
@@ -69,6 +71,8 @@ type Record struct {
 	// HolderCount holds overlapped it.
 	Holders     []PastHold `json:"holders,omitempty"`
 	HolderCount int        `json:"holder_count,omitempty"`
+	// Behind is the earlier waiter that kept an acquire from a key whose holders left room for it.
+	Behind *Owner `json:"behind,omitempty"`
 	// Similar counts the later acquires of this key, with this outcome, that have no record of their
 	// own because they came too fast.
 	Similar int `json:"similar,omitempty"`
@@ -84,13 +88,14 @@ type Record struct {
 
 // PastHold is a hold that delayed an acquire.
 type PastHold struct {
-	Holder Owner  `json:"holder"`
-	Token  uint64 `json:"token,string"`
+	Holder  Owner  `json:"holder"`
+	Machine string `json:"machine"`
+	Token   uint64 `json:"token,string"`
 	Sharing
 	From  time.Time `json:"from"`
 	Until time.Time `json:"until"`
 	// End is "released", "expired" or "forced". It is "held" if the hold outlasted the acquire, and
-	// Until is then the acquire's end.
+	// Until is then the acquire's end. "kept" is "held" for a run that had finished.
 	End string `json:"end"`
 }
 

@@ -98,6 +98,7 @@ func TestOperatorFindsDeadlock(t *testing.T) {
 	p.click("button[name=release]")
 	p.click("button[name=confirm]")
 	p.await("#verdict[data-level=good]", "is active")
+	p.await("#history tbody", "possible deadlock", "waited in a circle for this key, held by “pay")
 	p.wantCleanConsole()
 }
 
@@ -142,7 +143,8 @@ func TestHistoryNamesNodeToAsk(t *testing.T) {
 	open(t, browser, cluster.urls[cluster.Nodes[2]], desktop).await("#history .coverage", "has no history", "Ask "+first.Addr)
 	first.Kill()
 	p := open(t, browser, cluster.urls[cluster.Active()], desktop)
-	p.await("#history .coverage", "Known since", "For earlier times, ask "+first.Addr)
+	p.await("#history .coverage", "Known since", "For earlier times, ask "+first.Addr, "For what it decided before, see its log.")
+	p.await("#history .coverage a", first.Addr)
 }
 
 // yesterday gives the node a day of load, with a wait of 45 minutes ten hours ago.
@@ -196,5 +198,27 @@ func TestHistoryTurnsPages(t *testing.T) {
 	p.await("#history tbody tr:last-child", "job/0")
 	p.click("button[name=later]")
 	p.await("#history tbody tr:first-child", "job/9")
+	p.wantCleanConsole()
+}
+
+func TestHistoryBlamesNeitherAFinishedRunNorAReader(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "long_wait 1ms"})
+	c := newClient(t, cluster)
+	runJob(t, c, "job", time.Hour)
+	if _, err := newClient(t, cluster).Acquire(t.Context(), "doc", client.Shared()); err != nil {
+		t.Fatal(err)
+	}
+	writer := newClient(t, cluster, client.WithName("writer"))
+	go func() { _, _ = writer.Acquire(t.Context(), "doc") }()
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#contended tbody", "doc")
+	p.awaitTrue(`/^[0-9]/.test(document.querySelector("figure .value").textContent)`)
+	for _, key := range []string{"job", "doc"} {
+		if _, err := newClient(t, cluster).TryAcquire(t.Context(), key, client.Shared()); err == nil {
+			t.Fatalf("%s was granted", key)
+		}
+	}
+	p.await("#history tbody", "run ended", "already ran on", "queued behind “writer")
+	p.awaitTrue(`document.querySelectorAll("#history .badge:is(.good, .bad)").length === 1`)
 	p.wantCleanConsole()
 }

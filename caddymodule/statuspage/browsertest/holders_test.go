@@ -76,7 +76,7 @@ func TestFinishedJobDiffersFromRunningOne(t *testing.T) {
 	runJob(t, newClient(t, cluster), "backup", time.Minute)
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
 	p.await("#keys tbody", "finished")
-	p.await("#history tbody", "backup", "ran")
+	p.await("#history tbody", "backup", "run ended")
 	p.click(linkTo("backup"))
 	p.await("#key", "The job has finished.", "ends by itself in", "kept for its at-least time")
 	p.click("button[name=release]")

@@ -21,8 +21,8 @@ export function holdBars(records, lock, now) {
 			bars.set(`${record.token} kept`, { who: record.who, from: bar.until, until: Math.min(bar.until + record.kept_for * 1000, now), kind: "kept" });
 		}
 	}
-	for (const hold of records.flatMap((record) => record.holders ?? [])) {
-		add(hold.token, { who: hold.holder, ...timesOf(hold), kind: hold.end });
+	for (const hold of records.flatMap((record) => record.event !== "deadlock" && record.holders || [])) {
+		add(hold.token, { who: hold.holder, ...timesOf(hold), kind: hold.end === "kept" ? "held" : hold.end });
 	}
 	for (const hold of [lock, ...lock?.holds ?? []].filter((other) => other?.holder)) {
 		add(hold.token, { who: hold.holder, from: Date.parse(hold.granted_at), until: now, kind: hold.finished ? "kept" : "holding" });

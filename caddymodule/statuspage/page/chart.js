@@ -15,7 +15,7 @@ const labels = {
 	"holding": "holds now",
 	"released": "held",
 	"held": "held at least this long",
-	"run": "ran",
+	"run": "a run, successful or not",
 	"kept": "finished, kept for its at-least time",
 	"expired": "held, then expired",
 	"forced": "held, then force-released",
@@ -23,7 +23,9 @@ const labels = {
 	"granted": "waited, then got it",
 	"timed-out": "timed out",
 	"cancelled": "gave up",
+	"deadlock": "in a possible deadlock",
 	"skipped": "skipped",
+	"already-ran": "skipped, already ran",
 	"unknown": "not known to this node",
 };
 
@@ -57,7 +59,7 @@ function group(title, bars, place) {
 }
 
 function barOf({ who, from, until, kind }) {
-	const length = kind === "skipped" ? "" : duration((until - from) / 1000);
+	const length = kind === "skipped" || kind === "already-ran" ? "" : duration((until - from) / 1000);
 	const when = length ? `${clock(new Date(from))} to ${clock(new Date(until))}, ${length}` : clock(new Date(from));
 	const bar = element("span", { className: `bar ${kind}`, title: `${element("span", {}, ...client(who, { inFull: true })).textContent}\n${labels[kind]}: ${when}` }, element("span", {}, length));
 	bar.dataset.span = `${from} ${until}`;

@@ -73,7 +73,7 @@ function show(response) {
 		String(waiter.index),
 		[...client(waiter, { inFull: true }), ...showKinds ? kindBadge(waiter) : [], waiter.away ? element("em", {}, " disconnected, skipped") : ""],
 		duration(waiter.waited),
-		waiter.wait_left === undefined ? "never" : duration(waiter.wait_left),
+		waiter.wait_left === undefined ? "never" : `in ${duration(waiter.wait_left)}`,
 	]);
 	const more = lock.waiters - lock.queue.length;
 	at(".empty").textContent = more ? `And ${count(more, "client")} more.` : lock.queue.length ? "" : noWaitersText(lock, true);

@@ -21,6 +21,8 @@ const [until, newest, newer, older] = ["until", "newest", "later", "earlier"].ma
 // of the next page.
 let cursors = [];
 let before = "";
+// shown is the latest response, or null.
+let shown = null;
 
 const events = watchChoice(at(".choice"), () => turnTo([]));
 
@@ -47,7 +49,8 @@ function show(response) {
 	before = more ? response.before : "";
 	showRows(at("tbody"), records, recordID, (record) => [whenCell(record), keyLink(record, spanOf(record)), whatCell(record), whoCell(record), whyCell(record)]);
 	at(".empty").textContent = records.length || !response.known_since ? "" : emptyText(response);
-	setChildren(at(".coverage"), ...coverageNote(response, "history"));
+	shown = response;
+	showCoverage();
 	newest.ariaDisabled = cursors.length === 0 && !until.value;
 	newer.ariaDisabled = cursors.length === 0;
 	older.ariaDisabled = !more;
@@ -57,11 +60,16 @@ function show(response) {
 	section.ariaBusy = "false";
 }
 
+// showCoverage says which node to ask. Call it again when the links to the nodes are known.
+export function showCoverage() {
+	setChildren(at(".coverage"), ...shown ? coverageNote(shown, "history") : []);
+}
+
 function emptyText({ long_wait: longWait }) {
 	const scope = viewer.seesAll ? "" : " for the keys that you can see";
 	return events() || until.value
 		? `No such records${scope}.`
-		: `No records yet${scope}. This list shows waits of ${duration(longWait)} or more, scheduled and skipped runs, expiries and force-releases.`;
+		: `No records yet${scope}. This list shows waits of ${duration(longWait)} or more, scheduled and skipped runs, deadlocks, expiries and force-releases.`;
 }
 
 const refreshNow = poll(refresh, interval);

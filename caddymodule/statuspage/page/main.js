@@ -1,9 +1,9 @@
 import "./detail.js";
-import "./history.js";
 import "./keys.js";
 import { showDenials } from "./denials.js";
 import { updateDates, watchEvents } from "./events.js";
 import { clock } from "./format.js";
+import { showCoverage } from "./history.js";
 import { updateLinks } from "./links.js";
 import { showStatus, showVerdict } from "./overview.js";
 import { poll } from "./poll.js";
@@ -29,6 +29,7 @@ async function refresh() {
 	lastUpdate = new Date();
 	showLive(true, `live, ${clock(lastUpdate)}`);
 	updateLinks(status, links);
+	showCoverage();
 	showStatus(status);
 	showWaits(contended, status.contended);
 	await showDenials().catch(() => {}); // The next refresh reports a lost connection.

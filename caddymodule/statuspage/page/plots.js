@@ -37,14 +37,16 @@ const chosenSpan = watchChoice(section.querySelector(".choice"), draw);
 // the active node grants, and a restart resets its counters.
 export function addStatus(status) {
 	const time = Date.now();
-	const since = latest?.started === status.started && status.role === "active" ? status.uptime - latest.uptime : 0;
-	const granted = since > 0 ? status.totals.granted - latest.totals.granted : null;
+	const previous = latest ?? { started: status.started, uptime: 0, totals: { granted: 0, waited: 0 } };
+	const since = previous.started === status.started && status.role === "active" ? status.uptime - previous.uptime : 0;
+	const granted = since > 0 ? status.totals.granted - previous.totals.granted : null;
 	live = live.filter((point) => point.time >= time - liveSpan);
 	live.push({
 		time,
 		step: liveStep,
+		isFirst: !latest,
 		granted: granted === null ? null : granted / since,
-		waited: granted ? (status.totals.waited - latest.totals.waited) / granted : null,
+		waited: granted ? (status.totals.waited - previous.totals.waited) / granted : null,
 		waiting: status.waiting,
 		longest: status.waiters_incomplete ? null : status.longest_wait,
 	});
@@ -58,6 +60,11 @@ function draw() {
 	}
 	// The node's points also fill the times in which the page was hidden.
 	const skew = serverNow() - Date.now(), recent = live.map((point) => ({ ...point, time: point.time + skew }));
+	// The first status has only the means since the node's start. Those of its last minute are closer.
+	if (recent[0].isFirst && recent[0].granted !== null && stored.length) {
+		const { granted, waited } = stored.findLast(({ time }) => time <= recent[0].time) ?? stored[0];
+		Object.assign(recent[0], { granted, waited });
+	}
 	const isMissed = ({ time }) => time < recent.at(-1).time && !recent.some((point) => point.time <= time && time - point.time < liveStep);
 	const points = [...stored.filter(isMissed), ...recent].sort((a, b) => a.time - b.time);
 	points.forEach((point, index) => point.reach = Math.max(point.step, points[index - 1]?.step ?? 0));

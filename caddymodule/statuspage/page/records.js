@@ -10,13 +10,16 @@ const kinds = {
 	"timed-out": ["timed out", "bad"],
 	"cancelled": ["gave up", "warning"],
 	"skipped": ["skipped", "bad"],
-	"run": ["ran", "good"],
+	"already-ran": ["skipped", ""],
+	"deadlock": ["possible deadlock", "bad"],
+	// The node cannot know whether a job succeeded.
+	"run": ["run ended", ""],
 	"expired": ["expired", "warning"],
 	"forced": ["force-released", "warning"],
 };
 
-export const kindOf = (record) => record.event === "wait" ? record.outcome : record.event;
-export const isAcquire = ({ event }) => event === "wait" || event === "skipped";
+export const kindOf = (record) => record.outcome ?? record.event;
+export const isAcquire = ({ event }) => event === "wait" || event === "skipped" || event === "deadlock";
 export const recordID = (record) => [kindOf(record), record.from, record.until, record.who.address, record.token, encodeKey(record)].join(" ");
 
 // spanOf returns the start and the end of a record in milliseconds. A skipped acquire takes no time,
@@ -32,7 +35,7 @@ export const whenCell = (record) => element("a", { href: timelineURL(encodeKey(r
 
 export function whatCell(record) {
 	const kind = kindOf(record), [label, level] = kinds[kind] ?? [kind, ""];
-	const length = kind === "skipped" ? "" : ` ${kind === "granted" || kind === "run" ? "for" : "after"} ${duration(record.for)}`;
+	const length = record.event === "skipped" ? "" : ` ${kind === "granted" ? "for" : "after"} ${duration(record.for)}`;
 	return [...badge(label, level), length, record.similar ? element("span", { className: "size" }, ` +\u00a0${record.similar.toLocaleString("en")}\u00a0similar`) : ""];
 }
 
@@ -40,7 +43,11 @@ export const whoCell = (record) => [...client(record.who), ...isShared(record) ?
 
 // whyCell names who held the key during an acquire, or tells how a hold ended.
 export function whyCell(record) {
-	switch (record.event) {
+	switch (kindOf(record)) {
+	case "already-ran":
+		return ["already ran", ...record.holders?.length ? [" on ", ...visible(record.holders[0].machine)] : []];
+	case "deadlock":
+		return ["waited in a circle for this key, held by ", ...client(record.holders[0].holder)];
 	case "run":
 		return ["on ", ...visible(record.machine)];
 	case "expired":
@@ -48,11 +55,11 @@ export function whyCell(record) {
 	case "forced":
 		return record.by ? ["by ", element("b", {}, ...visible(record.by))] : [];
 	default:
-		return blockers(record);
+		return record.behind ? ["queued behind ", ...client(record.behind), ", an earlier waiter"] : blockers(record);
 	}
 }
 
-const endings = { expired: ", until its lease expired", forced: ", until it was force-released" };
+const endings = { held: " at that point", kept: ", kept after its run", expired: ", until its lease expired", forced: ", until it was force-released" };
 
 // blockers names the hold that overlapped an acquire longest, and counts the others.
 function blockers({ from, holders = [], holder_count: total = holders.length }) {
@@ -63,7 +70,7 @@ function blockers({ from, holders = [], holder_count: total = holders.length }) 
 	const hold = holders.reduce((longest, other) => overlap(other) > overlap(longest) ? other : longest);
 	const length = duration((Date.parse(hold.until) - Date.parse(hold.from)) / 1000);
 	return [
-		"held by ", ...client(hold.holder), hold.end === "held" ? `, then already for ${length}` : ` for ${length}${endings[hold.end] ?? ""}`,
+		"held by ", ...client(hold.holder), ` for ${length}${endings[hold.end] ?? ""}`,
 		total > 1 ? `, and by ${count(total - 1, "other")}` : "",
 	];
 }

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -19,7 +20,9 @@ const historyHelp = `Lists what happened to KEY, or to all keys, oldest first:
 
   granted, timed-out, cancelled  a long wait ended; those who held the key meanwhile follow
   skipped                        an acquire with --try found a key that had been held for long
-  run                            a job with --at-least ran
+  already-ran                    it found the key kept after a finished run, as is usual
+  run                            a job with --at-least or a monitored key ended, well or not
+  deadlock                       this wait was part of a possible deadlock
   expired, forced                a lease ran out, or an operator released the lock
 
 A node remembers what it decided itself since its start. The last lines say from
@@ -165,8 +168,11 @@ func coverageLines(c *adminapi.Coverage, since time.Duration) []string {
 		case p.Until.IsZero():
 			lines = append(lines, fmt.Sprintf("ask %s about the time since %s", printable(p.Node), localTime(p.From)))
 		default:
-			lines = append(lines, fmt.Sprintf("ask %s about %s to %s", printable(p.Node), localTime(p.From), localTime(p.Until)))
+			lines = append(lines, fmt.Sprintf("ask %s about %s to %s, or see its log if it has restarted since", printable(p.Node), localTime(p.From), localTime(p.Until)))
 		}
+	}
+	if asked(c.Started) && (c.AskBefore != "" || c.KnownSince.IsZero()) {
+		lines = append(lines, "this node started or restarted at "+localTime(c.Started)+"; for what it decided before, see its log")
 	}
 	return lines
 }
@@ -177,14 +183,14 @@ func recordRows(records []adminapi.Record) [][]cell {
 	rows := [][]cell{cells("ENDED", "KEY", "EVENT", "FOR", "CLIENT", "NOTE")}
 	for i := range records {
 		r := &records[i]
-		event, length := r.Event, formatDuration(r.For)
-		switch r.Event {
-		case "wait":
-			event = r.Outcome
-		case "skipped":
+		event, length := cmp.Or(r.Outcome, r.Event), formatDuration(r.For)
+		if r.Event == "skipped" {
 			length = ""
 		}
 		rows = append(rows, cells(localTime(r.Until), cli.QuoteKey(r.Raw()), printable(event), length, ownerText(&r.Who), recordNote(r)))
+		if r.Behind != nil {
+			rows = append(rows, cells("", "", "  behind", "", ownerText(r.Behind), "an earlier waiter; the holders left room"))
+		}
 		for _, hold := range r.Holders {
 			rows = append(rows, cells("", "", "  held by", formatDuration(hold.Until.Sub(hold.From)), ownerText(&hold.Holder), holdNote(&hold)))
 		}
@@ -203,6 +209,7 @@ func recordNote(r *adminapi.Record) string {
 		}
 	}
 	note(r.Event == "run", "on "+printable(r.Machine))
+	note(r.Event == "deadlock", "possibly; waited in a circle")
 	note(r.KeptFor > 0, "key kept for "+formatDuration(r.KeptFor))
 	note(r.By != "", "by "+printable(r.By))
 	note(r.Waiters > 0, cli.Count(r.Waiters, "waiter", "waiters"))
@@ -214,8 +221,11 @@ func recordNote(r *adminapi.Record) string {
 }
 
 func holdNote(h *adminapi.PastHold) string {
-	if h.End == "held" {
+	switch h.End {
+	case "held":
 		return "still held then"
+	case "kept":
+		return "kept after its run on " + printable(h.Machine)
 	}
 	return printable(h.End) + " at " + h.Until.Local().Format(time.TimeOnly)
 }

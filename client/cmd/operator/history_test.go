@@ -17,14 +17,15 @@ func TestHistorySaysWhichNodeToAsk(t *testing.T) {
 	}}
 	standby := adminapi.Coverage{Now: at(12), Started: at(1), AskBefore: "a:1", Periods: []adminapi.Period{{From: at(1), Node: "a:1"}}}
 	single := adminapi.Coverage{Now: at(12), Started: at(1), KnownSince: at(1), Periods: []adminapi.Period{{From: at(1), This: true}}}
+	const restarted = "|this node started or restarted at 01:00:00; for what it decided before, see its log"
 	for _, c := range []struct {
 		coverage adminapi.Coverage
 		since    time.Duration
 		want     string
 	}{
-		{former, 0, "this node knows the time since 02:00:00; ask a:1 about the time before|ask a:1 about 03:00:00 to 04:00:00|ask c:1 about the time since 04:00:00"},
+		{former, 0, "this node knows the time since 02:00:00; ask a:1 about the time before|ask a:1 about 03:00:00 to 04:00:00, or see its log if it has restarted since|ask c:1 about the time since 04:00:00" + restarted},
 		{former, time.Hour, "this node knows the time since 02:00:00|ask c:1 about the time since 04:00:00"},
-		{standby, 0, "this node has not been active since its start at 01:00:00|ask a:1 about the time since 01:00:00"},
+		{standby, 0, "this node has not been active since its start at 01:00:00|ask a:1 about the time since 01:00:00" + restarted},
 		{single, day, "this node knows the time since 01:00:00; for the time before, see the log, or ask the other nodes if there are any"},
 	} {
 		if got := strings.ReplaceAll(strings.Join(coverageLines(&c.coverage, c.since), "|"), "2030-01-31 ", ""); got != c.want {
@@ -38,10 +39,12 @@ func TestHistoryPrintsHoldersAndNamesAsText(t *testing.T) {
 	hostile := adminapi.Owner{Identity: "\x1b[2J", Address: "10.0.0.1:1"}
 	text := new(screen).table(recordRows([]adminapi.Record{
 		{Event: "wait", Outcome: "timed-out", Key: adminapi.KeyOf("\x1b"), Similar: 7, HolderCount: 3, Holders: []adminapi.PastHold{{Holder: hostile, End: "held"}}},
+		{Event: "skipped", Outcome: "already-ran", Behind: &hostile, Holders: []adminapi.PastHold{{Machine: "\x1b", End: "kept"}}},
+		{Event: "deadlock"},
 		{Event: "run", Who: hostile, Machine: "\x1b"},
 		{Event: "expired", By: "\x1b", ShortenedBy: &hostile},
 	})...)
-	for _, want := range []string{"timed-out", "and 7 similar", "still held then", "at least 2 others", "shortened by"} {
+	for _, want := range []string{"timed-out", "and 7 similar", "still held then", "at least 2 others", "shortened by", "already-ran", "kept after its run on", "an earlier waiter", "in a circle"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "\x1b") {
 			t.Errorf("want %q and no control character in\n%s", want, text)
 		}

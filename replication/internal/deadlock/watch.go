@@ -43,6 +43,8 @@ type Wait struct {
 type Watch struct {
 	Env    *env.Env
 	Shards *shards.Set
+	// Found is called for each wait of a new circle, unless it is nil. circle has all its keys.
+	Found func(circle []string, key string, waiter, holder *lockcore.Owner, lasted time.Duration)
 
 	circles atomic.Pointer[[]Circle]
 	// due is the time of the next search, and logged has the first keys of the last one's circles.
@@ -83,6 +85,9 @@ func (w *Watch) logNew(circles []Circle) {
 		if logged[key] = true; w.logged[key] {
 			continue
 		}
+		if w.Found != nil {
+			w.report(&c)
+		}
 		var waits []string
 		for _, wait := range c.Waits[:min(len(c.Waits), maxLoggedWaits)] {
 			waits = append(waits, fmt.Sprintf("%s waits for %q, held by %s", describe(&wait.Waiter), wait.Key, describe(&wait.Holder)))
@@ -92,6 +97,16 @@ func (w *Watch) logNew(circles []Circle) {
 			zap.String("identity", c.Waits[0].Waiter.Identity), zap.String("client_addr", c.Waits[0].Waiter.Addr))
 	}
 	w.logged = logged
+}
+
+func (w *Watch) report(c *Circle) {
+	keys := make([]string, len(c.Waits))
+	for i := range c.Waits {
+		keys[i] = c.Waits[i].Key
+	}
+	for i := range c.Waits {
+		w.Found(keys, keys[i], &c.Waits[i].Waiter, &c.Waits[i].Holder, c.Lasted)
+	}
 }
 
 // describe quotes the name, because the client chose it.

@@ -108,7 +108,7 @@ func (h *History) keep(r *Record, level int) {
 	h.mu.Lock()
 	h.archive.add(r, level)
 	h.mu.Unlock()
-	if routine := level >= routineLevel && r.Kind <= Skipped && wire.IsIndependent(r.Who.Client); !routine {
+	if routine := level >= routineLevel && r.Kind <= AlreadyRan && wire.IsIndependent(r.Who.Client); !routine {
 		r.log(h.env.ClientLog())
 	}
 }
@@ -134,7 +134,7 @@ func (q *Query) selects(r *Record) bool {
 	case len(q.Events) > 0 && !slices.Contains(q.Events, r.Kind.Event()):
 	case r.Until.Before(q.Since), !q.Until.IsZero() && r.Until.After(q.Until), q.Before != 0 && r.Number >= q.Before:
 	default:
-		return q.May == nil || q.May([]byte(r.Key))
+		return q.May == nil || r.visible(q.May)
 	}
 	return false
 }
@@ -153,6 +153,7 @@ type Page struct {
 
 // Records returns the records that a query selects.
 func (h *History) Records(q Query) Page {
+	h.collectBriefRuns()
 	h.mu.Lock()
 	page := Page{Bytes: h.archive.bytes, ThinnedUntil: h.archive.thinnedUntil}
 	var all []*Record

@@ -14,6 +14,9 @@ import (
 // maxBrief is the length from which no wait or hold is brief.
 const maxBrief = 50 * time.Millisecond
 
+// maxCircle is the most keys of a deadlock that a record keeps.
+const maxCircle = 16
+
 // History is the memory of one node. Its methods may be called concurrently.
 type History struct {
 	env    *env.Env
@@ -108,6 +111,7 @@ func endsWait(e *lockcore.Effect, cause *shards.Cause) bool {
 // Housekeep sums up the recent waits and samples the load. Call it once a second.
 func (h *History) Housekeep() {
 	h.collect()
+	h.collectBriefRuns()
 	now := h.env.Now()
 	h.mu.Lock()
 	h.series.sample(h.ledger.Waiters.Used(), h.coverage.active())
@@ -140,4 +144,20 @@ func (h *History) collect() {
 			h.mu.Unlock()
 		}
 	}
+}
+
+// NoteDeadlock records one wait of a possible deadlock that has lasted for a while. circle has all
+// its keys.
+func (h *History) NoteDeadlock(circle []string, key string, waiter, holder *lockcore.Owner, lasted time.Duration) {
+	if len(circle) > maxCircle {
+		circle = nil
+	}
+	mono, wall := h.env.Clock()
+	h.mu.Lock()
+	level := h.crowd.count(lockcore.Instant(mono), Deadlock, &lockcore.Effect{Key: []byte(key), Owner: waiter, Age: lasted})
+	h.mu.Unlock()
+	h.keep(&Record{
+		Kind: Deadlock, Key: key, circle: circle, Span: Span{Who: waiter.Named(), Until: wall, For: lasted},
+		Holders: []Hold{{Span{Who: holder.Named(), Until: wall, For: lasted}, EndHeld}}, HolderCount: 1,
+	}, level)
 }

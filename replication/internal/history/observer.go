@@ -31,6 +31,8 @@ type observer struct {
 	frequent int
 	// lastRun is the token of the last run, because a client may resend its final renewal.
 	lastRun uint64
+	// lastEnded has the token of the last hold that ended, for each monitored key.
+	lastEnded map[string]uint64
 }
 
 // examine follows the effects of one decision. The table is already in the state after all of them.
@@ -71,7 +73,10 @@ func (o *observer) kindOfAcquire(e *lockcore.Effect, long time.Duration) (Kind, 
 	case e.Waited:
 		return TimedOut, e.Age >= long
 	}
-	oldest, _, _ := o.shard.Table.Glance(o.shard.Time(), e.Key)
+	oldest, holders, _ := o.shard.Table.Glance(o.shard.Time(), e.Key)
+	if holders == 1 && lockcore.IsFinal(oldest.Lease) {
+		return AlreadyRan, oldest.Age >= long
+	}
 	return Skipped, oldest.Age >= long
 }
 
@@ -86,7 +91,7 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 	if w != nil {
 		*w.past.next() = pastHoldOf(e, o.shard.Time(), end)
 	}
-	switch {
+	switch isRun := o.isNewRun(e.Key, e.Token); {
 	case end == EndForced:
 		o.recordHold(Forced, e, func(r *Record) { r.By = cause.ForcedBy.Name() })
 	case end == EndExpired:
@@ -96,6 +101,8 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 			}
 		})
 	case wire.IsFinalTag(e.Tag) && e.By() == nil: // The run took longer than its at-least time.
+		o.recordRun(e, 0)
+	case isRun && e.Kind == lockcore.Released:
 		o.recordRun(e, 0)
 	}
 }
@@ -117,6 +124,7 @@ func (o *observer) renewed(e *lockcore.Effect) {
 		return
 	}
 	for _, h := range o.shard.Table.HoldersAfter(o.shard.Time(), e.Key, e.Token-1, 1) {
+		o.isNewRun(e.Key, h.Token)
 		o.recordRun(&lockcore.Effect{Key: e.Key, Owner: h.Owner, Token: h.Token, Limit: h.Limit, Age: h.Age}, e.Lease)
 	}
 }
@@ -139,6 +147,7 @@ func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cau
 	e, now := &effects[i], o.shard.Time()
 	w := o.watches.find(e.Key)
 	if w != nil && w.bursts[kind].absorb(now, e.Age) {
+		w.noteEnd(kind, e.Owner, now)
 		return
 	}
 	r, level := o.newRecord(kind, e)
@@ -151,6 +160,7 @@ func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cau
 	}
 	if w != nil {
 		w.bursts[kind].add(now, r)
+		w.noteEnd(kind, e.Owner, now)
 	}
 	o.history.keep(r, level)
 }
@@ -183,24 +193,46 @@ func (o *observer) addHolders(r *Record, w *watch, effects []lockcore.Effect, i 
 		holds, r.HolderCount = w.past.since(from)
 	}
 	// A hold that ended in this decision is neither in the table nor certain to be in the watch.
-	for j := max(0, i-nearby); j < min(len(effects), i+nearby) && r.Kind != Skipped; j++ {
+	for j := max(0, i-nearby); j < min(len(effects), i+nearby) && !r.Kind.isSkip(); j++ {
 		e := &effects[j]
 		ended := (e.Kind == lockcore.Released || e.Kind == lockcore.Expired) && bytes.Equal(e.Key, key)
 		if ended && !slices.ContainsFunc(holds, func(h pastHold) bool { return h.token == e.Token }) {
 			holds = append(holds, pastHoldOf(e, now, endOf(e, cause)))
 		}
 	}
+	r.Behind = o.waiterAhead(r, w, key, from, holds)
 	current, count := o.currentHolds(key, effects)
 	r.HolderCount = max(r.HolderCount, len(holds)) + count
 	r.Holders = listHolds(append(holds, current...), from, now, wall)
+}
+
+// waiterAhead returns the waiter that kept a shared acquire from a key with room for it, or nil. The
+// acquire began at from, and ended has the holds that ended since. w may be nil.
+func (o *observer) waiterAhead(r *Record, w *watch, key []byte, from lockcore.Instant, ended []pastHold) *lockcore.Owner {
+	now := o.shard.Time()
+	if r.Kind != Granted {
+		if ahead, ok := o.shard.Table.WaiterAhead(now, key, r.Limit); ok && ahead.Age >= now.Since(from) {
+			return new(ahead.Owner.Named())
+		}
+		return nil
+	}
+	// A grant that no end of a hold explains came because the waiter ahead gave up.
+	if !r.Limit.Shared() || w == nil || w.quitter == nil || w.quit <= from || slices.ContainsFunc(ended, func(h pastHold) bool { return h.until >= w.quit }) {
+		return nil
+	}
+	return new(w.quitter.Named())
 }
 
 // currentHolds returns the oldest holds of a key that began before now, and how many there are.
 func (o *observer) currentHolds(key []byte, effects []lockcore.Effect) (holds []pastHold, count int) {
 	now := o.shard.Time()
 	for _, h := range o.shard.Table.Holders(now, key, maxHolders) {
+		end := EndHeld
+		if lockcore.IsFinal(h.Lease) {
+			end = EndKept
+		}
 		if h.Age > 0 {
-			holds = append(holds, pastHold{owner: h.Owner, token: h.Token, limit: h.Limit, until: now, length: h.Age, end: EndHeld})
+			holds = append(holds, pastHold{owner: h.Owner, token: h.Token, limit: h.Limit, until: now, length: h.Age, end: end})
 		}
 	}
 	if len(holds) < maxHolders {

@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -19,7 +20,7 @@ import (
 // Kind says what a record is about.
 type Kind uint8
 
-// The kinds of records. Those up to Skipped are about an acquire, and the others about a hold.
+// The kinds of records. Those up to AlreadyRan are about an acquire, and the next three about a hold.
 const (
 	// Granted, TimedOut and Cancelled are the ends of a long wait. A wait is also cancelled if its
 	// client disconnects for good.
@@ -28,21 +29,29 @@ const (
 	Cancelled
 	// Skipped means that an acquire did not wait, and found a key that had been held for long.
 	Skipped
-	// Run is a hold with an at-least time, which marks a scheduled job.
+	// AlreadyRan is Skipped for a key that is only kept for the at-least time of a finished run.
+	AlreadyRan
+	// Run is a hold with an at-least time or of a monitored key. Both mark a scheduled job.
 	Run
 	Expired
 	Forced
+	// Deadlock is one wait of a possible deadlock, at the time when that was found.
+	Deadlock
 )
 
-// Outcome returns how a wait ended, or "" for another kind.
+// Outcome returns how a wait ended or why a skip was harmless, or else "".
 func (k Kind) Outcome() string {
-	return [...]string{Granted: "granted", TimedOut: "timed-out", Cancelled: "cancelled", Forced: ""}[k]
+	return [...]string{Granted: "granted", TimedOut: "timed-out", Cancelled: "cancelled", AlreadyRan: "already-ran", Deadlock: ""}[k]
 }
 
 // Event returns the kind's name, which is the same for all waits.
 func (k Kind) Event() string {
-	return cmp.Or([...]string{Skipped: "skipped", Run: "run", Expired: "expired", Forced: "forced"}[k], "wait")
+	return cmp.Or([...]string{
+		Skipped: "skipped", AlreadyRan: "skipped", Run: "run", Expired: "expired", Forced: "forced", Deadlock: "deadlock",
+	}[k], "wait")
 }
+
+func (k Kind) isSkip() bool { return k == Skipped || k == AlreadyRan }
 
 // End says how a hold ended.
 type End string
@@ -50,7 +59,9 @@ type End string
 // The ends of a hold.
 const (
 	// EndHeld means that the hold outlasted the acquire that it delayed.
-	EndHeld     End = "held"
+	EndHeld End = "held"
+	// EndKept is EndHeld for a finished run, whose key is kept for its at-least time.
+	EndKept     End = "kept"
 	EndReleased End = "released"
 	EndExpired  End = "expired"
 	EndForced   End = "forced"
@@ -99,6 +110,8 @@ type Record struct {
 	// overlapped it.
 	Holders     []Hold
 	HolderCount int
+	// Behind is the earlier waiter that kept an acquire from a key that had room for it, or nil.
+	Behind *lockcore.Owner
 	// Waiters is the length of the queue when a lease expired.
 	Waiters int
 	// KeptFor is how long the key stays held after a run.
@@ -109,6 +122,17 @@ type Record struct {
 	ShortenedBy *lockcore.Owner
 
 	similar *atomic.Int64
+	// circle has the keys of a deadlock. It is nil if they are more than maxCircle.
+	circle []string
+}
+
+// visible reports whether a caller who may see only some keys may see the record. A deadlock tells
+// of all its keys.
+func (r *Record) visible(may func(key []byte) bool) bool {
+	if r.Kind != Deadlock {
+		return may([]byte(r.Key))
+	}
+	return r.circle != nil && !slices.ContainsFunc(r.circle, func(key string) bool { return !may([]byte(key)) })
 }
 
 // Similar counts the later acquires of this key and kind that came too fast for records of their own.
@@ -126,14 +150,19 @@ func (r *Record) bytes() int {
 	for i := range r.Holders {
 		size += textBytes(&r.Holders[i].Who)
 	}
-	if r.ShortenedBy != nil {
-		size += int(unsafe.Sizeof(*r.ShortenedBy)) + textBytes(r.ShortenedBy)
+	for _, key := range r.circle {
+		size += int(unsafe.Sizeof(key)) + len(key)
+	}
+	for _, other := range []*lockcore.Owner{r.ShortenedBy, r.Behind} {
+		if other != nil {
+			size += int(unsafe.Sizeof(*other)) + textBytes(other)
+		}
 	}
 	return size + size/4
 }
 
-// log writes the record's line. The admin API logs a forced release, and the shard logs an expiry
-// with waiters.
+// log writes the record's line. The admin API logs a forced release, the shard an expiry with
+// waiters, and the search a deadlock.
 func (r *Record) log(log *zap.Logger) {
 	switch {
 	case r.Kind == TimedOut:
@@ -141,7 +170,7 @@ func (r *Record) log(log *zap.Logger) {
 	case r.Kind == Granted, r.Kind == Cancelled:
 		log.Info("a long wait ended", r.acquireFields("long-wait",
 			zap.String("outcome", r.Kind.Outcome()), zap.Duration("waited", r.For))...)
-	case r.Kind == Skipped:
+	case r.Kind.isSkip():
 		log.Info("an acquire that does not wait found the key held", r.acquireFields("try-skipped")...)
 	case r.Kind == Run:
 		log.Info("a scheduled job ran", r.holdFields("job-ran", zap.Duration("kept_for", r.KeptFor))...)
@@ -167,8 +196,15 @@ func (r *Record) acquireFields(event string, first ...zap.Field) []zap.Field {
 	holders := make([]string, len(r.Holders))
 	for i := range r.Holders {
 		h := &r.Holders[i]
-		name := strings.TrimSpace(h.Who.Identity + " " + cmp.Or(wire.ClientName(h.Who.Client), h.Who.Client))
-		holders[i] = strings.TrimSpace(name+" at "+h.Who.Addr) + " for " + h.For.Round(time.Millisecond).String() + ", " + string(h.End)
+		holders[i] = describe(&h.Who) + " for " + h.For.Round(time.Millisecond).String() + ", " + string(h.End)
+	}
+	if r.Behind != nil {
+		first = append(first, zap.String("behind", describe(r.Behind)))
 	}
 	return r.fields(event, first, zap.String("held_by", strings.Join(holders, "; ")), zap.Int("holders", r.HolderCount))
+}
+
+func describe(who *lockcore.Owner) string {
+	name := strings.TrimSpace(who.Identity + " " + cmp.Or(wire.ClientName(who.Client), who.Client))
+	return strings.TrimSpace(name + " at " + who.Addr)
 }

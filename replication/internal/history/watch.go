@@ -25,7 +25,17 @@ const (
 type watch struct {
 	key    string
 	past   pastHolds
-	bursts [Skipped + 1]burst
+	bursts [AlreadyRan + 1]burst
+	// quitter is the last waiter that gave up after a long wait, at the time quit.
+	quitter *lockcore.Owner
+	quit    lockcore.Instant
+}
+
+// noteEnd remembers a waiter that gave up.
+func (w *watch) noteEnd(kind Kind, waiter *lockcore.Owner, now lockcore.Instant) {
+	if kind == TimedOut || kind == Cancelled {
+		w.quitter, w.quit = waiter, now
+	}
 }
 
 // watches are the watches of one shard.
@@ -173,7 +183,7 @@ func (b *burst) add(now lockcore.Instant, r *Record) {
 	}
 	b.records++
 	b.longest = max(b.longest, r.For)
-	if b.records == maxWaitRecords || r.Kind == Skipped && b.records == maxSkipRecords {
+	if b.records == maxWaitRecords || r.Kind.isSkip() && b.records == maxSkipRecords {
 		b.similar = new(atomic.Int64)
 		r.similar = b.similar
 	}
