@@ -41,7 +41,7 @@ const historyPage = 1000
 func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 	h := &history{sys: sys}
 	cmd := sys.Subcommand("history [KEY] [flags]", "Lists past waits, runs, expiries and forced releases", historyHelp, historyExample, h.run)
-	cmd.Flags().Var(&cli.DurationValue{Value: &h.since, Zero: "leave it out to get everything"}, "since", "go back only this far, such as 12h")
+	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h or 2025-01-31T22:00:00Z")
 	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys")
 	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day")
 	cmd.Flags().BoolVar(&h.json, "json", false, "print a JSON object for each record, or one for --contended")
@@ -53,7 +53,7 @@ func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 type history struct {
 	sys             *cli.System
 	admin           *adminClient
-	since           time.Duration
+	since           sinceValue
 	limit           int
 	contended, json bool
 }
@@ -62,7 +62,7 @@ func (h *history) run(ctx context.Context, args []string) error {
 	switch {
 	case h.limit < 1:
 		return cli.UsageErrorf("--limit is %d; it must be at least 1", h.limit)
-	case h.contended && (len(args) > 0 || h.since != 0):
+	case h.contended && (len(args) > 0 || h.since.ago != 0):
 		return cli.UsageErrorf("--contended covers all keys in the last hour and day; leave out the key and --since")
 	case h.contended:
 		return h.printContended(ctx)
@@ -75,7 +75,7 @@ func (h *history) run(ctx context.Context, args []string) error {
 		}
 		query.Set("key", key)
 	}
-	if h.since != 0 {
+	if h.since.ago != 0 {
 		query.Set("since", h.since.String())
 	}
 	past, err := h.fetch(ctx, query)
@@ -118,7 +118,7 @@ func (h *history) printRecords(past *adminapi.History) (err error) {
 	if !past.ThinnedUntil.IsZero() {
 		h.sys.PrintStderr("some records up to " + localTime(past.ThinnedUntil) + " were dropped, the most frequent ones first")
 	}
-	h.printCoverage(&past.Coverage, h.since)
+	h.printCoverage(&past.Coverage, h.since.ago)
 	return err
 }
 

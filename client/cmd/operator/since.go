@@ -1,0 +1,48 @@
+package operator
+
+import (
+	"errors"
+	"regexp"
+	"time"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+// sinceValue is a flag that takes a duration before now, or a time.
+type sinceValue struct {
+	// ago is 0 if the flag is not set.
+	ago time.Duration
+	// at is zero unless the user wrote a time.
+	at time.Time
+}
+
+// timeLayouts are local time unless they have a zone. The tables print [time.DateTime].
+var timeLayouts = []string{time.RFC3339, time.DateTime, "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly}
+
+var startOfDate = regexp.MustCompile(`^[0-9]{4}-`)
+
+func (s *sinceValue) Type() string { return "duration|time" }
+
+// String returns the value as the admin API takes it, or "" if it is not set.
+func (s *sinceValue) String() string {
+	if !s.at.IsZero() {
+		return s.at.UTC().Format(time.RFC3339Nano)
+	}
+	return (&cli.DurationValue{Value: &s.ago}).String()
+}
+
+func (s *sinceValue) Set(text string) error {
+	*s = sinceValue{}
+	if !startOfDate.MatchString(text) {
+		return (&cli.DurationValue{Value: &s.ago, Zero: "leave it out to get everything"}).Set(text)
+	}
+	for _, layout := range timeLayouts {
+		if at, err := time.ParseInLocation(layout, text, time.Local); err == nil {
+			if s.at, s.ago = at, time.Since(at); s.ago <= 0 {
+				return errors.New("it is in the future; it is now " + localTime(time.Now()))
+			}
+			return nil
+		}
+	}
+	return errors.New(`expected a time such as 2025-01-31T22:00:00Z, or "2025-01-31 22:00" in local time`)
+}
