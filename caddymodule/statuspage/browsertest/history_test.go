@@ -211,7 +211,7 @@ func TestHistoryBlamesNeitherAFinishedRunNorAReader(t *testing.T) {
 	writer := newClient(t, cluster, client.WithName("writer"))
 	go func() { _, _ = writer.Acquire(t.Context(), "doc") }()
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
-	p.await("#contended tbody", "doc")
+	p.await("#longest tbody", "doc")
 	p.awaitTrue(`/^[0-9]/.test(document.querySelector("figure .value").textContent)`)
 	for _, key := range []string{"job", "doc"} {
 		if _, err := newClient(t, cluster).TryAcquire(t.Context(), key, client.Shared()); err == nil {
