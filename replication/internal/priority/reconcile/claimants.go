@@ -37,15 +37,15 @@ func (c claimant) isReader() bool { return strings.HasPrefix(string(c), readerMa
 // identity is the inverse of identityClaimant and limitedClaimant.
 func (c claimant) identity() string { return string(c[1:]) }
 
-// recordedAs returns the claimants under which a release is remembered.
-func (c claimant) recordedAs() []claimant {
+// recordedAs appends the claimants under which a release is remembered. There are at most two.
+func (c claimant) recordedAs(list []claimant) []claimant {
 	switch {
 	case c == privileged:
-		return []claimant{privileged}
+		return append(list, privileged)
 	case c.isReader():
-		return []claimant{identityClaimant(c.identity())}
+		return append(list, identityClaimant(c.identity()))
 	}
-	return []claimant{c, anyIdentity}
+	return append(list, c, anyIdentity)
 }
 
 // claimantOf returns the claimant for a refused release or renewal.

@@ -16,10 +16,10 @@ func TestReadersReleaseDuringAPartitionEndsOnlyItsOwnLock(t *testing.T) {
 	})
 	for identity, want := range map[string]bool{"reader": false, "writer": true} {
 		by := limitedClaimant(rules, identity, []byte("k"))
-		if !slices.Contains(by.recordedAs(), identityClaimant(identity)) {
+		if !slices.Contains(by.recordedAs(nil), identityClaimant(identity)) {
 			t.Errorf("the release of %s does not end its own lock", identity)
 		}
-		recorded, merged := slices.Contains(by.recordedAs(), anyIdentity), claimantRights{rules, by}.MayEnd(new(lockcore.Owner), nil)
+		recorded, merged := slices.Contains(by.recordedAs(nil), anyIdentity), claimantRights{rules, by}.MayEnd(new(lockcore.Owner), nil)
 		if recorded != want || merged != want {
 			t.Errorf("%s ends an anonymous lock: %t when recorded and %t when merged, want %t", identity, recorded, merged, want)
 		}

@@ -91,7 +91,7 @@ func (h *history) record(shard int, effects []lockcore.Effect, mergedToken uint6
 		case e.Kind == lockcore.Released, e.Kind == lockcore.Expired:
 			h.add(shard, key.endedToken(e.Token, privileged))
 		case e.Kind == lockcore.Refused && e.Op != lockcore.OpAcquire && e.Refusal != lockcore.Denied:
-			for _, by := range claimantOf(rules, e).recordedAs() {
+			for _, by := range claimantOf(rules, e).recordedAs(make([]claimant, 0, 2)) {
 				h.add(shard, key.endedToken(e.Token, by))
 			}
 		case e.Kind == lockcore.Cancelled && !wasWaiting(e, effects[:i]):

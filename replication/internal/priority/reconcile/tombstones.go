@@ -48,7 +48,7 @@ type tombstone struct {
 func (t *tombstones) add(token uint64, key []byte, by claimant) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, by := range by.recordedAs() {
+	for _, by := range by.recordedAs(make([]claimant, 0, 2)) {
 		if t.recent == nil || len(t.recent) >= maxTombstones {
 			for old := range t.older {
 				t.forgotten = max(t.forgotten, old.token)
