@@ -53,7 +53,7 @@ func BenchmarkHTTPDirective(b *testing.B) {
 			_, backEnd := startSites(b, "respond ok")
 			proxy := fmt.Sprintf("reverse_proxy %s {\ntransport http {\nkeepalive_idle_conns_per_host %d\n}\n}", backEnd[0], 2*httpConns)
 			server, sites := startSites(b, proxy, kind.directive+"\n"+proxy)
-			bare, locked := httpLoad(b, server.pid(), sites[0], getOwnPath), httpLoad(b, server.pid(), sites[1], getOwnPath)
+			bare, locked := httpLoad(b, server.pid(), sites[0], httpConns, getOwnPath), httpLoad(b, server.pid(), sites[1], httpConns, getOwnPath)
 			f := figures{}
 			for b.Loop() {
 				f.addRatios(alternate(bare, locked), "proxy", "request")
@@ -76,8 +76,8 @@ func apiPair(c *httpConn) (int, error) {
 // respond in the same process. rate-ratio should be at least 0.6.
 func BenchmarkHTTPAPI(b *testing.B) {
 	server, sites := startSites(b, "respond ok", "lock_api")
-	respond := httpLoad(b, server.pid(), sites[0], getOwnPath)
-	api := httpLoad(b, server.pid(), sites[1], func(c *httpConn) (int, error) {
+	respond := httpLoad(b, server.pid(), sites[0], httpConns, getOwnPath)
+	api := httpLoad(b, server.pid(), sites[1], httpConns, func(c *httpConn) (int, error) {
 		_, err := apiPair(c)
 		return 2, err
 	})
@@ -94,12 +94,16 @@ func BenchmarkHTTPAPI(b *testing.B) {
 func BenchmarkHTTPEtcd(b *testing.B) {
 	pid, addr := startEtcd(b)
 	server, sites := startSites(b, "lock_api")
-	etcd, api := httpLoad(b, pid, addr, etcdPair), httpLoad(b, server.pid(), sites[0], apiPair)
-	f := figures{}
-	for b.Loop() {
-		f.addRatios(alternate(etcd, api), "etcd", "pair")
+	for _, conns := range []int{1, httpConns} {
+		b.Run(fmt.Sprint("conns=", conns), func(b *testing.B) {
+			etcd, api := httpLoad(b, pid, addr, conns, etcdPair), httpLoad(b, server.pid(), sites[0], conns, apiPair)
+			f := figures{}
+			for b.Loop() {
+				f.addRatios(alternate(etcd, api), "etcd", "pair")
+			}
+			f.report(b)
+		})
 	}
-	f.report(b)
 }
 
 func startEtcd(b *testing.B) (pid int, addr string) {

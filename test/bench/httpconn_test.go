@@ -15,7 +15,7 @@ import (
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// httpConns is the number of connections of an HTTP load. Each has one request in flight.
+// httpConns is the usual number of connections of an HTTP load. Each has one request in flight.
 const httpConns = 32
 
 // httpConn is an HTTP/1.1 connection. It costs less than [http.Client], which would compete with the
@@ -64,10 +64,10 @@ func (c *httpConn) ask(method, target, body string, status int) (*http.Response,
 	return response, err
 }
 
-// httpLoad connects to the server with the given process ID. In a slice, every connection repeats
-// work, which returns how many units it has done.
-func httpLoad(b *testing.B, pid int, addr string, work func(*httpConn) (units int, err error)) sliceFunc {
-	conns := make([]*httpConn, httpConns)
+// httpLoad opens count connections to the server with the given process ID. In a slice, each
+// repeats work, which returns how many units it has done.
+func httpLoad(b *testing.B, pid int, addr string, count int, work func(*httpConn) (units int, err error)) sliceFunc {
+	conns := make([]*httpConn, count)
 	for i := range conns {
 		conns[i] = dialHTTP(b, addr, i)
 		_ = conns[i].SetDeadline(time.Now().Add(startTimeout))
