@@ -66,7 +66,7 @@ var effectNames = map[lockcore.Kind]string{
 	lockcore.Granted: "granted", lockcore.Regranted: "regranted", lockcore.Queued: "queued", lockcore.TimedOut: "timed out",
 	lockcore.Withdrawn: "withdrawn", lockcore.Abandoned: "abandoned", lockcore.Released: "released",
 	lockcore.Expired: "expired", lockcore.Kept: "renewed", lockcore.Refused: "rejected", lockcore.Redirected: "redirected",
-	lockcore.Conflicted: "conflict", lockcore.Evicted: "evicted",
+	lockcore.Conflicted: "conflict", lockcore.Evicted: "evicted", lockcore.Shortened: "shortened",
 }
 
 // checkGrant records a grant and checks it against the locks that clients rely on. first is

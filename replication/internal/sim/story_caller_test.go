@@ -3,6 +3,7 @@ package sim
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/caddylock/caddylock/replication/access"
@@ -25,13 +26,33 @@ func (c *caller) id() string { return c.name + strings.Repeat(".", max(0, 16-len
 // accessTokenOf returns the access token of a caller that has an identity.
 func accessTokenOf(name string) string { return "the-access-token-of-" + name + "..." }
 
-// rulesFor returns access rules that give these callers identities. Any client may acquire any key.
-func rulesFor(names []string) *access.Rules {
-	clients := make([]access.Client, len(names))
-	for i, name := range names {
-		clients[i] = access.Client{Name: name, Tokens: []access.TokenHash{sha256.Sum256([]byte(accessTokenOf(name)))}}
+// rulesWith changes the story's access rules and returns them. Any client may acquire or query any key.
+func (s *story) rulesWith(option string, args []string) *access.Rules {
+	p := s.policy
+	p.Grants = []access.Grant{{Right: access.Acquire, Prefix: true}, {Right: access.Query, Prefix: true}}
+	p.Clients = slices.Clone(p.Clients) // Running nodes have the old ones.
+	client := func(name string) *access.Client {
+		i := slices.IndexFunc(p.Clients, func(c access.Client) bool { return c.Name == name })
+		if i < 0 {
+			s.fail("%s has no identity", name)
+		}
+		return &p.Clients[i]
 	}
-	return access.NewRules([]access.Grant{{Right: access.Acquire, Prefix: true}}, clients)
+	switch option {
+	case "identities":
+		p.Clients = nil
+		for _, name := range args {
+			p.Clients = append(p.Clients, access.Client{Name: name, Tokens: []access.TokenHash{sha256.Sum256([]byte(accessTokenOf(name)))}})
+		}
+	case "release":
+		client(args[0]).Grants = []access.Grant{{Right: access.Release, Prefix: true}}
+	case "quota":
+		client(args[0]).Quota.MaxKeys = s.number(args[1])
+	case "limit":
+		p.Limits = []access.FixedLimit{{Holders: uint32(s.number(args[0])), Key: args[1]}}
+	}
+	s.policy = p
+	return p.Rules()
 }
 
 // hangUp closes the caller's connection, if it has one.

@@ -28,6 +28,11 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) writes (\S+) with (\$\w+)$`), (*story).callerWrites},
 	{regexp.MustCompile(`^(\w+) may not write (\S+) with (\$\w+)$`), (*story).callerMayNotWrite},
 
+	{regexp.MustCompile(`^(\w+) dates the last grant of (\S+) to (\$\w+|never)$`), (*story).datesLastGrant},
+	{regexp.MustCompile(`^(\w+) remembers of (\S+): (.+)$`), (*story).remembers},
+	{regexp.MustCompile(`^(\w+) finds the deadlocks: (.+)$`), (*story).findsDeadlocks},
+	{regexp.MustCompile(`^(\w+) lists the keys of (\w+): (.+)$`), (*story).listsKeysOf},
+
 	{regexp.MustCompile(`^(.+) (?:is|are) active$`), (*story).areActive},
 	{regexp.MustCompile(`^(\w+) follows (\w+)$`), (*story).follows},
 	{regexp.MustCompile(`^(.+) (?:is|are) in sync$`), (*story).areInSync},

@@ -82,8 +82,16 @@ func (s *story) setOptions(o *replication.Options, text string) {
 			o.MaxConnections, o.FixedMaxConnections = s.number(value), true
 		case "memory":
 			o.Memory = int64(s.number(value))
-		case "identities":
-			o.Access = rulesFor(strings.Fields(value))
+		case "max_waiters_per_key":
+			o.MaxWaitersPerKey = s.number(value)
+		case "identities", "release", "quota", "limit":
+			o.Access = s.rulesWith(name, strings.Fields(value))
+		case "monitor":
+			monitor := config.Monitor{}
+			for _, key := range strings.Fields(value) {
+				monitor[key] = 0
+			}
+			o.Monitor = &monitor
 		case "replication":
 			o.Sync = value == "sync"
 		case "journal":

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/test/effort"
 )
 
@@ -20,11 +21,14 @@ type story struct {
 	t         *testing.T
 	w         *world
 	options   replication.Options
+	policy    access.Policy
 	callers   map[string]*caller
 	resources storyResources
 	// tokens maps each $name to its value. newest is the greatest value.
 	tokens map[string]string
 	newest uint64
+	// namedAt has the time of the step that named each token.
+	namedAt map[string]time.Duration
 	// logged counts the log events that no step has asked for yet.
 	logged map[logEvent]int
 	// triggers are the steps that wait for a frame or a log event.
@@ -53,6 +57,7 @@ func newStory(t *testing.T, seed uint64) *story {
 	s.w.net.latency, s.w.net.bandwidth = s.w.plan.latency, s.w.plan.bandwidth
 	s.resources = storyResources{s.w, map[uint64]uint64{}}
 	s.logged, s.inventories = map[logEvent]int{}, map[*process]*inventory{}
+	s.namedAt = map[string]time.Duration{}
 	s.w.onSend, s.w.onLog = s.frameSent, s.eventLogged
 	s.w.checkPeriodically()
 	return s
@@ -177,6 +182,6 @@ func (s *story) bindToken(name, value string) bool {
 	if err != nil || token <= s.newest {
 		return false
 	}
-	s.newest, s.tokens[name] = token, value
+	s.newest, s.tokens[name], s.namedAt[name] = token, value, s.w.now
 	return true
 }
