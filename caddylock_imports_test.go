@@ -46,7 +46,7 @@ var dependencies = map[string][]string{
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
 		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/typo", "golang.org/x/text",
 	},
-	"caddymodule/api":            append([]string{"internal/adminapi"}, server...),
+	"caddymodule/api":            append([]string{"internal/adminapi", "golang.org/x/text"}, server...),
 	"caddymodule/internal/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
 	"internal/load":              {"client", "lockcore/wire", "internal/eventloop", "golang.org/x/sys"},
 }

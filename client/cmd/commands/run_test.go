@@ -56,8 +56,9 @@ func TestSignalRacingWithGrantIsNotLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer locks.Close(context.Background())
+	sys := cli.NewSystem("caddylock")
 	r := &run{
-		sys: cli.NewSystem("caddylock"), connection: new(connection), flags: &acquireFlags{lease: time.Minute},
+		sys: sys, connection: &connection{sys: sys}, flags: &acquireFlags{lease: time.Minute},
 		atLeast: time.Hour, signals: make(chan os.Signal, maxPending),
 	}
 	after := 100 * time.Microsecond
