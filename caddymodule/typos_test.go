@@ -119,7 +119,7 @@ func TestCaddyfileJSONAndCommandLineTreatValuesAlike(t *testing.T) {
 	}
 }
 
-// matches reports whether o has the meaning of want, and its messages contain those of want.
+// matches reports whether o means the same as want, and each message contains the wanted text.
 func (o outcome) matches(want outcome) bool {
 	has := func(text, part string) bool { return strings.Contains(text, part) && (text == "") == (part == "") }
 	return o.meaning == want.meaning && has(o.warning, want.warning) && has(o.refusal, want.refusal)

@@ -40,7 +40,7 @@ func TestSlowSenderKeepsItsPlaceAndItsBody(t *testing.T) {
 		part := strings.Repeat("0123456789", 30_000)
 		_, _ = io.WriteString(sender, part)
 		l.awaitKey("k", 1, 1)
-		// In HTTP/2, this body would use up the window of the connection if nobody read it.
+		// The directive must read this body, or it fills the HTTP/2 connection's flow-control window.
 		large := strings.Repeat("abcdefg", 500_000)
 		fast := l.post("/fast", large)
 		l.awaitKey("k", 1, 2)

@@ -27,8 +27,8 @@ func WithParents(random, parents string) string {
 	return random[:ancestryAt] + "_" + parents + random[ancestryAt+1+len(parents):]
 }
 
-// Lineage returns the mark of a client, followed by those of its two nearest ancestors. It is empty for
-// an ID without a name. A child has no room for a third, which would leave only 30 bits of the ID unknown.
+// Lineage returns the marks of a client, its parent and its grandparent, or "" for an ID without a name.
+// It omits a fourth mark, because a child cannot store it, and it would leave only 30 bits of the ID secret.
 func Lineage(id string) string {
 	_, _, mark, ancestors := Ancestry(id)
 	return mark + strings.Join(ancestors[:maxAncestors-1], "")

@@ -10,7 +10,7 @@ import (
 )
 
 // maxMonitored bounds the monitored keys. Each has its own series of metrics, and each grant compares
-// its key with those of its shard.
+// its key with every monitored key of its shard.
 const maxMonitored = 500
 
 // Monitor names the keys whose last grant a node remembers. Each has the longest expected time

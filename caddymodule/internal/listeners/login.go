@@ -69,7 +69,7 @@ func hasLogin(ctx caddy.Context, server *caddyhttp.Server) bool {
 	return slices.ContainsFunc(lists, func(routes caddyhttp.RouteList) bool { return loginIn(routes, paths) })
 }
 
-// routesAround returns the server's routes, and those of each subroute that the handler is in.
+// routesAround returns the route lists of the server and of each subroute that contains the handler.
 func routesAround(ctx caddy.Context, server *caddyhttp.Server) []caddyhttp.RouteList {
 	lists := []caddyhttp.RouteList{server.Routes}
 	for _, module := range ctx.Modules() {

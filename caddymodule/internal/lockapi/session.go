@@ -46,7 +46,7 @@ type session struct {
 	from     sender
 	caller   replication.Caller
 	clientID string
-	// tag is that of the latest acquire.
+	// tag identifies the latest acquire.
 	tag uint64
 
 	// conn and replies are nil between connections.

@@ -31,7 +31,7 @@ type Settings struct {
 	MaxQueue int
 	// MaxRequests limits the requests that hold or wait in this process.
 	MaxRequests int64
-	// MaxBody limits the buffered bytes of one request, and MaxBuffered those of all.
+	// MaxBody limits the bytes buffered for one request. MaxBuffered limits their total.
 	MaxBody, MaxBuffered int64
 	// HoldUntilAnswered lets a request that has its lock go on after its caller has left.
 	HoldUntilAnswered bool

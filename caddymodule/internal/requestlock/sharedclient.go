@@ -43,7 +43,7 @@ func leave(s unique.Handle[Servers]) { _, _ = clients.Delete(s) }
 // sharedClient is a client that outlives configurations.
 type sharedClient struct {
 	servers Servers
-	// node is that of the newest limiter, or nil.
+	// node is the local node that the newest limiter uses, or nil.
 	node atomic.Pointer[caddymodule.FrontEnd]
 	// outage is set while no server answers.
 	outage atomic.Pointer[outage]

@@ -61,7 +61,7 @@ func kinOf(o *lockcore.Owner) kin {
 // wait for, and the first pass lets the second one skip them.
 type search struct {
 	graph
-	// parties has those of all holders. A vertex is nil until an edge needs it.
+	// parties has an entry for each party that holds a key. A vertex is nil until an edge needs it.
 	parties map[party]*vertex
 	// lastHolder saves work, because one client often holds many keys.
 	lastHolder *lockcore.Owner
