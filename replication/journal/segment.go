@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"sync"
 )
 
 var segmentFiles = [2]string{"segment-0", "segment-1"}
@@ -20,7 +21,12 @@ const (
 	// records, so that their syncs need not wait for the file system's metadata.
 	minGrowth = 4 << 10
 	maxGrowth = 1 << 20
+	// blankPiece is how much of that space one write fills. Linux caches a file in units as large as the
+	// writes that created them, and a small write into a unit of 1 MiB takes a third longer.
+	blankPiece = 64 << 10
 )
+
+var blanks = sync.OnceValue(func() []byte { return bytes.Repeat(sector{}.appendTo(nil), blankPiece/SectorSize) })
 
 // sector is the content of one sector. A blank one has the salt 0.
 type sector struct {
@@ -71,13 +77,16 @@ func (s *segment) create(dir Dir, name string) (err error) {
 
 // grow adds blank sectors until the file extends beyond the offset.
 func (s *segment) grow(offset int64) error {
-	blank := sector{}.appendTo(nil)
-	for s.size <= offset {
-		size := min(max(s.size, minGrowth), maxGrowth)
-		if err := s.write(bytes.Repeat(blank, int(size/SectorSize)), s.size); err != nil {
+	end := s.size
+	for end <= offset {
+		end += min(max(end, minGrowth), maxGrowth)
+	}
+	for s.size < end {
+		piece := blanks()[:min(end-s.size, blankPiece)]
+		if err := s.write(piece, s.size); err != nil {
 			return err
 		}
-		s.size += size
+		s.size += int64(len(piece))
 	}
 	return nil
 }

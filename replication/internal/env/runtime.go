@@ -88,6 +88,10 @@ func (r *Runtime) SetAlarm(a *Alarm, d time.Duration) {
 // Stop cancels the alarm and reports whether it was set.
 func (a *Alarm) Stop() bool { return a.timer != nil && a.timer.Stop() }
 
+// CacheLine is padding. It keeps a field that many cores write away from the fields around it, whose
+// readers would otherwise wait for the line after each write.
+type CacheLine [64]byte
+
 // IsClosed reports whether a channel that only signals by closing is closed.
 func IsClosed(c <-chan struct{}) bool {
 	select {

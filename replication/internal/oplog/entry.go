@@ -183,6 +183,12 @@ func entryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 	}
 }
 
+// Encoded is a sequence of encoded entries.
+type Encoded struct {
+	Bytes []byte
+	Count int
+}
+
 // AppendEffects appends an entry for each effect that changes a copy, and returns their count.
 func AppendEffects(buf []byte, effects []lockcore.Effect) (out []byte, count int) {
 	var e Entry

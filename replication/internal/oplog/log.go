@@ -3,8 +3,6 @@ package oplog
 import (
 	"cmp"
 	"sync"
-
-	"github.com/caddylock/caddylock/lockcore"
 )
 
 const (
@@ -67,52 +65,22 @@ func (l *Log) Keep(keep bool) {
 }
 
 // Append adds an entry and returns its index.
-func (l *Log) Append(e *Entry) uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.append(e)
-	return l.last
-}
+func (l *Log) Append(e *Entry) uint64 { return l.AppendRaw(AppendEntry(nil, e)) }
 
-// Record appends an entry for each effect that standbys need. It returns the last index of the log
-// and whether it added any entry.
-func (l *Log) Record(effects []lockcore.Effect) (last uint64, added bool) {
+// AppendRaw adds any number of encoded entries, and returns the last index of the log.
+func (l *Log) AppendRaw(entries []byte) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	before := l.last
-	var e Entry
-	for i := range effects {
-		if entryOf(&effects[i], &e) {
-			l.append(&e)
+	for size := SkipEntry(entries); size > 0; size = SkipEntry(entries) {
+		if l.last++; l.discard {
+			l.dropped = l.last
+		} else {
+			c := l.writableChunk()
+			c.buf = append(c.buf, entries[:size]...)
+			l.added(c, size)
 		}
+		entries = entries[size:]
 	}
-	return l.last, l.last != before
-}
-
-func (l *Log) append(e *Entry) {
-	l.last++
-	if l.discard {
-		l.dropped = l.last
-		return
-	}
-	c := l.writableChunk()
-	size := len(c.buf)
-	c.buf = AppendEntry(c.buf, e)
-	l.added(c, len(c.buf)-size)
-}
-
-// AppendRaw adds an encoded entry and returns its index.
-func (l *Log) AppendRaw(entry []byte) uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.last++
-	if l.discard {
-		l.dropped = l.last
-		return l.last
-	}
-	c := l.writableChunk()
-	c.buf = append(c.buf, entry...)
-	l.added(c, len(entry))
 	return l.last
 }
 

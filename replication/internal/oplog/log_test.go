@@ -124,11 +124,12 @@ func TestLogRecordsEveryChangeOfABatch(t *testing.T) {
 	release := func(index uint64) lockcore.Effect {
 		return lockcore.Effect{Kind: lockcore.Released, Owner: &lockcore.Owner{}, Key: []byte("k"), Token: index + 1}
 	}
-	if last, added := l.Record([]lockcore.Effect{release(1), query, release(2), release(3), query}); last != 3 || !added {
-		t.Errorf("three releases: Record = %d, %t; want 3, true", last, added)
+	entries, count := AppendEffects(nil, []lockcore.Effect{release(1), query, release(2), release(3), query})
+	if last := l.AppendRaw(entries); last != 3 || count != 3 {
+		t.Errorf("three releases: got %d entries up to index %d, want 3 and 3", count, last)
 	}
-	if last, added := l.Record([]lockcore.Effect{query}); last != 3 || added {
-		t.Errorf("a query: Record = %d, %t; want 3, false", last, added)
+	if last := l.AppendRaw(nil); last != 3 {
+		t.Errorf("no entry: got the index %d, want 3", last)
 	}
 	if got := readAll(t, &l, &Reader{}); !slices.Equal(got, []uint64{1, 2, 3}) {
 		t.Errorf("got %v, want [1 2 3]", got)
@@ -224,8 +225,11 @@ func BenchmarkRecord(b *testing.B) {
 		Kind: lockcore.Granted, Owner: owner, Key: key, Token: token, Lease: time.Hour, Term: time.Hour,
 	}}
 	released := []lockcore.Effect{{Kind: lockcore.Released, Owner: owner, Key: key, Token: token}}
+	var entries []byte
 	for b.Loop() {
-		l.Record(granted)
-		l.Record(released)
+		entries, _ = AppendEffects(entries[:0], granted)
+		l.AppendRaw(entries)
+		entries, _ = AppendEffects(entries[:0], released)
+		l.AppendRaw(entries)
 	}
 }

@@ -82,10 +82,9 @@ func New(node *engine.Parts, p Parts) *Controller {
 	return c
 }
 
-// Record implements [engine.Engine]. It passes a decision to the journal and to the replication log.
-func (c *Controller) Record(effects []lockcore.Effect, batched bool) (index uint64, added bool) {
-	c.Store.Journal.Record(effects)
-	return c.Sender.Record(effects, batched)
+// Record implements [engine.Engine]. It passes a decision to the replication log.
+func (c *Controller) Record(effects []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, added bool) {
+	return c.Sender.Record(effects, entries, batched)
 }
 
 // Flush implements [engine.Engine].

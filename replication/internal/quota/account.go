@@ -48,7 +48,7 @@ func (a *Account) atKeyLimit(keys int64, alreadyCounted bool) bool {
 	if alreadyCounted {
 		own++ // The node's counter includes the key, and it is free for this identity.
 	}
-	return keys >= a.maxKeys.Load() || keys >= a.ledger.Keys.fairShare(own) || a.freeLockBytes() <= 0
+	return keys >= a.maxKeys.Load() || a.ledger.Keys.exceedsShare(keys, own) || a.freeLockBytes() <= 0
 }
 
 // AtKeyLimit implements [lockcore.KeyLimiter].
@@ -79,7 +79,7 @@ func (a *Account) addExtra(size int) {
 func (a *Account) TakeWaiter() bool {
 	for {
 		waiters := a.waiters.Load()
-		if waiters >= a.maxWaiters.Load() || waiters >= a.ledger.Waiters.fairShare(waiters) || a.freeWaiterBytes() <= 0 {
+		if waiters >= a.maxWaiters.Load() || a.ledger.Waiters.exceedsShare(waiters, waiters) || a.freeWaiterBytes() <= 0 {
 			a.rejectedWaiters.Add(1)
 			return false
 		}
@@ -97,8 +97,6 @@ func (a *Account) ReturnWaiter() { a.waiters.Add(-1) }
 
 // fairShare returns how much of a limit an identity may use, given the total use and its own.
 func fairShare(limit, used, own int64) int64 { return access.FairShare(limit - used + own) }
-
-func (c *Counter) fairShare(own int64) int64 { return fairShare(c.limit.Load(), c.used.Load(), own) }
 
 func (a *Account) lockBytes() int64 {
 	return a.keys.Load()*int64(lockcore.LockBytes(0)) + a.extraBytes.Load()

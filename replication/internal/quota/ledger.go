@@ -6,8 +6,9 @@
 //   - quota: a bound that the access rules set for one identity.
 //   - fair share: the part of a limit that one identity may use, so that others still get some.
 //   - account: the counters of one identity. Accounts count only if there are access rules.
+//   - credit: a part of a limit that one shard has reserved.
 //
-// Counting uses atomics only, because all shards do it at once under their own mutexes.
+// All shards count at once under their own mutexes. They take another mutex only to change a credit.
 package quota
 
 import (
@@ -16,7 +17,6 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"weak"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -40,8 +40,8 @@ type Ledger struct {
 
 // Configure applies new limits and quotas. Locks and waiters above them are kept.
 func (l *Ledger) Configure(o *config.Options) {
-	l.Keys.limit.Store(int64(o.MaxKeys))
-	l.Waiters.limit.Store(int64(o.MaxWaiters))
+	l.Keys.setLimit(o.MaxKeys)
+	l.Waiters.setLimit(o.MaxWaiters)
 	l.Memory.configure(o)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -116,33 +116,3 @@ func (l *Ledger) Check(actual map[string]Holdings) error {
 	}
 	return nil
 }
-
-// Counter counts keys or waiters over all shards, up to a limit.
-type Counter struct {
-	used, limit atomic.Int64
-	// refused counts the failures of Take.
-	refused atomic.Uint64
-}
-
-// Take counts one more, unless the limit is reached.
-func (c *Counter) Take() bool {
-	for {
-		used := c.used.Load()
-		if used >= c.limit.Load() {
-			c.refused.Add(1)
-			return false
-		}
-		if c.used.CompareAndSwap(used, used+1) {
-			return true
-		}
-	}
-}
-
-// Force counts one more, even above the limit.
-func (c *Counter) Force() { c.used.Add(1) }
-
-// Return counts one less.
-func (c *Counter) Return() { c.used.Add(-1) }
-
-// Used returns the count.
-func (c *Counter) Used() int { return int(c.used.Load()) }

@@ -186,7 +186,7 @@ func (l *Ledger) MemoryUse() MemoryUse {
 	if m.fixedKeys.Load() {
 		return use
 	}
-	keys, keySize := l.Keys.used.Load(), int64(lockcore.LockBytes(0))
+	keys, keySize := int64(l.Keys.Used()), int64(lockcore.LockBytes(0))
 	if keys >= minKeysForMean {
 		keySize = max(keySize, use.Locks/keys)
 	}

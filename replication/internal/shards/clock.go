@@ -86,7 +86,7 @@ func (set *Set) RecordEpoch() (epoch int64) {
 
 // recordClock bypasses the observers, because the entry is about no lock. The caller holds the mutex.
 func (s *Shard) recordClock(epoch int64, outage time.Duration) {
-	(*s.set.recorder.Load()).Record([]lockcore.Effect{oplog.ClockEffect(s.anyKey(), epoch, outage)}, false)
+	s.record([]lockcore.Effect{oplog.ClockEffect(s.anyKey(), epoch, outage)}, false)
 }
 
 // anyKey returns a key that belongs to the shard.

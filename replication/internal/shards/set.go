@@ -24,9 +24,10 @@ type Set struct {
 	env    *env.Env
 	state  *service.State
 	ledger *quota.Ledger
-	shards [Count]Shard
+	clock  clock
 
-	clock      clock
+	unwritten  unwritten
+	shards     [Count]Shard
 	Tokens     Tokens
 	LastGrants LastGrants
 }
@@ -37,7 +38,9 @@ func New(e *env.Env, state *service.State, ledger *quota.Ledger) *Set {
 	for i := range set.shards {
 		s := &set.shards[i]
 		s.set, s.index = set, i
-		s.Table = lockcore.NewTable(&set.Tokens, &ledger.Keys, set.limits())
+		ledger.Keys.Attach(&s.keys)
+		ledger.Waiters.Attach(&s.waiters)
+		s.Table = lockcore.NewTable(&set.Tokens, &s.keys, s.limits())
 		s.alarm.Func, s.alarmAt = s.expire, lockcore.Never
 	}
 	return set
@@ -46,17 +49,17 @@ func New(e *env.Env, state *service.State, ledger *quota.Ledger) *Set {
 // SetRecorder names the recorder of all later decisions. Call it before the first one.
 func (set *Set) SetRecorder(r Recorder) { set.recorder.Store(&r) }
 
-func (set *Set) limits() lockcore.Limits {
-	o, l := set.env.Options(), set.ledger
+func (s *Shard) limits() lockcore.Limits {
+	o, l := s.set.env.Options(), s.set.ledger
 	return lockcore.Limits{
 		MaxWaiters: o.MaxWaitersPerKey, Grace: o.ReconnectGrace,
-		Memory: &l.Memory, Waiters: &l.Waiters, Accounts: l, Counted: o.Access != nil, Shortages: l,
+		Memory: &l.Memory, Waiters: &s.waiters, Accounts: l, Counted: o.Access != nil, Shortages: l,
 	}
 }
 
 // Configure applies the current options to the tables.
 func (set *Set) Configure() {
-	set.each(func(s *Shard) { s.Table.SetLimits(set.limits()) })
+	set.each(func(s *Shard) { s.Table.SetLimits(s.limits()) })
 	set.monitor()
 }
 
@@ -158,8 +161,13 @@ func (set *Set) HasWaiters(conn Receiver) (found bool) {
 	return found
 }
 
-// Items returns the number of holders and waiters. It takes no mutex.
+// Items returns the number of holders and waiters. It takes no shard's mutex.
 func (set *Set) Items() int { return set.ledger.Keys.Used() + set.ledger.Waiters.Used() }
+
+// ItemsAtMost is a cheaper Items whose result may be some thousands too high.
+func (set *Set) ItemsAtMost() int {
+	return set.ledger.Keys.UsedAtMost() + set.ledger.Waiters.UsedAtMost()
+}
 
 // HasShared reports whether any holder or waiter is shared.
 func (set *Set) HasShared() (found bool) {

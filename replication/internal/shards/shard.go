@@ -9,6 +9,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 )
 
@@ -27,9 +28,9 @@ type Receiver interface {
 
 // Recorder takes the decisions that other nodes, or a restart, must know.
 type Recorder interface {
-	// Record appends the effects that change a table. It returns the index of the last entry and
-	// whether it added any. If batched is set, the requester sends the entries later.
-	Record(effects []lockcore.Effect, batched bool) (index uint64, added bool)
+	// Record copies the entries, which encode the effects that change a table. It returns the index of
+	// the last entry and whether it added any. If batched is set, the requester sends the entries later.
+	Record(effects []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, added bool)
 }
 
 // Observer sees every decision, under the shard's mutex. It must not keep the effects.
@@ -47,7 +48,8 @@ type Cause struct {
 	MergedToken uint64
 }
 
-// Shard is one table with its mutex and its timer.
+// Shard is one table with its mutex and its timer. The fields that every request uses come first, so
+// that they take few cache lines.
 type Shard struct {
 	set   *Set
 	index int
@@ -58,15 +60,18 @@ type Shard struct {
 	// latest is the table's time. Callers read the clock before they get the mutex, so their
 	// instants can arrive out of order.
 	latest  lockcore.Instant
-	alarm   env.Alarm
 	alarmAt lockcore.Instant
-	tally   Tally
-	// expiries are logged by the next Commit.
-	expiries []expiry
-
+	// entries wait for the journal.
+	entries       oplog.Encoded
+	keys, waiters quota.Credit
 	// closedConns and deferred wait for the next decision.
 	closedConns []Receiver
 	deferred    map[Receiver]func()
+	// expiries are logged by the next Commit.
+	expiries []expiry
+
+	tally Tally
+	alarm env.Alarm
 }
 
 // Index returns the shard's number.
@@ -106,7 +111,7 @@ func (s *Shard) Commit(effects []lockcore.Effect, cause Cause) (recorded bool) {
 
 // Publish records, counts and answers the effects, and keeps the mutex for another decision.
 func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) {
-	index, recorded := (*s.set.recorder.Load()).Record(effects, cause.Requester != nil)
+	index, recorded := s.record(effects, cause.Requester != nil)
 	for _, o := range s.set.Observers {
 		o.Observe(s.index, effects, cause)
 	}

@@ -5,13 +5,14 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
 type noRecorder struct{}
 
-func (noRecorder) Record([]lockcore.Effect, bool) (uint64, bool) { return 0, false }
+func (noRecorder) Record([]lockcore.Effect, oplog.Encoded, bool) (uint64, bool) { return 0, false }
 
 // stubConn is a connection that discards its replies.
 type stubConn struct{ Receiver }

@@ -10,14 +10,17 @@ import (
 type Tally struct {
 	// Granted includes the locks merged from another node after a partition.
 	Granted uint64
-	// TimedOut counts the acquires whose wait ended without a grant.
-	TimedOut uint64
 	// Released includes Forced, the releases by operators, and the expiries that holders planned.
 	Released, Forced uint64
+	// atOnce counts the grants without a wait until add moves them to Waits. So an uncontended
+	// acquire and its release touch only the first fields.
+	atOnce uint64
+	// Holds measures how long keys were held, and Waits how long granted acquires waited.
+	Holds, Waits Histogram
+	// TimedOut counts the acquires whose wait ended without a grant.
+	TimedOut uint64
 	// Expired includes ExpiredWaited, the expired leases whose keys had waiters.
 	Expired, ExpiredWaited uint64
-	// Waits measures how long granted acquires waited, and Holds how long keys were held.
-	Waits, Holds Histogram
 
 	refused refusals
 }
@@ -35,9 +38,9 @@ var Bounds = [...]time.Duration{
 
 // Histogram counts durations in the buckets of [Bounds].
 type Histogram struct {
-	Counts [len(Bounds) + 1]uint64
 	// Sum is the total of all durations, in seconds.
-	Sum float64
+	Sum    float64
+	Counts [len(Bounds) + 1]uint64
 }
 
 func (h *Histogram) observe(d time.Duration) {
@@ -62,8 +65,11 @@ func (t *Tally) count(e *lockcore.Effect, forced bool) {
 	}
 	switch e.Kind {
 	case lockcore.Granted:
-		t.Granted++
-		t.Waits.observe(e.Age)
+		if t.Granted++; e.Age == 0 {
+			t.atOnce++
+		} else {
+			t.Waits.observe(e.Age)
+		}
 	case lockcore.TimedOut:
 		t.TimedOut++
 	case lockcore.Released:
@@ -95,6 +101,7 @@ func (t *Tally) add(o *Tally) {
 	t.Expired += o.Expired
 	t.ExpiredWaited += o.ExpiredWaited
 	t.Waits.add(&o.Waits)
+	t.Waits.Counts[0] += o.atOnce
 	t.Holds.add(&o.Holds)
 	for reason, count := range o.refused {
 		t.refused[reason] += count

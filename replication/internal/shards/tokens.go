@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/env"
 )
 
 const (
@@ -23,11 +24,15 @@ type Tokens struct {
 	// It runs under a shard's mutex.
 	OnNearlyFull func()
 
-	// packed is generation | counter, so a full counter overflows into the next generation.
-	packed atomic.Uint64
-	place  atomic.Uint64
+	place atomic.Uint64
 	// seen is the greatest token of another node, or from before the last Start.
 	seen atomic.Uint64
+
+	_ env.CacheLine
+	// packed is generation | counter, so a full counter overflows into the next generation. It is the
+	// only memory that every grant writes.
+	packed atomic.Uint64
+	_      env.CacheLine
 }
 
 // Start begins a generation at the node's place in the peers list. No shard may decide meanwhile.

@@ -1,29 +1,40 @@
 package store
 
 import (
-	"math"
-
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
 // maxIdleBatch is the largest buffer of entries that is kept for reuse.
 const maxIdleBatch = 1 << 20
 
+// NextWrite returns the number of a write after which the journal has all decisions so far.
+func (r *Recorder) NextWrite() uint64 {
+	// A write counts as begun before it unmarks the shards, so the order of these reads matters.
+	if r.shards.HasUnwritten() {
+		return r.begun.Load() + 1
+	}
+	return r.begun.Load()
+}
+
+// Written reports whether a write from NextWrite is over, so that CommitUpTo returns at once.
+func (r *Recorder) Written(write uint64) bool { return r.finished.Load() >= write }
+
 // CommitWaits reports whether Commit would wait for the disk, and not only for the system's cache.
 func (r *Recorder) CommitWaits() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.unopened || r.written < r.recorded && (r.mode == config.JournalFsync || r.overfull.Load() || r.writeMu.hangs())
+	return (r.unopened.Load() || r.syncs.Load() || r.overfull.Load() || r.writeMu.hangs()) && !r.Written(r.NextWrite())
 }
 
 // Commit waits until the decisions so far are in the journal, or until the disk has no journal that
 // lacks them. It returns false if neither is possible. Their replies must not leave then. Never call
 // it under a shard's mutex.
-func (r *Recorder) Commit() (ok bool) {
-	upTo, behind := r.backlog()
-	for compacted := false; behind && !r.write(upTo, compacted); compacted = true {
+func (r *Recorder) Commit() (ok bool) { return r.CommitUpTo(r.NextWrite()) }
+
+// CommitUpTo is like Commit for the decisions before an earlier call of NextWrite.
+func (r *Recorder) CommitUpTo(write uint64) (ok bool) {
+	for compacted := false; !r.Written(write) && !r.write(write, compacted); compacted = true {
 		if !r.compact() {
 			return false
 		}
@@ -31,21 +42,18 @@ func (r *Recorder) Commit() (ok bool) {
 	return !r.stale.Load()
 }
 
-func (r *Recorder) backlog() (recorded uint64, behind bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.recorded, r.written < r.recorded || r.unopened
-}
-
-// write writes the batch, unless another goroutine has written the entries up to upTo meanwhile. It
-// returns false if a snapshot must come first.
-func (r *Recorder) write(upTo uint64, compacted bool) (done bool) {
+// write writes a batch, unless another goroutine has done so meanwhile. It returns false if a snapshot
+// must come first.
+func (r *Recorder) write(number uint64, compacted bool) (done bool) {
 	r.writeMu.Lock()
 	defer r.writeMu.Unlock()
+	if r.Written(number) {
+		return true
+	}
 	if !compacted && r.overfull.Load() {
 		return false
 	}
-	done, err := r.writeBatch(upTo)
+	done, err := r.writeBatch(false)
 	r.check(err)
 	return done
 }
@@ -57,33 +65,57 @@ func (r *Recorder) isOpen() bool {
 	return r.filesRun == r.run && r.run != 0
 }
 
-// everything makes writeBatch write even an empty batch, for the sake of its stamp.
-const everything = math.MaxUint64
-
-// writeBatch is the body of write. It returns false if the run has no snapshot yet.
-func (r *Recorder) writeBatch(upTo uint64) (done bool, err error) {
+// writeBatch is the body of write. It returns false if the run has no snapshot yet. With evenEmpty it
+// writes a batch without entries too, for the sake of its stamp.
+func (r *Recorder) writeBatch(evenEmpty bool) (done bool, err error) {
 	r.mu.Lock()
-	if r.written >= upTo || r.run != r.filesRun {
-		defer r.mu.Unlock()
-		return !r.unopened, nil
-	}
-	batch, recorded := r.batch, r.recorded
-	r.batch = newBatch(r.spare)
-	r.stamp().put(batch[batchStampAt:])
+	r.notePosition()
+	position := r.position
 	r.mu.Unlock()
+	number := r.begun.Add(1)
+	for shard := range r.shards.Unwritten() {
+		r.collect(shard)
+	}
+	batch, ok := r.takeBatch(position, evenEmpty)
+	if !ok {
+		return false, nil
+	}
+	if batch != nil {
+		err = r.appendRecord(batch)
+		if r.spare = batch; cap(batch) > maxIdleBatch {
+			r.spare = nil
+		}
+		if err != nil {
+			return true, err
+		}
+		r.checkSize()
+	}
+	r.finished.Store(number)
+	return true, nil
+}
 
-	err = r.appendRecord(batch)
-	if r.spare = batch; cap(batch) > maxIdleBatch {
-		r.spare = nil
-	}
-	if err != nil {
-		return true, err
-	}
-	r.checkSize()
+// collect moves a shard's entries to the batch, and returns the number of the last collected entry.
+// The caller holds the shard's mutex.
+func (r *Recorder) collect(shard *shards.Shard) (recorded uint64) {
+	entries := shard.TakeEntries()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.written = max(r.written, recorded)
-	return true, nil
+	r.batch = append(r.batch, entries.Bytes...)
+	r.recorded += uint64(entries.Count)
+	return r.recorded
+}
+
+// takeBatch returns the stamped batch, or nil if there is nothing to write. ok is false if the run has
+// no snapshot yet.
+func (r *Recorder) takeBatch(position oplog.Position, evenEmpty bool) (batch []byte, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.run != r.filesRun || r.written == r.recorded && !evenEmpty {
+		return nil, !r.unopened.Load()
+	}
+	batch, r.batch, r.written = r.batch, newBatch(r.spare), r.recorded
+	r.stamp(position).put(batch[batchStampAt:])
+	return batch, true
 }
 
 func (r *Recorder) appendRecord(record []byte) error {
@@ -93,11 +125,10 @@ func (r *Recorder) appendRecord(record []byte) error {
 	return r.files.Sync()
 }
 
-// stamp is later than all recorded decisions, so no restored lease ends early. The caller holds mu.
-func (r *Recorder) stamp() stamp {
-	r.notePosition()
+// stamp is later than all collected decisions, so no restored lease ends early. The caller holds mu.
+func (r *Recorder) stamp(position oplog.Position) stamp {
 	mono, wall := r.env.Clock()
-	return stamp{r.shards.Time(lockcore.Instant(mono)), wall, r.position}
+	return stamp{r.shards.Time(lockcore.Instant(mono)), wall, position}
 }
 
 // noteBounds records the generation bounds under which the journal counts. A wider range is on the
@@ -117,7 +148,7 @@ func (r *Recorder) noteBounds(b bounds) {
 	if !r.isOpen() || b.next <= old.next {
 		return
 	}
-	if _, err := r.writeBatch(everything); r.check(err) && r.check(r.files.Append(r.boundsRecord(r.unsyncedBoot()))) {
+	if _, err := r.writeBatch(true); r.check(err) && r.check(r.files.Append(r.boundsRecord(r.unsyncedBoot()))) {
 		r.check(r.files.Sync())
 	}
 }

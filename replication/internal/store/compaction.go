@@ -17,7 +17,7 @@ func (r *Recorder) Housekeep() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.watchDisk()
-	failed := r.lastErr.Load() != nil && !r.recording.Load() && !r.unopened && r.retryAt <= r.env.Now()
+	failed := r.lastErr.Load() != nil && !r.shards.KeepsEntries() && !r.unopened.Load() && r.retryAt <= r.env.Now()
 	if r.phase == deciding && (failed || r.mode != r.configuredMode()) {
 		r.beginRun()
 	}
@@ -29,7 +29,7 @@ func (r *Recorder) Housekeep() {
 // maintainSoon runs maintain in the background. Even if the disk hangs, at most one goroutine works
 // and one waits. The caller holds mu.
 func (r *Recorder) maintainSoon() {
-	if (r.recording.Load() || r.unopened || r.stale.Load()) && r.maintenanceDue.CompareAndSwap(false, true) {
+	if (r.shards.KeepsEntries() || r.unopened.Load() || r.stale.Load()) && r.maintenanceDue.CompareAndSwap(false, true) {
 		r.env.Go(r.maintain)
 	}
 }
@@ -47,7 +47,7 @@ func (r *Recorder) maintain() {
 
 // checkSize starts a compaction when one is due. The caller holds writeMu.
 func (r *Recorder) checkSize() {
-	items := r.shards.Items()
+	items := r.shards.ItemsAtMost()
 	r.size.Store(r.files.Size() + r.budget.SnapshotBytes())
 	r.overfull.Store(r.files.Appended() > r.budget.SegmentLimit(items))
 	if !r.compacting && r.budget.Due(r.files, items) {
@@ -79,7 +79,7 @@ func (r *Recorder) compact() (ok bool) {
 	r.writeMu.Lock()
 	defer r.writeMu.Unlock()
 	r.mu.Lock()
-	run, mode, unopened, decides := r.run, r.mode, r.unopened, r.phase == deciding
+	run, mode, unopened, decides := r.run, r.mode, r.unopened.Load(), r.phase == deciding
 	r.mu.Unlock()
 	switch {
 	case !decides:
@@ -108,7 +108,7 @@ func (r *Recorder) replaceJournal(run uint64, mode config.JournalMode) {
 	r.filesRun = run
 	r.stale.Store(false)
 	r.mu.Lock()
-	r.unopened = r.unopened && r.run != run
+	r.unopened.Store(r.unopened.Load() && r.run != run)
 	r.mu.Unlock()
 	r.noteSnapshot(snapshot.Size(), items)
 }
@@ -129,7 +129,8 @@ func (r *Recorder) writeNextSnapshot(run uint64) {
 func (r *Recorder) beginSnapshot() *journal.Snapshot {
 	snapshot := r.files.NewSnapshot()
 	r.mu.Lock()
-	h := head{stamp: r.stamp(), entries: r.epochStart}
+	r.notePosition()
+	h := head{stamp: r.stamp(r.position), entries: r.epochStart}
 	r.mu.Unlock()
 	snapshot.Add(h.appendTo(journal.NewRecord(nil)))
 	snapshot.Add(r.boundsRecord(r.unsyncedBoot()))
@@ -137,15 +138,12 @@ func (r *Recorder) beginSnapshot() *journal.Snapshot {
 }
 
 func (r *Recorder) finishSnapshot(snapshot *journal.Snapshot) (items int, err error) {
-	items = AddShards(snapshot, r.shards, r.env, func(int) uint64 {
-		recorded, _ := r.backlog()
-		return recorded
-	})
+	items = AddShards(snapshot, r.shards, r.env, func(shard int) uint64 { return r.collect(r.shards.At(shard)) })
 	return items, snapshot.Finish()
 }
 
 func (r *Recorder) rotate() error {
-	_, err := r.writeBatch(everything)
+	_, err := r.writeBatch(true)
 	if err == nil {
 		err = r.files.Rotate()
 	}
@@ -185,12 +183,18 @@ func (r *Recorder) noteSnapshot(size int64, items int) {
 	}
 }
 
+// typicalRecord is the size of a lock with a short key in a snapshot, in bytes.
+const typicalRecord = 80
+
 // AddShards adds one shard after the other to a snapshot, and returns the number of holders and
 // waiters. mark runs under the shard's mutex, and returns the number of entries that it reflects.
 func AddShards(snapshot *journal.Snapshot, set *shards.Set, e *env.Env, mark func(shard int) uint64) (items int) {
 	var record []byte
 	for i := range shards.Count {
 		set.At(i).With(e.Now(), func(t *lockcore.Table, at lockcore.Instant) {
+			if size := (t.Leases() + t.Waiting()) * typicalRecord; size > cap(record) {
+				record = make([]byte, 0, size+size/8) // Growing by append would leave four times as much garbage.
+			}
 			record = appendShard(journal.NewRecord(record), ShardImage{Shard: i, At: at, Entries: mark(i)}, t)
 			items += t.Leases() + t.Waiting()
 		})

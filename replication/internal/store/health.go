@@ -52,7 +52,7 @@ const snapshotTime = 20 * time.Microsecond
 // watchDisk notices a write that takes longer than the failure timeout. The caller holds mu.
 func (r *Recorder) watchDisk() {
 	limit := r.env.Options().FailureTimeout
-	if r.unopened {
+	if r.unopened.Load() {
 		limit += time.Duration(r.shards.Items()) * snapshotTime
 	}
 	if r.writeMu.watch(r.env.Now(), limit) {

@@ -14,8 +14,8 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
-// Recorder writes the active node's decisions to the journal. Shards add entries to a batch in
-// memory, and the first goroutine that wants to send a reply writes the batch for all.
+// Recorder writes the active node's decisions to the journal. The entries wait in their shards. The
+// first goroutine that wants to send a reply collects them into a batch, and writes it for all.
 //
 // Its methods may be called concurrently. The lock order is maintainMu, compactMu, writeMu, dirMu,
 // a shard, mu.
@@ -28,8 +28,12 @@ type Recorder struct {
 	// log is the replication log. Its position ranks the journal among the copies of a cluster.
 	log *oplog.Log
 
-	// recording reports whether decisions are added to the batch.
-	recording atomic.Bool
+	// unopened reports whether the files still hold an earlier run. Replies wait until they do not.
+	// syncs reports whether the mode is fsync. Both change under mu.
+	unopened, syncs atomic.Bool
+	// begun and finished are the numbers of the last write that began to collect entries, and of the
+	// last one that needs no repetition. They change under writeMu.
+	begun, finished atomic.Uint64
 	// overfull reports whether the next write has to wait for a compaction.
 	overfull atomic.Bool
 	// stale reports whether the disk has a journal that lacks decisions and cannot be voided. No reply
@@ -43,12 +47,10 @@ type Recorder struct {
 	mu    sync.Mutex
 	phase phase
 	// run numbers the journals that this process has begun. Work for an earlier one is dropped.
-	run  uint64
-	mode config.JournalMode
-	// unopened reports whether the files still hold an earlier run. Replies wait until they do not.
-	unopened bool
-	batch    []byte
-	// recorded counts the entries, and written those that need no write any more.
+	run   uint64
+	mode  config.JournalMode
+	batch []byte
+	// recorded counts the collected entries, and written those that have left the batch.
 	recorded, written uint64
 	// epochStart is the number of entries before the current segment.
 	epochStart uint64
@@ -90,20 +92,6 @@ const (
 	closed
 )
 
-// Record adds the effects to the batch. The caller holds the shard's mutex.
-func (r *Recorder) Record(effects []lockcore.Effect) {
-	if !r.recording.Load() {
-		return
-	}
-	r.mu.Lock()
-	if r.recording.Load() { // A failed write may have ended the run meanwhile.
-		var added int
-		r.batch, added = oplog.AppendEffects(r.batch, effects)
-		r.recorded += uint64(added)
-	}
-	r.mu.Unlock()
-}
-
 // Prepare announces the first decisions after the start. The journal of the previous process stays
 // as it is until [Store.Activate].
 func (r *Recorder) Prepare() {
@@ -122,18 +110,23 @@ func (r *Recorder) Begin() {
 	r.maintainSoon()
 }
 
-// beginRun drops the batch, which the new run's snapshot will include. The caller holds mu.
+// beginRun drops the batch. The new run's snapshot will reflect it, and the entries that are still in
+// the shards. The caller holds mu.
 func (r *Recorder) beginRun() {
+	r.shards.MarkUnwritten() // This comes first, so that no reply passes while nothing is recorded.
 	r.endRun()
-	r.mode, r.unopened, r.epochStart = r.configuredMode(), r.files != nil, r.recorded
-	r.recording.Store(r.mode != config.JournalOff)
+	r.mode, r.epochStart = r.configuredMode(), r.recorded
+	r.unopened.Store(r.files != nil)
+	r.syncs.Store(r.mode == config.JournalFsync)
+	r.shards.KeepEntries(r.mode != config.JournalOff)
 }
 
 // endRun stops recording. The caller holds mu.
 func (r *Recorder) endRun() {
-	r.recording.Store(false)
+	r.shards.KeepEntries(false)
 	r.run++
-	r.batch, r.written, r.unopened = newBatch(r.batch), r.recorded, false
+	r.batch, r.written = newBatch(r.batch), r.recorded
+	r.unopened.Store(false)
 }
 
 func (r *Recorder) configuredMode() config.JournalMode {
@@ -150,11 +143,11 @@ func (r *Recorder) Pause() {
 	defer r.mu.Unlock()
 	r.notePosition()
 	r.phase = following
-	r.recording.Store(false)
+	r.shards.KeepEntries(false)
 }
 
-// notePosition never overstates the batch, because a decision reaches the replication log only
-// after Record. The caller holds mu.
+// notePosition does not overstate what is collected after it, because a shard keeps an entry before the
+// replication log gets it. The caller holds mu.
 func (r *Recorder) notePosition() {
 	if r.phase == activating || r.phase == deciding {
 		r.position.Generation, r.position.Index = r.log.End()

@@ -106,11 +106,11 @@ func (s *Sender) Position() oplog.Position {
 func (s *Sender) Base() oplog.Position { return s.base }
 
 // Record implements [shards.Recorder]. Shards call it concurrently.
-func (s *Sender) Record(effects []lockcore.Effect, batched bool) (index uint64, added bool) {
+func (s *Sender) Record(_ []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, added bool) {
 	if !s.recording.Load() {
 		return 0, false
 	}
-	if index, added = s.log.Record(effects); added && !batched {
+	if index, added = s.log.AppendRaw(entries.Bytes), entries.Count > 0; added && !batched {
 		s.notify(peer.Conn.Wake)
 	}
 	return s.indexBase + index, added

@@ -38,21 +38,20 @@ type batch struct {
 	decisions uint64
 }
 
-// Record adds the decisions among the effects to the current round, and returns the round's number. waits
+// Record adds the entries of the effects to the current round, and returns the round's number. waits
 // reports whether the effects include a decision or a reply, which must wait for that round.
-func (b *Batcher) Record(effects []lockcore.Effect) (round uint64, waits bool) {
+func (b *Batcher) Record(effects []lockcore.Effect, entries oplog.Encoded) (round uint64, waits bool) {
+	waits = entries.Count > 0 || slices.ContainsFunc(effects, func(e lockcore.Effect) bool { return e.Conn != nil })
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for part := range slices.Chunk(effects, 1024) {
+	for rest := entries.Bytes; len(rest) > 0; {
 		if len(b.batches[len(b.batches)-1].data) >= cmp.Or(b.MaxBatch, maxBatch) {
 			b.batches = append(b.batches, batch{data: make([]byte, headSize)})
 		}
-		open := &b.batches[len(b.batches)-1]
-		var added int
-		open.data, added = oplog.AppendEffects(open.data, part)
-		open.decisions += uint64(added)
-		b.decisions += uint64(added)
-		waits = waits || added > 0 || slices.ContainsFunc(part, func(e lockcore.Effect) bool { return e.Conn != nil })
+		open, size := &b.batches[len(b.batches)-1], oplog.SkipEntry(rest)
+		open.data, rest = append(open.data, rest[:size]...), rest[size:]
+		open.decisions++
+		b.decisions++
 	}
 	if waits {
 		b.due = true
