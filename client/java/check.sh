@@ -184,10 +184,8 @@ require_entry() {
 }
 
 step_bench() {
-	command -v redis-server >/dev/null || fail 'The benchmark needs redis-server.'
-	need_server
 	maven --quiet -Pbench --projects benchmark --also-make compile dependency:build-classpath \
-		-DincludeScope=runtime -Dmdep.outputFile=target/classpath "$@" >&2
+		-DincludeScope=runtime -Dmdep.outputFile=target/classpath "$@" >&2 </dev/null
 	java -Xms512m -cp "benchmark/target/classes:$(cat benchmark/target/classpath)" \
 		io.github.caddylock.benchmark.Benchmark
 }

@@ -74,7 +74,6 @@ package)
 	"$bin/python" tools/package.py
 	;;
 bench)
-	server
 	environment bench
 	PYTHONPATH=$PWD/src "$bin/python" tools/bench.py
 	;;

@@ -110,7 +110,6 @@ package)
 	;;
 bench)
 	prepare . bench
-	find_server
 	node bench/main.js
 	;;
 *)

@@ -1,12 +1,13 @@
 // Measures one library. Each has its own process, so that they share no heap and no compiled code.
 
-import { setTimeout } from "node:timers/promises";
 import { libraries } from "./libraries.js";
 
-const [name, lock, redis] = process.argv.slice(2);
-const acquire = libraries[name]({ lock, redis });
+const acquire = libraries[process.argv[2]]({
+  lock: process.env.LOCK_ADDR,
+  redis: process.env.REDIS_ADDR,
+});
 
-async function pairsPerSecond({ callers, time }) {
+async function measure({ callers, time }) {
   const start = performance.now();
   let pairs = 0;
   const caller = async (_, i) => {
@@ -17,27 +18,9 @@ async function pairsPerSecond({ callers, time }) {
     } while (performance.now() - start < time);
   };
   await Promise.all(Array.from({ length: callers }, caller));
-  return (1000 * pairs) / (performance.now() - start);
+  return { pairs, seconds: (performance.now() - start) / 1000 };
 }
 
-function heapUsed() {
-  globalThis.gc();
-  return process.memoryUsage().heapUsed;
-}
-
-async function costOfWaiting({ waiters, time }) {
-  await acquire(name);
-  const before = heapUsed();
-  for (let i = 0; i < waiters; i++) void acquire(name);
-  await setTimeout(time / 4);
-  const [start, usage] = [performance.now(), process.cpuUsage()];
-  await setTimeout(time);
-  const { user, system } = process.cpuUsage(usage);
-  const percent = (user + system) / 10 / (performance.now() - start);
-  return { percent, bytes: heapUsed() - before };
-}
-
-process.on("message", async (task) => {
-  process.send(await (task.waiters ? costOfWaiting(task) : pairsPerSecond(task)));
-});
+process.on("message", async (load) => process.send(await measure(load)));
 process.on("disconnect", () => process.exit());
+process.send("ready");

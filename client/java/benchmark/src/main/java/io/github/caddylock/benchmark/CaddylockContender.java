@@ -1,19 +1,13 @@
 package io.github.caddylock.benchmark;
 
 import io.github.caddylock.LockClient;
-import io.github.caddylock.LockOptions;
-import io.github.caddylock.testserver.TestServer;
-import java.io.IOException;
-import java.util.concurrent.CompletableFuture;
 
 /** The caddylock client with its defaults, which include renewal. */
 final class CaddylockContender implements Contender {
-  private final TestServer server;
   private final LockClient client;
 
-  CaddylockContender() throws IOException {
-    server = TestServer.start();
-    client = LockClient.connect(server.address());
+  CaddylockContender(String address) {
+    client = LockClient.connect(address);
   }
 
   @Override
@@ -27,13 +21,7 @@ final class CaddylockContender implements Contender {
   }
 
   @Override
-  public CompletableFuture<?> acquireAsync(String key, int caller) {
-    return client.acquireAsync(key, LockOptions.defaults());
-  }
-
-  @Override
   public void close() {
     client.close();
-    server.close();
   }
 }

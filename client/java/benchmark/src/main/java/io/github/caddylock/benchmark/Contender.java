@@ -1,8 +1,6 @@
 package io.github.caddylock.benchmark;
 
-import java.util.concurrent.CompletableFuture;
-
-/** A client under test, together with its own server. */
+/** A client under test. */
 interface Contender extends AutoCloseable {
   /** One blocking acquire and its release. */
   interface Pair {
@@ -12,9 +10,6 @@ interface Contender extends AutoCloseable {
   String name();
 
   Pair pair(String key);
-
-  /** Starts an acquire without a time limit. Each caller has its own number. */
-  CompletableFuture<?> acquireAsync(String key, int caller);
 
   @Override
   void close();
