@@ -26,8 +26,8 @@ func TestCheckIdleNamesEachKindOfLeak(t *testing.T) {
 		s.Commit(nil, shards.Cause{})
 	}
 	for want, leak := range map[string]func(n *Node){
-		"keys":                          func(n *Node) { n.ledger.Keys.Force() },
-		"waiters":                       func(n *Node) { n.ledger.Waiters.Force() },
+		"keys":                          func(n *Node) { countOne(&n.ledger.Keys) },
+		"waiters":                       func(n *Node) { countOne(&n.ledger.Waiters) },
 		"Keys:1":                        func(n *Node) { n.ledger.Of("").ForceKey(0) },
 		"connections: 1 left":           func(n *Node) { _, _ = n.Open(new(nodetest.ScriptedConn)) },
 		"bytes of connections":          func(n *Node) { n.ledger.Memory.Add(quota.ForConns, 1) },
@@ -45,4 +45,11 @@ func TestCheckIdleNamesEachKindOfLeak(t *testing.T) {
 		n.phase = stopped
 		nodetest.ExpectLeakFound(t, n.CheckIdle, func() { leak(n) }, want)
 	}
+}
+
+// countOne counts something that no table has.
+func countOne(counter *quota.Counter) {
+	var credit quota.Credit
+	counter.Attach(&credit)
+	credit.Force()
 }
