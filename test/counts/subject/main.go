@@ -1,0 +1,86 @@
+// Subject is the program whose work package counts measures. It is also built against the recorded
+// commit, so it may use only the released API.
+//
+//	subject on|fsync|sync|quorum DIRECTORY   runs a node, or all nodes of a cluster
+//	subject client ADDRESS                   runs the Go client
+//
+// It prints the server's address when it is ready. Each line of its input is a number of pairs for
+// the client to make, which a node ignores. It then marks the end of a window, and prints its
+// allocations so far. It exits when its input closes.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"runtime"
+	"syscall"
+
+	"github.com/caddylock/caddylock/client"
+)
+
+func main() {
+	log.SetFlags(0)
+	if err := run(os.Args[1:]); err != nil && !errors.Is(err, io.EOF) {
+		log.Fatal("subject: ", err)
+	}
+}
+
+func run(args []string) error {
+	if len(args) != 2 {
+		return errors.New("write a mode and a directory, or client and an address")
+	}
+	if args[0] == "client" {
+		return runClient(args[1])
+	}
+	addr, err := startNodes(args[0], args[1])
+	if err != nil {
+		return err
+	}
+	return obey(addr, func() error { return nil })
+}
+
+func runClient(addr string) error {
+	runtime.GOMAXPROCS(1) // On more cores, the reader sometimes finds a reply without waiting for it.
+	locks, err := client.New([]string{addr}, client.WithUnavailableAfter(patience))
+	if err != nil {
+		return err
+	}
+	return obey(addr, func() error {
+		lock, err := locks.Acquire(context.Background(), "orders/42")
+		if err != nil {
+			return err
+		}
+		return lock.Release(context.Background())
+	})
+}
+
+// obey answers the lines of the input.
+func obey(addr string, pair func() error) error {
+	fmt.Println(addr)
+	var memory runtime.MemStats
+	for {
+		var pairs int
+		if _, err := fmt.Scanln(&pairs); err != nil {
+			return err
+		}
+		for range pairs {
+			if err := pair(); err != nil {
+				return err
+			}
+		}
+		runtime.ReadMemStats(&memory)
+		mark()
+		syscall.Getppid() // marks the window in the trace of system calls
+		fmt.Println(memory.Mallocs)
+	}
+}
+
+// mark makes Callgrind write a profile. It is empty, because Callgrind can mistake a return to a
+// function for another call of it.
+//
+//go:noinline
+func mark() {}
