@@ -1,10 +1,8 @@
 package client
 
 import (
-	"context"
 	"errors"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,14 +10,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// maxOut is the size of a connection's write buffer, in bytes, above which senders block.
-const maxOut = 1 << 20
-
 // maxGrants is how many delivered grants a connection remembers.
 const maxGrants = 1024
-
-// maxGivenUp limits conn.givenUp. Forgetting an entry only costs a redundant X request.
-const maxGivenUp = 1024
 
 // conn is a pipelined connection to one server. After the hello, three goroutines serve it until it
 // is closed: readLoop, writeLoop and monitor.
@@ -75,6 +67,8 @@ type conn struct {
 	replace     chan struct{} // signalled when the link should open a connection in place of this one
 	closed      chan struct{}
 	lastRead    atomic.Int64 // when bytes last arrived
+	// collecting reports whether a caller has woken writeLoop, which has not taken the batch yet.
+	collecting atomic.Bool
 	// tooOld reports whether the server has shown that it knows neither "who" nor shared locks. An
 	// upgrade ends the connection.
 	tooOld atomic.Bool
@@ -113,159 +107,12 @@ func (cn *conn) start() {
 	}
 }
 
-// send gives up the connections in oldConns, queues the request of cl and makes cl pending. If the
-// write buffer is full, it waits for space or for the end of ctx. The caller must set cl.sent.
-func (cn *conn) send(ctx context.Context, cl *call, oldConns []uint64) error {
-	cl.defersContext = cn.link.client.canDeferContext(ctx, cl.sent)
-	cn.mu.Lock()
-	if err := cn.awaitSpace(ctx); err != nil {
-		cn.mu.Unlock()
-		return err
-	}
-	wake, err := cn.enqueue(cl, oldConns)
-	cn.mu.Unlock()
-	if wake {
-		notify(cn.wakeWriter)
-	}
-	return err
-}
-
-// roundTrip sends cl once and reports whether a reply arrived. Afterwards cl is not pending.
-func (cn *conn) roundTrip(ctx context.Context, cl *call) (answered bool) {
-	if cn.send(ctx, cl, nil) != nil {
-		return false
-	}
-	if _, err := cl.wait(ctx, nil); err != nil {
-		cn.forget(cl)
-		return false
-	}
-	return cl.result.err == nil
-}
-
-// enqueue is the part of send that needs cn.mu. It reports whether to wake writeLoop.
-func (cn *conn) enqueue(cl *call, oldConns []uint64) (wake bool, err error) {
-	if cn.err != nil {
-		return false, cn.err
-	}
-	if cn.noAcquires && cl.req.Op == wire.OpAcquire {
-		return false, ErrClosed
-	}
-	cn.giveUp(oldConns)
-	cn.out = wire.AppendRequest(cn.out, &cl.req)
-	cl.owesWatchEvent = cl.defersContext
-	cn.lastSeq++
-	cl.seq = cn.lastSeq
-	cn.pending[cl.req.Tag] = cl
-	if due := cl.due(); due < cn.nextScan {
-		cn.nextScan = due
-		notify(cn.wakeMonitor)
-	}
-	wake, cn.writing = !cn.writing, true
-	return wake, nil
-}
-
-// post is like send, for a request whose reply is ignored.
-func (cn *conn) post(ctx context.Context, req *wire.Request, oldConns []uint64) error {
-	cn.mu.Lock()
-	defer cn.mu.Unlock()
-	if err := cn.awaitSpace(ctx); err != nil {
-		return err
-	}
-	cn.giveUp(oldConns)
-	cn.appendRequest(req)
-	return cn.err
-}
-
-// appendRequest queues req, even if the write buffer is full. cn.mu must be held.
-func (cn *conn) appendRequest(req *wire.Request) {
-	if cn.err != nil {
-		return
-	}
-	cn.out = wire.AppendRequest(cn.out, req)
-	if !cn.writing {
-		cn.writing = true
-		notify(cn.wakeWriter)
-	}
-}
-
-// awaitSpace blocks while the connection is open and its write buffer is full. cn.mu must be held,
-// and is released during the wait.
-func (cn *conn) awaitSpace(ctx context.Context) error {
-	for len(cn.out) > maxOut && cn.err == nil {
-		if cn.spaceFreed == nil {
-			cn.spaceFreed = make(chan struct{})
-		}
-		freed := cn.spaceFreed
-		cn.mu.Unlock()
-		select {
-		case <-freed:
-			cn.mu.Lock()
-		case <-ctx.Done():
-			cn.mu.Lock()
-			return ctx.Err()
-		}
-	}
-	return nil
-}
-
-// wakeSenders wakes the goroutines in awaitSpace. cn.mu must be held.
-func (cn *conn) wakeSenders() {
-	if cn.spaceFreed != nil {
-		close(cn.spaceFreed)
-		cn.spaceFreed = nil
-	}
-}
-
-// giveUp queues an X request for each of oldConns, so that the server ignores requests that are
-// still in transit on them. cn.mu must be held.
-func (cn *conn) giveUp(oldConns []uint64) {
-	for _, number := range oldConns {
-		if _, done := cn.givenUp[number]; done || number == cn.number {
-			continue
-		}
-		if len(cn.givenUp) >= maxGivenUp {
-			clear(cn.givenUp)
-		}
-		cn.givenUp[number] = struct{}{}
-		cn.out = wire.AppendRequest(cn.out, &wire.Request{Op: wire.OpGiveUp, N: number})
-	}
-}
-
 // notify signals a channel of capacity 1 without blocking.
 func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-// writeLoop writes the queued requests in batches until the connection is closed.
-func (cn *conn) writeLoop() {
-	for {
-		select {
-		case <-cn.wakeWriter:
-		case <-cn.closed:
-			return
-		}
-		// Let other callers queue their requests first, for fewer and larger writes.
-		runtime.Gosched()
-		for lines := cn.swapBuffers(); len(lines) > 0; lines = cn.swapBuffers() {
-			if _, err := cn.sock.Write(lines); err != nil {
-				cn.close(err)
-				return
-			}
-		}
-	}
-}
-
-// swapBuffers returns the queued bytes. They are valid until the next swapBuffers.
-func (cn *conn) swapBuffers() []byte {
-	cn.mu.Lock()
-	defer cn.mu.Unlock()
-	cn.out, cn.spare = cn.spare[:0], cn.out
-	cn.writing = len(cn.spare) > 0
-	cn.wakeSenders()
-	return cn.spare
 }
 
 // forget stops waiting for cl and drains its events. It reports whether cl had already finished.

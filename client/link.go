@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/caddylock/caddylock/client/internal/socket"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
@@ -152,7 +153,7 @@ func (l *link) connect() (*conn, error) {
 		return nil, l.dialError(ctx, err)
 	}
 	stopClose := context.AfterFunc(ctx, func() { raw.Close() })
-	cn, err := l.handshake(ctx, raw)
+	cn, err := l.handshake(ctx, socket.Wrap(raw))
 	if !stopClose() && err == nil {
 		err = context.Cause(ctx)
 	}

@@ -39,7 +39,7 @@ var errLateResult = errors.New("an earlier attempt has finished")
 // pick returns the connection for the next attempt, and waits for one if necessary. It fails if ctx
 // ends, the timeout passes or the client closes.
 func (p *serverPicker) pick(ctx context.Context, c *Client) (*conn, error) {
-	turn := c.lastTurn.Add(1)
+	turn := c.nextTurn()
 	if p.failures == 0 {
 		if cn := c.router.pick(turn, nil); cn != nil {
 			return cn, nil
@@ -63,6 +63,17 @@ func (p *serverPicker) pick(ctx context.Context, c *Client) (*conn, error) {
 			return nil, err
 		}
 	}
+}
+
+// nextTurn returns the turn of an attempt. The connections take turns by batch, not by request,
+// because each batch costs a write here, and a read and a write of the journal at the server. A
+// connection whose write is stuck collects no batch, so it cannot keep the turn.
+func (c *Client) nextTurn() uint64 {
+	turn := c.lastTurn.Load()
+	if cn := c.router.pick(turn, nil); cn != nil && cn.collecting.Load() {
+		return turn
+	}
+	return c.lastTurn.Add(1)
 }
 
 // giveUp counts an operation that found no server, and returns its error.
