@@ -75,7 +75,7 @@ func holderBytes(key []byte, shared bool) int {
 // takeKey charges a new holder to the owner's account and the node's quota. It returns 0 on success,
 // or the limit that was reached. inUse says that the key is free but still in the node's quota.
 func (t *Table) takeKey(owner *Owner, key []byte, limit Limit, inUse bool) Refusal {
-	if limit.Shared() && !t.shareFits(key) {
+	if limit.Shared() && !t.lockFits(key, shareBytes) {
 		t.shortages().NoMemory(true)
 		return TooManyKeys
 	}
@@ -146,12 +146,7 @@ func (t *Table) returnWaiter(owner *Owner) {
 // returnAll returns every key and waiter to the quotas and accounts.
 func (t *Table) returnAll() {
 	t.setCounted(false)
-	for l := range t.locks.all {
-		if l.held() || l.hasWaiters() {
-			t.quota.Return()
-		}
-	}
-	for range t.shares - len(t.groups.m) {
+	for range t.locks.count + t.shares - len(t.groups.m) {
 		t.quota.Return()
 	}
 	if t.limits.Waiters != nil {
@@ -171,8 +166,7 @@ func (t *Table) setCounted(counted bool) {
 	if counted {
 		key, waiter = Account.ForceKey, Account.ForceWaiter
 	}
-	for _, lease := range t.leases.heap {
-		holder := t.locks.at(lease.item)
+	for holder := range t.allHolders {
 		key(t.locks.owner(holder).account(), holderBytes(t.key(holder), holder.isShare()))
 	}
 	for _, q := range t.queues {

@@ -32,7 +32,7 @@ func TestAcquireAndReleaseOfAKnownKeyDoNotAllocate(t *testing.T) {
 
 func TestAcquireAndReleaseOfManyKnownKeysDoNotAllocate(t *testing.T) {
 	table, a, _, _ := withHolder(t)
-	var acquires [idleSlots / 2]*Acquire
+	var acquires [recentKeys / 2]*Acquire
 	for i := range acquires {
 		acquires[i] = a.acquire(string(numbered(i)), 2, time.Hour, 0)
 	}

@@ -195,3 +195,29 @@ func plainTable() *Table {
 	limits.Memory = &fakeMemory{max: 1 << 60}
 	return NewTable(&counter{}, &fakeQuota{max: 1 << 30}, limits)
 }
+
+// BenchmarkPipelinedPairs keeps 512 ever new keys held in 64 tables, as a busy server does.
+func BenchmarkPipelinedPairs(b *testing.B) {
+	var tables [64]*Table
+	for i := range tables {
+		tables[i] = plainTable()
+	}
+	var acquires [512]*Acquire
+	var releases [len(acquires)]Release
+	var chosen [len(acquires)]*Table
+	seed := maphash.MakeSeed()
+	for i := range acquires {
+		acquires[i] = dial("ann", "ann").acquire(string(numbered(i*million)), 1, time.Hour, 0)
+		acquires[i].Owner = acquires[i/64*64].Owner
+	}
+	for now := 0; b.Loop(); now++ {
+		i := now % len(acquires)
+		if chosen[i] != nil {
+			chosen[i].Release(Instant(now), &releases[i])
+		}
+		a := acquires[i]
+		increment(a.Key)
+		chosen[i] = tables[maphash.Bytes(seed, a.Key)%uint64(len(tables))]
+		releases[i].Key, releases[i].Token = a.Key, chosen[i].Acquire(Instant(now), a)[0].Token
+	}
+}

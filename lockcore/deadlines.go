@@ -20,7 +20,7 @@ func earlier(at Instant, seq uint64, otherAt Instant, otherSeq uint64) bool {
 }
 
 // deadlines is a binary min-heap. set and remove take O(log n). Adding the latest deadline, the
-// usual case for leases of equal length, takes O(1).
+// usual case for waits of equal length, takes O(1).
 type deadlines[T any] struct {
 	heap []deadline[T]
 	// moved stores an item's new place in the heap, so that set and remove need no search.

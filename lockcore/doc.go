@@ -49,7 +49,7 @@
 //  3. fifo: no acquire is granted before an earlier waiter that is connected or awaited.
 //  4. no-leak: an acquire has exactly one outcome: granted, timed out, cancelled, refused,
 //     redirected or abandoned. Unless it is granted, nothing stays held or queued for it. The table
-//     keeps only a fixed number of unused keys.
+//     keeps no lock for an unused key.
 //  5. no-stall: a key has no room for its first connected waiter, unless that is behind an awaited
 //     one or the table is due at once.
 package lockcore

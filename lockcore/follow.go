@@ -71,7 +71,7 @@ func (t *Table) FollowRelease(key []byte, token uint64) {
 	l := t.locks.find(key)
 	if holder := t.holderByToken(l, token); holder != nil {
 		t.free(l, holder, byRelease)
-		t.idleIfUnused(l)
+		t.forgetIfUnused(l)
 	}
 }
 
@@ -105,16 +105,12 @@ func (t *Table) FollowLeave(key []byte, owner *Owner, tag uint64) {
 // useKey returns the key's lock and charges the quota for it if it was unused, even past the limit.
 // The caller must give the lock a holder or a waiter.
 func (t *Table) useKey(key []byte) *lock {
-	l := t.locks.find(key)
-	switch {
-	case l == nil:
-		l = t.addLock(key)
-		t.quota.Force()
-	case l.unused():
-		t.idle.remove(l)
-		t.quota.Force()
+	sum := t.locks.sum(key)
+	if l := t.locks.lookUp(key, sum); l != nil {
+		return l
 	}
-	return l
+	t.quota.Force()
+	return t.addLock(key, sum)
 }
 
 // Clear empties the table, for example before it loads a snapshot.

@@ -10,7 +10,7 @@ import (
 const standbyKeys = 4 * perPage
 
 // fillStandby replays many keys of several identities. The keys are evenly split between held, held
-// with waiters, free with waiters, and idle. The leases have less than a second left.
+// with waiters, free with waiters, and released. The leases have less than a second left.
 func fillStandby(t *testing.T, table *testTable) {
 	t.Helper()
 	for i := range standbyKeys {
@@ -82,14 +82,14 @@ func TestStandbyFreesKeyAfterLastWaiter(t *testing.T) {
 	t.Parallel()
 	table, _ := newTestTable(t)
 	owner := &Owner{Client: "ann"}
-	for i := range 3 * idleSlots {
+	for i := range 3 * recentKeys {
 		if err := table.FollowQueue(0, &Waiting{Key: numbered(i), Owner: owner, Tag: 1, Lease: 1}); err != nil {
 			t.Fatal(err)
 		}
 		table.FollowLeave(numbered(i), owner, 1)
 	}
-	if slots := table.locks.size(); slots > idleSlots+1 {
-		t.Errorf("%d slots are in use for %d idle locks", slots, idleSlots)
+	if slots := table.locks.size(); slots > 1 {
+		t.Errorf("%d slots are in use, want at most the last key's", slots)
 	}
 }
 

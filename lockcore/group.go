@@ -27,9 +27,12 @@ func (t *Table) join(l, slot *lock, limit Limit) {
 	s := t.freeShares.get()
 	s.slot, s.token, s.end, s.limit = slot, slot.token, t.leaseEnd(slot), limit
 	s.priority = uint32(maphash.Comparable(t.locks.seed, s.token))
+	if !l.hasGroup() {
+		t.recallPast(l)
+	}
 	t.groups.set(l, t.group(l).with(s))
 	t.shares++
-	l.token, l.place = max(l.token, s.token), inGroup
+	l.token, l.owner = max(l.token, s.token), groupOwner
 	if owner := t.locks.owner(slot); resendable(owner, slot.tag) {
 		t.sharedAcquires.set(idOf(l, owner, slot.tag), slot)
 	}
@@ -51,10 +54,10 @@ func (t *Table) leave(l, slot *lock) {
 	t.shares--
 	t.sharedAcquires.remove(idOf(l, t.locks.owner(slot), slot.tag))
 	t.forgotten = append(t.forgotten, slot)
-	l.last = max(l.last, slot.token)
+	l.setLast(max(l.last(), slot.token))
 	if rest == nil {
 		t.groups.remove(l)
-		l.token, l.place = 0, unplaced
+		l.token, l.owner = 0, 0
 		return
 	}
 	t.groups.set(l, rest)

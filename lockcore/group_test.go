@@ -63,18 +63,6 @@ func TestManyReadersFormAShallowTree(t *testing.T) {
 	}
 }
 
-func TestPagesOfReadersAreNotSparse(t *testing.T) {
-	t.Parallel()
-	table, ann, _, token := withHolder(t)
-	for range 2 * fewPages * perPage {
-		table.Acquire(0, ann.share("doc", 0, Unlimited))
-	}
-	table.Release(0, ann.release("key", token))
-	if table.locks.find([]byte("key")) == nil {
-		t.Error("the released key was not kept idle")
-	}
-}
-
 // behindWriter returns a table in which a reader holds "doc". One connection has queued a writer
 // and a reader, and another one a further reader.
 func behindWriter(t *testing.T) (table *testTable, leaving, staying *testConn) {
@@ -163,7 +151,7 @@ func TestSharesOfOtherKeysExcuseNoGuessAtAWriter(t *testing.T) {
 	sum := table.locks.sum(key)
 	table.pastShares.add(pastShare{key: sum, token: 1})
 	for token := range uint64(2 * maxPastShares) {
-		table.pastShares.add(pastShare{key: sum ^ idleSlots, token: token + 2}) // The same span.
+		table.pastShares.add(pastShare{key: sum ^ spanCount, token: token + 2}) // The same span.
 	}
 	mergeHolder(t, table, 0, remoteHolder(5, Unlimited))
 	if !table.HasHeld(key, 1) {

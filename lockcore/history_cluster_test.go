@@ -32,7 +32,7 @@ func (h *history) widen(keys int) error {
 	return h.compareState(nil, nil)
 }
 
-// runInCluster runs a cluster history. It must end fewer locks than the table keeps idle, because
+// runInCluster runs a cluster history. It must end fewer locks than recentKeys, because
 // the model never forgets a key's last token.
 func (h *history) runInCluster(steps int) error {
 	for range steps {

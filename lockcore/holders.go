@@ -80,10 +80,13 @@ func (t *Table) addHolder(l *lock, owner *Owner, tag, token uint64, limit Limit,
 	holder = l
 	if limit.Shared() {
 		holder = t.newShareSlot(l)
+	} else {
+		t.savePast(l, token)
 	}
 	t.locks.setOwner(holder, owner)
 	holder.token, holder.tag = token, tag
-	t.leases.set(holder.id, unplaced, end, t.nextDeadlineSeq())
+	t.scheduleLease(holder, end)
+	t.holders++
 	if holder != l {
 		t.join(l, holder, limit)
 	}
@@ -99,17 +102,17 @@ const (
 	byEviction
 )
 
-// free removes a holder. The caller must grant the lock again or, if it is unused, make it idle.
+// free removes a holder. The caller must grant the lock again or, if it is unused, forget it.
 func (t *Table) free(l, holder *lock, how ending) {
-	t.leases.remove(holder.place)
+	t.dropLease(holder)
+	t.holders--
 	t.returnKey(holder)
 	t.forgetShortening(holder)
 	if holder == l {
 		if how == byExpiry {
-			t.expired.add(l)
+			t.expired.add(t.locks.sumOf(l), l.token, maxExpired)
 		}
-		l.last = l.token
-		l.setBarrier(l.token)
+		l.setPast(l.past())
 	} else {
 		t.rememberShare(holder, how)
 		t.leave(l, holder)
@@ -117,8 +120,6 @@ func (t *Table) free(l, holder *lock, how ending) {
 	t.locks.clearOwner(holder)
 	holder.token = 0
 }
-
-func (t *Table) leaseEnd(holder *lock) Instant { return t.leases.heap[holder.place].at }
 
 // latestEnd returns when the last lease of a held lock ends.
 func (t *Table) latestEnd(l *lock) Instant {
@@ -129,7 +130,7 @@ func (t *Table) latestEnd(l *lock) Instant {
 }
 
 func (t *Table) setLeaseEnd(holder *lock, end Instant) {
-	t.leases.set(holder.id, holder.place, end, t.nextDeadlineSeq())
+	t.scheduleLease(holder, end)
 	if holder.isShare() {
 		t.renewShare(holder, end)
 	}

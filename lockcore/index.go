@@ -12,9 +12,13 @@ import "hash/maphash"
 // The hash is seeded, so that clients cannot choose colliding keys. No decision depends on it.
 type index struct {
 	seed maphash.Seed
-	// A lock is in its home slot or in the unbroken run of slots after it.
-	slots []slot
-	count int
+	// chunks hold the slots. A lock is in its home slot or in the unbroken run of slots after it.
+	chunks       [][]slot
+	slots, count int
+	// latestID is the lock that was last found or added, and latestSum the hash of its key. So a
+	// request hashes its key only once.
+	latestID  uint32
+	latestSum uint64
 	slab
 }
 
@@ -25,97 +29,158 @@ type slot struct {
 	id uint32
 }
 
-const minIndexSlots = 64
+const (
+	minIndexSlots = 64
+	// perChunk is the most slots in one allocation. A growing index reuses its chunks. Otherwise it
+	// would leave more garbage than it has slots, and the process would keep that memory.
+	perChunk = 512
+)
 
-func newIndex() *index {
-	return &index{seed: maphash.MakeSeed(), slots: make([]slot, minIndexSlots), slab: newSlab()}
+func newIndex() index {
+	x := index{seed: maphash.MakeSeed(), slab: newSlab()}
+	x.resize(minIndexSlots)
+	return x
 }
 
+func (x *index) slot(i int) *slot { return &x.chunks[uint(i)/perChunk][uint(i)%perChunk] } //nolint:gosec // not negative
+
 // find returns the lock of the key, or nil.
-func (x *index) find(key []byte) *lock {
-	hash := x.hash(key)
-	for i := x.home(hash); x.slots[i].id != 0; i = x.after(i) {
-		if x.slots[i].hash == hash {
-			if l := x.at(x.slots[i].id); string(x.key(l)) == string(key) {
+func (x *index) find(key []byte) *lock { return x.lookUp(key, x.sum(key)) }
+
+// lookUp is like find for a caller that has the key's hash.
+func (x *index) lookUp(key []byte, sum uint64) *lock {
+	for i := x.home(hashOf(sum)); ; i = x.after(i) {
+		s := x.slot(i)
+		if s.id == 0 {
+			return nil
+		}
+		if s.hash == hashOf(sum) {
+			if l := x.at(s.id); string(x.key(l)) == string(key) {
+				x.latestID, x.latestSum = s.id, sum
 				return l
 			}
 		}
 	}
-	return nil
 }
 
-// add creates the lock for a key that is not in the index.
-func (x *index) add(key []byte) *lock {
-	if (x.count+1)*8 > len(x.slots)*7 {
-		x.resize(len(x.slots) + len(x.slots)/2)
+// add creates the lock for a key that is not in the index. sum is the key's hash.
+func (x *index) add(key []byte, sum uint64) *lock {
+	if (x.count+1)*8 > x.slots*7 {
+		x.resize(x.slots + x.slots/2)
 	}
 	l := x.alloc(key)
-	x.put(slot{x.hash(key), l.id})
+	i := x.home(hashOf(sum))
+	for x.slot(i).id != 0 {
+		i = x.after(i)
+	}
+	*x.slot(i) = slot{hashOf(sum), l.id}
 	x.count++
+	x.latestID, x.latestSum = l.id, sum
 	return l
 }
 
 // remove deletes a lock and shifts later slots of the run back to close the gap. The lock stays
 // readable until the slab frees it.
 func (x *index) remove(l *lock) {
-	gap := x.home(x.hash(x.key(l)))
-	for x.slots[gap].id != l.id {
+	gap := x.home(hashOf(x.sumOf(l)))
+	for x.slot(gap).id != l.id {
 		gap = x.after(gap)
 	}
-	for i := x.after(gap); x.slots[i].id != 0; i = x.after(i) {
-		if home := x.home(x.slots[i].hash); x.distance(home, i) >= x.distance(gap, i) {
-			x.slots[gap] = x.slots[i]
+	for i := x.after(gap); x.slot(i).id != 0; i = x.after(i) {
+		if s := x.slot(i); x.distance(x.home(s.hash), i) >= x.distance(gap, i) {
+			*x.slot(gap) = *s
 			gap = i
 		}
 	}
-	x.slots[gap] = slot{}
+	*x.slot(gap) = slot{}
 	x.count--
-	if len(x.slots) > minIndexSlots && x.count*8 < len(x.slots)*3 {
-		x.resize(max(minIndexSlots, len(x.slots)-len(x.slots)/3))
+	if x.slots > minIndexSlots && x.count*8 < x.slots*3 {
+		x.resize(max(minIndexSlots, x.slots-x.slots/3))
 	}
-}
-
-// put fills the first free slot of the run.
-func (x *index) put(s slot) {
-	i := x.home(s.hash)
-	for x.slots[i].id != 0 {
-		i = x.after(i)
-	}
-	x.slots[i] = s
 }
 
 // resize rebuilds the index with the given number of slots. Its amortised cost per change is O(1).
+//
+// The slots are nearly in the order of their hashes, before and after. So it fills the new chunks one
+// after the other, and each old chunk that it has read can serve as a later one.
 func (x *index) resize(slots int) {
-	old := x.slots
-	x.slots = make([]slot, slots)
-	for _, s := range old {
-		if s.id != 0 {
-			x.put(s)
+	old, spare := x.chunks, spareChunks{size: min(slots, perChunk)}
+	x.chunks, x.slots = make([][]slot, (slots+perChunk-1)/perChunk), slots
+	for _, chunk := range old {
+		for _, s := range chunk {
+			if s.id != 0 {
+				x.move(s, &spare)
+			}
 		}
+		spare.add(chunk)
+	}
+	for i := range x.chunks {
+		spare.provide(&x.chunks[i])
 	}
 }
 
-// all iterates over the locks in no particular order.
-func (x *index) all(yield func(*lock) bool) {
-	for _, s := range x.slots {
-		if s.id != 0 && !yield(x.at(s.id)) {
+// move fills the first free slot of the run, in an index that still lacks some chunks.
+func (x *index) move(s slot, spare *spareChunks) {
+	for i := x.home(s.hash); ; i = x.after(i) {
+		if spare.provide(&x.chunks[i/perChunk]); x.slot(i).id == 0 {
+			*x.slot(i) = s
 			return
 		}
 	}
 }
 
-func (x *index) setPlace(id uint32, place int32) { x.at(id).place = place }
+// spareChunks are empty chunks with size slots.
+type spareChunks struct {
+	size int
+	list [][]slot
+}
 
-func (x *index) hash(key []byte) uint32 { return uint32(x.sum(key)) }
+func (s *spareChunks) add(chunk []slot) {
+	if len(chunk) == s.size {
+		clear(chunk)
+		s.list = append(s.list, chunk)
+	}
+}
+
+// provide sets the chunk if it is nil.
+func (s *spareChunks) provide(chunk *[]slot) {
+	switch last := len(s.list) - 1; {
+	case *chunk != nil:
+	case last < 0:
+		*chunk = make([]slot, s.size)
+	default:
+		*chunk, s.list = s.list[last], s.list[:last]
+	}
+}
+
+// all iterates over the locks in no particular order.
+func (x *index) all(yield func(*lock) bool) {
+	for i := range x.slots {
+		if id := x.slot(i).id; id != 0 && !yield(x.at(id)) {
+			return
+		}
+	}
+}
 
 // sum is a 64-bit hash, for which collisions are negligible.
 func (x *index) sum(key []byte) uint64 { return maphash.Bytes(x.seed, key) }
 
+// sumOf returns the hash of the key of a lock in the index.
+func (x *index) sumOf(l *lock) uint64 {
+	if l.id == x.latestID {
+		return x.latestSum
+	}
+	return x.sum(x.key(l))
+}
+
+// hashOf returns the part of a sum that a slot keeps.
+func hashOf(sum uint64) uint32 { return uint32(sum) } //nolint:gosec // truncates on purpose
+
 // home scales a hash to a slot. The number of slots need not be a power of two.
-func (x *index) home(hash uint32) int { return int(uint64(hash) * uint64(len(x.slots)) >> 32) }
+func (x *index) home(hash uint32) int { return int(uint64(hash) * uint64(x.slots) >> 32) } //nolint:gosec // below slots
 
 func (x *index) after(i int) int {
-	if i++; i < len(x.slots) {
+	if i++; i < x.slots {
 		return i
 	}
 	return 0
@@ -124,17 +189,7 @@ func (x *index) after(i int) int {
 // distance returns the number of steps from one slot to another, with wraparound.
 func (x *index) distance(from, to int) int {
 	if to < from {
-		to += len(x.slots)
+		to += x.slots
 	}
 	return to - from
-}
-
-// fewPages is the page count up to which freeing pages early is not worthwhile. It is twice the
-// space for the idle locks.
-const fewPages = 2 * idleSlots / perPage
-
-// sparse reports whether there are many more pages than the locks and shared holders need.
-func (x *index) sparse(shares int) bool {
-	pages := x.pageCount()
-	return pages > fewPages && x.count+shares < pages*perPage/8
 }

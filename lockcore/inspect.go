@@ -26,7 +26,7 @@ type Seen struct {
 func (t *Table) Held() int { return t.Leases() - t.shares + len(t.groups.m) }
 
 // Leases returns how many holders all keys have together.
-func (t *Table) Leases() int { return len(t.leases.heap) }
+func (t *Table) Leases() int { return t.holders }
 
 // Waiting returns how many acquires wait.
 func (t *Table) Waiting() int { return t.waiters }
@@ -76,7 +76,7 @@ func (t *Table) WaiterAhead(now Instant, key []byte, limit Limit) (ahead Waiting
 // has no holder or waiter. The results are valid until the table changes.
 func (t *Table) Look(now Instant, key []byte, limit int) (seen Seen, queue []Waiting, ok bool) {
 	l := t.locks.find(key)
-	if l == nil || l.unused() {
+	if l == nil {
 		return Seen{}, nil, false
 	}
 	if l.hasWaiters() && limit > 0 {
@@ -105,7 +105,7 @@ type Place uint64
 const End Place = 1 << 32
 
 // PlaceOf returns the place of a key, whether or not it is in the table. Keys can share a place.
-func (t *Table) PlaceOf(key []byte) Place { return Place(t.locks.hash(key)) }
+func (t *Table) PlaceOf(key []byte) Place { return Place(hashOf(t.locks.sum(key))) }
 
 // scanBudget is roughly how many index slots, or disconnected waiters, one call visits.
 const scanBudget = 512
@@ -115,10 +115,7 @@ const scanBudget = 512
 // table throughout. Keys are ordered by place, then by their bytes. The values passed to visit are
 // valid until the table changes.
 func (t *Table) Scan(now Instant, from Place, wants func(key []byte, held, waited bool) bool, visit func(*Seen)) (next Place) {
-	found, next := t.locks.scan(from, func(l *lock) bool {
-		held, waited := l.held(), l.hasWaiters()
-		return (held || waited) && wants(t.key(l), held, waited)
-	})
+	found, next := t.locks.scan(from, func(l *lock) bool { return wants(t.key(l), l.held(), l.hasWaiters()) })
 	left := scanBudget
 	for i, l := range found {
 		if left <= 0 {
@@ -137,11 +134,7 @@ func (t *Table) Scan(now Instant, from Place, wants func(key []byte, held, waite
 // them.
 func (t *Table) ScanKeys(from Place, visit func(key []byte, held bool, waiters int)) (next Place) {
 	_, next = t.locks.scan(from, func(l *lock) bool {
-		if l.hasWaiters() {
-			visit(t.key(l), l.held(), t.queue(l).size())
-		} else if l.held() {
-			visit(t.key(l), true, 0)
-		}
+		visit(t.key(l), l.held(), t.waitersFor(l))
 		return false
 	})
 	return next
@@ -163,14 +156,14 @@ func (x *index) scan(first Place, wants func(l *lock) bool) (found []*lock, next
 		hash uint32
 		lock *lock
 	}
-	next = min(End, first+max(1, Place(uint64(End)*scanBudget/uint64(len(x.slots)))))
+	next = min(End, first+max(1, Place(uint64(End)*scanBudget/uint64(x.slots))))
 	if first >= End {
 		return nil, End
 	}
 	home, last := x.home(uint32(first)), x.home(uint32(next-1))
 	var entries []entry
-	for i, n := home, 0; n < len(x.slots) && (n <= last-home || x.slots[i].id != 0); i, n = x.after(i), n+1 {
-		s := x.slots[i]
+	for i, n := home, 0; n < x.slots && (n <= last-home || x.slot(i).id != 0); i, n = x.after(i), n+1 {
+		s := x.slot(i)
 		if hash := Place(s.hash); s.id == 0 || hash < first || hash >= next {
 			continue
 		}
@@ -213,15 +206,19 @@ const pagesPerBatch = 16
 func (t *Table) HeldBy(from int, wants func(*Owner) bool, visit func(key []byte)) (next int) {
 	s := &t.locks.slab
 	for next = from; next < min(from+pagesPerBatch, len(s.pages)); next++ {
+		p := s.pages[next]
+		if p == nil {
+			continue
+		}
 		var wanted [perPage]bool
-		for i, owner := range s.refs[next].owners {
+		for i, owner := range p.owners {
 			wanted[i] = owner != nil && wants(owner)
 		}
 		if !slices.Contains(wanted[:], true) {
 			continue
 		}
-		for i := range perPage {
-			if l := &s.pages[next].locks[i]; l.exclusive() && wanted[l.owner] { // That includes the slots of shared holders.
+		for at := range p.leased.all {
+			if l := &p.locks[at]; wanted[l.owner] {
 				visit(s.key(l))
 			}
 		}

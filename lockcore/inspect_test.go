@@ -28,7 +28,7 @@ func TestScanVisitsEveryKeyOnce(t *testing.T) {
 			want = append(want, key)
 			table.Acquire(0, ann.acquire(key, uint64(i+1), time.Hour, 0))
 		}
-		table.Release(0, ann.release("key 0", 1)) // A scan skips idle keys.
+		table.Release(0, ann.release("key 0", 1)) // A scan skips released keys.
 		if count > 0 {
 			want = want[1:]
 		}
@@ -303,11 +303,11 @@ func TestScanIncludesKeysAtBatchEdges(t *testing.T) {
 	x.resize(parts * scanBudget)
 	for part := range Place(parts) {
 		for i, hash := range []Place{part * width, (part+1)*width - 2, (part+1)*width - 1} {
-			x.put(slot{uint32(hash), x.alloc(fmt.Append(nil, part, i)).id})
+			x.move(slot{uint32(hash), x.alloc(fmt.Append(nil, part, i)).id}, new(spareChunks))
 		}
 	}
 	// Only a scan that reads far beyond its part finds this misplaced slot.
-	x.slots[3*scanBudget-10] = slot{uint32(width), x.alloc([]byte("misplaced")).id}
+	*x.slot(3*scanBudget - 10) = slot{uint32(width), x.alloc([]byte("misplaced")).id}
 	for part := range Place(parts) {
 		found, next := x.scan(part*width, func(*lock) bool { return true })
 		if len(found) != 3 || next != (part+1)*width {
@@ -336,7 +336,7 @@ func TestLookWithoutDisconnectedWaiters(t *testing.T) {
 func TestFullScanReadsFirstSlotOnce(t *testing.T) {
 	t.Parallel()
 	x := newIndex()
-	x.put(slot{0, x.alloc([]byte("first")).id})
+	x.move(slot{0, x.alloc([]byte("first")).id}, new(spareChunks))
 	if found, next := x.scan(0, func(*lock) bool { return true }); len(found) != 1 || next != End {
 		t.Errorf("got %d keys and next = %d, want 1 and End", len(found), next)
 	}

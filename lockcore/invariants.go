@@ -18,13 +18,14 @@ func (t *Table) Check() error {
 	for holder := range t.shortened.m {
 		c.assert(holder.held(), "no-leak: a lock that has ended is noted as shortened")
 	}
-	c.heaps()
 	c.sharedTotals()
 	for _, p := range t.locks.pages {
 		if p != nil {
 			c.owners(p)
+			c.leases(p)
 		}
 	}
+	c.heaps()
 	kept := t.locks.size() - c.shares
 	c.assert(kept == t.locks.count+len(t.forgotten), "no-leak: %d locks in pages, %d known and %d just forgotten",
 		kept, t.locks.count, len(t.forgotten))
@@ -42,6 +43,7 @@ type checker struct {
 	err error
 	// Totals to compare with the table's own counters.
 	held, contended            int // locks
+	leasedPages                int
 	waiting, timed, resendable int // waiters
 	byWaiter, byConn           int // reply targets
 
@@ -61,17 +63,14 @@ func (c *checker) lock(key string, l *lock) {
 	} else if l.held() {
 		c.holder(key, l)
 	}
-	switch {
-	case l.hasWaiters():
+	if l.hasWaiters() {
 		c.queue(key, l)
-	case !l.held():
-		c.assert(c.t.idle.slots[l.place] == l, "no-leak: %q is neither held, waited for, nor idle", key)
 	}
+	c.assert(!l.unused(), "no-leak: %q is neither held nor waited for", key)
 }
 
 func (c *checker) holder(key string, l *lock) {
 	c.held++
-	c.assert(c.t.leases.heap[l.place].item == l.id, "one-holder: lease of %q misplaced", key)
 	c.assert(c.t.locks.owner(l) != nil && l.lease > 0, "one-holder: %q has no owner or lease", key)
 }
 
@@ -171,14 +170,14 @@ func (s *slab) size() (locks int) {
 
 // recountBytes computes slab.bytes from scratch.
 func (s *slab) recountBytes() (bytes int) {
-	for i, p := range s.pages {
+	for _, p := range s.pages {
 		if p == nil {
 			continue
 		}
-		bytes += pageBytes + s.refs[i].bytes()
-		if long := s.refs[i].long; long != nil {
-			for _, key := range long {
-				bytes += cap(key)
+		bytes += p.bytes()
+		for at := range p.taken.all {
+			if l := &p.locks[at]; l.size > maxInlineKey {
+				bytes += cap(s.longKey(l))
 			}
 		}
 	}
@@ -193,12 +192,33 @@ func (c *checker) owners(p *page) {
 		}
 	}
 	c.assert(p.owned == holds, "no-leak: a page miscounts the locks of its owners")
-	for i, owner := range c.t.locks.refs[p.number].owners {
+	for i, owner := range p.owners {
 		c.assert((owner == nil) == (holds[i] == 0), "no-leak: a page keeps an owner of no lock")
 	}
 }
 
+func (c *checker) leases(p *page) {
+	var holders slotSet
+	for at := range p.taken.all {
+		if p.locks[at].exclusive() {
+			holders.add(at)
+		}
+	}
+	c.assert(p.leased == holders, "one-holder: the leases of a page are not those of its holders")
+	if holders == (slotSet{}) {
+		return
+	}
+	c.leasedPages++
+	first := deadline[*page]{p.ends[p.earliest], c.t.seqOf(&p.locks[p.earliest]), p}
+	scheduled := p.leasePlace != unplaced && c.t.leases.heap[p.leasePlace].at == first.at && c.t.leases.heap[p.leasePlace].item == p
+	c.assert(scheduled && p.locks[p.earliest].exclusive(), "one-holder: the earliest lease of a page is misplaced")
+	for at := range holders.all {
+		c.assert(!earlier(p.ends[at], c.t.seqOf(&p.locks[at]), first.at, first.seq), "no-leak: a lease will not end when it should")
+	}
+}
+
 func (c *checker) heaps() {
-	c.assert(len(c.t.leases.heap) == c.held, "one-holder: %d leases, %d held", len(c.t.leases.heap), c.held)
+	c.assert(c.t.holders == c.held, "one-holder: %d leases, %d held", c.t.holders, c.held)
+	c.assert(len(c.t.leases.heap) == c.leasedPages, "one-holder: %d pages scheduled, %d have leases", len(c.t.leases.heap), c.leasedPages)
 	c.assert(len(c.t.waits.heap) == c.timed, "no-leak: %d wait deadlines, want %d", len(c.t.waits.heap), c.timed)
 }

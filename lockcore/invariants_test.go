@@ -9,8 +9,8 @@ import (
 type specimen struct {
 	*Table
 	// held has the queue q. free has one disconnected waiter.
-	held, free, unused *lock
-	q                  *queue
+	held, free *lock
+	q          *queue
 	// These wait in q.
 	first, last, reconnected, disconnected *waiter
 }
@@ -18,7 +18,7 @@ type specimen struct {
 func newSpecimen(t *testing.T) *specimen {
 	s := &specimen{Table: plainTable()}
 	ann, bob := dial("ann", "ann"), dial("bob", "bob")
-	for _, key := range []string{"held", "free", "unused"} {
+	for _, key := range []string{"held", "free"} {
 		s.Acquire(0, ann.acquire(key, 1, 10, 0))
 	}
 	for _, a := range []*Acquire{bob.acquire("free", 1, 10, 10), bob.acquire("held", 1, 10, 10), bob.acquire("held", 2, 10, 10)} {
@@ -26,12 +26,11 @@ func newSpecimen(t *testing.T) *specimen {
 	}
 	s.Disconnect(0, bob)
 	s.Cancel(0, ann.cancel("free", 1))
-	s.Cancel(0, ann.cancel("unused", 1))
 	for tag := range uint64(3) {
 		s.Acquire(0, bob.acquire("held", tag+2, 10, 10))
 	}
 	check(t, s)
-	s.held, s.free, s.unused = s.locks.find([]byte("held")), s.locks.find([]byte("free")), s.locks.find([]byte("unused"))
+	s.held, s.free = s.locks.find([]byte("held")), s.locks.find([]byte("free"))
 	s.q = s.queue(s.held)
 	s.first, s.last, s.reconnected, s.disconnected = s.q.first, s.q.last, s.q.reconnected.first().item, s.q.firstSkipped
 	return s
@@ -58,9 +57,12 @@ var damages = []struct {
 	{"locks listed as waited for", func(s *specimen) { s.queues = append(s.queues, s.q) }},
 	{"reply targets by waiter", func(s *specimen) { clear(s.targets.m) }},
 	{"is not found", func(s *specimen) { s.held.inline[0]++ }},
-	{"misplaced", func(s *specimen) { s.leases.heap[0].item++ }},
+	{"misplaced", func(s *specimen) { s.leases.heap[0].at++ }},
+	{"not those of its holders", func(s *specimen) { s.locks.pages[1].leased.add(s.free.slot()) }},
+	{"a lease will not end", func(s *specimen) { s.Acquire(0, anonymous().acquire("k", 0, 20, 0)); s.locks.pages[1].ends[2] = 1 }},
+	{"2 leases, 1 held", func(s *specimen) { s.holders++ }},
 	{"no owner or lease", func(s *specimen) { s.held.lease = 0 }},
-	{"nor idle", func(s *specimen) { s.unused.place++ }},
+	{"neither held nor waited for", func(s *specimen) { s.addLock(nil, s.locks.sum(nil)) }},
 	{"is not listed as waited for", func(s *specimen) { s.q.lock = s.free }},
 	{"empty queue", func(s *specimen) { *s.q = queue{lock: s.held} }},
 	{"no-stall", func(s *specimen) { s.held.token = 0 }},
@@ -78,8 +80,8 @@ var damages = []struct {
 	{"belongs to another waiter", func(s *specimen) { s.first.targets.waiter = s.last }},
 	{"mislinked", func(s *specimen) { s.first.targets.prevOfConn = nil }},
 	{"miscounts the locks", func(s *specimen) { s.locks.pages[1].owned[0]++ }},
-	{"owner of no lock", func(s *specimen) { s.locks.refs[1].owners = append(s.locks.refs[1].owners, &Owner{}) }},
-	{"2 leases, 1 held", func(s *specimen) { s.leases.heap = append(s.leases.heap, s.leases.heap[0]) }},
+	{"owner of no lock", func(s *specimen) { s.locks.pages[1].owners = append(s.locks.pages[1].owners, &Owner{}) }},
+	{"2 pages scheduled", func(s *specimen) { s.leases.heap = append(s.leases.heap, s.leases.heap[0]) }},
 	{"greatest token", func(s *specimen) { l, _ := s.readers(); l.token-- }},
 	{"one tolerates 1", func(s *specimen) { _, g := s.readers(); g.limit = 1 }},
 	{"differs from its slot", func(s *specimen) { _, g := s.readers(); g.slot.token++ }},

@@ -36,14 +36,14 @@ func (b *nodeCounters) attach(limits Limits) Limits {
 }
 
 // checkEmpty verifies that a table without holders and waiters has given everything back.
-// Only idle locks and their memory may remain.
+// Only the memory of an empty page may remain.
 func (b *nodeCounters) checkEmpty(t *Table) error {
 	left := map[string]int{
 		"keys in the quota": b.quota.used, "waiters in the quota": b.waiters.used,
 		"leases": t.Leases(), "waiters": t.Waiting(), "deadlines of waiters": len(t.waits.heap),
 		"shared acquires": t.Shared(), "groups": len(t.groups.m),
 		"queues": len(t.queues), "indexed acquires": len(t.acquires.m), "connections": len(t.targets.m),
-		"slots beyond the idle ones":       max(0, t.locks.size()-idleSlots),
+		"slots":                            t.locks.size() - len(t.forgotten),
 		"bytes of waiters beyond one step": max(0, b.memory.waiters-memoryStep),
 	}
 	for what, count := range left {
@@ -78,7 +78,8 @@ func (b *nodeCounters) endAndCheck(t *Table) error {
 	t.Demote(end)
 	t.Promote(end) // Every waiter is now disconnected, with its grace period over.
 	for t.Leases() > 0 {
-		l := t.locks.at(t.leases.heap[t.Leases()-1].item)
+		p := t.leases.first().item
+		l := &p.locks[p.earliest]
 		before := t.Leases()
 		if t.Release(end, &Release{Token: l.token, Key: t.key(l)}); t.Leases() >= before {
 			return fmt.Errorf("no-leak: %d keys cannot be released", before)

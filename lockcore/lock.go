@@ -5,26 +5,25 @@ import "time"
 // maxInlineKey is the length of the longest key that is stored inside its lock.
 const maxInlineKey = 26
 
-// lock is the state of one key. There may be millions, so it is small and has no pointers for the
-// garbage collector to scan. The table looks up its key, owner and queue. It has four states:
+// lock is the state of one key in use. There may be millions, so it is small and has no pointers for
+// the garbage collector to scan. The table looks up its key, owner, queue and the end of its lease. It
+// has three states:
 //
-//	held    token != 0, and the lease's end is in Table.leases
-//	shared  token is the greatest in its group, and place == inGroup
+//	held    token != 0, and it has a lease
+//	shared  token is the greatest in its group, and owner == groupOwner
 //	free    token == 0, and its waiters are disconnected or in Table.unblocked
-//	idle    token == 0, no waiters, and it is in the idleRing
 //
 // The slot of a shared holder is like a held lock, but has queue == inGroup and is not in the index.
 type lock struct {
 	token uint64
-	// last is the greatest token of the former holders. See Table.pastOf.
-	last uint64
-	// tag is the tag of the acquire that holds the key. In the other states it stores the barrier.
-	tag uint64
-	// lease is the full length, as granted or last renewed.
-	lease   time.Duration
+	// tag is the tag of the acquire that holds the key, and granted the time of its grant. In the other
+	// states they store the key's past.
+	tag     uint64
 	granted Instant
-	// place is the index in Table.leases while held, and in the idleRing while idle.
-	place int32
+	// lease is the full length, as granted or last renewed.
+	lease time.Duration
+	// seq orders leases that end at the same instant. See Table.seqOf.
+	seq uint32
 	// queue is the index in Table.queues, or unplaced if there are no waiters.
 	queue int32
 	// id is the lock's address in the slab.
@@ -36,6 +35,9 @@ type lock struct {
 	inline [maxInlineKey]byte
 }
 
+// slot returns the lock's index in its page.
+func (l *lock) slot() uint8 { return uint8(l.id % perPage) }
+
 func (l *lock) held() bool { return l.token != 0 }
 
 // hasWaiters reports whether the key has any waiter, connected or not.
@@ -43,23 +45,39 @@ func (l *lock) hasWaiters() bool { return l.queue != unplaced }
 
 func (l *lock) unused() bool { return !l.held() && !l.hasWaiters() }
 
-// inGroup marks a shared lock and the slots of its holders, because lock has no room for flags.
-const inGroup int32 = -2
+// groupOwner marks a shared lock, and inGroup the slots of its holders, because lock has no room for
+// flags.
+const (
+	groupOwner uint8 = perPage
+	inGroup    int32 = -2
+)
 
-func (l *lock) hasGroup() bool  { return l.place == inGroup }
+func (l *lock) hasGroup() bool  { return l.owner == groupOwner }
 func (l *lock) exclusive() bool { return l.held() && !l.hasGroup() }
 func (l *lock) isShare() bool   { return l.queue == inGroup }
 
-// barrier returns the greatest token that held the key exclusively or lost a merge. A merge accepts
-// only greater ones.
-func (l *lock) barrier() uint64 {
+// last returns the greatest token of the former holders, or 0 while the lock has an exclusive holder.
+func (l *lock) last() uint64 {
 	if l.exclusive() {
-		return l.token
+		return 0
 	}
-	return l.tag
+	return uint64(l.granted) //nolint:gosec // see setPast
 }
 
-// setBarrier overwrites the tag, so the lock must not keep an exclusive holder.
+func (l *lock) past() keyPast {
+	if l.exclusive() {
+		return keyPast{l.token, l.token}
+	}
+	return keyPast{max(l.last(), l.token), l.tag}
+}
+
+// setPast, setLast and setBarrier overwrite a holder's fields, so the lock must not keep an exclusive one.
+func (l *lock) setPast(p keyPast) {
+	l.setLast(p.last)
+	l.setBarrier(p.barrier)
+}
+
+func (l *lock) setLast(token uint64)    { l.granted = Instant(token) } //nolint:gosec // only stored
 func (l *lock) setBarrier(token uint64) { l.tag = token }
 
 // authorize returns the holder that a client may release or renew, or the reason why it may not. l
@@ -107,9 +125,9 @@ func (t *Table) waitersInLine(l *lock) int {
 	return t.queue(l).inLine()
 }
 
-// acquireNew grants a key that is not in the table.
-func (t *Table) acquireNew(now Instant, a *Acquire) {
-	if !t.lockFits(a.Key) {
+// acquireNew grants a key that is not in the table. sum is its hash.
+func (t *Table) acquireNew(now Instant, a *Acquire, sum uint64) {
+	if !t.lockFits(a.Key, 0) {
 		t.shortages().NoMemory(true)
 		t.emit(refuse(a, TooManyKeys))
 		return
@@ -118,17 +136,14 @@ func (t *Table) acquireNew(now Instant, a *Acquire) {
 		t.emit(refuse(a, reason))
 		return
 	}
-	t.grantTo(now, t.addLock(a.Key), a)
+	t.grantTo(now, t.addLock(a.Key, sum), a)
 }
 
 // acquireNow grants a key that has room and no waiter in line.
 func (t *Table) acquireNow(now Instant, l *lock, a *Acquire) {
-	if reason := t.takeKey(a.Owner, a.Key, a.Limit, !l.held() && l.hasWaiters()); reason != 0 {
+	if reason := t.takeKey(a.Owner, a.Key, a.Limit, !l.held()); reason != 0 {
 		t.emit(refuse(a, reason))
 		return
-	}
-	if l.unused() {
-		t.idle.remove(l)
 	}
 	t.grantTo(now, l, a)
 }
@@ -215,19 +230,37 @@ func (t *Table) release(now Instant, l, holder *lock, conn Conn, tag uint64, by 
 	t.grantNext(now, l)
 }
 
-// grantNext grants a lock to its waiters, or makes it idle. It runs in the call that removed a
+// grantNext grants a lock to its waiters, or forgets it. It runs in the call that removed a
 // holder, so no other request can come between.
 func (t *Table) grantNext(now Instant, l *lock) {
 	if l.unused() {
-		t.makeIdle(l)
+		t.forget(l)
 	} else {
 		t.grantWaiters(now, l)
 	}
 }
 
-func (t *Table) addLock(key []byte) *lock {
-	l := t.locks.add(key)
-	l.place, l.queue = unplaced, unplaced
+func (t *Table) addLock(key []byte, sum uint64) *lock {
+	l := t.locks.add(key, sum)
+	l.queue = unplaced
 	t.reportMemory()
 	return l
+}
+
+func (t *Table) forgetIfUnused(l *lock) {
+	if l.unused() {
+		t.forget(l)
+	}
+}
+
+// forget removes an unused lock, and keeps only its past. Effects may still point at its key, so its
+// slot is freed only by the next call.
+//
+// Keeping the lock for the key's next acquire would be slower. This way the same few slots serve any
+// number of keys, and stay in the CPU cache.
+func (t *Table) forget(l *lock) {
+	t.quota.Return()
+	t.pasts.add(t.locks.sumOf(l), l.past())
+	t.locks.remove(l)
+	t.forgotten = append(t.forgotten, l)
 }

@@ -13,12 +13,13 @@ type Memory interface {
 }
 
 // Estimated sizes in bytes. TestMemoryIsCounted compares them with the real heap.
+//
+// The active node decides by its own estimate whether the locks fit the memory of its standbys, which
+// may run another release. So no figure may fall below what any supported release needs.
 const (
-	// leaseBytes covers a lock's deadline and index slot, including their spare capacity.
-	leaseBytes = 44
-	// pageBytes covers a full page, rounded up as the allocator does.
-	pageBytes = int(unsafe.Sizeof(page{}))*21/20 + int(unsafe.Sizeof(pageRefs{})) + perPage*leaseBytes
-	// longBytes covers a page's array of long keys.
+	// pageBytes covers a full page and the index slots of its locks. This release needs three quarters.
+	pageBytes = 16_584
+	// longBytes covers a page's array of long keys. This release needs a third.
 	longBytes = perPage * int(unsafe.Sizeof([]byte{}))
 	// ownerBytes covers an owner and its strings. Each page pays for every slot of its owner list,
 	// including vacant ones.
@@ -46,10 +47,10 @@ func LockBytes(key int) int {
 // roundedUp estimates the allocator's size class for a length.
 func roundedUp(bytes int) int { return bytes + bytes/8 }
 
-// bytes estimates the memory that a page refers to, excluding the keys themselves.
-func (r *pageRefs) bytes() int {
-	bytes := len(r.owners) * ownerBytes
-	if r.long != nil {
+// bytes estimates the memory of a page, excluding its long keys.
+func (p *page) bytes() int {
+	bytes := pageBytes + len(p.owners)*ownerBytes
+	if p.long != nil {
 		bytes += longBytes
 	}
 	return bytes
@@ -94,33 +95,10 @@ func (t *Table) reportMemory() {
 	}
 }
 
-// lockFits reports whether there is memory for a lock of the key. It evicts the idle locks if
-// necessary.
-func (t *Table) lockFits(key []byte) bool {
-	if t.limits.Memory == nil || t.lockFitsNow(key) {
-		return true
-	}
-	for _, l := range t.idle.slots {
-		if l != nil {
-			t.idle.remove(l)
-			t.forget(l)
-		}
-	}
-	if len(t.effects) == 0 { // Effects may point at the keys of forgotten locks.
-		t.freeForgotten()
-	}
-	return t.lockFitsNow(key)
-}
-
-func (t *Table) lockFitsNow(key []byte) bool {
-	return t.lockBytes()+t.locks.needs(key) <= int(t.lockMemory) || t.limits.Memory.LockFits()
-}
-
-// shareFits reports whether there is memory for one more shared holder. It evicts no idle lock,
-// because the key's own lock may be one.
-func (t *Table) shareFits(key []byte) bool {
+// lockFits reports whether there is memory for a slot with the key, and for extra bytes.
+func (t *Table) lockFits(key []byte, extra int) bool {
 	return t.limits.Memory == nil ||
-		t.lockBytes()+t.locks.needs(key)+shareBytes <= int(t.lockMemory) || t.limits.Memory.LockFits()
+		t.lockBytes()+t.locks.needs(key)+extra <= int(t.lockMemory) || t.limits.Memory.LockFits()
 }
 
 func (t *Table) lockBytes() int {

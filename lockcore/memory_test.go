@@ -163,7 +163,7 @@ func TestMemoryLimitRefusesWaiters(t *testing.T) {
 // Nodes compute from these figures how many keys fit into the memory of a standby.
 func TestLockBytes(t *testing.T) {
 	t.Parallel()
-	if bits.UintSize == 64 && pageBytes != 16_584 {
+	if pageBytes != 16_584 {
 		t.Errorf("a page of locks counts as %d bytes, want 16584", pageBytes)
 	}
 	const slice = 3 * bits.UintSize / 8

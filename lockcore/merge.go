@@ -31,7 +31,7 @@ func (t *Table) Merge(now Instant, h *Held) ([]Effect, error) {
 	} else {
 		t.rejectRemote(h)
 		l.setBarrier(h.Token)
-		t.idleIfUnused(l)
+		t.forgetIfUnused(l)
 	}
 	t.noteUnblocked(l)
 	return t.effects, nil
@@ -55,7 +55,7 @@ func (t *Table) MergeRelease(now Instant, key []byte, token uint64) []Effect {
 	if holder := t.holderByToken(l, token); holder != nil {
 		t.emitAbout(Released, holder).Age = t.ageTime(now).Since(holder.granted)
 		t.free(l, holder, byRelease)
-		t.idleIfUnused(l)
+		t.forgetIfUnused(l)
 		t.noteUnblocked(l)
 	}
 	return t.effects

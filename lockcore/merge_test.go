@@ -70,9 +70,6 @@ func TestForgottenKeyStillTellsReadersFromWriters(t *testing.T) {
 	for _, h := range []*Held{remoteHolder(10, Exclusive), remoteHolder(30, Unlimited), remoteHolder(20, Unlimited)} {
 		expect(t, mergeHolder(t, table, 0, h), Granted)
 		table.Release(0, anonymous().release("doc", h.Token))
-		l := table.locks.find(h.Key)
-		table.idle.remove(l)
-		table.forget(l)
 	}
 	expect(t, mergeHolder(t, table, 0, remoteHolder(9, Unlimited)), Conflicted)
 	expect(t, mergeHolder(t, table, 0, remoteHolder(25, Exclusive)), Conflicted)

@@ -42,15 +42,12 @@ func (t *Table) Prolong(now Instant, floor func(lease time.Duration) time.Durati
 // moveLeases gives each lease the remaining time that change returns.
 func (t *Table) moveLeases(now Instant, change func(lease, left time.Duration) time.Duration) []Effect {
 	t.resetEffects()
-	var moved []*lock
-	for i := range t.leases.heap {
-		d := &t.leases.heap[i]
-		if l, left := t.locks.at(d.item), d.at.Until(now); now.Add(change(l.lease, left)) != now.Add(left) {
-			moved = append(moved, l)
+	for l := range t.allHolders {
+		before := t.leaseEnd(l).Until(now)
+		left := change(l.lease, before)
+		if now.Add(left) == now.Add(before) {
+			continue
 		}
-	}
-	for _, l := range moved {
-		left := change(l.lease, t.leaseEnd(l).Until(now))
 		t.setLeaseEnd(l, now.Add(left))
 		t.emit(Effect{Kind: Kept, Key: t.key(l), Token: l.token, Lease: left, Term: l.lease, Limit: t.limitOf(l)})
 	}

@@ -1,95 +1,148 @@
 package lockcore
 
-import (
-	"math/bits"
-	"slices"
-)
+import "slices"
 
 // keyPast is what a merge must know about a key's holders up to now.
 type keyPast struct {
-	// last is the greatest token that has held the key. For barrier, see lock.barrier.
-	last, barrier uint64
+	// last is the greatest token that has held the key.
+	last uint64
+	// barrier is the greatest token that held the key exclusively or lost a merge. A merge accepts
+	// only greater ones.
+	barrier uint64
 }
 
 func (p keyPast) with(q keyPast) keyPast {
 	return keyPast{max(p.last, q.last), max(p.barrier, q.barrier)}
 }
 
-func (l *lock) past() keyPast { return keyPast{max(l.last, l.token), l.barrier()} }
+const (
+	// recentKeys is how many of the latest forgotten keys a table is sure to know.
+	recentKeys = 256
+	// cacheBatch is how many keys move from the ring to the cache at once, so that their cache misses
+	// overlap.
+	cacheBatch = 64
+	pastRing   = recentKeys + cacheBatch
+)
 
-// forgottenTokens caches the past of keys that were evicted from the idle ring. It is indexed by the
-// key's hash, and a collision overwrites the older entry.
-type forgottenTokens [idleSlots]struct {
-	sum  uint64
-	past keyPast
+// forgottenKeys remembers the past of keys that have no lock any more, by their hashes. Nearly every
+// release adds one and few calls look for one. So the latest are in a ring, which is written in order
+// and has to be searched.
+type forgottenKeys struct {
+	next  int
+	sums  [pastRing]uint64
+	pasts [pastRing]keyPast
+	// cache has the keys that left the ring, so that a few busy keys cannot displace all others. It
+	// is indexed by the hash, and a collision overwrites the older entry.
+	cache [recentKeys]struct {
+		sum  uint64
+		past keyPast
+	}
 }
 
-func (p *forgottenTokens) add(sum uint64, past keyPast) {
-	at := &p[sum%idleSlots]
-	at.past, at.sum = past.with(p.of(sum)), sum
+func (f *forgottenKeys) add(sum uint64, past keyPast) {
+	f.sums[f.next], f.pasts[f.next] = sum, past
+	if f.next++; f.next%cacheBatch == 0 {
+		f.next %= pastRing
+		f.cacheOldest()
+	}
 }
 
-func (p *forgottenTokens) of(sum uint64) keyPast {
-	if at := &p[sum%idleSlots]; at.sum == sum {
+// cacheOldest copies the entries that add will overwrite next.
+func (f *forgottenKeys) cacheOldest() {
+	for i := f.next; i < f.next+cacheBatch; i++ {
+		sum := f.sums[i]
+		at := &f.cache[sum%recentKeys]
+		at.sum, at.past = sum, f.pasts[i].with(f.cached(sum))
+	}
+}
+
+func (f *forgottenKeys) cached(sum uint64) keyPast {
+	if at := &f.cache[sum%recentKeys]; at.sum == sum {
 		return at.past
 	}
 	return keyPast{}
 }
 
-// pastOf returns the known past of a key. Among released keys, the table knows the idle ones and
+func (f *forgottenKeys) of(sum uint64) keyPast {
+	past := f.cached(sum)
+	for i := range f.sums {
+		if f.sums[i] == sum {
+			past = past.with(f.pasts[i])
+		}
+	}
+	return past
+}
+
+// pastOf returns the known past of a key. Among released keys, the table knows the recent ones and
 // about as many earlier ones.
 func (t *Table) pastOf(key []byte) keyPast {
-	past := t.lastTokens.of(t.locks.sum(key))
+	past := t.pasts.of(t.locks.sum(key))
 	if l := t.locks.find(key); l != nil {
 		return past.with(l.past())
 	}
 	return past
 }
 
-// maxExpired is how many expired leases a table remembers, because their holders often notice late.
-// Released locks are not recorded, because that would slow down every release.
-const maxExpired = 1 << 12
+// recallPast gives a lock without holders its key's past, to keep for as long as it is shared. An
+// exclusive holder needs none, because its token beats all earlier ones.
+func (t *Table) recallPast(l *lock) {
+	if l.last() == 0 {
+		l.setPast(l.past().with(t.pasts.of(t.locks.sumOf(l))))
+	}
+}
 
-// expiredTokens is a ring of fingerprints of the most recently expired leases.
-type expiredTokens struct {
+// savePast saves the past of a lock without holders, which the exclusive holder with the token is about
+// to overwrite. In a plain handover only HasHeld needs it, so it displaces no forgotten key.
+func (t *Table) savePast(l *lock, token uint64) {
+	switch past := l.past(); {
+	case past == keyPast{}:
+	case past.last == past.barrier && past.last < token:
+		t.handedOver.add(t.locks.sumOf(l), past.last, maxHandedOver)
+	default:
+		t.pasts.add(t.locks.sumOf(l), past)
+	}
+}
+
+const (
+	// maxExpired is how many expired leases a table remembers, because their holders often notice late.
+	maxExpired = 1 << 12
+	// maxHandedOver is how many holders a table remembers whose key went straight to the next one.
+	maxHandedOver = 1 << 10
+)
+
+// tokenRing has fingerprints of the latest holders that ended in some way. A fingerprint combines the
+// hash of the key with the token.
+type tokenRing struct {
 	fingerprints []uint64
 	next         int
 }
 
-// fingerprint combines a lock's ID with its token. Two fingerprints can collide only on a node that
-// runs for years.
-func fingerprint(id uint32, token uint64) uint64 { return bits.Reverse64(uint64(id)) ^ token }
-
-func (r *expiredTokens) add(l *lock) {
-	mark := fingerprint(l.id, l.token)
-	if len(r.fingerprints) < maxExpired {
-		r.fingerprints = append(r.fingerprints, mark)
+func (r *tokenRing) add(sum, token uint64, size int) {
+	if len(r.fingerprints) < size {
+		r.fingerprints = append(r.fingerprints, sum^token)
 		return
 	}
-	r.fingerprints[r.next] = mark
-	r.next = (r.next + 1) % maxExpired
+	r.fingerprints[r.next] = sum ^ token
+	r.next = (r.next + 1) % size
 }
 
-func (r *expiredTokens) has(l *lock, token uint64) bool {
-	return slices.Contains(r.fingerprints, fingerprint(l.id, token))
-}
+func (r *tokenRing) has(sum, token uint64) bool { return slices.Contains(r.fingerprints, sum^token) }
 
-// HasHeld reports whether the token holds the key or is known to have held it. The table knows each
-// key's last token, the most recently expired ones and the latest shared ones. Of earlier shared
-// tokens it knows only the range, and accepts all of it. The call is slower than a command.
+// HasHeld reports whether the token holds the key or is known to have held it. The table knows the
+// last token of recent keys, and the latest that expired, were handed over or were shared. Of earlier
+// shared tokens it knows only the range, and accepts all of it. The call is slower than a command.
 func (t *Table) HasHeld(key []byte, token uint64) bool {
 	if token == 0 {
 		return false
 	}
 	sum, l := t.locks.sum(key), t.locks.find(key)
-	last := t.lastTokens.of(sum).last
+	last := t.pasts.of(sum).last
 	switch {
-	case last == token || t.pastShares.inRing(sum, token):
+	case last == token || l != nil && (t.holderByToken(l, token) != nil || l.last() == token):
 		return true
-	case l == nil:
-	case t.holderByToken(l, token) != nil || l.last == token || t.expired.has(l, token):
+	case t.pastShares.inRing(sum, token) || t.handedOver.has(sum, token) || t.expired.has(sum, token):
 		return true
-	case l.exclusive() && token > max(last, l.last):
+	case l != nil && l.exclusive() && token > max(last, t.pastShares.lastOf(sum)):
 		return false // Shares of other keys must not excuse guesses at an exclusive holder.
 	}
 	return t.pastShares.inSpan(sum, token)

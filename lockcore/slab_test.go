@@ -48,15 +48,14 @@ func TestSlabMatchesMap(t *testing.T) {
 	}
 }
 
+func (s *slab) pageCount() int { return len(s.pages) - 1 - len(s.vacant) }
+
 // checkPages recounts the slab's pages and locks.
 func checkPages(t *testing.T, s *slab, locks int) {
 	t.Helper()
 	pages, used, open := 0, 0, 0
 	for number, p := range s.pages {
 		if p == nil {
-			if r := s.refs[number]; r.long != nil || r.owners != nil {
-				t.Errorf("page %d was freed, but its refs were not", number)
-			}
 			continue
 		}
 		pages++
@@ -70,7 +69,7 @@ func checkPages(t *testing.T, s *slab, locks int) {
 		for at := range perPage {
 			if p.taken[at/wordBits]>>(at%wordBits)&1 == 1 {
 				used++
-			} else if long := s.refs[number].long; p.locks[at] != (lock{}) || long != nil && long[at] != nil {
+			} else if p.locks[at] != (lock{}) || p.long != nil && p.long[at] != nil {
 				t.Errorf("page %d has not cleared a freed lock", number)
 			}
 		}
@@ -108,7 +107,7 @@ func TestEffectKeysSurviveMassExpiry(t *testing.T) {
 	t.Parallel()
 	table, _ := newTestTable(t)
 	l := dial("ann", "ann")
-	const many = 3 * idleSlots
+	const many = 3 * recentKeys
 	for round := range 3 {
 		now := Instant(10 * round)
 		for i := range many {
@@ -135,22 +134,22 @@ func TestStandbyFreesReleasedLocks(t *testing.T) {
 	t.Parallel()
 	table, _ := newTestTable(t)
 	owner := &Owner{Client: "ann"}
-	for i := range uint64(20 * idleSlots) {
+	for i := range uint64(20 * recentKeys) {
 		key := numbered(int(i))
 		if err := table.FollowGrant(0, &Held{Key: key, Token: i + 1, Owner: owner, Lease: 1, Left: 1}); err != nil {
 			t.Fatal(err)
 		}
 		table.FollowRelease(key, i+1)
 	}
-	if pages := len(table.locks.pages) - 1; pages > idleSlots/perPage+2 {
-		t.Errorf("%d pages for %d idle locks", pages, idleSlots)
+	if pages := len(table.locks.pages) - 1; pages != 1 {
+		t.Errorf("%d pages for one lock at a time", pages)
 	}
 }
 
 // The garbage collector takes three times as long if it has to look into pages.
 func TestPagesHaveNoPointers(t *testing.T) {
 	t.Parallel()
-	types := []reflect.Type{reflect.TypeFor[page]()}
+	types := []reflect.Type{reflect.TypeFor[pageBody]()}
 	for i := 0; i < len(types); i++ {
 		switch in := types[i]; in.Kind() {
 		case reflect.Struct:
@@ -175,9 +174,6 @@ func TestSlabReusesPageNumbers(t *testing.T) {
 		}
 		if s.pageCount() != 3 || len(s.vacant) != 0 {
 			t.Fatalf("%d pages and %d unused numbers, want 3 and 0", s.pageCount(), len(s.vacant))
-		}
-		if s.inNextPage(locks[0]) || !s.inNextPage(locks[2*perPage]) {
-			t.Error("the only page with room is not the next one")
 		}
 		for _, l := range locks {
 			s.free(l)

@@ -56,11 +56,7 @@ var (
 // deterministic. No deadline fires. The callbacks must not keep their argument or modify its key.
 func (t *Table) Snapshot(now Instant, held func(*Held), waiting func(*Waiting)) {
 	var h Held
-	for i := range t.leases.heap {
-		if i%prefetchBatch == 0 {
-			t.prefetch(t.leases.heap[i:min(i+prefetchBatch, len(t.leases.heap))])
-		}
-		l := t.locks.at(t.leases.heap[i].item)
+	for l := range t.allHolders {
 		if l.isShare() {
 			t.snapshotGroup(now, l, held, waiting)
 			continue
@@ -88,22 +84,6 @@ func (t *Table) snapshotGroup(now Instant, slot *lock, held func(*Held), waiting
 		held(&h)
 	}
 	t.snapshotQueue(now, l, waiting)
-}
-
-// prefetchBatch is a number of locks that fits the CPU cache.
-const prefetchBatch = 64
-
-// prefetch loads locks into the CPU cache. With a million locks every access is a cache miss, and
-// taking the misses one by one would block the table five times as long. The result keeps the
-// compiler from removing the loads.
-//
-//go:noinline
-func (t *Table) prefetch(leases []deadline[uint32]) (sum int) {
-	for i := range leases {
-		l := t.locks.at(leases[i].item)
-		sum += int(l.size) + int(l.place)
-	}
-	return sum
 }
 
 func (t *Table) describeHolder(now Instant, l *lock) Held {

@@ -157,7 +157,7 @@ func TestRestoreRejectsInvalidValues(t *testing.T) {
 	}
 }
 
-func TestRestoreReusesIdleKeys(t *testing.T) {
+func TestRestoreCountsReleasedKeysAgain(t *testing.T) {
 	t.Parallel()
 	table, quota := newTestTable(t)
 	l := dial("ann", "ann")
@@ -167,9 +167,6 @@ func TestRestoreReusesIdleKeys(t *testing.T) {
 	waiting := &Waiting{Key: []byte("waited for"), Owner: l.owner, Tag: 1, Lease: 10, Left: Forever}
 	if err := errors.Join(table.RestoreHeld(0, held), table.RestoreWaiting(0, waiting)); err != nil {
 		t.Fatal(err)
-	}
-	for i := range idleSlots { // These would evict a restored key that was still in the idle ring.
-		use(t, table, l, numbered(i))
 	}
 	check(t, table)
 	if quota.used != 2 {

@@ -58,13 +58,15 @@ type Table struct {
 	quota  Quota
 	limits Limits
 
-	// locks holds every key that is in use or idle.
-	locks *index
+	// locks holds every key that is in use.
+	locks index
 	// forgotten are the locks and shares dropped by the latest call. Their slots are not yet free.
 	forgotten []*lock
 
-	// leases holds the IDs of the holders' slots by the end of their lease.
-	leases deadlines[uint32]
+	// holders is the number of holders of all keys.
+	holders int
+	// leases holds the pages that have holders, by the end of their earliest lease.
+	leases deadlines[*page]
 	waits  deadlines[*waiter]
 	// deadlineSeq numbers deadlines, so that equal ones fire in the order in which they were set.
 	deadlineSeq uint64
@@ -96,10 +98,8 @@ type Table struct {
 	// targets maps a connection to the head of its list of reply targets.
 	targets shrinkingMap[Conn, *replyTarget]
 
-	idle       idleRing
-	lastTokens forgottenTokens
-	expired    expiredTokens
-	pastShares pastShares
+	expired, handedOver tokenRing
+	pastShares          pastShares
 
 	freeWaiters freeList[waiter]
 	freeQueues  freeList[queue]
@@ -111,6 +111,9 @@ type Table struct {
 	monitored []monitoredKey
 
 	effects []Effect
+
+	// pasts is large and has no pointers. It comes last, so that the garbage collector skips it.
+	pasts forgottenKeys
 }
 
 // waiterBatch is the most waiters that one call of Disconnect or Deny handles.
@@ -125,13 +128,12 @@ const fewEffects = 8
 
 // NewTable returns an empty table.
 func NewTable(tokens Tokens, quota Quota, limits Limits) *Table {
-	locks := newIndex()
 	return &Table{
 		tokens:   tokens,
 		quota:    quota,
 		limits:   limits,
-		locks:    locks,
-		leases:   deadlines[uint32]{moved: locks.setPlace},
+		locks:    newIndex(),
+		leases:   deadlines[*page]{moved: (*page).setLeasePlace},
 		waits:    deadlines[*waiter]{moved: (*waiter).setPlace},
 		acquires: newShrinkingMap[acquireID, *waiter](),
 		targets:  newShrinkingMap[Conn, *replyTarget](),
@@ -175,17 +177,16 @@ func (t *Table) Tick(now Instant) []Effect {
 // its existing waiter or holder. The last effect is about this acquire.
 func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 	t.begin(now)
-	l := t.locks.find(a.Key)
+	sum := t.locks.sum(a.Key)
+	l := t.locks.lookUp(a.Key, sum)
 	if a.WrongLimit && (l == nil || t.holderByAcquire(l, a.Owner, a.Tag) == nil) {
 		t.refuseLimit(l, a)
 	} else if a.ResendOnly && !t.knows(l, a.Owner, a.Tag) {
 		t.emit(refuse(a, NotResent))
 	} else if l == nil {
-		t.acquireNew(now, a)
+		t.acquireNew(now, a, sum)
 	} else if w := t.findWaiter(l, a.Owner, a.Tag); w != nil {
 		t.resumeWaiter(now, w, a)
-	} else if l.unused() {
-		t.acquireNow(now, l, a)
 	} else if holder := t.holderByAcquire(l, a.Owner, a.Tag); holder != nil {
 		t.regrant(now, holder, a)
 	} else if t.hasRoom(l, a.Limit) && t.waitersInLine(l) == 0 {
@@ -383,7 +384,7 @@ func (t *Table) fireDeadlines(now Instant, grantUnblocked bool) {
 		lease, wait := t.leases.first(), t.waits.first()
 		switch {
 		case lease != nil && lease.at <= now && (wait == nil || earlier(lease.at, lease.seq, wait.at, wait.seq)):
-			t.expire(now, t.locks.at(lease.item))
+			t.expire(now, &lease.item.locks[lease.item.earliest])
 		case wait != nil && wait.at <= now:
 			t.expireWaiter(now, wait.item)
 		default:

@@ -17,15 +17,15 @@ func TestTableShrinksAfterPeak(t *testing.T) {
 	for i := range manyKeys {
 		table.Acquire(0, &Acquire{Conn: l, Owner: l.owner, Lease: time.Duration(i + 1), Key: numbered(i)})
 	}
-	if len(table.locks.slots) < manyKeys {
-		t.Fatalf("%d slots for %d keys", len(table.locks.slots), manyKeys)
+	if table.locks.slots < manyKeys {
+		t.Fatalf("%d slots for %d keys", table.locks.slots, manyKeys)
 	}
 	for i := range manyKeys {
 		table.Tick(Instant(i + 1))
 	}
 	check(t, table)
-	if table.locks.count != idleSlots || len(table.locks.slots) > 4*idleSlots {
-		t.Errorf("an index of %d keys has %d slots", table.locks.count, len(table.locks.slots))
+	if table.locks.count != 0 || table.locks.slots != minIndexSlots {
+		t.Errorf("an index of %d keys has %d slots", table.locks.count, table.locks.slots)
 	}
 	if quota.used != 0 || cap(table.leases.heap) > 2*minHeap {
 		t.Errorf("got %d keys and a lease capacity of %d, want 0 and a small one", quota.used, cap(table.leases.heap))
@@ -65,7 +65,7 @@ func TestLargeEffectsBufferIsFreed(t *testing.T) {
 		t.Fatal("the table is not due, so the buffer stays until the next request")
 	}
 	table.Tick(1)
-	if room, pages := max(cap(table.effects), cap(table.forgotten)), table.locks.pageCount(); room > maxKeptEffects || pages > fewPages {
+	if room, pages := max(cap(table.effects), cap(table.forgotten)), table.locks.pageCount(); room > maxKeptEffects || pages > 1 {
 		t.Errorf("an empty table keeps a buffer for %d effects, and %d pages", room, pages)
 	}
 	if due := table.Due(); due != Never {
@@ -74,7 +74,7 @@ func TestLargeEffectsBufferIsFreed(t *testing.T) {
 }
 
 // The locks released last are on pages far apart.
-func TestIdleLocksKeepFewPages(t *testing.T) {
+func TestReleasedLocksKeepNoPages(t *testing.T) {
 	t.Parallel()
 	table, _ := newTestTable(t)
 	l := dial("ann", "ann")
@@ -87,8 +87,7 @@ func TestIdleLocksKeepFewPages(t *testing.T) {
 	}
 	table.Tick(0)
 	check(t, table)
-	// A lock stays idle, and pins its page, if that page was next for allocation at its release.
-	if pages := table.locks.pageCount(); pages*perPage > 4*idleSlots {
+	if pages := table.locks.pageCount(); pages > 1 {
 		t.Errorf("an empty table keeps %d pages", pages)
 	}
 }

@@ -200,8 +200,8 @@ func (t *Table) graceEnd(now Instant) Instant {
 	return min(now.Add(t.limits.Grace), endlessGrace)
 }
 
-// dequeue removes a waiter from every structure. If that leaves the lock unused, the lock becomes
-// idle.
+// dequeue removes a waiter from every structure. If that leaves the lock unused, the lock is
+// forgotten.
 func (t *Table) dequeue(w *waiter) {
 	l := t.lockOf(w)
 	for w.targets != nil {
@@ -223,7 +223,7 @@ func (t *Table) dequeue(w *waiter) {
 	t.waiters--
 	if t.queue(l).size() == 0 {
 		t.dropQueue(l)
-		t.idleIfUnused(l)
+		t.forgetIfUnused(l)
 	}
 	t.reportMemory()
 }

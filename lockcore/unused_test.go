@@ -14,42 +14,16 @@ func use(tb testing.TB, t *testTable, l *testConn, key []byte) {
 	expect(tb, released, Released)
 }
 
-func TestOnlyRecentlyReleasedKeysStayIdle(t *testing.T) {
+func TestReleasedKeysShareOneSlot(t *testing.T) {
 	t.Parallel()
 	table, quota := newTestTable(t)
-	l := dial("ann", "ann")
-	const many = 3*idleSlots + 7
-	for i := range many {
-		use(t, table, l, numbered(i))
+	for i := range 3 * recentKeys {
+		use(t, table, anonymous(), numbered(i))
 	}
 	check(t, table)
-	if table.locks.count != idleSlots {
-		t.Errorf("%d keys are remembered, want %d", table.locks.count, idleSlots)
+	if table.locks.count != 0 || table.locks.size() != 1 || quota.used != 0 {
+		t.Errorf("%d locks in %d slots, and %d keys in the quota; want only one slot", table.locks.count, table.locks.size(), quota.used)
 	}
-	for i := many - idleSlots; i < many; i++ {
-		if table.locks.find(numbered(i)) == nil {
-			t.Fatalf("key %d is forgotten before others", i)
-		}
-	}
-	if quota.used != 0 {
-		t.Errorf("the quota has %d keys, want 0", quota.used)
-	}
-	use(t, table, l, numbered(0))
-	check(t, table)
-}
-
-func TestReacquiredKeyIsNotEvicted(t *testing.T) {
-	t.Parallel()
-	table, _ := newTestTable(t)
-	l := dial("ann", "ann")
-	use(t, table, l, numbered(0))
-	held := table.Acquire(0, l.acquire(string(numbered(0)), 0, time.Second, 0))[0].Token
-	for i := range 2 * idleSlots {
-		use(t, table, l, numbered(1+i))
-	}
-	check(t, table)
-	expect(t, table.Release(0, l.release(string(numbered(0)), held)), Released)
-	check(t, table)
 }
 
 // endings are the ways in which a held key can become unused.

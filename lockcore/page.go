@@ -1,0 +1,101 @@
+package lockcore
+
+import (
+	"math/bits"
+	"slices"
+)
+
+// perPage is the number of locks in a page. Garbage collection takes a third as long with 128 as
+// with 64. With larger pages, one long lease would pin even more memory.
+const perPage = 128
+
+// page is a block of slots for locks, with everything that they refer to.
+type page struct {
+	*pageBody
+	// taken has the slots in use, and leased those of holders.
+	taken, leased slotSet
+	number        uint32
+	// place is the page's index in slab.open, and leasePlace its index in Table.leases.
+	place, leasePlace int32
+	// used is the size of taken.
+	used uint8
+	// earliest is the slot whose lease ends first. It is valid while the page is in Table.leases.
+	earliest uint8
+	// long holds the keys that are too long to be inline. It is nil until one is needed.
+	long *longKeys
+	// owners lists the holders of the page's locks. A nil element is vacant.
+	owners []*Owner
+	// owned counts the locks of each owner.
+	owned [perPage]uint8
+}
+
+// pageBody has no pointers, because scanning it would triple the time for garbage collection. Its
+// 10 KiB are one of the allocator's size classes, so nothing is lost to rounding.
+type pageBody struct {
+	locks [perPage]lock
+	// ends has the end of each holder's lease. It is apart from the locks, so that a search for the
+	// earliest reads few cache lines.
+	ends [perPage]Instant
+}
+
+// wordBits is the size of one word of a slotSet.
+const wordBits = 64
+
+// slotSet has one bit for each slot of a page.
+type slotSet [perPage / wordBits]uint64
+
+func (s *slotSet) add(at uint8)    { s[at/wordBits] |= 1 << (at % wordBits) }
+func (s *slotSet) remove(at uint8) { s[at/wordBits] &^= 1 << (at % wordBits) }
+
+// all iterates over the slots in ascending order.
+func (s *slotSet) all(yield func(at uint8) bool) {
+	for i := range s {
+		for word := s[i]; word != 0; word &= word - 1 {
+			if !yield(uint8(i*wordBits+bits.TrailingZeros64(word)) % perPage) { //nolint:gosec // below perPage
+				return
+			}
+		}
+	}
+}
+
+// alloc claims the first free slot, which is the likeliest to be in the CPU cache. The page must not
+// be full.
+func (p *page) alloc() uint8 {
+	word := 0
+	for p.taken[word] == ^uint64(0) {
+		word++
+	}
+	at := uint8(word*wordBits + bits.TrailingZeros64(^p.taken[word])) //nolint:gosec // below perPage
+	p.taken.add(at)
+	p.used++
+	return at
+}
+
+// owner returns the owner of a held lock.
+func (s *slab) owner(l *lock) *Owner { return s.pageOf(l).owners[l.owner] }
+
+// setOwner records a lock's owner. A page lists each owner only once, so the garbage collector
+// follows one pointer per client instead of one per lock.
+func (s *slab) setOwner(l *lock, owner *Owner) {
+	p := s.pageOf(l)
+	at := slices.Index(p.owners, owner)
+	if at < 0 {
+		at = slices.Index(p.owners, nil)
+		if at < 0 {
+			at = len(p.owners)
+			p.owners = append(p.owners, nil)
+			s.bytes += ownerBytes
+		}
+		p.owners[at] = owner
+	}
+	p.owned[at]++
+	l.owner = uint8(at) //nolint:gosec // below perPage
+}
+
+// clearOwner undoes setOwner. The page drops an owner along with its last lock.
+func (s *slab) clearOwner(l *lock) {
+	p := s.pageOf(l)
+	if p.owned[l.owner]--; p.owned[l.owner] == 0 {
+		p.owners[l.owner] = nil
+	}
+}
