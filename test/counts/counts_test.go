@@ -43,7 +43,7 @@ func TestMarginsSeparateNoiseFromGrowth(t *testing.T) {
 		{systemCalls, 6.0 / 64, 8.0 / 64, grew}, // one more for each batch of acquires or releases
 		{wakeUps, 4, 4.2, same},
 		{wakeUps, 4, 5, grew},
-		{clockReads, 6, 7, grew},
+		{clockReads, 6, 8, grew},
 	} {
 		before, now := resultsWith(c.kind, count{total: c.before}), resultsWith(c.kind, count{total: c.now})
 		var out strings.Builder
@@ -103,9 +103,10 @@ func TestMissingCommitNeedsCountsFromTheSamePlatform(t *testing.T) {
 func TestOutliersAmongWindowsAreIgnored(t *testing.T) {
 	var all []counts
 	for _, total := range []float64{900, 500, 10, 700, 500, 800, 600, 500} {
-		all = append(all, counts{instructions: {total: total}})
+		all = append(all, counts{instructions: {sources: map[string]float64{"serve": total}}})
 	}
-	if got := lowerQuartile(all, 10)[instructions].total; got != 50 {
+	all[1][instructions].sources["timer"] = 5000
+	if got := steadyCounts(all, 10)[instructions].total; got != 50 {
 		t.Errorf("got %v instructions for each unit, want 50", got)
 	}
 }
@@ -115,6 +116,7 @@ func TestTraceCountsEachCallOnceUnlessItWaits(t *testing.T) {
 SYSCALL[7,2](202) sys_futex ( 0x25, 129, 1, 0x0, 0x0 ) --> [async] ...
 SYSCALL[7,1](0) ... [async] --> Success(0x8)
 SYSCALL[7,1](110) sys_getppid ()[sync] --> Success(0x6)
+SYSCALL[7,1](1) sys_write ( 1, 0x1f, 1 ) --> [async] ...
 SYSCALL[7,1](232) sys_epoll_wait ( 5, 0x1f, 16, 0 ) --> [async] ...
 SYSCALL[7,1](233) sys_epoll_ctl ( 5, 3, 8, 0x1f )SYSCALL[7,2](204) sched_getaffinity ( 0, 8, 0x1f )
 SYSCALL[7,1](110) sys_getppid ()[sync] --> Success(0x6)
@@ -132,6 +134,8 @@ func TestProfileCountsOwnCostsUnlessTheFunctionWaits(t *testing.T) {
 		3: newFunction("time/time.go", "time.Now"),
 		4: newFunction("runtime/proc.go", "runtime.gopark"),
 		5: newFunction("runtime/memmove_amd64.s", "runtime.memmove"),
+		6: newFunction("runtime/malloc.go", "runtime.mallocgc"),
+		7: newFunction("runtime/malloc.go", "runtime.mallocgcTiny"),
 	}
 	got := parseProfile(`summary: 9999
 fn=misnamed
@@ -148,9 +152,14 @@ calls=40 0x3
 0x3 900
 0x4 900
 0x5 7
+calls=4 0x6 
+0x1 300
+calls=4 0x7 
+0x6 200
 `, func(address uint64) function { return functions[address] })
 	want := counts{
 		instructions: {37, map[string]float64{"serve": 30, "runtime.memmove": 7}},
+		allocations:  {4, map[string]float64{"serve": 4}},
 		clockReads:   {2, map[string]float64{"serve": 2}},
 		wakeUps:      {3, map[string]float64{"serve": 3}},
 	}

@@ -3,8 +3,8 @@
 //
 // Times drift with the machine, so it compares counts. It builds the program in the folder subject
 // against both trees, and runs it under Valgrind. The load waits for all replies before it sends
-// more, so the node does the same work at any speed. Each count is the lower quartile of several
-// windows after a warm-up. That leaves out the start, and rare work such as a compaction.
+// more, so the node does the same work at any speed. Each count comes from many short windows
+// after a warm-up. That leaves out the start, timers, and rare work such as a compaction.
 //
 // record.json has the commit, the margins, and the commit's own counts for a clone that lacks it.
 package main

@@ -15,7 +15,7 @@ import (
 
 const (
 	// windows is the number of measurements of a load, after its warm-up.
-	windows = 13
+	windows = 32
 	// maxRun ends a subject that hangs.
 	maxRun = 5 * time.Minute
 )
@@ -26,68 +26,71 @@ func measure(program string, l load) (counts, error) {
 	if err != nil {
 		return nil, err
 	}
-	mallocs, err := runLoad(program, l, dir)
+	if err := runLoad(program, l, dir); err != nil {
+		return nil, err
+	}
+	all, err := readWindows(program, dir)
 	if err != nil {
 		return nil, err
 	}
-	all, err := readWindows(program, dir, mallocs)
-	if err != nil {
-		return nil, err
-	}
-	return lowerQuartile(all, l.window), nil
+	return steadyCounts(all, l.window), nil
 }
 
-// runLoad runs the warm-up and the windows under Valgrind. It returns the number of allocations at
-// the end of each.
-func runLoad(program string, l load, dir string) (mallocs []float64, err error) {
+// runLoad runs the warm-up and the windows under Valgrind.
+func runLoad(program string, l load, dir string) error {
 	args := []string{l.mode, dir}
 	if l.drive == nil {
 		server, err := start(program, args...)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		defer server.stop()
 		args = []string{"client", server.addr}
 	}
 	s, err := start("valgrind", slices.Concat(valgrindFlags(dir), []string{program}, args)...)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer s.stop()
-	d := &driver{addr: s.addr}
-	defer d.close()
-	endWindow := s.endWindow
+	runWindow := s.endWindow
 	if l.drive != nil {
+		d := &driver{addr: s.addr}
+		defer d.close()
 		send := l.drive(d)
-		endWindow = func(units int) (float64, error) {
+		runWindow = func(units int) error {
 			send(units)
-			return s.endWindow(0)
+			return cmp.Or(d.err, s.endWindow(0))
 		}
 	}
-	for units := l.warmUp; len(mallocs) <= windows; units = l.window {
-		soFar, err := endWindow(units)
-		if err := cmp.Or(d.err, err); err != nil {
-			return nil, err
-		}
-		mallocs = append(mallocs, soFar)
+	err = runWindow(l.warmUp)
+	for i := 0; i < windows && err == nil; i++ {
+		err = runWindow(l.window)
 	}
-	return mallocs, nil
+	return err
 }
 
-// lowerQuartile picks a window for each kind, and divides its count by the units. It picks a low one,
-// because timers and a busy machine add work to some windows.
-func lowerQuartile(all []counts, units int) counts {
-	picked := counts{}
+// steadyCounts returns the counts for one unit. For each source, it takes the lower quartile of the
+// windows, because timers add work to some of them, and to more on a busy machine.
+func steadyCounts(all []counts, units int) counts {
+	steady := counts{}
 	for _, k := range kinds {
-		slices.SortFunc(all, func(a, b counts) int { return cmp.Compare(a[k].total, b[k].total) })
-		c := all[len(all)/4][k]
-		c.total /= float64(units)
-		for source := range c.sources {
-			c.sources[source] /= float64(units)
+		amounts := map[string][]float64{}
+		for i, window := range all {
+			for source, amount := range window[k].sources {
+				if amounts[source] == nil {
+					amounts[source] = make([]float64, len(all))
+				}
+				amounts[source][i] = amount
+			}
 		}
-		picked[k] = c
+		var c count
+		for source, each := range amounts {
+			slices.Sort(each)
+			c.add(source, each[len(each)/4]/float64(units))
+		}
+		steady[k] = c
 	}
-	return picked
+	return steady
 }
 
 // subject is a running process of the program in the folder subject.
@@ -123,13 +126,13 @@ func start(program string, args ...string) (*subject, error) {
 	return s, nil
 }
 
-// endWindow lets the Go client make its pairs, and returns the number of allocations so far.
-func (s *subject) endWindow(pairs int) (mallocs float64, err error) {
-	if _, err = fmt.Fprintln(s.input, pairs); err == nil {
-		_, err = fmt.Fscanln(s.output, &mallocs)
+// endWindow lets the Go client make up to 255 pairs, and waits until the subject has marked the window.
+func (s *subject) endWindow(pairs int) (err error) {
+	if _, err = s.input.Write([]byte{byte(pairs)}); err == nil { //nolint:gosec // see above
+		_, err = s.output.ReadByte()
 	}
 	if err != nil {
-		return 0, fmt.Errorf("waiting for the end of a window: %w", err)
+		return fmt.Errorf("waiting for the end of a window: %w", err)
 	}
-	return mallocs, nil
+	return nil
 }

@@ -12,19 +12,27 @@ import (
 )
 
 // How long a process waits, and how often it polls meanwhile, depends on the machine's speed. So the
-// counts leave out the system calls that wait, the event loop's functions that wait, and the runtime's
-// scheduler, clocks and collector. What that would hide has counts of its own: system calls, wake-ups,
-// clock reads and allocations. runtime/iface.go is left out because it fills its caches at random.
+// counts leave out the system calls that wait, the event loop's functions that wait, and the parts of
+// the runtime whose work depends on time or chance. What that would hide has counts of its own: system
+// calls, wake-ups, clock reads and allocations.
 var (
-	waitingFile = regexp.MustCompile(`^(time|syscall|internal/runtime/syscall|golang\.org/x/sys[^/]*)/|` +
-		`^runtime/(proc|time\w*|lock\w*|os_\w+|sys_\w+|asm_\w+|netpoll\w*|stubs|preempt|signal_\w+|list_manual|histogram|iface|mgc\w*|mstats)\.(go|s)$`)
-	waitingFunction = regexp.MustCompile(`/internal/eventloop\.(\S+\.)?(wait|poll|spin|watchdog)`)
 	waitingCall     = regexp.MustCompile(`^(epoll_p?wait|futex|nanosleep|sched_yield|clock_gettime)$`)
-
-	// A goroutine that parks or starts must be woken.
-	wakeUp    = regexp.MustCompile(`^runtime\.(gopark|newproc)$`)
-	clockRead = regexp.MustCompile(`^time\.(Now|Since|Until)$`)
+	waitingFunction = regexp.MustCompile(`/internal/eventloop\.(\S+\.)?(wait|poll|spin|watchdog)`)
+	unsteadyFile    = regexp.MustCompile(`^(time|syscall|internal/runtime/syscall|golang\.org/x/sys[^/]*)/|^runtime/(` +
+		`proc|lock\w*|netpoll\w*|preempt|list_manual|histogram|stubs|` + // the scheduler
+		`time\w*|os_\w+|sys_\w+|asm_\w+|signal_\w+|` + // clocks and threads
+		`stack|stkframe|symtab|traceback|` + // growing stacks, as after the watchdog has replaced a runner
+		`mgc\w*|iface` + // the collector's triggers, and caches that fill at random
+		`)\.(go|s)$`)
 )
+
+// countedCalls matches the functions whose calls are counts. A goroutine that parks or starts must be
+// woken.
+var countedCalls = map[kind]*regexp.Regexp{
+	allocations: regexp.MustCompile(`^runtime\.mallocgc`),
+	wakeUps:     regexp.MustCompile(`^runtime\.(gopark|newproc)$`),
+	clockReads:  regexp.MustCompile(`^time\.(Now|Since|Until)$`),
+}
 
 func valgrindFlags(dir string) []string {
 	return []string{
@@ -36,7 +44,7 @@ func valgrindFlags(dir string) []string {
 }
 
 // readWindows reads Valgrind's files, and returns the counts of the windows after the warm-up.
-func readWindows(program, dir string, mallocs []float64) (all []counts, err error) {
+func readWindows(program, dir string) (all []counts, err error) {
 	functionAt, err := readFunctions(program)
 	if err != nil {
 		return nil, err
@@ -46,29 +54,28 @@ func readWindows(program, dir string, mallocs []float64) (all []counts, err erro
 		return nil, err
 	}
 	calls := parseTrace(string(trace))
-	if len(calls) != len(mallocs) {
-		return nil, fmt.Errorf("the trace of system calls has %d windows, want %d", len(calls), len(mallocs))
+	if profiles, _ := filepath.Glob(filepath.Join(dir, "profile.*")); len(profiles) != 1+windows || len(calls) != 1+windows {
+		return nil, fmt.Errorf("got %d profiles and %d traces from Valgrind, want %d", len(profiles), len(calls), 1+windows)
 	}
-	if profiles, _ := filepath.Glob(filepath.Join(dir, "profile.*")); len(profiles) != len(mallocs) {
-		return nil, fmt.Errorf("got %d profiles from Callgrind, want %d", len(profiles), len(mallocs))
-	}
-	for i := 1; i < len(mallocs); i++ {
+	for i := range calls {
 		profile, err := os.ReadFile(filepath.Join(dir, "profile."+strconv.Itoa(i+1))) //nolint:gosec // a temporary file
 		if err != nil {
 			return nil, err
 		}
-		c := parseProfile(string(profile), functionAt)
-		c[systemCalls], c[allocations] = calls[i], count{total: mallocs[i] - mallocs[i-1]}
-		if c[instructions].total == 0 || c[systemCalls].total == 0 {
-			return nil, fmt.Errorf("window %d has no instructions or no system calls; has Valgrind changed its output?", i)
-		}
-		all = append(all, c)
+		all = append(all, parseProfile(string(profile), functionAt))
+		all[i][systemCalls] = calls[i]
 	}
-	return all, nil
+	for _, k := range kinds {
+		if all[0][k].total == 0 {
+			return nil, fmt.Errorf("found no %s even in the start; adapt test/counts/valgrind.go to this Go or Valgrind", k)
+		}
+	}
+	return all[1:], nil
 }
 
-// systemCall matches the beginning of a call. The end of a call that blocks has "..." for a name.
-var systemCall = regexp.MustCompile(`SYSCALL\[[\d,]+\]\( *\d+\) (?:sys_)?(\w+)`)
+// systemCall matches the beginning of a call, and its first argument if that is standard input or
+// output. The end of a call that blocks has "..." for a name.
+var systemCall = regexp.MustCompile(`SYSCALL\[[\d,]+\]\( *\d+\) (?:sys_)?((?:read|write) \( [01],|\w+)`)
 
 // parseTrace returns the system calls of each window.
 func parseTrace(trace string) (all []count) {
@@ -77,17 +84,22 @@ func parseTrace(trace string) (all []count) {
 		switch name := match[1]; {
 		case name == "getppid": // the subject's mark
 			all, window = append(all, window), count{}
-		case !waitingCall.MatchString(name):
+		case !waitingCall.MatchString(name) && !strings.HasSuffix(name, ","):
 			window.add(name, 1)
 		}
 	}
 	return all
 }
 
-// parseProfile returns the instructions, wake-ups and clock reads in a profile of Callgrind. It looks
-// up each address itself, because Callgrind names the wrong function after goroutines switch.
+// parseProfile returns the instructions and the counted calls in a profile of Callgrind. It looks up
+// each address itself, because Callgrind names the wrong function after goroutines switch.
 func parseProfile(profile string, functionAt func(address uint64) function) counts {
-	var own, wakes, clocks count
+	all := counts{}
+	add := func(k kind, f function, amount string) {
+		c := all[k]
+		c.add(f.name, float64(number(amount)))
+		all[k] = c
+	}
 	var call []string
 	for line := range strings.Lines(profile) {
 		// A call has two lines: "calls=NUMBER TARGET", and its address with the callee's cost.
@@ -99,17 +111,17 @@ func parseProfile(profile string, functionAt func(address uint64) function) coun
 			continue
 		}
 		switch f := functionAt(number(fields[0])); {
-		case f.waits:
-		case call == nil:
-			own.add(f.name, float64(number(fields[1])))
-		case wakeUp.MatchString(functionAt(number(call[1])).name):
-			wakes.add(f.name, float64(number(call[0])))
-		case clockRead.MatchString(functionAt(number(call[1])).name):
-			clocks.add(f.name, float64(number(call[0])))
+		case call == nil && !f.ignored:
+			add(instructions, f, fields[1])
+		case call != nil:
+			// An allocation counts wherever it is, but once, although the allocator calls itself.
+			if k := functionAt(number(call[1])).countsAs; k != "" && k != f.countsAs && (!f.ignored || k == allocations) {
+				add(k, f, call[0])
+			}
 		}
 		call = nil
 	}
-	return counts{instructions: own, wakeUps: wakes, clockReads: clocks}
+	return all
 }
 
 func number(s string) uint64 {
@@ -119,12 +131,20 @@ func number(s string) uint64 {
 
 // function is a function of the subject.
 type function struct {
-	name  string
-	waits bool
+	name    string
+	ignored bool
+	// countsAs is what a call of the function counts as, or empty.
+	countsAs kind
 }
 
 func newFunction(file, name string) function {
-	return function{name, waitingFile.MatchString(file) || waitingFunction.MatchString(name)}
+	f := function{name: name, ignored: unsteadyFile.MatchString(file) || waitingFunction.MatchString(name)}
+	for k, pattern := range countedCalls {
+		if pattern.MatchString(name) {
+			f.countsAs = k
+		}
+	}
+	return f
 }
 
 // readFunctions returns a function that looks up an address of a Go program.

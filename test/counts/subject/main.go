@@ -4,9 +4,9 @@
 //	subject on|fsync|sync|quorum DIRECTORY   runs a node, or all nodes of a cluster
 //	subject client ADDRESS                   runs the Go client
 //
-// It prints the server's address when it is ready. Each line of its input is a number of pairs for
-// the client to make, which a node ignores. It then marks the end of a window, and prints its
-// allocations so far. It exits when its input closes.
+// It prints the server's address when it is ready. Each byte of its input is a number of pairs for the
+// client to make, which a node ignores. It then marks the end of a window, and echoes the byte. It
+// exits when its input closes.
 package main
 
 import (
@@ -58,24 +58,23 @@ func runClient(addr string) error {
 	})
 }
 
-// obey answers the lines of the input.
+// obey answers the bytes of the input. It does little, because its work is counted too.
 func obey(addr string, pair func() error) error {
 	fmt.Println(addr)
-	var memory runtime.MemStats
-	for {
-		var pairs int
-		if _, err := fmt.Scanln(&pairs); err != nil {
+	for pairs := make([]byte, 1); ; {
+		if _, err := os.Stdin.Read(pairs); err != nil {
 			return err
 		}
-		for range pairs {
+		for range pairs[0] {
 			if err := pair(); err != nil {
 				return err
 			}
 		}
-		runtime.ReadMemStats(&memory)
 		mark()
 		syscall.Getppid() // marks the window in the trace of system calls
-		fmt.Println(memory.Mallocs)
+		if _, err := os.Stdout.Write(pairs); err != nil {
+			return err
+		}
 	}
 }
 
