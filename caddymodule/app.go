@@ -120,6 +120,11 @@ type App struct {
 	// locks. Quorum replication always waits for the disk, and rejects `off`. Default: `on`.
 	Journal string `json:"journal,omitempty"`
 
+	// With `off`, each connection is served by a goroutine of its own, and not by an event loop. That
+	// is slower, but uses neither epoll nor io_uring directly. A reload applies it to new connections.
+	// Default: `on`.
+	EventLoop string `json:"event_loop,omitempty"`
+
 	// The time allowed at shutdown for saving the locks and notifying clients. Connections that are
 	// still open afterwards are closed. From 100ms to 10m. Default: 5s.
 	ShutdownTimeout caddy.Duration `json:"shutdown_timeout,omitempty"`

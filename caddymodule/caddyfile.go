@@ -36,6 +36,7 @@ var appOptions = []option.Option[App]{
 	option.List("crl_file", "the path of a certificate revocation list", "/etc/caddy/clients-crl.pem", func(a *App) *[]string { return &a.CRLFile }),
 	option.Flag("audit", func(a *App) *bool { return &a.Audit }),
 	option.Enum("journal", config.JournalModes, func(a *App) *string { return &a.Journal }),
+	option.Enum("event_loop", eventLoopModes, func(a *App) *string { return &a.EventLoop }),
 	option.Duration("shutdown_timeout", "5s", func(a *App) *caddy.Duration { return &a.ShutdownTimeout }),
 	option.Text("advertise", "host:port", "lock-a.example.com:7301", func(a *App) *string { return &a.Advertise }),
 	option.List("peers", "the host:port of every node", "lock-a.example.com:7301 lock-b.example.com:7301", func(a *App) *[]string { return &a.Peers }),
@@ -68,6 +69,7 @@ var peerTLSOptions = []option.Option[PeerTLS]{
 //			max_outbox          <number>
 //			reconnect_grace     <duration>
 //			client_timeout      <duration>
+//			event_loop          on|off
 //			max_connection_age  <duration>
 //			long_wait           <duration>
 //			max_history         <number>

@@ -96,12 +96,20 @@ func resolveTimeout(name string, configured caddy.Duration, fallback time.Durati
 // replicationModes are the values of the replication option, with the default first.
 var replicationModes = []string{"async", "sync", "quorum"}
 
-// resolveModes sets the modes of replication and of the journal.
+// eventLoopModes are the values of the event_loop option, with the default first.
+var eventLoopModes = []string{"on", "off"}
+
+// resolveModes sets the modes of replication, the event loop and the journal.
 func (a *App) resolveModes(o *replication.Options) error {
 	mode, err := option.Choice("replication", a.Replication, replicationModes)
 	if err != nil {
 		return err
 	}
+	loop, err := option.Choice("event_loop", a.EventLoop, eventLoopModes)
+	if err != nil {
+		return err
+	}
+	o.NoEventLoop = eventLoopModes[loop] == "off"
 	journal, err := option.Choice("journal", a.Journal, config.JournalModes)
 	o.Sync, o.Quorum, o.Journal = replicationModes[mode] == "sync", replicationModes[mode] == "quorum", replication.JournalMode(journal)
 	return err

@@ -16,11 +16,13 @@ type Conn interface {
 	// passes. ready should call TryRead. It must not block, because the loop's other sockets wait
 	// for it.
 	Serve(ready func() (more bool))
-	// Defer calls f after the other ready sockets have had their turn. Only ready may call Defer,
-	// and f must not block. Use it to write replies back to back, which wakes a client process once
-	// for all of them.
-	Defer(f func())
-	// Prioritize makes the loop serve this socket soon, however many others are ready.
+	// Defer flushes o at the end of the round, together with the other deferred outputs. That wakes
+	// a client process once for all its replies. Only ready may call Defer.
+	Defer(o Output)
+	// Join asks for the socket to be in the same loop as the others of the team. 0 is no team.
+	Join(team uint32)
+	// Prioritize makes the loop serve this socket soon, however many others are ready. Call it before
+	// the first read.
 	Prioritize()
 	// TryRead reads without blocking. It returns 0 and no error if there is no input.
 	TryRead(p []byte) (n int, err error)

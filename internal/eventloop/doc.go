@@ -13,15 +13,21 @@
 //
 // # Vocabulary
 //
-//   - loop: an epoll instance and its sockets. There is one loop per two cores.
+//   - loop: an epoll instance and its sockets.
 //   - runner: the goroutine that currently runs a loop's callbacks.
 //   - turn: one callback for one ready socket.
-//   - watchdog: the goroutine that replaces a runner whose callback is slow.
+//   - round: the turns for one call of epoll, and then the writes that they have deferred.
+//   - watchdog: the goroutine that replaces a runner whose callback is slow, and moves sockets.
+//   - team: sockets that should be in one loop.
+//
+// A process begins with one loop, and every socket begins in it. The governor adds loops up to the
+// number of cores while that raises the throughput, and takes them away when the load falls.
 //
 // # Invariants
 //
-//  1. A socket's read callbacks never overlap, and none runs after Serve has returned. A deferred
-//     function may still run then.
+//  1. A socket's read callbacks never overlap, even while it moves to another loop. None runs after
+//     Serve has returned, but a deferred output may still be flushed then.
 //  2. A callback that blocks delays other sockets only until the watchdog notices, some 10 ms.
-//  3. A priority socket waits for at most one batch of events and one slow callback.
+//  3. A priority socket waits for at most one round and one slow callback.
+//  4. A process without input uses no processor time here.
 package eventloop

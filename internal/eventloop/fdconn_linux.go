@@ -1,14 +1,14 @@
 package eventloop
 
 import (
-	"context"
-	"errors"
 	"io"
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,7 +16,6 @@ import (
 // fdConn is a Conn on a file descriptor that the runtime does not poll.
 type fdConn struct {
 	fd            int
-	loop          *loop
 	local, remote net.Addr
 
 	// fdMu is read-locked while fd is in use, and write-locked to close it.
@@ -25,14 +24,22 @@ type fdConn struct {
 	// closing wakes blocked reads and writes when the connection closes.
 	closing chan struct{}
 
-	// watchMu guards watched, the set of events that epoll reports.
-	watchMu sync.Mutex
-	watched uint32
+	// watchMu guards watched, the set of events that epoll reports, and changes of loop and priority.
+	watchMu  sync.Mutex
+	watched  uint32
+	loop     atomic.Pointer[loop]
+	priority atomic.Bool
+
+	// The pool places the socket by these. It resets turns and received, which counts bytes.
+	turns, received atomic.Int64
+	team            atomic.Uint32
 
 	in, out direction
 	// readyMu guards ready, the callback of Serve, and is held while it runs.
 	readyMu sync.Mutex
 	ready   func() (more bool)
+	// caller is the loop that runs the callback. The socket may have moved to another one meanwhile.
+	caller *loop
 }
 
 // direction is the state of either the reading or the writing side.
@@ -58,36 +65,6 @@ func (d *direction) signal() {
 	default:
 	}
 }
-
-// deadline bounds the reads or the writes of a socket. It may change while they block.
-type deadline struct {
-	mu sync.Mutex
-	// ctx expires with the deadline. It is canceled when the deadline is replaced.
-	ctx    context.Context
-	cancel context.CancelFunc
-}
-
-// set replaces the deadline. The zero time means no deadline.
-func (d *deadline) set(t time.Time) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.cancel != nil {
-		d.cancel()
-	}
-	if t.IsZero() {
-		d.ctx, d.cancel = context.WithCancel(context.Background())
-	} else {
-		d.ctx, d.cancel = context.WithDeadline(context.Background(), t)
-	}
-}
-
-func (d *deadline) current() context.Context {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.ctx
-}
-
-func passed(ctx context.Context) bool { return errors.Is(ctx.Err(), context.DeadlineExceeded) }
 
 // Move transfers the socket of conn to an event loop and closes the original descriptor. Deadlines
 // are not transferred, and conn must not be in use during the call.
@@ -118,14 +95,15 @@ func moveSocket(conn net.Conn) *fdConn {
 	s := &fdConn{fd: -1, local: conn.LocalAddr(), remote: conn.RemoteAddr(), closing: make(chan struct{})}
 	s.in.init(unix.EPOLLIN)
 	s.out.init(unix.EPOLLOUT)
-	if !join(s) {
+	first := loops.start()
+	if first == nil {
 		return nil
 	}
+	s.loop.Store(first)
 	err = raw.Control(func(fd uintptr) {
 		s.fd, _ = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) // -1 on failure
 	})
 	if err != nil || s.fd < 0 {
-		s.loop.leave(s)
 		return nil
 	}
 	_ = conn.Close() // The duplicate keeps the socket open, and the runtime stops polling it.
@@ -134,61 +112,6 @@ func moveSocket(conn net.Conn) *fdConn {
 
 func (s *fdConn) LocalAddr() net.Addr  { return s.local }
 func (s *fdConn) RemoteAddr() net.Addr { return s.remote }
-
-// watch turns epoll events on and off.
-func (s *fdConn) watch(on, off uint32) error {
-	s.watchMu.Lock()
-	defer s.watchMu.Unlock()
-	select {
-	case <-s.closing:
-		on = 0 // The descriptor may soon be reused.
-	default:
-	}
-	to := s.watched&^off | on
-	if to == s.watched {
-		return nil
-	}
-	if err := s.loop.watch(s, s.watched, to); err != nil {
-		return os.NewSyscallError("epoll_ctl", err)
-	}
-	s.watched = to
-	return nil
-}
-
-// handle is called by the loop with the socket's epoll events.
-func (s *fdConn) handle(events uint32) {
-	hangup := events&(unix.EPOLLHUP|unix.EPOLLERR) != 0
-	if hangup || events&unix.EPOLLIN != 0 {
-		s.readable()
-	}
-	if hangup || events&unix.EPOLLOUT != 0 {
-		_ = s.watch(0, unix.EPOLLOUT)
-		s.out.signal()
-	}
-}
-
-func (s *fdConn) readable() {
-	if !s.readyMu.TryLock() {
-		// A replaced runner is still in the callback. It turns EPOLLIN back on when it returns.
-		_ = s.watch(0, unix.EPOLLIN)
-		if !s.readyMu.TryLock() {
-			return
-		}
-	}
-	more := s.ready != nil && s.ready()
-	if !more {
-		s.ready = nil
-	}
-	s.readyMu.Unlock()
-	if !more || s.watch(unix.EPOLLIN, 0) != nil {
-		_ = s.watch(0, unix.EPOLLIN)
-		s.in.signal()
-	}
-}
-
-func (s *fdConn) Prioritize() { s.loop.prioritize(s) }
-
-func (s *fdConn) Defer(f func()) { s.loop.addDeferred(f) }
 
 func (s *fdConn) Serve(ready func() (more bool)) {
 	s.in.mu.Lock()
@@ -248,7 +171,8 @@ func (s *fdConn) blockingRead(tryRead func(p []byte) (int, error), p []byte) (n 
 }
 
 func (s *fdConn) TryRead(p []byte) (n int, err error) {
-	n, err = s.transfer(&s.in, unix.Read, p)
+	n, err = s.transfer(&s.in, unix.SYS_READ, p)
+	s.received.Add(int64(n))
 	switch {
 	case err == unix.EAGAIN:
 		return 0, nil
@@ -286,24 +210,44 @@ func (s *fdConn) TryWrite(p []byte) (n int) {
 }
 
 // write writes without blocking. It returns EAGAIN if the socket is full.
-func (s *fdConn) write(p []byte) (n int, err error) { return s.transfer(&s.out, unix.Write, p) }
+func (s *fdConn) write(p []byte) (n int, err error) { return s.transfer(&s.out, unix.SYS_WRITE, p) }
 
-// transfer makes one read or write system call. Package net has made the socket non-blocking.
-func (s *fdConn) transfer(d *direction, call func(fd int, p []byte) (int, error), p []byte) (n int, err error) {
-	s.fdMu.RLock()
-	defer s.fdMu.RUnlock()
-	if s.closed {
-		return 0, net.ErrClosed
+// transfer makes one read or write system call. Package net has made the socket non-blocking, so the
+// runtime need not be told. It would give the goroutine's core away whenever the kernel runs the
+// woken client first.
+//
+//nolint:gosec // the kernel uses p only during the call, and descriptors are small
+func (s *fdConn) transfer(d *direction, call uintptr, p []byte) (int, error) {
+	if err := s.acquireFD(d); err != nil {
+		return 0, err
 	}
-	if passed(d.deadline.current()) {
-		return 0, os.ErrDeadlineExceeded
-	}
+	defer s.releaseFD()
 	for {
-		if n, err = call(s.fd, p); err != unix.EINTR {
-			return max(n, 0), err
+		n, _, errno := unix.RawSyscall(call, uintptr(s.fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))
+		if errno == 0 {
+			return int(n), nil
+		} else if errno != unix.EINTR {
+			return 0, errno
 		}
 	}
 }
+
+// acquireFD keeps the descriptor open until releaseFD, if it may be used in direction d.
+func (s *fdConn) acquireFD(d *direction) (err error) {
+	s.fdMu.RLock()
+	switch {
+	case s.closed:
+		err = net.ErrClosed
+	case passed(d.deadline.current()):
+		err = os.ErrDeadlineExceeded
+	default:
+		return nil
+	}
+	s.fdMu.RUnlock()
+	return err
+}
+
+func (s *fdConn) releaseFD() { s.fdMu.RUnlock() }
 
 func (s *fdConn) CloseWrite() error {
 	s.fdMu.RLock()
@@ -323,7 +267,7 @@ func (s *fdConn) Close() error {
 	s.closed = true
 	close(s.closing)
 	_ = s.watch(0, unix.EPOLLIN|unix.EPOLLOUT)
-	s.loop.leave(s)
+	s.setPriority(false)
 	_ = s.SetDeadline(time.Time{}) // stops the timers
 	return os.NewSyscallError("close", unix.Close(s.fd))
 }

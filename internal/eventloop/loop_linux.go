@@ -13,22 +13,24 @@ import (
 // loop polls its sockets and dispatches their events. Like the runtime's network poller, it lives
 // as long as the process.
 type loop struct {
+	pool  *pool
+	index int
 	epoll int
-	// members counts the sockets assigned to the loop, registered or not.
-	members atomic.Int64
 
 	mu sync.Mutex
 	// sockets are registered with epoll, by descriptor.
 	sockets map[int32]*fdConn
-	// priority sockets wait for at most one batch of events and one slow callback.
+	// priority sockets wait for at most one round and one slow callback.
 	priority []*fdConn
-	// deferred functions run after the current batch of events.
-	deferred []func()
+	// deferred outputs are flushed at the end of the round. begun are those that have bytes.
+	deferred []Output
+	begun    []write
+	// active lists the sockets that have had a turn since the pool last asked.
+	active []*fdConn
 
 	runner atomic.Pointer[runner]
-	// idle reports whether the watchdog sleeps on wakeup because the loop has no work.
-	idle   atomic.Bool
-	wakeup chan struct{}
+	// busy is the time spent in rounds since the pool last asked, in nanoseconds.
+	busy atomic.Int64
 }
 
 // runner is the goroutine that runs a loop, until the watchdog replaces it.
@@ -36,171 +38,22 @@ type runner struct {
 	// calls grows before and after each callback, so it is odd while one runs.
 	calls    atomic.Uint64
 	replaced atomic.Bool
+	// seenCalls belongs to the watchdog.
+	seenCalls uint64
+
+	poller poller
+	// writes is a spare buffer for loop.begun.
+	writes []write
 }
 
-var loops struct {
-	sync.Mutex
-	all []*loop
-}
-
-// join assigns the socket to the loop with the fewest members, and reports whether there is a loop.
-// There is one loop per two cores, and none on a single core: a loop that blocks in epoll keeps its
-// core from other goroutines until the runtime notices.
-func join(s *fdConn) (ok bool) {
-	loops.Lock()
-	defer loops.Unlock()
-	for len(loops.all) < runtime.GOMAXPROCS(0)/2 {
-		l, err := startLoop()
-		if err != nil {
-			break // The next socket tries again.
-		}
-		loops.all = append(loops.all, l)
-	}
-	for _, l := range loops.all {
-		if s.loop == nil || l.members.Load() < s.loop.members.Load() {
-			s.loop = l
-		}
-	}
-	if s.loop != nil {
-		s.loop.members.Add(1)
-	}
-	return s.loop != nil
-}
-
-func startLoop() (*loop, error) {
+func startLoop(p *pool, index int) (*loop, error) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, err
 	}
-	l := &loop{epoll: epoll, sockets: make(map[int32]*fdConn), wakeup: make(chan struct{}, 1)}
+	l := &loop{pool: p, index: index, epoll: epoll, sockets: make(map[int32]*fdConn)}
 	l.replaceRunner()
-	go l.watchdog()
 	return l, nil
-}
-
-// leave undoes join.
-func (l *loop) leave(s *fdConn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.members.Add(-1)
-	l.priority = slices.DeleteFunc(l.priority, func(other *fdConn) bool { return other == s })
-}
-
-// yieldAfter is how long the loop runs before it yields to other goroutines. After 10 ms the
-// runtime's monitor would check on it every 20 µs and take its core away at each system call.
-const yieldAfter = 8 * time.Millisecond
-
-// batchSize is the maximum number of events per call of epoll.
-const batchSize = 16
-
-func (l *loop) run(r *runner) {
-	events := make([]unix.EpollEvent, batchSize)
-	began := time.Now()
-	// After a full batch or a change of runner, many events may be queued ahead of the priority
-	// sockets. The loop then serves these without asking epoll.
-	backlog := true
-	defer l.runDeferred(r)
-	for !r.replaced.Load() {
-		if backlog {
-			for _, s := range l.prioritySockets() {
-				l.dispatch(r, s, unix.EPOLLIN)
-			}
-		}
-		l.runDeferred(r)
-		if time.Since(began) > yieldAfter {
-			runtime.Gosched()
-			began = time.Now()
-		}
-		n, err := unix.EpollWait(l.epoll, events, -1)
-		if err != nil {
-			continue // interrupted by a signal
-		}
-		for _, e := range events[:n] {
-			// The descriptor may have been reused meanwhile. A spurious event is harmless.
-			if s := l.find(e.Fd); s != nil {
-				l.dispatch(r, s, e.Events)
-			}
-			if r.replaced.Load() {
-				return // epoll reports the remaining events to the new runner.
-			}
-		}
-		backlog = n == len(events)
-	}
-}
-
-func (l *loop) prioritySockets() []*fdConn {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.Clone(l.priority)
-}
-
-func (l *loop) prioritize(s *fdConn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.priority = append(l.priority, s)
-}
-
-func (l *loop) dispatch(r *runner, s *fdConn, events uint32) {
-	l.beginCall(r)
-	defer r.calls.Add(1)
-	s.handle(events)
-}
-
-// beginCall marks the start of a callback and wakes the watchdog to time it.
-func (l *loop) beginCall(r *runner) {
-	r.calls.Add(1)
-	if l.idle.Load() && l.idle.CompareAndSwap(true, false) {
-		l.wakeup <- struct{}{}
-	}
-}
-
-func (l *loop) addDeferred(f func()) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.deferred = append(l.deferred, f)
-}
-
-// runDeferred runs the deferred functions. It takes them one at a time, so that a new runner can
-// continue if one is slow.
-func (l *loop) runDeferred(r *runner) {
-	for f := l.nextDeferred(); f != nil; f = l.nextDeferred() {
-		l.beginCall(r)
-		f()
-		r.calls.Add(1)
-	}
-}
-
-func (l *loop) nextDeferred() (f func()) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.deferred) > 0 {
-		f = l.deferred[0]
-		l.deferred = slices.Delete(l.deferred, 0, 1)
-	}
-	return f
-}
-
-// slowCall is roughly how long a callback may run before the watchdog replaces the runner.
-const slowCall = 10 * time.Millisecond
-
-// watchdog replaces the runner when a callback is slow, for example because it waits for a mutex or
-// a blocked log. The runtime does the same for slow system calls.
-func (l *loop) watchdog() {
-	for {
-		r := l.runner.Load()
-		before := r.calls.Load()
-		time.Sleep(slowCall)
-		switch {
-		case r.calls.Load() != before:
-		case before%2 == 1:
-			l.replaceRunner()
-		default:
-			l.idle.Store(true)
-			if r.calls.Load() == before || !l.idle.CompareAndSwap(true, false) {
-				<-l.wakeup
-			}
-		}
-	}
 }
 
 // replaceRunner starts a new runner. The old one exits when its callback returns.
@@ -212,10 +65,145 @@ func (l *loop) replaceRunner() {
 	go l.run(next)
 }
 
-func (l *loop) find(fd int32) *fdConn {
+const (
+	// yieldAfter is how long a loop runs before it yields to other goroutines. After 10 ms the
+	// runtime's monitor would check on it every 20 µs and take its core away at each system call.
+	yieldAfter = 8 * time.Millisecond
+	// yieldSoon applies instead while the loops leave no core for other goroutines.
+	yieldSoon = 200 * time.Microsecond
+)
+
+// batchSize is the maximum number of events in a round.
+const batchSize = 32
+
+func (l *loop) run(r *runner) {
+	events := make([]unix.EpollEvent, batchSize)
+	defer l.flushDeferred(r)
+	// After a full round or a change of runner, many events may be queued ahead of the priority
+	// sockets. The loop then serves these without asking epoll.
+	l.servePriority(r)
+	l.flushDeferred(r)
+	for yielded, mayPoll := time.Now(), false; !r.replaced.Load(); {
+		n := l.wait(r, events, mayPoll)
+		began := time.Now()
+		// Nodes that share cores would poll for each other's answers, and so delay them.
+		mayPoll = !l.serve(r, events[:n])
+		if n == len(events) {
+			l.servePriority(r)
+		}
+		l.flushDeferred(r)
+		took := time.Since(began)
+		l.busy.Add(int64(took))
+		if ran := began.Sub(yielded) + took; ran > yieldAfter || ran > yieldSoon && l.pool.crowded.Load() {
+			runtime.Gosched()
+			yielded = time.Now()
+		}
+	}
+}
+
+// serve gives each ready socket its turn, and reports whether a priority socket was among them.
+func (l *loop) serve(r *runner, events []unix.EpollEvent) (priority bool) {
+	for _, e := range events {
+		if r.replaced.Load() {
+			break // epoll reports the remaining events to the new runner.
+		}
+		// The descriptor may have been reused meanwhile. A spurious event is harmless.
+		if s := l.beginTurn(e.Fd); s != nil {
+			priority = priority || s.priority.Load()
+			l.dispatch(r, s, e.Events)
+		}
+	}
+	return priority
+}
+
+// beginTurn returns the socket with the descriptor, or nil, and counts its turn.
+func (l *loop) beginTurn(fd int32) *fdConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.sockets[fd]
+	s := l.sockets[fd]
+	if s != nil && s.turns.Add(1) == 1 {
+		l.active = append(l.active, s)
+	}
+	return s
+}
+
+func (l *loop) takeActive() (active []*fdConn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	active, l.active = l.active, nil
+	return active
+}
+
+func (l *loop) servePriority(r *runner) {
+	l.mu.Lock()
+	sockets := slices.Clone(l.priority)
+	l.mu.Unlock()
+	for _, s := range sockets {
+		if !r.replaced.Load() {
+			l.dispatch(r, s, unix.EPOLLIN)
+		}
+	}
+}
+
+func (l *loop) setPriority(s *fdConn, on bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.priority = slices.DeleteFunc(l.priority, func(other *fdConn) bool { return other == s }); on {
+		l.priority = append(l.priority, s)
+	}
+}
+
+func (l *loop) dispatch(r *runner, s *fdConn, events uint32) {
+	l.beginCall(r)
+	s.handle(l, events)
+	r.calls.Add(1)
+}
+
+// beginCall marks the start of a callback and wakes the watchdog to time it.
+func (l *loop) beginCall(r *runner) {
+	r.calls.Add(1)
+	l.pool.wake()
+}
+
+func (l *loop) addDeferred(o Output) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.deferred = append(l.deferred, o)
+}
+
+// flushDeferred is like Flush. It keeps its progress in the loop, so that a new runner can continue
+// if one output is slow.
+func (l *loop) flushDeferred(r *runner) {
+	for w := (write{}); ; {
+		next, writes := l.nextDeferred(r, w)
+		if next == nil && len(writes) == 0 {
+			return
+		}
+		l.beginCall(r)
+		if w = (write{output: next}); next != nil {
+			w.socket, w.data = next.BeginWrite()
+		} else {
+			writeAll(writes)
+			clear(writes)
+		}
+		r.calls.Add(1)
+	}
+}
+
+// nextDeferred stores a begun write. It returns either the next output to begin, or all begun writes.
+func (l *loop) nextDeferred(r *runner, begun write) (next Output, writes []write) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(begun.data) > 0 {
+		l.begun = append(l.begun, begun)
+	}
+	if len(l.deferred) == 0 || len(l.begun) == maxWrites {
+		l.begun, r.writes = r.writes[:0], l.begun
+		return nil, r.writes
+	}
+	next = l.deferred[0]
+	l.deferred = slices.Delete(l.deferred, 0, 1)
+	return next, nil
 }
 
 // watch changes the set of events that epoll reports for a socket.

@@ -44,7 +44,17 @@ func movedPair(t *testing.T) (here Conn, there net.Conn) {
 	return here, there
 }
 
-func loopOf(c Conn) *loop { return c.(*fdConn).loop }
+func loopOf(c Conn) *loop { return c.(*fdConn).loop.Load() }
+
+// Call is an output that only calls a function.
+type Call func()
+
+func (f Call) BeginWrite() (*Socket, []byte) {
+	f()
+	return nil, nil
+}
+
+func (Call) EndWrite(int) {}
 
 // The other sockets are always ready, so epoll reports the priority socket last. The test takes the
 // median because a busy machine sometimes stalls the loop's thread.
@@ -56,7 +66,7 @@ func TestPrioritySocketSkipsBacklog(t *testing.T) {
 	priority, there := movedPair(t)
 	priority.Prioritize()
 	var calls atomic.Int64 // in the priority socket's loop
-	for range 5 * batchSize * len(loops.all) {
+	for range 5 * batchSize {
 		here, there := movedPair(t)
 		if _, err := io.WriteString(there, "x"); err != nil {
 			t.Fatal(err)
@@ -141,8 +151,7 @@ func TestEpollErrorIsReported(t *testing.T) {
 	here, there := movedPair(t)
 	s, buf := here.(*fdConn), make([]byte, 1)
 	_ = s.SetDeadline(time.Now().Add(30 * time.Second))
-	loop := s.loop
-	s.loop = &brokenLoop
+	loop := s.loop.Swap(&brokenLoop)
 	s.Serve(func() (more bool) { return true })
 	if _, err := s.Read(buf); err == nil {
 		t.Error("Read succeeded, want the error of epoll_ctl")
@@ -150,7 +159,7 @@ func TestEpollErrorIsReported(t *testing.T) {
 	if s.watched != 0 {
 		t.Error("the socket is marked as watched although epoll_ctl failed")
 	}
-	s.loop = loop
+	s.loop.Store(loop)
 	if _, err := io.WriteString(there, "x"); err != nil {
 		t.Fatal(err)
 	}
@@ -232,7 +241,7 @@ func TestDeferredRunsAfterBatch(t *testing.T) {
 			got, err := here.TryRead(make([]byte, 1))
 			if got > 0 {
 				happened <- "turn"
-				here.Defer(func() { happened <- "later" })
+				here.Defer(Call(func() { happened <- "later" }))
 			}
 			return err == nil
 		})
@@ -264,7 +273,7 @@ func TestDeferredDoesNotWaitForSlowCallback(t *testing.T) {
 	conns, trigger := sameBatch(t, 2)
 	done := make(chan struct{})
 	go conns[0].Serve(func() (more bool) {
-		conns[0].Defer(func() { close(done) })
+		conns[0].Defer(Call(func() { close(done) }))
 		return false
 	})
 	go conns[1].Serve(func() (more bool) {
@@ -284,10 +293,11 @@ func TestDeferredBySlowCallbackRuns(t *testing.T) {
 	called := make(chan struct{})
 	here.Serve(func() (more bool) {
 		_, _ = here.TryRead(make([]byte, 1))
-		for !loopOf(here).idle.Load() {
+		l := here.(*fdConn).caller
+		for slow := l.runner.Load(); l.runner.Load() == slow || !loops.idle.Load(); {
 			runtime.Gosched()
 		}
-		here.Defer(func() { close(called) })
+		here.Defer(Call(func() { close(called) }))
 		return false
 	})
 	await(t, called)

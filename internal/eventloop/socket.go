@@ -83,21 +83,31 @@ func (s *Socket) Prioritize() {
 // and write pending output between the calls.
 //
 // An event loop calls read whenever there is input, until read returns false or reads are
-// interrupted. In the second case Serve may return without a call of read. The loop calls flush,
-// which may be nil and must not block, after its other ready sockets have had their turn. Without
-// an event loop, Serve returns after one call of read.
-func (s *Socket) Serve(read func() (more bool), flush func()) {
+// interrupted. In the second case Serve may return without a call of read. Without an event loop,
+// Serve returns after one call of read.
+func (s *Socket) Serve(read func() (more bool)) {
 	if s.polled == nil {
 		read()
-		return
+	} else {
+		s.polled.Serve(read)
 	}
-	s.polled.Serve(func() bool {
-		more := read()
-		if more && flush != nil {
-			s.polled.Defer(flush)
-		}
-		return more
-	})
+}
+
+// Attached reports whether an event loop has the socket. Only the reader may call it.
+func (s *Socket) Attached() bool { return s.polled != nil }
+
+// Defer flushes an output, for any socket, after the loop's other ready sockets have had their turn.
+// Only the callback of Serve may call it, and only for an attached socket.
+func (s *Socket) Defer(o Output) { s.polled.Defer(o) }
+
+// Join asks for the socket to be in the same event loop as the others of the team. It is only a
+// hint, and 0 is no team.
+func (s *Socket) Join(team uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.polled != nil {
+		s.polled.Join(team)
+	}
 }
 
 // Receive reads on behalf of Serve. It blocks only without an event loop, and may return 0 bytes

@@ -49,7 +49,7 @@ func withAndWithoutLoop(t *testing.T, test func(t *testing.T, s socketPair)) {
 }
 
 // serveAll returns the input up to the first error.
-func (s socketPair) serveAll(flush func()) (input []byte, err error) {
+func (s socketPair) serveAll() (input []byte, err error) {
 	buf := make([]byte, 4)
 	for err == nil {
 		err = os.ErrDeadlineExceeded // An interrupted Serve may not call read.
@@ -58,7 +58,7 @@ func (s socketPair) serveAll(flush func()) (input []byte, err error) {
 			n, err = s.Receive(buf)
 			input = append(input, buf[:n]...)
 			return err == nil
-		}, flush)
+		})
 	}
 	return input, err
 }
@@ -91,28 +91,16 @@ func TestSocketReadsAfterCloseWrite(t *testing.T) {
 		}
 		write(t, s.there, "input")
 		_ = s.there.Close()
-		if got, err := s.serveAll(nil); string(got) != "input" || err != io.EOF {
+		if got, err := s.serveAll(); string(got) != "input" || err != io.EOF {
 			t.Errorf("got %q, %v; want input, EOF", got, err)
 		}
 	})
 }
 
-func TestSocketFlushesInLoop(t *testing.T) {
-	t.Parallel()
-	pair(t) // Skips the test if there are no event loops.
-	s := newSocketPair(t)
-	s.Attach()
-	s.SetDeadline(time.Now().Add(patience))
-	write(t, s.there, "x")
-	if got, err := s.serveAll(func() { _ = s.there.Close() }); string(got) != "x" || err != io.EOF {
-		t.Errorf("got %q, %v; want x and the EOF that flush causes", got, err)
-	}
-}
-
 func TestSocketInterruptReadsLastsUntilSetDeadline(t *testing.T) {
 	withAndWithoutLoop(t, func(t *testing.T, s socketPair) {
 		go s.InterruptReads()
-		if _, err := s.serveAll(nil); !os.IsTimeout(err) {
+		if _, err := s.serveAll(); !os.IsTimeout(err) {
 			t.Errorf("Serve ended with %v, want a timeout", err)
 		}
 		if _, err := s.Write([]byte("x")); err != nil {

@@ -82,8 +82,12 @@ func (s *tlsConn) Serve(ready func() (more bool)) {
 		}
 		return more
 	}
+	l := s.loop.Load()
+	s.readyMu.Lock()
+	s.caller = l
 	more := s.drained || drain()
-	s.loop.runDeferred(new(runner)) // The loop's own runner may be blocked in epoll.
+	s.readyMu.Unlock()
+	l.flushDeferred(new(runner)) // The loop's own runner may be blocked in epoll.
 	if more {
 		s.fdConn.Serve(drain)
 	}

@@ -239,7 +239,7 @@ func TestTLSDeferredRunsWithoutInput(t *testing.T) {
 	here := moveLayered(t, client)
 	called := make(chan struct{})
 	here.Serve(func() (more bool) {
-		here.Defer(func() { close(called) })
+		here.Defer(Call(func() { close(called) }))
 		return false
 	})
 	await(t, called)

@@ -38,6 +38,8 @@ type Config struct {
 	// Timeout bounds a dial with its handshake, an accepted handshake, and a stuck write. The
 	// default is 2 s.
 	Timeout time.Duration
+	// NoEventLoop reads each new link on a goroutine of its own.
+	NoEventLoop bool
 	// Log receives the problems that an operator has to fix. It may be nil.
 	Log *zap.Logger
 }

@@ -101,7 +101,9 @@ func (l *Link) run() {
 		return
 	}
 	// Replies may wait for a frame, and waking a goroutine costs more than handling the frame.
-	l.sock.Attach()
+	if !l.links.config.Load().NoEventLoop {
+		l.sock.Attach()
+	}
 	l.sock.Prioritize() // Heartbeats must not wait for all clients.
 	l.up()
 	var writer sync.WaitGroup
@@ -145,7 +147,7 @@ func (l *Link) readAll() error {
 	}
 	for err == nil {
 		err = net.ErrClosed // An interrupted Serve may return without calling read.
-		l.sock.Serve(read, nil)
+		l.sock.Serve(read)
 	}
 	return err
 }

@@ -68,6 +68,8 @@ type Options struct {
 	Quorum bool
 	// Journal says how decisions are written to the local disk. With Quorum they are always synced.
 	Journal JournalMode
+	// NoEventLoop serves each new connection on a goroutine of its own.
+	NoEventLoop bool
 	// Heartbeat is the interval between heartbeats to peers.
 	Heartbeat time.Duration
 	// FailureTimeout is how long a peer may be silent before it is declared dead. After a restart

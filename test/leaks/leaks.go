@@ -22,7 +22,7 @@ const exitTimeout = 10 * time.Second
 
 // permanent matches the goroutines that last as long as the process: the event loops, and Go's
 // receiver of signals.
-var permanent = regexp.MustCompile(`/eventloop\.\(\*loop\)\.(run|watchdog)\(|os/signal\.loop\(|runtime\.ensureSigM`)
+var permanent = regexp.MustCompile(`/eventloop\.\(\*(loop|pool)\)\.(run|watchdog)\(|os/signal\.loop\(|runtime\.ensureSigM`)
 
 // Main runs the tests, checks for leaks if they pass, and exits. Call it from TestMain.
 func Main(m *testing.M) { os.Exit(Run(m)) }
@@ -78,13 +78,13 @@ func goroutines() map[string]string {
 }
 
 // descriptors lists the open files, sockets and pipes, each with its number. It leaves
-// out the pollers, which Go and the event loops open on first use and keep.
+// out the pollers and rings, which Go and the event loops open on first use and keep.
 func descriptors() (open []string) {
 	const dir = "/proc/self/fd/"
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {
 		target, err := os.Readlink(dir + entry.Name())
-		if err == nil && !strings.HasPrefix(target, "anon_inode:[event") {
+		if err == nil && !strings.HasPrefix(target, "anon_inode:[event") && target != "anon_inode:[io_uring]" {
 			open = append(open, entry.Name()+" ("+target+")")
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/role"
@@ -98,6 +99,7 @@ func (s sink) load(stats *replication.Stats) {
 	s.gauge(metricWaiting, float64(stats.Waiting))
 	s.gauge(metricLongestWait, stats.LongestWait.Seconds())
 	s.gauge(metricConnections, float64(stats.Connections))
+	s.gauge(metricEventLoops, float64(eventloop.Loops()))
 	s.count(metricReceived, stats.BytesIn)
 	s.count(metricSent, stats.BytesOut)
 	s.count(metricOverflows, stats.Overflows)

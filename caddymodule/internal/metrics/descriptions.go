@@ -28,6 +28,7 @@ var (
 
 	metricStorage     = describe("storage_writable", "Whether the last write to Caddy's storage succeeded. If not, only the journal keeps the locks when the last node stops.")
 	metricConnections = describe("connections", "Client connections open now.")
+	metricEventLoops  = describe("event_loops", "Event loops in use now. Each can fill a core.")
 	metricReceived    = describe("received_bytes_total", "Bytes received from clients.")
 	metricSent        = describe("sent_bytes_total", "Bytes sent to clients.")
 	metricOverflows   = describe("unread_disconnects_total", "Clients disconnected because they did not read their replies.")

@@ -32,7 +32,7 @@ func (b *Base) ConfigureTransport(cfg *config.Cluster, peers []string) {
 	o := b.Env.Options()
 	b.Transport.Configure(peer.Config{
 		Self: cfg.Advertise, Peers: peers, Secrets: cfg.Secrets, Dial: cfg.Dial, ServeRelay: b.ServeRelay,
-		Redial: o.Heartbeat, Timeout: o.FailureTimeout, Log: b.Env.Log(),
+		Redial: o.Heartbeat, Timeout: o.FailureTimeout, NoEventLoop: o.NoEventLoop, Log: b.Env.Log(),
 	})
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/caddylock/caddylock/internal/eventloop"
 )
 
 // GateOpen is the acknowledged index while no reply has to wait for a standby.
@@ -33,8 +35,8 @@ type GateWaiter struct {
 
 // DelayedReplies are the replies of one connection. No method may block.
 type DelayedReplies interface {
-	// TryFlush writes on the calling goroutine, and FlushAsync on another.
-	TryFlush() bool
+	eventloop.Output
+	// FlushAsync writes on another goroutine.
 	FlushAsync()
 	// DelayedBytes returns the size of the replies that still wait.
 	DelayedBytes() int
@@ -63,7 +65,8 @@ func (g *Gate) AddWaiter(w *GateWaiter, index uint64) bool {
 
 // Advance releases the replies that wait for entries up to acked.
 func (g *Gate) Advance(acked uint64) {
-	var released []DelayedReplies
+	var released []eventloop.Output
+	var rest []DelayedReplies
 	g.mu.Lock()
 	g.acked.Store(acked)
 	g.waiters = slices.DeleteFunc(g.waiters, func(w *GateWaiter) bool {
@@ -71,16 +74,17 @@ func (g *Gate) Advance(acked uint64) {
 			return false
 		}
 		w.index = 0
-		released = append(released, w.Replies)
+		if len(released) < maxInlineFlushes {
+			released = append(released, w.Replies)
+		} else {
+			rest = append(rest, w.Replies)
+		}
 		return true
 	})
 	g.mu.Unlock()
-	for i, replies := range released {
-		if i < maxInlineFlushes {
-			replies.TryFlush()
-		} else {
-			replies.FlushAsync()
-		}
+	eventloop.Flush(released...)
+	for _, replies := range rest {
+		replies.FlushAsync()
 	}
 }
 

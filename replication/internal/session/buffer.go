@@ -153,7 +153,11 @@ func (c *Conn) retryBuffered() {
 	default:
 		c.processBuffered(c.server.Env.Now())
 	}
-	if other := c.endBatch(); other != nil {
+	recorded, other := c.endBatch()
+	if recorded {
+		c.server.Flush()
+	}
+	if other != nil {
 		other.out.FlushAsync()
 	}
 	c.out.FlushAsync()

@@ -62,6 +62,8 @@ type Conn struct {
 	batch        batch
 	// everQueued reports whether any acquire of this connection has waited in a shard.
 	everQueued bool
+	// lastAwaited is the checksum of that acquire's key, for the latest one.
+	lastAwaited uint32
 }
 
 func newConn(s *Server, socket net.Conn) *Conn {
@@ -83,7 +85,7 @@ func newConn(s *Server, socket net.Conn) *Conn {
 		c.supervised = socket.IsSupervised()
 	}
 	c.buffer.alarm.Func = c.retryBuffered
-	c.step.read, c.step.flush = c.stepRead, c.stepFlush
+	c.step.read = c.stepRead
 	c.lastRead.Store(int64(now))
 	identity, _ := c.principal.identity(o.Access)
 	c.setOwner("", identity)

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -71,18 +72,30 @@ func (c *Conn) deliverToWaiter(e *lockcore.Effect, by *Conn, index uint64) {
 	}
 }
 
-// endBatch sends the batch's log entries. The caller holds requestMu. Afterwards it flushes this
-// connection, and the returned one unless that is nil. A flush can wait for the disk.
-func (c *Conn) endBatch() (other *Conn) {
+// endBatch is called under requestMu. The caller then sends the log entries if any were recorded, and
+// flushes this connection and the other one, unless that is nil.
+func (c *Conn) endBatch() (recorded bool, other *Conn) {
 	if c.batch.delayed {
 		c.out.AssignIndex(c.batch.lastIndex)
 	}
-	if c.batch.recorded {
-		c.server.Flush()
+	c.out.EndBatch()
+	if c.batch.other != nil {
+		c.batch.other.out.EndBatch()
 	}
-	other, c.batch = c.batch.other, batch{}
-	return other
+	recorded, other, c.batch = c.batch.recorded, c.batch.other, batch{}
+	return recorded, other
 }
+
+// logOutput sends the log entries to the other nodes. An event loop does so once it has served all
+// ready connections, so that their decisions travel together.
+type logOutput Server
+
+func (l *logOutput) BeginWrite() (*eventloop.Socket, []byte) {
+	l.Flush()
+	return nil, nil
+}
+
+func (*logOutput) EndWrite(int) {}
 
 // notify sends a line that answers no request.
 func (c *Conn) notify(r *wire.Reply) {

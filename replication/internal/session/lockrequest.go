@@ -1,6 +1,8 @@
 package session
 
 import (
+	"hash/crc32"
+
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
@@ -120,6 +122,16 @@ func (c *Conn) commitRefusal(s *shards.Shard, at lockcore.Instant, r *wire.Reque
 	}
 }
 
+// noteContention moves the clients that keep waiting for one key into one event loop. A handover then
+// needs no other core.
+func (c *Conn) noteContention(key []byte) {
+	sum := crc32.ChecksumIEEE(key)
+	if sum == c.lastAwaited {
+		c.socket.Join(sum)
+	}
+	c.lastAwaited = sum
+}
+
 // apply passes a request to the table.
 func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, rights lockcore.Rights, verdict access.Verdict) []lockcore.Effect {
 	owner := c.Owner()
@@ -135,6 +147,7 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 			c.out.NoteDecision() // A client can ping to learn that it has its place.
 			c.everQueued = true
 			c.mayHaveWaiters.Store(true)
+			c.noteContention(r.Key)
 		}
 		return effects
 	case wire.OpRelease:

@@ -3,8 +3,8 @@ package session
 import (
 	"bytes"
 	"io"
-	"sync/atomic"
 
+	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/quota"
@@ -67,7 +67,7 @@ func (c *Conn) serve() {
 			more = c.flushAfter(c.awaitAudit() && c.processInbox())
 			continue
 		}
-		if c.socket.ShouldAttach() {
+		if c.socket.ShouldAttach() && !c.options().NoEventLoop {
 			c.out.BetweenWrites(c.socket.Attach)
 		}
 		more = c.Step()
@@ -77,37 +77,54 @@ func (c *Conn) serve() {
 // Step reads, processes and answers requests, and reports whether the connection stays open. In an
 // event loop it continues until the handler has to wait for something. Otherwise it reads once.
 func (c *Conn) Step() (more bool) {
-	c.step.more = false
-	c.step.writeBlocked.Store(false)
-	c.socket.Serve(c.step.read, c.step.flush)
+	c.step.more, c.step.inLoop = false, c.socket.Attached()
+	c.socket.Serve(c.step.read)
+	c.step.inLoop = false
 	return c.flushAfter(c.step.more)
 }
 
 // step is the state of one call of Step. It is part of the Conn, so that a read does not allocate.
 type step struct {
 	// more reports whether there was a read, and the connection stays open after it.
-	more         bool
-	writeBlocked atomic.Bool
-	// read and flush are stepRead and stepFlush.
-	read  func() bool
-	flush func()
+	more bool
+	// inLoop reports whether an event loop reads in place of the handler.
+	inLoop bool
+	// read is stepRead.
+	read func() bool
 }
 
 // stepRead reads and processes once, and reports whether an event loop may continue.
 func (c *Conn) stepRead() bool {
 	s := &c.step
-	if s.more && c.out.Size() > 0 {
-		c.stepFlush() // TLS can yield more requests in one turn than the outbox can answer.
-	}
-	if s.more && (s.writeBlocked.Load() || c.backlogged()) {
+	if s.more && (c.repliesStuck() || c.backlogged()) {
 		return false
 	}
 	before := c.in.filled
 	s.more = c.receive() && (c.in.filled == before || c.processInbox())
+	if s.inLoop {
+		c.socket.Defer(c.out)
+	}
 	return s.more && c.input == reading
 }
 
-func (c *Conn) stepFlush() { c.step.writeBlocked.Store(!c.out.TryFlush()) }
+// repliesStuck tries to write the replies to earlier reads, and reports whether some have to queue
+// behind a write. TLS can yield more requests in one turn than the outbox can answer.
+func (c *Conn) repliesStuck() bool {
+	if c.out.Size() == 0 {
+		return false
+	}
+	eventloop.Flush(c.out)
+	return c.out.Size() > 0 && c.out.DelayedBytes() == 0
+}
+
+// flushSoon flushes an output at the end of the event loop's round, or at once without a loop.
+func (c *Conn) flushSoon(o eventloop.Output) {
+	if c.step.inLoop {
+		c.socket.Defer(o)
+	} else {
+		eventloop.Flush(o)
+	}
+}
 
 func (c *Conn) flushAfter(more bool) bool { return c.out.Flush() == nil && more }
 
@@ -141,9 +158,13 @@ func (c *Conn) processBatch(buf []byte) (n int, ok bool) {
 	c.server.State.CheckWallClock(wall)
 	c.requestMu.Lock()
 	defer func() {
-		other := c.endBatch()
-		if c.requestMu.Unlock(); other != nil {
-			other.out.TryFlush()
+		recorded, other := c.endBatch()
+		c.requestMu.Unlock()
+		if recorded {
+			c.flushSoon((*logOutput)(c.server))
+		}
+		if other != nil {
+			c.flushSoon(other.out) // The next holder's grant leaves before the reply to the release.
 		}
 	}()
 	for {

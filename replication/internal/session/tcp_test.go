@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
@@ -208,6 +209,26 @@ func TestPrefetchedBytesAreProcessedFirst(t *testing.T) {
 	got := make([]byte, len(want))
 	if _, err := io.ReadFull(client, got); err != nil || string(got) != want {
 		t.Errorf("got %.100q, %v; want the replies in order", got, err)
+	}
+}
+
+// An event loop takes a duplicate of the descriptor, and closes the connection that it was given.
+func TestNoEventLoopKeepsConnectionsOnTheirGoroutines(t *testing.T) {
+	t.Parallel()
+	hasLoops := runtime.GOOS == "linux" && runtime.GOMAXPROCS(0) > 1
+	h := hosttest.StartedHost(t)
+	for _, off := range []bool{true, false} {
+		h.Options.NoEventLoop = off
+		h.Reload()
+		client, server := nodetest.TCPPair(t)
+		h.Serve(server)
+		caller := nodetest.NewCaller(t, client)
+		for range 2 {
+			caller.Expect("P", "P")
+		}
+		if moved := errors.Is(server.SetNoDelay(true), net.ErrClosed); moved != (hasLoops && !off) {
+			t.Errorf("with NoEventLoop %v: the connection moved to a loop: %v", off, moved)
+		}
 	}
 }
 

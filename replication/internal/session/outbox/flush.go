@@ -1,5 +1,7 @@
 package outbox
 
+import "github.com/caddylock/caddylock/internal/eventloop"
+
 // Flush writes until no more replies may leave. After an error the connection is unusable.
 func (o *Outbox) Flush() error {
 	o.writeLock <- struct{}{}
@@ -9,28 +11,58 @@ func (o *Outbox) Flush() error {
 // FlushAsync flushes on a new goroutine.
 func (o *Outbox) FlushAsync() { o.shared.Env.Go(func() { _ = o.Flush() }) }
 
-// TryFlush writes once without blocking, and reports whether that was enough. Otherwise a goroutine
-// writes the rest. One write costs less than waking a goroutine.
-func (o *Outbox) TryFlush() (done bool) {
-	if !o.socket.CanTryWrite() || o.shared.Journal != nil && o.shared.Journal.CommitWaits() || !o.tryLockWrites() {
-		o.FlushAsync() // Another writer may already have looked for more.
-		return false
-	}
-	out := o.take()
-	if out != nil {
-		n := o.socket.TryWrite(out)
-		o.shared.BytesWritten.Add(uint64(n))
-		if out = out[n:]; len(out) == 0 {
-			out = o.take()
+// BeginWrite implements [eventloop.Output]. It leaves the replies to another goroutine if they have
+// to wait for the socket or the disk.
+func (o *Outbox) BeginWrite() (*eventloop.Socket, []byte) {
+	if !o.socket.CanTryWrite() || !o.tryLockWrites() {
+		if !o.hasWriter() {
+			o.FlushAsync()
 		}
+		return nil, nil
 	}
-	if out != nil {
-		rest := out // The copy keeps out off the heap in the common case.
-		o.shared.Env.Go(func() { _ = o.writeAndUnlock(rest) })
-		return false
+	if !o.takeNext() {
+		return nil, nil
 	}
-	o.unlockWrites()
-	return true
+	return o.offerTaken()
+}
+
+// takeNext takes the next replies, and reports whether the caller should write them. Otherwise the
+// caller no longer holds writeLock.
+func (o *Outbox) takeNext() bool {
+	switch o.taken = o.takeQueued(); {
+	case o.taken.data == nil:
+		o.unlockWrites()
+	case o.taken.decided && o.shared.Journal.CommitWaits() && !o.shared.Journal.Written(o.taken.write):
+		o.shared.awaitDisk(o)
+	default:
+		return true
+	}
+	return false
+}
+
+// offerTaken ends a BeginWrite.
+func (o *Outbox) offerTaken() (*eventloop.Socket, []byte) {
+	data := o.commit(o.taken)
+	if data == nil {
+		o.unlockWrites()
+	}
+	return o.socket, data
+}
+
+// EndWrite implements [eventloop.Output]. A goroutine writes what is left, so that a busy connection
+// cannot keep the caller.
+func (o *Outbox) EndWrite(n int) {
+	o.shared.BytesWritten.Add(uint64(n))
+	if o.taken = (replies{data: o.taken.data[n:]}); len(o.taken.data) > 0 || o.takeNext() {
+		o.shared.Env.Go(func() { _ = o.writeAndUnlock(o.commit(o.taken)) })
+	}
+}
+
+// hasWriter reports whether a writer is bound to look for more replies before it ends.
+func (o *Outbox) hasWriter() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.writing
 }
 
 // BetweenWrites calls f while no write is under way.
@@ -66,6 +98,7 @@ func (o *Outbox) tryLockWrites() bool {
 
 // unlockWrites admits the next writer, and schedules a flush for the replies that await standbys.
 func (o *Outbox) unlockWrites() {
+	o.taken = replies{}
 	<-o.writeLock
 	if index := o.awaitedIndex(); index != 0 && !o.shared.Gate.AddWaiter(&o.gateWaiter, index) {
 		o.FlushAsync()

@@ -1,6 +1,6 @@
 // Package outbox queues the replies of one client connection and writes them to its socket.
 //
-// There are three ways to write: [Outbox.Flush] blocks, [Outbox.TryFlush] writes what the socket
+// There are three ways to write: [Outbox.Flush] blocks, [eventloop.Flush] writes what the socket
 // takes at once, and [Outbox.FlushAsync] leaves it to a goroutine.
 //
 // # Invariants
@@ -14,6 +14,8 @@ package outbox
 import (
 	"sync"
 	"sync/atomic"
+
+	"golang.org/x/sys/cpu"
 
 	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/lockcore"
@@ -31,15 +33,21 @@ type Shared struct {
 	// Journal may be nil.
 	Journal Committer
 
+	// The padding keeps writes to the rest from evicting the fields above from the caches of all cores.
+	_            cpu.CacheLinePad
 	BytesWritten atomic.Uint64
+	commits      commitQueue
 }
 
 // Committer is the part of the journal that replies wait for.
 type Committer interface {
-	// Commit waits until all decisions so far are written. If it returns false, their replies must
-	// not leave.
-	Commit() bool
-	// CommitWaits reports whether Commit would wait for a disk.
+	// NextWrite returns the number of the write that covers all decisions so far.
+	NextWrite() uint64
+	// Written reports whether that write is over.
+	Written(write uint64) bool
+	// CommitUpTo waits for that write. If it returns false, the replies must not leave.
+	CommitUpTo(write uint64) bool
+	// CommitWaits reports whether the next write would wait for a disk.
 	CommitWaits() bool
 }
 
@@ -68,14 +76,20 @@ type Outbox struct {
 	// decided reports whether buf may have the reply to a decision. Other replies, such as a pong, do
 	// not wait for the journal.
 	decided bool
+	// write is the journal's write that covers these decisions, or 0 if it is not known yet.
+	write uint64
+	// writing reports whether a writer has taken bytes, and has yet to look for more.
+	writing bool
 	// recentlyUsed reports whether anything was written since the last Housekeep.
 	recentlyUsed bool
 	charge       quota.Charge
 
-	// writeLock admits one writer, which also owns the content of spare. It is a channel because a
-	// write can take long, and virtual time in tests stands still while a goroutine awaits a mutex.
+	// writeLock admits one writer, which also owns taken and the content of spare. It is a channel
+	// because a write can take long, and virtual time in tests stands still while a goroutine awaits
+	// a mutex.
 	writeLock chan struct{}
 	spare     []byte
+	taken     replies
 	// writingSince is the start of the current blocking write, or 0.
 	writingSince atomic.Int64
 }
@@ -104,7 +118,7 @@ func (o *Outbox) Add(r *wire.Reply) (mustFlush bool) {
 // AddEffect is like Add for the reply to an effect.
 func (o *Outbox) AddEffect(e *lockcore.Effect) (mustFlush bool) {
 	o.mu.Lock()
-	o.decided = true
+	o.decided, o.write = true, 0
 	return o.storeAndUnlock(appendEffect(o.buf, e))
 }
 
@@ -112,13 +126,21 @@ func (o *Outbox) AddEffect(e *lockcore.Effect) (mustFlush bool) {
 func (o *Outbox) NoteDecision() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.decided = true
+	o.decided, o.write = true, 0
+}
+
+// EndBatch ties the queued replies to the journal's next write. Otherwise they would also wait for
+// what other event loops decide until the flush, and each connection would cause a write of its own.
+func (o *Outbox) EndBatch() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.noteWrite()
 }
 
 // AddLine is like AddEffect for an encoded reply without its newline.
 func (o *Outbox) AddLine(line []byte) (mustFlush bool) {
 	o.mu.Lock()
-	o.decided = true
+	o.decided, o.write = true, 0
 	return o.storeAndUnlock(append(append(o.buf, line...), '\n'))
 }
 
@@ -149,12 +171,22 @@ func (o *Outbox) Size() int {
 	return len(o.buf)
 }
 
+// replies are bytes on their way to the socket.
+type replies struct {
+	data []byte
+	// decided reports whether they wait for the journal's write with the given number.
+	decided bool
+	write   uint64
+}
+
 // take removes the bytes that may be written now, or returns nil. The caller holds writeLock.
-func (o *Outbox) take() []byte {
-	out, decided := o.takeQueued()
-	// A decision is recorded before its reply is added.
-	if out == nil || !decided || o.shared.Journal == nil || o.shared.Journal.Commit() {
-		return out
+func (o *Outbox) take() []byte { return o.commit(o.takeQueued()) }
+
+// commit returns the bytes once the journal has their decisions. If that fails, it ends the connection
+// and returns nil.
+func (o *Outbox) commit(r replies) []byte {
+	if !r.decided || o.shared.Journal.CommitUpTo(r.write) {
+		return r.data
 	}
 	o.mu.Lock()
 	o.state, o.buf, o.barriers = closed, nil, nil
@@ -163,26 +195,35 @@ func (o *Outbox) take() []byte {
 	return nil
 }
 
-func (o *Outbox) takeQueued() (out []byte, decided bool) {
+func (o *Outbox) takeQueued() (r replies) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
 	case o.state == closed:
-		return nil, false
+		return r
 	case len(o.buf) == 0:
 	case len(o.barriers) > 0:
-		out = o.takeAcknowledged()
+		r.data = o.takeAcknowledged()
 	default:
-		out = o.buf
-		o.buf, o.spare = o.spare[:0], out
+		r.data = o.buf
+		o.buf, o.spare = o.spare[:0], r.data
 	}
-	if out == nil {
+	if o.writing = r.data != nil; !o.writing {
 		o.state = idle
-	} else {
-		o.recentlyUsed = true
+		return r
 	}
-	decided, o.decided = o.decided, o.decided && (out == nil || len(o.buf) > 0)
-	return out, decided
+	o.noteWrite()
+	r.decided, r.write = o.decided && o.shared.Journal != nil, o.write
+	o.decided, o.recentlyUsed = o.decided && len(o.buf) > 0, true
+	return r
+}
+
+// noteWrite finds the write of the journal that the decisions so far need. A decision is recorded
+// before its reply is added. The caller holds mu.
+func (o *Outbox) noteWrite() {
+	if o.decided && o.write == 0 && o.shared.Journal != nil {
+		o.write = o.shared.Journal.NextWrite()
+	}
 }
 
 // maxKeptBuffers is the capacity above which even a busy outbox frees its buffers after a peak.

@@ -1,0 +1,65 @@
+package outbox
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/caddylock/caddylock/internal/eventloop"
+)
+
+// commitQueue has the outboxes whose replies wait for the disk. One goroutine waits for all of them,
+// because a goroutine for each would cost twice as much as the requests.
+type commitQueue struct {
+	mu sync.Mutex
+	// waiting is in the order of arrival. The queue holds their write locks.
+	waiting []*Outbox
+	running bool
+}
+
+// awaitDisk writes the taken replies of an outbox once the journal has their decisions.
+func (s *Shared) awaitDisk(o *Outbox) {
+	q := &s.commits
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting = append(q.waiting, o); !q.running {
+		q.running = true
+		s.Env.Go(s.runCommits)
+	}
+}
+
+func (s *Shared) runCommits() {
+	for first := s.commits.first(); first != nil; first = s.commits.first() {
+		s.Journal.CommitUpTo(first.taken.write)
+		eventloop.Flush(s.commits.remove(func(o *Outbox) bool { return o == first || s.Journal.Written(o.taken.write) })...)
+	}
+}
+
+// first returns the outbox that has waited longest. If it returns nil, the goroutine must end.
+func (q *commitQueue) first() *Outbox {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.running = len(q.waiting) > 0; !q.running {
+		return nil
+	}
+	return q.waiting[0]
+}
+
+func (q *commitQueue) remove(ready func(*Outbox) bool) (removed []eventloop.Output) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = slices.DeleteFunc(q.waiting, func(o *Outbox) bool {
+		if !ready(o) {
+			return false
+		}
+		removed = append(removed, (*afterCommit)(o))
+		return true
+	})
+	return removed
+}
+
+// afterCommit is an outbox that has left the queue.
+type afterCommit Outbox
+
+func (a *afterCommit) BeginWrite() (*eventloop.Socket, []byte) { return (*Outbox)(a).offerTaken() }
+
+func (a *afterCommit) EndWrite(n int) { (*Outbox)(a).EndWrite(n) }

@@ -1,0 +1,129 @@
+//go:build unix
+
+package outbox
+
+import (
+	"io"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/service"
+)
+
+// slowDisk is a journal whose writes end when the test says so.
+type slowDisk struct {
+	begun, finished atomic.Uint64
+	failed          atomic.Bool
+	writing, done   chan struct{}
+}
+
+func (d *slowDisk) NextWrite() uint64         { return d.begun.Load() + 1 }
+func (d *slowDisk) Written(write uint64) bool { return d.finished.Load() >= write }
+func (d *slowDisk) CommitWaits() bool         { return true }
+
+func (d *slowDisk) CommitUpTo(write uint64) bool {
+	if !d.Written(write) {
+		number := d.begun.Add(1)
+		d.writing <- struct{}{}
+		<-d.done
+		d.finished.Store(number)
+	}
+	return !d.failed.Load()
+}
+
+// diskClients are connections of one node with a slow disk.
+type diskClients struct {
+	slowDisk
+	shared     Shared
+	goroutines atomic.Int64
+}
+
+func newDiskClients() *diskClients {
+	c := &diskClients{slowDisk: slowDisk{writing: make(chan struct{}), done: make(chan struct{})}}
+	e := env.New(env.Real())
+	e.Go = func(f func()) {
+		c.goroutines.Add(1)
+		go f()
+	}
+	c.shared = Shared{Env: e, Memory: new(quota.Memory), Gate: new(service.Gate), Journal: &c.slowDisk}
+	return c
+}
+
+// decide opens a connection, and flushes the reply to a decision on it.
+func (c *diskClients) decide(t *testing.T) (o *Outbox, here, there net.Conn) {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	if there, err = net.Dial("tcp", listener.Addr().String()); err == nil {
+		here, err = listener.Accept()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = here.Close(), there.Close() })
+	_ = there.SetDeadline(time.Now().Add(time.Minute))
+	o = New(&c.shared, eventloop.NewSocket(here), new(fakeConn))
+	o.AddLine([]byte("a"))
+	eventloop.Flush(o)
+	return o, here, there
+}
+
+func expectInput(t *testing.T, conn net.Conn, want string) {
+	t.Helper()
+	got := make([]byte, len(want))
+	if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
+		t.Fatalf("got %q, %v; want %q", got, err, want)
+	}
+}
+
+func TestConnectionsShareOneGoroutineAndOneWriteOfTheJournal(t *testing.T) {
+	t.Parallel()
+	c := newDiskClients()
+	first, _, firstClient := c.decide(t)
+	<-c.writing
+	first.AddLine([]byte("b"))
+	first.EndBatch()
+	eventloop.Flush(first)
+	var clients []net.Conn
+	for range 20 {
+		_, _, client := c.decide(t)
+		clients = append(clients, client)
+	}
+	if sent := c.shared.BytesWritten.Load(); sent != 0 {
+		t.Fatalf("%d bytes left before the first write ended", sent)
+	}
+	c.done <- struct{}{}
+	<-c.writing
+	if sent := c.shared.BytesWritten.Load(); sent != 2 {
+		t.Fatalf("%d bytes left before the second write ended, want the 2 of the first reply", sent)
+	}
+	c.done <- struct{}{}
+	expectInput(t, firstClient, "a\nb\n")
+	for _, client := range clients {
+		expectInput(t, client, "a\n")
+	}
+	if got := c.goroutines.Load(); got != 1 {
+		t.Errorf("got %d goroutines, want 1", got)
+	}
+}
+
+func TestNoReplyLeavesAfterAFailedWriteOfTheJournal(t *testing.T) {
+	t.Parallel()
+	c := newDiskClients()
+	o, here, there := c.decide(t)
+	<-c.writing
+	c.failed.Store(true)
+	c.done <- struct{}{}
+	o.BetweenWrites(func() { _ = here.Close() })
+	if got, err := io.ReadAll(there); len(got) > 0 || err != nil {
+		t.Errorf("got %q, %v; want nothing", got, err)
+	}
+}
