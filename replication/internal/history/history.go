@@ -24,6 +24,7 @@ type History struct {
 	ledger *quota.Ledger
 	// brief is the length from which a wait or hold is not brief.
 	brief     atomic.Int64
+	_         env.CacheLine
 	observers [shards.Count]observer
 
 	mu        sync.Mutex

@@ -1,8 +1,9 @@
 // Package shards holds a node's 64 lock tables, each with its mutex and its timer. It publishes
 // every decision without knowing about connections, peers or logs.
 //
-//	Shard.Lock ─► lockcore.Table ─► Shard.Commit ─┬─► Recorder  (the running engine)
-//	 may decide?     decides                      ├─► Observers (audit, events, history, reconcile)
+//	Shard.Lock ─► lockcore.Table ─► Shard.Commit ─┬─► entries   (until the journal takes them)
+//	 may decide?     decides                      ├─► Recorder  (the running engine)
+//	                                              ├─► Observers (audit, events, history, reconcile)
 //	                                              └─► Receivers (client connections)
 //
 // # Invariants
@@ -14,4 +15,6 @@
 //  4. A table's time never goes back while it decides.
 //  5. Disconnects and rule changes that arrive while a shard may not decide are applied before its
 //     next decision.
+//  6. On a single node without access rules, the only memory that all requests write is the token
+//     counter. Everything else is kept for each shard, and collected when it is needed.
 package shards

@@ -12,7 +12,8 @@ import (
 )
 
 // Count is the number of shards. It is well above the number of cores, so that two connections
-// rarely need the same one. It is part of the peer protocol.
+// rarely need the same one. Fewer shards, or another hash to choose one, are no faster. It is part of
+// the peer protocol, and each shard has one of 64 bits in a mask.
 const Count = 64
 
 // Set is all shards of a node. Its methods may be called concurrently.
