@@ -1,7 +1,9 @@
 package wire
 
 import (
+	"bytes"
 	"math"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -77,6 +79,33 @@ func TestNonCanonicalIntegersAreMalformed(t *testing.T) {
 			err := ParseRequest([]byte(place.before+text+place.after), &r)
 			if _, malformed := err.(Malformed); !malformed {
 				t.Errorf("%s%s%s: got %v, want Malformed", place.before, clip(text), place.after, err)
+			}
+		}
+	}
+}
+
+func TestTokensAreFormattedLikeOtherNumbers(t *testing.T) {
+	t.Parallel()
+	numbers := []uint64{0, 1e18 - 1, 1e18, MaxToken, 1e19 - 1, 1e19, 1<<64 - 1}
+	for group := range uint64(10_000) { // Every group of four digits, in each place.
+		numbers = append(numbers, (100+group%900)*1e16+group*(1e12+1e4)+(9999-group)*(1e8+1), 1e18+group*(1e12+1e8+1e4+1))
+	}
+	for _, v := range numbers {
+		if got, want := string(appendNumber(nil, v)), " "+strconv.FormatUint(v, 10); got != want {
+			t.Fatalf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestNULAndCRAreFoundAnywhereInAKey(t *testing.T) {
+	t.Parallel()
+	for length := range maxShortKey + 2 {
+		for at := range length {
+			for _, b := range []byte{0, 1, '\t', '\r' - 1, '\r', '\r' + 1, 0x80, 0x80 + '\r', 0xff} {
+				key := bytes.Repeat([]byte{"k\xff\x0e"[length%3]}, length)
+				if key[at] = b; hasNULOrCR(key) != (b == 0 || b == '\r') {
+					t.Fatalf("hasNULOrCR(%q) is wrong", key)
+				}
 			}
 		}
 	}

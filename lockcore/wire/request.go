@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"encoding/binary"
 	"strconv"
 	"time"
 )
@@ -187,10 +188,30 @@ func (s *scanner) key(r *Request, fieldsOK bool, want Malformed) error {
 	switch {
 	case len(r.Key) > MaxKey:
 		return longKey(r)
-	case len(r.Key) == 0, bytes.IndexByte(r.Key, 0) >= 0, bytes.IndexByte(r.Key, '\r') >= 0:
+	case len(r.Key) == 0, hasNULOrCR(r.Key):
 		return CodeBadKey
 	}
 	return nil
+}
+
+// maxShortKey is the length up to which a call of bytes.IndexByte takes longer than its search.
+const maxShortKey = 48
+
+func hasNULOrCR(key []byte) bool {
+	if len(key) >= 8 && len(key) <= maxShortKey {
+		// Subtracting sets the high bit of a byte up to CR, unless it was set before.
+		const limit = ('\r' + 1) * eachByte
+		word := binary.LittleEndian.Uint64(key[len(key)-8:])
+		low := (word - limit) &^ word
+		for rest := key; len(rest) > 8; rest = rest[8:] {
+			word = binary.LittleEndian.Uint64(rest)
+			low |= (word - limit) &^ word
+		}
+		if low&(0x80*eachByte) == 0 {
+			return false
+		}
+	}
+	return bytes.IndexByte(key, 0) >= 0 || bytes.IndexByte(key, '\r') >= 0
 }
 
 // maxRefusedKey is the length of the longest key that any refusal can repeat within MaxLine.
@@ -287,8 +308,4 @@ func appendHead(dst []byte, letter byte, tag uint64) []byte {
 		dst = strconv.AppendUint(append(dst, '#'), tag, 10)
 	}
 	return dst
-}
-
-func appendNumber(dst []byte, v uint64) []byte {
-	return strconv.AppendUint(append(dst, ' '), v, 10)
 }

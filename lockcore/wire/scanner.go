@@ -112,12 +112,14 @@ func (s *scanner) endNumber(n int) bool {
 	return true
 }
 
+// eachByte repeats a byte eight times, when multiplied by it.
+const eachByte = 0x0101010101010101
+
 // eightDigits parses eight bytes, loaded in little-endian order. ok reports whether all are digits.
 func eightDigits(text uint64) (v uint64, ok bool) {
-	const each = 0x0101010101010101
-	v = text - '0'*each
+	v = text - '0'*eachByte
 	// The sum sets the high bit of bytes above '9', and the difference that bit of bytes below '0'.
-	if (text+(0x80-'9'-1)*each|v)&(0x80*each) != 0 {
+	if (text+(0x80-'9'-1)*eachByte|v)&(0x80*eachByte) != 0 {
 		return 0, false
 	}
 	// Each multiplication joins neighbours: into groups of two digits, then four, then eight.
