@@ -209,11 +209,11 @@ func (c *checker) leases(p *page) {
 		return
 	}
 	c.leasedPages++
-	first := deadline[*page]{p.ends[p.earliest], c.t.seqOf(&p.locks[p.earliest]), p}
-	scheduled := p.leasePlace != unplaced && c.t.leases.heap[p.leasePlace].at == first.at && c.t.leases.heap[p.leasePlace].item == p
-	c.assert(scheduled && p.locks[p.earliest].exclusive(), "one-holder: the earliest lease of a page is misplaced")
+	scheduled := p.leasePlace != unplaced && c.t.leases.heap[p.leasePlace].item == p && c.t.leases.heap[p.leasePlace].at == p.due
+	exact := p.earliest == unknownSlot || p.locks[p.earliest].exclusive() && p.ends[p.earliest] == p.due
+	c.assert(scheduled && exact, "one-holder: the earliest lease of a page is misplaced")
 	for at := range holders.all {
-		c.assert(!earlier(p.ends[at], c.t.seqOf(&p.locks[at]), first.at, first.seq), "no-leak: a lease will not end when it should")
+		c.assert(p.ends[at] >= p.due, "no-leak: a lease will not end when it should")
 	}
 }
 

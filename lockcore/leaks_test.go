@@ -78,7 +78,7 @@ func (b *nodeCounters) endAndCheck(t *Table) error {
 	t.Demote(end)
 	t.Promote(end) // Every waiter is now disconnected, with its grace period over.
 	for t.Leases() > 0 {
-		p := t.leases.first().item
+		p := t.leaseEndingBy(Never).item
 		l := &p.locks[p.earliest]
 		before := t.Leases()
 		if t.Release(end, &Release{Token: l.token, Key: t.key(l)}); t.Leases() >= before {

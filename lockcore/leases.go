@@ -1,9 +1,12 @@
 package lockcore
 
-// The leases are ordered in two steps. Each page knows its earliest lease, and Table.leases is a heap
-// of the pages. So only a change of a page's earliest lease costs anything: a search through the
-// page's ends, which lie side by side. A heap of all leases would take 16 bytes more for each, and
-// every step in it would wait for another lock's memory.
+// The leases are ordered in two steps. Each page knows a time before which none of its leases ends, and
+// Table.leases is a heap of the pages by that time. Only when the time comes does the table search the
+// page for its earliest lease. So most grants, renewals and releases touch neither the heap nor another
+// lock, and a lease takes 16 bytes less than in a heap of its own.
+
+// unknownSlot is page.earliest after that lease was renewed or has ended.
+const unknownSlot uint8 = perPage
 
 func (p *page) setLeasePlace(place int32) { p.leasePlace = place }
 
@@ -14,11 +17,10 @@ func (t *Table) scheduleLease(holder *lock, end Instant) {
 	p, at, seq := t.locks.pageOf(holder), holder.slot(), t.nextDeadlineSeq()
 	p.leased.add(at)
 	p.ends[at], holder.seq = end, uint32(seq) //nolint:gosec // see seqOf
-	if p.leasePlace == unplaced || end < p.ends[p.earliest] {
-		p.earliest = at
-		t.leases.set(p, p.leasePlace, end, seq)
+	if p.leasePlace == unplaced || end < p.due {
+		t.setEarliest(p, at)
 	} else if at == p.earliest {
-		t.schedulePage(p)
+		p.earliest = unknownSlot
 	}
 }
 
@@ -28,20 +30,34 @@ func (t *Table) dropLease(holder *lock) {
 	if p.leased == (slotSet{}) {
 		t.leases.remove(p.leasePlace)
 	} else if at == p.earliest {
-		t.schedulePage(p)
+		p.earliest = unknownSlot
 	}
 }
 
-// schedulePage finds the earliest lease of a page that has any, and moves the page in the heap.
-func (t *Table) schedulePage(p *page) {
-	first, end, body := uint8(perPage), Never, p.pageBody
+func (t *Table) setEarliest(p *page, at uint8) {
+	p.earliest, p.due = at, p.ends[at]
+	t.leases.set(p, p.leasePlace, p.due, t.seqOf(&p.locks[at]))
+}
+
+// leaseEndingBy returns the deadline of the page with the earliest lease, or nil if none ends by limit.
+func (t *Table) leaseEndingBy(limit Instant) *deadline[*page] {
+	for d := t.leases.first(); d != nil && d.at <= limit; d = t.leases.first() {
+		if d.item.earliest != unknownSlot {
+			return d
+		}
+		t.findEarliest(d.item)
+	}
+	return nil
+}
+
+func (t *Table) findEarliest(p *page) {
+	first, end, body := unknownSlot, Never, p.pageBody
 	for at := range p.leased.all {
-		if e := body.ends[at]; e < end || e == end && (first == perPage || t.seqOf(&body.locks[at]) < t.seqOf(&body.locks[first])) {
+		if e := body.ends[at]; e < end || e == end && (first == unknownSlot || t.seqOf(&body.locks[at]) < t.seqOf(&body.locks[first])) {
 			first, end = at, e
 		}
 	}
-	p.earliest = first
-	t.leases.set(p, p.leasePlace, end, t.seqOf(&body.locks[first]))
+	t.setEarliest(p, first)
 }
 
 // seqOf returns the number of a holder's deadline, of which the lock has only the low half. It is too

@@ -40,6 +40,11 @@ func TestLeasesOfManyPagesEndInOrder(t *testing.T) {
 	check(t, table)
 	slices.SortStableFunc(leases, func(a, b lease) int { return cmp.Compare(a.end, b.end) })
 	for len(leases) > 0 {
+		for _, limit := range []Instant{Instant(leases[0].end) - 1, Instant(leases[0].end) + 1} {
+			if got, want := table.DueBefore(limit), min(limit, Instant(leases[0].end)); got != want {
+				t.Fatalf("DueBefore(%d) = %d, want %d", limit, got, want)
+			}
+		}
 		if due := table.Due(); due != Instant(leases[0].end) {
 			t.Fatalf("Due() = %d, want %d", due, leases[0].end)
 		}

@@ -14,17 +14,19 @@ type page struct {
 	*pageBody
 	// taken has the slots in use, and leased those of holders.
 	taken, leased slotSet
-	number        uint32
-	// place is the page's index in slab.open, and leasePlace its index in Table.leases.
-	place, leasePlace int32
-	// used is the size of taken.
-	used uint8
-	// earliest is the slot whose lease ends first. It is valid while the page is in Table.leases.
-	earliest uint8
-	// long holds the keys that are too long to be inline. It is nil until one is needed.
-	long *longKeys
 	// owners lists the holders of the page's locks. A nil element is vacant.
 	owners []*Owner
+	// While the page is in Table.leases, no lease ends before due. earliest is the slot whose lease
+	// ends then, or unknownSlot.
+	due      Instant
+	earliest uint8
+	// used is the size of taken.
+	used   uint8
+	number uint32
+	// place is the page's index in slab.open, and leasePlace its index in Table.leases.
+	place, leasePlace int32
+	// long holds the keys that are too long to be inline. It is nil until one is needed.
+	long *longKeys
 	// owned counts the locks of each owner.
 	owned [perPage]uint8
 }

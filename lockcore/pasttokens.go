@@ -57,10 +57,12 @@ func (f *forgottenKeys) cacheOldest() {
 }
 
 func (f *forgottenKeys) cached(sum uint64) keyPast {
-	if at := &f.cache[sum%recentKeys]; at.sum == sum {
-		return at.past
+	at := &f.cache[sum%recentKeys]
+	past := at.past
+	if at.sum != sum { // This form needs no branch, which would make cacheOldest wait for each entry.
+		past = keyPast{}
 	}
-	return keyPast{}
+	return past
 }
 
 func (f *forgottenKeys) of(sum uint64) keyPast {

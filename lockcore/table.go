@@ -54,24 +54,34 @@ type Shortages interface {
 //
 // A Table is not safe for concurrent use.
 type Table struct {
-	tokens Tokens
-	quota  Quota
-	limits Limits
-
-	// locks holds every key that is in use.
-	locks index
+	// Every request uses the fields up to locks, so they lie in few cache lines.
+	effects []Effect
 	// forgotten are the locks and shares dropped by the latest call. Their slots are not yet free.
 	forgotten []*lock
-
-	// holders is the number of holders of all keys.
-	holders int
-	// leases holds the pages that have holders, by the end of their earliest lease.
+	// unblocked lists the keys that the next command or tick must grant to their waiters.
+	unblocked []string
+	// leases holds the pages that have holders. See leases.go.
 	leases deadlines[*page]
 	waits  deadlines[*waiter]
 	// deadlineSeq numbers deadlines, so that equal ones fire in the order in which they were set.
 	deadlineSeq uint64
 	// outages is the sum of [Table.AddOutage].
 	outages Instant
+	// holders is the number of holders of all keys, and shares that of the shared ones.
+	holders, shares int
+	// lockMemory and waiterMemory are the amounts reported to Limits.Memory.
+	lockMemory, waiterMemory reservation
+	monitored                []monitoredKey
+	// shortened has the holders whose leases another identity has shortened.
+	shortened shrinkingMap[*lock, shortening]
+
+	tokens Tokens
+	quota  Quota
+	limits Limits
+
+	// locks holds every key that is in use.
+	locks index
+
 	// arrivals numbers waiters, and so defines the FIFO order.
 	arrivals uint64
 	// waiters is the total number of waiters. queues holds their queues, in no order.
@@ -81,17 +91,10 @@ type Table struct {
 	sharedWaiters int
 	// demoted reports whether this table decided before it became a standby's.
 	demoted bool
-	// unblocked lists the keys that the next command or tick must grant to their waiters.
-	unblocked []string
 
-	// groups has the holders of each shared lock. shares is their total number, and sharedAcquires
-	// indexes the slots of the resendable ones.
+	// groups has the holders of each shared lock. sharedAcquires indexes the slots of the resendable ones.
 	groups         shrinkingMap[*lock, *share]
-	shares         int
 	sharedAcquires shrinkingMap[acquireID, *lock]
-
-	// shortened has the holders whose leases another identity has shortened.
-	shortened shrinkingMap[*lock, shortening]
 
 	// acquires indexes the resendable waiters.
 	acquires shrinkingMap[acquireID, *waiter]
@@ -104,13 +107,6 @@ type Table struct {
 	freeWaiters freeList[waiter]
 	freeQueues  freeList[queue]
 	freeShares  freeList[share]
-
-	// lockMemory and waiterMemory are the amounts reported to Limits.Memory.
-	lockMemory, waiterMemory reservation
-
-	monitored []monitoredKey
-
-	effects []Effect
 
 	// pasts is large and has no pointers. It comes last, so that the garbage collector skips it.
 	pasts forgottenKeys
@@ -153,12 +149,16 @@ func (t *Table) SetLimits(limits Limits) {
 // Due returns when the next lease, wait or grace period ends, or Never. After a call with very many
 // effects the table is due at once, because the next call frees their memory. So it is after a
 // call that has unblocked waiters without granting them the key.
-func (t *Table) Due() Instant {
+func (t *Table) Due() Instant { return t.DueBefore(Never) }
+
+// DueBefore returns the earlier of [Table.Due] and limit. It is faster than Due for a caller whose
+// timer is already set to limit.
+func (t *Table) DueBefore(limit Instant) Instant {
 	if cap(t.effects) > maxKeptEffects || t.unblocked != nil {
 		return math.MinInt64
 	}
-	at := Never
-	if d := t.leases.first(); d != nil {
+	at := limit
+	if d := t.leaseEndingBy(limit); d != nil {
 		at = d.at
 	}
 	if d := t.waits.first(); d != nil {
@@ -381,9 +381,9 @@ func (t *Table) fireDeadlines(now Instant, grantUnblocked bool) {
 		if t.unblocked != nil && grantUnblocked {
 			t.grantUnblocked(now)
 		}
-		lease, wait := t.leases.first(), t.waits.first()
+		lease, wait := t.leaseEndingBy(now), t.waits.first()
 		switch {
-		case lease != nil && lease.at <= now && (wait == nil || earlier(lease.at, lease.seq, wait.at, wait.seq)):
+		case lease != nil && (wait == nil || earlier(lease.at, lease.seq, wait.at, wait.seq)):
 			t.expire(now, &lease.item.locks[lease.item.earliest])
 		case wait != nil && wait.at <= now:
 			t.expireWaiter(now, wait.item)

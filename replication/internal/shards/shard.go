@@ -188,7 +188,7 @@ func (s *Shard) disconnect(now lockcore.Instant, conn Receiver) (more bool) {
 // setAlarm only ever moves the alarm earlier. An alarm that fires too early sets itself again, so
 // a release does not touch the timer.
 func (s *Shard) setAlarm() {
-	if due := s.Table.Due(); due < s.alarmAt {
+	if due := s.Table.DueBefore(s.alarmAt); due < s.alarmAt {
 		s.alarmAt = due
 		s.set.env.SetAlarm(&s.alarm, due.Until(s.set.Time(s.set.env.Now())))
 	}
