@@ -2,8 +2,8 @@ package eventloop
 
 import "time"
 
-// interval is the length of a sample.
-const interval = 50 * time.Millisecond
+// interval is the length of a sample. The kernel needs about as long to give a new loop its own core.
+const interval = 150 * time.Millisecond
 
 // sample describes the load during one interval.
 type sample struct {
@@ -29,22 +29,22 @@ const (
 	// easyLoad is the share of a core up to which loops are merged.
 	easyLoad = 0.6
 	// minGain is the part of their capacity that added loops must turn into throughput.
-	minGain = 0.2
-	// A trial takes this many intervals. The sockets move during the first.
-	trialIntervals = 3
+	minGain = 0.1
 	// A failed trial is repeated after a pause, which doubles within these bounds.
-	minTrialPause, maxTrialPause = time.Second / 2, 8 * time.Second
+	minTrialPause, maxTrialPause = time.Second, 16 * time.Second
 )
 
 // governor chooses the number of loops. It uses as few as carry the load, because one loop has the
-// tables in its cache, and serves more sockets with each system call and each write of the journal.
+// tables in its cache, and serves more sockets with each system call and each write of the journal. A
+// fixed loop for each core would make handovers a fifth slower.
 //
 // Added loops are on trial. They give nothing if the clients need the other cores, or if all want
 // the same key.
 type governor struct {
-	// before is the sample that began the trial. rates are the trial's rates so far.
+	// before is the sample that began the trial, or zero.
 	before sample
-	rates  []float64
+	// settled reports whether the trial's first interval is over, in which the sockets move.
+	settled bool
 
 	pause     time.Duration
 	nextTrial time.Time
@@ -60,7 +60,7 @@ func (g *governor) next(s sample) int {
 	case g.before.loops > 0:
 		return g.judge(s)
 	case s.saturated() && s.loops < s.cores && !s.at.Before(g.nextTrial):
-		g.before, g.rates = s, nil
+		g.before, g.settled = s, false
 		return min(s.loops+(s.loops+1)/2, s.cores)
 	default:
 		return min(needed, s.loops)
@@ -70,12 +70,13 @@ func (g *governor) next(s sample) int {
 // judge continues or ends a trial. The added loops stay if they raise the throughput, or if they
 // have ended the overload at no cost.
 func (g *governor) judge(s sample) int {
-	if g.rates = append(g.rates, s.rate); len(g.rates) < trialIntervals {
+	if !g.settled {
+		g.settled = true
 		return s.loops
 	}
 	before := g.before
 	g.before = sample{}
-	gain := (g.rates[1]+g.rates[2])/2/before.rate - 1
+	gain := s.rate/before.rate - 1
 	if gain >= minGain*float64(s.loops-before.loops)/float64(before.loops) || gain >= 0 && !s.saturated() && !s.starved() {
 		g.pause = 0
 		return s.loops

@@ -41,7 +41,7 @@ func TestLoopsFollowTheLoad(t *testing.T) {
 		least, most int
 	}{{0, 1, 1}, {0.8, 1, 1}, {1.1, 2, 2}, {0.8, 2, 2}, {10, 12, 18}, {100, 64, 64}, {10, 12, 18}, {0.5, 1, 1}} {
 		m.offered = step.offered
-		m.run(3 * time.Second)
+		m.run(5 * time.Second)
 		if seen := m.run(10 * time.Second); len(seen) != 1 || m.loops < step.least || m.loops > step.most {
 			t.Errorf("at a load of %v cores: got intervals by loops %v, want one number from %d to %d", step.offered, seen, step.least, step.most)
 		}
@@ -56,14 +56,14 @@ func TestLoopsThatGainNothingAreRarelyTried(t *testing.T) {
 		t.Errorf("got intervals by loops %v, want 3 loops in 97%% of them", seen)
 	}
 	m.capacity = linear
-	if m.run(maxTrialPause + 2*time.Second); m.loops != 16 {
+	if m.run(maxTrialPause + 3*time.Second); m.loops != 16 {
 		t.Errorf("got %d loops after the other cores became free, want 16", m.loops)
 	}
 }
 
 func TestLoopsFollowALoweredNumberOfCores(t *testing.T) {
 	t.Parallel()
-	for before := time.Duration(0); before < time.Second; before += interval {
+	for before := time.Duration(0); before < 2*time.Second; before += interval {
 		m := machine{cores: 16, offered: 100, capacity: linear}
 		m.run(before)
 		m.cores = 2

@@ -73,7 +73,8 @@ const (
 	yieldSoon = 200 * time.Microsecond
 )
 
-// batchSize is the maximum number of events in a round.
+// batchSize is the maximum number of events in a round. With more, the clients and the loop would
+// work in turns and not side by side. With fewer, the clients would wake more often.
 const batchSize = 32
 
 func (l *loop) run(r *runner) {

@@ -16,7 +16,7 @@ const (
 var largeInboxes = sync.Pool{New: func() any { return new([largeInbox]byte) }}
 
 // inbox holds the input that is not processed yet. It switches to a large buffer while the client
-// sends a lot, because reading and writing cost more than processing.
+// sends a lot, because reading and writing cost more than processing. 64 KiB would be slower again.
 type inbox struct {
 	// buf is either small or large.
 	buf, small []byte
