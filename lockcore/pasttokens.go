@@ -75,6 +75,22 @@ func (f *forgottenKeys) of(sum uint64) keyPast {
 	return past
 }
 
+// latestOf is like of, but stops at the key's latest entry with a holder, which has recalled or beaten
+// the earlier ones. So it is quick for a busy key.
+func (f *forgottenKeys) latestOf(sum uint64) (past keyPast) {
+	for _, part := range [...][2]int{{0, f.next}, {f.next, pastRing}} {
+		for i := part[1] - 1; i >= part[0]; i-- {
+			if f.sums[i] != sum {
+				continue
+			}
+			if past = past.with(f.pasts[i]); past.last != 0 {
+				return past
+			}
+		}
+	}
+	return past.with(f.cached(sum))
+}
+
 // pastOf returns the known past of a key. Among released keys, the table knows the recent ones and
 // about as many earlier ones.
 func (t *Table) pastOf(key []byte) keyPast {
@@ -89,7 +105,7 @@ func (t *Table) pastOf(key []byte) keyPast {
 // exclusive holder needs none, because its token beats all earlier ones.
 func (t *Table) recallPast(l *lock) {
 	if l.last() == 0 {
-		l.setPast(l.past().with(t.pasts.of(t.locks.sumOf(l))))
+		l.setPast(l.past().with(t.pasts.latestOf(t.locks.sumOf(l))))
 	}
 }
 

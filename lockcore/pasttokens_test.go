@@ -107,6 +107,10 @@ func TestSharedKeyKeepsItsPast(t *testing.T) {
 	table, _ := newTestTable(t)
 	table.tokens.(*counter).last = 10
 	use(t, table, anonymous(), []byte("doc"))
+	for i := range 3 * recentKeys { // Each reader has to pass it on, wherever the ring stands.
+		table.Release(0, anonymous().release("doc", table.Acquire(0, anonymous().share("doc", 0, Unlimited))[0].Token))
+		use(t, table, anonymous(), numbered(i))
+	}
 	table.Acquire(0, anonymous().share("doc", 0, Unlimited))
 	forgetAllKeys(t, table)
 	expect(t, mergeHolder(t, table, 0, remoteHolder(9, Unlimited)), Conflicted)
