@@ -171,7 +171,7 @@ const (
 )
 
 // minKeysForMean is the number of keys from which their mean size is reliable. Below it, the
-// released locks that the tables keep for reuse distort the mean.
+// partly filled pages of the tables distort the mean.
 const minKeysForMean = 1 << 14
 
 // MemoryUse returns the current estimate.
