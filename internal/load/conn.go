@@ -138,8 +138,8 @@ func (c *Conn) run(script Script) error {
 	return err
 }
 
-// loopConn is the part of eventloop.Conn that this package uses. The benchmarks wrap connections in
-// types that have only these methods.
+// loopConn is the part of eventloop.Conn that this package uses. A caller may wrap a connection in
+// a type that has only these methods.
 type loopConn interface {
 	Serve(ready func() (more bool))
 	TryRead(p []byte) (n int, err error)

@@ -27,7 +27,7 @@ type Workload struct {
 // Description is a workload's name and a short explanation.
 type Description struct{ Name, Text string }
 
-// Workloads returns the standard workloads of the end-to-end benchmarks.
+// Workloads returns the standard workloads.
 func Workloads() []Description {
 	return []Description{
 		{"1x1", "1 connection, 1 request in flight: the round trip"},

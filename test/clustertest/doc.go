@@ -1,4 +1,4 @@
-// Package clustertest runs clusters of real caddy processes for tests and benchmarks. A test
+// Package clustertest runs clusters of real caddy processes for tests. A test
 // starts a cluster, puts clients on it, injects a fault, and checks what the clients saw:
 //
 //	cluster := clustertest.Start(t, clustertest.Config{})

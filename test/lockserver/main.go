@@ -1,4 +1,4 @@
-// Lockserver runs one node without Caddy, for the tests and benchmarks of clients. It prints its
+// Lockserver runs one node without Caddy, for the tests of clients. It prints its
 // address when it is ready, and exits when its standard input closes, so it cannot outlive a test.
 // It stores no locks. build.sh builds it, and -h lists its flags.
 package main

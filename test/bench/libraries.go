@@ -1,0 +1,125 @@
+package main
+
+import (
+	"context"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"github.com/bsm/redislock"
+	"github.com/redis/go-redis/v9"
+	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/internal/load"
+	"github.com/caddylock/caddylock/test/workload"
+)
+
+// manyCallers is the greater number of callers that share one client.
+const manyCallers = 64
+
+// A library opens one client of a service, which the service closes.
+type library func(*service) (workload.PairFunc, error)
+
+// libraryTable returns the table of the libraries, and begins the rows of a language.
+func (s *suite) libraryTable(language string) *table {
+	t := s.table("Through the client libraries", ratesHeader, "1 caller", "64 callers")
+	t.heading(language)
+	return t
+}
+
+func (s *suite) goLibraries() {
+	redislockName := "redislock " + versionOf("github.com/bsm/redislock")
+	ours := &row{setup: lockServer("caddylock"), generator: through(caddylockClient), steady: "1x1"}
+	pooled := &row{setup: redisWith(redislockName), generator: through(pooledRedislock), steady: "1x1"}
+	rows := []*row{
+		ours, pooled,
+		{setup: redisWith("redislock with `AutoPipeline`"), generator: through(pipelinedRedislock)},
+		{setup: setup{name: "etcd's `Mutex`", product: etcd}, generator: through(etcdMutexes)},
+	}
+	loads := connections(1, manyCallers)
+	s.compare(loads, rows...)
+	addRates(s.libraryTable("Go"), loads, rows...)
+	s.target("pairs of one Go caller, to redislock", "1x1", perSecond, ours, pooled, bound{"above", 1})
+}
+
+// versionOf returns the version of a module in this program.
+func versionOf(module string) string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, dep := range info.Deps {
+			if dep.Path == module {
+				return strings.TrimPrefix(dep.Version, "v")
+			}
+		}
+	}
+	return ""
+}
+
+// through returns a generator whose callers share one client. Each locks its own key in a loop.
+func through(open library) generator {
+	return func(s *suite, v *service, w load.Workload) (turn, error) {
+		pair, err := open(v)
+		if err != nil {
+			return nil, err
+		}
+		callers := make([]caller, w.Connections)
+		for i, key := range keysOf("k", 0, 0, len(callers)) {
+			callers[i] = func(*load.Histogram) (int, error) { return 1, pair(s.ctx, key) }
+		}
+		return s.repeat(v, callers), nil
+	}
+}
+
+// caddylockClient has the default options, which include automatic renewal.
+func caddylockClient(v *service) (workload.PairFunc, error) {
+	c, err := client.New(v.addrs)
+	if err != nil {
+		return nil, err
+	}
+	v.closers = append(v.closers, func() { workload.CloseNow(c) })
+	return workload.ClientPair(c), nil
+}
+
+func pooledRedislock(v *service) (workload.PairFunc, error) {
+	return redislockPair(v.redisClient()), nil
+}
+
+// pipelinedRedislock uses go-redis's experimental AutoPipeline, which batches the commands of
+// concurrent callers as caddylock's client does.
+func pipelinedRedislock(v *service) (workload.PairFunc, error) {
+	pipeliner, err := v.redisClient().AutoPipeline()
+	if err != nil {
+		return nil, err
+	}
+	return redislockPair(pipeliner), nil
+}
+
+// redisClient has a connection for every caller. With the default of ten for each core, callers would
+// wait for the pool.
+func (v *service) redisClient() *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: v.addrs[0], PoolSize: manyCallers})
+	v.closeLater(c.Close)
+	return c
+}
+
+func redislockPair(c redislock.RedisClient) workload.PairFunc {
+	locker := redislock.New(c)
+	return func(ctx context.Context, key string) error {
+		lock, err := locker.Obtain(ctx, key, 30*time.Second, nil)
+		if err != nil {
+			return err
+		}
+		return lock.Release(ctx)
+	}
+}
+
+func etcdMutexes(v *service) (workload.PairFunc, error) {
+	session, err := v.etcdSession(v.addrs...)
+	return func(ctx context.Context, key string) error {
+		m := concurrency.NewMutex(session, key)
+		if err := m.Lock(ctx); err != nil {
+			return err
+		}
+		return m.Unlock(ctx)
+	}, err
+}

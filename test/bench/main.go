@@ -1,0 +1,197 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/load"
+)
+
+// A section is a part of the suite that -run can select.
+type section struct {
+	name    string
+	groups  string // further names that select it
+	measure func(*suite)
+}
+
+// sections lists everything that the suite measures. The group "docs" is the default.
+var sections = []section{
+	{"node", "all docs targets", (*suite).node},
+	{"tls", "all docs", (*suite).tls},
+	{"fsync", "all docs targets", (*suite).fsync},
+	{"async", "all docs", (*suite).async},
+	{"quorum", "all docs targets", (*suite).quorum},
+	{"memory", "all docs targets", (*suite).memory},
+	{"idle", "all docs", (*suite).idle},
+	{"failover", "all docs", (*suite).failover},
+	{"go", "all docs targets libraries", (*suite).goLibraries},
+	{"python", "all docs libraries", func(s *suite) { s.librariesOf("python") }},
+	{"typescript", "all docs libraries", func(s *suite) { s.librariesOf("typescript") }},
+	{"java", "all docs libraries", func(s *suite) { s.librariesOf("java") }},
+	{"http", "all docs", (*suite).http},
+	{"cores", "all docs", (*suite).cores},
+	{"growth", "all", (*suite).growth},
+	{"neighbours", "all", (*suite).neighbours},
+	{"soak", "all", (*suite).soak},
+}
+
+// options holds the flags.
+type options struct {
+	sections        []section
+	loads           []load.Workload
+	rounds, locks   int
+	slice, soakTime time.Duration
+	server, against string
+}
+
+// suite is one run of the command.
+type suite struct {
+	options
+	report
+	ctx context.Context
+	// root is the repository, and dir the directory for the files of this run.
+	root, dir string
+	// program is the server to measure. before is the server of -against, or "".
+	program, before string
+	certificate     *certificate
+	// running holds the services of the current section.
+	running []*service
+}
+
+func main() {
+	// Linux kills a child when the thread that started it ends, so all start from the main thread.
+	runtime.LockOSThread()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	var err error
+	if len(os.Args) > 1 && os.Args[1] == echoCommand {
+		stop()
+		err = serveEcho(os.Args[2:])
+	} else {
+		err = run(ctx, os.Args[1:], os.Stdout)
+	}
+	if stop(); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		os.Exit(1)
+	}
+}
+
+func parseFlags(args []string) (o options, err error) {
+	flags := flag.NewFlagSet("bench", flag.ExitOnError)
+	names := flags.String("run", "docs", "comma-separated `names` to measure: "+strings.Join(sectionNames(), ", "))
+	skipped := flags.String("skip", "", "comma-separated `names` to leave out")
+	loads := flags.String("loads", "1x1,64x1,8x64,contended64", "comma-separated `workloads`, named as in \"caddylock bench\"")
+	flags.IntVar(&o.rounds, "rounds", 5, fmt.Sprintf("turns of each service; those of a target get %d times as many", steadyFactor))
+	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "length of a turn")
+	flags.IntVar(&o.locks, "locks", 1_000_000, "held locks in memory and growth; idle has a hundredth as many waiters")
+	flags.DurationVar(&o.soakTime, "soak", 20*time.Minute, "length of soak")
+	flags.StringVar(&o.server, "server", "", "measure this Caddy `binary or commit` instead of the working tree")
+	flags.StringVar(&o.against, "against", "", "also measure this Caddy `binary or commit`, and show it beside the other")
+	_ = flags.Parse(args) // It exits on an error.
+	switch {
+	case flags.NArg() > 0:
+		return o, fmt.Errorf("unexpected argument %q; select measurements with -run", flags.Arg(0))
+	case o.rounds < 1 || o.slice <= 0 || o.soakTime <= 0:
+		return o, errors.New("-rounds, -slice and -soak must be above 0")
+	case o.locks < 1000:
+		return o, fmt.Errorf("-locks is %d; write at least 1000", o.locks)
+	}
+	for name := range strings.SplitSeq(*loads, ",") {
+		w, err := load.ParseWorkload(name)
+		if err != nil {
+			return o, fmt.Errorf("-loads: %w", err)
+		}
+		o.loads = append(o.loads, w)
+	}
+	o.sections, err = selectSections(strings.FieldsFunc(*names, isComma), strings.FieldsFunc(*skipped, isComma))
+	return o, err
+}
+
+func isComma(r rune) bool { return r == ',' }
+
+func (s section) names() []string { return append(strings.Fields(s.groups), s.name) }
+
+func sectionNames() (names []string) {
+	for _, s := range sections {
+		names = append(names, s.names()...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// selectSections returns the sections that have one of the wanted names, and none of the skipped.
+func selectSections(wanted, skipped []string) (selected []section, err error) {
+	for _, name := range slices.Concat(wanted, skipped) {
+		if !slices.Contains(sectionNames(), name) {
+			return nil, fmt.Errorf("there is no measurement %q; write some of %s", name, strings.Join(sectionNames(), ", "))
+		}
+	}
+	for _, s := range sections {
+		named := func(name string) bool { return slices.Contains(s.names(), name) }
+		if slices.ContainsFunc(wanted, named) && !slices.ContainsFunc(skipped, named) {
+			selected = append(selected, s)
+		}
+	}
+	if selected == nil {
+		return nil, errors.New("-run and -skip leave nothing to measure")
+	}
+	return selected, nil
+}
+
+// run measures the selected sections and prints the report, also after a failure or an interrupt.
+func run(ctx context.Context, args []string, out io.Writer) (err error) {
+	s := &suite{ctx: ctx}
+	if s.options, err = parseFlags(args); err != nil {
+		return err
+	}
+	if runtime.GOOS != "linux" {
+		return errors.New("the benchmarks need Linux")
+	}
+	if s.dir, err = os.MkdirTemp("", "bench"); err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(s.dir) }()
+	if err := s.prepare(); err != nil {
+		return err
+	}
+	for _, section := range s.sections {
+		if ctx.Err() != nil {
+			break
+		}
+		began := time.Now()
+		section.measure(s)
+		s.stopServices()
+		fmt.Fprintf(os.Stderr, "%s took %.0f s\n", section.name, time.Since(began).Seconds())
+	}
+	s.print(out, s.describeMachine())
+	if s.failures > 0 {
+		return fmt.Errorf("%d measurements failed", s.failures)
+	}
+	return context.Cause(ctx)
+}
+
+// prepare builds the servers and makes their certificate.
+func (s *suite) prepare() (err error) {
+	if s.root, err = output(s.ctx, ".", "go", "list", "-m", "-f", "{{.Dir}}", rootModule); err != nil {
+		return fmt.Errorf("finding the repository; run \"go run -C test/bench .\" in it: %w", err)
+	}
+	if s.program, err = s.buildServer(s.server); err != nil {
+		return err
+	}
+	if s.against != "" {
+		if s.before, err = s.buildServer(s.against); err != nil {
+			return err
+		}
+	}
+	s.certificate, err = newCertificate(s.dir)
+	return err
+}

@@ -1,0 +1,189 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/load"
+)
+
+// A burden gives a service n things to keep: locks, connections or waiters.
+type burden func(v *service, n int) error
+
+func (s *suite) costTable() *table {
+	return s.table("Memory and idle time", "", "bytes of RSS for each", "% of a core for all")
+}
+
+func (s *suite) memory() {
+	locks := short(float64(s.locks))
+	ours := s.freshEntrant(lockServer(locks+" locks"), s.fewRounds(), s.cost(holdLocks, s.locks, 0))
+	redis := s.freshEntrant(redisWith(locks+" locks in Redis"), s.fewRounds(), s.cost(holdLocks, s.locks, 0))
+	shared := s.freshEntrant(lockServer(locks+" shared locks, one holder each"), 1, s.cost(holdSharedLocks, s.locks, 0))
+	s.alternate("held", ours, redis, shared)
+	for _, e := range []*entrant{ours, redis, shared} {
+		wins := e == redis && e.median(bytesEach) < ours.median(bytesEach)
+		s.costTable().add(e.name, boldIf(wins, short(e.median(bytesEach))))
+	}
+	s.addTarget("RSS of a lock at "+locks+", to Redis", ratio(ours, redis, bytesEach), bound{"below", 1})
+}
+
+// idle measures what a node costs while nothing happens.
+func (s *suite) idle() {
+	// The window spans several of the node's chores, which run once a second.
+	n, window := s.locks/100, 15*s.slice
+	count, half := short(float64(n)), short(float64(n/2))
+	entrants := []*entrant{
+		s.freshEntrant(lockServer("an idle node, just after a load"), 1, s.cost(s.burst, 0, window)),
+		s.freshEntrant(redisWith("an idle Redis"), 1, s.cost(s.burst, 0, window)),
+		s.freshEntrant(lockServer(half+" idle connections"), 1, s.cost(openConnections, n/2, window)),
+		s.freshEntrant(lockServer(count+" waiters for one key"), 1, s.cost(s.queueWaiters, n, window)),
+		s.freshEntrant(site(half+" requests waiting behind `lock`", "lock k {\nwait 1h\n}\nrespond ok"), 1,
+			s.cost(s.queueRequests("/"), n/2, window)),
+		s.freshEntrant(site(half+" requests waiting in `lock_api`", "lock_api"), 1,
+			s.cost(s.queueRequests("/k?lease=60s&wait=1h"), n/2, window)),
+	}
+	s.alternate("at rest", entrants...)
+	for i, e := range entrants {
+		wins := i == 1 && e.median(corePct) < entrants[0].median(corePct)
+		s.costTable().add(e.name, short(e.median(bytesEach)), boldIf(wins, short(e.median(corePct))))
+	}
+}
+
+// cost returns a measurement of how much a burden adds to the RSS, without a forced garbage collection.
+// If window is above 0, it then measures the CPU time for that long.
+func (s *suite) cost(add burden, n int, window time.Duration) func(*service) (sample, error) {
+	return func(v *service) (sample, error) {
+		before, err := v.active().residentBytes()
+		if err != nil {
+			return nil, err
+		}
+		if err := add(v, n); err != nil {
+			return nil, err
+		}
+		after, err := v.active().residentBytes()
+		result := sample{}
+		if n > 0 {
+			result[bytesEach] = (after - before) / float64(n)
+		}
+		if err != nil || window == 0 {
+			return result, err
+		}
+		sleep(s.ctx, s.slice)
+		rest, err := v.timed(func() (float64, time.Duration, error) {
+			sleep(s.ctx, window)
+			return float64(window.Microseconds()), window, nil
+		})
+		result[corePct] = 100 * rest[cpuMicros]
+		return result, err
+	}
+}
+
+// burst runs a load and leaves its connections open, to show that the server calms down afterwards.
+func (s *suite) burst(v *service, _ int) error {
+	run, err := ordinary(s, v, load.Workload{Connections: 64, InFlight: 1})
+	if err == nil {
+		_, err = run(new(load.Histogram))
+	}
+	return err
+}
+
+func holdLocks(v *service, n int) error {
+	l, err := v.connect(v, false)
+	if err != nil {
+		return err
+	}
+	return hold(l, n)
+}
+
+func holdSharedLocks(v *service, n int) error {
+	c, err := v.dial(v.addrs[0])
+	if err != nil {
+		return err
+	}
+	return hold(&lineLocker{conn: c, shared: true}, n)
+}
+
+// hold acquires n keys of 16 bytes that no other load uses.
+func hold(l locker, n int) error {
+	const batch = 64
+	for first := 0; first < n; first += batch {
+		if _, err := l.acquire(keysOf("h", 0, first, min(batch, n-first))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func openConnections(v *service, n int) error {
+	for range n {
+		c, err := v.dial(v.addrs[0])
+		if err != nil {
+			return err
+		}
+		if err := c.ask("P\n", "P"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// queueWaiters queues n waiters, a hundred on each connection.
+func (s *suite) queueWaiters(v *service, n int) error {
+	return s.queue(v, n, func() error {
+		for left := n; left > 0; left -= 100 {
+			c, err := v.dial(v.addrs[0])
+			if err != nil {
+				return err
+			}
+			if err := c.ask(strings.Repeat(acquireHead+"k\n", min(left, 100))+"P\n", "P"); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// queueRequests returns a burden of HTTP requests that wait, each on its own connection. Their memory
+// includes what Caddy needs for any request.
+func (s *suite) queueRequests(target string) burden {
+	return func(v *service, n int) error {
+		return s.queue(v, n, func() error {
+			for range n {
+				c, err := v.dial(v.siteAddrs[0])
+				if err != nil {
+					return err
+				}
+				if err := c.sendHTTP("POST", target, ""); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+}
+
+// queue holds the key "k", calls send, and waits until the key has n waiters.
+func (s *suite) queue(v *service, n int, send func() error) error {
+	holder, err := v.dial(v.addrs[0])
+	if err != nil {
+		return err
+	}
+	if err := holder.ask(acquireHead+"k\n", "A "); err != nil {
+		return err
+	}
+	if err := send(); err != nil {
+		return err
+	}
+	return v.active().await(s.ctx, func(context.Context) error {
+		if err := holder.send([]byte("Q k\n")); err != nil {
+			return err
+		}
+		reply, err := holder.in.ReadString('\n')
+		if err == nil && !strings.HasSuffix(reply, fmt.Sprintf(" %d k\n", n)) {
+			err = fmt.Errorf("got %q, want %d waiters", reply, n)
+		}
+		return err
+	})
+}

@@ -1,0 +1,16 @@
+//go:build !linux
+
+package main
+
+import (
+	"errors"
+	"os/exec"
+	"time"
+)
+
+// These let the command compile, so that it can say that it needs Linux.
+
+func endWithParent(*exec.Cmd)                    {}
+func (*process) freeze() error                   { return errors.ErrUnsupported }
+func (*process) cpuTime() (time.Duration, error) { return 0, errors.ErrUnsupported }
+func (*process) residentBytes() (float64, error) { return 0, errors.ErrUnsupported }

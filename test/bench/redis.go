@@ -1,0 +1,137 @@
+package main
+
+import (
+	"context"
+	"crypto/sha1"
+	"encoding/base64"
+	"encoding/hex"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+)
+
+var redisServer = &product{program: "redis-server", start: startRedis, connect: connectRedis}
+
+// redisWith returns a single Redis with the given arguments. By default it has no persistence, which
+// is its fastest setting.
+func redisWith(name string, args ...string) setup {
+	return setup{name: name, product: redisServer, options: args}
+}
+
+// releaseScript deletes a key if its value is still the client's, as Redis's manual recommends.
+const releaseScript = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
+
+func startRedis(ctx context.Context, v *service) error {
+	for i, addr := range v.addrs {
+		dir := filepath.Join(v.dir, portOf(addr))
+		if err := os.Mkdir(dir, 0o700); err != nil {
+			return err
+		}
+		args := []string{"--bind", "127.0.0.1", "--dir", dir, "--save", "", "--repl-diskless-sync-delay", "0"}
+		if c := v.certificate; c == nil {
+			args = append(args, "--port", portOf(addr))
+		} else {
+			args = append(args, "--port", "0", "--tls-port", portOf(addr), "--tls-auth-clients", "no",
+				"--tls-cert-file", c.certFile, "--tls-key-file", c.keyFile)
+		}
+		if i > 0 {
+			args = append(args, "--replicaof", "127.0.0.1", portOf(v.addrs[0]))
+		}
+		if err := v.run(exec.Command(v.executable, append(args, v.options...)...)); err != nil {
+			return err
+		}
+		if i == 0 { // A replica that finds no master tries again only after a second.
+			if err := v.awaitReply(ctx, string(command(nil, "SCRIPT", "LOAD", releaseScript)), "$40"); err != nil {
+				return err
+			}
+		}
+	}
+	replicas := strconv.Itoa(v.nodes() - 1)
+	return v.awaitReply(ctx, string(command(nil, "WAIT", replicas, "100")), ":"+replicas)
+}
+
+// command appends a command in Redis's protocol.
+func command(out []byte, args ...string) []byte {
+	out = append(strconv.AppendInt(append(out, '*'), int64(len(args)), 10), "\r\n"...)
+	for _, arg := range args {
+		out = bulk(out, arg)
+	}
+	return out
+}
+
+func bulk[T string | []byte](out []byte, arg T) []byte {
+	out = append(strconv.AppendInt(append(out, '$'), int64(len(arg)), 10), "\r\n"...)
+	return append(append(out, arg...), "\r\n"...)
+}
+
+// redisLocker takes a free key with SET NX PX, and releases it with releaseScript. A contended key is
+// a list with one element, taken with BLPOP and returned with RPUSH. That is Redis's fastest way to
+// wait, although it has no lease.
+type redisLocker struct {
+	*conn
+	contended bool
+	// wait makes each batch wait for both replicas.
+	wait bool
+	// releases holds the commands that release the last batch, and want the replies that are due.
+	releases, want []byte
+	random         *rand.ChaCha8
+	evalHead       []byte
+}
+
+func connectRedis(v *service, contended bool) (locker, error) {
+	c, err := v.dial(v.addrs[0])
+	sum := sha1.Sum([]byte(releaseScript))
+	var seed [32]byte
+	copy(seed[:], fmt.Sprint(rand.Uint64()))
+	return &redisLocker{
+		conn: c, contended: contended, wait: v.replication == "sync", random: rand.NewChaCha8(seed),
+		evalHead: fmt.Appendf(nil, "*5\r\n$7\r\nEVALSHA\r\n$40\r\n%s\r\n$1\r\n1\r\n", hex.EncodeToString(sum[:])),
+	}, err
+}
+
+// offer creates the list of a contended key.
+func (l *redisLocker) offer(key string) error {
+	return l.ask(string(command(nil, "RPUSH", key, "t")), ":1\r\n")
+}
+
+func (l *redisLocker) acquire(keys []string) (token, error) {
+	l.out, l.releases, l.want = l.out[:0], l.releases[:0], l.want[:0]
+	for _, key := range keys {
+		if l.contended {
+			l.out, l.releases = command(l.out, "BLPOP", key, "0"), command(l.releases, "RPUSH", key, "t")
+			l.want = command(l.want, key, "t")
+			continue
+		}
+		// The value is as in bsm/redislock: 16 random bytes in Base64.
+		var random [16]byte
+		var value [22]byte
+		_, _ = l.random.Read(random[:])
+		base64.RawURLEncoding.Encode(value[:], random[:])
+		l.out = bulk(bulk(append(l.out, "*6\r\n$3\r\nSET\r\n"...), key), value[:])
+		l.out = append(l.out, "$2\r\nNX\r\n$2\r\nPX\r\n$6\r\n300000\r\n"...)
+		l.releases = bulk(bulk(append(l.releases, l.evalHead...), key), value[:])
+		l.want = append(l.want, "+OK\r\n"...)
+	}
+	return nil, l.exchange(&l.out)
+}
+
+func (l *redisLocker) release(keys []string) error {
+	l.want = l.want[:0]
+	for range keys {
+		l.want = append(l.want, ":1\r\n"...)
+	}
+	return l.exchange(&l.releases)
+}
+
+func (l *redisLocker) exchange(commands *[]byte) error {
+	if l.wait {
+		*commands, l.want = command(*commands, "WAIT", "2", "0"), append(l.want, ":2\r\n"...)
+	}
+	if err := l.send(*commands); err != nil {
+		return err
+	}
+	return l.expect(l.want)
+}

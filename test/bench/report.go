@@ -1,0 +1,192 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// report collects Markdown tables. It is printed at the end, because it begins with the targets.
+type report struct {
+	tables   []*table
+	notes    []string
+	failures int
+}
+
+type table struct {
+	title string
+	rows  [][]string // The first is the header.
+}
+
+const targetsTitle = "Targets"
+
+// table returns the table with the given title. The first call sets its header.
+func (r *report) table(title string, header ...string) *table {
+	if i := slices.IndexFunc(r.tables, func(t *table) bool { return t.title == title }); i >= 0 {
+		return r.tables[i]
+	}
+	t := &table{title, [][]string{header}}
+	if title == targetsTitle {
+		r.tables = slices.Insert(r.tables, 0, t)
+	} else {
+		r.tables = append(r.tables, t)
+	}
+	return t
+}
+
+// heading adds a row that names the rows below it.
+func (t *table) heading(text string) { t.rows = append(t.rows, []string{"*" + text + "*"}) }
+
+// add adds a row, unless it has no figure.
+func (t *table) add(name string, cells ...string) {
+	if strings.Join(cells, "") != "" {
+		t.rows = append(t.rows, append([]string{name}, cells...))
+	}
+}
+
+// fail notes why a measurement has no figures.
+func (r *report) fail(name, what string, err error) {
+	note := fmt.Sprintf("%s: %v.", name, err)
+	if !errors.Is(err, errMissing) {
+		r.failures++
+		note = fmt.Sprintf("FAILED: %s, %s: %v", name, what, err)
+	}
+	if !slices.Contains(r.notes, note) {
+		r.notes = append(r.notes, note)
+		fmt.Fprintln(os.Stderr, note)
+	}
+}
+
+// A bound is what a target asks of a ratio.
+type bound struct {
+	words string
+	limit float64
+}
+
+func (b bound) isMetBy(ratio float64) bool {
+	switch b.words {
+	case "at least":
+		return ratio >= b.limit
+	case "at most":
+		return ratio <= b.limit
+	case "above":
+		return ratio > b.limit
+	}
+	return ratio < b.limit
+}
+
+// addTarget adds a row to the targets. A missed target does not fail the run, because machines differ.
+func (r *report) addTarget(what string, measured float64, b bound) {
+	figure, met := fmt.Sprintf("%.2f", measured), "**no**"
+	if math.Abs(measured-b.limit) < 0.005 { // Two decimals would hide on which side it is.
+		figure = fmt.Sprintf("%.4f", measured)
+	}
+	if math.IsNaN(measured) {
+		figure, met = "", "not measured"
+	} else if b.isMetBy(measured) {
+		met = "yes"
+	}
+	r.table(targetsTitle, "ratio", "measured", "target", "met").add(what, figure, fmt.Sprint(b.words, " ", b.limit), met)
+}
+
+// addChange compares an entrant with the server of -against.
+func (s *suite) addChange(what string, e *entrant) {
+	if !e.measured() || !e.before.measured() {
+		return
+	}
+	t := s.table("Before and after", "", "figure", s.against, "now", "ratio")
+	add := func(figure string, before, now, ratio float64) {
+		t.add(e.name+", "+what, figure, short(before), short(now), fmt.Sprintf("%.2f", ratio))
+	}
+	for _, m := range []metric{perSecond, cpuMicros, bytesEach, corePct, waitMillis} {
+		if now := e.median(m); !math.IsNaN(now) {
+			add(string(m), e.before.median(m), now, ratio(e, e.before, m))
+		}
+	}
+	for _, percent := range []float64{99, 99.9} {
+		if before, now := e.before.percentile(percent), e.percentile(percent); now > 0 {
+			add(fmt.Sprint("µs at p", percent), before, now, now/before)
+		}
+	}
+}
+
+// percentile returns a latency in microseconds, or 0 if none was recorded.
+func (e *entrant) percentile(percent float64) float64 {
+	return float64(e.latency.Quantile(percent/100)) / float64(time.Microsecond)
+}
+
+func (r *report) print(out io.Writer, machine string) {
+	var b strings.Builder
+	for _, t := range r.tables {
+		fmt.Fprintf(&b, "## %s\n\n", t.title)
+		for i, row := range t.rows {
+			row = append(row, make([]string, max(len(t.rows[0])-len(row), 0))...)
+			fmt.Fprintln(&b, strings.ReplaceAll("| "+strings.Join(row, " | ")+" |", "|  ", "| "))
+			if i == 0 {
+				fmt.Fprintln(&b, strings.Repeat("|---", len(row))+"|")
+			}
+		}
+		fmt.Fprintln(&b)
+	}
+	fmt.Fprintf(&b, "## This run\n\n%s\n", strings.Join(append([]string{machine}, r.notes...), "\n\n"))
+	_, _ = io.WriteString(out, b.String())
+}
+
+// short formats a number with three significant digits, and NaN as nothing.
+func short(value float64) string {
+	if math.IsNaN(value) {
+		return ""
+	}
+	value, _ = strconv.ParseFloat(strconv.FormatFloat(value, 'g', 3, 64), 64)
+	switch {
+	case value >= 1e6:
+		return fmt.Sprintf("%.3gM", value/1e6)
+	case value >= 1e4:
+		return fmt.Sprintf("%.3gk", value/1e3)
+	case value >= 1e3:
+		return fmt.Sprintf("%d,%03d", int(value)/1000, int(value)%1000)
+	}
+	return strconv.FormatFloat(value, 'f', -1, 64)
+}
+
+// boldIf marks a figure in which a peer wins.
+func boldIf(wins bool, cell string) string {
+	if wins {
+		return "**" + cell + "**"
+	}
+	return cell
+}
+
+var (
+	cpuModel      = regexp.MustCompile(`model name\s*: (.*)`)
+	versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+`)
+)
+
+// describeMachine names the hardware and the versions.
+func (s *suite) describeMachine() string {
+	model := runtime.GOARCH
+	cpus, _ := os.ReadFile("/proc/cpuinfo")
+	if match := cpuModel.FindSubmatch(cpus); match != nil {
+		model = string(match[1])
+	}
+	kernel, _ := os.ReadFile("/proc/sys/kernel/osrelease")
+	facts := []string{fmt.Sprintf("%d cores of %s", runtime.NumCPU(), model), "Linux " + versionNumber.FindString(string(kernel))}
+	if files, err := output(s.ctx, s.dir, "findmnt", "--noheadings", "--output", "FSTYPE", "--target", "."); err == nil {
+		facts = append(facts, "data on "+files)
+	}
+	facts = append(facts, "Go "+strings.TrimPrefix(runtime.Version(), "go"))
+	for _, peer := range []setup{{name: "Redis", product: redisServer}, {name: "etcd", product: etcd}} {
+		if version, err := output(s.ctx, ".", peer.program, "--version"); err == nil {
+			facts = append(facts, peer.name+" "+versionNumber.FindString(version))
+		}
+	}
+	return strings.Join(facts, ", ") + "."
+}

@@ -1,0 +1,160 @@
+package main
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/caddylock/caddylock/internal/load"
+)
+
+// steadyFactor is how many times more turns the services of a target get.
+const steadyFactor = 5
+
+// A metric is a kind of figure. Its value names it in the table "Before and after".
+type metric string
+
+const (
+	perSecond  metric = "per second"
+	cpuMicros  metric = "µs of CPU"
+	bytesEach  metric = "bytes of RSS"
+	corePct    metric = "% of a core"
+	waitMillis metric = "ms of waiting"
+)
+
+// A sample holds the figures of one turn.
+type sample map[metric]float64
+
+// A turn measures once. It may record latencies.
+type turn func(latency *load.Histogram) (sample, error)
+
+// An entrant is one side of a comparison, and its results.
+type entrant struct {
+	name   string
+	rounds int
+	// warmUps is the number of turns that do not count.
+	warmUps int
+	// open is called just before the first turn, because servers close silent connections.
+	open func() (turn, error)
+	// before is the same entrant with the server of -against, or nil.
+	before *entrant
+
+	turn    turn
+	err     error
+	samples []sample
+	latency load.Histogram // of all turns, so that a rare stall shows
+}
+
+// alternate lets the entrants take turns, so that the machine's drift affects all alike. A different
+// one begins each round, and those with fewer rounds sit some out. what names the load in messages.
+func (s *suite) alternate(what string, entrants ...*entrant) {
+	var all []*entrant
+	rounds := 0
+	for _, e := range entrants {
+		all, rounds = append(all, e), max(rounds, e.rounds)
+		if e.before != nil {
+			all = append(all, e.before)
+		}
+	}
+	for _, e := range all {
+		e.err = s.warmUp(e)
+	}
+	for round := range rounds {
+		for i := range all {
+			e := all[(i+round)%len(all)]
+			if e.err != nil || s.ctx.Err() != nil || len(e.samples)*rounds > round*e.rounds {
+				continue
+			}
+			var result sample
+			result, e.err = e.turn(&e.latency)
+			e.samples = append(e.samples, result)
+		}
+	}
+	for _, e := range all {
+		if s.ctx.Err() != nil {
+			e.err = errUnsupported // An interrupted comparison leaves its cells empty.
+		}
+		if e.err != nil && !errors.Is(e.err, errUnsupported) {
+			s.fail(e.name, what, e.err)
+		}
+	}
+	for _, e := range entrants {
+		s.addChange(what, e)
+	}
+}
+
+func (s *suite) warmUp(e *entrant) (err error) {
+	if err = s.ctx.Err(); err == nil {
+		e.turn, err = e.open()
+	}
+	for i := 0; i < e.warmUps && err == nil; i++ {
+		_, err = e.turn(new(load.Histogram))
+	}
+	return err
+}
+
+// freshEntrant returns an entrant that starts a new service for each turn.
+func (s *suite) freshEntrant(u setup, rounds int, measure func(*service) (sample, error)) *entrant {
+	e := &entrant{name: u.name, rounds: rounds, open: func() (turn, error) {
+		return func(*load.Histogram) (sample, error) {
+			v, err := s.start(u)
+			if err != nil {
+				return nil, err
+			}
+			defer v.stop()
+			return measure(v)
+		}, nil
+	}}
+	if before, ok := s.earlier(u); ok {
+		e.before = s.freshEntrant(before, rounds, measure)
+	}
+	return e
+}
+
+// earlier returns u with the server of -against, if there is one and u is a lock server.
+func (s *suite) earlier(u setup) (before setup, ok bool) {
+	before = u
+	before.name, before.before = u.name+" of "+s.against, true
+	return before, s.before != "" && u.product == caddylock && !u.before
+}
+
+// fewRounds is the number of rounds for measurements that take seconds.
+func (s *suite) fewRounds() int { return (s.rounds + 1) / 2 }
+
+func (e *entrant) measured() bool { return e != nil && e.err == nil && len(e.samples) > 0 }
+
+// median returns the median of the turns, or NaN if the entrant has no such figure.
+func (e *entrant) median(m metric) float64 {
+	if !e.measured() {
+		return math.NaN()
+	}
+	var values []float64
+	for _, result := range e.samples {
+		if value, ok := result[m]; ok {
+			values = append(values, value)
+		}
+	}
+	return median(values)
+}
+
+// ratio returns the median of a over b within each round, which cancels the drift. Both must have the
+// same number of rounds. The result is NaN if one was not measured.
+func ratio(a, b *entrant, m metric) float64 {
+	if !a.measured() || !b.measured() {
+		return math.NaN()
+	}
+	ratios := make([]float64, len(a.samples))
+	for i := range ratios {
+		ratios[i] = a.samples[i][m] / b.samples[i][m]
+	}
+	return median(ratios)
+}
+
+// median sorts values.
+func median(values []float64) float64 {
+	if len(values) == 0 {
+		return math.NaN()
+	}
+	slices.Sort(values)
+	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+}

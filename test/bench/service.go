@@ -1,0 +1,189 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/test/testca"
+)
+
+// errMissing means that this machine lacks a program. The report says so, and the run succeeds.
+var errMissing = errors.New("skipped")
+
+// A product is a server program.
+type product struct {
+	// program is the name to look for in PATH, or "" for a program of this repository.
+	program string
+	// start starts the processes of a service, and waits until it serves.
+	start func(context.Context, *service) error
+	// connect opens a connection for the ordinary load generator.
+	connect func(s *service, contended bool) (locker, error)
+}
+
+// A setup is a product in one configuration.
+type setup struct {
+	name string
+	*product
+	// options are lines of caddylock's global option "lock", or arguments of Redis.
+	options []string
+	// replication is "" for a single node. A cluster has three, and "async", "sync" or "quorum".
+	replication string
+	// sites are the bodies of caddylock's HTTP sites.
+	sites []string
+	// tmpfs puts the data where a sync costs nothing.
+	useTLS, tmpfs bool
+	// before selects the server of -against.
+	before bool
+}
+
+func (u setup) nodes() int {
+	if u.replication != "" {
+		return 3
+	}
+	return 1
+}
+
+// A service is a running setup.
+type service struct {
+	setup
+	executable, dir string
+	certificate     *certificate // nil without TLS
+	// addrs are the addresses for clients, and siteAddrs those of the sites, with one to spare for TLS.
+	addrs, siteAddrs []string
+	// processes and addrs begin with the active node.
+	processes []*process
+	closers   []func()
+}
+
+// start starts a service. It runs until it is stopped, or the section ends.
+func (s *suite) start(u setup) (*service, error) {
+	v := &service{setup: u, executable: cmp.Or(u.program, s.program)}
+	if u.before {
+		v.executable = s.before
+	}
+	if _, err := exec.LookPath(v.executable); err != nil {
+		return nil, fmt.Errorf("%w, because %s is not in PATH", errMissing, v.executable)
+	}
+	if u.useTLS {
+		v.certificate = s.certificate
+	}
+	parent := s.dir
+	if u.tmpfs {
+		parent = "/dev/shm"
+	}
+	var err error
+	if v.dir, err = os.MkdirTemp(parent, "bench"); err != nil {
+		return nil, err
+	}
+	s.running = append(s.running, v)
+	if v.addrs, err = freeAddrs(u.nodes() + len(u.sites) + 1); err != nil {
+		return nil, err
+	}
+	v.addrs, v.siteAddrs = v.addrs[:u.nodes()], v.addrs[u.nodes():]
+	return v, u.start(s.ctx, v)
+}
+
+func (s *suite) stopServices() {
+	for _, v := range s.running {
+		v.stop()
+	}
+	s.running = nil
+}
+
+// run starts one of the service's processes.
+func (v *service) run(cmd *exec.Cmd) error {
+	p, err := startProcess(v.dir, cmd)
+	if err == nil {
+		v.processes = append(v.processes, p)
+	}
+	return err
+}
+
+func (v *service) active() *process { return v.processes[0] }
+
+// closeLater makes disconnect call a client's Close.
+func (v *service) closeLater(closeClient func() error) {
+	v.closers = append(v.closers, func() { _ = closeClient() })
+}
+
+// disconnect closes the service's clients.
+func (v *service) disconnect() {
+	for _, closeClient := range slices.Backward(v.closers) {
+		closeClient()
+	}
+	v.closers = nil
+}
+
+// stop ends the service and deletes its data. It may be called again.
+func (v *service) stop() {
+	v.disconnect()
+	for _, p := range v.processes {
+		p.kill()
+	}
+	_ = os.RemoveAll(v.dir)
+}
+
+// cpuTime returns the sum over all nodes.
+func (v *service) cpuTime() (sum time.Duration, err error) {
+	for _, p := range v.processes {
+		t, err := p.cpuTime()
+		if err != nil {
+			return 0, err
+		}
+		sum += t
+	}
+	return sum, nil
+}
+
+// clientTLS returns the clients' TLS configuration, or nil.
+func (v *service) clientTLS() *tls.Config {
+	if v.certificate == nil {
+		return nil
+	}
+	return &tls.Config{RootCAs: testca.Pool(v.certificate.ca), ServerName: "127.0.0.1", MinVersion: tls.VersionTLS13}
+}
+
+// dial opens a connection, which disconnect closes.
+func (v *service) dial(addr string) (*conn, error) {
+	socket, err := net.DialTimeout("tcp", addr, patience)
+	if err != nil {
+		return nil, err
+	}
+	if config := v.clientTLS(); config != nil {
+		socket = tls.Client(socket, config)
+	}
+	v.closeLater(socket.Close)
+	return newConn(socket), nil
+}
+
+// awaitReply repeats a request on new connections until the active node's reply begins with want.
+func (v *service) awaitReply(ctx context.Context, request, want string) error {
+	return v.active().await(ctx, func(context.Context) error {
+		c, err := v.dial(v.addrs[0])
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		return c.ask(request, want)
+	})
+}
+
+// certificate is the servers' TLS certificate for 127.0.0.1.
+type certificate struct {
+	ca                *testca.CA
+	certFile, keyFile string
+}
+
+func newCertificate(dir string) (*certificate, error) {
+	c := &certificate{testca.New(), filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")}
+	return c, c.ca.IssueFiles("127.0.0.1", c.certFile, c.keyFile)
+}

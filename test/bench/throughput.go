@@ -1,0 +1,84 @@
+package main
+
+const (
+	ratesHeader   = "pairs per second (µs of CPU)"
+	latencyHeader = "µs: median / p99 / p99.9"
+)
+
+// rates returns one of the tables with a column for each workload of -loads, and begins a group of
+// rows in it.
+func (s *suite) rates(title, group string) *table {
+	t := s.table(title, header(ratesHeader, s.loads)...)
+	t.heading(group)
+	return t
+}
+
+// node measures a single node with its defaults, with single options changed, and under the other
+// load generator.
+func (s *suite) node() {
+	const free = "1x1 64x1 8x64"
+	var (
+		ours     = &row{setup: lockServer("caddylock"), steady: free + " contended64"}
+		bare     = &row{setup: setup{name: "echo", product: echo}, steady: free}
+		redis    = &row{setup: redisWith("Redis"), steady: "contended64"}
+		noLoop   = &row{setup: lockServer("`event_loop off`", "event_loop off")}
+		noFile   = &row{setup: lockServer("`journal off`", "journal off")}
+		audit    = &row{setup: lockServer("`audit`", "audit")}
+		looped   = &row{setup: lockServer("caddylock, event-loop generator"), generator: eventLoop}
+		bareLoop = &row{setup: setup{name: "echo, event-loop generator", product: echo}, generator: eventLoop}
+	)
+	rows := []*row{ours, bare, redis, noLoop, noFile, audit, looped, bareLoop}
+	s.compare(s.loads, rows...)
+	addRates(s.rates("A single node", "plain TCP"), s.loads, rows...)
+	addLatencies(s.table("Latency", header(latencyHeader, s.loads)...), s.loads, ours, bare, redis)
+	s.target("pairs at 1 × 1, to the echo", "1x1", perSecond, ours, bare, bound{"at least", 0.95})
+	s.target("pairs at 64 × 1, to the echo", "64x1", perSecond, ours, bare, bound{"at least", 1.1})
+	s.target("pairs at 8 × 64, to the echo", "8x64", perSecond, ours, bare, bound{"at least", 0.6})
+	s.target("handovers, to Redis's `BLPOP`", "contended64", perSecond, ours, redis, bound{"at least", 1.3})
+}
+
+func (s *suite) tls() {
+	rows := []*row{
+		{setup: setup{name: "caddylock, TLS", product: caddylock, useTLS: true}},
+		{setup: setup{name: "Redis, TLS", product: redisServer, useTLS: true}},
+	}
+	s.compare(s.loads, rows...)
+	addRates(s.rates("A single node", "encrypted"), s.loads, rows...)
+}
+
+func (s *suite) fsync() {
+	ours := &row{setup: lockServer("`journal fsync`", "journal fsync"), steady: "64x1"}
+	redis := &row{setup: redisWith("Redis, `appendfsync always`", "--appendonly", "yes", "--appendfsync", "always"), steady: "64x1"}
+	rows := []*row{ours, redis, {setup: setup{name: "etcd", product: etcd}}}
+	s.compare(s.loads, rows...)
+	addRates(s.rates("A single node", "synced to disk"), s.loads, rows...)
+	s.target("pairs at 64 × 1 synced to disk, to Redis", "64x1", perSecond, ours, redis, bound{"at least", 1.2})
+}
+
+func (s *suite) async() {
+	rows := []*row{
+		{setup: setup{name: "`replication async`", product: caddylock, replication: "async"}},
+		{setup: setup{name: "Redis, two replicas", product: redisServer, replication: "async"}},
+	}
+	s.compare(s.loads, rows...)
+	addRates(s.rates("A cluster", "replies leave at once"), s.loads, rows...)
+}
+
+// quorum measures the clusters whose replies wait for other nodes.
+func (s *suite) quorum() {
+	const free = "1x1 64x1 8x64"
+	sync := &row{setup: setup{name: "`replication sync`", product: caddylock, replication: "sync"}, steady: free}
+	tmpfs := &row{setup: setup{name: "`replication quorum` on a tmpfs", product: caddylock, replication: "quorum", tmpfs: true}, steady: free}
+	rows := []*row{
+		sync,
+		{setup: setup{name: "Redis, `WAIT 2`", product: redisServer, replication: "sync"}},
+		tmpfs,
+		{setup: setup{name: "`replication quorum`", product: caddylock, replication: "quorum"}},
+		{setup: setup{name: "etcd", product: etcd, replication: "quorum"}},
+	}
+	s.compare(s.loads, rows...)
+	addRates(s.rates("A cluster", "replies wait for other nodes"), s.loads, rows...)
+	for _, w := range []struct{ name, label string }{{"1x1", "1 × 1"}, {"64x1", "64 × 1"}, {"8x64", "8 × 64"}} {
+		s.target("CPU of a quorum on a tmpfs at "+w.label+", to `sync`", w.name, cpuMicros, tmpfs, sync, bound{"at most", 1.3})
+	}
+}

@@ -1,0 +1,155 @@
+package main
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/load"
+)
+
+// buildTimeout is how long a worker may take to fetch its dependencies and to compile.
+const buildTimeout = 10 * time.Minute
+
+// A worker is "check.sh bench" of a client in another language. It finds the servers in LOCK_ADDR and
+// REDIS_ADDR. Its messages are the lines that begin with "bench", with tabs between the fields.
+//
+// First it announces each library with "library LANGUAGE NAME", and says "ready". Then, for each line
+// "INDEX CALLERS MILLISECONDS" on its input, it runs that library and answers "PAIRS SECONDS". It exits
+// when its input ends.
+type worker struct {
+	*process
+	input    io.WriteCloser
+	output   *os.File
+	messages *bufio.Scanner
+}
+
+// warmUps is the number of further turns that a language's compiler needs to reach its speed.
+var warmUps = map[string]int{"typescript": 8, "java": 20}
+
+// librariesOf compares the client in a folder of client/ with the Redis libraries of its language.
+func (s *suite) librariesOf(folder string) {
+	languages, rows, stop, err := s.startWorker(folder)
+	if err != nil {
+		s.fail("client/"+folder, "check.sh bench", err)
+		return
+	}
+	defer stop()
+	loads := connections(1, manyCallers)
+	for _, language := range languages {
+		s.compare(loads, rows[language]...)
+		addRates(s.libraryTable(language), loads, rows[language]...)
+	}
+}
+
+// startWorker starts a worker with its servers, and returns its libraries by language.
+func (s *suite) startWorker(folder string) (languages []string, rows map[string][]*row, stop func(), err error) {
+	script := filepath.Join(s.root, "client", folder, "check.sh")
+	if _, err := output(s.ctx, s.root, script, "tools"); err != nil {
+		return nil, nil, nil, fmt.Errorf("%w, because its tools are missing: %w", errMissing, err)
+	}
+	locks, err := s.start(lockServer("caddylock"))
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	cmd := exec.Command(script, "bench")
+	cmd.Env = append(os.Environ(), "LOCK_ADDR="+locks.addrs[0], "REDIS_ADDR=")
+	redis, err := s.start(redisWith("Redis"))
+	if err == nil {
+		cmd.Env = append(cmd.Env, "REDIS_ADDR="+redis.addrs[0])
+	} else {
+		s.fail("Redis", "for client/"+folder, err)
+	}
+	w, err := newWorker(s.dir, cmd)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	rows = map[string][]*row{}
+	for index := 0; ; index++ {
+		fields, err := w.receive(buildTimeout)
+		if err != nil {
+			w.stop()
+			return nil, nil, nil, err
+		}
+		if len(fields) != 3 {
+			return languages, rows, w.stop, nil
+		}
+		language, name, v := fields[1], fields[2], locks
+		if name != "caddylock" {
+			v = redis
+		}
+		if !slices.Contains(languages, language) {
+			languages = append(languages, language)
+		}
+		rows[language] = append(rows[language], &row{
+			setup: setup{name: name, product: v.product}, service: v, generator: w.library(index), warmUps: warmUps[folder],
+		})
+	}
+}
+
+func newWorker(dir string, cmd *exec.Cmd) (w *worker, err error) {
+	ours, theirs, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = theirs.Close() }()
+	w, cmd.Stdout = &worker{output: ours, messages: bufio.NewScanner(ours)}, theirs
+	if w.input, err = cmd.StdinPipe(); err == nil {
+		w.process, err = startProcess(dir, cmd)
+	}
+	return w, err
+}
+
+// library returns the generator for the library that was announced at index.
+func (w *worker) library(index int) generator {
+	return func(s *suite, v *service, callers load.Workload) (turn, error) {
+		return func(*load.Histogram) (sample, error) {
+			return v.timed(func() (float64, time.Duration, error) { return w.run(index, callers.Connections, s.slice) })
+		}, nil
+	}
+}
+
+func (w *worker) run(index, callers int, d time.Duration) (pairs float64, elapsed time.Duration, err error) {
+	if _, err := fmt.Fprintln(w.input, index, callers, max(d.Milliseconds(), 1)); err != nil {
+		return 0, 0, err
+	}
+	fields, err := w.receive(d + patience)
+	if err != nil {
+		return 0, 0, err
+	}
+	var seconds float64
+	_, err = fmt.Sscan(strings.Join(fields, " "), &pairs, &seconds)
+	return pairs, time.Duration(seconds * float64(time.Second)), err
+}
+
+// receive returns the fields of the next message.
+func (w *worker) receive(timeout time.Duration) ([]string, error) {
+	_ = w.output.SetReadDeadline(time.Now().Add(timeout))
+	var noise strings.Builder
+	for w.messages.Scan() {
+		// A build tool may leave the start of a line behind, such as a terminal's escape code.
+		if _, message, ok := strings.Cut(w.messages.Text(), "bench\t"); ok {
+			return strings.Split(message, "\t"), nil
+		}
+		fmt.Fprintln(&noise, w.messages.Text())
+	}
+	return nil, fmt.Errorf("%w:\n%s%s", cmp.Or(w.messages.Err(), errors.New("it has exited")), &noise, w.logged())
+}
+
+func (w *worker) stop() {
+	_ = w.input.Close()
+	select {
+	case <-w.ended:
+	case <-time.After(patience):
+		w.kill()
+	}
+	_ = w.output.Close()
+}
