@@ -4,7 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"time"
 )
+
+// RestTime is how long [Conn.Rest] delays input. It is the shortest timeout of epoll.
+const RestTime = time.Millisecond
 
 // Conn is a connection that an event loop polls. Its methods may be called concurrently, but only
 // one Serve or Read may run at a time.
@@ -19,6 +23,9 @@ type Conn interface {
 	// Defer flushes o at the end of the round, together with the other deferred outputs. That wakes
 	// a client process once for all its replies. Only ready may call Defer.
 	Defer(o Output)
+	// Rest delays the next call of ready by about [RestTime], so that input can collect without waking
+	// the loop. That call may find no input. Only ready may call Rest.
+	Rest()
 	// Join asks for the socket to be in the same loop as the others of the team. 0 is no team.
 	Join(team uint32)
 	// Prioritize makes the loop serve this socket soon, however many others are ready. Call it before

@@ -64,16 +64,34 @@ func (s *fdConn) readable(l *loop) {
 			return
 		}
 	}
-	s.caller = l
+	s.caller, s.restDue = l, false
 	more := s.ready != nil && s.ready()
 	if !more {
 		s.ready = nil
 	}
+	rests := s.restDue
 	s.readyMu.Unlock()
-	if !more || s.watch(unix.EPOLLIN, 0) != nil {
-		_ = s.watch(0, unix.EPOLLIN)
-		s.in.signal()
+	switch {
+	case !more:
+		s.endInput()
+	case rests:
+		l.beginRest(s)
+	default:
+		s.awaitInput()
 	}
+}
+
+// awaitInput lets epoll report the socket's input.
+func (s *fdConn) awaitInput() {
+	if s.watch(unix.EPOLLIN, 0) != nil {
+		s.endInput()
+	}
+}
+
+// endInput leaves the socket's input to the goroutine that waits in Serve or Read.
+func (s *fdConn) endInput() {
+	_ = s.watch(0, unix.EPOLLIN)
+	s.in.signal()
 }
 
 func (s *fdConn) Prioritize() { s.setPriority(true) }

@@ -25,6 +25,8 @@ type loop struct {
 	// deferred outputs are flushed at the end of the round. begun are those that have bytes.
 	deferred []Output
 	begun    []write
+	// rests are ordered by their end.
+	rests []rest
 	// active lists the sockets that have had a turn since the pool last asked.
 	active []*fdConn
 
@@ -79,6 +81,7 @@ const batchSize = 32
 
 func (l *loop) run(r *runner) {
 	events := make([]unix.EpollEvent, batchSize)
+	defer l.cancelRests()
 	defer l.flushDeferred(r)
 	// After a full round or a change of runner, many events may be queued ahead of the priority
 	// sockets. The loop then serves these without asking epoll.
@@ -89,6 +92,7 @@ func (l *loop) run(r *runner) {
 		began := time.Now()
 		// Nodes that share cores would poll for each other's answers, and so delay them.
 		mayPoll = !l.serve(r, events[:n])
+		mayPoll = !l.endRests(r, began) && mayPoll
 		if n == len(events) {
 			l.servePriority(r)
 		}

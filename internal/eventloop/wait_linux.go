@@ -37,7 +37,7 @@ func (p *poller) note(found bool) {
 	}
 }
 
-// wait returns the number of events, which is 0 after a signal.
+// wait returns the number of events, which is 0 after a signal or at the end of a rest.
 //
 // It blocks its thread. To wait in the runtime's poller instead would cost a third more for a
 // single request.
@@ -49,7 +49,7 @@ func (l *loop) wait(r *runner, events []unix.EpollEvent, mayPoll bool) (n int) {
 		}
 	}
 	if n == 0 {
-		n, _ = unix.EpollWait(l.epoll, events, -1)
+		n, _ = unix.EpollWait(l.epoll, events, l.timeout())
 	}
 	return max(n, 0)
 }
