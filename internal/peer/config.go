@@ -77,6 +77,10 @@ type Conn interface {
 	Send()
 	// Answer is like Wake, for a short answer to the frame being handled.
 	Answer()
+	// Buffered reports whether the frame after the one being handled has already been read.
+	Buffered() bool
+	// Rest lets the frames that are not read yet wait for about [RestTime]. Only Frame may call it.
+	Rest()
 	// Close ends the connection soon.
 	Close(reason error)
 }

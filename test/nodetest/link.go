@@ -26,6 +26,12 @@ func (*Link) WakeSoon() {}
 // Answer does nothing.
 func (*Link) Answer() {}
 
+// Buffered returns false.
+func (*Link) Buffered() bool { return false }
+
+// Rest does nothing.
+func (*Link) Rest() {}
+
 // Send increments Sends.
 func (l *Link) Send() { l.Sends.Add(1) }
 

@@ -15,7 +15,7 @@ import (
 )
 
 // link queues the frames for one peer's connection, and decodes the frames from it. The caller holds the
-// engine's mutex for every method except pull.
+// engine's mutex for every method except pull and Receive.
 type link struct {
 	peer.Conn
 	agreement engine.PeerAgreement
@@ -23,7 +23,10 @@ type link struct {
 	partLimit int
 	// greeted reports whether a heartbeat has arrived on this link.
 	greeted bool
+	// Only the connection's reader uses Decoder and gathered. gathered is an append that waits for the
+	// connection's buffered frames, because they may continue it.
 	Decoder
+	gathered Received
 	// encoded is the buffer for an outgoing message.
 	encoded []byte
 	// unsent reports whether frames were queued since the last flush.

@@ -17,7 +17,7 @@ func (e *Engine) sendOutgoing() {
 		case m.GetType() == pb.MsgSnap:
 			e.sendSnapshot(p, m)
 		case e.onlyAnnouncesCommit(m):
-		case p == nil || !p.greeted() || p.link.queueRaft(e.raftLog.Identity().Cluster, m) != nil:
+		case p == nil || !p.greeted() || e.queueRaft(p, m) != nil:
 			e.raft.ReportUnreachable(m.GetTo())
 		}
 	}
@@ -28,6 +28,11 @@ func (e *Engine) sendOutgoing() {
 			p.link.flush()
 		}
 	}
+}
+
+func (e *Engine) queueRaft(p *peerState, m *pb.Message) error {
+	e.offerRest(p, m)
+	return p.link.queueRaft(e.raftLog.Identity().Cluster, m)
 }
 
 // onlyAnnouncesCommit reports whether m is an empty append that only carries a new commit index. The
@@ -59,24 +64,51 @@ func (e linkEvents) Up(conn peer.Conn) {
 	}
 }
 
-// Frame handles a control message or a part of a Raft message. It ignores the frames of the replication
-// log, which a peer in another mode may send.
-func (e linkEvents) Frame(conn peer.Conn, frame []byte) (err error) {
-	var r Received
-	var snapshot *arrival
-	e.handle(func() {
-		p := e.peerOn(conn)
-		if p == nil {
-			return
+// Frame handles a control message or a part of a Raft message. It joins the appends that have arrived
+// together, so that they take one write to the journal and one answer.
+func (e linkEvents) Frame(conn peer.Conn, frame []byte) error {
+	l := e.linkOf(conn)
+	if l == nil {
+		return nil
+	}
+	r, err := l.Receive(frame)
+	if err != nil {
+		return err
+	}
+	if !l.gathered.join(r) {
+		if e.receiveGathered(l); r.Message.GetType() != pb.MsgApp {
+			return e.receive(l, frame, r)
 		}
-		if p.heard = e.now; oplog.Kind(frame[0]) == oplog.Control {
+		l.gathered = r
+	}
+	if !conn.Buffered() {
+		if string(l.gathered.Message.GetContext()) == mayRest {
+			conn.Rest()
+		}
+		e.receiveGathered(l)
+	}
+	return nil
+}
+
+// receiveGathered passes the link's gathered append to Raft, if there is one.
+func (e *Engine) receiveGathered(l *link) {
+	if r := l.gathered; r.Message != nil {
+		l.gathered = Received{}
+		e.handleFrom(l, func(p *peerState) { e.receiveRaft(p, r) })
+	}
+}
+
+// receive handles a frame that ends no append. It ignores the frames of the replication log, which a peer
+// in another mode may send.
+func (e *Engine) receive(l *link, frame []byte, r Received) (err error) {
+	var snapshot *arrival
+	e.handleFrom(l, func(p *peerState) {
+		switch {
+		case oplog.Kind(frame[0]) == oplog.Control:
 			var msg message
 			if err = oplog.ReadControl(frame[1:], &msg); err == nil {
 				e.receiveControl(p, &msg)
 			}
-			return
-		}
-		switch r, err = p.link.Receive(frame); {
 		case r.Message == nil:
 		case r.Message.GetType() == pb.MsgSnap:
 			snapshot = e.admitSnapshot(p, r)
@@ -88,6 +120,16 @@ func (e linkEvents) Frame(conn peer.Conn, frame []byte) (err error) {
 		return e.loadSnapshot(snapshot, r)
 	}
 	return err
+}
+
+// handleFrom is like handle for something that has arrived on l. It skips the event if l was dropped.
+func (e *Engine) handleFrom(l *link, event func(p *peerState)) {
+	e.handle(func() {
+		if p := e.peerOn(l.Conn); p != nil {
+			p.heard = e.now
+			event(p)
+		}
+	})
 }
 
 func (e linkEvents) Down(conn peer.Conn, _ error) {
@@ -109,10 +151,17 @@ func (e linkEvents) DialFailed(addr string, why peer.Failure, err error) {
 }
 
 func (e linkEvents) Pull(conn peer.Conn, buf []byte, limit int) []byte {
-	if l, ok := e.LinksByConn.Load(conn); ok {
-		return l.(*link).pull(buf, limit)
+	if l := e.linkOf(conn); l != nil {
+		return l.pull(buf, limit)
 	}
 	return buf
+}
+
+// linkOf returns the link of a connection that is up, or nil. It needs no mutex.
+func (e *Engine) linkOf(conn peer.Conn) *link {
+	value, _ := e.LinksByConn.Load(conn)
+	l, _ := value.(*link)
+	return l
 }
 
 func (e *Engine) peerOn(conn peer.Conn) *peerState {

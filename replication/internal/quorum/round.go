@@ -27,6 +27,8 @@ type round struct {
 	// doubted reports whether the process was paused while the round was in flight. The followers may have
 	// acknowledged it and then elected another leader, so its commit releases no replies.
 	doubted bool
+	// restPays is the result of [Engine.restPays] when the round began.
+	restPays bool
 }
 
 // Record implements [shards.Recorder]. It adds the effects to the current round, and returns that round as
@@ -58,7 +60,7 @@ func (e *Engine) proposeRound() bool {
 		return false
 	}
 	e.roundInFlight.Store(true)
-	l.round, l.lastRoundAt, l.delayedUntil = round{requests: e.batcher.Requests()}, e.now, 0
+	l.round, l.lastRoundAt, l.delayedUntil = round{requests: e.batcher.Requests(), restPays: e.restPays()}, e.now, 0
 	var err error
 	l.round.number = e.batcher.Take(func() (lockcore.Instant, uint64) {
 		return e.Shards.Time(e.Env.Now()), e.Shards.Tokens.Generation()
@@ -94,6 +96,7 @@ func (e *Engine) batchCommitted() {
 		return
 	}
 	e.roundInFlight.Store(false)
+	e.findReserves()
 	l.expected = l.round.requests + e.batcher.Requests()
 	e.unsettled = e.unsettled || e.State.Mode() != service.Deciding || e.stopping
 	if l.round.doubted {

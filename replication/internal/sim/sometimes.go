@@ -68,6 +68,7 @@ const (
 	sometimesElectedWithWaiters
 	sometimesLeaderSteppedDown
 	sometimesRaftSnapshot
+	sometimesRested
 	sometimesQuorumTablesCompared
 	sometimesWriteTorn
 	sometimesAllLostPower
@@ -146,6 +147,7 @@ var sometimesNames = [numSometimes]string{
 	sometimesElectedWithWaiters:         "quorum: leader elected with waiters",
 	sometimesLeaderSteppedDown:          "quorum: leader stepped down",
 	sometimesRaftSnapshot:               "quorum: snapshot sent",
+	sometimesRested:                     "quorum: several frames arrived during a rest",
 	sometimesQuorumTablesCompared:       "quorum: tables compared",
 	sometimesWriteTorn:                  "quorum: power lost during a write",
 	sometimesAllLostPower:               "quorum: all nodes lost power",

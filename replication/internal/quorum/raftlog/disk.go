@@ -17,8 +17,6 @@ import (
 const (
 	// retryInterval is the pause after a failed access to the journal.
 	retryInterval = time.Second
-	// quickWrite is the longest write and sync that cost no more than waking a goroutine.
-	quickWrite = 50 * time.Microsecond
 	// maxIdleRecord is the largest buffer that is kept for the next write.
 	maxIdleRecord = 1 << 20
 )
@@ -43,10 +41,7 @@ type disk struct {
 	// writingSince is when the running write began.
 	writingSince lockcore.Instant
 
-	// quick reports whether the last write took at most quickWrite. If so, Flush puts the next write into
-	// inlineWrite, and Unlock runs it on the caller's goroutine.
-	quick       bool
-	inlineWrite func()
+	writer
 
 	// needsRewrite reports whether the journal differs from the log in memory in a way that appending
 	// cannot repair.
@@ -115,7 +110,7 @@ func (l *Log) writePending(compacts bool) {
 		}
 		return err
 	}, func() {
-		if l.quick = took <= quickWrite && !l.Env.Simulated; cap(record) <= maxIdleRecord {
+		if l.noteWrite(len(record), took); cap(record) <= maxIdleRecord {
 			l.spare = record
 		}
 		l.respond(&l.inFlight)
@@ -123,25 +118,11 @@ func (l *Log) writePending(compacts bool) {
 			l.addShards(job)
 		}
 	})
-	if l.quick && !compacts {
+	if l.Quick() && !compacts && !l.Env.Simulated {
 		l.inlineWrite = run
 	} else {
-		l.Env.GoToDisk(run)
+		l.goWrite(run)
 	}
-}
-
-// Unlock releases the mutex, and then runs the write that Flush has left in inlineWrite, if any. A caller
-// of Flush must release the mutex with it.
-func (l *Log) Unlock() {
-	run := l.takeInlineWrite()
-	if l.Mutex.Unlock(); run != nil {
-		run()
-	}
-}
-
-func (l *Log) takeInlineWrite() (run func()) {
-	run, l.inlineWrite = l.inlineWrite, nil
-	return run
 }
 
 func (l *Log) respond(responses *[]*pb.Message) {
@@ -153,7 +134,7 @@ func (l *Log) respond(responses *[]*pb.Message) {
 
 // startWrite runs work in the background, with exclusive use of the files. If work succeeds, it calls done
 // under the mutex. Otherwise it marks the journal as failed.
-func (l *Log) startWrite(work func() error, done func()) { l.Env.GoToDisk(l.newWrite(work, done)) }
+func (l *Log) startWrite(work func() error, done func()) { l.goWrite(l.newWrite(work, done)) }
 
 // newWrite is like startWrite, but returns the write for the caller to run.
 func (l *Log) newWrite(work func() error, done func()) (run func()) {
@@ -189,7 +170,7 @@ func (l *Log) newWork(work func() error, done func(error)) (run func()) {
 		done(err)
 		l.Listener.Progressed()
 		if next := l.takeInlineWrite(); next != nil {
-			l.Env.GoToDisk(next) // Running it here could keep the caller in a busy log forever.
+			l.goWrite(next) // Running it here could keep the caller in a busy log forever.
 		}
 	}
 }
@@ -209,6 +190,7 @@ func (l *Log) halt(err error) {
 
 // Tick follows steps of the wall clock, and retries a failed load of the tables. Call it regularly.
 func (l *Log) Tick() {
+	l.stopWriter() // An idle log keeps no goroutine.
 	l.checkWallClock()
 	if l.retryAt <= l.Env.Now() {
 		l.reload()
@@ -246,6 +228,7 @@ func (l *Log) Close() {
 	l.ioMu.Lock()
 	defer l.ioMu.Unlock()
 	l.closed = true
+	l.stopWriter()
 	if s := l.snapshotting; s != nil && s.file != nil {
 		s.file.Abandon()
 	}

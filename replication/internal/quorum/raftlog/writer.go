@@ -1,0 +1,79 @@
+package raftlog
+
+import "time"
+
+const (
+	// A write and its sync are quick if they cost no more than waking a goroutine, which is quickWrite,
+	// and copying their bytes, which is quickByte for each.
+	quickWrite = 50 * time.Microsecond
+	quickByte  = 2 * time.Nanosecond
+	// A quick disk has slower writes too, when the file grows or the thread is interrupted. So it remains
+	// quick until slowWrites in a row were not, or one took longer than stalledWrite.
+	slowWrites   = 3
+	stalledWrite = time.Millisecond
+)
+
+// writer is the part of a Log that chooses the goroutine for a write.
+type writer struct {
+	// credit is the number of slow writes after which the disk is no longer quick.
+	credit int
+	// inlineWrite is a write to a quick disk that Flush has left for Unlock, or nil.
+	inlineWrite func()
+	// writes passes the other writes to a goroutine. It is nil while there is none.
+	writes chan func()
+}
+
+// Quick reports whether writing to the disk costs no more than waking a goroutine for that.
+func (w *writer) Quick() bool { return w.credit > 0 }
+
+func (w *writer) noteWrite(bytes int, took time.Duration) {
+	switch {
+	case took <= quickWrite+time.Duration(bytes)*quickByte:
+		w.credit = slowWrites
+	case took <= stalledWrite:
+		w.credit = max(w.credit-1, 0)
+	default:
+		w.credit = 0
+	}
+}
+
+// Unlock releases the mutex, and then runs the write that Flush has left in inlineWrite, if any. A caller
+// of Flush must release the mutex with it.
+func (l *Log) Unlock() {
+	run := l.takeInlineWrite()
+	if l.Mutex.Unlock(); run != nil {
+		run()
+	}
+}
+
+func (l *Log) takeInlineWrite() (run func()) {
+	run, l.inlineWrite = l.inlineWrite, nil
+	return run
+}
+
+// goWrite runs a write in the background. It never blocks, because only one write runs at a time. The
+// writes share a goroutine, because a new one would first have to grow its stack for Raft.
+func (l *Log) goWrite(run func()) {
+	if l.Env.Simulated {
+		l.Env.GoToDisk(run)
+		return
+	}
+	if l.writes == nil {
+		writes := make(chan func(), 1)
+		l.writes = writes
+		l.Env.GoToDisk(func() {
+			for run := range writes {
+				run()
+			}
+		})
+	}
+	l.writes <- run
+}
+
+// stopWriter lets the goroutine end after its last write. The next write starts another.
+func (w *writer) stopWriter() {
+	if w.writes != nil {
+		close(w.writes)
+		w.writes = nil
+	}
+}

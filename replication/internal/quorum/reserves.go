@@ -1,0 +1,66 @@
+package quorum
+
+import (
+	"cmp"
+	"time"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"github.com/caddylock/caddylock/internal/peer"
+)
+
+// With a quick disk, most of a round's cost is waking the followers and hearing their answers, although
+// the majority needs only some of them. A follower that keeps answering after the commit is a reserve. The
+// leader tells it that it may rest, and it then stores and acknowledges a millisecond of rounds at once.
+//
+// The leader still sends each round to all followers at once. Holding rounds back would save a little
+// more, but then the only survivor of a disaster could lack grants that were answered. It also needs no
+// timer this way: if the other followers fail, the reserve commits the round when its rest ends.
+const (
+	// lateRounds is by how many the rounds that a follower missed must outnumber those that it helped to
+	// commit, to make it a reserve. It exceeds the rounds that pass during one rest.
+	lateRounds = 32
+	// luckyRounds is how many rounds in a row a reserve may help to commit and remain one, because a rest
+	// can end at just the right moment.
+	luckyRounds = 2
+	// reserveTerm is how often all followers compete anew, because a reserve may have become the fastest.
+	reserveTerm = time.Second
+)
+
+// mayRest is the context of an append to a reserve. Raft ignores that field, and so do earlier releases.
+const mayRest = "r"
+
+// restPays reports whether reserves should rest during the round that begins now. They should not if rounds
+// are too rare to share a rest. With a slow disk they should not either, because a round is then faster
+// the more disks compete for it.
+func (e *Engine) restPays() bool {
+	return e.now.Since(e.lead.lastRoundAt) < cmp.Or(e.Env.Sizes.Rest, peer.RestTime) && e.raftLog.Quick()
+}
+
+// findReserves notes which followers have helped to commit the round that was just applied.
+func (e *Engine) findReserves() {
+	if l := e.lead; l.reservesUntil <= e.now {
+		l.reservesUntil = e.now.Add(reserveTerm)
+		for _, p := range e.peers {
+			p.late = 0
+		}
+	}
+	e.eachProgress(func(node, match uint64, _ bool) {
+		switch p := e.peerWithID(node); {
+		case p == nil:
+		case match < e.raftLog.State().Index:
+			p.late = min(p.late+1, cmp.Or(e.Env.Sizes.Late, lateRounds)+luckyRounds)
+		default:
+			p.late = max(p.late-1, 0)
+		}
+	})
+}
+
+// offerRest marks an append with the newest entries if it goes to a reserve. A follower that is catching up
+// does not rest, and neither does any during a handoff.
+func (e *Engine) offerRest(p *peerState, m *pb.Message) {
+	if e.lead != nil && e.lead.round.restPays && p.late >= cmp.Or(e.Env.Sizes.Late, lateRounds) &&
+		m.GetType() == pb.MsgApp && lastIndex(m) == e.raftLog.Last() && e.handoffs.current == nil {
+		m.Context = []byte(mayRest)
+	}
+}
