@@ -24,13 +24,13 @@ type load struct {
 const manyKeys = 32768
 
 var loads = []load{
-	{"pair", "on", 200, 8, pairs(1, 1)},
-	{"pair at depth 64", "on", manyKeys, 128, pairs(64, manyKeys)},
-	{"handover", "on", 200, 8, handovers},
-	{"pair with fsync", "fsync", 100, 8, pairs(1, 1)},
-	{"pair with sync", "sync", 100, 8, pairs(1, 1)},
-	{"pair with quorum", "quorum", 20, 4, pairs(1, 1)},
-	{"pair in the Go client", "on", 200, 64, nil},
+	{"pair", "on", 100, 4, pairs(1, 1)},
+	{"pair at depth 64", "on", manyKeys, 64, pairs(64, manyKeys)},
+	{"handover", "on", 100, 4, handovers},
+	{"pair with fsync", "fsync", 100, 4, pairs(1, 1)},
+	{"pair with sync", "sync", 100, 4, pairs(1, 1)},
+	{"pair with quorum", "quorum", 20, 2, pairs(1, 1)},
+	{"pair in the Go client", "on", 200, 16, nil},
 }
 
 // pairs acquires depth keys in one write, and releases them in the next. It takes the keys in

@@ -52,25 +52,26 @@ func runLoad(program string, l load, dir string) error {
 		return err
 	}
 	defer s.stop()
-	runWindow := s.endWindow
+	sendAndMark := s.mark
 	if l.drive != nil {
 		d := &driver{addr: s.addr}
 		defer d.close()
 		send := l.drive(d)
-		runWindow = func(units int) error {
+		sendAndMark = func(units int) error {
 			send(units)
-			return cmp.Or(d.err, s.endWindow(0))
+			return cmp.Or(d.err, s.mark(0))
 		}
 	}
-	err = runWindow(l.warmUp)
+	err = sendAndMark(l.warmUp)
 	for i := 0; i < windows && err == nil; i++ {
-		err = runWindow(l.window)
+		// Timers have become due while Callgrind wrote the last profile. They fire before the window.
+		err = cmp.Or(sendAndMark(l.window), sendAndMark(l.window))
 	}
 	return err
 }
 
-// steadyCounts returns the counts for one unit. For each source, it takes the lower quartile of the
-// windows, because timers add work to some of them, and to more on a busy machine.
+// steadyCounts returns the counts for one unit. For each source, it takes one of the lowest
+// windows, because timers add work to some, and to most on a busy machine.
 func steadyCounts(all []counts, units int) counts {
 	steady := counts{}
 	for _, k := range kinds {
@@ -86,7 +87,7 @@ func steadyCounts(all []counts, units int) counts {
 		var c count
 		for source, each := range amounts {
 			slices.Sort(each)
-			c.add(source, each[len(each)/4]/float64(units))
+			c.add(source, each[len(each)/8]/float64(units))
 		}
 		steady[k] = c
 	}
@@ -126,13 +127,13 @@ func start(program string, args ...string) (*subject, error) {
 	return s, nil
 }
 
-// endWindow lets the Go client make up to 255 pairs, and waits until the subject has marked the window.
-func (s *subject) endWindow(pairs int) (err error) {
+// mark lets the Go client make up to 255 pairs, and waits until the subject has set its next mark.
+func (s *subject) mark(pairs int) (err error) {
 	if _, err = s.input.Write([]byte{byte(pairs)}); err == nil { //nolint:gosec // see above
 		_, err = s.output.ReadByte()
 	}
 	if err != nil {
-		return fmt.Errorf("waiting for the end of a window: %w", err)
+		return fmt.Errorf("waiting for a mark: %w", err)
 	}
 	return nil
 }

@@ -36,7 +36,8 @@ var countedCalls = map[kind]*regexp.Regexp{
 
 func valgrindFlags(dir string) []string {
 	return []string{
-		"--tool=callgrind", "--callgrind-out-file=" + filepath.Join(dir, "profile"), "--dump-before=main.mark",
+		"--tool=callgrind", "--callgrind-out-file=" + filepath.Join(dir, "profile"),
+		"--zero-before=main.beginWindow", "--dump-before=main.endWindow",
 		"--dump-instr=yes", "--dump-line=no", "--compress-pos=no",
 		"--trace-syscalls=yes", "--log-file=" + filepath.Join(dir, "trace"),
 		"--vgdb=no", "--fair-sched=yes", // Otherwise a thread that polls can starve the others.
@@ -79,11 +80,14 @@ var systemCall = regexp.MustCompile(`SYSCALL\[[\d,]+\]\( *\d+\) (?:sys_)?((?:rea
 
 // parseTrace returns the system calls of each window.
 func parseTrace(trace string) (all []count) {
-	var window count
+	window, inWindow := count{}, true
 	for _, match := range systemCall.FindAllStringSubmatch(trace, -1) {
 		switch name := match[1]; {
 		case name == "getppid": // the subject's mark
-			all, window = append(all, window), count{}
+			if inWindow {
+				all = append(all, window)
+			}
+			window, inWindow = count{}, !inWindow
 		case !waitingCall.MatchString(name) && !strings.HasSuffix(name, ","):
 			window.add(name, 1)
 		}

@@ -5,8 +5,8 @@
 //	subject client ADDRESS                   runs the Go client
 //
 // It prints the server's address when it is ready. Each byte of its input is a number of pairs for the
-// client to make, which a node ignores. It then marks the end of a window, and echoes the byte. It
-// exits when its input closes.
+// client to make, which a node ignores. It then sets a mark and echoes the byte. The marks end and
+// begin windows in turn. It exits when its input closes.
 package main
 
 import (
@@ -61,7 +61,8 @@ func runClient(addr string) error {
 // obey answers the bytes of the input. It does little, because its work is counted too.
 func obey(addr string, pair func() error) error {
 	fmt.Println(addr)
-	for pairs := make([]byte, 1); ; {
+	pairs := make([]byte, 1)
+	for inWindow := true; ; inWindow = !inWindow {
 		if _, err := os.Stdin.Read(pairs); err != nil {
 			return err
 		}
@@ -70,16 +71,23 @@ func obey(addr string, pair func() error) error {
 				return err
 			}
 		}
-		mark()
-		syscall.Getppid() // marks the window in the trace of system calls
+		if inWindow {
+			endWindow()
+		} else {
+			beginWindow()
+		}
+		syscall.Getppid() // the mark in the trace of system calls
 		if _, err := os.Stdout.Write(pairs); err != nil {
 			return err
 		}
 	}
 }
 
-// mark makes Callgrind write a profile. It is empty, because Callgrind can mistake a return to a
-// function for another call of it.
-//
+// Callgrind resets its counts at beginWindow, and writes them at endWindow. Both are empty, because
+// it can mistake a return to a function for another call of it.
+
 //go:noinline
-func mark() {}
+func beginWindow() {}
+
+//go:noinline
+func endWindow() {}
