@@ -2,9 +2,10 @@
 // .ci/counts, which selects the release of Go.
 //
 // Times drift with the machine, so it compares counts. It builds the program in the folder subject
-// against both trees, and runs it under Valgrind. The load waits for all replies before it sends
-// more, so the node does the same work at any speed. Each count comes from many short windows
-// after a warm-up. That leaves out the start, timers, and rare work such as a compaction.
+// against both trees, and runs it under Valgrind. The load sends only after it has all replies and
+// the node sleeps, so the node does the same work at any speed. Each count comes from many short
+// windows after a warm-up. That leaves out the start, timers, and work that only few requests do, such
+// as a compaction.
 //
 // record.json has the commit, the margins, and the commit's own counts for a clone that lacks it.
 package main
