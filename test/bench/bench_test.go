@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"strings"
@@ -27,9 +26,9 @@ func (scripted) SetDeadline(time.Time) error  { return nil }
 var lockers = map[string]func(*conn) locker{
 	"lock":  func(c *conn) locker { return &lineLocker{conn: c} },
 	"echo":  func(c *conn) locker { return &lineLocker{conn: c, echoed: true, last: token("7")} },
-	"redis": func(c *conn) locker { return &redisLocker{conn: c, random: rand.NewChaCha8([32]byte{})} },
+	"redis": func(c *conn) locker { return &redisLocker{conn: c} },
 	"blpop": func(c *conn) locker { return &redisLocker{conn: c, contended: true} },
-	"wait":  func(c *conn) locker { return &redisLocker{conn: c, wait: true, random: rand.NewChaCha8([32]byte{})} },
+	"wait":  func(c *conn) locker { return &redisLocker{conn: c, wait: true} },
 }
 
 const popped = "*2\r\n$1\r\na\r\n$1\r\nt\r\n*2\r\n$1\r\nb\r\n$1\r\nt\r\n"

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -69,7 +68,7 @@ var errUnsupported = errors.New("unsupported workload")
 // ordinary is the load generator with a goroutine and blocking calls for each connection.
 func ordinary(s *suite, v *service, w load.Workload) (turn, error) { return withKeys("k")(s, v, w) }
 
-// withKeys returns the ordinary generator, with keys that are 15 bytes longer than prefix.
+// withKeys returns the ordinary generator, with free keys that are 15 bytes longer than prefix.
 func withKeys(prefix string) generator {
 	return func(s *suite, v *service, w load.Workload) (turn, error) {
 		if w.Contended && v.product == echo {
@@ -86,8 +85,7 @@ func withKeys(prefix string) generator {
 				callers[i] = pairsOf(l, keysOf(prefix, i, 0, rotation*w.InFlight), w.InFlight, nil)
 				continue
 			}
-			// The number of connections keeps the keys of different workloads apart.
-			key := keysOf(strings.ToUpper(prefix), i%len(contests), len(callers), 1)
+			key := keysOf("c", i%len(contests), 0, 1)
 			if r, ok := l.(*redisLocker); ok && i < len(contests) {
 				if err := r.offer(key[0]); err != nil {
 					return nil, err

@@ -94,7 +94,7 @@ func parseFlags(args []string) (o options, err error) {
 	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "length of a turn")
 	flags.IntVar(&o.locks, "locks", 1_000_000, "held locks in memory and growth; idle has a hundredth as many waiters")
 	flags.DurationVar(&o.soakTime, "soak", 20*time.Minute, "length of soak")
-	flags.StringVar(&o.server, "server", "", "measure this Caddy `binary or commit` instead of the working tree")
+	flags.StringVar(&o.server, "server", "", "measure this Caddy `binary or commit` instead of the working tree; a relative path begins at the repository")
 	flags.StringVar(&o.against, "against", "", "also measure this Caddy `binary or commit`, and show it beside the other")
 	_ = flags.Parse(args) // It exits on an error.
 	switch {

@@ -2,15 +2,15 @@ package main
 
 import (
 	"context"
-	"crypto/sha1"
 	"encoding/base64"
-	"encoding/hex"
-	"fmt"
+	"encoding/binary"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+
+	"github.com/redis/go-redis/v9"
 )
 
 var redisServer = &product{program: "redis-server", start: startRedis, connect: connectRedis}
@@ -23,6 +23,9 @@ func redisWith(name string, args ...string) setup {
 
 // releaseScript deletes a key if its value is still the client's, as Redis's manual recommends.
 const releaseScript = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
+
+// evalHead is a call of releaseScript, up to its key and value.
+var evalHead = "*5\r\n$7\r\nEVALSHA\r\n$40\r\n" + redis.NewScript(releaseScript).Hash() + "\r\n$1\r\n1\r\n"
 
 func startRedis(ctx context.Context, v *service) error {
 	for i, addr := range v.addrs {
@@ -77,24 +80,28 @@ type redisLocker struct {
 	wait bool
 	// releases holds the commands that release the last batch, and want the replies that are due.
 	releases, want []byte
-	random         *rand.ChaCha8
-	evalHead       []byte
 }
 
 func connectRedis(v *service, contended bool) (locker, error) {
 	c, err := v.dial(v.addrs[0])
-	sum := sha1.Sum([]byte(releaseScript))
-	var seed [32]byte
-	copy(seed[:], fmt.Sprint(rand.Uint64()))
-	return &redisLocker{
-		conn: c, contended: contended, wait: v.replication == "sync", random: rand.NewChaCha8(seed),
-		evalHead: fmt.Appendf(nil, "*5\r\n$7\r\nEVALSHA\r\n$40\r\n%s\r\n$1\r\n1\r\n", hex.EncodeToString(sum[:])),
-	}, err
+	return &redisLocker{conn: c, contended: contended, wait: v.replication == "sync"}, err
 }
 
-// offer creates the list of a contended key.
+// offer makes a contended key a list with one element.
 func (l *redisLocker) offer(key string) error {
+	if err := l.ask(string(command(nil, "DEL", key)), ":"); err != nil {
+		return err
+	}
 	return l.ask(string(command(nil, "RPUSH", key, "t")), ":1\r\n")
+}
+
+// randomValue returns a lock's value as bsm/redislock makes it: 16 random bytes in Base64.
+func randomValue() (value [22]byte) {
+	var random [16]byte
+	binary.LittleEndian.PutUint64(random[:8], rand.Uint64())
+	binary.LittleEndian.PutUint64(random[8:], rand.Uint64())
+	base64.RawURLEncoding.Encode(value[:], random[:])
+	return value
 }
 
 func (l *redisLocker) acquire(keys []string) (token, error) {
@@ -105,14 +112,10 @@ func (l *redisLocker) acquire(keys []string) (token, error) {
 			l.want = command(l.want, key, "t")
 			continue
 		}
-		// The value is as in bsm/redislock: 16 random bytes in Base64.
-		var random [16]byte
-		var value [22]byte
-		_, _ = l.random.Read(random[:])
-		base64.RawURLEncoding.Encode(value[:], random[:])
+		value := randomValue()
 		l.out = bulk(bulk(append(l.out, "*6\r\n$3\r\nSET\r\n"...), key), value[:])
 		l.out = append(l.out, "$2\r\nNX\r\n$2\r\nPX\r\n$6\r\n300000\r\n"...)
-		l.releases = bulk(bulk(append(l.releases, l.evalHead...), key), value[:])
+		l.releases = bulk(bulk(append(l.releases, evalHead...), key), value[:])
 		l.want = append(l.want, "+OK\r\n"...)
 	}
 	return nil, l.exchange(&l.out)

@@ -11,12 +11,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/test/testca"
 )
 
-// errMissing means that this machine lacks a program. The report says so, and the run succeeds.
+// errMissing means that this machine lacks a program, or an earlier server an option.
+// The report says so, and the run succeeds.
 var errMissing = errors.New("skipped")
 
 // A product is a server program.
@@ -89,7 +91,11 @@ func (s *suite) start(u setup) (*service, error) {
 		return nil, err
 	}
 	v.addrs, v.siteAddrs = v.addrs[:u.nodes()], v.addrs[u.nodes():]
-	return v, u.start(s.ctx, v)
+	err = u.start(s.ctx, v)
+	if err != nil && u.before && strings.Contains(err.Error(), "adapting config") {
+		err = fmt.Errorf("%w, because that server rejects the configuration", errMissing)
+	}
+	return v, err
 }
 
 func (s *suite) stopServices() {
