@@ -7,7 +7,7 @@ import "hash/maphash"
 // memory after a peak.
 //
 // An index is at most 7/8 full and resizes by a factor of 1.5, so its slots cost 9 to 14 bytes per
-// lock.
+// lock. A sparser one was no faster.
 //
 // The hash is seeded, so that clients cannot choose colliding keys. No decision depends on it.
 type index struct {

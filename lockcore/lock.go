@@ -2,7 +2,8 @@ package lockcore
 
 import "time"
 
-// maxInlineKey is the length of the longest key that is stored inside its lock.
+// maxInlineKey is the length of the longest key that is stored inside its lock. Such a key is no
+// object of its own, so it costs neither an allocation nor work for the garbage collector.
 const maxInlineKey = 26
 
 // lock is the state of one key in use. There may be millions, so it is small and has no pointers for
