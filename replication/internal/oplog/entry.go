@@ -47,8 +47,7 @@ const flagFullLease = 0x80
 // AppendEntry appends e, prefixed by its length in two bytes.
 func AppendEntry(buf []byte, e *Entry) []byte {
 	start := len(buf)
-	buf = append(buf, 0, 0, byte(e.Kind))
-	buf = appendBytes(buf, e.Key)
+	buf = beginEntry(buf, byte(e.Kind), e.Key)
 	switch e.Kind {
 	case Granted:
 		buf = appendUint(appendOwner(appendToken(buf, e.Token), e.Owner), e.Tag)
@@ -63,6 +62,15 @@ func AppendEntry(buf []byte, e *Entry) []byte {
 	case Dequeued:
 		buf = appendUint(appendOwner(buf, e.Owner), e.Tag)
 	}
+	return endEntry(buf, start)
+}
+
+func beginEntry(buf []byte, kind byte, key []byte) []byte {
+	return appendBytes(append(buf, 0, 0, kind), key)
+}
+
+// endEntry fills in the length of the entry that begins at start.
+func endEntry(buf []byte, start int) []byte {
 	length := len(buf) - start - 2
 	buf[start], buf[start+1] = byte(length>>8), byte(length)
 	return buf
@@ -190,13 +198,25 @@ type Encoded struct {
 }
 
 // AppendEffects appends an entry for each effect that changes a copy, and returns their count.
+//
+// Nearly all are releases and new exclusive grants. Those skip the conversion to an Entry, which adds a
+// third to their instructions.
 func AppendEffects(buf []byte, effects []lockcore.Effect) (out []byte, count int) {
-	var e Entry
 	for i := range effects {
-		if entryOf(&effects[i], &e) {
-			buf = AppendEntry(buf, &e)
-			count++
+		switch e, start := &effects[i], len(buf); {
+		case e.Kind == lockcore.Released:
+			buf = endEntry(appendToken(beginEntry(buf, byte(Released), e.Key), e.Token), start)
+		case e.Kind == lockcore.Granted && !e.Echo && e.Lease == e.Term && !e.Limit.Shared():
+			buf = appendToken(beginEntry(buf, byte(Granted)|flagFullLease, e.Key), e.Token)
+			buf = endEntry(appendDuration(appendUint(appendOwner(buf, e.Owner), e.Acquire), e.Term), start)
+		default:
+			var entry Entry
+			if !entryOf(e, &entry) {
+				continue
+			}
+			buf = AppendEntry(buf, &entry)
 		}
+		count++
 	}
 	return buf, count
 }

@@ -118,3 +118,23 @@ func TestLogKnowsItsLastSharedEntry(t *testing.T) {
 		t.Error("an empty log has a shared entry")
 	}
 }
+
+func TestEffectsAreEncodedLikeTheirEntries(t *testing.T) {
+	owner := &lockcore.Owner{Client: "anna", Addr: "192.0.2.1:1", Identity: "backup"}
+	for _, kind := range []lockcore.Kind{lockcore.Granted, lockcore.Released, lockcore.Expired, lockcore.Queried} {
+		for variant := range 16 {
+			e := lockcore.Effect{
+				Kind: kind, Owner: owner, Token: 7, Tag: 8, Acquire: 9, Term: time.Minute, Lease: time.Minute >> (variant & 1),
+				Echo: variant&2 != 0, Limit: lockcore.Limit(variant & 4), Key: make([]byte, 1+(variant&8)*100),
+			}
+			want := []byte("before")
+			var entry Entry
+			if entryOf(&e, &entry) {
+				want = AppendEntry(want, &entry)
+			}
+			if got, _ := AppendEffects([]byte("before"), []lockcore.Effect{e}); string(got) != string(want) {
+				t.Errorf("%+v: got %q, want %q", e, got, want)
+			}
+		}
+	}
+}
