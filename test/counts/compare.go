@@ -61,17 +61,17 @@ type row struct {
 	verdict     verdict
 }
 
-func rowsOf(before, now results, margins map[kind]margin) (rows []row) {
+func rowsOf(before, now results, margins record) (rows []row) {
 	for _, l := range loads {
 		for _, k := range kinds {
 			old, recorded := before[l.name][k]
-			r := row{load: l.name, kind: k, before: old, now: now[l.name][k], limit: margins[k].limit(old.total)}
+			r := row{load: l.name, kind: k, before: old, now: now[l.name][k], limit: margins.limit(l.name, k, old.total)}
 			switch {
 			case !recorded:
 				r.verdict = unrecorded
 			case r.now.total > r.limit:
 				r.verdict = grew
-			case old.total > margins[k].limit(r.now.total):
+			case old.total > margins.limit(l.name, k, r.now.total):
 				r.verdict = fell
 			}
 			rows = append(rows, r)
@@ -81,7 +81,7 @@ func rowsOf(before, now results, margins map[kind]margin) (rows []row) {
 }
 
 // compare prints both sides, and returns an error that names the counts beyond their margins.
-func compare(w io.Writer, before, now results, margins map[kind]margin) error {
+func compare(w io.Writer, before, now results, margins record) error {
 	rows := rowsOf(before, now, margins)
 	printTable(w, rows)
 	var failures strings.Builder

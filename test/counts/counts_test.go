@@ -20,13 +20,13 @@ func realRecord(t *testing.T) record {
 func TestRecordHasEveryCount(t *testing.T) {
 	r := realRecord(t)
 	var out strings.Builder
-	if err := compare(&out, r.results(), r.results(), r.Margins); err != nil || strings.Contains(out.String(), recordCommand) {
+	if err := compare(&out, r.results(), r.results(), r); err != nil || strings.Contains(out.String(), recordCommand) {
 		t.Errorf("the record differs from itself: %v\n%s", err, &out)
 	}
 }
 
 func TestMarginsSeparateNoiseFromGrowth(t *testing.T) {
-	margins := realRecord(t).Margins
+	margins := realRecord(t)
 	for _, c := range []struct {
 		kind        kind
 		before, now float64
@@ -70,10 +70,17 @@ func resultsWith(k kind, c count) results {
 	return all
 }
 
+func TestSlackWidensTheMarginsOfOneLoad(t *testing.T) {
+	r := record{Margins: map[kind]margin{wakeUps: {Percent: 10, Plus: 1}}, Slack: map[string]float64{"racing": 3}}
+	if plain, wide := r.limit("steady", wakeUps, 10), r.limit("racing", wakeUps, 10); plain != 12 || wide != 16 {
+		t.Errorf("got the limits %v and %v, want 12 and 16", plain, wide)
+	}
+}
+
 func TestFailureNamesTheSourceThatGrew(t *testing.T) {
 	before := resultsWith(systemCalls, count{4, map[string]float64{"read": 4}})
 	now := resultsWith(systemCalls, count{5, map[string]float64{"read": 4, "fstat": 1}})
-	err := compare(new(strings.Builder), before, now, nil)
+	err := compare(new(strings.Builder), before, now, record{})
 	if err == nil || !strings.Contains(err.Error(), "+1.00  fstat") || strings.Contains(err.Error(), "read") {
 		t.Errorf("got %v, want an error that names only fstat", err)
 	}
@@ -83,7 +90,7 @@ func TestLoadWithoutARecordFails(t *testing.T) {
 	now := resultsWith(instructions, count{})
 	before := maps.Clone(now)
 	delete(before, "handover")
-	if err := compare(new(strings.Builder), before, now, nil); err == nil || !strings.Contains(err.Error(), "handover") {
+	if err := compare(new(strings.Builder), before, now, record{}); err == nil || !strings.Contains(err.Error(), "handover") {
 		t.Errorf("got %v, want an error about the handover", err)
 	}
 }

@@ -24,13 +24,13 @@ type load struct {
 const manyKeys = 32768
 
 var loads = []load{
-	{"pair", "on", 32, 2, pairs(1, 1)},
+	{"pair", "on", 100, 4, pairs(1, 1)},
 	{"pair at depth 64", "on", manyKeys, 64, pairs(64, manyKeys)},
-	{"handover", "on", 32, 2, handovers},
-	{"pair with fsync", "fsync", 32, 2, pairs(1, 1)},
-	{"pair with sync", "sync", 32, 2, pairs(1, 1)},
-	{"pair with quorum", "quorum", 16, 2, pairs(1, 1)},
-	{"pair in the Go client", "on", 200, 4, nil},
+	{"handover", "on", 100, 4, handovers},
+	{"pair with fsync", "fsync", 100, 4, pairs(1, 1)},
+	{"pair with sync", "sync", 100, 4, pairs(1, 1)},
+	{"pair with quorum", "quorum", 20, 2, pairs(1, 1)},
+	{"pair in the Go client", "on", 200, 64, nil},
 }
 
 // pairs acquires depth keys in one write, and releases them in the next. It takes the keys in
@@ -83,9 +83,9 @@ func handovers(d *driver) func(int) {
 
 // driver has the connections of a load. After the first error, they do nothing.
 type driver struct {
-	subject *subject
-	conns   []net.Conn
-	err     error
+	addr  string
+	conns []net.Conn
+	err   error
 }
 
 // conn is a client that names itself and tags its requests, like the libraries.
@@ -100,7 +100,7 @@ type conn struct {
 func (d *driver) connect() *conn {
 	c := &conn{driver: d, tag: 1e9} // All tags have the same length.
 	if d.err == nil {
-		c.socket, d.err = net.Dial("tcp", d.subject.addr)
+		c.socket, d.err = net.Dial("tcp", d.addr)
 	}
 	if d.err != nil {
 		return c
@@ -126,7 +126,6 @@ func (c *conn) request(op, fields string) {
 
 func (c *conn) flush() {
 	if c.err == nil {
-		c.subject.awaitSleep()
 		_, c.err = c.socket.Write(c.requests)
 	}
 	c.requests = c.requests[:0]

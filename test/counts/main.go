@@ -2,10 +2,10 @@
 // .ci/counts, which selects the release of Go.
 //
 // Times drift with the machine, so it compares counts. It builds the program in the folder subject
-// against both trees, and runs it under Valgrind. The load sends only after it has all replies and
-// the node sleeps, so the node does the same work at any speed. Each count comes from many short
-// windows after a warm-up. That leaves out the start, timers, and work that only few requests do, such
-// as a compaction.
+// against both trees, and runs it under Valgrind. The load waits for all replies before it sends
+// more, so the node does the same work at any speed. Each count comes from many short windows
+// after a warm-up. That leaves out the start, timers, and work that only few requests do, such as a
+// compaction.
 //
 // record.json has the commit, the margins, and the commit's own counts for a clone that lacks it.
 package main
@@ -65,7 +65,7 @@ func check(r record, dir string) error {
 	if err := errors.Join(errBefore, err); err != nil {
 		return err
 	}
-	return compare(os.Stdout, before, now, r.Margins)
+	return compare(os.Stdout, before, now, r)
 }
 
 // baseline measures the recorded commit on this machine. If the clone lacks it, baseline returns the
@@ -93,7 +93,7 @@ func moveRecord(r record, name, dir string) error {
 	if err != nil {
 		return err
 	}
-	printTable(os.Stdout, rowsOf(r.results(), now, r.Margins))
+	printTable(os.Stdout, rowsOf(r.results(), now, r))
 	r.Commit, r.Platform, r.Counts = commit, platform, now.totals()
 	if err := r.write(recordPath); err != nil {
 		return err

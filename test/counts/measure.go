@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -55,12 +54,11 @@ func runLoad(program string, l load, dir string) error {
 	defer s.stop()
 	sendAndMark := s.mark
 	if l.drive != nil {
-		d := &driver{subject: s}
+		d := &driver{addr: s.addr}
 		defer d.close()
 		send := l.drive(d)
 		sendAndMark = func(units int) error {
 			send(units)
-			s.awaitSleep()
 			return cmp.Or(d.err, s.mark(0))
 		}
 	}
@@ -99,7 +97,6 @@ func steadyCounts(all []counts, units int) counts {
 // subject is a running process of the program in the folder subject.
 type subject struct {
 	addr   string
-	pid    int
 	input  io.Writer
 	output *bufio.Reader
 	stop   func()
@@ -118,7 +115,7 @@ func start(program string, args ...string) (*subject, error) {
 		cancel()
 		return nil, err
 	}
-	s := &subject{pid: cmd.Process.Pid, input: input, output: bufio.NewReader(output), stop: func() {
+	s := &subject{input: input, output: bufio.NewReader(output), stop: func() {
 		_ = input.Close()
 		_ = cmd.Wait() // A failure that matters has shown as a missing answer.
 		cancel()
@@ -139,18 +136,4 @@ func (s *subject) mark(pairs int) (err error) {
 		return fmt.Errorf("waiting for a mark: %w", err)
 	}
 	return nil
-}
-
-// awaitSleep waits until no thread of the subject runs or waits for the disk. Otherwise the next
-// request would sometimes find a goroutine still awake, and cost less.
-func (s *subject) awaitSleep() {
-	awake := func(path string) bool {
-		stat, _ := os.ReadFile(path) //nolint:gosec // a file of the subject's process
-		return bytes.Contains(stat, []byte(") R ")) || bytes.Contains(stat, []byte(") D "))
-	}
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", s.pid))
-	// One look could miss a thread that wakes an earlier one and then sleeps.
-	for slices.ContainsFunc(slices.Concat(threads, threads), awake) {
-		time.Sleep(100 * time.Microsecond)
-	}
 }

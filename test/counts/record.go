@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -16,6 +17,8 @@ const (
 type record struct {
 	Commit  string          `json:"commit"`
 	Margins map[kind]margin `json:"margins"`
+	// Slack multiplies the margins of the loads whose goroutines race, by the name of the load.
+	Slack map[string]float64 `json:"slack"`
 	// Counts are those of the commit on Platform, by load.
 	Platform string                      `json:"platform"`
 	Counts   map[string]map[kind]float64 `json:"counts"`
@@ -28,7 +31,11 @@ type margin struct {
 	Plus    float64 `json:"plus"`
 }
 
-func (m margin) limit(count float64) float64 { return count*(1+m.Percent/100) + m.Plus }
+// limit returns the most that a count may grow to.
+func (r record) limit(load string, k kind, count float64) float64 {
+	m := r.Margins[k]
+	return count + (count*m.Percent/100+m.Plus)*cmp.Or(r.Slack[load], 1)
+}
 
 func readRecord(path string) (r record, err error) {
 	text, err := os.ReadFile(path) //nolint:gosec // a file of the repository
