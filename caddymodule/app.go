@@ -121,7 +121,7 @@ type App struct {
 	Journal string `json:"journal,omitempty"`
 
 	// With `off`, each connection is served by a goroutine of its own, and not by an event loop. That
-	// is slower, but uses neither epoll nor io_uring directly. A reload applies it to new connections.
+	// is slower, but uses neither epoll nor `io_uring` directly. A reload applies it to new connections.
 	// Default: `on`.
 	EventLoop string `json:"event_loop,omitempty"`
 

@@ -6,20 +6,17 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/caddylock/caddylock/internal/eventloop"
 )
 
 // GateOpen is the acknowledged index while no reply has to wait for a standby.
 const GateOpen uint64 = math.MaxUint64
 
-// maxInlineFlushes is how many connections Advance writes to itself. A goroutine for each of the
-// others costs more in total, but lets Advance return sooner.
-const maxInlineFlushes = 64
-
 // Gate delays a reply until other nodes have acknowledged its decision. The engine that runs gives each
 // decision an index, and advances the gate. Its methods may be called concurrently.
 type Gate struct {
+	// Release writes the replies that no longer wait. It must not block, and is set before the first waiter.
+	Release func([]DelayedReplies)
+
 	acked atomic.Uint64
 
 	mu      sync.Mutex
@@ -33,11 +30,8 @@ type GateWaiter struct {
 	index uint64
 }
 
-// DelayedReplies are the replies of one connection. No method may block.
+// DelayedReplies are the replies of one connection.
 type DelayedReplies interface {
-	eventloop.Output
-	// FlushAsync writes on another goroutine.
-	FlushAsync()
 	// DelayedBytes returns the size of the replies that still wait.
 	DelayedBytes() int
 }
@@ -65,8 +59,7 @@ func (g *Gate) AddWaiter(w *GateWaiter, index uint64) bool {
 
 // Advance releases the replies that wait for entries up to acked.
 func (g *Gate) Advance(acked uint64) {
-	var released []eventloop.Output
-	var rest []DelayedReplies
+	var released []DelayedReplies
 	g.mu.Lock()
 	g.acked.Store(acked)
 	g.waiters = slices.DeleteFunc(g.waiters, func(w *GateWaiter) bool {
@@ -74,17 +67,12 @@ func (g *Gate) Advance(acked uint64) {
 			return false
 		}
 		w.index = 0
-		if len(released) < maxInlineFlushes {
-			released = append(released, w.Replies)
-		} else {
-			rest = append(rest, w.Replies)
-		}
+		released = append(released, w.Replies)
 		return true
 	})
 	g.mu.Unlock()
-	eventloop.Flush(released...)
-	for _, replies := range rest {
-		replies.FlushAsync()
+	if released != nil {
+		g.Release(released)
 	}
 }
 

@@ -59,6 +59,7 @@ type Server struct {
 
 // NewServer returns a server that has not started.
 func NewServer(p Parts) *Server {
+	p.State.Gate.Release = outbox.Release
 	return &Server{
 		Parts: p, Conns: newRegistry(p.Env, p.Ledger), started: make(chan struct{}),
 		outboxes: outbox.Shared{Env: p.Env, Memory: &p.Ledger.Memory, Gate: &p.State.Gate, Journal: p.Journal},

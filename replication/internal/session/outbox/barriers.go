@@ -3,6 +3,9 @@ package outbox
 import (
 	"math"
 	"slices"
+
+	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
 // IndexUnknown stands for the last entry of a batch of requests that is still being processed.
@@ -54,6 +57,24 @@ func (o *Outbox) DropIfDelayed() (dropped bool) {
 		o.state, o.buf, o.barriers = closed, nil, nil
 	}
 	return dropped
+}
+
+// maxInlineFlushes is how many outboxes Release writes itself. A goroutine for each of the others
+// costs more in total, but lets Release return sooner.
+const maxInlineFlushes = 64
+
+// Release is the value for [service.Gate.Release]. The reader of an acknowledgement writes the replies
+// itself, because that costs less than waking a goroutine.
+func Release(released []service.DelayedReplies) {
+	inline := make([]eventloop.Output, 0, maxInlineFlushes)
+	for _, replies := range released {
+		if o := replies.(*Outbox); len(inline) < maxInlineFlushes {
+			inline = append(inline, o)
+		} else {
+			o.FlushAsync()
+		}
+	}
+	eventloop.Flush(inline...)
 }
 
 // awaitedIndex returns the index of the first barrier, or 0 if there is none or it is unknown.

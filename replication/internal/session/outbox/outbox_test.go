@@ -35,7 +35,7 @@ func newOutbox(limit int) (*Outbox, *fakeConn) {
 	e, conn := env.New(env.Real()), new(fakeConn)
 	e.Go = func(f func()) { f() }
 	e.SetOptions(config.Options{MaxOutbox: limit})
-	shared := &Shared{Env: e, Memory: new(quota.Memory), Gate: new(service.Gate)}
+	shared := &Shared{Env: e, Memory: new(quota.Memory), Gate: &service.Gate{Release: Release}}
 	return New(shared, eventloop.NewSocket(conn), conn), conn
 }
 
