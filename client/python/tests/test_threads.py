@@ -10,7 +10,8 @@ from contextlib import suppress
 import pytest
 
 from caddylock import AcquireCancelled, Cancellation, Client, ClientClosed, current_lock
-from support import LONG, until
+from caddylock._io.relay import Relay
+from support import LONG, PATIENCE, until
 
 
 def test_threads_share_a_scope(rival):
@@ -36,6 +37,26 @@ def test_another_thread_can_leave_a_scope_that_has_waiters(address, rival):
         assert second.result().held
         scope.__exit__(None, None, None)
         assert not rival.holder("k")
+
+
+@pytest.mark.parametrize("absent", [None, 0, 3])
+def test_a_relay_wakes_all_callers_even_if_one_has_left(absent, monkeypatch):
+    if absent is None:  # Then the callers must wake each other.
+        monkeypatch.setattr("caddylock._io.relay._PATIENCE", 10 * PATIENCE)
+    relay, gates = Relay(), [threading.Lock() for _ in range(8)]
+    for gate in gates:
+        gate.acquire()
+    relay.due += gates
+
+    def wait(gate):
+        woken = gate.acquire(timeout=PATIENCE)
+        relay.pass_on()
+        return woken
+
+    with ThreadPoolExecutor(len(gates)) as pool:
+        woken = pool.map(wait, [gate for n, gate in enumerate(gates) if n != absent])
+        relay.run()
+        assert all(woken)
 
 
 def test_a_decorated_function_sees_its_lock(rival):

@@ -2,9 +2,10 @@
 
 from collections.abc import Iterable
 from datetime import timedelta
+from functools import lru_cache
 from itertools import pairwise
 from math import inf
-from typing import TypeAlias, TypedDict
+from typing import Any, TypeAlias, TypedDict, cast
 
 from ._core import wire
 
@@ -36,8 +37,6 @@ class LockOptions(TypedDict, total=False):
 class Terms:
     """Validated `LockOptions`. Times are seconds, and a shared lock has an infinite `limit`."""
 
-    __slots__ = ("at_least", "at_most", "holder_lookup", "lease", "limit", "renew", "wait")
-
     def __init__(self, options: LockOptions) -> None:
         if not options.keys() <= LockOptions.__optional_keys__:
             unknown = min(options.keys() - LockOptions.__optional_keys__)
@@ -55,6 +54,22 @@ class Terms:
         self.limit = _limit(_flag("shared", options.get("shared", False)), options.get("limit"))
         self.renew = _flag("renew", options.get("renew", True))
         self.holder_lookup = _flag("holder_lookup", options.get("holder_lookup", True))
+        self.unbounded = least is None and most is None
+        self.fields = wire.terms(self.lease, self.limit, self.wait)  # of an unbounded first attempt
+
+
+def terms_of(options: LockOptions) -> Terms:
+    """Return the terms for options. Callers share them, because they repeat their options."""
+    try:
+        return _known_terms(**options)
+    except TypeError:  # The cache cannot hash a value, or a value is invalid.
+        pass
+    return Terms(options)
+
+
+@lru_cache(maxsize=128, typed=True)
+def _known_terms(**options: Any) -> Terms:
+    return Terms(cast("LockOptions", options))
 
 
 def trying(options: LockOptions) -> LockOptions:
@@ -96,6 +111,9 @@ def _integer(name: str, value: object, low: int, high: int) -> int:
     if not low <= value <= high:
         raise ValueError(f"{name} is {value}; write a number from {low} to {high}")
     return value
+
+
+DEFAULT_TERMS = Terms({})
 
 
 def check_token(token: object) -> int:

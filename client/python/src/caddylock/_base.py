@@ -6,15 +6,14 @@ import os
 import threading
 import weakref
 from collections.abc import Iterable
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from ._arguments import Terms
 from ._core import wire
 from ._core.acquire import Acquire, AcquireAll, Acquisition
 from ._core.caller import Block, Caller
-from ._core.operation import Group, Operation
-from ._core.release import ReleaseHold
+from ._core.operation import Operation
+from ._core.release import ReleaseAll, ReleaseHold
 from ._errors import CLOSED, ClientClosed, LockError, LockLost
 from ._hook import Trace
 from ._io.runner import Runner
@@ -72,12 +71,10 @@ class BaseClient:
         """Return the key of the caller's runner."""
         return None
 
-    def _flow(self) -> object:
-        """Return what identifies the calling thread or task."""
-        return threading.get_ident()
-
     def _runner(self) -> Runner:
-        place = self._place()
+        return self._runner_at(self._place())
+
+    def _runner_at(self, place: object) -> Runner:
         runner = self._runners.get(place)
         if runner and not self._closed and not runner.forked():
             return runner
@@ -97,13 +94,15 @@ class BaseClient:
             _close_soon(self._runners)
             return list(self._runners.values())
 
-    def _prepare(self, keys: list[bytes], terms: Terms) -> tuple[Runner, Acquisition]:
-        runner = self._runner()
-        held = runner.core.holds
-        made = Acquire(held, keys[0], terms) if len(keys) == 1 else AcquireAll(held, keys, terms)
-        hook = self._settings.hook
-        made.caller = Caller(self, self._flow(), Trace(hook) if hook else None)
-        return runner, made
+    def _prepare(
+        self, keys: list[bytes], terms: Terms, place: object, flow: object
+    ) -> tuple[Runner, Acquisition]:
+        """Return an acquisition that has not started. flow is the calling thread's ID, or task."""
+        runner, hook = self._runner_at(place), self._settings.hook
+        caller = Caller(self, place, flow, Trace(hook) if hook else None)
+        if len(keys) == 1:
+            return runner, Acquire(runner.core.holds, caller, keys[0], terms)
+        return runner, AcquireAll(runner.core.holds, caller, keys, terms)
 
 
 def _close_soon(runners: dict[object, Runner]) -> None:
@@ -119,17 +118,9 @@ def raise_failure(operation: Operation) -> None:
 
 def release_soon(runner: Runner, acquisition: Acquisition, block: Block | None) -> None:
     """End a block, and release its keys without waiting unless another block uses them."""
-    if _end_block(acquisition, block):
+    if acquisition.caller.end_block(block):
         for hold in acquisition.holds:
             runner.post(ReleaseHold(hold).start)
-
-
-def _end_block(acquisition: Acquisition, block: Block | None) -> bool:
-    """Forget a block, and report whether no other remains."""
-    if block:
-        with suppress(ValueError):
-            acquisition.caller.blocks.remove(block)
-    return not acquisition.caller.blocks
 
 
 class BaseLock:
@@ -137,13 +128,20 @@ class BaseLock:
 
     _released = False  # A release has had its outcome.
 
-    def __init__(self, runner: Runner, acquisition: Acquisition) -> None:
+    def __init__(self, runner: Runner, acquisition: Acquisition, block: Block | None) -> None:
         """Only a client creates locks."""
-        raise_failure(acquisition)
+        if acquisition.error:
+            raise acquisition.error
         self._runner = runner
         self._acquisition = acquisition
+        self._caller = acquisition.caller
         self._holds = acquisition.holds
-        self.check()  # The caller may have been kept from running since the grant.
+        if block:
+            self._caller.blocks.append(block)
+        now = runner.clock()
+        for hold in self._holds:
+            if hold.ending_at(now):  # The caller may have been kept from running since the grant.
+                self.check()
 
     def __repr__(self) -> str:
         return f"<caddylock.{type(self).__name__} {self.tokens} {'held' if self.held else 'ended'}>"
@@ -199,33 +197,33 @@ class BaseLock:
 
     def _begin_block(self, block: Block) -> None:
         try:
-            self._acquisition.caller.blocks.append(block)
+            self._caller.blocks.append(block)
             self.check()
         except BaseException:
+            block.leave()
             release_soon(self._runner, self._acquisition, block)
             raise
 
-    def _end_block(self, block: Block | None) -> bool:
-        return _end_block(self._acquisition, block)
-
     def _block_of(self, flow: object) -> Block | None:
         """Return the innermost block of a thread or task, or else any."""
-        blocks = self._acquisition.caller.blocks[::-1]
+        blocks = self._caller.blocks[::-1]
         return min(blocks, key=lambda block: flow not in (block.thread, block.task), default=None)
 
-    def _prepare_release(self) -> tuple[Operation | None, list[ReleaseHold]]:
-        """Return the operation that releases all keys, and its parts for `_check_release`."""
+    def _prepare_release(self) -> ReleaseHold | ReleaseAll | None:
+        """Return the operation that releases all keys, unless the client has ended."""
         if self._runner.forked() or self._runner.core.closed:
-            return None, []
-        parts = [ReleaseHold(hold) for hold in self._holds]
-        return parts[0] if len(parts) == 1 else Group(self._runner.core, lambda: parts), parts
+            return None
+        return ReleaseHold(self._holds[0]) if len(self._holds) == 1 else ReleaseAll(self._holds)
 
-    def _check_release(self, parts: list[ReleaseHold]) -> None:
+    def _check_release(self, release: ReleaseHold | ReleaseAll | None) -> None:
         self._released = True
+        if type(release) is ReleaseHold and not release.error and release.hold.fate == "released":
+            return
         errors = [
             hold.error(hold.fate or "closed") for hold in self._holds if hold.fate != "released"
         ]
-        if errors := errors + [part.error for part in parts if part.error]:
+        parts = release.parts if isinstance(release, ReleaseAll) else [release]
+        if errors := errors + [part.error for part in parts if part and part.error]:
             raise _gravest(errors)
 
 

@@ -33,8 +33,8 @@ class Cancellation:
             self._listeners.remove(listener)
 
 
-def check_cancel(cancel: object) -> Cancellation | None:
+def check_cancel(cancel: object) -> Cancellation:
     """Return a valid value of the option cancel."""
-    if cancel is not None and not isinstance(cancel, Cancellation):
+    if not isinstance(cancel, Cancellation):
         raise TypeError(f"cancel is {cancel!r}; pass a caddylock.Cancellation")
     return cancel

@@ -15,6 +15,7 @@ from typing import Any
 from ._core.caller import Block
 
 _RECHECK = 0.02  # A generator gives no sign when it resumes, nor an abandoned thread when it ends.
+_AWAITING = inspect.CO_ASYNC_GENERATOR | inspect.CO_COROUTINE
 _THREADLESS = (
     "asyncio.locks",
     "asyncio.queues",
@@ -33,14 +34,20 @@ class TaskBlock(Block):
     generator. At other times the cancellation would hit its consumer, and never reach the block.
     """
 
-    def __init__(self, frame: FrameType) -> None:
-        self._task = asyncio.current_task()
-        super().__init__(threading.get_ident(), self._task)
-        self.loop = asyncio.get_running_loop()
+    def __init__(self, frame: FrameType, task: Any, loop: asyncio.AbstractEventLoop) -> None:
+        self.thread = threading.get_ident()
+        self._task: asyncio.Task[Any] | None = task
+        self.task = task
+        self._loop = loop
         self._generator = _enclosing_generator(frame)
-        self._earlier_cancellations = _cancellations(self._task)
+        self._earlier_cancellations = _cancellations(task)
         self._interrupted = self._left = False
         self.interrupted_in: FrameType | None = None
+
+    def lock_ended(self) -> None:
+        """Interrupt the body soon. Any thread may call this."""
+        with suppress(RuntimeError):  # The loop has closed.
+            self._loop.call_soon_threadsafe(self.interrupt)
 
     def interrupt(self) -> None:
         """Cancel the body once, unless it has ended."""
@@ -53,21 +60,22 @@ class TaskBlock(Block):
             self.interrupted_in = next(reversed(_frames(self._task)), None)
             self._interrupted = self._task.cancel()
         elif frame:
-            self.loop.call_later(_RECHECK, self.interrupt)
+            self._loop.call_later(_RECHECK, self.interrupt)
 
     def leave(self) -> bool:
         """Withdraw the interrupt. Report whether it was the task's only cancellation."""
         interrupted, self._interrupted = self._interrupted, False
         self._left, self._generator, self.task = True, None, None
-        if sys.version_info >= (3, 11) and interrupted and self._task:
-            return self._task.uncancel() <= self._earlier_cancellations
+        if interrupted and self._task:
+            if sys.version_info >= (3, 11):
+                return self._task.uncancel() <= self._earlier_cancellations
         return interrupted
 
 
 def unfinished_awaits(block: Block | None, error: BaseException | None) -> set[FrameType]:
     """Return the frames whose await was cancelled, and whose work may go on in a thread."""
     frames = set(_cancelled_frames(error))
-    if not frames and isinstance(block, TaskBlock) and block.interrupted_in:
+    if not frames and block and block.interrupted_in:
         frames = {block.interrupted_in}  # The body has swallowed the cancellation.
     frames = {frame for frame in frames if not _only_waits(frame)}
     return frames if frames and any(map(_works_for_pool, sys._current_frames().values())) else set()
@@ -137,12 +145,9 @@ def _enclosing_generator(frame: FrameType) -> FrameType | None:
 
     A context manager passes the exceptions of its body on to the block, so it needs no care.
     """
-    while outer := frame.f_back:
-        flags = frame.f_code.co_flags
+    while (flags := frame.f_code.co_flags) & _AWAITING and (outer := frame.f_back):
         if flags & inspect.CO_ASYNC_GENERATOR and outer.f_code.co_name != "__aenter__":
             return frame
-        if not flags & (inspect.CO_ASYNC_GENERATOR | inspect.CO_COROUTINE):
-            break
         frame = outer
     return None
 

@@ -16,17 +16,16 @@ from collections.abc import Callable
 from contextlib import suppress
 from contextvars import ContextVar, Token
 from types import FrameType
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, Generic, TypeVar
 
-from ._base import BaseLock, release_soon
+from ._arguments import DEFAULT_TERMS, LockOptions, terms_of
+from ._base import BaseClient, BaseLock, release_soon
+from ._cancellation import Cancellation, check_cancel
 from ._core.acquire import Acquisition
 from ._core.caller import Block
 from ._io.runner import Runner
 
 L = TypeVar("L", bound=BaseLock)
-_F = TypeVar("_F", bound=Callable[..., object])
-
-Prepare = Callable[[], tuple[Runner, Acquisition]]
 
 _latest = threading.local()  # `visit` is a weak reference to the thread's latest fetch.
 _marker: ContextVar[None] = ContextVar("caddylock.marker")
@@ -36,20 +35,16 @@ class Visit:
     """One pass through a scope."""
 
     work: tuple[Runner, Acquisition] | None = None  # from the entry to the end of the exit
-    lock: Any = None
-    block: Block | None = None
-    paired = False  # The exit method knows this visit.
     _mark: Token[None]
     _caller: FrameType
 
-    def __init__(self, frame: FrameType, *, of_instance: bool = False) -> None:
+    def __init__(self, frame: FrameType, of_instance: bool = False) -> None:
+        self.lock: Any = None
+        self.block: Block | None = None
+        self.paired = False  # The exit method knows this visit.
         self.thread = threading.get_ident()
         self._code = frame.f_code
         self._line = frame.f_lineno if of_instance else None  # ExitStack asks the class.
-
-    def belongs_to(self, frame: FrameType) -> bool:
-        """Report whether the statement that fetched the exit is the one that enters in frame."""
-        return self._code is frame.f_code and self._line in (None, frame.f_lineno)
 
     def mark(self, frame: FrameType) -> None:
         """Remember the caller and its context. Each thread, task and greenlet has its own."""
@@ -93,47 +88,67 @@ def _caller(frame: FrameType) -> FrameType:
     return frame
 
 
-class _PairedExit:
-    def __init__(self, method: Callable[..., object]) -> None:
-        self._method = method
+class PairedExit:
+    """An exit method. Each fetch of it passes a new visit to a function, before the scope."""
+
+    def __init__(self, function: Callable[..., object]) -> None:
+        self._function = function
 
     def __get__(self, scope: object, kind: object = None) -> Callable[..., object]:
-        visit = Visit(sys._getframe(1), of_instance=scope is not None)
+        visit = Visit(sys._getframe(1), scope is not None)
         _latest.visit = weakref.ref(visit)
-        bound = () if scope is None else (scope,)
-        return functools.partial(self._method, *bound, _visit=visit)
-
-
-def paired(method: _F) -> _F:
-    """Make each fetch of an exit method pass it a new `_visit`."""
-    return cast("_F", _PairedExit(method))
+        if scope is None:
+            return functools.partial(self._function, visit)
+        return functools.partial(self._function, visit, scope)
 
 
 def claim_visit(frame: FrameType) -> Visit:
-    """Return the visit for an entry that frame makes."""
-    visit: Visit | None = vars(_latest).pop("visit", lambda: None)()
-    if visit and visit.belongs_to(frame):
+    """Return the visit for an entry that frame makes, if the same statement fetched the exit."""
+    fetched = _latest.__dict__.pop("visit", None)
+    visit: Visit | None = fetched and fetched()
+    if visit and visit._code is frame.f_code and visit._line in (None, frame.f_lineno):
         visit.paired = True
         return visit
     return Visit(frame)
 
 
 class BaseScope(Generic[L]):
-    """Matches exits with entries. That takes work only for direct calls of the two methods."""
+    """The keys and terms that each entry acquires."""
 
-    def __init__(self, kind: type[L], prepare: Prepare) -> None:
+    def __init__(
+        self,
+        kind: type[L],
+        client: BaseClient,
+        keys: list[bytes],
+        options: LockOptions,
+        cancel: Cancellation | None = None,
+    ) -> None:
         """Only a client creates scopes."""
         self._kind = kind
-        self._prepare = prepare
+        self._client = client
+        self._keys = keys
+        self._terms = terms_of(options) if options else DEFAULT_TERMS
+        self._cancel = None if cancel is None else check_cancel(cancel)
+
+    def _direct_calls(self) -> DirectCalls:
+        """Few scopes need these, so the first use makes them. Threads may race for that."""
+        calls: DirectCalls = vars(self).setdefault("_calls", DirectCalls())
+        return calls
+
+
+class DirectCalls:
+    """Matches exits with entries for code that calls the two methods of a scope itself."""
+
+    def __init__(self) -> None:
         self._mutex = threading.RLock()
         self._unpaired: list[Visit] = []
         self._unmatched_exits = 0
 
-    def _admit(self, visit: Visit, frame: FrameType) -> None:
-        if visit.paired:
-            return
+    def admit(self, visit: Visit, frame: FrameType) -> None:
+        """Record an entry that frame has made, or else end it and raise."""
         with self._mutex:
             if not self._unmatched_exits and any(other.began_here() for other in self._unpaired):
+                visit.abandon()
                 raise RuntimeError(
                     "this thread or task has already entered the scope by a direct call, so an "
                     "exit could release the wrong lock; use a with statement, or call lock() anew"
@@ -141,16 +156,14 @@ class BaseScope(Generic[L]):
             visit.mark(frame)
             self._unpaired.append(visit)
 
-    def _match(self, fetch: Visit | None, error: BaseException | None) -> Visit | None:
+    def match(self, fetch: Visit, error: BaseException | None) -> Visit | None:
         """Return the visit that an exit ends, or None if that cannot be known."""
-        if fetch and fetch.paired:
-            return fetch
         with self._mutex:
             visits = self._unpaired.copy()
             if not visits:
                 raise RuntimeError("this thread or task has not entered the lock's scope")
             frame = sys._getframe(2)  # the caller of the exit method
-            fetched_here = fetch and fetch.thread == threading.get_ident()
+            fetched_here = fetch.thread == threading.get_ident()
             fits = [v for v in visits if len(visits) == 1 or (fetched_here and v.ends_in(frame))]
             own = fits[0] if len(fits) == 1 else None
             try:

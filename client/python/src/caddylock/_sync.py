@@ -8,13 +8,11 @@ import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
-from types import FrameType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from ._arguments import (
     Duration,
     LockOptions,
-    Terms,
     check_token,
     encode_key,
     encode_keys,
@@ -22,7 +20,7 @@ from ._arguments import (
     trying,
 )
 from ._base import ENDED_EARLY, BaseClient, BaseLock, OneKey, raise_failure
-from ._cancellation import Cancellation, check_cancel
+from ._cancellation import Cancellation
 from ._core.acquire import Acquisition
 from ._core.caller import Block
 from ._core.operation import Operation
@@ -33,7 +31,7 @@ from ._decorators import is_async, key_builder, reject_deferred
 from ._errors import AcquireCancelled, LockError, LockTimeout
 from ._io.runner import Runner
 from ._io.threaded import ThreadEngine
-from ._scope import BaseScope, Prepare, Visit, claim_visit, paired
+from ._scope import BaseScope, PairedExit, Visit, claim_visit
 from ._state import Holder, Status
 
 if TYPE_CHECKING:
@@ -45,18 +43,20 @@ _O = TypeVar("_O", bound=Operation)
 _L = TypeVar("_L", bound="_Handle")
 
 
-def _wait_for(runner: Runner, operation: Operation) -> None:
+def _run(runner: Runner, operation: _O) -> _O:
     try:
         runner.run(operation)
     except BaseException:
         runner.post(operation.orphan)
         raise
-
-
-def _run(runner: Runner, operation: _O) -> _O:
-    _wait_for(runner, operation)
     raise_failure(operation)
     return operation
+
+
+def _run_until_cancelled(runner: Runner, acquisition: Acquisition, cancel: Cancellation) -> None:
+    error = AcquireCancelled("the acquire was cancelled")
+    with cancel._calling(lambda: runner.post(lambda: acquisition.fail(error))):
+        runner.run(acquisition)
 
 
 class _LostEvent(threading.Event):
@@ -91,10 +91,14 @@ class _Handle(BaseLock):
             self._release()
 
     def _release(self) -> None:
-        operation, parts = self._prepare_release()
+        operation = self._prepare_release()
         if operation:
-            _wait_for(self._runner, operation)
-        self._check_release(parts)
+            try:
+                self._runner.run(operation)
+            except BaseException:
+                self._runner.post(operation.orphan)
+                raise
+        self._check_release(operation)
 
     def __enter__(self) -> Self:
         self._begin_block(Block(threading.get_ident()))
@@ -105,7 +109,7 @@ class _Handle(BaseLock):
 
     def _leave(self, block: Block | None, error: BaseException | None) -> None:
         try:
-            if self._end_block(block):
+            if self._caller.end_block(block):
                 self._release()
             else:
                 self.check()
@@ -131,65 +135,71 @@ class MultiLock(_Handle):
     """Several acquired keys. It is lost when one of them is. Release it even then."""
 
 
+def _exit(
+    fetch: Visit, scope: _Scope[Any], kind: object, error: BaseException | None, traceback: object
+) -> None:
+    visit = fetch if fetch.paired else scope._direct_calls().match(fetch, error)
+    if not visit or not visit.lock:
+        return
+    try:
+        visit.lock._leave(visit.block, error)
+        visit.work = None
+    except BaseException:
+        visit.abandon()
+        raise
+
+
 class _Scope(BaseScope[_L]):
     _tolerated: tuple[type[LockError], ...] = ()  # After these, the block runs without a lock.
 
-    def __init__(self, kind: type[_L], prepare: Prepare, cancel: Cancellation | None) -> None:
-        """Only a client creates scopes."""
-        super().__init__(kind, prepare)
-        self._cancel = cancel
-
-    def _acquire(self, runner: Runner, acquisition: Acquisition) -> _L:
+    def _acquire(self, visit: Visit | None = None) -> _L:
+        ident, block = threading.get_ident(), None
+        runner, acquisition = work = self._client._prepare(self._keys, self._terms, None, ident)
+        if visit:
+            visit.work = work
+            visit.block = block = Block(ident)
         try:
             if self._cancel:
-                error = AcquireCancelled("the acquire was cancelled")
-                with self._cancel._calling(lambda: runner.post(lambda: acquisition.fail(error))):
-                    runner.run(acquisition)
+                _run_until_cancelled(runner, acquisition, self._cancel)
             else:
                 runner.run(acquisition)
-            return self._kind(runner, acquisition)
+            return self._kind(runner, acquisition, block)
         except BaseException:
             if not acquisition.error:
                 runner.post(acquisition.orphan)
             raise
 
-    def _enter(self, frame: FrameType) -> Any:
+    def __enter__(self) -> Any:
+        frame = sys._getframe(1)
         visit = claim_visit(frame)
         try:
-            visit.work, visit.block = self._prepare(), Block(threading.get_ident())
-            with suppress(*self._tolerated):
-                visit.lock = self._acquire(*visit.work)
-                visit.lock._begin_block(visit.block)
-            self._admit(visit, frame)
+            try:
+                visit.lock = self._acquire(visit)
+            except self._tolerated:
+                pass
+            if not visit.paired:
+                self._direct_calls().admit(visit, frame)
         except BaseException:
             visit.abandon()
             raise
         return visit.lock
 
-    @paired
-    def __exit__(
-        self,
-        kind: object,
-        error: BaseException | None,
-        traceback: object,
-        _visit: Visit | None = None,
-    ) -> None:
-        visit = self._match(_visit, error)
-        if not visit or not visit.lock:
-            return
-        try:
-            visit.lock._leave(visit.block, error)
-            visit.work = None
-        finally:
-            visit.abandon()
+    if TYPE_CHECKING:
+
+        def __exit__(
+            self, kind: object, error: BaseException | None, traceback: object
+        ) -> None: ...
+
+    else:
+        __exit__ = PairedExit(_exit)
 
 
 class Scope(_Scope[_L]):
     """A context manager and decorator that holds a lock. Threads may share it."""
 
-    def __enter__(self) -> _L:
-        lock: _L = self._enter(sys._getframe(1))
-        return lock
+    if TYPE_CHECKING:  # Only the type differs, and a real method would slow every entry.
+
+        def __enter__(self) -> _L: ...
 
     def __call__(self, function: Callable[_P, _R]) -> Callable[_P, _R]:
         """Make each call of a function hold the lock, which `current_lock` returns."""
@@ -201,9 +211,9 @@ class TryScope(_Scope[Lock]):
 
     _tolerated = (LockTimeout,)
 
-    def __enter__(self) -> Lock | None:
-        lock: Lock | None = self._enter(sys._getframe(1))
-        return lock
+    if TYPE_CHECKING:
+
+        def __enter__(self) -> Lock | None: ...
 
     def __call__(self, function: Callable[_P, _R]) -> Callable[_P, _R | None]:
         """Like `Scope`, but without the key a call skips the function and returns None."""
@@ -249,12 +259,6 @@ class Client(BaseClient):
     def _new_runner(self) -> Runner:
         return ThreadEngine(self._settings)
 
-    def _scope(
-        self, kind: type[_L], keys: list[bytes], cancel: object, options: LockOptions
-    ) -> Scope[_L]:
-        prepare = functools.partial(self._prepare, keys, Terms(options))
-        return Scope(kind, prepare, check_cancel(cancel))
-
     def lock(
         self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]
     ) -> Scope[Lock]:
@@ -263,7 +267,7 @@ class Client(BaseClient):
         Entering fails like `acquire`. Leaving raises `LockLost` if the lock was lost, unless the
         body has raised already. An unanswered release is no error.
         """
-        return self._scope(Lock, [encode_key(key)], cancel, options)
+        return Scope(Lock, self, [encode_key(key)], options, cancel)
 
     def lock_all(
         self,
@@ -273,7 +277,7 @@ class Client(BaseClient):
         **options: Unpack[LockOptions],
     ) -> Scope[MultiLock]:
         """Like `lock`, for several keys. See `acquire_all`."""
-        return self._scope(MultiLock, encode_keys(keys), cancel, options)
+        return Scope(MultiLock, self, encode_keys(keys), options, cancel)
 
     def try_lock(
         self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]
@@ -282,8 +286,7 @@ class Client(BaseClient):
 
         As a decorator it skips the function. `wait` defaults to 0.
         """
-        prepare = functools.partial(self._prepare, [encode_key(key)], Terms(trying(options)))
-        return TryScope(Lock, prepare, check_cancel(cancel))
+        return TryScope(Lock, self, [encode_key(key)], trying(options), cancel)
 
     def locked(
         self,
@@ -297,7 +300,7 @@ class Client(BaseClient):
         `key` is a template that names parameters, such as "orders/{order.id}", or a function that
         takes the same arguments. A bad template raises `ValueError` at decoration.
         """
-        self._scope(Lock, [], cancel, options)  # This rejects bad options now.
+        Scope(Lock, self, [], options, cancel)  # This rejects bad options now.
 
         def decorate(function: Callable[_P, _R]) -> Callable[_P, _R]:
             build = key_builder(key, function)
@@ -314,8 +317,8 @@ class Client(BaseClient):
 
         Raises `LockTimeout` if the key is not granted within `wait`. Locks are not reentrant.
         """
-        scope = self._scope(Lock, [encode_key(key)], cancel, options)
-        return scope._acquire(*scope._prepare())
+        scope = Scope(Lock, self, [encode_key(key)], options, cancel)
+        return scope._acquire()
 
     def try_acquire(
         self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]
@@ -333,8 +336,8 @@ class Client(BaseClient):
         **options: Unpack[LockOptions],
     ) -> MultiLock:
         """Acquire all keys or none within one wait. They are sorted, so calls cannot deadlock."""
-        scope = self._scope(MultiLock, encode_keys(keys), cancel, options)
-        return scope._acquire(*scope._prepare())
+        scope = Scope(MultiLock, self, encode_keys(keys), options, cancel)
+        return scope._acquire()
 
     def release(self, key: str, token: int) -> None:
         """Release a lock that another process may have acquired, or raise `NotHeld`."""

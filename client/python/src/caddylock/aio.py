@@ -7,18 +7,17 @@ import functools
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
-from contextvars import ContextVar
-from types import FrameType
+from contextvars import Context, ContextVar
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar
 
 from ._arguments import (
     Duration,
     LockOptions,
-    Terms,
     check_token,
     encode_key,
     encode_keys,
     seconds,
+    terms_of,
     trying,
 )
 from ._base import ENDED_EARLY, BaseClient, BaseLock, OneKey, raise_failure, release_soon
@@ -34,7 +33,7 @@ from ._errors import LockError, LockTimeout
 from ._interrupt import TaskBlock, after_thread, thread_context, unfinished_awaits
 from ._io.looped import new_engine, start
 from ._io.runner import Runner
-from ._scope import BaseScope, Visit, claim_visit, paired
+from ._scope import BaseScope, PairedExit, Visit, claim_visit
 from ._state import Holder, Status
 
 if TYPE_CHECKING:
@@ -57,17 +56,11 @@ async def _run(runner: Runner, operation: _O) -> _O:
     return operation
 
 
-async def _acquire(kind: type[_L], runner: Runner, acquisition: Acquisition) -> _L:
-    try:
-        await start(runner, acquisition)
-        return kind(runner, acquisition)
-    except asyncio.CancelledError:
+async def _withdraw(runner: Runner, acquisition: Acquisition, cause: BaseException) -> None:
+    if isinstance(cause, asyncio.CancelledError):
         await start(runner, Group(runner.core, acquisition.withdraw, _CLEANUP_WAIT))
-        raise
-    except BaseException:
-        if not acquisition.error:
-            runner.post(acquisition.orphan)
-        raise
+    elif not acquisition.error:
+        runner.post(acquisition.orphan)
 
 
 class _LostEvent(asyncio.Event):
@@ -83,45 +76,36 @@ class _LostEvent(asyncio.Event):
 
 
 class _Handle(BaseLock):
-    def __init__(self, runner: Runner, acquisition: Acquisition) -> None:
-        """Only a client creates locks."""
-        super().__init__(runner, acquisition)
-        self._loop = asyncio.get_running_loop()
-
-    def _on_loss(self, loop: asyncio.AbstractEventLoop, callback: Callable[[], object]) -> None:
-        def notify() -> None:
-            with suppress(RuntimeError):  # The loop has closed.
-                loop.call_soon_threadsafe(callback)
-
-        for hold in self._holds:
-            hold.listen(notify)
-
     @functools.cached_property
     def lost(self) -> asyncio.Event:
         """An event that is set when the lock is lost or the client closes."""
-        event = _LostEvent(self._taken_away)
-        self._on_loss(self._loop, event.set)
+        event, loop = _LostEvent(self._taken_away), self._caller.place
+
+        def notify() -> None:
+            with suppress(RuntimeError):  # The loop has closed.
+                loop.call_soon_threadsafe(event.set)
+
+        for hold in self._holds:
+            hold.listen(notify)
         return event
 
     async def release(self) -> None:
         """Like `caddylock.Lock.release`. The release continues if the task is cancelled."""
         if not self._released:
-            await self._release()
-
-    async def _release(self) -> None:
-        operation, parts = self._prepare_release()
-        if operation:
-            await start(self._runner, operation)
-        self._check_release(parts)
+            operation = self._prepare_release()
+            if operation:
+                await start(self._runner, operation)
+            self._check_release(operation)
 
     async def _release_in_haste(self) -> None:
-        operation, _ = self._prepare_release()
+        operation = self._prepare_release()
         if operation:
             await start(self._runner, Group(operation.core, lambda: [operation], _CLEANUP_WAIT))
 
     async def __aenter__(self) -> Self:
         """Begin a block that behaves like that of `Client.lock`."""
-        self._enter(sys._getframe(1))
+        loop = asyncio.get_running_loop()
+        self._begin_block(TaskBlock(sys._getframe(1), asyncio.current_task(), loop))
         return self
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
@@ -130,32 +114,36 @@ class _Handle(BaseLock):
             task = asyncio.current_task()
         await self._leave(self._block_of(task), error)
 
-    def _enter(self, frame: FrameType) -> TaskBlock:
-        block = TaskBlock(frame)
-        self._begin_block(block)
-        self._on_loss(block.loop, block.interrupt)
-        return block
-
-    async def _leave(self, block: Block | None, error: BaseException | None) -> None:
+    def _thread_at_work(self, block: Block | None, error: BaseException | None) -> Context | None:
+        """Return the context of a thread that a cancelled await of the block has left running."""
         unfinished = unfinished_awaits(block, error)
         thread = thread_context(unfinished)
         if unfinished and not thread:
-            self._acquisition.caller.in_doubt = True
+            self._caller.in_doubt = True
+        return thread
+
+    async def _leave(self, block: Block | None, error: BaseException | None) -> None:
+        disturbed = error is not None or (block and block.interrupted_in)
+        thread = self._thread_at_work(block, error) if disturbed else None
         if block and block.leave() and isinstance(error, asyncio.CancelledError):
             error = None
-        release = functools.partial(release_soon, self._runner, self._acquisition, block)
         try:
             if isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot wait.
-                release()
+                release_soon(self._runner, self._acquisition, block)
             elif thread:  # The work goes on, and so does the block.
-                after_thread(thread, release)
+                after_thread(
+                    thread, functools.partial(release_soon, self._runner, self._acquisition, block)
+                )
                 self.check()
-            elif not self._end_block(block):
+            elif not self._caller.end_block(block):
                 self.check()
             elif isinstance(error, asyncio.CancelledError):
                 await self._release_in_haste()
-            else:
-                await self._release()
+            else:  # This repeats `release`, because each level of coroutines slows every block.
+                operation = self._prepare_release()
+                if operation:
+                    await start(self._runner, operation)
+                self._check_release(operation)
         except LockError as problem:
             if error is None and isinstance(problem, ENDED_EARLY):
                 raise
@@ -175,41 +163,52 @@ class MultiLock(_Handle):
     """Several acquired keys. It is lost when one of them is. Release it even then."""
 
 
+async def _exit(
+    fetch: Visit, scope: _Scope[Any], kind: object, error: BaseException | None, traceback: object
+) -> None:
+    visit = fetch if fetch.paired else scope._direct_calls().match(fetch, error)
+    if visit and visit.lock:
+        visit.work = None
+        await visit.lock._leave(visit.block, error)
+
+
 class _Scope(BaseScope[_L]):
     _tolerated: tuple[type[LockError], ...] = ()  # After these, the block runs without a lock.
 
-    async def _enter(self, frame: FrameType) -> Any:
-        visit, work = claim_visit(frame), self._prepare()
-        with suppress(*self._tolerated):
-            visit.lock = await _acquire(self._kind, *work)
-            visit.work, visit.block = work, visit.lock._enter(frame)
+    async def __aenter__(self) -> Any:
+        frame, loop = sys._getframe(1), asyncio.get_running_loop()
+        visit, task = claim_visit(frame), asyncio.current_task(loop)
+        runner, acquisition = work = self._client._prepare(self._keys, self._terms, loop, task)
         try:
-            self._admit(visit, frame)
-        except RuntimeError:
+            await start(runner, acquisition, loop)
+            visit.block = TaskBlock(frame, task, loop)
+            visit.lock, visit.work = self._kind(runner, acquisition, visit.block), work
+        except self._tolerated:
+            pass
+        except BaseException as error:
             visit.abandon()
+            await _withdraw(runner, acquisition, error)
             raise
+        if not visit.paired:
+            self._direct_calls().admit(visit, frame)
         return visit.lock
 
-    @paired
-    async def __aexit__(
-        self,
-        kind: object,
-        error: BaseException | None,
-        traceback: object,
-        _visit: Visit | None = None,
-    ) -> None:
-        visit = self._match(_visit, error)
-        if visit and visit.lock:
-            visit.work = None
-            await visit.lock._leave(visit.block, error)
+    if TYPE_CHECKING:
+
+        async def __aexit__(
+            self, kind: object, error: BaseException | None, traceback: object
+        ) -> None: ...
+
+    else:
+        __aexit__ = PairedExit(_exit)
 
 
 class Scope(_Scope[_L]):
     """An asynchronous context manager and decorator that holds a lock. Tasks may share it."""
 
-    async def __aenter__(self) -> _L:
-        lock: _L = await self._enter(sys._getframe(1))
-        return lock
+    if TYPE_CHECKING:  # Only the type differs, and a real method would slow every entry.
+
+        async def __aenter__(self) -> _L: ...
 
     def __call__(
         self, function: Callable[_P, Awaitable[_R]]
@@ -223,9 +222,9 @@ class TryScope(_Scope[Lock]):
 
     _tolerated = (LockTimeout,)
 
-    async def __aenter__(self) -> Lock | None:
-        lock: Lock | None = await self._enter(sys._getframe(1))
-        return lock
+    if TYPE_CHECKING:
+
+        async def __aenter__(self) -> Lock | None: ...
 
     def __call__(
         self, function: Callable[_P, Awaitable[_R]]
@@ -275,11 +274,18 @@ class Client(BaseClient):
     def _place(self) -> object:
         return asyncio.get_running_loop()
 
-    def _flow(self) -> object:
-        return asyncio.current_task()
-
     def _new_runner(self) -> Runner:
         return new_engine(self._settings)
+
+    async def _acquire(self, kind: type[_L], keys: list[bytes], options: LockOptions) -> _L:
+        loop, terms = asyncio.get_running_loop(), terms_of(options)
+        runner, acquisition = self._prepare(keys, terms, loop, asyncio.current_task(loop))
+        try:
+            await start(runner, acquisition, loop)
+            return kind(runner, acquisition, None)
+        except BaseException as error:
+            await _withdraw(runner, acquisition, error)
+            raise
 
     def lock(self, key: str, **options: Unpack[LockOptions]) -> Scope[Lock]:
         """Return an `async with` scope and decorator that acquires and releases the key.
@@ -287,25 +293,24 @@ class Client(BaseClient):
         Entering fails like `acquire`. A loss cancels the body, as `asyncio.timeout` does, and the
         block then raises `LockLost`.
         """
-        return Scope(Lock, functools.partial(self._prepare, [encode_key(key)], Terms(options)))
+        return Scope(Lock, self, [encode_key(key)], options)
 
     def lock_all(self, keys: Iterable[str], **options: Unpack[LockOptions]) -> Scope[MultiLock]:
         """Like `lock`, for several keys. See `acquire_all`."""
-        return Scope(MultiLock, functools.partial(self._prepare, encode_keys(keys), Terms(options)))
+        return Scope(MultiLock, self, encode_keys(keys), options)
 
     def try_lock(self, key: str, **options: Unpack[LockOptions]) -> TryScope:
         """Like `lock`, but the block gets None if the key is held, and must test for that.
 
         As a decorator it skips the function. `wait` defaults to 0.
         """
-        terms = Terms(trying(options))
-        return TryScope(Lock, functools.partial(self._prepare, [encode_key(key)], terms))
+        return TryScope(Lock, self, [encode_key(key)], trying(options))
 
     def locked(
         self, key: str | Callable[..., str], **options: Unpack[LockOptions]
     ) -> Callable[[Callable[_P, Awaitable[_R]]], Callable[_P, Coroutine[Any, Any, _R]]]:
         """Like `caddylock.Client.locked`, for a coroutine function."""
-        Terms(options)  # This rejects bad options now.
+        terms_of(options)  # This rejects bad options now.
 
         def decorate(
             function: Callable[_P, Awaitable[_R]],
@@ -321,7 +326,7 @@ class Client(BaseClient):
         Raises `LockTimeout` if the key is not granted within `wait`. Cancelling the task withdraws
         the acquire. Locks are not reentrant.
         """
-        return await _acquire(Lock, *self._prepare([encode_key(key)], Terms(options)))
+        return await self._acquire(Lock, [encode_key(key)], options)
 
     async def try_acquire(self, key: str, **options: Unpack[LockOptions]) -> Lock | None:
         """Like `acquire`, but return None if the key is not granted. `wait` defaults to 0."""
@@ -331,7 +336,7 @@ class Client(BaseClient):
 
     async def acquire_all(self, keys: Iterable[str], **options: Unpack[LockOptions]) -> MultiLock:
         """Acquire all keys or none within one wait. They are sorted, so calls cannot deadlock."""
-        return await _acquire(MultiLock, *self._prepare(encode_keys(keys), Terms(options)))
+        return await self._acquire(MultiLock, encode_keys(keys), options)
 
     async def release(self, key: str, token: int) -> None:
         """Release a lock that another process may have acquired, or raise `NotHeld`."""

@@ -3,7 +3,7 @@
 A module imports only those after it in this picture, even for types. It reaches upwards through
 a callback, or through a small protocol that it declares.
 
-    assembly     core
+    assembly     core > express
     locks        acquire > renewal > release > hold > caller
     requests     replay, queries > request > operation
     routing      history, router > link > connection
@@ -14,5 +14,6 @@ routes and the operations, and a `Core` adds the locks.
 
 A runner owns a `Core` and never enters it twice at once. It sets `Core.now`, then starts an
 operation, feeds a connection or fires the timers. Afterwards it serves `Core.pool.changed` and
-sleeps until `Core.timers.due`.
+sleeps until `Core.timers.due`. A runner that starts operations through `Core.express` must also
+follow its rule.
 """

@@ -29,7 +29,7 @@ class Acquisition(Operation):
     """An operation that ends with `holds`, or else holds nothing."""
 
     terms: Terms
-    caller = Caller()
+    caller: Caller
     holds: tuple[Hold, ...] = ()
 
     def withdraw(self) -> list[Operation]:
@@ -72,13 +72,21 @@ class Acquire(Acquisition, Request):
     _decided = False  # The final reply has arrived.
     _last: Connection | None = None  # It carries the current attempt, or carried the grant.
 
-    def __init__(self, table: Holds, key: bytes, terms: Terms, provisional: bool = False) -> None:
+    def __init__(
+        self, table: Holds, caller: Caller, key: bytes, terms: Terms, provisional: bool = False
+    ) -> None:
         """A provisional key waits for later ones. It is always renewed, and has no bounds yet."""
-        super().__init__(table.core, key)
+        # Calling the inherited constructors would slow every acquire.
+        self.core, self.key, self.caller = table.core, key, caller
+        self.started = self.reported = self.ended = False
+        self.error = self.on_report = None
         self._table = table
         self.terms = terms
         self._provisional = provisional
-        self._lease = terms.lease if provisional else max(terms.lease, terms.at_least)
+
+    @property
+    def _lease(self) -> float:
+        return self.terms.lease if self._provisional else max(self.terms.lease, self.terms.at_least)
 
     def new_tag(self) -> int:
         return self._tag
@@ -116,10 +124,18 @@ class Acquire(Acquisition, Request):
 
     def encode(self, tag: int) -> bytes:
         wait = max(0, (self.wait_until or 0) - self.core.now)
+        self._expect(wait)
+        return b"A#%d %b %b\n" % (tag, wire.terms(self._lease, self.terms.limit, wait), self.key)
+
+    def _expect(self, wait: float) -> None:
         self._waits = wait > 0
         self.attempt_timeout = wait + self.core.settings.ping_timeout
-        lease = wire.time(self._lease) + wire.limit(self.terms.limit)
-        return b"A#%d %b %b %b\n" % (tag, lease, wire.wait(wait), self.key)
+
+    def adopt(self, attempt: Attempt) -> None:
+        self._tag, self._last = attempt.tag, attempt.connection
+        self.wait_until = attempt.sent + self.terms.wait
+        self._expect(self.terms.wait)
+        super().adopt(attempt)
 
     def wake(self) -> None:
         if not self._decided:
@@ -181,8 +197,8 @@ class Acquire(Acquisition, Request):
 
     def _granted(self, token: int, earliest: float) -> None:
         terms = self.terms
-        hold = Hold(self._table, self.key, token, terms.lease, terms.renew or self._provisional)
-        hold.caller, hold.limit = self.caller, terms.limit
+        hold = Hold(self._table, self.caller, self.key, token, terms)
+        hold.renews |= self._provisional
         if self.give_up:
             hold.abandoned = self._record()
         if terms.at_least and not self._provisional:
@@ -239,8 +255,9 @@ class AcquireAll(Acquisition):
     _step: Acquire | None = None
     _wait_until = inf
 
-    def __init__(self, table: Holds, keys: list[bytes], terms: Terms) -> None:
+    def __init__(self, table: Holds, caller: Caller, keys: list[bytes], terms: Terms) -> None:
         super().__init__(table.core)
+        self.caller = caller
         self._table = table
         self.terms = terms
         self._keys = keys
@@ -252,8 +269,9 @@ class AcquireAll(Acquisition):
 
     def _acquire_next(self) -> None:
         key = self._keys[len(self.holds)]
-        self._step = step = Acquire(self._table, key, self.terms, provisional=key != self._keys[-1])
-        step.caller, step.wait_until = self.caller, self._wait_until
+        provisional = key != self._keys[-1]
+        self._step = step = Acquire(self._table, self.caller, key, self.terms, provisional)
+        step.wait_until = self._wait_until
         self._after(step, lambda: self._acquired(step))
 
     def _acquired(self, step: Acquire) -> None:

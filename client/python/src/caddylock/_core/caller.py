@@ -1,33 +1,50 @@
 """What the core knows of the code that acquires a lock and works under it."""
 
-from dataclasses import dataclass, field
+from types import FrameType
+from typing import Any
 
 from .._errors import LockError
 from .._hook import EventKind, Trace
 from . import wire
 
 
-@dataclass(eq=False)
 class Block:
     """A `with` block or a decorated call that is running, with the place where it began."""
 
-    thread: int
-    task: object = None
+    def __init__(self, thread: int) -> None:
+        self.thread = thread
+        self.task: object = None
+        self.interrupted_in: FrameType | None = None  # where an interrupt cancelled the body
+
+    def lock_ended(self) -> None:
+        """Interrupt the body, if that is possible, because the lock was taken away."""
 
     def leave(self) -> bool:
         """Stop interrupting the body. Report whether only that has cancelled it."""
         return False
 
 
-@dataclass(eq=False)
 class Caller:
     """The origin of one acquire. All its keys share it."""
 
-    client: object = None  # This keeps it from being garbage collected.
-    flow: object = None  # the ID of the thread, or the task
-    trace: Trace | None = None
-    blocks: list[Block] = field(default_factory=list[Block])  # Any thread may change the list.
-    in_doubt: bool = False  # A block has ended, but its work may go on.
+    __slots__ = ("blocks", "client", "flow", "in_doubt", "place", "trace")
+
+    def __init__(self, client: object, place: Any, flow: Any, trace: Trace | None) -> None:
+        self.client = client  # This keeps it from being garbage collected.
+        self.place = place  # the event loop, if there is one
+        self.flow = flow  # the ID of the thread, or the task
+        self.trace = trace
+        self.blocks: list[Block] = []  # Any thread may change the list.
+        self.in_doubt = False  # A block has ended, but its work may go on.
+
+    def end_block(self, block: Block | None) -> bool:
+        """Forget a block, and report whether no other remains."""
+        try:
+            if block:
+                self.blocks.remove(block)
+        except ValueError:
+            pass
+        return not self.blocks
 
     def emit(
         self, kind: EventKind, key: bytes, token: int, duration: float, error: LockError | None

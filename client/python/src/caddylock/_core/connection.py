@@ -45,8 +45,17 @@ class RoleObserver(Protocol):
     def mark_active(self, connection: Connection) -> None: ...
 
 
+class Shortcut(Protocol):
+    """Sends requests that a connection does not list as pending until `enrol`."""
+
+    def sift(self, connection: Connection, lines: list[bytes]) -> Iterable[bytes]: ...
+    def enrol(self) -> None: ...
+
+
 class Pool:
     """The connections of one client. Dicts serve as ordered sets."""
+
+    shortcut: Shortcut
 
     def __init__(self, held: Container[int], on_copy: Callable[[], None]) -> None:
         self.held = held  # the tokens of the client's locks
@@ -97,10 +106,10 @@ class Connection:
         self.tls: object = None  # the context of its handshake
         self._partial = b""
         self._given_up: set[int] = set()
-        self._grants: deque[bytes] = deque(maxlen=_MAX_GRANTS)  # tells duplicates from strays
+        self.grants: deque[bytes] = deque(maxlen=_MAX_GRANTS)  # tells duplicates from strays
         # A server replies in the order of its decisions, so it decided every further reply
         # after the newest answered request was sent.
-        self._last_echo = -inf
+        self.last_echo = -inf
         self._ping: tuple[int, float] | None = None  # the oldest one without a reply
         self._next_ping = self._silence_deadline = inf
         pool.connections[self] = pool.changed[self] = None
@@ -138,7 +147,7 @@ class Connection:
         self._partial = lines.pop()
         notices: list[tuple[str, int]] = []
         try:
-            for line in lines:
+            for line in self._pool.shortcut.sift(self, lines):
                 if not self.error:
                     self._handle_line(line.removesuffix(b"\r"), notices)
             if len(self._partial) >= wire.MAX_LINE:
@@ -148,6 +157,11 @@ class Connection:
         # Notices come last, because a node sends its remaining replies after them.
         for address, generation in notices:
             self._observer.notice(self, address, generation)
+
+    def expects_success(self, line: bytes) -> bool:
+        """Report whether a line is the success of a pending acquire or release."""
+        found = wire.SUCCESS.match(line)
+        return bool(found and int(found[1]) in self.pending)
 
     def _handle_line(self, line: bytes, notices: list[tuple[str, int]]) -> None:
         if line[:2] == b"M " and (notice := wire.NOTICE.fullmatch(line)):
@@ -160,8 +174,8 @@ class Connection:
         elif attempt := self.pending.get(reply.tag) if reply.tag else self._oldest_match(reply):
             self._deliver(attempt, reply)
         elif reply.kind == b"P" and self._ping and reply.tag == self._ping[0]:
-            self._last_echo, self._ping = max(self._last_echo, self._ping[1]), None
-        elif reply.kind == b"A" and reply.fields[0] not in self._grants:
+            self.last_echo, self._ping = max(self.last_echo, self._ping[1]), None
+        elif reply.kind == b"A" and reply.fields[0] not in self.grants:
             if (token := int(reply.fields[0])) not in self._pool.held:
                 self.write(b"R#%d %d %b\n" % (self.core.new_tag(), token, reply.key))
 
@@ -195,11 +209,11 @@ class Connection:
             raise wire.ProtocolError("a reply does not match the request with its tag")
         del self.pending[attempt.tag]
         if reply.kind == b"A":
-            self._grants.append(reply.fields[0])
+            self.grants.append(reply.fields[0])
         elif reply.code in wire.BAD_CREDENTIALS and self._has_old_credentials():
             reply.retryable = True
             request.restart_search()
-        self._last_echo = attempt.not_before = max(self._last_echo, attempt.sent)
+        self.last_echo = attempt.not_before = max(self.last_echo, attempt.sent)
         if not self.active and attempt.epoch == self.epoch:
             # An older standby answers bad-lease itself if it cannot parse the request.
             if not reply.retryable and reply.code != "bad-lease":
@@ -259,6 +273,7 @@ class Connection:
         """End the connection and fail its pending attempts."""
         if self not in self._pool.connections:
             return
+        self._pool.shortcut.enrol()
         self.error = error
         self._pool.changed[self] = None
         self.core.timers.clear(self)
@@ -266,7 +281,7 @@ class Connection:
         self.core.identity.connection_ended(self._accepted_as)
         self.link.disconnected(self)
         self._pool.connections.pop(self, None)
-        self._grants.clear()
+        self.grants.clear()
         pending, self.pending = self.pending, {}
         for attempt in pending.values():
             attempt.request.unanswered(attempt)

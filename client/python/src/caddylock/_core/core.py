@@ -11,6 +11,7 @@ from .._settings import Settings
 from . import wire
 from .caller import Block
 from .connection import Connection, Pool
+from .express import Express
 from .history import History
 from .hold import Hold, Holds
 from .operation import Operation, Session
@@ -30,6 +31,7 @@ class Core(Session):
     def __init__(self, settings: Settings, now: float) -> None:
         self.holds = Holds(self, tend)
         super().__init__(settings, now, Pool(self.holds, self.become_new_client), self._replay)
+        self.pool.shortcut = self.express = Express(self, self.holds)
         self.closers: list[Close] = []
         self._close_by = inf
 
@@ -62,6 +64,7 @@ class Core(Session):
 
         Bytes may have been lost or half written, so this treats every connection as broken.
         """
+        self.express.enrol()
         for connection in list(self.pool.connections):
             connection.close("the client was interrupted")
         self.router.usable = []

@@ -6,6 +6,7 @@ import logging
 from collections.abc import Callable
 from math import inf
 
+from .._arguments import Terms
 from .._errors import (
     CLOSED,
     NOT_HELD,
@@ -34,29 +35,28 @@ LOSSES = {
 class Hold:
     """A lock from its grant to its end. Any thread may call `fate_at`, `error` and `listen`."""
 
-    fate = ""  # "released", "detached", "closed" or one of LOSSES. Callers may set it first.
     releaser: object = None  # the mark of the only release that may send
-    dismissed = False  # The client is closing. The holder knows, but the key may still be renewed.
-    caller: Caller
-    limit = 1.0  # the most holders that it tolerates
     granted_at: float | None = None  # the start of the hook's "hold" event
     failure: LockError | None = None  # of the renewals since the last successful one
     abandoned: Abandoned | None = None
     keep_until = -inf  # Every lease must reach this instant.
-    release_at = inf
     renewals: tuple[Operation, ...] = ()  # Only the first is being sent.
     in_transit: tuple[Connection, ...] = ()  # They may still carry renewals.
     shortest_in_transit = inf
 
-    def __init__(self, holds: Holds, key: bytes, token: int, lease: float, renews: bool) -> None:
+    def __init__(self, holds: Holds, caller: Caller, key: bytes, token: int, terms: Terms) -> None:
         self._holds = holds
         self.core = core = holds.core
+        self.caller = caller
         self.key = key
         self.token = token
-        self.lease = lease
-        self.renews = renews
+        self.lease = terms.lease
+        self.limit = terms.limit  # the most holders that it tolerates
+        self.renews = terms.renew
+        self.fate = ""  # "released", "detached", "closed" or one of LOSSES. Callers may set it.
+        self.dismissed = False  # The client is closing. The holder knows, but renewals may go on.
+        self.deadline = self.renew_at = self.release_at = inf
         self._client_id = core.identity.id
-        self.deadline = self.renew_at = inf
         self._listeners: list[Callable[[], object]] = []
 
     def start_lease(self, lease: float, earliest: float, waited: bool) -> bool:
@@ -90,6 +90,8 @@ class Hold:
 
     def ending_at(self, now: float) -> str:
         """Return why the holder must stop, or ""."""
+        if not (self.fate or self.dismissed) and now < self.deadline and now < self.release_at:
+            return ""
         return self.fate_at(now) or ("closed" if self.dismissed else "")
 
     def is_disowned(self) -> bool:
@@ -161,8 +163,11 @@ class Hold:
             self.caller.emit("hold", self.key, self.token, self.core.now - self.granted_at, loss)
 
     def _notify(self) -> None:
-        while self._listeners and self.taken_away():
-            self._listeners.pop()()
+        if self.taken_away():
+            while self._listeners:
+                self._listeners.pop()()
+            for block in self.caller.blocks.copy():
+                block.lock_ended()
 
 
 class Holds(dict[int, Hold]):

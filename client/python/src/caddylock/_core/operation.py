@@ -41,12 +41,12 @@ class Operation:
     """
 
     survives_close = False  # Closing the client waits for the operation instead of failing it.
-    started = reported = ended = False
-    error: LockError | None = None
-    on_report: Callable[[], object] | None = None
 
     def __init__(self, core: Session) -> None:
         self.core = core
+        self.started = self.reported = self.ended = False
+        self.error: LockError | None = None
+        self.on_report: Callable[[], object] | None = None
 
     def start(self) -> None:
         """Begin the work, unless it has begun."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+from collections.abc import Sequence
 from math import inf
 
 from .._errors import NOT_HELD, LockError
@@ -10,7 +11,7 @@ from . import wire
 from .connection import Attempt
 from .history import Abandoned
 from .hold import Hold
-from .operation import Session
+from .operation import Group, Session
 from .request import LATE, Request
 
 RELEASE_TIMEOUT = 5.0
@@ -70,16 +71,19 @@ class ReleaseHold(Release):
     """
 
     outlasts_refusal = True
+    _mark: object = None  # stands for this release without making a reference cycle
     _began: float | None = None  # It stays None if there is nothing to send.
 
     def __init__(self, hold: Hold) -> None:
-        super().__init__(hold.core, hold.key, hold.token)
-        self._hold = hold
-        self._mark = object()  # stands for this release without making a reference cycle
+        # Calling the inherited constructors would slow every release.
+        self.core, self.key, self.token, self.hold = hold.core, hold.key, hold.token, hold
+        self.started = self.reported = self.ended = False
+        self.error = self.on_report = None
 
     def begin(self) -> None:
-        hold, now = self._hold, self.core.now
+        hold, now = self.hold, self.core.now
         fate = hold.fate_at(now)
+        self._mark = self._mark or object()
         hold.releaser = hold.releaser or self._mark
         hold.end("released")
         if hold.releaser is not self._mark or fate == "detached" or hold.is_disowned():
@@ -97,22 +101,32 @@ class ReleaseHold(Release):
         if fate in NOT_HELD:
             self.finish()
             return
-        self._began, self.report_by = now, now + RELEASE_TIMEOUT
-        self.end_by = max(self.report_by, hold.deadline)
+        self._began = now
+        self._set_deadlines(now)
         if fate == "expired":  # An unanswered renewal may have extended the lease.
             self.report_by, self.end_by = now + self.attempt_timeout, now + hold.lease
         Request.begin(self)
         if fate:
             self.report()
 
+    def _set_deadlines(self, began: float) -> None:
+        self.report_by = began + RELEASE_TIMEOUT
+        self.end_by = max(self.report_by, self.hold.deadline)
+
+    def adopt(self, attempt: Attempt) -> None:
+        self.hold.releaser = self._mark = object()
+        self.hold.end("released")
+        self._set_deadlines(attempt.sent)
+        super().adopt(attempt)
+
     def finish(self, error: LockError | None = None) -> None:
         began, self._began = self._began, None
         if began is not None:
-            self._hold.caller.emit("release", self.key, self.token, self.core.now - began, error)
+            self.hold.caller.emit("release", self.key, self.token, self.core.now - began, error)
         super().finish(error)
 
     def disown(self) -> None:
-        self.finish(self._hold.error("copied"))
+        self.finish(self.hold.error("copied"))
 
     def overdue(self) -> None:
         super().overdue()
@@ -122,19 +136,27 @@ class ReleaseHold(Release):
 
     def new_tag(self) -> int:
         tag = self.core.new_tag()
-        ends_run = self._hold.keep_until > -inf  # The tag also makes the server record a run.
+        ends_run = self.hold.keep_until > -inf  # The tag also makes the server record a run.
         return wire.FIRST_FINAL_TAG + tag % wire.FINAL_TAGS if ends_run else tag
 
     def encode(self, tag: int) -> bytes:
         if self.kind == b"R":
             return super().encode(tag)
-        rest = wire.time(self._hold.keep_until - self.core.now)
+        rest = wire.time(self.hold.keep_until - self.core.now)
         return b"K#%d %d %b %b\n" % (tag, self.token, rest, self.key)
 
     def rejection(self, reply: wire.Reply, detail: str = "") -> LockError | None:
         if reply.code in NOT_HELD:
-            return self._hold.error(reply.code)
+            return self.hold.error(reply.code)
         return super().rejection(reply, detail)
+
+
+class ReleaseAll(Group):
+    """Releases several locks of this client together."""
+
+    def __init__(self, holds: Sequence[Hold]) -> None:
+        self.parts = parts = [ReleaseHold(hold) for hold in holds]
+        super().__init__(holds[0].core, lambda: parts)
 
 
 class Cancel(_Cleanup):

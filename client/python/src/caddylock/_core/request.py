@@ -45,7 +45,7 @@ class Request(Operation):
     _actives_seen = 0
 
     def __init__(self, core: Session, key: bytes) -> None:
-        self.core = core
+        super().__init__(core)
         self.key = key
 
     def encode(self, tag: int) -> bytes:
@@ -80,12 +80,21 @@ class Request(Operation):
         core, tag = self.core, self.new_tag()
         self.attempts += 1
         line = self.encode(tag)
-        self._actives_seen = core.router.actives_found
-        self.reply_by = core.now + self.attempt_timeout
-        self.current = connection.pending[tag] = Attempt(self, connection, tag, core.now)
+        self._await(Attempt(self, connection, tag, core.now))
         if self.give_up:
             connection.give_up(self.give_up)
         connection.write(line)
+
+    def adopt(self, attempt: Attempt) -> None:
+        """Start as if `begin` had sent a first attempt that is already on its way."""
+        self.core.operations[self] = None
+        self.started, self.attempts = True, 1
+        self._await(attempt)
+
+    def _await(self, attempt: Attempt) -> None:
+        self._actives_seen = self.core.router.actives_found
+        self.reply_by = attempt.sent + self.attempt_timeout
+        self.current = attempt.connection.pending[attempt.tag] = attempt
         self._sleep(self.reply_by)
 
     def _sleep(self, until: float) -> None:

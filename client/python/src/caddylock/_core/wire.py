@@ -35,6 +35,7 @@ _REPLIES = {
     b"P": re.compile(rb"P(?:#(\d{1,20}))?()"),
 }
 
+SUCCESS = re.compile(rb"[AR]#" + _INTEGER + b" ")  # begins a grant or a confirmed release
 NOTICE = re.compile(rb"M ([^ ]+) " + _INTEGER)
 BAD_CREDENTIALS = ("denied", "cert-revoked")
 
@@ -91,6 +92,11 @@ def limit(holders: float) -> bytes:
     if holders == math.inf:
         return b"/*"
     return b"/%d" % holders if holders > 1 else b""
+
+
+def terms(lease: float, holders: float, patience: float) -> bytes:
+    """Format the lease, the limit and the wait of an acquire."""
+    return b"%b%b %b" % (time(lease), limit(holders), wait(patience))
 
 
 def text(field: bytes) -> str:

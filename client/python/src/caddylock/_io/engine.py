@@ -6,6 +6,7 @@ import atexit
 import os
 import selectors
 import socket
+import sys
 from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -13,10 +14,12 @@ from contextlib import suppress
 from .. import _clock
 from .._core.connection import Connection
 from .._core.core import Core
+from .._core.operation import Operation
 from .._settings import Settings
 from .channel import Channel
 from .runner import Runner
 
+_BATCH = 32  # The server works on these requests while the client prepares the next.
 _MAX_SLEEP = 60.0
 # The system's timers stop while the machine sleeps, so a holder looks at the clock this often.
 _MAX_SLEEP_OF_HOLDER = 1.0
@@ -33,7 +36,7 @@ class Engine(Runner):
         self.core = Core(settings, self.clock())
         self.selector: selectors.BaseSelector = selectors.DefaultSelector()
         self._channels: dict[Connection, Channel] = {}
-        self._queue: deque[Callable[[], object]] = deque()
+        self._queue: deque[Operation | Callable[[], object]] = deque()
         self._bell, self._ringer = socket.socketpair()  # interrupts the wait for the selector
         self._bell.setblocking(False)
         self._ringer.setblocking(False)
@@ -58,13 +61,19 @@ class Engine(Runner):
             with suppress(OSError):
                 self._ringer.send(b"\0")
 
-    def _run_queue(self) -> None:
-        while self._queue:
+    def _run_queue(self, limit: int = sys.maxsize) -> None:
+        express, queue = self.core.express, self._queue
+        while queue and limit:
+            limit -= 1
             try:
-                step = self._queue.popleft()
+                step = queue.popleft()
             except IndexError:
                 return
-            step()
+            if isinstance(step, Operation):
+                express.start(step)
+            else:
+                express.enrol()
+                step()
 
     def _step(self, events: Events) -> None:
         core = self.core
@@ -81,9 +90,13 @@ class Engine(Runner):
                 with suppress(BlockingIOError):
                     self._bell.recv(4096)
         self._step_requested = False
+        while len(self._queue) > _BATCH:
+            self._run_queue(_BATCH)
+            self._flush()
         self._run_queue()
         if core.timers.due <= core.now or core.now >= self._next_look:
             self._next_look = core.now + _MAX_SLEEP_OF_HOLDER / 2
+            core.express.enrol()
             self._detect_suspension()
             core.timers.fire(core.now)
         self._flush()
@@ -139,8 +152,8 @@ class Engine(Runner):
         if self._pid == os.getpid():
             return False
         if not self._disposed:
-            self.core.closed = True
-            for hold in self.core.holds.values():
+            self.core.closed = self.core.closing = True
+            for hold in (*self.core.holds.values(), *self.core.express.forget()):
                 hold.fate = "forked"
             self._queue.clear()
             self._dispose()

@@ -4,7 +4,6 @@ import asyncio
 import contextvars
 import threading
 import weakref
-from contextlib import suppress
 from functools import partial
 from math import inf
 
@@ -49,7 +48,7 @@ class LoopEngine(Engine):
                 self._finish_if_possible(operation)
             self.post(operation.start)
             return
-        self._queue.append(operation.start)
+        self._queue.append(operation)
         if not self._step_requested:  # The requests of one iteration share a write.
             self._loop.call_soon(self._start_queued, context=self._context)
             self._step_requested = True
@@ -151,9 +150,11 @@ def _close_thread_engines(loop: asyncio.AbstractEventLoop) -> None:
         engine.finish()
 
 
-def start(runner: Runner, operation: Operation) -> asyncio.Future[None]:
-    """Start an operation. Cancelling the returned future does not affect it."""
-    loop, ident = asyncio.get_running_loop(), threading.get_ident()
+def start(
+    runner: Runner, operation: Operation, loop: asyncio.AbstractEventLoop | None = None
+) -> asyncio.Future[None]:
+    """Start an operation in the running loop. Cancelling the returned future does not affect it."""
+    loop, ident = loop or asyncio.get_running_loop(), threading.get_ident()
     future: asyncio.Future[None] = loop.create_future()
     operation.on_report = partial(_resolve, future, ident)
     runner.submit(operation, loop)
@@ -161,9 +162,10 @@ def start(runner: Runner, operation: Operation) -> asyncio.Future[None]:
 
 
 def _resolve(future: asyncio.Future[None], ident: int) -> None:
-    loop = future.get_loop()
-    if threading.get_ident() != ident:
-        with suppress(RuntimeError):  # The loop has closed.
-            loop.call_soon_threadsafe(lambda: _resolve(future, threading.get_ident()))
-    elif not future.done() and not loop.is_closed():
-        future.set_result(None)
+    try:
+        if threading.get_ident() != ident:
+            future.get_loop().call_soon_threadsafe(lambda: _resolve(future, threading.get_ident()))
+        elif not future.done():
+            future.set_result(None)
+    except RuntimeError:  # The loop has closed.
+        pass

@@ -8,7 +8,7 @@ from .._core.core import Close, Core
 from .._core.operation import Operation
 
 # A signal does not interrupt the wait for a lock on Windows, or if it arrives just before the wait.
-_SIGNAL_CHECK = 0.5
+SIGNAL_CHECK = 0.5
 
 
 class Runner(ABC):
@@ -37,7 +37,7 @@ class Runner(ABC):
         self.submit(operation)
         gets_signals = threading.get_ident() == threading.main_thread().ident
         while not operation.reported:
-            done.acquire(timeout=_SIGNAL_CHECK if gets_signals else -1)
+            done.acquire(timeout=SIGNAL_CHECK if gets_signals else -1)
 
     def defer(self, operation: Operation) -> None:
         """Start an operation whose caller cannot wait, because it has interrupted the core."""

@@ -1,10 +1,13 @@
 """An engine with a background thread."""
 
+from __future__ import annotations
+
 import logging
 import select
 import threading
 import time
 from contextlib import suppress
+from functools import partial
 from math import inf
 from types import BuiltinFunctionType
 
@@ -12,6 +15,8 @@ from .._core.operation import Operation
 from .._core.request import Request
 from .._settings import Settings
 from .engine import Engine
+from .relay import Relay
+from .runner import SIGNAL_CHECK
 
 _DIRECT_WAIT_MS = 10  # A caller then leaves its request to the thread.
 _STAND_BACK = 0.02  # After a direct call, the thread looks at the sockets only this often.
@@ -29,9 +34,12 @@ class ThreadEngine(Engine):
         super().__init__(settings)
         self._mutex = threading.RLock()  # guards the core, and only its owner can release it
         self._entered: set[int] = set()  # the threads that hold the mutex or wait for it
+        self._relay = Relay()
         self._last_direct = self._asleep_until = -inf
         # Windows has no poll, and under gevent a switch to the thread is cheaper than its poll.
         self._may_go_direct = isinstance(getattr(select, "poll", None), BuiltinFunctionType)
+        self._ident = 0  # of the thread
+        self._main_ident = threading.main_thread().ident  # Only that thread gets signals.
         self._thread = threading.Thread(target=self._serve, name="caddylock", daemon=True)
         try:
             self._thread.start()
@@ -40,6 +48,7 @@ class ThreadEngine(Engine):
             raise
 
     def _serve(self) -> None:
+        self._ident = threading.get_ident()
         while not self.core.closed:
             try:
                 self._turn()
@@ -49,10 +58,11 @@ class ThreadEngine(Engine):
                     time.sleep(_PAUSE_AFTER_ERROR)
                     self._ring()
         self._dispose()
+        self._relay.run()
 
     def _turn(self) -> None:
         timeout = 0 if self._queue else self._time_to_sleep()
-        if not self.core.operations and self.clock() < self._last_direct + _STAND_BACK:
+        if not self._has_requests() and self.clock() < self._last_direct + _STAND_BACK:
             self._poll(self._bell.fileno(), min(timeout, _STAND_BACK) * 1000)
             timeout = 0
         events = self.selector.select(timeout)
@@ -63,6 +73,19 @@ class ThreadEngine(Engine):
             self._step(events)
             self._asleep_until = self._due()
         self._entered.discard(threading.get_ident())
+        self._wake_callers()
+
+    def _wake_callers(self) -> None:
+        # The woken callers need not ring, so their next requests share one step and one write.
+        self._step_requested = True
+        try:
+            self._relay.run()
+        finally:
+            self._step_requested = False
+
+    def _has_requests(self) -> bool:
+        core = self.core
+        return bool(core.operations or core.express.acquires or core.express.releases)
 
     def _poll(self, fd: int, milliseconds: float) -> None:
         poller = select.poll()
@@ -71,58 +94,81 @@ class ThreadEngine(Engine):
         poller.poll(milliseconds)
 
     def submit(self, operation: Operation, loop: object = None) -> None:
-        self._queue.append(operation.start)
+        self._queue.append(operation)
         if not self._step_requested or self._disposed:
             self._step_requested = True
             self._ring()
 
-    def _would_deadlock(self) -> bool:
-        """Report whether a handler or a finalizer has interrupted this thread's own step."""
-        ident = threading.get_ident()
-        return not self._disposed and (ident in self._entered or ident == self._thread.ident)
+    def _would_deadlock(self, ident: int) -> bool:
+        """Report whether a handler or a finalizer has interrupted a thread's own step."""
+        return (ident == self._ident or ident in self._entered) and not self._disposed
 
     def run(self, operation: Operation) -> None:
-        if self._would_deadlock():
+        ident = threading.get_ident()
+        if self._would_deadlock(ident):
             self.defer(operation)
             return
-        busy = self._entered or self._queue or self.core.operations or self.core.closed
-        if not busy and self._may_go_direct and isinstance(operation, Request):
-            ident = threading.get_ident()
-            try:
-                self._entered.add(ident)
-                with self._mutex:
-                    self._run_directly(operation)
-                self._entered.discard(ident)
-            except BaseException:  # A signal could also strike at the start of a finally block.
-                # Newer Pythons can run a handler between taking the mutex and entering the block.
-                with suppress(RuntimeError):
-                    self._mutex.release()
-                self._entered.discard(ident)
-                raise
-        if not operation.reported:
-            super().run(operation)
+        if not self._step_requested and self._finish_directly(operation, ident):
+            return
+        gate = threading.Lock()
+        gate.acquire()
+        operation.on_report = partial(self._wake, gate)
+        if operation.reported:
+            return
+        self.submit(operation)
+        timeout = SIGNAL_CHECK if ident == self._main_ident else -1
+        while not gate.acquire(True, timeout) and not operation.reported:
+            pass
+        self._relay.pass_on()
+
+    def _finish_directly(self, operation: Operation, ident: int) -> bool:
+        """Start the request of a lone caller, and report whether it has its outcome."""
+        busy = self._entered or self._queue or self._has_requests() or self.core.closed
+        if busy or not self._may_go_direct or not isinstance(operation, Request):
+            return False
+        try:
+            self._entered.add(ident)
+            with self._mutex:
+                self._run_directly(operation)
+            self._entered.discard(ident)
+        except BaseException:  # A signal could also strike at the start of a finally block.
+            # Newer Pythons can run a handler between taking the mutex and entering the block.
+            with suppress(RuntimeError):
+                self._mutex.release()
+            self._entered.discard(ident)
+            raise
+        return operation.reported
+
+    def _wake(self, gate: threading.Lock) -> None:
+        """Let a caller go, after the step if this is part of one."""
+        if self._disposed or threading.get_ident() != self._ident:
+            gate.release()
+        else:
+            self._relay.due.append(gate)
 
     def _run_directly(self, request: Request) -> None:
         core = self.core
-        if self._mid_step or core.operations or core.closing or not core.router.usable:
+        if self._mid_step or self._has_requests() or core.closing or not core.router.usable:
             return
         self._mid_step = True
         self._last_direct = core.now = self.clock()
-        request.start()
+        connection = core.express.start(request)
         self._flush()
-        if request.current and not request.reported:
-            channel = self._channels[request.current.connection]
+        connection = request.current.connection if request.current else connection
+        if connection and not connection.error and not request.reported:
+            channel = self._channels[connection]
             self._mid_step = False  # Most signals strike during the wait, which harms nothing.
             self._poll(channel.fd, _DIRECT_WAIT_MS)
             self._mid_step = True
             channel.ready()
         self._mid_step = False
-        if self._due() < self._asleep_until or core.pool.changed or core.operations:
+        if self._due() < self._asleep_until or core.pool.changed or self._has_requests():
             self._ring()
 
     def close(self) -> None:
         self.post(self.core.close)
-        if not self.forked() and not self._would_deadlock() and self._thread.is_alive():
+        ident = threading.get_ident()
+        if not self.forked() and not self._would_deadlock(ident) and self._thread.is_alive():
             super().close()
             if self.core.closed:
                 self._thread.join()

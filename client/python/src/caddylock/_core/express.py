@@ -1,0 +1,150 @@
+"""A shortcut for acquires and releases that succeed at once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from .acquire import Acquire
+from .connection import Attempt, Connection
+from .hold import Hold, Holds
+from .operation import Operation, Session
+from .release import ReleaseHold
+
+_MAX_STAY = 0.1
+_MIN_LEASE = 10 * _MAX_STAY  # A shorter lease may need its renewal within the stay.
+
+
+class Express:
+    """Sends plain requests and handles their successes, without telling the rest of the core.
+
+    The interpreter limits a busy client, and most of its work prepares for failures: each request
+    and each lock is listed, gets a timer, and is unlisted moments later. Here that work is put off.
+
+    Whoever is about to do anything else with the core first calls `enrol`, which makes up for it.
+    So nothing has ever happened to a request or a lock that is still here. A runner enrols before
+    it fires timers or runs a posted step, and a connection before it closes. The timers fire soon
+    after each request, so everything is enrolled before its first deadline.
+    """
+
+    def __init__(self, core: Session, table: Holds) -> None:
+        self._core = core
+        self._table = table
+        self._stay = min(_MAX_STAY, core.settings.ping_timeout)
+        self._route: Connection | None = None  # The requests of one write share it.
+        # The requests have their connection, tag and time. The first word of a grant repeats that
+        # of the acquire, and the confirmation of a release repeats its whole line.
+        self.acquires: dict[bytes, tuple[Acquire, Connection, int, float]] = {}
+        self.releases: dict[bytes, tuple[ReleaseHold, Connection, int, float]] = {}
+        self.held: dict[bytes, Hold] = {}  # by key
+
+    def enrol(self) -> None:
+        """Make all requests and locks ordinary. This may be repeated after an interruption."""
+        self._route = None
+        for hold in self.held.values():
+            self._table.add(hold)
+            hold.schedule()
+        self.held.clear()
+        for requests in self.releases, self.acquires:
+            for request, connection, tag, sent in requests.values():
+                request.adopt(Attempt(request, connection, tag, sent))
+            requests.clear()
+
+    def forget(self) -> list[Hold]:
+        """Drop everything, because it belongs to the parent of this process. Return the locks."""
+        holds = list(self.held.values())
+        self.acquires, self.releases, self.held, self._route = {}, {}, {}, None
+        return holds
+
+    def start(self, operation: Operation) -> Connection | None:
+        """Start any operation. Return its connection if it took the shortcut."""
+        route = None
+        if type(operation) is Acquire:
+            route = self._acquire(operation)
+        elif type(operation) is ReleaseHold:
+            if self.held.get(operation.key) is not operation.hold:
+                # Enrolling for an ordinary lock would make others ordinary, and so on without end.
+                operation.start()
+                return None
+            route = self._release(operation)
+        if not route:
+            self.enrol()
+            operation.start()
+        return route
+
+    def _pick_route(self) -> Connection | None:
+        core, usable = self._core, self._core.router.usable
+        if core.closing or not usable or not usable[0].active:
+            return None
+        if core.timers.due > core.now + self._stay:
+            core.timers.due = core.now + self._stay
+        self._route = usable[next(core.turns) % len(usable)]
+        return self._route
+
+    def _acquire(self, request: Acquire) -> Connection | None:
+        core, key, terms, route = self._core, request.key, request.terms, self._route
+        if not terms.unbounded or terms.lease < _MIN_LEASE or request.caller.trace:
+            return None
+        if request.started or request.ended or key in self.held or key in self._table.by_key:
+            return None
+        if not ((route and route.out) or (route := self._pick_route())):
+            return None
+        tag = core.new_acquire_tag()
+        word = b"A#%d" % tag
+        self.acquires[word] = request, route, tag, core.now
+        request.started = True
+        route.write(b"%b %b %b\n" % (word, terms.fields, key))
+        return route
+
+    def _release(self, request: ReleaseHold) -> Connection | None:
+        core, hold, route = self._core, request.hold, self._route
+        if hold.fate or core.now >= hold.deadline or hold.caller.in_doubt:
+            return None
+        if not ((route and route.out) or (route := self._pick_route())):
+            return None
+        tag = core.new_tag()
+        line = b"R#%d %d %b" % (tag, hold.token, hold.key)
+        self.releases[line] = request, route, tag, core.now
+        request.started = True
+        hold.fate, hold.releaser = "released", self
+        del self.held[hold.key]
+        route.write(line + b"\n")
+        return route
+
+    def sift(self, connection: Connection, lines: list[bytes]) -> Iterator[bytes]:
+        """Handle the prompt successes of the requests here, and yield the other lines, in order."""
+        for line in lines:
+            if line in self.releases:
+                self._released(line)
+            elif not self._granted(connection, line):
+                if not (connection.active and connection.expects_success(line)):
+                    self.enrol()
+                yield line
+
+    def _released(self, line: bytes) -> None:
+        request, connection, _, sent = self.releases[line]
+        connection.last_echo = sent
+        self._core.history.released(request.key, request.token)
+        request.ended = True
+        del self.releases[line]
+        request.report()
+
+    def _granted(self, connection: Connection, line: bytes) -> bool:
+        try:
+            word, token, key = line.split(b" ", 2)
+            request, route, _, sent = self.acquires[word]
+        except (KeyError, ValueError):
+            return False
+        fits = route is connection and key == request.key and token.isdigit() and len(token) <= 20
+        if not fits or self._core.now - sent > _MAX_STAY or key in self.held:
+            return False
+        connection.last_echo = sent
+        connection.grants.append(token)
+        hold = Hold(self._table, request.caller, key, int(token), request.terms)
+        hold.deadline = sent + hold.lease
+        if hold.renews:
+            hold.renew_at = sent + hold.lease / 3
+        # No call lies between these changes, so a signal handler cannot separate them.
+        request.holds, request.ended, self.held[key] = (hold,), True, hold
+        del self.acquires[word]
+        request.report()
+        return True

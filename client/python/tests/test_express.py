@@ -1,0 +1,95 @@
+"""The shortcut for plain requests must change nothing but the speed."""
+
+import itertools
+
+import pytest
+
+from caddylock._core.operation import Group
+from caddylock._core.release import ReleaseHold
+from stage import Stage
+
+
+class ExpressStage(Stage):
+    def start(self, operation):
+        self.core.express.start(operation)
+        self.advance(0)
+        return operation
+
+
+def post(stage, step):
+    stage.core.express.enrol()
+    step()
+
+
+def release(stage, acquire):
+    return [stage.start(ReleaseHold(hold)) for hold in acquire.holds]
+
+
+def cancel(stage, acquire):
+    if any(hold.fate for hold in acquire.holds):  # The caller has gone on to its release.
+        return []
+    return [stage.start(Group(stage.core, acquire.withdraw))]
+
+
+PAIR = [lambda stage, _: stage.reply("A 7 k"), release, lambda stage, _: stage.reply("R 7 k")]
+EVENTS = {
+    "nothing": lambda *_: None,
+    "a short silence": lambda stage, _: stage.advance(0.05),
+    "a late reply": lambda stage, _: stage.advance(2),
+    "a due renewal": lambda stage, _: stage.advance(11),
+    "a pause beyond the lease": lambda stage, _: setattr(stage.core, "now", 31),
+    "a broken connection": lambda stage, _: stage.sent[-1][0].close("broken"),
+    "a notice": lambda stage, _: stage.sent[-1][0].receive(b"M b:7301 2\n"),
+    "a timeout": lambda stage, _: stage.reply("T k"),
+    "a refusal of the release": lambda stage, _: stage.reply("E R not-held k"),
+    "a grant of another key": lambda stage, _: stage.reply("A 8 other"),
+    "a grant without a token": lambda stage, _: stage.reply("A -8 k"),
+    "a repeated grant": lambda stage, _: stage.reply("A 7 k", to=0),
+    "a second acquire": lambda stage, _: [stage.acquire()],
+    "a release": release,
+    "a cancellation": cancel,
+    "a close": lambda stage, _: post(stage, stage.core.close),
+    "an interrupted step": lambda stage, _: stage.core.recover(),
+    "a new ID": lambda stage, _: post(stage, stage.core.become_new_client),
+}
+OPTIONS = [{}, {"wait": 0}, {"wait": 4, "limit": 2}, {"renew": False}, {"at_least": 60}]
+
+
+def story(stage, steps, options):
+    """Return what the server and the caller see after each step."""
+    acquire = stage.acquire(**options)
+    operations, holds, seen = [acquire], [], []
+    for step in [*steps, lambda *_: stage.advance(40)]:
+        operations += step(stage, acquire) or []
+        stage.advance(0)
+        holds += acquire.holds
+        seen += [[(connection.number, line) for connection, line in stage.sent]]
+        seen += [(operation.reported, repr(operation.error)) for operation in operations]
+        seen += [(hold.ending_at(stage.core.now), hold.deadline) for hold in holds]
+    return seen
+
+
+@pytest.mark.parametrize("event", EVENTS)
+def test_an_event_at_any_point_has_its_ordinary_effect(event, monkeypatch):
+    monkeypatch.setattr("caddylock._core.timers._random.uniform", lambda *_: 1)
+    for options, position in itertools.product(OPTIONS, range(len(PAIR) + 1)):
+        for rest in PAIR[position:], []:
+            steps = [*PAIR[:position], EVENTS[event], *rest]
+            expected = story(Stage(), steps, options)
+            assert story(ExpressStage(), steps, options) == expected, (options, position)
+
+
+def test_a_plain_pair_is_never_listed_even_beside_an_ordinary_one():
+    stage = ExpressStage()
+    ordinary = stage.hold(key=b"old", lease=0.5)
+    acquire = stage.acquire()
+    stage.start(ReleaseHold(ordinary))
+    stage.reply("R 7 old")
+    assert not stage.core.operations
+    stage.reply("A 9 k", to=1)
+    assert acquire.holds[0].token == 9
+    assert not stage.core.holds
+    (done,) = release(stage, acquire)
+    assert not stage.core.operations
+    stage.reply("R 9 k")
+    assert (done.reported, done.error) == (True, None)
