@@ -31,6 +31,18 @@ def cancel(stage, acquire):
     return [stage.start(Group(stage.core, acquire.withdraw))]
 
 
+def release_after(change):
+    """Return an event whose change no timer has noticed when the release starts."""
+
+    def event(stage, acquire):
+        for hold in acquire.holds:
+            if not hold.fate:
+                change(hold)
+        return release(stage, acquire)
+
+    return event
+
+
 PAIR = [lambda stage, _: stage.reply("A 7 k"), release, lambda stage, _: stage.reply("R 7 k")]
 EVENTS = {
     "nothing": lambda *_: None,
@@ -47,6 +59,9 @@ EVENTS = {
     "a repeated grant": lambda stage, _: stage.reply("A 7 k", to=0),
     "a second acquire": lambda stage, _: [stage.acquire()],
     "a release": release,
+    "a release after the lease": release_after(lambda hold: setattr(hold.core, "now", 31)),
+    "a release after a detach": release_after(lambda hold: setattr(hold, "fate", "detached")),
+    "a release in doubt": release_after(lambda hold: setattr(hold.caller, "in_doubt", True)),
     "a cancellation": cancel,
     "a close": lambda stage, _: post(stage, stage.core.close),
     "an interrupted step": lambda stage, _: stage.core.recover(),
