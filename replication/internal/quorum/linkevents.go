@@ -23,9 +23,11 @@ func (e *Engine) sendOutgoing() {
 	}
 	clear(e.outgoing)
 	e.outgoing, e.probing = e.outgoing[:0], false
-	for _, p := range e.peers {
-		if p.link != nil {
-			p.link.flush()
+	for _, reserves := range [...]bool{false, true} { // The round does not wait for reserves, so they come last.
+		for _, p := range e.peers {
+			if p.link != nil && e.isReserve(p) == reserves {
+				p.link.flush()
+			}
 		}
 	}
 }

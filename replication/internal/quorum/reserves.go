@@ -56,11 +56,15 @@ func (e *Engine) findReserves() {
 	})
 }
 
+// isReserve reports whether this node leads, and p may rest during the current round.
+func (e *Engine) isReserve(p *peerState) bool {
+	return e.lead != nil && e.lead.round.restPays && p.late >= cmp.Or(e.Env.Sizes.Late, lateRounds)
+}
+
 // offerRest marks an append with the newest entries if it goes to a reserve. A follower that is catching up
 // does not rest, and neither does any during a handoff.
 func (e *Engine) offerRest(p *peerState, m *pb.Message) {
-	if e.lead != nil && e.lead.round.restPays && p.late >= cmp.Or(e.Env.Sizes.Late, lateRounds) &&
-		m.GetType() == pb.MsgApp && lastIndex(m) == e.raftLog.Last() && e.handoffs.current == nil {
+	if e.isReserve(p) && m.GetType() == pb.MsgApp && lastIndex(m) == e.raftLog.Last() && e.handoffs.current == nil {
 		m.Context = []byte(mayRest)
 	}
 }

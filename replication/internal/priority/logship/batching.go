@@ -9,7 +9,8 @@ import (
 
 // batching is group commit for synchronous replication. In a round, each standby receives one
 // frame and acknowledges it, while new entries collect for the next round. Wake-ups cost more than
-// entries, so one acknowledgement should release many replies.
+// entries, so one acknowledgement should release many replies. It gains nothing to leave those replies
+// to one goroutine, or to send the next round before them.
 type batching struct {
 	roundInFlight atomic.Bool
 	// committed is the last entry of the last finished round. expectedBatch is how many entries

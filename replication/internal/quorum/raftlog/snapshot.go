@@ -20,7 +20,9 @@ const (
 // outgrown its budget, or the entries use too much memory.
 func (l *Log) compactionDue() bool {
 	memory := l.Env.Options().Memory
-	return l.snapshotState.Index < l.memberAddedAt || l.Budget.Due(l.files, l.Shards.Items()) ||
+	// Counting the items reads every shard, so try the smallest budget first.
+	outgrown := l.Budget.Due(l.files, 0) && l.Budget.Due(l.files, l.Shards.Items())
+	return l.snapshotState.Index < l.memberAddedAt || outgrown ||
 		memory > 0 && l.entryBytes > max(memory/entriesDivisor, minEntryBytes)
 }
 
