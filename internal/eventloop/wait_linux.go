@@ -45,13 +45,21 @@ func (l *loop) wait(r *runner, events []unix.EpollEvent, mayPoll bool) (n int) {
 	if mayPoll && r.poller.due() {
 		if n = l.pollOnce(events); n == 0 {
 			n = l.poll(events)
-			r.poller.note(n > 0)
+			// To poll for a peer's answer costs more than it gains, so that counts as a poll in vain.
+			r.poller.note(n > 0 && !l.isPriority(events[0].Fd))
 		}
 	}
 	if n == 0 {
 		n, _ = unix.EpollWait(l.epoll, events, l.timeout())
 	}
 	return max(n, 0)
+}
+
+func (l *loop) isPriority(fd int32) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.sockets[fd]
+	return s != nil && s.priority.Load()
 }
 
 func (l *loop) poll(events []unix.EpollEvent) (n int) {
