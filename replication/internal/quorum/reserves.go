@@ -14,11 +14,11 @@ import (
 // leader tells it that it may rest, and it then stores and acknowledges a millisecond of rounds at once.
 //
 // The leader still sends each round to all followers at once. Holding rounds back would save a little
-// more, but then the only survivor of a disaster could lack grants that were answered. It also needs no
-// timer this way: if the other followers fail, the reserve commits the round when its rest ends.
+// more, but then the only survivor of a disaster could lack grants that were answered. The leader also
+// needs no timer: if the other followers fail, the reserve commits the round when its rest ends.
 const (
-	// lateRounds is by how many the rounds that a follower missed must outnumber those that it helped to
-	// commit, to make it a reserve. It exceeds the rounds that pass during one rest.
+	// A follower becomes a reserve once it has missed lateRounds more commits than it has helped with.
+	// The number exceeds the rounds that pass during one rest.
 	lateRounds = 32
 	// luckyRounds is how many rounds in a row a reserve may help to commit and remain one, because a rest
 	// can end at just the right moment.
@@ -56,15 +56,17 @@ func (e *Engine) findReserves() {
 	})
 }
 
-// isReserve reports whether this node leads, and p may rest during the current round.
+// isReserve reports whether this node leads, and p may rest during the current round. No follower rests
+// during a handoff, which may wait for it.
 func (e *Engine) isReserve(p *peerState) bool {
-	return e.lead != nil && e.lead.round.restPays && p.late >= cmp.Or(e.Env.Sizes.Late, lateRounds)
+	return e.lead != nil && e.lead.round.restPays && e.handoffs.current == nil &&
+		p.late >= cmp.Or(e.Env.Sizes.Late, lateRounds)
 }
 
-// offerRest marks an append with the newest entries if it goes to a reserve. A follower that is catching up
-// does not rest, and neither does any during a handoff.
+// offerRest marks an append to a reserve. The append must have the newest entries, because a follower that
+// is catching up should not rest.
 func (e *Engine) offerRest(p *peerState, m *pb.Message) {
-	if e.isReserve(p) && m.GetType() == pb.MsgApp && lastIndex(m) == e.raftLog.Last() && e.handoffs.current == nil {
+	if e.isReserve(p) && m.GetType() == pb.MsgApp && lastIndex(m) == e.raftLog.Last() {
 		m.Context = []byte(mayRest)
 	}
 }
