@@ -91,7 +91,7 @@ func TestChaos(t *testing.T) {
 func useMutant(t *testing.T) {
 	t.Helper()
 	if *flagMutant != "" {
-		t.Setenv("CADDYLOCK_BINARY", build(t, filepath.Join("..", "..", "replication", "mutants", "mutants.txt"), *flagMutant))
+		t.Setenv("CADDYLOCK_BINARY", build(t, filepath.Join("..", "mutants", "mutants.txt"), *flagMutant))
 	}
 }
 
