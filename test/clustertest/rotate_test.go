@@ -34,6 +34,7 @@ func (c *Cluster) restartAll() {
 }
 
 func TestRollingSecretRotation(t *testing.T) {
+	skipUnlessFull(t)
 	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
@@ -103,6 +104,7 @@ func trusting(caFiles ...string) string {
 }
 
 func TestRollingSwitchToTLSAndCARotation(t *testing.T) {
+	skipUnlessFull(t)
 	t.Parallel()
 	cluster := Start(t, Config{})
 	first, second := testca.New(), testca.New()

@@ -15,6 +15,7 @@ func nextRelease(t *testing.T) (binary string) {
 }
 
 func TestRollingUpgradeToTheNextRelease(t *testing.T) {
+	skipUnlessFull(t)
 	t.Parallel()
 	next := nextRelease(t)
 	cluster := Start(t, Config{Options: "failback_delay 500ms"})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // teams is the number of identities in the rules.
@@ -75,7 +76,7 @@ func TestRollingOldAccessRulesKeepTheirMeaning(t *testing.T) {
 
 func compareRules(t *testing.T, r *release) {
 	program := r.program(t)
-	for seed := range uint64(3) {
+	for seed := range effort.Of[uint64](1, 3) {
 		var transcripts [2][][]string
 		for i, binary := range []string{program, ""} {
 			config := singleNode(binary)
