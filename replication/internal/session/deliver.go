@@ -79,9 +79,6 @@ func (c *Conn) endBatch() (recorded bool, other *Conn) {
 		c.out.AssignIndex(c.batch.lastIndex)
 	}
 	c.out.EndBatch()
-	if c.batch.other != nil {
-		c.batch.other.out.EndBatch()
-	}
 	recorded, other, c.batch = c.batch.recorded, c.batch.other, batch{}
 	return recorded, other
 }

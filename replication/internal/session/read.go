@@ -117,15 +117,6 @@ func (c *Conn) repliesStuck() bool {
 	return c.out.Size() > 0 && c.out.DelayedBytes() == 0
 }
 
-// flushSoon flushes an output at the end of the event loop's round, or at once without a loop.
-func (c *Conn) flushSoon(o eventloop.Output) {
-	if c.step.inLoop {
-		c.socket.Defer(o)
-	} else {
-		eventloop.Flush(o)
-	}
-}
-
 func (c *Conn) flushAfter(more bool) bool { return c.out.Flush() == nil && more }
 
 // backlogged reports whether reading must pause. Replies that wait for standbys may fill only a
@@ -157,16 +148,7 @@ func (c *Conn) processBatch(buf []byte) (n int, ok bool) {
 	c.lastRead.Store(int64(now))
 	c.server.State.CheckWallClock(wall)
 	c.requestMu.Lock()
-	defer func() {
-		recorded, other := c.endBatch()
-		c.requestMu.Unlock()
-		if recorded {
-			c.flushSoon((*logOutput)(c.server))
-		}
-		if other != nil {
-			c.flushSoon(other.out) // The next holder's grant leaves before the reply to the release.
-		}
-	}()
+	defer c.unlockAndSend()
 	for {
 		end := bytes.IndexByte(buf[n:], '\n')
 		if end < 0 {
@@ -185,6 +167,22 @@ func (c *Conn) processBatch(buf []byte) (n int, ok bool) {
 		if !c.dispatch(now, line) {
 			return n, false
 		}
+	}
+}
+
+// unlockAndSend ends a batch and releases requestMu. The caller flushes the connection's own replies.
+func (c *Conn) unlockAndSend() {
+	recorded, other := c.endBatch()
+	c.requestMu.Unlock()
+	switch log := (*logOutput)(c.server); {
+	case other != nil:
+		// The key is unused until its next holder knows. If the grant waited for the end of the
+		// round, handovers would be a fifth slower.
+		eventloop.Flush(log, other.out)
+	case recorded && c.step.inLoop:
+		c.socket.Defer(log)
+	case recorded:
+		c.server.Flush()
 	}
 }
 
