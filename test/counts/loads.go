@@ -20,7 +20,7 @@ type load struct {
 	drive func(d *driver) func(units int)
 }
 
-// manyKeys is more than the tables keep when they are idle, so every acquire inserts its key.
+// manyKeys makes every acquire insert a key that the table has forgotten.
 const manyKeys = 32768
 
 var loads = []load{
