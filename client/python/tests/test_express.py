@@ -94,6 +94,18 @@ def test_an_event_at_any_point_has_its_ordinary_effect(event, monkeypatch):
             assert story(ExpressStage(), steps, options) == expected, (options, position)
 
 
+@pytest.mark.parametrize("renew", [True, False])
+def test_a_holder_that_finds_its_lease_over_before_the_timers_do_is_still_told(renew):
+    stage, told = ExpressStage(), []
+    hold = stage.hold(renew=renew)
+    hold.listen(lambda: told.append(hold.fate))
+    stage.core.now = 31  # The holder has blocked the event loop, and now checks its lock.
+    assert hold.ending_at(stage.core.now) == "expired"
+    stage.advance(0)
+    assert told == ["expired"]
+    assert not stage.core.holds
+
+
 def test_a_plain_pair_is_never_listed_even_beside_an_ordinary_one():
     stage = ExpressStage()
     ordinary = stage.hold(key=b"old", lease=0.5)

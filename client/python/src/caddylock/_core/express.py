@@ -42,7 +42,8 @@ class Express:
         self._route = None
         for hold in self.held.values():
             self._table.add(hold)
-            hold.schedule()
+            # `schedule` would skip a lock whose holder has already found that it expired.
+            self._core.timers.set(hold, min(hold.renew_at, hold.deadline))
         self.held.clear()
         for requests in self.releases, self.acquires:
             for request, connection, tag, sent in requests.values():
