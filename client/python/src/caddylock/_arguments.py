@@ -55,11 +55,11 @@ class Terms:
         self.renew = _flag("renew", options.get("renew", True))
         self.holder_lookup = _flag("holder_lookup", options.get("holder_lookup", True))
         self.unbounded = least is None and most is None
-        self.fields = wire.terms(self.lease, self.limit, self.wait)  # of an unbounded first attempt
+        self.fields = wire.terms(self.lease, self.limit, self.wait)  # as the fast path sends them
 
 
 def terms_of(options: LockOptions) -> Terms:
-    """Return the terms for options. Callers share them, because they repeat their options."""
+    """Return the terms for options. They are cached, because programs repeat their options."""
     try:
         return _known_terms(**options)
     except TypeError:  # The cache cannot hash a value, or a value is invalid.

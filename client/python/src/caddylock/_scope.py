@@ -89,7 +89,7 @@ def _caller(frame: FrameType) -> FrameType:
 
 
 class PairedExit:
-    """An exit method. Each fetch of it passes a new visit to a function, before the scope."""
+    """An exit method that makes a new visit each time it is fetched, as its first argument."""
 
     def __init__(self, function: Callable[..., object]) -> None:
         self._function = function
@@ -131,7 +131,7 @@ class BaseScope(Generic[L]):
         self._cancel = None if cancel is None else check_cancel(cancel)
 
     def _direct_calls(self) -> DirectCalls:
-        """Few scopes need these, so the first use makes them. Threads may race for that."""
+        """Create the record on first use, since few scopes need it. Racing threads get one."""
         calls: DirectCalls = vars(self).setdefault("_calls", DirectCalls())
         return calls
 

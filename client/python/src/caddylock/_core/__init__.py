@@ -15,5 +15,5 @@ routes and the operations, and a `Core` adds the locks.
 A runner owns a `Core` and never enters it twice at once. It sets `Core.now`, then starts an
 operation, feeds a connection or fires the timers. Afterwards it serves `Core.pool.changed` and
 sleeps until `Core.timers.due`. A runner that starts operations through `Core.express` must also
-follow its rule.
+call `Express.enrol` before it fires the timers or does anything else.
 """

@@ -12,7 +12,6 @@ class Context:
         self.settings = settings
         self.now = now
         self._created = now
-        self._tagged_at: float = now
         self._last_tag = 0
         self.timers = Timers()
         self.identity = Identity(settings.new_id, self.timers, lambda: self.now)
@@ -25,8 +24,5 @@ class Context:
 
     def new_acquire_tag(self) -> int:
         """Return a tag from the clock. Copies of a process would count alike, and share grants."""
-        self._last_tag += 1
-        if self.now != self._tagged_at:  # The acquires of one step only count on.
-            self._last_tag = max(self._last_tag, int((self.now - self._created) * 1e9))
-            self._tagged_at = self.now
+        self._last_tag = max(self._last_tag + 1, int((self.now - self._created) * 1e9))
         return self._last_tag

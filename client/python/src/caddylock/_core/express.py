@@ -10,7 +10,7 @@ from .hold import Hold, Holds
 from .operation import Operation, Session
 from .release import ReleaseHold
 
-_MAX_STAY = 0.1
+_MAX_STAY = 0.1  # A request or a lock is enrolled after this many seconds at the latest.
 _MIN_LEASE = 10 * _MAX_STAY  # A shorter lease may need its renewal within the stay.
 
 
@@ -20,10 +20,10 @@ class Express:
     The interpreter limits a busy client, and most of its work prepares for failures: each request
     and each lock is listed, gets a timer, and is unlisted moments later. Here that work is put off.
 
-    Whoever is about to do anything else with the core first calls `enrol`, which makes up for it.
-    So nothing has ever happened to a request or a lock that is still here. A runner enrols before
-    it fires timers or runs a posted step, and a connection before it closes. The timers fire soon
-    after each request, so everything is enrolled before its first deadline.
+    `enrol` catches up on that work, and must be called before anything else happens in the core.
+    A runner calls it before it fires timers or runs a posted step, and a connection before it
+    closes. The timers fire soon after each request, so everything is enrolled before its first
+    deadline. Until then, only the holder can change a lock, by setting its fate.
     """
 
     def __init__(self, core: Session, table: Holds) -> None:
@@ -31,8 +31,8 @@ class Express:
         self._table = table
         self._stay = min(_MAX_STAY, core.settings.ping_timeout)
         self._route: Connection | None = None  # The requests of one write share it.
-        # The requests have their connection, tag and time. The first word of a grant repeats that
-        # of the acquire, and the confirmation of a release repeats its whole line.
+        # Each request has its connection, its tag and the time of sending. It is found by the text
+        # that a success repeats: the first word of an acquire, or the whole line of a release.
         self.acquires: dict[bytes, tuple[Acquire, Connection, int, float]] = {}
         self.releases: dict[bytes, tuple[ReleaseHold, Connection, int, float]] = {}
         self.held: dict[bytes, Hold] = {}  # by key
@@ -63,7 +63,8 @@ class Express:
             route = self._acquire(operation)
         elif type(operation) is ReleaseHold:
             if self.held.get(operation.key) is not operation.hold:
-                # Enrolling for an ordinary lock would make others ordinary, and so on without end.
+                # This must not enrol. That would make the other locks ordinary, their releases
+                # would enrol in turn, and a busy client would never return to the shortcut.
                 operation.start()
                 return None
             route = self._release(operation)
@@ -73,6 +74,9 @@ class Express:
         return route
 
     def _pick_route(self) -> Connection | None:
+        """Return the connection of the next write, and make the timers fire within the stay."""
+        if self._route and self._route.out:
+            return self._route
         core, usable = self._core, self._core.router.usable
         if core.closing or not usable or not usable[0].active:
             return None
@@ -82,12 +86,12 @@ class Express:
         return self._route
 
     def _acquire(self, request: Acquire) -> Connection | None:
-        core, key, terms, route = self._core, request.key, request.terms, self._route
+        core, key, terms = self._core, request.key, request.terms
         if not terms.unbounded or terms.lease < _MIN_LEASE or request.caller.trace:
             return None
         if request.started or request.ended or key in self.held or key in self._table.by_key:
             return None
-        if not ((route and route.out) or (route := self._pick_route())):
+        if not (route := self._pick_route()):
             return None
         tag = core.new_acquire_tag()
         word = b"A#%d" % tag
@@ -97,10 +101,10 @@ class Express:
         return route
 
     def _release(self, request: ReleaseHold) -> Connection | None:
-        core, hold, route = self._core, request.hold, self._route
+        core, hold = self._core, request.hold
         if hold.fate or core.now >= hold.deadline or hold.caller.in_doubt:
             return None
-        if not ((route and route.out) or (route := self._pick_route())):
+        if not (route := self._pick_route()):
             return None
         tag = core.new_tag()
         line = b"R#%d %d %b" % (tag, hold.token, hold.key)

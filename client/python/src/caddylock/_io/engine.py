@@ -95,12 +95,16 @@ class Engine(Runner):
             self._flush()
         self._run_queue()
         if core.timers.due <= core.now or core.now >= self._next_look:
-            self._next_look = core.now + _MAX_SLEEP_OF_HOLDER / 2
-            core.express.enrol()
-            self._detect_suspension()
-            core.timers.fire(core.now)
+            self._fire_timers()
         self._flush()
         self._mid_step = False
+
+    def _fire_timers(self) -> None:
+        core = self.core
+        self._next_look = core.now + _MAX_SLEEP_OF_HOLDER / 2
+        core.express.enrol()
+        self._detect_suspension()
+        core.timers.fire(core.now)
 
     def _detect_suspension(self) -> None:
         previous, self._wall_lead = self._wall_lead, _clock.wall() - self.clock()

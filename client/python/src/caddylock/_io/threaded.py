@@ -140,7 +140,7 @@ class ThreadEngine(Engine):
         return operation.reported
 
     def _wake(self, gate: threading.Lock) -> None:
-        """Let a caller go, after the step if this is part of one."""
+        """Wake a caller. The engine's thread leaves that to the relay, which follows its step."""
         if self._disposed or threading.get_ident() != self._ident:
             gate.release()
         else:
