@@ -24,7 +24,7 @@ import (
 
 func main() {
 	log.SetFlags(0)
-	if err := run(os.Args[1:]); err != nil && !errors.Is(err, io.EOF) {
+	if err := run(os.Args[1:]); !errors.Is(err, io.EOF) {
 		log.Fatal("subject: ", err)
 	}
 }
