@@ -60,8 +60,8 @@ func (t *Table) findEarliest(p *page) {
 	t.setEarliest(p, first)
 }
 
-// seqOf returns the number of a holder's deadline, of which the lock has only the low half. It is too
-// great once 2^32 later deadlines were set. That can only reorder deadlines of the same nanosecond.
+// seqOf returns the number of a holder's deadline. The lock stores only its low half, so the result is
+// too great after 2^32 later deadlines. That can only reorder deadlines of the same nanosecond.
 func (t *Table) seqOf(holder *lock) uint64 {
 	return t.deadlineSeq - uint64(uint32(t.deadlineSeq)-holder.seq) //nolint:gosec // wraps on purpose
 }

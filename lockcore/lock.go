@@ -72,7 +72,8 @@ func (l *lock) past() keyPast {
 	return keyPast{max(l.last(), l.token), l.tag}
 }
 
-// setPast, setLast and setBarrier overwrite a holder's fields, so the lock must not keep an exclusive one.
+// setPast, setLast and setBarrier overwrite the fields of an exclusive holder. The lock must have none,
+// or be about to lose it.
 func (l *lock) setPast(p keyPast) {
 	l.setLast(p.last)
 	l.setBarrier(p.barrier)

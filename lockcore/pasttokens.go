@@ -75,8 +75,8 @@ func (f *forgottenKeys) of(sum uint64) keyPast {
 	return past
 }
 
-// latestOf is like of, but stops at the key's latest entry with a holder, which has recalled or beaten
-// the earlier ones. So it is quick for a busy key.
+// latestOf is like of, but quick for a busy key. It stops at the key's latest entry with a holder. A
+// shared holder's entry includes the earlier ones, and an exclusive holder's token beats them.
 func (f *forgottenKeys) latestOf(sum uint64) (past keyPast) {
 	for _, part := range [...][2]int{{0, f.next}, {f.next, pastRing}} {
 		for i := part[1] - 1; i >= part[0]; i-- {
@@ -109,8 +109,9 @@ func (t *Table) recallPast(l *lock) {
 	}
 }
 
-// savePast saves the past of a lock without holders, which the exclusive holder with the token is about
-// to overwrite. In a plain handover only HasHeld needs it, so it displaces no forgotten key.
+// savePast saves the past of a free lock, before an exclusive holder with the token overwrites it. After
+// a plain handover only HasHeld needs that past. It then goes to a ring of its own, so that a contended
+// key does not displace the forgotten ones.
 func (t *Table) savePast(l *lock, token uint64) {
 	switch past := l.past(); {
 	case past == keyPast{}:

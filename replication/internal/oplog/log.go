@@ -64,9 +64,6 @@ func (l *Log) Keep(keep bool) {
 	}
 }
 
-// Append adds an entry and returns its index.
-func (l *Log) Append(e *Entry) uint64 { return l.AppendRaw(AppendEntry(nil, e)) }
-
 // AppendRaw adds any number of encoded entries, and returns the last index of the log.
 func (l *Log) AppendRaw(entries []byte) uint64 {
 	l.mu.Lock()

@@ -20,7 +20,7 @@ func numbered(i uint64, size int) *Entry {
 // fill appends entries up to index last.
 func fill(l *Log, last uint64, size int) {
 	for n := l.Last() + 1; n <= last; n++ {
-		l.Append(numbered(n, size))
+		l.AppendRaw(AppendEntry(nil, numbered(n, size)))
 	}
 }
 
@@ -65,7 +65,7 @@ func TestLogIndexesStartAfterReset(t *testing.T) {
 		t.Errorf("got %v, want [102 103]", got)
 	}
 	l.Reset(8, 0)
-	if l.Has(7, 103) || l.Last() != 0 || l.Append(numbered(1, 0)) != 1 {
+	if l.Has(7, 103) || l.Last() != 0 || l.AppendRaw(AppendEntry(nil, numbered(1, 0))) != 1 {
 		t.Error("Reset did not start an empty log")
 	}
 }

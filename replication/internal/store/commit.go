@@ -10,7 +10,7 @@ import (
 // maxIdleBatch is the largest buffer of entries that is kept for reuse.
 const maxIdleBatch = 1 << 20
 
-// NextWrite returns the number of a write after which the journal has all decisions so far.
+// NextWrite returns the number of the write that covers all decisions so far. It may be over already.
 func (r *Recorder) NextWrite() uint64 {
 	// A write counts as begun before it unmarks the shards, so the order of these reads matters.
 	if r.shards.HasUnwritten() {
@@ -73,9 +73,7 @@ func (r *Recorder) writeBatch(evenEmpty bool) (done bool, err error) {
 	position := r.position
 	r.mu.Unlock()
 	number := r.begun.Add(1)
-	for shard := range r.shards.Unwritten() {
-		r.collect(shard)
-	}
+	r.shards.VisitUnwritten(func(s *shards.Shard) { r.collect(s) })
 	batch, ok := r.takeBatch(position, evenEmpty)
 	if !ok {
 		return false, nil

@@ -31,8 +31,8 @@ type Recorder struct {
 	// unopened reports whether the files still hold an earlier run. Replies wait until they do not.
 	// syncs reports whether the mode is fsync. Both change under mu.
 	unopened, syncs atomic.Bool
-	// begun and finished are the numbers of the last write that began to collect entries, and of the
-	// last one that needs no repetition. They change under writeMu.
+	// begun is the number of the last write that began to collect entries. finished is that of the last
+	// one that succeeded, or found no journal to write to. They change under writeMu.
 	begun, finished atomic.Uint64
 	// overfull reports whether the next write has to wait for a compaction.
 	overfull atomic.Bool
@@ -146,8 +146,8 @@ func (r *Recorder) Pause() {
 	r.shards.KeepEntries(false)
 }
 
-// notePosition does not overstate what is collected after it, because a shard keeps an entry before the
-// replication log gets it. The caller holds mu.
+// notePosition reads the end of the replication log. Call it before collecting, so that the journal gets
+// all entries up to that position. The caller holds mu.
 func (r *Recorder) notePosition() {
 	if r.phase == activating || r.phase == deciding {
 		r.position.Generation, r.position.Index = r.log.End()

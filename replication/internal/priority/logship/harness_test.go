@@ -71,9 +71,9 @@ func (n *node) expectEvents(t *testing.T, want ...string) {
 // decide appends an entry to the log.
 func (n *node) decide() {
 	index := n.sender.log.Last() + 1
-	n.sender.log.Append(&oplog.Entry{
+	n.sender.log.AppendRaw(oplog.AppendEntry(nil, &oplog.Entry{
 		Kind: oplog.Granted, Key: fmt.Append(nil, index), Token: index, Owner: &lockcore.Owner{}, Lease: time.Hour, Remaining: time.Hour,
-	})
+	}))
 }
 
 // pull returns all frames that are ready for a link.
