@@ -40,9 +40,13 @@ const (
 // expired is a deadline that has passed.
 var expired = time.Unix(1, 0)
 
-// NewSocket wraps a connection. The caller still has to close it, after Release.
+// NewSocket wraps a connection. The caller still has to close it, after Release. A simulated connection
+// can bring its own [Socket.TryWrite].
 func NewSocket(conn net.Conn) *Socket {
 	s := &Socket{conn: conn, tryWrite: newTryWrite(conn)}
+	if own, ok := conn.(interface{ TryWrite(p []byte) int }); ok {
+		s.tryWrite = own.TryWrite
+	}
 	s.canTryWrite.Store(s.tryWrite != nil)
 	return s
 }

@@ -68,6 +68,36 @@ func (r *Runtime) GoToDisk(f func()) {
 	}
 }
 
+// DiskWorker is a goroutine for work that waits for a disk. It starts with its first job, and is not safe
+// for concurrent use.
+type DiskWorker struct{ jobs chan func() }
+
+// GoToWorker is like GoToDisk, but reuses a goroutine. It blocks only if the previous job has not begun.
+func (r *Runtime) GoToWorker(w *DiskWorker, job func()) {
+	if r.Simulated {
+		r.GoToDisk(job)
+		return
+	}
+	if w.jobs == nil {
+		jobs := make(chan func(), 1)
+		w.jobs = jobs
+		r.GoToDisk(func() {
+			for job := range jobs {
+				job()
+			}
+		})
+	}
+	w.jobs <- job
+}
+
+// Stop lets the goroutine end after its last job. The next job starts another.
+func (w *DiskWorker) Stop() {
+	if w.jobs != nil {
+		close(w.jobs)
+		w.jobs = nil
+	}
+}
+
 // Alarm is a timer that is created when it is first set. It is not safe for concurrent use.
 type Alarm struct {
 	// Func is called when the alarm fires.

@@ -105,7 +105,7 @@ func TestLogKnowsItsLastSharedEntry(t *testing.T) {
 	var raw []byte
 	for _, e := range entries() {
 		encoded, want := AppendEntry(nil, &e), e.Limit.Shared()
-		for log, index := range map[*Log]uint64{&active: active.Append(&e), &standby: standby.AppendRaw(encoded)} {
+		for log, index := range map[*Log]uint64{&active: active.AppendRaw(AppendEntry(nil, &e)), &standby: standby.AppendRaw(encoded)} {
 			if from, after := log.SharedAfter(index-1), log.SharedAfter(index); from != want || after {
 				t.Errorf("entry %d: shared from it on = %t, after it = %t; want %t and false", index, from, after, want)
 			}

@@ -15,6 +15,8 @@ type network struct {
 	// bandwidth limits the links between nodes, in bytes per second.
 	bandwidth float64
 	pipes     []*pipe
+	// socketRoom is how many bytes a node can write to a client without blocking.
+	socketRoom int
 }
 
 func newNetwork(machines int) network {

@@ -100,7 +100,7 @@ func (s *socket) open() {
 		return
 	}
 	p.call(func() {
-		conn, err := p.node.Open(s)
+		conn, err := p.node.Open(s.nodeEnd())
 		if err != nil {
 			s.w.tracef("%s rejects a connection from %s: %v", p.host.name, s.client.computer().name, err)
 			s.closeNodeEnd()
@@ -108,6 +108,21 @@ func (s *socket) open() {
 		}
 		s.conn = conn
 	})
+}
+
+func (s *socket) nodeEnd() net.Conn {
+	if s.w.net.socketRoom > 0 {
+		return nonblockingSocket{s}
+	}
+	return s
+}
+
+// nonblockingSocket lets the node write replies without starting a goroutine, as a real socket does.
+type nonblockingSocket struct{ *socket }
+
+func (s nonblockingSocket) TryWrite(b []byte) int {
+	n, _ := s.Write(b[:min(len(b), s.w.net.socketRoom)]) // The next Write reports any error.
+	return n
 }
 
 // send sends the client's bytes, sometimes split into several packets.

@@ -83,6 +83,7 @@ var steps = []struct {
 	{regexp.MustCompile(`^the link between (\w+) and (\w+) breaks$`), (*story).linkBreaks},
 	{regexp.MustCompile(`^the acknowledgements of (\w+) (are lost|arrive again)$`), (*story).acksAreLost},
 	{regexp.MustCompile(`^links carry (\d+) bytes a second$`), (*story).linksCarry},
+	{regexp.MustCompile(`^sockets take (\d+) bytes at once$`), (*story).socketsTake},
 }
 
 // The forms of the steps that contain other steps.

@@ -34,6 +34,8 @@ func (s *story) networkHeals([]string) {
 
 func (s *story) linksCarry(args []string) { s.w.net.bandwidth = float64(s.number(args[0])) }
 
+func (s *story) socketsTake(args []string) { s.w.net.socketRoom = s.number(args[0]) }
+
 func (s *story) reachesAgain(args []string) {
 	s.w.net.blocks[s.machine(args[0]).index][s.machine(args[1]).index] = 0
 	s.w.flushPipes()

@@ -121,7 +121,7 @@ func (l *Log) writePending(compacts bool) {
 	if l.Quick() && !compacts && !l.Env.Simulated {
 		l.inlineWrite = run
 	} else {
-		l.goWrite(run)
+		l.Env.GoToWorker(&l.worker, run)
 	}
 }
 
@@ -134,7 +134,9 @@ func (l *Log) respond(responses *[]*pb.Message) {
 
 // startWrite runs work in the background, with exclusive use of the files. If work succeeds, it calls done
 // under the mutex. Otherwise it marks the journal as failed.
-func (l *Log) startWrite(work func() error, done func()) { l.goWrite(l.newWrite(work, done)) }
+func (l *Log) startWrite(work func() error, done func()) {
+	l.Env.GoToWorker(&l.worker, l.newWrite(work, done))
+}
 
 // newWrite is like startWrite, but returns the write for the caller to run.
 func (l *Log) newWrite(work func() error, done func()) (run func()) {
@@ -170,7 +172,7 @@ func (l *Log) newWork(work func() error, done func(error)) (run func()) {
 		done(err)
 		l.Listener.Progressed()
 		if next := l.takeInlineWrite(); next != nil {
-			l.goWrite(next) // Running it here could keep the caller in a busy log forever.
+			l.Env.GoToWorker(&l.worker, next) // Running it here could keep the caller in a busy log forever.
 		}
 	}
 }
@@ -190,7 +192,7 @@ func (l *Log) halt(err error) {
 
 // Tick follows steps of the wall clock, and retries a failed load of the tables. Call it regularly.
 func (l *Log) Tick() {
-	l.stopWriter() // An idle log keeps no goroutine.
+	l.worker.Stop() // An idle log keeps no goroutine.
 	l.checkWallClock()
 	if l.retryAt <= l.Env.Now() {
 		l.reload()
@@ -228,7 +230,7 @@ func (l *Log) Close() {
 	l.ioMu.Lock()
 	defer l.ioMu.Unlock()
 	l.closed = true
-	l.stopWriter()
+	l.worker.Stop()
 	if s := l.snapshotting; s != nil && s.file != nil {
 		s.file.Abandon()
 	}

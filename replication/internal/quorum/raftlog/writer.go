@@ -1,6 +1,10 @@
 package raftlog
 
-import "time"
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/replication/internal/env"
+)
 
 const (
 	// A write and its sync are quick if they cost no more than waking a goroutine, which is quickWrite,
@@ -19,8 +23,8 @@ type writer struct {
 	credit int
 	// inlineWrite is a write to a quick disk that Flush has left for Unlock, or nil.
 	inlineWrite func()
-	// writes passes the other writes to a goroutine. It is nil while there is none.
-	writes chan func()
+	// worker runs the other writes. A new goroutine for each would first have to grow its stack for Raft.
+	worker env.DiskWorker
 }
 
 // Quick reports whether writing to the disk costs no more than waking a goroutine for that.
@@ -49,31 +53,4 @@ func (l *Log) Unlock() {
 func (l *Log) takeInlineWrite() (run func()) {
 	run, l.inlineWrite = l.inlineWrite, nil
 	return run
-}
-
-// goWrite runs a write in the background. It never blocks, because only one write runs at a time. The
-// writes share a goroutine, because a new one would first have to grow its stack for Raft.
-func (l *Log) goWrite(run func()) {
-	if l.Env.Simulated {
-		l.Env.GoToDisk(run)
-		return
-	}
-	if l.writes == nil {
-		writes := make(chan func(), 1)
-		l.writes = writes
-		l.Env.GoToDisk(func() {
-			for run := range writes {
-				run()
-			}
-		})
-	}
-	l.writes <- run
-}
-
-// stopWriter lets the goroutine end after its last write. The next write starts another.
-func (w *writer) stopWriter() {
-	if w.writes != nil {
-		close(w.writes)
-		w.writes = nil
-	}
 }
