@@ -1,7 +1,5 @@
 package eventloop
 
-import "slices"
-
 // Output has bytes for a socket, and hands them over without blocking.
 type Output interface {
 	// BeginWrite returns the socket and the bytes to write now, or nil. CanTryWrite must be true for
@@ -24,15 +22,17 @@ const maxWrites = 64
 
 // Flush writes the outputs without blocking, with as few system calls as the platform allows.
 func Flush(outputs ...Output) {
-	for chunk := range slices.Chunk(outputs, maxWrites) {
-		writes := make([]write, 0, maxWrites)
-		for _, o := range chunk {
-			if socket, data := o.BeginWrite(); len(data) > 0 {
-				writes = append(writes, write{output: o, socket: socket, data: data})
-			}
+	writes := make([]write, 0, maxWrites)
+	for _, o := range outputs {
+		if socket, data := o.BeginWrite(); len(data) > 0 {
+			writes = append(writes, write{output: o, socket: socket, data: data})
 		}
-		writeAll(writes)
+		if len(writes) == maxWrites {
+			writeAll(writes)
+			writes = writes[:0]
+		}
 	}
+	writeAll(writes)
 }
 
 func writeAll(writes []write) {
