@@ -90,15 +90,25 @@ func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
 			c.batch.recorded = s.Publish(effects, shards.Cause{Requester: c}) || c.batch.recorded
 		}
 	}
-	effects := c.apply(s.Table, at, r, rights, verdict)
-	// A refusal of an acquire after another request is for a waiter whose turn has come.
-	if last := &effects[len(effects)-1]; last.Kind == lockcore.Refused && (r.Op == wire.OpAcquire || last.Op != lockcore.OpAcquire) {
-		c.commitRefusal(s, at, r, effects)
-	} else {
-		c.batch.recorded = s.Commit(effects, shards.Cause{Requester: c}) || c.batch.recorded
-	}
+	c.commit(s, at, r, c.apply(s.Table, at, r, rights, verdict))
 	for ; len(c.batch.overQuota) > 0; c.batch.overQuota = c.batch.overQuota[1:] {
 		c.reportDenial(&c.principal, &wire.Request{Op: wire.OpAcquire, Key: c.batch.overQuota[0]}, audit.DeniedQuota, "max_keys")
+	}
+}
+
+// commit records and answers the effects of r, and unlocks the shard.
+func (c *Conn) commit(s *shards.Shard, at lockcore.Instant, r *wire.Request, effects []lockcore.Effect) {
+	last := &effects[len(effects)-1]
+	// A refusal of an acquire after another request is for a waiter whose turn has come.
+	if last.Kind == lockcore.Refused && (r.Op == wire.OpAcquire || last.Op != lockcore.OpAcquire) {
+		c.commitRefusal(s, at, r, effects)
+		return
+	}
+	queued := last.Kind == lockcore.Queued // The effects are valid only until the shard is unlocked.
+	c.batch.recorded = s.Commit(effects, shards.Cause{Requester: c}) || c.batch.recorded
+	if queued {
+		c.out.NoteDecision() // A client can ping to learn that it has its place.
+		c.noteContention(r.Key)
 	}
 }
 
@@ -144,10 +154,8 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 			WrongLimit: verdict == access.WrongLimit,
 		})
 		if effects[len(effects)-1].Kind == lockcore.Queued {
-			c.out.NoteDecision() // A client can ping to learn that it has its place.
 			c.everQueued = true
 			c.mayHaveWaiters.Store(true)
-			c.noteContention(r.Key)
 		}
 		return effects
 	case wire.OpRelease:

@@ -122,7 +122,8 @@ func (o *Outbox) AddEffect(e *lockcore.Effect) (mustFlush bool) {
 	return o.storeAndUnlock(appendEffect(o.buf, e))
 }
 
-// NoteDecision makes the next reply wait for the journal. Call it for a decision that has no reply.
+// NoteDecision makes the next reply wait for the journal. Call it for a decision that has no reply,
+// after that decision is recorded.
 func (o *Outbox) NoteDecision() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
