@@ -30,7 +30,7 @@ type fdConn struct {
 	loop     atomic.Pointer[loop]
 	priority atomic.Bool
 
-	// The pool places the socket by these. It resets turns and received, which counts bytes.
+	// The pool chooses the socket's loop by these. turns and received, in bytes, cover one interval.
 	turns, received atomic.Int64
 	team            atomic.Uint32
 
@@ -215,8 +215,8 @@ func (s *fdConn) TryWrite(p []byte) (n int) {
 func (s *fdConn) write(p []byte) (n int, err error) { return s.transfer(&s.out, unix.SYS_WRITE, p) }
 
 // transfer makes one read or write system call. Package net has made the socket non-blocking, so the
-// runtime need not be told. It would give the goroutine's core away whenever the kernel runs the
-// woken client first.
+// call can bypass the runtime. Otherwise the runtime would give the goroutine's core away whenever the
+// kernel runs the woken client first.
 //
 //nolint:gosec // the kernel uses p only during the call, and descriptors are small
 func (s *fdConn) transfer(d *direction, call uintptr, p []byte) (int, error) {

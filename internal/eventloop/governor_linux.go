@@ -10,7 +10,7 @@ type sample struct {
 	at           time.Time
 	cores, loops int
 	// busy is the time that all loops spent in rounds, and cpu is the processor time of the process.
-	// Both are in cores. busy is greater if the loops had to wait for a core or a mutex.
+	// Both are in cores.
 	busy, cpu float64
 	// rate is the bytes received per second.
 	rate float64
@@ -21,6 +21,7 @@ func (s sample) load() float64 { return min(s.busy, s.cpu) }
 
 func (s sample) saturated() bool { return s.load() > fullLoad*float64(s.loops) }
 
+// starved reports whether the loops had to wait for a core or a mutex.
 func (s sample) starved() bool { return s.cpu < fullLoad*s.busy }
 
 const (
@@ -77,7 +78,9 @@ func (g *governor) judge(s sample) int {
 	before := g.before
 	g.before = sample{}
 	gain := s.rate/before.rate - 1
-	if gain >= minGain*float64(s.loops-before.loops)/float64(before.loops) || gain >= 0 && !s.saturated() && !s.starved() {
+	added := float64(s.loops-before.loops) / float64(before.loops)
+	relieved := gain >= 0 && !s.saturated() && !s.starved()
+	if gain >= minGain*added || relieved {
 		g.pause = 0
 		return s.loops
 	}

@@ -75,28 +75,21 @@ const (
 	yieldSoon = 200 * time.Microsecond
 )
 
-// batchSize is the maximum number of events in a round. With more, the clients and the loop would
-// work in turns and not side by side. With fewer, the clients would wake more often.
+// batchSize is the maximum number of events in a round. With more, the clients would be idle while
+// the loop works. With fewer, they would wake more often.
 const batchSize = 32
 
 func (l *loop) run(r *runner) {
 	events := make([]unix.EpollEvent, batchSize)
 	defer l.cancelRests()
 	defer l.flushDeferred(r)
-	// After a full round or a change of runner, many events may be queued ahead of the priority
-	// sockets. The loop then serves these without asking epoll.
 	l.servePriority(r)
 	l.flushDeferred(r)
 	for yielded, mayPoll := time.Now(), false; !r.replaced.Load(); {
 		n := l.wait(r, events, mayPoll)
 		began := time.Now()
-		// Nodes that share cores would poll for each other's answers, and so delay them.
-		mayPoll = !l.serve(r, events[:n])
-		mayPoll = !l.endRests(r, began) && mayPoll
-		if n == len(events) {
-			l.servePriority(r)
-		}
-		l.flushDeferred(r)
+		// Nodes that share cores would delay each other if they polled for each other's answers.
+		mayPoll = !l.round(r, events[:n], began)
 		took := time.Since(began)
 		l.busy.Add(int64(took))
 		if ran := began.Sub(yielded) + took; ran > yieldAfter || ran > yieldSoon && l.pool.crowded.Load() {
@@ -104,6 +97,18 @@ func (l *loop) run(r *runner) {
 			yielded = time.Now()
 		}
 	}
+}
+
+// round serves the ready and the rested sockets, and flushes their outputs. It reports whether one of
+// them had priority or had rested, as only links to other nodes do.
+func (l *loop) round(r *runner, events []unix.EpollEvent, now time.Time) (servedPeer bool) {
+	priority := l.serve(r, events)
+	rested := l.endRests(r, now)
+	if len(events) == batchSize {
+		l.servePriority(r)
+	}
+	l.flushDeferred(r)
+	return priority || rested
 }
 
 // serve gives each ready socket its turn, and reports whether a priority socket was among them.
@@ -139,6 +144,8 @@ func (l *loop) takeActive() (active []*fdConn) {
 	return active
 }
 
+// servePriority gives the priority sockets a turn without asking epoll. After a full round or a change
+// of runner, many events may be queued ahead of theirs.
 func (l *loop) servePriority(r *runner) {
 	l.mu.Lock()
 	sockets := slices.Clone(l.priority)
@@ -179,14 +186,16 @@ func (l *loop) addDeferred(o Output) {
 // flushDeferred is like Flush. It keeps its progress in the loop, so that a new runner can continue
 // if one output is slow.
 func (l *loop) flushDeferred(r *runner) {
-	for w := (write{}); ; {
-		next, writes := l.nextDeferred(r, w)
+	var begun write
+	for {
+		next, writes := l.nextDeferred(r, begun)
 		if next == nil && len(writes) == 0 {
 			return
 		}
 		l.beginCall(r)
-		if w = (write{output: next}); next != nil {
-			w.socket, w.data = next.BeginWrite()
+		begun = write{output: next}
+		if next != nil {
+			begun.socket, begun.data = next.BeginWrite()
 		} else {
 			writeAll(writes)
 			clear(writes)
@@ -195,7 +204,8 @@ func (l *loop) flushDeferred(r *runner) {
 	}
 }
 
-// nextDeferred stores a begun write. It returns either the next output to begin, or all begun writes.
+// nextDeferred adds begun to the loop's writes, unless it is empty. It then returns the next output to
+// begin. If there is none, or the writes have reached maxWrites, it returns the writes instead.
 func (l *loop) nextDeferred(r *runner, begun write) (next Output, writes []write) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -49,7 +49,7 @@ func (p *pool) start() *loop {
 	return p.first.Load()
 }
 
-// use sets the number of loops in use, and returns it. It is less than n if descriptors run out.
+// use puts n loops to use, or fewer if descriptors run out. It returns their number.
 func (p *pool) use(n int) int {
 	for len(p.loops) < n {
 		l, err := startLoop(p, len(p.loops))

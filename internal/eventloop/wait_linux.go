@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pollTime is how long a loop looks for events before it sleeps. To wake a sleeping core takes
-// longer than to serve a request, above all in a virtual machine. So polling speeds up a nearby
+// pollTime is how long a loop looks for events before it sleeps. Waking a sleeping core takes
+// longer than serving a request, above all in a virtual machine. So polling speeds up a nearby
 // client that sends one request after the other by a third or more.
 const pollTime = 100 * time.Microsecond
 
@@ -18,8 +18,10 @@ const maxPollPause = 1024
 // poller decides whether a loop polls. It does so only while nearly all polls find an event, so an
 // idle or lightly loaded process does not poll.
 type poller struct {
-	// pause is the number of waits without polling that follow a poll in vain, and left those to come.
-	pause, left int
+	// pause is how many waits skip polling after a poll has found nothing.
+	pause int
+	// left counts down the waits of the current pause.
+	left int
 }
 
 // due reports whether the next wait should poll.
@@ -39,7 +41,7 @@ func (p *poller) note(found bool) {
 
 // wait returns the number of events, which is 0 after a signal or at the end of a rest.
 //
-// It blocks its thread. To wait in the runtime's poller instead would cost a third more for a
+// It blocks its thread. Waiting in the runtime's poller instead would cost a third more for a
 // single request.
 func (l *loop) wait(r *runner, events []unix.EpollEvent, mayPoll bool) (n int) {
 	if mayPoll && r.poller.due() {

@@ -78,7 +78,8 @@ func (e linkEvents) Frame(conn peer.Conn, frame []byte) error {
 		return err
 	}
 	if !l.gathered.join(r) {
-		if e.receiveGathered(l); r.Message.GetType() != pb.MsgApp {
+		e.receiveGathered(l)
+		if r.Message.GetType() != pb.MsgApp {
 			return e.receive(l, frame, r)
 		}
 		l.gathered = r
@@ -100,8 +101,8 @@ func (e *Engine) receiveGathered(l *link) {
 	}
 }
 
-// receive handles a frame that ends no append. It ignores the frames of the replication log, which a peer
-// in another mode may send.
+// receive handles any frame but the last one of an append. It ignores the frames of the replication log,
+// which a peer in another mode may send.
 func (e *Engine) receive(l *link, frame []byte, r Received) (err error) {
 	var snapshot *arrival
 	e.handleFrom(l, func(p *peerState) {
