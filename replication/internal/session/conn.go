@@ -62,7 +62,7 @@ type Conn struct {
 	batch        batch
 	// everQueued reports whether any acquire of this connection has waited in a shard.
 	everQueued bool
-	// lastAwaited is the checksum of that acquire's key, for the latest one.
+	// lastAwaited is the checksum of the last key for which the connection has waited.
 	lastAwaited uint32
 }
 

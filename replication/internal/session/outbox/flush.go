@@ -40,7 +40,7 @@ func (o *Outbox) takeNext() bool {
 	return false
 }
 
-// offerTaken ends a BeginWrite.
+// offerTaken returns the taken replies for a BeginWrite, once the journal has their decisions.
 func (o *Outbox) offerTaken() (*eventloop.Socket, []byte) {
 	data := o.commit(o.taken)
 	if data == nil {
