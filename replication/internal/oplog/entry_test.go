@@ -101,20 +101,19 @@ func TestInvalidEntriesAreMalformed(t *testing.T) {
 }
 
 func TestLogKnowsItsLastSharedEntry(t *testing.T) {
-	var active, standby Log
+	var log Log
 	var raw []byte
 	for _, e := range entries() {
 		encoded, want := AppendEntry(nil, &e), e.Limit.Shared()
-		for log, index := range map[*Log]uint64{&active: active.AppendRaw(AppendEntry(nil, &e)), &standby: standby.AppendRaw(encoded)} {
-			if from, after := log.SharedAfter(index-1), log.SharedAfter(index); from != want || after {
-				t.Errorf("entry %d: shared from it on = %t, after it = %t; want %t and false", index, from, after, want)
-			}
+		index := log.AppendRaw(encoded)
+		if from, after := log.SharedAfter(index-1), log.SharedAfter(index); from != want || after {
+			t.Errorf("entry %d: shared from it on = %t, after it = %t; want %t and false", index, from, after, want)
 		}
 		if raw = append(raw, encoded...); HasShared(raw) != want {
-			t.Errorf("HasShared up to entry %d = %t, want %t", active.Last(), !want, want)
+			t.Errorf("HasShared up to entry %d = %t, want %t", log.Last(), !want, want)
 		}
 	}
-	if active.Reset(2, 0); active.SharedAfter(0) {
+	if log.Reset(2, 0); log.SharedAfter(0) {
 		t.Error("an empty log has a shared entry")
 	}
 }
