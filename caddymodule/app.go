@@ -121,8 +121,8 @@ type App struct {
 	Journal string `json:"journal,omitempty"`
 
 	// With `off`, each connection is served by a goroutine of its own, and not by an event loop. That
-	// is slower, but uses neither epoll nor `io_uring` directly. A reload applies it to new connections.
-	// Default: `on`.
+	// is slower, but uses neither epoll nor `io_uring` directly. After a reload, connections that are
+	// in a loop stay there. Default: `on`.
 	EventLoop string `json:"event_loop,omitempty"`
 
 	// The time allowed at shutdown for saving the locks and notifying clients. Connections that are

@@ -65,6 +65,8 @@ func TestOptionValidationErrors(t *testing.T) {
 		{`{"failback_delay": 5}`, "", `failback_delay is 5: a number without a unit`},
 		{`{"failback_delay": "5"}`, "", `failback_delay is "5": it needs a unit: write 5s for seconds`},
 		{`{}`, `, "handshake_timeout": 10`, `handshake_timeout is 10: a number without a unit`},
+		{`{"event_loop": "no"}`, "", "event_loop is"},
+		{`{"event_loop": false}`, "", "event_loop is false, but takes a string"},
 		{`{"reconnect_grace": "2h"}`, "", "reconnect_grace is 2h0m0s; write a duration from "},
 		{`{"client_timeout": "1ms"}`, "", "client_timeout is 1ms; write a duration from 1s to "},
 		{`{"shutdown_timeout": "1ms"}`, "", "shutdown_timeout is 1ms; write a duration from 100ms to 10m0s"},

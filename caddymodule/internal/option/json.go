@@ -62,6 +62,8 @@ func (n *normalizer) value(path string, t reflect.Type, raw json.RawMessage) (js
 			return nil, fmt.Errorf("%s is %s: %w", path, raw, err)
 		}
 		return json.Marshal(time.Duration(d).String())
+	case t.Kind() == reflect.String && (string(raw) == "true" || string(raw) == "false"):
+		return nil, fmt.Errorf("%s is %s, but takes a string; write its value as in the Caddyfile, in quotes", path, raw)
 	case t.Kind() == reflect.Int64:
 		return n.number(path, raw, func(_, text string, _ bool) (int64, error) { return parseSize(text) })
 	case t.Kind() == reflect.Int:
