@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -87,7 +88,9 @@ func main() {
 
 func parseFlags(args []string) (o options, err error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
-	names := flags.String("run", "docs", "comma-separated `names` to measure: "+strings.Join(sectionNames(), ", "))
+	names := flags.String("run", "docs", "comma-separated `names` to measure: "+strings.Join(sectionNames(), ", ")+".\n"+
+		"docs, targets and libraries select what the manual shows, its first table, and its clients.\n"+
+		"all adds growth (larger loads), neighbours (misbehaving clients) and soak (a long run)")
 	skipped := flags.String("skip", "", "comma-separated `names` to leave out")
 	loads := flags.String("loads", "1x1,64x1,8x64,contended64", "comma-separated `workloads`, named as in \"caddylock bench\"")
 	flags.IntVar(&o.rounds, "rounds", 5, fmt.Sprintf("turns of each service; those of a target get %d times as many", steadyFactor))
@@ -161,7 +164,7 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 	}
 	defer func() { _ = os.RemoveAll(s.dir) }()
 	if err := s.prepare(); err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	for _, section := range s.sections {
 		if ctx.Err() != nil {
