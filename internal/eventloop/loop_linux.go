@@ -75,9 +75,15 @@ const (
 	yieldSoon = 200 * time.Microsecond
 )
 
-// batchSize is the maximum number of events in a round. With more, the clients would be idle while
-// the loop works. With fewer, they would wake more often.
-const batchSize = 32
+const (
+	// batchSize is the maximum number of events in a round. With fewer, clients would wake more often,
+	// and fewer replies would share a write of the journal.
+	batchSize = 64
+	// A round flushes early after maxDelay, so that cheap requests do not wait for all costly ones. It
+	// looks at the clock after every turnsPerLook turns.
+	maxDelay     = 500 * time.Microsecond
+	turnsPerLook = 8
+)
 
 func (l *loop) run(r *runner) {
 	events := make([]unix.EpollEvent, batchSize)
@@ -102,7 +108,7 @@ func (l *loop) run(r *runner) {
 // round serves the ready and the rested sockets, and flushes their outputs. It reports whether one of
 // them had priority or had rested, as only links to other nodes do.
 func (l *loop) round(r *runner, events []unix.EpollEvent, now time.Time) (servedPeer bool) {
-	priority := l.serve(r, events)
+	priority := l.serve(r, events, now)
 	rested := l.endRests(r, now)
 	if len(events) == batchSize {
 		l.servePriority(r)
@@ -112,8 +118,13 @@ func (l *loop) round(r *runner, events []unix.EpollEvent, now time.Time) (served
 }
 
 // serve gives each ready socket its turn, and reports whether a priority socket was among them.
-func (l *loop) serve(r *runner, events []unix.EpollEvent) (priority bool) {
-	for _, e := range events {
+func (l *loop) serve(r *runner, events []unix.EpollEvent, flushed time.Time) (priority bool) {
+	for i, e := range events {
+		if i > 0 && i%turnsPerLook == 0 && time.Since(flushed) > maxDelay {
+			l.servePriority(r)
+			l.flushDeferred(r)
+			flushed = time.Now()
+		}
 		if r.replaced.Load() {
 			break // epoll reports the remaining events to the new runner.
 		}

@@ -258,6 +258,27 @@ func TestDeferredRunsAfterBatch(t *testing.T) {
 	}
 }
 
+func TestLongRoundFlushesEarly(t *testing.T) {
+	t.Parallel()
+	const sockets = 3 * turnsPerLook
+	conns, trigger := sameBatch(t, sockets)
+	var turns atomic.Int64
+	turnsAtFlush := make(chan int64, sockets)
+	for _, here := range conns {
+		go here.Serve(func() (more bool) {
+			for began := time.Now(); time.Since(began) < maxDelay/4; {
+			}
+			turns.Add(1)
+			here.Defer(Call(func() { turnsAtFlush <- turns.Load() }))
+			return false
+		})
+	}
+	trigger()
+	if got := <-turnsAtFlush; got > 2*turnsPerLook {
+		t.Errorf("the first flush came after %d slow turns, want at most %d", got, 2*turnsPerLook)
+	}
+}
+
 // await waits for a deferred function to close called.
 func await(t *testing.T, called <-chan struct{}) {
 	t.Helper()
