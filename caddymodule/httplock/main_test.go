@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -147,9 +148,17 @@ func (l *lab) loadSite(site string) error {
 // loadJSON returns when the old server can no longer get a request, which it might reset.
 func (l *lab) loadJSON(json []byte) error {
 	err := caddy.Load(json, true)
-	l.await("the old listener to close", func() bool { return caddy.ListenerUsage("tcp", l.addr) < 2 })
+	l.await("the old listener to close", func() bool { return caddy.ListenerUsage("tcp", l.addr) < 2 && l.listeners() < 2 })
 	l.client.CloseIdleConnections()
 	return err
+}
+
+// listeners returns how many sockets listen at the lab's address, or 0 if the system does not tell. Caddy
+// stops counting a listener before it closes the socket.
+func (l *lab) listeners() int {
+	const listening = "0A"
+	sockets, _ := os.ReadFile("/proc/net/tcp")
+	return strings.Count(string(sockets), fmt.Sprintf(":%04X 00000000:0000 %s ", netip.MustParseAddrPort(l.addr).Port(), listening))
 }
 
 // serveRemote serves locks at addr from a node outside Caddy. config is nil for plain TCP.
