@@ -12,7 +12,7 @@ const perPage = 128
 // page is a block of slots for locks, with everything that they refer to.
 type page struct {
 	*pageBody
-	// taken has the slots in use, and leased those of holders.
+	// taken has the slots in use. leased has the slots that belong to holders.
 	taken, leased slotSet
 	// owners lists the holders of the page's locks. A nil element is vacant.
 	owners []*Owner

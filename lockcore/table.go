@@ -67,7 +67,7 @@ type Table struct {
 	deadlineSeq uint64
 	// outages is the sum of [Table.AddOutage].
 	outages Instant
-	// holders is the number of holders of all keys, and shares that of the shared ones.
+	// holders counts the holders of all keys. shares counts only the shared holders.
 	holders, shares int
 	// lockMemory and waiterMemory are the amounts reported to Limits.Memory.
 	lockMemory, waiterMemory reservation

@@ -93,7 +93,7 @@ func parseFlags(args []string) (o options, err error) {
 		"all adds growth (larger loads), neighbours (misbehaving clients) and soak (a long run)")
 	skipped := flags.String("skip", "", "comma-separated `names` to leave out")
 	loads := flags.String("loads", "1x1,64x1,8x64,contended64", "comma-separated `workloads`, named as in \"caddylock bench\"")
-	flags.IntVar(&o.rounds, "rounds", 5, fmt.Sprintf("turns of each service; those of a target get %d times as many", steadyFactor))
+	flags.IntVar(&o.rounds, "rounds", 5, fmt.Sprintf("turns of each service; a service with a target gets %d times as many", steadyFactor))
 	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "length of a turn")
 	flags.IntVar(&o.locks, "locks", 1_000_000, "held locks in memory and growth; idle has a hundredth as many waiters")
 	flags.DurationVar(&o.soakTime, "soak", 20*time.Minute, "length of soak")

@@ -59,7 +59,7 @@ type service struct {
 	setup
 	executable, dir string
 	certificate     *certificate // nil without TLS
-	// addrs are the addresses for clients, and siteAddrs those of the sites, with one to spare for TLS.
+	// addrs are the addresses for clients. siteAddrs are for the sites, with one to spare for TLS.
 	addrs, siteAddrs []string
 	// processes and addrs begin with the active node.
 	processes []*process

@@ -37,7 +37,7 @@ func (c *count) add(source string, n float64) {
 	c.sources[source] += n
 }
 
-// counts are those of one load.
+// counts holds what one load costs.
 type counts map[kind]count
 
 // results are the counts of one tree, by the name of the load.

@@ -19,7 +19,7 @@ type record struct {
 	Margins map[kind]margin `json:"margins"`
 	// Slack multiplies the margins of the loads whose goroutines race, by the name of the load.
 	Slack map[string]float64 `json:"slack"`
-	// Counts are those of the commit on Platform, by load.
+	// Counts has the commit's results on Platform, by load.
 	Platform string                      `json:"platform"`
 	Counts   map[string]map[kind]float64 `json:"counts"`
 }

@@ -31,8 +31,8 @@ type Recorder struct {
 	// unopened reports whether the files still hold an earlier run. Replies wait until they do not.
 	// syncs reports whether the mode is fsync. Both change under mu.
 	unopened, syncs atomic.Bool
-	// begun is the number of the last write that began to collect entries. finished is that of the last
-	// one that succeeded, or found no journal to write to. They change under writeMu.
+	// begun is the number of the last write that began to collect entries. finished numbers the last
+	// write that succeeded, or found no journal to write to. They change under writeMu.
 	begun, finished atomic.Uint64
 	// overfull reports whether the next write has to wait for a compaction.
 	overfull atomic.Bool
