@@ -88,7 +88,6 @@ const (
 func (l *loop) run(r *runner) {
 	events := make([]unix.EpollEvent, batchSize)
 	defer l.cancelRests()
-	defer l.flushDeferred(r)
 	l.servePriority(r)
 	l.flushDeferred(r)
 	for yielded, mayPoll := time.Now(), false; !r.replaced.Load(); {
@@ -113,7 +112,7 @@ func (l *loop) round(r *runner, events []unix.EpollEvent, now time.Time) (served
 	if len(events) == batchSize {
 		l.servePriority(r)
 	}
-	l.flushDeferred(r)
+	l.flushDeferred(r) // A replaced runner does so too, because the new one may be asleep.
 	return priority || rested
 }
 
