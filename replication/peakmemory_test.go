@@ -79,6 +79,44 @@ func callMany(c *nodetest.Caller, request func(i int) string) (replies []string)
 	return replies
 }
 
+// clusterWithBudget returns the smallest cluster of a replication mode, not yet started.
+func clusterWithBudget(t *testing.T, mode string, budget int64) []*hosttest.ClusterNode {
+	size := 2
+	if mode == "quorum" {
+		size = 3
+	}
+	nodes := hosttest.NewCluster(t, size, func(o *replication.Options) {
+		o.Memory, o.Sync, o.Quorum, o.FailureTimeout = budget, mode == "sync", mode == "quorum", 10*time.Second
+	})
+	for _, n := range nodes {
+		// These sizes are constant in a real node, and small beside its budget.
+		n.Journal, n.SmallJournal, n.LogTail = journal.OSDir(t.TempDir()), budget/32, int(budget/16)
+	}
+	return nodes
+}
+
+// fillWithLocks acquires keys until the node's locks take that many bytes. It returns the first grants.
+func fillWithLocks(n *hosttest.ClusterNode, c *nodetest.Caller, bytes int64) (grants []string) {
+	acquire := func(from int) []string {
+		return callMany(c, func(i int) string { return fmt.Sprintf("A 3600 try key/%012d", from+i) })
+	}
+	grants = acquire(0)
+	for from := len(grants); n.Node.Memory().Locks < bytes; from += len(grants) {
+		acquire(from)
+	}
+	return grants
+}
+
+// renewUntilCompacted renews the grants of fillWithLocks until the node has replaced its snapshot.
+func renewUntilCompacted(n *hosttest.ClusterNode, c *nodetest.Caller, grants []string) {
+	old, _ := os.Stat(n.Journal.Path("snapshot"))
+	nodetest.Eventually(n.T, "the snapshot is replaced", func() bool {
+		callMany(c, func(i int) string { return fmt.Sprintf("K %s 3600 key/%012d", strings.Fields(grants[i])[1], i) })
+		current, err := os.Stat(n.Journal.Path("snapshot"))
+		return err == nil && !os.SameFile(old, current)
+	})
+}
+
 // The budget for locks is half of a node's memory, so a node may need twice its budget at any moment.
 // The test measures the whole process, so it must not run in parallel.
 func TestPeakMemoryOfFullNode(t *testing.T) {
@@ -92,27 +130,11 @@ func TestPeakMemoryOfFullNode(t *testing.T) {
 					t.Errorf("%s needs %.2f times the budget, want at most %.2f", what, share, most)
 				}
 			}
-			size := 2
-			if mode == "quorum" {
-				size = 3
-			}
-			nodes := hosttest.NewCluster(t, size, func(o *replication.Options) {
-				o.Memory, o.Sync, o.Quorum, o.FailureTimeout = budget, mode == "sync", mode == "quorum", 10*time.Second
-			})
-			for _, n := range nodes {
-				// These sizes are constant in a real node, and small beside its budget.
-				n.Journal, n.SmallJournal, n.LogTail = journal.OSDir(t.TempDir()), budget/32, int(budget/16)
-			}
+			nodes := clusterWithBudget(t, mode, budget)
 			empty := heapNow()
 			hosttest.StartAll(t, nodes)
-			first, last, c := nodes[0], nodes[size-1], nodes[0].Caller()
-			acquire := func(from int) []string {
-				return callMany(c, func(i int) string { return fmt.Sprintf("A 3600 try key/%012d", from+i) })
-			}
-			grants := acquire(0)
-			for n := len(grants); first.Node.Memory().Locks < budget*9/10; n += len(grants) {
-				acquire(n)
-			}
+			first, last, c := nodes[0], nodes[len(nodes)-1], nodes[0].Caller()
+			grants := fillWithLocks(first, c, budget*9/10)
 			held := first.Node.Stats().Held
 			hasAll := func(n *hosttest.ClusterNode) {
 				nodetest.Eventually(t, n.Addr+" has all locks", func() bool { return n.Node.Stats().Held == held })
@@ -121,16 +143,9 @@ func TestPeakMemoryOfFullNode(t *testing.T) {
 
 			expect("a compaction, for each node with its locks", peakDuring(empty, func() {
 				for range effort.Of(1, 2) {
-					old, _ := os.Stat(first.Journal.Path("snapshot"))
-					nodetest.Eventually(t, "the snapshot is replaced", func() bool {
-						callMany(c, func(i int) string {
-							return fmt.Sprintf("K %s 3600 key/%012d", strings.Fields(grants[i])[1], i)
-						})
-						current, err := os.Stat(first.Journal.Path("snapshot"))
-						return err == nil && !os.SameFile(old, current)
-					})
+					renewUntilCompacted(first, c, grants)
 				}
-			})/int64(size), 1.5)
+			})/int64(len(nodes)), 1.5)
 
 			killAndFree(last)
 			last.Journal, last.Storage = journal.OSDir(t.TempDir()), hosttest.NewFakeStorage()
