@@ -226,5 +226,7 @@ var corpus = func() (seeds []uint64) {
 		32000002756,
 		// A client resent an acquire that had just timed out, and closed the connection before the
 		// grant arrived. The simulator wrongly reported a leak.
-		18122100229424)
+		18122100229424,
+		// A power loss brought an old state file back, and the snapshot that outdated it was gone.
+		150045986122676)
 }()

@@ -74,9 +74,9 @@ func (s *Store) Load(ctx context.Context, c *journal.Contents, durable bool) err
 		s.setAsideDamage(c.Damage)
 	}
 	switch dir := s.Journal.dir; {
-	case state != nil: // A planned stop wrote it after the journal.
-	case c.Damage != nil:
+	case c.Damage != nil: // Even a state file is uncertain then, because the lost records may outdate it.
 		s.Doubts.Raise(fmt.Sprintf("%s is damaged: %v", dir.Path(c.Damage.Name), c.Damage.Cause), durable)
+	case state != nil: // A planned stop wrote it after the journal.
 	case s.saved == nil && errors.Is(stateErr, ErrBadState):
 		s.Doubts.Raise(stateErr.Error(), durable)
 	case s.saved != nil && recorded.unsyncedBoot != 0 && recorded.unsyncedBoot != s.env.Boot:

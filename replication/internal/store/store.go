@@ -10,7 +10,8 @@
 //  1. No token exceeds the stored generation bound. The bound moves ahead in the background before
 //     the token counter overflows.
 //  2. The journal is complete in itself. It and the state file are dropped only for a greater bound,
-//     or for another node's copy. A missing or unreadable file proves nothing.
+//     or for another node's copy. A missing or unreadable file proves nothing, and a state file does
+//     not make up for a damaged journal.
 //  3. A node decides only once no older journal or state file could come back after a crash.
 //  4. No reply leaves before its decision is in the journal, unless the disk has none.
 //  5. A journal records each bound before it is stored.
