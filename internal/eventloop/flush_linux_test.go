@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // message is an output that records the result of its write.
@@ -61,6 +63,44 @@ func withAndWithoutRing(t *testing.T, test func(t *testing.T)) {
 		defer rings.Unlock()
 		rings.free, rings.refused = append(rings.free, free...), refused
 	})
+}
+
+func TestRingIsTriedAgainAfterDescriptorsRanOut(t *testing.T) {
+	r := takeRing()
+	if r == nil {
+		t.Skip("this system refuses io_uring")
+	}
+	defer r.giveBack()
+	for r := takeFreeRing(); r != nil; r = takeFreeRing() {
+		defer r.giveBack()
+	}
+	var limit unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Max: limit.Max}); err != nil {
+		t.Fatal(err)
+	}
+	during := takeRing()
+	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil || during != nil {
+		t.Fatalf("got the ring %v without descriptors, and the error %v", during, err)
+	}
+	rings.Lock()
+	rings.retryAt = rings.retryAt.Add(-ringRetry)
+	rings.Unlock()
+	if r = takeRing(); r == nil {
+		t.Fatal("there is no ring after the pause")
+	}
+	r.giveBack()
+}
+
+func takeFreeRing() *ring {
+	rings.Lock()
+	none := len(rings.free) == 0
+	if rings.Unlock(); none {
+		return nil
+	}
+	return takeRing()
 }
 
 func TestFlushWritesEachOutputToItsSocket(t *testing.T) {

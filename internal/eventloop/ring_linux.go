@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -59,21 +60,32 @@ type ring struct {
 var rings struct {
 	sync.Mutex
 	free []*ring
-	// refused reports whether the system has refused a ring. No further one is tried.
+	// refused reports whether the system offers no rings. retryAt ends the pause after a shortage.
 	refused bool
+	retryAt time.Time
 }
+
+// ringRetry is the pause after the process had no descriptor or no memory for a ring.
+const ringRetry = 10 * time.Second
 
 func takeRing() (r *ring) {
 	rings.Lock()
 	defer rings.Unlock()
 	if last := len(rings.free) - 1; last >= 0 {
 		r, rings.free = rings.free[last], rings.free[:last]
-	} else if !rings.refused {
+	} else if !rings.refused && !time.Now().Before(rings.retryAt) {
 		var err error
-		r, err = newRing()
-		rings.refused = err != nil
+		if r, err = newRing(); isShortage(err) {
+			rings.retryAt = time.Now().Add(ringRetry)
+		} else {
+			rings.refused = err != nil
+		}
 	}
 	return r
+}
+
+func isShortage(err error) bool {
+	return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || errors.Is(err, unix.ENOMEM)
 }
 
 func (r *ring) giveBack() {
