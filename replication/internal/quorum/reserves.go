@@ -32,9 +32,10 @@ const mayRest = "r"
 
 // restPays reports whether reserves should rest during the round that begins now. They should not if rounds
 // are too rare to share a rest. With a slow disk they should not either, because a round is then faster
-// the more disks compete for it.
+// the more disks compete for it. And a key that is handed over lies unused until the first answer.
 func (e *Engine) restPays() bool {
-	return e.now.Since(e.lead.lastRoundAt) < cmp.Or(e.Env.Sizes.Rest, peer.RestTime) && e.raftLog.Quick()
+	frequent := e.now.Since(e.lead.lastRoundAt) < cmp.Or(e.Env.Sizes.Rest, peer.RestTime)
+	return frequent && e.raftLog.Quick() && !e.batcher.HandsOver()
 }
 
 // findReserves notes which followers have helped to commit the round that was just applied.

@@ -96,6 +96,24 @@ func TestReserveThatHasBecomeTheFastestStopsResting(t *testing.T) {
 	}
 }
 
+func TestNoFollowerRestsWhileKeysAreHandedOver(t *testing.T) {
+	t.Parallel()
+	w := newWorldWithReserve(t)
+	const handovers = 8
+	for i := range handovers + 1 {
+		w.client.send(fmt.Sprintf("A#%d 3600 0 contended", 100+i))
+	}
+	for i := range handovers + 1 {
+		w.until("the key is granted", func() bool { return w.client.grants() == 41+i })
+		if i < handovers {
+			w.client.send(fmt.Sprintf("R#%d %d contended", 200+i, w.a.node.Parts().Shards.Tokens.Last()))
+		}
+	}
+	if w.c.linkTo(w.a).resting {
+		t.Error("c rests")
+	}
+}
+
 func TestNoFollowerRestsBetweenRareRounds(t *testing.T) {
 	t.Parallel()
 	w := newWorldWithReserve(t)
