@@ -30,6 +30,7 @@ type loop struct {
 	// active lists the sockets that have had a turn since the pool last asked.
 	active []*fdConn
 
+	errand errandSlot
 	runner atomic.Pointer[runner]
 	// busy is the time spent in rounds since the pool last asked, in nanoseconds.
 	busy atomic.Int64
@@ -88,6 +89,7 @@ const (
 func (l *loop) run(r *runner) {
 	events := make([]unix.EpollEvent, batchSize)
 	defer l.cancelRests()
+	l.errand.shed()
 	l.servePriority(r)
 	l.flushDeferred(r)
 	for yielded, mayPoll := time.Now(), false; !r.replaced.Load(); {
@@ -97,6 +99,7 @@ func (l *loop) run(r *runner) {
 		mayPoll = !l.round(r, events[:n], began)
 		took := time.Since(began)
 		l.busy.Add(int64(took))
+		l.runErrand(r, took)
 		if ran := began.Sub(yielded) + took; ran > yieldAfter || ran > yieldSoon && l.pool.crowded.Load() {
 			runtime.Gosched()
 			yielded = time.Now()
@@ -107,6 +110,9 @@ func (l *loop) run(r *runner) {
 // round serves the ready and the rested sockets, and flushes their outputs. It reports whether one of
 // them had priority or had rested, as only links to other nodes do.
 func (l *loop) round(r *runner, events []unix.EpollEvent, now time.Time) (servedPeer bool) {
+	if len(events) < batchSize {
+		l.errand.open()
+	}
 	priority := l.serve(r, events, now)
 	rested := l.endRests(r, now)
 	if len(events) == batchSize {
@@ -120,6 +126,7 @@ func (l *loop) round(r *runner, events []unix.EpollEvent, now time.Time) (served
 func (l *loop) serve(r *runner, events []unix.EpollEvent, flushed time.Time) (priority bool) {
 	for i, e := range events {
 		if i > 0 && i%turnsPerLook == 0 && time.Since(flushed) > maxDelay {
+			l.errand.shed()
 			l.servePriority(r)
 			l.flushDeferred(r)
 			flushed = time.Now()

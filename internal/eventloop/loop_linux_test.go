@@ -279,13 +279,13 @@ func TestLongRoundFlushesEarly(t *testing.T) {
 	}
 }
 
-// await waits for a deferred function to close called.
+// await waits for a deferred function or an errand to close called.
 func await(t *testing.T, called <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-called:
 	case <-time.After(patience):
-		t.Error("the deferred function was never called")
+		t.Error("the function was never called")
 	}
 }
 

@@ -111,6 +111,16 @@ func (s *Socket) Rest() {
 // Only the callback of Serve may call it, and only for an attached socket.
 func (s *Socket) Defer(o Output) { s.polled.Defer(o) }
 
+// Offer is [Conn.Offer]. Without an event loop it returns false.
+//
+// It suits a write to a quick disk. Another goroutine would have to be woken for that. And while two
+// threads wait in the kernel, the runtime's monitor looks at them every 20 µs.
+func (s *Socket) Offer(errand func(), expected time.Duration) (taken bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.polled != nil && s.polled.Offer(errand, expected)
+}
+
 // Join asks for the socket to be in the same event loop as the others of the team. It is only a
 // hint, and 0 is no team.
 func (s *Socket) Join(team uint32) {

@@ -81,6 +81,9 @@ type Conn interface {
 	Buffered() bool
 	// Rest lets the frames that are not read yet wait for about [RestTime]. Only Frame may call it.
 	Rest()
+	// Offer asks the link's event loop to run an errand that blocks for about the expected time, and
+	// reports whether it will.
+	Offer(errand func(), expected time.Duration) (taken bool)
 	// Close ends the connection soon.
 	Close(reason error)
 }

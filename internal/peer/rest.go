@@ -1,6 +1,10 @@
 package peer
 
-import "github.com/caddylock/caddylock/internal/eventloop"
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/internal/eventloop"
+)
 
 // RestTime is how long [Link.Rest] leaves a link unread.
 const RestTime = eventloop.RestTime
@@ -22,4 +26,9 @@ func (l *Link) Rest() {
 	if l.in.end <= maxRestingRead {
 		l.sock.Rest()
 	}
+}
+
+// Offer implements [Conn].
+func (l *Link) Offer(errand func(), expected time.Duration) (taken bool) {
+	return l.sock.Offer(errand, expected)
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"sync/atomic"
+	"time"
 )
 
 // Link is a connection to a peer that sends nothing by itself. The test pulls its frames.
@@ -31,6 +32,9 @@ func (*Link) Buffered() bool { return false }
 
 // Rest does nothing.
 func (*Link) Rest() {}
+
+// Offer takes no errand.
+func (*Link) Offer(func(), time.Duration) (taken bool) { return false }
 
 // Send increments Sends.
 func (l *Link) Send() { l.Sends.Add(1) }

@@ -137,7 +137,7 @@ func (e *Engine) restartRaft() {
 // not running, handle does neither and returns false.
 func (e *Engine) handle(event func()) (running bool) {
 	e.Mu.Lock()
-	defer e.raftLog.Unlock()
+	defer e.Mu.Unlock()
 	if !e.running {
 		return false
 	}
@@ -265,6 +265,16 @@ func (e *Engine) evaluate() {
 type logListener struct{ *Engine }
 
 func (e logListener) Stored(responses []*pb.Message) { e.route(responses) }
+
+// Offer asks any link, because all are in one event loop.
+func (e logListener) Offer(write func(), expected time.Duration) (taken bool) {
+	for _, p := range e.peers {
+		if p.link != nil {
+			return p.link.Offer(write, expected)
+		}
+	}
+	return false
+}
 
 func (e logListener) Progressed() {
 	e.observeClocks()

@@ -260,6 +260,8 @@ func (l *link) deliver() {
 	}
 }
 
+func (*link) Offer(func(), time.Duration) (taken bool) { return false }
+
 func (l *link) Rest() {
 	l.resting = true
 	l.from.w.after(l.from.w.sizes.Rest, func() {

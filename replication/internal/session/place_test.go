@@ -2,6 +2,7 @@ package session
 
 import (
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
@@ -22,6 +23,7 @@ func (j *countingJournal) Record([]lockcore.Effect, oplog.Encoded, bool) (index 
 func (j *countingJournal) NextWrite() uint64         { return j.recorded }
 func (j *countingJournal) Written(write uint64) bool { return j.written >= write }
 func (j *countingJournal) CommitWaits() bool         { return false }
+func (j *countingJournal) CommitTime() time.Duration { return 0 }
 
 func (j *countingJournal) CommitUpTo(write uint64) bool {
 	j.written = max(j.written, write)

@@ -115,6 +115,9 @@ func (e *linkEnd) Answer() { e.Wake() }
 // Buffered implements peer.Conn.
 func (e *linkEnd) Buffered() bool { return len(e.backlog) > 0 }
 
+// Offer implements peer.Conn. The simulator runs all work for a disk itself.
+func (*linkEnd) Offer(func(), time.Duration) (taken bool) { return false }
+
 // Rest implements peer.Conn.
 func (e *linkEnd) Rest() {
 	e.resting = true

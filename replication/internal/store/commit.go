@@ -1,6 +1,8 @@
 package store
 
 import (
+	"time"
+
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -24,7 +26,20 @@ func (r *Recorder) Written(write uint64) bool { return r.finished.Load() >= writ
 
 // CommitWaits reports whether Commit would wait for the disk, and not only for the system's cache.
 func (r *Recorder) CommitWaits() bool {
-	return (r.unopened.Load() || r.syncs.Load() || r.overfull.Load() || r.writeMu.hangs()) && !r.Written(r.NextWrite())
+	return (r.syncs.Load() || r.obstructed()) && !r.Written(r.NextWrite())
+}
+
+// CommitTime estimates how long a Commit takes that waits for the disk.
+func (r *Recorder) CommitTime() time.Duration {
+	if r.obstructed() {
+		return lockcore.Forever
+	}
+	return time.Duration(r.lastSync.Load())
+}
+
+// obstructed reports whether the next write has to wait for a snapshot, or for a write that hangs.
+func (r *Recorder) obstructed() bool {
+	return r.unopened.Load() || r.overfull.Load() || r.writeMu.hangs()
 }
 
 // Commit waits until the decisions so far are in the journal, or until the disk has no journal that
@@ -120,7 +135,10 @@ func (r *Recorder) appendRecord(record []byte) error {
 	if err := r.files.Append(record); err != nil || r.files.Lazy {
 		return err
 	}
-	return r.files.Sync()
+	began := r.env.Now()
+	err := r.files.Sync()
+	r.lastSync.Store(int64(r.env.Now().Since(began)))
+	return err
 }
 
 // stamp is later than all collected decisions, so no restored lease ends early. The caller holds mu.

@@ -43,6 +43,8 @@ type Recorder struct {
 	maintenanceDue atomic.Bool
 	lastErr        atomic.Pointer[error]
 	size           atomic.Int64
+	// lastSync is how long the disk took for the last batch, in nanoseconds.
+	lastSync atomic.Int64
 
 	mu    sync.Mutex
 	phase phase

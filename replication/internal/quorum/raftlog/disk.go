@@ -118,9 +118,7 @@ func (l *Log) writePending(compacts bool) {
 			l.addShards(job)
 		}
 	})
-	if l.Quick() && !compacts && !l.Env.Simulated {
-		l.inlineWrite = run
-	} else {
+	if compacts || !l.Listener.Offer(run, l.lastWrite) {
 		l.Env.GoToWorker(&l.worker, run)
 	}
 }
@@ -171,9 +169,6 @@ func (l *Log) newWork(work func() error, done func(error)) (run func()) {
 		}
 		done(err)
 		l.Listener.Progressed()
-		if next := l.takeInlineWrite(); next != nil {
-			l.Env.GoToWorker(&l.worker, next) // Running it here could keep the caller in a busy log forever.
-		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"sync"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -34,6 +35,8 @@ type Listener interface {
 	Progressed()
 	// Slowest returns the last index of the follower that lags most. Compaction keeps later entries.
 	Slowest() (index uint64)
+	// Offer reports whether a goroutine that is awake anyway will run a write soon, without the mutex.
+	Offer(write func(), expected time.Duration) (taken bool)
 }
 
 // foundingIndex is the index of a new cluster's first snapshot. No entry has this index, so the founder

@@ -17,13 +17,14 @@ const (
 	stalledWrite = time.Millisecond
 )
 
-// writer is the part of a Log that chooses the goroutine for a write.
+// writer is the part of a Log that knows the speed of the disk.
 type writer struct {
 	// credit is the number of slow writes after which the disk is no longer quick.
 	credit int
-	// inlineWrite is a write to a quick disk that Flush has left for Unlock, or nil.
-	inlineWrite func()
-	// worker runs the other writes. A new goroutine for each would first have to grow its stack for Raft.
+	// lastWrite is how long the last write and its sync took.
+	lastWrite time.Duration
+	// worker runs the writes that no event loop takes. A new goroutine for each would first have to grow
+	// its stack for Raft.
 	worker env.DiskWorker
 }
 
@@ -31,7 +32,7 @@ type writer struct {
 func (w *writer) Quick() bool { return w.credit > 0 }
 
 func (w *writer) noteWrite(bytes int, took time.Duration) {
-	switch {
+	switch w.lastWrite = took; {
 	case took <= quickWrite+time.Duration(bytes)*quickByte:
 		w.credit = slowWrites
 	case took <= stalledWrite:
@@ -39,18 +40,4 @@ func (w *writer) noteWrite(bytes int, took time.Duration) {
 	default:
 		w.credit = 0
 	}
-}
-
-// Unlock releases the mutex, and then runs the write that Flush has left in inlineWrite, if any. A caller
-// of Flush must release the mutex with it.
-func (l *Log) Unlock() {
-	run := l.takeInlineWrite()
-	if l.Mutex.Unlock(); run != nil {
-		run()
-	}
-}
-
-func (l *Log) takeInlineWrite() (run func()) {
-	run, l.inlineWrite = l.inlineWrite, nil
-	return run
 }

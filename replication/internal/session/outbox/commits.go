@@ -21,17 +21,31 @@ func (s *Shared) awaitDisk(o *Outbox) {
 	q := &s.commits
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.waiting = append(q.waiting, o); !q.running {
-		q.running = true
+	if q.waiting = append(q.waiting, o); q.running {
+		return
+	}
+	if q.running = true; !o.socket.Offer(s.commitAsErrand, s.Journal.CommitTime()) {
+		s.Env.Go(s.runCommits)
+	}
+}
+
+// commitAsErrand waits for one write only, so that a busy queue cannot keep the event loop.
+func (s *Shared) commitAsErrand() {
+	if s.commitUpTo(s.commits.first()); s.commits.first() != nil {
 		s.Env.Go(s.runCommits)
 	}
 }
 
 func (s *Shared) runCommits() {
 	for first := s.commits.first(); first != nil; first = s.commits.first() {
-		s.Journal.CommitUpTo(first.taken.write)
-		eventloop.Flush(s.commits.remove(func(o *Outbox) bool { return o == first || s.Journal.Written(o.taken.write) })...)
+		s.commitUpTo(first)
 	}
+}
+
+// commitUpTo waits for the write that an outbox needs, and sends all replies that it covers.
+func (s *Shared) commitUpTo(first *Outbox) {
+	s.Journal.CommitUpTo(first.taken.write)
+	eventloop.Flush(s.commits.remove(func(o *Outbox) bool { return o == first || s.Journal.Written(o.taken.write) })...)
 }
 
 // first returns the outbox that has waited longest. If it returns nil, the goroutine must end.

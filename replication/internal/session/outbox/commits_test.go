@@ -25,6 +25,7 @@ type slowDisk struct {
 func (d *slowDisk) NextWrite() uint64         { return d.begun.Load() + 1 }
 func (d *slowDisk) Written(write uint64) bool { return d.finished.Load() >= write }
 func (d *slowDisk) CommitWaits() bool         { return true }
+func (d *slowDisk) CommitTime() time.Duration { return 0 }
 
 func (d *slowDisk) CommitUpTo(write uint64) bool {
 	if !d.Written(write) {
@@ -54,8 +55,7 @@ func newDiskClients() *diskClients {
 	return c
 }
 
-// decide opens a connection, and flushes the reply to a decision on it.
-func (c *diskClients) decide(t *testing.T) (o *Outbox, here, there net.Conn) {
+func socketPair(t *testing.T) (here, there net.Conn) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -70,6 +70,13 @@ func (c *diskClients) decide(t *testing.T) (o *Outbox, here, there net.Conn) {
 	}
 	t.Cleanup(func() { _, _ = here.Close(), there.Close() })
 	_ = there.SetDeadline(time.Now().Add(time.Minute))
+	return here, there
+}
+
+// decide opens a connection, and flushes the reply to a decision on it.
+func (c *diskClients) decide(t *testing.T) (o *Outbox, here, there net.Conn) {
+	t.Helper()
+	here, there = socketPair(t)
 	o = New(&c.shared, eventloop.NewSocket(here), new(fakeConn))
 	o.AddLine([]byte("a"))
 	eventloop.Flush(o)
@@ -112,6 +119,55 @@ func TestConnectionsShareOneGoroutineAndOneWriteOfTheJournal(t *testing.T) {
 	}
 	if got := c.goroutines.Load(); got != 1 {
 		t.Errorf("got %d goroutines, want 1", got)
+	}
+}
+
+// decideInLoop is like decide, but an event loop flushes the reply.
+func (c *diskClients) decideInLoop(t *testing.T) (there net.Conn) {
+	t.Helper()
+	here, there := socketPair(t)
+	socket := eventloop.NewSocket(here)
+	t.Cleanup(socket.Release)
+	if socket.Attach(); !socket.Attached() {
+		t.Skip("there are no event loops")
+	}
+	o := New(&c.shared, socket, new(fakeConn))
+	_, _ = io.WriteString(there, "x")
+	socket.Serve(func() (more bool) {
+		o.AddLine([]byte("a"))
+		socket.Defer(o)
+		return false
+	})
+	return there
+}
+
+// A loop may refuse any errand, so the test tries until it takes one.
+func TestEventLoopWaitsForOneWriteOfAQuickDiskItself(t *testing.T) {
+	t.Parallel()
+	for taken, deadline := false, time.Now().Add(time.Minute); !taken; {
+		if time.Now().After(deadline) {
+			t.Fatal("a goroutine was started for every write")
+		}
+		c := newDiskClients()
+		first := c.decideInLoop(t)
+		<-c.writing
+		_, _, second := c.decide(t)
+		taken = c.goroutines.Load() == 0
+		if sent := c.shared.BytesWritten.Load(); sent != 0 {
+			t.Fatalf("%d bytes left before the write ended", sent)
+		}
+		c.done <- struct{}{}
+		expectInput(t, first, "a\n")
+		select {
+		case <-c.writing:
+		case <-time.After(10 * time.Second):
+			t.Fatal("the second write never began")
+		}
+		if got := c.goroutines.Load(); got != 1 {
+			t.Errorf("got %d goroutines for the second write, want 1", got)
+		}
+		c.done <- struct{}{}
+		expectInput(t, second, "a\n")
 	}
 }
 

@@ -14,6 +14,7 @@ package outbox
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/cpu"
 
@@ -49,6 +50,8 @@ type Committer interface {
 	CommitUpTo(write uint64) bool
 	// CommitWaits reports whether the next write would wait for a disk.
 	CommitWaits() bool
+	// CommitTime estimates how long it would wait.
+	CommitTime() time.Duration
 }
 
 // Listener is the connection that owns an outbox. Its methods must not block.

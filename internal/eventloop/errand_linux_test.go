@@ -1,0 +1,106 @@
+package eventloop
+
+import (
+	"io"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// inTurn calls f in a socket's next turn.
+func inTurn(t *testing.T, here Conn, there io.Writer, f func()) {
+	t.Helper()
+	if _, err := io.WriteString(there, "x"); err != nil {
+		t.Fatal(err)
+	}
+	_ = here.SetReadDeadline(time.Now().Add(patience))
+	called := false
+	here.Serve(func() (more bool) {
+		if n, _ := here.TryRead(make([]byte, 1)); n > 0 {
+			f()
+			called = true
+		}
+		return !called
+	})
+	if !called {
+		t.Fatal("the socket got no turn")
+	}
+}
+
+// untilTaken offers an errand in one turn after the other, because a loop may refuse any. It calls then
+// in the turn that succeeds.
+func untilTaken(t *testing.T, errand func(), then func()) {
+	t.Helper()
+	here, there := movedPair(t)
+	for taken, deadline := false, time.Now().Add(patience); !taken; {
+		if time.Now().After(deadline) {
+			t.Fatal("the loop takes no errand")
+		}
+		inTurn(t, here, there, func() {
+			if taken = here.Offer(errand, maxErrand); taken {
+				then()
+			}
+		})
+	}
+}
+
+func TestLoopRefusesSlowErrand(t *testing.T) {
+	here, there := movedPair(t)
+	for range 10 {
+		inTurn(t, here, there, func() {
+			if here.Offer(func() {}, maxErrand+1) {
+				t.Error("the loop has taken a slow errand")
+			}
+		})
+	}
+}
+
+func TestErrandDoesNotWaitForSlowCallback(t *testing.T) {
+	ran := make(chan struct{})
+	untilTaken(t, func() { close(ran) }, func() { await(t, ran) })
+}
+
+func TestSocketsDoNotWaitForErrandThatHangs(t *testing.T) {
+	began, over := make(chan struct{}), make(chan struct{})
+	defer close(over)
+	untilTaken(t, func() {
+		close(began)
+		<-over
+	}, func() {})
+	await(t, began)
+	here, there := movedPair(t)
+	inTurn(t, here, there, func() {})
+}
+
+// Errands come from the loop and from outside, while sockets move and runners are replaced.
+func TestEachTakenErrandRunsOnce(t *testing.T) {
+	here, there := movedPair(t)
+	KeepMoving(t)
+	var taken, ran atomic.Int64
+	offer := func() {
+		if here.Offer(func() { ran.Add(1) }, 0) {
+			taken.Add(1)
+		}
+	}
+	var over atomic.Bool
+	var outside sync.WaitGroup
+	outside.Go(func() {
+		for ; !over.Load(); runtime.Gosched() {
+			offer()
+		}
+	})
+	deadline := time.Now().Add(patience)
+	for taken.Load() < 200 && time.Now().Before(deadline) {
+		inTurn(t, here, there, offer)
+	}
+	over.Store(true)
+	outside.Wait()
+	for ran.Load() < taken.Load() && time.Now().Before(deadline) {
+		runtime.Gosched()
+	}
+	if ran.Load() != taken.Load() || taken.Load() < 200 {
+		t.Errorf("%d errands ran of the %d that were taken, want all of at least 200", ran.Load(), taken.Load())
+	}
+}
