@@ -81,6 +81,7 @@ func startTrio(t *testing.T, mode string, change func(*replication.Options)) *tr
 		}
 		time.Sleep(time.Second)
 	}
+	synctest.Wait() // The nodes have timers for this instant too, and a dial takes a connection's place.
 	return c
 }
 

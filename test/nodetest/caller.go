@@ -3,6 +3,7 @@ package nodetest
 import (
 	"bufio"
 	"net"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -48,12 +49,19 @@ func (c *Caller) Receive() string {
 	return strings.TrimSuffix(line, "\n")
 }
 
-// Call sends a request and returns the next line.
+// Call sends a request and returns the next line. It skips the notice that names the active node,
+// which a cluster may send at any time.
 func (c *Caller) Call(line string) string {
 	c.tb.Helper()
 	c.Send(line)
-	return c.Receive()
+	for {
+		if reply := c.Receive(); !activeNotice.MatchString(reply) {
+			return reply
+		}
+	}
 }
+
+var activeNotice = regexp.MustCompile(`^M [^- ]\S* \d+$`)
 
 // Expect sends a request and fails the test unless the reply is want.
 func (c *Caller) Expect(line, want string) {
