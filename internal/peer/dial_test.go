@@ -186,16 +186,23 @@ func TestLinkedPeerIsNotDialled(t *testing.T) {
 	var dials atomic.Int32
 	for _, n := range nodes {
 		n.cfg.Redial = time.Millisecond
+		// The absent peer refuses one dial per pause, which shows how many pauses have passed.
+		n.cfg.Peers = append(n.cfg.Peers, "absent")
 		n.cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			dials.Add(1)
+			if addr != "absent" {
+				dials.Add(1)
+			}
 			return w.dial(ctx, addr)
 		}
 	}
 	startAtOnce(nodes)
 	awaitLink(t, nodes[0], nodes[1])
-	for range 20 { // many times the pause
+	before := []int{len(nodes[0].failed()), len(nodes[1].failed())}
+	for range 20 {
 		roundTrip(t, nodes[0], nodes[1])
-		time.Sleep(time.Millisecond)
+	}
+	for i, n := range nodes {
+		eventually(t, n.name+" has paused 20 times", func() bool { return len(n.failed()) > before[i]+20 })
 	}
 	if got, links := dials.Load(), nodes[0].linked("b")+nodes[1].linked("a"); int(got) > links {
 		t.Errorf("got %d dials, want at most %d, one per Up", got, links)
