@@ -313,6 +313,12 @@ func TestProcessFleetKeepsItsLimitAndOrder(t *testing.T) {
 				f.killProxy()
 				f.stopProxy()
 			}
+			Eventually(t, func() error {
+				if got := f.backEnd.highestOf("busy"); got < fleetLimit {
+					return fmt.Errorf("at most %d requests for busy ran at once, want %d", got, fleetLimit)
+				}
+				return nil
+			})
 			stop()
 			for _, key := range []string{"queue", "busy"} {
 				if got := f.backEnd.highestOf(key); got != fleetLimit {
