@@ -49,6 +49,7 @@ func (s *Store) writeBound(ctx context.Context, bound uint64) error {
 		err = fmt.Errorf("storing generation %d: %w", bound, err)
 	} else {
 		s.stored = bound
+		s.noteServed(bound)
 		s.staleState.Store(false)
 	}
 	s.bound, s.boundErr = bound, err

@@ -327,34 +327,6 @@ func TestJournalOutranksStateFileThatHasReturned(t *testing.T) {
 	image{h.disk, stopped}.withoutPower().expect(t, "new")
 }
 
-// Only the journal can show that a state file has returned, so a damaged one leaves that open.
-func TestStateFileDoesNotMakeUpForDamagedJournal(t *testing.T) {
-	t.Parallel()
-	for name, lose := range map[string]func(*journalHost){
-		"a missing snapshot": func(h *journalHost) { _ = h.disk.Remove("snapshot") },
-		"a damaged snapshot": func(h *journalHost) { h.disk.Put("snapshot", h.disk.Files()["snapshot"][:40]) },
-		"a full disk": func(h *journalHost) {
-			h.disk.FailWrites(hosttest.ErrBroken)
-			h.Connect().Acquire("600", "unrecorded")
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			h := newJournalHost(t, replication.JournalFsync).start()
-			h.Connect().Acquire("600", "old")
-			h.MustStop()
-			stopped := h.Storage.Copy()
-			h.start().Connect().Acquire("600", "new")
-			lose(h)
-			next := image{h.disk, stopped}.withoutPower().host(t)
-			next.Options.Journal = replication.JournalFsync
-			next.start().expectNoGrant()
-			if !next.Warned("locks-in-doubt") {
-				t.Errorf("got the warnings %q, want a doubt", next.Warnings())
-			}
-		})
-	}
-}
-
 func TestFullDiskCostsNoGrantAndRevivesNoLock(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []replication.JournalMode{replication.JournalOn, replication.JournalFsync} {

@@ -133,7 +133,7 @@ func (h *journalHost) setMode(mode replication.JournalMode) {
 
 func (h *journalHost) diskBytes() (size int) {
 	for name, file := range h.disk.Files() {
-		if name != "max-lease" {
+		if name != "max-lease" && name != "served" {
 			size += len(file)
 		}
 	}

@@ -29,7 +29,8 @@ func (s *Store) Open(dir journal.Dir, budget journal.Budget) (journal.Contents, 
 		}
 	}
 	s.Doubts.longest.load(s.env, dir)
-	if err := errors.Join(s.Doubts.load(dir), s.loadUnmerged(dir)); err != nil {
+	s.servedEarlier, err = readServed(dir)
+	if err := errors.Join(err, s.Doubts.load(dir), s.loadUnmerged(dir)); err != nil {
 		return c, fmt.Errorf("reading the journal: %w", err)
 	}
 	s.Doubts.longest.save(s.env, dir)
@@ -57,14 +58,15 @@ func (s *Store) Load(ctx context.Context, c *journal.Contents, durable bool) err
 	defer cancel()
 	stored, boundErr := s.readBound(ctx)
 	recorded := lastBounds(*c)
-	state, stateErr := s.readState(ctx, max(stored, recorded.next), c)
+	bound := max(stored, recorded.next, s.servedEarlier)
+	state, stateErr := s.readState(ctx, bound, c)
 	if s.loadErr = errors.Join(boundErr, stateErr); errors.Is(s.loadErr, fs.ErrPermission) {
 		return s.loadErr
 	}
 	if boundErr != nil {
 		s.env.Log().Warn("cannot read the stored generation: using the clock instead", zap.String("event", "generation-not-read"), zap.Error(boundErr))
 	}
-	s.stored, s.saved, s.lastBound = stored, state, max(stored, recorded.next)
+	s.stored, s.saved, s.lastBound = stored, state, bound
 	if state != nil {
 		s.lastBound = state.Generation
 	} else {
@@ -74,9 +76,9 @@ func (s *Store) Load(ctx context.Context, c *journal.Contents, durable bool) err
 		s.setAsideDamage(c.Damage)
 	}
 	switch dir := s.Journal.dir; {
-	case c.Damage != nil: // Even a state file is uncertain then, because the lost records may outdate it.
+	case state != nil && (c.Damage == nil || s.servedEarlier != 0): // The journal or the note shows that it is the latest.
+	case c.Damage != nil:
 		s.Doubts.Raise(fmt.Sprintf("%s is damaged: %v", dir.Path(c.Damage.Name), c.Damage.Cause), durable)
-	case state != nil: // A planned stop wrote it after the journal.
 	case s.saved == nil && errors.Is(stateErr, ErrBadState):
 		s.Doubts.Raise(stateErr.Error(), durable)
 	case s.saved != nil && recorded.unsyncedBoot != 0 && recorded.unsyncedBoot != s.env.Boot:

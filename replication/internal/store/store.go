@@ -10,9 +10,9 @@
 //  1. No token exceeds the stored generation bound. The bound moves ahead in the background before
 //     the token counter overflows.
 //  2. The journal is complete in itself. It and the state file are dropped only for a greater bound,
-//     or for another node's copy. A missing or unreadable file proves nothing, and a state file does
-//     not make up for a damaged journal.
-//  3. A node decides only once no older journal or state file could come back after a crash.
+//     or for another node's copy. A missing or unreadable file proves nothing.
+//  3. A node decides only once no older journal or state file could come back after a crash. The storage
+//     need not sync, so the journal or a note beside it must outdate the state file (served.go).
 //  4. No reply leaves before its decision is in the journal, unless the disk has none.
 //  5. A journal records each bound before it is stored.
 //  6. A doubt is stored before the files that caused it are replaced.
@@ -21,6 +21,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -72,6 +73,8 @@ type Store struct {
 	// stored is the last bound that is known to be in the storage, and lastBound the result of Load.
 	stored, lastBound uint64
 	loadErr           error
+	// served is the bound that this process has put into servedNote, and servedEarlier the one it found there.
+	served, servedEarlier uint64
 	// saved is the loaded state file or journal, until it is invalidated.
 	saved *State
 }
@@ -138,14 +141,19 @@ func (s *Store) Activate(ctx context.Context, generation uint64, restore bool) {
 	})
 	defer cancel()
 	storeErr := s.writeBound(ctx, generation)
-	if saved == nil || s.env.Stopped() { // A stopping node writes a new file, which must stay.
+	if s.env.Stopped() { // A stopping node writes a new file, which must stay.
 		return
 	}
-	deleteErr := s.deleteState(ctx)
+	var deleteErr error
+	if saved != nil {
+		deleteErr = s.deleteState(ctx)
+	}
 	if s.staleState.Store(storeErr != nil && deleteErr != nil && !saved.FromJournal); s.staleState.Load() && s.Stalled() {
 		s.env.Log().Error("cannot write the data directory: this node grants no locks until it can", zap.String("event", "state-not-voided"),
 			zap.NamedError("storing", storeErr), zap.NamedError("deleting", deleteErr))
+		return // The state file stays valid meanwhile.
 	}
+	s.noteServed(generation)
 }
 
 // timeoutAfter runs work, and then returns a context for the storage. The work's time does not count
@@ -166,6 +174,7 @@ func (s *Store) Follow(generation uint64) {
 	if s.env.Stopped() {
 		return
 	}
+	s.noteServed(max(generation, s.bound))
 	s.Journal.Discard()
 	if generation <= s.bound {
 		return
@@ -210,12 +219,19 @@ func (s *Store) Snapshot() *Encoder {
 	return e
 }
 
+// errWaitsInDoubt is a reason to write no state file. That file cannot record a doubt, so it would pass
+// for complete if an operator deleted the journal's directory.
+var errWaitsInDoubt = errors.New("the locks are in doubt, which only the journal's directory records")
+
 // Save writes a snapshot as the state file, after the bound that makes it valid. The journal
 // stays, because a storage need not keep its last writes over a power loss.
 func (s *Store) Save(ctx context.Context, e *Encoder) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.writeState(ctx, e)
+	err := errWaitsInDoubt
+	if !s.Doubts.Current().Waits() || !s.Journal.keep() {
+		err = s.writeState(ctx, e)
+	}
 	switch log, kept := s.env.Log(), s.Journal.keep(); {
 	case err != nil && kept:
 		log.Warn("could not write the state file: the journal keeps the locks", zap.String("event", "state-left-to-journal"), zap.Int("held", e.held), zap.Error(err))
@@ -240,5 +256,6 @@ func (s *Store) writeState(ctx context.Context, e *Encoder) error {
 	if err := at.Store(ctx, at.prefix+stateFile, e.Finish()); err != nil {
 		return fmt.Errorf("storing the state: %w", err)
 	}
+	s.noteServed(e.generation)
 	return nil
 }

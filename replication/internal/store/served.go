@@ -1,0 +1,39 @@
+package store
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/journal"
+)
+
+// servedNote has a bound of the last process that decided or followed, as 8 bytes in little-endian order.
+// It outdates the state files of earlier processes, which a storage can bring back after a power loss.
+// The journal does so too, but a node may have none: as a standby, with journal off, or after a fault.
+const servedNote = "served"
+
+// readServed returns the bound in the note, or 0 if the note is missing or damaged.
+func readServed(dir journal.Dir) (uint64, error) {
+	note, err := journal.ReadNote(dir, servedNote)
+	if err != nil && !errors.Is(err, journal.ErrChecksum) {
+		return 0, err
+	}
+	if len(note) != 8 || binary.LittleEndian.Uint64(note) > oplog.MaxGeneration {
+		return 0, nil
+	}
+	return binary.LittleEndian.Uint64(note), nil
+}
+
+// noteServed writes the note, unless this process has written one that its own state file would satisfy.
+// A failure is not logged, because the journal fails too then. The caller holds mu.
+func (s *Store) noteServed(bound uint64) {
+	dir := s.Journal.dir
+	if dir == nil || bound == 0 || s.served != 0 && s.served <= bound {
+		return
+	}
+	if s.served = bound; journal.WriteNote(dir, servedNote, binary.LittleEndian.AppendUint64(nil, bound)) != nil {
+		s.served = 0
+		_ = dir.Remove(servedNote) // The old note would vouch for an old state file. This needs no space.
+	}
+}
