@@ -101,7 +101,7 @@ func (s *status) render(ctx context.Context, screen *screen) (string, error) {
 	}
 	var denied adminapi.Denials
 	_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // Earlier releases lack this endpoint.
-	text := screen.warn(clusterAlert(&state)) + screen.wrap(overview(&state)+semaphoreLines(contended.Longest)) + screen.durabilityWarnings(&state) +
+	text := screen.warn(clusterAlert(&state)) + screen.durabilityWarnings(&state) + screen.wrap(overview(&state)+semaphoreLines(contended.Longest)) +
 		screen.deadlockWarnings(state.Deadlocks) + screen.overdueWarnings(state.Monitored) + screen.reachedWarnings(state.LimitsReached) +
 		screen.limitWarnings(state.NearLimits) + screen.tokenWarnings(state.TokenEnds, time.Now()) +
 		screen.denialWarnings(denied.Denials, time.Now()) + screen.warn(guesserWarning(&state, screen.program))
