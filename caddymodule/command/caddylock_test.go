@@ -84,17 +84,20 @@ func (in *installation) expect(program, args string, code int, part string) {
 	}
 }
 
-// expectSame checks that both programs exit with code, and print the same apart from their names.
+// expectSame checks that both programs exit with code, and print the same apart from their names
+// and the age of a lock.
 func (in *installation) expectSame(code int, args ...string) {
 	in.t.Helper()
 	wantOut, wantErr := in.want(code, args...)
 	const format = "stdout %q, stderr %q, exit code %d"
 	want := strings.ReplaceAll(fmt.Sprintf(format, wantOut, wantErr, code), "caddy lock", "caddylock")
 	stdout, stderr, gotCode := in.finish(in.command(in.clientPath, args...))
-	if got := fmt.Sprintf(format, stdout, stderr, gotCode); got != want {
+	if got := fmt.Sprintf(format, stdout, stderr, gotCode); lockAge.ReplaceAllString(got, "") != lockAge.ReplaceAllString(want, "") {
 		in.t.Errorf("caddylock %q\n got %s\nwant %s", args, got, want)
 	}
 }
+
+var lockAge = regexp.MustCompile(` for (less than )?\d+ s\b`)
 
 func (in *installation) testSize() {
 	info, err := os.Stat(in.clientPath)
