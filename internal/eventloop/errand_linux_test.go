@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // inTurn calls f in a socket's next turn.
@@ -46,15 +48,41 @@ func untilTaken(t *testing.T, errand func(), then func()) {
 	}
 }
 
-func TestLoopRefusesSlowErrand(t *testing.T) {
-	here, there := movedPair(t)
-	for range 10 {
-		inTurn(t, here, there, func() {
-			if here.Offer(func() {}, maxErrand+1) {
-				t.Error("the loop has taken a slow errand")
-			}
-		})
+// afterRound returns a socket whose loop has served some events, and has yet to run its errand.
+func afterRound(events int) (*fdConn, *loop) {
+	s, l := new(fdConn), &loop{pool: new(pool)}
+	s.loop.Store(l)
+	l.round(new(runner), make([]unix.EpollEvent, events), time.Now().Add(time.Hour)) // No flush is early.
+	return s, l
+}
+
+func TestLoopTakesOneShortErrandIfItsRoundIsNotFull(t *testing.T) {
+	if s, _ := afterRound(batchSize); s.Offer(func() {}, 0) {
+		t.Error("a full round has taken an errand")
 	}
+	s, l := afterRound(batchSize - 1)
+	ran := false
+	if s.Offer(func() {}, maxErrand+1) || !s.Offer(func() { ran = true }, maxErrand) || s.Offer(func() {}, 0) {
+		t.Fatal("want the loop to refuse a slow errand, take a short one and refuse the next")
+	}
+	if l.runErrand(new(runner), maxDelay); !ran {
+		t.Error("the loop has not run the errand itself")
+	}
+	if s.Offer(func() {}, 0) {
+		t.Error("the loop has taken an errand between two rounds")
+	}
+}
+
+func TestLongRoundLeavesItsErrandToAGoroutine(t *testing.T) {
+	s, l := afterRound(1)
+	returned, ran := make(chan struct{}), make(chan struct{})
+	s.Offer(func() {
+		await(t, returned)
+		close(ran)
+	}, 0)
+	l.runErrand(new(runner), maxDelay+1)
+	close(returned)
+	await(t, ran)
 }
 
 func TestErrandDoesNotWaitForSlowCallback(t *testing.T) {

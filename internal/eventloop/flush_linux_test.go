@@ -85,9 +85,16 @@ func TestRingIsTriedAgainAfterDescriptorsRanOut(t *testing.T) {
 	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil || during != nil {
 		t.Fatalf("got the ring %v without descriptors, and the error %v", during, err)
 	}
-	rings.Lock()
-	rings.retryAt = rings.retryAt.Add(-ringRetry)
-	rings.Unlock()
+	setRetry := func(at time.Time) (before time.Time) {
+		rings.Lock()
+		defer rings.Unlock()
+		before, rings.retryAt = rings.retryAt, at
+		return before
+	}
+	if setRetry(time.Now().Add(time.Hour)).IsZero() || takeRing() != nil {
+		t.Error("there is no pause")
+	}
+	setRetry(time.Now())
 	if r = takeRing(); r == nil {
 		t.Fatal("there is no ring after the pause")
 	}
