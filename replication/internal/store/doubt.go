@@ -157,6 +157,13 @@ func (d *Doubts) Housekeep() {
 	d.saveSoon()
 }
 
+// isUnsaved reports whether there is a doubt that the next start would not find.
+func (d *Doubts) isUnsaved() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.current != nil && d.unsaved
+}
+
 func (d *Doubts) saveSoon() {
 	if d.unsaved && !d.saving && d.dir != nil {
 		d.saving = true

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/journal"
 )
 
 // JournalStatus describes a node's journal.
@@ -45,6 +46,17 @@ func (r *Recorder) Stalled() bool { return r.stale.Load() || r.writeMu.hangs() }
 
 // supersedesState reports whether the next start would prefer the journal to an older state file.
 func (r *Recorder) supersedesState() bool { return r.size.Load() > 0 }
+
+// withDir calls f with the journal's directory, if there is one. The disk is watched meanwhile, and
+// replies wait.
+func (r *Recorder) withDir(f func(journal.Dir) error) error {
+	r.writeMu.Lock()
+	defer r.writeMu.Unlock()
+	if r.dir == nil {
+		return nil
+	}
+	return f(r.dir)
+}
 
 // snapshotTime is how long a healthy disk may take for each lock of a snapshot.
 const snapshotTime = 20 * time.Microsecond

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"go.uber.org/zap"
+
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -26,14 +28,24 @@ func readServed(dir journal.Dir) (uint64, error) {
 }
 
 // noteServed writes the note, unless this process has written one that its own state file would satisfy.
-// A failure is not logged, because the journal fails too then. The caller holds mu.
+// The caller holds mu.
 func (s *Store) noteServed(bound uint64) {
-	dir := s.Journal.dir
-	if dir == nil || bound == 0 || s.served != 0 && s.served <= bound {
+	if bound == 0 || s.served != 0 && s.served <= bound {
 		return
 	}
-	if s.served = bound; journal.WriteNote(dir, servedNote, binary.LittleEndian.AppendUint64(nil, bound)) != nil {
-		s.served = 0
-		_ = dir.Remove(servedNote) // The old note would vouch for an old state file. This needs no space.
+	err := s.Journal.withDir(func(dir journal.Dir) error {
+		return journal.WriteNote(dir, servedNote, binary.LittleEndian.AppendUint64(nil, bound))
+	})
+	if s.served = bound; err != nil {
+		s.dropServed()
+		s.env.RepeatLog().Warn("cannot note that this node has served: a power loss could bring an old state file back unnoticed",
+			zap.String("event", "served-not-stored"), zap.Error(err))
 	}
+}
+
+// dropServed removes a note that would vouch for a state file that may lack locks. That needs no space.
+// The caller holds mu.
+func (s *Store) dropServed() {
+	s.served = 0
+	_ = s.Journal.withDir(func(dir journal.Dir) error { return dir.Remove(servedNote) })
 }

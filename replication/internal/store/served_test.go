@@ -4,10 +4,12 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -94,6 +96,58 @@ func TestWaitOutlastsAPlannedStopAndTheLossOfTheDirectory(t *testing.T) {
 		h.disk = new(memdisk.Dir)
 		h.start().expectNoGrant()
 	})
+}
+
+func TestStateFileThatOutlivedAStallIsNotTakenForTheLatest(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalFsync).start()
+		h.MustStop()
+		h.Storage.BreakAt("store", "generation", hosttest.Fails)
+		h.Storage.BreakAt("delete", "state", hosttest.Fails)
+		h.disk.FailWrites(hosttest.ErrBroken)
+		h.start().disk.FailWrites(nil)
+		time.Sleep(2 * store.RetryInterval)
+		h.Connect().Acquire("600", "new")
+		crashed := h.image()
+		remove(crashed.disk, "snapshot")
+		crashed.expectLoss(t)
+	})
+}
+
+func TestPlannedStopKeepsADoubtThatWasNotSavedYet(t *testing.T) {
+	t.Parallel()
+	for name, refused := range map[string]string{"saved at the stop": "", "never saved": "doubt.new"} {
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := hostAfterLoss(t, replication.JournalFsync, func(d *memdisk.Dir) {
+				remove(d, "snapshot")
+				d.FailWrites(hosttest.ErrBroken)
+			})
+			synctest.Wait()
+			h.disk.Before(func(_, file string) {
+				if h.disk.FailWrites(nil); file == refused && file != "" {
+					h.disk.FailWrites(hosttest.ErrBroken)
+				}
+			})
+			h.MustStop()
+			h.image().expectLoss(t)
+		})
+	}
+}
+
+func TestStandbyReportsADiskThatHangsInTheNote(t *testing.T) {
+	t.Parallel()
+	nodes := hosttest.NewJournaledCluster(t, 2, func(o *replication.Options) { o.Journal = replication.JournalOff })
+	thawed := make(chan struct{})
+	defer close(thawed)
+	nodes[1].Journal.(*memdisk.Dir).Before(func(_, file string) {
+		if file == "served.new" {
+			<-thawed
+		}
+	})
+	nodes[0].Start()
+	nodes[1].Start()
+	nodetest.Eventually(t, "the disk is reported", func() bool { return nodes[1].Node.Status().Journal.Stalled })
 }
 
 func TestSampleOfTheNoteOutdatesAStateFile(t *testing.T) {

@@ -151,7 +151,8 @@ func (s *Store) Activate(ctx context.Context, generation uint64, restore bool) {
 	if s.staleState.Store(storeErr != nil && deleteErr != nil && !saved.FromJournal); s.staleState.Load() && s.Stalled() {
 		s.env.Log().Error("cannot write the data directory: this node grants no locks until it can", zap.String("event", "state-not-voided"),
 			zap.NamedError("storing", storeErr), zap.NamedError("deleting", deleteErr))
-		return // The state file stays valid meanwhile.
+		s.dropServed() // The state file stays valid meanwhile, but the journal may outdate it at any time.
+		return
 	}
 	s.noteServed(generation)
 }
@@ -224,7 +225,8 @@ func (s *Store) Snapshot() *Encoder {
 var errWaitsInDoubt = errors.New("the locks are in doubt, which only the journal's directory records")
 
 // Save writes a snapshot as the state file, after the bound that makes it valid. The journal
-// stays, because a storage need not keep its last writes over a power loss.
+// stays, because a storage need not keep its last writes over a power loss. A node that waits in doubt
+// leaves its locks to the journal if it can.
 func (s *Store) Save(ctx context.Context, e *Encoder) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -256,6 +258,10 @@ func (s *Store) writeState(ctx context.Context, e *Encoder) error {
 	if err := at.Store(ctx, at.prefix+stateFile, e.Finish()); err != nil {
 		return fmt.Errorf("storing the state: %w", err)
 	}
-	s.noteServed(e.generation)
+	if s.Doubts.save(); s.Doubts.isUnsaved() {
+		s.dropServed() // The damage must then cause the doubt again.
+	} else {
+		s.noteServed(e.generation)
+	}
 	return nil
 }
