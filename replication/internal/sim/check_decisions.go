@@ -73,6 +73,9 @@ var effectNames = map[lockcore.Kind]string{
 // false for a grant that was merged from another node.
 func (w *world) checkGrant(p *process, key int, e *lockcore.Effect) (first bool) {
 	g := grant{p: p, term: p.term, key: key, holder: granteeOf(e), at: w.now}
+	if p.merging == e.Token && p.generation != p.termGeneration() {
+		g.term = nil // The node merges as it resumes in a new generation. That term begins after this step.
+	}
 	first, err := w.history.issue(e.Token, g, w.plan.singleActive() && !w.generationLost)
 	if err != nil {
 		w.failErr(err)

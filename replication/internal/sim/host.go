@@ -279,6 +279,9 @@ func (h *host) crash(powerLoss bool) {
 		if p.term != nil && h.w.now-p.term.since < storingTime {
 			h.w.diskFailed = true
 		}
+		if h.w.lagged && p.serving && len(p.node.Status().Synced) == 0 {
+			h.w.plan.unprotected = true
+		}
 		p.end()
 		p.dropConnections(powerLoss)
 	}

@@ -80,6 +80,7 @@ func (w *world) observeLinkDown(e *linkEnd, why error) {
 	switch {
 	case strings.Contains(why.Error(), laggedReason):
 		w.count(sometimesStandbyLagged)
+		w.lagged = true
 		if w.plan.logTail == 0 && e.slot.t.p.serving {
 			w.fail("protocol", "%s disconnects %s for lagging, but still has the whole log", e.slot.t.p.host.name, e.slot.addr)
 		}

@@ -73,11 +73,13 @@ type plan struct {
 	diskLatency time.Duration
 	// faultsAtStart lets the faults of a quorum run begin before the cluster is founded.
 	faultsAtStart bool
+	// unprotected is set if the active node crashes after the short log has left no standby in sync.
+	unprotected bool
 }
 
 // lossless reports whether every lock must survive the plan's faults.
 func (p *plan) lossless() bool {
-	return p.class == calm || p.class == planned || p.class == oneCrash
+	return p.class == calm || p.class == planned || p.class == oneCrash && !p.unprotected
 }
 
 // singleActive reports whether at most one node may be active at a time.

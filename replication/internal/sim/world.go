@@ -47,6 +47,8 @@ type world struct {
 	generationLost bool
 	// diskFailed is set once a disk has lost data or missed a write.
 	diskFailed bool
+	// lagged is set once a standby was disconnected because it fell behind the log.
+	lagged bool
 	// oldWasActive is set once an old release was active. A merge there makes shared locks exclusive.
 	oldWasActive bool
 	// lastSaver is the host that saved its locks last.
