@@ -145,6 +145,20 @@ func TestFailedFailbackIsRetriedAfterTimeout(t *testing.T) {
 	b.handsOffAfter(timeout, "a")
 }
 
+func TestRoleThatComesStraightBackIsNotHandedOffAgainAtOnce(t *testing.T) {
+	b := failedOver(t, 1)
+	b.rejoin("a")
+	b.handsOffAfter(2*failback, "a")
+	b.cfg.FailbackDelay = 0
+	b.receive("a", Message{Ready: b.handoffID()})
+	b.crashed("a")
+	b.expectRole(Active)
+	b.outputs = nil
+	b.rejoin("a")
+	b.run(2*heartbeat, "a")
+	b.expect("freeze", "offer a")
+}
+
 func TestNoFailbackToLowerPriority(t *testing.T) {
 	a := active(t)
 	a.run(time.Minute, "b")

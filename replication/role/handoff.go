@@ -90,6 +90,7 @@ func (m *Machine) receiveReady(p *peer, id uint64) {
 	if m.handoff.keep > 0 {
 		m.holdOffs.Set(m.cfg.Self, m.at.Now, m.handoff.keep)
 	}
+	m.noFailbackUntil = m.after(m.cfg.Heartbeat)
 	m.send(p.addr, Message{TakeOver: id})
 	m.note(false, "handoff-done", "handed off", p.addr)
 	m.emit(Output{Kind: Demote})

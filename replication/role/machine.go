@@ -79,6 +79,9 @@ type Machine struct {
 
 	// outbidAt is when this node last bumped its generation because it was outdated.
 	outbidAt lockcore.Instant
+	// noFailbackUntil is a heartbeat after this node's last handoff. A successor can step down at once
+	// for a stale claim, and without a failback delay the role would then bounce until that expires.
+	noFailbackUntil lockcore.Instant
 
 	handoff  handoff
 	holdOffs HoldOffs

@@ -38,6 +38,8 @@ func (m *Machine) automaticSuccessor() string {
 		return m.Successor()
 	case m.unreachable:
 		return m.bestStandby(func(p *peer) bool { return !p.last.Unreachable })
+	case m.noFailbackUntil > m.at.Now:
+		return ""
 	}
 	return m.bestStandby(func(p *peer) bool {
 		// A peer with a different list might hand the role straight back.
