@@ -46,7 +46,8 @@ func (w *world) decided(p *process, e *lockcore.Effect) {
 		}
 		w.checkGranteeConnected(p, e)
 	}
-	if e.Kind == lockcore.Kept || e.Kind == lockcore.Regranted || e.Kind == lockcore.Granted && !merged {
+	// A merged lease can lack a renewal that only a failed disk had.
+	if e.Kind == lockcore.Kept || e.Kind == lockcore.Regranted || e.Kind == lockcore.Granted && (!merged || w.diskFailed) {
 		w.history.setLeaseEnd(e.Token, w.now+e.Lease)
 	}
 	if t := p.term; t != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -46,6 +47,8 @@ type linkEnd struct {
 	// backlog has the frames that have arrived during a rest.
 	resting bool
 	backlog [][]byte
+	// withheld is the last acknowledgement, if a fault has kept it back.
+	withheld []byte
 	// progress records the replication frames seen on the link.
 	progress copyProgress
 	// decoder reads the frames that this end sends. message is the Raft message of the last one, or nil.
@@ -166,8 +169,27 @@ func (e *linkEnd) pump() {
 	}
 }
 
+// withholds reports whether a fault keeps an acknowledgement back. The last one leaves when the fault is
+// over, because a connection loses no frames, and an idle standby sends no further one.
+func (e *linkEnd) withholds(ack []byte) bool {
+	if e.w.net.stalled[e.slot.t.p.host.index] == 0 {
+		e.withheld = nil
+		return false
+	}
+	if e.withheld == nil {
+		e.w.after(e.w.plan.options.FailureTimeout, func() {
+			last := e.withheld
+			if e.withheld = nil; last != nil && e.state == linkUp && !e.slot.t.p.dead {
+				e.send(last)
+			}
+		})
+	}
+	e.withheld = slices.Clone(ack)
+	return true
+}
+
 func (e *linkEnd) send(frame []byte) {
-	if oplog.Kind(frame[0]) == oplog.Ack && e.w.net.stalled[e.slot.t.p.host.index] > 0 {
+	if oplog.Kind(frame[0]) == oplog.Ack && e.withholds(frame) {
 		return
 	}
 	size := len(frame) + 4

@@ -233,5 +233,11 @@ var corpus = func() (seeds []uint64) {
 		1798315907836073274,
 		// A node merged a share that had expired there, in the step in which it resumed. The simulator
 		// wrongly took that for a second grant.
-		1798315907836076441)
+		1798315907836076441,
+		// A renewal was lost with a disk. The simulator wrongly blamed a later handoff.
+		1798316654629273700,
+		// The simulator dropped the only acknowledgement of an idle standby.
+		1798316654629275994,
+		// A successor stepped down at once for a stale claim, and got the role back every millisecond.
+		1798316654629276345)
 }()
