@@ -27,8 +27,8 @@ type Conn interface {
 	// the loop. That call may find no input. Only ready may call Rest.
 	Rest()
 	// Offer asks the loop to run an errand after its current round, and reports whether that will happen.
-	// The errand may block, for about the expected time. A loop takes it only if it is short and the
-	// loop would probably wait for input otherwise.
+	// The errand may block, for about the expected time. A loop takes only short ones, and passes them
+	// to a goroutine if more input is waiting.
 	Offer(errand func(), expected time.Duration) (taken bool)
 	// Join asks for the socket to be in the same loop as the others of the team. 0 is no team.
 	Join(team uint32)

@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // inTurn calls f in a socket's next turn.
@@ -48,39 +46,38 @@ func untilTaken(t *testing.T, errand func(), then func()) {
 	}
 }
 
-// afterRound returns a socket whose loop has served some events, and has yet to run its errand.
-func afterRound(events int) (*fdConn, *loop) {
+// afterRound returns a socket whose loop has yet to run the errand of a round.
+func afterRound() (*fdConn, *loop) {
 	s, l := new(fdConn), &loop{pool: new(pool)}
 	s.loop.Store(l)
-	l.round(new(runner), make([]unix.EpollEvent, events), time.Now().Add(time.Hour)) // No flush is early.
+	l.round(new(runner), nil, time.Now())
 	return s, l
 }
 
-func TestLoopTakesOneShortErrandIfItsRoundIsNotFull(t *testing.T) {
-	if s, _ := afterRound(batchSize); s.Offer(func() {}, 0) {
-		t.Error("a full round has taken an errand")
-	}
-	s, l := afterRound(batchSize - 1)
-	ran := false
-	if s.Offer(func() {}, maxErrand+1) || !s.Offer(func() { ran = true }, maxErrand) || s.Offer(func() {}, 0) {
-		t.Fatal("want the loop to refuse a slow errand, take a short one and refuse the next")
-	}
-	if l.runErrand(new(runner), maxDelay); !ran {
-		t.Error("the loop has not run the errand itself")
-	}
-	if s.Offer(func() {}, 0) {
-		t.Error("the loop has taken an errand between two rounds")
+func TestLoopRunsOneShortErrandInARound(t *testing.T) {
+	for busy, longest := range map[bool]time.Duration{false: maxErrand, true: briefErrand} {
+		s, l := afterRound()
+		ran := false
+		if s.Offer(func() {}, maxErrand+1) || !s.Offer(func() { ran = true }, longest) || s.Offer(func() {}, 0) {
+			t.Fatal("want the loop to refuse a slow errand, take a short one and refuse the next")
+		}
+		if l.runErrand(new(runner), busy); !ran {
+			t.Errorf("the loop has not run an errand of %s itself", longest)
+		}
+		if s.Offer(func() {}, 0) {
+			t.Error("the loop has taken an errand between two rounds")
+		}
 	}
 }
 
-func TestLongRoundLeavesItsErrandToAGoroutine(t *testing.T) {
-	s, l := afterRound(1)
+func TestBusyLoopLeavesItsErrandToAGoroutine(t *testing.T) {
+	s, l := afterRound()
 	returned, ran := make(chan struct{}), make(chan struct{})
 	s.Offer(func() {
 		await(t, returned)
 		close(ran)
-	}, 0)
-	l.runErrand(new(runner), maxDelay+1)
+	}, briefErrand+1)
+	l.runErrand(new(runner), true)
 	close(returned)
 	await(t, ran)
 }

@@ -99,7 +99,7 @@ func (l *loop) run(r *runner) {
 		mayPoll = !l.round(r, events[:n], began)
 		took := time.Since(began)
 		l.busy.Add(int64(took))
-		l.runErrand(r, took)
+		l.runErrand(r, n == batchSize || took > maxDelay)
 		if ran := began.Sub(yielded) + took; ran > yieldAfter || ran > yieldSoon && l.pool.crowded.Load() {
 			runtime.Gosched()
 			yielded = time.Now()
@@ -110,9 +110,7 @@ func (l *loop) run(r *runner) {
 // round serves the ready and the rested sockets, and flushes their outputs. It reports whether one of
 // them had priority or had rested, as only links to other nodes do.
 func (l *loop) round(r *runner, events []unix.EpollEvent, now time.Time) (servedPeer bool) {
-	if len(events) < batchSize {
-		l.errand.open()
-	}
+	l.errand.open()
 	priority := l.serve(r, events, now)
 	rested := l.endRests(r, now)
 	if len(events) == batchSize {
@@ -126,9 +124,10 @@ func (l *loop) round(r *runner, events []unix.EpollEvent, now time.Time) (served
 func (l *loop) serve(r *runner, events []unix.EpollEvent, flushed time.Time) (priority bool) {
 	for i, e := range events {
 		if i > 0 && i%turnsPerLook == 0 && time.Since(flushed) > maxDelay {
-			l.errand.shed()
 			l.servePriority(r)
 			l.flushDeferred(r)
+			l.runErrand(r, true)
+			l.errand.open()
 			flushed = time.Now()
 		}
 		if r.replaced.Load() {
