@@ -36,12 +36,16 @@ func (s *lockSet) init(sweep func()) {
 // sweep does the periodic work for held locks. A harness has a clock of its own, so there it only
 // starts their timers.
 func (c *Client) sweep() {
-	c.locks.startOwnTimers()
-	if !c.harnessed() {
-		c.catchUp()
-		c.findReentry()
-		c.locks.scheduleSweep()
+	if c.harnessed() {
+		c.inflight.Add(1) // A timer would be late if that clock moved while it is being set.
+		defer c.endOp()
+		c.locks.startOwnTimers()
+		return
 	}
+	c.locks.startOwnTimers()
+	c.catchUp()
+	c.findReentry()
+	c.locks.scheduleSweep()
 }
 
 // scheduleSweep sets the timer if a lock is held, unless add has set it.

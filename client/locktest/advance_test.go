@@ -2,6 +2,7 @@ package locktest_test
 
 import (
 	"context"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -20,6 +21,29 @@ func TestRenewedLockStaysHeld(t *testing.T) {
 			f.Errorf("the server has %s left and the client %s, want 29s", left, lock.Deadline().Sub(f.Now()))
 		}
 	})
+}
+
+// A client sets the timers of new locks again in the background, while this clock keeps moving.
+func TestRenewalsStayPunctualWhileTheClockMoves(t *testing.T) {
+	t.Parallel()
+	server := locktest.New(t)
+	locks, began := server.NewClient(), server.Now()
+	held := make([]*client.Lock, 300)
+	for i := range held {
+		var err error
+		if held[i], err = locks.TryAcquire(t.Context(), strconv.Itoa(i)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for until := time.Now().Add(200 * time.Millisecond); time.Now().Before(until); {
+		server.Advance(time.Nanosecond)
+	}
+	server.Advance(11 * time.Second)
+	for _, lock := range held {
+		if got := lock.Deadline().Sub(began); got != 40*time.Second {
+			t.Fatalf("the lease of %s ends after %s, want 40s", lock.Key(), got)
+		}
+	}
 }
 
 func TestUnrenewedLockEndsExactlyWithItsLease(t *testing.T) {
