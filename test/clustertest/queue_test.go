@@ -89,10 +89,8 @@ func TestProcessHandoffKeepsQueueOrder(t *testing.T) {
 }
 
 func TestFullRestartKeepsLocksAndQueues(t *testing.T) {
-	for name, order := range map[string][]int{
-		"last stopped starts first": {2, 0, 1},
-		"all at once":               {0, 1, 2},
-	} {
+	// The last node to stop must run before the others give up waiting for it, so it starts first.
+	for name, alone := range map[string]bool{"last stopped becomes active alone": true, "all at once": false} {
 		t.Run(name, func(t *testing.T) {
 			cluster := Start(t, Config{Options: "reconnect_grace 1m"})
 			ctx, cancel := context.WithTimeout(t.Context(), Timeout)
@@ -105,12 +103,17 @@ func TestFullRestartKeepsLocksAndQueues(t *testing.T) {
 			for _, i := range []int{1, 0, 2} {
 				cluster.Nodes[i].Stop()
 			}
-			for i, k := range order {
-				cluster.Nodes[k].Start()
-				if i == 0 && k == 2 {
-					cluster.AwaitActive(cluster.Nodes[k])
-				}
+			last := cluster.Nodes[2]
+			last.Start()
+			Eventually(t, func() error {
+				_, err := last.ask(Timeout, "P")
+				return err
+			})
+			if alone {
+				cluster.AwaitActive(last)
 			}
+			cluster.Nodes[0].Start()
+			cluster.Nodes[1].Start()
 			cluster.AwaitInSync()
 			q.awaitReconnect(ctx)
 			if err := lock.Release(ctx); err != nil {
