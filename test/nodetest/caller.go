@@ -49,19 +49,12 @@ func (c *Caller) Receive() string {
 	return strings.TrimSuffix(line, "\n")
 }
 
-// Call sends a request and returns the next line. It skips the notice that names the active node,
-// which a cluster may send at any time.
+// Call sends a request and returns its reply.
 func (c *Caller) Call(line string) string {
 	c.tb.Helper()
 	c.Send(line)
-	for {
-		if reply := c.Receive(); !activeNotice.MatchString(reply) {
-			return reply
-		}
-	}
+	return c.ReceiveReply()
 }
-
-var activeNotice = regexp.MustCompile(`^M [^- ]\S* \d+$`)
 
 // Expect sends a request and fails the test unless the reply is want.
 func (c *Caller) Expect(line, want string) {
@@ -88,10 +81,14 @@ func TokenOf(tb testing.TB, line string) string {
 	return token
 }
 
-// ReceiveReply is like Receive, but skips notices.
+// activeNotice names the active node. A cluster may send it at any time.
+var activeNotice = regexp.MustCompile(`^M [^- ]\S* \d+$`)
+
+// ReceiveReply is like Receive, but skips notices of the active node.
 func (c *Caller) ReceiveReply() string {
+	c.tb.Helper()
 	line := c.Receive()
-	for strings.HasPrefix(line, "M ") {
+	for activeNotice.MatchString(line) {
 		line = c.Receive()
 	}
 	return line
