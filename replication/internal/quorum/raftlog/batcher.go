@@ -27,7 +27,7 @@ type Batcher struct {
 	due   bool
 	// requests counts the calls of Record that wait for the current round.
 	requests int
-	// handsOver reports whether one of them ends with a grant after other effects.
+	// handsOver reports whether one of them has freed a key and granted it again.
 	handsOver bool
 	// batches are those of the current round. Record appends to the last one. A leader always has one.
 	batches []batch

@@ -35,7 +35,7 @@ type Listener interface {
 	Progressed()
 	// Slowest returns the last index of the follower that lags most. Compaction keeps later entries.
 	Slowest() (index uint64)
-	// Offer reports whether a goroutine that is awake anyway will run a write soon, without the mutex.
+	// Offer asks an event loop to run a write soon, without the mutex, and reports whether it will.
 	Offer(write func(), expected time.Duration) (taken bool)
 }
 

@@ -17,7 +17,7 @@ const (
 	stalledWrite = time.Millisecond
 )
 
-// writer is the part of a Log that knows the speed of the disk.
+// writer is the part of a Log that times the writes, and has the goroutine for them.
 type writer struct {
 	// credit is the number of slow writes after which the disk is no longer quick.
 	credit int
@@ -32,7 +32,8 @@ type writer struct {
 func (w *writer) Quick() bool { return w.credit > 0 }
 
 func (w *writer) noteWrite(bytes int, took time.Duration) {
-	switch w.lastWrite = took; {
+	w.lastWrite = took
+	switch {
 	case took <= quickWrite+time.Duration(bytes)*quickByte:
 		w.credit = slowWrites
 	case took <= stalledWrite:
