@@ -27,8 +27,8 @@ func readServed(dir journal.Dir) (uint64, error) {
 	return binary.LittleEndian.Uint64(note), nil
 }
 
-// noteServed writes the note, unless this process has written one that its own state file would satisfy.
-// The caller holds mu.
+// noteServed writes the note once in a process, and again only for a lower bound. A note above the bound
+// would outdate this process's own state file. The caller holds mu.
 func (s *Store) noteServed(bound uint64) {
 	if bound == 0 || s.served != 0 && s.served <= bound {
 		return
@@ -36,11 +36,13 @@ func (s *Store) noteServed(bound uint64) {
 	err := s.Journal.withDir(func(dir journal.Dir) error {
 		return journal.WriteNote(dir, servedNote, binary.LittleEndian.AppendUint64(nil, bound))
 	})
-	if s.served = bound; err != nil {
-		s.dropServed()
-		s.env.RepeatLog().Warn("cannot note that this node has served: a power loss could bring an old state file back unnoticed",
-			zap.String("event", "served-not-stored"), zap.Error(err))
+	if err == nil {
+		s.served = bound
+		return
 	}
+	s.dropServed()
+	s.env.RepeatLog().Warn("cannot note that this node has served: a power loss could bring an old state file back unnoticed",
+		zap.String("event", "served-not-stored"), zap.Error(err))
 }
 
 // dropServed removes a note that would vouch for a state file that may lack locks. That needs no space.

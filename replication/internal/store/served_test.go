@@ -135,6 +135,25 @@ func TestPlannedStopKeepsADoubtThatWasNotSavedYet(t *testing.T) {
 	}
 }
 
+func TestStopThatLeavesTheLocksToTheJournalSavesTheDoubt(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hostAfterLoss(t, replication.JournalFsync, func(d *memdisk.Dir) {
+			remove(d, "snapshot")
+			d.Before(func(_, file string) {
+				if d.FailWrites(nil); file == "doubt.new" {
+					d.FailWrites(hosttest.ErrBroken)
+				}
+			})
+		})
+		synctest.Wait()
+		h.disk.Before(func(string, string) {})
+		h.disk.FailWrites(nil)
+		h.MustStop()
+		h.image().expectLoss(t)
+	})
+}
+
 func TestStandbyReportsADiskThatHangsInTheNote(t *testing.T) {
 	t.Parallel()
 	nodes := hosttest.NewJournaledCluster(t, 2, func(o *replication.Options) { o.Journal = replication.JournalOff })

@@ -144,17 +144,24 @@ func (s *Store) Activate(ctx context.Context, generation uint64, restore bool) {
 	if s.env.Stopped() { // A stopping node writes a new file, which must stay.
 		return
 	}
-	var deleteErr error
-	if saved != nil {
-		deleteErr = s.deleteState(ctx)
-	}
-	if s.staleState.Store(storeErr != nil && deleteErr != nil && !saved.FromJournal); s.staleState.Load() && s.Stalled() {
-		s.env.Log().Error("cannot write the data directory: this node grants no locks until it can", zap.String("event", "state-not-voided"),
-			zap.NamedError("storing", storeErr), zap.NamedError("deleting", deleteErr))
+	if saved != nil && !s.voidState(ctx, saved, storeErr) {
 		s.dropServed() // The state file stays valid meanwhile, but the journal may outdate it at any time.
 		return
 	}
 	s.noteServed(generation)
+}
+
+// voidState deletes the state file. It returns false if the node stalls, because neither that nor a new
+// bound keeps the file from the next start. storeErr is the result of storing the bound.
+func (s *Store) voidState(ctx context.Context, saved *State, storeErr error) (ok bool) {
+	deleteErr := s.deleteState(ctx)
+	s.staleState.Store(storeErr != nil && deleteErr != nil && !saved.FromJournal)
+	if !s.staleState.Load() || !s.Stalled() {
+		return true
+	}
+	s.env.Log().Error("cannot write the data directory: this node grants no locks until it can", zap.String("event", "state-not-voided"),
+		zap.NamedError("storing", storeErr), zap.NamedError("deleting", deleteErr))
+	return false
 }
 
 // timeoutAfter runs work, and then returns a context for the storage. The work's time does not count
@@ -234,6 +241,11 @@ func (s *Store) Save(ctx context.Context, e *Encoder) error {
 	if !s.Doubts.Current().Waits() || !s.Journal.keep() {
 		err = s.writeState(ctx, e)
 	}
+	if s.Doubts.save(); s.Doubts.isUnsaved() {
+		s.dropServed() // A damaged journal then causes the doubt again.
+	} else if err == nil {
+		s.noteServed(e.generation)
+	}
 	switch log, kept := s.env.Log(), s.Journal.keep(); {
 	case err != nil && kept:
 		log.Warn("could not write the state file: the journal keeps the locks", zap.String("event", "state-left-to-journal"), zap.Int("held", e.held), zap.Error(err))
@@ -257,11 +269,6 @@ func (s *Store) writeState(ctx context.Context, e *Encoder) error {
 	at := s.place.Load()
 	if err := at.Store(ctx, at.prefix+stateFile, e.Finish()); err != nil {
 		return fmt.Errorf("storing the state: %w", err)
-	}
-	if s.Doubts.save(); s.Doubts.isUnsaved() {
-		s.dropServed() // The damage must then cause the doubt again.
-	} else {
-		s.noteServed(e.generation)
 	}
 	return nil
 }
