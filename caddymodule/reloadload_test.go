@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/caddylock/caddylock/test/leaks"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -128,7 +129,7 @@ func TestReloadsLeakNothing(t *testing.T) {
 	connect(t, addr).expect("P", "P")
 	stop(t)
 	before := goleak.IgnoreCurrent()
-	descriptors := openDescriptors()
+	descriptors := leaks.Descriptors()
 
 	mustLoad(t, plainConfig(addr, ""))
 	reloadUnderLoad(t, addr, 100)
@@ -144,20 +145,11 @@ func TestReloadsLeakNothing(t *testing.T) {
 		if open := gateOpen(); open != 0 {
 			return fmt.Errorf("got %d slots in use, want 0", open)
 		}
-		if now := openDescriptors(); now > descriptors {
-			return fmt.Errorf("got %d open files, want at most %d", now, descriptors)
+		if now := leaks.Descriptors(); len(now) > len(descriptors) {
+			return fmt.Errorf("got the descriptors %q, want no more than %q", now, descriptors)
 		}
 		return nil
 	})
 }
 
 func gateOpen() int { return readInUse().Slots }
-
-// openDescriptors returns the number of open files, or 0 if it is unavailable.
-func openDescriptors() int {
-	files, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
-		return 0
-	}
-	return len(files)
-}

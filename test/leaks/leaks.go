@@ -49,14 +49,14 @@ func Run(m *testing.M) int {
 // baseline records the goroutines and descriptors that the process has now. The function
 // that it returns names the ones added since. Descriptors are checked on Linux only.
 func baseline() (check func() error) {
-	running, before := goroutines(), descriptors()
+	running, before := goroutines(), Descriptors()
 	return func() (err error) {
 		for id, stack := range goroutines() {
 			if running[id] == "" && !permanent.MatchString(stack) {
 				err = errors.Join(err, fmt.Errorf("still running: %s", stack))
 			}
 		}
-		for _, open := range descriptors() {
+		for _, open := range Descriptors() {
 			if !slices.Contains(before, open) {
 				err = errors.Join(err, fmt.Errorf("descriptor %s is still open", open))
 			}
@@ -77,9 +77,9 @@ func goroutines() map[string]string {
 	return stacks
 }
 
-// descriptors lists the open files, sockets and pipes, each with its number. It leaves
+// Descriptors lists the open files, sockets and pipes, each with its number. It leaves
 // out the pollers and rings, which Go and the event loops open on first use and keep.
-func descriptors() (open []string) {
+func Descriptors() (open []string) {
 	const dir = "/proc/self/fd/"
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {
