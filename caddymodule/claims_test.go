@@ -72,6 +72,7 @@ func TestProcessKeepsRunningProcessSockets(t *testing.T) {
 	// The first also serves at a port, where the test can see that it is ready.
 	config := one.configAt(one.addr + " unix/" + socket)
 	first := one.serve(config)
+	first.awaitEvent("listening")
 	second := two.start(strings.Replace(two.configAt("unix/"+socket), two.admin(), one.admin(), 1))
 	if status := second.wantExit(); status == 0 || !strings.Contains(second.output(), "cannot serve locks at "+socket) {
 		t.Errorf("the second process exited with status %d, want an address error; log:\n%s", status, second.output())
@@ -99,6 +100,7 @@ func TestProcessKeepsSuccessorSockets(t *testing.T) {
 		next := h.start(config)
 		before.wantStopped()
 		next.wantReady()
+		next.awaitEvent("listening") // The port may open before the socket.
 		conn, err := net.Dial("unix", socket)
 		must(t, err)
 		s := newRawClient(t, conn)
