@@ -39,8 +39,11 @@ func TestRollingLockAPIAsksToUpgradeAnOldActiveNode(t *testing.T) {
 		activate(t, cluster, old)
 		before := len(old.Log())
 		expect(http.StatusServiceUnavailable, "upgrade")
-		if logged := old.Log()[before:]; strings.Contains(logged, current.Addr) {
-			t.Errorf("the old node logged:\n%s", logged)
+		for line := range strings.Lines(old.Log()[before:]) {
+			// The line about the standby can come well after the status has shown it.
+			if strings.Contains(line, current.Addr) && !strings.Contains(line, `"event":"standby-synced"`) {
+				t.Errorf("the old node logged: %s", line)
+			}
 		}
 		activate(t, cluster, current)
 		expect(http.StatusOK, "token")
