@@ -58,7 +58,8 @@ func (s *Store) Load(ctx context.Context, c *journal.Contents, durable bool) err
 	defer cancel()
 	stored, boundErr := s.readBound(ctx)
 	recorded := lastBounds(*c)
-	bound := max(stored, recorded.next, s.servedEarlier)
+	bound := max(stored, recorded.next, s.servedEarlier.bound)
+	hasJournal := c.Snapshot != nil
 	state, stateErr := s.readState(ctx, bound, c)
 	if s.loadErr = errors.Join(boundErr, stateErr); errors.Is(s.loadErr, fs.ErrPermission) {
 		return s.loadErr
@@ -76,12 +77,14 @@ func (s *Store) Load(ctx context.Context, c *journal.Contents, durable bool) err
 		s.setAsideDamage(c.Damage)
 	}
 	switch dir := s.Journal.dir; {
-	case state != nil && (c.Damage == nil || s.servedEarlier != 0): // The journal or the note shows that it is the latest.
+	case state != nil && s.servedEarlier.bound != 0: // The note shows that it is the latest.
 	case c.Damage != nil:
 		s.Doubts.Raise(fmt.Sprintf("%s is damaged: %v", dir.Path(c.Damage.Name), c.Damage.Cause), durable)
+	case state != nil && !hasJournal && s.servedEarlier.void:
+		s.Doubts.Raise(dir.Path(servedNote)+" is empty or damaged, so the state file may be an old one", durable)
 	case s.saved == nil && errors.Is(stateErr, ErrBadState):
 		s.Doubts.Raise(stateErr.Error(), durable)
-	case s.saved != nil && recorded.unsyncedBoot != 0 && recorded.unsyncedBoot != s.env.Boot:
+	case state == nil && s.saved != nil && recorded.unsyncedBoot != 0 && recorded.unsyncedBoot != s.env.Boot:
 		s.Doubts.Raise("the machine went down, and journal on does not keep the last decisions then", false)
 	}
 	s.Doubts.save()

@@ -15,16 +15,22 @@ import (
 // The journal does so too, but a node may have none: as a standby, with journal off, or after a fault.
 const servedNote = "served"
 
-// readServed returns the bound in the note, or 0 if the note is missing or damaged.
-func readServed(dir journal.Dir) (uint64, error) {
+// earlierNote is what a start has found in servedNote. It is zero if there was none, as in older data.
+type earlierNote struct {
+	bound uint64
+	// void reports whether the note is damaged, or could not be written.
+	void bool
+}
+
+func readServed(dir journal.Dir) (earlierNote, error) {
 	note, err := journal.ReadNote(dir, servedNote)
-	if err != nil && !errors.Is(err, journal.ErrChecksum) {
-		return 0, err
+	if !errors.Is(err, journal.ErrChecksum) && (err != nil || note == nil) {
+		return earlierNote{}, err
 	}
 	if len(note) != 8 || binary.LittleEndian.Uint64(note) > oplog.MaxGeneration {
-		return 0, nil
+		return earlierNote{void: true}, nil
 	}
-	return binary.LittleEndian.Uint64(note), nil
+	return earlierNote{bound: binary.LittleEndian.Uint64(note)}, nil
 }
 
 // noteServed writes the note once in a process, and again only for a lower bound. A note above the bound
@@ -40,14 +46,18 @@ func (s *Store) noteServed(bound uint64) {
 		s.served = bound
 		return
 	}
-	s.dropServed()
-	s.env.RepeatLog().Warn("cannot note that this node has served: a power loss could bring an old state file back unnoticed",
+	s.voidServed()
+	s.env.RepeatLog().Warn("cannot note that this node has served: the next start may doubt its state file",
 		zap.String("event", "served-not-stored"), zap.Error(err))
 }
 
-// dropServed removes a note that would vouch for a state file that may lack locks. That needs no space.
-// The caller holds mu.
-func (s *Store) dropServed() {
+// voidServed keeps the note from vouching for a state file that may lack locks. The caller holds mu.
+func (s *Store) voidServed() {
 	s.served = 0
-	_ = s.Journal.withDir(func(dir journal.Dir) error { return dir.Remove(servedNote) })
+	_ = s.Journal.withDir(func(dir journal.Dir) error {
+		if journal.VoidNote(dir, servedNote) == nil {
+			return nil
+		}
+		return dir.Remove(servedNote) // The disk may have no room even for an empty file.
+	})
 }

@@ -31,6 +31,14 @@ func TestStateFileThatHasReturnedIsNotTakenForTheLatest(t *testing.T) {
 		"a damaged note":              {after: func(h *journalHost) { remove(h.disk, "snapshot"); h.disk.Put("served", []byte("x")) }},
 		"journal off":                 {before: func(h *journalHost) { h.Options.Journal = replication.JournalOff }},
 		"a disk that was full":        {before: func(h *journalHost) { h.disk.FailWrites(hosttest.ErrBroken) }},
+		"journal off and a damaged note": {
+			before: func(h *journalHost) { h.Options.Journal = replication.JournalOff },
+			after:  func(h *journalHost) { h.disk.Put("served", []byte("x")) },
+		},
+		"journal off and a full disk": {before: func(h *journalHost) {
+			h.Options.Journal = replication.JournalOff
+			h.disk.FailWrites(hosttest.ErrBroken)
+		}},
 		"a disk that filled": {after: func(h *journalHost) {
 			h.disk.FailWrites(hosttest.ErrBroken)
 			h.Connect().Acquire("600", "unrecorded")
@@ -74,6 +82,10 @@ func TestPlannedStopMakesUpForALostJournal(t *testing.T) {
 		"a missing snapshot": func(h *journalHost) {
 			h.MustStop()
 			remove(h.disk, "snapshot")
+		},
+		"a damaged note beside a whole journal": func(h *journalHost) {
+			h.MustStop()
+			h.disk.Put("served", []byte("x"))
 		},
 	} {
 		hosttest.BubbleRun(t, name, func(t *testing.T) {
@@ -200,22 +212,28 @@ func awaitStateDeleted(t *testing.T, n *hosttest.ClusterNode) {
 
 func TestFormerStandbyDoubtsAStateFileThatHasReturned(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 2, func(o *replication.Options) { o.Sync = true }))
-	a, b := nodes[0], nodes[1]
-	a.Caller().Acquire("600", "old")
-	a.Stop()
-	hosttest.AwaitSettled(t, b)
-	b.Stop()
-	stopped := b.Storage.Copy()
-	hosttest.StartAll(t, nodes)
-	a.Caller().Acquire("600", "new")
-	awaitStateDeleted(t, b)
-	b.LosePower()
-	a.LosePower()
-	b.Storage = stopped
-	b.Start()
-	if hosttest.AwaitSettled(t, b); b.Node.Status().Doubt == nil {
-		t.Error("the node is not in doubt")
+	for name, diskErr := range map[string]error{"a working disk": nil, "a full disk": hosttest.ErrBroken} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 2, func(o *replication.Options) { o.Sync = true }))
+			a, b := nodes[0], nodes[1]
+			a.Caller().Acquire("600", "old")
+			a.Stop()
+			hosttest.AwaitSettled(t, b)
+			b.Stop()
+			stopped := b.Storage.Copy()
+			b.Journal.(*memdisk.Dir).FailWrites(diskErr)
+			hosttest.StartAll(t, nodes)
+			a.Caller().Acquire("600", "new")
+			awaitStateDeleted(t, b)
+			b.LosePower()
+			a.LosePower()
+			b.Storage = stopped
+			b.Start()
+			if hosttest.AwaitSettled(t, b); b.Node.Status().Doubt == nil {
+				t.Error("the node is not in doubt")
+			}
+		})
 	}
 }
 

@@ -73,8 +73,9 @@ type Store struct {
 	// stored is the last bound that is known to be in the storage, and lastBound the result of Load.
 	stored, lastBound uint64
 	loadErr           error
-	// served is the bound that this process has put into servedNote, and servedEarlier the one it found there.
-	served, servedEarlier uint64
+	// served is the bound that this process has put into servedNote.
+	served        uint64
+	servedEarlier earlierNote
 	// saved is the loaded state file or journal, until it is invalidated.
 	saved *State
 }
@@ -118,7 +119,7 @@ func (s *Store) Restore(saved *State) {
 	}
 	held, waiting, downtime := zap.Int("held", len(saved.Held)), zap.Int("waiting", len(saved.Waiting)), s.env.Wall().Sub(saved.Written)
 	if saved.FromJournal {
-		s.env.Log().Warn("this node did not stop as planned: restored its locks from the journal", zap.String("event", "journal-restored"),
+		s.env.Log().Warn("this node crashed or saved no state file: restored its locks from the journal", zap.String("event", "journal-restored"),
 			held, waiting, zap.Duration("since_last_record", downtime))
 		return
 	}
@@ -145,7 +146,7 @@ func (s *Store) Activate(ctx context.Context, generation uint64, restore bool) {
 		return
 	}
 	if saved != nil && !s.voidState(ctx, saved, storeErr) {
-		s.dropServed() // The state file stays valid meanwhile, but the journal may outdate it at any time.
+		s.voidServed() // The state file stays valid meanwhile, but the journal may outdate it at any time.
 		return
 	}
 	s.noteServed(generation)
@@ -242,7 +243,7 @@ func (s *Store) Save(ctx context.Context, e *Encoder) error {
 		err = s.writeState(ctx, e)
 	}
 	if s.Doubts.save(); s.Doubts.isUnsaved() {
-		s.dropServed() // A damaged journal then causes the doubt again.
+		s.voidServed() // A damaged or missing journal then causes the doubt again.
 	} else if err == nil {
 		s.noteServed(e.generation)
 	}
