@@ -12,11 +12,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/test/leaks"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 // asClaimer is the environment variable that makes this test binary claim its arguments (pairs of
@@ -86,13 +86,12 @@ func (o *claimer) result(t *testing.T) string {
 	return strings.TrimSpace(line)
 }
 
-// lastPort is the last port handed out. The tests never listen on these ports, so they need not be
-// free.
-var lastPort atomic.Int32
-
-func init() { lastPort.Store(int32(20000 + os.Getpid()%20000)) }
-
-func newPort() string { return fmt.Sprint(lastPort.Add(1)) }
+// newPort returns a port that no other test claims, in this process or in another.
+func newPort(t *testing.T) string {
+	t.Helper()
+	_, port, _ := net.SplitHostPort(ports.Free(t))
+	return port
+}
 
 func TestAddressBelongsToOneProcess(t *testing.T) {
 	t.Parallel()
@@ -122,7 +121,7 @@ func TestAddressBelongsToOneProcess(t *testing.T) {
 			continue
 		}
 		dir := t.TempDir()
-		fill := strings.NewReplacer("PORT", newPort(), "OTHER", newPort(), "DIR", dir, "NAME", filepath.Base(dir)).Replace
+		fill := strings.NewReplacer("PORT", newPort(t), "OTHER", newPort(t), "DIR", dir, "NAME", filepath.Base(dir)).Replace
 		if strings.Contains(fill(c.ours), "localhost") && !resolves(t, "localhost", "127.0.0.1") {
 			continue
 		}
@@ -150,7 +149,7 @@ func resolves(t *testing.T, name, want string) bool {
 
 func TestConcurrentClaimsHaveOneWinner(t *testing.T) {
 	t.Parallel()
-	port, next, dir := newPort(), newPort(), t.TempDir()
+	port, next, dir := newPort(t), newPort(t), t.TempDir()
 	var others []*claimer
 	for i := range 12 {
 		words := []string{"tcp", "127.0.0.1:" + port, "tcp", ":" + next, "unix", dir + "/lock.sock"}
@@ -174,7 +173,7 @@ func TestConcurrentClaimsHaveOneWinner(t *testing.T) {
 
 func TestClaimEndsWithProcess(t *testing.T) {
 	t.Parallel()
-	port, dir := newPort(), t.TempDir()
+	port, dir := newPort(t), t.TempDir()
 	words := []string{"tcp", ":" + port, "unix", dir + "/lock.sock"}
 	o := startClaimer(t, words...)
 	if got := o.result(t); got != "<nil>" {
@@ -195,7 +194,7 @@ func TestClaimEndsWithProcess(t *testing.T) {
 
 func TestClaimEndsWithLastRelease(t *testing.T) {
 	t.Parallel()
-	port := newPort()
+	port := newPort(t)
 	words := []string{"tcp", ":" + port}
 	first, err := Take(noWait(), pairs(words), true)
 	if err != nil {
