@@ -126,7 +126,7 @@ func (e *Engine) obstacle(p *peerState) string {
 		return "is stopping"
 	case p.status.Failing:
 		return "cannot write its journal"
-	case m == nil || !m.Voter || p.syncedSince == 0:
+	case m == nil || !m.Voter || !e.inSync(p):
 		return "is still catching up"
 	}
 	return ""
