@@ -65,6 +65,9 @@ func TestPageShowsJournalAndQuorum(t *testing.T) {
 		}`)
 	p.await("#verdict", "!", "a crash would lose this node's locks", "Replication is still sync: a peer is down.")
 
+	p.run(`window.edit = { doubt: { cause: "a lost journal", wait: 60 } }`)
+	p.await("#cluster .bad", "grants nothing")
+
 	p.run(`window.edit = { replication: "quorum", quorum: { voters: 2, reachable: 2, needed: 2, majority: true } }`)
 	p.await("#verdict", "One more failure stops the service.", cluster.Nodes[2].Addr+" is not a voter yet.")
 	p.await("#cluster", "in sync, not a voter yet")

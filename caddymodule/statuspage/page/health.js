@@ -2,7 +2,7 @@ import { nameText } from "./clients.js";
 import { count, duration } from "./format.js";
 
 // The cluster's health in an operator's terms. "caddylock status" uses the same terms. See
-// command/status_cluster.go.
+// client/cmd/operator/status_cluster.go.
 
 // The fraction of a limit at which the page warns.
 const warningThreshold = 0.9;
@@ -24,10 +24,21 @@ const isUnreachable = (peer) => !peer.this && (!peer.linked || !peer.role);
 // hasJoined reports whether the node has the quorum's log. Until then it knows no voters.
 const hasJoined = (quorum) => quorum.voters > 0;
 
+// grantsNothing reports whether a peer is active, but known to withhold all grants. A standby in sync
+// has the doubt of the active node.
+function grantsNothing(peer, { doubt, journal, peers }) {
+	if (peer.role !== "active" || isUnreachable(peer)) {
+		return false;
+	}
+	const waits = doubt?.wait > 0;
+	return peer.this ? waits || Boolean(journal.stalled) : waits && peers.some((own) => own.this && own.synced);
+}
+
 // peerState describes a peer. It leaves out what a node cannot know before it has joined its quorum.
-export function peerState(peer, { quorum, active }) {
+export function peerState(peer, status) {
+	const { quorum, active } = status;
 	if (!quorum) {
-		return copyState(peer);
+		return grantsNothing(peer, status) ? "grants nothing" : copyState(peer);
 	}
 	const known = peer.this || hasJoined(quorum);
 	const vote = known && !peer.voter ? ", not a voter yet" : "";
@@ -42,7 +53,7 @@ export function peerState(peer, { quorum, active }) {
 
 // peerLevel returns good, warning or bad for the state of a peer.
 export function peerLevel(peer, status) {
-	if (isUnreachable(peer)) {
+	if (isUnreachable(peer) || peerState(peer, status) === "grants nothing") {
 		return "bad";
 	}
 	return /^(serving clients|in sync)/.test(peerState(peer, status)) ? "good" : "warning";

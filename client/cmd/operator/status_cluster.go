@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -93,10 +94,22 @@ func peerRows(s *adminapi.Status) [][]cell {
 		}
 		if row[3] = peerState(&p); s.Quorum != nil {
 			row[3] = quorumPeerState(s, &p)
+		} else if p.Role == "active" && !isUnreachable(&p) && grantsNothing(s, &p) {
+			row[3] = cell{"grants nothing", red}
 		}
 		rows = append(rows, row)
 	}
 	return rows
+}
+
+// grantsNothing reports whether the active node p is known to withhold all grants. A standby in sync has
+// the doubt of the active node.
+func grantsNothing(s *adminapi.Status, p *adminapi.Peer) bool {
+	waits := s.Doubt != nil && s.Doubt.Wait > 0
+	if p.This {
+		return waits || s.Journal.Stalled
+	}
+	return waits && slices.ContainsFunc(s.Peers, func(own adminapi.Peer) bool { return own.This && own.Synced })
 }
 
 // quorumPeerState is like peerState for a node of a quorum. It leaves out what the responding node

@@ -14,6 +14,10 @@ func TestStatusShowsJournalAndQuorum(t *testing.T) {
 	quorum := func(q adminapi.Quorum, peers ...adminapi.Peer) adminapi.Status {
 		return adminapi.Status{Source: adminapi.Source{Active: "a"}, Journal: adminapi.Journal{Mode: "fsync"}, Replication: "quorum", Quorum: &q, Peers: peers}
 	}
+	waits := &adminapi.Doubt{Wait: 60}
+	fromStandby := func(synced bool) []adminapi.Peer {
+		return []adminapi.Peer{{Address: "a", Linked: true, Role: "active"}, {Address: "b", This: true, Role: "standby", Synced: synced}}
+	}
 	for name, c := range map[string]struct {
 		status adminapi.Status
 		want   []string
@@ -29,6 +33,12 @@ func TestStatusShowsJournalAndQuorum(t *testing.T) {
 			adminapi.Status{Journal: on, Replication: "sync", Switching: "c is down", Peers: peers},
 			[]string{"journal on, replication sync\n", "replication is still sync: c is down"}, "voter",
 		},
+		"active node that waits": {adminapi.Status{Doubt: waits, Peers: peers}, []string{"grants nothing\n"}, "serving"},
+		"active node with a stalled disk": {
+			adminapi.Status{Journal: adminapi.Journal{Mode: "on", Error: "x", Stalled: true}, Peers: peers}, []string{"grants nothing\n"}, "serving",
+		},
+		"standby of a node that waits": {adminapi.Status{Doubt: waits, Peers: fromStandby(true)}, []string{"grants nothing\n"}, "serving"},
+		"standby with its own loss":    {adminapi.Status{Doubt: waits, Peers: fromStandby(false)}, []string{"serving clients"}, "grants nothing\n"},
 		"no spare voter": {
 			quorum(adminapi.Quorum{Voters: 3, Reachable: 2, Needed: 2, Majority: true}, peers...),
 			[]string{"one more failure stops the service", "replication quorum: 2 of 3 voters reachable, 2 needed"}, "lost",
