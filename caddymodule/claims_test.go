@@ -123,7 +123,7 @@ func TestAddressOfOtherProgramIsRejected(t *testing.T) {
 	listener, err := parsed.Listen(t.Context(), 0, net.ListenConfig{})
 	must(t, err)
 	defer func() { _ = listener.(net.Listener).Close() }()
-	want := "cannot serve locks at " + addr + ": another process listens there"
+	want := "cannot serve locks at " + addr + ": another process uses that address"
 	p := h.start(plainConfig(addr, ""))
 	if status := p.wantExit(); status == 0 || !strings.Contains(p.output(), want) {
 		t.Errorf("caddy exited with status %d, want the error: %s", status, want)

@@ -22,8 +22,12 @@ func nameOwner(err error) error {
 	}
 	for path := denied.Path; path != filepath.Dir(path); path = filepath.Dir(path) {
 		if info, statErr := os.Stat(path); statErr == nil {
-			return fmt.Errorf("%w; %s belongs to %s and has the mode %s, and caddy runs as %s; give the data directory and all its files to that user",
-				err, path, userName(int(info.Sys().(*syscall.Stat_t).Uid)), info.Mode().Perm(), userName(os.Geteuid()))
+			owner, advice := int(info.Sys().(*syscall.Stat_t).Uid), "give the data directory and all its files to that user"
+			if owner == os.Geteuid() {
+				advice = "check its mode, its attributes and the system's security policy"
+			}
+			return fmt.Errorf("%w; %s belongs to %s and has the mode %s, and caddy runs as %s; %s",
+				err, path, userName(owner), info.Mode().Perm(), userName(os.Geteuid()), advice)
 		}
 	}
 	return err

@@ -15,7 +15,7 @@ type Address struct{ Network, Address string }
 // TakenError reports that another process uses an address.
 type TakenError struct {
 	// Address is the requested address, and Other is the one that the other process has claimed.
-	// They can differ if one is a wildcard. Other is empty if that process listens without a claim.
+	// They can differ if one is a wildcard. Other is empty if that process has no claim.
 	Address, Other string
 	// PID identifies the other process. It is 0 if unknown.
 	PID int
@@ -27,7 +27,7 @@ func (e *TakenError) Error() string {
 		process += fmt.Sprintf(" (pid %d)", e.PID)
 	}
 	if e.Other == "" {
-		process += " listens there"
+		process += " uses that address"
 	} else {
 		process += " serves them at " + e.Other
 	}

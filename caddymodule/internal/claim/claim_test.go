@@ -271,7 +271,7 @@ func TestListenerWithoutClaimIsDetected(t *testing.T) {
 			t.Fatal(err)
 		}
 		addr := Address{network, listener.Addr().String()}
-		want := "cannot serve locks at " + addr.Address + ": another process listens there; stop that process first, or give this one another address"
+		want := "cannot serve locks at " + addr.Address + ": another process uses that address; stop that process first, or give this one another address"
 		if _, err := Take(noWait(), []Address{addr}, false); fmt.Sprint(err) != want {
 			t.Errorf("%v, want %s", err, want)
 		}
