@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -88,7 +89,8 @@ type RecoveryRequest struct {
 // other nodes join it when they return. Do that only if they are gone for good, or else both sides
 // can grant the same key.
 func (n *Node) Recover(r RecoveryRequest) (Recovery, error) {
-	return n.engine().Recover(r.DryRun, cmp.Or(r.By.Operator, r.By.User, r.By.Addr))
+	addr := strings.TrimPrefix(r.By.Addr, "@") // That is all that a Unix socket knows about its client.
+	return n.engine().Recover(r.DryRun, cmp.Or(r.By.Operator, r.By.User, addr))
 }
 
 // RecoverQuorum is another name for Recover.

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.uber.org/zap"
+
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/memdisk"
@@ -130,6 +132,21 @@ func TestFsyncGrantsNothingIfItCannotEvenNoteItsFailure(t *testing.T) {
 		}
 	})
 	h.start().expectNoGrant()
+}
+
+func TestRecoveryNamesItsRequesterIfKnown(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]string{"127.0.0.1:9": ": 127.0.0.1:9", "@": ""} {
+		hosttest.BubbleRun(t, addr, func(t *testing.T) {
+			h := hostAfterLoss(t, replication.JournalFsync, losses["a flipped bit"])
+			if _, err := h.Node.Recover(replication.RecoveryRequest{By: replication.Requester{Addr: addr}}); err != nil {
+				t.Fatal(err)
+			}
+			if h.Logs.FilterField(zap.String("detail", "an operator has accepted the loss"+want)).Len() != 1 {
+				t.Errorf("got the log %v", h.Logs.All())
+			}
+		})
+	}
 }
 
 func TestRecoveryEndsTheWaitUnlessItIsADryRun(t *testing.T) {
