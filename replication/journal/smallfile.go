@@ -49,18 +49,8 @@ func WriteNote(dir Dir, name string, value []byte) error {
 	return WriteFile(dir, name, epoch{}.frame(append(NewRecord(nil), value...)))
 }
 
-// VoidNote replaces a note with an empty file, which counts as damaged. That needs no free block.
-func VoidNote(dir Dir, name string) error {
-	unfinished := name + ".new"
-	file, err := dir.Open(unfinished)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(file.Truncate(0), file.Close()); err != nil {
-		return err
-	}
-	return dir.Rename(unfinished, name)
-}
+// VoidNote empties a note, which then counts as damaged. That needs no free space, unless the note is new.
+func VoidNote(dir Dir, name string) error { return writeAndSync(dir, name, nil) }
 
 // ReadNote returns the value of a note, or nil if there is none. If the note is damaged, the error
 // matches [ErrChecksum].

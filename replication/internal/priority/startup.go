@@ -62,7 +62,7 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster) {
 	c.Sender.Configure(cfg.Peers)
 	c.startup.neverJoined, c.startup.storedGeneration, c.startup.ctx = true, stored, ctx
 	c.startup.hasSaved, c.healing.unmerged = saved != nil, c.Store.TakeUnmerged()
-	c.startup.servedBefore = stored != 0 || c.Store.Unreadable()
+	c.startup.servedBefore = c.Store.MayHaveServed()
 	single := !c.hasPeers()
 	if !single {
 		c.startup.ctx = c.Env.Context // The node may become active much later.

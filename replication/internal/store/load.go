@@ -101,11 +101,11 @@ func (s *Store) StartTimeout() time.Duration {
 	return Timeout
 }
 
-// Unreadable reports whether Load could not read the storage, which may have a bound or locks.
-func (s *Store) Unreadable() bool {
+// MayHaveServed reports whether Load has found a sign of an earlier run, or could not read the storage.
+func (s *Store) MayHaveServed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.loadErr != nil
+	return s.lastBound != 0 || s.servedEarlier.void || s.loadErr != nil
 }
 
 // LastBound returns the greatest generation bound that Load has found, or 0.

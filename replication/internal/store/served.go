@@ -51,13 +51,16 @@ func (s *Store) noteServed(bound uint64) {
 		zap.String("event", "served-not-stored"), zap.Error(err))
 }
 
-// voidServed keeps the note from vouching for a state file that may lack locks. The caller holds mu.
+// voidServed makes the next start doubt a state file that no journal vouches for. The caller holds mu.
 func (s *Store) voidServed() {
 	s.served = 0
-	_ = s.Journal.withDir(func(dir journal.Dir) error {
-		if journal.VoidNote(dir, servedNote) == nil {
-			return nil
-		}
-		return dir.Remove(servedNote) // The disk may have no room even for an empty file.
-	})
+	_ = s.Journal.withDir(func(dir journal.Dir) error { return journal.VoidNote(dir, servedNote) })
+}
+
+// forgetServed leaves it to the journal, if the node begins one, whether the state file is the latest.
+// The caller holds mu.
+func (s *Store) forgetServed() {
+	if s.servedEarlier.bound != 0 {
+		_ = s.Journal.withDir(func(dir journal.Dir) error { return dir.Remove(servedNote) })
+	}
 }

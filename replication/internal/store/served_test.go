@@ -39,6 +39,14 @@ func TestStateFileThatHasReturnedIsNotTakenForTheLatest(t *testing.T) {
 			h.Options.Journal = replication.JournalOff
 			h.disk.FailWrites(hosttest.ErrBroken)
 		}},
+		"journal off and no room for another file": {before: func(h *journalHost) {
+			h.Options.Journal = replication.JournalOff
+			h.disk.Before(func(op, file string) {
+				if h.disk.FailAll(nil); op == "open" && file == "served.new" {
+					h.disk.FailAll(hosttest.ErrBroken)
+				}
+			})
+		}},
 		"a disk that filled": {after: func(h *journalHost) {
 			h.disk.FailWrites(hosttest.ErrBroken)
 			h.Connect().Acquire("600", "unrecorded")
@@ -124,6 +132,33 @@ func TestStateFileThatOutlivedAStallIsNotTakenForTheLatest(t *testing.T) {
 		crashed := h.image()
 		remove(crashed.disk, "snapshot")
 		crashed.expectLoss(t)
+	})
+}
+
+func TestStateFileStaysValidOverAStartThatGrantedNothing(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOff).start()
+		h.grantAndRelease()
+		h.MustStop()
+		h.Storage.BreakAt("store", "generation", hosttest.Fails)
+		h.Storage.BreakAt("delete", "state", hosttest.Fails)
+		h.start().Kill()
+		h.Storage.Repair()
+		if expectKeys(t, h.start().Node, "held"); h.Node.Status().Doubt != nil {
+			t.Errorf("got the doubt %+v", h.Node.Status().Doubt)
+		}
+	})
+}
+
+func TestEmptyNoteShowsThatANodeIsNotNew(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOff)
+		h.disk.FailWrites(hosttest.ErrBroken)
+		h.Storage.BreakAt("store", "generation", hosttest.Fails)
+		h.start().Connect().Acquire("600", "k")
+		h.image().expectLoss(t)
 	})
 }
 

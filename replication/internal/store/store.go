@@ -146,7 +146,7 @@ func (s *Store) Activate(ctx context.Context, generation uint64, restore bool) {
 		return
 	}
 	if saved != nil && !s.voidState(ctx, saved, storeErr) {
-		s.voidServed() // The state file stays valid meanwhile, but the journal may outdate it at any time.
+		s.forgetServed() // The state file stays valid meanwhile, but the journal may outdate it at any time.
 		return
 	}
 	s.noteServed(generation)
