@@ -46,6 +46,16 @@ func TestProcessSignalEndsStoppedCommand(t *testing.T) {
 	s.wantExit(cmd, cli.ExitSignal+int(syscall.SIGINT))
 }
 
+// The wrapper learns of a stop late, and of a stopped child not at all.
+func TestProcessSignalEndsStoppedChild(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	cmd := s.startRun("k", nil, `trap 'wait; exit 3' TERM; sh -c 'echo $$ >pid; echo begun; kill -STOP $$' & wait`)
+	s.eventually("the child is stopped", func() bool { return isStopped(s.pid()) })
+	_ = cmd.Process.Signal(syscall.SIGTERM)
+	s.wantExit(cmd, 3)
+}
+
 // timeout moves itself and its child to a new process group.
 func TestProcessDescendantsInOtherGroupsEndBeforeRelease(t *testing.T) {
 	s := newShell(t)

@@ -160,8 +160,8 @@ func (j *job) code() int {
 	return j.status.ExitStatus()
 }
 
-// signal sends sig to the group. After a terminating signal it continues a stopped command, which
-// could not react otherwise.
+// signal sends sig to the group. SIGCONT follows a terminating signal, because a stopped process could
+// not react, and the wrapper does not know of every stop.
 func (j *job) signal(sig os.Signal) {
 	number, _ := sig.(syscall.Signal)
 	j.interrupted = j.interrupted || number == unix.SIGINT
@@ -173,9 +173,7 @@ func (j *job) signal(sig os.Signal) {
 	_ = syscall.Kill(-j.pid, number)
 	switch number {
 	case unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT:
-		if j.stopSignal.Load() != 0 {
-			j.signal(unix.SIGCONT)
-		}
+		j.signal(unix.SIGCONT)
 	}
 }
 
@@ -188,10 +186,9 @@ func signalGroups(groups []int, sig syscall.Signal) {
 // terminate sends SIGTERM to all processes and continues the stopped ones.
 func (j *job) terminate() {
 	groups := j.strays.unsupervised(j.pid)
-	for _, sig := range []syscall.Signal{unix.SIGTERM, unix.SIGCONT} {
-		j.signal(sig)
-		signalGroups(groups, sig)
-	}
+	j.signal(unix.SIGTERM)
+	signalGroups(groups, unix.SIGTERM)
+	signalGroups(groups, unix.SIGCONT)
 }
 
 func (j *job) kill() {
