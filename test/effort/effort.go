@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+	"testing"
 )
 
 // Of returns the size of a test, such as its number of seeds or its duration. That is full if
@@ -16,6 +17,15 @@ func Of[T any](quick, full T) T {
 		return full
 	}
 	return quick
+}
+
+// SkipUnlessFull leaves a test to the scripts in .ci. why names its cost, such as "compiles an
+// earlier release".
+func SkipUnlessFull(tb testing.TB, why string) {
+	tb.Helper()
+	if isQuick := Of(true, false); isQuick {
+		tb.Skipf("this test %s; set CADDYLOCK_FULL_TESTS=1 to run it", why)
+	}
 }
 
 // minParallel keeps two cores busy with tests that mostly wait.
