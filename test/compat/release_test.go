@@ -60,13 +60,10 @@ func eachMode(t *testing.T, quick []string, test func(t *testing.T, r *release, 
 }
 
 // program returns a binary of the release, which can run as caddy or as a set of clients. It skips
-// the test if the source tree is a shallow clone, or no clone at all. Only a full run has other
-// releases than the latest.
+// the test unless the run is a full one, in a clone that has the commit.
 func (r *release) program(t *testing.T) string {
 	t.Helper()
-	if isQuick := effort.Of(true, false); isQuick && r != releases[len(releases)-1] {
-		t.Skipf("commit %s is not the latest release; set CADDYLOCK_FULL_TESTS=1", r.commit)
-	}
+	effort.SkipUnlessFull(t, "compiles an earlier release")
 	if exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run() != nil {
 		t.Skipf("NOT CHECKED: the history of this clone lacks commit %s, so its program cannot be built; fetch all of it", r.commit)
 	}
