@@ -56,7 +56,7 @@ func (m *mutualTLS) hello(line string, certs ...tls.Certificate) (s *rawClient, 
 func TestAccessRulesAreEnforced(t *testing.T) {
 	m := newMutualTLS(t)
 	t.Setenv("DEPLOY_TOKEN_SHA256", hashOf([]byte(accessToken)))
-	runFile(t, "testdata/access.caddyfile", m.replacements...)
+	runFile(t, "../packaging/caddyfiles/access.caddyfile", m.replacements...)
 
 	backup, unknown := m.connect(m.clients.issue("backup.example.com")), m.connect(m.clients.issue("x.example.com"))
 	if _, got := m.hello("H a-client-of-this-test 1 " + accessToken + "x"); got != "E H denied -" {
@@ -109,10 +109,10 @@ func fullCertificate(ca *authority) (cert tls.Certificate, leaf *x509.Certificat
 	return tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key}, leaf
 }
 
-// withAccess is testdata/access.caddyfile with other rules.
+// withAccess is packaging/caddyfiles/access.caddyfile with other rules.
 func (m *mutualTLS) withAccess(rules string, oldnew ...string) string {
 	m.t.Helper()
-	file := configFile(m.t, "testdata/access.caddyfile", append(oldnew, m.replacements...)...)
+	file := configFile(m.t, "../packaging/caddyfiles/access.caddyfile", append(oldnew, m.replacements...)...)
 	begin, rest, _ := strings.Cut(file, "access {")
 	_, end, _ := strings.Cut(rest, "\n\t\t}\n")
 	return strings.Replace(begin+"access {\n"+rules+"\n}\n"+end, "{\n", "{\n\tadmin off\n", 1)
@@ -269,7 +269,7 @@ func TestEmptyCaddyfileVariableWidensRule(t *testing.T) {
 func TestUntrustedCAIsRejectedAfterMaxConnectionAge(t *testing.T) {
 	m := newMutualTLS(t)
 	config := func() string {
-		text := configFile(t, "testdata/mtls.caddyfile", m.replacements...)
+		text := configFile(t, "../packaging/caddyfiles/mtls.caddyfile", m.replacements...)
 		return strings.Replace(text, "{\n", "{\nadmin off\nlock {\nmax_connection_age 1s\n}\n", 1)
 	}
 	run(t, config())

@@ -74,7 +74,7 @@ func TestCaddyfileToleratesEditorArtifacts(t *testing.T) {
 
 func TestExampleCaddyfilesAreFormatted(t *testing.T) {
 	t.Parallel()
-	files, _ := filepath.Glob("testdata/*.caddyfile")
+	files, _ := filepath.Glob("../packaging/caddyfiles/*.caddyfile")
 	for _, path := range append(files, "../caddyfile.example") {
 		file, err := os.ReadFile(path)
 		must(t, err)

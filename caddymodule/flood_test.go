@@ -82,7 +82,7 @@ func TestProcessAdmitsClientsDuringSilentFlood(t *testing.T) {
 	skipInShort(t)
 	h := newHome(t)
 	h.descriptors = floodFileLimit
-	config := configFile(t, "testdata/tls-internal.caddyfile", ":7301", h.addr, ":7443", portOf(ports.Free(t)))
+	config := configFile(t, "../packaging/caddyfiles/tls-internal.caddyfile", ":7301", h.addr, ":7443", portOf(ports.Free(t)))
 	h.start(strings.Replace(config, "{\n", "{\n\tadmin off\n", 1))
 	trusted := &tls.Config{RootCAs: internalCA(t, h.dir), ServerName: serverName}
 	holder := connectTLS(t, h.addr, trusted)

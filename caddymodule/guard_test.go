@@ -19,7 +19,7 @@ import (
 // guardedConfig returns a Caddyfile with a guard and TLS at addr.
 func guardedConfig(t *testing.T, addr, guardOptions string) string {
 	t.Helper()
-	config := configFile(t, "testdata/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)),
+	config := configFile(t, "../packaging/caddyfiles/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)),
 		"lock_guard", "lock_guard {\n"+guardOptions+"\n}")
 	return strings.Replace(config, "{\n", "{\n\tadmin off\n", 1)
 }

@@ -69,7 +69,7 @@ func (m *mutualTLS) withCRL(path, lists string) string {
 // Revocation applies with and without access rules, affects open connections, and needs no reload.
 func TestRevokedCertificateIsDenied(t *testing.T) {
 	t.Setenv("DEPLOY_TOKEN_SHA256", hashOf([]byte(accessToken)))
-	for _, path := range []string{"testdata/mtls.caddyfile", "testdata/access.caddyfile"} {
+	for _, path := range []string{"../packaging/caddyfiles/mtls.caddyfile", "../packaging/caddyfiles/access.caddyfile"} {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			m := newMutualTLS(t)
 			thief, good, early := m.clients.issue("backup.example.com"), m.clients.issue("backup.example.com"), m.clients.issue("backup.example.com")
@@ -105,7 +105,7 @@ func TestUnverifiedCertificateIgnoresCRL(t *testing.T) {
 	replaceFile(t, lists, m.clients.revoke(cert))
 	other := ports.Free(t)
 	unverified := "layer4 {\n" + other + " {\nroute {\ntls {\nconnection_policy {\ndefault_sni " + serverName + "\nclient_auth {\nmode require\n}\n}\n}\nlock\n}\n}\n"
-	run(t, strings.Replace(m.withCRL("testdata/mtls.caddyfile", lists), "layer4 {\n", unverified, 1))
+	run(t, strings.Replace(m.withCRL("../packaging/caddyfiles/mtls.caddyfile", lists), "layer4 {\n", unverified, 1))
 	m.connect(cert).expect("A 30 try k", "E A cert-revoked k")
 	m.addr = other
 	m.connect(cert).acquire("k", "30")
@@ -128,7 +128,7 @@ func TestCRLFileErrors(t *testing.T) {
 		{write("strange.pem", newAuthority(t).revoke()), "strange.pem, whose list from 'CN=Test CA' is not signed by an authority in a lock listener's trust_pool"},
 		{"{env.NO_SUCH_FILE}", "crl_file has {env.NO_SUCH_FILE}, which is empty"},
 	} {
-		err := load(m.withCRL("testdata/mtls.caddyfile", c.path))
+		err := load(m.withCRL("../packaging/caddyfiles/mtls.caddyfile", c.path))
 		if err == nil || !strings.Contains(err.Error(), "crl_file") || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("crl_file %s: got\n%v, want\n%s", c.path, err, c.want)
 		}
@@ -310,7 +310,7 @@ func TestDocumentedOpenSSLCommandsRevoke(t *testing.T) {
 	if out, err := shell.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s\n%s", err, out, commands)
 	}
-	run(t, m.withCRL("testdata/mtls.caddyfile", filepath.Join(dir, "clients-crl.pem")))
+	run(t, m.withCRL("../packaging/caddyfiles/mtls.caddyfile", filepath.Join(dir, "clients-crl.pem")))
 	m.connect(stolen).expect("A 30 try k", "E A cert-revoked k")
 	m.connect(m.clients.issue("backup.example.com")).acquire("k", "30")
 }

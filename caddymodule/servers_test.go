@@ -73,7 +73,7 @@ func TestNonConflictingAddressesAreAccepted(t *testing.T) {
 		"a socket for the admin":      "{\nadmin unix//run/x.sock\n" + layer4Block(":2019") + "}\n",
 		"no redirects":                "{\nauto_https disable_redirects\n" + layer4Block(":80") + "}\n" + site,
 		"ports that the system picks": "{\n" + layer4Block("127.0.0.1:0") + "layer4 {\n127.0.0.1:0 {\nroute {\necho\n}\n}\n}\n}\n",
-		"one port by a wrapper":       configFile(t, "testdata/beside-https.caddyfile"),
+		"one port by a wrapper":       configFile(t, "../packaging/caddyfiles/beside-https.caddyfile"),
 	} {
 		if _, err := validateWithLog(t, config); err != nil {
 			t.Errorf("%s: %v", what, err)

@@ -34,7 +34,7 @@ func TestExampleServesLocks(t *testing.T) {
 
 func TestLocksOverPlainTCP(t *testing.T) {
 	addr := ports.Free(t)
-	runFile(t, "testdata/plain.caddyfile", "127.0.0.1:7301", addr)
+	runFile(t, "../packaging/caddyfiles/plain.caddyfile", "127.0.0.1:7301", addr)
 	wantLocks(connect(t, addr))
 	wantLocksSplit(t, addr, nil)
 }
@@ -44,7 +44,7 @@ func TestLocksOverUnixSocket(t *testing.T) {
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	path := filepath.Join(dir, "lock.sock")
-	runFile(t, "testdata/unix.caddyfile", "/run/caddy/lock.sock", path)
+	runFile(t, "../packaging/caddyfiles/unix.caddyfile", "/run/caddy/lock.sock", path)
 	c := connect(t, path)
 	wantLocks(c)
 	token := c.acquire("local", "60")
@@ -62,7 +62,7 @@ func TestLocksOverUnixSocket(t *testing.T) {
 
 func TestTLSWithInternalCA(t *testing.T) {
 	addr := ports.Free(t)
-	runFile(t, "testdata/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)))
+	runFile(t, "../packaging/caddyfiles/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)))
 	config := &tls.Config{RootCAs: internalCA(t, os.Getenv("XDG_DATA_HOME")), ServerName: serverName}
 	wantLocks(connectTLS(t, addr, config))
 	wantLocksSplit(t, addr, config)
@@ -70,7 +70,7 @@ func TestTLSWithInternalCA(t *testing.T) {
 
 func TestTLSWithoutSNI(t *testing.T) {
 	addr := ports.Free(t)
-	runFile(t, "testdata/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)))
+	runFile(t, "../packaging/caddyfiles/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)))
 	roots := internalCA(t, os.Getenv("XDG_DATA_HOME"))
 	wantLocks(connectTLS(t, addr, &tls.Config{
 		InsecureSkipVerify: true, //nolint:gosec // verified below, against a name that is not sent
@@ -87,7 +87,7 @@ func TestTLSWithCertificateFiles(t *testing.T) {
 	ca := newAuthority(t)
 	cert, key := ca.files(ca.issue(serverName))
 	addr := ports.Free(t)
-	runFile(t, "testdata/tls-files.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)),
+	runFile(t, "../packaging/caddyfiles/tls-files.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)),
 		"/etc/caddy/lock.pem", cert, "/etc/caddy/lock-key.pem", key)
 	config := &tls.Config{RootCAs: ca.pool(), ServerName: serverName}
 	wantLocks(connectTLS(t, addr, config))
@@ -100,7 +100,7 @@ func TestClusterNodeWithTLS(t *testing.T) {
 	cert, key := ca.files(ca.issue("localhost"))
 	addr := ports.Free(t)
 	t.Setenv("LOCK_SECRET", secretText)
-	runFile(t, "testdata/cluster-tls.caddyfile", ":7301 {", addr+" {", "lock-a.example.com:7301", "localhost"+portOf(addr),
+	runFile(t, "../packaging/caddyfiles/cluster-tls.caddyfile", ":7301 {", addr+" {", "lock-a.example.com:7301", "localhost"+portOf(addr),
 		"lock-b.example.com:7301", "localhost"+portOf(ports.Free(t)), "lock-a.example.com", "localhost", ":7443", portOf(ports.Free(t)),
 		"/etc/caddy/ca.pem", ca.certFile(), "/etc/caddy/lock-a.pem", cert, "/etc/caddy/lock-a-key.pem", key)
 	config := &tls.Config{RootCAs: ca.pool(), ServerName: "localhost"}
@@ -119,7 +119,7 @@ func TestMutualTLSRequiresTrustedCertificate(t *testing.T) {
 	ca, clients, others := newAuthority(t), newAuthority(t), newAuthority(t)
 	cert, key := ca.files(ca.issue(serverName))
 	addr := ports.Free(t)
-	runFile(t, "testdata/mtls.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)),
+	runFile(t, "../packaging/caddyfiles/mtls.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)),
 		"/etc/caddy/lock.pem", cert, "/etc/caddy/lock-key.pem", key, "/etc/caddy/clients-ca.pem", clients.certFile())
 	with := func(certs ...tls.Certificate) *tls.Config {
 		return &tls.Config{RootCAs: ca.pool(), ServerName: serverName, Certificates: certs}
@@ -140,7 +140,7 @@ func TestMutualTLSRequiresTrustedCertificate(t *testing.T) {
 
 func TestLocksBesideHTTPS(t *testing.T) {
 	addr := ports.Free(t)
-	runFile(t, "testdata/beside-https.caddyfile", ":443", portOf(addr))
+	runFile(t, "../packaging/caddyfiles/beside-https.caddyfile", ":443", portOf(addr))
 	roots := internalCA(t, os.Getenv("XDG_DATA_HOME"))
 	config := &tls.Config{RootCAs: roots, ServerName: serverName}
 	wantLocks(connectTLS(t, addr, config))

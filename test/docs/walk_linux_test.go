@@ -62,14 +62,14 @@ func TestTLSAndRevocationPagesRun(t *testing.T) {
 	t.Parallel()
 	const tls = "docs/operate/tls.md"
 	r := newReader(t)
-	r.save("Caddyfile", readFile(t, repository, "caddymodule/testdata/tls-internal.caddyfile"))
+	r.save("Caddyfile", readFile(t, repository, "packaging/caddyfiles/tls-internal.caddyfile"))
 	r.run("caddy start")
 	r.expect(r.block(tls, "caddylock run demo"), "^locked$")
 
 	if !strings.Contains(r.run("openssl req -help || true"), "-CAkey") {
 		t.Skip("the remaining steps need OpenSSL 3")
 	}
-	mutual := readFile(t, repository, "caddymodule/testdata/mtls.caddyfile")
+	mutual := readFile(t, repository, "packaging/caddyfiles/mtls.caddyfile")
 	r.run(r.block(tls, "openssl req"))
 	r.save("Caddyfile", mutual)
 	r.expect(r.block(tls, "--cert"), "^locked$")
