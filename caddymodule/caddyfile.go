@@ -75,11 +75,13 @@ var peerTLSOptions = []option.Option[PeerTLS]{
 //			max_history         <number>
 //			monitor             <key> [<interval>]
 //			access {
-//				allow|deny acquire|release|query <key...>
+//				allow|deny acquire|acquire_shared|release|query <key...>
+//				limit <number> <key...>
 //				client <name> {
 //					certificate <field> <value> [<field> <value>...]
 //					token_sha256 <hash...> [until <date>]
-//					allow|deny acquire|release|query <key...>
+//					allow|deny acquire|acquire_shared|release|query <key...>
+//					limit <number> <key...>
 //					max_keys        <number>
 //					max_waiters     <number>
 //					max_connections <number>

@@ -24,6 +24,8 @@
 //	peertls.go           peer_tls and dialling peers
 //	access*.go           rules, credentials, quotas, operators, and warnings about them
 //	revocation.go        loading and watching crl_file
+//	monitor.go           the keys of scheduled jobs to monitor
+//	typos.go             warnings about values that look like mistakes
 //	placeholder.go       placeholder expansion
 //	servers.go           checks of the servers that have a lock handler
 //	openlistener.go      warnings about unprotected listeners
@@ -32,7 +34,10 @@
 //
 //	host.go              starting, reconfiguring and stopping the node
 //	retain.go            keeping the node for running requests after its configuration has stopped
+//	exit.go              telling the front ends that the process exits
+//	mainthread_linux.go  keeping the main thread free for signals
 //	nodeid.go            the node's ID and lock file in Caddy's data directory
+//	owner_*.go           naming the owner of a file that cannot be opened
 //	claims.go            when addresses are claimed against other processes
 //	matcher.go, guard.go, handler.go
 //	                     the layer4 modules, in the order that a connection passes them
@@ -45,6 +50,7 @@
 // Subpackages:
 //
 //	api                  HTTP API behind the admin routes and the status page
+//	httplock             the lock directive and the lock_api HTTP handler
 //	statuspage           the lock_status HTTP handler
 //	command              registers the subcommands of caddylock with Caddy
 //	load                 the public API of the load generator

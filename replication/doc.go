@@ -11,7 +11,7 @@
 // This package only wires up the parts and re-exports their types. Apart from the types named here,
 // its subpackages may change in any release. Most of them are under internal:
 //
-//	clients ◄─► session ─► shards ─► observers: audit, events
+//	clients ◄─► session ─► shards ─► observers: audit, events, history
 //	               ▲          │ every decision
 //	          read │          ▼
 //	            service ◄── engine ◄─► peer ◄─► other nodes
@@ -28,6 +28,14 @@
 //     outbox writes the replies.
 //   - shards holds the lock tables, and quota counts keys, waiters and memory.
 //   - service says whether this node may decide about locks, and when a reply may leave.
+//   - access evaluates the access rules, and revocation checks certificates against revocation lists.
+//   - relay carries the connections of a standby's HTTP handlers to the active node.
+//
+// Informing operators:
+//
+//   - audit writes the audit trail and keeps recent denials, and events streams decisions to watchers.
+//   - history remembers long waits, scheduled runs and the node's load.
+//   - deadlock searches the tables for clients that wait for each other.
 //
 // Being a cluster:
 //
@@ -37,5 +45,9 @@
 //   - quorum is the engine on Raft, and raftlog keeps its log.
 //   - store keeps the locks over a restart, in the storage and in the journal on the node's disk.
 //
-// Shared: config (options), env (clocks and loggers) and oplog (the encoding of decisions).
+// Shared: config (options), env (clocks and loggers) and oplog (the encoding of decisions). stream
+// exports the type of a position in the log. The links between nodes (peer) and the socket I/O
+// (eventloop) are in the internal directory at the top of the module.
+//
+// For tests: sim simulates whole clusters, and hosttest runs whole nodes for the tests of their parts.
 package replication
