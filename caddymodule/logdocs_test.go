@@ -233,7 +233,7 @@ func TestDenialReasonsAreDocumented(t *testing.T) {
 	if len(reasons) < 5 {
 		t.Fatalf("found %d denial reasons, want at least 5", len(reasons))
 	}
-	for _, path := range []string{"../docs/operate/access.md", "../internal/adminapi/access.go", "../client/cmd/operator/denials.go", "statuspage/page/denials.js"} {
+	for _, path := range []string{"../docs/reference/access-rules.md", "../internal/adminapi/access.go", "../client/cmd/operator/denials.go", "statuspage/page/denials.js"} {
 		text := readFile(t, path)
 		for _, reason := range reasons {
 			if !strings.Contains(text, reason) {
@@ -249,10 +249,10 @@ func TestAuditEventsAreDocumented(t *testing.T) {
 	if len(events) < 10 {
 		t.Errorf("found %d audit events, want at least 10", len(events))
 	}
-	page := readFile(t, "../docs/operate/audit.md")
+	page := readFile(t, "../docs/reference/audit-trail.md")
 	for _, event := range events {
 		if !strings.Contains(page, "`"+event+"`") {
-			t.Errorf("docs/operate/audit.md does not explain the event %s", event)
+			t.Errorf("docs/reference/audit-trail.md does not explain the event %s", event)
 		}
 	}
 }

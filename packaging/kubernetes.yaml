@@ -1,5 +1,5 @@
 # A cluster of three lock servers. Clients in the same namespace dial caddylock:7301.
-# docs/operate/kubernetes.md explains the settings, and what to change before you apply this file.
+# docs/operate/kubernetes.md says what to change before you apply this file.
 apiVersion: v1
 kind: Service
 metadata:

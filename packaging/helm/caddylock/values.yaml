@@ -138,8 +138,9 @@ podLabels: {}
 podAnnotations: {}
 statefulSetAnnotations: {}
 
-# How long a restarted server must be in sync before an update replaces the next one. Kubernetes up
-# to 1.33 ignores that, so there the readiness probe starts this much later. A single server needs 0.
+# How long a restarted server must be in sync before an update replaces the next one, so that the
+# clients' DNS learns its new address. Kubernetes up to 1.33 ignores that, so there the readiness probe
+# starts this much later. The Service sends the pod no clients meanwhile, so a single server needs 0.
 minReadySeconds: 15
 # A stopping server waits up to half of this time until the others can serve without it.
 terminationGracePeriodSeconds: 60

@@ -104,7 +104,8 @@ type principal struct {
 	unknown  bool
 }
 
-// rights models docs/operate/access.md. Requests are denied by default, a deny overrides every allow, and a
+// rights models docs/operate/access.md and docs/reference/access-rules.md.
+// Requests are denied by default, a deny overrides every allow, and a
 // block applies only to its client.
 func (r keyRule) rights(p principal) rights {
 	hasBlock := p.identity != anonymous

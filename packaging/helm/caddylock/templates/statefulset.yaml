@@ -74,15 +74,19 @@ spec:
             - {name: metrics, containerPort: {{ .Values.metrics.port }}}
             {{- end }}
           # This probe dials the pod's DNS name, so the pod gets no clients before its peers can
-          # find it. The other two do not depend on DNS.
+          # find it. Otherwise each pod would become active. The other two do not depend on DNS.
           startupProbe:
             exec:
               command: [caddylock, ping]
             {{- toYaml .Values.probes.startup | nindent 12 }}
+          # A restart helps a hung server. It does not help one that finds no active server or has
+          # too many connections, so those pass this probe.
           livenessProbe:
             exec:
               command: [caddylock, ping, --addr, "127.0.0.1:7301"]
             {{- toYaml .Values.probes.liveness | nindent 12 }}
+          # A standby is ready once it is in sync, and an update waits for that. If only the active
+          # server were ready, an update would never finish.
           readinessProbe:
             exec:
               command: [caddylock, ping, --ready, --addr, "127.0.0.1:7301"]
@@ -93,7 +97,8 @@ spec:
             {{- end }}
             {{- toYaml $readiness | nindent 12 }}
           # An update may delete this pod while another is down. drain keeps it serving until the
-          # others can do without it.
+          # others can do without it. A plain stop hands off too, but does not wait long for a
+          # standby that is catching up, or for a missing voter.
           lifecycle:
             preStop:
               exec:
