@@ -15,9 +15,7 @@ func TestManualSnippetsComeFromExamples(t *testing.T) {
 		want(t, err, nil)
 		return strings.ReplaceAll(string(text), "\t", "")
 	}
-	examples := read("example_test.go") + read("../python/examples/leader.py") + read("../python/examples/fastapi_app.py") +
-		read("../typescript/examples/nestjs/leader.service.ts") +
-		read("../java/spring-boot-example/src/main/java/io/github/caddylock/example/Leader.java")
+	examples := read("example_test.go") + read("../python/examples/leader.py")
 	snippets := regexp.MustCompile("(?s)```\\w+(\n.*?)```").FindAllStringSubmatch(read("../../docs/use/election.md"), -1)
 	if len(snippets) == 0 {
 		t.Fatal("found no snippets in the manual")

@@ -11,7 +11,10 @@ import (
 	"github.com/caddylock/caddylock/client/fence"
 )
 
-const manual = "../../../docs/use/fencing.md"
+const (
+	guide     = "../../../docs/use/fencing.md"
+	reference = "../../../docs/reference/fencing.md"
+)
 
 // words returns a text with one space in place of each run of white space.
 func words(text string) string { return strings.Join(strings.Fields(text), " ") }
@@ -25,14 +28,14 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
-// codeBlocks returns the words of the manual's blocks in a language, and checks their number.
-func codeBlocks(t *testing.T, language string, want int) (blocks []string) {
+// codeBlocks returns the words of a page's blocks in a language, and checks their number.
+func codeBlocks(t *testing.T, page, language string, want int) (blocks []string) {
 	t.Helper()
-	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(readFile(t, manual), -1) {
+	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(readFile(t, page), -1) {
 		blocks = append(blocks, words(match[1]))
 	}
 	if len(blocks) != want {
-		t.Fatalf("the manual has %d blocks of %s, want %d", len(blocks), language, want)
+		t.Fatalf("%s has %d blocks of %s, want %d", page, len(blocks), language, want)
 	}
 	return blocks
 }
@@ -56,7 +59,7 @@ func (r *recorder) QueryRowContext(ctx context.Context, query string, _ ...any) 
 func TestManualHasTheStatementsOfTheGuard(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, fence.SQLConfig{Dialect: fence.SQLite}).db
-	blocks := codeBlocks(t, "sql", 3)
+	blocks := codeBlocks(t, reference, "sql", 3)
 	for i, dialect := range []fence.Dialect{fence.Postgres, fence.MySQL, fence.SQLite} {
 		guard, err := fence.NewSQL(fence.SQLConfig{Dialect: dialect})
 		if err != nil {
@@ -74,7 +77,7 @@ func TestManualHasTheCodeOfTheHolders(t *testing.T) {
 	t.Parallel()
 	for language, file := range map[string]string{"python": "ship.py", "java": "Holder.java", "ts": "fence.ts"} {
 		path := "../../../test/fencing/holders/" + file
-		if !strings.Contains(words(readFile(t, path)), codeBlocks(t, language, 1)[0]) {
+		if !strings.Contains(words(readFile(t, path)), codeBlocks(t, guide, language, 1)[0]) {
 			t.Errorf("%s does not contain the manual's block of %s", path, language)
 		}
 	}

@@ -71,7 +71,7 @@ def test_a_shared_token_is_stale_only_after_a_greater_exclusive_one(db):
 
 @pytest.mark.parametrize(("block", "dialect"), [(0, "postgres"), (1, "mysql"), (2, "sqlite")])
 def test_the_schema_is_the_manuals(block, dialect):
-    manual = (PROJECT / "../../docs/use/fencing.md").read_text(encoding="utf-8")
+    manual = (PROJECT / "../../docs/reference/fencing.md").read_text(encoding="utf-8")
     schema = manual.split("```sql")[block + 1].split(";")[0]
     assert SQLGuard(dialect).schema.split() == schema.split()
 

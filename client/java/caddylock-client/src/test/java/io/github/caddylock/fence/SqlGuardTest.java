@@ -78,7 +78,8 @@ class SqlGuardTest {
 
   @Test
   void theSchemasAreTheManuals() throws Exception {
-    String[] blocks = Files.readString(Path.of("../../../docs/use/fencing.md")).split("```sql");
+    String[] blocks =
+        Files.readString(Path.of("../../../docs/reference/fencing.md")).split("```sql");
     for (Dialect dialect : Dialect.values()) {
       assertThat(new SqlGuard(dialect).schema())
           .isEqualToNormalizingWhitespace(blocks[dialect.ordinal() + 1].split(";")[0]);
