@@ -27,7 +27,7 @@ var dependencies = map[string][]string{
 	"client/locktest":              append([]string{"client"}, server...),
 	"client/fence":                 nil,
 	"replication":                  server,
-	"replication/internal/sim":     append([]string{"test/memdisk"}, server...),
+	"replication/internal/sim":     append([]string{"test/memdisk", "test/memstorage"}, server...),
 	"replication/access":           nil,
 	"internal/adminapi":            nil,
 	"internal/arrivals":            nil,

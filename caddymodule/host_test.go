@@ -1,15 +1,10 @@
 package caddymodule
 
 import (
-	"context"
 	"errors"
-	"io/fs"
 	"net"
 	"os"
 	"runtime"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -18,6 +13,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/memstorage"
 )
 
 // newApp is an app with default options, outside of Caddy.
@@ -25,46 +21,11 @@ func newApp(t *testing.T, h *host) *App {
 	t.Helper()
 	s, err := new(App).resolve(1000, zap.NewNop())
 	must(t, err)
-	s.storage, s.log = &memoryStorage{entries: make(map[string][]byte)}, zap.NewNop()
+	// Shutdown does not wait for slow storage, so a write to a file could race with the removal of the
+	// test's directory.
+	s.storage = &memstorage.Storage{IgnoresContext: true}
+	s.log = zap.NewNop()
 	return &App{host: h, settings: s}
-}
-
-// memoryStorage avoids files. Shutdown does not wait for slow storage, so a write could race with
-// the removal of the test's directory.
-type memoryStorage struct {
-	mu      sync.Mutex
-	entries map[string][]byte
-	// full makes every Store fail.
-	full atomic.Bool
-}
-
-var errDiskFull = errors.New("the disk is full")
-
-func (s *memoryStorage) Store(_ context.Context, key string, value []byte) error {
-	if s.full.Load() {
-		return errDiskFull
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.entries[key] = slices.Clone(value)
-	return nil
-}
-
-func (s *memoryStorage) Load(_ context.Context, key string) ([]byte, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	value, ok := s.entries[key]
-	if !ok {
-		return nil, fs.ErrNotExist
-	}
-	return value, nil
-}
-
-func (s *memoryStorage) Delete(_ context.Context, key string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.entries, key)
-	return nil
 }
 
 // dialHost connects to the host's node without a listener.
@@ -166,11 +127,11 @@ func TestHostRestartsAfterFailedSave(t *testing.T) {
 		s := dialHost(t, h)
 		s.acquire("k", "3600")
 		must(t, s.conn.Close())
-		app.settings.storage.(*memoryStorage).full.Store(true)
+		app.settings.storage.(*memstorage.Storage).BreakAt("store", memstorage.Any, memstorage.Fails)
 		// The garbage collector would close a forgotten file, and so unlock it.
 		defer runtime.KeepAlive(h.fileLock)
-		if err := h.remove(app); !errors.Is(err, errDiskFull) {
-			t.Fatalf("stopping with a full disk: %v, want %v", err, errDiskFull)
+		if err := h.remove(app); !errors.Is(err, memstorage.ErrBroken) {
+			t.Fatalf("stopping with a full disk: %v, want %v", err, memstorage.ErrBroken)
 		}
 	}
 }
@@ -179,13 +140,13 @@ func TestJournalKeepsLocksAfterFailedSave(t *testing.T) {
 	freshDirs(t)
 	h := newHost()
 	app := newApp(t, h)
-	storage := app.settings.storage.(*memoryStorage)
+	storage := app.settings.storage.(*memstorage.Storage)
 	must(t, h.add(app))
 	token := dialHost(t, h).acquire("k", "3600")
-	storage.full.Store(true)
+	storage.BreakAt("store", memstorage.Any, memstorage.Fails)
 	must(t, h.remove(app))
 
-	storage.full.Store(false)
+	storage.Repair()
 	must(t, h.add(app))
 	dialHost(t, h).wantHeld("k", token)
 	must(t, h.remove(app))

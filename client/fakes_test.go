@@ -1,47 +1,26 @@
 package client_test
 
 import (
-	"bufio"
 	"errors"
 	"io"
 	"net"
 	"os"
-	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
-// rawClient sends and expects literal protocol lines, to test the fake server itself.
-type rawClient struct {
-	t     *testing.T
-	sock  net.Conn
-	lines *bufio.Reader
-}
-
-func (fx *fixture) rawClient(addr string) *rawClient {
+// rawClient connects a client that sends literal protocol lines, to test the fake server itself.
+func (fx *fixture) rawClient(addr string) *nodetest.Caller {
 	fx.t.Helper()
 	sock, err := fx.dial(fx.t.Context(), "tcp", addr)
 	if err != nil {
 		fx.t.Fatal(err)
 	}
-	_ = sock.SetReadDeadline(time.Now().Add(time.Hour))
-	return &rawClient{fx.t, sock, bufio.NewReader(sock)}
-}
-
-func (s *rawClient) send(lines ...string) {
-	_, _ = s.sock.Write([]byte(strings.Join(lines, "\n") + "\n"))
-}
-
-func (s *rawClient) expect(want ...string) {
-	s.t.Helper()
-	for _, line := range want {
-		got, err := s.lines.ReadString('\n')
-		if !strings.HasPrefix(got, line) {
-			s.t.Fatalf("got %q, %v, want %q", got, err, line)
-		}
-	}
+	return nodetest.NewCaller(fx.t, sock)
 }
 
 func TestFakeServerImplementsProtocol(t *testing.T) {
@@ -49,22 +28,22 @@ func TestFakeServerImplementsProtocol(t *testing.T) {
 	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
 		fx.history.allowForeignTokens = true
 		one, two := fx.rawClient(nodeA), fx.rawClient(nodeA)
-		one.send("H anna............ 1", "A#1 30 0 k", "A#2 30 0.5 k", "Q#3 k", "P")
-		one.expect("H lock/1 active - ", "A#1 1152921504606846977 k", "Q#3 1152921504606846977 30 1 k", "P", "T#2 k")
-		two.send("H anna............ 2", "A#4 30 0 k", "C#5 4 k", "A#6 30 0 k", "X 1")
-		two.expect("H", "C#5 4 k", "X 1")
-		if got, err := one.lines.ReadByte(); err != io.EOF {
+		one.Send("H anna............ 1", "A#1 30 0 k", "A#2 30 0.5 k", "Q#3 k", "P")
+		one.ExpectLines("H lock/1 active - ", "A#1 1152921504606846977 k", "Q#3 1152921504606846977 30 1 k", "P", "T#2 k")
+		two.Send("H anna............ 2", "A#4 30 0 k", "C#5 4 k", "A#6 30 0 k", "X 1")
+		two.ExpectLines("H", "C#5 4 k", "X 1")
+		if got, err := one.Reader.ReadByte(); err != io.EOF {
 			t.Errorf("read from the given-up connection: got %q, %v, want EOF", got, err)
 		}
-		two.send("K#7 1152921504606846977 0.25 k", "A#1 0.01 try k", "R#8 5 k")
-		two.expect("K#7 1152921504606846977 k", "A#1 1152921504606846977 k", "E#8 R taken k", "A#6 1152921504606846978 k")
-		two.send("R#9 1152921504606846978 k", "R#10 1152921504606846978 k")
-		two.expect("R#9 1152921504606846978 k", "E#10 R not-held k")
+		two.Send("K#7 1152921504606846977 0.25 k", "A#1 0.01 try k", "R#8 5 k")
+		two.ExpectLines("K#7 1152921504606846977 k", "A#1 1152921504606846977 k", "E#8 R taken k", "A#6 1152921504606846978 k")
+		two.Send("R#9 1152921504606846978 k", "R#10 1152921504606846978 k")
+		two.ExpectLines("R#9 1152921504606846978 k", "E#10 R not-held k")
 		standby := fx.rawClient(nodeB)
-		standby.send("H anna............ 3", "A#11 30 0 k")
-		standby.expect("H lock/1 standby a.test:7301", "M#11 a.test:7301 A k")
-		for _, s := range []*rawClient{one, two, standby} {
-			_ = s.sock.Close()
+		standby.Send("H anna............ 3", "A#11 30 0 k")
+		standby.ExpectLines("H lock/1 standby a.test:7301", "M#11 a.test:7301 A k")
+		for _, s := range []*nodetest.Caller{one, two, standby} {
+			s.HangUp()
 		}
 	})
 }
@@ -74,21 +53,21 @@ func TestFakeServerKeepsDisconnectedWaiterForGrace(t *testing.T) {
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		fx.hold("k", time.Minute)
 		one, two := fx.rawClient(nodeA), fx.rawClient(nodeA)
-		one.send("H anna............ 1", "A#1 30 0 k")
+		one.Send("H anna............ 1", "A#1 30 0 k")
 		synctest.Wait()
-		two.send("H berta........... 1", "A#1 30 0 k")
+		two.Send("H berta........... 1", "A#1 30 0 k")
 		synctest.Wait()
-		_ = one.sock.Close()
+		one.HangUp()
 		time.Sleep(4 * time.Second)
 		back := fx.rawClient(nodeA)
-		back.send("H anna............ 2", "X 1", "A#1 30 0 k")
+		back.Send("H anna............ 2", "X 1", "A#1 30 0 k")
 		synctest.Wait()
 		fx.free("k")
-		back.expect("H", "X 1", "A#1")
-		_ = two.sock.Close()
+		back.ExpectLines("H", "X 1", "A#1")
+		two.HangUp()
 		time.Sleep(6 * time.Second)
 		fx.checkWaiters("k", 0)
-		_ = back.sock.Close()
+		back.HangUp()
 		fx.free("k")
 	})
 }
@@ -135,9 +114,9 @@ func TestHistoryDetectsProtocolViolations(t *testing.T) {
 		simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
 			fx.hold("k", time.Minute)
 			first := fx.rawClient(nodeA)
-			first.send("H anna............ 1", "A#1 30 0 k")
+			first.Send("H anna............ 1", "A#1 30 0 k")
 			synctest.Wait()
-			_ = first.sock.Close()
+			first.HangUp()
 			time.Sleep(time.Millisecond)
 			fx.history.tb = violations
 			s := fx.rawClient(nodeB)
@@ -146,10 +125,10 @@ func TestHistoryDetectsProtocolViolations(t *testing.T) {
 					time.Sleep(11 * time.Second)
 					continue
 				}
-				s.send(line)
+				_ = s.TrySend(line) // The server may hang up after a violation.
 			}
 			synctest.Wait()
-			_ = s.sock.Close()
+			s.HangUp()
 			fx.allowLeftovers = true
 		})
 		if violations.errors == 0 {
@@ -164,19 +143,20 @@ func TestHistoryAllowsDelayedReads(t *testing.T) {
 	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
 		fx.hold("k", time.Minute)
 		one, two, three := fx.rawClient(nodeA), fx.rawClient(nodeB), fx.rawClient(nodeB)
-		one.send("H anna............ 1")
-		two.send("H anna............ 2")
+		one.Send("H anna............ 1")
+		two.Send("H anna............ 2")
 		synctest.Wait()
 		fx.link(0).up.setDelay(time.Second)
-		one.send("A#1 30 0 k")
+		one.Send("A#1 30 0 k")
 		fx.activateSilently(nodeB)
-		three.send("H anna............ 3", "X 1", "A#1 30 0 k")
+		three.Send("H anna............ 3", "X 1", "A#1 30 0 k")
 		synctest.Wait()
 		fx.link(1).up.setDelay(time.Second)
-		two.send("C#2 1 k")
-		_ = three.sock.Close()
+		two.Send("C#2 1 k")
+		three.HangUp()
 		time.Sleep(2 * time.Second)
-		_, _ = one.sock.Close(), two.sock.Close()
+		one.HangUp()
+		two.HangUp()
 		fx.free("k")
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestForceRelease(t *testing.T) {
@@ -17,7 +18,7 @@ func TestForceRelease(t *testing.T) {
 	holder, next := h.Connect(), h.Connect()
 	holder.Acquire("60", "k")
 	next.Send("A 60 0 k")
-	nodetest.Eventually(t, "the acquire waits", func() bool { return h.Node.Stats().Waiting == 1 })
+	poll.Until(t, "the acquire waits", func() bool { return h.Node.Stats().Waiting == 1 })
 	lock, _, _ := h.Node.Lock("k")
 	if _, err := h.Node.ForceRelease("k", lock.Token+1); !errors.Is(err, replication.ErrTaken) {
 		t.Errorf("wrong token: got %v, want ErrTaken", err)
@@ -50,7 +51,7 @@ func TestImpossibleHandoffReportsReason(t *testing.T) {
 
 	refused := func(by *hosttest.ClusterNode, to string, is error, parts ...string) {
 		t.Helper()
-		nodetest.Eventually(t, "the reasons are "+strings.Join(parts, ", "), func() bool {
+		poll.Until(t, "the reasons are "+strings.Join(parts, ", "), func() bool {
 			err := by.Node.RequestHandoff(replication.HandoffRequest{To: to})
 			if !errors.Is(err, is) {
 				t.Fatalf("handoff to %q: got %v, want %v", to, err, is)
@@ -68,7 +69,7 @@ func TestImpossibleHandoffReportsReason(t *testing.T) {
 	refused(a, a.Addr, replication.ErrNoSuccessor, a.Addr+" is this node")
 	refused(a, c.Addr, replication.ErrNoSuccessor, c.Addr+" cannot take over: it is unreachable (", "connection refused")
 	b.Kill()
-	nodetest.Eventually(t, "the standby is lost", func() bool { return len(a.Node.Status().Synced) == 0 })
+	poll.Until(t, "the standby is lost", func() bool { return len(a.Node.Status().Synced) == 0 })
 	refused(a, "", replication.ErrNoSuccessor, "no other node can take over: "+b.Addr+" is unreachable (", "; "+c.Addr+" is unreachable (")
 }
 

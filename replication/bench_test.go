@@ -2,7 +2,6 @@ package replication_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -20,6 +19,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // batch is how many requests a benchmark sends at once.
@@ -47,16 +47,12 @@ func BenchmarkPipelinedPairs(b *testing.B) {
 }
 
 func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*replication.Event) bool, change func(*replication.Settings)) {
-	n, settings := replication.NewNode(), replication.Settings{Options: replication.DefaultOptions(), Storage: hosttest.NewFakeStorage(), Log: zap.NewNop()}
-	settings.Options.FailureTimeout = time.Hour // Under a profiler, the node would suspect a pause.
-	if change != nil {
-		change(&settings)
-	}
-	err := n.Start(context.Background(), settings)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { _ = n.Shutdown(context.Background()) })
+	n := testnode.Start(b, func(s *replication.Settings) {
+		s.Options.FailureTimeout = time.Hour // Under a profiler, the node would suspect a pause.
+		if change != nil {
+			change(s)
+		}
+	})
 	n.Parts().Sender.StartLog(n.Status().Generation, 1, oplog.Position{}, records)
 	if wants != nil {
 		b.Cleanup(n.Watch(replication.Watch{Buffer: 1, Wants: wants}).Close)
@@ -104,12 +100,12 @@ func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
 		now := time.Duration(clock.Add(int64(time.Microsecond)))
 		return now, origin.Add(now)
 	}
-	n, options := replication.NewNodeIn(world), replication.DefaultOptions()
-	options.MaxWaitersPerKey, options.ClientTimeout, options.FailureTimeout = waiters+1, time.Hour, time.Hour
-	if err := n.Start(b.Context(), replication.Settings{Options: options, Storage: hosttest.NewFakeStorage(), Log: zap.NewNop()}); err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(n.Kill)
+	n := replication.NewNodeIn(world)
+	testnode.Run(b, n, func(s *replication.Settings) {
+		s.Options.MaxWaitersPerKey = waiters + 1
+		s.Options.ClientTimeout = time.Hour
+		s.Options.FailureTimeout = time.Hour
+	})
 	sock := new(nodetest.ScriptedConn)
 	c, err := n.Open(sock)
 	if err != nil {

@@ -31,6 +31,7 @@ import (
 	"github.com/caddylock/caddylock/replication/revocation"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // These tests run in synctest bubbles, which fail if a goroutine is left over.
@@ -60,21 +61,12 @@ func (c shopCertificate) Chains() [][]*x509.Certificate { return [][]*x509.Certi
 // runNode starts a node. At the end of the test, its connections must have left nothing behind.
 func runNode(t *testing.T, node *replication.Node, change func(*replication.Settings)) *replication.Node {
 	t.Helper()
-	settings := replication.Settings{Options: replication.DefaultOptions(), Storage: emptyStorage{}, Log: zap.NewNop()}
-	if change != nil {
-		change(&settings)
-	}
-	if err := node.Start(t.Context(), settings); err != nil {
-		t.Fatal(err)
-	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		_ = node.Shutdown(ctx) // The last node of a cluster has nobody to hand off to.
 		if err := node.CheckIdle(); err != nil {
 			t.Error(err)
 		}
 	})
+	testnode.Run(t, node, change)
 	return node
 }
 

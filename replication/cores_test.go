@@ -10,16 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // This file measures the inputs of the model in coresmodel_test.go. All times are nanoseconds.
@@ -57,15 +55,10 @@ func BenchmarkCores(b *testing.B) {
 
 // startJournaledNode starts a node with the defaults. With records it also keeps a replication log.
 func startJournaledNode(b *testing.B, records bool) *replication.Node {
-	n := replication.NewNode()
-	settings := replication.Settings{
-		Options: replication.DefaultOptions(), Storage: hosttest.NewFakeStorage(), Journal: replication.JournalIn(b.TempDir()), Log: zap.NewNop(),
-	}
-	settings.Options.FailureTimeout = time.Hour // On a busy machine, the node would suspect a pause.
-	if err := n.Start(b.Context(), settings); err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(n.Kill)
+	n := testnode.Start(b, func(s *replication.Settings) {
+		s.Journal = replication.JournalIn(b.TempDir())
+		s.Options.FailureTimeout = time.Hour // On a busy machine, the node would suspect a pause.
+	})
 	n.Parts().Sender.StartLog(n.Status().Generation, 1, oplog.Position{}, records)
 	return n
 }

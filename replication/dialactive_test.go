@@ -27,6 +27,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/memdisk"
+	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -59,7 +60,7 @@ func startTrio(t *testing.T, mode string, change func(*replication.Options)) *tr
 			change(&o)
 		}
 		n.settings = replication.Settings{
-			Options: o, Storage: emptyStorage{}, Journal: new(memdisk.Dir), Log: zap.NewNop(),
+			Options: o, Storage: new(memstorage.Storage), Journal: new(memdisk.Dir), Log: zap.NewNop(),
 			Cluster: replication.Cluster{Advertise: trioAddrs[i], Peers: trioAddrs, Secrets: []string{"the secret of the peers"}, Dial: c.dialFrom(n)},
 		}
 		if err := n.Start(t.Context(), n.settings); err != nil {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestStandbyCanTakeOverOnceTheStatusShowsItInSync(t *testing.T) {
@@ -15,7 +15,7 @@ func TestStandbyCanTakeOverOnceTheStatusShowsItInSync(t *testing.T) {
 			c := startTrio(t, mode, nil)
 			for i := 1; i <= 30; i++ {
 				to := i % len(c.nodes)
-				nodetest.Eventually(t, "the successor is in sync", func() bool {
+				poll.Until(t, "the successor is in sync", func() bool {
 					from := c.nodes[(i-1)%len(c.nodes)]
 					return from.Serving() && slices.Contains(from.Status().Synced, trioAddrs[to])
 				})

@@ -11,7 +11,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // maxListedWaiters repeats the unexported constant of package shards.
@@ -68,7 +68,7 @@ func TestPagesListEveryKeyOnce(t *testing.T) {
 			waiter.Send("A 60 0 " + key)
 		}
 	}
-	nodetest.Eventually(t, "all acquires wait", func() bool { return h.Node.Stats().Waiting == len(waited) })
+	poll.Until(t, "all acquires wait", func() bool { return h.Node.Stats().Waiting == len(waited) })
 	yes, no := true, false
 	for _, limit := range []int{1, 7, 999, 1000, 5000} {
 		for _, c := range []struct {

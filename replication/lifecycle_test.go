@@ -16,6 +16,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // lingerTime repeats the unexported constant of package session.
@@ -139,7 +140,7 @@ func TestShutdownUnderLoadKeepsEveryLock(t *testing.T) {
 		granted[i] = make(map[string]string)
 		working.Go(func() { acquireUntilStopped(c, string(rune('a'+i)), granted[i]) })
 	}
-	nodetest.Eventually(t, "the clients hold locks", func() bool { held, _ := h.Count(); return held > 10*clients })
+	poll.Until(t, "the clients hold locks", func() bool { held, _ := h.Count(); return held > 10*clients })
 	var stopping sync.WaitGroup
 	for range 3 {
 		stopping.Go(func() { _ = h.Node.Shutdown(context.Background()) })

@@ -16,7 +16,9 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // liveHeap returns the bytes that the last garbage collection found in use.
@@ -60,7 +62,7 @@ func peakDuring(before int64, f func()) (growth int64) {
 func killAndFree(n *hosttest.ClusterNode) {
 	locks := weak.Make(n.Node.Parts().Shards)
 	n.Kill()
-	nodetest.Eventually(n.T, "the killed node is freed", func() bool {
+	poll.Until(n.T, "the killed node is freed", func() bool {
 		runtime.GC()
 		return locks.Value() == nil
 	})
@@ -110,7 +112,7 @@ func fillWithLocks(n *hosttest.ClusterNode, c *nodetest.Caller, bytes int64) (gr
 // renewUntilCompacted renews the grants of fillWithLocks until the node has replaced its snapshot.
 func renewUntilCompacted(n *hosttest.ClusterNode, c *nodetest.Caller, grants []string) {
 	old, _ := os.Stat(n.Journal.Path("snapshot"))
-	nodetest.Eventually(n.T, "the snapshot is replaced", func() bool {
+	poll.Until(n.T, "the snapshot is replaced", func() bool {
 		callMany(c, func(i int) string { return fmt.Sprintf("K %s 3600 key/%012d", strings.Fields(grants[i])[1], i) })
 		current, err := os.Stat(n.Journal.Path("snapshot"))
 		return err == nil && !os.SameFile(old, current)
@@ -137,7 +139,7 @@ func TestPeakMemoryOfFullNode(t *testing.T) {
 			grants := fillWithLocks(first, c, budget*9/10)
 			held := first.Node.Stats().Held
 			hasAll := func(n *hosttest.ClusterNode) {
-				nodetest.Eventually(t, n.Addr+" has all locks", func() bool { return n.Node.Stats().Held == held })
+				poll.Until(t, n.Addr+" has all locks", func() bool { return n.Node.Stats().Held == held })
 			}
 			hasAll(last)
 
@@ -148,7 +150,7 @@ func TestPeakMemoryOfFullNode(t *testing.T) {
 			})/int64(len(nodes)), 1.5)
 
 			killAndFree(last)
-			last.Journal, last.Storage = journal.OSDir(t.TempDir()), hosttest.NewFakeStorage()
+			last.Journal, last.Storage = journal.OSDir(t.TempDir()), new(memstorage.Storage)
 			expect("a join, for both nodes with the new copy", peakDuring(heapNow(), func() {
 				last.Start()
 				hasAll(last)

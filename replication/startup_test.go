@@ -15,7 +15,8 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/memstorage"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // deferredRuntime defers the node's goroutines until the test runs them.
@@ -59,7 +60,7 @@ func startCold(t *testing.T, h *hosttest.Host, runtime env.Runtime) {
 		t.Fatal(err)
 	}
 	events.DialFailed(hosttest.PeerAddr, peer.Refused, syscall.ECONNREFUSED)
-	nodetest.Eventually(t, "the node is active", func() bool { return h.Node.Status().Role == role.Active })
+	poll.Until(t, "the node is active", func() bool { return h.Node.Status().Role == role.Active })
 }
 
 func TestNodeStoppedDuringStartNeverServes(t *testing.T) {
@@ -80,9 +81,9 @@ func TestNodeStoppedDuringStartKeepsSavedLocks(t *testing.T) {
 	h := hosttest.StartedHost(t)
 	h.Connect().Acquire("30", "k")
 	h.MustStop()
-	h.Storage.BreakAt("store", "generation", hosttest.Hangs)
+	h.Storage.BreakAt("store", "generation", memstorage.Hangs)
 	startCold(t, h, env.Real())
-	nodetest.Eventually(t, "the storage hangs", func() bool { return h.Storage.Hanging.Load() > 0 })
+	poll.Until(t, "the storage hangs", func() bool { return h.Storage.Blocked() > 0 })
 	h.Storage.Repair()
 	h.MustStop()
 	h.Start()
@@ -105,7 +106,7 @@ func TestPauseDuringStartIsNoticedBeforeServing(t *testing.T) {
 	startCold(t, h, w.Runtime)
 	paused.Store(int64(time.Hour))
 	w.runDeferred()
-	nodetest.Eventually(t, "the node serves", h.Node.Serving)
+	poll.Until(t, "the node serves", h.Node.Serving)
 	for _, line := range h.Logs.All() {
 		switch {
 		case strings.HasPrefix(line.Message, "this node was paused"):

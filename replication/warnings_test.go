@@ -11,7 +11,9 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestDeadlockIsLoggedOnceAndEndsWithItsWaits(t *testing.T) {
@@ -113,7 +115,7 @@ func TestLastGrantMovesToANewStorage(t *testing.T) {
 		runJob(h.Connect())
 		time.Sleep(time.Minute)
 		want := h.Node.Stats().Monitored
-		h.Storage = hosttest.NewFakeStorage()
+		h.Storage = new(memstorage.Storage)
 		h.Reload()
 		h.MustStop()
 		h.Start()
@@ -147,7 +149,7 @@ func TestDamagedLastGrantsAreReportedAndReplaced(t *testing.T) {
 // awaitLastGrant waits until a node reports a grant that was made between two times.
 func awaitLastGrant(t *testing.T, n *hosttest.ClusterNode, from, to time.Time) {
 	t.Helper()
-	nodetest.Eventually(t, "the node knows the last grant", func() bool {
+	poll.Until(t, "the node knows the last grant", func() bool {
 		last := n.Node.Stats().Monitored[0].LastGrant
 		return !last.Before(from.Add(-10*time.Millisecond)) && !last.After(to.Add(10*time.Millisecond))
 	})

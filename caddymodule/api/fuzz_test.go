@@ -4,8 +4,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -14,6 +12,8 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // FuzzHandler sends arbitrary request lines. The response must be JSON or an event stream, every
@@ -76,30 +76,10 @@ func checkResponse(t *testing.T, h *Handler, r *http.Request) (after string) {
 
 // startNode returns a node that holds all hardKeys.
 func startNode(f *testing.F) *replication.Node {
-	node := replication.NewNode()
-	env := replication.Settings{Options: replication.DefaultOptions(), Storage: new(memoryStorage), Log: zap.NewNop()}
-	if err := node.Start(f.Context(), env); err != nil {
-		f.Fatal(err)
-	}
-	client, server := net.Pipe()
-	served := make(chan struct{})
-	go func() {
-		defer close(served)
-		_ = node.Serve(server)
-	}()
-	f.Cleanup(func() {
-		_ = client.Close()
-		<-served
-		_ = node.Shutdown(context.Background())
-	})
-	replies := bufio.NewReader(client)
+	node := testnode.Start(f, nil)
+	holder := nodetest.NewCaller(f, node.Connect(replication.Caller{}))
 	for _, key := range hardKeys {
-		if _, err := fmt.Fprintf(client, "A 86400 try %s\n", key); err != nil {
-			f.Fatal(err)
-		}
-		if reply, err := replies.ReadString('\n'); err != nil || !strings.HasPrefix(reply, "A ") {
-			f.Fatalf("acquiring %q: %q, %v", key, reply, err)
-		}
+		holder.Acquire("86400", key)
 	}
 	return node
 }

@@ -8,12 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // stageHistory makes every wait long, and ends one wait for each key with a forced release.
@@ -21,7 +20,7 @@ func (s *server) stageHistory(rules *access.Rules, keys ...string) {
 	s.t.Helper()
 	options := replication.DefaultOptions()
 	options.LongWait, options.Access = time.Nanosecond, rules
-	s.node.Reconfigure(replication.Settings{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
+	s.node.Reconfigure(testnode.Settings(options))
 	for _, key := range keys {
 		lock := s.acquire(key)
 		granted := s.addWaiter(key)

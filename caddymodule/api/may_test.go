@@ -7,11 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 func teamRules() *access.Rules {
@@ -29,7 +28,7 @@ func TestMayReportsDecidingRule(t *testing.T) {
 	s := newServer(t)
 	options := replication.DefaultOptions()
 	options.Access = teamRules()
-	s.node.Reconfigure(replication.Settings{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
+	s.node.Reconfigure(testnode.Settings(options))
 	for _, c := range []struct {
 		query   string // identity op key holder
 		allowed bool
@@ -120,7 +119,7 @@ func TestStatusListsExpiringAccessTokens(t *testing.T) {
 	token := access.TokenHash{1}
 	options := replication.DefaultOptions()
 	options.Access = access.NewRules(nil, []access.Client{{Name: "team-a", Tokens: []access.TokenHash{token}, Ends: map[access.TokenHash]time.Time{token: time.Now().Add(time.Hour)}}})
-	s.node.Reconfigure(replication.Settings{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
+	s.node.Reconfigure(testnode.Settings(options))
 	var got adminapi.Status
 	if s.request(http.MethodGet, "/lock/status", &got); len(got.TokenEnds) != 1 || got.TokenEnds[0].Identity != "team-a" || got.TokenEnds[0].Ended {
 		t.Errorf("got %+v, want one unexpired token of team-a", got.TokenEnds)

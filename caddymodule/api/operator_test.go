@@ -8,11 +8,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // operatorCase is an operator's block: one right allowed on keys, and one right denied on own/*.
@@ -63,7 +62,7 @@ func TestOperatorRightsMatrix(t *testing.T) {
 		policy.Operators = append(policy.Operators, d.operator())
 	}
 	options.Access = policy.Rules()
-	s.node.Reconfigure(replication.Settings{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
+	s.node.Reconfigure(testnode.Settings(options))
 	var asking atomic.Int64
 	s.handler.config.Operator = func(operators access.Operators, _ *http.Request) (*access.Operator, error) {
 		return &operators[asking.Load()], nil

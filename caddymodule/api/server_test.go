@@ -4,11 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"io/fs"
-	"net"
 	"net/http"
 	"net/http/httptest"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,6 +16,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // testTimeout bounds every wait for an expected event.
@@ -42,11 +40,11 @@ func newServer(t *testing.T) *server {
 	t.Parallel()
 	core, log := observer.New(zapcore.InfoLevel)
 	nodeCore, nodeLog := observer.New(zapcore.InfoLevel)
-	s := &server{t: t, node: replication.NewNode(), log: log, nodeLog: nodeLog}
-	env := replication.Settings{Options: replication.DefaultOptions(), Storage: new(memoryStorage), Log: zap.New(nodeCore), Audit: zap.New(nodeCore)}
-	if err := s.node.Start(t.Context(), env); err != nil {
-		t.Fatal(err)
-	}
+	node := testnode.Start(t, func(s *replication.Settings) {
+		s.Log = zap.New(nodeCore)
+		s.Audit = s.Log
+	})
+	s := &server{t: t, node: node, log: log, nodeLog: nodeLog}
 	t.Cleanup(s.wantIdle)
 	t.Cleanup(s.stop)
 	t.Cleanup(s.wantIdle)
@@ -69,9 +67,7 @@ func (s *server) wantIdle() {
 }
 
 func (s *server) stop() {
-	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
-	defer cancel()
-	if err := s.node.Shutdown(ctx); err != nil {
+	if err := testnode.Stop(s.node); err != nil {
 		s.t.Error(err)
 	}
 }
@@ -79,26 +75,11 @@ func (s *server) stop() {
 // newClient returns a lock client that is connected to the node.
 func (s *server) newClient() *client.Client {
 	s.t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	locks, err := client.New([]string{testnode.Listen(s.t, s.node)}, client.WithName("tester"))
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	go func() {
-		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
-			go func() {
-				_ = s.node.Serve(conn)
-				_ = conn.Close()
-			}()
-		}
-	}()
-	locks, err := client.New([]string{listener.Addr().String()}, client.WithName("tester"))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() {
-		_ = locks.Close(context.Background())
-		_ = listener.Close()
-	})
+	s.t.Cleanup(func() { _ = locks.Close(context.Background()) })
 	return locks
 }
 
@@ -166,25 +147,4 @@ func (s *server) eventually(what string, condition func() bool) {
 			s.t.Fatalf("timed out waiting until %s", what)
 		}
 	}
-}
-
-// memoryStorage is an in-memory storage for a node.
-type memoryStorage struct{ values sync.Map }
-
-func (m *memoryStorage) Store(_ context.Context, key string, value []byte) error {
-	m.values.Store(key, value)
-	return nil
-}
-
-func (m *memoryStorage) Load(_ context.Context, key string) ([]byte, error) {
-	value, ok := m.values.Load(key)
-	if !ok {
-		return nil, fs.ErrNotExist
-	}
-	return value.([]byte), nil
-}
-
-func (m *memoryStorage) Delete(_ context.Context, key string) error {
-	m.values.Delete(key)
-	return nil
 }

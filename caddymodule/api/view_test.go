@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // actAsOperator attributes all requests to an operator that may see own/*.
@@ -29,7 +30,7 @@ func (s *server) reload() {
 		Grants:    []access.Grant{{Right: access.Acquire, Prefix: true}},
 		Operators: []access.Operator{{Client: access.Client{Name: "anna", Grants: []access.Grant{{Right: access.Look, Key: "own/", Prefix: true}}}}},
 	}).Rules()
-	s.node.Reconfigure(replication.Settings{Options: options, Storage: new(memoryStorage), Log: zap.NewNop()})
+	s.node.Reconfigure(testnode.Settings(options))
 }
 
 func TestOperatorGetsOnlyEventsOfVisibleKeys(t *testing.T) {

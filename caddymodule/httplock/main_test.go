@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -22,12 +21,12 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 	_ "github.com/caddyserver/caddy/v2/modules/standard"
 	"github.com/caddyserver/certmagic"
-	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/ports"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // labPatience limits every wait of a test.
@@ -163,18 +162,13 @@ func (l *lab) listeners() int {
 
 // serveRemote serves locks at addr from a node outside Caddy. config is nil for plain TCP.
 func (l *lab) serveRemote(addr string, config *tls.Config, options replication.Options) (stop func()) {
-	node := replication.NewNode()
-	l.must(node.Start(context.Background(), replication.Settings{Options: options, Storage: labStorage{}, Log: zap.NewNop()}))
+	node := testnode.Start(l.t, func(s *replication.Settings) { s.Options = options })
 	listener, err := net.Listen("tcp", addr)
 	l.must(err)
 	if config != nil {
 		listener = tls.NewListener(listener, config)
 	}
-	go func() {
-		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
-			go node.Serve(conn)
-		}
-	}()
+	go testnode.Serve(node, listener)
 	l.remote = node
 	stop = sync.OnceFunc(func() {
 		listener.Close()
@@ -187,12 +181,6 @@ func (l *lab) serveRemote(addr string, config *tls.Config, options replication.O
 	})
 	return stop
 }
-
-type labStorage struct{}
-
-func (labStorage) Store(context.Context, string, []byte) error  { return nil }
-func (labStorage) Load(context.Context, string) ([]byte, error) { return nil, fs.ErrNotExist }
-func (labStorage) Delete(context.Context, string) error         { return nil }
 
 func (l *lab) node() *replication.Node {
 	running, _ := caddymodule.RunningNode()

@@ -8,7 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestMemoryRejectsStaleAndInvalidTokens(t *testing.T) {
@@ -148,11 +149,12 @@ func TestMemoryExcludesPerResourceOnly(t *testing.T) {
 // awaitUsers waits until want calls for the resource are running or waiting.
 func awaitUsers(t *testing.T, m *Memory, resource string, want int) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); m.usersOf(resource) != want; runtime.Gosched() {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d calls for %q, want %d", m.usersOf(resource), resource, want)
+	poll.UntilNil(t, func() error {
+		if got := m.usersOf(resource); got != want {
+			return fmt.Errorf("%d calls for %q, want %d", got, resource, want)
 		}
-	}
+		return nil
+	})
 }
 
 func (m *Memory) usersOf(resource string) int {

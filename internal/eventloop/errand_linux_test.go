@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // inTurn calls f in a socket's next turn.
@@ -34,16 +36,15 @@ func inTurn(t *testing.T, here Conn, there io.Writer, f func()) {
 func untilTaken(t *testing.T, errand func(), then func()) {
 	t.Helper()
 	here, there := movedPair(t)
-	for taken, deadline := false, time.Now().Add(patience); !taken; {
-		if time.Now().After(deadline) {
-			t.Fatal("the loop takes no errand")
-		}
+	poll.Until(t, "the loop takes an errand", func() (taken bool) {
 		inTurn(t, here, there, func() {
-			if taken = here.Offer(errand, maxErrand); taken {
+			taken = here.Offer(errand, maxErrand)
+			if taken {
 				then()
 			}
 		})
-	}
+		return taken
+	})
 }
 
 // afterRound returns a socket whose loop has yet to run the errand of a round.
@@ -122,9 +123,7 @@ func TestEachTakenErrandRunsOnce(t *testing.T) {
 	}
 	over.Store(true)
 	outside.Wait()
-	for ran.Load() < taken.Load() && time.Now().Before(deadline) {
-		runtime.Gosched()
-	}
+	poll.Until(t, "the errands that were taken have run", func() bool { return ran.Load() >= taken.Load() })
 	if ran.Load() != taken.Load() || taken.Load() < 200 {
 		t.Errorf("%d errands ran of the %d that were taken, want all of at least 200", ran.Load(), taken.Load())
 	}

@@ -1,6 +1,7 @@
 package eventloop
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"runtime"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
 
@@ -246,16 +248,14 @@ func TestDeferredRunsAfterBatch(t *testing.T) {
 			return err == nil
 		})
 	}
-	for deadline := time.Now().Add(patience); ; {
+	poll.UntilNil(t, func() error {
 		trigger()
 		order := []string{<-happened, <-happened, <-happened, <-happened}
-		if slices.Equal(order, []string{"turn", "turn", "later", "later"}) {
-			return
+		if !slices.Equal(order, []string{"turn", "turn", "later", "later"}) {
+			return fmt.Errorf("got the order %q, want both turns first", order)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("got the order %q, want both turns first", order)
-		}
-	}
+		return nil
+	})
 }
 
 func TestLongRoundFlushesEarly(t *testing.T) {

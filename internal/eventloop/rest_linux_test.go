@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // restOnce calls prepare and then Rest in a socket's first turn, and returns the time until its second.
@@ -34,11 +36,7 @@ func restOnce(t *testing.T, prepare func(l *loop)) (rested time.Duration) {
 
 func TestRestDelaysTheNextTurn(t *testing.T) {
 	// A change of runner ends a rest early, so one full rest is enough.
-	for deadline := time.Now().Add(patience); restOnce(t, func(*loop) {}) < RestTime; {
-		if time.Now().After(deadline) {
-			t.Fatal("every rest ended early")
-		}
-	}
+	poll.Until(t, "a rest lasts its full time", func() bool { return restOnce(t, func(*loop) {}) >= RestTime })
 }
 
 // By the time the callback rests, the loop has a new runner that is blocked in epoll.

@@ -1,46 +1,33 @@
 package eventloop_test
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
-	"io/fs"
 	"net"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
 
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/testnode"
 )
-
-// emptyStorage keeps nothing.
-type emptyStorage struct{}
-
-func (emptyStorage) Store(context.Context, string, []byte) error  { return nil }
-func (emptyStorage) Load(context.Context, string) ([]byte, error) { return nil, fs.ErrNotExist }
-func (emptyStorage) Delete(context.Context, string) error         { return nil }
 
 // startNode returns a function that connects a client to a new node.
 func startNode(t *testing.T, journal replication.JournalMode) (connect func(secure bool) *nodetest.Caller) {
-	node, options := replication.NewNode(), replication.DefaultOptions()
-	options.Journal = journal
-	settings := replication.Settings{Options: options, Storage: emptyStorage{}, Journal: new(memdisk.Dir), Log: zap.NewNop()}
-	if err := node.Start(context.Background(), settings); err != nil {
-		t.Fatal(err)
-	}
+	node := testnode.Start(t, func(s *replication.Settings) {
+		s.Options.Journal = journal
+		s.Journal = new(memdisk.Dir)
+	})
 	var served sync.WaitGroup
 	t.Cleanup(func() {
 		nodetest.Await(t, "the sessions have ended", served.Wait)
 		if err := node.CheckIdle(); err != nil {
 			t.Error(err)
 		}
-		node.Kill()
 	})
 	return func(secure bool) *nodetest.Caller {
 		var client, server net.Conn

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // expectFrame fails the test unless the next bytes are this frame.
@@ -58,7 +60,7 @@ func TestCloseCompletesAcceptedHandshake(t *testing.T) {
 
 	c.m.send("z", []byte("farewell"))
 	go c.m.links.Close()
-	eventually(t, "Close has begun", func() bool {
+	poll.Until(t, "Close has begun", func() bool {
 		c.m.links.mu.Lock()
 		defer c.m.links.mu.Unlock()
 		return c.m.links.closed
@@ -124,7 +126,7 @@ func TestLinkKeepsFirstCloseReason(t *testing.T) {
 	w := newNetwork()
 	n := patientNode(t, w, "a")
 	w.connect(t, "m").handshake("a", "m")
-	eventually(t, "the link is up", func() bool { return n.link("a") != nil })
+	poll.Until(t, "the link is up", func() bool { return n.link("a") != nil })
 	l, first := n.link("a"), errors.New("first")
 	l.Close(first)
 	l.Close(errors.New("second"))

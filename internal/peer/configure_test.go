@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestRemovingPeerClosesItsLink(t *testing.T) {
@@ -20,14 +22,14 @@ func TestRemovingPeerClosesItsLink(t *testing.T) {
 	ab := a.link("b")
 	a.cfg.Peers = []string{"b"}
 	a.start()
-	eventually(t, "c is not linked", func() bool { return a.link("c") == nil && c.link("a") == nil })
+	poll.Until(t, "c is not linked", func() bool { return a.link("c") == nil && c.link("a") == nil })
 	if !a.endedBy("c", errReconfigured) {
 		t.Errorf("the link ended with %v, want errReconfigured", a.ends("c"))
 	}
 	if f := c.awaitFailure(t); f.reason != Unlisted || f.addr != "a" {
 		t.Errorf("c is %v by %s (%v), want unlisted by a", f.reason, f.addr, f.err)
 	}
-	eventually(t, "the slot is forgotten", func() bool {
+	poll.Until(t, "the slot is forgotten", func() bool {
 		a.links.mu.Lock()
 		defer a.links.mu.Unlock()
 		return a.links.slots["c"] == nil
@@ -67,9 +69,9 @@ func TestChangingSelfClosesAllLinks(t *testing.T) {
 	w.mu.Unlock()
 	a.cfg.Self = "new"
 	a.start()
-	eventually(t, "b knows it by its new name only", func() bool { return b.link("new") != nil && b.link("a") == nil })
-	eventually(t, "b logs the rejection of the old name", func() bool { return b.logged(rejectedByPeer(codeNotMe)) == 1 })
-	eventually(t, "the link is up again", func() bool { return a.linked("b") == 2 })
+	poll.Until(t, "b knows it by its new name only", func() bool { return b.link("new") != nil && b.link("a") == nil })
+	poll.Until(t, "b logs the rejection of the old name", func() bool { return b.logged(rejectedByPeer(codeNotMe)) == 1 })
+	poll.Until(t, "the link is up again", func() bool { return a.linked("b") == 2 })
 }
 
 func TestNodeDoesNotDialItself(t *testing.T) {
@@ -135,7 +137,7 @@ func TestAcceptFailsBeforeConfigure(t *testing.T) {
 	stranger := w.connect(t, "a")
 	stranger.send(hello{1, 1, "b", "a", newRandom(), newRandom()}.String())
 	stranger.expectClosed()
-	eventually(t, "Accept has returned", func() bool { return len(n.accepts()) == 1 })
+	poll.Until(t, "Accept has returned", func() bool { return len(n.accepts()) == 1 })
 	if err := n.accepts()[0]; !errors.Is(err, errNotConfigured) {
 		t.Errorf("Accept returned %v, want errNotConfigured", err)
 	}

@@ -5,6 +5,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // crossing is a node m and a fake peer that dial each other at the same time.
@@ -56,7 +58,7 @@ func (c *crossing) answer(helloLine string) {
 // expectLink checks which link stays, and how many came up.
 func (c *crossing) expectLink(t *testing.T, outbound bool, ups int) {
 	t.Helper()
-	eventually(t, "the right link is up", func() bool {
+	poll.Until(t, "the right link is up", func() bool {
 		l := c.m.link(c.peer)
 		return l != nil && l.outbound == outbound
 	})
@@ -75,7 +77,7 @@ func TestSmallerAddressKeepsItsLink(t *testing.T) {
 	helloLine := c.accepted.readLine()
 	c.dial()
 	c.dialled.expect(c.wantProof)
-	eventually(t, "a's link is up", func() bool { return c.m.link("a") != nil })
+	poll.Until(t, "a's link is up", func() bool { return c.m.link("a") != nil })
 	c.answer(helloLine)
 	c.accepted.expectClosed()
 	c.expectLink(t, false, 1)
@@ -86,7 +88,7 @@ func TestSmallerAddressReplacesEarlierLink(t *testing.T) {
 	c := cross(t, "z")
 	c.dial()
 	c.dialled.expect(c.wantProof)
-	eventually(t, "z's link is up", func() bool { return c.m.link("z") != nil })
+	poll.Until(t, "z's link is up", func() bool { return c.m.link("z") != nil })
 	close(c.connect)
 	c.answer(c.accepted.readLine())
 	c.dialled.expectClosed()
@@ -139,9 +141,9 @@ func TestSilentLinkIsReplaced(t *testing.T) {
 	there.send(answered)
 	there.readLine()
 	there.send(proof([]byte(secret), "accept", helloLine, answered))
-	eventually(t, "the link is up", func() bool { return n.link("z") != nil })
+	poll.Until(t, "the link is up", func() bool { return n.link("z") != nil })
 	old := n.link("z")
-	eventually(t, "the link is silent", func() bool { return old.silence() > 2*time.Millisecond })
+	poll.Until(t, "the link is silent", func() bool { return old.silence() > 2*time.Millisecond })
 
 	own := w.connect(t, n.name)
 	mine := hello{1, 1, "z", "m", incarnation, newRandom()}.String()
@@ -149,5 +151,5 @@ func TestSilentLinkIsReplaced(t *testing.T) {
 	answerLine := own.readLine()
 	own.send(proof([]byte(secret), "dial", mine, answerLine))
 	own.expect(proof([]byte(secret), "accept", mine, answerLine))
-	eventually(t, "the new link replaces it", func() bool { l := n.link("z"); return l != nil && l != old })
+	poll.Until(t, "the new link replaces it", func() bool { l := n.link("z"); return l != nil && l != old })
 }

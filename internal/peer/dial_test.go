@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -104,12 +105,12 @@ func TestOutageIsLoggedOncePerCause(t *testing.T) {
 	n.start()
 	for i, want := range []string{"connection refused", "x509: certificate signed by unknown authority", "timed out"} {
 		now.Store(int64(i))
-		eventually(t, want+" is logged", func() bool { return n.logged(unreachable) == i+1 })
+		poll.Until(t, want+" is logged", func() bool { return n.logged(unreachable) == i+1 })
 		if got := n.logs.All()[i].ContextMap()["error"]; got != want {
 			t.Errorf("logged the error %q, want %q", got, want)
 		}
 		dials := port.Load()
-		eventually(t, "it was dialled again", func() bool { return port.Load() > dials+3 })
+		poll.Until(t, "it was dialled again", func() bool { return port.Load() > dials+3 })
 		if n.logs.Len() != i+1 {
 			t.Fatalf("logged %v, want one line per cause", n.logs.All())
 		}
@@ -130,7 +131,7 @@ func TestUnansweredDialTimesOut(t *testing.T) {
 		return nil, ctx.Err()
 	}
 	n.start()
-	eventually(t, "both dials have ended", func() bool { return len(n.failed()) == 2 })
+	poll.Until(t, "both dials have ended", func() bool { return len(n.failed()) == 2 })
 	for _, f := range n.failed() {
 		if f.reason != Silent {
 			t.Errorf("%s is %v (%v), want silent", f.addr, f.reason, f.err)
@@ -144,7 +145,7 @@ func TestRedialsUntilPeerStarts(t *testing.T) {
 	a := w.newNode(t, "a", "b")
 	a.cfg.Redial = time.Millisecond
 	a.start()
-	eventually(t, "five dials were refused", func() bool { return len(a.failed()) >= 5 })
+	poll.Until(t, "five dials were refused", func() bool { return len(a.failed()) >= 5 })
 	b := w.newNode(t, "b", "a") // only listens
 	b.cfg.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
 		<-ctx.Done()
@@ -175,7 +176,7 @@ func TestDyingPeerIsDialledUntilRefused(t *testing.T) {
 	w.mu.Lock()
 	delete(w.at, "b")
 	w.mu.Unlock()
-	eventually(t, "it is refused", func() bool {
+	poll.Until(t, "it is refused", func() bool {
 		return slices.ContainsFunc(a.failed(), func(f failure) bool { return f.reason == Refused })
 	})
 }
@@ -202,7 +203,7 @@ func TestLinkedPeerIsNotDialled(t *testing.T) {
 		roundTrip(t, nodes[0], nodes[1])
 	}
 	for i, n := range nodes {
-		eventually(t, n.name+" has paused 20 times", func() bool { return len(n.failed()) > before[i]+20 })
+		poll.Until(t, n.name+" has paused 20 times", func() bool { return len(n.failed()) > before[i]+20 })
 	}
 	if got, links := dials.Load(), nodes[0].linked("b")+nodes[1].linked("a"); int(got) > links {
 		t.Errorf("got %d dials, want at most %d, one per Up", got, links)
@@ -226,7 +227,7 @@ func TestShortLinksThrottleRedials(t *testing.T) {
 		}
 		return true
 	}
-	eventually(t, "both nodes pause", func() bool { return throttled(nodes[0]) && throttled(nodes[1]) })
+	poll.Until(t, "both nodes pause", func() bool { return throttled(nodes[0]) && throttled(nodes[1]) })
 	for _, n := range nodes {
 		if ups := n.linked("a") + n.linked("b"); ups > 4*maxShortLinks {
 			t.Errorf("%s had %d links, want at most %d", n.name, ups, 4*maxShortLinks)
@@ -271,8 +272,8 @@ func TestBrokenLinkIsRedialledQuickly(t *testing.T) {
 		before := len(a.failed())
 		a.failDials.Store(true)
 		a.link("b").Close(errors.New("reset"))
-		eventually(t, "two dials have failed", func() bool { return len(a.failed()) >= before+2 })
-		eventually(t, "b has lost the link", func() bool { return b.link("a") == nil })
+		poll.Until(t, "two dials have failed", func() bool { return len(a.failed()) >= before+2 })
+		poll.Until(t, "b has lost the link", func() bool { return b.link("a") == nil })
 		a.failDials.Store(false)
 		awaitLink(t, a, b)
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // startRedialling starts nodes that redial quickly, because a first dial may arrive before the
@@ -23,7 +25,7 @@ func startRedialling(nodes []*node) {
 
 func awaitRejection(t *testing.T, n *node) {
 	t.Helper()
-	eventually(t, n.name+" is rejected", func() bool {
+	poll.Until(t, n.name+" is rejected", func() bool {
 		return slices.ContainsFunc(n.failed(), func(f failure) bool { return f.reason == Rejected })
 	})
 }
@@ -36,7 +38,7 @@ func TestWrongSecretIsRejected(t *testing.T) {
 	startRedialling(nodes)
 	for _, n := range nodes {
 		awaitRejection(t, n)
-		eventually(t, "both sides have logged it", func() bool {
+		poll.Until(t, "both sides have logged it", func() bool {
 			return n.logged(rejectedHere(codeSecret)) == 1 && n.logged(rejectedByPeer(codeSecret)) == 1
 		})
 	}
@@ -125,7 +127,7 @@ func TestRefusalNamesItsReason(t *testing.T) {
 				stranger.expect("PEER refused " + c.code)
 				stranger.expectClosed()
 			}
-			eventually(t, "three calls of Accept have returned", func() bool { return len(n.accepts()) == 3 })
+			poll.Until(t, "three calls of Accept have returned", func() bool { return len(n.accepts()) == 3 })
 			if n.logs.Len() != 1 || n.logged(c.logs) != 1 {
 				t.Errorf("logged %v, want %q once", n.logs.All(), c.logs)
 			}
@@ -161,7 +163,7 @@ func TestNewerNodeLinksWithCommonVersion(t *testing.T) {
 	}
 	newer.send(proof([]byte(secret), "dial", helloLine, answerLine))
 	newer.expect(proof([]byte(secret), "accept", helloLine, answerLine))
-	eventually(t, "it is linked", func() bool { return n.linked("b") == 1 })
+	poll.Until(t, "it is linked", func() bool { return n.linked("b") == 1 })
 }
 
 func TestAnswerMayHaveExtraFields(t *testing.T) {
@@ -183,7 +185,7 @@ func TestDiallingOwnAliasIsLogged(t *testing.T) {
 	if got := n.awaitFailure(t); got.reason != Rejected {
 		t.Errorf("got %v (%v), want rejected", got.reason, got.err)
 	}
-	eventually(t, "it is logged", func() bool { return n.logged(peerIsSelf) == 1 })
+	poll.Until(t, "it is logged", func() bool { return n.logged(peerIsSelf) == 1 })
 }
 
 func TestSharedAddressIsLogged(t *testing.T) {
@@ -200,7 +202,7 @@ func TestSharedAddressIsLogged(t *testing.T) {
 	if got := second.awaitFailure(t); got.reason != Rejected {
 		t.Errorf("got %v (%v), want rejected", got.reason, got.err)
 	}
-	eventually(t, "the first has logged it", func() bool { return first.logged(rejectedHere(codeSameAddress)) == 1 })
+	poll.Until(t, "the first has logged it", func() bool { return first.logged(rejectedHere(codeSameAddress)) == 1 })
 }
 
 // The first node may be active, so it must not lose its links to a misconfigured node.
@@ -217,7 +219,7 @@ func TestSecondNodeWithLinkedAddressIsRejected(t *testing.T) {
 		second.expect("PEER refused address-taken")
 		second.expectClosed()
 	}
-	eventually(t, "it is logged", func() bool { return a.logged(rejectedHere(codeTaken)) == 1 })
+	poll.Until(t, "it is logged", func() bool { return a.logged(rejectedHere(codeTaken)) == 1 })
 	roundTrip(t, a, b)
 	if a.link("b") != link || a.logs.Len() != 1 {
 		t.Errorf("the first node has lost its link, or more is logged: %v", a.logs.All())
@@ -261,7 +263,7 @@ func TestReplayedHandshakeIsRejected(t *testing.T) {
 	proved := proof([]byte(secret), "dial", helloLine, answerLine)
 	honest.send(proved)
 	honest.expect(proof([]byte(secret), "accept", helloLine, answerLine))
-	eventually(t, "the honest one is linked", func() bool { return n.link("b") != nil })
+	poll.Until(t, "the honest one is linked", func() bool { return n.link("b") != nil })
 	link := n.link("b")
 
 	replay := w.connect(t, "a")
@@ -321,7 +323,7 @@ func TestStalledHandshakeTimesOut(t *testing.T) {
 				t.Fatal(err)
 			}
 			stranger.expectClosed()
-			eventually(t, "it is logged", func() bool { return n.logged(handshakeTimeout) == 1 })
+			poll.Until(t, "it is logged", func() bool { return n.logged(handshakeTimeout) == 1 })
 			if n.linked("b") != 0 {
 				t.Error("a link came up, want none")
 			}
@@ -356,13 +358,13 @@ func TestHandshakesAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 		stalled = append(stalled, stranger)
-		eventually(t, "it is in its handshake", func() bool { return n.links.handshakes.count() == len(stalled) })
+		poll.Until(t, "it is in its handshake", func() bool { return n.links.handshakes.count() == len(stalled) })
 	}
 	w.connect(t, "a").handshake("b", "a")
 	stalled[0].expect("PEER refused busy")
-	eventually(t, "busy is logged once", func() bool { return n.logged(rejectedHere(codeBusy)) == 1 })
+	poll.Until(t, "busy is logged once", func() bool { return n.logged(rejectedHere(codeBusy)) == 1 })
 	for _, stranger := range stalled {
 		_ = stranger.Close()
 	}
-	eventually(t, "they have ended", func() bool { return n.links.handshakes.count() == 0 })
+	poll.Until(t, "they have ended", func() bool { return n.links.handshakes.count() == 0 })
 }

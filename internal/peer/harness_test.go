@@ -15,6 +15,8 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 const (
@@ -25,16 +27,6 @@ const (
 	// secret must not appear in any log.
 	secret = "correct horse battery staple"
 )
-
-// eventually polls until ok holds.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out after %v waiting until %s", patience, what)
-		}
-	}
-}
 
 // network maps node names to loopback listeners. A dial of an unknown name is refused.
 type network struct {
@@ -362,7 +354,7 @@ func (w *recorder) failed() []failure {
 // awaitFailure returns the first failed dial.
 func (w *recorder) awaitFailure(t *testing.T) failure {
 	t.Helper()
-	eventually(t, "a dial has failed", func() bool { return len(w.failed()) > 0 })
+	poll.Until(t, "a dial has failed", func() bool { return len(w.failed()) > 0 })
 	return w.failed()[0]
 }
 
@@ -379,7 +371,7 @@ func sameLink(a, b *node) bool {
 
 func awaitLink(t *testing.T, a, b *node) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("%s and %s are linked", a.name, b.name), func() bool { return sameLink(a, b) })
+	poll.Until(t, fmt.Sprintf("%s and %s are linked", a.name, b.name), func() bool { return sameLink(a, b) })
 }
 
 // startInOrder starts nodes so that only the first one's dials succeed and no links compete.
@@ -388,7 +380,7 @@ func startInOrder(t *testing.T, nodes ...*node) {
 	for _, n := range slices.Backward(nodes[1:]) {
 		n.failDials.Store(true)
 		n.start()
-		eventually(t, n.name+" has failed its first dials", func() bool { return len(n.failed()) == len(n.cfg.Peers) })
+		poll.Until(t, n.name+" has failed its first dials", func() bool { return len(n.failed()) == len(n.cfg.Peers) })
 		n.failDials.Store(false)
 	}
 	nodes[0].start()

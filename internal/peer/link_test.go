@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // numbered returns the i-th frame of a stream: i, and padding whose size depends on i.
@@ -77,7 +78,7 @@ func TestLinksOverTLS(t *testing.T) {
 	startInOrder(t, nodes...)
 	checkStreams(t, nodes[0], nodes[1], 100)
 	nodes[0].link("b").Close(errors.New("test"))
-	eventually(t, "they are linked again", func() bool { return nodes[0].linked("b") > 1 && sameLink(nodes[0], nodes[1]) })
+	poll.Until(t, "they are linked again", func() bool { return nodes[0].linked("b") > 1 && sameLink(nodes[0], nodes[1]) })
 }
 
 func overTLS(t *testing.T, nodes []*node) {
@@ -124,10 +125,10 @@ func TestHandlerErrorClosesLink(t *testing.T) {
 	b.onFrame = func(*Link, []byte) error { return odd }
 	startInOrder(t, a, b)
 	a.send("b", []byte("?"))
-	eventually(t, "b has closed the link", func() bool { return b.endedBy("a", odd) })
+	poll.Until(t, "b has closed the link", func() bool { return b.endedBy("a", odd) })
 	awaitLink(t, a, b)
 	a.send("b", []byte("?"))
-	eventually(t, "b has closed the link again", func() bool { return len(b.ends("a")) > 1 })
+	poll.Until(t, "b has closed the link again", func() bool { return len(b.ends("a")) > 1 })
 	if lines := b.logged(badFrame); lines != 1 {
 		t.Errorf("logged the invalid frame %d times, want 1", lines)
 	}
@@ -146,7 +147,7 @@ func TestInvalidFrameLengthClosesLink(t *testing.T) {
 			t.Fatal(err)
 		}
 		by.expectClosed()
-		eventually(t, "the link is down", func() bool { return n.endedBy("b", errFrameSize) })
+		poll.Until(t, "the link is down", func() bool { return n.endedBy("b", errFrameSize) })
 		if n.logged(badFrame) != 1 {
 			t.Error("the invalid frame was not logged exactly once")
 		}

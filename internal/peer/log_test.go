@@ -10,6 +10,8 @@ import (
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestLogLimitsStrangersFromOneHost(t *testing.T) {
@@ -37,7 +39,7 @@ func TestLogLimitsStrangersFromOneHost(t *testing.T) {
 		})
 	}
 	all.Wait()
-	eventually(t, "all are served", func() bool { return len(n.accepts()) == 160 })
+	poll.Until(t, "all are served", func() bool { return len(n.accepts()) == 160 })
 	if n.logs.Len() > 10 {
 		t.Errorf("got %d log lines, want at most 10", n.logs.Len())
 	}

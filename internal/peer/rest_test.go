@@ -3,6 +3,8 @@ package peer
 import (
 	"sync/atomic"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestRestingLinkGetsEveryFrameAndItsEnd(t *testing.T) {
@@ -26,11 +28,11 @@ func TestRestingLinkGetsEveryFrameAndItsEnd(t *testing.T) {
 			startInOrder(t, nodes...)
 			for i := range byte(10) {
 				a.send("b", []byte{i + 1})
-				eventually(t, "the frame arrives", func() bool { return arrived.Load() == int32(i+1) })
+				poll.Until(t, "the frame arrives", func() bool { return arrived.Load() == int32(i+1) })
 			}
 			a.send("b", []byte{11})
 			a.links.Close()
-			eventually(t, "the link ends", func() bool { return len(b.ends("a")) > 0 })
+			poll.Until(t, "the link ends", func() bool { return len(b.ends("a")) > 0 })
 			if arrived.Load() != 11 {
 				t.Errorf("got %d frames before the link ended, want 11", arrived.Load())
 			}

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // clusterOf makes nodes that all know each other.
@@ -93,7 +95,7 @@ func roundTrip(t *testing.T, a, b *node) {
 		}
 		to.recorder.mu.Unlock()
 		var over *Link
-		eventually(t, "a frame has come from "+from.name+" to "+to.name, func() bool {
+		poll.Until(t, "a frame has come from "+from.name+" to "+to.name, func() bool {
 			if l := from.link(to.name); l != nil && l != over {
 				over = l
 				from.send(to.name, []byte("round trip"))
@@ -141,8 +143,8 @@ func TestRestartedPeerLinksAtOnce(t *testing.T) {
 	awaitLink(t, a, b)
 	for range 3 {
 		b.kill(w)
-		eventually(t, "a has no link", func() bool { return a.link("b") == nil })
-		eventually(t, "a is refused at once", func() bool {
+		poll.Until(t, "a has no link", func() bool { return a.link("b") == nil })
+		poll.Until(t, "a is refused at once", func() bool {
 			failed := a.failed()
 			return len(failed) > 0 && failed[len(failed)-1].reason == Refused
 		})
@@ -160,7 +162,7 @@ func TestRestartedPeerReplacesStaleLink(t *testing.T) {
 	a.start()
 	ghost := w.connect(t, "a")
 	ghost.handshake("b", "a")
-	eventually(t, "the former b is linked", func() bool { return a.link("b") != nil })
+	poll.Until(t, "the former b is linked", func() bool { return a.link("b") != nil })
 	old := a.link("b")
 
 	b := w.newNode(t, "b", "a")

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestNoWakeIsLost(t *testing.T) {
@@ -193,7 +195,7 @@ func TestEndedLinkIsSafeToUse(t *testing.T) {
 	reason := errors.New("enough")
 	l.Close(reason)
 	l.Close(errors.New("more than that"))
-	eventually(t, "the link is down", func() bool { return len(nodes[0].ends("b")) > 0 })
+	poll.Until(t, "the link is down", func() bool { return len(nodes[0].ends("b")) > 0 })
 	if got := nodes[0].ends("b")[0]; got != reason {
 		t.Errorf("the link ended with %v, want the first reason", got)
 	}

@@ -5,9 +5,7 @@ package conformance
 import (
 	"context"
 	"crypto/tls"
-	"io/fs"
 	"net"
-	"slices"
 	"sync"
 	"syscall"
 
@@ -101,24 +99,4 @@ func (n *node) kill() {
 	n.server.Kill()
 	n.serving.Wait()
 	n.server, n.rival = nil, nil
-}
-
-// storage keeps the state of a node over its restarts.
-type storage struct{ values sync.Map }
-
-func (s *storage) Store(_ context.Context, key string, value []byte) error {
-	s.values.Store(key, slices.Clone(value))
-	return nil
-}
-
-func (s *storage) Load(_ context.Context, key string) ([]byte, error) {
-	if value, ok := s.values.Load(key); ok {
-		return slices.Clone(value.([]byte)), nil
-	}
-	return nil, fs.ErrNotExist
-}
-
-func (s *storage) Delete(_ context.Context, key string) error {
-	s.values.Delete(key)
-	return nil
 }

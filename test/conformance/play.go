@@ -3,6 +3,7 @@
 package conformance
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/caddylock/caddylock/test/conformance/proxy"
 	"github.com/caddylock/caddylock/test/conformance/script"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 type step = script.Step
@@ -202,23 +204,20 @@ func (p *play) cleanUp() {
 
 // poll calls check until it succeeds. It gives up early if a driver has failed.
 func (p *play) poll(check func() error) error {
-	const longestPause = 20 * time.Millisecond
-	deadline := time.Now().Add(p.patience)
-	for pause := time.Millisecond / 2; ; pause = min(2*pause, longestPause) {
+	ctx, giveUp := context.WithCancelCause(context.Background())
+	defer giveUp(nil)
+	return poll.Within(ctx, p.patience, func() error {
 		err := check()
 		if err == nil {
 			return nil
 		}
 		for _, d := range p.drivers {
 			if failure := d.checkAlive(); failure != nil {
-				return failure
+				giveUp(failure)
 			}
 		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%w (waited %s)", err, p.patience)
-		}
-		time.Sleep(pause)
-	}
+		return err
+	})
 }
 
 // args returns the arguments of a step with the values of their variables. It checks their number.

@@ -22,6 +22,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -135,7 +136,7 @@ func (p *play) addNodes(s setup, config *tls.Config) {
 			n.addr = ports.Free(p.t)
 			_, p.vars[fmt.Sprint("port", n.number)], _ = strings.Cut(n.addr, ":")
 		}
-		n.settings = replication.Settings{Options: s.options, Storage: new(storage), Log: zap.NewNop()}
+		n.settings = replication.Settings{Options: s.options, Storage: new(memstorage.Storage), Log: zap.NewNop()}
 		if s.nodes > 1 && !s.separate {
 			n.settings.Cluster = replication.Cluster{Advertise: n.addr, Peers: addrs, Secrets: secrets, Dial: dial}
 		}

@@ -10,6 +10,10 @@ import (
 
 const subjectPath = "test/counts/subject"
 
+// harnessPaths holds the subject and the test packages that it imports. They replace those of a
+// measured commit, so that only the product differs.
+var harnessPaths = []string{subjectPath, "test/memstorage"}
+
 // measureTree builds the subject in a source tree, and measures every load. It fills the directory
 // dir.
 func measureTree(tree, dir string) (results, error) {
@@ -43,10 +47,14 @@ func measureCommit(commit, dir string) (results, error) {
 }
 
 func export(commit, tree string) error {
-	if err := os.CopyFS(filepath.Join(tree, subjectPath), os.DirFS(subjectPath)); err != nil {
-		return err
+	archive := []string{"archive", "-o", tree + ".tar", commit, "--", "."}
+	for _, path := range harnessPaths {
+		if err := os.CopyFS(filepath.Join(tree, path), os.DirFS(path)); err != nil {
+			return err
+		}
+		archive = append(archive, ":!"+path)
 	}
-	if _, err := output("git", "archive", "-o", tree+".tar", commit, "--", ".", ":!"+subjectPath); err != nil {
+	if _, err := output("git", archive...); err != nil {
 		return err
 	}
 	_, err := output("tar", "-x", "-f", tree+".tar", "-C", tree)

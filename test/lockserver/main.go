@@ -11,7 +11,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"io/fs"
 	"log"
 	"net"
 	"os"
@@ -19,13 +18,12 @@ import (
 	"strings"
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/test/testca"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 const loopback = "127.0.0.1"
@@ -71,8 +69,7 @@ func (s server) serve(stdin io.Reader, stdout io.Writer) error {
 	}
 	defer func() { _ = listener.Close() }()
 	node := replication.NewNode()
-	settings := replication.Settings{Options: s.options(), Storage: noStorage{}, Log: zap.NewNop()}
-	if err := node.Start(context.Background(), settings); err != nil {
+	if err := node.Start(context.Background(), testnode.Settings(s.options())); err != nil {
 		return err
 	}
 	defer node.Kill()
@@ -85,7 +82,7 @@ func (s server) serve(stdin io.Reader, stdout io.Writer) error {
 		return err
 	}
 	ended := make(chan error, 2)
-	go func() { ended <- accept(listener, node) }()
+	go func() { ended <- testnode.Serve(node, listener) }()
 	go func() {
 		_, err := io.Copy(io.Discard, stdin)
 		ended <- err
@@ -129,23 +126,3 @@ func (s server) listen() (net.Listener, error) {
 	}
 	return tls.Listen(network, addr, secure)
 }
-
-func accept(listener net.Listener, node *replication.Node) error {
-	for {
-		conn, err := listener.Accept()
-		if err != nil {
-			return err
-		}
-		go func() {
-			_ = node.Serve(conn) // The client receives a rejection as a reply.
-			_ = conn.Close()
-		}()
-	}
-}
-
-// noStorage discards the node's state.
-type noStorage struct{}
-
-func (noStorage) Store(context.Context, string, []byte) error  { return nil }
-func (noStorage) Load(context.Context, string) ([]byte, error) { return nil, fs.ErrNotExist }
-func (noStorage) Delete(context.Context, string) error         { return nil }

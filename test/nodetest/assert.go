@@ -4,20 +4,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
-
-// Timeout bounds every wait for an event that should happen soon.
-const Timeout = 20 * time.Second
-
-// Eventually polls until the condition holds.
-func Eventually(tb testing.TB, what string, is func() bool) {
-	tb.Helper()
-	for end := time.Now().Add(Timeout); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			tb.Fatalf("timed out after %s waiting until %s", Timeout, what)
-		}
-	}
-}
 
 // Await calls wait, and fails the test if it does not return in time. The test goes on then, so that
 // a cleanup can finish.
@@ -30,8 +19,8 @@ func Await(tb testing.TB, what string, wait func()) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(Timeout):
-		tb.Errorf("timed out after %s waiting until %s", Timeout, what)
+	case <-time.After(poll.Timeout):
+		tb.Errorf("timed out after %s waiting until %s", poll.Timeout, what)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // PipeEnd is one end of an in-memory connection. Unlike net.Pipe, it supports half-close.
@@ -56,7 +58,7 @@ func DialTCP(t *testing.T, addr string) *net.TCPConn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = sock.SetDeadline(time.Now().Add(Timeout))
+	_ = sock.SetDeadline(time.Now().Add(poll.Timeout))
 	t.Cleanup(func() { _ = sock.Close() })
 	return sock.(*net.TCPConn)
 }

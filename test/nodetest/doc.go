@@ -1,4 +1,4 @@
-// Package nodetest has the helpers for tests of a node that do not depend on the node: polling, a raw
-// lock client, connections for it, and a stub for links between nodes. A part's internal tests can
-// therefore import it. Package replication/internal/hosttest builds on it to run whole nodes.
+// Package nodetest has the helpers for tests of a node that do not depend on the node: a raw lock client,
+// connections for it, and a stub for links between nodes. Any test can therefore import it, even the
+// internal test of a node's part. Package test/testnode starts a node.
 package nodetest

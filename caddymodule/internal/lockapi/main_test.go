@@ -3,7 +3,6 @@ package lockapi
 import (
 	"context"
 	"encoding/json"
-	"io/fs"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -20,6 +19,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/leaks"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 func TestMain(m *testing.M) { leaks.Main(m) }
@@ -38,21 +38,19 @@ func run(t *testing.T, change func(*replication.Options), test func(s *server)) 
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		core, trail := observer.New(zap.InfoLevel)
-		settings := replication.Settings{Options: replication.DefaultOptions(), Storage: emptyStorage{}, Log: zap.NewNop(), Audit: zap.New(core)}
-		if change != nil {
-			change(&settings.Options)
-		}
-		s := &server{T: t, node: replication.NewNode(), trail: trail}
-		if err := s.node.Start(t.Context(), settings); err != nil {
-			t.Fatal(err)
-		}
+		node := testnode.Start(t, func(s *replication.Settings) {
+			s.Audit = zap.New(core)
+			if change != nil {
+				change(&s.Options)
+			}
+		})
+		s := &server{T: t, node: node, trail: trail}
 		s.handler = s.newHandler()
 		t.Cleanup(func() {
 			time.Sleep(2 * patience)
 			if err := s.node.CheckIdle(); err != nil {
 				t.Error(err)
 			}
-			_ = s.node.Shutdown(context.Background())
 		})
 		test(s)
 	})
@@ -158,10 +156,3 @@ func (s *server) intercept(wrap func(n int, conn net.Conn) net.Conn) {
 		return wrap(n, s.node.Connect(caller)), nil
 	}
 }
-
-// emptyStorage keeps nothing, which suits a node that never restarts.
-type emptyStorage struct{}
-
-func (emptyStorage) Store(context.Context, string, []byte) error  { return nil }
-func (emptyStorage) Load(context.Context, string) ([]byte, error) { return nil, fs.ErrNotExist }
-func (emptyStorage) Delete(context.Context, string) error         { return nil }

@@ -6,52 +6,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/caddyserver/certmagic"
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
-	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/testnode"
 )
-
-// startNode serves locks until the test ends.
-func startNode(t *testing.T) (addr string) {
-	t.Helper()
-	node := replication.NewNode()
-	settings := replication.Settings{
-		Options: replication.DefaultOptions(), Storage: &certmagic.FileStorage{Path: t.TempDir()}, Log: zap.NewNop(),
-	}
-	if err := node.Start(t.Context(), settings); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(node.Kill)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = listener.Close() })
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go func() { _ = node.Serve(conn) }()
-		}
-	}()
-	return listener.Addr().String()
-}
 
 // The signal must either end the run and leave the key free, or stay in the channel.
 func TestSignalRacingWithGrantIsNotLost(t *testing.T) {
 	t.Parallel()
-	locks, err := client.New([]string{startNode(t)})
+	locks, err := client.New([]string{testnode.Listen(t, testnode.Start(t, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +58,7 @@ func TestSignalRacingWithGrantIsNotLost(t *testing.T) {
 // This process may have been stopped between the grant and the start.
 func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
 	t.Parallel()
-	locks, err := client.New([]string{startNode(t)})
+	locks, err := client.New([]string{testnode.Listen(t, testnode.Start(t, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +86,7 @@ func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
 
 func TestSignalBeforeStartFreesKey(t *testing.T) {
 	t.Parallel()
-	locks, err := client.New([]string{startNode(t)})
+	locks, err := client.New([]string{testnode.Listen(t, testnode.Start(t, nil))})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // auditedHost starts a node that writes its audit trail to core.
@@ -179,7 +180,7 @@ func TestAuditTrailSurvivesFullDiskAndReload(t *testing.T) {
 	h := auditedHost(t, core)
 	addr := h.Listen()
 	done := burst(t, addr, clients, times)
-	nodetest.Eventually(t, "clients wait for the disk", func() bool { return one.hasFailed() && h.Node.Parts().Trail.Full() })
+	poll.Until(t, "clients wait for the disk", func() bool { return one.hasFailed() && h.Node.Parts().Trail.Full() })
 	if sock, err := net.Dial("tcp", addr); err != nil {
 		t.Error(err)
 	} else {
@@ -189,7 +190,7 @@ func TestAuditTrailSurvivesFullDiskAndReload(t *testing.T) {
 		t.Errorf("got %d queued lines, want about the limit", added-written)
 	}
 	one.setFails(false)
-	nodetest.Eventually(t, "writing resumes", func() bool { return one.count("granted") > 2000 })
+	poll.Until(t, "writing resumes", func() bool { return one.count("granted") > 2000 })
 	h.Audit = zap.New(otherCore)
 	h.Reload()
 	for finished := false; !finished; {
@@ -197,7 +198,7 @@ func TestAuditTrailSurvivesFullDiskAndReload(t *testing.T) {
 		select {
 		case <-done:
 			finished = true
-		case <-time.After(nodetest.Timeout):
+		case <-time.After(poll.Timeout):
 			if _, added := h.Node.Parts().Trail.Progress(); added == before {
 				t.Fatal("the burst has stalled")
 			}

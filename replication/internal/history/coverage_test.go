@@ -7,7 +7,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestNodesSayWhomToAskAfterAHandoffAndAFailover(t *testing.T) {
@@ -41,7 +41,7 @@ func TestNodesSayWhomToAskAfterAHandoffAndAFailover(t *testing.T) {
 			}
 
 			b.Kill()
-			nodetest.Eventually(t, "a node takes over", func() bool { return a.Node.Serving() || c.Node.Serving() })
+			poll.Until(t, "a node takes over", func() bool { return a.Node.Serving() || c.Node.Serving() })
 			active := a
 			if c.Node.Serving() {
 				active = c
@@ -56,7 +56,7 @@ func TestNodesSayWhomToAskAfterAHandoffAndAFailover(t *testing.T) {
 
 func awaitLastPeriod(t *testing.T, n *hosttest.ClusterNode, other string) {
 	t.Helper()
-	nodetest.Eventually(t, "the last period is that of the active node", func() bool {
+	poll.Until(t, "the last period is that of the active node", func() bool {
 		p := n.Node.Coverage().Periods
 		return p[len(p)-1].Other == other && p[len(p)-1].Until.IsZero()
 	})

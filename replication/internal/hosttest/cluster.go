@@ -16,7 +16,9 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -26,7 +28,7 @@ type ClusterNode struct {
 	Addr     string
 	Peers    []string
 	Options  replication.Options
-	Storage  *FakeStorage
+	Storage  *memstorage.Storage
 	Log      *zap.Logger
 	Node     *replication.Node
 	listener net.Listener
@@ -58,7 +60,7 @@ func NewCluster(t *testing.T, size int, change func(*replication.Options)) []*Cl
 		peers = append(peers, ports.Free(t))
 	}
 	for i := range nodes {
-		nodes[i] = &ClusterNode{T: t, Addr: peers[i], Peers: peers, Options: options, Storage: NewFakeStorage(), Log: zap.NewNop()}
+		nodes[i] = &ClusterNode{T: t, Addr: peers[i], Peers: peers, Options: options, Storage: new(memstorage.Storage), Log: zap.NewNop()}
 	}
 	t.Cleanup(func() {
 		for _, n := range nodes {
@@ -178,7 +180,7 @@ func (n *ClusterNode) DropConns() {
 // AwaitSettled waits until active serves and all standbys are in sync.
 func AwaitSettled(t *testing.T, active *ClusterNode, standbys ...*ClusterNode) {
 	t.Helper()
-	nodetest.Eventually(t, fmt.Sprintf("%s is active with %d in sync", active.Addr, len(standbys)), func() bool {
+	poll.Until(t, fmt.Sprintf("%s is active with %d in sync", active.Addr, len(standbys)), func() bool {
 		s := active.Node.Status()
 		for _, n := range standbys {
 			if !slices.Contains(s.Synced, n.Addr) {

@@ -18,6 +18,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // The addresses of the node under test and its fake peers. The corpus of FuzzPeer contains them.
@@ -84,7 +85,7 @@ func WithPeer(t *testing.T, h *Host) *FakePeer {
 	settings.Cluster = ClusterOf(SelfAddr, PeerAddr)
 	other := StartWithFakePeer(t, h, NoLinks{}, settings)
 	other.Events.DialFailed(PeerAddr, peer.Refused, syscall.ECONNREFUSED)
-	nodetest.Eventually(t, "the node is active", h.Node.Serving)
+	poll.Until(t, "the node is active", h.Node.Serving)
 	other.Events.Up(other)
 	return other
 }
@@ -156,7 +157,7 @@ func WithStandbys(t *testing.T, h *Host, addrs ...string) (standbys []*FakePeer)
 		events.DialFailed(addr, peer.Refused, syscall.ECONNREFUSED)
 		standbys = append(standbys, &FakePeer{Link: nodetest.Link{Peer: addr}, Events: events})
 	}
-	nodetest.Eventually(t, "the node is active", h.Node.Serving)
+	poll.Until(t, "the node is active", h.Node.Serving)
 	for _, p := range standbys {
 		p.Connect(t, h)
 	}

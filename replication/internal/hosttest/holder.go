@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // Holder holds locks through a client, which finds the active node.
@@ -45,7 +45,7 @@ func (h *Holder) Acquire() {
 // ExpectHeldAt waits until a node has exactly the holder's locks.
 func (h *Holder) ExpectHeldAt(n *ClusterNode) {
 	h.t.Helper()
-	nodetest.Eventually(h.t, fmt.Sprintf("%s has all %d locks", n.Addr, len(h.Locks)), func() bool {
+	poll.Until(h.t, fmt.Sprintf("%s has all %d locks", n.Addr, len(h.Locks)), func() bool {
 		return n.Node.Stats().Held == len(h.Locks) && !slices.ContainsFunc(h.Locks, func(l *client.Lock) bool {
 			held, _, _ := n.Node.Lock(l.Key())
 			return held.Token != l.Token()

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -19,7 +18,9 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
 
@@ -32,7 +33,7 @@ type Host struct {
 	Node    *replication.Node
 	Options replication.Options
 	Cluster replication.Cluster
-	Storage *FakeStorage
+	Storage *memstorage.Storage
 	Logs    *observer.ObservedLogs
 	Log     *zap.Logger
 	Audit   *zap.Logger
@@ -47,7 +48,7 @@ func NewHost(tb testing.TB) *Host {
 	watchdog.Watch(tb)
 	core, logs := observer.New(zapcore.InfoLevel)
 	h := &Host{
-		TB: tb, Options: replication.DefaultOptions(), Storage: NewFakeStorage(), Logs: logs, Log: zap.New(core),
+		TB: tb, Options: replication.DefaultOptions(), Storage: new(memstorage.Storage), Logs: logs, Log: zap.New(core),
 	}
 	h.ReplaceNode(RealWorld())
 	tb.Cleanup(h.cleanup)
@@ -197,7 +198,7 @@ func (h *Host) ExpectHeld(want int) {
 
 func (h *Host) AwaitWaiters(want int) {
 	h.TB.Helper()
-	nodetest.Eventually(h.TB, fmt.Sprintf("the node has %d waiters", want), func() bool {
+	poll.Until(h.TB, fmt.Sprintf("the node has %d waiters", want), func() bool {
 		_, waiting := h.Count()
 		return waiting == want
 	})
@@ -244,15 +245,6 @@ func RealWorld() replication.World {
 	return replication.World{Runtime: env.Real(), NewTransport: engine.NetworkTransport}
 }
 
-func ParseToken(t testing.TB, token string) uint64 {
-	t.Helper()
-	n, err := strconv.ParseUint(token, 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
-}
-
 func (h *Host) Usage(identity string) replication.Usage {
 	for _, u := range h.Node.Usages() {
 		if u.Identity == identity {
@@ -263,7 +255,7 @@ func (h *Host) Usage(identity string) replication.Usage {
 }
 
 // SavedStorage returns the storage of a node that stopped with one lock and one waiter.
-func SavedStorage(t *testing.T) *FakeStorage {
+func SavedStorage(t *testing.T) *memstorage.Storage {
 	t.Helper()
 	h := StartedHost(t)
 	holder, waiter := h.Connect(), h.Connect()

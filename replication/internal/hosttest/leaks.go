@@ -1,6 +1,7 @@
 package hosttest
 
 import (
+	"context"
 	"errors"
 	"reflect"
 	"runtime"
@@ -11,20 +12,17 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // awaitIdle fails the test unless the node soon passes CheckIdle.
 func awaitIdle(tb testing.TB, n *replication.Node) {
 	tb.Helper()
-	for end := time.Now().Add(nodetest.Timeout); !tb.Failed(); time.Sleep(time.Millisecond) {
-		err := n.CheckIdle()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			tb.Error(err)
-		}
+	if tb.Failed() {
+		return
+	}
+	if err := poll.Within(context.Background(), poll.Timeout, n.CheckIdle); err != nil {
+		tb.Error(err)
 	}
 }
 

@@ -6,7 +6,8 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/memdisk"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/memstorage"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func WithQuorum(o *replication.Options) { o.Quorum = true }
@@ -45,7 +46,7 @@ func (n *ClusterNode) LosePower() {
 
 func (n *ClusterNode) LoseDisk() {
 	n.Kill()
-	n.Journal, n.Storage = new(memdisk.Dir), NewFakeStorage()
+	n.Journal, n.Storage = new(memdisk.Dir), new(memstorage.Storage)
 }
 
 // reload applies the node's settings as the plugin does.
@@ -67,7 +68,7 @@ func (n *ClusterNode) MustReload() {
 // AwaitStatus waits until the node's status meets a condition, and returns that status.
 func (n *ClusterNode) AwaitStatus(what string, is func(replication.Status) bool) (s replication.Status) {
 	n.T.Helper()
-	nodetest.Eventually(n.T, n.Addr+" "+what, func() bool {
+	poll.Until(n.T, n.Addr+" "+what, func() bool {
 		s = n.Node.Status()
 		return is(s)
 	})

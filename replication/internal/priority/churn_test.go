@@ -12,7 +12,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // churn is a cluster that changes constantly under load. It lets the race detector find bugs that
@@ -65,7 +65,7 @@ func TestClusterChangesUnderLoadLoseNoLock(t *testing.T) {
 		for _, step := range churnSteps {
 			step.do(w)
 			before := w.grants.Load()
-			nodetest.Eventually(t, "grants resume after "+step.name, func() bool { return w.grants.Load() > before+100 })
+			poll.Until(t, "grants resume after "+step.name, func() bool { return w.grants.Load() > before+100 })
 		}
 	}
 	w.over.Store(true)
@@ -99,7 +99,7 @@ func (w *churn) use(c *client.Client, key int) error {
 // active returns the active node once all others are in sync.
 func (w *churn) active() (active *hosttest.ClusterNode) {
 	w.t.Helper()
-	nodetest.Eventually(w.t, "a node is active, and the others are in sync", func() bool {
+	poll.Until(w.t, "a node is active, and the others are in sync", func() bool {
 		i := slices.IndexFunc(w.nodes, func(n *hosttest.ClusterNode) bool {
 			return n.Node.Serving() && len(n.Node.Status().Synced) == len(w.nodes)-1
 		})

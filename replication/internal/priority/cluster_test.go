@@ -11,7 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestHighestPriorityBecomesActive(t *testing.T) {
@@ -29,7 +29,7 @@ func TestLockSurvivesFailover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Eventually(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Number > 0 })
+	poll.Until(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Number > 0 })
 	nodes[0].Kill()
 	hosttest.AwaitSettled(t, nodes[1], nodes[2])
 	if _, err := c.TryAcquire(ctx, "k"); err == nil {
@@ -79,7 +79,7 @@ func TestPlannedStopIsNotLoggedAsFailure(t *testing.T) {
 		hosttest.AwaitSettled(t, nodes[0], nodes[1])
 		logs.TakeAll()
 		nodes[1].Stop()
-		nodetest.Eventually(t, "the active node notices the stop", func() bool { return logs.FilterMessageSnippet("a peer ").Len() > 0 })
+		poll.Until(t, "the active node notices the stop", func() bool { return logs.FilterMessageSnippet("a peer ").Len() > 0 })
 		if logs.FilterMessage("a peer has stopped").Len() != 1 {
 			t.Errorf("got log %v, want one line about a stopped peer", logs.All())
 		}
@@ -103,11 +103,11 @@ func TestNodeThatLeftClusterRejectsFormerPeers(t *testing.T) {
 	settings := a.Settings()
 	settings.Cluster = replication.Cluster{}
 	a.Node.Reconfigure(settings)
-	nodetest.Eventually(t, "both nodes serve", func() bool { return a.Node.Serving() && b.Node.Serving() })
-	nodetest.Eventually(t, "the former peer logs the rejection", func() bool {
+	poll.Until(t, "both nodes serve", func() bool { return a.Node.Serving() && b.Node.Serving() })
+	poll.Until(t, "the former peer logs the rejection", func() bool {
 		return logs[1].FilterMessage("a peer rejected this node: this node is not in its peers list").Len() == 1
 	})
-	nodetest.Eventually(t, "the former peer logs that it is alone", func() bool {
+	poll.Until(t, "the former peer logs that it is alone", func() bool {
 		return logs[1].FilterMessageSnippet("no peer is reachable").Len() == 1
 	})
 	if n := logs[0].FilterMessageSnippet("at its own address").Len(); n != 0 {

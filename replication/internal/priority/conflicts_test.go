@@ -11,13 +11,14 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 func TestConflictIsCountedAndReported(t *testing.T) {
 	t.Parallel()
 	h := hosttest.PatientHost(t)
 	other := hosttest.WithPeer(t, h)
-	lost := hosttest.ParseToken(t, h.Connect().Acquire("60", "k"))
+	lost := nodetest.ParseToken(t, h.Connect().Acquire("60", "k"))
 	theirs := hosttest.GrantedElsewhere(h)
 	theirs.Owner = &lockcore.Owner{Addr: "10.0.0.9:1"}
 	other.ClaimActive(t, h)

@@ -18,6 +18,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // A fake peer is old, unless its last heartbeat came from claimUpgraded or announce.
@@ -163,7 +164,7 @@ func TestOldWinnerGetsTheGreatestHolderOfEachKey(t *testing.T) {
 		h.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
 		winner := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, h.Settings())
 		crash(winner)
-		nodetest.Eventually(t, "the node is active", h.Node.Serving)
+		poll.Until(t, "the node is active", h.Node.Serving)
 		c := h.Connect()
 		first := c.Acquire("60/*", "k")
 		want := []string{c.Acquire("60/*", "k"), c.Acquire("60/2", "pool"), c.Acquire("60", "x")}
@@ -194,7 +195,7 @@ func TestOldNodeIsPassedOverInAFailover(t *testing.T) {
 	nodes[1].Caller().Acquire("600/2", "k")
 	nodes[0].Old = true
 	nodes[0].Start()
-	nodetest.Eventually(t, "the standby knows the old node", func() bool { return nodes[2].Node.Status().Peers[0].CopyWithheld })
+	poll.Until(t, "the standby knows the old node", func() bool { return nodes[2].Node.Status().Peers[0].CopyWithheld })
 	nodes[1].Kill()
 	hosttest.AwaitSettled(t, nodes[2])
 	nodes[2].Caller().Expect("A 60 try k", "T k")

@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // peerNetwork carries the links between nodes and can partition them. Clients are not affected.
@@ -115,13 +116,13 @@ func TestFencingLosesNoUpdateAcrossPartitions(t *testing.T) {
 	}
 	for range 3 {
 		network.partition()
-		nodetest.Eventually(t, "all nodes are active", func() bool {
+		poll.Until(t, "all nodes are active", func() bool {
 			return nodes[0].Node.Serving() && nodes[1].Node.Serving() && nodes[2].Node.Serving()
 		})
 		network.heal()
 		hosttest.AwaitSettled(t, nodes[0], nodes[1], nodes[2])
 		before := grants.Load()
-		nodetest.Eventually(t, "grants resume", func() bool { return grants.Load() > before+100 })
+		poll.Until(t, "grants resume", func() bool { return grants.Load() > before+100 })
 	}
 	over.Store(true)
 	working.Wait()
@@ -142,7 +143,7 @@ func TestStopRightAfterPartitionHealsLosesNoLock(t *testing.T) {
 	}
 	hosttest.AwaitSettled(t, nodes[0], nodes[1])
 	network.partition()
-	nodetest.Eventually(t, "both nodes are active", func() bool { return nodes[0].Node.Serving() && nodes[1].Node.Serving() })
+	poll.Until(t, "both nodes are active", func() bool { return nodes[0].Node.Serving() && nodes[1].Node.Serving() })
 	for _, n := range nodes {
 		n.Options.FailureTimeout = time.Minute // leaves a busy machine time to send and merge the grants
 		n.Node.Reconfigure(n.Settings())

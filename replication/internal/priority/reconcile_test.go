@@ -82,13 +82,13 @@ func TestRivalTombstoneReleasesLock(t *testing.T) {
 	h := hosttest.PatientHost(t)
 	other := hosttest.WithPeer(t, h)
 	holder, next := h.Connect(), h.Connect()
-	token := hosttest.ParseToken(t, holder.Acquire("60", "k"))
+	token := nodetest.ParseToken(t, holder.Acquire("60", "k"))
 	next.Send("A 60 60 k")
 	next.Expect("P", "P")
 	other.ClaimActive(t, h)
 	other.SendControl(t, engine.MergeMessage{Released: []engine.Tombstone{{Token: token, Key: []byte("k")}, {Token: token, Key: []byte("unknown")}}})
 	other.Join(t, h.Node)
-	if got := hosttest.ParseToken(t, nodetest.TokenOf(t, next.ReceiveReply())); got <= token {
+	if got := nodetest.ParseToken(t, nodetest.TokenOf(t, next.ReceiveReply())); got <= token {
 		t.Errorf("got token %d, want more than %d", got, token)
 	}
 }
@@ -97,7 +97,7 @@ func TestKeyRegrantedByRivalKeepsNewHolder(t *testing.T) {
 	t.Parallel()
 	h := hosttest.PatientHost(t)
 	other := hosttest.WithPeer(t, h)
-	token := hosttest.ParseToken(t, h.Connect().Acquire("60", "k"))
+	token := nodetest.ParseToken(t, h.Connect().Acquire("60", "k"))
 	next := h.Connect()
 	next.Send("A 60 1 k")
 	next.Expect("P", "P")
@@ -127,7 +127,7 @@ func TestPostponedTombstonesApplyAfterGrants(t *testing.T) {
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := hosttest.PatientHost(t)
 		other := hosttest.WithPeer(t, h)
-		token := hosttest.ParseToken(t, h.Connect().Acquire("60", "k"))
+		token := nodetest.ParseToken(t, h.Connect().Acquire("60", "k"))
 		granted := hosttest.GrantedElsewhere(h)
 		other.ClaimActive(t, h)
 		sendPostponedGrant(other, t, h, &granted)
@@ -148,7 +148,7 @@ func TestLockReleasedDuringPartitionIsNotMerged(t *testing.T) {
 	h := hosttest.PatientHost(t)
 	other := hosttest.WithPeer(t, h)
 	c := h.Connect()
-	token := hosttest.ParseToken(t, c.Acquire("60", "k"))
+	token := nodetest.ParseToken(t, c.Acquire("60", "k"))
 	other.CatchUp(t, h.Node)
 	other.Events.Down(other, nil)
 	c.Expect(fmt.Sprintf("R %d k", token), fmt.Sprintf("R %d k", token))

@@ -16,6 +16,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // A node that was paused or is handing off stays active until another node takes over. A client
@@ -97,7 +98,7 @@ func TestTryWaitsWhileTablesArePromoted(t *testing.T) {
 			blocked := h.Node.Parts().Shards.At((h.Node.Parts().Shards.Of([]byte("k")).Index() + 1) % shards.Count)
 			blocked.With(0, func(*lockcore.Table, lockcore.Instant) {
 				promoting.Go(func() { promote(active) })
-				nodetest.Eventually(t, "the node is frozen", func() bool { return h.Node.Parts().State.Mode() == service.Frozen })
+				poll.Until(t, "the node is frozen", func() bool { return h.Node.Parts().State.Mode() == service.Frozen })
 				c.Send("A 30 try k")
 				c.Expect("P", "P")
 			})

@@ -20,6 +20,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestStandbyReportsMissingAndLostEntries(t *testing.T) {
@@ -40,7 +41,7 @@ func TestStandbyReportsMissingAndLostEntries(t *testing.T) {
 
 	other.Events.Down(other, errors.New("reset"))
 	other.Events.DialFailed(hosttest.PeerAddr, peer.Refused, syscall.ECONNREFUSED)
-	nodetest.Eventually(t, "the node is active", h.Node.Serving)
+	poll.Until(t, "the node is active", h.Node.Serving)
 	s = h.Node.Status()
 	if m := s.Moves; m.Failovers.Count != 1 || m.Failovers.Total <= 0 || m.Unreceived != 2 || m.Takeovers.Count != 0 {
 		t.Errorf("got %+v, want one failover with 2 lost entries", m)
@@ -64,7 +65,7 @@ func TestFailoverFromRemovedPeerIsCounted(t *testing.T) {
 	other.Events.Down(other, errors.New("reset"))
 	other.Events.DialFailed("elsewhere:7301", peer.Refused, syscall.ECONNREFUSED)
 	other.Events.DialFailed(hosttest.PeerAddr, peer.Refused, syscall.ECONNREFUSED)
-	nodetest.Eventually(t, "the node is active", h.Node.Serving)
+	poll.Until(t, "the node is active", h.Node.Serving)
 	if m := h.Node.Status().Moves; m.Failovers.Count != 1 || m.Unreceived != 2 {
 		t.Errorf("got %+v, want one failover with 2 lost entries", m)
 	}
@@ -177,7 +178,7 @@ func TestPeersExchangeWaiterCountAndSecretMark(t *testing.T) {
 	if _, err := fmt.Fprint(sock, "A 60 0 k\nA 60 0 k\nA 60 0 k\n"); err != nil {
 		t.Fatal(err)
 	}
-	nodetest.Eventually(t, "the standby knows that two acquires wait", func() bool {
+	poll.Until(t, "the standby knows that two acquires wait", func() bool {
 		waiting := nodes[1].Node.Status().Waiting
 		return waiting != nil && *waiting == 2
 	})
@@ -186,14 +187,14 @@ func TestPeersExchangeWaiterCountAndSecretMark(t *testing.T) {
 	settings.Cluster.Secrets = []string{"a different secret of this test"}
 	nodes[1].Node.Reconfigure(settings)
 	for i, n := range nodes {
-		nodetest.Eventually(t, n.Addr+" knows that the secrets differ", func() bool {
+		poll.Until(t, n.Addr+" knows that the secrets differ", func() bool {
 			return strings.Contains(n.Node.Status().Peers[1-i].Trouble, "a secret that this node does not know")
 		})
 	}
 	settings.Cluster.Secrets = []string{"a secret of this test", "a different secret of this test"}
 	nodes[1].Node.Reconfigure(settings)
 	for i, n := range nodes {
-		nodetest.Eventually(t, n.Addr+" knows that the secrets agree", func() bool { return n.Node.Status().Peers[1-i].Trouble == "" })
+		poll.Until(t, n.Addr+" knows that the secrets agree", func() bool { return n.Node.Status().Peers[1-i].Trouble == "" })
 	}
 }
 

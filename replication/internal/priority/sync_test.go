@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // syncHost starts a node whose replies wait for a standby at each address. It needs a bubble.
@@ -157,7 +158,7 @@ func withSyncStandby(t *testing.T, h *hosttest.Host) *hosttest.FakePeer {
 // awaitDelayedReply waits until a reply waits for an acknowledgement.
 func awaitDelayedReply(t *testing.T, n *replication.Node) {
 	t.Helper()
-	nodetest.Eventually(t, "a reply is delayed", func() bool { return n.Parts().State.Gate.CheckIdle() != nil })
+	poll.Until(t, "a reply is delayed", func() bool { return n.Parts().State.Gate.CheckIdle() != nil })
 }
 
 // Indexes restart with each log. A reply that was still unsent when its log ended must not wait
@@ -240,7 +241,7 @@ func TestLossOfSyncReplicationIsLogged(t *testing.T) {
 		t.Errorf("got %d warnings with a standby in sync, want 0", n)
 	}
 	nodes[1].Kill()
-	nodetest.Eventually(t, "the loss is logged", func() bool { return logged("no standby is in sync") == 1 })
+	poll.Until(t, "the loss is logged", func() bool { return logged("no standby is in sync") == 1 })
 	nodes[1].Start()
-	nodetest.Eventually(t, "the recovery is logged", func() bool { return logged("synchronous replication restored") == 1 })
+	poll.Until(t, "the recovery is logged", func() bool { return logged("synchronous replication restored") == 1 })
 }

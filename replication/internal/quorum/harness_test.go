@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io/fs"
 	"net"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -23,6 +21,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/memdisk"
+	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -151,7 +150,7 @@ func (h *host) start() {
 	o := replication.DefaultOptions()
 	o.Quorum, o.FailureTimeout, o.Heartbeat, o.FailbackDelay = true, timeout, timeout/4, timeout
 	err := node.Start(context.Background(), replication.Settings{
-		Options: o, Storage: new(storage), Journal: h.disk, Log: zap.New(core),
+		Options: o, Storage: new(memstorage.Storage), Journal: h.disk, Log: zap.New(core),
 		Cluster: replication.Cluster{Advertise: h.addr, Peers: addrs, Secrets: []string{"a secret of this test"}},
 	})
 	if err != nil {
@@ -321,24 +320,5 @@ func (*caller) RemoteAddr() net.Addr             { return &net.UnixAddr{Name: "m
 func (*caller) SetDeadline(time.Time) error      { return nil }
 func (*caller) SetReadDeadline(time.Time) error  { return nil }
 func (*caller) SetWriteDeadline(time.Time) error { return nil }
-
-type storage struct{ files sync.Map }
-
-func (s *storage) Store(_ context.Context, key string, value []byte) error {
-	s.files.Store(key, value)
-	return nil
-}
-
-func (s *storage) Load(_ context.Context, key string) ([]byte, error) {
-	if value, ok := s.files.Load(key); ok {
-		return value.([]byte), nil
-	}
-	return nil, fs.ErrNotExist
-}
-
-func (s *storage) Delete(_ context.Context, key string) error {
-	s.files.Delete(key)
-	return nil
-}
 
 func is(r quorum.Received, kind pb.MessageType) bool { return r.Message.GetType() == kind }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestPruneForgetsOnlyFreedAccounts(t *testing.T) {
@@ -14,7 +14,7 @@ func TestPruneForgetsOnlyFreedAccounts(t *testing.T) {
 	l.Configure(&config.Options{})
 	used := l.Of("used")
 	l.Of("unused")
-	nodetest.Eventually(t, "one account is left", func() bool {
+	poll.Until(t, "one account is left", func() bool {
 		runtime.GC()
 		l.Prune()
 		return len(l.accounts) == 1

@@ -14,6 +14,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // reserveDivisor repeats the unexported constant of package quota.
@@ -77,7 +78,7 @@ func TestMemoryLimitsWaitersAndConnections(t *testing.T) {
 	}
 	c.Write(burst.String())
 	var refusal string
-	nodetest.Eventually(t, "an acquire is rejected", func() (refused bool) {
+	poll.Until(t, "an acquire is rejected", func() (refused bool) {
 		refusal, refused = c.Next()
 		return refused
 	})
@@ -92,7 +93,7 @@ func TestMemoryLimitsWaitersAndConnections(t *testing.T) {
 		other := h.ConnectAsync()
 		other.Write("Q k\n")
 		var answer string
-		nodetest.Eventually(t, "a connection is answered", func() (answered bool) {
+		poll.Until(t, "a connection is answered", func() (answered bool) {
 			answer, answered = other.Next()
 			return answered
 		})
@@ -129,12 +130,12 @@ func TestRejectedConnectionFreesMemory(t *testing.T) {
 	h.Connect().Expect("P", "P")
 	rejected := h.ConnectAsync()
 	rejected.Write(strings.Repeat("Q k\n", 1000))
-	nodetest.Eventually(t, "the client is answered", func() bool {
+	poll.Until(t, "the client is answered", func() bool {
 		_, answered := rejected.Next()
 		return answered
 	})
 	rejected.HangUp()
-	nodetest.Eventually(t, "the reply memory is freed", func() bool { return h.Node.Memory().Replies == 0 })
+	poll.Until(t, "the reply memory is freed", func() bool { return h.Node.Memory().Replies == 0 })
 }
 
 // Such a standby is about to drop its copy. It would block new keys on every attempt to catch up.
@@ -191,7 +192,7 @@ func TestStandbyDropsCopyThatExceedsMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	nodetest.Eventually(t, "the standby drops its copy", func() bool {
+	poll.Until(t, "the standby drops its copy", func() bool {
 		return standby.Node.Memory().Locks == 0 && len(active.Node.Status().Synced) == 0
 	})
 	for _, p := range standby.Node.Status().Peers {
@@ -200,7 +201,7 @@ func TestStandbyDropsCopyThatExceedsMemory(t *testing.T) {
 		}
 	}
 	active.Kill()
-	nodetest.Eventually(t, "the standby serves", standby.Node.Serving)
+	poll.Until(t, "the standby serves", standby.Node.Serving)
 	if _, err := c.Acquire(context.Background(), "another key"); err != nil {
 		t.Error(err)
 	}
@@ -231,7 +232,7 @@ func TestStateFileIsDeletedEvenIfCopyIsTooLarge(t *testing.T) {
 		acquire(fmt.Sprint(i, strings.Repeat("k", 1000)))
 	}
 	standby.Start()
-	nodetest.Eventually(t, "the state file is deleted", func() bool { return !standby.Storage.Has("state") })
+	poll.Until(t, "the state file is deleted", func() bool { return !standby.Storage.Has("state") })
 }
 
 func TestStandbyAnnouncesNewMemoryLimit(t *testing.T) {
@@ -248,6 +249,6 @@ func TestStandbyAnnouncesNewMemoryLimit(t *testing.T) {
 		}
 		standby.Options.Memory = more
 		standby.Node.Reconfigure(standby.Settings())
-		nodetest.Eventually(t, "the active node has the new limit", func() bool { return active.Node.Memory().Standbys == more })
+		poll.Until(t, "the active node has the new limit", func() bool { return active.Node.Memory().Standbys == more })
 	}
 }

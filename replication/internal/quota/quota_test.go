@@ -16,6 +16,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestFairShareLeavesKeysForOthers(t *testing.T) {
@@ -88,9 +89,9 @@ func TestGrantNeverExceedsKeyQuota(t *testing.T) {
 	// Both acquires are first in their queues. The first grant exhausts the quota of team-a.
 	other.Send("A#1 30 0 x", "A#2 30 0 y")
 	next := h.ConnectAs("team-b")
-	nodetest.Eventually(t, "team-a has two waiters", func() bool { return h.Usage("team-a").Waiters.Used == 2 })
+	poll.Until(t, "team-a has two waiters", func() bool { return h.Usage("team-a").Waiters.Used == 2 })
 	next.Send("A#7 30 0 y")
-	nodetest.Eventually(t, "team-b has a waiter", func() bool { return h.Usage("team-b").Waiters.Used == 1 })
+	poll.Until(t, "team-b has a waiter", func() bool { return h.Usage("team-b").Waiters.Used == 1 })
 	b.Expect("R "+x+" x", "R "+x+" x")
 	nodetest.TokenOf(t, other.Receive())
 	b.Expect("R "+y+" y", "R "+y+" y")
@@ -144,7 +145,7 @@ func TestNewQuotaCountsExistingLocks(t *testing.T) {
 	c.Acquire("30", "1")
 	c.Acquire("30", strings.Repeat("long", 20))
 	waiter.Send("A 30 0 1")
-	nodetest.Eventually(t, "an acquire waits", func() bool { return h.Node.Stats().Waiting == 1 })
+	poll.Until(t, "an acquire waits", func() bool { return h.Node.Stats().Waiting == 1 })
 	h.Options.Access = hosttest.Teams(hosttest.QuotaFor("", access.Quota{MaxKeys: 2}))
 	h.Reload()
 	if u := h.Usage(""); u.Keys.Used != 2 || u.Waiters.Used != 1 {
@@ -177,7 +178,7 @@ func TestWaitersAreLimitedPerIdentityAndInTotal(t *testing.T) {
 	h.Options.Access = nil
 	h.Reload()
 	a.Send("A#15 30 0 k") // There is no fair share without rules.
-	nodetest.Eventually(t, "the waiter limit is reached", func() bool { return h.Node.Stats().Waiting == 16 })
+	poll.Until(t, "the waiter limit is reached", func() bool { return h.Node.Stats().Waiting == 16 })
 	b.Expect("A#3 30 0 k", "E#3 A too-many-waiters k")
 	h.Check()
 }
@@ -198,7 +199,7 @@ func TestUnusedAccountIsFreed(t *testing.T) {
 		runtime.GC()
 		return account.Value() != nil
 	}
-	nodetest.Eventually(t, "the connection is closed", func() bool { return h.Node.Stats().Connections == 0 })
+	poll.Until(t, "the connection is closed", func() bool { return h.Node.Stats().Connections == 0 })
 	if !counted() || h.Usage("team-a").Keys.Used != 1 {
 		t.Errorf("got usages %+v, want 1 key for team-a", h.Node.Usages())
 	}
@@ -207,7 +208,7 @@ func TestUnusedAccountIsFreed(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := h.Connect()
-	nodetest.Eventually(t, "the account is freed", func() bool {
+	poll.Until(t, "the account is freed", func() bool {
 		other.Call("A 30 try k") // The table's last effects refer to their owners.
 		return !counted()
 	})
@@ -240,9 +241,9 @@ func TestQuotaUsageSurvivesFailover(t *testing.T) {
 		}
 		return 0
 	}
-	nodetest.Eventually(t, "the standby counts the keys", func() bool { return keysOf(standby) == 3 })
+	poll.Until(t, "the standby counts the keys", func() bool { return keysOf(standby) == 3 })
 	active.Kill()
-	nodetest.Eventually(t, "the standby serves", standby.Node.Serving)
+	poll.Until(t, "the standby serves", standby.Node.Serving)
 	if _, err := c.TryAcquire(t.Context(), "one more"); err == nil {
 		t.Error("the client exceeded its quota after the failover")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestRequestsWithoutRightAreDenied(t *testing.T) {
@@ -227,7 +228,7 @@ func TestClientIDStaysBoundToIdentityAfterFailover(t *testing.T) {
 		return c
 	}
 	token := nodetest.TokenOf(t, connect(nodes[0], 1, "team-a").Call("A#1 60 try k"))
-	nodetest.Eventually(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Number > 0 })
+	poll.Until(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Number > 0 })
 	nodes[0].Kill()
 	hosttest.AwaitSettled(t, nodes[1])
 

@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // stalledRetry is a connection that is processing two buffered acquires and is blocked on the shard
@@ -50,7 +51,7 @@ func newStalledRetry(t *testing.T) *stalledRetry {
 	s.Lock(0)
 	r.resume = s.Unlock
 	r.conn.requestMu.Unlock()
-	nodetest.Eventually(t, "the retry has begun", func() bool {
+	poll.Until(t, "the retry has begun", func() bool {
 		free := r.conn.requestMu.TryLock()
 		if free {
 			r.conn.requestMu.Unlock()

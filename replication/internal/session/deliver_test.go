@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // deliver queues a reply for the entry at index.
@@ -90,9 +91,9 @@ func TestDelayedRepliesApplyBackpressure(t *testing.T) {
 	h.State.Gate.Advance(0)
 	c, conn := h.serve(nodetest.TCPPair(t))
 	c.Send("A 300 0 k")
-	nodetest.Eventually(t, "the grant is delayed", func() bool { return conn.out.DelayedBytes() > 0 })
+	poll.Until(t, "the grant is delayed", func() bool { return conn.out.DelayedBytes() > 0 })
 	go func() { _, _ = io.WriteString(c.Conn, strings.Repeat("Q k\n", queries)) }()
-	nodetest.Eventually(t, "the outbox is full of delayed replies", conn.backlogged)
+	poll.Until(t, "the outbox is full of delayed replies", conn.backlogged)
 	// Serving another client gives the event loop a chance to read from the first one.
 	neighbour, _ := h.serve(nodetest.TCPPair(t))
 	for range 100 {

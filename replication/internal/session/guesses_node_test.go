@@ -23,7 +23,7 @@ func holdTargets(t *testing.T, c *nodetest.Caller, keys int) (token uint64) {
 		c.Acquire("3600", fmt.Sprintf("shared/%d", i))
 	}
 	for i := range 1000 {
-		token = hosttest.ParseToken(t, c.Acquire("3600", fmt.Sprintf("other/%d", i)))
+		token = nodetest.ParseToken(t, c.Acquire("3600", fmt.Sprintf("other/%d", i)))
 	}
 	return token
 }
@@ -270,7 +270,7 @@ func TestGuessesAtARestoredExclusiveLockCount(t *testing.T) {
 			for i := range 2 * session.MaxGuesses {
 				c.Acquire("1", fmt.Sprint(i))
 			}
-			token := hosttest.ParseToken(t, c.Acquire("600", "k"))
+			token := nodetest.ParseToken(t, c.Acquire("600", "k"))
 			c.HangUp()
 			h.MustStop()
 			h.Start()
@@ -290,7 +290,7 @@ func TestGuessesAboveSharedTokensCount(t *testing.T) {
 	t.Parallel()
 	h := hosttest.StartedHost(t)
 	c := h.Connect()
-	token := hosttest.ParseToken(t, c.Acquire("600/*", "k"))
+	token := nodetest.ParseToken(t, c.Acquire("600/*", "k"))
 	for i := range uint64(session.MaxGuesses + 1) {
 		c.Expect(fmt.Sprintf("R %d k", token+1+i), "E R taken k")
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/test/leaks"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
 
@@ -89,7 +90,7 @@ func (h *harness) serve(near, far net.Conn) (*nodetest.Caller, *Conn) {
 		_ = far.Close()
 	})
 	var added []*Conn
-	nodetest.Eventually(h.t, "the connection is registered", func() bool {
+	poll.Until(h.t, "the connection is registered", func() bool {
 		added = slices.DeleteFunc(h.Conns.list(), func(c *Conn) bool { return slices.Contains(before, c) })
 		return len(added) > 0
 	})
@@ -125,17 +126,17 @@ func (h *harness) check() {
 
 func (h *harness) awaitConns(want int) {
 	h.t.Helper()
-	nodetest.Eventually(h.t, fmt.Sprint(want, " connections are open"), func() bool { return h.Conns.Count() == want })
+	poll.Until(h.t, fmt.Sprint(want, " connections are open"), func() bool { return h.Conns.Count() == want })
 }
 
 func (h *harness) awaitState(c *Conn, want connState) {
 	h.t.Helper()
-	nodetest.Eventually(h.t, fmt.Sprint("the connection reaches state ", want), func() bool { return c.reached(want) })
+	poll.Until(h.t, fmt.Sprint("the connection reaches state ", want), func() bool { return c.reached(want) })
 }
 
 func (h *harness) awaitBuffered(c *Conn, want int) {
 	h.t.Helper()
-	nodetest.Eventually(h.t, fmt.Sprint(want, " requests are buffered"), func() bool {
+	poll.Until(h.t, fmt.Sprint(want, " requests are buffered"), func() bool {
 		c.requestMu.Lock()
 		defer c.requestMu.Unlock()
 		return len(c.buffer.requests) == want

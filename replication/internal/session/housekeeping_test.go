@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // The test blocks the check for waiters halfway and closes the connection meanwhile.
@@ -16,7 +17,7 @@ func TestHangUpDuringSilenceCheckLeavesNoWaiter(t *testing.T) {
 	waiter, conn := h.serve(nodetest.Pipe())
 	token := holder.Acquire("30", "k")
 	waiter.Send("A 30 0 k")
-	nodetest.Eventually(t, "the acquire waits", func() bool { return strings.HasSuffix(holder.Call("Q k"), " 1 k") })
+	poll.Until(t, "the acquire waits", func() bool { return strings.HasSuffix(holder.Call("Q k"), " 1 k") })
 
 	blocked := h.Shards.Of([]byte("k"))
 	blocked.Lock(0)
@@ -25,13 +26,13 @@ func TestHangUpDuringSilenceCheckLeavesNoWaiter(t *testing.T) {
 		defer close(checked)
 		conn.hasWaiters()
 	}()
-	nodetest.Eventually(t, "the check has begun", func() bool { return !conn.mayHaveWaiters.Load() })
+	poll.Until(t, "the check has begun", func() bool { return !conn.mayHaveWaiters.Load() })
 	waiter.HangUp()
 	h.awaitState(conn, closed)
 	blocked.Unlock()
 	<-checked
 
-	nodetest.Eventually(t, "the waiter is removed", func() bool { return strings.HasSuffix(holder.Call("Q k"), " 0 k") })
+	poll.Until(t, "the waiter is removed", func() bool { return strings.HasSuffix(holder.Call("Q k"), " 0 k") })
 	holder.Call("R " + token + " k")
 	if got := holder.Call("Q k"); got != "Q 0 0 0 k" {
 		t.Errorf("got %q, want a free key", got)
@@ -53,7 +54,7 @@ func TestTimedOutConnectionGetsNoGrant(t *testing.T) {
 	waiter, conn := h.serve(client, slowToEnd{server})
 	token := holder.Acquire("30", "k")
 	waiter.Send("A 30 0 k")
-	nodetest.Eventually(t, "the acquire waits", func() bool { return strings.HasSuffix(holder.Call("Q k"), " 1 k") })
+	poll.Until(t, "the acquire waits", func() bool { return strings.HasSuffix(holder.Call("Q k"), " 1 k") })
 
 	conn.lastRead.Store(int64(-time.Hour))
 	conn.closeIfSilent(h.Env.Now())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // batchClient pipelines tagged requests over one connection at a time.
@@ -49,7 +50,7 @@ func (a *batchClient) connect(n *hosttest.ClusterNode) {
 // send sends lines without waiting for the node to read them.
 func (a *batchClient) send(lines ...string) {
 	sock := a.conn.Conn
-	_ = sock.SetWriteDeadline(time.Now().Add(nodetest.Timeout))
+	_ = sock.SetWriteDeadline(time.Now().Add(poll.Timeout))
 	go func() { _, _ = sock.Write([]byte(strings.Join(lines, "\n") + "\n")) }()
 }
 

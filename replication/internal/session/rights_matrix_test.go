@@ -10,7 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // matrix sends every request for every combination of client, rights and holder, and compares the
@@ -277,7 +277,7 @@ func (m *matrix) twoNodes() (active, standby *hosttest.ClusterNode) {
 	hosttest.AwaitSettled(m.t, nodes[0], nodes[1])
 	m.acquireLocks(nodes[0])
 	m.enqueue(nodes[0])
-	nodetest.Eventually(m.t, "the standby has all locks", func() bool {
+	poll.Until(m.t, "the standby has all locks", func() bool {
 		return nodes[0].Node.Status().Position == nodes[1].Node.Status().Position
 	})
 	return nodes[0], nodes[1]

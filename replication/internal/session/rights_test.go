@@ -17,6 +17,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // shared grants right for the keys under shared/.
@@ -41,10 +42,10 @@ func TestGuessedTokenDoesNotReleaseForeignLock(t *testing.T) {
 	for i := range 20 {
 		other.Acquire("60", fmt.Sprintf("shared/%d", i))
 	}
-	own := hosttest.ParseToken(t, other.Acquire("60", "shared/own"))
-	for guess := own; guess >= hosttest.ParseToken(t, token); guess-- {
+	own := nodetest.ParseToken(t, other.Acquire("60", "shared/own"))
+	for guess := own; guess >= nodetest.ParseToken(t, token); guess-- {
 		want := "E R taken shared/db"
-		if guess == hosttest.ParseToken(t, token) {
+		if guess == nodetest.ParseToken(t, token) {
 			want = "E R denied shared/db"
 		}
 		other.Expect(fmt.Sprintf("R %d shared/db", guess), want)
@@ -188,7 +189,7 @@ func TestRenamedIdentityLosesPlaceOnReconnect(t *testing.T) {
 			h.Reload()
 		}
 		first.HangUp()
-		nodetest.Eventually(t, "the waiter is disconnected", func() bool {
+		poll.Until(t, "the waiter is disconnected", func() bool {
 			_, queue, _ := h.Node.Lock("shared/db")
 			return queue[0].Away
 		})
@@ -247,7 +248,7 @@ func TestRivalTombstoneReleasesOnlyLocksOfItsIdentity(t *testing.T) {
 	other := hosttest.WithPeer(t, h)
 	locks := map[string]uint64{}
 	for _, identity := range []string{"team-a", "team-b", ""} {
-		locks[identity] = hosttest.ParseToken(t, h.ConnectAs(identity).Acquire("60", "shared/"+identity))
+		locks[identity] = nodetest.ParseToken(t, h.ConnectAs(identity).Acquire("60", "shared/"+identity))
 	}
 	other.ClaimActive(t, h)
 	var msg engine.MergeMessage

@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/test/memstorage"
 )
 
 // This file has the story steps for the node and its storage.
@@ -70,12 +71,12 @@ func (s *story) nodeHoldsNothing([]string) {
 }
 
 func (s *story) storageBreaks(args []string) {
-	s.host.Storage.BreakAt(args[1], args[2], hosttest.Fault(args[0]))
+	s.host.Storage.BreakAt(args[1], args[2], memstorage.Fault(args[0]))
 }
 
 func (s *story) storageWorks([]string) { s.host.Storage.Repair() }
 
-func (s *story) storageIsLost([]string) { s.host.Storage = hosttest.NewFakeStorage() }
+func (s *story) storageIsLost([]string) { s.host.Storage = new(memstorage.Storage) }
 
 func (s *story) storageHas(args []string) {
 	if want := args[0] == ""; s.host.Storage.Has(args[1]) != want {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 const (
@@ -38,7 +39,7 @@ func TestMutualExclusionUnderStress(t *testing.T) {
 	}
 	running.Wait()
 	s.report()
-	nodetest.Eventually(t, "the node is empty", h.IsEmpty)
+	poll.Until(t, "the node is empty", h.IsEmpty)
 	h.Check()
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func onAllKeys(right access.Right) access.Grant { return access.Grant{Right: right, Prefix: true} }
@@ -120,7 +121,7 @@ func TestLogNamesWhoShortenedALeaseWithWaiters(t *testing.T) {
 		enqueue(waiter, "A 30 0 k")
 		h.ConnectAs("janitor").Call("K " + token + " 0.001 k")
 		nodetest.TokenOf(t, waiter.Receive())
-		nodetest.Eventually(t, "the log names the janitor", func() bool {
+		poll.Until(t, "the log names the janitor", func() bool {
 			return h.Logs.FilterField(zap.String("event", "lease-expired")).FilterField(zap.String("by_identity", "janitor")).Len() == 1
 		})
 	})
@@ -144,7 +145,7 @@ func TestExpiryAtTheNextActiveNodeNamesWhoShortenedTheLease(t *testing.T) {
 			janitor.Call("K " + a.Acquire("600", "k") + " 1 k")
 			nodes[0].Stop()
 			var end replication.Event
-			nodetest.Eventually(t, "the lease expires", func() bool {
+			poll.Until(t, "the lease expires", func() bool {
 				i := slices.IndexFunc(watchers, func(w *replication.Watcher) bool { return len(w.C) > 0 })
 				if i >= 0 {
 					end = <-watchers[i].C

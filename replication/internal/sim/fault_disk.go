@@ -43,7 +43,7 @@ func (h *host) damageFile() bool {
 func (h *host) loseStorageWrites() {
 	s := h.disk
 	if len(h.w.hosts) == 1 && h.options.Journal != replication.JournalOff && !s.lossy && len(s.earlier) > 0 {
-		s.values = maps.Clone(pick(h.w.diskRNG(), append(s.earlier, s.values)...))
+		s.values.SetFiles(pick(h.w.diskRNG(), append(s.earlier, s.values.Files())...))
 	}
 	s.earlier = nil
 }

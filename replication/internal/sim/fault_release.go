@@ -1,8 +1,8 @@
 package sim
 
 import (
-	"bytes"
 	"slices"
+	"strings"
 )
 
 // pickRelease decides whether a restarting host runs an old release, which has no shared locks. It
@@ -12,8 +12,8 @@ func (h *host) pickRelease() {
 		return
 	}
 	h.old = h.w.chance(0.6)
-	for _, file := range h.disk.values {
-		h.old = h.old && !bytes.HasPrefix(file, []byte("caddylock state 2\n"))
+	for _, file := range h.disk.values.Files() {
+		h.old = h.old && !strings.HasPrefix(file, "caddylock state 2\n")
 	}
 }
 

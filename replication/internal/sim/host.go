@@ -18,6 +18,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/test/memstorage"
 )
 
 // host is a machine that can run a node.
@@ -174,7 +175,7 @@ func (p *process) spawn(f func()) {
 }
 
 func (h *host) settings(log *zap.Logger) replication.Settings {
-	s := replication.Settings{Options: h.options, Storage: h.disk, Prefix: "node-", Log: log}
+	s := replication.Settings{Options: h.options, Storage: &h.disk.values, Prefix: "node-", Log: log}
 	if h.old || h.w.plan.noJournal {
 		h.disk.lossy, h.disk.tampered = true, true
 	} else {
@@ -204,7 +205,7 @@ func (h *host) boot() {
 	p.node = replication.NewNodeIn(p.world())
 	p.call(func() {
 		switch err := p.node.Start(context.Background(), h.settings(p.log)); {
-		case errors.Is(err, errBroken) || h.w.quorum != nil && errors.Is(err, syscall.ENOSPC):
+		case errors.Is(err, memstorage.ErrBroken) || h.w.quorum != nil && errors.Is(err, syscall.ENOSPC):
 			p.failStart(err)
 		case err != nil:
 			h.w.fail("start", "%s: %v", h.name, err)

@@ -383,7 +383,7 @@ func TestRemovedNodeThatStillRunsCannotBeRecovered(t *testing.T) {
 
 // move starts a host with a copy of another's disk.
 func (o *operated) move(from, to *host) {
-	to.disk.replace(map[string][]byte{}, from.disk.journal.Clone())
+	to.disk.replace(nil, from.disk.journal.Clone())
 	to.peers = o.peers
 	to.boot()
 }

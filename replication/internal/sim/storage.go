@@ -1,18 +1,14 @@
 package sim
 
 import (
-	"context"
-	"errors"
-	"io/fs"
-	"maps"
-
 	"github.com/caddylock/caddylock/test/memdisk"
+	"github.com/caddylock/caddylock/test/memstorage"
 )
 
 // storage is a host's disk. It outlives the host's processes.
 type storage struct {
-	values map[string][]byte
-	backup map[string][]byte
+	values memstorage.Storage
+	backup map[string]string
 	// journal is the journal's directory. It suffers every fault that values do.
 	journal, journalBackup *memdisk.Dir
 	// broken makes every access fail.
@@ -23,68 +19,43 @@ type storage struct {
 	// said that it is in doubt.
 	tampered, reportedLoss bool
 	// earlier holds the values before each write since the last power loss.
-	earlier []map[string][]byte
+	earlier []map[string]string
 }
-
-var errBroken = errors.New("the storage is broken")
 
 func newStorage() *storage {
-	return &storage{values: map[string][]byte{}, journal: new(memdisk.Dir)}
-}
-
-// Store implements replication.Storage.
-func (s *storage) Store(_ context.Context, key string, value []byte) error {
-	if s.broken {
-		return errBroken
-	}
-	s.earlier = append(s.earlier, maps.Clone(s.values))
-	s.values[key] = append([]byte(nil), value...)
-	return nil
-}
-
-// Load implements replication.Storage.
-func (s *storage) Load(_ context.Context, key string) ([]byte, error) {
-	if s.broken {
-		return nil, errBroken
-	}
-	value, ok := s.values[key]
-	if !ok {
-		return nil, fs.ErrNotExist
-	}
-	return append([]byte(nil), value...), nil
-}
-
-// Delete implements replication.Storage.
-func (s *storage) Delete(_ context.Context, key string) error {
-	if s.broken {
-		return errBroken
-	}
-	s.earlier = append(s.earlier, maps.Clone(s.values))
-	delete(s.values, key)
-	return nil
+	s := &storage{journal: new(memdisk.Dir)}
+	s.values.IgnoresContext = true // Contexts do not follow the simulated time.
+	s.values.BeforeWrite = func() { s.earlier = append(s.earlier, s.values.Files()) }
+	return s
 }
 
 func (s *storage) setBroken(broken bool) {
 	s.broken, s.lossy = broken, s.lossy || broken
-	s.tampered = s.tampered || broken && len(s.values) == 0 // The node could note nothing at all.
-	if s.journal.FailAll(nil); broken {
-		s.journal.FailAll(errBroken)
+	s.tampered = s.tampered || broken && len(s.values.Files()) == 0 // The node could note nothing at all.
+	s.values.Repair()
+	s.journal.FailAll(nil)
+	if broken {
+		s.values.BreakAt(memstorage.Any, memstorage.Any, memstorage.Fails)
+		s.journal.FailAll(memstorage.ErrBroken)
 	}
 }
 
-func (s *storage) takeBackup() { s.backup, s.journalBackup = maps.Clone(s.values), s.journal.Clone() }
+func (s *storage) takeBackup() { s.backup, s.journalBackup = s.values.Files(), s.journal.Clone() }
 
 // restoreBackup reverts to the last backup, if there is one.
 func (s *storage) restoreBackup() {
-	if s.backup != nil {
-		s.replace(maps.Clone(s.backup), s.journalBackup.Clone())
+	if s.journalBackup != nil {
+		s.replace(s.backup, s.journalBackup.Clone())
 	}
 }
 
-func (s *storage) wipe() { s.replace(map[string][]byte{}, new(memdisk.Dir)) }
+func (s *storage) wipe() { s.replace(nil, new(memdisk.Dir)) }
 
-func (s *storage) replace(values map[string][]byte, journal *memdisk.Dir) {
-	s.values, s.journal, s.lossy, s.tampered = values, journal, true, true
+func (s *storage) replace(values map[string]string, journal *memdisk.Dir) {
+	s.values.SetFiles(values)
+	s.journal = journal
+	s.lossy = true
+	s.tampered = true
 	s.setBroken(s.broken)
 }
 

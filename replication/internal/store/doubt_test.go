@@ -15,7 +15,8 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/memdisk"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/memstorage"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // losses are the ways in which the disk of a killed node can lose the lock "last".
@@ -128,7 +129,7 @@ func TestFsyncGrantsNothingIfItCannotEvenNoteItsFailure(t *testing.T) {
 	h := newJournalHost(t, replication.JournalFsync)
 	h.disk.Before(func(op, _ string) {
 		if h.disk.FailAll(nil); op == "open" {
-			h.disk.FailAll(hosttest.ErrBroken)
+			h.disk.FailAll(memstorage.ErrBroken)
 		}
 	})
 	h.start().expectNoGrant()
@@ -188,7 +189,7 @@ func TestOnlyUnsyncedJournalIsInDoubtAfterReboot(t *testing.T) {
 		h := newJournalHost(t, c.mode).start()
 		h.grantAndRelease()
 		if c.stops {
-			h.Storage.BreakAt("store", "state", hosttest.Fails)
+			h.Storage.BreakAt("store", "state", memstorage.Fails)
 			h.MustStop()
 		}
 		next := h.image().withoutPower().host(t)
@@ -204,7 +205,7 @@ func TestNodeGrantsNothingWhileItCannotDropItsJournal(t *testing.T) {
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOn).start()
 		token := h.Connect().Acquire("600", "last")
-		h.disk.FailAll(hosttest.ErrBroken)
+		h.disk.FailAll(memstorage.ErrBroken)
 		c := h.Connect()
 		c.Send("R "+token+" last", "A 600 try last")
 		if got := c.ReadToEnd(); len(got) > 0 {
@@ -212,7 +213,7 @@ func TestNodeGrantsNothingWhileItCannotDropItsJournal(t *testing.T) {
 		}
 		synctest.Wait()
 		h.expectNoGrant()
-		if got := h.Node.Status().Journal; !got.Stalled || !strings.Contains(got.Error, hosttest.ErrBroken.Error()) {
+		if got := h.Node.Status().Journal; !got.Stalled || !strings.Contains(got.Error, memstorage.ErrBroken.Error()) {
 			t.Errorf("got the status %+v", got)
 		}
 		h.disk.FailAll(nil)
@@ -235,11 +236,11 @@ func TestNodeAnswersPingsAndStopsWhileItsDiskHangs(t *testing.T) {
 		<-thawed
 	})
 	h.Connect().Send("A 600 try k")
-	nodetest.Eventually(t, "the write hangs", hangs.Load)
+	poll.Until(t, "the write hangs", hangs.Load)
 	if reply := h.Connect().Call("P"); reply != "P" {
 		t.Errorf("got %q, want a pong", reply)
 	}
-	nodetest.Eventually(t, "the node stops granting", func() bool {
+	poll.Until(t, "the node stops granting", func() bool {
 		h.Node.Parts().Store.Journal.Housekeep()
 		return !h.Node.Serving()
 	})

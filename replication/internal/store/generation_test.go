@@ -13,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -128,7 +129,7 @@ func TestNextGenerationIsStoredBeforeUse(t *testing.T) {
 
 func TestStoringNextGenerationIsRetried(t *testing.T) {
 	t.Parallel()
-	for _, f := range []hosttest.Fault{hosttest.Fails, hosttest.Hangs} {
+	for _, f := range []memstorage.Fault{memstorage.Fails, memstorage.Hangs} {
 		hosttest.Bubble(t, func(t *testing.T) {
 			h := hosttest.StartedHost(t)
 			h.Storage.BreakAt("store", "generation", f)

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // SmallJournal makes a node compact its journal after about a hundred pairs.
@@ -47,7 +47,7 @@ func TestCompactionUnderLoadKeepsEveryAnsweredDecision(t *testing.T) {
 					churnKey(c, key, 40)
 					released := h.image()
 					token := c.Acquire("600", key)
-					probes[i] = append(probes[i], probe{released, key, 0}, probe{h.image(), key, hosttest.ParseToken(t, token)})
+					probes[i] = append(probes[i], probe{released, key, 0}, probe{h.image(), key, nodetest.ParseToken(t, token)})
 					c.Call("R " + token + " " + key)
 					// A segment is preallocated to twice its records.
 					if size := h.diskBytes(); size > 14*smallJournal {
@@ -89,7 +89,7 @@ func (h *journalHost) holdUp(op, name string) (resume func()) {
 	for h.logBytes() <= 2*smallJournal {
 		churnKey(c, "churn", 1)
 	}
-	nodetest.Eventually(h.TB, "the compaction is blocked", blocked.Load)
+	poll.Until(h.TB, "the compaction is blocked", blocked.Load)
 	return resume
 }
 
@@ -128,7 +128,7 @@ func TestJournalShrinksWithItsState(t *testing.T) {
 	for i, token := range tokens {
 		c.Call(fmt.Sprint("R ", token, " a/key/of/some/length/", i))
 	}
-	nodetest.Eventually(t, "the journal has shrunk, and the status has its size", func() bool {
+	poll.Until(t, "the journal has shrunk, and the status has its size", func() bool {
 		size := h.diskBytes()
 		return size <= 14*smallJournal && h.Node.Status().Journal.Bytes == int64(size)
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -41,7 +42,7 @@ func TestNoReplyLeavesBeforeItsRecord(t *testing.T) {
 		c.Send("A 600 0 awaited")
 		h.AwaitWaiters(1)
 		other.Send("R " + token + " awaited")
-		granted := hosttest.ParseToken(t, nodetest.TokenOf(t, c.Receive()))
+		granted := nodetest.ParseToken(t, nodetest.TokenOf(t, c.Receive()))
 		if got := locksOf((<-atReply).host(t).start().Node)["awaited"].Token; got != granted {
 			t.Errorf("journal %s: got token %d, want the waiter's %d", mode, got, granted)
 		}
@@ -54,7 +55,7 @@ func TestUnansweredEndsReachTheJournal(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOn).start()
 		c := h.Connect()
 		c.Acquire("2", "expires")
-		if _, err := h.Node.ForceRelease("forced", hosttest.ParseToken(t, c.Acquire("600", "forced"))); err != nil {
+		if _, err := h.Node.ForceRelease("forced", nodetest.ParseToken(t, c.Acquire("600", "forced"))); err != nil {
 			t.Fatal(err)
 		}
 		h.image().expect(t, "expires")
@@ -125,12 +126,12 @@ func TestTokensGrowAcrossCrashesWhateverTheClock(t *testing.T) {
 		h.Storage.Put("generation", "2000000000") // Decades ahead of the clock.
 		var last uint64
 		for round := range 4 {
-			token := hosttest.ParseToken(t, h.start().Connect().Acquire("600", fmt.Sprint("k", round)))
+			token := nodetest.ParseToken(t, h.start().Connect().Acquire("600", fmt.Sprint("k", round)))
 			if token <= last {
 				t.Errorf("start %d: got token %d after %d", round, token, last)
 			}
 			if last, h = token, h.image().host(t); round == 2 {
-				h.Storage = hosttest.NewFakeStorage()
+				h.Storage = new(memstorage.Storage)
 			}
 		}
 	})
@@ -265,7 +266,7 @@ func TestOnlyALaterBoundOutdatesTheJournal(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOn).start()
 		h.grantAndRelease()
 		before := h.image()
-		h.Storage.BreakAt("store", "generation", hosttest.Hangs)
+		h.Storage.BreakAt("store", "generation", memstorage.Hangs)
 		h.Reload() // A reload raises the bound.
 		synctest.Wait()
 		recorded := h.image().withoutPower()
@@ -279,7 +280,7 @@ func TestOnlyALaterBoundOutdatesTheJournal(t *testing.T) {
 		image{recorded.disk, after.storage}.expect(t, "held")
 		after.expect(t, "held")
 		image{after.disk, before.storage}.expect(t, "held") // A power loss has taken the storage's last write.
-		image{after.disk, hosttest.NewFakeStorage()}.expect(t, "held")
+		image{after.disk, new(memstorage.Storage)}.expect(t, "held")
 		next := image{before.disk, after.storage}.host(t).start()
 		if !next.IsEmpty() || !next.Warned("journal-outdated") || next.Node.Status().Doubt == nil {
 			t.Errorf("got the warnings %q, want an empty node that reports an outdated journal and a doubt", next.Warnings())
@@ -291,7 +292,7 @@ func TestPlannedStopKeepsLocksWhateverTheStorageKeeps(t *testing.T) {
 	t.Parallel()
 	for name, spoil := range map[string]func(*journalHost){
 		"everything":        func(*journalHost) {},
-		"nothing":           func(h *journalHost) { h.Storage = hosttest.NewFakeStorage() },
+		"nothing":           func(h *journalHost) { h.Storage = new(memstorage.Storage) },
 		"a damaged file":    func(h *journalHost) { h.Storage.Put("state", "damaged") },
 		"an invalid number": func(h *journalHost) { h.Storage.Put("generation", "") },
 	} {
@@ -309,7 +310,7 @@ func TestPlannedStopLeavesLocksToJournalIfStorageFails(t *testing.T) {
 	t.Parallel()
 	h := newJournalHost(t, replication.JournalOn).start()
 	h.grantAndRelease()
-	h.Storage.BreakAt("store", "state", hosttest.Fails)
+	h.Storage.BreakAt("store", "state", memstorage.Fails)
 	h.MustStop()
 	h.image().withoutPower().expect(t, "held")
 }
@@ -336,12 +337,12 @@ func TestFullDiskCostsNoGrantAndRevivesNoLock(t *testing.T) {
 			for round := range 2 {
 				c := h.Connect()
 				token := c.Acquire("600", "released")
-				h.disk.FailWrites(hosttest.ErrBroken)
+				h.disk.FailWrites(memstorage.ErrBroken)
 				c.Call("R " + token + " released")
 				h.image().expectLoss(t)
 				token = c.Acquire("600", "new")
 				time.Sleep(2 * store.RetryInterval)
-				if got := h.Node.Status().Journal; !strings.Contains(got.Error, hosttest.ErrBroken.Error()) || !h.Warned("journal-failed") {
+				if got := h.Node.Status().Journal; !strings.Contains(got.Error, memstorage.ErrBroken.Error()) || !h.Warned("journal-failed") {
 					t.Errorf("got the status %+v and the warnings %q, want the disk's error", got, h.Warnings())
 				}
 				h.disk.FailWrites(nil)
@@ -364,10 +365,10 @@ func TestNodeDoesNotStartIfFileCannotBeRead(t *testing.T) {
 		next := h.image().host(t)
 		next.disk.Before(func(_, file string) {
 			if next.disk.FailAll(nil); file == name {
-				next.disk.FailAll(hosttest.ErrBroken)
+				next.disk.FailAll(memstorage.ErrBroken)
 			}
 		})
-		if err := next.tryStart(); !errors.Is(err, hosttest.ErrBroken) || !strings.Contains(err.Error(), name) {
+		if err := next.tryStart(); !errors.Is(err, memstorage.ErrBroken) || !strings.Contains(err.Error(), name) {
 			t.Errorf("got %v, want the error of %s", err, name)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/memdisk"
+	"github.com/caddylock/caddylock/test/memstorage"
 )
 
 // journalHost is a host whose node has a journal in memory.
@@ -64,7 +65,7 @@ func (h *journalHost) tryStart() error {
 // image is what a crash leaves on a host's disk.
 type image struct {
 	disk    *memdisk.Dir
-	storage *hosttest.FakeStorage
+	storage *memstorage.Storage
 }
 
 // image returns the files as they are now. The node goes on, because Kill would write its backlog.

@@ -11,14 +11,14 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/memdisk"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // journalingStore returns a store whose background work ends with the test.
 func journalingStore(t *testing.T, dir journal.Dir) (s *Store, goroutines *atomic.Int32) {
 	watchdog.Watch(t)
-	s, goroutines = newStore(map[string][]byte{}), new(atomic.Int32)
+	s, goroutines = newStore(nil), new(atomic.Int32)
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)
 	s.env.Go = func(f func()) {
@@ -64,7 +64,7 @@ func TestHangingDiskCollectsNoGoroutines(t *testing.T) {
 		<-repaired
 	})
 	s.Journal.Begin()
-	nodetest.Eventually(t, "the disk hangs", hangs.Load)
+	poll.Until(t, "the disk hangs", hangs.Load)
 	for range 1000 {
 		s.Journal.Housekeep()
 		runtime.Gosched()

@@ -19,7 +19,8 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/store"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/memstorage"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestDamagedStateFileIsSetAside(t *testing.T) {
@@ -41,7 +42,7 @@ func TestDamagedStateFileIsSetAside(t *testing.T) {
 }
 
 // startsEmpty checks that a node sets a damaged state file aside and serves without it.
-func startsEmpty(t *testing.T, storage *hosttest.FakeStorage, file []byte) {
+func startsEmpty(t *testing.T, storage *memstorage.Storage, file []byte) {
 	t.Helper()
 	h := hosttest.NewHost(t)
 	h.Storage = storage.Copy()
@@ -60,7 +61,7 @@ func startsEmpty(t *testing.T, storage *hosttest.FakeStorage, file []byte) {
 
 func TestStateFileOfLaterReleaseIsSetAside(t *testing.T) {
 	t.Parallel()
-	startsEmpty(t, hosttest.NewFakeStorage(), []byte("caddylock state 3\nof another form"))
+	startsEmpty(t, new(memstorage.Storage), []byte("caddylock state 3\nof another form"))
 	if _, err := store.Decode([]byte("caddylock state 12\n")); !errors.Is(err, store.ErrLaterState) {
 		t.Errorf("got %v, want the error for a later format", err)
 	}
@@ -68,10 +69,10 @@ func TestStateFileOfLaterReleaseIsSetAside(t *testing.T) {
 
 func TestNodeStartsIfDamagedStateCannotBeSetAside(t *testing.T) {
 	t.Parallel()
-	for _, at := range []hosttest.Operation{{Op: "store", Key: "state.unreadable"}, {Op: "delete", Key: "state"}} {
+	for _, at := range []memstorage.Operation{{Op: "store", Key: "state.unreadable"}, {Op: "delete", Key: "state"}} {
 		h := hosttest.NewHost(t)
 		h.Storage.Put("state", "damaged")
-		h.Storage.BreakAt(at.Op, at.Key, hosttest.Fails)
+		h.Storage.BreakAt(at.Op, at.Key, memstorage.Fails)
 		h.Start()
 		if got := h.Storage.Get("state"); got != "damaged" {
 			t.Errorf("after a failed %v: got file %q, want it unchanged", at, got)
@@ -154,7 +155,7 @@ func TestStorageChangeRightBeforeStopLosesNothing(t *testing.T) {
 		c := h.Connect()
 		c.Acquire("30", "k")
 		c.HangUp()
-		h.Storage = hosttest.NewFakeStorage()
+		h.Storage = new(memstorage.Storage)
 		h.Reload()
 		h.MustStop()
 		h.Start()
@@ -217,7 +218,7 @@ func TestReloadNeverLowersStoredGeneration(t *testing.T) {
 		}
 		standby := hosttest.PatientHost(t)
 		hosttest.StartStandby(t, standby, hosttest.NoLinks{})
-		nodetest.Eventually(t, "the generation is stored", func() bool { return standby.Storage.Has("generation") })
+		poll.Until(t, "the generation is stored", func() bool { return standby.Storage.Has("generation") })
 		standby.Node.Parts().Store.RequestBound()
 		synctest.Wait()
 		if got := stored(standby); got != hosttest.LeaderGeneration {
@@ -248,7 +249,7 @@ func TestShutdownReportsFailureToStoreGeneration(t *testing.T) {
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := hosttest.StartedHost(t)
 		h.Connect().Acquire("600", "k")
-		h.Storage.BreakAt("store", "generation", hosttest.Fails)
+		h.Storage.BreakAt("store", "generation", memstorage.Fails)
 		h.Node.Parts().Store.RequestBound()
 		synctest.Wait()
 		if h.Stop() == nil {

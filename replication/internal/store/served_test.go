@@ -11,7 +11,8 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/test/memdisk"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/memstorage"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func remove(d *memdisk.Dir, names ...string) {
@@ -30,25 +31,25 @@ func TestStateFileThatHasReturnedIsNotTakenForTheLatest(t *testing.T) {
 		"a missing snapshot and note": {after: func(h *journalHost) { remove(h.disk, "snapshot", "served") }},
 		"a damaged note":              {after: func(h *journalHost) { remove(h.disk, "snapshot"); h.disk.Put("served", []byte("x")) }},
 		"journal off":                 {before: func(h *journalHost) { h.Options.Journal = replication.JournalOff }},
-		"a disk that was full":        {before: func(h *journalHost) { h.disk.FailWrites(hosttest.ErrBroken) }},
+		"a disk that was full":        {before: func(h *journalHost) { h.disk.FailWrites(memstorage.ErrBroken) }},
 		"journal off and a damaged note": {
 			before: func(h *journalHost) { h.Options.Journal = replication.JournalOff },
 			after:  func(h *journalHost) { h.disk.Put("served", []byte("x")) },
 		},
 		"journal off and a full disk": {before: func(h *journalHost) {
 			h.Options.Journal = replication.JournalOff
-			h.disk.FailWrites(hosttest.ErrBroken)
+			h.disk.FailWrites(memstorage.ErrBroken)
 		}},
 		"journal off and no room for another file": {before: func(h *journalHost) {
 			h.Options.Journal = replication.JournalOff
 			h.disk.Before(func(op, file string) {
 				if h.disk.FailAll(nil); op == "open" && file == "served.new" {
-					h.disk.FailAll(hosttest.ErrBroken)
+					h.disk.FailAll(memstorage.ErrBroken)
 				}
 			})
 		}},
 		"a disk that filled": {after: func(h *journalHost) {
-			h.disk.FailWrites(hosttest.ErrBroken)
+			h.disk.FailWrites(memstorage.ErrBroken)
 			h.Connect().Acquire("600", "unrecorded")
 		}},
 	} {
@@ -78,12 +79,12 @@ func TestPlannedStopMakesUpForALostJournal(t *testing.T) {
 	t.Parallel()
 	for name, stop := range map[string]func(*journalHost){
 		"a full disk": func(h *journalHost) {
-			h.disk.FailWrites(hosttest.ErrBroken)
+			h.disk.FailWrites(memstorage.ErrBroken)
 			h.MustStop()
 		},
 		"a disk that was full at the start": func(h *journalHost) {
 			h.MustStop()
-			h.disk.FailWrites(hosttest.ErrBroken)
+			h.disk.FailWrites(memstorage.ErrBroken)
 			h.start().disk.FailWrites(nil)
 			h.MustStop()
 		},
@@ -123,9 +124,9 @@ func TestStateFileThatOutlivedAStallIsNotTakenForTheLatest(t *testing.T) {
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := newJournalHost(t, replication.JournalFsync).start()
 		h.MustStop()
-		h.Storage.BreakAt("store", "generation", hosttest.Fails)
-		h.Storage.BreakAt("delete", "state", hosttest.Fails)
-		h.disk.FailWrites(hosttest.ErrBroken)
+		h.Storage.BreakAt("store", "generation", memstorage.Fails)
+		h.Storage.BreakAt("delete", "state", memstorage.Fails)
+		h.disk.FailWrites(memstorage.ErrBroken)
 		h.start().disk.FailWrites(nil)
 		time.Sleep(2 * store.RetryInterval)
 		h.Connect().Acquire("600", "new")
@@ -141,8 +142,8 @@ func TestStateFileStaysValidOverAStartThatGrantedNothing(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOff).start()
 		h.grantAndRelease()
 		h.MustStop()
-		h.Storage.BreakAt("store", "generation", hosttest.Fails)
-		h.Storage.BreakAt("delete", "state", hosttest.Fails)
+		h.Storage.BreakAt("store", "generation", memstorage.Fails)
+		h.Storage.BreakAt("delete", "state", memstorage.Fails)
 		h.start().Kill()
 		h.Storage.Repair()
 		if expectKeys(t, h.start().Node, "held"); h.Node.Status().Doubt != nil {
@@ -155,8 +156,8 @@ func TestEmptyNoteShowsThatANodeIsNotNew(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOff)
-		h.disk.FailWrites(hosttest.ErrBroken)
-		h.Storage.BreakAt("store", "generation", hosttest.Fails)
+		h.disk.FailWrites(memstorage.ErrBroken)
+		h.Storage.BreakAt("store", "generation", memstorage.Fails)
 		h.start().Connect().Acquire("600", "k")
 		h.image().expectLoss(t)
 	})
@@ -168,12 +169,12 @@ func TestPlannedStopKeepsADoubtThatWasNotSavedYet(t *testing.T) {
 		hosttest.BubbleRun(t, name, func(t *testing.T) {
 			h := hostAfterLoss(t, replication.JournalFsync, func(d *memdisk.Dir) {
 				remove(d, "snapshot")
-				d.FailWrites(hosttest.ErrBroken)
+				d.FailWrites(memstorage.ErrBroken)
 			})
 			synctest.Wait()
 			h.disk.Before(func(_, file string) {
 				if h.disk.FailWrites(nil); file == refused && file != "" {
-					h.disk.FailWrites(hosttest.ErrBroken)
+					h.disk.FailWrites(memstorage.ErrBroken)
 				}
 			})
 			h.MustStop()
@@ -189,7 +190,7 @@ func TestStopThatLeavesTheLocksToTheJournalSavesTheDoubt(t *testing.T) {
 			remove(d, "snapshot")
 			d.Before(func(_, file string) {
 				if d.FailWrites(nil); file == "doubt.new" {
-					d.FailWrites(hosttest.ErrBroken)
+					d.FailWrites(memstorage.ErrBroken)
 				}
 			})
 		})
@@ -213,7 +214,7 @@ func TestStandbyReportsADiskThatHangsInTheNote(t *testing.T) {
 	})
 	nodes[0].Start()
 	nodes[1].Start()
-	nodetest.Eventually(t, "the disk is reported", func() bool { return nodes[1].Node.Status().Journal.Stalled })
+	poll.Until(t, "the disk is reported", func() bool { return nodes[1].Node.Status().Journal.Stalled })
 }
 
 func TestSampleOfTheNoteOutdatesAStateFile(t *testing.T) {
@@ -232,7 +233,7 @@ func TestSampleOfTheNoteOutdatesAStateFile(t *testing.T) {
 }
 
 // stopInOrder stops the first node last, so that it saves the locks, and returns a copy of its storage.
-func stopInOrder(nodes []*hosttest.ClusterNode) *hosttest.FakeStorage {
+func stopInOrder(nodes []*hosttest.ClusterNode) *memstorage.Storage {
 	for _, n := range nodes[1:] {
 		n.Stop()
 	}
@@ -242,12 +243,12 @@ func stopInOrder(nodes []*hosttest.ClusterNode) *hosttest.FakeStorage {
 
 func awaitStateDeleted(t *testing.T, n *hosttest.ClusterNode) {
 	t.Helper()
-	nodetest.Eventually(t, "the state file is deleted", func() bool { return !n.Storage.Has("state") })
+	poll.Until(t, "the state file is deleted", func() bool { return !n.Storage.Has("state") })
 }
 
 func TestFormerStandbyDoubtsAStateFileThatHasReturned(t *testing.T) {
 	t.Parallel()
-	for name, diskErr := range map[string]error{"a working disk": nil, "a full disk": hosttest.ErrBroken} {
+	for name, diskErr := range map[string]error{"a working disk": nil, "a full disk": memstorage.ErrBroken} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 2, func(o *replication.Options) { o.Sync = true }))

@@ -12,33 +12,18 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/store"
-	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/memstorage"
+	"github.com/caddylock/caddylock/test/poll"
 )
-
-// stuckStorage ignores its context and blocks until released is closed.
-type stuckStorage struct{ released chan struct{} }
-
-func (s stuckStorage) Store(context.Context, string, []byte) error { return s.wait() }
-
-func (s stuckStorage) Delete(context.Context, string) error { return s.wait() }
-
-func (s stuckStorage) Load(context.Context, string) ([]byte, error) { return nil, s.wait() }
-
-func (s stuckStorage) wait() error {
-	<-s.released
-	return nil
-}
 
 func TestStuckStorageCannotBlockStartOrShutdown(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := hosttest.NewHost(t)
-		storage := stuckStorage{make(chan struct{})}
-		defer close(storage.released)
+		h.Storage.BreakAt(memstorage.Any, memstorage.Any, memstorage.Stuck)
+		defer h.Storage.Repair()
 		begun := time.Now()
-		if err := h.Node.Start(t.Context(), replication.Settings{Options: replication.DefaultOptions(), Storage: storage, Log: h.Log}); err != nil {
-			t.Fatal(err)
-		}
+		h.Start()
 		if took := time.Since(begun); took > store.Timeout || !h.Node.Serving() {
 			t.Errorf("after %s: serving = %t, want true within the storage timeout", took, h.Node.Serving())
 		}
@@ -58,8 +43,8 @@ func TestEveryStorageFailureIsRetried(t *testing.T) {
 		h := hosttest.StartedHost(t)
 		for failure := 1; failure <= 3; failure++ {
 			time.Sleep(5 * store.RetryInterval / 2) // The retry timer fires with nothing to do.
-			h.Storage = hosttest.NewFakeStorage()
-			h.Storage.BreakAt("store", "generation", hosttest.Fails)
+			h.Storage = new(memstorage.Storage)
+			h.Storage.BreakAt("store", "generation", memstorage.Fails)
 			h.Reload()
 			time.Sleep(5 * store.RetryInterval / 2)
 			if h.Node.Status().StorageError == "" {
@@ -89,9 +74,9 @@ func TestStorageFailureAtRoleChangeIsRetried(t *testing.T) {
 			h.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
 			other := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, h.Settings())
 			time.Sleep(5 * store.RetryInterval / 2)
-			h.Storage.BreakAt("store", "generation", hosttest.Fails)
+			h.Storage.BreakAt("store", "generation", memstorage.Fails)
 			change(t, h, other)
-			nodetest.Eventually(t, "the write fails", func() bool { return h.Node.Status().StorageError != "" })
+			poll.Until(t, "the write fails", func() bool { return h.Node.Status().StorageError != "" })
 			h.Storage.Repair()
 			time.Sleep(store.RetryInterval)
 			if !h.Storage.Has("generation") {
@@ -103,12 +88,12 @@ func TestStorageFailureAtRoleChangeIsRetried(t *testing.T) {
 
 func TestFailedSaveStillClosesEverything(t *testing.T) {
 	t.Parallel()
-	for _, how := range []hosttest.Fault{hosttest.Fails, hosttest.Hangs} {
+	for _, how := range []memstorage.Fault{memstorage.Fails, memstorage.Hangs} {
 		hosttest.Bubble(t, func(t *testing.T) {
 			h := hosttest.NewHost(t)
 			h.Cluster = hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
 			h.Start() // The bubble fails if the dialing goroutine leaks.
-			nodetest.Eventually(t, "the node is active", h.Node.Serving)
+			poll.Until(t, "the node is active", h.Node.Serving)
 			for _, key := range []string{"a", "b"} {
 				h.ConnectAsync().Acquire(t, "600", key)
 				h.Node.Watch(replication.Watch{Buffer: 10})

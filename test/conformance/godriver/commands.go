@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // lock is a *client.Lock or a *client.MultiLock.
@@ -165,7 +166,7 @@ func (c *call) holder(locks *client.Client, key string) error {
 // awaitClientGoroutines fails if a goroutine stays in the client's code. Calls that Close has
 // interrupted need a moment to return.
 func awaitClientGoroutines() error {
-	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
+	return poll.Within(context.Background(), 10*time.Second, func() error {
 		var dump strings.Builder
 		_ = pprof.Lookup("goroutine").WriteTo(&dump, 2) // A Builder does not fail.
 		left := slices.DeleteFunc(strings.Split(dump.String(), "\n\n"), func(stack string) bool {
@@ -174,8 +175,6 @@ func awaitClientGoroutines() error {
 		if len(left) == 0 {
 			return nil
 		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("%w: still running: %s", errDriver, left[0])
-		}
-	}
+		return fmt.Errorf("%w: still running: %s", errDriver, left[0])
+	})
 }

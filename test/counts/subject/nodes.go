@@ -3,18 +3,16 @@ package main
 import (
 	"context"
 	"fmt"
-	"io/fs"
 	"net"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/memstorage"
 )
 
 // patience replaces the timeouts that Valgrind on a busy machine could exceed.
@@ -50,7 +48,7 @@ func startNodes(mode, dir string) (addr string, err error) {
 	}
 	for i, node := range nodes {
 		settings := replication.Settings{
-			Options: options, Storage: new(storage), Log: zap.NewNop(),
+			Options: options, Storage: new(memstorage.Storage), Log: zap.NewNop(),
 			Journal: replication.JournalIn(filepath.Join(dir, strconv.Itoa(i))),
 		}
 		if size > 1 {
@@ -78,24 +76,4 @@ func accept(listener net.Listener, node *replication.Node) {
 			_ = conn.Close()
 		}()
 	}
-}
-
-// storage keeps a node's state in memory.
-type storage struct{ values sync.Map }
-
-func (s *storage) Store(_ context.Context, key string, value []byte) error {
-	s.values.Store(key, slices.Clone(value))
-	return nil
-}
-
-func (s *storage) Load(_ context.Context, key string) ([]byte, error) {
-	if value, ok := s.values.Load(key); ok {
-		return value.([]byte), nil
-	}
-	return nil, fs.ErrNotExist
-}
-
-func (s *storage) Delete(_ context.Context, key string) error {
-	s.values.Delete(key)
-	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // slowDisk is a journal whose writes end when the test says so.
@@ -144,10 +145,7 @@ func (c *diskClients) decideInLoop(t *testing.T) (there net.Conn) {
 // A loop may refuse any errand, so the test tries until it takes one.
 func TestEventLoopWaitsForOneWriteOfAQuickDiskItself(t *testing.T) {
 	t.Parallel()
-	for taken, deadline := false, time.Now().Add(time.Minute); !taken; {
-		if time.Now().After(deadline) {
-			t.Fatal("a goroutine was started for every write")
-		}
+	poll.Until(t, "a write starts no goroutine", func() (taken bool) {
 		c := newDiskClients()
 		first := c.decideInLoop(t)
 		<-c.writing
@@ -168,7 +166,8 @@ func TestEventLoopWaitsForOneWriteOfAQuickDiskItself(t *testing.T) {
 		}
 		c.done <- struct{}{}
 		expectInput(t, second, "a\n")
-	}
+		return taken
+	})
 }
 
 func TestNoReplyLeavesAfterAFailedWriteOfTheJournal(t *testing.T) {
