@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/expect"
 	"github.com/caddylock/caddylock/client/fence"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/typo"
@@ -74,6 +75,7 @@ type holder struct {
 // ServeHTTP implements [http.Handler].
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err := h.serve(w, r); err != nil {
+		expect.Decline(w, r)
 		w.Header().Set("Cache-Control", "no-store")
 		writeProblem(w, h.explain(err, r))
 	}

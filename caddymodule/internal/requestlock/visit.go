@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/expect"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -82,6 +83,7 @@ func (v *visit) pass(l *Limiter, w http.ResponseWriter, r *http.Request, next ca
 	lock, err := v.lock(l, r)
 	if err = v.check(err); err != nil {
 		l.logReached(err)
+		expect.Decline(w, r)
 		if r.ProtoMajor == 1 && slices.ContainsFunc(v.bodies, (*bodyBuffer).isFilling) {
 			w.Header().Set("Connection", "close") // or net/http would wait for the rest of the body
 		}
