@@ -1,6 +1,6 @@
 //go:build unix
 
-package caddylock
+package scripts
 
 import (
 	"os"
@@ -25,8 +25,9 @@ exit 1
 func TestFixableVulnerabilityFailsScan(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, "govulncheck"), fakeVulncheck)
-	write(t, filepath.Join(dir, "go"), "#!/bin/sh\n[ -n \"$COPIED\" ] && printf '{\\n\\t\"Dir\": \"/copy\",\\n}\\n'\n")
+	install(t, filepath.Join(dir, "vulnerabilities"), source(t, ".ci/vulnerabilities"))
+	install(t, filepath.Join(dir, "govulncheck"), fakeVulncheck)
+	install(t, filepath.Join(dir, "go"), "#!/bin/sh\n[ -n \"$COPIED\" ] && printf '{\\n\\t\"Dir\": \"/copy\",\\n}\\n'\n")
 	const (
 		clean    = `=== Symbol Results ===\n\nNo vulnerabilities found.`
 		offline  = `govulncheck: fetching vulnerabilities: no such host`
@@ -49,7 +50,7 @@ func TestFixableVulnerabilityFailsScan(t *testing.T) {
 		{"no database", offline, "", false, "could not scan for known vulnerabilities: govulncheck: fetching"},
 		{"a copy that cannot be read", offline, "govulncheck: broken", false, "could not scan for known vulnerabilities: govulncheck: broken"},
 	} {
-		cmd := exec.Command(".ci/vulnerabilities", filepath.Join(dir, "govulncheck"), "caddy")
+		cmd := exec.Command(filepath.Join(dir, "vulnerabilities"), filepath.Join(dir, "govulncheck"), "caddy")
 		cmd.Env = []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "REPORT=" + c.report, "COPIED=" + c.copied}
 		out, err := cmd.CombinedOutput()
 		if (err == nil) != c.passes || !strings.Contains(string(out), c.wantOutput) {

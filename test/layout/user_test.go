@@ -1,4 +1,4 @@
-package caddylock
+package layout
 
 import (
 	"archive/zip"
@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/caddylock/caddylock/test/executable"
 	"github.com/caddylock/caddylock/test/sources"
 )
 
@@ -48,7 +47,7 @@ func localProxy(t *testing.T) string {
 	for name, content := range map[string]string{
 		"list":                userVersion + "\n",
 		userVersion + ".info": `{"Version":"` + userVersion + `"}`,
-		userVersion + ".mod":  read(t, "go.mod"),
+		userVersion + ".mod":  read(t, filepath.Join(repository, "go.mod")),
 		userVersion + ".zip":  zipCheckout(t),
 	} {
 		write(t, filepath.Join(versions, name), content)
@@ -61,13 +60,13 @@ func zipCheckout(t *testing.T) string {
 	t.Helper()
 	var packed strings.Builder
 	archive := zip.NewWriter(&packed)
-	err := sources.Walk(os.DirFS("."), func(name string) error {
+	err := sources.Walk(os.DirFS(repository), func(name string) error {
 		if filepath.Ext(name) != ".go" && name != "go.mod" {
 			return nil
 		}
 		entry, err := archive.Create(module + "@" + userVersion + "/" + name)
 		if err == nil {
-			_, err = io.WriteString(entry, read(t, name))
+			_, err = io.WriteString(entry, read(t, filepath.Join(repository, name)))
 		}
 		return err
 	})
@@ -77,13 +76,13 @@ func zipCheckout(t *testing.T) string {
 	return packed.String()
 }
 
-// write creates a file and its directory. The file is executable, because some are scripts.
+// write creates a file and its directory.
 func write(t *testing.T, path, content string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := executable.Write(path, content); err != nil {
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }

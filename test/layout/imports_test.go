@@ -1,4 +1,4 @@
-package caddylock
+package layout
 
 import (
 	"bytes"
@@ -9,7 +9,10 @@ import (
 	"testing"
 )
 
-const module = "github.com/caddylock/caddylock"
+const (
+	module     = "github.com/caddylock/caddylock"
+	repository = "../.."
+)
 
 // server has everything that a node may depend on. Caddy is not part of it.
 var server = []string{
@@ -44,7 +47,7 @@ var dependencies = map[string][]string{
 	"client/cmd/caddylock": {
 		"client", "lockcore/wire", "internal/adminapi", "internal/load", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
-		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/typo", "golang.org/x/text",
+		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/typo", "internal/version", "golang.org/x/text",
 	},
 	"caddymodule/api":            append([]string{"internal/adminapi", "golang.org/x/text"}, server...),
 	"caddymodule/internal/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
@@ -116,6 +119,7 @@ func (p goPackage) isUnder(tree string) bool { return strings.HasPrefix(p.name()
 func listPackages(t *testing.T, args ...string) (packages []goPackage) {
 	t.Helper()
 	list := exec.Command("go", append([]string{"list", "-json=ImportPath,Standard,Deps"}, args...)...)
+	list.Dir = repository
 	list.Stderr = t.Output()
 	out, err := list.Output()
 	if err != nil {

@@ -1,6 +1,6 @@
 //go:build unix
 
-package caddylock
+package scripts
 
 import (
 	"os"
@@ -52,9 +52,9 @@ func build(t *testing.T, dir string, environ []string) (release, output string) 
 
 func TestBuildUsesPinnedOrNewerGo(t *testing.T) {
 	t.Parallel()
-	dir, script := t.TempDir(), read(t, "xcaddy.sh")
-	write(t, filepath.Join(dir, "xcaddy.sh"), script)
-	write(t, filepath.Join(dir, "bin", "go"), fakeGo)
+	dir, script := t.TempDir(), source(t, "xcaddy.sh")
+	install(t, filepath.Join(dir, "xcaddy.sh"), script)
+	install(t, filepath.Join(dir, "bin", "go"), fakeGo)
 	pinned := regexp.MustCompile(`(?m)^GO=(.*)$`).FindStringSubmatch(script)[1]
 	for _, c := range []struct {
 		name       string

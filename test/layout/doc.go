@@ -1,0 +1,3 @@
+// Package layout tests which packages may depend on which, and that a user of the Go client needs no
+// other module.
+package layout

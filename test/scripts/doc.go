@@ -1,0 +1,2 @@
+// Package scripts tests xcaddy.sh and the scripts in .ci, with stand-ins for the programs that they run.
+package scripts
