@@ -1,11 +1,6 @@
 # shellcheck shell=bash
 # What .ci/run and .ci/release share. Each defines its steps as functions named step_NAME.
-
-# Use the same Go release and flags as xcaddy.sh, so that both share the build cache. That saves
-# minutes. "go vet" has its own step, and reports any use of an API newer than the release in go.mod.
-GOTOOLCHAIN=go$(sed -n 's/^GO=//p' xcaddy.sh)
-export GOTOOLCHAIN CGO_ENABLED=0 GOFLAGS='-trimpath -tags=nobadger,nomysql,nopgx -vet=off'
-export CADDYLOCK_ALL_LANGUAGES=1
+# Nothing is exported here, so that "go test ./..." runs as it does for a newcomer.
 
 # install_packages installs Debian packages if it can. The caller checks the result.
 install_packages() {
@@ -22,6 +17,7 @@ need() {
 	command -v "$1" >/dev/null
 }
 
+# need_languages fails if a language is missing, because "go test" would leave its client out.
 need_languages() {
 	client/python/check.sh tools || { install_packages python3-venv && client/python/check.sh tools; }
 	client/typescript/check.sh tools || { install_packages nodejs npm && client/typescript/check.sh tools; }
@@ -54,8 +50,7 @@ not_checked() { echo "NOT CHECKED: $*" | tee -a "$CI_NOT_CHECKED"; }
 
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
-export -f not_checked
-export CI_NOT_CHECKED=$scratch/not-checked
+CI_NOT_CHECKED=$scratch/not-checked
 times='' failed=''
 
 # run_step NAME runs a step and notes its time. A failure does not stop the later steps.

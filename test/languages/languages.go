@@ -17,7 +17,7 @@ import (
 var All = []string{"python", "typescript", "java"}
 
 // Check runs a step of the client in dir, and returns its standard output. If the language's tools
-// are missing, it skips the test, or fails it if CADDYLOCK_ALL_LANGUAGES is 1.
+// are missing, it skips the test and names them.
 func Check(t testing.TB, dir, step string) string {
 	t.Helper()
 	DependOn(t, dir)
@@ -50,9 +50,6 @@ func DependOn(t testing.TB, dir string) {
 
 func leaveOut(t testing.TB, reason string) {
 	t.Helper()
-	if os.Getenv("CADDYLOCK_ALL_LANGUAGES") == "1" {
-		t.Fatal(reason)
-	}
 	preventCaching()
 	// Without -v, "go test ./..." hides all output of a package that passes.
 	if terminal, err := os.OpenFile("/dev/tty", os.O_WRONLY, 0); err == nil {
