@@ -95,8 +95,8 @@ names_config() {
 is_clean() { [ -e "$here/.git" ] && [ -z "$(git -C "$here" status --porcelain 2>&1)" ]; }
 
 # plugin_module prints xcaddy's --with argument. A clean checkout is built as the published module,
-# so the binary knows its version and contains no local paths. A directory with changes or without
-# git is built as it is, with the version "(devel)".
+# so the binary knows its commit and contains no local paths. A directory with changes or without
+# git is built as it is.
 plugin_module() {
 	if is_clean; then
 		echo "$MODULE@$(git -C "$here" rev-parse HEAD)"

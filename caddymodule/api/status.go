@@ -1,13 +1,11 @@
 package api
 
 import (
-	"cmp"
 	"net/http"
-	"runtime/debug"
-	"sync"
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/version"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 )
@@ -28,7 +26,7 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, adminapi.Status{
 		Source:     sourceOf(&status),
 		Generation: status.Generation,
-		Version:    version(), Started: started.UTC().Truncate(time.Millisecond), Uptime: adminapi.Seconds(time.Since(started)),
+		Version:    version.String(), Started: started.UTC().Truncate(time.Millisecond), Uptime: adminapi.Seconds(time.Since(started)),
 		Peers: peersOf(status.Peers),
 		Held:  stats.Held, Waiting: waiting, WaitingIsLeast: lowerBound, Contended: stats.Contended, LongestWait: adminapi.Seconds(stats.LongestWait),
 		Holders: stats.Holders, Connections: stats.Connections, Crowd: v.connectionSummary(), Memory: stats.Memory.Taken,
@@ -82,29 +80,6 @@ func peersOf(list []replication.Peer) []adminapi.Peer {
 	}
 	return peers
 }
-
-const module = "github.com/caddylock/caddylock"
-
-// version returns this module's version from the build information.
-var version = sync.OnceValue(func() string {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return ""
-	}
-	if info.Main.Path == module {
-		return info.Main.Version
-	}
-	for _, dep := range info.Deps {
-		switch {
-		case dep.Path != module:
-		case dep.Replace != nil: // xcaddy replaces the module with a directory.
-			return cmp.Or(dep.Replace.Version, "(devel)")
-		default:
-			return dep.Version
-		}
-	}
-	return ""
-})
 
 // connectionSummary returns nil unless the operator may see all keys.
 func (v *view) connectionSummary() *adminapi.ConnectionSummary {

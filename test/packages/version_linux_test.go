@@ -16,16 +16,21 @@ git init -q
 git config user.name test
 git config user.email test@example.com
 commit() { GIT_COMMITTER_DATE="@$time +0000" git commit -q --allow-empty -m change; "$0"; }
+number() { echo "const Number = \"$1\"" >internal/version/version.go; git add .; commit; }
+mkdir -p internal/version
 time=1800000000
+number 0.1.0
 for _ in $(seq 11); do commit; done
 time=1800000001
 commit
-for tag in v0.1.0-rc.2 v0.1.0-rc.10 v0.1.0 v0.1.1 v0.9.0 v0.10.0; do
-	git tag $tag; "$0"
+for tag in 0.1.0-rc.2 0.1.0-rc.10 0.1.0 0.1.1 0.9.0 0.10.0; do
+	number ${tag%-*}
+	git tag v$tag; "$0"
 	commit
-	git tag not-$tag
+	git tag not-v$tag
 	commit
 done
+number 1.0.0
 git tag v1.0.0-rc.1; "$0"
 git tag -a -m release v1.0.0; "$0"
 `

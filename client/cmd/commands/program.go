@@ -3,13 +3,13 @@ package commands
 import (
 	"cmp"
 	"context"
-	"runtime/debug"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/operator"
+	"github.com/caddylock/caddylock/internal/version"
 )
 
 // The groups of commands in the help of caddylock.
@@ -25,11 +25,11 @@ func Client(sys *cli.System) []*cobra.Command {
 	}
 }
 
-// NewProgram returns the root command of caddylock. An empty version stands for the one that Go
-// recorded in the binary.
-func NewProgram(sys *cli.System, version string) *cobra.Command {
+// NewProgram returns the root command of caddylock. It reports ownVersion, or the version of this
+// build if that is empty.
+func NewProgram(sys *cli.System, ownVersion string) *cobra.Command {
 	root := &cobra.Command{
-		Use: sys.Name + " <command>", Version: cmp.Or(version, builtVersion()),
+		Use: sys.Name + " <command>", Version: cmp.Or(ownVersion, version.String()),
 		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: sys.Name},
 	}
 	root.Flags().Bool("version", false, "print the version") // Cobra's own flag would take -v.
@@ -75,18 +75,11 @@ func addCompletion(root *cobra.Command, sys *cli.System) {
 	}
 }
 
-func newVersion(sys *cli.System, version string) *cobra.Command {
+func newVersion(sys *cli.System, text string) *cobra.Command {
 	return sys.Subcommand("version", "Prints the version", "", "", func(_ context.Context, args []string) error {
 		if len(args) != 0 {
 			return cli.UsageErrorf("unexpected argument %q", args[0])
 		}
-		return sys.Print(sys.Name + " version " + version + "\n")
+		return sys.Print(sys.Name + " version " + text + "\n")
 	})
-}
-
-func builtVersion() string {
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		return info.Main.Version
-	}
-	return "(devel)"
 }

@@ -29,7 +29,7 @@ from ._state import Holder, Status
 from ._sync import Client, Lock, MultiLock, Scope, TryScope, current_lock
 from ._tls import TLS
 
-__version__ = "0.1.0"
+__version__ = "0.4.0"
 
 __all__ = [
     "TLS",
