@@ -127,26 +127,15 @@ func TestShortKeepsThreeDigits(t *testing.T) {
 	}
 }
 
-func TestReportBeginsWithTargetsAndNamesMissingPeers(t *testing.T) {
+func TestReportNamesMissingPeers(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	s := &suite{ctx: t.Context(), options: options{rounds: 1}}
 	redis, loads := &row{setup: redisWith("Redis")}, connections(1)
 	s.compare(loads, redis)
 	addRates(s.table("Rates", header("", loads)...), loads, redis)
-	s.target("absent", "1x1", perSecond, redis, redis, bound{"above", 1})
-	s.addTarget("close", 0.949, bound{"at least", 0.95})
-	s.addTarget("cheap", 1.2, bound{"at most", 1.3})
 	var out bytes.Buffer
 	s.print(&out, "A machine.")
-	want := `## Targets
-
-| ratio | measured | target | met |
-|---|---|---|---|
-| absent | | above 1 | not measured |
-| close | 0.9490 | at least 0.95 | **no** |
-| cheap | 1.20 | at most 1.3 | yes |
-
-## Rates
+	want := `## Rates
 
 | | 1 × 1 |
 |---|---|

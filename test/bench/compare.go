@@ -13,7 +13,7 @@ type row struct {
 	setup
 	// generator is nil for the ordinary one.
 	generator generator
-	// steady lists the names of the workloads in which the row is part of a target.
+	// steady lists the names of the workloads in which the row gets more turns. See steadyFactor.
 	steady string
 	// warmUps is the number of turns that do not count, beyond the first.
 	warmUps int
@@ -109,13 +109,6 @@ func addLatencies(t *table, loads []load.Workload, rows ...*row) {
 			cells = append(cells, strings.Join(figures, " / "))
 		}
 		t.add(r.name, cells...)
-	}
-}
-
-// target reports the ratio of two rows under a workload, if -loads has it.
-func (s *suite) target(what, workload string, m metric, ours, theirs *row, b bound) {
-	if e := ours.results[workload]; e != nil {
-		s.addTarget(what, ratio(e, theirs.results[workload], m), b)
 	}
 }
 

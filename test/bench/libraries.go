@@ -40,7 +40,6 @@ func (s *suite) goLibraries() {
 	loads := connections(1, manyCallers)
 	s.compare(loads, rows...)
 	addRates(s.libraryTable("Go"), loads, rows...)
-	s.target("pairs of one Go caller, to redislock", "1x1", perSecond, ours, pooled, bound{"above", 1})
 }
 
 // versionOf returns the version of a module in this program.

@@ -27,15 +27,15 @@ type section struct {
 
 // sections lists everything that the suite measures. The group "docs" is the default.
 var sections = []section{
-	{"node", "all docs targets", (*suite).node},
+	{"node", "all docs", (*suite).node},
 	{"tls", "all docs", (*suite).tls},
-	{"fsync", "all docs targets", (*suite).fsync},
+	{"fsync", "all docs", (*suite).fsync},
 	{"async", "all docs", (*suite).async},
-	{"quorum", "all docs targets", (*suite).quorum},
-	{"memory", "all docs targets", (*suite).memory},
+	{"quorum", "all docs", (*suite).quorum},
+	{"memory", "all docs", (*suite).memory},
 	{"idle", "all docs", (*suite).idle},
 	{"failover", "all docs", (*suite).failover},
-	{"go", "all docs targets libraries", (*suite).goLibraries},
+	{"go", "all docs libraries", (*suite).goLibraries},
 	{"python", "all docs libraries", func(s *suite) { s.librariesOf("python") }},
 	{"typescript", "all docs libraries", func(s *suite) { s.librariesOf("typescript") }},
 	{"java", "all docs libraries", func(s *suite) { s.librariesOf("java") }},
@@ -89,11 +89,11 @@ func main() {
 func parseFlags(args []string) (o options, err error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	names := flags.String("run", "docs", "comma-separated `names` to measure: "+strings.Join(sectionNames(), ", ")+".\n"+
-		"docs, targets and libraries select what the manual shows, its first table, and its clients.\n"+
+		"docs selects what the manual shows, and libraries its table of clients.\n"+
 		"all adds growth (larger loads), neighbours (misbehaving clients) and soak (a long run)")
 	skipped := flags.String("skip", "", "comma-separated `names` to leave out")
 	loads := flags.String("loads", "1x1,64x1,8x64,contended64", "comma-separated `workloads`, named as in \"caddylock bench\"")
-	flags.IntVar(&o.rounds, "rounds", 5, fmt.Sprintf("turns of each service; a service with a target gets %d times as many", steadyFactor))
+	flags.IntVar(&o.rounds, "rounds", 5, fmt.Sprintf("turns of each service; the main comparisons get %d times as many", steadyFactor))
 	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "length of a turn")
 	flags.IntVar(&o.locks, "locks", 1_000_000, "held locks in memory and growth; idle has a hundredth as many waiters")
 	flags.DurationVar(&o.soakTime, "soak", 20*time.Minute, "length of soak")

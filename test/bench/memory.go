@@ -1,12 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
+	"github.com/bsm/redislock"
+
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/load"
+	"github.com/caddylock/caddylock/test/workload"
 )
 
 // A burden gives a service n things to keep: locks, connections or waiters.
@@ -16,17 +23,27 @@ func (s *suite) costTable() *table {
 	return s.table("Memory and idle time", "", "bytes of RSS for each", "% of a core for all")
 }
 
+// memory measures held locks as an application takes them, and then in the cheapest way: with short
+// keys, and without the client ID and tag that a library adds to each acquire.
 func (s *suite) memory() {
 	locks := short(float64(s.locks))
-	ours := s.freshEntrant(lockServer(locks+" locks"), s.fewRounds(), s.cost(holdLocks, s.locks, 0))
-	redis := s.freshEntrant(redisWith(locks+" locks in Redis"), s.fewRounds(), s.cost(holdLocks, s.locks, 0))
-	shared := s.freshEntrant(lockServer(locks+" shared locks, one holder each"), 1, s.cost(holdSharedLocks, s.locks, 0))
-	s.alternate("held", ours, redis, shared)
-	for _, e := range []*entrant{ours, redis, shared} {
-		wins := e == redis && e.median(bytesEach) < ours.median(bytesEach)
-		s.costTable().add(e.name, boldIf(wins, short(e.median(bytesEach))))
-	}
-	s.addTarget("RSS of a lock at "+locks+", to Redis", ratio(ours, redis, bytesEach), bound{"below", 1})
+	s.memoryBesideRedis(locks+" locks on `orders/UUID` from a Go library", s.holdThroughClient, s.holdThroughRedislock)
+	s.memoryBesideRedis(locks+" locks on short keys", holdLocks, holdLocks)
+
+	shared := s.freshEntrant(lockServer(locks+" shared locks on short keys, one holder each"), 1, s.cost(holdSharedLocks, s.locks, 0))
+	s.alternate("held", shared)
+	s.costTable().add(shared.name, short(shared.median(bytesEach)))
+}
+
+// memoryBesideRedis adds a row for caddylock and a row for Redis.
+func (s *suite) memoryBesideRedis(name string, inCaddylock, inRedis burden) {
+	ours := s.freshEntrant(lockServer(name), s.fewRounds(), s.cost(inCaddylock, s.locks, 0))
+	redis := s.freshEntrant(redisWith(name+", in Redis"), s.fewRounds(), s.cost(inRedis, s.locks, 0))
+	s.alternate("held", ours, redis)
+
+	ourBytes, redisBytes := ours.median(bytesEach), redis.median(bytesEach)
+	s.costTable().add(ours.name, short(ourBytes))
+	s.costTable().add(redis.name, boldIf(redisBytes < ourBytes, short(redisBytes)))
 }
 
 // idle measures what a node costs while nothing happens.
@@ -87,6 +104,61 @@ func (s *suite) burst(v *service, _ int) error {
 		_, err = run(new(load.Histogram))
 	}
 	return err
+}
+
+// orderLease outlasts a measurement, so that no lock needs a renewal.
+const orderLease = time.Hour
+
+func (s *suite) holdThroughClient(v *service, n int) error {
+	c, err := client.New(v.addrs)
+	if err != nil {
+		return err
+	}
+	v.closers = append(v.closers, func() { workload.CloseNow(c) })
+
+	return holdOrders(n, func(key string) error {
+		lock, err := c.Acquire(s.ctx, key, client.WithLease(orderLease))
+		if err != nil {
+			return err
+		}
+		lock.Detach() // Otherwise closing the client would release every lock.
+		return nil
+	})
+}
+
+func (s *suite) holdThroughRedislock(v *service, n int) error {
+	pipeliner, err := v.redisClient().AutoPipeline()
+	if err != nil {
+		return err
+	}
+	locker := redislock.New(pipeliner)
+
+	return holdOrders(n, func(key string) error {
+		_, err := locker.Obtain(s.ctx, key, orderLease, nil)
+		return err
+	})
+}
+
+// holdOrders lets concurrent callers acquire n keys from orderKey.
+func holdOrders(n int, acquire func(key string) error) error {
+	var callers sync.WaitGroup
+	errs := make([]error, manyCallers)
+	for caller := range manyCallers {
+		callers.Go(func() {
+			for i := caller; i < n && errs[caller] == nil; i += manyCallers {
+				errs[caller] = acquire(orderKey())
+			}
+		})
+	}
+	callers.Wait()
+	return cmp.Or(errs...)
+}
+
+// orderKey returns "orders/" and random digits in the form of a UUID, which makes 43 bytes.
+func orderKey() string {
+	var id [16]byte
+	_, _ = rand.Read(id[:]) // It never fails.
+	return fmt.Sprintf("orders/%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
 }
 
 func holdLocks(v *service, n int) error {

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// report collects Markdown tables. It is printed at the end, because it begins with the targets.
+// report collects Markdown tables. It is printed at the end, because several sections add to one table.
 type report struct {
 	tables   []*table
 	notes    []string
@@ -26,19 +26,13 @@ type table struct {
 	rows  [][]string // The first is the header.
 }
 
-const targetsTitle = "Targets"
-
 // table returns the table with the given title. The first call sets its header.
 func (r *report) table(title string, header ...string) *table {
 	if i := slices.IndexFunc(r.tables, func(t *table) bool { return t.title == title }); i >= 0 {
 		return r.tables[i]
 	}
 	t := &table{title, [][]string{header}}
-	if title == targetsTitle {
-		r.tables = slices.Insert(r.tables, 0, t)
-	} else {
-		r.tables = append(r.tables, t)
-	}
+	r.tables = append(r.tables, t)
 	return t
 }
 
@@ -63,38 +57,6 @@ func (r *report) fail(name, what string, err error) {
 		r.notes = append(r.notes, note)
 		fmt.Fprintln(os.Stderr, note)
 	}
-}
-
-// A bound is what a target asks of a ratio.
-type bound struct {
-	words string
-	limit float64
-}
-
-func (b bound) isMetBy(ratio float64) bool {
-	switch b.words {
-	case "at least":
-		return ratio >= b.limit
-	case "at most":
-		return ratio <= b.limit
-	case "above":
-		return ratio > b.limit
-	}
-	return ratio < b.limit
-}
-
-// addTarget adds a row to the targets. A missed target does not fail the run, because machines differ.
-func (r *report) addTarget(what string, measured float64, b bound) {
-	figure, met := fmt.Sprintf("%.2f", measured), "**no**"
-	if math.Abs(measured-b.limit) < 0.005 { // Two decimals would hide on which side it is.
-		figure = fmt.Sprintf("%.4f", measured)
-	}
-	if math.IsNaN(measured) {
-		figure, met = "", "not measured"
-	} else if b.isMetBy(measured) {
-		met = "yes"
-	}
-	r.table(targetsTitle, "ratio", "measured", "target", "met").add(what, figure, fmt.Sprint(b.words, " ", b.limit), met)
 }
 
 // addChange compares an entrant with the server of -against.

@@ -8,7 +8,8 @@ import (
 	"github.com/caddylock/caddylock/internal/load"
 )
 
-// steadyFactor is how many times more turns the services of a target get.
+// steadyFactor is how many times more turns the rows of the main comparisons get. They are often so
+// close that noise would decide their order.
 const steadyFactor = 5
 
 // A metric is a kind of figure. Its value names it in the table "Before and after".

@@ -31,10 +31,6 @@ func (s *suite) node() {
 	s.compare(s.loads, rows...)
 	addRates(s.rates("A single node", "plain TCP"), s.loads, rows...)
 	addLatencies(s.table("Latency", header(latencyHeader, s.loads)...), s.loads, ours, bare, redis)
-	s.target("pairs at 1 × 1, to the echo", "1x1", perSecond, ours, bare, bound{"at least", 0.95})
-	s.target("pairs at 64 × 1, to the echo", "64x1", perSecond, ours, bare, bound{"at least", 1.1})
-	s.target("pairs at 8 × 64, to the echo", "8x64", perSecond, ours, bare, bound{"at least", 0.6})
-	s.target("handovers, to Redis's `BLPOP`", "contended64", perSecond, ours, redis, bound{"at least", 1.3})
 }
 
 func (s *suite) tls() {
@@ -52,7 +48,6 @@ func (s *suite) fsync() {
 	rows := []*row{ours, redis, {setup: setup{name: "etcd", product: etcd}}}
 	s.compare(s.loads, rows...)
 	addRates(s.rates("A single node", "synced to disk"), s.loads, rows...)
-	s.target("pairs at 64 × 1 synced to disk, to Redis", "64x1", perSecond, ours, redis, bound{"at least", 1.2})
 }
 
 func (s *suite) async() {
@@ -78,7 +73,4 @@ func (s *suite) quorum() {
 	}
 	s.compare(s.loads, rows...)
 	addRates(s.rates("A cluster", "replies wait for other nodes"), s.loads, rows...)
-	for _, w := range []struct{ name, label string }{{"1x1", "1 × 1"}, {"64x1", "64 × 1"}, {"8x64", "8 × 64"}} {
-		s.target("CPU of a quorum on a tmpfs at "+w.label+", to `sync`", w.name, cpuMicros, tmpfs, sync, bound{"at most", 1.3})
-	}
 }
