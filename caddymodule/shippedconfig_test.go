@@ -28,48 +28,81 @@ func uncomment(t *testing.T, config string, names ...string) string {
 	return strings.Join(lines, "\n")
 }
 
-func TestUncommentedExampleIsValid(t *testing.T) {
-	freshDirs(t)
-	t.Setenv("LOCK_SECRET", secretText)
-	t.Setenv("OPS_PASSWORD_HASH", sampleValue("OPS_PASSWORD_HASH"))
-	file, err := os.ReadFile("../caddyfile.example")
-	must(t, err)
-	ca := newAuthority(t)
-	cert, key := ca.files(ca.issue("lock-a.example.com"))
-	config := uncomment(t, string(file),
-		"max_lease ", "max_keys ", "max_connections ", "max_key_bytes ", "max_outbox ", "reconnect_grace ", "client_timeout ",
-		"max_connection_age ", "monitor ", "access ", "advertise ", "secret ", "peer_tls ", "trust_pool ", "client_auth ", "replication ", "heartbeat ",
-		"shutdown_timeout ", "unix//run/caddy/lock.sock", ":7302 ", "status.example.com ", "lock.example.com ")
-	for _, oldnew := range [][2]string{
-		{"/etc/caddy/peers-ca.pem", ca.certFile()},
-		{"/etc/caddy/lock-a.pem", cert},
-		{"/etc/caddy/lock-a-key.pem", key},
-	} {
-		if !strings.Contains(config, oldnew[0]) {
-			t.Fatalf("the example has no %s", oldnew[0])
-		}
-		config = strings.ReplaceAll(config, oldnew[0], oldnew[1])
-	}
+// wantValidWith checks that a Caddyfile is valid, and that its JSON contains each part.
+func wantValidWith(t *testing.T, config string, parts ...string) {
+	t.Helper()
 	adapted, err := adapt(config)
 	if err != nil {
 		t.Fatalf("%v in\n%s", err, config)
 	}
-	for _, part := range []string{`"advertise":"lock-a.example.com:7302"`, `"secret":["{env.LOCK_SECRET}"]`, `"peer_tls":{"trust_pool":{`, `"client_certificate_file"`, `"failback_delay"`, `":7302"`, `"token_sha256"`} {
+	for _, part := range parts {
 		if !strings.Contains(string(adapted), part) {
-			t.Errorf("the example adapts to\n%s\nwant it to contain %s", adapted, part)
+			t.Errorf("the Caddyfile adapts to\n%s\nwant it to contain %s", adapted, part)
 		}
 	}
 	if err := validate(adapted); err != nil {
-		t.Errorf("validating the example: %v", err)
+		t.Errorf("%v in\n%s", err, config)
 	}
 }
 
-// The example's access rules would deny the directive's key, so this test leaves them out.
-func TestExampleOfDirectiveIsValid(t *testing.T) {
+func TestUncommentedExampleIsValid(t *testing.T) {
 	freshDirs(t)
+	t.Setenv("LOCK_SECRET", secretText)
 	file, err := os.ReadFile("../caddyfile.example")
 	must(t, err)
-	must(t, validateCaddyfile(uncomment(t, string(file), "llm.example.com ")))
+	config := uncomment(t, string(file),
+		"journal ", "advertise ", "replication ", ":7302 ", "http://127.0.0.1:7311 ", "lock-a.example.com ")
+	wantValidWith(t, config, `"journal":"fsync"`, `"advertise":"lock-a.example.com:7302"`,
+		`"secret":["{env.LOCK_SECRET}"]`, `"peer_tls":{`, `"replication":"quorum"`, `":7302"`, `"lock_status"`)
+}
+
+func TestDefaultsOfTheReferenceAreValidTogether(t *testing.T) {
+	freshDirs(t)
+	page, err := os.ReadFile("../docs/reference/configuration.md")
+	must(t, err)
+	options := "advertise 127.0.0.1:7301\npeers 127.0.0.1:7301 127.0.0.1:7302\nsecret " + secretText
+	var fields []string
+	for _, name := range []string{
+		"max_lease", "max_keys", "max_waiters_per_key", "max_waiters", "max_connections", "max_key_bytes",
+		"max_outbox", "long_wait", "max_history", "reconnect_grace", "client_timeout", "event_loop", "journal",
+		"shutdown_timeout", "replication", "heartbeat", "failure_timeout", "failback_delay",
+	} {
+		row := regexp.MustCompile("(?m)^\\| `" + name + "` \\| `(\\w+)`").FindSubmatch(page)
+		if row == nil {
+			t.Fatalf("the reference has no default for %s", name)
+		}
+		options += "\n" + name + " " + string(row[1])
+		fields = append(fields, `"`+name+`"`)
+	}
+	wantValidWith(t, appConfig(options), fields...)
+}
+
+// The example leaves these options to the manual, and the reference has no default to copy for them.
+func TestManualShowsOptionsWithoutDefaults(t *testing.T) {
+	freshDirs(t)
+	files := newSnippetFixtures(t)
+	all := snippets(t)
+	find := func(part string) string {
+		i := slices.IndexFunc(all, func(s snippet) bool {
+			return strings.HasPrefix(s.position, "../docs/") && strings.Contains(s.text, part)
+		})
+		if i < 0 {
+			t.Fatalf("no snippet of the manual has %q", part)
+		}
+		return files.provide(all[i].text)
+	}
+	cluster := "advertise lock-a.example.com:7302\npeers lock-a.example.com:7302 lock-b.example.com:7302\nsecret " + secretText
+	wantValidWith(t, appConfig(cluster+"\n"+find("client_auth /")), `"peer_tls":{"trust_pool":{`, `"client_certificate_file"`)
+	wantValidWith(t, find("token_sha256 "), `"token_sha256"`)
+	wantValidWith(t, find("monitor "), `"monitor"`)
+	wantValidWith(t, find("\t\tforce_release\n"), `"force_release"`)
+}
+
+func TestExampleOfDirectiveIsValid(t *testing.T) {
+	freshDirs(t)
+	file, err := os.ReadFile("../docs/examples/model-server.caddyfile")
+	must(t, err)
+	must(t, validateCaddyfile(string(file)))
 }
 
 // The module packaging/check tests the other files in that directory.
