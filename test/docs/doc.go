@@ -1,7 +1,8 @@
 // Package docs tests the manual. Links and anchors resolve, the README lists every page, and the
 // claims quoted in test/promises.md are still made. Every caddy and caddylock command in a page
-// exists with its flags, and the pages' walkthroughs run. The plugin's doc comments suit the module
-// pages of caddyserver.com.
+// exists with its flags, and the tutorial, the examples and the pages' walkthroughs run. No page
+// links into testdata, and only the page on upgrading speaks of earlier releases. The plugin's doc
+// comments suit the module pages of caddyserver.com.
 //
 // Checks that compare a page with code, such as the checks of Caddyfile snippets, log messages and
 // metrics, are in the package that has the code.

@@ -2,15 +2,20 @@ package docs
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/executable"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -39,6 +44,7 @@ func newReader(t *testing.T) *reader {
 		env: []string{"HOME=" + home, "PATH=" + home + ":/usr/bin:/bin", "LOCK_ADDR=" + locks, "CADDY_ADMIN=" + admin},
 		local: strings.NewReplacer(
 			"127.0.0.1:7301", locks, ":7301", locks, ":7443", strings.TrimPrefix(ports.Free(t), "127.0.0.1"),
+			"lock1,lock2,lock3", locks, "/usr/local/bin", home, "/usr/bin/caddylock", filepath.Join(home, "caddylock"),
 			"/etc/caddy", filepath.Join(home, "etc"), "sudo ", "", "sleep 10", "true"),
 	}
 }
@@ -61,29 +67,107 @@ func (r *reader) save(name, text string) {
 	must(r.t, os.WriteFile(filepath.Join(r.home, name), []byte(r.local.Replace(text)), 0o600))
 }
 
+// install puts a program on the reader's PATH.
+func (r *reader) install(name, text string) {
+	r.t.Helper()
+	must(r.t, executable.Write(filepath.Join(r.home, name), r.local.Replace(text)))
+}
+
+// startServer starts the server of the quick start, with any further sites.
+func (r *reader) startServer(sites ...string) {
+	r.t.Helper()
+	r.save("Caddyfile", readFile(r.t, repository, "caddyfile.example")+strings.Join(sites, "\n"))
+	r.run("caddy start")
+}
+
 // run runs a script that must succeed, and returns its output. A server that the script starts
 // runs until the test ends.
 func (r *reader) run(script string) string {
 	r.t.Helper()
+	return r.start(script).succeed()
+}
+
+// A process is a shell that a reader has started.
+type process struct {
+	t      *testing.T
+	shell  *exec.Cmd
+	input  io.Writer
+	output string
+	// wait waits for the shell to exit. It may be called more than once.
+	wait func() error
+}
+
+// start starts a script, whose process group is killed when the test ends.
+func (r *reader) start(script string) *process {
+	r.t.Helper()
 	// A server in the background would keep a pipe open.
 	output, err := os.CreateTemp(r.home, "output")
 	must(r.t, err)
-	ctx, cancel := context.WithTimeout(r.t.Context(), scriptTimeout)
-	defer cancel()
+	ctx, cancel := context.WithTimeout(context.Background(), scriptTimeout)
+	r.t.Cleanup(cancel)
 	shell := exec.CommandContext(ctx, "sh", "-ec", r.local.Replace(script))
-	shell.Dir, shell.Env, shell.Stdout, shell.Stderr = r.home, r.env, output, output
+	shell.Dir = r.home
+	shell.Env = r.env
+	shell.Stdout = output
+	shell.Stderr = output
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	input, err := shell.StdinPipe()
+	must(r.t, err)
 	must(r.t, shell.Start())
 	must(r.t, output.Close())
-	err = shell.Wait()
-	if group := -shell.Process.Pid; syscall.Kill(group, 0) == nil {
-		r.t.Cleanup(func() { _ = syscall.Kill(group, syscall.SIGKILL) })
+
+	// The system can reuse the number of an empty group, so such a group must get no signal.
+	group := -shell.Process.Pid
+	isEmpty := false
+	wait := sync.OnceValue(func() error {
+		err := shell.Wait()
+		isEmpty = syscall.Kill(group, 0) != nil
+		return err
+	})
+	r.t.Cleanup(func() {
+		if !isEmpty {
+			_ = syscall.Kill(group, syscall.SIGKILL)
+		}
+		_ = wait()
+	})
+	return &process{t: r.t, shell: shell, input: input, output: output.Name(), wait: wait}
+}
+
+// printed returns the output so far.
+func (p *process) printed() string {
+	p.t.Helper()
+	text, err := os.ReadFile(p.output)
+	must(p.t, err)
+	return string(text)
+}
+
+// succeed waits for the script, which must succeed, and returns its output.
+func (p *process) succeed() string {
+	p.t.Helper()
+	if err := p.wait(); err != nil {
+		p.t.Fatalf("%s\nfailed with %v:\n%s", p.shell, err, p.printed())
 	}
-	printed := readFile(r.t, os.DirFS(r.home), filepath.Base(output.Name()))
-	if err != nil {
-		r.t.Fatalf("%s\nfailed with %v:\n%s", script, err, printed)
-	}
-	return printed
+	return p.printed()
+}
+
+// await waits until the output matches a regular expression, and returns the match.
+func (p *process) await(want string) string {
+	p.t.Helper()
+	pattern := regexp.MustCompile("(?m)" + want)
+	poll.UntilNil(p.t, func() error {
+		if printed := p.printed(); !pattern.MatchString(printed) {
+			return fmt.Errorf("%s\nprinted:\n%s\nwant a match of %s", p.shell, printed, want)
+		}
+		return nil
+	})
+	return pattern.FindString(p.printed())
+}
+
+// enter sends a line to the script's standard input.
+func (p *process) enter(line string) {
+	p.t.Helper()
+	_, err := fmt.Fprintln(p.input, line)
+	must(p.t, err)
 }
 
 // expect is like run, and checks that a line of the output matches a regular expression.

@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 // merge adds a global block's options to a Caddyfile.
@@ -15,18 +17,31 @@ func TestReadmeTakesFirstLock(t *testing.T) {
 	t.Parallel()
 	const locked = `^locked with token \d+$`
 	r := newReader(t)
-	r.save("Caddyfile", readFile(t, repository, "caddyfile.example"))
-	r.run("caddy start")
+	r.startServer()
 	r.expect(r.block("README.md", "./caddylock run"), locked)
 	r.expect(regexp.MustCompile(`(?m)^caddylock run .*`).FindString(r.block("docs/start/install.md", "apt install")), locked)
+}
+
+func TestReadmeCurlExcludesReadmeCommand(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	if r.run("command -v curl || true") == "" {
+		t.Skip("curl is not installed")
+	}
+	site := "http://" + ports.Free(t)
+	r.startServer(site + " {\nbind 127.0.0.1\nlock_api\n}\n")
+
+	curl, _, _ := strings.Cut(r.block("README.md", "curl -X POST"), "\n")
+	r.expect(strings.Replace(curl, "https://locks.example.com", site, 1), `"key":"deploy/prod"`)
+	try := strings.Replace(r.block("README.md", "./caddylock run"), " -- ", " --try -- ", 1)
+	r.expect("set +e\n"+try+"echo exit $?", "^exit 75$")
 }
 
 func TestSharedLocksPageRuns(t *testing.T) {
 	t.Parallel()
 	const page = "docs/use/shared-locks.md"
 	r := newReader(t)
-	r.save("Caddyfile", readFile(t, repository, "caddyfile.example"))
-	r.run("caddy start")
+	r.startServer()
 	r.expect(r.block(page, "--shared"), `held by backup .*\nrefused with 75\nwriting$`)
 	r.expect(r.block(page, "--limit"), `(encoding [a-d]\n){4}`)
 	r.expect(r.block(page, "--and"), `^accounts/bob has \d+, accounts/alice has \d+$`)

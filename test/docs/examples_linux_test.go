@@ -1,0 +1,176 @@
+package docs
+
+// These tests run the files of docs/examples with the test's addresses and directories. A shell
+// stands in for cron and systemd, and a small script for the user's program.
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+func TestCronExampleRunsOnceOnThreeMachines(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	r.startServer()
+	r.install("nightly-sync", "#!/bin/sh\necho synced\n")
+	job := exampleCommand(t, "nightly-sync.cron", `^(\w+=.*)$`, `^(?:[\d*]+ ){5}root (.*)$`)
+
+	first := r.start(job)
+	second := r.start(job)
+	if got := first.succeed() + second.succeed(); got != "synced\n" {
+		t.Errorf("two machines printed %q, want one run and one silent skip", got)
+	}
+	if got := r.run(job); got != "" {
+		t.Errorf("a late machine printed %q, want a silent skip", got)
+	}
+}
+
+func TestMigrationExampleStartsReplicasOnlyAfterTheirMigration(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	r.startServer()
+	r.install("migrate-and-start.sh", readFile(t, repository, "docs/examples/migrate-and-start.sh"))
+	r.install("migrate", "#!/bin/sh\necho migrating\nread code\nexit $code\n")
+
+	first := r.start("./migrate-and-start.sh echo serving")
+	first.await("^migrating$")
+	second := r.start("./migrate-and-start.sh echo serving")
+	r.awaitKey("shop/migrate", 1, 1)
+	if got := second.printed(); got != "" {
+		t.Errorf("the waiting replica printed %q, want nothing", got)
+	}
+
+	first.enter("1")
+	if err := first.wait(); err == nil || first.printed() != "migrating\n" {
+		t.Errorf("a failed migration gave %v and %q, want a failure and no start", err, first.printed())
+	}
+	second.enter("0")
+	if got := second.succeed(); got != "migrating\nserving\n" {
+		t.Errorf("the second replica printed %q, want a migration and a start", got)
+	}
+}
+
+func TestLeaderExamplePassesOnWhenTheLeaderStops(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	r.startServer()
+	r.install("scheduler", "#!/bin/sh\necho leading\nread never\n")
+	service := exampleCommand(t, "leader.service", `^Environment=(.*)$`, `^ExecStart=(.*)$`)
+
+	first := r.start(service)
+	first.await("^leading$")
+	second := r.start(service)
+	r.awaitKey("leader/scheduler", 1, 1)
+	if got := second.printed(); got != "" {
+		t.Errorf("the waiting machine printed %q, want nothing", got)
+	}
+
+	must(t, first.shell.Process.Signal(syscall.SIGTERM))
+	_ = first.wait() // Its exit code reports the signal.
+	r.expect("caddylock query leader/scheduler --who", "waiters=0 holders=1 name=scheduler@")
+	second.await("^leading$")
+}
+
+func TestModelServerExampleKeepsItsLimitWhenCallersGiveUp(t *testing.T) {
+	t.Parallel()
+	const limit = 4
+	var started atomic.Int32
+	working, finish := context.WithCancel(t.Context())
+	defer finish()
+	model := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		started.Add(1)
+		<-working.Done()
+	}))
+	t.Cleanup(model.Close)
+
+	r := newReader(t)
+	site := "http://" + ports.Free(t)
+	addresses := strings.NewReplacer("llm.example.com {", site+" {\n\tbind 127.0.0.1", "llm:8000", model.URL)
+	r.save("model-server.caddyfile", addresses.Replace(readFile(t, repository, "docs/examples/model-server.caddyfile")))
+	r.run("caddy start --config model-server.caddyfile")
+
+	results := make(chan error, limit)
+	impatient, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	for range limit {
+		go func() { results <- prompt(impatient, site) }()
+	}
+	poll.Until(t, "all slots are in use", func() bool { return started.Load() == limit })
+	giveUp()
+	for range limit {
+		<-results
+	}
+
+	for range limit {
+		go func() { results <- prompt(t.Context(), site) }()
+	}
+	r.awaitKey("gpu", limit, limit)
+	if got := started.Load(); got != limit {
+		t.Errorf("the model server works on %d requests, want %d", got, limit)
+	}
+	finish()
+	for range limit {
+		must(t, <-results)
+	}
+}
+
+// prompt sends a request to a model server, and fails unless the answer is 200.
+func prompt(ctx context.Context, site string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, site+"/v1/completions", strings.NewReader("{}"))
+	if err != nil {
+		return err
+	}
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return err
+	}
+	_ = response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		return fmt.Errorf("got %s, want 200", response.Status)
+	}
+	return nil
+}
+
+// exampleCommand returns a script that runs an example's command with only the example's variables.
+// Each of the two patterns has one group.
+func exampleCommand(t *testing.T, name, variable, command string) string {
+	t.Helper()
+	file := readFile(t, repository, "docs/examples/"+name)
+	// An example that sets no address must fail, and not reach a server at the default one.
+	script := `exec env -i HOME="$HOME" LOCK_ADDR=127.0.0.1:0`
+	for _, pattern := range []string{variable, command} {
+		matches := regexp.MustCompile("(?m)"+pattern).FindAllStringSubmatch(file, -1)
+		if matches == nil {
+			t.Fatalf("%s has no line that matches %s", name, pattern)
+		}
+		for _, match := range matches {
+			script += " " + match[1]
+		}
+	}
+	return script
+}
+
+// awaitKey waits until a key has these numbers of holders and waiters.
+func (r *reader) awaitKey(key string, holders, waiters int) {
+	r.t.Helper()
+	poll.UntilNil(r.t, func() error {
+		printed := r.run("caddylock show --json " + key)
+		var shown struct{ Holders, Waiters int }
+		must(r.t, json.Unmarshal([]byte(printed), &shown))
+		if shown.Holders != holders || shown.Waiters != waiters {
+			return fmt.Errorf("got %s, want %d holders and %d waiters", printed, holders, waiters)
+		}
+		return nil
+	})
+}
