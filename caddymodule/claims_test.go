@@ -24,13 +24,13 @@ func (h *home) configAt(listen string) string {
 // wantAddressTaken waits for p to exit with an error that names the owner of the address.
 func (p *process) wantAddressTaken(listen string, owner *process, ownerAddr string) {
 	p.t.Helper()
-	if status := p.wantExit(); status == 0 {
+	if status := p.Wait(); status == 0 {
 		p.t.Error("the second process exited with status 0, want a failure")
 	}
 	want := fmt.Sprintf("cannot serve locks at %s: another process (pid %d) serves them at %s; stop that process first, or give this one another address",
-		listen, owner.cmd.Process.Pid, ownerAddr)
-	if !strings.Contains(p.output(), want) {
-		p.t.Errorf("the second process logged\n%s\nwant: %s", p.output(), want)
+		listen, owner.Pid(), ownerAddr)
+	if !strings.Contains(p.Log(), want) {
+		p.t.Errorf("the second process logged\n%s\nwant: %s", p.Log(), want)
 	}
 }
 
@@ -42,21 +42,21 @@ func TestProcessCannotUseClaimedAddress(t *testing.T) {
 	token := connect(t, one.addr).acquire("k", "3600")
 
 	two.start(two.configAt(":"+port)).wantAddressTaken(":"+port, first, one.addr)
-	config := two.write(two.configAt(one.addr))
-	if out, err := two.caddy("validate", "--config", config, "--adapter", "caddyfile").CombinedOutput(); err != nil {
+	config := two.Write(two.configAt(one.addr))
+	if out, err := two.Command("validate", "--config", config, "--adapter", "caddyfile").CombinedOutput(); err != nil {
 		t.Errorf("validating beside the other process: %v\n%s", err, out)
 	}
 
 	// The next process may start while the first is still stopping.
-	first.signal(syscall.SIGTERM)
+	first.Signal(syscall.SIGTERM)
 	two.addr = one.addr
 	next := two.serve(two.config(""))
-	first.wantStopped()
+	first.AwaitExit()
 	connect(t, one.addr).wantHeld("k", 0) // It has its own data directory.
 
 	// A reload gives up the old address, and claims the new one.
 	moved := two.configAt("127.0.0.2:" + port)
-	if out, err := two.caddy("reload", "--config", two.write(moved), "--adapter", "caddyfile", "--address", two.admin()).CombinedOutput(); err != nil {
+	if out, err := two.Command("reload", "--config", two.Write(moved), "--adapter", "caddyfile", "--address", two.Admin()).CombinedOutput(); err != nil {
 		t.Fatalf("caddy reload: %v\n%s", err, out)
 	}
 	one.serve(one.config(""))
@@ -68,22 +68,20 @@ func TestProcessCannotUseClaimedAddress(t *testing.T) {
 func TestProcessKeepsRunningProcessSockets(t *testing.T) {
 	t.Parallel()
 	one, two := newHome(t), newHome(t)
-	socket := one.dir + "/lock.sock"
+	socket := one.Dir + "/lock.sock"
 	// The first also serves at a port, where the test can see that it is ready.
 	config := one.configAt(one.addr + " unix/" + socket)
 	first := one.serve(config)
 	first.awaitEvent("listening")
-	second := two.start(strings.Replace(two.configAt("unix/"+socket), two.admin(), one.admin(), 1))
-	if status := second.wantExit(); status == 0 || !strings.Contains(second.output(), "cannot serve locks at "+socket) {
-		t.Errorf("the second process exited with status %d, want an address error; log:\n%s", status, second.output())
+	second := two.start(strings.Replace(two.configAt("unix/"+socket), two.Admin(), one.Admin(), 1))
+	if status := second.Wait(); status == 0 || !strings.Contains(second.Log(), "cannot serve locks at "+socket) {
+		t.Errorf("the second process exited with status %d, want an address error; log:\n%s", status, second.Log())
 	}
 	conn, err := net.Dial("unix", socket)
 	must(t, err)
 	wantLocks(newRawClient(t, conn))
-	if out, err := one.caddy("stop", "--address", one.admin()).CombinedOutput(); err != nil {
-		t.Errorf("caddy stop: %v\n%s", err, out)
-	}
-	first.wantStopped()
+	one.Run("stop")
+	first.AwaitExit()
 }
 
 // A stopping process removes its Unix sockets last. The next process must not create its own before
@@ -91,22 +89,22 @@ func TestProcessKeepsRunningProcessSockets(t *testing.T) {
 func TestProcessKeepsSuccessorSockets(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
-	socket := h.dir + "/lock.sock"
+	socket := h.Dir + "/lock.sock"
 	config := h.configAt(h.addr + " unix/" + socket)
 	before := h.serve(config)
 	for range 3 {
 		token := connect(t, h.addr).acquire("k", "3600")
-		before.signal(syscall.SIGTERM)
+		before.Signal(syscall.SIGTERM)
 		next := h.start(config)
-		before.wantStopped()
-		next.wantReady()
+		before.AwaitExit()
+		next.AwaitReady(next.home.addr)
 		next.awaitEvent("listening") // The port may open before the socket.
 		conn, err := net.Dial("unix", socket)
 		must(t, err)
 		s := newRawClient(t, conn)
 		s.wantHeld("k", token)
 		s.release("k", token)
-		if out, err := h.caddy("reload", "--force", "--config", h.write(config), "--adapter", "caddyfile", "--address", h.admin()).CombinedOutput(); err != nil {
+		if out, err := h.Command("reload", "--force", "--config", h.Write(config), "--adapter", "caddyfile", "--address", h.Admin()).CombinedOutput(); err != nil {
 			t.Fatalf("caddy reload: %v\n%s", err, out)
 		}
 		before = next
@@ -125,7 +123,7 @@ func TestAddressOfOtherProgramIsRejected(t *testing.T) {
 	defer func() { _ = listener.(net.Listener).Close() }()
 	want := "cannot serve locks at " + addr + ": another process uses that address"
 	p := h.start(plainConfig(addr, ""))
-	if status := p.wantExit(); status == 0 || !strings.Contains(p.output(), want) {
+	if status := p.Wait(); status == 0 || !strings.Contains(p.Log(), want) {
 		t.Errorf("caddy exited with status %d, want the error: %s", status, want)
 	}
 }

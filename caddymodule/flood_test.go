@@ -2,7 +2,9 @@ package caddymodule
 
 import (
 	"crypto/tls"
+	"fmt"
 	"net"
+	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -46,6 +48,13 @@ func flood(addr string, limit int) []net.Conn {
 // descriptors.
 const floodFileLimit = limits.RecommendedFiles
 
+// limitFiles makes cmd run with at most floodFileLimit open files.
+func limitFiles(cmd *exec.Cmd) {
+	script := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, floodFileLimit)
+	cmd.Path = "/bin/sh"
+	cmd.Args = append([]string{"sh", "-c", script}, cmd.Args...)
+}
+
 func skipInShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
@@ -58,21 +67,20 @@ func TestProcessSurvivesFloodBeyondFileLimit(t *testing.T) {
 	for name, route := range map[string]string{"guarded": "lock_guard\nlock", "lock alone": "lock"} {
 		t.Run(name, func(t *testing.T) {
 			h := newHome(t)
-			h.descriptors = floodFileLimit
 			p := h.serve(`{
 	admin off
 	layer4 {
-		` + h.addr + ` {
+		`+h.addr+` {
 			route {
-				` + route + `
+				`+route+`
 			}
 		}
 	}
-}`)
+}`, limitFiles)
 			holder := connect(t, h.addr)
 			token := holder.acquire("k", "3600")
 			closeAll(flood(h.addr, floodFileLimit*9/8))
-			p.wantReady()
+			p.AwaitReady(h.addr)
 			holder.wantHeld("k", token)
 		})
 	}
@@ -81,10 +89,9 @@ func TestProcessSurvivesFloodBeyondFileLimit(t *testing.T) {
 func TestProcessAdmitsClientsDuringSilentFlood(t *testing.T) {
 	skipInShort(t)
 	h := newHome(t)
-	h.descriptors = floodFileLimit
 	config := configFile(t, "../packaging/caddyfiles/tls-internal.caddyfile", ":7301", h.addr, ":7443", portOf(ports.Free(t)))
-	h.start(strings.Replace(config, "{\n", "{\n\tadmin off\n", 1))
-	trusted := &tls.Config{RootCAs: internalCA(t, h.dir), ServerName: serverName}
+	h.start(strings.Replace(config, "{\n", "{\n\tadmin off\n", 1), limitFiles)
+	trusted := &tls.Config{RootCAs: internalCA(t, h.Dir), ServerName: serverName}
 	holder := connectTLS(t, h.addr, trusted)
 	token := holder.acquire("k", "3600")
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -123,7 +122,7 @@ func TestProcessClientSurvivesCrashes(t *testing.T) {
 		w := startWorkload(t, c, (*workload).anyCalls)
 		for range 4 {
 			w.awaitGrants(100)
-			p.kill()
+			p.Kill()
 			p = h.serve(config)
 		}
 		w.awaitGrants(100)
@@ -165,8 +164,7 @@ func TestProcessRestartIsTransparentToClient(t *testing.T) {
 	w := startWorkload(t, c, func(w *workload, key string) { w.lockExclusively(key, &inside) })
 	for range 3 {
 		w.awaitGrants(100)
-		p.signal(syscall.SIGTERM)
-		p.wantStopped()
+		p.Stop()
 		p = h.serve(config)
 	}
 	w.awaitGrants(100)
@@ -216,7 +214,7 @@ func TestProcessHolderLearnsOfLossAfterCrash(t *testing.T) {
 	p := h.serve(h.config("journal off"))
 	l, err := h.goClient().Acquire(t.Context(), "k", client.WithLease(time.Hour))
 	must(t, err)
-	p.kill()
+	p.Kill()
 	h.serve(h.config("journal off"))
 	if err := l.Renew(t.Context(), time.Hour); !errors.Is(err, client.ErrLost) {
 		t.Errorf("Keep after the crash: got %v, want ErrLost", err)

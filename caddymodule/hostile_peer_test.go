@@ -89,7 +89,7 @@ func TestProcessSurvivesMalformedPeerFrames(t *testing.T) {
 		t.Errorf("the process grew by %d MB, want at most 100", grown>>20)
 	}
 	const event = `"event":"peer-malformed"`
-	if lines := strings.Count(p.output(), event); lines < 1 || lines > 2 { // two if it takes more than a minute
+	if lines := strings.Count(p.Log(), event); lines < 1 || lines > 2 { // two if it takes more than a minute
 		t.Errorf("got %d log lines with %s, want 1 or 2", lines, event)
 	}
 }

@@ -100,7 +100,7 @@ func TestProcessSurvivesHostileClients(t *testing.T) {
 				lock
 			}
 		}`, clientsAttacked, h.addr), 1))
-	trusted := &tls.Config{RootCAs: internalCA(t, h.dir), ServerName: serverName}
+	trusted := &tls.Config{RootCAs: internalCA(t, h.Dir), ServerName: serverName}
 	for _, a := range attacks {
 		t.Run(a.name, func(t *testing.T) {
 			dial := func() *rawClient { return connect(t, h.addr) }
@@ -137,7 +137,7 @@ func (p *process) withstands(t *testing.T, a attack, addr string, dial func() *r
 	if grown := peak - before; grown > 100<<20 && !raceDetector {
 		t.Errorf("the process grew by %d MB, want at most 100", grown>>20)
 	}
-	if lines := strings.Count(p.output(), `"event":"`+a.event+`"`); lines < 1 || lines > 12 { // The budget is 10, plus 1 per minute.
+	if lines := strings.Count(p.Log(), `"event":"`+a.event+`"`); lines < 1 || lines > 12 { // The budget is 10, plus 1 per minute.
 		t.Errorf("got %d log lines with event %s, want 1 to 12", lines, a.event)
 	}
 }
@@ -176,7 +176,7 @@ func (all *attackers) stop() {
 
 // memory returns the process's resident size in bytes, or 0 if it is unavailable.
 func (p *process) memory() int {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Pid()))
 	if err != nil {
 		return 0
 	}

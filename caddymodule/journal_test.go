@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/ports"
@@ -24,7 +23,7 @@ func forEachJournal(t *testing.T, modes []string, test func(t *testing.T, h *hom
 }
 
 // journal returns the path of the journal's directory.
-func (h *home) journal() string { return filepath.Join(h.dir, "caddy/lock/journal") }
+func (h *home) journal() string { return filepath.Join(h.Dir, "caddy/lock/journal") }
 
 // awaitJournal waits until a journal exists, or until there is none.
 func (h *home) awaitJournal(want bool) {
@@ -40,16 +39,14 @@ func (h *home) awaitJournal(want bool) {
 // setJournal reloads the running process with another mode.
 func (h *home) setJournal(mode string) {
 	h.t.Helper()
-	path := h.write(h.config("journal " + mode))
-	if out, err := h.caddy("reload", "--config", path, "--adapter", "caddyfile", "--address", h.admin()).CombinedOutput(); err != nil {
-		h.t.Fatalf("caddy reload: %v\n%s", err, out)
-	}
+	h.Write(h.config("journal " + mode))
+	h.Reload()
 }
 
 func (p *process) awaitEvent(event string) {
 	p.t.Helper()
 	eventually(p.t, func() error {
-		if !strings.Contains(p.output(), `"event":"`+event+`"`) {
+		if !strings.Contains(p.Log(), `"event":"`+event+`"`) {
 			return fmt.Errorf("the log has no %s", event)
 		}
 		return nil
@@ -65,8 +62,8 @@ func TestProcessCrashKeepsLocksAndQueues(t *testing.T) {
 		waiter.greet(waiterID, 1)
 		waiter.send("A#5 60 0 k")
 		waiter.expect("P", "P") // now it is in the queue
-		p.kill()
-		h.serve(config).kill() // A second crash must lose nothing either.
+		p.Kill()
+		h.serve(config).Kill() // A second crash must lose nothing either.
 
 		h.serve(config).awaitEvent("journal-restored")
 		h.wantHolderAndWaiter(token)
@@ -78,12 +75,12 @@ func TestProcessJournalOffTakesUpAnOldJournalOnce(t *testing.T) {
 	h := newHome(t)
 	p := h.serve(h.config(""))
 	token := connect(t, h.addr).acquire("k", "3600")
-	p.kill()
+	p.Kill()
 
 	p = h.serve(h.config("journal off"))
 	connect(t, h.addr).wantHeld("k", token)
 	h.awaitJournal(false)
-	p.kill()
+	p.Kill()
 
 	h.serve(h.config("journal off"))
 	connect(t, h.addr).wantHeld("k", 0)
@@ -104,7 +101,7 @@ func TestProcessReloadChangesTheJournal(t *testing.T) {
 			s.release("released", released)
 			after := s.acquire("after", "3600")
 			s.wantHeld("before", before)
-			p.kill()
+			p.Kill()
 
 			if to == "off" {
 				before, after = 0, 0
@@ -123,17 +120,15 @@ func TestProcessPlannedStopKeepsLocksTwice(t *testing.T) {
 	h := newHome(t)
 	p := h.serve(h.config(""))
 	token := connect(t, h.addr).acquire("k", "3600")
-	p.signal(syscall.SIGTERM)
-	p.wantStopped()
+	p.Stop()
 
 	p = h.serve(h.config(""))
 	p.awaitEvent("state-restored")
 	connect(t, h.addr).wantHeld("k", token)
-	p.signal(syscall.SIGTERM)
-	p.wantStopped()
+	p.Stop()
 
 	// The node's ID names its files in the storage.
-	must(t, os.Remove(filepath.Join(h.dir, "caddy/lock/node.id")))
+	must(t, os.Remove(filepath.Join(h.Dir, "caddy/lock/node.id")))
 	h.serve(h.config("")).awaitEvent("journal-restored")
 	connect(t, h.addr).wantHeld("k", token)
 }
@@ -160,7 +155,7 @@ func TestProcessServesWhileTheJournalFails(t *testing.T) {
 	if got := scrape(t, admin); got["caddy_lock_journal_writable"] != "1" || got["caddy_lock_journal_bytes"] == "0" {
 		t.Errorf("after the repair: got %v, want a writable journal with a size", got)
 	}
-	p.kill()
+	p.Kill()
 	h.serve(config)
 	connect(t, h.addr).wantHeld("k", token)
 }
@@ -171,17 +166,17 @@ func TestProcessShowsDoubtUntilRecovery(t *testing.T) {
 	config := withAdmin(h.addr, admin, "journal fsync")
 	p := h.serve(config)
 	connect(t, h.addr).acquire("k", "3600")
-	p.kill()
+	p.Kill()
 	segment := filepath.Join(h.journal(), "segment-0")
 	must(t, os.Truncate(segment, 0))
 
 	p = h.start(config)
-	defer p.kill() // The scrapes leave a connection open, which would count as a leak.
+	defer p.Kill() // The scrapes leave a connection open, which would count as a leak.
 	p.awaitEvent("locks-in-doubt")
 	operate := func(want string, args ...string) {
 		t.Helper()
 		eventually(t, func() error {
-			out, _ := h.caddy(append(append([]string{"lock"}, args...), "--address", admin)...).CombinedOutput()
+			out, _ := h.Command(append(append([]string{"lock"}, args...), "--address", admin)...).CombinedOutput()
 			if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
 				return fmt.Errorf("%s printed %s, want %q", args, out, want)
 			}

@@ -11,11 +11,8 @@ import (
 	"github.com/caddylock/caddylock/test/effort"
 )
 
-// asCaddy is the environment variable that makes this test binary run as caddy.
-const asCaddy = "CADDYLOCK_TEST_AS_CADDY"
-
 func TestMain(m *testing.M) {
-	if os.Getenv(asCaddy) != "" {
+	if clustertest.IsCaddy() {
 		clustertest.AnswerLeakProbe()
 		caddycmd.Main()
 		return

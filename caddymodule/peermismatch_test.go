@@ -16,7 +16,7 @@ func clusterNode(h *home, advertise, secret string, peers ...string) string {
 func (p *process) countLogged(text, node string) int {
 	p.t.Helper()
 	var count int
-	for line := range strings.Lines(p.output()) {
+	for line := range strings.Lines(p.Log()) {
 		var entry struct{ Peer, Claims string }
 		if json.Unmarshal([]byte(line), &entry) != nil || !strings.Contains(line, text) {
 			continue
@@ -50,7 +50,7 @@ func TestProcessMisconfiguredPeerIsLoggedOnce(t *testing.T) {
 	peers := []string{a.addr, b.addr, c.addr}
 	first := a.start(clusterNode(a, a.addr, secretText, peers...))
 	second := b.start(clusterNode(b, b.addr, secretText, peers...))
-	first.wantReady()
+	first.AwaitReady(first.home.addr)
 	second.wantLogged(`"event":"following"`, a.addr)
 	s := connect(t, a.addr)
 	hello := s.ask("H %s 1", "a-client-of-this-test")
@@ -90,7 +90,7 @@ func TestProcessMisconfiguredPeerIsLoggedOnce(t *testing.T) {
 			return nil
 		})
 		s.wantHeld("held", token)
-		third.kill()
+		third.Kill()
 		if onFirst, onThird := first.countLogged(m.onFirst, m.name), third.countLogged(m.onThird, a.addr); onFirst != 1 || onThird != 1 {
 			t.Errorf("%s: got %d lines on the first node and %d on the third, want 1 each", m.what, onFirst, onThird)
 		}
@@ -109,7 +109,7 @@ func TestProcessFakePeersDoNotFloodLog(t *testing.T) {
 	node := h.serve(clusterNode(h, h.addr, secretText, h.addr, other.addr))
 	s := connect(t, h.addr)
 	token := s.acquire("held", "3600")
-	before := strings.Count(node.output(), "\n")
+	before := strings.Count(node.Log(), "\n")
 	random := strings.Repeat("0f", 16)
 	for i := range 300 {
 		for _, hello := range []string{
@@ -130,10 +130,10 @@ func TestProcessFakePeersDoNotFloodLog(t *testing.T) {
 		}
 	}
 	s.wantHeld("held", token)
-	if lines := strings.Count(node.output(), "\n") - before; lines == 0 || lines > 20 {
+	if lines := strings.Count(node.Log(), "\n") - before; lines == 0 || lines > 20 {
 		t.Errorf("1500 fake peers caused %d log lines, want 1 to 20", lines)
 	}
-	if strings.Contains(node.output(), "\x1b") {
+	if strings.Contains(node.Log(), "\x1b") {
 		t.Error("the log contains a terminal escape sequence")
 	}
 }

@@ -21,12 +21,10 @@ const (
 
 // stops are the ways to stop a process gracefully.
 var stops = map[string]func(*process){
-	"SIGTERM": func(p *process) { p.signal(syscall.SIGTERM) },
-	"SIGINT":  func(p *process) { p.signal(syscall.SIGINT) },
+	"SIGTERM": func(p *process) { p.Signal(syscall.SIGTERM) },
+	"SIGINT":  func(p *process) { p.Signal(syscall.SIGINT) },
 	"caddy stop": func(p *process) {
-		if out, err := p.home.caddy("stop", "--address", p.home.admin()).CombinedOutput(); err != nil {
-			p.t.Fatalf("caddy stop: %v\n%s", err, out)
-		}
+		p.home.Run("stop")
 	},
 }
 
@@ -48,7 +46,7 @@ func TestProcessRestartKeepsLocksAndQueues(t *testing.T) {
 			stop(p)
 			holder.wantClosed()
 			waiter.wantClosed()
-			p.wantStopped()
+			p.AwaitExit()
 
 			h.serve(config)
 			h.wantHolderAndWaiter(token)
@@ -91,7 +89,7 @@ func TestProcessCrashKeepsTokenOrder(t *testing.T) {
 			t.Fatalf("after token %d: got %d, want a greater one", last, token)
 		}
 		last = token
-		p.kill()
+		p.Kill()
 	}
 }
 
@@ -100,12 +98,11 @@ func TestProcessCrashDoesNotRestoreReleasedLocks(t *testing.T) {
 	forEachJournal(t, config.JournalModes, func(t *testing.T, h *home, config string) {
 		p := h.serve(config)
 		token := connect(t, h.addr).acquire("k", "3600")
-		p.signal(syscall.SIGTERM)
-		p.wantStopped()
+		p.Stop()
 
 		p = h.serve(config)
 		connect(t, h.addr).release("k", token)
-		p.kill()
+		p.Kill()
 
 		h.serve(config)
 		connect(t, h.addr).wantHeld("k", 0)
@@ -119,17 +116,16 @@ func TestProcessCannotShareDataDirectory(t *testing.T) {
 	token := connect(t, h.addr).acquire("k", "3600")
 
 	second := h.start(plainConfig(ports.Free(t), ""))
-	if status := second.wantExit(); status == 0 {
+	if status := second.Wait(); status == 0 {
 		t.Error("the second process exited with status 0, want a failure")
 	}
-	want := "another caddy process already serves this lock node: it holds " + filepath.Join(h.dir, "caddy/lock/node.lock")
-	if !strings.Contains(second.output(), want) {
-		t.Errorf("the second process logged\n%s\nwant: %s", second.output(), want)
+	want := "another caddy process already serves this lock node: it holds " + filepath.Join(h.Dir, "caddy/lock/node.lock")
+	if !strings.Contains(second.Log(), want) {
+		t.Errorf("the second process logged\n%s\nwant: %s", second.Log(), want)
 	}
 	connect(t, h.addr).wantHeld("k", token)
 
-	first.signal(syscall.SIGTERM)
-	first.wantStopped()
+	first.Stop()
 	h.serve(h.config(""))
 	connect(t, h.addr).wantHeld("k", token)
 }
@@ -139,8 +135,7 @@ func TestProcessSetsCorruptStateAside(t *testing.T) {
 	h := newHome(t)
 	p := h.serve(h.config(""))
 	token := connect(t, h.addr).acquire("k", "3600")
-	p.signal(syscall.SIGTERM)
-	p.wantStopped()
+	p.Stop()
 
 	path := h.stateFile()
 	file, err := os.ReadFile(path)
@@ -156,7 +151,7 @@ func TestProcessSetsCorruptStateAside(t *testing.T) {
 	if next := s.acquire("k", "60"); next <= token {
 		t.Errorf("after token %d: got %d, want a greater one", token, next)
 	}
-	if !strings.Contains(p.output(), `"event":"state-unreadable"`) {
+	if !strings.Contains(p.Log(), `"event":"state-unreadable"`) {
 		t.Error("the corrupt file was not logged")
 	}
 	if aside, err := os.ReadFile(path + ".unreadable"); err != nil || string(aside) != string(file) {
@@ -169,9 +164,9 @@ func (h *home) stateFile() string {
 	h.t.Helper()
 	var paths []string
 	eventually(h.t, func() error {
-		paths, _ = filepath.Glob(filepath.Join(h.dir, "caddy/caddylock/*/node/state"))
+		paths, _ = filepath.Glob(filepath.Join(h.Dir, "caddy/caddylock/*/node/state"))
 		if len(paths) != 1 {
-			return fmt.Errorf("there are %d state files in %q, want one", len(paths), filesIn(h.t, h.dir))
+			return fmt.Errorf("there are %d state files in %q, want one", len(paths), filesIn(h.t, h.Dir))
 		}
 		return nil
 	})
@@ -196,15 +191,13 @@ func TestProcessSavesLocksWhileHTTPHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p.signal(syscall.SIGTERM)
+	p.Signal(syscall.SIGTERM)
 	s.wantClosed()
 	h.stateFile()
-	select {
-	case <-p.exited:
+	if !p.Running() {
 		t.Error("caddy exited, so the HTTP request did not block it")
-	default:
 	}
-	p.kill()
+	p.Kill()
 	h.serve(config)
 	connect(t, h.addr).wantHeld("k", token)
 }
@@ -216,8 +209,7 @@ func TestProcessExitsWithOpenConnections(t *testing.T) {
 	for range 50 {
 		connect(t, h.addr).send("A 60 0 k")
 	}
-	p.signal(syscall.SIGTERM)
-	p.wantStopped()
+	p.Stop()
 }
 
 func TestProcessReloadsWithoutLosingLocks(t *testing.T) {
@@ -228,7 +220,7 @@ func TestProcessReloadsWithoutLosingLocks(t *testing.T) {
 	token := s.acquire("k", "3600")
 
 	reload := func(config string) (string, error) {
-		out, err := h.caddy("reload", "--config", h.write(config), "--adapter", "caddyfile", "--address", h.admin()).CombinedOutput()
+		out, err := h.Command("reload", "--config", h.Write(config), "--adapter", "caddyfile", "--address", h.Admin()).CombinedOutput()
 		return string(out), err
 	}
 	if out, err := reload(h.config("max_lease 1m")); err != nil {
@@ -245,7 +237,7 @@ func TestProcessReloadsWithoutLosingLocks(t *testing.T) {
 func TestProcessValidatesAdaptsAndLists(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
-	path := h.write(h.config("max_lease 1h"))
+	path := h.Write(h.config("max_lease 1h"))
 	for _, c := range []struct {
 		args []string
 		want string
@@ -254,7 +246,7 @@ func TestProcessValidatesAdaptsAndLists(t *testing.T) {
 		{[]string{"adapt", "--config", path, "--adapter", "caddyfile"}, `"lock":{"max_lease":3600000000000}`},
 		{[]string{"list-modules"}, "layer4.handlers.lock_guard"},
 	} {
-		out, err := h.caddy(c.args...).CombinedOutput()
+		out, err := h.Command(c.args...).CombinedOutput()
 		if err != nil || !strings.Contains(string(out), c.want) {
 			t.Errorf("caddy %s: %v, want %q in\n%s", c.args[0], err, c.want, out)
 		}

@@ -131,7 +131,7 @@ func TestStartLogsListenAddresses(t *testing.T) {
 	h := newHome(t)
 	p := h.serve(h.config(""))
 	eventually(t, func() error {
-		if want := fmt.Sprintf(`"msg":"listening for lock clients","event":"listening","listen":["%s"]`, h.addr); !strings.Contains(p.output(), want) {
+		if want := fmt.Sprintf(`"msg":"listening for lock clients","event":"listening","listen":["%s"]`, h.addr); !strings.Contains(p.Log(), want) {
 			return fmt.Errorf("the log does not contain %s", want)
 		}
 		return nil

@@ -21,10 +21,10 @@ func TestProcessAdminSocketRejectsOtherUsers(t *testing.T) {
 	h := newHome(t)
 	config, err := os.ReadFile("../packaging/service.caddyfile")
 	must(t, err)
-	must(t, os.Chmod(h.dir, 0o755))
-	text := strings.NewReplacer("/run/caddylock/", h.dir+"/", "127.0.0.1:7301", h.addr).Replace(string(config))
+	must(t, os.Chmod(h.Dir, 0o755))
+	text := strings.NewReplacer("/run/caddylock/", h.Dir+"/", "127.0.0.1:7301", h.addr).Replace(string(config))
 	h.start(text)
-	socket := filepath.Join(h.dir, "admin.sock")
+	socket := filepath.Join(h.Dir, "admin.sock")
 	dial := func() error {
 		conn, err := net.Dial("unix", socket)
 		if err == nil {

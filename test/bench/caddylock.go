@@ -5,9 +5,10 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/caddylock/caddylock/test/caddytest"
 )
 
 const rootModule = "github.com/caddylock/caddylock"
@@ -75,8 +76,7 @@ func startCaddylock(ctx context.Context, v *service) error {
 		if err := os.WriteFile(home+".caddyfile", v.caddyfile(addr), 0o600); err != nil {
 			return err
 		}
-		cmd := exec.Command(v.executable, "run", "--config", home+".caddyfile", "--adapter", "caddyfile")
-		cmd.Env = append(os.Environ(), "XDG_DATA_HOME="+home, "XDG_CONFIG_HOME="+home)
+		cmd := caddytest.RunCommand(v.executable, home, home+".caddyfile")
 		if err := v.run(cmd); err != nil {
 			return err
 		}

@@ -49,7 +49,7 @@ func (s *suite) soak() {
 		if elapsed := time.Since(began); err == nil && elapsed >= s.soakTime/rows*time.Duration(row) {
 			var rss float64
 			rss, err = v.active().residentBytes()
-			open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", v.active().Process.Pid))
+			open, _ := os.ReadDir(fmt.Sprintf("/proc/%d/fd", v.active().Pid()))
 			t.add(elapsed.Round(100*time.Millisecond).String(), short(rss), fmt.Sprint(len(open)))
 			row++
 		}

@@ -20,11 +20,11 @@ func killActive(_ context.Context, v *service) error {
 }
 
 func stopActive(ctx context.Context, v *service) error {
-	if err := v.active().Process.Signal(syscall.SIGTERM); err != nil {
+	if err := v.active().Cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
 	select {
-	case <-v.active().ended:
+	case <-v.active().Exited():
 		return nil
 	case <-ctx.Done():
 		return fmt.Errorf("waiting for the active node to exit: %w", context.Cause(ctx))

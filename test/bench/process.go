@@ -2,76 +2,47 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"strings"
 	"time"
+
+	"github.com/caddylock/caddylock/test/caddytest"
 )
 
 // patience is how long a service may take to start, to reply or to recover.
 const patience = 30 * time.Second
 
 // process is a child process. It never outlives this one.
-type process struct {
-	*exec.Cmd
-	log   string // path of the file with its output
-	ended chan struct{}
-}
+type process struct{ *caddytest.Process }
 
 // startProcess starts cmd, and logs its output to a file in dir.
 func startProcess(dir string, cmd *exec.Cmd) (*process, error) {
-	log, err := os.CreateTemp(dir, "*.log")
+	endWithParent(cmd)
+	started, err := caddytest.Start(cmd, dir)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = log.Close() }()
-	if cmd.Stderr = log; cmd.Stdout == nil {
-		cmd.Stdout = log
-	}
-	endWithParent(cmd)
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	p := &process{Cmd: cmd, log: log.Name(), ended: make(chan struct{})}
-	go func() {
-		_ = cmd.Wait()
-		close(p.ended)
-	}()
-	return p, nil
+	return &process{started}, nil
 }
 
 // kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
-	_ = p.Process.Kill()
-	<-p.ended
+	_ = p.Cmd.Process.Kill()
+	<-p.Exited()
 }
 
 func (p *process) logged() string {
-	log, _ := os.ReadFile(p.log)
-	return string(log)
+	log, _ := p.ReadLog()
+	return log
 }
 
 // await polls check until it returns nil, the process exits, or patience runs out.
 func (p *process) await(ctx context.Context, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	for {
-		err := check(ctx)
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-p.ended:
-			log := strings.TrimSpace(p.logged())
-			return fmt.Errorf("%s ended with %s: %s", p.Path, p.ProcessState, log[strings.LastIndex(log, "\n")+1:])
-		case <-ctx.Done():
-			return errors.Join(context.Cause(ctx), err)
-		}
-	}
+	return p.Await(ctx, patience, func() error { return check(ctx) })
 }
 
 // output runs a command in dir and returns what it printed.

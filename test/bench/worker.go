@@ -147,7 +147,7 @@ func (w *worker) receive(timeout time.Duration) ([]string, error) {
 func (w *worker) stop() {
 	_ = w.input.Close()
 	select {
-	case <-w.ended:
+	case <-w.Exited():
 	case <-time.After(patience):
 		w.kill()
 	}

@@ -196,8 +196,8 @@ func TestProcessDataOfRootStopsTheStart(t *testing.T) {
 				}
 				return nil
 			})
-			if err := containsAll(n.Log()[logged:], n.DataDir(), "root"); err != nil || n.cmd.ProcessState.Success() {
-				t.Errorf("got %s, want an error that names the file and its owner: %v", n.cmd.ProcessState, err)
+			if err := containsAll(n.Log()[logged:], n.DataDir(), "root"); err != nil || n.server.Cmd.ProcessState.Success() {
+				t.Errorf("got %s, want an error that names the file and its owner: %v", n.server.Cmd.ProcessState, err)
 			}
 
 			n.giveToNobody("")
@@ -212,7 +212,7 @@ func TestProcessDataOfRootStopsTheStart(t *testing.T) {
 // giveToNobody changes the owner of the node's home directory, except for the directory skip.
 func (n *Node) giveToNobody(skip string) {
 	n.tb.Helper()
-	if err := filepath.WalkDir(n.dir, func(path string, _ fs.DirEntry, err error) error {
+	if err := filepath.WalkDir(n.Dir, func(path string, _ fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -227,14 +227,14 @@ func (n *Node) giveToNobody(skip string) {
 
 func (n *Node) startAsNobody() {
 	n.tb.Helper()
-	n.start(func(cmd *exec.Cmd) {
+	n.server = n.Launch(n.Path("Caddyfile"), func(cmd *exec.Cmd) {
 		// Only root may enter the directory of a test binary.
 		program, err := os.Open(cmd.Path)
 		if err != nil {
 			n.tb.Fatal(err)
 		}
 		n.tb.Cleanup(func() { _ = program.Close() })
-		cmd.Path, cmd.ExtraFiles, cmd.Dir = "/proc/self/fd/3", []*os.File{program}, n.dir
+		cmd.Path, cmd.ExtraFiles, cmd.Dir = "/proc/self/fd/3", []*os.File{program}, n.Dir
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	})
 }

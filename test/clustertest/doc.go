@@ -7,8 +7,7 @@
 //	callers.AwaitGrants()
 //	report := callers.Stop()
 //
-// Each node runs the program that CADDYLOCK_BINARY names, or else the test binary itself, whose
-// TestMain must then run Caddy (see [IsCaddy]). The processes are killed when the test ends.
+// Package caddytest starts the processes, and kills them when the test ends.
 //
 // # Callers
 //
@@ -18,7 +17,7 @@
 //
 // # Leaks
 //
-// At the end of a test, a [LeakProbe] asks every running node whether it has freed its clients'
+// At the end of a test, the cluster asks every running node whether it has freed its clients'
 // connections, slots, quota, waiters, buffered requests, descriptors and goroutines. Only test
 // binaries answer (see [AnswerLeakProbe]). [StopIdle] and [WantNoLeaks] check a Caddy that runs in
 // the test's own process.

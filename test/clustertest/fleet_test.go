@@ -374,7 +374,7 @@ func TestProcessSingleNodeServesItsRequestsToTheEnd(t *testing.T) {
 				t.Errorf("the waiter got %d after the reload, want 200", status)
 			}
 			requests.Wait()
-			AwaitNoLeaks(t, n.checkIdle)
+			AwaitNoLeaks(t, n.CheckLeaks)
 			n.Kill()
 		}
 		requests.Wait()

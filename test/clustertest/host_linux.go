@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/caddylock/caddylock/test/caddytest"
 )
 
 // Host is a network namespace attached to a [Network]. It outlives the processes in it.
@@ -70,11 +72,11 @@ func (h *Host) do(f func()) {
 	})
 }
 
-// start starts cmd on the host. The command is killed when this process exits.
-func (h *Host) start(cmd *exec.Cmd) (err error) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	h.do(func() { err = cmd.Start() })
-	return err
+// launch starts caddy on the host. It is killed when this process exits.
+func (h *Host) launch(home *caddytest.Home) (server *caddytest.Server) {
+	endWithParent := func(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
+	h.do(func() { server = home.Launch(home.Path("Caddyfile"), endWithParent) })
+	return server
 }
 
 // Dial connects from the host to an IP address. A nil host is this process's own namespace.

@@ -118,9 +118,12 @@ func readUsage() usage {
 
 // belongsToServer reports whether a goroutine runs code of the server, or was started by it.
 func belongsToServer(stack string) bool {
-	fromTest := strings.Contains(stack, "_test.go:") || strings.Contains(stack, module+"test/clustertest.")
+	fromTest := strings.Contains(stack, "_test.go:") || testKit.MatchString(stack)
 	return strings.Contains(stack, module) && !fromTest && !permanent.MatchString(stack)
 }
+
+// testKit matches the functions that start and probe processes.
+var testKit = regexp.MustCompile(`/test/(caddytest|clustertest)\.`)
 
 // permanent matches goroutines that last as long as the process: event loops, and goroutines
 // that an init function starts.

@@ -3,8 +3,9 @@
 package clustertest
 
 import (
-	"os/exec"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/caddytest"
 )
 
 // Network is available on Linux only.
@@ -34,4 +35,4 @@ func (*Network) Heal(...*Node) {}
 // Host is available on Linux only.
 type Host struct{}
 
-func (*Host) start(cmd *exec.Cmd) error { return cmd.Start() }
+func (*Host) launch(*caddytest.Home) *caddytest.Server { panic("clustertest: there is no network") }

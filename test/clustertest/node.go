@@ -2,7 +2,6 @@ package clustertest
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -10,98 +9,46 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-)
 
-// asCaddyVariable is set in a test binary that should run as caddy.
-const asCaddyVariable = "CADDYLOCK_CLUSTERTEST_AS_CADDY"
+	"github.com/caddylock/caddylock/test/caddytest"
+)
 
 // IsCaddy reports whether this process was started as a node. If so, TestMain must run Caddy
 // instead of the tests.
-func IsCaddy() bool { return os.Getenv(asCaddyVariable) != "" }
+func IsCaddy() bool { return caddytest.IsCaddy() }
 
 // Timeout bounds every wait for something that must happen. Only a hung test reaches it.
-const Timeout = 60 * time.Second
+const Timeout = caddytest.Timeout
 
-// Node is one member of a cluster. Its address and data outlive restarts of its process.
+// Node is one member of a cluster. Its address and home outlive restarts of its process.
 type Node struct {
+	*caddytest.Home
 	// Addr is the address of the lock listener.
 	Addr string
-	// Binary is the program to run. The default is $CADDYLOCK_BINARY, or else this test binary.
-	Binary string
 
 	tb   testing.TB
 	host *Host // nil on the loopback interface
 	dial func(addr string) (net.Conn, error)
-	// dir holds the configuration, the data, the log and the admin socket.
-	dir   string
-	cmd   *exec.Cmd
-	probe *LeakProbe
-	// exited is closed when the process has exited.
-	exited chan struct{}
+	// server is the latest process, which may have exited. It is nil before the first start.
+	server *caddytest.Server
 }
 
 func newNode(tb testing.TB, addr string) *Node {
 	tb.Helper()
-	n := &Node{Addr: addr, tb: tb, dir: socketDir(tb), probe: NewLeakProbe(tb)}
-	tb.Cleanup(n.cleanUp)
-	return n
+	home := caddytest.NewHome(tb)
+	home.Name = addr
+	return &Node{Home: home, Addr: addr, tb: tb}
 }
-
-// socketDir is like tb.TempDir, but its path is short enough for a Unix socket.
-func socketDir(tb testing.TB) string {
-	tb.Helper()
-	dir, err := os.MkdirTemp("", "node")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
-}
-
-// logTailBytes is how much of each node's log a failed test prints.
-const logTailBytes = 1 << 16
-
-// cleanUp kills the process, and prints the end of its log if the test failed.
-func (n *Node) cleanUp() {
-	if n.Running() {
-		_ = n.cmd.Process.Kill()
-		if !n.waitForExit() {
-			n.tb.Errorf("%s did not exit after SIGKILL", n.Addr)
-		}
-	}
-	if n.tb.Failed() {
-		log := n.Log()
-		n.tb.Logf("the end of the log of %s:\n%s", n.Addr, log[max(0, len(log)-logTailBytes):])
-	}
-}
-
-// Path returns the path of a file in the node's home directory.
-func (n *Node) Path(name string) string { return filepath.Join(n.dir, name) }
-
-// DataDir returns Caddy's data directory.
-func (n *Node) DataDir() string { return n.Path("caddy") }
 
 // Host returns the node's host, or nil on the loopback interface.
 func (n *Node) Host() *Host { return n.host }
 
 // Pid returns the ID of the node's latest process, which may have exited.
-func (n *Node) Pid() int { return n.cmd.Process.Pid }
-
-// Log returns the output of all the node's processes so far.
-func (n *Node) Log() string {
-	text, err := os.ReadFile(n.Path("log"))
-	if err != nil && n.cmd != nil {
-		n.tb.Error(err)
-	}
-	return string(text)
-}
+func (n *Node) Pid() int { return n.server.Pid() }
 
 // ask sends one request on a new connection and returns the reply line.
 func (n *Node) ask(timeout time.Duration, request string) (string, error) {
@@ -165,151 +112,49 @@ func (n *Node) hasLoggedInSync(other *Node) bool {
 	return last("standby-synced"+peer) > max(last("became-active"), last("peer-stopped"+peer), last("peer-dead"+peer))
 }
 
-// Command returns a command that runs the node's program in the node's environment. It is killed if
-// it runs much longer than [Timeout].
-func (n *Node) Command(args ...string) *exec.Cmd {
-	n.tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 2*Timeout)
-	n.tb.Cleanup(cancel)
-	return n.command(ctx, args...)
-}
-
-func (n *Node) command(ctx context.Context, args ...string) *exec.Cmd {
-	n.tb.Helper()
-	binary := cmp.Or(n.Binary, os.Getenv("CADDYLOCK_BINARY"))
-	if binary == "" {
-		var err error
-		if binary, err = os.Executable(); err != nil {
-			n.tb.Fatal(err)
-		}
-	}
-	cmd := exec.CommandContext(ctx, binary, args...)
-	cmd.Env = append(os.Environ(), asCaddyVariable+"=1", "HOME="+n.dir, "XDG_DATA_HOME="+n.dir, "XDG_CONFIG_HOME="+n.dir)
-	return cmd
-}
-
-// Write writes the Caddyfile for the next Start or Reload.
-func (n *Node) Write(config string) {
-	n.tb.Helper()
-	if err := os.WriteFile(n.Path("Caddyfile"), []byte(config), 0o600); err != nil {
-		n.tb.Fatal(err)
-	}
-}
-
-// Admin returns the address of the admin endpoint.
-func (n *Node) Admin() string { return "unix/" + n.Path("admin") }
-
-// Start starts the process. It does not wait until it answers.
+// Start starts a process with the Caddyfile that was written last. It does not wait until it answers.
 func (n *Node) Start() {
 	n.tb.Helper()
-	n.start(n.probe.Attach)
-}
-
-// start is Start with a function that completes the command.
-func (n *Node) start(prepare func(*exec.Cmd)) {
-	n.tb.Helper()
-	log, err := os.OpenFile(n.Path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		n.tb.Fatal(err)
-	}
-	defer func() { _ = log.Close() }()
-	n.cmd = n.command(context.Background(), "run", "--config", n.Path("Caddyfile"), "--adapter", "caddyfile")
-	n.cmd.Stdout, n.cmd.Stderr = log, log
-	prepare(n.cmd)
 	if n.host != nil {
-		err = n.host.start(n.cmd)
-	} else {
-		err = n.cmd.Start()
+		n.server = n.host.launch(n.Home)
+		return
 	}
-	if err != nil {
-		n.tb.Fatal(err)
-	}
-	cmd, exited := n.cmd, make(chan struct{})
-	n.exited = exited
-	go func() {
-		_ = cmd.Wait()
-		close(exited)
-	}()
+	n.server = n.Launch(n.Path("Caddyfile"))
 }
 
 // Running reports whether the process is running.
-func (n *Node) Running() bool {
-	if n.exited == nil {
-		return false
-	}
-	select {
-	case <-n.exited:
-		return false
-	default:
-		return true
-	}
-}
+func (n *Node) Running() bool { return n.server != nil && n.server.Running() }
 
 // Signal sends a signal to the process.
 func (n *Node) Signal(sig syscall.Signal) {
 	n.tb.Helper()
-	if err := n.cmd.Process.Signal(sig); err != nil {
-		n.tb.Fatal(err)
-	}
-}
-
-// waitForExit reports whether the process has exited within [Timeout].
-func (n *Node) waitForExit() bool {
-	select {
-	case <-n.exited:
-		return true
-	case <-time.After(Timeout):
-		return false
-	}
+	n.server.Signal(sig)
 }
 
 // AwaitExit waits for the process to exit, and checks that its exit code is 0.
 func (n *Node) AwaitExit() {
 	n.tb.Helper()
-	if !n.waitForExit() {
-		n.tb.Fatalf("%s did not exit", n.Addr)
-	}
-	if state := n.cmd.ProcessState; !state.Success() {
-		n.tb.Errorf("%s exited with %s", n.Addr, state)
-	}
+	n.server.AwaitExit()
 }
 
 // Stop sends SIGTERM and waits for a clean exit.
 func (n *Node) Stop() {
 	n.tb.Helper()
-	n.Signal(syscall.SIGTERM)
-	n.AwaitExit()
+	n.server.Stop()
 }
 
 // Kill sends SIGKILL and waits for the process to exit.
 func (n *Node) Kill() {
 	n.tb.Helper()
-	n.Signal(syscall.SIGKILL)
-	n.KillAnd(func() {})
+	n.server.Kill()
 }
 
 // KillAnd is like Kill, but calls meanwhile before it waits. The process may have exited before.
 func (n *Node) KillAnd(meanwhile func()) {
 	n.tb.Helper()
-	_ = n.cmd.Process.Kill()
+	_ = n.server.Cmd.Process.Kill()
 	meanwhile()
-	if !n.waitForExit() {
-		n.tb.Fatalf("%s did not exit after SIGKILL", n.Addr)
-	}
-}
-
-// Run runs a caddy subcommand, such as stop, against the node's admin endpoint.
-func (n *Node) Run(args ...string) {
-	n.tb.Helper()
-	if out, err := n.Command(append(args, "--address", n.Admin())...).CombinedOutput(); err != nil {
-		n.tb.Fatalf("caddy %v: %v\n%s", args, err, out)
-	}
-}
-
-// Reload loads the Caddyfile that was written last.
-func (n *Node) Reload() {
-	n.tb.Helper()
-	n.Run("reload", "--config", n.Path("Caddyfile"), "--adapter", "caddyfile")
+	n.server.Wait()
 }
 
 // HandOff asks the node, which must be active, to hand off to a standby.

@@ -218,13 +218,7 @@ func TestProcessQuorumNodeNeedsAWritableDataDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Start()
-	Eventually(t, func() error {
-		if n.Running() {
-			return errors.New("the node runs without a data directory")
-		}
-		return nil
-	})
-	if n.cmd.ProcessState.Success() {
+	if n.server.Wait() == 0 {
 		t.Error("got exit code 0 from a refused start")
 	}
 	n.wantLogged("replication quorum ", journal, "not a directory")

@@ -1,12 +1,11 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"crypto/sha256"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -22,13 +21,13 @@ func (s *shell) serveWithToken() {
 		sha256.Sum256([]byte(testToken))))
 }
 
-// The command cannot leak a token that it does not have. A nested "caddy lock" explains why the
+// The command cannot leak a token that it does not have. A nested "caddylock" explains why the
 // token is missing.
 func TestProcessAccessTokenNeedsPassSecrets(t *testing.T) {
 	s := newShell(t)
 	s.serveWithToken()
 	run := func(args ...string) (stdout, stderr string, code int) {
-		cmd := s.caddy(append([]string{"lock", "run", "k"}, args...)...)
+		cmd := s.caddylock(append([]string{"run", "k"}, args...)...)
 		cmd.Env = append(cmd.Env, "LOCK_ACCESS_TOKEN="+testToken, "LOCK_SECRET="+testToken)
 		return s.finish(cmd)
 	}
@@ -38,9 +37,8 @@ func TestProcessAccessTokenNeedsPassSecrets(t *testing.T) {
 	if out, _, code := run("--pass-secrets", "--", "env"); code != 0 || strings.Count(out, testToken) != 2 {
 		t.Errorf("with --pass-secrets it exits with %d and has the variables\n%s", code, out)
 	}
-	caddy := s.caddy().Path
 	for _, inner := range [][]string{{"run", "inner", "--", "true"}, {"acquire", "inner", "--try"}, {"bench", "--workload", "1x1", "--duration", "1ms"}} {
-		args := append([]string{"--", caddy, "lock"}, inner...)
+		args := append([]string{"--"}, s.caddylock(inner...).Args...)
 		if _, errs, code := run(args...); code != cli.ExitRefused || !strings.Contains(errs, "use --pass-secrets there") {
 			t.Errorf("%s within a run exits with %d, stderr %q", inner[0], code, errs)
 		}
@@ -56,10 +54,10 @@ func TestProcessAccessTokenNeedsPassSecrets(t *testing.T) {
 func TestProcessAccessTokenFileReachesNestedRun(t *testing.T) {
 	s := newShell(t)
 	s.serveWithToken()
-	if err := os.WriteFile(filepath.Join(s.dir, "token"), []byte(testToken+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(s.Path("token"), []byte(testToken+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	stdout, stderr, code := s.finish(s.inShell("sh", `LOCK_ACCESS_TOKEN_FILE=token "$caddy" lock run k -- "$caddy" lock run inner -- env`))
+	stdout, stderr, code := s.finish(s.inShell("sh", `LOCK_ACCESS_TOKEN_FILE=token $caddylock run k -- $caddylock run inner -- env`))
 	if code != 0 || stderr != "" || strings.Contains(stdout, testToken) {
 		t.Errorf("got exit code %d, stderr %q and the variables\n%s", code, stderr, stdout)
 	}
@@ -70,7 +68,7 @@ func TestProcessWrongAccessTokenFailsWithoutWaiting(t *testing.T) {
 	s.serveWithToken()
 	for _, args := range []string{"run k -- true", "acquire k", "keep k 1", "release k 1", "query k", "bench --workload 1x1"} {
 		name, rest, _ := strings.Cut(args, " ")
-		cmd := s.caddy(strings.Fields("lock " + name + " --unavailable-after 1h " + rest)...)
+		cmd := s.caddylock(strings.Fields(name + " --unavailable-after 1h " + rest)...)
 		cmd.Env = append(cmd.Env, "LOCK_ACCESS_TOKEN=wrong"+testToken)
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)

@@ -1,6 +1,6 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestProcessPingPrintsRole(t *testing.T) {
@@ -114,7 +115,7 @@ func TestProcessRunWarnsOfSeveralActiveServers(t *testing.T) {
 		t.Errorf("with one server: got stderr %q, want none", stderr)
 	}
 	// A short command may end before the other server has answered.
-	s.eventually("it warns", func() bool {
+	poll.Until(t, "it warns", func() bool {
 		_, stderr := s.want(0, "run", "k", "--addr", s.addr+","+other, "--", "sleep", "0.1")
 		return strings.Contains(stderr, warning)
 	})

@@ -1,6 +1,6 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"encoding/json"
@@ -11,18 +11,18 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestProcessNestedRunsInOppositeOrdersAreAPossibleDeadlock(t *testing.T) {
 	o := newOperator(t)
 	var runs []*exec.Cmd
 	for outer, inner := range map[string]string{"a": "b", "b": "a"} {
-		script := fmt.Sprintf(`echo begun; until grep -qs begun out-%s; do sleep 0.01; done; exec %q lock run %[1]s --name inner-%[1]s -- true`,
-			inner, o.caddy().Path)
+		script := fmt.Sprintf(`echo begun; until grep -qs begun out-%s; do sleep 0.01; done; exec $caddylock run %[1]s --name inner-%[1]s -- true`, inner)
 		runs = append(runs, o.startRun(outer, []string{"--name", "outer-" + outer}, script))
 	}
 	admin := http.Client{Transport: &http.Transport{DisableKeepAlives: true}} // An idle connection would count as a leak.
-	o.eventually("the node sees the circle", func() bool {
+	poll.Until(t, "the node sees the circle", func() bool {
 		response, err := admin.Get("http://" + o.admin + "/lock/status")
 		if err != nil {
 			t.Fatal(err)

@@ -1,11 +1,10 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,12 +12,13 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/commands"
 	"github.com/caddylock/caddylock/test/executable"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // writeExecutable creates an executable in the shell's directory and returns its relative path.
 func (s *shell) writeExecutable(name, text string) string {
 	s.t.Helper()
-	if err := executable.Write(filepath.Join(s.dir, name), text); err != nil {
+	if err := executable.Write(s.Path(name), text); err != nil {
 		s.t.Fatal(err)
 	}
 	return "./" + name
@@ -53,7 +53,7 @@ func TestProcessStartFailuresAreExplainedAndFreeTheKeys(t *testing.T) {
 		s.writeExecutable("strange", "#!/no/such thing\n"):         {cli.ExitNotFound, `"/no/such thing"`},
 		s.writeExecutable("windows", "#!/bin/sh\r\ntrue\r\n"):      {cli.ExitNotFound, "carriage return"},
 		s.writeExecutable("env", "#!/usr/bin/env no-such-thing\n"): {cli.ExitNotFound, `env no-such-thing" was not found`},
-		s.dir: {cli.ExitNoExec, "directory"},
+		s.Dir: {cli.ExitNoExec, "directory"},
 	} {
 		if _, stderr := s.want(want.code, "run", "k", "--and", "other", "--try", "--at-least", "1h", "--", command); !strings.Contains(stderr, want.message) {
 			t.Errorf("%s: got %q, want %q", command, stderr, want.message)
@@ -65,15 +65,14 @@ func TestProcessStartFailuresAreExplainedAndFreeTheKeys(t *testing.T) {
 	s.match(0, "query k", "k held .*")
 }
 
-// inShell returns a command that runs script in the named shell, with $caddy set to the binary.
+// inShell returns a command that runs script in the named shell.
 func (s *shell) inShell(name, script string) *exec.Cmd {
 	s.t.Helper()
 	path, err := exec.LookPath(name)
 	if err != nil {
 		s.t.Skip(err)
 	}
-	cmd := s.caddy()
-	cmd.Env = append(cmd.Env, "caddy="+cmd.Path)
+	cmd := s.caddylock()
 	cmd.Path, cmd.Args = path, []string{name, "-c", script}
 	return cmd
 }
@@ -89,13 +88,13 @@ func TestProcessAcquireExampleReleasesAfterSignal(t *testing.T) {
 			t.Run(name+" "+sig.String(), func(t *testing.T) {
 				s := newShell(t)
 				s.serve()
-				example := strings.ReplaceAll(acquire.Example, "caddylock", `"$caddy" lock`)
+				example := strings.ReplaceAll(acquire.Example, "caddylock", `$caddylock`)
 				script := s.inShell(name, example+"\necho begun >out; while :; do sleep 0.05; done")
 				if err := script.Start(); err != nil {
 					t.Fatal(err)
 				}
 				t.Cleanup(func() { _ = script.Process.Kill() })
-				s.eventually("the script works", func() bool { return s.read("out") != "" })
+				poll.Until(t, "the script works", func() bool { return s.read("out") != "" })
 				if s.isFree("deploy/prod") {
 					t.Fatal("the script works without its lock")
 				}
@@ -112,7 +111,7 @@ func TestProcessAcquireExampleReleasesAfterSignal(t *testing.T) {
 // Copies of the acquire example in the docs need both traps as well.
 func TestDocsReleaseAfterASignalToo(t *testing.T) {
 	t.Parallel()
-	for _, file := range []string{"../../docs/use/command-line.md", "../../README.md"} {
+	for _, file := range []string{"../../../docs/use/command-line.md", "../../../README.md"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -1,6 +1,6 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"crypto/tls"
@@ -58,7 +58,7 @@ func TestProcessSpeaksTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.forward(listener)
-	ca := filepath.Join(s.dir, "ca.pem")
+	ca := s.Path("ca.pem")
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw})
 	if err := os.WriteFile(ca, text, 0o600); err != nil {
 		t.Fatal(err)
@@ -114,8 +114,7 @@ func TestProcessFailedReleaseIsWarning(t *testing.T) {
 	s := newShell(t)
 	server := s.serve()
 	cmd := s.startRun("k", []string{"--lease", "10m"}, `trap 'exit 4' USR1; echo begun; while :; do sleep 0.05; done`)
-	_ = server.Process.Kill()
-	_ = server.Wait()
+	server.Kill()
 	_ = cmd.Process.Signal(syscall.SIGUSR1)
 	s.wantExit(cmd, 4)
 	if !s.printed("k", "warning: could not release the lock") {
@@ -127,7 +126,7 @@ func TestProcessRunReconnectsWithRenewedCertificates(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	oldCA, newCA := testca.New(), testca.New()
-	ca, cert, key := filepath.Join(s.dir, "ca"), filepath.Join(s.dir, "cert"), filepath.Join(s.dir, "key")
+	ca, cert, key := s.Path("ca"), s.Path("cert"), s.Path("key")
 	var trusted atomic.Pointer[testca.CA]
 	switchTo := func(issuer *testca.CA) {
 		if err := errors.Join(testca.WriteRoots(ca, issuer), issuer.IssueFiles("127.0.0.1", cert, key)); err != nil {

@@ -1,4 +1,4 @@
-package command
+package processtest
 
 import (
 	"io"
@@ -11,11 +11,11 @@ func TestProcessWaitingNoticeNamesHolderOnTerminal(t *testing.T) {
 	s.serve()
 	s.want(0, "acquire", "b", "--lease", "1h", "--name", "backup")
 	for flag, want := range map[string]string{
-		"--and=a": `^caddy lock run: waiting for "b", which is held by backup on .*\n.*timed out.*\n$`,
+		"--and=a": `^caddylock run: waiting for "b", which is held by backup on .*\n.*timed out.*\n$`,
 		"--quiet": `^$`,
 	} {
 		screen, theirs := newTerminal(t)
-		cmd := s.caddy("lock", "run", "b", flag, "--wait", "5s", "--", "true")
+		cmd := s.caddylock("run", "b", flag, "--wait", "5s", "--", "true")
 		cmd.Stderr = theirs
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)

@@ -1,6 +1,6 @@
 //go:build linux && (amd64 || arm64)
 
-package command
+package processtest
 
 import (
 	"log"
@@ -69,9 +69,9 @@ func TestProcessCommandsSurviveSeccompFilter(t *testing.T) {
 	s.writeExecutable("strange", "#!/no/such\n")
 	s.writeExecutable("plain", "echo $LOCK_KEY $1\n")
 	stdout, stderr, code := s.finish(s.filtered(`
-		"$caddy" lock acquire k >token && "$caddy" lock release k - <token
-		"$caddy" lock run k --at-least 1h -- ./strange; echo $?
-		"$caddy" lock run k --try -- ./plain ran; echo $?`))
+		$caddylock acquire k >token && $caddylock release k - <token
+		$caddylock run k --at-least 1h -- ./strange; echo $?
+		$caddylock run k --try -- ./plain ran; echo $?`))
 	if want := "127\nk ran\n0\n"; code != 0 || stdout != want || strings.Count(stderr, "\n") != 1 {
 		t.Errorf("got %q, stderr %q and exit code %d, want %q", stdout, stderr, code, want)
 	}
@@ -85,7 +85,7 @@ func TestProcessCommandInheritsTheSameUnderSeccompFilter(t *testing.T) {
 	stdout, stderr, code := s.finish(s.filtered(`
 		trap '' TERM PIPE TSTP; ulimit -Sn 200
 		./state; ls /proc/self/fd; echo
-		"$caddy" lock run k -- sh -c './state; ls /proc/self/fd'`))
+		$caddylock run k -- sh -c './state; ls /proc/self/fd'`))
 	if without, within, _ := strings.Cut(stdout, "\n\n"); code != 0 || within != without+"\n" || !strings.Contains(within, "Seccomp:\t2") {
 		t.Errorf("without the wrapper %q, with it %q; stderr %q", without, within, stderr)
 	}
@@ -95,7 +95,7 @@ func TestProcessCommandGetsTerminalUnderSeccompFilter(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	s.writeExecutable("groups", `read pid name state parent group session terminal foreground rest </proc/$$/stat; [ "$group $foreground" = "$$ $$" ]`)
-	cmd := s.filtered(`exec "$caddy" lock run k -- ./groups`)
+	cmd := s.filtered(`exec $caddylock run k -- ./groups`)
 	s.startOnTerminal(cmd)
 	s.wantExit(cmd, 0)
 }

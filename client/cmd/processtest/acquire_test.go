@@ -1,6 +1,6 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"strings"
@@ -30,8 +30,8 @@ func TestProcessSeveralKeysKeepTheGivenOrder(t *testing.T) {
 
 	out, _ = s.want(0, "run", "b", "--and", "c", "--and", "a", "--", "sh", "-ec", `
 		echo $LOCK_KEY $LOCK_KEY_2 $LOCK_KEY_3
-		"$0" lock keep b $LOCK_TOKEN; "$0" lock keep c $LOCK_TOKEN_2; "$0" lock keep a $LOCK_TOKEN_3
-		LOCK_KEY_4=own "$0" lock run inner -- sh -c 'echo $LOCK_KEY $LOCK_KEY_2 $LOCK_TOKEN_3 $LOCK_KEY_4'`, s.caddy().Path)
+		$caddylock keep b $LOCK_TOKEN; $caddylock keep c $LOCK_TOKEN_2; $caddylock keep a $LOCK_TOKEN_3
+		LOCK_KEY_4=own $caddylock run inner -- sh -c 'echo $LOCK_KEY $LOCK_KEY_2 $LOCK_TOKEN_3 $LOCK_KEY_4'`)
 	if want := "b c a\ninner own\n"; out != want {
 		t.Errorf("the commands saw %q, want %q", out, want)
 	}
@@ -42,8 +42,8 @@ func TestProcessLossOfOneKeyKeepsOthersUntilGroupIsGone(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	out, stderr := s.want(79, "run", "a", "--and", "b", "--lease", "9s", "--grace", "1m", "--quiet", "--", "sh", "-c", `
-		exec 2>/dev/null; trap '"$0" lock query a; exit' TERM
-		"$0" lock release b $LOCK_TOKEN_2; sleep 60`, s.caddy().Path)
+		exec 2>/dev/null; trap '$caddylock query a; exit' TERM
+		$caddylock release b $LOCK_TOKEN_2; sleep 60`)
 	if !strings.HasPrefix(out, "a held ") {
 		t.Errorf("during its grace the command saw %q, want a held", out)
 	}
@@ -56,10 +56,10 @@ func TestProcessLossOfOneKeyKeepsOthersUntilGroupIsGone(t *testing.T) {
 func TestProcessLossOfAllKeysIsPrintedOnce(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	job := s.writeExecutable("job", `caddy='`+s.caddy().Path+`'
-		"$caddy" lock release a $LOCK_TOKEN; "$caddy" lock release b $LOCK_TOKEN_2; "$caddy" lock acquire a >/dev/null`)
+	job := s.writeExecutable("job", `
+		$caddylock release a $LOCK_TOKEN; $caddylock release b $LOCK_TOKEN_2; $caddylock acquire a >/dev/null`)
 	s.match(79, "run a --and b --lease 1h -- "+job,
-		`caddy lock run: lock on "a" \(token \d+\) lost: the key is held by another token; the command exited with code 0`)
+		`caddylock run: lock on "a" \(token \d+\) lost: the key is held by another token; the command exited with code 0`)
 }
 
 func TestProcessHoldersHaveNames(t *testing.T) {
@@ -67,15 +67,15 @@ func TestProcessHoldersHaveNames(t *testing.T) {
 	s.serve()
 	job := s.writeExecutable("nightly-sync", "")
 	s.match(0, "run a --at-least 1h -- "+job+" secret", "")
-	s.match(75, "run a --try -- true", `caddy lock run: "a" is held by nightly-sync on \S+ for .+`)
-	s.match(75, "acquire a --wait 1ms", `caddy lock acquire: timed out waiting for "a" after 1ms; it is held by nightly-sync on .+`)
+	s.match(75, "run a --try -- true", `caddylock run: "a" is held by nightly-sync on \S+ for .+`)
+	s.match(75, "acquire a --wait 1ms", `caddylock acquire: timed out waiting for "a" after 1ms; it is held by nightly-sync on .+`)
 	s.match(0, "query a", `a held token=\d+ left=\S+ waiters=0`)
 	s.match(0, "query a b --who", `a held .* waiters=0 holders=1 name=nightly-sync@\S+ age=\S+s\nb free`)
 	s.match(0, "query a --json", `.*"waiters":0,"holders":1,"name":"nightly-sync@[^"]+","age":[\d.]+}`)
 
 	s.match(0, "run b -- "+s.writeExecutable("备份", ""), "") // No client ID can carry this name.
 	s.finish(s.inShell("sh", `export LOCK_NAME='from env'
-		"$caddy" lock run b --at-least 1h -- true; "$caddy" lock acquire c --lease 1h --name flag`))
+		$caddylock run b --at-least 1h -- true; $caddylock acquire c --lease 1h --name flag`))
 	s.match(0, "query b c --who", `.* name=from-env@.*\n.* name=flag@.*`)
 }
 
@@ -83,8 +83,8 @@ func TestProcessHolderIsUnnamedWithoutQueryRight(t *testing.T) {
 	s := newShell(t)
 	s.serveWith(`"access":{"allow":{"query":["probe"],"acquire":["*"]}}`)
 	s.want(0, "acquire", "k", "--lease", "1h")
-	s.match(75, "acquire k --try", `caddy lock acquire: "k" is held by another client`)
-	s.match(75, "acquire k --wait 1ms", `caddy lock acquire: timed out waiting for "k" after 1ms`)
+	s.match(75, "acquire k --try", `caddylock acquire: "k" is held by another client`)
+	s.match(75, "acquire k --wait 1ms", `caddylock acquire: timed out waiting for "k" after 1ms`)
 }
 
 func TestProcessBadLockFlagsFailBeforeConnecting(t *testing.T) {

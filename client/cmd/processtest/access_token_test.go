@@ -1,11 +1,10 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -24,18 +23,18 @@ func TestProcessAuthenticatesWithAccessToken(t *testing.T) {
 		t.Error("got the same access token twice")
 	}
 	s.serveWith(`"access":{"allow":{"query":["*"]},"clients":[{"name":"ops","token_sha256":["` + hash + `"],"allow":{"acquire":["*"]}}]}`)
-	file := filepath.Join(s.dir, "token")
+	file := s.Path("token")
 	if err := os.WriteFile(file, []byte(token+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s.want(0, "run", "k", "--access-token-file", file, "--", "true")
 	s.want(0, "bench", "--access-token-file", file, "--workload", "1x1", "--duration", "1ms")
-	whole := filepath.Join(s.dir, "whole")
+	whole := s.Path("whole")
 	if err := os.WriteFile(whole, []byte("\ufeff"+strings.ReplaceAll(out, "\n", "\r\n")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s.want(0, "run", "k", "--access-token-file", whole, "--", "true")
-	inherited := s.caddy("lock", "run", "k", "--", "true")
+	inherited := s.caddylock("run", "k", "--", "true")
 	inherited.Env = append(inherited.Env, `LOCK_ACCESS_TOKEN="`+token+"\"\r")
 	if _, stderr, code := s.finish(inherited); code != 0 {
 		t.Errorf("with the token in the environment the exit code is %d: %s", code, stderr)
@@ -44,7 +43,7 @@ func TestProcessAuthenticatesWithAccessToken(t *testing.T) {
 	if _, stderr := s.want(cli.ExitRefused, "acquire", "k"); !strings.Contains(stderr, "access rules do not allow it (denied)") {
 		t.Errorf("without the token: got %q, want a denial", stderr)
 	}
-	wrong := filepath.Join(s.dir, "wrong")
+	wrong := s.Path("wrong")
 	if err := os.WriteFile(wrong, []byte(token+"x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -55,7 +54,7 @@ func TestProcessAuthenticatesWithAccessToken(t *testing.T) {
 		}
 	}
 	for _, args := range [][]string{
-		{"query", "k", "--access-token-file", s.dir + "/none"}, {"query", "k", "--access-token-file", "/dev/null"}, {"access-token", "x"},
+		{"query", "k", "--access-token-file", s.Dir + "/none"}, {"query", "k", "--access-token-file", "/dev/null"}, {"access-token", "x"},
 	} {
 		s.want(cli.ExitUsage, args...)
 	}

@@ -1,19 +1,19 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"bytes"
 	"encoding/json"
 	"math"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestProcessRunPassesLockAndReleasesIt(t *testing.T) {
@@ -34,20 +34,20 @@ func TestProcessStoppedRunDoesNotStartWithExpiredGrant(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	first, _ := s.want(0, "acquire", "k", "--lease", "10m")
-	run := s.caddy("lock", "run", "k", "--lease", "300ms", "--", "sh", "-c", `echo "$LOCK_TOKEN"`)
+	run := s.caddylock("run", "k", "--lease", "300ms", "--", "sh", "-c", `echo "$LOCK_TOKEN"`)
 	var out bytes.Buffer
 	run.Stdout = &out
 	if err := run.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = run.Process.Kill() })
-	s.eventually("the client is queued", func() bool {
+	poll.Until(t, "the client is queued", func() bool {
 		output, _ := s.want(0, "query", "k")
 		return strings.Contains(output, "waiters=1")
 	})
 	_ = run.Process.Signal(syscall.SIGSTOP)
 	s.want(0, "release", "k", strings.TrimSpace(first))
-	s.eventually("its lease has ended", func() bool { return s.isFree("k") })
+	poll.Until(t, "its lease has ended", func() bool { return s.isFree("k") })
 	next, _ := s.want(0, "acquire", "k", "--lease", "2s")
 	_ = run.Process.Signal(syscall.SIGCONT)
 	s.wantExit(run, 0)
@@ -71,7 +71,7 @@ func TestProcessRunReturnsCommandExitCode(t *testing.T) {
 
 func TestProcessRunChecksCommandBeforeAcquiring(t *testing.T) {
 	s := newShell(t) // No server is started.
-	plain := filepath.Join(s.dir, "plain")
+	plain := s.Path("plain")
 	if err := os.WriteFile(plain, []byte("text"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func TestProcessUsageErrors(t *testing.T) {
 	} {
 		stdout, stderr := s.want(64, strings.Fields(c.args)...)
 		if !strings.Contains(stderr, c.message) || stdout != "" {
-			t.Errorf("caddy lock %s: got stderr %q and stdout %q, want stderr with %q", c.args, stderr, stdout, c.message)
+			t.Errorf("caddylock %s: got stderr %q and stdout %q, want stderr with %q", c.args, stderr, stdout, c.message)
 		}
 	}
 }
@@ -144,7 +144,7 @@ func TestProcessAcquireKeepRelease(t *testing.T) {
 	s.want(75, "run", "k", "--try", "--", "true")
 	s.want(77, "acquire", "other", "--lease", "100000h")
 	s.want(0, "keep", "k", token, "--lease", "1m")
-	fromStdin := s.caddy("lock", "release", "k", "-")
+	fromStdin := s.caddylock("release", "k", "-")
 	fromStdin.Stdin = strings.NewReader(out)
 	if _, stderr, code := s.finish(fromStdin); code != 0 {
 		t.Errorf("release exits with %d: %s", code, stderr)
@@ -184,7 +184,7 @@ func TestProcessAcquireReleasesIfOutputFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = read.Close()
-	cmd := s.caddy("lock", "acquire", "k")
+	cmd := s.caddylock("acquire", "k")
 	cmd.Stdout = write
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -201,9 +201,9 @@ func TestProcessSignalsReachTheCommand(t *testing.T) {
 	s.serve()
 	cmd := s.startRun("k", nil, `trap 'echo usr1' USR1; trap 'echo abrt' ABRT; trap 'echo term; exit 3' TERM; echo begun; while :; do sleep 0.05; done`)
 	_ = cmd.Process.Signal(syscall.SIGUSR1)
-	s.eventually("USR1 is passed on", func() bool { return s.printed("k", "usr1") })
+	poll.Until(t, "USR1 is passed on", func() bool { return s.printed("k", "usr1") })
 	_ = cmd.Process.Signal(syscall.SIGABRT)
-	s.eventually("ABRT is passed on", func() bool { return s.printed("k", "abrt") })
+	poll.Until(t, "ABRT is passed on", func() bool { return s.printed("k", "abrt") })
 	_ = cmd.Process.Signal(syscall.SIGTERM)
 	s.wantExit(cmd, 3)
 	if !s.isFree("k") {
@@ -215,7 +215,7 @@ func TestProcessSignalCancelsWaiter(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	out, _ := s.want(0, "acquire", "k", "--lease", "10m")
-	waiter := s.caddy("lock", "run", "k", "--", "true")
+	waiter := s.caddylock("run", "k", "--", "true")
 	if err := waiter.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -225,7 +225,7 @@ func TestProcessSignalCancelsWaiter(t *testing.T) {
 			return strings.Contains(held, "waiters="+n+"\n")
 		}
 	}
-	s.eventually("the client is queued", waits("1"))
+	poll.Until(t, "the client is queued", waits("1"))
 	_ = waiter.Process.Signal(syscall.SIGTERM)
 	s.wantExit(waiter, 128+15)
 	if !waits("0")() {
@@ -242,8 +242,8 @@ func TestProcessLostLockTerminatesCommand(t *testing.T) {
 		`trap '' TERM; echo begun; echo "$LOCK_TOKEN" >stubborn; while :; do sleep 0.05; done`)
 	for _, key := range []string{"polite", "stubborn"} {
 		var token string
-		s.eventually("the token is known", func() bool {
-			text, _ := os.ReadFile(filepath.Join(s.dir, key))
+		poll.Until(t, "the token is known", func() bool {
+			text, _ := os.ReadFile(s.Path(key))
 			token = strings.TrimSpace(string(text))
 			return token != ""
 		})
@@ -262,27 +262,27 @@ func TestProcessServerCrashLosesLock(t *testing.T) {
 	s := newShell(t)
 	server := s.serve()
 	cmd := s.startRun("k", []string{"--lease", "3s"}, `echo begun; exec sleep 1000`)
-	_ = server.Process.Kill()
+	server.Kill()
 	s.wantExit(cmd, 79)
 }
 
 func TestProcessReleaseWaitsForLeftovers(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	if err := syscall.Mkfifo(filepath.Join(s.dir, "wait"), 0o600); err != nil {
+	if err := syscall.Mkfifo(s.Path("wait"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	first := s.startRun("k", []string{"--grace", "100ms"},
 		`(trap '' TERM; while :; do sleep 0.05; done) >/dev/null 2>&1 & echo $! >left; echo begun; read line <wait`)
-	next := s.caddy("lock", "run", "k", "--", "sh", "-c", `kill -0 $(cat left) && exit 9; exit 0`)
+	next := s.caddylock("run", "k", "--", "sh", "-c", `kill -0 $(cat left) && exit 9; exit 0`)
 	if err := next.Start(); err != nil {
 		t.Fatal(err)
 	}
-	s.eventually("the next one waits", func() bool {
+	poll.Until(t, "the next one waits", func() bool {
 		held, _ := s.want(0, "query", "k")
 		return strings.Contains(held, "waiters=1\n")
 	})
-	if err := os.WriteFile(filepath.Join(s.dir, "wait"), []byte("go\n"), 0); err != nil {
+	if err := os.WriteFile(s.Path("wait"), []byte("go\n"), 0); err != nil {
 		t.Fatal(err)
 	}
 	s.wantExit(first, 0)
@@ -300,7 +300,7 @@ func TestProcessBinaryKeySurvivesJSON(t *testing.T) {
 		out, _ := s.want(0, args...)
 		var got adminapi.Key
 		if err := json.Unmarshal([]byte(out), &got); err != nil || got.Raw() != "\xff/k" {
-			t.Errorf("caddy lock %q: got %q (%v)", args, out, err)
+			t.Errorf("caddylock %q: got %q (%v)", args, out, err)
 		}
 	}
 }
@@ -330,7 +330,7 @@ func TestProcessHelpHasExamplesAndExitCodes(t *testing.T) {
 		"status", "ls", "show", "force-release", "events", "handoff", "recover"} {
 		out, _ := s.want(0, name, "--help")
 		if !strings.Contains(out, "caddylock "+name) || !strings.Contains(out, "Exit codes") || !strings.Contains(out, "Examples") {
-			t.Errorf("caddy lock %s --help: got %q", name, out)
+			t.Errorf("caddylock %s --help: got %q", name, out)
 		}
 	}
 }

@@ -1,10 +1,9 @@
-package command
+package processtest
 
 import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // newTerminal returns both ends of a pseudo-terminal. Writing to ours simulates typing.
@@ -44,9 +44,9 @@ func newTerminal(t *testing.T) (ours, theirs *os.File) {
 // The command writes to the file out.
 func (s *shell) onTerminal(script string) (cmd *exec.Cmd, keyboard *os.File) {
 	s.t.Helper()
-	cmd = s.caddy("lock", "run", "k", "--", "sh", "-c", script)
+	cmd = s.caddylock("run", "k", "--", "sh", "-c", script)
 	keyboard = s.startOnTerminal(cmd)
-	s.eventually("the command has begun", func() bool { return strings.Contains(s.read("out"), "begun") })
+	poll.Until(s.t, "the command has begun", func() bool { return strings.Contains(s.read("out"), "begun") })
 	return cmd, keyboard
 }
 
@@ -73,7 +73,7 @@ func TestProcessCtrlCReachesTheCommandOnce(t *testing.T) {
 	if _, err := keyboard.WriteString("\x03"); err != nil {
 		t.Fatal(err)
 	}
-	s.eventually("the command was interrupted", func() bool { return strings.Contains(s.read("out"), "int") })
+	poll.Until(t, "the command was interrupted", func() bool { return strings.Contains(s.read("out"), "int") })
 	_ = cmd.Process.Signal(syscall.SIGTERM)
 	s.wantExit(cmd, 5)
 	if n := strings.Count(s.read("out"), "int"); n != 1 {
@@ -123,7 +123,7 @@ func newInteractiveShell(t *testing.T) *interactiveShell {
 	t.Helper()
 	s := newShell(t)
 	s.serve()
-	run := s.caddy("lock", "run", "k", "--lease", "10m", "--")
+	run := s.caddylock("run", "k", "--lease", "10m", "--")
 	interactive := exec.Command("sh", "-i")
 	interactive.Dir, interactive.Env = run.Dir, append(run.Env, "PS1=")
 	return &interactiveShell{s, s.startOnTerminal(interactive), run.String()}
@@ -138,7 +138,7 @@ func (p *interactiveShell) enter(text string) {
 
 func (p *interactiveShell) script(text string) (path string) {
 	p.t.Helper()
-	path = filepath.Join(p.dir, "script")
+	path = p.Path("script")
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		p.t.Fatal(err)
 	}
@@ -148,7 +148,7 @@ func (p *interactiveShell) script(text string) (path string) {
 // awaitOutput waits until the file "out" contains the text.
 func (p *interactiveShell) awaitOutput(what string) {
 	p.t.Helper()
-	p.eventually(fmt.Sprintf("%q is written", what), func() bool { return strings.Contains(p.read("out"), what) })
+	poll.Until(p.t, fmt.Sprintf("%q is written", what), func() bool { return strings.Contains(p.read("out"), what) })
 }
 
 func TestProcessCtrlZAndFgStopAndContinueCommand(t *testing.T) {
@@ -231,7 +231,7 @@ func setWidth(t *testing.T, terminal *os.File, width uint16) {
 // enters types at the confirmation prompt.
 func (o *adminShell) screenOf(env []string, types string, args ...string) (shown string, code int) {
 	o.t.Helper()
-	cmd := o.caddy(append(append([]string{"lock"}, args...), "--address", o.admin)...)
+	cmd := o.caddylock(append(args, "--address", o.admin)...)
 	cmd.Env = append(append(cmd.Env, "TERM=xterm", "NO_COLOR="), env...)
 	ours, theirs := newTerminal(o.t)
 	setWidth(o.t, theirs, 60)
@@ -308,7 +308,7 @@ func TestProcessForceReleaseHolderPreviewsLocks(t *testing.T) {
 
 func TestProcessWatchingRepaintsUntilInterrupted(t *testing.T) {
 	o := newOperator(t)
-	cmd := o.caddy("lock", "status", "--watch", "--address", o.admin)
+	cmd := o.caddylock("status", "--watch", "--address", o.admin)
 	cmd.Env = append(cmd.Env, "TERM=xterm")
 	screen := o.startOnTerminal(cmd)
 	var text strings.Builder
@@ -379,11 +379,11 @@ func TestProcessCtrlZStopsEveryDescendant(t *testing.T) {
 		pids = append(pids, pid)
 	}
 	p.enter("\x1a")
-	p.eventually("both are stopped", func() bool { return isStopped(pids[0]) && isStopped(pids[1]) })
+	poll.Until(t, "both are stopped", func() bool { return isStopped(pids[0]) && isStopped(pids[1]) })
 	p.enter("fg; exit\n")
 	for _, pid := range pids {
-		p.eventually("the process continues", func() bool { return !isStopped(pid) })
+		poll.Until(t, "the process continues", func() bool { return !isStopped(pid) })
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 	}
-	p.eventually("the lock is released", func() bool { return p.isFree("k") })
+	poll.Until(t, "the lock is released", func() bool { return p.isFree("k") })
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"fmt"
@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 const skipQuietly = " --try --quiet --conflict-exit-code 0 "
@@ -18,7 +20,7 @@ func (s *shell) match(code int, args, pattern string) {
 	s.t.Helper()
 	stdout, stderr := s.want(code, strings.Fields(args)...)
 	if !regexp.MustCompile("^" + pattern + "\n?$").MatchString(stdout + stderr) {
-		s.t.Errorf("caddy lock %s: got %q, want a match of %q", args, stdout+stderr, pattern)
+		s.t.Errorf("caddylock %s: got %q, want a match of %q", args, stdout+stderr, pattern)
 	}
 }
 
@@ -28,7 +30,7 @@ func TestProcessTenSkewedStartsRunJobOnce(t *testing.T) {
 	s.serve()
 	runs := func(flags string) int {
 		stdout, stderr, _ := s.finish(s.inShell("sh", `
-			start() { "$caddy" lock run job`+skipQuietly+flags+` -- echo ran || echo "exit $?" >&2; }
+			start() { $caddylock run job`+skipQuietly+flags+` -- echo ran || echo "exit $?" >&2; }
 			for i in 1 2 3 4 5; do start & done; wait
 			for i in 1 2 3 4 5; do start; done`))
 		if stderr != "" {
@@ -52,7 +54,7 @@ func TestProcessAtLeastOutlastsTheCommand(t *testing.T) {
 	s.match(0, "query failed second killed", `(\w+ held token=\d+ left=(4\d|50)m.*\n){3}`)
 
 	s.match(0, "run short --lease 1h --at-least 500ms -- true", "")
-	s.eventually("the key is free for the next run", func() bool { return s.isFree("short") })
+	poll.Until(t, "the key is free for the next run", func() bool { return s.isFree("short") })
 	s.match(77, "run long --at-least 25h -- echo ran", ".*at-least.*max_lease.*")
 }
 
@@ -77,7 +79,7 @@ func TestProcessConflictFlagsApplyOnlyToConflicts(t *testing.T) {
 		s.match(69, fmt.Sprintf(form, "-q --conflict-exit-code 0 --wait 1ms --unavailable-after 100ms"), ".*no lock server available.*")
 	}
 	s.serve()
-	if _, _, code := s.finish(s.inShell("sh", `"$caddy" lock run k`+skipQuietly+`-- sh -c 'exit 75'`)); code != 75 {
+	if _, _, code := s.finish(s.inShell("sh", `$caddylock run k`+skipQuietly+`-- sh -c 'exit 75'`)); code != 75 {
 		t.Errorf("got exit code %d, want the command's own 75", code)
 	}
 	s.want(0, "acquire", "k", "--lease", "1h")

@@ -1,4 +1,4 @@
-package command
+package processtest
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // pid returns the process ID that the command wrote to the file "pid".
@@ -33,15 +34,15 @@ func TestProcessKillingWrapperKillsGroup(t *testing.T) {
 	pid := s.pid()
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
-	s.eventually("the command's child is gone", func() bool { return !isRunning(pid) })
-	s.eventually("the lease has ended", func() bool { return s.isFree("k") })
+	poll.Until(t, "the command's child is gone", func() bool { return !isRunning(pid) })
+	poll.Until(t, "the lease has ended", func() bool { return s.isFree("k") })
 }
 
 func TestProcessSignalEndsStoppedCommand(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	cmd := s.startRun("k", nil, `echo $$ >pid; echo begun; kill -STOP $$; echo continued`)
-	s.eventually("the command is stopped", func() bool { return isStopped(s.pid()) })
+	poll.Until(t, "the command is stopped", func() bool { return isStopped(s.pid()) })
 	_ = cmd.Process.Signal(syscall.SIGINT)
 	s.wantExit(cmd, cli.ExitSignal+int(syscall.SIGINT))
 }
@@ -51,7 +52,7 @@ func TestProcessSignalEndsStoppedChild(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	cmd := s.startRun("k", nil, `trap 'wait; exit 3' TERM; sh -c 'echo $$ >pid; echo begun; kill -STOP $$' & wait`)
-	s.eventually("the child is stopped", func() bool { return isStopped(s.pid()) })
+	poll.Until(t, "the child is stopped", func() bool { return isStopped(s.pid()) })
 	_ = cmd.Process.Signal(syscall.SIGTERM)
 	s.wantExit(cmd, 3)
 }
@@ -65,11 +66,11 @@ func TestProcessDescendantsInOtherGroupsEndBeforeRelease(t *testing.T) {
 		code              int
 	}{
 		"left-behind": {"--grace 10ms", "trap '' TERM", "", 0},
-		"lost":        {"--lease 3s --grace 1h", ":", `"$caddy" lock release lost $LOCK_TOKEN; wait`, cli.ExitNotHeld},
+		"lost":        {"--lease 3s --grace 1h", ":", `$caddylock release lost $LOCK_TOKEN; wait`, cli.ExitNotHeld},
 	} {
 		s.writeExecutable("work", c.trap+"; echo $$ >"+name+"; exec sleep 1000")
 		s.writeExecutable("job", "timeout 1000 sh work >/dev/null 2>&1 & until [ -s "+name+" ]; do sleep 0.01; done; cp "+name+" pid; "+c.rest)
-		_, stderr, code := s.finish(s.inShell("sh", `"$caddy" lock run `+name+" "+c.flags+" -- ./job"))
+		_, stderr, code := s.finish(s.inShell("sh", `$caddylock run `+name+" "+c.flags+" -- ./job"))
 		if pid := s.pid(); code != c.code || isRunning(pid) {
 			t.Errorf("%s: got exit code %d and stderr %q, want %d and the end of process %d", name, code, stderr, c.code, pid)
 			_ = syscall.Kill(pid, syscall.SIGKILL)
@@ -81,9 +82,9 @@ func TestProcessDescendantsInOtherGroupsEndBeforeRelease(t *testing.T) {
 func TestProcessOuterRunLeavesTERMToNestedRun(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	s.writeExecutable("work", `echo $$ >pid; trap 'echo TERM >out' TERM; "$caddy" lock release k $outer; while :; do sleep 0.01; done`)
-	s.writeExecutable("job", `trap '' TERM; outer=$LOCK_TOKEN "$caddy" lock run inner -- env --default-signal=TERM sh work`)
-	_, stderr, code := s.finish(s.inShell("sh", `"$caddy" lock run k --lease 3s --grace 200ms -- ./job`))
+	s.writeExecutable("work", `echo $$ >pid; trap 'echo TERM >out' TERM; $caddylock release k $outer; while :; do sleep 0.01; done`)
+	s.writeExecutable("job", `trap '' TERM; outer=$LOCK_TOKEN $caddylock run inner -- env --default-signal=TERM sh work`)
+	_, stderr, code := s.finish(s.inShell("sh", `$caddylock run k --lease 3s --grace 200ms -- ./job`))
 	if code != cli.ExitNotHeld || s.read("out") != "" || isRunning(s.pid()) {
 		t.Errorf("got exit code %d, stderr %q and output %q, want a command that got only KILL", code, stderr, s.read("out"))
 	}
@@ -96,7 +97,7 @@ func TestProcessDaemonsAndEarlierChildrenOutliveRun(t *testing.T) {
 	_, stderr, code := s.finish(s.inShell("sh", `
 		: >pids; timeout 60 sh work >/dev/null 2>&1 &
 		until [ -s pids ]; do sleep 0.01; done
-		exec "$caddy" lock run k --grace 10ms -- sh -c '
+		exec $caddylock run k --grace 10ms -- sh -c '
 			setsid sh work >/dev/null 2>&1 &
 			until [ $(wc -l <pids) = 2 ]; do sleep 0.01; done'`))
 	if code != 0 || stderr != "" {
@@ -127,7 +128,7 @@ func TestProcessIgnoredSignalsStayIgnored(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	for _, signals := range []string{"", "TERM", "HUP INT QUIT", "USR1 USR2 ALRM", "PIPE", "TSTP TTIN TTOU", "XCPU XFSZ PWR"} {
-		script := "for sig in " + signals + "; do trap '' $sig; done" + `; grep SigIgn /proc/self/status; "$caddy" lock run k -- grep SigIgn /proc/self/status`
+		script := "for sig in " + signals + "; do trap '' $sig; done" + `; grep SigIgn /proc/self/status; $caddylock run k -- grep SigIgn /proc/self/status`
 		out, stderr, code := s.finish(s.inShell("sh", script))
 		if without, within, _ := strings.Cut(out, "\n"); code != 0 || within != without+"\n" {
 			t.Errorf("%s: without the wrapper %q, with it %q; stderr %q", signals, without, within, stderr)
@@ -139,7 +140,7 @@ func TestProcessIgnoredSignalsStayIgnored(t *testing.T) {
 func TestProcessIgnoredSignalEndsNeitherWrapperNorCommand(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	script := `trap '' TERM; "$caddy" lock run k -- sh -c 'kill -TERM $PPID $$; sleep 0.1; exit 3'; exit $?`
+	script := `trap '' TERM; $caddylock run k -- sh -c 'kill -TERM $PPID $$; sleep 0.1; exit 3'; exit $?`
 	if _, stderr, code := s.finish(s.inShell("sh", script)); code != 3 {
 		t.Errorf("got exit code %d, want 3; stderr %q", code, stderr)
 	}

@@ -1,6 +1,6 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"bufio"
@@ -10,8 +10,6 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,13 +18,15 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/test/caddytest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
 // adminShell is a shell against a lock server whose Caddy has an admin endpoint.
 type adminShell struct {
 	*shell
-	server *exec.Cmd
+	server *caddytest.Server
 }
 
 func newOperator(t *testing.T) *adminShell {
@@ -53,7 +53,7 @@ func (o *adminShell) acquire(key string) string {
 // addWaiter starts a process that waits for a held key and exits once it is granted.
 func (o *adminShell) addWaiter(key string) {
 	o.t.Helper()
-	cmd := o.caddy("lock", "acquire", key)
+	cmd := o.caddylock("acquire", key)
 	if err := cmd.Start(); err != nil {
 		o.t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ func (o *adminShell) addWaiter(key string) {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	o.eventually("the client is queued", func() bool {
+	poll.Until(o.t, "the client is queued", func() bool {
 		held, _ := o.want(0, "query", key)
 		return slices.Contains(strings.Fields(held), "waiters=1")
 	})
@@ -174,7 +174,7 @@ func TestProcessCommandsAcceptQuotedKeys(t *testing.T) {
 		t.Errorf("the command runs under the lock %q", out)
 	}
 	_, stderr := o.wantAdmin(cli.ExitNotHeld, "show", "dep…and")
-	wantParts(t, stderr, "caddy lock ls | cat")
+	wantParts(t, stderr, "caddylock ls | cat")
 }
 
 func TestProcessKeysAreCompleted(t *testing.T) {
@@ -205,7 +205,7 @@ func TestProcessShowTruncatesLongQueue(t *testing.T) {
 	if _, err := io.WriteString(crowd, strings.Repeat("A 60 0 k\n", 1005)); err != nil {
 		t.Fatal(err)
 	}
-	o.eventually("all wait", func() bool {
+	poll.Until(t, "all wait", func() bool {
 		held, _ := o.want(0, "query", "k")
 		return strings.HasSuffix(held, "waiters=1005\n")
 	})
@@ -242,7 +242,7 @@ func TestProcessKeysCannotControlTerminal(t *testing.T) {
 			o.wantPlain(out+stderr, args...)
 		}
 	}
-	o.eventually("all events are printed", func() bool { return strings.Count(o.read(events), "forced") == len(keys) })
+	poll.Until(t, "all events are printed", func() bool { return strings.Count(o.read(events), "forced") == len(keys) })
 	o.wantPlain(o.read(events), "events")
 }
 
@@ -250,21 +250,21 @@ func TestProcessKeysCannotControlTerminal(t *testing.T) {
 func (o *adminShell) wantPlain(text string, args ...string) {
 	o.t.Helper()
 	if plain := wire.Printable(strings.ReplaceAll(text, "\n", "")); plain != strings.ReplaceAll(text, "\n", "") {
-		o.t.Errorf("caddy lock %q: got %q", args, text)
+		o.t.Errorf("caddylock %q: got %q", args, text)
 	}
 }
 
-// events starts "caddy lock events", waits for its first event, and returns the name of its output
+// events starts "caddylock events", waits for its first event, and returns the name of its output
 // file.
 func (o *adminShell) events(args ...string) (file string) {
 	o.t.Helper()
 	file = "events"
-	out, err := os.Create(filepath.Join(o.dir, file))
+	out, err := os.Create(o.Path(file))
 	if err != nil {
 		o.t.Fatal(err)
 	}
 	defer func() { _ = out.Close() }()
-	cmd := o.caddy(append([]string{"lock", "events", "--address", o.admin}, args...)...)
+	cmd := o.caddylock(append([]string{"events", "--address", o.admin}, args...)...)
 	cmd.Stdout, cmd.Stderr = out, os.Stderr
 	if err := cmd.Start(); err != nil {
 		o.t.Fatal(err)
@@ -273,7 +273,7 @@ func (o *adminShell) events(args ...string) (file string) {
 		_ = cmd.Process.Signal(syscall.SIGINT)
 		o.wantExit(cmd, 0)
 	})
-	o.eventually("events are printed", func() bool {
+	poll.Until(o.t, "events are printed", func() bool {
 		o.want(0, "run", "first", "--", "true")
 		return o.read(file) != ""
 	})
@@ -282,7 +282,7 @@ func (o *adminShell) events(args ...string) (file string) {
 
 // read returns the content of a file in the shell's directory, or "" if it does not exist.
 func (s *shell) read(name string) string {
-	text, _ := os.ReadFile(filepath.Join(s.dir, name))
+	text, _ := os.ReadFile(s.Path(name))
 	return string(text)
 }
 
@@ -291,10 +291,9 @@ func (s *shell) read(name string) string {
 func TestProcessEventsReconnectAfterRestart(t *testing.T) {
 	o := newOperator(t)
 	events := o.events("--kinds", "granted")
-	_ = o.server.Process.Signal(syscall.SIGTERM)
-	o.wantExit(o.server, 0)
+	o.server.Stop()
 	o.serve()
-	o.eventually("events are printed again", func() bool {
+	poll.Until(t, "events are printed again", func() bool {
 		o.want(0, "run", "second", "--", "true")
 		return strings.Contains(o.read(events), " second ")
 	})
@@ -308,7 +307,7 @@ func TestProcessListExitsQuietlyOnClosedPipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = read.Close()
-	cmd := o.caddy("lock", "ls", "--address", o.admin)
+	cmd := o.caddylock("ls", "--address", o.admin)
 	var stderr strings.Builder
 	cmd.Stdout, cmd.Stderr = write, &stderr
 	if err := cmd.Start(); err != nil {
@@ -337,7 +336,7 @@ func TestProcessOperatorUsageErrors(t *testing.T) {
 		"force-release k --yes --tokn 1": "--tokn",
 	} {
 		if _, stderr := s.want(cli.ExitUsage, strings.Fields(args)...); !strings.Contains(stderr, want) {
-			t.Errorf("caddy lock %s: got %q, want %q", args, stderr, want)
+			t.Errorf("caddylock %s: got %q, want %q", args, stderr, want)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"fmt"
@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -32,7 +31,7 @@ func adminEndpoint(t *testing.T, status int, answer string) (addr string, asked 
 func TestProcessHandoffPrintsNewActiveNode(t *testing.T) {
 	s := newShell(t)
 	admin, asked := adminEndpoint(t, http.StatusOK, `{"active": "lock-b:7301"}`)
-	config := filepath.Join(s.dir, "admin.json")
+	config := s.Path("admin.json")
 	if err := os.WriteFile(config, fmt.Appendf(nil, `{"admin": {"listen": %q}}`, admin), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +101,7 @@ func TestProcessHandoffEndsWithASignal(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = listener.Close() }()
-	cmd := s.caddy("lock", "handoff", "--address", listener.Addr().String())
+	cmd := s.caddylock("handoff", "--address", listener.Addr().String())
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"net/http"
@@ -20,7 +20,7 @@ func TestProcessDrainOfSingleNodeSucceeds(t *testing.T) {
 func TestProcessDrainRetriesUntilTimeout(t *testing.T) {
 	s := newShell(t)
 	admin, asked := adminEndpoint(t, http.StatusConflict, `{"error": "no other node can take over"}`)
-	patient := s.caddy("lock", "drain", "--address", admin, "--wait", "1h")
+	patient := s.caddylock("drain", "--address", admin, "--wait", "1h")
 	if err := patient.Start(); err != nil {
 		t.Fatal(err)
 	}

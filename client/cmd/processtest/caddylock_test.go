@@ -1,6 +1,6 @@
 //go:build unix
 
-package command
+package processtest
 
 import (
 	"fmt"
@@ -15,19 +15,14 @@ import (
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/commands"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // maxClientSize bounds the size of caddylock in bytes, as it is linked for a release.
 const maxClientSize = 10_000_000
 
-// The subtests share one build of the small program.
 func TestCaddylock(t *testing.T) {
 	t.Parallel()
-	binary := filepath.Join(t.TempDir(), "caddylock")
-	build := exec.Command("go", "build", "-ldflags=-s -w -X main.version=1.2.3", "-o", binary, "../../client/cmd/caddylock")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building caddylock: %v\n%s", err, out)
-	}
 	for name, test := range map[string]func(*installation){
 		"is small":                              (*installation).testSize,
 		"has the help of caddy lock":            (*installation).testHelp,
@@ -41,7 +36,7 @@ func TestCaddylock(t *testing.T) {
 		"runs the examples of the manual":       (*installation).testManual,
 		"keeps signals ignored":                 (*installation).testIgnoredSignals,
 	} {
-		t.Run(name, func(t *testing.T) { test(install(t, binary)) })
+		t.Run(name, func(t *testing.T) { test(install(t)) })
 	}
 }
 
@@ -53,11 +48,11 @@ type installation struct {
 	searchDir string
 }
 
-func install(t *testing.T, binary string) *installation {
+func install(t *testing.T) *installation {
 	t.Helper()
 	o := newOperator(t)
-	in := &installation{o, filepath.Join(o.dir, "caddylock"), filepath.Join(o.dir, "caddylock-server"), t.TempDir()}
-	in.must(os.Link(binary, in.clientPath))
+	in := &installation{o, o.Path("caddylock"), o.Path("caddylock-server"), t.TempDir()}
+	in.must(os.Link(clientBinary, in.clientPath))
 	in.must(os.Symlink(o.caddy().Path, in.serverPath))
 	return in
 }
@@ -71,7 +66,7 @@ func (in *installation) must(err error) {
 
 func (in *installation) command(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
-	cmd.Dir, cmd.Env = in.dir, append(in.caddy().Env, "PATH="+in.searchDir)
+	cmd.Dir, cmd.Env = in.Dir, append(in.caddy().Env, "PATH="+in.searchDir)
 	return cmd
 }
 
@@ -88,7 +83,7 @@ func (in *installation) expect(program, args string, code int, part string) {
 // and the age of a lock.
 func (in *installation) expectSame(code int, args ...string) {
 	in.t.Helper()
-	wantOut, wantErr := in.want(code, args...)
+	wantOut, wantErr := in.wantOf(code, in.caddy(append([]string{"lock"}, args...)...))
 	const format = "stdout %q, stderr %q, exit code %d"
 	want := strings.ReplaceAll(fmt.Sprintf(format, wantOut, wantErr, code), "caddy lock", "caddylock")
 	stdout, stderr, gotCode := in.finish(in.command(in.clientPath, args...))
@@ -121,7 +116,7 @@ func (in *installation) testResults() {
 	token := in.acquire("held")
 	admin := " --address " + in.admin
 	in.writeExecutable("job", "#!/bin/sh\necho $LOCK_KEY; exit 3\n")
-	in.must(os.WriteFile(filepath.Join(in.dir, "bad"), []byte("too short\n"), 0o600))
+	in.must(os.WriteFile(in.Path("bad"), []byte("too short\n"), 0o600))
 	for args, code := range map[string]int{
 		"ping":                            0,
 		"query free --json":               0,
@@ -188,10 +183,10 @@ func (in *installation) testNames() {
 
 func (in *installation) testServerLookup() {
 	const ls = "ls a/ --config Caddyfile"
-	in.must(os.WriteFile(filepath.Join(in.dir, "Caddyfile"), []byte("{\n\tadmin "+in.admin+"\n}\n"), 0o600))
+	in.must(os.WriteFile(in.Path("Caddyfile"), []byte("{\n\tadmin "+in.admin+"\n}\n"), 0o600))
 	in.acquire("a/held")
 	in.writeExecutable("other", "#!/bin/sh\necho \"from PATH: $*\"; exit 9\n")
-	in.must(os.Symlink(filepath.Join(in.dir, "other"), filepath.Join(in.searchDir, "caddylock-server")))
+	in.must(os.Symlink(in.Path("other"), filepath.Join(in.searchDir, "caddylock-server")))
 	in.expect(in.clientPath, ls, 0, "a/held")
 	in.expect(in.clientPath, "__complete show --config Caddyfile a", 0, "a/held\n:4\n")
 	in.must(os.Rename(in.serverPath, filepath.Join(in.searchDir, "caddy")))
@@ -204,7 +199,7 @@ func (in *installation) testServerLookup() {
 func (in *installation) testWithoutServer() {
 	in.must(os.Remove(in.serverPath))
 	in.writeExecutable("without-plugin", "#!/bin/sh\nexit 1\n")
-	in.must(os.Symlink(filepath.Join(in.dir, "without-plugin"), filepath.Join(in.searchDir, "caddy")))
+	in.must(os.Symlink(in.Path("without-plugin"), filepath.Join(in.searchDir, "caddy")))
 	in.acquire("held")
 	in.expect(in.clientPath, "status --address "+in.admin+" --config Caddyfile", 0, "1 key is held")
 	in.expect(in.clientPath, "ls --config caddy.json", 0, "held")
@@ -227,7 +222,7 @@ func (in *installation) testForwardedSignal() {
 	in.must(err)
 	in.must(cmd.Start())
 	in.t.Cleanup(func() { _ = cmd.Process.Kill() })
-	in.eventually("the command has begun", func() bool { return in.read("out") != "" })
+	poll.Until(in.t, "the command has begun", func() bool { return in.read("out") != "" })
 	in.must(cmd.Process.Signal(syscall.SIGTERM))
 	in.wantExit(cmd, 9)
 }
@@ -237,14 +232,16 @@ func (in *installation) testIgnoredSignals() {
 	if runtime.GOOS != "linux" {
 		in.t.Skip("only Linux keeps SIGTERM ignored")
 	}
-	script := `trap '' TERM; ./caddylock run k -- sh -c 'kill -TERM $$; exit 3'`
-	if _, stderr, code := in.finish(in.inShell("sh", script)); code != 3 {
-		in.t.Errorf("got exit code %d, want 3; stderr %q", code, stderr)
+	for _, program := range []string{"./caddylock", "./caddylock-server lock"} {
+		script := `trap '' TERM; ` + program + ` run k -- sh -c 'kill -TERM $$; exit 3'`
+		if _, stderr, code := in.finish(in.inShell("sh", script)); code != 3 {
+			in.t.Errorf("%s: got exit code %d, want 3; stderr %q", program, code, stderr)
+		}
 	}
 }
 
 func (in *installation) testManual() {
-	page, err := os.ReadFile("../../docs/use/command-line.md")
+	page, err := os.ReadFile("../../../docs/use/command-line.md")
 	in.must(err)
 	script := `set -e; PATH="$PWD:$PATH"` + "\n"
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {

@@ -1,0 +1,73 @@
+//go:build unix
+
+package processtest
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"syscall"
+	"testing"
+
+	caddycmd "github.com/caddyserver/caddy/v2/cmd"
+
+	_ "github.com/caddylock/caddylock/caddymodule/command" // registers the server and "caddy lock"
+	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/leaks"
+)
+
+// clientBinary is the path of caddylock. All tests share one build.
+var clientBinary string
+
+func TestMain(m *testing.M) {
+	if clustertest.IsCaddy() {
+		clustertest.AnswerLeakProbe()
+		caddycmd.Main()
+		return
+	}
+	os.Exit(runTests(m))
+}
+
+func runTests(m *testing.M) int {
+	dir, err := os.MkdirTemp("", "caddylock")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+
+	clientBinary = filepath.Join(dir, "caddylock")
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w -X main.version=1.2.3", "-o", clientBinary, "../caddylock")
+	if out, err := build.CombinedOutput(); err != nil {
+		fmt.Fprintf(os.Stderr, "building caddylock: %v\n%s", err, out)
+		return 1
+	}
+
+	restoreSignalsForChildren()
+	effort.RaiseParallelism()
+	return leaks.Run(m)
+}
+
+// usesCaddyLock reports whether the tests run "caddy lock" instead of caddylock. Only this test
+// binary has the race detector, or the patch of a mutant, which is tested with full effort.
+func usesCaddyLock() bool {
+	info, ok := debug.ReadBuildInfo()
+	detectsRaces := ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
+	return detectsRaces || effort.Of(false, true) || os.Getenv("CADDYLOCK_BINARY") != ""
+}
+
+// restoreSignalsForChildren makes child processes start with the default action for SIGINT and
+// SIGHUP, even if the tests run in the background or under nohup. An ignored signal stays ignored
+// across exec, but a caught one is reset.
+func restoreSignalsForChildren() {
+	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGHUP} {
+		if signal.Ignored(sig) {
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
+	}
+}
