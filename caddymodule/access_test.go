@@ -16,6 +16,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -39,18 +40,18 @@ func newMutualTLS(t *testing.T) *mutualTLS {
 	return m
 }
 
-func (m *mutualTLS) connect(certs ...tls.Certificate) *rawClient {
+func (m *mutualTLS) connect(certs ...tls.Certificate) *nodetest.Caller {
 	m.t.Helper()
-	return connectTLS(m.t, m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName, Certificates: certs})
+	return nodetest.DialTLS(m.t, m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName, Certificates: certs})
 }
 
 // hello connects, sends line as the first request, and returns the reply.
-func (m *mutualTLS) hello(line string, certs ...tls.Certificate) (s *rawClient, answer string) {
+func (m *mutualTLS) hello(line string, certs ...tls.Certificate) (s *nodetest.Caller, answer string) {
 	m.t.Helper()
 	conn, err := tls.Dial("tcp", m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName, Certificates: certs})
 	must(m.t, err)
-	s = newRawClient(m.t, conn)
-	return s, s.ask("%s", line)
+	s = nodetest.NewCaller(m.t, conn)
+	return s, s.Call(line)
 }
 
 func TestAccessRulesAreEnforced(t *testing.T) {
@@ -67,31 +68,31 @@ func TestAccessRulesAreEnforced(t *testing.T) {
 		t.Errorf("hello with the access token: got %q, want success", got)
 	}
 	for _, key := range []string{"backup/db", "backup/files"} {
-		token := backup.acquire(key, "30")
-		backup.release(key, token)
-		backup.expect("Q "+key, "E Q denied "+key)
+		token := backup.Acquire("30", key)
+		backup.Release(token, key)
+		backup.Expect("Q "+key, "E Q denied "+key)
 	}
-	deploy.release("backup/db", deploy.acquire("backup/db", "30"))
-	deploy.expect("A 30 try backup/files", "E A denied backup/files")
-	deploy.expect("Q backup/files", "Q 0 0 0 backup/files")
-	unknown.expect("A 30 try backup/db", "E A denied backup/db")
-	unknown.expect("Q public/x", "Q 0 0 0 public/x")
-	withSplitConns(t, m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName}, func(s *rawClient) {
-		s.expect("Q public/x", "Q 0 0 0 public/x")
+	deploy.Release(deploy.Acquire("30", "backup/db"), "backup/db")
+	deploy.Expect("A 30 try backup/files", "E A denied backup/files")
+	deploy.Expect("Q backup/files", "Q 0 0 0 backup/files")
+	unknown.Expect("A 30 try backup/db", "E A denied backup/db")
+	unknown.Expect("Q public/x", "Q 0 0 0 public/x")
+	withSplitConns(t, m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName}, func(s *nodetest.Caller) {
+		s.Expect("Q public/x", "Q 0 0 0 public/x")
 	})
 }
 
 func TestReloadAppliesRulesToOpenConnections(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, plainConfig(addr, ""))
-	s := connect(t, addr)
-	token := s.acquire("k", "3600")
+	s := nodetest.Dial(t, addr)
+	token := s.Acquire("3600", "k")
 	mustLoad(t, plainConfig(addr, "access {\nallow query *\n}"))
-	s.wantHeld("k", token)
-	s.expect("A 30 try other", "E A denied other")
-	s.expect(fmt.Sprintf("R %d k", token), "E R denied k")
+	s.ExpectHolder(token, "k")
+	s.Expect("A 30 try other", "E A denied other")
+	s.Expect(fmt.Sprintf("R %s k", token), "E R denied k")
 	mustLoad(t, plainConfig(addr, ""))
-	s.release("k", token)
+	s.Release(token, "k")
 }
 
 // fullCertificate returns a certificate with a value in every field that rules can match.
@@ -140,7 +141,7 @@ func TestAnyCertificateFieldIdentifiesClient(t *testing.T) {
 		"fingerprint": strings.ToUpper(fingerprint[:2]) + ":" + fingerprint[2:], "public_key_sha256": hashOf(public),
 	} {
 		mustLoad(t, m.withAccess(certificateRule(field, value)))
-		if got := s.ask("A 30 try %s", field); !strings.HasPrefix(got, "A ") {
+		if got := s.Call(fmt.Sprintf("A 30 try %s", field)); !strings.HasPrefix(got, "A ") {
 			t.Errorf("certificate %s %s: got %q, want a grant", field, value, got)
 		}
 		other := "x" + value
@@ -150,7 +151,7 @@ func TestAnyCertificateFieldIdentifiesClient(t *testing.T) {
 			other = value + "0"
 		}
 		mustLoad(t, m.withAccess(certificateRule(field, other)))
-		s.expect("A 30 try "+field, "E A denied "+field)
+		s.Expect("A 30 try "+field, "E A denied "+field)
 	}
 }
 
@@ -161,12 +162,12 @@ func TestUnverifiedCertificateMatchesOnlyByHash(t *testing.T) {
 	unverified := []string{"mode verify_if_given", "mode require", "trust_pool file /etc/caddy/clients-ca.pem", "# /etc/caddy/clients-ca.pem"}
 	run(t, m.withAccess(certificateRule("subject.common_name", "backup"), unverified...))
 	s := m.connect(cert)
-	s.expect("A 30 try k", "E A denied k")
+	s.Expect("A 30 try k", "E A denied k")
 	mustLoad(t, m.withAccess(certificateRule("fingerprint", hashOf(leaf.Raw)), unverified...))
-	s.acquire("k", "30")
+	s.Acquire("30", "k")
 	// This is openssl's hash. Caddy's placeholder omits the algorithm identifier.
 	mustLoad(t, m.withAccess(certificateRule("public_key_sha256", hashOf(leaf.RawSubjectPublicKeyInfo)), unverified...))
-	s.acquire("another", "30")
+	s.Acquire("30", "another")
 }
 
 func TestAccessBlockErrors(t *testing.T) {
@@ -252,7 +253,7 @@ func TestAccessRulesApplyToAllListeners(t *testing.T) {
 	another := "layer4 {\n" + addrs[1] + " {\nroute {\nlock\n}\n}\n"
 	run(t, strings.Replace(plainConfig(addrs[0], "access {\nallow query *\n}"), "layer4 {", another, 1))
 	for _, addr := range addrs {
-		connect(t, addr).expect("A 30 try k", "E A denied k")
+		nodetest.Dial(t, addr).Expect("A 30 try k", "E A denied k")
 	}
 }
 
@@ -275,13 +276,13 @@ func TestUntrustedCAIsRejectedAfterMaxConnectionAge(t *testing.T) {
 	run(t, config())
 	cert := m.clients.issue("client")
 	s := m.connect(cert)
-	s.acquire("k", "3600")
+	s.Acquire("3600", "k")
 	m.replacements[len(m.replacements)-1] = newAuthority(t).certFile()
 	mustLoad(t, config())
 	for err := error(nil); err == nil; {
-		_, err = s.next()
+		_, err = s.TryReceive()
 	}
-	if conn, err := dialTLS(m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName, Certificates: []tls.Certificate{cert}}); err == nil {
+	if conn, err := nodetest.TryDialTLS(m.addr, &tls.Config{RootCAs: m.servers.pool(), ServerName: serverName, Certificates: []tls.Certificate{cert}}); err == nil {
 		_ = conn.Close()
 		t.Error("the client reconnected with a certificate from the untrusted CA")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -66,9 +67,9 @@ func TestRemoteAdminPermissionsLimitForceRelease(t *testing.T) {
 	if err := caddy.Load([]byte(remoteAdmin(addr, ports.Free(t), remote, operator, viewer)), true); err != nil {
 		t.Fatal(err)
 	}
-	s := connect(t, addr)
+	s := nodetest.Dial(t, addr)
 	take := func(key, path string) string {
-		return fmt.Sprintf("/lock/keys/%s%stoken=%d", path, map[bool]string{true: "&", false: "?"}[strings.Contains(path, "?")], s.acquire(key, "60"))
+		return fmt.Sprintf("/lock/keys/%s%stoken=%s", path, map[bool]string{true: "&", false: "?"}[strings.Contains(path, "?")], s.Acquire("60", key))
 	}
 	asViewer, asOperator := remoteCaller(t, remote, viewer), remoteCaller(t, remote, operator)
 	var status struct{ Role string }
@@ -102,9 +103,9 @@ func TestRemoteAdminPermissionsLimitForceRelease(t *testing.T) {
 func TestCrossOriginForceReleaseIsRejected(t *testing.T) {
 	addr, admin := ports.Free(t), ports.Free(t)
 	run(t, withAdmin(addr, admin, ""))
-	s := connect(t, addr)
-	token := s.acquire("k", "60")
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, fmt.Sprintf("http://%s/lock/keys/k?token=%d", admin, token), http.NoBody)
+	s := nodetest.Dial(t, addr)
+	token := s.Acquire("60", "k")
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, fmt.Sprintf("http://%s/lock/keys/k?token=%s", admin, token), http.NoBody)
 	must(t, err)
 	r.Header.Set("Origin", "http://example.com")
 	answer, err := http.DefaultClient.Do(r)
@@ -113,7 +114,7 @@ func TestCrossOriginForceReleaseIsRejected(t *testing.T) {
 	if answer.StatusCode != http.StatusForbidden {
 		t.Errorf("cross-origin request: got %s, want 403", answer.Status)
 	}
-	s.wantHeld("k", token)
+	s.ExpectHolder(token, "k")
 }
 
 // The admin API reveals fencing tokens. With access rules, a token is not enough to release another
@@ -131,20 +132,20 @@ func TestTokenFromAdminAPIObeysAccessRules(t *testing.T) {
 		t.Run(c.what, func(t *testing.T) {
 			addr, admin := ports.Free(t), ports.Free(t)
 			run(t, withAdmin(addr, admin, c.options))
-			holder, reader := connect(t, addr), connect(t, addr)
-			if answer := holder.ask("%s", c.hello); !strings.HasPrefix(answer, "H ") {
+			holder, reader := nodetest.Dial(t, addr), nodetest.Dial(t, addr)
+			if answer := holder.Call(c.hello); !strings.HasPrefix(answer, "H ") {
 				t.Fatalf("got %q, want a hello reply", answer)
 			}
-			token := holder.acquire("k", "60")
+			token := holder.Acquire("60", "k")
 			var seen adminapi.Detail
-			if status, body := request(t, http.MethodGet, "http://"+admin+"/lock/keys/k"); status != http.StatusOK || json.Unmarshal([]byte(body), &seen) != nil || seen.Hold == nil || seen.Token != token {
-				t.Fatalf("want token %d, got %d %s", token, status, body)
+			if status, body := request(t, http.MethodGet, "http://"+admin+"/lock/keys/k"); status != http.StatusOK || json.Unmarshal([]byte(body), &seen) != nil || seen.Hold == nil || seen.Token != nodetest.ParseToken(t, token) {
+				t.Fatalf("want token %s, got %d %s", token, status, body)
 			}
 			answer := "E R denied k"
 			if c.releases {
-				answer = fmt.Sprintf("R %d k", token)
+				answer = fmt.Sprintf("R %s k", token)
 			}
-			reader.expect(fmt.Sprintf("R %d k", seen.Token), answer)
+			reader.Expect(fmt.Sprintf("R %d k", seen.Token), answer)
 		})
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -18,7 +20,7 @@ import (
 func streamEvents(t *testing.T, admin string) <-chan string {
 	t.Helper()
 	var answer *http.Response
-	eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+admin+"/lock/events", http.NoBody)
 		must(t, err)
 		// A new client cannot reuse a connection to the previous endpoint.
@@ -66,13 +68,13 @@ func wantEvent(t *testing.T, lines <-chan string, part string) {
 func TestEventStreamEndsWithAdminEndpoint(t *testing.T) {
 	addr, admin := ports.Free(t), ports.Free(t)
 	run(t, withAdmin(addr, admin, ""))
-	s, old := connect(t, addr), streamEvents(t, admin)
-	s.acquire("first", "60")
+	s, old := nodetest.Dial(t, addr), streamEvents(t, admin)
+	s.Acquire("60", "first")
 	wantEvent(t, old, `"first"`)
 	mustLoad(t, withAdmin(addr, admin, "max_lease 1h"))
 	wantEvent(t, old, "")
 	later := streamEvents(t, admin)
-	s.acquire("second", "60")
+	s.Acquire("60", "second")
 	wantEvent(t, later, `"second"`)
 	stop(t)
 	wantEvent(t, later, "")
@@ -91,7 +93,7 @@ func TestEventStreamWorksAfterFailedReload(t *testing.T) {
 			}
 			wantEvent(t, old, "")
 			later := streamEvents(t, admin)
-			connect(t, addr).acquire("k", "60")
+			nodetest.Dial(t, addr).Acquire("60", "k")
 			wantEvent(t, later, `"k"`)
 		})
 	}

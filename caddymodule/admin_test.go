@@ -15,6 +15,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -141,7 +142,7 @@ func request(t *testing.T, method, url string) (status int, body string) {
 // in the background.
 func requestWith(t *testing.T, client *http.Client, method, url string) (status int, body string) {
 	t.Helper()
-	eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		r, err := http.NewRequestWithContext(t.Context(), method, url, http.NoBody)
 		must(t, err)
 		answer, err := client.Do(r)

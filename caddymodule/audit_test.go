@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -50,14 +51,14 @@ func TestAuditTrailUsesSeparateFile(t *testing.T) {
 	config := strings.Replace(auditSnippet(t, logs), "\tlog {\n", "\tadmin off\n\tlog {\n\t\toutput file "+mainLog+"\n", 1)
 	config = strings.Replace(config, "\tlock {\n", "\tlayer4 {\n\t\t"+addr+" {\n\t\t\troute {\n\t\t\t\tlock\n\t\t\t}\n\t\t}\n\t}\n\tlock {\n", 1)
 	run(t, config)
-	s := connect(t, addr)
+	s := nodetest.Dial(t, addr)
 	const pairs = 3000
 	for i := range pairs {
 		if i == pairs/2 { // Change only the audit file.
 			mustLoad(t, strings.ReplaceAll(config, trail, trail+".2"))
 		}
 		key := fmt.Sprint("deploy/\u202e", i)
-		s.release(key, s.acquire(key, "30"))
+		s.Release(s.Acquire("30", key), key)
 	}
 	mustLoad(t, strings.ReplaceAll(config, "\t\taudit\n", ""))
 	lines := append(auditLines(t, trail), auditLines(t, trail+".2")...)

@@ -13,6 +13,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/claim"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -39,7 +40,7 @@ func TestProcessCannotUseClaimedAddress(t *testing.T) {
 	one, two := newHome(t), newHome(t)
 	_, port, _ := net.SplitHostPort(one.addr)
 	first := one.serve(one.config(""))
-	token := connect(t, one.addr).acquire("k", "3600")
+	token := nodetest.Dial(t, one.addr).Acquire("3600", "k")
 
 	two.start(two.configAt(":"+port)).wantAddressTaken(":"+port, first, one.addr)
 	config := two.Write(two.configAt(one.addr))
@@ -52,7 +53,7 @@ func TestProcessCannotUseClaimedAddress(t *testing.T) {
 	two.addr = one.addr
 	next := two.serve(two.config(""))
 	first.AwaitExit()
-	connect(t, one.addr).wantHeld("k", 0) // It has its own data directory.
+	nodetest.Dial(t, one.addr).ExpectHolder(nodetest.Free, "k") // It has its own data directory.
 
 	// A reload gives up the old address, and claims the new one.
 	moved := two.configAt("127.0.0.2:" + port)
@@ -60,7 +61,7 @@ func TestProcessCannotUseClaimedAddress(t *testing.T) {
 		t.Fatalf("caddy reload: %v\n%s", err, out)
 	}
 	one.serve(one.config(""))
-	connect(t, one.addr).wantHeld("k", token)
+	nodetest.Dial(t, one.addr).ExpectHolder(token, "k")
 	third := newHome(t)
 	third.start(third.configAt("127.0.0.2:"+port)).wantAddressTaken("127.0.0.2:"+port, next, "127.0.0.2:"+port)
 }
@@ -79,7 +80,7 @@ func TestProcessKeepsRunningProcessSockets(t *testing.T) {
 	}
 	conn, err := net.Dial("unix", socket)
 	must(t, err)
-	wantLocks(newRawClient(t, conn))
+	wantLocks(nodetest.NewCaller(t, conn))
 	one.Run("stop")
 	first.AwaitExit()
 }
@@ -93,7 +94,7 @@ func TestProcessKeepsSuccessorSockets(t *testing.T) {
 	config := h.configAt(h.addr + " unix/" + socket)
 	before := h.serve(config)
 	for range 3 {
-		token := connect(t, h.addr).acquire("k", "3600")
+		token := nodetest.Dial(t, h.addr).Acquire("3600", "k")
 		before.Signal(syscall.SIGTERM)
 		next := h.start(config)
 		before.AwaitExit()
@@ -101,9 +102,9 @@ func TestProcessKeepsSuccessorSockets(t *testing.T) {
 		next.awaitEvent("listening") // The port may open before the socket.
 		conn, err := net.Dial("unix", socket)
 		must(t, err)
-		s := newRawClient(t, conn)
-		s.wantHeld("k", token)
-		s.release("k", token)
+		s := nodetest.NewCaller(t, conn)
+		s.ExpectHolder(token, "k")
+		s.Release(token, "k")
 		if out, err := h.Command("reload", "--force", "--config", h.Write(config), "--adapter", "caddyfile", "--address", h.Admin()).CombinedOutput(); err != nil {
 			t.Fatalf("caddy reload: %v\n%s", err, out)
 		}
@@ -154,7 +155,7 @@ func TestStartFailsOnClaimedAddress(t *testing.T) {
 
 // Every handler claims all addresses again, and a configuration can fail after that.
 func TestCleanupReleasesAllClaims(t *testing.T) {
-	dir := newHome(t).dir
+	dir := newHome(t).Dir
 	run(t, emptyConfig)
 	servers := func(names ...string) string {
 		for i, name := range names {

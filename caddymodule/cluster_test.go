@@ -13,6 +13,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -256,8 +257,8 @@ func TestReloadAppliesClusterOptions(t *testing.T) {
 	addr := ports.Free(t)
 	t.Setenv("LOCK_TEST_SECRET", secretText)
 	run(t, plainConfig(addr, ""))
-	s := connect(t, addr)
-	token := s.acquire("k", "3600")
+	s := nodetest.Dial(t, addr)
+	token := s.Acquire("3600", "k")
 	for _, c := range []struct {
 		options string
 		ok      func(replication.Settings) bool
@@ -279,7 +280,7 @@ func TestReloadAppliesClusterOptions(t *testing.T) {
 		if !c.ok(nodeEnv(t)) {
 			t.Errorf("the reload did not apply '%s'", c.options)
 		}
-		s.wantHeld("k", token)
+		s.ExpectHolder(token, "k")
 	}
 }
 
@@ -288,8 +289,8 @@ func TestLoneNodeRejectsUnknownPeer(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, plainConfig(addr, ""))
 	random := strings.Repeat("0f", 16)
-	s := connect(t, addr)
-	s.expect(fmt.Sprintf("PEER 1-1 127.0.0.1:1 %s %s %s", addr, random, random), "PEER refused unknown-node")
-	s.wantClosed()
-	wantLocks(connect(t, addr))
+	s := nodetest.Dial(t, addr)
+	s.Expect(fmt.Sprintf("PEER 1-1 127.0.0.1:1 %s %s %s", addr, random, random), "PEER refused unknown-node")
+	s.ExpectClosed()
+	wantLocks(nodetest.Dial(t, addr))
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -77,11 +78,11 @@ func TestProcessSurvivesFloodBeyondFileLimit(t *testing.T) {
 		}
 	}
 }`, limitFiles)
-			holder := connect(t, h.addr)
-			token := holder.acquire("k", "3600")
+			holder := nodetest.Dial(t, h.addr)
+			token := holder.Acquire("3600", "k")
 			closeAll(flood(h.addr, floodFileLimit*9/8))
 			p.AwaitReady(h.addr)
-			holder.wantHeld("k", token)
+			holder.ExpectHolder(token, "k")
 		})
 	}
 }
@@ -92,12 +93,12 @@ func TestProcessAdmitsClientsDuringSilentFlood(t *testing.T) {
 	config := configFile(t, "../packaging/caddyfiles/tls-internal.caddyfile", ":7301", h.addr, ":7443", portOf(ports.Free(t)))
 	h.start(strings.Replace(config, "{\n", "{\n\tadmin off\n", 1), limitFiles)
 	trusted := &tls.Config{RootCAs: internalCA(t, h.Dir), ServerName: serverName}
-	holder := connectTLS(t, h.addr, trusted)
-	token := holder.acquire("k", "3600")
+	holder := nodetest.DialTLS(t, h.addr, trusted)
+	token := holder.Acquire("3600", "k")
 
 	conns := flood(h.addr, 10_000)
 	defer closeAll(conns)
-	another := connectTLS(t, h.addr, trusted)
-	another.wantHeld("k", token)
-	holder.release("k", token)
+	another := nodetest.DialTLS(t, h.addr, trusted)
+	another.ExpectHolder(token, "k")
+	holder.Release(token, "k")
 }

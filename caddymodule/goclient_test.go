@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // goClient returns a client of the server. It is closed when the test ends.
@@ -61,7 +62,7 @@ func startWorkload(t *testing.T, c *client.Client, round func(w *workload, key s
 func (w *workload) awaitGrants(more int64) {
 	w.t.Helper()
 	want := w.granted.Load() + more
-	eventually(w.t, func() error {
+	poll.UntilNil(w.t, func() error {
 		if n := w.granted.Load(); n < want {
 			return fmt.Errorf("%d locks were granted, want %d", n, want)
 		}
@@ -190,7 +191,7 @@ func TestProcessMaxConnectionAgeIsTransparentToClient(t *testing.T) {
 	}()
 	var inside sync.Map
 	w := startWorkload(t, c, func(w *workload, key string) { w.lockExclusively(key, &inside) })
-	eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		if n := c.Stats().Connects; n < 12 {
 			return fmt.Errorf("got %d connections, want at least 12", n)
 		}

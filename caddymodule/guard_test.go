@@ -13,6 +13,7 @@ import (
 	"github.com/mholt/caddy-l4/layer4"
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -33,65 +34,65 @@ func trustInternalCA(t *testing.T) *tls.Config {
 func TestGuardDisconnectsSilentClient(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, guardedConfig(t, addr, "handshake_timeout 200ms"))
-	established := connectTLS(t, addr, trustInternalCA(t))
-	connect(t, addr).wantClosed()
-	established.expect("P", "P") // The timeout does not apply after the handshake.
+	established := nodetest.DialTLS(t, addr, trustInternalCA(t))
+	nodetest.Dial(t, addr).ExpectClosed()
+	established.Expect("P", "P") // The timeout does not apply after the handshake.
 }
 
 func TestGuardDisconnectsStalledHandshake(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, guardedConfig(t, addr, "handshake_timeout 200ms"))
-	s := connect(t, addr)
-	if _, err := s.conn.Write([]byte{22, 3, 1, 1, 0, 1}); err != nil {
+	s := nodetest.Dial(t, addr)
+	if _, err := s.Conn.Write([]byte{22, 3, 1, 1, 0, 1}); err != nil {
 		t.Fatal(err)
 	}
-	s.wantClosed()
+	s.ExpectClosed()
 }
 
 func TestSilentClientsDoNotLockOthersOut(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, guardedConfig(t, addr, "handshake_timeout 10m\nmax_connections 8"))
 	config := trustInternalCA(t)
-	holder := connectTLS(t, addr, config)
-	token := holder.acquire("k", "60")
+	holder := nodetest.DialTLS(t, addr, config)
+	token := holder.Acquire("60", "k")
 	for range 40 {
-		connect(t, addr)
+		nodetest.Dial(t, addr)
 	}
-	wantLocks(connectTLS(t, addr, config))
-	holder.wantHeld("k", token)
+	wantLocks(nodetest.DialTLS(t, addr, config))
+	holder.ExpectHolder(token, "k")
 }
 
 func TestGuardEnforcesMaxConnections(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, guardedConfig(t, addr, "max_connections 3"))
 	config := trustInternalCA(t)
-	var in []*rawClient
+	var in []*nodetest.Caller
 	for range 3 {
-		in = append(in, connectTLS(t, addr, config))
+		in = append(in, nodetest.DialTLS(t, addr, config))
 	}
-	if conn, err := dialTLS(addr, config); err == nil {
+	if conn, err := nodetest.TryDialTLS(addr, config); err == nil {
 		_ = conn.Close()
 		t.Error("the guard admitted a fourth connection, want 3 at most")
 	}
 	for _, s := range in {
-		s.expect("P", "P")
+		s.Expect("P", "P")
 	}
-	_ = in[0].conn.Close()
-	connectTLS(t, addr, config).expect("P", "P")
+	_ = in[0].Conn.Close()
+	nodetest.DialTLS(t, addr, config).Expect("P", "P")
 }
 
 func TestErrorReplyArrivesBeforeClose(t *testing.T) {
 	plainAddr, tlsAddr := ports.Free(t), ports.Free(t)
 	config := guardedConfig(t, tlsAddr, "")
 	run(t, strings.Replace(config, "layer4 {", "layer4 {\n"+plainAddr+" {\nroute {\nlock\n}\n}\n", 1))
-	for how, s := range map[string]*rawClient{
-		"in the clear": connect(t, plainAddr),
-		"with TLS":     connectTLS(t, tlsAddr, trustInternalCA(t)),
+	for how, s := range map[string]*nodetest.Caller{
+		"in the clear": nodetest.Dial(t, plainAddr),
+		"with TLS":     nodetest.DialTLS(t, tlsAddr, trustInternalCA(t)),
 	} {
-		if got := s.ask("what?"); !strings.HasPrefix(got, "E malformed ") {
+		if got := s.Call("what?"); !strings.HasPrefix(got, "E malformed ") {
 			t.Errorf("%s: got %q, want E malformed", how, got)
 		}
-		if _, err := s.next(); !errors.Is(err, io.EOF) {
+		if _, err := s.TryReceive(); !errors.Is(err, io.EOF) {
 			t.Errorf("%s: got %v, want EOF", how, err)
 		}
 	}
@@ -186,7 +187,7 @@ func TestRouteAfterGuardTakesNewSlot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			addr := ports.Free(t)
 			run(t, strings.Replace(plainConfig(addr, ""), "route {", "route {\nlock_guard\n}\nroute {"+second, 1))
-			wantLocks(connect(t, addr))
+			wantLocks(nodetest.Dial(t, addr))
 			if open := gateOpen(); open != 1 {
 				t.Errorf("got %d slots in use, want 1", open)
 			}

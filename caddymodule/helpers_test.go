@@ -9,21 +9,21 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // testTimeout only ends a test that hangs. It does not assert any timing.
 const testTimeout = 30 * time.Second
 
-// eventually waits until check returns no error.
-func eventually(t *testing.T, check func() error) {
-	t.Helper()
-	var err error
-	for end := time.Now().Add(testTimeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if err = check(); err == nil {
-			return
-		}
-	}
-	t.Fatal(err)
+// dialTimeout limits one connection attempt.
+const dialTimeout = testTimeout / 4
+
+// wantLocks checks that the client can acquire, query and release a lock.
+func wantLocks(c *nodetest.Caller) {
+	token := c.Acquire("30", "orders/42")
+	c.ExpectHolder(token, "orders/42")
+	c.Release(token, "orders/42")
 }
 
 func must(t *testing.T, err error) {

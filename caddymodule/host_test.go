@@ -14,6 +14,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/memstorage"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // newApp is an app with default options, outside of Caddy.
@@ -29,14 +30,14 @@ func newApp(t *testing.T, h *host) *App {
 }
 
 // dialHost connects to the host's node without a listener.
-func dialHost(t *testing.T, h *host) *rawClient {
+func dialHost(t *testing.T, h *host) *nodetest.Caller {
 	t.Helper()
 	near, far := net.Pipe()
 	go func() {
 		_ = h.serve(far)
 		_ = far.Close()
 	}()
-	return newRawClient(t, near)
+	return nodetest.NewCaller(t, near)
 }
 
 // Caddy starts apps in random order, so a listener can be there first.
@@ -45,12 +46,12 @@ func TestEarlyConnectionIsServedAfterStart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		h := newHost()
 		s := dialHost(t, h)
-		s.expect("A 30 0 k", "E A not-ready k")
+		s.Expect("A 30 0 k", "E A not-ready k")
 		app := newApp(t, h)
 		must(t, h.add(app))
 		wantLocks(s)
 		must(t, h.remove(app))
-		s.wantClosed()
+		s.ExpectClosed()
 	})
 }
 
@@ -61,9 +62,9 @@ func TestUnstartedHostClosesConnections(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		h := acquireHost()
 		s := dialHost(t, h)
-		s.expect("A 30 0 k", "E A not-ready k")
+		s.Expect("A 30 0 k", "E A not-ready k")
 		releaseHost()
-		s.wantClosed()
+		s.ExpectClosed()
 	})
 }
 
@@ -80,8 +81,8 @@ func TestNewestAppOptionsApply(t *testing.T) {
 	wantLongest := func(want int) {
 		t.Helper()
 		key := "keys"[:want]
-		s.release(key, s.acquire(key, "30"))
-		s.expect("A 30 try "+"keys"[:want+1], "E A bad-key "+"keys"[:want+1])
+		s.Release(s.Acquire("30", key), key)
+		s.Expect("A 30 try "+"keys"[:want+1], "E A bad-key "+"keys"[:want+1])
 	}
 	for i, app := range apps {
 		must(t, h.add(app))
@@ -94,7 +95,7 @@ func TestNewestAppOptionsApply(t *testing.T) {
 	must(t, h.remove(apps[2])) // again, as Cleanup does
 	wantLongest(1)
 	must(t, h.remove(apps[0]))
-	s.wantClosed()
+	s.ExpectClosed()
 }
 
 func TestShutdownIsIdempotent(t *testing.T) {
@@ -125,8 +126,8 @@ func TestHostRestartsAfterFailedSave(t *testing.T) {
 		app.settings.options.Journal = replication.JournalOff
 		must(t, h.add(app))
 		s := dialHost(t, h)
-		s.acquire("k", "3600")
-		must(t, s.conn.Close())
+		s.Acquire("3600", "k")
+		must(t, s.Conn.Close())
 		app.settings.storage.(*memstorage.Storage).BreakAt("store", memstorage.Any, memstorage.Fails)
 		// The garbage collector would close a forgotten file, and so unlock it.
 		defer runtime.KeepAlive(h.fileLock)
@@ -142,13 +143,13 @@ func TestJournalKeepsLocksAfterFailedSave(t *testing.T) {
 	app := newApp(t, h)
 	storage := app.settings.storage.(*memstorage.Storage)
 	must(t, h.add(app))
-	token := dialHost(t, h).acquire("k", "3600")
+	token := dialHost(t, h).Acquire("3600", "k")
 	storage.BreakAt("store", memstorage.Any, memstorage.Fails)
 	must(t, h.remove(app))
 
 	storage.Repair()
 	must(t, h.add(app))
-	dialHost(t, h).wantHeld("k", token)
+	dialHost(t, h).ExpectHolder(token, "k")
 	must(t, h.remove(app))
 }
 
@@ -178,7 +179,7 @@ func TestHostRecoversFromFailedStarts(t *testing.T) {
 		s := dialHost(t, h)
 		wantLocks(s)
 		must(t, h.remove(app))
-		s.wantClosed()
+		s.ExpectClosed()
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // Frames of peer protocol 1.
@@ -60,8 +62,8 @@ func TestProcessSurvivesMalformedPeerFrames(t *testing.T) {
 	h, other := newHome(t), newHome(t)
 	config := clusterNode(h, h.addr, secretText, h.addr, other.addr)
 	p := h.serve(strings.Replace(config, "advertise", "heartbeat 50ms\nfailure_timeout 1s\nadvertise", 1))
-	client := connect(t, h.addr)
-	token := client.acquire("held", "3600")
+	client := nodetest.Dial(t, h.addr)
+	token := client.Acquire("3600", "held")
 	before := p.memory()
 
 	badFrames := [][]byte{
@@ -77,14 +79,14 @@ func TestProcessSurvivesMalformedPeerFrames(t *testing.T) {
 	links := peer.New(fp)
 	defer links.Close()
 	links.Configure(peer.Config{Self: other.addr, Peers: []string{h.addr}, Secrets: []string{secretText}, Redial: time.Millisecond})
-	eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		wantLocks(client)
 		if links := fp.count(); links <= 3*len(badFrames) {
 			return fmt.Errorf("the link is still open after bad frame %d", links)
 		}
 		return nil
 	})
-	client.wantHeld("held", token)
+	client.ExpectHolder(token, "held")
 	if grown := p.memory() - before; grown > 100<<20 && !raceDetector {
 		t.Errorf("the process grew by %d MB, want at most 100", grown>>20)
 	}

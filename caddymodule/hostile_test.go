@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -103,10 +105,10 @@ func TestProcessSurvivesHostileClients(t *testing.T) {
 	trusted := &tls.Config{RootCAs: internalCA(t, h.Dir), ServerName: serverName}
 	for _, a := range attacks {
 		t.Run(a.name, func(t *testing.T) {
-			dial := func() *rawClient { return connect(t, h.addr) }
+			dial := func() *nodetest.Caller { return nodetest.Dial(t, h.addr) }
 			addr := h.addr
 			if a.useTLS {
-				dial = func() *rawClient { return connectTLS(t, tlsAddr, trusted) }
+				dial = func() *nodetest.Caller { return nodetest.DialTLS(t, tlsAddr, trusted) }
 				addr = tlsAddr
 			}
 			p.withstands(t, a, addr, dial)
@@ -115,18 +117,18 @@ func TestProcessSurvivesHostileClients(t *testing.T) {
 }
 
 // withstands runs an attack on addr while clients from dial use locks.
-func (p *process) withstands(t *testing.T, a attack, addr string, dial func() *rawClient) {
+func (p *process) withstands(t *testing.T, a attack, addr string, dial func() *nodetest.Caller) {
 	client := dial()
 	wantLocks(client)
 	before := p.memory()
 	attackers := startAttack(t, a, addr)
 	defer attackers.stop()
 	peak := before
-	eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		wantLocks(client)
 		newcomer := dial()
 		wantLocks(newcomer)
-		_ = newcomer.conn.Close()
+		newcomer.HangUp()
 		peak = max(peak, p.memory())
 		if got := attackers.disconnected.Load(); got < int64(a.disconnected) {
 			return fmt.Errorf("%d hostile clients: got %d disconnects, want %d", a.clients, got, a.disconnected)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -28,7 +30,7 @@ func (h *home) journal() string { return filepath.Join(h.Dir, "caddy/lock/journa
 // awaitJournal waits until a journal exists, or until there is none.
 func (h *home) awaitJournal(want bool) {
 	h.t.Helper()
-	eventually(h.t, func() error {
+	poll.UntilNil(h.t, func() error {
 		if _, err := os.Stat(filepath.Join(h.journal(), "snapshot")); (err == nil) != want {
 			return fmt.Errorf("the journal exists: got %t, want %t", err == nil, want)
 		}
@@ -45,7 +47,7 @@ func (h *home) setJournal(mode string) {
 
 func (p *process) awaitEvent(event string) {
 	p.t.Helper()
-	eventually(p.t, func() error {
+	poll.UntilNil(p.t, func() error {
 		if !strings.Contains(p.Log(), `"event":"`+event+`"`) {
 			return fmt.Errorf("the log has no %s", event)
 		}
@@ -57,11 +59,11 @@ func TestProcessCrashKeepsLocksAndQueues(t *testing.T) {
 	t.Parallel()
 	forEachJournal(t, []string{"on", "fsync"}, func(t *testing.T, h *home, config string) {
 		p := h.serve(config)
-		token := connect(t, h.addr).acquire("k", "3600")
-		waiter := connect(t, h.addr)
-		waiter.greet(waiterID, 1)
-		waiter.send("A#5 60 0 k")
-		waiter.expect("P", "P") // now it is in the queue
+		token := nodetest.Dial(t, h.addr).Acquire("3600", "k")
+		waiter := nodetest.Dial(t, h.addr)
+		waiter.Greet(waiterID, 1)
+		waiter.Send("A#5 60 0 k")
+		waiter.Expect("P", "P") // now it is in the queue
 		p.Kill()
 		h.serve(config).Kill() // A second crash must lose nothing either.
 
@@ -74,16 +76,16 @@ func TestProcessJournalOffTakesUpAnOldJournalOnce(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	p := h.serve(h.config(""))
-	token := connect(t, h.addr).acquire("k", "3600")
+	token := nodetest.Dial(t, h.addr).Acquire("3600", "k")
 	p.Kill()
 
 	p = h.serve(h.config("journal off"))
-	connect(t, h.addr).wantHeld("k", token)
+	nodetest.Dial(t, h.addr).ExpectHolder(token, "k")
 	h.awaitJournal(false)
 	p.Kill()
 
 	h.serve(h.config("journal off"))
-	connect(t, h.addr).wantHeld("k", 0)
+	nodetest.Dial(t, h.addr).ExpectHolder(nodetest.Free, "k")
 }
 
 func TestProcessReloadChangesTheJournal(t *testing.T) {
@@ -94,23 +96,23 @@ func TestProcessReloadChangesTheJournal(t *testing.T) {
 			from, to, _ := strings.Cut(change, " ")
 			h := newHome(t)
 			p := h.serve(h.config("journal " + from))
-			s := connect(t, h.addr)
-			before, released := s.acquire("before", "3600"), s.acquire("released", "3600")
+			s := nodetest.Dial(t, h.addr)
+			before, released := s.Acquire("3600", "before"), s.Acquire("3600", "released")
 			h.setJournal(to)
 			h.awaitJournal(to != "off")
-			s.release("released", released)
-			after := s.acquire("after", "3600")
-			s.wantHeld("before", before)
+			s.Release(released, "released")
+			after := s.Acquire("3600", "after")
+			s.ExpectHolder(before, "before")
 			p.Kill()
 
 			if to == "off" {
-				before, after = 0, 0
+				before, after = nodetest.Free, nodetest.Free
 			}
 			h.serve(h.config(""))
-			s = connect(t, h.addr)
-			s.wantHeld("before", before)
-			s.wantHeld("after", after)
-			s.wantHeld("released", 0)
+			s = nodetest.Dial(t, h.addr)
+			s.ExpectHolder(before, "before")
+			s.ExpectHolder(after, "after")
+			s.ExpectHolder(nodetest.Free, "released")
 		})
 	}
 }
@@ -119,18 +121,18 @@ func TestProcessPlannedStopKeepsLocksTwice(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	p := h.serve(h.config(""))
-	token := connect(t, h.addr).acquire("k", "3600")
+	token := nodetest.Dial(t, h.addr).Acquire("3600", "k")
 	p.Stop()
 
 	p = h.serve(h.config(""))
 	p.awaitEvent("state-restored")
-	connect(t, h.addr).wantHeld("k", token)
+	nodetest.Dial(t, h.addr).ExpectHolder(token, "k")
 	p.Stop()
 
 	// The node's ID names its files in the storage.
 	must(t, os.Remove(filepath.Join(h.Dir, "caddy/lock/node.id")))
 	h.serve(h.config("")).awaitEvent("journal-restored")
-	connect(t, h.addr).wantHeld("k", token)
+	nodetest.Dial(t, h.addr).ExpectHolder(token, "k")
 }
 
 func TestProcessServesWhileTheJournalFails(t *testing.T) {
@@ -141,7 +143,7 @@ func TestProcessServesWhileTheJournalFails(t *testing.T) {
 	must(t, os.WriteFile(h.journal(), nil, 0o600))
 	config := withAdmin(h.addr, admin, "")
 	p := h.serve(config)
-	token := connect(t, h.addr).acquire("k", "3600")
+	token := nodetest.Dial(t, h.addr).Acquire("3600", "k")
 	p.awaitEvent("journal-failed")
 	if _, body := request(t, http.MethodGet, "http://"+admin+"/lock/status"); !strings.Contains(body, `"journal":{"mode":"on","bytes":0,"error":"`) || !strings.Contains(body, h.journal()) {
 		t.Errorf("the status does not name the journal's error: %s", body)
@@ -157,7 +159,7 @@ func TestProcessServesWhileTheJournalFails(t *testing.T) {
 	}
 	p.Kill()
 	h.serve(config)
-	connect(t, h.addr).wantHeld("k", token)
+	nodetest.Dial(t, h.addr).ExpectHolder(token, "k")
 }
 
 func TestProcessShowsDoubtUntilRecovery(t *testing.T) {
@@ -165,7 +167,7 @@ func TestProcessShowsDoubtUntilRecovery(t *testing.T) {
 	h, admin := newHome(t), ports.Free(t)
 	config := withAdmin(h.addr, admin, "journal fsync")
 	p := h.serve(config)
-	connect(t, h.addr).acquire("k", "3600")
+	nodetest.Dial(t, h.addr).Acquire("3600", "k")
 	p.Kill()
 	segment := filepath.Join(h.journal(), "segment-0")
 	must(t, os.Truncate(segment, 0))
@@ -175,7 +177,7 @@ func TestProcessShowsDoubtUntilRecovery(t *testing.T) {
 	p.awaitEvent("locks-in-doubt")
 	operate := func(want string, args ...string) {
 		t.Helper()
-		eventually(t, func() error {
+		poll.UntilNil(t, func() error {
 			out, _ := h.Command(append(append([]string{"lock"}, args...), "--address", admin)...).CombinedOutput()
 			if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), want) {
 				return fmt.Errorf("%s printed %s, want %q", args, out, want)
@@ -185,13 +187,13 @@ func TestProcessShowsDoubtUntilRecovery(t *testing.T) {
 	}
 	operate("this node grants nothing for another", "status")
 	operate("segment-0 is damaged: it is cut short", "recover")
-	connect(t, h.addr).expect("A 60 try k", "E A not-ready k")
+	nodetest.Dial(t, h.addr).Expect("A 60 try k", "E A not-ready k")
 	if got := scrape(t, admin); got["caddy_lock_locks_in_doubt"] != "1" || got["caddy_lock_doubt_wait_seconds"] == "0" {
 		t.Errorf("got %v, want a doubt with a wait", got)
 	}
 
 	operate("no longer waits", "recover", "--yes")
-	connect(t, h.addr).acquire("k", "3600")
+	nodetest.Dial(t, h.addr).Acquire("3600", "k")
 	if got := scrape(t, admin)["caddy_lock_locks_in_doubt"]; got != "0" {
 		t.Errorf("caddy_lock_locks_in_doubt is %q after the recovery", got)
 	}

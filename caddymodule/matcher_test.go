@@ -8,6 +8,7 @@ import (
 	"github.com/mholt/caddy-l4/layer4"
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -60,12 +61,13 @@ func TestMatchedBytesReachHandler(t *testing.T) {
 		}
 	}
 }`)
-	s := connect(t, addr)
+	s := nodetest.Dial(t, addr)
 	for _, piece := range []string{"A#", "7 30 0 or"} {
-		if _, err := s.conn.Write([]byte(piece)); err != nil {
+		if _, err := s.Conn.Write([]byte(piece)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	s.granted(s.ask("ders/42"), "orders/42")
-	connect(t, addr).expect("hello", "hello")
+	s.Send("ders/42")
+	s.ReceiveGrant("orders/42")
+	nodetest.Dial(t, addr).Expect("hello", "hello")
 }

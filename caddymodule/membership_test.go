@@ -10,6 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -120,8 +121,8 @@ func TestFailedReloadKeepsMembership(t *testing.T) {
 		t.Run(in, func(t *testing.T) {
 			addr, other := ports.Free(t), ports.Free(t)
 			run(t, plainConfig(addr, "advertise "+addr))
-			s := connect(t, addr)
-			token := s.acquire("k", "3600")
+			s := nodetest.Dial(t, addr)
+			token := s.Acquire("3600", "k")
 			for range randomOrders {
 				if err := caddy.Load([]byte(lockApp(`"advertise": "`+other+`"`, failing(in))), true); err == nil {
 					t.Fatal("the configuration loaded, want an error")
@@ -129,13 +130,13 @@ func TestFailedReloadKeepsMembership(t *testing.T) {
 				if got := nodeEnv(t).Cluster.Advertise; got != addr {
 					t.Fatalf("after a failed reload the node is %s, want %s", got, addr)
 				}
-				s.wantHeld("k", token)
+				s.ExpectHolder(token, "k")
 			}
 			mustLoad(t, plainConfig(addr, "advertise "+other))
 			if got := nodeEnv(t).Cluster.Advertise; got != other {
 				t.Errorf("after a reload the node is %s, want %s", got, other)
 			}
-			s.wantHeld("k", token)
+			s.ExpectHolder(token, "k")
 		})
 	}
 }

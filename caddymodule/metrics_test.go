@@ -10,6 +10,8 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -34,9 +36,9 @@ func TestMetricsSurviveReloads(t *testing.T) {
 	config := withAdmin(locks, admin, "") +
 		"http://" + site + " {\n\tmetrics /metrics\n}\n"
 	run(t, config)
-	s := connect(t, locks)
-	s.release("k", s.acquire("k", "30"))
-	s.acquire("k", "30")
+	s := nodetest.Dial(t, locks)
+	s.Release(s.Acquire("30", "k"), "k")
+	s.Acquire("30", "k")
 	want := func(when string) {
 		t.Helper()
 		for _, addr := range []string{admin, site} {
@@ -73,7 +75,7 @@ func TestMetricsSurviveReloads(t *testing.T) {
 func TestMetricsRemainAfterShutdown(t *testing.T) {
 	locks, admin := ports.Free(t), ports.Free(t)
 	run(t, withAdmin(locks, admin, ""))
-	connect(t, locks).acquire("k", "30")
+	nodetest.Dial(t, locks).Acquire("30", "k")
 	if err := currentHost().shutdown(); err != nil {
 		t.Fatal(err)
 	}
@@ -115,10 +117,10 @@ func TestNoMetricsWithoutLockServer(t *testing.T) {
 func TestMetricsAndStatusShowIdentityNearLimit(t *testing.T) {
 	locks, admin := ports.Free(t), ports.Free(t)
 	run(t, withAdmin(locks, admin, "access {\nallow acquire *\nquota anonymous {\nmax_keys 2\n}\n}"))
-	s := connect(t, locks)
-	s.acquire("1", "60")
-	s.acquire("2", "60")
-	s.expect("A 60 try 3", "E A too-many-keys 3")
+	s := nodetest.Dial(t, locks)
+	s.Acquire("60", "1")
+	s.Acquire("60", "2")
+	s.Expect("A 60 try 3", "E A too-many-keys 3")
 	got := scrape(t, admin)
 	for name, value := range map[string]string{
 		`caddy_lock_identity_used{identity="",of="keys"}`:           "2",
@@ -139,12 +141,12 @@ func TestMetricsAndStatusShowIdentityNearLimit(t *testing.T) {
 func TestMetricsAndStatusHideKeysAndClients(t *testing.T) {
 	locks, admin := ports.Free(t), ports.Free(t)
 	run(t, withAdmin(locks, admin, "access {\nallow acquire concealed/*\n}"))
-	holder, waiter := connect(t, locks), connect(t, locks)
-	holder.ask("H concealed-client 1")
-	holder.acquire("concealed/held", "60")
-	holder.expect("A 60 try denied/concealed", "E A denied denied/concealed")
-	waiter.send("A 60 60 concealed/held")
-	eventually(t, func() error {
+	holder, waiter := nodetest.Dial(t, locks), nodetest.Dial(t, locks)
+	holder.Call("H concealed-client 1")
+	holder.Acquire("60", "concealed/held")
+	holder.Expect("A 60 try denied/concealed", "E A denied denied/concealed")
+	waiter.Send("A 60 60 concealed/held")
+	poll.UntilNil(t, func() error {
 		if _, body := request(t, http.MethodGet, "http://"+admin+"/lock/contended"); !strings.Contains(body, "concealed/held") {
 			return fmt.Errorf("got %s, want a contended key", body)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/revocation"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -66,8 +67,8 @@ func TestRemoteAdminEnforcesOperatorRights(t *testing.T) {
 	if err := caddy.Load([]byte(config), true); err != nil {
 		t.Fatal(err)
 	}
-	s := connect(t, addr)
-	own, others := s.acquire("mine/x", "60"), s.acquire("others/x", "60")
+	s := nodetest.Dial(t, addr)
+	own, others := s.Acquire("60", "mine/x"), s.Acquire("60", "others/x")
 	byAnna, byBen, byChief := remoteCaller(t, remote, anna), remoteCaller(t, remote, ben), remoteCaller(t, remote, chief)
 	for _, c := range []struct {
 		by           func(method, path string) (int, string)
@@ -77,24 +78,24 @@ func TestRemoteAdminEnforcesOperatorRights(t *testing.T) {
 	}{
 		{byAnna, "GET", "/lock/keys/mine%2Fx", 200, `"key":"mine/x"`},
 		{byAnna, "GET", "/lock/keys/others%2Fx", 403, "operator 'anna' may not look at the key"},
-		{byAnna, "DELETE", fmt.Sprintf("/lock/keys/?key=others/x&token=%d", others), 403, "add 'allow force_release' for this key"},
+		{byAnna, "DELETE", fmt.Sprintf("/lock/keys/?key=others/x&token=%s", others), 403, "add 'allow force_release' for this key"},
 		{byAnna, "POST", "/lock/handoff", 403, "add 'allow handoff' to the operator's block in access"},
 		{byBen, "GET", "/lock/status", 403, "no operator has the client certificate; add 'certificate fingerprint " + hashOf(ben.Certificate[0]) + "'"},
-		{byBen, "DELETE", fmt.Sprintf("/lock/keys/?key=mine/x&token=%d", own), 403, "no operator has"},
+		{byBen, "DELETE", fmt.Sprintf("/lock/keys/?key=mine/x&token=%s", own), 403, "no operator has"},
 		{byBen, "POST", "/lock/handoff", 403, "no operator has"},
 		{byChief, "POST", "/lock/handoff", 409, "this one has no peers"},
 		{byAnna, "POST", "/lock/recover?dry_run=true", 403, "may not recover the quorum; add 'allow handoff'"},
 		{byAnna, "POST", "/lock/drain", 403, "add 'allow handoff'"},
 		{byBen, "POST", "/lock/recover", 403, "no operator has"},
 		{byChief, "POST", "/lock/recover", 409, "cannot recover"},
-		{byAnna, "DELETE", fmt.Sprintf("/lock/keys/?key=mine/x&token=%d", own), 200, "mine/x"},
-		{byChief, "DELETE", fmt.Sprintf("/lock/keys/?key=others/x&token=%d", others), 200, "others/x"},
+		{byAnna, "DELETE", fmt.Sprintf("/lock/keys/?key=mine/x&token=%s", own), 200, "mine/x"},
+		{byChief, "DELETE", fmt.Sprintf("/lock/keys/?key=others/x&token=%s", others), 200, "others/x"},
 	} {
 		if status, body := c.by(c.method, c.path); status != c.status || !strings.Contains(body, c.want) {
 			t.Errorf("%s %s: got %d %s, want %d %s", c.method, c.path, status, body, c.status, c.want)
 		}
 	}
-	s.acquire("others/y", "60")
+	s.Acquire("60", "others/y")
 	if status, body := request(t, http.MethodGet, "http://"+local+"/lock/keys"); status != http.StatusOK || !strings.Contains(body, "others/y") {
 		t.Errorf("local request: got %d %s, want 200 with all keys", status, body)
 	}

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // clusterNode is a configuration of one node of a cluster.
@@ -30,7 +33,7 @@ func (p *process) countLogged(text, node string) int {
 
 func (p *process) wantLogged(text, node string) {
 	p.t.Helper()
-	eventually(p.t, func() error {
+	poll.UntilNil(p.t, func() error {
 		if p.countLogged(text, node) == 0 {
 			return fmt.Errorf("no log line about %s contains %s", node, text)
 		}
@@ -52,9 +55,9 @@ func TestProcessMisconfiguredPeerIsLoggedOnce(t *testing.T) {
 	second := b.start(clusterNode(b, b.addr, secretText, peers...))
 	first.AwaitReady(first.home.addr)
 	second.wantLogged(`"event":"following"`, a.addr)
-	s := connect(t, a.addr)
-	hello := s.ask("H %s 1", "a-client-of-this-test")
-	token := s.acquire("held", "3600")
+	s := nodetest.Dial(t, a.addr)
+	hello := s.Call(fmt.Sprintf("H %s 1", "a-client-of-this-test"))
+	token := s.Acquire("3600", "held")
 
 	unlisted := newHome(t)
 	for _, m := range []struct {
@@ -83,19 +86,19 @@ func TestProcessMisconfiguredPeerIsLoggedOnce(t *testing.T) {
 		third := m.home.start(m.config)
 		first.wantLogged(m.onFirst, m.name)
 		third.wantLogged(m.onThird, a.addr)
-		eventually(t, func() error {
-			if got := connect(t, m.home.addr).ask("A 30 try k"); got != m.reply {
+		poll.UntilNil(t, func() error {
+			if got := nodetest.Dial(t, m.home.addr).Call("A 30 try k"); got != m.reply {
 				return fmt.Errorf("%s: the third node answers %q, want %q", m.what, got, m.reply)
 			}
 			return nil
 		})
-		s.wantHeld("held", token)
+		s.ExpectHolder(token, "held")
 		third.Kill()
 		if onFirst, onThird := first.countLogged(m.onFirst, m.name), third.countLogged(m.onThird, a.addr); onFirst != 1 || onThird != 1 {
 			t.Errorf("%s: got %d lines on the first node and %d on the third, want 1 each", m.what, onFirst, onThird)
 		}
 	}
-	if got := connect(t, a.addr).ask("H another-client-of-this-test 1"); got != hello {
+	if got := nodetest.Dial(t, a.addr).Call("H another-client-of-this-test 1"); got != hello {
 		t.Errorf("hello reply: got %q, want the unchanged %q", got, hello)
 	}
 	if n := second.countLogged(`"event":"following"`, a.addr); n != 1 {
@@ -107,8 +110,8 @@ func TestProcessFakePeersDoNotFloodLog(t *testing.T) {
 	t.Parallel()
 	h, other := newHome(t), newHome(t)
 	node := h.serve(clusterNode(h, h.addr, secretText, h.addr, other.addr))
-	s := connect(t, h.addr)
-	token := s.acquire("held", "3600")
+	s := nodetest.Dial(t, h.addr)
+	token := s.Acquire("3600", "held")
 	before := strings.Count(node.Log(), "\n")
 	random := strings.Repeat("0f", 16)
 	for i := range 300 {
@@ -119,17 +122,17 @@ func TestProcessFakePeersDoNotFloodLog(t *testing.T) {
 			fmt.Sprintf("PEER 1-1 stranger-%d:1 %s %s %s", i, h.addr, random, random),
 			fmt.Sprintf("PEER 1-1 %s %s %s %s\nPROOF %s", other.addr, h.addr, random, random, random+random),
 		} {
-			fake := connect(t, h.addr)
-			fake.send("%s", hello)
+			fake := nodetest.Dial(t, h.addr)
+			fake.Send(hello)
 			for {
-				if _, err := fake.next(); err != nil {
+				if _, err := fake.TryReceive(); err != nil {
 					break
 				}
 			}
-			_ = fake.conn.Close()
+			fake.HangUp()
 		}
 	}
-	s.wantHeld("held", token)
+	s.ExpectHolder(token, "held")
 	if lines := strings.Count(node.Log(), "\n") - before; lines == 0 || lines > 20 {
 		t.Errorf("1500 fake peers caused %d log lines, want 1 to 20", lines)
 	}

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -176,7 +177,7 @@ func TestManagedClientCertificateIsPresented(t *testing.T) {
 	dial := peerDialer(t, fmt.Sprintf("peer_tls {\ntrust_pool file %s\nserver_name %s\nclient_auth lock-a.example.com\n}", ca.certFile(), serverName),
 		"skip_install_trust\nlocal_certs")
 	peer := newTLSPeer(t, ca.issue(serverName), internalCA(t, os.Getenv("XDG_DATA_HOME")))
-	eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		_, err := peer.seenSerial(dial, "127.0.0.1")
 		return err
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -27,7 +28,7 @@ func TestLayer4AloneServesLocks(t *testing.T) {
 		}
 	}
 }`)
-	wantLocks(connect(t, addr))
+	wantLocks(nodetest.Dial(t, addr))
 }
 
 func TestAllListenersServeTheSameLocks(t *testing.T) {
@@ -47,23 +48,23 @@ func TestAllListenersServeTheSameLocks(t *testing.T) {
 		}
 	}
 }`)
-	a, b := connect(t, first), connect(t, second)
-	token := a.acquire("k", "60")
-	b.wantHeld("k", token)
-	b.release("k", token)
-	a.wantHeld("k", 0)
+	a, b := nodetest.Dial(t, first), nodetest.Dial(t, second)
+	token := a.Acquire("60", "k")
+	b.ExpectHolder(token, "k")
+	b.Release(token, "k")
+	a.ExpectHolder(nodetest.Free, "k")
 }
 
 func TestReloadAppliesOptionsToOpenConnections(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, plainConfig(addr, "max_lease 1h"))
-	s := connect(t, addr)
-	s.acquire("before", "3600")
+	s := nodetest.Dial(t, addr)
+	s.Acquire("3600", "before")
 	mustLoad(t, plainConfig(addr, "max_lease 1m"))
-	s.expect("A 3600 0 after", "E A bad-lease after")
+	s.Expect("A 3600 0 after", "E A bad-lease after")
 	mustLoad(t, plainConfig(addr, "max_lease 1h\nmax_key_bytes 3"))
-	s.expect("A 3600 0 long", "E A bad-key long")
-	s.acquire("key", "3600")
+	s.Expect("A 3600 0 long", "E A bad-key long")
+	s.Acquire("3600", "key")
 }
 
 // lockApp is the JSON of a configuration without listeners.
@@ -81,20 +82,20 @@ func TestFailedReloadChangesNothing(t *testing.T) {
 		t.Run(in, func(t *testing.T) {
 			addr := ports.Free(t)
 			run(t, plainConfig(addr, "max_lease 1h"))
-			s, waiter := connect(t, addr), connect(t, addr)
-			token := s.acquire("k", "3600")
-			waiter.send("A 3600 0 k")
-			waiter.expect("P", "P") // now it is in the queue
+			s, waiter := nodetest.Dial(t, addr), nodetest.Dial(t, addr)
+			token := s.Acquire("3600", "k")
+			waiter.Send("A 3600 0 k")
+			waiter.Expect("P", "P") // now it is in the queue
 			for range randomOrders {
 				err := caddy.Load([]byte(lockApp(`"max_lease": "1m"`, failing(in))), true)
 				if err == nil || !strings.Contains(err.Error(), errFailing.Error()) {
 					t.Fatalf("loading the failing configuration: %v", err)
 				}
-				free := s.acquire("free", "3600")
-				s.release("free", free)
+				free := s.Acquire("3600", "free")
+				s.Release(free, "free")
 			}
-			s.release("k", token)
-			waiter.granted(waiter.receive(), "k")
+			s.Release(token, "k")
+			waiter.ReceiveGrant("k")
 			if n, _ := hosts.References(nodeName); n != 1 {
 				t.Errorf("there are %d references to the host, want one", n)
 			}
@@ -106,12 +107,12 @@ func TestFailedReloadChangesNothing(t *testing.T) {
 func TestLateReloadFailureChangesNothing(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, plainConfig(addr, "max_lease 1h"))
-	s := connect(t, addr)
+	s := nodetest.Dial(t, addr)
 	config := strings.Replace(lockApp(`"max_lease": "1m"`), `"disabled": true`, failingLoad, 1)
 	if err := caddy.Load([]byte(config), true); err == nil {
 		t.Fatal("the configuration loaded, want an error")
 	}
-	s.acquire("k", "3600")
+	s.Acquire("3600", "k")
 	if n, _ := hosts.References(nodeName); n != 1 {
 		t.Errorf("there are %d references to the host, want one", n)
 	}
@@ -153,19 +154,19 @@ func TestLocksSurviveAppRemoval(t *testing.T) {
 	addr := ports.Free(t)
 	config := plainConfig(addr, "")
 	run(t, config)
-	s := connect(t, addr)
-	token := s.acquire("k", "3600")
+	s := nodetest.Dial(t, addr)
+	token := s.Acquire("3600", "k")
 	for range 4 {
 		mustLoad(t, emptyConfig)
-		s.wantClosed()
+		s.ExpectClosed()
 		if n, exists := hosts.References(nodeName); exists {
 			t.Fatalf("without the app there are %d references to the host", n)
 		}
 		mustLoad(t, config)
-		s = connect(t, addr)
-		s.wantHeld("k", token)
+		s = nodetest.Dial(t, addr)
+		s.ExpectHolder(token, "k")
 	}
-	s.release("k", token)
+	s.Release(token, "k")
 }
 
 // A configuration that is being validated refers to the host without starting it.
@@ -173,41 +174,41 @@ func TestNodeRestartsInReferencedHost(t *testing.T) {
 	addr := ports.Free(t)
 	config := plainConfig(addr, "")
 	run(t, config)
-	token := connect(t, addr).acquire("k", "3600")
+	token := nodetest.Dial(t, addr).Acquire("3600", "k")
 	acquireHost()
 	defer releaseHost()
 	for range 3 {
 		mustLoad(t, emptyConfig)
 		mustLoad(t, config)
-		connect(t, addr).wantHeld("k", token)
+		nodetest.Dial(t, addr).ExpectHolder(token, "k")
 	}
 }
 
 func TestLocksSurviveStorageChange(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, plainConfig(addr, "", "storage file_system "+t.TempDir()))
-	s := connect(t, addr)
-	token := s.acquire("k", "3600")
+	s := nodetest.Dial(t, addr)
+	token := s.Acquire("3600", "k")
 	other := plainConfig(addr, "", "storage file_system "+t.TempDir())
 	mustLoad(t, other)
-	s.wantHeld("k", token)
+	s.ExpectHolder(token, "k")
 	stop(t)
 	mustLoad(t, other)
-	s = connect(t, addr)
-	s.wantHeld("k", token)
+	s = nodetest.Dial(t, addr)
+	s.ExpectHolder(token, "k")
 }
 
 func TestConnectionOverLimitGetsError(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, plainConfig(addr, "max_connections 1"))
-	first := connect(t, addr)
-	first.expect("P", "P")
-	second := connect(t, addr)
-	second.expect("A 30 try k", "E A not-ready k")
-	second.wantClosed()
+	first := nodetest.Dial(t, addr)
+	first.Expect("P", "P")
+	second := nodetest.Dial(t, addr)
+	second.Expect("A 30 try k", "E A not-ready k")
+	second.ExpectClosed()
 	mustLoad(t, plainConfig(addr, "max_connections 2"))
-	connect(t, addr).expect("P", "P")
-	first.expect("P", "P")
+	nodetest.Dial(t, addr).Expect("P", "P")
+	first.Expect("P", "P")
 }
 
 func TestFailedListenerClosesOtherListeners(t *testing.T) {
@@ -235,7 +236,7 @@ func TestFailedListenerClosesOtherListeners(t *testing.T) {
 		}
 		wantNoListener(t, refused)
 	}
-	wantLocks(connect(t, addr))
+	wantLocks(nodetest.Dial(t, addr))
 }
 
 // In this case Caddy has started all apps and stops none.
@@ -249,7 +250,7 @@ func TestLateStartFailureClosesListeners(t *testing.T) {
 		t.Fatalf("loading a configuration with a failing loader: got %v, want the loader's error", refusal)
 	}
 	wantNoListener(t, refused)
-	wantLocks(connect(t, addr))
+	wantLocks(nodetest.Dial(t, addr))
 }
 
 func wantNoListener(t *testing.T, addr string) {

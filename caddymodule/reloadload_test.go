@@ -1,7 +1,6 @@
 package caddymodule
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"net"
@@ -9,33 +8,26 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/caddylock/caddylock/test/leaks"
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
 // contend acquires and releases a contended key in a loop. It checks that the tokens increase.
-func contend(conn net.Conn, key string, until <-chan struct{}) error {
-	defer func() { _ = conn.Close() }()
-	in := bufio.NewReader(conn)
-	ask := func(format string, args ...any) (string, error) {
-		_ = conn.SetDeadline(time.Now().Add(testTimeout))
-		if _, err := fmt.Fprintf(conn, format+"\n", args...); err != nil {
-			return "", err
-		}
-		return in.ReadString('\n')
-	}
+func contend(c *nodetest.Caller, key string, until <-chan struct{}) error {
+	defer c.HangUp()
 	for last := uint64(0); !isClosed(until); {
 		var token uint64
-		reply, err := ask("A 60 0 %s", key)
+		reply, err := c.TryCall("A 60 0 " + key)
 		if _, errs := fmt.Sscanf(reply, "A %d ", &token); err != nil || errs != nil || token <= last {
 			return fmt.Errorf("acquiring after token %d: %q, %w", last, reply, errors.Join(err, errs))
 		}
 		last = token
-		if reply, err := ask("R %d %s", token, key); err != nil || !strings.HasPrefix(reply, "R ") {
+		if reply, err := c.TryCall(fmt.Sprintf("R %d %s", token, key)); err != nil || !strings.HasPrefix(reply, "R ") {
 			return fmt.Errorf("releasing: %q, %w", reply, err)
 		}
 	}
@@ -52,7 +44,7 @@ func openAnswered(addr string, until <-chan struct{}) []net.Conn {
 		if err != nil {
 			continue
 		}
-		if ping(conn) != nil {
+		if nodetest.Ping(conn) != nil {
 			_ = conn.Close()
 			continue
 		}
@@ -63,17 +55,17 @@ func openAnswered(addr string, until <-chan struct{}) []net.Conn {
 
 // reloadUnderLoad checks that reloads lose no lock, waiter or established connection.
 func reloadUnderLoad(t *testing.T, addr string, times int) {
-	holder, waiter := connect(t, addr), connect(t, addr)
-	token := holder.acquire("held", "3600")
-	waiter.send("A 3600 0 held")
+	holder, waiter := nodetest.Dial(t, addr), nodetest.Dial(t, addr)
+	token := holder.Acquire("3600", "held")
+	waiter.Send("A 3600 0 held")
 
 	done := make(chan struct{})
 	var working sync.WaitGroup
 	for range 3 {
-		worker := connect(t, addr)
-		worker.expect("P", "P")
+		worker := nodetest.Dial(t, addr)
+		worker.Expect("P", "P")
 		working.Go(func() {
-			if err := contend(worker.conn, "busy", done); err != nil {
+			if err := contend(worker, "busy", done); err != nil {
 				t.Error(err)
 			}
 		})
@@ -87,15 +79,15 @@ func reloadUnderLoad(t *testing.T, addr string, times int) {
 	working.Wait()
 
 	for _, conn := range kept {
-		if err := ping(conn); err != nil {
+		if err := nodetest.Ping(conn); err != nil {
 			t.Errorf("lost an established connection: %v", err)
 		}
 	}
-	holder.wantHeld("held", token)
-	holder.release("held", token)
-	waiter.granted(waiter.receive(), "held")
+	holder.ExpectHolder(token, "held")
+	holder.Release(token, "held")
+	waiter.ReceiveGrant("held")
 	t.Logf("%d connections opened during the reloads", len(kept))
-	closeAll(append(kept, holder.conn, waiter.conn))
+	closeAll(append(kept, holder.Conn, waiter.Conn))
 }
 
 func TestReloadsUnderLoadLoseNothing(t *testing.T) {
@@ -114,10 +106,10 @@ func TestUnixSocketSurvivesReloads(t *testing.T) {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	addr := dir + "/lock.sock"
 	run(t, plainConfig("unix/"+addr, ""))
-	connect(t, addr).expect("P", "P")
+	nodetest.Dial(t, addr).Expect("P", "P")
 	for range 20 {
 		mustLoad(t, plainConfig("unix/"+addr, ""))
-		connect(t, addr).expect("P", "P")
+		nodetest.Dial(t, addr).Expect("P", "P")
 	}
 }
 
@@ -126,7 +118,7 @@ func TestReloadsLeakNothing(t *testing.T) {
 	freshDirs(t)
 	// Caddy and the event loops start some things once for the whole process.
 	mustLoad(t, plainConfig(addr, ""))
-	connect(t, addr).expect("P", "P")
+	nodetest.Dial(t, addr).Expect("P", "P")
 	stop(t)
 	before := goleak.IgnoreCurrent()
 	descriptors := leaks.Descriptors()
@@ -141,7 +133,7 @@ func TestReloadsLeakNothing(t *testing.T) {
 	if n, exists := hosts.References(nodeName); exists {
 		t.Errorf("%d references to the host are left", n)
 	}
-	eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		if open := gateOpen(); open != 0 {
 			return fmt.Errorf("got %d slots in use, want 0", open)
 		}

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -37,15 +39,16 @@ func TestProcessRestartKeepsLocksAndQueues(t *testing.T) {
 			config := h.config("reconnect_grace 1m")
 			p := h.serve(config)
 
-			holder, waiter := connect(t, h.addr), connect(t, h.addr)
-			holder.greet(holderID, 1)
-			token := holder.granted(holder.ask("A#1 3600 0 k"), "k")
-			waiter.greet(waiterID, 1)
-			waiter.send("A#5 60 0 k")
-			waiter.expect("P", "P") // now it is in the queue
+			holder, waiter := nodetest.Dial(t, h.addr), nodetest.Dial(t, h.addr)
+			holder.Greet(holderID, 1)
+			holder.Send("A#1 3600 0 k")
+			token := holder.ReceiveGrant("k")
+			waiter.Greet(waiterID, 1)
+			waiter.Send("A#5 60 0 k")
+			waiter.Expect("P", "P") // now it is in the queue
 			stop(p)
-			holder.wantClosed()
-			waiter.wantClosed()
+			holder.ExpectClosed()
+			waiter.ExpectClosed()
 			p.AwaitExit()
 
 			h.serve(config)
@@ -56,25 +59,25 @@ func TestProcessRestartKeepsLocksAndQueues(t *testing.T) {
 
 // wantHolderAndWaiter checks that the token holds "k", and that the acquire with tag 5 of waiterID is
 // still first in its queue.
-func (h *home) wantHolderAndWaiter(token uint64) {
+func (h *home) wantHolderAndWaiter(token string) {
 	t := h.t
 	t.Helper()
-	newcomer := connect(t, h.addr)
-	newcomer.wantHeld("k", token)
-	newcomer.send("A 60 0 k")
-	newcomer.expect("P", "P") // now it is in the queue
-	waiter := connect(t, h.addr)
-	waiter.greet(waiterID, 2)
-	waiter.expect("X 1", "X 1")
-	waiter.send("A#5 60 0 k")
-	waiter.expect("P", "P")
-	connect(t, h.addr).release("k", token)
-	next := waiter.granted(waiter.receive(), "k")
-	if next <= token {
-		t.Errorf("after token %d: got %d, want a greater one", token, next)
+	newcomer := nodetest.Dial(t, h.addr)
+	newcomer.ExpectHolder(token, "k")
+	newcomer.Send("A 60 0 k")
+	newcomer.Expect("P", "P") // now it is in the queue
+	waiter := nodetest.Dial(t, h.addr)
+	waiter.Greet(waiterID, 2)
+	waiter.Expect("X 1", "X 1")
+	waiter.Send("A#5 60 0 k")
+	waiter.Expect("P", "P")
+	nodetest.Dial(t, h.addr).Release(token, "k")
+	next := waiter.ReceiveGrant("k")
+	if nodetest.ParseToken(t, next) <= nodetest.ParseToken(t, token) {
+		t.Errorf("after token %s: got %s, want a greater one", token, next)
 	}
-	waiter.release("k", next)
-	newcomer.granted(newcomer.receive(), "k")
+	waiter.Release(next, "k")
+	newcomer.ReceiveGrant("k")
 }
 
 func TestProcessCrashKeepsTokenOrder(t *testing.T) {
@@ -84,7 +87,7 @@ func TestProcessCrashKeepsTokenOrder(t *testing.T) {
 	var last uint64
 	for range 4 {
 		p := h.serve(config)
-		token := connect(t, h.addr).acquire("k", "3600")
+		token := nodetest.ParseToken(t, nodetest.Dial(t, h.addr).Acquire("3600", "k"))
 		if token <= last {
 			t.Fatalf("after token %d: got %d, want a greater one", last, token)
 		}
@@ -97,15 +100,15 @@ func TestProcessCrashDoesNotRestoreReleasedLocks(t *testing.T) {
 	t.Parallel()
 	forEachJournal(t, config.JournalModes, func(t *testing.T, h *home, config string) {
 		p := h.serve(config)
-		token := connect(t, h.addr).acquire("k", "3600")
+		token := nodetest.Dial(t, h.addr).Acquire("3600", "k")
 		p.Stop()
 
 		p = h.serve(config)
-		connect(t, h.addr).release("k", token)
+		nodetest.Dial(t, h.addr).Release(token, "k")
 		p.Kill()
 
 		h.serve(config)
-		connect(t, h.addr).wantHeld("k", 0)
+		nodetest.Dial(t, h.addr).ExpectHolder(nodetest.Free, "k")
 	})
 }
 
@@ -113,7 +116,7 @@ func TestProcessCannotShareDataDirectory(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	first := h.serve(h.config(""))
-	token := connect(t, h.addr).acquire("k", "3600")
+	token := nodetest.Dial(t, h.addr).Acquire("3600", "k")
 
 	second := h.start(plainConfig(ports.Free(t), ""))
 	if status := second.Wait(); status == 0 {
@@ -123,18 +126,18 @@ func TestProcessCannotShareDataDirectory(t *testing.T) {
 	if !strings.Contains(second.Log(), want) {
 		t.Errorf("the second process logged\n%s\nwant: %s", second.Log(), want)
 	}
-	connect(t, h.addr).wantHeld("k", token)
+	nodetest.Dial(t, h.addr).ExpectHolder(token, "k")
 
 	first.Stop()
 	h.serve(h.config(""))
-	connect(t, h.addr).wantHeld("k", token)
+	nodetest.Dial(t, h.addr).ExpectHolder(token, "k")
 }
 
 func TestProcessSetsCorruptStateAside(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	p := h.serve(h.config(""))
-	token := connect(t, h.addr).acquire("k", "3600")
+	token := nodetest.Dial(t, h.addr).Acquire("3600", "k")
 	p.Stop()
 
 	path := h.stateFile()
@@ -146,10 +149,10 @@ func TestProcessSetsCorruptStateAside(t *testing.T) {
 	}
 
 	p = h.serve(h.config(""))
-	s := connect(t, h.addr)
-	s.release("k", token) // The journal has it.
-	if next := s.acquire("k", "60"); next <= token {
-		t.Errorf("after token %d: got %d, want a greater one", token, next)
+	s := nodetest.Dial(t, h.addr)
+	s.Release(token, "k") // The journal has it.
+	if next := s.Acquire("60", "k"); nodetest.ParseToken(t, next) <= nodetest.ParseToken(t, token) {
+		t.Errorf("after token %s: got %s, want a greater one", token, next)
 	}
 	if !strings.Contains(p.Log(), `"event":"state-unreadable"`) {
 		t.Error("the corrupt file was not logged")
@@ -163,7 +166,7 @@ func TestProcessSetsCorruptStateAside(t *testing.T) {
 func (h *home) stateFile() string {
 	h.t.Helper()
 	var paths []string
-	eventually(h.t, func() error {
+	poll.UntilNil(h.t, func() error {
 		paths, _ = filepath.Glob(filepath.Join(h.Dir, "caddy/caddylock/*/node/state"))
 		if len(paths) != 1 {
 			return fmt.Errorf("there are %d state files in %q, want one", len(paths), filesIn(h.t, h.Dir))
@@ -183,23 +186,23 @@ func TestProcessSavesLocksWhileHTTPHangs(t *testing.T) {
 	site := ports.Free(t)
 	config := h.config("") + fmt.Sprintf("http://%s {\n\treverse_proxy %s\n}\n", site, silent.Addr())
 	p := h.serve(config)
-	s := connect(t, h.addr)
-	token := s.acquire("k", "3600")
-	hanging := connect(t, site)
-	hanging.send("GET / HTTP/1.1\r\nHost: %s\r\n\r", site)
+	s := nodetest.Dial(t, h.addr)
+	token := s.Acquire("3600", "k")
+	hanging := nodetest.Dial(t, site)
+	hanging.Send(fmt.Sprintf("GET / HTTP/1.1\r\nHost: %s\r\n\r", site))
 	if _, err := silent.Accept(); err != nil {
 		t.Fatal(err)
 	}
 
 	p.Signal(syscall.SIGTERM)
-	s.wantClosed()
+	s.ExpectClosed()
 	h.stateFile()
 	if !p.Running() {
 		t.Error("caddy exited, so the HTTP request did not block it")
 	}
 	p.Kill()
 	h.serve(config)
-	connect(t, h.addr).wantHeld("k", token)
+	nodetest.Dial(t, h.addr).ExpectHolder(token, "k")
 }
 
 func TestProcessExitsWithOpenConnections(t *testing.T) {
@@ -207,7 +210,7 @@ func TestProcessExitsWithOpenConnections(t *testing.T) {
 	h := newHome(t)
 	p := h.serve(h.config("shutdown_timeout 200ms"))
 	for range 50 {
-		connect(t, h.addr).send("A 60 0 k")
+		nodetest.Dial(t, h.addr).Send("A 60 0 k")
 	}
 	p.Stop()
 }
@@ -216,8 +219,8 @@ func TestProcessReloadsWithoutLosingLocks(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
 	h.serve(h.config("max_lease 1h"))
-	s := connect(t, h.addr)
-	token := s.acquire("k", "3600")
+	s := nodetest.Dial(t, h.addr)
+	token := s.Acquire("3600", "k")
 
 	reload := func(config string) (string, error) {
 		out, err := h.Command("reload", "--config", h.Write(config), "--adapter", "caddyfile", "--address", h.Admin()).CombinedOutput()
@@ -226,12 +229,12 @@ func TestProcessReloadsWithoutLosingLocks(t *testing.T) {
 	if out, err := reload(h.config("max_lease 1m")); err != nil {
 		t.Fatalf("caddy reload: %v\n%s", err, out)
 	}
-	s.expect("A 3600 0 other", "E A bad-lease other")
+	s.Expect("A 3600 0 other", "E A bad-lease other")
 	if out, err := reload(h.config("max_keys none")); err == nil || !strings.Contains(out, "write a whole number") {
 		t.Errorf("caddy reload of a bad configuration: %v\n%s", err, out)
 	}
-	s.wantHeld("k", token)
-	s.release("k", token)
+	s.ExpectHolder(token, "k")
+	s.Release(token, "k")
 }
 
 func TestProcessValidatesAdaptsAndLists(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/replication/revocation"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -76,23 +77,23 @@ func TestRevokedCertificateIsDenied(t *testing.T) {
 			lists := filepath.Join(t.TempDir(), "crl.pem")
 			replaceFile(t, lists, m.clients.revoke(early))
 			run(t, m.withCRL(path, lists))
-			m.connect(early).expect("A 30 try backup/db", "E A cert-revoked backup/db")
+			m.connect(early).Expect("A 30 try backup/db", "E A cert-revoked backup/db")
 			open := m.connect(thief)
-			token := open.acquire("backup/db", "3600")
+			token := open.Acquire("3600", "backup/db")
 
 			replaceFile(t, lists, m.clients.revoke(early, thief))
-			eventually(t, func() error {
-				if got := open.ask("A 0.001 try backup/files"); got != "E A cert-revoked backup/files" {
+			poll.UntilNil(t, func() error {
+				if got := open.Call("A 0.001 try backup/files"); got != "E A cert-revoked backup/files" {
 					return fmt.Errorf("acquire: got %q, want cert-revoked", got)
 				}
 				return nil
 			})
-			open.expect(fmt.Sprintf("R %d backup/db", token), "E R cert-revoked backup/db")
+			open.Expect(fmt.Sprintf("R %s backup/db", token), "E R cert-revoked backup/db")
 			if _, got := m.hello("H a-client-of-this-test 1 "+accessToken, thief); got != "E H cert-revoked -" {
 				t.Errorf("hello: got %q, want cert-revoked", got)
 			}
-			m.connect(good).expect("A 30 try backup/db", "T backup/db") // The revoked client's lock lasts until its lease expires.
-			m.connect(good).acquire("backup/files", "30")
+			m.connect(good).Expect("A 30 try backup/db", "T backup/db") // The revoked client's lock lasts until its lease expires.
+			m.connect(good).Acquire("30", "backup/files")
 		})
 	}
 }
@@ -106,9 +107,9 @@ func TestUnverifiedCertificateIgnoresCRL(t *testing.T) {
 	other := ports.Free(t)
 	unverified := "layer4 {\n" + other + " {\nroute {\ntls {\nconnection_policy {\ndefault_sni " + serverName + "\nclient_auth {\nmode require\n}\n}\n}\nlock\n}\n}\n"
 	run(t, strings.Replace(m.withCRL("../packaging/caddyfiles/mtls.caddyfile", lists), "layer4 {\n", unverified, 1))
-	m.connect(cert).expect("A 30 try k", "E A cert-revoked k")
+	m.connect(cert).Expect("A 30 try k", "E A cert-revoked k")
 	m.addr = other
-	m.connect(cert).acquire("k", "30")
+	m.connect(cert).Acquire("30", "k")
 }
 
 func TestCRLFileErrors(t *testing.T) {
@@ -311,6 +312,6 @@ func TestDocumentedOpenSSLCommandsRevoke(t *testing.T) {
 		t.Fatalf("%v: %s\n%s", err, out, commands)
 	}
 	run(t, m.withCRL("../packaging/caddyfiles/mtls.caddyfile", filepath.Join(dir, "clients-crl.pem")))
-	m.connect(stolen).expect("A 30 try k", "E A cert-revoked k")
-	m.connect(m.clients.issue("backup.example.com")).acquire("k", "30")
+	m.connect(stolen).Expect("A 30 try k", "E A cert-revoked k")
+	m.connect(m.clients.issue("backup.example.com")).Acquire("30", "k")
 }

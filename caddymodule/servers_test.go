@@ -11,6 +11,7 @@ import (
 	"github.com/mholt/caddy-l4/layer4"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // layer4Block returns a global option that serves locks at addr.
@@ -130,7 +131,7 @@ func TestMissingListenerLogsWarning(t *testing.T) {
 func TestStartLogsListenAddresses(t *testing.T) {
 	h := newHome(t)
 	p := h.serve(h.config(""))
-	eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		if want := fmt.Sprintf(`"msg":"listening for lock clients","event":"listening","listen":["%s"]`, h.addr); !strings.Contains(p.Log(), want) {
 			return fmt.Errorf("the log does not contain %s", want)
 		}

@@ -10,7 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // otherUID is a user unrelated to the service.
@@ -32,11 +33,7 @@ func TestProcessAdminSocketRejectsOtherUsers(t *testing.T) {
 		}
 		return err
 	}
-	for deadline := time.Now().Add(testTimeout); dial() != nil; time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("the admin endpoint does not answer: %v", dial())
-		}
-	}
+	poll.UntilNil(t, dial)
 	info, err := os.Stat(socket)
 	must(t, err)
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {

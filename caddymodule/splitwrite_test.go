@@ -1,7 +1,6 @@
 package caddymodule
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -10,8 +9,9 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -48,14 +48,13 @@ func (c *splitConn) Write(p []byte) (int, error) {
 // awaitRead waits until the server has read all that was sent.
 func awaitRead(conn net.Conn) error {
 	local, remote := conn.LocalAddr().(*net.TCPAddr).Port, conn.RemoteAddr().(*net.TCPAddr).Port
-	var err error
-	for end := time.Now().Add(testTimeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		var sent, received int
-		if sent, received, err = queues(local, remote); err == nil && sent+received == 0 {
-			return nil
+	return poll.Within(context.Background(), testTimeout, func() error {
+		sent, received, err := queues(local, remote)
+		if err == nil && sent+received > 0 {
+			return errors.New("the server does not read the first bytes")
 		}
-	}
-	return fmt.Errorf("the server does not read the first bytes: %w", cmp.Or(err, errors.New("timed out")))
+		return err
+	})
 }
 
 // queues returns the unacknowledged and the unread bytes of a local connection.
@@ -107,12 +106,12 @@ func wantLocksSplit(t *testing.T, addr string, config *tls.Config) {
 	withSplitConns(t, addr, config, wantLocks)
 	if config == nil {
 		// A ping is the shortest first line. Nodes send it to check their own address.
-		connect(t, addr).expect("P", "P")
+		nodetest.Dial(t, addr).Expect("P", "P")
 	}
 }
 
 // withSplitConns calls use with a connection for each split point.
-func withSplitConns(t *testing.T, addr string, config *tls.Config, use func(*rawClient)) {
+func withSplitConns(t *testing.T, addr string, config *tls.Config, use func(*nodetest.Caller)) {
 	t.Helper()
 	if _, err := os.Stat("/proc/net/tcp6"); err != nil {
 		t.Log("skipping split writes: this system has no /proc/net/tcp6")
@@ -135,7 +134,7 @@ func withSplitConns(t *testing.T, addr string, config *tls.Config, use func(*raw
 			}
 			conn = secured
 		}
-		use(newRawClient(t, conn))
+		use(nodetest.NewCaller(t, conn))
 	}
 }
 
@@ -152,7 +151,7 @@ func TestSharedPortSnippetsServeLocks(t *testing.T) {
 			addr := ports.Free(t)
 			run(t, fmt.Sprintf("{\nadmin off\nauto_https disable_redirects\nlayer4 {\n%s {\n%s\n}\n}\n}\nhttps://%s%s {\nbind 127.0.0.1\ntls %s %s\n}\n",
 				addr, s.text, serverName, portOf(ports.Free(t)), cert, key))
-			wantLocks(connect(t, addr))
+			wantLocks(nodetest.Dial(t, addr))
 			wantLocksSplit(t, addr, nil)
 			if strings.Contains(s.text, "\ttls\n") {
 				wantLocksSplit(t, addr, &tls.Config{RootCAs: ca.pool(), ServerName: serverName})

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -28,14 +30,14 @@ func runFile(t *testing.T, path string, oldnew ...string) {
 func TestExampleServesLocks(t *testing.T) {
 	addr := ports.Free(t)
 	runFile(t, "../caddyfile.example", "127.0.0.1:7301", addr)
-	wantLocks(connect(t, addr))
+	wantLocks(nodetest.Dial(t, addr))
 	wantLocksSplit(t, addr, nil)
 }
 
 func TestLocksOverPlainTCP(t *testing.T) {
 	addr := ports.Free(t)
 	runFile(t, "../packaging/caddyfiles/plain.caddyfile", "127.0.0.1:7301", addr)
-	wantLocks(connect(t, addr))
+	wantLocks(nodetest.Dial(t, addr))
 	wantLocksSplit(t, addr, nil)
 }
 
@@ -45,13 +47,13 @@ func TestLocksOverUnixSocket(t *testing.T) {
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	path := filepath.Join(dir, "lock.sock")
 	runFile(t, "../packaging/caddyfiles/unix.caddyfile", "/run/caddy/lock.sock", path)
-	c := connect(t, path)
+	c := nodetest.Dial(t, path)
 	wantLocks(c)
-	token := c.acquire("local", "60")
+	token := c.Acquire("60", "local")
 	if lock, _, _ := currentNode().Lock("local"); lock.Holder.Addr != "unix/"+path {
 		t.Errorf("got the holder's address %q, want unix/%s", lock.Holder.Addr, path)
 	}
-	c.release("local", token)
+	c.Release(token, "local")
 
 	info, err := os.Stat(path)
 	must(t, err)
@@ -64,7 +66,7 @@ func TestTLSWithInternalCA(t *testing.T) {
 	addr := ports.Free(t)
 	runFile(t, "../packaging/caddyfiles/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)))
 	config := &tls.Config{RootCAs: internalCA(t, os.Getenv("XDG_DATA_HOME")), ServerName: serverName}
-	wantLocks(connectTLS(t, addr, config))
+	wantLocks(nodetest.DialTLS(t, addr, config))
 	wantLocksSplit(t, addr, config)
 }
 
@@ -72,7 +74,7 @@ func TestTLSWithoutSNI(t *testing.T) {
 	addr := ports.Free(t)
 	runFile(t, "../packaging/caddyfiles/tls-internal.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)))
 	roots := internalCA(t, os.Getenv("XDG_DATA_HOME"))
-	wantLocks(connectTLS(t, addr, &tls.Config{
+	wantLocks(nodetest.DialTLS(t, addr, &tls.Config{
 		InsecureSkipVerify: true, //nolint:gosec // verified below, against a name that is not sent
 		VerifyConnection: func(state tls.ConnectionState) error {
 			_, err := state.PeerCertificates[0].Verify(x509.VerifyOptions{
@@ -90,7 +92,7 @@ func TestTLSWithCertificateFiles(t *testing.T) {
 	runFile(t, "../packaging/caddyfiles/tls-files.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)),
 		"/etc/caddy/lock.pem", cert, "/etc/caddy/lock-key.pem", key)
 	config := &tls.Config{RootCAs: ca.pool(), ServerName: serverName}
-	wantLocks(connectTLS(t, addr, config))
+	wantLocks(nodetest.DialTLS(t, addr, config))
 	wantLocksSplit(t, addr, config)
 }
 
@@ -104,9 +106,9 @@ func TestClusterNodeWithTLS(t *testing.T) {
 		"lock-b.example.com:7301", "localhost"+portOf(ports.Free(t)), "lock-a.example.com", "localhost", ":7443", portOf(ports.Free(t)),
 		"/etc/caddy/ca.pem", ca.certFile(), "/etc/caddy/lock-a.pem", cert, "/etc/caddy/lock-a-key.pem", key)
 	config := &tls.Config{RootCAs: ca.pool(), ServerName: "localhost"}
-	dial := func() *rawClient { return connectTLS(t, addr, config) }
-	eventually(t, func() error {
-		if reply := dial().ask("Q k"); !strings.HasPrefix(reply, "Q ") {
+	dial := func() *nodetest.Caller { return nodetest.DialTLS(t, addr, config) }
+	poll.UntilNil(t, func() error {
+		if reply := dial().Call("Q k"); !strings.HasPrefix(reply, "Q ") {
 			return fmt.Errorf("got %q, want a query reply", reply)
 		}
 		return nil
@@ -124,14 +126,14 @@ func TestMutualTLSRequiresTrustedCertificate(t *testing.T) {
 	with := func(certs ...tls.Certificate) *tls.Config {
 		return &tls.Config{RootCAs: ca.pool(), ServerName: serverName, Certificates: certs}
 	}
-	wantLocks(connectTLS(t, addr, with(clients.issue("client"))))
+	wantLocks(nodetest.DialTLS(t, addr, with(clients.issue("client"))))
 	wantLocksSplit(t, addr, with(clients.issue("client")))
 	for name, certs := range map[string][]tls.Certificate{
 		"no certificate":              nil,
 		"another CA's certificate":    {others.issue("client")},
 		"a certificate of the server": {ca.issue(serverName)},
 	} {
-		if conn, err := dialTLS(addr, with(certs...)); err == nil {
+		if conn, err := nodetest.TryDialTLS(addr, with(certs...)); err == nil {
 			_ = conn.Close()
 			t.Errorf("a client with %s was served", name)
 		}
@@ -143,8 +145,8 @@ func TestLocksBesideHTTPS(t *testing.T) {
 	runFile(t, "../packaging/caddyfiles/beside-https.caddyfile", ":443", portOf(addr))
 	roots := internalCA(t, os.Getenv("XDG_DATA_HOME"))
 	config := &tls.Config{RootCAs: roots, ServerName: serverName}
-	wantLocks(connectTLS(t, addr, config))
-	wantLocks(connect(t, addr))
+	wantLocks(nodetest.DialTLS(t, addr, config))
+	wantLocks(nodetest.Dial(t, addr))
 	wantLocksSplit(t, addr, config)
 	wantLocksSplit(t, addr, nil)
 	if raceDetector {
@@ -163,7 +165,7 @@ func wantPage(t *testing.T, addr string, first int, config *tls.Config, want str
 	transport := &http.Transport{TLSClientConfig: config, ForceAttemptHTTP2: true, DialContext: dial}
 	defer transport.CloseIdleConnections()
 	client := &http.Client{Transport: transport, Timeout: testTimeout}
-	eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		got, err := get(client, addr, config.ServerName)
 		if err == nil && got != want {
 			err = fmt.Errorf("the web server answers %q, want %q", got, want)
@@ -191,7 +193,7 @@ func get(client *http.Client, addr, host string) (string, error) {
 func internalCA(t *testing.T, dir string) *x509.CertPool {
 	t.Helper()
 	pool := x509.NewCertPool()
-	eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		root, err := os.ReadFile(filepath.Join(dir, "caddy/pki/authorities/local/root.crt"))
 		pool.AppendCertsFromPEM(root)
 		return err

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -33,8 +34,8 @@ func TestValidatingHasNoSideEffects(t *testing.T) {
 func TestValidatingDoesNotAffectRunningServer(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, plainConfig(addr, "max_lease 1h"))
-	s := connect(t, addr)
-	token := s.acquire("k", "60")
+	s := nodetest.Dial(t, addr)
+	token := s.Acquire("60", "k")
 	for range 3 {
 		config, err := adapt(plainConfig(addr, "max_lease 1m"))
 		must(t, err)
@@ -42,8 +43,8 @@ func TestValidatingDoesNotAffectRunningServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.wantHeld("k", token)
-	s.acquire("another", "3600")
+	s.ExpectHolder(token, "k")
+	s.Acquire("3600", "another")
 	if n, _ := hosts.References(nodeName); n != 1 {
 		t.Errorf("there are %d references to the host, want 1", n)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // follow reads events until its context ends. The channel is closed with the stream.
@@ -198,7 +199,7 @@ func TestStalledEventReaderIsDisconnected(t *testing.T) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	key := strings.Repeat("k", 1000)
-	s.eventually("the reader is disconnected", func() bool {
+	poll.Until(s.t, "the reader is disconnected", func() bool {
 		for range 100 {
 			lock, err := s.locks.Acquire(t.Context(), key, client.WithoutRenewal())
 			if err != nil {
@@ -250,6 +251,6 @@ func TestEventStreamsAreLimited(t *testing.T) {
 	}
 	s.wantError(http.MethodGet, "/lock/events", http.StatusServiceUnavailable, "limit of 100 event streams reached; close one first")
 	cancel()
-	s.eventually("all streams are closed", func() bool { return s.handler.streams.Load() == 0 })
+	poll.Until(s.t, "all streams are closed", func() bool { return s.handler.streams.Load() == 0 })
 	s.follow(t.Context(), "")
 }

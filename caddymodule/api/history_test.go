@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/testnode"
 )
 
@@ -83,7 +84,7 @@ func TestJobIsARunHoweverLongItTakes(t *testing.T) {
 	} {
 		lock := s.acquire(key, option)
 		granted := time.Now()
-		s.eventually("a millisecond has passed", func() bool { return time.Since(granted) > time.Millisecond })
+		poll.Until(s.t, "a millisecond has passed", func() bool { return time.Since(granted) > time.Millisecond })
 		if err := lock.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}

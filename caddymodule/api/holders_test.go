@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // share adds n holders to the key "doc" and returns their tokens.
@@ -86,7 +87,7 @@ func TestHoldersAndWaitersHaveKindsAndNames(t *testing.T) {
 
 func (s *server) awaitAudit(event string, fields ...zap.Field) {
 	s.t.Helper()
-	s.eventually("the audit trail has the line "+event, func() bool {
+	poll.Until(s.t, "the audit trail has the line "+event, func() bool {
 		lines := s.nodeLog.FilterMessage(event)
 		for _, field := range fields {
 			lines = lines.FilterField(field)

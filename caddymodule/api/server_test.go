@@ -16,6 +16,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/testnode"
 )
 
@@ -63,7 +64,7 @@ func newServer(t *testing.T) *server {
 // wantIdle waits until the node and the handler have freed all client resources.
 func (s *server) wantIdle() {
 	clustertest.AwaitNoLeaks(s.t, s.node.CheckIdle)
-	s.eventually("no stream is open", func() bool { return s.handler.streams.Load() == 0 })
+	poll.Until(s.t, "no stream is open", func() bool { return s.handler.streams.Load() == 0 })
 }
 
 func (s *server) stop() {
@@ -103,7 +104,7 @@ func (s *server) addWaiter(key string, options ...client.LockOption) (ended <-ch
 		_, err := locks.Acquire(s.t.Context(), key, append(options, client.WithLease(time.Hour))...)
 		outcome <- err
 	}()
-	s.eventually("the client is queued", func() bool {
+	poll.Until(s.t, "the client is queued", func() bool {
 		now, _, _ := s.node.Lock(key)
 		return now.Waiters > before.Waiters
 	})
@@ -137,14 +138,5 @@ func (s *server) wantError(method, path string, status int, message string) {
 	var failure struct{ Error string }
 	if got := s.request(method, path, &failure); got != status || failure.Error != message {
 		s.t.Errorf("%s %s: got %d %q, want %d %q", method, path, got, failure.Error, status, message)
-	}
-}
-
-func (s *server) eventually(what string, condition func() bool) {
-	s.t.Helper()
-	for deadline := time.Now().Add(testTimeout); !condition(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("timed out waiting until %s", what)
-		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -96,7 +97,7 @@ func TestAPIWaiterSurvivesAReloadAndEndsWithItsRequest(t *testing.T) {
 			failed <- err
 		}()
 		waiters := func() int { return l.callAPI(http.MethodGet, "/locks/k").Waiters }
-		l.await("the waiter", func() bool { return waiters() == 1 })
+		poll.Until(l.t, "the waiter is queued", func() bool { return waiters() == 1 })
 		l.load(apiDirectives + ";header Reloaded yes")
 		if got := waiters(); got != 1 {
 			t.Errorf("got %d waiters after a reload, want 1", got)
@@ -104,7 +105,7 @@ func TestAPIWaiterSurvivesAReloadAndEndsWithItsRequest(t *testing.T) {
 		if hangUp(); <-failed == nil {
 			t.Error("the waiter got an answer")
 		}
-		l.await("the waiter to leave", func() bool { return waiters() == 0 })
+		poll.Until(l.t, "the waiter has left", func() bool { return waiters() == 0 })
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/caddylock/caddylock/client/fence"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 	"github.com/caddylock/caddylock/test/testca"
 )
@@ -129,7 +130,7 @@ func TestExampleHandlesRefusalAndLogsToken(t *testing.T) {
 	}
 	finish()
 	entry := regexp.MustCompile(`"lock_token":"` + a.Header.Get(fence.Header) + `"`)
-	l.await("the access log", func() bool {
+	poll.Until(l.t, "the access log has the request", func() bool {
 		return entry.MatchString(l.log()) && regexp.MustCompile(`"lock_waited_ms":\d+(\.\d{1,3})?[,}]`).MatchString(l.log())
 	})
 }
@@ -276,7 +277,7 @@ func TestReloadKeepsRunningAndWaitingRequests(t *testing.T) {
 			a.finish()
 			second.want(200)
 			l.must(caddy.Stop())
-			l.await("the node to stop", func() bool { return l.node() == nil })
+			poll.Until(l.t, "the node has stopped", func() bool { return l.node() == nil })
 		})
 	}
 }

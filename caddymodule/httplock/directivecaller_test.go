@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestCallerThatLeftNeverReachesBackEnd(t *testing.T) {
@@ -117,7 +119,7 @@ func TestCallerThatLeavesCancelsRequestAndFreesSlot(t *testing.T) {
 
 func (l *lab) awaitCancel(a *arrival) {
 	l.t.Helper()
-	l.await("the back end's request to be cancelled", func() bool { return a.Context().Err() != nil })
+	poll.Until(l.t, "the back end's request is cancelled", func() bool { return a.Context().Err() != nil })
 }
 
 func TestHoldUntilAnsweredOutlastsCaller(t *testing.T) {
@@ -219,7 +221,7 @@ func TestWebSocketKeepsItsLockUntilItEnds(t *testing.T) {
 	l := newLab(t, "lock k {;lease 900ms;}")
 	caller, backend := l.webSocket()
 	first, _, _ := l.node().Lock("k")
-	l.await("a renewal", func() bool {
+	poll.Until(l.t, "the lease is renewed", func() bool {
 		lock, _, _ := l.node().Lock("k")
 		renewed := lock.Token == first.Token && lock.Left > first.Left
 		first = lock

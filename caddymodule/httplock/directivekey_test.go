@@ -10,6 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // These tests of package requestkey are here, because another test binary with Caddy is slow to link.
@@ -105,7 +106,7 @@ func TestKeyWithoutRoomForItsQueueStaysOneKey(t *testing.T) {
 	id := strings.Repeat("x", 62)
 	_, finish := l.hold("/?id=" + id)
 	second := l.get("/second?id=" + id)
-	l.await("the second request to wait or pass", func() bool {
+	poll.Until(l.t, "the second request waits or has passed", func() bool {
 		_, queue, _ := l.node().Lock("k/" + id)
 		return len(queue)+len(l.arrivals) > 0
 	})

@@ -25,6 +25,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 	"github.com/caddylock/caddylock/test/testnode"
 )
@@ -65,6 +66,11 @@ func newLab(t *testing.T, directives string) *lab {
 	caddy.DefaultStorage = &certmagic.FileStorage{Path: caddy.AppDataDir()}
 	caddy.ConfigAutosavePath = filepath.Join(dir, "autosave.json")
 	l := &lab{t: t, addr: ports.Free(t), logFile: filepath.Join(dir, "log"), arrivals: make(chan *arrival, 100)}
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("the log has\n%s", l.log())
+		}
+	})
 	l.useProtocol("HTTP/1.1")
 	backend := httptest.NewServer(http.HandlerFunc(l.serveBackend))
 	l.backend = backend.Listener.Addr().String()
@@ -75,7 +81,7 @@ func newLab(t *testing.T, directives string) *lab {
 			t.Errorf("the back end got an unexpected request for %s", (<-l.arrivals).URL)
 		}
 		if node := l.node(); node != nil && !t.Failed() {
-			l.await("all locks to be released", func() bool {
+			poll.Until(l.t, "all locks are released", func() bool {
 				locks, _, _ := node.Locks(context.Background(), replication.Listing{Limit: 1})
 				return len(locks) == 0
 			})
@@ -147,7 +153,7 @@ func (l *lab) loadSite(site string) error {
 // loadJSON returns when the old server can no longer get a request, which it might reset.
 func (l *lab) loadJSON(json []byte) error {
 	err := caddy.Load(json, true)
-	l.await("the old listener to close", func() bool { return caddy.ListenerUsage("tcp", l.addr) < 2 && l.listeners() < 2 })
+	poll.Until(l.t, "the old listener is closed", func() bool { return caddy.ListenerUsage("tcp", l.addr) < 2 && l.listeners() < 2 })
 	l.client.CloseIdleConnections()
 	return err
 }
@@ -188,15 +194,6 @@ func (l *lab) node() *replication.Node {
 	return cmp.Or(l.remote, node)
 }
 
-func (l *lab) await(what string, done func() bool) {
-	l.t.Helper()
-	for deadline := time.Now().Add(labPatience); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			l.t.Fatalf("timed out waiting for %s; the log has\n%s", what, l.log())
-		}
-	}
-}
-
 func (l *lab) log() string {
 	text, _ := os.ReadFile(l.logFile)
 	return string(text)
@@ -205,7 +202,7 @@ func (l *lab) log() string {
 // awaitKey waits until key has these numbers of holders and waiters.
 func (l *lab) awaitKey(key string, holders, waiters int) {
 	l.t.Helper()
-	l.await(fmt.Sprintf("%d holders and %d waiters of %q", holders, waiters, key), func() bool {
+	poll.Until(l.t, fmt.Sprintf("there are %d holders and %d waiters of %q", holders, waiters, key), func() bool {
 		lock, queue, _ := l.node().Lock(key)
 		return lock.Holders == holders && len(queue) == waiters
 	})
@@ -261,7 +258,7 @@ func (c *call) want(status int) *call {
 // next returns the next request at the back end, which must be for path.
 func (l *lab) next(path string) *arrival {
 	l.t.Helper()
-	l.await("a request for "+path, func() bool { return len(l.arrivals) > 0 })
+	poll.Until(l.t, "the back end has a request for "+path, func() bool { return len(l.arrivals) > 0 })
 	a := <-l.arrivals
 	if a.URL.Path != path {
 		l.t.Fatalf("the back end got %s, want %s", a.URL.Path, path)

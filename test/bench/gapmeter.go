@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/workload"
 )
 
@@ -71,21 +72,18 @@ func (m *gapMeter) longestGap() (longest time.Duration) {
 
 // await waits until every caller has completed the given number of further pairs.
 func (m *gapMeter) await(ctx context.Context, pairs int64, timeout time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
 	var before [gapCallers]int64
 	for i := range m.callers {
 		before[i] = m.callers[i].pairs.Load()
 	}
-	for i := range m.callers {
-		for m.callers[i].pairs.Load() < before[i]+pairs {
-			if ctx.Err() != nil {
-				return fmt.Errorf("waiting for %d pairs of caller %d: %w", pairs, i, context.Cause(ctx))
+	return poll.Within(ctx, timeout, func() error {
+		for i := range m.callers {
+			if m.callers[i].pairs.Load() < before[i]+pairs {
+				return fmt.Errorf("waiting for %d pairs of caller %d", pairs, i)
 			}
-			time.Sleep(time.Millisecond)
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 func (p *progress) record() {

@@ -1,14 +1,13 @@
 package caddytest
 
 import (
-	"bufio"
 	"fmt"
-	"io"
-	"net"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // Server is a process of "caddy run" that belongs to a test.
@@ -40,22 +39,7 @@ func (s *Server) AwaitReady(addr string) {
 }
 
 func checkReady(addr string) error {
-	network := "tcp"
-	addr, isUnix := strings.CutPrefix(addr, "unix/")
-	if isUnix {
-		network = "unix"
-	}
-	conn, err := net.DialTimeout(network, addr, time.Second)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-
-	_ = conn.SetDeadline(time.Now().Add(time.Second))
-	if _, err := io.WriteString(conn, "Q probe\n"); err != nil {
-		return err
-	}
-	reply, err := bufio.NewReader(conn).ReadString('\n')
+	reply, err := nodetest.Ask(addr, time.Second, "Q probe")
 	if err == nil && !strings.HasPrefix(reply, "Q 0 ") {
 		return fmt.Errorf("got %q, want a free key", reply)
 	}

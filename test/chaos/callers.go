@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/workload"
 )
 
@@ -91,15 +92,14 @@ func (c *callers) awaitGrants() error {
 	for _, cl := range c.all {
 		cl.grants.Store(0)
 	}
-	deadline := time.Now().Add(callTimeout)
-	for _, cl := range c.all {
-		for ; cl.grants.Load() < enough; time.Sleep(5 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				return fmt.Errorf("client %d got only %d grants in %s", cl.number, cl.grants.Load(), callTimeout)
+	return poll.Within(context.Background(), callTimeout, func() error {
+		for _, cl := range c.all {
+			if grants := cl.grants.Load(); grants < enough {
+				return fmt.Errorf("client %d got only %d grants", cl.number, grants)
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // close stops all clients. The history is complete when it returns.

@@ -3,6 +3,7 @@
 package chaos
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/realdisk"
 )
 
@@ -170,7 +172,7 @@ func (r *powerRound) dally(longest time.Duration) {
 // await polls done. It fails at once if a reply was wrong, or a node has exited.
 func (r *powerRound) await(what string, done func() bool) {
 	r.t.Helper()
-	for deadline := time.Now().Add(clustertest.Timeout); ; time.Sleep(time.Millisecond) {
+	err := poll.Within(r.t.Context(), clustertest.Timeout, func() error {
 		finished := done()
 		if err := r.ledger.violation(); err != nil {
 			r.t.Fatal(err)
@@ -180,12 +182,13 @@ func (r *powerRound) await(what string, done func() bool) {
 				r.t.Fatalf("%s has exited", n.Addr)
 			}
 		}
-		if finished {
-			return
+		if !finished {
+			return errors.New("waiting for " + what)
 		}
-		if time.Now().After(deadline) {
-			r.t.Fatalf("timed out waiting for %s", what)
-		}
+		return nil
+	})
+	if err != nil {
+		r.t.Fatal(err)
 	}
 }
 

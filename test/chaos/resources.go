@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // usage is the resource usage of an idle process.
@@ -71,6 +72,6 @@ func (bed *testbed) idleUsage() (peak usage) {
 func (bed *testbed) awaitIdle() {
 	bed.tb.Helper()
 	first := bed.firstUsage
-	clustertest.Eventually(bed.tb, func() error { return bed.idleUsage().checkAgainst(first) })
+	poll.UntilNil(bed.tb, func() error { return bed.idleUsage().checkAgainst(first) })
 	bed.tb.Logf("idle usage: %+v at first, %+v now", first, bed.idleUsage())
 }

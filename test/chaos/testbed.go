@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/testca"
 	"github.com/caddylock/caddylock/test/workload"
 )
@@ -167,7 +168,7 @@ func (bed *testbed) setReplication(mode string) {
 // disk may have exited, or may be about to.
 func (bed *testbed) startAll() {
 	bed.tb.Helper()
-	clustertest.Eventually(bed.tb, func() error {
+	poll.UntilNil(bed.tb, func() error {
 		startStopped(bed.cluster.Nodes)
 		for _, n := range bed.cluster.Nodes {
 			if _, err := n.AdminRequest(adminTimeout, http.MethodGet, "/lock/status", ""); err != nil {

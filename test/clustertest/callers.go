@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/workload"
 )
 
@@ -112,7 +113,7 @@ func (c *Callers) AwaitGrants() {
 	for i := range c.grants {
 		c.grants[i].Store(0)
 	}
-	Eventually(c.tb, func() error {
+	poll.UntilNil(c.tb, func() error {
 		for i := range c.grants {
 			if got := c.grants[i].Load(); got < enoughGrants {
 				return fmt.Errorf("client %d got %d grants, want %d", i, got, enoughGrants)
@@ -125,7 +126,7 @@ func (c *Callers) AwaitGrants() {
 // AwaitConnections waits until every client has opened count connections in total.
 func (c *Callers) AwaitConnections(count uint64) {
 	c.tb.Helper()
-	Eventually(c.tb, func() error {
+	poll.UntilNil(c.tb, func() error {
 		for i, locks := range c.clients {
 			if made := locks.Stats().Connects; made < count {
 				return fmt.Errorf("client %d opened %d connections, want %d", i, made, count)

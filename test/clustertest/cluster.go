@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
@@ -58,23 +59,12 @@ func Start(tb testing.TB, config Config) *Cluster {
 	}
 	c.AwaitInSync()
 	if c.Active() != c.Nodes[0] && !strings.Contains(c.options, "failback_delay") {
-		c.awaitFailback()
+		// On a busy machine another node can win the start. It would hand the role back during the test.
+		c.AwaitActive(c.Nodes[0])
+		c.AwaitInSync()
 	}
 	tb.Cleanup(c.AwaitIdle)
 	return c
-}
-
-// awaitFailback waits until the first node is active. On a busy machine another one can win the
-// start, and would hand the role back in the middle of the test.
-func (c *Cluster) awaitFailback() {
-	c.tb.Helper()
-	Eventually(c.tb, func() error {
-		if active := c.Active(); active != c.Nodes[0] {
-			return fmt.Errorf("%s is active, want the first node", active.Addr)
-		}
-		return nil
-	})
-	c.AwaitInSync()
 }
 
 // New returns a cluster whose nodes are configured, but have not started.
@@ -144,26 +134,17 @@ func (c *Cluster) caddyfile(n *Node, options string) string {
 	return c.configure(n, fmt.Sprintf("{\n\tadmin %s\n\tpersist_config off\n%s\n}\n", n.Admin(), options))
 }
 
-// Eventually polls check until it returns nil, and fails the test after [Timeout].
+// Eventually is [poll.UntilNil].
 func Eventually(tb testing.TB, check func() error) {
 	tb.Helper()
-	// A check often asks every node, so frequent ones would slow down what they wait for.
-	const longestPause = 40 * time.Millisecond
-	var err error
-	for end, pause := time.Now().Add(Timeout), 5*time.Millisecond; time.Now().Before(end); pause = min(2*pause, longestPause) {
-		if err = check(); err == nil {
-			return
-		}
-		time.Sleep(pause)
-	}
-	tb.Fatal(err)
+	poll.UntilNil(tb, check)
 }
 
 // AwaitInSync waits until the running nodes agree on the active node, and that node reports all the
 // others as in sync.
 func (c *Cluster) AwaitInSync() {
 	c.tb.Helper()
-	Eventually(c.tb, func() error {
+	poll.UntilNil(c.tb, func() error {
 		active := c.Active()
 		for _, n := range c.Others(active) {
 			if n.Running() && !active.hasInSync(n) {
@@ -177,7 +158,7 @@ func (c *Cluster) AwaitInSync() {
 // Active waits until the running nodes agree on the active node, and returns it.
 func (c *Cluster) Active() (active *Node) {
 	c.tb.Helper()
-	Eventually(c.tb, func() error {
+	poll.UntilNil(c.tb, func() error {
 		active = nil
 		named := make(map[string][]string) // the nodes that name each address as active
 		for _, n := range c.Running() {
@@ -201,7 +182,7 @@ func (c *Cluster) Active() (active *Node) {
 // AwaitActive waits until the running nodes agree that n is active.
 func (c *Cluster) AwaitActive(n *Node) {
 	c.tb.Helper()
-	Eventually(c.tb, func() error {
+	poll.UntilNil(c.tb, func() error {
 		if active := c.Active(); active != n {
 			return fmt.Errorf("%s is active, want %s", active.Addr, n.Addr)
 		}

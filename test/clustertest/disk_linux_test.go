@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/realdisk"
 )
 
@@ -32,7 +33,7 @@ func startOnDisk(t *testing.T, options string) (*Node, *realdisk.Disk) {
 // awaitToken repeats a request until the reply has the same letter, and returns its token.
 func (n *Node) awaitToken(request string) (token uint64) {
 	n.tb.Helper()
-	Eventually(n.tb, func() error {
+	poll.UntilNil(n.tb, func() error {
 		if !n.Running() {
 			n.tb.Fatalf("%s has exited", n.Addr)
 		}
@@ -70,7 +71,7 @@ func TestProcessFrozenDiskIsReported(t *testing.T) {
 				n.send(fmt.Sprint("A 600 try blocked/", i))
 			}
 			wantPong := func() {
-				if reply, err := n.ask(Timeout, "P"); reply != "P\n" {
+				if reply, err := n.ask(Timeout, "P"); reply != "P" {
 					t.Fatalf("got %q and the error %v, want P", reply, err)
 				}
 			}
@@ -78,10 +79,10 @@ func TestProcessFrozenDiskIsReported(t *testing.T) {
 			n.wantLogged(`"event":"disk-stalled"`)
 			wantPong()
 			n.wantStatus("disk")
-			Eventually(t, func() error { return containsAll(n.metrics(), "caddy_lock_disk_stalled 1") })
+			poll.UntilNil(t, func() error { return containsAll(n.metrics(), "caddy_lock_disk_stalled 1") })
 
 			thaw()
-			Eventually(t, func() error { return containsAll(n.metrics(), "caddy_lock_disk_stalled 0") })
+			poll.UntilNil(t, func() error { return containsAll(n.metrics(), "caddy_lock_disk_stalled 0") })
 			after := n.awaitToken("A 600 try after")
 			n.Kill()
 			n.Start()
@@ -103,7 +104,7 @@ func TestProcessStopOnFrozenDiskKeepsItsTimeout(t *testing.T) {
 			n.send("A 600 try blocked")
 			began := time.Now()
 			n.Signal(syscall.SIGTERM)
-			Eventually(t, n.checkEnded)
+			poll.UntilNil(t, n.checkEnded)
 			if took := time.Since(began); took > shutdownTimeout+slack {
 				t.Errorf("the stop took %s, want %s", took, shutdownTimeout)
 			}
@@ -187,7 +188,7 @@ func TestProcessDataOfRootStopsTheStart(t *testing.T) {
 			n.giveToNobody(n.DataDir())
 			logged := len(n.Log())
 			n.startAsNobody()
-			Eventually(t, func() error {
+			poll.UntilNil(t, func() error {
 				if reply, _ := n.ask(time.Second, "Q held"); strings.HasPrefix(reply, "Q ") {
 					t.Fatalf("the node serves without its data: %s", reply)
 				}

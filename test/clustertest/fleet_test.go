@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -136,7 +137,7 @@ func (f *fleet) wantOK(proxy *Node, number int, path string) error {
 func (f *fleet) awaitServing(proxies ...*Node) {
 	f.t.Helper()
 	for _, proxy := range proxies {
-		Eventually(f.t, func() error { return f.wantOK(proxy, 0, "/busy/") })
+		poll.UntilNil(f.t, func() error { return f.wantOK(proxy, 0, "/busy/") })
 	}
 }
 
@@ -168,7 +169,7 @@ func (f *fleet) keepBusy() (stop func()) {
 // awaitKey waits until a key has so many holders and waiters, and all waiters are connected.
 func awaitKey(t *testing.T, active func() *Node, key string, holders, waiters int) {
 	t.Helper()
-	Eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		answer, err := active().AdminRequest(Timeout, http.MethodGet, "/lock/keys/"+key, "")
 		if err != nil && !strings.Contains(answer, "not held and has no waiters") {
 			return err
@@ -268,7 +269,7 @@ func (f *fleet) stopProxy() {
 // awaitLogged waits for a text in the log since the latest signal to stop.
 func (n *Node) awaitLogged(text string) {
 	n.tb.Helper()
-	Eventually(n.tb, func() error {
+	poll.UntilNil(n.tb, func() error {
 		log := n.Log()
 		if signalled := strings.LastIndex(log, "SIGTERM"); signalled < 0 || !strings.Contains(log[signalled:], text) {
 			return fmt.Errorf("%s has not logged %q", n.Addr, text)
@@ -313,7 +314,7 @@ func TestProcessFleetKeepsItsLimitAndOrder(t *testing.T) {
 				f.killProxy()
 				f.stopProxy()
 			}
-			Eventually(t, func() error {
+			poll.UntilNil(t, func() error {
 				if got := f.backEnd.highestOf("busy"); got < fleetLimit {
 					return fmt.Errorf("at most %d requests for busy ran at once, want %d", got, fleetLimit)
 				}

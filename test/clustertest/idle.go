@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"regexp"
@@ -8,9 +9,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/caddylock/caddylock/internal/inuse"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
 
@@ -61,17 +62,11 @@ func StopIdle(tb testing.TB, stop func() error) {
 // because such a test may not have closed its clients.
 func AwaitNoLeaks(tb testing.TB, check func() error) {
 	tb.Helper()
-	const maxPause = 250 * time.Millisecond // A check stops the world.
-	deadline := time.Now().Add(Timeout)
-	for pause := time.Millisecond; !tb.Failed(); pause = min(2*pause, maxPause) {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			tb.Fatal(err)
-		}
-		time.Sleep(pause)
+	if tb.Failed() {
+		return
+	}
+	if err := poll.Within(context.Background(), Timeout, check); err != nil {
+		tb.Fatal(err)
 	}
 }
 

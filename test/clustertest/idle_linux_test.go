@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/internal/inuse"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestLeakProbeReportsAnOpenConnection(t *testing.T) {
@@ -20,7 +21,7 @@ func TestLeakProbeReportsAnOpenConnection(t *testing.T) {
 	}
 	defer conn.Close()
 	fmt.Fprint(conn, "A 3600 0 k\nA 3600 0 k\n")
-	Eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		report := fmt.Sprint(active.CheckLeaks())
 		for _, want := range []string{"connections: 1 left", "waiters", "1 goroutines", "slots are taken", conn.LocalAddr().String()} {
 			if !strings.Contains(report, want) {

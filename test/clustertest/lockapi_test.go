@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -58,7 +59,7 @@ func TestProcessIdempotencyKeyWorksAcrossNodesAndAFailover(t *testing.T) {
 			c.AwaitReplication(mode)
 			active, standbys := c.Nodes[0], c.Nodes[1:]
 			for _, n := range c.Nodes {
-				Eventually(t, func() error {
+				poll.UntilNil(t, func() error {
 					if status, _ := c.send(t.Context(), n, http.MethodGet, "", ""); status != http.StatusOK {
 						return fmt.Errorf("%s answers with the status %d", n.Addr, status)
 					}
@@ -106,7 +107,7 @@ func TestProcessExitEndsAPIWaitersAndKeepsTheLock(t *testing.T) {
 	n.Write(config)
 	start := func() {
 		n.Start()
-		Eventually(t, func() error {
+		poll.UntilNil(t, func() error {
 			if status, _ := c.send(t.Context(), n, http.MethodGet, "", ""); status != http.StatusOK {
 				return fmt.Errorf("got the status %d", status)
 			}

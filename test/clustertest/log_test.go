@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // fullPipe is a named pipe without a reader. As a log file it blocks its writer, like a hung log
@@ -58,7 +60,7 @@ func TestProcessServesWhileItsLogIsBlocked(t *testing.T) {
 	other := cluster.Others(active)[0]
 	wantSynced := func(value int) {
 		t.Helper()
-		Eventually(t, func() error {
+		poll.UntilNil(t, func() error {
 			want := fmt.Sprintf("caddy_lock_peer_synced{peer=%q} %d\n", other.Addr, value)
 			if metrics := active.metrics(); !strings.Contains(metrics, want) {
 				return fmt.Errorf("there is no line %s in\n%s", want, metrics)

@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // AwaitReplication waits until every running node has finished its switch to a replication mode,
 // and the cluster is in sync.
 func (c *Cluster) AwaitReplication(mode string) {
 	c.tb.Helper()
-	Eventually(c.tb, func() error {
+	poll.UntilNil(c.tb, func() error {
 		for _, n := range c.Running() {
 			if err := n.checkReplication(mode); err != nil {
 				return fmt.Errorf("%s: %w", n.Addr, err)

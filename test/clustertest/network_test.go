@@ -3,6 +3,8 @@ package clustertest
 import (
 	"fmt"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // isolated returns a network for the test, or nil if the test has run in another
@@ -37,7 +39,7 @@ func TestProcessesConvergeAfterAPartition(t *testing.T) {
 	cluster := Start(t, Config{Options: "failure_timeout 1s", Network: network})
 	callers := Call(t, cluster.Addrs()...)
 	network.Partition(cluster.Nodes...)
-	Eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		if got := len(cluster.ActiveNodes()); got != len(cluster.Nodes) {
 			return fmt.Errorf("%d nodes are active, want all", got)
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/caddytest"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // IsCaddy reports whether this process was started as a node. If so, TestMain must run Caddy
@@ -57,11 +58,8 @@ func (n *Node) ask(timeout time.Duration, request string) (string, error) {
 		return "", err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(timeout))
-	if _, err := fmt.Fprintln(conn, request); err != nil {
-		return "", err
-	}
-	return bufio.NewReader(conn).ReadString('\n')
+	caller := nodetest.Caller{Conn: conn, Reader: bufio.NewReader(conn), Timeout: timeout}
+	return caller.TryCall(request)
 }
 
 // activeAddr returns the address of the node that n considers active, or "?" if there is none.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // lock runs a subcommand of "caddy lock" against the node and returns its output.
@@ -20,7 +21,7 @@ func (n *Node) lock(args ...string) (printed string, err error) {
 // wantPrinted repeats a subcommand until its output contains all the texts.
 func (n *Node) wantPrinted(args []string, texts ...string) {
 	n.tb.Helper()
-	Eventually(n.tb, func() error {
+	poll.UntilNil(n.tb, func() error {
 		printed, err := n.lock(args...)
 		for _, text := range texts {
 			if !strings.Contains(printed, text) {
@@ -85,7 +86,7 @@ func TestProcessOperatorInspectsAndForceReleases(t *testing.T) {
 	}
 	queue.wantOrder(ctx)
 	active.HandOff()
-	Eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		output := printed()
 		forced, moved := strings.Index(output, " forced   deploy "), strings.LastIndex(output, "this node is standby; active is ")
 		if forced < 0 || moved < forced {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/workload"
 )
 
@@ -31,7 +32,7 @@ func enqueueWaiters(ctx context.Context, t *testing.T, addrs []string, key strin
 				_ = l.Release(ctx)
 			}
 		}()
-		Eventually(t, func() error {
+		poll.UntilNil(t, func() error {
 			status, err := waiter.Query(ctx, key)
 			if err == nil && status.Waiters != i+1 {
 				err = fmt.Errorf("got %d waiters, want %d", status.Waiters, i+1)
@@ -105,7 +106,7 @@ func TestFullRestartKeepsLocksAndQueues(t *testing.T) {
 			}
 			last := cluster.Nodes[2]
 			last.Start()
-			Eventually(t, func() error {
+			poll.UntilNil(t, func() error {
 				_, err := last.ask(Timeout, "P")
 				return err
 			})

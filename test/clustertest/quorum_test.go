@@ -13,6 +13,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 const quorumOptions = "replication quorum\nfailback_delay 1h"
@@ -20,7 +21,7 @@ const quorumOptions = "replication quorum\nfailback_delay 1h"
 // wantStatus waits until "caddy lock status" prints the texts, wherever it wraps its lines.
 func (n *Node) wantStatus(texts ...string) {
 	n.tb.Helper()
-	Eventually(n.tb, func() error {
+	poll.UntilNil(n.tb, func() error {
 		printed, _ := n.lock("status")
 		return containsAll(printed, texts...)
 	})
@@ -29,7 +30,7 @@ func (n *Node) wantStatus(texts ...string) {
 // wantLogged waits until the node's log has the texts.
 func (n *Node) wantLogged(texts ...string) {
 	n.tb.Helper()
-	Eventually(n.tb, func() error { return containsAll(n.Log(), texts...) })
+	poll.UntilNil(n.tb, func() error { return containsAll(n.Log(), texts...) })
 }
 
 func containsAll(printed string, texts ...string) error {
@@ -132,7 +133,7 @@ func TestProcessQuorumMinorityGrantsNothing(t *testing.T) {
 	cluster.Others(last)[0].Start()
 	wantStillHeld(t, held)
 	last.wantLogged(`"event":"quorum-reached"`)
-	Eventually(t, func() error { return containsAll(last.metrics(), "caddy_lock_quorum_majority_lost 0") })
+	poll.UntilNil(t, func() error { return containsAll(last.metrics(), "caddy_lock_quorum_majority_lost 0") })
 }
 
 func TestProcessQuorumIsRecoveredAndItsOldNodesReturn(t *testing.T) {
@@ -182,7 +183,7 @@ func TestProcessQuorumIsDrainedAndHandsOff(t *testing.T) {
 		t.Fatal("the drained node is still active")
 	}
 	callers.AwaitGrants()
-	Eventually(t, func() error { // It is refused while the standby is behind.
+	poll.UntilNil(t, func() error { // It is refused while the standby is behind.
 		_, err := second.lock("handoff", "--to", first.Addr)
 		return err
 	})

@@ -2,12 +2,13 @@ package clustertest
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"os"
 	"testing"
-	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestProcessEmptyNodeIsReadyOnlyInSync(t *testing.T) {
@@ -43,16 +44,14 @@ func TestProcessEmptyNodeIsReadyOnlyInSync(t *testing.T) {
 	}
 }
 
-// awaitReady asks more often than [Eventually], so that it notices an answer that comes too early.
+// awaitReady waits until the node says that it is ready. The question is cheap, so it is repeated
+// often enough to notice an answer that comes too early.
 func (n *Node) awaitReady() {
 	n.tb.Helper()
-	for deadline := time.Now().Add(Timeout); ; time.Sleep(2 * time.Millisecond) {
-		reply, err := n.ask(Timeout, "K 0 ready -")
-		if reply == "P\n" {
-			return
+	poll.UntilNil(n.tb, func() error {
+		if reply, err := n.ask(Timeout, "K 0 ready -"); reply != "P" {
+			return fmt.Errorf("%s is not ready: got %q and the error %v", n.Addr, reply, err)
 		}
-		if time.Now().After(deadline) {
-			n.tb.Fatalf("%s is not ready: got %q and the error %v", n.Addr, reply, err)
-		}
-	}
+		return nil
+	})
 }

@@ -5,12 +5,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // awaitPrinted waits until an operator command prints all parts.
 func (n *Node) awaitPrinted(t *testing.T, command string, parts ...string) {
 	t.Helper()
-	Eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		out, _ := n.Command("lock", command, "--address", n.Admin()).CombinedOutput()
 		for _, part := range parts {
 			if !strings.Contains(string(out), part) {

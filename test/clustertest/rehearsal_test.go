@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // rehearsal is a running "caddy lock bench".
@@ -64,7 +66,7 @@ const (
 // await waits until standard error matches pattern, and returns the submatches.
 func (r *rehearsal) await(pattern string) (match []string) {
 	r.t.Helper()
-	Eventually(r.t, func() error {
+	poll.UntilNil(r.t, func() error {
 		text, _ := os.ReadFile(r.log)
 		if match = regexp.MustCompile("(?s)" + pattern).FindStringSubmatch(string(text)); match == nil {
 			return fmt.Errorf("bench has not printed %q:\n%s", pattern, text)

@@ -88,7 +88,7 @@ const noPlaintextPeers = `@peers regexp ^PE 2
 func (c *Cluster) wantReachable() {
 	c.tb.Helper()
 	for _, n := range c.Nodes {
-		if answer, err := n.ask(Timeout, "P"); err != nil || answer != "P\n" {
+		if answer, err := n.ask(Timeout, "P"); err != nil || answer != "P" {
 			c.tb.Errorf("ping to %s: got %q, %v, want P", n.Addr, answer, err)
 		}
 		for _, warning := range []string{`"event":"own-address-silent"`, `"event":"unreachable"`} {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 var (
@@ -63,7 +65,7 @@ func start(t *testing.T, args ...string) *machine {
 	must(t, err)
 
 	m := &machine{t: t}
-	poll(t, func() error { return m.attach(nspawn) })
+	must(t, poll.Within(t.Context(), timeout, func() error { return m.attach(nspawn) }))
 	return m
 }
 
@@ -109,25 +111,16 @@ func (m *machine) run(script string, want ...string) string {
 // await repeats the script until it succeeds.
 func (m *machine) await(script string) {
 	m.t.Helper()
-	poll(m.t, func() error {
+	must(m.t, poll.Within(m.t.Context(), timeout, func() error {
 		_, err := m.try(script)
 		return err
-	})
+	}))
 }
 
 // hold acquires a lock, and returns a script that succeeds while it is still held.
 func (m *machine) hold() string {
 	m.t.Helper()
 	return "caddylock keep held --lease 10m " + m.run("caddylock acquire held --lease 10m")
-}
-
-func poll(t *testing.T, check func() error) {
-	t.Helper()
-	err := check()
-	for end := time.Now().Add(timeout); err != nil && time.Now().Before(end); err = check() {
-		time.Sleep(200 * time.Millisecond)
-	}
-	must(t, err)
 }
 
 func must(t *testing.T, err error) {

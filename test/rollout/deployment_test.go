@@ -5,6 +5,7 @@ package rollout
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 const patience = 2 * time.Minute
@@ -130,13 +132,15 @@ func (d *deployment) query(key string) client.Status {
 	return status
 }
 
+// await is [poll.Until] with the time that a framework needs to start on a busy machine.
 func (d *deployment) await(what string, done func() bool) {
 	d.t.Helper()
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			d.t.Fatalf("timed out waiting until %s", what)
+	d.must(poll.Within(context.Background(), patience, func() error {
+		if !done() {
+			return errors.New("waiting until " + what)
 		}
-	}
+		return nil
+	}))
 }
 
 func (d *deployment) must(err error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -249,7 +250,7 @@ func turnPages(t *testing.T, browser context.Context, cluster pages, active *clu
 	p.click("button[name=next]")
 	p.await("#keys nav", "page 2")
 	p.do(chromedp.SendKeys(chromedp.CSS("input[name=prefix]"), "orders/77"))
-	clustertest.Eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		// The key orders/77 itself, and orders/770 to 779.
 		if keys := p.text("#keys tbody"); strings.Count(keys, "orders/77") != 11 || strings.Count(keys, "orders/") != 11 {
 			return fmt.Errorf("the keys that begin with orders/77 are %q, want 11", keys)

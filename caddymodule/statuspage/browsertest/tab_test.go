@@ -16,6 +16,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 var screenshots = flag.String("screenshots", "", "a `folder` for screenshots")
@@ -132,7 +133,7 @@ func (p *tab) text(selector string) string {
 // await waits until an element contains all of texts.
 func (p *tab) await(selector string, texts ...string) {
 	p.t.Helper()
-	clustertest.Eventually(p.t, func() error {
+	poll.UntilNil(p.t, func() error {
 		got := p.text(selector)
 		for _, text := range texts {
 			if !strings.Contains(got, text) {
@@ -146,7 +147,7 @@ func (p *tab) await(selector string, texts ...string) {
 // awaitTrue waits until a script evaluates to true.
 func (p *tab) awaitTrue(script string) {
 	p.t.Helper()
-	clustertest.Eventually(p.t, func() error {
+	poll.UntilNil(p.t, func() error {
 		ok, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](script))
 		if err == nil && !ok {
 			return fmt.Errorf("%s: got false, want true", script)

@@ -3,34 +3,27 @@
 package processtest
 
 import (
-	"bufio"
 	"crypto/rand"
 	"encoding/json"
-	"fmt"
-	"net"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // share makes a new client on the host web3 hold a key n times, and returns the last token.
 func (o *adminShell) share(name, limit, key string, n int) (token string) {
 	o.t.Helper()
-	conn, err := net.Dial("tcp", o.addr)
-	if err != nil {
-		o.t.Fatal(err)
-	}
-	defer conn.Close()
-	fmt.Fprintf(conn, "H %s 1\n%s", wire.ClientID(name, "web3", rand.Text()[:22]), strings.Repeat("A 3600/"+limit+" try "+key+"\n", n))
-	replies := bufio.NewScanner(conn)
-	for range n + 1 {
-		replies.Scan()
-	}
-	if _, err := fmt.Sscanf(replies.Text(), "A %s", &token); err != nil {
-		o.t.Fatalf("got the reply %q, want a grant", replies.Text())
+	c := nodetest.Dial(o.t, o.addr)
+	defer c.HangUp()
+	c.Greet(wire.ClientID(name, "web3", rand.Text()[:22]), 1)
+	c.Send(slices.Repeat([]string{"A 3600/" + limit + " try " + key}, n)...)
+	for range n {
+		token = c.ReceiveGrant(key)
 	}
 	return token
 }

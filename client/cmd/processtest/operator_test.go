@@ -3,11 +3,8 @@
 package processtest
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"os"
 	"slices"
@@ -19,6 +16,7 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/test/caddytest"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -114,20 +112,10 @@ func TestProcessForceReleaseByHolder(t *testing.T) {
 	o := newOperator(t)
 	const carefree, careful = "carefree-client-0001", "careful-client-00001"
 	for _, holder := range []struct{ id, keys string }{{carefree, "a/1 a/2 b/1"}, {careful, "a/3"}} {
-		conn, err := net.Dial("tcp", o.addr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		answers := bufio.NewReader(conn)
-		fmt.Fprintf(conn, "H %s 1\n", holder.id)
-		for _, key := range strings.Fields(holder.keys) {
-			fmt.Fprintf(conn, "A 3600 try %s\n", key)
-		}
-		for range len(strings.Fields(holder.keys)) + 1 {
-			if _, err := answers.ReadString('\n'); err != nil {
-				t.Fatal(err)
-			}
+		c := nodetest.Dial(t, o.addr)
+		c.Greet(holder.id, 1)
+		for key := range strings.FieldsSeq(holder.keys) {
+			c.Acquire("3600", key)
 		}
 	}
 	out, _ := o.wantAdmin(0, "ls", "--holder", carefree, "--json")
@@ -197,14 +185,7 @@ func TestProcessKeysAreCompleted(t *testing.T) {
 func TestProcessShowTruncatesLongQueue(t *testing.T) {
 	o := newOperator(t)
 	o.acquire("k")
-	crowd, err := net.Dial("tcp", o.addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer crowd.Close()
-	if _, err := io.WriteString(crowd, strings.Repeat("A 60 0 k\n", 1005)); err != nil {
-		t.Fatal(err)
-	}
+	nodetest.Dial(t, o.addr).Send(slices.Repeat([]string{"A 60 0 k"}, 1005)...)
 	poll.Until(t, "all wait", func() bool {
 		held, _ := o.want(0, "query", "k")
 		return strings.HasSuffix(held, "waiters=1005\n")

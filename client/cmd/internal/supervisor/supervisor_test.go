@@ -16,6 +16,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // fakeRun is a process group and its lock in virtual time. It records what the wrapper does to
@@ -209,12 +210,7 @@ func TestFullStderrDoesNotDelayKILL(t *testing.T) {
 	close(f.ended)
 	done := make(chan error)
 	go func() { done <- w.supervise(f.stopped, f.ended) }()
-	for deadline := time.Now().Add(30 * time.Second); f.alive() && time.Now().Before(deadline); {
-		time.Sleep(time.Millisecond)
-	}
-	if f.alive() {
-		t.Error("the leftovers were not killed")
-	}
+	poll.Until(t, "the leftovers are killed", func() bool { return !f.alive() })
 	_ = read.Close()
 	<-done
 }
