@@ -55,10 +55,6 @@ func (o *adminShell) addWaiter(key string) {
 	if err := cmd.Start(); err != nil {
 		o.t.Fatal(err)
 	}
-	o.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
 	poll.Until(o.t, "the client is queued", func() bool {
 		held, _ := o.want(0, "query", key)
 		return slices.Contains(strings.Fields(held), "waiters=1")

@@ -40,7 +40,6 @@ func TestProcessStoppedRunDoesNotStartWithExpiredGrant(t *testing.T) {
 	if err := run.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = run.Process.Kill() })
 	poll.Until(t, "the client is queued", func() bool {
 		output, _ := s.want(0, "query", "k")
 		return strings.Contains(output, "waiters=1")

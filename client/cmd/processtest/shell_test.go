@@ -42,13 +42,19 @@ func newShell(t *testing.T) *shell {
 	return s
 }
 
-// caddy returns a command of the server's program.
+// caddy returns a command of the server's program. It ends with the test at the latest.
 func (s *shell) caddy(args ...string) *exec.Cmd {
 	s.t.Helper()
 	cmd := s.Command(args...)
 	cmd.Args[0] = "caddy"
 	cmd.Dir = s.Dir
 	cmd.Env = append(cmd.Env, "LOCK_ADDR="+s.addr)
+	s.t.Cleanup(func() {
+		if cmd.Process != nil {
+			_ = cmd.Process.Kill()
+			_ = cmd.Wait()
+		}
+	})
 	return cmd
 }
 
@@ -144,7 +150,6 @@ func (s *shell) startRun(key string, flags []string, script string) *exec.Cmd {
 		s.t.Fatal(err)
 	}
 	_ = out.Close()
-	s.t.Cleanup(func() { _ = cmd.Process.Kill() })
 	poll.Until(s.t, "the command has begun", func() bool { return s.printed(key, "begun") })
 	return cmd
 }

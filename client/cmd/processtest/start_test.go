@@ -93,7 +93,6 @@ func TestProcessAcquireExampleReleasesAfterSignal(t *testing.T) {
 				if err := script.Start(); err != nil {
 					t.Fatal(err)
 				}
-				t.Cleanup(func() { _ = script.Process.Kill() })
 				poll.Until(t, "the script works", func() bool { return s.read("out") != "" })
 				if s.isFree("deploy/prod") {
 					t.Fatal("the script works without its lock")
