@@ -10,8 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/caddylock/caddylock/test/poll"
 )
 
 // otherUID is a user unrelated to the service.
@@ -19,12 +17,13 @@ const otherUID = 65533
 
 // The socket's directory is world-readable, like the /run/caddylock that systemd creates.
 func TestProcessAdminSocketRejectsOtherUsers(t *testing.T) {
+	t.Parallel()
 	h := newHome(t)
 	config, err := os.ReadFile("../packaging/service.caddyfile")
 	must(t, err)
 	must(t, os.Chmod(h.Dir, 0o755))
 	text := strings.NewReplacer("/run/caddylock/", h.Dir+"/", "127.0.0.1:7301", h.addr).Replace(string(config))
-	h.start(text)
+	h.serve(text) // Caddy sets the mode of the socket after it listens, but before it starts the apps.
 	socket := filepath.Join(h.Dir, "admin.sock")
 	dial := func() error {
 		conn, err := net.Dial("unix", socket)
@@ -33,7 +32,7 @@ func TestProcessAdminSocketRejectsOtherUsers(t *testing.T) {
 		}
 		return err
 	}
-	poll.UntilNil(t, dial)
+	must(t, dial())
 	info, err := os.Stat(socket)
 	must(t, err)
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
