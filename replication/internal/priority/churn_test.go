@@ -2,6 +2,7 @@ package priority_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -111,10 +112,17 @@ func (w *churn) active() (active *hosttest.ClusterNode) {
 	return active
 }
 
+// handOff returns once a requested handoff has succeeded. The earlier steps may have left a failback
+// due. If that begins first, the node rightly rejects the request, and handOff asks the next active node.
 func (w *churn) handOff() {
-	if _, err := w.active().Node.Handoff(context.Background(), replication.HandoffRequest{}); err != nil {
-		w.t.Error(err)
-	}
+	poll.UntilNil(w.t, func() error {
+		_, err := w.active().Node.Handoff(context.Background(), replication.HandoffRequest{})
+		lostToFailback := errors.Is(err, replication.ErrUnderWay) || errors.Is(err, replication.ErrNotActive)
+		if err != nil && !lostToFailback {
+			w.t.Fatal(err)
+		}
+		return err
+	})
 }
 
 func (w *churn) crash() {
