@@ -31,6 +31,7 @@ func flood(addr string, limit int) []net.Conn {
 				// Free the port once the server has closed. The search for a free one would take most of the time.
 				go func() {
 					_, _ = conn.Read(make([]byte, 1))
+					_ = conn.(*net.TCPConn).SetLinger(0) // Sockets in TIME_WAIT would slow down later tests.
 					conn.Close()
 				}()
 			}

@@ -59,6 +59,7 @@ func frameHeader(n uint32) []byte { return binary.BigEndian.AppendUint32(nil, n)
 
 // Each bad frame closes the peer's link and does not affect clients.
 func TestProcessSurvivesMalformedPeerFrames(t *testing.T) {
+	t.Parallel()
 	h, other := newHome(t), newHome(t)
 	config := clusterNode(h, h.addr, secretText, h.addr, other.addr)
 	p := h.serve(strings.Replace(config, "advertise", "heartbeat 50ms\nfailure_timeout 1s\nadvertise", 1))

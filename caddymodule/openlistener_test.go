@@ -7,9 +7,8 @@ import (
 	"testing"
 )
 
-func TestProcessWarnsOfOpenListeners(t *testing.T) {
-	t.Parallel()
-	h := newHome(t)
+func TestOpenListenersAreWarnedOf(t *testing.T) {
+	dir := freshDirs(t)
 	certified := func(mode string) string {
 		return "tls {\nconnection_policy {\nclient_auth {\nmode " + mode + "\n}\n}\n}\n"
 	}
@@ -35,7 +34,7 @@ func TestProcessWarnsOfOpenListeners(t *testing.T) {
 		{"in a subroute for this machine", ":7301", "", "subroute {\n@here remote_ip 127.0.0.1 ::1\nroute @here {\nlock\n}\n}\nclose\n}\n@none remote_ip 127.0.0.1\nroute @none {\n", nil},
 		{"for this machine", "127.0.0.1:7301", "", "", nil},
 		{"for this machine by name", "localhost:7301", "", "", nil},
-		{"on a Unix socket", "unix/" + h.Dir + "/lock.sock", "", "", nil},
+		{"on a Unix socket", "unix/" + dir + "/lock.sock", "", "", nil},
 
 		{"with a rule for all keys", ":7301", access("allow acquire *"), "", []string{byRules}},
 		{"with a rule to release all locks", ":7301", access("allow release *"), "tls\n", []string{byRules}},
@@ -48,16 +47,16 @@ func TestProcessWarnsOfOpenListeners(t *testing.T) {
 		{"with access tokens and TLS behind a load balancer", ":7301", access(team), "proxy_protocol {\nallow 10.0.0.0/8\n}\ntls\n", nil},
 		{"with access tokens and TLS", ":7301", access(team), "tls\n", nil},
 		{"with access tokens and TLS by one of two routes", ":7301", access(team), "subroute {\n@tls tls\nroute @tls {\ntls\n}\n}\n", []string{unencrypted}},
-		{"with access tokens on a Unix socket", "unix/" + h.Dir + "/lock.sock", access(team), "", nil},
+		{"with access tokens on a Unix socket", "unix/" + dir + "/lock.sock", access(team), "", nil},
 		{"with all of it", ":7301", access("allow acquire *\n" + team), "", []string{byRules, unencrypted}},
 	} {
 		config := fmt.Sprintf("{\nlock {\n%s\n}\nlayer4 {\n%s {\nroute {\n%slock\n}\n}\n}\n}\n", c.options, c.listen, c.before)
-		out, err := h.Command("validate", "--config", h.Write(config), "--adapter", "caddyfile").CombinedOutput()
+		out, err := validateWithLog(t, config)
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", c.what, err, out)
 		}
 		for _, event := range []string{open, byRules, unencrypted} {
-			if times := strings.Count(string(out), event); times > 1 || (times == 1) != slices.Contains(c.warned, event) {
+			if times := strings.Count(out, event); times > 1 || (times == 1) != slices.Contains(c.warned, event) {
 				t.Errorf("%s: got %s %d times, want each of %v once\n%s", c.what, event, times, c.warned, out)
 			}
 		}

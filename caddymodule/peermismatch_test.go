@@ -49,6 +49,7 @@ func rejection(event, reason string) string {
 // A misconfigured third node tries to join two healthy ones. Each side logs the problem once, and
 // the healthy nodes are unaffected.
 func TestProcessMisconfiguredPeerIsLoggedOnce(t *testing.T) {
+	t.Parallel()
 	a, b, c := newHome(t), newHome(t), newHome(t)
 	peers := []string{a.addr, b.addr, c.addr}
 	first := a.start(clusterNode(a, a.addr, secretText, peers...))

@@ -78,11 +78,11 @@ func queues(from, to int) (sent, received int, err error) {
 				received, ends = in, ends+1
 			}
 		}
+		if ends == 2 {
+			return sent, received, nil
+		}
 	}
-	if ends != 2 {
-		err = errors.New("did not find both ends of the connection")
-	}
-	return sent, received, err
+	return 0, 0, errors.New("did not find both ends of the connection")
 }
 
 // isBetween reports whether a row of /proc/net/tcp has these ports.

@@ -134,13 +134,16 @@ func TestEventsOutliveServerTimeouts(t *testing.T) {
 	t.Cleanup(strict.Close)
 	s.http = strict
 	events := s.follow(t.Context(), "?kinds=granted")
-	for begin := time.Now(); time.Since(begin) < timeout+time.Second; {
+	begin := time.Now()
+	poll.Until(t, "an event arrives after the timeouts", func() bool {
+		isLate := time.Since(begin) > timeout+time.Second
 		lock := s.acquire("k")
 		next(t, events)
 		if err := lock.Release(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-	}
+		return isLate
+	})
 }
 
 func TestEventsEndWithTheNode(t *testing.T) {
@@ -200,7 +203,7 @@ func TestStalledEventReaderIsDisconnected(t *testing.T) {
 	defer func() { _ = resp.Body.Close() }()
 	key := strings.Repeat("k", 1000)
 	poll.Until(s.t, "the reader is disconnected", func() bool {
-		for range 100 {
+		for range 500 {
 			lock, err := s.locks.Acquire(t.Context(), key, client.WithoutRenewal())
 			if err != nil {
 				t.Fatal(err)

@@ -1,6 +1,7 @@
 package httplock
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -160,10 +161,22 @@ func (l *lab) loadJSON(json []byte) error {
 
 // listeners returns how many sockets listen at the lab's address, or 0 if the system does not tell. Caddy
 // stops counting a listener before it closes the socket.
-func (l *lab) listeners() int {
-	const listening = "0A"
-	sockets, _ := os.ReadFile("/proc/net/tcp")
-	return strings.Count(string(sockets), fmt.Sprintf(":%04X 00000000:0000 %s ", netip.MustParseAddrPort(l.addr).Port(), listening))
+func (l *lab) listeners() (count int) {
+	table, err := os.Open("/proc/net/tcp")
+	if err != nil {
+		return 0
+	}
+	defer table.Close()
+
+	const listening = " 00000000:0000 0A "
+	ours := fmt.Sprintf(":%04X%s", netip.MustParseAddrPort(l.addr).Port(), listening)
+	rows := bufio.NewScanner(table)
+	rows.Scan() // The heading.
+	// The listeners come first. Reading the connections of a busy machine would take long.
+	for rows.Scan() && strings.Contains(rows.Text(), listening) {
+		count += strings.Count(rows.Text(), ours)
+	}
+	return count
 }
 
 // serveRemote serves locks at addr from a node outside Caddy. config is nil for plain TCP.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/testnode"
 )
 
@@ -30,7 +31,7 @@ func TestSignalRacingWithGrantIsNotLost(t *testing.T) {
 		atLeast: time.Hour, signals: make(chan os.Signal, maxPending),
 	}
 	after := 100 * time.Microsecond
-	for i := range 5000 {
+	for i := range effort.Of(1000, 5000) {
 		sent := make(chan struct{})
 		time.AfterFunc(after, func() {
 			r.signals <- syscall.SIGTERM

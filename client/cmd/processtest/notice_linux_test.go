@@ -6,27 +6,40 @@ import (
 	"testing"
 )
 
-func TestProcessWaitingNoticeNamesHolderOnTerminal(t *testing.T) {
+// newShellWithHolder returns a shell in which the client "backup" holds the key "b".
+func newShellWithHolder(t *testing.T) *shell {
+	t.Helper()
 	s := newShell(t)
 	s.serve()
 	s.want(0, "acquire", "b", "--lease", "1h", "--name", "backup")
+	return s
+}
+
+func TestProcessWaitingNoticeNamesHolderOnTerminal(t *testing.T) {
+	t.Parallel()
 	for flag, want := range map[string]string{
 		"--and=a": `^caddylock run: waiting for "b", which is held by backup on .*\n.*timed out.*\n$`,
 		"--quiet": `^$`,
 	} {
-		screen, theirs := newTerminal(t)
-		cmd := s.caddylock("run", "b", flag, "--wait", "5s", "--", "true")
-		cmd.Stderr = theirs
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		_ = theirs.Close()
-		shown, _ := io.ReadAll(screen) // A closed terminal returns EIO.
-		s.wantExit(cmd, 75)
-		if !regexp.MustCompile(want).Match(shown) {
-			t.Errorf("%s: got %q, want a match of %q", flag, shown, want)
-		}
+		t.Run(flag, func(t *testing.T) {
+			s := newShellWithHolder(t)
+			screen, theirs := newTerminal(t)
+			cmd := s.caddylock("run", "b", flag, "--wait", "5s", "--", "true")
+			cmd.Stderr = theirs
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			_ = theirs.Close()
+			shown, _ := io.ReadAll(screen) // A closed terminal returns EIO.
+			s.wantExit(cmd, 75)
+			if !regexp.MustCompile(want).Match(shown) {
+				t.Errorf("%s: got %q, want a match of %q", flag, shown, want)
+			}
+		})
 	}
-	// Cron would mail a notice.
-	s.match(75, "run b --wait 2s -- true", ".*timed out.*")
+}
+
+// Cron would mail a notice.
+func TestProcessWaitingNoticeNeedsTerminal(t *testing.T) {
+	newShellWithHolder(t).match(75, "run b --wait 2s -- true", ".*timed out.*")
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -124,10 +125,14 @@ func TestProcessUsageErrors(t *testing.T) {
 
 func TestProcessWithoutAServerIsUnavailable(t *testing.T) {
 	s := newShell(t)
+	var commands sync.WaitGroup
 	for _, args := range []string{"run k --unavailable-after 0 -- true", "acquire k --unavailable-after 0",
 		"keep k 5 --unavailable-after 0", "query k --unavailable-after 0", "bench --workload 1x1"} {
-		s.want(69, strings.Fields(args)...)
+		commands.Go(func() {
+			s.subtest(args, func(s *shell) { s.want(69, strings.Fields(args)...) })
+		})
 	}
+	commands.Wait()
 }
 
 func TestProcessAcquireKeepRelease(t *testing.T) {

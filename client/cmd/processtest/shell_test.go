@@ -42,6 +42,15 @@ func newShell(t *testing.T) *shell {
 	return s
 }
 
+// subtest runs test with the same directory and server. Several goroutines may call it at once.
+func (s *shell) subtest(name string, test func(*shell)) {
+	s.t.Run(name, func(t *testing.T) {
+		inner := *s
+		inner.t = t
+		test(&inner)
+	})
+}
+
 // caddy returns a command of the server's program. It ends with the test at the latest.
 func (s *shell) caddy(args ...string) *exec.Cmd {
 	s.t.Helper()

@@ -79,6 +79,7 @@ func (s *shell) inShell(name, script string) *exec.Cmd {
 
 // Users copy this example, and not every shell runs an EXIT trap after a signal.
 func TestProcessAcquireExampleReleasesAfterSignal(t *testing.T) {
+	t.Parallel()
 	acquire, _, err := commands.NewProgram(cli.NewSystem("caddylock"), "").Find([]string{"acquire"})
 	if err != nil {
 		t.Fatal(err)

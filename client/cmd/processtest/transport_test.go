@@ -48,48 +48,69 @@ func (s *shell) join(conn net.Conn) {
 	_, _ = io.Copy(conn, server)
 }
 
-func TestProcessSpeaksTLS(t *testing.T) {
-	s := newShell(t)
+// serveTLS starts the server, and a TLS listener in front of it. ca is the file with its certificate.
+func (s *shell) serveTLS() (addr, ca string) {
+	s.t.Helper()
 	s.serve()
 	web := httptest.NewTLSServer(nil) // Provides a certificate for 127.0.0.1 and example.com.
 	defer web.Close()
 	listener, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: web.TLS.Certificates})
 	if err != nil {
-		t.Fatal(err)
+		s.t.Fatal(err)
 	}
 	s.forward(listener)
-	ca := s.Path("ca.pem")
+	ca = s.Path("ca.pem")
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: web.Certificate().Raw})
 	if err := os.WriteFile(ca, text, 0o600); err != nil {
-		t.Fatal(err)
+		s.t.Fatal(err)
 	}
-	addr := listener.Addr().String()
+	return listener.Addr().String(), ca
+}
+
+func TestProcessSpeaksTLS(t *testing.T) {
+	s := newShell(t)
+	addr, ca := s.serveTLS()
 	if out, _ := s.want(0, "query", "--addr", addr, "--ca", ca, "k"); out != "k free\n" {
 		t.Errorf("query: got %q", out)
 	}
 	s.want(0, "query", "--addr", addr, "--ca", ca, "--server-name", "example.com", "k")
 	s.want(0, "bench", "--addr", addr, "--ca", ca, "--workload", "1x1", "--duration", "10ms")
-	if _, stderr := s.want(69, "query", "--addr", addr, "--ca", ca, "--server-name", "other.org", "--unavailable-after", "0", "k"); !strings.Contains(stderr, "other.org") {
-		t.Errorf("wrong server name: got %q, want an error that names it", stderr)
+}
+
+func TestProcessTLSMistakesAreExplained(t *testing.T) {
+	s := newShell(t)
+	addr, ca := s.serveTLS()
+	fill := strings.NewReplacer("TLS_ADDR", addr, "CA_FILE", ca)
+	const (
+		query = "query k --unavailable-after 0"
+		bench = "bench --workload 1x1 --duration 10ms"
+
+		withoutCA   = " --addr TLS_ADDR --tls"
+		wrongName   = " --addr TLS_ADDR --ca CA_FILE --server-name other.org"
+		withoutTLS  = " --addr TLS_ADDR"
+		needlessTLS = " --tls"
+	)
+	var commands sync.WaitGroup // Each query tries for a second.
+	for args, parts := range map[string][]string{
+		query + withoutCA:    {"certificate", "set --ca "},
+		query + wrongName:    {"other.org", "set --server-name "},
+		query + withoutTLS:   {"may expect TLS"},
+		query + needlessTLS:  {"does not speak TLS"},
+		"ping" + withoutCA:   {"set --ca "},
+		"ping" + wrongName:   {"set --server-name "},
+		"ping" + withoutTLS:  {"may expect TLS"},
+		"ping" + needlessTLS: {"does not speak TLS"},
+		bench + withoutTLS:   {"may expect TLS"},
+		bench + needlessTLS:  {"does not speak TLS"},
+	} {
+		commands.Go(func() {
+			s.subtest(args, func(s *shell) {
+				_, stderr := s.want(69, strings.Fields(fill.Replace(args))...)
+				wantParts(s.t, stderr, parts...)
+			})
+		})
 	}
-	if _, stderr := s.want(69, "query", "--addr", addr, "--tls", "--unavailable-after", "0", "k"); !strings.Contains(stderr, "certificate") {
-		t.Errorf("without the CA: got %q, want a certificate error", stderr)
-	}
-	for _, command := range []string{"ping", "query k --unavailable-after 0"} {
-		for flags, missing := range map[string]string{"--tls": "set --ca ", "--server-name other.org --ca " + ca: "set --server-name "} {
-			if _, stderr := s.want(69, append(strings.Fields(command+" "+flags), "--addr", addr)...); !strings.Contains(stderr, missing) {
-				t.Errorf("%s %s: got %q, want %s", command, flags, stderr, missing)
-			}
-		}
-	}
-	for _, command := range []string{"ping", "query k --unavailable-after 0", "bench --workload 1x1 --duration 10ms"} {
-		if _, stderr := s.want(69, append(strings.Fields(command), "--addr", addr)...); !strings.Contains(stderr, "may expect TLS") {
-			t.Errorf("%s without --tls: got %q", command, stderr)
-		}
-		if _, stderr := s.want(69, append(strings.Fields(command), "--tls")...); !strings.Contains(stderr, "does not speak TLS") {
-			t.Errorf("%s with --tls to a port in the clear: got %q", command, stderr)
-		}
-	}
+	commands.Wait()
 }
 
 func TestProcessSpeaksOverAUnixSocket(t *testing.T) {
