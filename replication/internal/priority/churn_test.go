@@ -53,6 +53,8 @@ func TestClusterChangesUnderLoadLoseNoLock(t *testing.T) {
 	}
 	w.active()
 	var working sync.WaitGroup
+	defer working.Wait()
+	defer w.over.Store(true)
 	for i := range 8 {
 		c := hosttest.NewLockClient(t, w.nodes)
 		working.Go(func() { w.work(c, i) })
@@ -69,8 +71,6 @@ func TestClusterChangesUnderLoadLoseNoLock(t *testing.T) {
 			poll.Until(t, "grants resume after "+step.name, func() bool { return w.grants.Load() > before+100 })
 		}
 	}
-	w.over.Store(true)
-	working.Wait()
 }
 
 // work locks the keys in turn until the test is over.

@@ -161,8 +161,11 @@ func TestStopRightAfterPartitionHealsLosesNoLock(t *testing.T) {
 	}
 	sock.Close()
 	network.heal()
-	for nodes[1].Node.Status().Active != nodes[0].Addr { // Spin, to stop it while it sends its grants.
-		runtime.Gosched()
+	// Spin, to stop the node while it sends its grants. A poll could miss that moment.
+	for deadline := time.Now().Add(poll.Timeout); nodes[1].Node.Status().Active != nodes[0].Addr; runtime.Gosched() {
+		if time.Now().After(deadline) {
+			t.Fatal("the second node does not step down")
+		}
 	}
 	nodes[1].StopWithin(time.Minute)
 	lost := 0
