@@ -104,6 +104,9 @@ func (s *suite) playAll(t *testing.T, client string, command []string) {
 }
 
 func (s *suite) play(t *testing.T, client string, drivers *Drivers, scenario script.Scenario) {
+	if client != "go" && drivers.Reuse && needsOwnProcess(scenario.Steps) {
+		effort.SkipUnlessFull(t, "starts an interpreter of its own")
+	}
 	transcript, err := Play(t, scenario, drivers, *patience)
 	if lacks, ok := errors.AsType[LacksError](err); ok && mayLack(client, lacks) {
 		t.Skip("the driver", lacks)
