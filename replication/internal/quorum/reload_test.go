@@ -51,4 +51,5 @@ func TestForcedReleaseNeedsTheMajority(t *testing.T) {
 	if _, err := nodes[1].Node.ForceRelease(h.Locks[0].Key(), h.Locks[0].Token()); !errors.Is(err, replication.ErrNotActive) {
 		t.Errorf("without a majority: got %v, want ErrNotActive", err)
 	}
+	nodes[2].Start() // Without a majority, the holder would try to release its lock for five seconds.
 }

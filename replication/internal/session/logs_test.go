@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 func TestExpiryIsLoggedOnlyWithWaiters(t *testing.T) {
@@ -55,7 +56,7 @@ func TestRequestsAreNotLogged(t *testing.T) {
 func TestNoisyClientLogsOneLinePerEventAndMinute(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
-		const minutes = 24 * 60
+		minutes := effort.Of(2, 24) * 60
 		h := hosttest.PatientHost(t)
 		h.Options.Access, h.Options.Heartbeat = hosttest.OfficeRules(), time.Minute // A day of ticks is slow.
 		h.Start()
@@ -74,7 +75,7 @@ func TestNoisyClientLogsOneLinePerEventAndMinute(t *testing.T) {
 			h.Logs.Len()-before != denied+malformed+left {
 			t.Errorf("got %d denials, %d errors and %d summaries in %d lines; want one of each a minute", denied, malformed, left, h.Logs.Len()-before)
 		}
-		t.Logf("%d lines a day", h.Logs.Len()-before)
+		t.Logf("%d lines in %d minutes", h.Logs.Len()-before, minutes)
 	})
 }
 

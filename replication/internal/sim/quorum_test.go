@@ -93,7 +93,7 @@ func TestQuorumCorpus(t *testing.T) {
 
 func TestSameSeedSameQuorumRun(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(4) {
+	for seed := range effort.Of[uint64](2, 4) {
 		a, _ := runOnce(seed+1, Options{Quorum: true})
 		b, _ := runOnce(seed+1, Options{Quorum: true, Trace: true})
 		if a.Hash != b.Hash || a.Steps != b.Steps {

@@ -96,11 +96,12 @@ func tail(trace []string) string {
 	return strings.Join(trace, "\n")
 }
 
-// TestCorpus runs a fixed set of seeds, including those that have found bugs.
+// TestCorpus runs a fixed set of seeds, including those that have found bugs. A quick run gives each
+// seed both workloads, one with a journal and one without. A full run has all four combinations.
 func TestCorpus(t *testing.T) {
 	t.Parallel()
 	for _, seed := range corpus {
-		for _, shared := range []bool{false, true} {
+		for _, shared := range effort.Of([]bool{false}, []bool{false, true}) {
 			var f *Failure
 			if _, err := Run(seed, Options{Shared: shared, NoJournal: true}); errors.As(err, &f) {
 				t.Errorf("without a journal: %v\n%s", f, tail(f.Trace))
@@ -108,7 +109,8 @@ func TestCorpus(t *testing.T) {
 		}
 	}
 	seeds := corpus
-	runSeeds(t, []Options{{}, {Shared: true}}, func() (uint64, bool) {
+	runs := effort.Of([]Options{{Shared: true}}, []Options{{}, {Shared: true}})
+	runSeeds(t, runs, func() (uint64, bool) {
 		if len(seeds) == 0 {
 			return 0, false
 		}
@@ -170,7 +172,7 @@ func replay(t *testing.T, seed uint64) {
 // TestSameSeedSameTrace checks determinism, without which a failure could not be replayed.
 func TestSameSeedSameTrace(t *testing.T) {
 	t.Parallel()
-	for seed := range effort.Of[uint64](8, 40) {
+	for seed := range effort.Of[uint64](4, 40) {
 		a, err := runOnce(seed+1, Options{Shared: seed%2 == 1})
 		b, again := runOnce(seed+1, Options{Shared: seed%2 == 1, Trace: true})
 		if a.Hash != b.Hash || a.Steps != b.Steps || fmt.Sprint(err) != fmt.Sprint(again) {
