@@ -12,13 +12,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 const (
 	// patience limits all that a test does with one cluster.
-	patience     = 2 * time.Minute
-	pollInterval = 200 * time.Millisecond
-	maxReplicas  = 16
+	patience    = 2 * time.Minute
+	maxReplicas = 16
 )
 
 // cluster runs the pods of a manifest, each on its own host.
@@ -126,11 +127,5 @@ func (c *cluster) awaitReady() {
 
 func (c *cluster) await(check func() error) {
 	c.t.Helper()
-	for err := check(); err != nil; err = check() {
-		select {
-		case <-c.ctx.Done():
-			c.t.Fatal(err)
-		case <-time.After(pollInterval):
-		}
-	}
+	must(c.t, poll.Within(c.ctx, patience, check))
 }

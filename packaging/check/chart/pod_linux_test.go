@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	core "k8s.io/api/core/v1"
+
+	"github.com/caddylock/caddylock/test/caddytest"
 )
 
 // pod runs a pod's commands as a kubelet would. They run as the pod's user, in a root directory
@@ -19,7 +21,7 @@ type pod struct {
 	cluster    *cluster
 	name, root string
 	spec       core.PodSpec
-	process    *exec.Cmd
+	process    *caddytest.Process
 }
 
 func (c *cluster) newPod(h *host, name string, spec core.PodSpec) *pod {
@@ -138,11 +140,18 @@ func (p *pod) start() {
 		args = []string{"run", "--config", "/etc/caddy/Caddyfile", "--adapter", "caddyfile"}
 	}
 	cmd := p.command(slices.Concat(entry, args)...)
-	cmd.Stdout = p.t.Output()
-	cmd.Stderr = cmd.Stdout
-	must(p.t, p.do(cmd.Start))
-	p.t.Cleanup(func() { _ = cmd.Wait() }) // The end of the test's context kills it.
-	p.process = cmd
+	var process *caddytest.Process
+	must(p.t, p.do(func() (err error) {
+		process, err = caddytest.Start(cmd, p.t.TempDir())
+		return err
+	}))
+	p.process = process
+	p.t.Cleanup(func() {
+		<-process.Exited() // The end of the test's context kills it.
+		log, err := process.ReadLog()
+		must(p.t, err)
+		p.t.Logf("the log of %s:\n%s", p.name, log)
+	})
 }
 
 // stop runs the preStop hook, sends SIGTERM, and returns the exit code.
@@ -150,15 +159,15 @@ func (p *pod) stop() int {
 	if hooks := p.container().Lifecycle; hooks != nil {
 		p.run(hooks.PreStop.Exec.Command...)
 	}
-	must(p.t, p.process.Process.Signal(syscall.SIGTERM))
-	_ = p.process.Wait()
-	return p.process.ProcessState.ExitCode()
+	must(p.t, p.process.Cmd.Process.Signal(syscall.SIGTERM))
+	<-p.process.Exited()
+	return p.process.Cmd.ProcessState.ExitCode()
 }
 
 // kill ends the container as an exhausted memory limit does.
 func (p *pod) kill() {
-	must(p.t, p.process.Process.Kill())
-	_ = p.process.Wait()
+	must(p.t, p.process.Cmd.Process.Kill())
+	<-p.process.Exited()
 }
 
 func (p *pod) probes() []*core.Probe {
