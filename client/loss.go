@@ -12,7 +12,8 @@ type LostError struct {
 	Key   string
 	Token uint64
 	// Reason is a *NotHeldError if the server reported the loss. Otherwise it is ErrLeaseOver,
-	// ErrHeldTooLong or ErrCopied.
+	// ErrHeldTooLong or ErrCopied. The set is open: a later release may add reasons, so match
+	// [ErrLost] to detect any loss.
 	Reason error
 	// Cause is why the client could not renew a lease that ran out, or nil. [errors.Is] and
 	// [errors.As] search it too, for example for [CodeRevoked].

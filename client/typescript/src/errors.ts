@@ -28,7 +28,10 @@ export class LockTimeoutError extends LockError {
   }
 }
 
-/** The reasons for which a lock is lost. */
+/**
+ * The reasons for which a lock is lost. The set is open: a later release may add reasons, so give a
+ * switch a default that treats the lock as lost.
+ */
 export const LossReason = {
   /** The lease ended by the client's clock. */
   LeaseOver: "expired",
@@ -42,7 +45,7 @@ export const LossReason = {
   Copied: "copied",
 } as const;
 
-/** Why a lock was lost. */
+/** Why a lock was lost. A later release may add members to this union. */
 export type LossReason = (typeof LossReason)[keyof typeof LossReason];
 
 const LOSSES: Record<LossReason, string> = {

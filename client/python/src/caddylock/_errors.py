@@ -23,7 +23,10 @@ class LockTimeout(LockError):
 
 
 class LossReason(str, Enum):
-    """Why a lock was lost. A member equals its value, and prints as it."""
+    """Why a lock was lost. A member equals its value, and prints as it.
+
+    The set is open: a later release may add reasons. Treat an unknown one like any other loss.
+    """
 
     LEASE_OVER = "expired"
     """The lease ended by this process's clock."""

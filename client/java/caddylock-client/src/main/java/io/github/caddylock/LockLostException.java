@@ -7,7 +7,10 @@ package io.github.caddylock;
 public final class LockLostException extends LockException {
   private static final long serialVersionUID = 1;
 
-  /** Why a lock was lost. */
+  /**
+   * Why a lock was lost. The set is open: a later release may add reasons, so give a switch a
+   * default that treats the lock as lost.
+   */
   public enum Reason {
     /** The lease expired by the client's clock before a server confirmed a renewal. */
     LEASE_OVER("its lease ran out"),
