@@ -165,6 +165,11 @@ public interface LockClient extends AutoCloseable {
    * another living thread has acquired or used. It renews such a lock while it waits for the holder
    * to release it. It releases the other locks once their listeners have returned. Locks that
    * remain are logged and expire with their leases.
+   *
+   * <p>If the closing thread has called {@link #acquireAsync}, and that future has no stage and was
+   * never fetched, close releases its lock and fails the future. It cannot see an {@code allOf} or
+   * {@code anyOf} that was called after the grant. Work behind those must fetch the lock first, or
+   * use {@link LockOptions#withoutReleaseOnClose}.
    */
   @Override
   void close();

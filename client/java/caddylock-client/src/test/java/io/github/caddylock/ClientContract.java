@@ -116,7 +116,7 @@ abstract class ClientContract {
     assertThat(locks.tryAcquire("k", LONG.shared())).isEmpty();
     limited.release();
     assertThat(locks.tryAcquire("k", LONG.shared())).isPresent();
-    rival.acquireAsync("k", LONG).thenAccept(Lock::close);
+    rival.acquireAsync("k", LONG);
     awaitWaiters("k", 1);
     assertThat(locks.tryAcquire("k", LONG.shared())).isEmpty();
   }
@@ -240,6 +240,17 @@ abstract class ClientContract {
     assertEquals(
         List.of(LockLostException.Reason.CLIENT_CLOSED, false, lock.token()), seen.getNow(null));
     assertEquals(0, tokenOf("k"));
+  }
+
+  @Test
+  void closingReleasesAnUnfetchedGrantAndFailsItsFuture() throws Exception {
+    Future<Lock> unfetched = locks.acquireAsync("k", LONG);
+    while (!unfetched.isDone()) {
+      Thread.sleep(5);
+    }
+    locks.close();
+    assertEquals(0, tokenOf("k"));
+    assertThatThrownBy(unfetched::get).hasCauseInstanceOf(LockClientClosedException.class);
   }
 
   @Test

@@ -95,17 +95,14 @@ public final class Client implements LockClient {
     List<String> keys = checked(key);
     Objects.requireNonNull(options, "options");
     Work work = new Work(core, null);
-    CompletableFuture<Lock> future = new LockFuture(work);
+    LockFuture future = new LockFuture(work);
+    work.offerThrough(future);
     Outcome<List<Grant>> outcome =
         (grants, failure) ->
             reactor.callBack(work.delivery(() -> complete(future, work, grants, failure)));
     Cancellable running = reactor.get(() -> Acquisition.start(core, keys, options, work, outcome));
-    future.whenComplete(
-        (lock, failure) -> {
-          if (lock == null) {
-            reactor.run(() -> running.cancel(new CancellationException()));
-          }
-        });
+    future.whenEndedWithoutLock(
+        () -> reactor.run(() -> running.cancel(new CancellationException())));
     return future;
   }
 
@@ -194,11 +191,11 @@ public final class Client implements LockClient {
   }
 
   private void complete(
-      CompletableFuture<Lock> future, Work work, List<Grant> grants, RuntimeException failure) {
+      LockFuture future, Work work, List<Grant> grants, RuntimeException failure) {
     work.trace.flush();
     if (failure != null) {
       future.completeExceptionally(failure);
-    } else if (!future.complete(new Handle.Single(reactor, grants))) {
+    } else if (!future.deliver(new Handle.Single(reactor, grants))) {
       discard(grants);
     }
   }

@@ -219,7 +219,8 @@ public final class Grant {
     if (delivered && !options.releasesOnClose()) {
       return !work.isOwnedByOneOf(closers);
     }
-    if (delivered && work.runsOutside(closers)) {
+    boolean takenBack = delivered && work.takeBack(closers);
+    if (delivered && !takenBack && work.runsOutside(closers)) {
       return true;
     }
     if (end(State.RELEASED)) {

@@ -8,6 +8,12 @@ import java.util.concurrent.ConcurrentHashMap;
  * closing client judges by them whether the work has ended. This class needs no mutex.
  */
 public final class Work {
+  /** A future that has a lock ready for its caller. */
+  public interface Offer {
+    /** Fails the future unless a stage, or a thread outside close, may rely on its lock. */
+    boolean takeBack(Set<Thread> closers);
+  }
+
   private static final int MIN_SWEEP = 16;
 
   /** The events of these locks for the hook. */
@@ -20,11 +26,17 @@ public final class Work {
   private final Set<Callback> callbacks = ConcurrentHashMap.newKeySet();
   private volatile int sweepAt = MIN_SWEEP;
   private volatile boolean fetched;
+  private volatile Offer offer = closers -> false;
 
   /** Creates the work of the thread that acquires, which is null for a future. */
   public Work(Core core, Thread owner) {
     trace = Trace.of(core);
     this.owner = owner;
+  }
+
+  /** Names the future through which the caller gets the lock. */
+  public void offerThrough(Offer future) {
+    offer = future;
   }
 
   /** Records that the current thread has the lock. A callback counts only while it runs. */
@@ -76,6 +88,11 @@ public final class Work {
 
   boolean isOwnedByOneOf(Set<Thread> candidates) {
     return candidates.contains(owner);
+  }
+
+  /** Takes back a lock that has never left its future, and reports whether it did. */
+  boolean takeBack(Set<Thread> closers) {
+    return callbacks.isEmpty() && threads.isEmpty() && offer.takeBack(closers);
   }
 
   /** Reports whether the work may go on in any thread but the given ones. */
