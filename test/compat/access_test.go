@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
-	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // teams is the number of identities in the rules.
@@ -47,18 +47,18 @@ var number = regexp.MustCompile(`\b[0-9]{2,}(\.[0-9]+)?\b`)
 // With an empty token the client is anonymous.
 func transcript(t *testing.T, n *clustertest.Node, token string) (all []string) {
 	t.Helper()
-	c := dial(t, n)
-	defer c.conn.Close()
+	c := nodetest.Dial(t, n.Addr)
+	defer c.HangUp()
 	ask := func(format string, args ...any) string {
 		line := fmt.Sprintf(format, args...)
-		reply := c.ask(line)
+		reply := c.Call(line)
 		all = append(all, number.ReplaceAllString(line+": "+reply, "N"))
 		return reply
 	}
 	ask("%s", strings.TrimSpace("H a-client-of-this-test 1 "+token))
 	for _, key := range []string{"a", "a/", "a/b", "a/b/c", "b", "bb", "{user}.x", "c"} {
 		granted := "10"
-		if words := strings.Fields(ask("A 30 try %s", key)); words[0] == "A" {
+		if words := strings.Split(ask("A 30 try %s", key), " "); words[0] == "A" {
 			granted = words[1]
 		}
 		ask("Q %s", key)
@@ -71,12 +71,12 @@ func transcript(t *testing.T, n *clustertest.Node, token string) (all []string) 
 // Access rules written for an earlier commit still allow and deny the same requests.
 func TestRollingOldAccessRulesKeepTheirMeaning(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, compareRules)
+	eachRelease(t, releases, compareRules)
 }
 
 func compareRules(t *testing.T, r *release) {
 	program := r.program(t)
-	for seed := range effort.Of[uint64](1, 3) {
+	for seed := range uint64(3) {
 		var transcripts [2][][]string
 		for i, binary := range []string{program, ""} {
 			config := singleNode(binary)

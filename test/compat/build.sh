@@ -11,7 +11,7 @@ source=$PWD/build/$commit
 next=$source.$$
 trap 'rm -rf "$next"' EXIT
 
-# Commit 034df0c has the package at another path.
+# Release 0.1 has the package at another path.
 package=./test/clustertest
 git -C ../.. cat-file -e "$commit:$package" 2>/dev/null || package=./caddymodule/clustertest
 
@@ -29,7 +29,7 @@ if [ ! -f "$source/go.mod" ]; then
 	rm -r "$next"
 fi
 replace compat_test.go <testdata/callers_test.go
-# The first two releases wait for three times as many grants as the current callers.
+# Releases 0.1 and 0.2 wait for three times as many grants as the current callers.
 git -C ../.. show "$commit:$package/callers.go" | sed -E 's/^(const enough[A-Za-z]*) = 100$/\1 = 32/' | replace callers.go
 
 # Go skips the linker if the output is up to date.

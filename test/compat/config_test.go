@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -12,16 +12,33 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 	_ "github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile" // the adapter
+
+	"github.com/caddylock/caddylock/test/clustertest"
 )
 
-// Each file holds a Caddyfile and the JSON that it adapted to at its commit.
-func TestOldConfigurationsKeepTheirMeaning(t *testing.T) {
-	for _, name := range recorded(t, "adapt/*") {
-		file, err := os.ReadFile(name)
+// separator stands between a Caddyfile and the JSON that it adapted to in its release.
+const separator = "----------\n"
+
+// recordCaddyfiles has the release adapt the options that its own test data lacks.
+func recordCaddyfiles(t *testing.T) {
+	node := clustertest.New(t, singleNode("")).Nodes[0]
+	names, _ := filepath.Glob("testdata/*.caddyfile")
+	for _, name := range names {
+		adapted, err := node.Command("adapt", "--pretty", "--config", name).Output()
 		if err != nil {
-			t.Fatal(err)
+			t.Fatalf("adapting %s: %v", name, err)
 		}
-		caddyfile, wantJSON, _ := strings.Cut(string(file), "----------\n")
+		writeFile(t, filepath.Join("testdata", *record, "adapt", filepath.Base(name)+"test"), readFile(t, name)+separator+string(adapted))
+	}
+}
+
+func TestRecordedConfigurationsKeepTheirMeaning(t *testing.T) {
+	if *record != "" {
+		recordCaddyfiles(t)
+		return
+	}
+	for _, name := range recorded(t, "adapt/*") {
+		caddyfile, wantJSON, _ := strings.Cut(readFile(t, name), separator)
 		adapted, _, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte(caddyfile), nil)
 		if err != nil {
 			t.Errorf("%s is rejected: %v", name, err)
@@ -71,25 +88,27 @@ func difference(want, got any) string {
 	return ""
 }
 
-// eachModule calls do for each of this plugin's modules in a decoded JSON configuration.
-func eachModule(name string, config any, do func(id string, config map[string]any)) {
+// eachModule calls do for each of this plugin's modules in a decoded JSON configuration. path has the
+// names of the fields that lead to config.
+func eachModule(path string, config any, do func(id string, config map[string]any)) {
 	switch config := config.(type) {
 	case map[string]any:
 		handler, _ := config["handler"].(string)
 		switch {
-		case name == "lock" && handler == "":
+		case strings.HasSuffix(path, "/lock") && handler == "":
 			do("lock", config)
-		case handler == "lock_status":
-			do("http.handlers.lock_status", config)
-		case strings.HasPrefix(handler, "lock"):
+		case !strings.HasPrefix(handler, "lock"):
+		case strings.HasPrefix(path, "/apps/http/") && !strings.Contains(path, "/listener_wrappers/"):
+			do("http.handlers."+handler, config)
+		default:
 			do("layer4.handlers."+handler, config)
 		}
 		for name, value := range config {
-			eachModule(name, value, do)
+			eachModule(path+"/"+name, value, do)
 		}
 	case []any:
 		for _, value := range config {
-			eachModule("", value, do)
+			eachModule(path, value, do)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"os"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -59,32 +58,28 @@ func (s sample) dataOf(release string, node int) string {
 }
 
 // record stores data with a history: a restart puts the first locks into a snapshot, and the later
-// ones follow as records, among them a release and a renewal.
+// ones follow as records, among them a release, a renewal and a shortened lease.
 func (s sample) record(t *testing.T, release string) {
 	cluster := s.start(t)
 	seedLocks(t, cluster.Active())
 	restartAll(cluster, (*clustertest.Node).Stop, func(int, *clustertest.Node) {})
 	active := cluster.Active()
 	seedSharedLocks(t, active)
-	c := dial(t, active)
-	c.ask("R " + nodetest.TokenOf(t, c.ask("A 600 0 released")) + " released")
-	c.ask("K " + nodetest.TokenOf(t, c.ask("A 60 0 renewed")) + " 600 renewed")
-	if err := os.WriteFile(filepath.Join(release, s.list), []byte(locksOf(t, active)), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	c := nodetest.Dial(t, active.Addr)
+	c.Release(c.Acquire("600", "released"), "released")
+	c.Call("K " + nodetest.TokenOf(t, c.Call("A 60 0 renewed")) + " 600 renewed")
+	shortenLease(t, active)
+	writeFile(t, filepath.Join(release, s.list), locksOf(t, active))
 	restartAll(cluster, s.end, func(i int, node *clustertest.Node) { replaceDir(t, s.dataOf(release, i), node.DataDir()) })
 }
 
 func (s sample) restore(t *testing.T, release string) {
-	want, err := os.ReadFile(filepath.Join(release, s.list))
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := readFile(t, filepath.Join(release, s.list))
 	cluster := s.start(t)
 	restartAll(cluster, (*clustertest.Node).Kill, func(i int, node *clustertest.Node) { replaceDir(t, node.DataDir(), s.dataOf(release, i)) })
-	wantLocks(t, cluster, "restored", string(want))
+	wantLocks(t, cluster, "restored", want)
 	restartAll(cluster, (*clustertest.Node).Kill, func(int, *clustertest.Node) {})
-	wantLocks(t, cluster, "restored, and then restored after a crash", string(want))
+	wantLocks(t, cluster, "restored, and then restored after a crash", want)
 }
 
 // restartAll ends all nodes, calls meanwhile for each, and starts them again.
@@ -97,15 +92,4 @@ func restartAll(cluster *clustertest.Cluster, end func(*clustertest.Node), meanw
 		node.Start()
 	}
 	cluster.AwaitInSync()
-}
-
-func replaceDir(t *testing.T, dir, from string) {
-	t.Helper()
-	err := os.RemoveAll(dir)
-	if err == nil {
-		err = os.CopyFS(dir, os.DirFS(from))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
 }

@@ -2,18 +2,17 @@ package compat
 
 import (
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // features is a set of lines that each name one thing that users can depend on. The lines are
@@ -125,23 +124,24 @@ func TestProcessKeepsRecordedFeatures(t *testing.T) {
 	p := probe(t)
 	p.events()
 	p.quorum()
+	p.httpLocks()
+	p.insights()
 	if *record != "" {
 		text := strings.Join(slices.Sorted(maps.Keys(p.found)), "\n") + "\n"
-		if err := os.WriteFile(filepath.Join("testdata", *record, "offered.txt"), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		writeFile(t, filepath.Join("testdata", *record, "offered.txt"), text)
 		return
 	}
 	for _, list := range recorded(t, "offered.txt") {
-		text, err := os.ReadFile(list)
-		if err != nil {
-			t.Fatal(err)
-		}
-		want := strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
-		for end := time.Now().Add(clustertest.Timeout / 4); len(p.found.missing(want)) > 0 && time.Now().Before(end); {
+		want := strings.Split(strings.TrimSuffix(readFile(t, list), "\n"), "\n")
+		// Some fields appear only after a while. The loop below reports those that never do.
+		_ = poll.Within(t.Context(), poll.Timeout, func() error {
+			if len(p.found.missing(want)) == 0 {
+				return nil
+			}
 			p.readOnlyRoutes()
 			p.events()
-		}
+			return errors.New("features are missing")
+		})
 		for _, line := range p.found.missing(want) {
 			t.Errorf("%s: missing feature: %s", filepath.Dir(list), line)
 		}

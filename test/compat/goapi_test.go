@@ -17,7 +17,7 @@ var source = flag.String("compat.source", "", "with -compat.record, the `directo
 // programs must name to use it.
 var offered = []string{
 	"client", "client/election", "client/fence", "client/locktest", "lockcore", "lockcore/wire",
-	"caddymodule", "caddymodule/load", "caddymodule/statuspage", "replication",
+	"caddymodule", "caddymodule/httplock", "caddymodule/load", "caddymodule/statuspage", "replication",
 	"replication/access.Certificate", "replication/access.Operators", "replication/access.Rules", "replication/journal.File",
 	"replication/revocation.Lists", "replication/role.Role", "replication/stream.Position",
 }
@@ -62,14 +62,4 @@ func TestRecordedGoAPIIsKept(t *testing.T) {
 			t.Errorf("%s: %s", filepath.Dir(file), change)
 		}
 	}
-}
-
-// recorded returns the path of a file or directory in each release that has it.
-func recorded(t *testing.T, name string) []string {
-	t.Helper()
-	paths, err := filepath.Glob("testdata/*/" + name)
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("no release has recorded %s (%v)", name, err)
-	}
-	return paths
 }

@@ -17,14 +17,17 @@ func replace(cluster *clustertest.Cluster, node *clustertest.Node, program strin
 // The cluster is upgraded node by node, and then one node is rolled back.
 func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 	t.Parallel()
-	eachMode(t, []string{"async", "quorum"}, func(t *testing.T, r *release, mode string) {
+	eachMode(t, releases, func(t *testing.T, r *release, mode string) {
 		program := r.program(t)
 		cluster := clustertest.Start(t, clustertest.Config{
 			Options: "failback_delay 100ms\nreplication " + mode, Binaries: []string{program, program, program},
 		})
+		// Another node can win the start. Its failback would redirect the requests of holdLocks.
+		cluster.AwaitActive(cluster.Nodes[0])
+		cluster.AwaitInSync()
 		clients := startMixedCallers(t, program, cluster.Addrs()...)
 		var shared []heldLock
-		if r.sharedLocks {
+		if r != firstRelease {
 			shared = holdLocks(t, cluster.Active())
 		}
 		for _, node := range cluster.Nodes {
@@ -42,7 +45,7 @@ func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 // An old and a new node hand off to each other. Then each crashes, as standby and as active node.
 func TestRollingMixedClusterHandsOffAndFailsOver(t *testing.T) {
 	t.Parallel()
-	eachMode(t, []string{"sync"}, func(t *testing.T, r *release, mode string) {
+	eachMode(t, releases, func(t *testing.T, r *release, mode string) {
 		config := clustertest.Config{Size: 2, Binaries: []string{r.program(t)}, Options: "failback_delay 1h\nreplication " + mode}
 		if mode == "quorum" {
 			config.Size = 3
@@ -91,7 +94,7 @@ func activate(t *testing.T, cluster *clustertest.Cluster, node *clustertest.Node
 // The command line of either commit works with a server of the other.
 func TestRollingCommandLineWorksAcrossCommits(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r *release) {
+	eachRelease(t, releases, func(t *testing.T, r *release) {
 		t.Run("earlier server", func(t *testing.T) { runCommands(t, r.program(t), "") })
 		t.Run("earlier command line", func(t *testing.T) { runCommands(t, "", r.program(t)) })
 	})

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -16,6 +15,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -49,7 +50,6 @@ type prober struct {
 func probe(t *testing.T) *prober {
 	p := &prober{t: t, found: make(features), site: ports.Free(t)}
 	cluster := clustertest.Start(t, clustertest.Config{Size: 2, Options: options, Configure: p.addSite})
-	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	p.active = cluster.Active()
 	p.standby = cluster.Others(p.active)[0]
 	p.found.addHelp(func(args ...string) string {
@@ -85,7 +85,7 @@ func (p *prober) modules() {
 	}
 }
 
-func (p *prober) dial() *lineConn { return dial(p.t, p.active) }
+func (p *prober) dial() *nodetest.Caller { return nodetest.Dial(p.t, p.active.Addr) }
 
 // varying matches tokens and durations, which differ between runs.
 var varying = regexp.MustCompile(`\b[0-9]{10,}\b|\b[0-9]+\.[0-9]+\b`)
@@ -102,11 +102,12 @@ func (p *prober) protocol() {
 		{"H compat.......... 4 " + accessToken},
 		{"H compat.......... 5 not-known-not-known-not-known"},
 		{"A 30/2 0 two", "A 30/* try two", "A 30/* try two", "A 30 try two", "A 30/0 0 two", "A 30/x 0 two", "K 0 who nobody"},
+		{"K 0 ready -", "K 0 who/2 nobody", "A 30 0 final", "K#10000000000000000000 TOKEN 0.001 final"},
 	} {
 		c, token := p.dial(), ""
 		for _, line := range conversation {
-			reply := c.ask(strings.Replace(line, "TOKEN", token, 1))
-			if fields := strings.Fields(reply); reply[0] == 'A' {
+			reply := c.Call(strings.Replace(line, "TOKEN", token, 1))
+			if fields := strings.Fields(reply); strings.HasPrefix(reply, "A") {
 				token = fields[1]
 			}
 			reply = varying.ReplaceAllString(reply, "…")
@@ -114,13 +115,13 @@ func (p *prober) protocol() {
 		}
 	}
 	named := p.dial()
-	named.ask("H who.host.aaaaaaaaaaaaaaaaaaaaaa 1")
-	named.ask("A#1 600 0 named")
-	if reply := strings.Fields(named.ask("K#2 0 who named")); len(reply) == 6 {
+	named.Call("H who.host.aaaaaaaaaaaaaaaaaaaaaa 1")
+	named.Call("A#1 600 0 named")
+	if reply := strings.Fields(named.Call("K#2 0 who named")); len(reply) == 6 {
 		reply[1], reply[3] = "…", "…"
 		p.found.add("protocol K#2 0 who named | %s", strings.Join(reply, " "))
 	}
-	if reply := p.dial().ask("nonsense"); strings.HasPrefix(reply, "E malformed ") {
+	if reply := p.dial().Call("nonsense"); strings.HasPrefix(reply, "E malformed ") {
 		p.found.add("protocol nonsense | E malformed")
 	}
 }
@@ -131,17 +132,7 @@ func (p *prober) commands() {
 		"acquire free --lease 1ms", "acquire one --and other --limit 2", "query held", "query pool/a",
 		"bench --workload 1x1 --duration 10ms", "status", "ls", "show held", "show pool/a", "denials", "may known acquire held",
 	} {
-		name, _, _ := strings.Cut(args, " ")
-		cmd := p.lock(args + " --json")
-		var stderr bytes.Buffer
-		cmd.Stderr = &stderr
-		out, err := cmd.Output()
-		if err != nil {
-			p.t.Fatalf("%v: %v\n%s", cmd.Args, err, &stderr)
-		}
-		for line := range strings.Lines(string(out)) {
-			p.found.addJSON(p.t, "caddy lock "+name+" --json:", line)
-		}
+		p.command(args)
 	}
 	out, err := p.lock("run free --and spare --wait 1m -- env").Output()
 	if err != nil {
@@ -152,10 +143,25 @@ func (p *prober) commands() {
 	}
 }
 
+// command records the JSON output of one command.
+func (p *prober) command(args string) {
+	name, _, _ := strings.Cut(args, " ")
+	cmd := p.lock(args + " --json")
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		p.t.Fatalf("%v: %v\n%s", cmd.Args, err, &stderr)
+	}
+	for line := range strings.Lines(string(out)) {
+		p.found.addJSON(p.t, "caddy lock "+name+" --json:", line)
+	}
+}
+
 // lock returns a "caddy lock" command that talks to the active node.
 func (p *prober) lock(args string) *exec.Cmd {
 	fields := append([]string{"lock"}, strings.Fields(args)...)
-	if slices.Contains([]string{"status", "ls", "show", "force-release", "denials", "may"}, fields[1]) {
+	if slices.Contains([]string{"status", "ls", "show", "force-release", "denials", "may", "history"}, fields[1]) {
 		fields = append(fields, "--address", p.active.Admin())
 	}
 	cmd := p.active.Command(fields...)
@@ -200,11 +206,11 @@ func (p *prober) exitCode(cmd *exec.Cmd) int {
 func (p *prober) routes() {
 	p.readOnlyRoutes()
 	p.page()
-	holder := strings.Fields(p.dial().ask("Q held"))
-	p.request(p.active, http.MethodDelete, "/lock/keys/held?token=", holder[1])
-	p.request(p.active, http.MethodDelete, "/lock/keys/pool%2Fb?through=", strings.Fields(p.dial().ask("Q pool/b"))[1])
+	p.request(p.active, http.MethodDelete, "/lock/keys/held?token=", p.dial().Holder("held"))
+	p.request(p.active, http.MethodDelete, "/lock/keys/pool%2Fb?through=", p.dial().Holder("pool/b"))
 	p.request(p.active, http.MethodPost, "/lock/handoff?for=1m&to=", p.standby.Addr)
 	p.active, p.standby = p.standby, p.active
+	p.request(p.standby, http.MethodPost, "/lock/drain?for=10m", "")
 }
 
 // readOnlyRoutes records the GET routes and the metrics. Some fields appear only after a while.
@@ -253,17 +259,10 @@ func (p *prober) quorum() {
 // page records the responses of the status page.
 func (p *prober) page() {
 	for _, route := range []string{"/", "/status", "/keys", "/keys/held", "/contended", "/browse", "/usages", "/denials", "/links"} {
-		response, err := http.Get("http://" + p.site + route)
-		if err != nil {
-			p.t.Fatal(err)
-		}
-		text, err := io.ReadAll(response.Body)
-		_ = response.Body.Close()
-		if err != nil || response.StatusCode != http.StatusOK {
-			p.t.Errorf("the status page answers %s with %s (%v): %s", route, response.Status, err, text)
-		}
+		got := fetch(p.t, http.MethodGet, p.site+route, "")
+		got.want(p.t, http.StatusOK, "")
 		if route != "/" {
-			p.found.addJSON(p.t, "status page GET "+route, string(text))
+			p.found.addJSON(p.t, "status page GET "+route, got.body)
 		}
 	}
 }
@@ -281,29 +280,23 @@ func (p *prober) request(n *clustertest.Node, method, route, value string) {
 // events records the fields of the event stream while locks are granted, released, expired and
 // released by force.
 func (p *prober) events() {
-	const pause = 10 * time.Millisecond // avoids a busy loop
 	const route = "/lock/events?prefix=event&kinds=granted,released,expired,forced,role,notable"
-	c, waiter := p.dial(), p.dial()
-	seen := make(chan string)
+	seen := make(chan string, 1)
 	go func() {
 		text, _ := p.active.AdminRequest(time.Second, http.MethodGet, route, "")
 		seen <- text
 	}()
-	for {
-		select {
-		case text := <-seen:
-			for _, event := range regexp.MustCompile(`(?m)^data: .*"event":"(\w+)".*$`).FindAllStringSubmatch(text, -1) {
-				p.found.add("GET %s", route)
-				p.found.addJSON(p.t, "GET /lock/events "+event[1], strings.TrimPrefix(event[0], "data: "))
-			}
-			return
-		default:
-		}
-		time.Sleep(pause)
-		token := strings.Fields(c.ask("A 600 0 event/1"))[1]
-		c.ask("R " + token + " event/1")
-		c.ask("A 0.001 0 event/2")
-		token = strings.Fields(waiter.ask("A 600 0 event/2"))[1]
-		p.request(p.active, http.MethodDelete, "/lock/keys/event%2F2?token=", token)
+
+	c, waiter := p.dial(), p.dial()
+	poll.Until(p.t, "the stream of events has ended", func() bool {
+		c.Release(c.Acquire("600", "event/1"), "event/1")
+		c.Acquire("0.001", "event/2")
+		waiter.Send("A 600 0 event/2")
+		p.request(p.active, http.MethodDelete, "/lock/keys/event%2F2?token=", waiter.ReceiveGrant("event/2"))
+		return len(seen) > 0
+	})
+	for _, event := range regexp.MustCompile(`(?m)^data: .*"event":"(\w+)".*$`).FindAllStringSubmatch(<-seen, -1) {
+		p.found.add("GET %s", route)
+		p.found.addJSON(p.t, "GET /lock/events "+event[1], strings.TrimPrefix(event[0], "data: "))
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
-	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // writeMode replaces the replication mode in a node's Caddyfile.
@@ -19,10 +19,19 @@ func writeMode(cluster *clustertest.Cluster, node *clustertest.Node, from, to st
 	node.Write(strings.Replace(cluster.Config(node, cluster.Addrs()...), "replication "+from, "replication "+to, 1))
 }
 
+// switchMode reloads all nodes with another replication mode, and waits until it is in force.
+func switchMode(cluster *clustertest.Cluster, from, to string) {
+	for _, node := range cluster.Nodes {
+		writeMode(cluster, node, from, to)
+		node.Reload()
+	}
+	cluster.AwaitReplication(to)
+}
+
 // awaitInStatus waits until the JSON of a node's status has the text.
 func awaitInStatus(t *testing.T, node *clustertest.Node, text string) {
 	t.Helper()
-	clustertest.Eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		status, err := node.AdminRequest(clustertest.Timeout, http.MethodGet, "/lock/status", "")
 		if err == nil && !strings.Contains(status, text) {
 			err = fmt.Errorf("%q is missing in the status of %s: %s", text, node.Addr, status)
@@ -77,7 +86,7 @@ func TestRollingEarlierNodeRedirectsToAQuorum(t *testing.T) {
 	leader, follower := cluster.Nodes[1], cluster.Nodes[2]
 	follower.Signal(syscall.SIGSTOP)
 	leader.Kill()
-	clustertest.Eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		if !strings.Contains(old.Log()[logged:], "the active node is lost") {
 			return errors.New("the earlier node has not noticed the leader's death")
 		}
@@ -92,24 +101,19 @@ func TestRollingEarlierNodeRedirectsToAQuorum(t *testing.T) {
 	}
 }
 
-// The earlier release leaves a quorum without committing its end, and ignores the end that this one commits.
+// Release 0.2 leaves a quorum without committing its end, and ignores the end that later ones commit.
 func TestRollingMixedQuorumSwitchesToSync(t *testing.T) {
 	t.Parallel()
-	program := releases[1].program(t)
-	mixes := [][]string{{program, "", ""}, {"", program, program}}
-	for i, binaries := range effort.Of(mixes[:1], mixes) {
-		t.Run([]string{"the earlier release leads", "this release leads"}[i], func(t *testing.T) {
-			t.Parallel()
-			cluster := clustertest.Start(t, clustertest.Config{Binaries: binaries, Options: "replication quorum\nfailback_delay 1ms"})
+	eachRelease(t, since("0.2"), func(t *testing.T, r *release) {
+		eachOrder(t, r, func(t *testing.T, leader, follower string) {
+			cluster := clustertest.Start(t, clustertest.Config{
+				Binaries: []string{leader, follower, follower}, Options: "replication quorum\nfailback_delay 1ms",
+			})
 			cluster.AwaitActive(cluster.Nodes[0])
-			clients := startMixedCallers(t, program, cluster.Addrs()...)
-			for _, node := range cluster.Nodes {
-				writeMode(cluster, node, "quorum", "sync")
-				node.Reload()
-			}
-			cluster.AwaitReplication("sync")
+			clients := startMixedCallers(t, r.program(t), cluster.Addrs()...)
+			switchMode(cluster, "quorum", "sync")
 			clients.awaitGrants()
 			clients.wantFlawless()
 		})
-	}
+	})
 }

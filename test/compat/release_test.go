@@ -1,6 +1,7 @@
 package compat
 
 import (
+	_ "embed"
 	"fmt"
 	"os/exec"
 	"slices"
@@ -13,49 +14,77 @@ import (
 
 // release is a commit whose nodes and clients must work with the current ones.
 type release struct {
-	commit      string
-	modes       []string
-	sharedLocks bool
-
-	once   sync.Once
-	binary string
-	err    error
+	number, commit string
+	// build compiles the release once, and returns the path of its program.
+	build func() (string, error)
 }
 
+// releaseList has the number and the commit of each release, the oldest first.
+//
+//go:embed releases.txt
+var releaseList string
+
 var (
+	releases = parseReleases(releaseList)
 	// firstRelease knows neither shared locks, nor the journal, nor the quorum.
-	firstRelease = &release{commit: "034df0c", modes: []string{"async", "sync"}}
-	releases     = []*release{
-		firstRelease,
-		{commit: "c93b360", modes: []string{"async", "sync", "quorum"}, sharedLocks: true},
-	}
+	firstRelease = releases[0]
 )
 
 const repository = "../.."
 
+func parseReleases(list string) (all []*release) {
+	for line := range strings.Lines(list) {
+		number, commit, _ := strings.Cut(strings.TrimSpace(line), " ")
+		build := sync.OnceValues(func() (string, error) { return buildProgram(commit) })
+		all = append(all, &release{number, commit, build})
+	}
+	return all
+}
+
+// since returns the release with this number and all later ones.
+func since(number string) []*release {
+	return releases[slices.IndexFunc(releases, func(r *release) bool { return r.number == number }):]
+}
+
+// before returns the releases that precede the one with this number.
+func before(number string) []*release { return releases[:len(releases)-len(since(number))] }
+
 // eachRelease runs a parallel subtest for each release.
-func eachRelease(t *testing.T, test func(t *testing.T, r *release)) {
-	for _, r := range releases {
-		t.Run(r.commit, func(t *testing.T) {
+func eachRelease(t *testing.T, list []*release, test func(t *testing.T, r *release)) {
+	for _, r := range list {
+		t.Run(r.number, func(t *testing.T) {
 			t.Parallel()
 			test(t, r)
 		})
 	}
 }
 
-// eachMode runs a parallel subtest for each replication mode of each release. Only a full run has
-// other modes than the quick ones.
-func eachMode(t *testing.T, quick []string, test func(t *testing.T, r *release, mode string)) {
-	eachRelease(t, func(t *testing.T, r *release) {
-		for _, mode := range effort.Of(quick, r.modes) {
-			if !slices.Contains(r.modes, mode) {
-				continue
-			}
+// eachMode runs a parallel subtest for each replication mode of each release.
+func eachMode(t *testing.T, list []*release, test func(t *testing.T, r *release, mode string)) {
+	eachRelease(t, list, func(t *testing.T, r *release) {
+		modes := []string{"async", "sync"}
+		if r != firstRelease {
+			modes = append(modes, "quorum")
+		}
+		for _, mode := range modes {
 			t.Run(mode, func(t *testing.T) {
 				t.Parallel()
 				test(t, r, mode)
 			})
 		}
+	})
+}
+
+// eachOrder runs two parallel subtests, which get the release's program and the current one in
+// either order.
+func eachOrder(t *testing.T, r *release, test func(t *testing.T, first, second string)) {
+	t.Run("the earlier release first", func(t *testing.T) {
+		t.Parallel()
+		test(t, r.program(t), "")
+	})
+	t.Run("the current code first", func(t *testing.T) {
+		t.Parallel()
+		test(t, "", r.program(t))
 	})
 }
 
@@ -65,19 +94,22 @@ func (r *release) program(t *testing.T) string {
 	t.Helper()
 	effort.SkipUnlessFull(t, "compiles an earlier release")
 	if exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run() != nil {
-		t.Skipf("NOT CHECKED: the history of this clone lacks commit %s, so its program cannot be built; fetch all of it", r.commit)
+		t.Skipf("NOT CHECKED: release %s needs git and a clone with commit %s; fetch the whole history", r.number, r.commit)
 	}
-	r.once.Do(func() {
-		var stderr strings.Builder
-		build := exec.Command("sh", "build.sh", r.commit)
-		build.Stderr = &stderr
-		source, err := build.Output()
-		if r.binary = strings.TrimSpace(string(source)) + "/caddy.test"; err != nil {
-			r.err = fmt.Errorf("building the program of %s: %w\n%s", r.commit, err, &stderr)
-		}
-	})
-	if r.err != nil {
-		t.Fatal(r.err)
+	binary, err := r.build()
+	if err != nil {
+		t.Fatal(err)
 	}
-	return r.binary
+	return binary
+}
+
+func buildProgram(commit string) (string, error) {
+	var stderr strings.Builder
+	build := exec.Command("sh", "build.sh", commit)
+	build.Stderr = &stderr
+	source, err := build.Output()
+	if err != nil {
+		return "", fmt.Errorf("building the program of %s: %w\n%s", commit, err, &stderr)
+	}
+	return strings.TrimSpace(string(source)) + "/caddy.test", nil
 }

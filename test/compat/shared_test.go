@@ -8,6 +8,7 @@ import (
 
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // heldLock is a lock that outlives its connection.
@@ -18,7 +19,7 @@ func holdLocks(t *testing.T, n *clustertest.Node) (locks []heldLock) {
 	t.Helper()
 	awaitReply(t, n, "A 0.001/* try probe", "A ")
 	for _, l := range []struct{ lease, key string }{{"600/2", "pool"}, {"600/*", "pool"}, {"600", "sole"}} {
-		locks = append(locks, heldLock{l.key, nodetest.TokenOf(t, dial(t, n).ask("A "+l.lease+" try "+l.key))})
+		locks = append(locks, heldLock{l.key, nodetest.TokenOf(t, nodetest.Dial(t, n.Addr).Call("A "+l.lease+" try "+l.key))})
 	}
 	return locks
 }
@@ -26,9 +27,9 @@ func holdLocks(t *testing.T, n *clustertest.Node) (locks []heldLock) {
 // awaitReply repeats a request until the reply has the prefix.
 func awaitReply(t *testing.T, n *clustertest.Node, request, prefix string) {
 	t.Helper()
-	c := dial(t, n)
-	clustertest.Eventually(t, func() error {
-		if got := c.ask(request); !strings.HasPrefix(got, prefix) {
+	c := nodetest.Dial(t, n.Addr)
+	poll.UntilNil(t, func() error {
+		if got := c.Call(request); !strings.HasPrefix(got, prefix) {
 			return fmt.Errorf("%s: got %q, want %q", request, got, prefix)
 		}
 		return nil
@@ -68,7 +69,7 @@ func rolledBack(t *testing.T, size int, options string) (*clustertest.Cluster, [
 func awaitWithheld(t *testing.T, cluster *clustertest.Cluster, active *clustertest.Node) {
 	t.Helper()
 	cluster.AwaitActive(active)
-	clustertest.Eventually(t, func() error {
+	poll.UntilNil(t, func() error {
 		out, _ := (&prober{t: t, active: active}).lock("status").CombinedOutput()
 		if !strings.Contains(string(out), "no copy") {
 			return fmt.Errorf("the status does not mention a withheld copy:\n%s", out)

@@ -8,17 +8,18 @@ import (
 
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // shortenLease takes the key "job" with a waiter, and shortens the lease under another identity. That
-// adds an entry to the replication log which earlier releases take for the removal of a waiter.
+// adds an entry to the replication log which releases 0.1 and 0.2 take for the removal of a waiter.
 func shortenLease(t *testing.T, n *clustertest.Node) (token string) {
 	t.Helper()
-	token = nodetest.TokenOf(t, dial(t, n).ask("A 3000 0 job"))
-	other := dial(t, n)
-	other.ask("H janitor......... 1 " + accessToken)
-	other.send("A#" + token + " 600 0 job") // The entry has the token in place of a tag.
-	if got, want := other.ask("K "+token+" 600 job"), "K "+token+" job"; got != want {
+	token = nodetest.TokenOf(t, nodetest.Dial(t, n.Addr).Call("A 3000 0 job"))
+	other := nodetest.Dial(t, n.Addr)
+	other.Call("H janitor......... 1 " + accessToken)
+	other.Send("A#" + token + " 600 2000000000 job") // The entry has the token in place of a tag.
+	if got, want := other.Call("K "+token+" 600 job"), "K "+token+" job"; got != want {
 		t.Fatalf("got %q, want %q", got, want)
 	}
 	return token
@@ -27,9 +28,9 @@ func shortenLease(t *testing.T, n *clustertest.Node) (token string) {
 // wantShortened waits until the node reports what shortenLease has left.
 func wantShortened(t *testing.T, n *clustertest.Node, token string) {
 	t.Helper()
-	c := dial(t, n)
-	clustertest.Eventually(t, func() error {
-		got := c.ask("Q job")
+	c := nodetest.Dial(t, n.Addr)
+	poll.UntilNil(t, func() error {
+		got := c.Call("Q job")
 		text, _ := strings.CutPrefix(got, "Q "+token+" ")
 		text, _ = strings.CutSuffix(text, " 1 job")
 		if left, err := strconv.ParseFloat(text, 64); err != nil || left > 1000 {
@@ -56,7 +57,7 @@ func monitorMost(n *clustertest.Node, base string) string {
 
 func TestRollingEarlierNodeIgnoresLastGrantsAndWhoShortenedALease(t *testing.T) {
 	t.Parallel()
-	eachMode(t, []string{"sync"}, func(t *testing.T, r *release, mode string) {
+	eachMode(t, releases, func(t *testing.T, r *release, mode string) {
 		config := clustertest.Config{
 			Size: 2, Binaries: []string{"", r.program(t)}, Configure: monitorMost,
 			Options: "failback_delay 1h\nreconnect_grace 1h\nreplication " + mode + "\n" + options,

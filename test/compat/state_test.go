@@ -15,7 +15,7 @@ import (
 // journal across an upgrade after a crash.
 func TestRollingStateFileWorksAcrossCommits(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, r *release) {
+	eachRelease(t, releases, func(t *testing.T, r *release) {
 		program := r.program(t)
 		cluster := clustertest.Start(t, singleNode(program))
 		node := cluster.Nodes[0]

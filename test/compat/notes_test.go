@@ -1,0 +1,94 @@
+package compat
+
+import (
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+// situation is stored data in which one small file beside the locks decides what a node must do.
+type situation struct {
+	// name is its directory in the notes of a release.
+	name    string
+	nodes   int
+	options string
+	// stage brings running nodes of the release into the situation. It returns the value that check
+	// needs, if any. The nodes are then killed, and their data directories recorded.
+	stage func(t *testing.T, cluster *clustertest.Cluster) string
+	// check gets current nodes that have the recorded data, and have not started. It looks only at
+	// their behaviour, so that it outlasts a change of the formats.
+	check func(t *testing.T, cluster *clustertest.Cluster, staged string)
+}
+
+var situations = []situation{
+	{"doubt-serving", 1, "", stageDoubt, checkServesInDoubt},
+	{"doubt-waiting", 1, "journal fsync", stageDoubt, checkWaitsInDoubt},
+	{"max-lease", 1, "journal fsync\nmax_lease 100h", stageLostJournal, checkWaitsForTheEarlierMaxLease},
+	{"served", 1, "journal off", stageRevivedStateFile, checkIgnoresTheStateFile},
+	{"last-grants", 1, "monitor job", stageLastGrant, checkKnowsTheLastGrant},
+	{"unmerged", 2, "max_lease 600000h\nfailback_delay 1h", stageUnfinishedMerge, checkFinishesTheMerge},
+	{"quorum", 3, "replication quorum\nfailback_delay 1h", stageLostLog, checkDoesNotServeAlone},
+	{"ended-quorum", 3, "replication quorum\nfailback_delay 1h", stageMissedEnd, checkLeavesTheEndedQuorum},
+}
+
+func TestRecordedNotesKeepTheirEffect(t *testing.T) {
+	t.Parallel()
+	for _, s := range situations {
+		if *record != "" {
+			t.Run(s.name, func(t *testing.T) { s.record(t, s.dirOf(*record)) })
+			continue
+		}
+		t.Run(s.name, func(t *testing.T) {
+			eachRelease(t, since("0.3"), func(t *testing.T, r *release) { s.restore(t, s.dirOf(r.commit)) })
+		})
+	}
+}
+
+func (s situation) dirOf(commit string) string {
+	return filepath.Join("testdata", commit, "notes", s.name)
+}
+
+func (s situation) newCluster(t *testing.T) *clustertest.Cluster {
+	config := clustertest.Config{Size: s.nodes, Options: s.options + "\nreconnect_grace 1h"}
+	if strings.Contains(s.options, "quorum") {
+		config.Addrs = ports.Fixed(t) // A quorum's log names the addresses of its members.
+	}
+	return clustertest.New(t, config)
+}
+
+func (s situation) record(t *testing.T, dir string) {
+	cluster := s.newCluster(t)
+	startAll(cluster)
+	staged := s.stage(t, cluster)
+	for _, node := range cluster.Running() {
+		node.Kill()
+	}
+
+	for i, node := range cluster.Nodes {
+		replaceDir(t, filepath.Join(dir, strconv.Itoa(i+1)), node.DataDir())
+	}
+	writeFile(t, filepath.Join(dir, "staged.txt"), staged)
+}
+
+func (s situation) restore(t *testing.T, dir string) {
+	cluster := s.newCluster(t)
+	for i, node := range cluster.Nodes {
+		replaceDir(t, node.DataDir(), filepath.Join(dir, strconv.Itoa(i+1)))
+	}
+	s.check(t, cluster, readFile(t, filepath.Join(dir, "staged.txt")))
+}
+
+func startAll(cluster *clustertest.Cluster) {
+	for _, node := range cluster.Nodes {
+		node.Start()
+	}
+	cluster.AwaitInSync()
+}
+
+func journalFile(node *clustertest.Node, name string) string {
+	return filepath.Join(node.DataDir(), "lock", "journal", name)
+}
