@@ -134,12 +134,6 @@ func (c *Cluster) caddyfile(n *Node, options string) string {
 	return c.configure(n, fmt.Sprintf("{\n\tadmin %s\n\tpersist_config off\n%s\n}\n", n.Admin(), options))
 }
 
-// Eventually is [poll.UntilNil].
-func Eventually(tb testing.TB, check func() error) {
-	tb.Helper()
-	poll.UntilNil(tb, check)
-}
-
 // AwaitInSync waits until the running nodes agree on the active node, and that node reports all the
 // others as in sync.
 func (c *Cluster) AwaitInSync() {

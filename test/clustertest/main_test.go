@@ -21,11 +21,3 @@ func TestMain(m *testing.M) {
 	effort.RaiseParallelism()
 	leaks.Main(m)
 }
-
-// skipUnlessFull leaves a rolling restart of a whole cluster to the step "compatibility" of .ci/run.
-func skipUnlessFull(t *testing.T) {
-	t.Helper()
-	if isQuick := effort.Of(true, false); isQuick {
-		t.Skip("restarts many processes; set CADDYLOCK_FULL_TESTS=1")
-	}
-}

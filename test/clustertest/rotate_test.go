@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/testca"
 )
 
@@ -34,7 +35,7 @@ func (c *Cluster) restartAll() {
 }
 
 func TestRollingSecretRotation(t *testing.T) {
-	skipUnlessFull(t)
+	effort.SkipUnlessFull(t, "restarts many processes")
 	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
@@ -104,7 +105,7 @@ func trusting(caFiles ...string) string {
 }
 
 func TestRollingSwitchToTLSAndCARotation(t *testing.T) {
-	skipUnlessFull(t)
+	effort.SkipUnlessFull(t, "restarts many processes")
 	t.Parallel()
 	cluster := Start(t, Config{})
 	first, second := testca.New(), testca.New()

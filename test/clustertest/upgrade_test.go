@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/mutants"
 )
 
@@ -15,7 +16,7 @@ func nextRelease(t *testing.T) (binary string) {
 }
 
 func TestRollingUpgradeToTheNextRelease(t *testing.T) {
-	skipUnlessFull(t)
+	effort.SkipUnlessFull(t, "restarts many processes")
 	t.Parallel()
 	next := nextRelease(t)
 	cluster := Start(t, Config{Options: "failback_delay 500ms"})
