@@ -22,7 +22,7 @@ var (
 	nodeAddress  = regexp.MustCompile(`[\d.]+:730([123])\b`)
 	// varying matches what differs between runs: hosts, versions, sizes, times and client ports.
 	varying = regexp.MustCompile(`@[\w.-]+| on \S+ for .*|version .*|capacity: .*|\d+ connections?|` +
-		`the time since .*|\d+[-:.][\d:.-]+(m?s)?|\d+m?s\b|\d{5,}`)
+		`history begins at .*|\d+[-:.][\d:.-]+(m?s)?|\d+m?s\b|\d{5,}`)
 )
 
 // A step is a command of the tutorial, with the output that the page shows.

@@ -75,7 +75,7 @@ func denialRows(all []adminapi.Denial) [][]cell {
 		if d.Rule != "" {
 			reason += " (rule: " + d.Rule + ")"
 		}
-		rows = append(rows, cells(deniedKey(d.Raw()), printable(d.Op), ownerText(&d.Owner), printable(reason),
+		rows = append(rows, clientRow(cells(deniedKey(d.Raw()), printable(d.Op)), &d.Owner, printable(reason),
 			strconv.Itoa(d.Count), d.Last.Local().Format(time.DateTime)))
 	}
 	return rows

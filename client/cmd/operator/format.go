@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -86,6 +87,15 @@ func ownerText(o *adminapi.Owner) string {
 	return printable(o.Address)
 }
 
+// clientRow returns a table row with a client between other cells.
+func clientRow(before []cell, o *adminapi.Owner, after ...string) []cell {
+	client := cell{text: ownerText(o)}
+	if o.ClientName != "" {
+		client.name = printable(clientLabel(o))
+	}
+	return slices.Concat(before, []cell{client}, cells(after...))
+}
+
 // holderName returns a client's identity and name, or its address if it has neither.
 func holderName(o *adminapi.Owner) string { return cmp.Or(clientLabel(o), o.Address) }
 
@@ -137,10 +147,10 @@ func shorten(text string, width, head int) string {
 }
 
 // shortenDistinct shortens texts to width, and places the ellipsis so that as many as possible stay
-// distinct.
-func shortenDistinct(texts []string, width int) (best []string) {
+// distinct. It keeps the first preferredHead columns, unless another place is better.
+func shortenDistinct(texts []string, width, preferredHead int) (best []string) {
 	maxDistinct := 0
-	for _, head := range []int{width / 3, width / 2, width * 2 / 3, 0, width - 1} {
+	for _, head := range []int{preferredHead, width / 3, width / 2, width * 2 / 3, 0, width - 1} {
 		short := make([]string, len(texts))
 		distinct := make(map[string]struct{}, len(texts))
 		for i, text := range texts {

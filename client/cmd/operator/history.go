@@ -25,8 +25,8 @@ const historyHelp = `Lists what happened to KEY, or to all keys, oldest first:
   deadlock                       this wait was part of a possible deadlock
   expired, forced                a lease ran out, or an operator released the lock
 
-A node remembers what it decided itself since its start. The last lines say from
-when on it knows, and which node to ask about other times.
+A node remembers what it decided itself since its start. The last lines say when
+its history begins, and which node to ask about other times.
 
 ` + adminExitHelp
 
@@ -146,11 +146,11 @@ func (h *history) printCoverage(c *adminapi.Coverage, since time.Duration) {
 	}
 }
 
-// coverageLines says from when on a node knows, and whom to ask about the rest of the time since.
+// coverageLines says when a node's history begins, and whom to ask about the rest of the time since.
 // A since of 0 means all time.
 func coverageLines(c *adminapi.Coverage, since time.Duration) []string {
 	asked := func(until time.Time) bool { return since == 0 || until.IsZero() || c.Now.Sub(until) < since }
-	first := "this node knows the time since " + localTime(c.KnownSince)
+	first := "this node's history begins at " + localTime(c.KnownSince)
 	if c.KnownSince.IsZero() {
 		first = "this node has not been active since its start at " + localTime(c.Started)
 	}
@@ -187,12 +187,12 @@ func recordRows(records []adminapi.Record) [][]cell {
 		if r.Event == "skipped" {
 			length = ""
 		}
-		rows = append(rows, cells(localTime(r.Until), cli.QuoteKey(r.Raw()), printable(event), length, ownerText(&r.Who), recordNote(r)))
+		rows = append(rows, clientRow(cells(localTime(r.Until), cli.QuoteKey(r.Raw()), printable(event), length), &r.Who, recordNote(r)))
 		if r.Behind != nil {
-			rows = append(rows, cells("", "", "  behind", "", ownerText(r.Behind), "an earlier waiter; the holders left room"))
+			rows = append(rows, clientRow(cells("", "", "  behind", ""), r.Behind, "an earlier waiter; the holders left room"))
 		}
 		for _, hold := range r.Holders {
-			rows = append(rows, cells("", "", "  held by", formatDuration(hold.Until.Sub(hold.From)), ownerText(&hold.Holder), holdNote(&hold)))
+			rows = append(rows, clientRow(cells("", "", "  held by", formatDuration(hold.Until.Sub(hold.From))), &hold.Holder, holdNote(&hold)))
 		}
 		if more := r.HolderCount - len(r.Holders); more > 0 {
 			rows = append(rows, cells("", "", "  held by", "", "at least "+cli.Count(more, "other", "others"), ""))

@@ -23,10 +23,10 @@ func TestHistorySaysWhichNodeToAsk(t *testing.T) {
 		since    time.Duration
 		want     string
 	}{
-		{former, 0, "this node knows the time since 02:00:00; ask a:1 about the time before|ask a:1 about 03:00:00 to 04:00:00, or see its log if it has restarted since|ask c:1 about the time since 04:00:00" + restarted},
-		{former, time.Hour, "this node knows the time since 02:00:00|ask c:1 about the time since 04:00:00"},
+		{former, 0, "this node's history begins at 02:00:00; ask a:1 about the time before|ask a:1 about 03:00:00 to 04:00:00, or see its log if it has restarted since|ask c:1 about the time since 04:00:00" + restarted},
+		{former, time.Hour, "this node's history begins at 02:00:00|ask c:1 about the time since 04:00:00"},
 		{standby, 0, "this node has not been active since its start at 01:00:00|ask a:1 about the time since 01:00:00" + restarted},
-		{single, day, "this node knows the time since 01:00:00; for the time before, see the log, or ask the other nodes if there are any"},
+		{single, day, "this node's history begins at 01:00:00; for the time before, see the log, or ask the other nodes if there are any"},
 	} {
 		if got := strings.ReplaceAll(strings.Join(coverageLines(&c.coverage, c.since), "|"), "2030-01-31 ", ""); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
@@ -47,6 +47,29 @@ func TestHistoryPrintsHoldersAndNamesAsText(t *testing.T) {
 	for _, want := range []string{"timed-out", "and 7 similar", "still held then", "at least 2 others", "shortened by", "already-ran", "kept after its run on", "an earlier waiter", "in a circle"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "\x1b") {
 			t.Errorf("want %q and no control character in\n%s", want, text)
+		}
+	}
+}
+
+func TestNarrowTablesDropAddressesAndKeepNames(t *testing.T) {
+	t.Parallel()
+	for host, want := range map[string]string{"laptop": `"first@laptop"`, "ip-10-200-100-100-eu-west": `"first@ip-10`} {
+		client := adminapi.Owner{ClientName: "first@" + host, Address: "127.0.0.1:43164"}
+		key := adminapi.KeyOf("report")
+		holders := []adminapi.PastHold{{Holder: client, End: "expired"}}
+		for _, rows := range [][][]cell{
+			recordRows([]adminapi.Record{{Event: "wait", Key: key, Who: client, Behind: &client, Holders: holders}}),
+			denialRows([]adminapi.Denial{{Key: key, Op: "acquire", Owner: client, Reason: "no-right"}}),
+		} {
+			clients := len(rows) - 1
+			narrow := (&screen{width: 80}).table(rows...)
+			if strings.Count(narrow, want) != clients || strings.Contains(narrow, "43164") {
+				t.Errorf("at 80 columns: got\n%swant %s in each row, and no address", narrow, want)
+			}
+			wide := (&screen{width: 200}).table(rows...)
+			if strings.Count(wide, ownerText(&client)) != clients {
+				t.Errorf("at 200 columns: got\n%swant the name and the address in each row", wide)
+			}
 		}
 	}
 }

@@ -60,24 +60,11 @@ func (s *screen) holderTable(l *adminapi.Lock, limit int) string {
 	shown := holds[:min(len(holds), limit)]
 	rows := [][]cell{cells("TOKEN", "HOLDER", "KIND", "HELD", "LEFT")}
 	for _, h := range shown {
-		rows = append(rows, cells(wire.FormatToken(h.Token), ownerText(&h.Holder), kindText(h.Sharing), formatDuration(h.HeldFor), leftText(&h)))
+		rows = append(rows, clientRow(cells(wire.FormatToken(h.Token)), &h.Holder, kindText(h.Sharing), formatDuration(h.HeldFor), leftText(&h)))
 	}
-	text := s.clientTable(rows, func(i int) *adminapi.Owner { return &shown[i].Holder })
+	text := s.table(rows...)
 	if len(shown) < len(holds) || l.HoldList != nil && l.MoreHolds {
 		text += fmt.Sprintf("and %d more; '%s show --all' lists them\n", l.Holders-len(shown), s.program)
 	}
 	return text
-}
-
-// clientTable formats a table with a client in the second column. If the terminal is too narrow, it
-// drops the addresses of named clients before it shortens their names.
-func (s *screen) clientTable(rows [][]cell, client func(i int) *adminapi.Owner) string {
-	if !s.fits(rows) {
-		for i, row := range rows[1:] {
-			if o := client(i); o.ClientName != "" {
-				row[1].text = printable(clientLabel(o))
-			}
-		}
-	}
-	return s.table(rows...)
 }

@@ -42,7 +42,7 @@ func TestShortenedKeysStayDistinct(t *testing.T) {
 		"wide":       {"鍵/鍵/鍵/鍵/鍵/鍵/鍵/一", "鍵/鍵/鍵/鍵/鍵/鍵/鍵/二"},
 	} {
 		for width := minColumnWidth; width < 40; width++ {
-			short := shortenDistinct(keys, width)
+			short := shortenDistinct(keys, width, width/3)
 			if short[0] == short[1] {
 				t.Errorf("%s: at %d columns both are %q", name, width, short[0])
 			}
@@ -90,7 +90,7 @@ func TestColumnsAlign(t *testing.T) {
 
 func TestColoursDoNotMoveColumns(t *testing.T) {
 	t.Parallel()
-	rows := [][]cell{cells("A", "B"), {{"red", red}, {"x", plain}}}
+	rows := [][]cell{cells("A", "B"), {{text: "red", colour: red}, {text: "x"}}}
 	if got, want := (&screen{colours: true}).table(rows...), "\x1b[1mA\x1b[0m    \x1b[1mB\x1b[0m\n\x1b[31mred\x1b[0m  x\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -115,13 +115,13 @@ func (s *screen) waiterTable(l *adminapi.Detail) string {
 	if (l.Hold == nil || !isShared(l.Sharing)) && !slices.ContainsFunc(l.Queue, func(w adminapi.Waiter) bool { return isShared(w.Sharing) }) {
 		rows = withoutColumn(rows, "KIND")
 	}
-	return s.clientTable(rows, func(i int) *adminapi.Owner { return &l.Queue[i].Owner })
+	return s.table(rows...)
 }
 
 func waiterRows(queue []adminapi.Waiter) [][]cell {
 	rows := [][]cell{cells("TURN", "WAITER", "WAITED", "TIMES OUT IN", "LEASE", "KIND")}
 	for i, w := range queue {
-		row := cells(strconv.Itoa(i+1), ownerText(&w.Owner), formatDuration(w.Waited), "never", formatDuration(w.Lease), kindText(w.Sharing))
+		row := clientRow(cells(strconv.Itoa(i+1)), &w.Owner, formatDuration(w.Waited), "never", formatDuration(w.Lease), kindText(w.Sharing))
 		if w.WaitLeft != nil {
 			row[3].text = formatDuration(*w.WaitLeft)
 		}

@@ -95,7 +95,7 @@ func peerRows(s *adminapi.Status) [][]cell {
 		if row[3] = peerState(&p); s.Quorum != nil {
 			row[3] = quorumPeerState(s, &p)
 		} else if p.Role == "active" && !isUnreachable(&p) && grantsNothing(s, &p) {
-			row[3] = cell{"grants nothing", red}
+			row[3] = cell{text: "grants nothing", colour: red}
 		}
 		rows = append(rows, row)
 	}
@@ -119,12 +119,12 @@ func quorumPeerState(s *adminapi.Status, p *adminapi.Peer) cell {
 	switch {
 	case isUnreachable(p) || p.Role == "active":
 	case s.Active == "" || p.This && !s.Quorum.Majority:
-		state = cell{"waiting for the quorum", yellow}
+		state = cell{text: "waiting for the quorum", colour: yellow}
 	case !known:
-		state = cell{"reachable", plain}
+		state = cell{text: "reachable", colour: plain}
 	}
 	if known && !p.Voter {
-		return cell{state.text + ", not a voter yet", cmp.Or(state.colour, yellow)}
+		return cell{text: state.text + ", not a voter yet", colour: cmp.Or(state.colour, yellow)}
 	}
 	return state
 }
@@ -132,17 +132,17 @@ func quorumPeerState(s *adminapi.Status, p *adminapi.Peer) cell {
 func peerState(p *adminapi.Peer) cell {
 	switch {
 	case isUnreachable(p):
-		return cell{"unreachable", red}
+		return cell{text: "unreachable", colour: red}
 	case p.Role == "active":
-		return cell{"serving clients", plain}
+		return cell{text: "serving clients", colour: plain}
 	case p.CopyWithheld:
-		return cell{"no copy, needs an upgrade", red}
+		return cell{text: "no copy, needs an upgrade", colour: red}
 	case p.Synced && p.HeldOff > 0:
-		return cell{"in sync, no failback for " + formatDuration(p.HeldOff), plain}
+		return cell{text: "in sync, no failback for " + formatDuration(p.HeldOff), colour: plain}
 	case p.Synced:
-		return cell{"in sync", plain}
+		return cell{text: "in sync", colour: plain}
 	default:
-		return cell{"catching up", yellow}
+		return cell{text: "catching up", colour: yellow}
 	}
 }
 

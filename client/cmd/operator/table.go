@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,8 @@ const (
 type cell struct {
 	text   string
 	colour colour
+	// name, if set, replaces text in a table that is too wide. Its beginning matters most.
+	name string
 }
 
 func cells(texts ...string) []cell {
@@ -27,12 +30,13 @@ func cells(texts ...string) []cell {
 	return row
 }
 
-// table formats rows in columns. The first row is the header. On a terminal, the widest columns are
-// shortened to fit.
+// table formats rows in columns. The first row is the header. If the terminal is too narrow, it
+// drops empty columns and the addresses of named clients, and then shortens the widest columns.
 func (s *screen) table(rows ...[]cell) string {
 	widths := columnWidths(rows)
 	if !s.fits(rows) {
 		rows = withoutEmptyColumns(rows)
+		keepOnlyNames(rows)
 		widths = columnWidths(rows)
 		shrink(widths, s.width)
 		shortenColumns(rows, widths)
@@ -104,6 +108,15 @@ func withoutEmptyColumns(rows [][]cell) [][]cell {
 	return filled
 }
 
+// keepOnlyNames replaces the text of each cell that has a name.
+func keepOnlyNames(rows [][]cell) {
+	for _, row := range rows {
+		for column, c := range row {
+			row[column].text = cmp.Or(c.name, c.text)
+		}
+	}
+}
+
 func total(widths []int) int {
 	sum := columnGap * (len(widths) - 1)
 	for _, w := range widths {
@@ -136,10 +149,14 @@ func shrink(widths []int, width int) {
 func shortenColumns(rows [][]cell, widths []int) {
 	for column, width := range widths {
 		texts := make([]string, len(rows)-1)
+		head := width / 3
 		for i, row := range rows[1:] {
 			texts[i] = row[column].text
+			if row[column].name != "" {
+				head = width - 1
+			}
 		}
-		for i, text := range shortenDistinct(texts, width) {
+		for i, text := range shortenDistinct(texts, width, head) {
 			rows[i+1][column].text = text
 		}
 	}
