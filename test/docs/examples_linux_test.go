@@ -36,16 +36,34 @@ func TestCronExampleRunsOnceOnThreeMachines(t *testing.T) {
 	}
 }
 
-func TestMigrationExampleStartsReplicasOnlyAfterTheirMigration(t *testing.T) {
-	t.Parallel()
+// replica runs the migration example. The example gives its tool no input, so INPUT names the script's.
+const replica = "exec env INPUT=/proc/$$/fd/0 ./migrate-and-start.sh echo serving"
+
+// migrationTool runs until the test enters its exit code, even after TERM.
+const migrationTool = `#!/bin/sh
+exec <"$INPUT"
+trap 'echo stopping; read code; exit $code' TERM
+echo migrating
+read code
+exit $code
+`
+
+func newMigrationReader(t *testing.T) *reader {
+	t.Helper()
 	r := newReader(t)
 	r.startServer()
 	r.install("migrate-and-start.sh", readFile(t, repository, "docs/examples/migrate-and-start.sh"))
-	r.install("migrate", "#!/bin/sh\necho migrating\nread code\nexit $code\n")
+	r.install("migrate", migrationTool)
+	return r
+}
 
-	first := r.start("./migrate-and-start.sh echo serving")
+func TestMigrationExampleStartsReplicasOnlyAfterTheirMigration(t *testing.T) {
+	t.Parallel()
+	r := newMigrationReader(t)
+
+	first := r.start(replica)
 	first.await("^migrating$")
-	second := r.start("./migrate-and-start.sh echo serving")
+	second := r.start(replica)
 	r.awaitKey("shop/migrate", 1, 1)
 	if got := second.printed(); got != "" {
 		t.Errorf("the waiting replica printed %q, want nothing", got)
@@ -58,6 +76,39 @@ func TestMigrationExampleStartsReplicasOnlyAfterTheirMigration(t *testing.T) {
 	second.enter("0")
 	if got := second.succeed(); got != "migrating\nserving\n" {
 		t.Errorf("the second replica printed %q, want a migration and a start", got)
+	}
+}
+
+func TestMigrationExampleStopsAtTERMWithoutStartingTheApplication(t *testing.T) {
+	t.Parallel()
+	r := newMigrationReader(t)
+	holder := r.start(replica)
+	holder.await("^migrating$")
+	waiter := r.start(replica)
+	r.awaitKey("shop/migrate", 1, 1)
+
+	must(t, holder.shell.Process.Signal(syscall.SIGTERM))
+	holder.await("^stopping$")
+	r.awaitKey("shop/migrate", 1, 1) // The tool still runs, so the lock has not passed on.
+
+	must(t, waiter.shell.Process.Signal(syscall.SIGTERM))
+	waiter.wantStopped()
+	r.awaitKey("shop/migrate", 1, 0)
+
+	holder.enter("0")
+	holder.wantStopped()
+	r.run("caddylock run shop/migrate --try -- true")
+}
+
+// wantStopped waits for a replica, which must report TERM, start nothing and leave no process behind.
+func (p *process) wantStopped() {
+	p.t.Helper()
+	err := p.wait()
+	if p.shell.ProcessState.ExitCode() != 143 || strings.Contains(p.printed(), "serving") {
+		p.t.Errorf("got %v and %q, want exit status 143 and no start", err, p.printed())
+	}
+	if syscall.Kill(-p.shell.Process.Pid, 0) == nil {
+		p.t.Error("the script has exited before caddylock")
 	}
 }
 
