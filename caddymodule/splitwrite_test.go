@@ -3,10 +3,9 @@ package caddymodule
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
-	"os"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -47,47 +46,7 @@ func (c *splitConn) Write(p []byte) (int, error) {
 
 // awaitRead waits until the server has read all that was sent.
 func awaitRead(conn net.Conn) error {
-	local, remote := conn.LocalAddr().(*net.TCPAddr).Port, conn.RemoteAddr().(*net.TCPAddr).Port
-	return poll.Within(context.Background(), testTimeout, func() error {
-		sent, received, err := queues(local, remote)
-		if err == nil && sent+received > 0 {
-			return errors.New("the server does not read the first bytes")
-		}
-		return err
-	})
-}
-
-// queues returns the unacknowledged and the unread bytes of a local connection.
-func queues(from, to int) (sent, received int, err error) {
-	ends := 0
-	for _, name := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		table, err := os.ReadFile(name)
-		if err != nil {
-			return 0, 0, err
-		}
-		for line := range strings.Lines(string(table)) {
-			fields := strings.Fields(line)
-			var out, in int
-			if _, err := fmt.Sscanf(fields[4], "%x:%x", &out, &in); err != nil {
-				continue // the heading
-			}
-			switch {
-			case isBetween(fields, from, to):
-				sent, ends = out, ends+1
-			case isBetween(fields, to, from):
-				received, ends = in, ends+1
-			}
-		}
-		if ends == 2 {
-			return sent, received, nil
-		}
-	}
-	return 0, 0, errors.New("did not find both ends of the connection")
-}
-
-// isBetween reports whether a row of /proc/net/tcp has these ports.
-func isBetween(fields []string, local, remote int) bool {
-	return strings.HasSuffix(fields[1], fmt.Sprintf(":%04X", local)) && strings.HasSuffix(fields[2], fmt.Sprintf(":%04X", remote))
+	return poll.Within(context.Background(), testTimeout, func() error { return checkAllRead(conn) })
 }
 
 // dialSplit returns a splitConn to addr.
@@ -113,8 +72,8 @@ func wantLocksSplit(t *testing.T, addr string, config *tls.Config) {
 // withSplitConns calls use with a connection for each split point.
 func withSplitConns(t *testing.T, addr string, config *tls.Config, use func(*nodetest.Caller)) {
 	t.Helper()
-	if _, err := os.Stat("/proc/net/tcp6"); err != nil {
-		t.Log("skipping split writes: this system has no /proc/net/tcp6")
+	if runtime.GOOS != "linux" {
+		t.Log("skipping split writes: they need Linux")
 		return
 	}
 	parts := []int{1}
