@@ -100,12 +100,13 @@ func stageMissedEnd(t *testing.T, cluster *clustertest.Cluster) string {
 	return token
 }
 
+// checkLeavesTheEndedQuorum keeps the last node configured for a quorum, so that only the news of the
+// end can make it follow the others.
 func checkLeavesTheEndedQuorum(t *testing.T, cluster *clustertest.Cluster, token string) {
-	for _, node := range cluster.Nodes {
+	for _, node := range cluster.Nodes[:2] {
 		writeMode(cluster, node, "quorum", "sync")
-		node.Start()
 	}
-	cluster.AwaitReplication("sync")
+	startAll(cluster)
 	wantHeld(t, cluster.Active(), heldLock{"held", token})
 }
 
