@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
-import { setTimeout } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import { Election, type Term } from "../src/election.js";
 import { ClientClosedError, LockLostError, LockUnavailableError } from "../src/index.js";
 import { FakeLockServer } from "../src/testing.js";
@@ -48,7 +48,7 @@ test("stop tells the work, waits for it, and then resigns", async () => {
   await server.advance(HOUR);
   assert.deepEqual([terms.length, terms[0]?.signal.aborted], [1, true]);
   assert.match((await blue.leader())?.name ?? "", /^red/);
-  assert.equal(await Promise.race([stopped, setTimeout(1, "waiting")]), "waiting");
+  assert.equal(await Promise.race([stopped, setImmediate("waiting")]), "waiting");
   finish();
   assert.equal(await stopped, false);
   await Promise.all(runs);
@@ -146,7 +146,7 @@ test("bad arguments fail at once", async () => {
 test("stop returns inside the leader and inside onError", { timeout: 20_000 }, async () => {
   const election = new Election(new FakeLockServer().client(), "k");
   await election.run(async (term) => {
-    await setTimeout(1);
+    await setImmediate();
     await election.stop();
     assert.deepEqual([term.held, (await election.leader())?.token], [false, term.token]);
   });

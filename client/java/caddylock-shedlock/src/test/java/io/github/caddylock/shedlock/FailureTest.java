@@ -14,9 +14,11 @@ import net.javacrumbs.shedlock.core.LockExtender;
 import net.javacrumbs.shedlock.core.SimpleLock;
 import net.javacrumbs.shedlock.support.LockException;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
+@Timeout(120)
 class FailureTest extends VirtualTimeFixture {
   @Test
   void timesAboveMaxLeaseAreRefusedAndChangeNothing() throws Exception {
@@ -122,11 +124,11 @@ class FailureTest extends VirtualTimeFixture {
   }
 
   /** Starts the task on a thread, and returns once that waits or the task has ended. */
-  private static void awaitPause(FutureTask<?> task) {
+  private static void awaitPause(FutureTask<?> task) throws InterruptedException {
     Thread thread = new Thread(task);
     thread.start();
     while (thread.getState() != Thread.State.TIMED_WAITING && !task.isDone()) {
-      Thread.yield();
+      Thread.sleep(1);
     }
   }
 
