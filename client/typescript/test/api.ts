@@ -35,7 +35,9 @@ function entries(manifest: string): Map<string, string> {
 /** Returns a function that calls the callee with the parameters of a signature. */
 function call(callee: string, signature: string): string {
   const [, generics = "", parameters, result] = /^(<.*?>)?\((.*)\): (.*)$/s.exec(signature) ?? [];
-  return `${generics}(...a: [${parameters}]): ${result} => ${callee}(...a)`;
+  // A member of a tuple needs a plain name, which a destructured parameter lacks.
+  const members = parameters?.replace(/\{[\w, ]+\}(?=\??:)/g, "destructured");
+  return `${generics}(...a: [${members}]): ${result} => ${callee}(...a)`;
 }
 
 function memberUses(owner: string, member: string, usersWriteIt: boolean): string[] {
