@@ -32,7 +32,7 @@ const (
 const ExitHelp = `Exit codes:
   0   success
   64  usage error
-  69  no lock server is reachable
+  69  no lock server is reachable and ready
   70  other error
   75  the lock was not acquired in time (--try, --wait)
   77  the lock server rejected the request

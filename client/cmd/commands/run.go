@@ -43,7 +43,7 @@ resource check LOCK_TOKEN and reject smaller tokens.
 
 const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended it. Otherwise:
   64  usage error
-  69  no lock server is reachable
+  69  no lock server is reachable and ready
   70  other error
   75  the lock was not acquired in time (--try, --wait); see --conflict-exit-code
   77  the lock server rejected the request
