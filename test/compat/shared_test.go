@@ -27,6 +27,11 @@ func holdLocks(t *testing.T, n *clustertest.Node) (locks []heldLock) {
 // awaitReply repeats a request until the reply has the prefix.
 func awaitReply(t *testing.T, n *clustertest.Node, request, prefix string) {
 	t.Helper()
+	// A starting node listens for a moment to see whether its port is free, and then resets its callers.
+	poll.UntilNil(t, func() error {
+		_, err := nodetest.Ask(n.Addr, poll.Timeout, "P")
+		return err
+	})
 	c := nodetest.Dial(t, n.Addr)
 	poll.UntilNil(t, func() error {
 		if got := c.Call(request); !strings.HasPrefix(got, prefix) {

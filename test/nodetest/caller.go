@@ -3,6 +3,7 @@ package nodetest
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -37,6 +38,16 @@ func NewCaller(tb testing.TB, sock net.Conn) *Caller {
 // HangUp closes the connection.
 func (c *Caller) HangUp() { _ = c.Conn.Close() }
 
+// fail reports an error and hangs up. It leaves out the errors that follow from that, which would
+// bury the first one.
+func (c *Caller) fail(err error) {
+	c.tb.Helper()
+	if !c.tb.Failed() || !errors.Is(err, net.ErrClosed) {
+		c.tb.Error(err)
+	}
+	c.HangUp()
+}
+
 // TrySend sends lines in a single write.
 func (c *Caller) TrySend(lines ...string) error {
 	_ = c.Conn.SetWriteDeadline(time.Now().Add(c.Timeout))
@@ -63,8 +74,7 @@ func (c *Caller) TryCall(line string) (string, error) {
 func (c *Caller) Send(lines ...string) {
 	c.tb.Helper()
 	if err := c.TrySend(lines...); err != nil {
-		c.tb.Errorf("sending %q: %v", lines, err)
-		c.HangUp()
+		c.fail(fmt.Errorf("sending %q: %w", lines, err))
 	}
 }
 
@@ -73,8 +83,7 @@ func (c *Caller) Receive() string {
 	c.tb.Helper()
 	line, err := c.TryReceive()
 	if err != nil {
-		c.tb.Errorf("waiting for a line: %v", err)
-		c.HangUp()
+		c.fail(fmt.Errorf("waiting for a line: %w", err))
 	}
 	return line
 }
