@@ -24,13 +24,10 @@ type Drivers struct {
 // processVerbs are the steps that concern a driver's process, or the variables that it started with.
 var processVerbs = []string{"env", "open-env", "signal", "exit"}
 
-// needsOwnProcess reports whether a scenario has a step that concerns its driver's process.
-func needsOwnProcess(steps []step) bool {
-	return slices.ContainsFunc(steps, func(s step) bool { return slices.Contains(processVerbs, s.Verb) })
-}
-
 // mayShare reports whether a scenario can share processes with others.
-func (ds *Drivers) mayShare(steps []step) bool { return ds.Reuse && !needsOwnProcess(steps) }
+func (ds *Drivers) mayShare(steps []step) bool {
+	return ds.Reuse && !slices.ContainsFunc(steps, func(s step) bool { return slices.Contains(processVerbs, s.Verb) })
+}
 
 // take returns an idle driver, or nil.
 func (ds *Drivers) take() (d *driver) {

@@ -104,8 +104,8 @@ func (s *suite) playAll(t *testing.T, client string, command []string) {
 }
 
 func (s *suite) play(t *testing.T, client string, drivers *Drivers, scenario script.Scenario) {
-	if client != "go" && drivers.Reuse && needsOwnProcess(scenario.Steps) {
-		effort.SkipUnlessFull(t, "starts an interpreter of its own")
+	if client != "go" && drivers.Reuse && topic(scenario) != "basics" {
+		effort.SkipUnlessFull(t, "repeats a scenario in another language")
 	}
 	transcript, err := Play(t, scenario, drivers, *patience)
 	if lacks, ok := errors.AsType[LacksError](err); ok && mayLack(client, lacks) {

@@ -20,7 +20,7 @@ var All = []string{"python", "typescript", "java"}
 // are missing, it skips the test and names them.
 func Check(t testing.TB, dir, step string) string {
 	t.Helper()
-	DependOn(t, dir)
+	sources.DependOn(t, dir)
 	script := filepath.Join(dir, "check.sh")
 	if reason, err := exec.Command("sh", script, "tools").CombinedOutput(); err != nil {
 		leaveOut(t, fmt.Sprintf("%s (%v)", bytes.TrimSpace(reason), err))
@@ -33,19 +33,6 @@ func Check(t testing.TB, dir, step string) string {
 		t.Fatalf("%s %s: %v\n%s%s", script, step, err, stdout, &stderr)
 	}
 	return string(stdout)
-}
-
-// DependOn makes Go run the test again after a change in dir. Go's test cache sees only the files
-// that the test process itself looks at.
-func DependOn(t testing.TB, dir string) {
-	t.Helper()
-	err := sources.Walk(os.DirFS(dir), func(name string) error {
-		_, _ = os.Stat(filepath.Join(dir, name))
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func leaveOut(t testing.TB, reason string) {

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/sources"
 )
 
 const (
@@ -56,6 +58,8 @@ var dependencies = map[string][]string{
 
 func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {
 	t.Parallel()
+	// The sources are read by "go list", which Go's test cache does not see.
+	sources.DependOn(t, repository)
 	for name, allowed := range dependencies {
 		for _, dep := range listPackages(t, "-deps", "./"+name) {
 			if dep.name() != name && !slices.ContainsFunc(allowed, dep.isUnder) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/sources"
 )
 
@@ -27,6 +28,7 @@ type user struct {
 
 func newUser(t *testing.T, program string) *user {
 	t.Helper()
+	effort.SkipUnlessFull(t, "compiles the product again, in a module of its own")
 	u := &user{t: t, dir: t.TempDir(), env: append(os.Environ(),
 		"GOENV=off", "GOWORK=off", "GOTOOLCHAIN=local",
 		// Other build flags than the test's own would compile the standard library again.

@@ -3,8 +3,11 @@ package sources
 
 import (
 	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 )
 
 // generated has the names of directories with dependencies or build output.
@@ -24,4 +27,17 @@ func Walk(files fs.FS, visit func(name string) error) error {
 		}
 		return nil
 	})
+}
+
+// DependOn makes Go run the test again after a change in dir. Go's test cache sees only the files
+// that the test process itself looks at.
+func DependOn(t testing.TB, dir string) {
+	t.Helper()
+	err := Walk(os.DirFS(dir), func(name string) error {
+		_, _ = os.Stat(filepath.Join(dir, name))
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -1,9 +1,11 @@
-package languages
+package clients
 
 import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/languages"
+	"github.com/caddylock/caddylock/test/sources"
 )
 
 func TestMain(m *testing.M) {
@@ -13,12 +15,12 @@ func TestMain(m *testing.M) {
 
 func TestClients(t *testing.T) {
 	for _, server := range []string{"../lockserver", "../../lockcore", "../../replication"} {
-		DependOn(t, server)
+		sources.DependOn(t, server)
 	}
-	for _, language := range All {
+	for _, language := range languages.All {
 		t.Run(language, func(t *testing.T) {
 			t.Parallel()
-			t.Log(Check(t, "../../client/"+language, "test"))
+			t.Log(languages.Check(t, "../../client/"+language, "test"))
 		})
 	}
 }
