@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/compat/goapi"
-	"github.com/caddylock/caddylock/test/languages"
+	"github.com/caddylock/caddylock/test/sources"
 )
 
 var source = flag.String("compat.source", "", "with -compat.record, the `directory` of the commit's source")
@@ -47,7 +47,7 @@ func TestRecordedGoAPIIsKept(t *testing.T) {
 		}
 		return
 	}
-	languages.DependOn(t, "../../client")
+	sources.DependOn(t, "../../client")
 	module := loadModule(t, repository)
 	for _, file := range recorded(t, "api.go.txt") {
 		text, err := os.ReadFile(file)
