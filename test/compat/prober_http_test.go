@@ -2,10 +2,12 @@ package compat
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -122,6 +124,20 @@ func (p *prober) httpLocks() {
 // fixedField matches the fields of lock_api's answers whose values are the same in every run.
 var fixedField = regexp.MustCompile(`"(code|key|key_bytes|lease|holders|waiters|name)": ?("[^"]*"|[0-9.]+)`)
 
+// canonicalJSON gives a JSON string or number one spelling, because Go's releases differ in which
+// characters they escape.
+func canonicalJSON(t *testing.T, literal string) string {
+	t.Helper()
+	var value any
+	if err := json.Unmarshal([]byte(literal), &value); err != nil {
+		t.Fatalf("decoding %s: %v", literal, err)
+	}
+	if text, isString := value.(string); isString {
+		return strconv.QuoteToASCII(text)
+	}
+	return literal
+}
+
 // lockAPI sends every method and parameter, and provokes most errors. TOKEN stands for the latest token.
 func (p *prober) lockAPI(site string) {
 	token := ""
@@ -143,7 +159,7 @@ func (p *prober) lockAPI(site string) {
 
 		p.found.addAnswer("lock_api "+line, got)
 		for _, field := range fixedField.FindAllStringSubmatch(got.body, -1) {
-			p.found.add("lock_api %s | %s %s", line, field[1], field[2])
+			p.found.add("lock_api %s | %s %s", line, field[1], canonicalJSON(p.t, field[2]))
 		}
 		if got.body != "" {
 			p.found.addJSON(p.t, fmt.Sprintf("lock_api %s %d", method, got.status), got.body)
