@@ -22,7 +22,8 @@ const (
 
 // Acquire waits for key and returns the lock. By default it waits until ctx ends and requests
 // [DefaultLease]. The client renews the lease after each third of it, until the lock is released,
-// detached or lost. See [WithWait], [WithLease] and [WithoutRenewal]. The lock outlives ctx.
+// detached or lost. See [WithWait], [WithLease], [WithMargin] and [WithoutRenewal]. The lock
+// outlives ctx.
 //
 // Locks are exclusive, unless acquired with [Shared] or [Limit]. They are not reentrant. Each
 // acquire is a holder of its own, so a caller can wait for itself. The client logs a warning

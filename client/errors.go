@@ -33,7 +33,7 @@ var (
 	// reported it as not held, it reached the time of WithAtMost, or a copy of the process has it.
 	ErrLost = errors.New("lock lost")
 	// ErrLeaseOver is the Reason of a LostError if the lease expired by the client's own clock
-	// before a server confirmed a renewal.
+	// before a server confirmed a renewal, or if only the time of WithMargin was left of it.
 	ErrLeaseOver = errors.New("lease ran out")
 	// ErrCopied is the Reason of a LostError if the lock belongs to another process that was restored
 	// from the same snapshot.

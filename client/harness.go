@@ -64,11 +64,13 @@ func (c *Client) holdClock() {
 }
 
 // left returns the remaining lease.
-func (l *Lock) left() time.Duration { return time.Duration(l.currentDeadline() - l.client.now()) }
+func (l *Lock) left() time.Duration {
+	return time.Duration(l.currentExpiry().deadline - l.client.now())
+}
 
-// untilDeadline returns a context for a request that is useless after the lock's deadline.
-func (l *Lock) untilDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
-	return l.client.withTimeout(ctx, l.left())
+// untilLost returns a context that ends when the lock would be lost without a renewal.
+func (l *Lock) untilLost(ctx context.Context) (context.Context, context.CancelFunc) {
+	return l.client.withTimeout(ctx, time.Duration(l.currentExpiry().lostAt-l.client.now()))
 }
 
 // withTimeout limits the wait for a reply. Under a harness, replies take no time.

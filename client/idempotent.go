@@ -51,10 +51,10 @@ type idempotentCall struct {
 	firstSent, answeredSent int64
 	// unanswered holds the connections on which an attempt may still be in transit.
 	unanswered []uint64
-	// lock is the Lock that a renewal applies to, or nil. oldDeadline is its deadline before the
+	// lock is the Lock that a renewal applies to, or nil. oldExpiry is its expiry before the
 	// renewal.
-	lock        *Lock
-	oldDeadline int64
+	lock      *Lock
+	oldExpiry expiry
 }
 
 // countAttempt adds an attempt that a server may execute (+1), or removes one that had no effect
@@ -65,9 +65,9 @@ func (ic *idempotentCall) countAttempt(delta int) {
 	switch {
 	case ic.lock == nil:
 	case ic.attempts == 0:
-		ic.lock.setDeadline(ic.oldDeadline)
+		ic.lock.setExpiry(ic.oldExpiry)
 	default:
-		ic.lock.setDeadline(min(ic.oldDeadline, ic.firstSent+int64(ic.lease)))
+		ic.lock.setExpiry(ic.oldExpiry.orEarlier(ic.lock.expiryOf(ic.firstSent, ic.lease)))
 	}
 }
 

@@ -24,17 +24,18 @@ type Lock struct {
 	toAbandon *abandonedAcquire
 	bounds    *holdBounds // nil without WithAtLeast and WithAtMost
 	grantedAt int64
-	limit     uint32 // as in wire.Request
+	margin    time.Duration // as given to WithMargin; see marginOf
+	limit     uint32        // as in wire.Request
 	// deadlineGuessed reports whether the lease may have expired before the grant arrived. See
 	// startLease.
 	deadlineGuessed bool
 
-	mu       sync.Mutex
-	lease    time.Duration
-	deadline int64
-	renewAt  int64     // when the next renewal is due, or noLimit
-	timer    lockTimer // nil until the lock needs its own; see lockSet
-	err      error     // why the lock ended; nil while it is held
+	mu    sync.Mutex
+	lease time.Duration
+	expiry
+	renewAt int64     // when the next renewal is due, or noLimit
+	timer   lockTimer // nil until the lock needs its own; see lockSet
+	err     error     // why the lock ended; nil while it is held
 	// stopWork cancels the context of the function of Do or DoAll. It is nil without one.
 	stopWork context.CancelCauseFunc
 	// done, ctx and renewals are created on first use.
@@ -62,11 +63,11 @@ type Lock struct {
 func (a *acquisition) granted(ctx context.Context, res *result, owner *identity) (*Lock, error) {
 	l := &Lock{
 		client: a.client, owner: owner, key: a.key, token: res.token,
-		lease: a.opts.lease, autoRenew: a.opts.renew || a.opts.provisional, values: ctx,
+		lease: a.opts.lease, margin: a.opts.margin, autoRenew: a.opts.renew || a.opts.provisional, values: ctx,
 		limit: a.opts.limit, grantedAt: res.received, bounds: a.opts.boundsFrom(res.received),
 	}
 	l.startLease(a.call.req.Lease, res.notBefore, res.received, a.call.req.Wait != wire.Try)
-	dueSoon := min(l.renewAt, l.deadline)-res.received < int64(2*ownTimerAfter)
+	dueSoon := min(l.renewAt, l.lostAt)-res.received < int64(2*ownTimerAfter)
 	if !a.client.locks.add(l) { // the lock's timer may fire from here on
 		a.client.background(func() { l.releaseUnattended(0) })
 		return nil, ErrClosed
@@ -86,15 +87,17 @@ func (a *acquisition) granted(ctx context.Context, res *result, owner *identity)
 // least half of the lease remains. An acquire that could not wait needs no guess, because the
 // server decided it on arrival.
 func (l *Lock) startLease(lease time.Duration, earliest, latest int64, waited bool) {
-	l.deadline = earliest + int64(lease)
-	if half := latest + int64(lease/2); waited && half > l.deadline {
-		l.deadline, l.deadlineGuessed = half, true
+	start := earliest
+	if guess := latest - int64(lease/2); waited && guess > earliest {
+		start, l.deadlineGuessed = guess, true
 	}
+	l.expiry = l.expiryOf(start, lease)
+
 	switch {
 	case latest-earliest > int64(l.lease/10):
 		l.renewAt = latest
 	case l.autoRenew:
-		l.renewAt = earliest + int64(l.lease/3)
+		l.renewAt = l.renewalOf(earliest, l.lease)
 	default:
 		l.renewAt = noLimit
 	}
@@ -105,7 +108,7 @@ func (l *Lock) startLease(lease time.Duration, earliest, latest int64, waited bo
 // holder. The guess only limits the wait for the reply, and no caller sees it. If the renewal fails
 // or ctx ends, confirm releases the lock. The caller must have called beginOp.
 func (l *Lock) confirm(ctx context.Context) (held bool) {
-	renewCtx, cancel := l.untilDeadline(ctx)
+	renewCtx, cancel := l.untilLost(ctx)
 	defer cancel()
 	_ = l.renewForCaller(renewCtx, 0)
 	if ctx.Err() == nil && l.Err() == nil && l.wasRenewed() {
@@ -115,9 +118,9 @@ func (l *Lock) confirm(ctx context.Context) (held bool) {
 	return false
 }
 
-// untilDue returns the time until the next renewal or the deadline, whichever comes first.
+// untilDue returns the time until the next renewal or the loss, whichever comes first.
 func (l *Lock) untilDue() time.Duration {
-	return time.Duration(min(l.renewAt, l.deadline) - l.client.now())
+	return time.Duration(min(l.renewAt, l.lostAt) - l.client.now())
 }
 
 // setTimer schedules the next tick, unless the lock has ended.
@@ -156,9 +159,10 @@ func (l *Lock) Token() uint64 { return l.token }
 
 // Deadline returns when the lease expires unless it is renewed. It is never later than the
 // server's deadline. A suspension of the machine moves it earlier, so do not keep the result.
+// With [WithMargin] the lock is lost before its deadline, by which the work must have stopped.
 func (l *Lock) Deadline() time.Time {
 	l.client.now() // notices a suspension
-	return l.client.clock.timeOf(l.currentDeadline())
+	return l.client.clock.timeOf(l.currentExpiry().deadline)
 }
 
 // LeaseLeft returns the time until [Lock.Deadline], or 0 if the lock has ended.
@@ -185,14 +189,16 @@ func (l *Lock) Err() error {
 // because timers are late after a pause or a suspension.
 func (l *Lock) look() (left time.Duration, _ error) {
 	l.mu.Lock()
-	now, deadline, endsAt, err := l.client.now(), l.deadline, l.bounds.endsAt(), l.err
+	now, err := l.client.now(), l.err
+	lease, endsAt := l.expiry, l.bounds.endsAt()
 	l.mu.Unlock()
+
 	switch {
 	case err != nil:
 		return 0, err
-	case now < min(deadline, endsAt):
-		return time.Duration(deadline - now), nil
-	case endsAt <= deadline:
+	case now < min(lease.lostAt, endsAt):
+		return time.Duration(lease.deadline - now), nil
+	case endsAt <= lease.lostAt:
 		return 0, l.endOverdue()
 	}
 	return 0, l.expire()

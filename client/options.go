@@ -131,8 +131,9 @@ func WithUnavailableAfter(d time.Duration) Option {
 }
 
 type lockOptions struct {
-	lease time.Duration
-	wait  time.Duration // wire.Try, wire.Forever or a duration
+	margin time.Duration
+	lease  time.Duration
+	wait   time.Duration // wire.Try, wire.Forever or a duration
 	// atLeast and atMost are 0 if they are not set.
 	atLeast, atMost time.Duration
 	limit           uint32 // as in wire.Request
@@ -221,7 +222,12 @@ func makeLockOptions(wait time.Duration, opts []LockOption) (lockOptions, error)
 			return o, err
 		}
 	}
-	if o = *scratch; o.atMost != 0 && o.atLeast > o.atMost {
+
+	o = *scratch
+	if o.margin > maxMargin(o.lease) {
+		return o, fmt.Errorf("the margin of %s exceeds a quarter of the lease of %s: shorten the margin or lengthen the lease", o.margin, o.lease)
+	}
+	if o.atMost != 0 && o.atLeast > o.atMost {
 		return o, fmt.Errorf("the at-least time of %s exceeds the at-most time of %s", o.atLeast, o.atMost)
 	}
 	return o, nil

@@ -43,12 +43,12 @@ func (l *Lock) checkDue() bool {
 }
 
 // renewOnSchedule performs an automatic renewal. The lock is lost only if the server reports it as
-// not held. Any other failure is retried until the deadline.
+// not held. Any other failure is retried until lostAt.
 func (l *Lock) renewOnSchedule() {
 	c := l.client
 	c.inflight.Add(1) // Unlike beginOp, this lets renewals continue while Close waits for the work.
 	defer c.endOp()
-	ctx, cancel := l.untilDeadline(l.Context())
+	ctx, cancel := l.untilLost(l.Context())
 	defer cancel()
 	err := l.renew(ctx, 0)
 	switch {
@@ -77,7 +77,7 @@ func (l *Lock) scheduleRetry(err error) {
 	now := l.client.now()
 	pause := int64(min(retryInterval, l.lease/10+time.Millisecond))
 	if errors.Is(err, ErrRefused) {
-		pause = max(pause, (l.deadline-now)/10)
+		pause = max(pause, (l.lostAt-now)/10)
 	}
 	l.renewAt = now + pause
 }
@@ -117,10 +117,10 @@ func (l *Lock) endedWith() error {
 	return l.err
 }
 
-func (l *Lock) currentDeadline() int64 {
+func (l *Lock) currentExpiry() expiry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.deadline
+	return l.expiry
 }
 
 // Renew renews the lock with a new lease that starts now, which may move its deadline earlier.
@@ -217,7 +217,8 @@ func (l *Lock) noteRenewal(err error) {
 // requestLease is the part of renew that needs the semaphore l.renewing.
 func (l *Lock) requestLease(ctx context.Context, lease time.Duration) error {
 	ic := idempotentCall{op: wire.OpKeep, key: l.key, token: l.token, lease: l.coverAtLeast(lease), client: l.client}
-	ic.lock, ic.owner, ic.oldDeadline = l, l.owner, l.currentDeadline()
+	ic.lock, ic.owner = l, l.owner
+	ic.oldExpiry = l.currentExpiry()
 	ic.duringClose = l.work() != nil
 	res, err := l.sendRenewal(ctx, &ic)
 	if err == nil && res.kind != wire.KindError {
@@ -227,7 +228,7 @@ func (l *Lock) requestLease(ctx context.Context, lease time.Duration) error {
 		err = ic.refusal(&res)
 		ic.countAttempt(-1) // only this attempt was refused; an earlier one may have succeeded
 	}
-	if l.renewsItself() && l.currentDeadline() < ic.oldDeadline {
+	if l.renewsItself() && l.currentExpiry() != ic.oldExpiry {
 		l.scheduleRenewalNow()
 	}
 	return err
@@ -286,21 +287,21 @@ func (l *Lock) renewed(sent int64, lease, granted time.Duration) error {
 	if l.err != nil {
 		return l.err
 	}
-	l.lease, l.deadline = lease, sent+int64(granted)
+	l.lease, l.expiry = lease, l.expiryOf(sent, granted)
 	l.renewAt, l.confirmed = noLimit, true
 	if l.autoRenew {
-		l.renewAt = sent + int64(lease/3)
+		l.renewAt = l.renewalOf(sent, lease)
 	}
 	l.setTimerLocked()
 	return nil
 }
 
-// setDeadline changes the deadline, unless the lock has ended.
-func (l *Lock) setDeadline(at int64) {
+// setExpiry changes the end of the lease, unless the lock has ended.
+func (l *Lock) setExpiry(e expiry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.err == nil && at != l.deadline {
-		l.deadline = at
+	if l.err == nil && e != l.expiry {
+		l.expiry = e
 		l.setTimerLocked()
 	}
 }

@@ -1,0 +1,68 @@
+package client_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+func TestHolderIsToldItsMarginBeforeTheLeaseEnds(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		start := time.Now()
+		lock := fx.acquire(c, "k", client.WithMargin(5*time.Second))
+		fx.intercept("", sequence(wire.OpKeep, ignored))
+
+		checkEqual(t, "told after", awaitEnd(t, lock).Sub(start), 25*time.Second)
+		checkEqual(t, "deadline", lock.Deadline().Sub(start), 30*time.Second)
+		checkIs(t, lock.Err(), client.ErrLeaseOver)
+
+		fx.intercept("", nil)
+		time.Sleep(4 * time.Second)
+		token, _ := fx.holder("k")
+		checkEqual(t, "holder during the margin", token, lock.Token())
+
+		checkIs(t, lock.Release(t.Context()), client.ErrLost)
+		fx.checkIdle("after the release")
+	})
+}
+
+func TestLockWithMarginSurvivesAnOutageOfTwoThirdsOfItsLease(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		for before := 400 * time.Millisecond; before < 11*time.Second; before += time.Second {
+			lock := fx.acquire(c, "k", client.WithMargin(client.DefaultLease/4))
+			time.Sleep(before)
+
+			fx.intercept("", sequence(wire.OpKeep, notReady))
+			time.Sleep(19500 * time.Millisecond)
+			fx.intercept("", nil)
+
+			time.Sleep(client.DefaultLease)
+			fx.release(lock)
+		}
+	})
+}
+
+func TestMarginIsCappedOnlyWhileTheLeaseIsTooShortForIt(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		for lease, want := range map[time.Duration]time.Duration{4 * time.Second: 3 * time.Second, 40 * time.Second: 35 * time.Second} {
+			lock := fx.acquire(c, lease.String(), client.WithMargin(5*time.Second), client.WithoutRenewal())
+			start := time.Now()
+
+			mustRenew(t, lock, time.Second)
+			mustRenew(t, lock, lease)
+			checkEqual(t, "told after", awaitEnd(t, lock).Sub(start), want)
+		}
+	})
+}
+
+func TestMarginOutsideAQuarterOfTheLeaseIsRejected(t *testing.T) {
+	withClient(t, func(t *testing.T, _ *fixture, c *client.Client) {
+		_, err := c.Acquire(t.Context(), "k", client.WithMargin(-time.Second))
+		checkSays(t, err, "must not be negative")
+
+		_, err = c.Acquire(t.Context(), "k", client.WithMargin(2*time.Second), client.WithLease(7*time.Second))
+		checkSays(t, err, "the margin of 2s exceeds a quarter of the lease of 7s")
+	})
+}
