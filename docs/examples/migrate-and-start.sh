@@ -19,10 +19,9 @@ trap 'stop 130' INT
 
 # This runs in the background, because a shell delays its traps until a foreground command ends.
 #
-# --wait 15m              Wait this long for the migrations of other replicas.
-# --unavailable-after 2m  Wait this long for a lock server, which may be starting too.
-# --lease 2m              Keep the lock through a network failure of a minute.
-caddylock run shop/migrate --wait 15m --unavailable-after 2m --lease 2m -- /usr/local/bin/migrate &
+# --wait 15m  Wait this long for the migrations of other replicas, and for a lock server that starts late.
+# --lease 2m  Keep the lock through a network failure of a minute.
+caddylock run shop/migrate --wait 15m --lease 2m -- /usr/local/bin/migrate &
 wait $!
 
 exec "$@"

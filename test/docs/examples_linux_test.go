@@ -65,7 +65,7 @@ func TestMigrationExampleStartsReplicasOnlyAfterTheirMigration(t *testing.T) {
 	first.await("^migrating$")
 	second := r.start(replica)
 	r.awaitKey("shop/migrate", 1, 1)
-	if got := second.printed(); got != "" {
+	if got := withoutNotice(second.printed()); got != "" {
 		t.Errorf("the waiting replica printed %q, want nothing", got)
 	}
 
@@ -74,7 +74,7 @@ func TestMigrationExampleStartsReplicasOnlyAfterTheirMigration(t *testing.T) {
 		t.Errorf("a failed migration gave %v and %q, want a failure and no start", err, first.printed())
 	}
 	second.enter("0")
-	if got := second.succeed(); got != "migrating\nserving\n" {
+	if got := withoutNotice(second.succeed()); got != "migrating\nserving\n" {
 		t.Errorf("the second replica printed %q, want a migration and a start", got)
 	}
 }
@@ -100,6 +100,11 @@ func TestMigrationExampleStopsAtTERMWithoutStartingTheApplication(t *testing.T) 
 	r.run("caddylock run shop/migrate --try -- true")
 }
 
+// withoutNotice removes the line that a run prints if a slow machine keeps it waiting.
+func withoutNotice(printed string) string {
+	return regexp.MustCompile(`^.* run: waiting for .*\n`).ReplaceAllString(printed, "")
+}
+
 // wantStopped waits for a replica, which must report TERM, start nothing and leave no process behind.
 func (p *process) wantStopped() {
 	p.t.Helper()
@@ -123,7 +128,7 @@ func TestLeaderExamplePassesOnWhenTheLeaderStops(t *testing.T) {
 	first.await("^leading$")
 	second := r.start(service)
 	r.awaitKey("leader/scheduler", 1, 1)
-	if got := second.printed(); got != "" {
+	if got := withoutNotice(second.printed()); got != "" {
 		t.Errorf("the waiting machine printed %q, want nothing", got)
 	}
 

@@ -33,22 +33,21 @@ type acquireFlags struct {
 
 // addAcquireFlags declares the flags. defaultName describes the default of --name in the help.
 func addAcquireFlags(cmd *cobra.Command, defaultName string) *acquireFlags {
-	f := &acquireFlags{set: cmd.Flags()}
+	f := &acquireFlags{set: cmd.Flags(), lease: client.DefaultLease}
 	addLeaseFlag(cmd, &f.lease)
 	zero := "0 is ambiguous: omit --wait to wait forever, or use --try not to wait"
-	f.set.Var(&cli.DurationValue{Value: &f.wait, Minimum: time.Millisecond, Zero: zero}, "wait", "how long to wait for the lock (default forever)")
+	f.set.Var(&cli.DurationValue{Value: &f.wait, Minimum: time.Millisecond, Zero: zero}, "wait", "how long to wait for the lock (default forever); this time also covers an outage")
 	f.set.BoolVar(&f.try, "try", false, "do not wait for the lock")
 	f.set.BoolVar(&f.shared, "shared", false, "share the key with other readers")
 	f.set.IntVar(&f.limit, "limit", 1, "share the key among at most `N` holders")
 	f.set.StringArrayVar(&f.and, "and", nil, "also acquire this `KEY`, all or none; may be repeated")
 	f.set.StringVar(&f.name, "name", "", "the holder's `name` for other clients and operators (or LOCK_NAME; default "+defaultName+")")
-	f.set.BoolVarP(&f.quiet, "quiet", "q", false, "do not report that the key is held; other errors are still printed")
+	f.set.BoolVarP(&f.quiet, "quiet", "q", false, "do not report a wait, or that the key is held; other errors are still printed")
 	f.set.IntVar(&f.conflictCode, "conflict-exit-code", cli.ExitTimeout, "the exit `code` if --try or --wait does not get the lock")
 	return f
 }
 
 func addLeaseFlag(cmd *cobra.Command, lease *time.Duration) {
-	*lease = client.DefaultLease
 	cmd.Flags().Var(&cli.DurationValue{Value: lease, Minimum: minLease}, "lease", "how long the lock lasts without renewal; limited by the server's max_lease")
 }
 
@@ -94,23 +93,36 @@ func (f *acquireFlags) keys(first string) ([]string, error) {
 }
 
 func (f *acquireFlags) options() []client.LockOption {
-	opts := []client.LockOption{client.WithLease(f.lease)}
+	opts := append(f.sharing(), client.WithLease(f.lease))
 	switch {
 	case f.try:
 		opts = append(opts, client.WithoutWait())
 	case f.wait != 0:
 		opts = append(opts, client.WithWait(f.wait))
 	}
-	switch {
-	case f.shared:
-		opts = append(opts, client.Shared())
-	case f.limit > 1:
-		opts = append(opts, client.Limit(f.limit))
-	}
 	if f.quiet {
 		opts = append(opts, client.WithoutHolderLookup())
 	}
 	return opts
+}
+
+// sharing returns the option for --shared or --limit, if there is one.
+func (f *acquireFlags) sharing() []client.LockOption {
+	switch {
+	case f.shared:
+		return []client.LockOption{client.Shared()}
+	case f.limit > 1:
+		return []client.LockOption{client.Limit(f.limit)}
+	}
+	return nil
+}
+
+// maxHolders returns how many holders of a key the request tolerates, including itself.
+func (f *acquireFlags) maxHolders() int {
+	if f.shared {
+		return wire.MaxLimit
+	}
+	return f.limit
 }
 
 // conflict returns the result for a key that was not granted in time.

@@ -40,6 +40,15 @@ func addConnectionFlags(cmd *cobra.Command, sys *cli.System) *connection {
 	return c
 }
 
+// patienceFor returns how long to look for a server during a task that may last for d. An explicit
+// --unavailable-after takes precedence.
+func (c *connection) patienceFor(d time.Duration) time.Duration {
+	if c.flags != nil && c.flags.Changed("unavailable-after") {
+		return c.unavailableAfter
+	}
+	return max(c.unavailableAfter, d)
+}
+
 // addTLSFlags declares the TLS flags, which package settings reads by name.
 func addTLSFlags(flags *pflag.FlagSet) {
 	flags.Bool("tls", false, "use TLS (or LOCK_TLS); the next four flags imply it")

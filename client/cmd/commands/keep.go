@@ -2,6 +2,8 @@ package commands
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +15,9 @@ import (
 const keepHelp = `Renews the lock KEY with TOKEN, so that it expires --lease from now. The token does
 not change. A TOKEN of - is read from standard input. If the lock has already ended,
 the exit code is 79, and the error says whether the key has a new holder.
+
+Without --lease, the lock lasts for at least 30s more, and a longer lease keeps the
+time that it has left.
 
 ` + cli.ExitHelp
 
@@ -29,10 +34,32 @@ func newKeep(sys *cli.System) *cobra.Command {
 				return err
 			}
 			return c.withClient(func(locks *client.Client) error {
+				if lease == 0 {
+					return unwrapNotHeld(renewWithoutShortening(ctx, sys, locks, key, token))
+				}
 				return unwrapNotHeld(locks.Renew(ctx, key, token, lease))
 			})
 		})
 	addLeaseFlag(cmd, &lease)
 	c = addConnectionFlags(cmd, sys)
 	return cmd
+}
+
+// renewWithoutShortening renews a lock for the default lease, or for its remaining time if that is
+// longer. A client that may not query the key still gets its renewal, because its work depends on it.
+func renewWithoutShortening(ctx context.Context, sys *cli.System, locks *client.Client, key string, token uint64) error {
+	status, err := locks.Query(ctx, key)
+	denied := errors.Is(err, client.ErrRefused)
+	if err != nil && !denied {
+		return err
+	}
+
+	lease := max(client.DefaultLease, status.Left)
+	if err := locks.Renew(ctx, key, token, lease); err != nil {
+		return err
+	}
+	if denied {
+		sys.PrintStderr(fmt.Sprintf("warning: the lease now ends in %s, because this client may not query how long it was; pass --lease", lease))
+	}
+	return nil
 }

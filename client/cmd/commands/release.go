@@ -3,6 +3,7 @@ package commands
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +14,7 @@ import (
 const releaseHelp = `Releases the lock KEY with TOKEN. A TOKEN of - is read from standard input. If the
 lock has already ended, the exit code is 79, and the error says whether the key has a
 new holder. With access rules, releasing another client's lock needs "allow release".
+In an outage it tries for 5s, or for --unavailable-after if that is longer.
 
 ` + cli.ExitHelp
 
@@ -29,11 +31,23 @@ func newRelease(sys *cli.System) *cobra.Command {
 				return err
 			}
 			return c.withClient(func(locks *client.Client) error {
-				return unwrapNotHeld(locks.Release(ctx, key, token))
+				return unwrapNotHeld(releaseWithin(ctx, locks, key, token, c.unavailableAfter))
 			})
 		})
 	c = addConnectionFlags(cmd, sys)
 	return cmd
+}
+
+// releaseWithin repeats a release that finds no server, until limit has passed.
+func releaseWithin(ctx context.Context, locks *client.Client, key string, token uint64, limit time.Duration) error {
+	began := time.Now()
+	for {
+		err := locks.Release(ctx, key, token)
+		outage := errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrRefused)
+		if !outage || ctx.Err() != nil || time.Since(began) >= limit {
+			return err
+		}
+	}
 }
 
 // unwrapNotHeld strips the wrapping from a NotHeldError, whose own message is complete.

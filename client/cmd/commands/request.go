@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,15 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/term"
-
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
-
-// noticeAfter is how long a command waits for a key before it tells the user.
-const noticeAfter = time.Second
 
 // request is the acquire of one "run" or "acquire" command.
 type request struct {
@@ -25,8 +21,10 @@ type request struct {
 	connection *connection
 	// keys has the order of the command line.
 	keys []string
-	// notify reports whether a long wait prints a notice. Under cron that would cause a mail.
-	notify bool
+	// enclosing lists the locks of the runs around this process.
+	enclosing []enclosingLock
+	// noticeAfter is how long a wait lasts before the user is told, or 0 for never.
+	noticeAfter time.Duration
 	// granted counts the keys acquired so far. The client takes them in sorted order.
 	granted atomic.Int64
 }
@@ -40,15 +38,18 @@ func newRequest(f *acquireFlags, c *connection, key string) (*request, error) {
 	if err != nil {
 		return nil, err
 	}
-	watched := c.verbose || term.IsTerminal(int(c.sys.Stderr.Fd()))
-	return &request{flags: f, connection: c, keys: keys, notify: watched && !f.quiet && !f.try}, nil
+
+	return &request{
+		flags: f, connection: c, keys: keys,
+		enclosing: parseEnclosing(c.sys.Getenv(enclosingVariable)), noticeAfter: noticeDelay(f, c),
+	}, nil
 }
 
 // withClient calls fn with a client for this request. An unusable LOCK_NAME or defaultName is
 // skipped, because a job should not fail over the name of its file.
 func (r *request) withClient(defaultName string, fn func(*client.Client) error) error {
 	c := r.connection
-	c.options = []client.Option{client.WithHook(r.observe)}
+	c.options = []client.Option{client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait))}
 	names := []string{c.source().Name(), defaultName}
 	if i := slices.IndexFunc(names, isName); i >= 0 {
 		c.options = append(c.options, client.WithName(names[i]))
@@ -69,14 +70,19 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 	for _, key := range r.keys {
 		r.connection.logger().Info("acquiring the lock", "key", key)
 	}
-	if r.notify {
+	if r.noticeAfter != 0 {
 		waiting, stop := context.WithCancel(ctx)
 		var notices sync.WaitGroup
 		notices.Go(func() { r.printNotices(waiting, locks) })
 		defer notices.Wait()
 		defer stop()
 	}
-	all, err := locks.AcquireAll(ctx, r.keys, append(r.flags.options(), more...)...)
+
+	all, err := r.acquireWithinWait(ctx, locks, append(r.flags.options(), more...))
+	if errors.Is(err, errEnclosed) {
+		// This is no skip that another machine makes up for, so it never counts as a success.
+		return nil, cli.WithCode(cmp.Or(r.flags.conflictCode, cli.ExitTimeout), err)
+	}
 	if held, ok := errors.AsType[*client.HeldError](err); ok {
 		return nil, r.flags.conflict(held)
 	}
@@ -89,34 +95,32 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 	return nil, fmt.Errorf("waiting for the lock: %w", err)
 }
 
-// printNotices prints one line for each key that keeps the request waiting, until ctx ends.
-func (r *request) printNotices(ctx context.Context, locks *client.Client) {
-	for i, key := range slices.Sorted(slices.Values(r.keys)) {
-		awaited := func() bool { return ctx.Err() == nil && r.granted.Load() == int64(i) }
-		for notice := ""; awaited(); {
-			select {
-			case <-ctx.Done():
-			case <-time.After(noticeAfter):
-			}
-			if notice != "" || !awaited() {
-				continue
-			}
-			if notice = waitingNotice(ctx, locks, key, r.flags.options()); notice != "" && awaited() {
-				r.connection.sys.PrintStderr(notice)
-			}
+// acquireWithinWait is like AcquireAll, but does not give up in an outage before --wait is over.
+func (r *request) acquireWithinWait(ctx context.Context, locks *client.Client, opts []client.LockOption) (*client.MultiLock, error) {
+	end := time.Now().Add(r.flags.wait)
+	if c := r.connection; c.patienceFor(r.flags.wait) > c.unavailableAfter {
+		// The client counts its patience from the start of an outage, which may be late in the wait.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, end.Add(c.unavailableAfter))
+		defer cancel()
+	}
+	if err := r.checkEnclosing(ctx, locks); err != nil {
+		return nil, err
+	}
+
+	for {
+		r.granted.Store(0)
+		all, err := locks.AcquireAll(ctx, r.keys, opts...)
+		left := time.Until(end)
+		switch {
+		case errors.Is(err, client.ErrLeaseOver) && left > 0: // The outage outlasted the lease of an earlier key.
+			opts = append(opts, client.WithWait(left))
+		case errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, client.ErrUnavailable):
+			return nil, cli.ExitErrorf(cli.ExitUnavailable, "no lock server answered in time: %w", err)
+		default:
+			return all, err
 		}
 	}
-}
-
-// waitingNotice describes the wait for key. It returns "" if the key is free or no server answers.
-func waitingNotice(ctx context.Context, locks *client.Client, key string, opts []client.LockOption) string {
-	switch holder, err := locks.Blocker(ctx, key, opts...); {
-	case holder.Holders > 0:
-		return fmt.Sprintf("waiting for %q, which is %s", key, holder)
-	case errors.Is(err, client.ErrRefused):
-		return fmt.Sprintf("waiting for %q", key)
-	}
-	return ""
 }
 
 // giveBack frees keys under which no work has begun. It releases them by their tokens, because

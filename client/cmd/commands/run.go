@@ -18,21 +18,27 @@ import (
 
 const (
 	defaultGrace = 10 * time.Second
+	// releasePatience is how long a release waits for a server by default. It is the outage that the
+	// default lease survives. A whole lease could keep the caller of a finished job waiting for hours.
+	releasePatience = 2 * client.DefaultLease / 3
 	// maxPending limits the signals queued for the command.
 	maxPending = 64
 )
 
 const runHelp = `Acquires the lock KEY, runs a command, and renews the lease while it runs. The lock
-is released once the command's whole process group has exited. Signals are forwarded.
+is released once the command and its processes have exited. Signals are forwarded.
 
 The command gets the key in LOCK_KEY and the fencing token in LOCK_TOKEN. The keys
 of --and follow in LOCK_KEY_2 and LOCK_TOKEN_2, LOCK_KEY_3 and so on.
 LOCK_ACCESS_TOKEN and LOCK_SECRET are removed from its environment, unless you pass
 --pass-secrets.
 
-If the lock is lost or --at-most has passed, the group is sent TERM, and KILL after
---grace. Processes that outlive the command get --grace to exit, and are then
-terminated in the same way.
+If the lock is lost or --at-most has passed, the command and its descendants are sent
+TERM, and KILL after --grace. Processes that outlive the command get --grace to exit,
+and are then terminated in the same way. Each process gets one TERM.
+
+The command survives an outage of two thirds of --lease. In a longer one it is
+terminated before the lease ends, with at most a quarter of the lease as its grace.
 
 If this process is killed, the lock expires with its lease. On Linux the command's
 process group is killed too. A command that is paused for longer than the lease
@@ -45,7 +51,8 @@ const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended i
   64  usage error
   69  no lock server is reachable and ready
   70  other error
-  75  the lock was not acquired in time (--try, --wait); see --conflict-exit-code
+  75  the lock was not acquired in time (--try, --wait); see --conflict-exit-code.
+      Also if an enclosing run holds the key
   77  the lock server rejected the request
   79  the lock was lost; the command was terminated
   124 the command exceeded --at-most and was terminated
@@ -62,7 +69,7 @@ const runExample = `
 
   # In a crontab. Cron's default PATH has only /usr/bin and /bin.
   PATH=/usr/local/bin:/usr/bin:/bin
-  */5 * * * * LOCK_ADDR=lock1,lock2 caddylock run sync --wait 1m -- /usr/local/bin/sync
+  */5 * * * * LOCK_ADDR=lock1,lock2 caddylock run sync --wait 1m --quiet -- /usr/local/bin/sync
   # Once a night, on only one of the machines that have this line.
   0 3 * * * LOCK_ADDR=lock1,lock2 caddylock run report --try --at-least 5m --quiet -- /usr/local/bin/report`
 
@@ -145,7 +152,7 @@ func splitAtDash(args []string, dash int) (key string, argv []string, err error)
 // acquire waits for the lock or a signal. It consumes a signal only if it returns that signal as
 // its error.
 func (r *run) acquire(locks *client.Client, req *request) (*client.MultiLock, error) {
-	var opts []client.LockOption
+	opts := []client.LockOption{client.WithMargin(supervisor.Margin(r.flags.lease, r.grace))}
 	if r.atLeast != 0 {
 		opts = append(opts, client.WithAtLeast(r.atLeast))
 	}
@@ -180,9 +187,12 @@ func (r *run) runLocked(locks *client.Client, lock *client.MultiLock, keys []str
 		environ = withoutSecrets(environ)
 	}
 	environ = append(slices.DeleteFunc(slices.Clone(environ), sets(wire.ParentsVariable)), locks.ChildEnv())
+	environ = withEnclosing(environ, r.sys.Getenv(enclosingVariable), lock.Locks(), r.flags.maxHolders())
+
 	command := &supervisor.Command{
 		Path: path, Args: argv, Environ: withLocks(environ, inOrder(lock, keys)),
 		Grace: r.grace, AtMost: r.atMost, Signals: r.signals, System: r.sys, Log: r.connection.logger(),
+		Client: locks, ReleaseWithin: r.connection.patienceFor(max(releasePatience, r.flags.wait)),
 	}
 	started, err := command.Run(lock)
 	if !started {

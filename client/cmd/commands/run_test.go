@@ -76,7 +76,7 @@ func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
 	if err := lock.Renew(t.Context(), time.Minute); !errors.Is(err, client.ErrLost) {
 		t.Fatalf("the lock is not lost: %v", err)
 	}
-	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), signals: make(chan os.Signal, maxPending)}
+	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), flags: new(acquireFlags), signals: make(chan os.Signal, maxPending)}
 	defer r.sys.StopNotify(r.signals)
 	// An attempt to start this path would return a different error.
 	if err := r.runLocked(locks, all, keys, "/nowhere", []string{"nowhere"}); !errors.Is(err, client.ErrLost) {
@@ -96,7 +96,7 @@ func TestSignalBeforeStartFreesKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), signals: make(chan os.Signal, maxPending)}
+	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), flags: new(acquireFlags), signals: make(chan os.Signal, maxPending)}
 	r.signals <- syscall.SIGTERM
 	if err := r.runLocked(locks, all, []string{"k"}, "/nowhere", []string{"nowhere"}); cli.ExitCode(err) != cli.ExitSignal+int(syscall.SIGTERM) {
 		t.Errorf("got %v, want the signal", err)

@@ -113,3 +113,25 @@ func TestProcessBadLockFlagsFailBeforeConnecting(t *testing.T) {
 	}
 	s.match(64, "acquire k --at-least 5m", ".*did you mean --lease.*")
 }
+
+func TestProcessKeepShortensOnlyIfAsked(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	token, _ := s.want(0, "acquire", "k", "--lease", "50m")
+	for _, c := range []struct{ flags, left string }{
+		{"", `(4\d|50)m\S+`},
+		{"--lease 15s", `1?\d(\.\d+)?s`},
+		{"", `[23]\d(\.\d+)?s`},
+	} {
+		s.match(0, "keep k "+token+c.flags, "")
+		s.match(0, "query k", `k held token=\d+ left=`+c.left+" waiters=0")
+	}
+}
+
+func TestProcessKeepWithoutQueryRightRenewsAndWarns(t *testing.T) {
+	s := newShell(t)
+	s.serveWith(`"access":{"allow":{"query":["probe"],"acquire":["*"]}}`)
+	token, _ := s.want(0, "acquire", "k")
+	s.match(0, "keep k "+token, ".*warning: .*pass --lease")
+	s.match(0, "keep k --lease 1h "+token, "")
+}

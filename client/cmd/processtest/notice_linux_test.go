@@ -3,6 +3,7 @@ package processtest
 import (
 	"io"
 	"regexp"
+	"syscall"
 	"testing"
 )
 
@@ -39,7 +40,15 @@ func TestProcessWaitingNoticeNamesHolderOnTerminal(t *testing.T) {
 	}
 }
 
+func TestProcessLongWaitNamesHolderInLog(t *testing.T) {
+	s := newShellWithHolder(t)
+	run := s.start("run b -- true")
+	s.awaitLog(`waiting for "b", which is held by backup on `)
+	_ = run.Process.Signal(syscall.SIGTERM)
+	s.wantExit(run, 128+int(syscall.SIGTERM))
+}
+
 // Cron would mail a notice.
-func TestProcessWaitingNoticeNeedsTerminal(t *testing.T) {
+func TestProcessShortWaitIsSilentInLog(t *testing.T) {
 	newShellWithHolder(t).match(75, "run b --wait 2s -- true", ".*timed out.*")
 }

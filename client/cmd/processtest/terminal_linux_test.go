@@ -371,15 +371,15 @@ func TestProcessSIGINTToWrapperSparesCaller(t *testing.T) {
 func TestProcessCtrlZStopsEveryDescendant(t *testing.T) {
 	p := newInteractiveShell(t)
 	p.writeExecutable("work", "trap '' TSTP; echo $$ >$1; echo $1 >>out; exec sleep 60")
-	p.enter(p.run + " sh " + p.script("sh work deaf & timeout 60 sh work stray & wait") + "\n")
+	p.enter(p.run + " sh " + p.script("sh work deaf & timeout 60 sh work stray & setsid sh work session & wait") + "\n")
 	var pids []int
-	for _, name := range []string{"deaf", "stray"} {
+	for _, name := range []string{"deaf", "stray", "session"} {
 		p.awaitOutput(name)
 		pid, _ := strconv.Atoi(strings.TrimSpace(p.read(name)))
 		pids = append(pids, pid)
 	}
 	p.enter("\x1a")
-	poll.Until(t, "both are stopped", func() bool { return isStopped(pids[0]) && isStopped(pids[1]) })
+	poll.Until(t, "all are stopped", func() bool { return isStopped(pids[0]) && isStopped(pids[1]) && isStopped(pids[2]) })
 	p.enter("fg; exit\n")
 	for _, pid := range pids {
 		poll.Until(t, "the process continues", func() bool { return !isStopped(pid) })

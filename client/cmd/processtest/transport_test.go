@@ -134,7 +134,7 @@ func TestProcessSpeaksOverAUnixSocket(t *testing.T) {
 func TestProcessFailedReleaseIsWarning(t *testing.T) {
 	s := newShell(t)
 	server := s.serve()
-	cmd := s.startRun("k", []string{"--lease", "10m"}, `trap 'exit 4' USR1; echo begun; while :; do sleep 0.05; done`)
+	cmd := s.startRun("k", []string{"--lease", "10m", "--unavailable-after", "5s"}, `trap 'exit 4' USR1; echo begun; while :; do sleep 0.05; done`)
 	server.Kill()
 	_ = cmd.Process.Signal(syscall.SIGUSR1)
 	s.wantExit(cmd, 4)

@@ -3,7 +3,6 @@ package supervisor
 import (
 	"log/slog"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -16,10 +15,14 @@ type Command struct {
 	Path string
 	// Args and Environ have the format of os.Args and os.Environ.
 	Args, Environ []string
-	// Grace is the time between TERM and KILL.
+	// Grace is the time between TERM and KILL, unless a lease ends sooner.
 	Grace time.Duration
 	// AtMost limits how long the group may run. 0 means no limit.
 	AtMost time.Duration
+	// Client holds the lock. The caller must close it, which completes a release that is under way.
+	Client *client.Client
+	// ReleaseWithin limits how long a release waits for a server. The lease limits it too.
+	ReleaseWithin time.Duration
 	// Signals delivers the signals to forward. The caller subscribes it to the terminating signals,
 	// and Run adds the job control signals.
 	Signals chan os.Signal
@@ -28,15 +31,14 @@ type Command struct {
 }
 
 // Run runs the command and then releases lock. It returns a [cli.QuietExit] if the command finished
-// under the lock. If the command does not start or a key is lost, the caller must release the
-// keys that are still held.
+// under the lock. If the command does not start, the caller must release the keys.
 func (c *Command) Run(lock *client.MultiLock) (started bool, err error) {
 	j, err := c.start(lock)
 	if err != nil {
 		return false, err
 	}
 	c.Log.Info("command started", "path", c.Path)
-	s := &supervisor{Command: c, lock: allLocks{lock}, job: j, elapsed: startStopwatch()}
+	s := &supervisor{Command: c, lock: allLocks{lock, c.Client}, job: j, elapsed: startStopwatch()}
 	return true, s.supervise(j.stopped, j.ended)
 }
 
@@ -55,16 +57,4 @@ func (c *Command) start(lock *client.MultiLock) (*job, error) {
 		return nil, startError(c.Args[0], c.Path, err)
 	}
 	return j, nil
-}
-
-// allLocks presents the locks of a run as one.
-type allLocks struct{ *client.MultiLock }
-
-// Key lists the keys for a message.
-func (a allLocks) Key() string {
-	var keys []string
-	for _, lock := range a.Locks() {
-		keys = append(keys, lock.Key())
-	}
-	return strings.Join(keys, ", ")
 }

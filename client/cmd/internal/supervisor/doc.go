@@ -6,9 +6,12 @@
 //   - command: the program that the wrapper runs.
 //   - group: the process group that the command leads. It includes the command's descendants,
 //     unless they leave it.
-//   - strays: descendants in other groups of the same session, such as "timeout" and its child. The
-//     wrapper finds them on Linux, and terminates and awaits them together with the group.
-//   - leftovers: the strays and members of the group that remain after the command has exited.
+//   - strays: descendants in other groups or sessions, such as the children of "timeout" and "su".
+//     The wrapper finds them on Linux.
+//   - daemons: strays that have left both the session and their parents. They outlive a command that
+//     ends by itself.
+//   - work: the group and the strays. It includes the daemons only if the command is told to stop.
+//   - leftovers: the work that remains after the command has exited.
 //
 // # The life of a run
 //
@@ -28,4 +31,7 @@
 //     apply.
 //  3. A signal reaches the command once: from the terminal if the command is in the foreground,
 //     and otherwise through the wrapper.
+//  4. The wrapper sends each process at most one TERM, unless it receives several itself.
+//  5. A lock that cannot be renewed is lost a [Margin] before its lease ends. The work is sent KILL
+//     before that end, even if its grace is not over.
 package supervisor

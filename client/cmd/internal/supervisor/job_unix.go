@@ -31,7 +31,7 @@ const (
 type job struct {
 	pid      int
 	terminal terminal
-	strays   *strays
+	family   *family
 	// lent reports whether the command takes the foreground in place of the wrapper's group.
 	lent bool
 	// lender is the group that the command took the terminal from. It is the wrapper's group or
@@ -42,6 +42,10 @@ type job struct {
 	// interrupted reports whether the wrapper received SIGINT. Ctrl+C does not reach the wrapper
 	// while the command is in the foreground.
 	interrupted bool
+	// cancelled reports whether the wrapper received SIGTERM.
+	cancelled bool
+	// killed reports whether the work was sent SIGKILL.
+	killed bool
 	// stopped receives a value when the command stops, and stopSignal holds the signal until it
 	// continues. ended is closed when the command exits, and status is valid from then on.
 	stopped    chan struct{}
@@ -56,7 +60,7 @@ type job struct {
 // terminal.
 func startJob(path string, argv, environ []string, files []*os.File) (*job, error) {
 	j := &job{terminal: openTerminal(files[0]), stopped: make(chan struct{}, 1), ended: make(chan struct{})}
-	j.strays = watchStrays()
+	j.family = watchFamily()
 	j.lent = term.IsTerminal(int(files[0].Fd())) && term.IsTerminal(int(files[1].Fd())) && j.terminal.isForeground(unix.Getpgrp())
 	attr := &os.ProcAttr{Env: j.withTerminalGroup(environ), Files: files, Sys: j.attributes()}
 	// Catch these signals, or the wrapper would stop when another member of its group uses the
@@ -160,8 +164,13 @@ func (j *job) code() int {
 	return j.status.ExitStatus()
 }
 
-// signal sends sig to the group. SIGCONT follows a terminating signal, because a stopped process could
-// not react, and the wrapper does not know of every stop.
+// asksToStop reports whether sig is one of the signals with which users end a program.
+func asksToStop(sig syscall.Signal) bool {
+	return slices.Contains([]syscall.Signal{unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT, unix.SIGKILL}, sig)
+}
+
+// signal forwards sig to the group. It leaves the strays to the command, which may want to stop them
+// in an order of its own.
 func (j *job) signal(sig os.Signal) {
 	number, _ := sig.(syscall.Signal)
 	j.interrupted = j.interrupted || number == unix.SIGINT
@@ -170,31 +179,58 @@ func (j *job) signal(sig os.Signal) {
 		signalGroups(j.frozen, number)
 		j.frozen = nil
 	}
-	_ = syscall.Kill(-j.pid, number)
-	switch number {
-	case unix.SIGINT, unix.SIGTERM, unix.SIGHUP, unix.SIGQUIT:
-		j.signal(unix.SIGCONT)
+
+	// The group may have had its TERM already. A sender who repeats the signal means it.
+	if number == unix.SIGTERM && !j.cancelled {
+		j.cancelled = true
+		j.family.terminate(j.pid, j.family.work())
+	} else {
+		_ = syscall.Kill(-j.pid, number)
+	}
+
+	if asksToStop(number) {
+		j.family.stopping = true
+		j.signal(unix.SIGCONT) // A stopped process could not react, and the wrapper does not know of every stop.
 	}
 }
 
-func signalGroups(groups []int, sig syscall.Signal) {
-	for _, group := range groups {
-		_ = syscall.Kill(-group, sig)
-	}
-}
-
-// terminate sends SIGTERM to all processes and continues the stopped ones.
+// terminate sends SIGTERM to the processes of the work that have not had it.
 func (j *job) terminate() {
-	groups := j.strays.unsupervised(j.pid)
-	j.signal(unix.SIGTERM)
-	signalGroups(groups, unix.SIGTERM)
-	signalGroups(groups, unix.SIGCONT)
+	j.family.stopping = true
+	work := j.family.work()
+	j.family.terminate(j.pid, work)
+	j.terminateStrays(work)
+	j.signal(unix.SIGCONT)
+}
+
+func (j *job) terminateStrays(work []process) {
+	for _, group := range groupsOf(work) {
+		if group != j.pid {
+			j.family.terminate(group, work)
+		}
+	}
 }
 
 func (j *job) kill() {
+	j.killed = true
 	j.signal(unix.SIGKILL)
-	signalGroups(j.strays.groups(j.pid), unix.SIGKILL)
+	signalGroups(groupsOf(j.family.work()), unix.SIGKILL)
 }
+
+// onExit takes over the processes that the command has left, and gives the terminal back.
+func (j *job) onExit() {
+	j.returnTerminal()
+
+	// Only the exit code tells of a signal that bypassed the wrapper, as Ctrl+C does.
+	if asksToStop(syscall.Signal(j.code() - cli.ExitSignal)) {
+		j.family.stopping = true
+	}
+	if j.cancelled {
+		j.terminateStrays(j.family.work())
+	}
+}
+
+func (j *job) spareDaemons() { j.family.spareDaemons() }
 
 // alive reports whether there are leftovers. Call it only after the command has exited. The kernel
 // does not reuse the group's ID while it has members.
@@ -205,7 +241,12 @@ func (j *job) alive() bool {
 			break
 		}
 	}
-	return syscall.Kill(-j.pid, 0) != syscall.ESRCH || len(j.strays.groups(j.pid)) > 0
+
+	groups := groupsOf(j.family.work())
+	if j.killed {
+		signalGroups(groups, unix.SIGKILL) // A process may have started a group while kill listed them.
+	}
+	return syscall.Kill(-j.pid, 0) != syscall.ESRCH || len(groups) > 0
 }
 
 // returnTerminal gives the terminal back after the command has exited. It continues the members of
@@ -261,7 +302,7 @@ func (j *job) suspend(signals chan os.Signal) (suspended bool) {
 		signal.Ignore(unix.SIGTSTP) // It would be passed on to the command later.
 		defer signal.Notify(signals, unix.SIGTSTP)
 	}
-	j.frozen = append(j.frozen, j.strays.freeze(j.pid)...) // A stopped wrapper cannot renew the lease.
+	j.frozen = append(j.frozen, j.family.freeze(j.pid)...) // A stopped wrapper cannot renew the lease.
 	_ = syscall.Kill(0, unix.SIGTSTP)
 	_ = syscall.Kill(unix.Getpid(), unix.SIGSTOP)
 	resumed := time.After(resumeTimeout)

@@ -44,7 +44,9 @@ func (j *job) kill() { _ = j.process.Kill() }
 
 func (j *job) alive() bool { return false }
 
-func (j *job) returnTerminal() {}
+func (j *job) onExit() {}
+
+func (j *job) spareDaemons() {}
 
 func (j *job) propagateInterrupt() {}
 

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -22,6 +24,9 @@ const (
 	// killTimeout is how long to wait after SIGKILL. A process that is stuck in the kernel may
 	// never exit.
 	killTimeout = 10 * time.Second
+	// releaseTimeout is how long a release may take before the user is told. It is shorter than the
+	// client's own limit, so that closing the client still waits for the release.
+	releaseTimeout = 4 * time.Second
 
 	leftoversNotice = "terminating the processes that the command left behind"
 )
@@ -33,7 +38,8 @@ type processGroup interface {
 	kill()
 	alive() bool
 	code() int
-	returnTerminal()
+	onExit()
+	spareDaemons()
 	propagateInterrupt()
 	suspend(signals chan os.Signal) (suspended bool)
 	mayResume() bool
@@ -47,6 +53,8 @@ type heldLock interface {
 	Err() error
 	Detach()
 	Release(context.Context) error
+	expiring() <-chan struct{}
+	awaitServer(context.Context)
 }
 
 // supervisor ties a running command to its lock. It forwards signals, terminates the group if the
@@ -57,13 +65,17 @@ type supervisor struct {
 	job  processGroup
 	// elapsed returns the time since the command started.
 	elapsed func() time.Duration
+	// exited reports whether the command has exited.
+	exited bool
+	// cancelled reports whether the wrapper received INT or TERM, whose sender waits for its exit.
+	cancelled bool
 	// lost reports whether the lock ended while the group was running.
 	lost bool
 	// timeUp reports whether AtMost has passed.
 	timeUp bool
 	// tooLong reports whether the command was terminated for exceeding AtMost.
 	tooLong bool
-	// terminated reports whether the group was sent TERM. Nothing postpones its KILL then.
+	// terminated reports whether the wrapper has begun to end the work. Nothing postpones KILL then.
 	terminated bool
 	// stuck reports whether a process has survived KILL.
 	stuck bool
@@ -92,7 +104,9 @@ func (s *supervisor) supervise(stopped, ended <-chan struct{}) error {
 			s.lock.Detach()
 		}
 	}()
-	switch gone = s.wait(stopped, ended); {
+
+	gone = s.wait(stopped, ended)
+	switch {
 	case gone:
 		return s.finish()
 	case s.lost:
@@ -109,30 +123,40 @@ func (s *supervisor) wait(stopped, ended <-chan struct{}) (gone bool) {
 	s.ticker.Stop()
 	defer s.timer.Stop()
 	defer s.ticker.Stop()
+
 	lost := s.lock.Done()
+	expiring := s.lock.expiring()
 	checkTime := s.nextTimeCheck()
 	for !s.stuck || !s.lost && !s.timeUp {
 		select {
 		case sig := <-s.Signals:
 			s.Log.Info("forwarding a signal", "signal", sig)
+			s.cancelled = s.cancelled || sig == syscall.SIGINT || sig == syscall.SIGTERM
 			s.job.signal(sig)
 		case <-stopped:
 			s.suspend()
 		case <-lost:
 			lost, s.lost = nil, true
 			s.terminate()
+		case <-expiring:
+			s.lost = true
+			s.terminate()
+			s.job.kill()
+			s.escalate(step{killTimeout, s.onStuck})
 		case <-checkTime:
 			if s.elapsed() >= s.AtMost {
-				s.onTimeUp(ended != nil)
+				s.onTimeUp()
 			}
 			checkTime = s.nextTimeCheck()
 		case <-ended:
 			stopped, ended = nil, nil
-			if s.onCommandExit(); !s.job.alive() {
+			s.onCommandExit()
+			if !s.job.alive() {
 				return true
 			}
 		case <-s.ticker.C:
-			if s.tryResume(); ended == nil && !s.job.alive() {
+			s.tryResume()
+			if s.exited && !s.job.alive() {
 				return true
 			}
 		case <-s.timer.C:
@@ -152,20 +176,25 @@ func (s *supervisor) nextTimeCheck() <-chan time.Time {
 
 // onTimeUp terminates the group. A command that exited in time keeps its exit code, even if its
 // leftovers did not.
-func (s *supervisor) onTimeUp(commandRuns bool) {
-	s.timeUp, s.tooLong = true, commandRuns
-	if !commandRuns && !s.terminated {
+func (s *supervisor) onTimeUp() {
+	s.timeUp = true
+	s.tooLong = !s.exited
+	if s.exited && !s.terminated {
 		s.notice(leftoversNotice)
 	}
 	s.terminate()
 }
 
-// terminate sends TERM to the group and schedules KILL, unless that has happened already.
+// terminate sends TERM to the work and schedules KILL, unless that has happened already.
 func (s *supervisor) terminate() {
 	if s.terminated {
 		return
 	}
 	s.terminated = true
+
+	if s.exited {
+		s.job.spareDaemons()
+	}
 	s.job.terminate()
 	s.escalate(step{s.Grace, s.job.kill}, step{killTimeout, s.onStuck})
 }
@@ -173,22 +202,23 @@ func (s *supervisor) terminate() {
 // onCommandExit starts the grace period of the leftovers, unless they are already being terminated.
 func (s *supervisor) onCommandExit() {
 	s.Log.Info("command ended", "code", s.job.code())
-	s.job.returnTerminal()
+	s.exited = true
+	s.job.onExit()
 	s.paused = false // Resuming would stop the ticker, which now watches the leftovers.
 	s.ticker.Reset(pollInterval)
 	if !s.terminated {
-		s.escalate(step{s.Grace, s.terminateLeftovers}, step{s.Grace, s.job.kill}, step{killTimeout, s.onStuck})
+		s.escalate(step{s.Grace, s.terminateLeftovers})
 	}
 }
 
 func (s *supervisor) terminateLeftovers() {
 	s.notice(leftoversNotice)
-	s.terminated = true
-	s.job.terminate()
+	s.terminate()
 }
 
 func (s *supervisor) onStuck() {
-	if s.stuck = true; !s.lost && !s.timeUp {
+	s.stuck = true
+	if !s.lost && !s.timeUp {
 		s.notice("cannot kill a process that the command left behind; the lock stays held until it exits")
 	}
 }
@@ -203,12 +233,13 @@ func (s *supervisor) escalate(steps ...step) {
 	s.timer.Reset(steps[0].after)
 }
 
-// nextStep runs the step that is due, and schedules the one after it.
+// nextStep schedules the following step and runs the one that is due, which may replace the schedule.
 func (s *supervisor) nextStep() {
-	s.steps[0].do()
-	if s.steps = s.steps[1:]; len(s.steps) > 0 {
-		s.timer.Reset(s.steps[0].after)
+	due := s.steps[0]
+	if len(s.steps) > 1 {
+		s.escalate(s.steps[1:]...)
 	}
+	due.do()
 }
 
 // suspend handles a stopped command and resumes it as soon as possible.
@@ -232,13 +263,19 @@ func (s *supervisor) tryResume() {
 
 // finish releases the lock and returns the result of the run.
 func (s *supervisor) finish() error {
-	if s.lost {
-		return lossError(s.lock.Err(), "was terminated")
-	}
-	err := s.lock.Release(context.Background())
+	loss := s.lock.Err()
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	err := s.lock.Release(ctx) // Also after a loss, because the server may still count the key as held.
+
 	switch {
+	case s.lost:
+		return lossError(loss, "was terminated")
 	case errors.Is(err, client.ErrLost):
 		return lossError(err, fmt.Sprint("exited with code ", s.job.code()))
+	case err != nil && ctx.Err() != nil && !s.cancelled && s.ReleaseWithin > releaseTimeout:
+		s.System.PrintStderr(fmt.Sprintf("warning: could not release the lock yet; it expires with its lease unless a server answers within %s: %v", s.ReleaseWithin, err))
+		s.awaitServer()
 	case err != nil:
 		s.System.PrintStderr(fmt.Sprintf("warning: could not release the lock, so it stays held until its lease expires: %v", err))
 	default:
@@ -248,6 +285,29 @@ func (s *supervisor) finish() error {
 		return cli.ExitErrorf(cli.ExitTooLong, "the command exceeded --at-most %s and was terminated", s.AtMost)
 	}
 	return &cli.QuietExit{Code: s.job.code(), BeforeExit: s.job.propagateInterrupt}
+}
+
+// awaitServer keeps the wrapper alive while the client retries the release. A terminating signal
+// ends the wait.
+func (s *supervisor) awaitServer() {
+	ctx, cancel := context.WithTimeout(context.Background(), s.ReleaseWithin-releaseTimeout)
+	defer cancel()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		s.lock.awaitServer(ctx)
+	}()
+
+	for {
+		select {
+		case <-done:
+			return
+		case sig := <-s.Signals:
+			if slices.Contains(cli.TerminatingSignals(), sig) {
+				cancel()
+			}
+		}
+	}
 }
 
 // lossError reports a loss and what happened to the command. It names only the first loss in err,

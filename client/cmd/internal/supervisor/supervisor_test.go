@@ -27,19 +27,21 @@ type fakeRun struct {
 	// slept is the time that has passed without the timers.
 	slept atomic.Int64
 
-	signals              chan os.Signal
-	stopped, ended, lost chan struct{}
+	signals                         chan os.Signal
+	stopped, ended, lost, leaseEnds chan struct{}
 
-	empty, unkillable, terminalBusy, expired, releaseRejected atomic.Bool
+	empty, unkillable, terminalBusy, expired, releaseRejected, serverAway atomic.Bool
 }
 
 func newFakeRun(stderr *os.File) (*fakeRun, *supervisor) {
 	f := &fakeRun{
 		began: time.Now(), signals: make(chan os.Signal, 1),
 		stopped: make(chan struct{}, 1), ended: make(chan struct{}), lost: make(chan struct{}),
+		leaseEnds: make(chan struct{}, 1),
 	}
 	c := &Command{System: &cli.System{Stderr: stderr}, Log: slog.New(slog.DiscardHandler), Grace: 10 * time.Second, Signals: f.signals}
 	c.AtMost = 40 * time.Second
+	c.ReleaseWithin = 20 * time.Second
 	return f, &supervisor{Command: c, lock: f, job: f, elapsed: f.elapsed}
 }
 
@@ -53,7 +55,8 @@ func (f *fakeRun) signal(sig os.Signal)        { f.record(sig.String()) }
 func (f *fakeRun) terminate()                  { f.record("TERM") }
 func (f *fakeRun) alive() bool                 { return !f.empty.Load() }
 func (f *fakeRun) code() int                   { return 0 }
-func (f *fakeRun) returnTerminal()             {}
+func (f *fakeRun) onExit()                     {}
+func (f *fakeRun) spareDaemons()               {}
 func (f *fakeRun) propagateInterrupt()         {}
 func (f *fakeRun) suspend(chan os.Signal) bool { return true }
 func (f *fakeRun) mayResume() bool             { return !f.terminalBusy.Load() }
@@ -64,9 +67,11 @@ func (f *fakeRun) kill() {
 	f.empty.Store(!f.unkillable.Load())
 }
 
-func (f *fakeRun) Key() string           { return "k" }
-func (f *fakeRun) Done() <-chan struct{} { return f.lost }
-func (f *fakeRun) Detach()               { f.record("detach") }
+func (f *fakeRun) Key() string                     { return "k" }
+func (f *fakeRun) Done() <-chan struct{}           { return f.lost }
+func (f *fakeRun) expiring() <-chan struct{}       { return f.leaseEnds }
+func (f *fakeRun) awaitServer(ctx context.Context) { <-ctx.Done() }
+func (f *fakeRun) Detach()                         { f.record("detach") }
 
 func (f *fakeRun) Err() error {
 	if f.expired.Load() {
@@ -75,8 +80,12 @@ func (f *fakeRun) Err() error {
 	return nil
 }
 
-func (f *fakeRun) Release(context.Context) error {
+func (f *fakeRun) Release(ctx context.Context) error {
 	f.record("release")
+	if f.serverAway.Load() {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	if f.releaseRejected.Load() {
 		return client.ErrLost
 	}
@@ -90,6 +99,9 @@ func (f *fakeRun) schedule(t *testing.T, events string) {
 		"exits":            func() { close(f.ended) },
 		"empty":            func() { f.empty.Store(true) },
 		"lost":             func() { f.expired.Store(true); close(f.lost) },
+		"lease ends":       func() { f.leaseEnds <- struct{}{} },
+		"server away":      func() { f.serverAway.Store(true) },
+		"interrupt":        func() { f.signals <- syscall.SIGINT },
 		"stops":            func() { f.stopped <- struct{}{} },
 		"hangup":           func() { f.signals <- syscall.SIGHUP },
 		"sleeps 30s":       func() { f.slept.Add(int64(30 * time.Second)) },
@@ -140,13 +152,44 @@ func playRuns(t *testing.T, stories []runStory) {
 
 func TestGroupIsKilledOneGraceAfterFirstTERM(t *testing.T) {
 	playRuns(t, []runStory{
-		{"lock lost", "1s lost, 12s exits", "1s TERM, 11s KILL, 12s exit 79"},
+		{"lock lost", "1s lost, 12s exits", "1s TERM, 11s KILL, 12s release, 12s exit 79"},
 		{"leftovers", "1s exits", "11s TERM, 21s KILL, 21s release, 21s exit 0"},
-		{"lock lost, then leftovers", "1s lost, 4s exits", "1s TERM, 11s KILL, 11s exit 79"},
-		{"leftovers, then lock lost", "1s exits, 4s lost", "4s TERM, 14s KILL, 14s exit 79"},
-		{"both at once", "1s exits, 1s lost", "1s TERM, 11s KILL, 11s exit 79"},
-		{"lock lost after TERM", "1s exits, 19s lost", "11s TERM, 21s KILL, 21s exit 79"},
-		{"signals during the grace", "1s lost, 2s hangup, 3s exits, 4s hangup", "1s TERM, 2s hangup, 4s hangup, 11s KILL, 11s exit 79"},
+		{"lock lost, then leftovers", "1s lost, 4s exits", "1s TERM, 11s KILL, 11s release, 11s exit 79"},
+		{"leftovers, then lock lost", "1s exits, 4s lost", "4s TERM, 14s KILL, 14s release, 14s exit 79"},
+		{"both at once", "1s exits, 1s lost", "1s TERM, 11s KILL, 11s release, 11s exit 79"},
+		{"lock lost after TERM", "1s exits, 19s lost", "11s TERM, 21s KILL, 21s release, 21s exit 79"},
+		{"signals during the grace", "1s lost, 2s hangup, 3s exits, 4s hangup", "1s TERM, 2s hangup, 4s hangup, 11s KILL, 11s release, 11s exit 79"},
+	})
+}
+
+func TestEndOfLeaseCutsGraceShort(t *testing.T) {
+	playRuns(t, []runStory{
+		{"ignores TERM", "1s lost, 8s lease ends, 9s exits", "1s TERM, 8s KILL, 9s release, 9s exit 79"},
+		{"leftovers", "1s exits, 12s lost, 14s lease ends", "11s TERM, 14s KILL, 14s release, 14s exit 79"},
+		{"after the time limit", "41s lost, 43s lease ends, 44s exits", "40s TERM, 43s KILL, 44s release, 44s exit 79"},
+		{"survives KILL", "0s unkillable, 1s lost, 3s lease ends", "1s TERM, 3s KILL, 13s detach, 13s exit 70"},
+	})
+}
+
+func TestMarginCoversGraceUpToQuarterOfLease(t *testing.T) {
+	for _, c := range []struct{ lease, grace, want time.Duration }{
+		{30 * time.Second, 10 * time.Second, 7500 * time.Millisecond},
+		{15 * time.Second, 2 * time.Second, 2*time.Second + killLead},
+		{time.Minute, 0, killLead},
+		{10 * time.Millisecond, time.Hour, 2 * time.Millisecond},
+		{time.Millisecond, time.Second, 0},
+	} {
+		if got := Margin(c.lease, c.grace); got != c.want {
+			t.Errorf("lease %s and grace %s: got %s, want %s", c.lease, c.grace, got, c.want)
+		}
+	}
+}
+
+func TestReleaseWaitsForServerUnlessInterrupted(t *testing.T) {
+	playRuns(t, []runStory{
+		{"no signal", "0s server away, 0s empty, 1s exits", "1s release, 21s exit 0"},
+		{"during the wait", "0s server away, 0s empty, 1s exits, 9s interrupt", "1s release, 9s exit 0"},
+		{"before the exit", "0s server away, 0s empty, 1s interrupt, 2s exits", "1s interrupt, 2s release, 6s exit 0"},
 	})
 }
 
@@ -174,16 +217,16 @@ func TestTimeLimitEndsGroupBeforeRelease(t *testing.T) {
 		{"survives KILL", "0s unkillable", "40s TERM, 50s KILL, 1m0s detach, 1m0s exit 70"},
 		{"only leftovers are late", "35s exits", "40s TERM, 50s KILL, 50s release, 50s exit 0"},
 		{"leftovers already got TERM", "25s exits", "35s TERM, 45s KILL, 45s release, 45s exit 0"},
-		{"lock lost before", "35s lost, 46s exits", "35s TERM, 45s KILL, 46s exit 79"},
-		{"lock lost in the grace", "45s lost, 51s exits", "40s TERM, 50s KILL, 51s exit 79"},
+		{"lock lost before", "35s lost, 46s exits", "35s TERM, 45s KILL, 46s release, 46s exit 79"},
+		{"lock lost in the grace", "45s lost, 51s exits", "40s TERM, 50s KILL, 51s release, 51s exit 79"},
 	})
 }
 
 func TestPausedCommandContinuesOnlyUnderLock(t *testing.T) {
 	playRuns(t, []runStory{
 		{"second pause", "1s stops, 2s terminal busy, 3s stops, 5s terminal free, 6s exits, 7s empty", "1s CONT, 5s CONT, 7s release, 7s exit 0"},
-		{"expiry not yet reported", "1s expired, 2s stops, 3s lost, 4s exits", "3s TERM, 13s KILL, 13s exit 79"},
-		{"lock lost in the pause", "0s terminal busy, 1s stops, 2s lost, 3s terminal free, 4s exits", "2s TERM, 12s KILL, 12s exit 79"},
+		{"expiry not yet reported", "1s expired, 2s stops, 3s lost, 4s exits", "3s TERM, 13s KILL, 13s release, 13s exit 79"},
+		{"lock lost in the pause", "0s terminal busy, 1s stops, 2s lost, 3s terminal free, 4s exits", "2s TERM, 12s KILL, 12s release, 12s exit 79"},
 	})
 }
 

@@ -1,0 +1,101 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/caddylock/caddylock/client"
+)
+
+const (
+	// enclosingVariable lists the locks of all runs around a process. LOCK_KEY and LOCK_TOKEN would
+	// not do, because they describe only the nearest run, and not whether it shares its key.
+	enclosingVariable = "LOCK_ENCLOSING"
+	// enclosingFormat is one entry: the token, the limit on holders, and the key. Commas separate them.
+	enclosingFormat = "%d:%d:%x"
+)
+
+var errEnclosed = errors.New("held by an enclosing run, which waits for this command; locks are not reentrant, so take the key only once")
+
+// enclosingLock is a lock that a run around this process has acquired. It may have ended since, or
+// belong to other servers.
+type enclosingLock struct {
+	key        string
+	token      uint64
+	maxHolders int
+}
+
+// withEnclosing sets LOCK_ENCLOSING to its outer value, followed by locks.
+func withEnclosing(environ []string, outer string, locks []*client.Lock, maxHolders int) []string {
+	list := outer
+	for _, lock := range locks {
+		list += "," + fmt.Sprintf(enclosingFormat, lock.Token(), maxHolders, lock.Key())
+	}
+	environ = slices.DeleteFunc(slices.Clone(environ), sets(enclosingVariable))
+	return append(environ, enclosingVariable+"="+strings.TrimPrefix(list, ","))
+}
+
+// parseEnclosing reads the value of LOCK_ENCLOSING. It skips entries that it does not understand.
+func parseEnclosing(list string) (locks []enclosingLock) {
+	for entry := range strings.SplitSeq(list, ",") {
+		var lock enclosingLock
+		if _, err := fmt.Sscanf(entry, enclosingFormat, &lock.token, &lock.maxHolders, &lock.key); err == nil {
+			locks = append(locks, lock)
+		}
+	}
+	return locks
+}
+
+// checkEnclosing returns errEnclosed if the request would wait for a run that waits for this process.
+// The environment only raises the suspicion, and an attempt to acquire the key confirms it.
+func (r *request) checkEnclosing(ctx context.Context, locks *client.Client) error {
+	for _, key := range r.keys {
+		tokens := r.excludedBy(key)
+		if tokens == nil {
+			continue
+		}
+
+		lock, err := locks.TryAcquire(ctx, key, append(r.flags.sharing(), client.WithLease(r.flags.lease))...)
+		if err == nil {
+			err = lock.Release(ctx)
+		}
+		held, isHeld := errors.AsType[*client.HeldError](err)
+		switch {
+		case isHeld && mayHold(tokens, held.Holder):
+			return fmt.Errorf("%q is %w", key, errEnclosed)
+		case !isHeld && err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+// excludedBy returns the tokens of the enclosing locks on key, if they leave no room for the request.
+func (r *request) excludedBy(key string) (tokens []uint64) {
+	room := r.flags.maxHolders()
+	for _, lock := range r.enclosing {
+		if lock.key == key {
+			tokens = append(tokens, lock.token)
+			room = min(room, lock.maxHolders)
+		}
+	}
+	if len(tokens) < room {
+		return nil
+	}
+	return tokens
+}
+
+// mayHold reports whether one of tokens may hold a key. The server names only the oldest holder, and
+// none to a client that may not query.
+func mayHold(tokens []uint64, oldest client.Holder) bool {
+	switch {
+	case oldest.Waiting:
+		return false
+	case oldest.Holders == 1:
+		return slices.Contains(tokens, oldest.Token)
+	}
+	return oldest.Token <= slices.Max(tokens)
+}

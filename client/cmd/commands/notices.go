@@ -1,0 +1,83 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/caddylock/caddylock/client"
+)
+
+const (
+	// noticeOnTerminal is how long a command waits before it tells a user who is watching.
+	noticeOnTerminal = time.Second
+	// noticeInLog is longer, so that a short wait under cron causes no mail.
+	noticeInLog = 5 * time.Second
+	// noticeLookupTimeout is how long a notice waits for the name of the holder.
+	noticeLookupTimeout = 2 * time.Second
+)
+
+// noticeDelay returns how long a wait lasts before the user is told, or 0 for never.
+func noticeDelay(f *acquireFlags, c *connection) time.Duration {
+	switch {
+	case f.quiet || f.try:
+		return 0
+	case c.verbose || term.IsTerminal(int(c.sys.Stderr.Fd())):
+		return noticeOnTerminal
+	}
+	return noticeInLog
+}
+
+// printNotices says what keeps the request waiting, until ctx ends. It prints at most one line for
+// each key, and one for an outage.
+func (r *request) printNotices(ctx context.Context, locks *client.Client) {
+	const outage = "" // No key is empty.
+	told := make(map[string]bool)
+	keys := slices.Sorted(slices.Values(r.keys))
+	awaited := func() string { return keys[min(int(r.granted.Load()), len(keys)-1)] }
+
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(r.noticeAfter):
+		}
+		key := awaited()
+		if told[key] {
+			continue
+		}
+
+		notice, answered := r.describeWait(ctx, locks, key)
+		subject := key
+		if !answered {
+			subject = outage
+		}
+		if notice != "" && !told[subject] && ctx.Err() == nil && awaited() == key {
+			told[subject] = true
+			r.connection.sys.PrintStderr(notice)
+		}
+	}
+}
+
+// describeWait says why the request waits for key, and reports whether a server answered. The notice
+// is empty if the reason is unknown.
+func (r *request) describeWait(ctx context.Context, locks *client.Client, key string) (notice string, answered bool) {
+	ctx, cancel := context.WithTimeout(ctx, noticeLookupTimeout)
+	defer cancel()
+	holder, err := locks.Blocker(ctx, key, r.flags.options()...)
+	unavailable, isOutage := errors.AsType[*client.UnavailableError](err)
+
+	switch {
+	case holder.Holders > 0:
+		return fmt.Sprintf("waiting for %q, which is %s", key, holder), true
+	case isOutage:
+		return fmt.Sprintf("waiting for %q; %v", key, unavailable), false
+	case errors.Is(err, client.ErrRefused):
+		return fmt.Sprintf("waiting for %q", key), true
+	}
+	return "", false
+}

@@ -1,0 +1,161 @@
+//go:build unix
+
+package supervisor
+
+import (
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// freezeAfter is how long a process may take to stop by itself after Ctrl+Z. An editor restores the
+// terminal first.
+const freezeAfter = 500 * time.Millisecond
+
+// relays are the programs that start one child and pass TERM on to it. The list only spares that
+// child a second TERM. It has no effect on KILL or on the release.
+var relays = []string{"su", "runuser", "sudo", "timeout", "tini", "dumb-init"}
+
+// process is an entry of the system's process table.
+type process struct {
+	pid, parent, group, session int
+	state                       rune
+	name                        string
+	// nested reports whether the process belongs to the command of a nested wrapper.
+	nested bool
+	// relayed reports whether the process gets its TERM from a nested wrapper or one of the relays.
+	relayed bool
+	// daemon reports whether the process is in another session than the wrapper, and no chain of
+	// living parents leads from that session back to the command's.
+	daemon bool
+}
+
+// family finds the command's descendants in all groups and sessions, and sends each at most one TERM.
+type family struct {
+	// foreign lists the groups whose members and their descendants are not the command's work. They
+	// are the spared daemons, and the children of a shell that replaced itself with the wrapper.
+	foreign []int
+	// stopping reports whether the work was told to stop. From then on a process that looks like a
+	// daemon is work, because the signal may have ended the parent that waited for it.
+	stopping bool
+	// terminated has the IDs of the processes that were sent TERM, and the negated IDs of their groups.
+	terminated map[int]bool
+}
+
+// watchFamily must be called before the command starts.
+func watchFamily() *family {
+	adoptOrphans()
+	f := &family{terminated: make(map[int]bool)}
+	f.foreign = append(groupsOf(f.descendants()), unix.Getpgrp())
+	return f
+}
+
+// descendants returns the wrapper's descendants outside the foreign groups, parents first.
+func (f *family) descendants() (found []process) {
+	var self process
+	children := make(map[int][]process)
+	for _, p := range listProcesses() {
+		if p.pid == os.Getpid() {
+			self = p
+		} else if !slices.Contains(f.foreign, p.group) {
+			children[p.parent] = append(children[p.parent], p)
+		}
+	}
+
+	attached := map[int]bool{self.session: true}
+	found = children[os.Getpid()]
+	for i := 0; i < len(found); i++ {
+		parent := found[i]
+		for _, p := range children[parent.pid] {
+			p.nested = parent.nested || parent.name == self.name && p.group != parent.group
+			p.relayed = p.nested || slices.Contains(relays, parent.name)
+			attached[p.session] = attached[p.session] || attached[parent.session]
+			found = append(found, p)
+		}
+		delete(children, parent.pid) // The reuse of an ID could otherwise form a cycle.
+	}
+
+	for i, p := range found {
+		found[i].daemon = !attached[p.session]
+	}
+	return found
+}
+
+// work returns the processes that must exit before the lock is released.
+func (f *family) work() []process {
+	return slices.DeleteFunc(f.descendants(), func(p process) bool { return p.daemon && !f.stopping })
+}
+
+// spareDaemons lets the current daemons outlive the run, unless the work was told to stop.
+func (f *family) spareDaemons() {
+	if f.stopping {
+		return
+	}
+	daemons := slices.DeleteFunc(f.descendants(), func(p process) bool { return !p.daemon })
+	f.foreign = append(f.foreign, groupsOf(daemons)...)
+}
+
+// terminate sends TERM to the members of group that get it in no other way, because many programs
+// skip their cleanup at a second one. It continues the stopped members, so that they can react.
+func (f *family) terminate(group int, work []process) {
+	whole := !f.terminated[-group]
+	f.terminated[-group] = true
+
+	var targets []int
+	for _, p := range work {
+		if p.group != group {
+			continue
+		}
+		if p.relayed || f.terminated[p.pid] {
+			whole = false
+		} else {
+			targets = append(targets, p.pid)
+		}
+		f.terminated[p.pid] = true
+	}
+	if whole {
+		targets = []int{-group} // This also reaches the members that work does not list.
+	}
+
+	for _, target := range targets {
+		_ = unix.Kill(target, unix.SIGTERM)
+	}
+	_ = unix.Kill(-group, unix.SIGCONT)
+}
+
+// freeze stops the groups in which a process keeps running after Ctrl+Z. own is the command's group,
+// which has received SIGTSTP already. It returns them in the order in which to continue them.
+func (f *family) freeze(own int) []int {
+	deadline := time.Now().Add(freezeAfter)
+	running := f.runningGroups()
+	for slices.Contains(running, own) && time.Now().Before(deadline) {
+		time.Sleep(pollInterval)
+		running = f.runningGroups()
+	}
+
+	signalGroups(running, unix.SIGSTOP)
+	slices.Reverse(running) // su stops itself if it finds its child stopped.
+	return running
+}
+
+// runningGroups returns the groups of the work with a member that is neither stopped nor a zombie.
+func (f *family) runningGroups() []int {
+	return groupsOf(slices.DeleteFunc(f.work(), func(p process) bool { return p.state == 'T' || p.state == 'Z' }))
+}
+
+func groupsOf(processes []process) (groups []int) {
+	for _, p := range processes {
+		if !slices.Contains(groups, p.group) {
+			groups = append(groups, p.group)
+		}
+	}
+	return groups
+}
+
+func signalGroups(groups []int, sig unix.Signal) {
+	for _, group := range groups {
+		_ = unix.Kill(-group, sig)
+	}
+}

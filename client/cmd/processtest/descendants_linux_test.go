@@ -1,0 +1,97 @@
+package processtest
+
+import (
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/poll"
+)
+
+// countTERMs is a program that records each TERM in the file "out", and goes on until it is killed.
+const countTERMs = `trap 'echo TERM >>out' TERM; echo $$ >pid; echo begun; while [ -e pid ]; do sleep 0.1 & wait $!; done`
+
+// wantKilledAfterOneTERM checks the end of countTERMs.
+func (s *shell) wantKilledAfterOneTERM() {
+	s.t.Helper()
+	if isRunning(s.pid()) {
+		s.t.Error("the program has outlived the run")
+	}
+	if got := s.read("out"); got != "TERM\n" {
+		s.t.Errorf("the program recorded %q, want one TERM", got)
+	}
+}
+
+func TestProcessSignalledRunEndsEveryDescendantWithOneTERM(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		script string
+		signal syscall.Signal
+	}{
+		"in the group":       {"sh work; :", syscall.SIGTERM},
+		"in another session": {"setsid sh -c 'sh work | cat'; :", syscall.SIGTERM},
+		"without a parent":   {"(setsid sh work &); exec sleep 60", syscall.SIGTERM},
+		"under a nested run": {"$caddylock run inner --grace 500ms -- sh -c 'sh work; :'; :", syscall.SIGTERM},
+		"after a hangup":     {"setsid sh work; :", syscall.SIGHUP},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newShell(t)
+			s.serve()
+			s.writeExecutable("work", countTERMs)
+			run := s.startRun("k", []string{"--grace", "1s"}, c.script)
+
+			_ = run.Process.Signal(c.signal)
+			s.wantExit(run, cli.ExitSignal+int(c.signal))
+			s.wantKilledAfterOneTERM()
+		})
+	}
+}
+
+func TestProcessRunTerminatesOtherSessions(t *testing.T) {
+	t.Parallel()
+	const started = " & until [ -s pid ]; do sleep 0.05; done; "
+	for name, c := range map[string]struct {
+		flags, script string
+		code          int
+	}{
+		"at the time limit":    {"--at-most 3s", "setsid sh -c 'sh work | cat'; :", cli.ExitTooLong},
+		"under a relay":        {"--at-most 3s", "./su", cli.ExitTooLong},
+		"after a loss":         {"--lease 9s", "setsid sh work" + started + "$caddylock release k $LOCK_TOKEN; wait", cli.ExitNotHeld},
+		"under a leftover":     {"", "(setsid sh work; :)" + started, 0},
+		"after its own signal": {"", "setsid sh work" + started + "kill -INT $$", cli.ExitSignal + int(syscall.SIGINT)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newShell(t)
+			s.serve()
+			s.writeExecutable("work", countTERMs)
+			s.writeExecutable("su", "#!/bin/sh\ntrap 'sleep 0.1; kill $!' TERM; setsid sh work & wait")
+
+			run := s.startRun("k", strings.Fields("--grace 2s "+c.flags), c.script)
+			s.wantExit(run, c.code)
+			s.wantKilledAfterOneTERM()
+		})
+	}
+}
+
+func TestProcessRepeatedTERMIsForwarded(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	run := s.startRun("k", nil, countTERMs)
+	for _, want := range []string{"TERM\n", "TERM\nTERM\n"} {
+		_ = run.Process.Signal(syscall.SIGTERM)
+		poll.Until(t, "TERM has arrived", func() bool { return s.read("out") == want })
+	}
+}
+
+func TestProcessDaemonOutlivesTerminatedLeftovers(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	s.writeExecutable("work", countTERMs)
+	run := s.startRun("k", []string{"--grace", "10ms"}, "setsid sh work & sleep 60 & until [ -s pid ]; do sleep 0.05; done")
+
+	s.wantExit(run, 0)
+	if syscall.Kill(s.pid(), syscall.SIGKILL) != nil || s.read("out") != "" {
+		t.Error("the daemon was terminated")
+	}
+}

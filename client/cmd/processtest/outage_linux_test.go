@@ -1,0 +1,130 @@
+package processtest
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+// cuttableListener closes its connections together with itself.
+type cuttableListener struct {
+	net.Listener
+	conns []net.Conn
+}
+
+func (l *cuttableListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err == nil {
+		l.conns = append(l.conns, conn)
+		return conn, nil
+	}
+
+	for _, conn := range l.conns {
+		_ = conn.Close()
+	}
+	return nil, err
+}
+
+// openRoute makes the server reachable at addr too, until cut is called.
+func (s *shell) openRoute(addr string) (cut func()) {
+	s.t.Helper()
+	listener, err := net.Listen("tcp", addr)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.forward(&cuttableListener{Listener: listener})
+	return func() { _ = listener.Close() }
+}
+
+// start starts a subcommand whose arguments have no spaces. Its standard error goes to the file "log".
+func (s *shell) start(args string) *exec.Cmd {
+	s.t.Helper()
+	log, err := os.Create(s.Path("log"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer log.Close()
+
+	cmd := s.caddylock(strings.Fields(args)...)
+	cmd.Stderr = log
+	if err := cmd.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	return cmd
+}
+
+func (s *shell) awaitLog(part string) {
+	s.t.Helper()
+	poll.Until(s.t, "the log has "+part, func() bool { return strings.Contains(s.read("log"), part) })
+}
+
+func TestProcessCutOffCommandEndsBeforeItsSuccessorStarts(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	route := ports.Free(t)
+	cut := s.openRoute(route)
+	holder := s.startRun("k", []string{"--addr", route, "--lease", "6s", "--grace", "1h"}, countTERMs)
+
+	cut()
+	s.want(0, "run", "k", "--", "sh", "-c", `! kill -0 $(cat pid)`)
+	s.wantExit(holder, cli.ExitNotHeld)
+	s.wantKilledAfterOneTERM()
+}
+
+func TestProcessStatedWaitCoversLateServer(t *testing.T) {
+	s := newShell(t)
+	run := s.start("run k --wait 30m -- true")
+	s.awaitLog(`waiting for "k"; no lock server available`)
+	s.serve()
+	s.wantExit(run, 0)
+}
+
+func TestProcessStatedWaitEndsWithoutServer(t *testing.T) {
+	newShell(t).match(cli.ExitUnavailable, "acquire k --wait 5100ms --quiet --conflict-exit-code 0", ".*no lock server available.*")
+}
+
+func TestProcessStatedWaitCoversLossOfEarlierKey(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	token, _ := s.want(0, "acquire", "b", "--lease", "1h")
+	route := ports.Free(t)
+	cut := s.openRoute(route)
+	run := s.start("run a --and b --lease 3s --wait 30m -v --addr " + route + " -- true")
+	s.awaitLog("lock acquired")
+
+	cut()
+	s.awaitLog("lock lost")
+	s.openRoute(route)
+	s.want(0, "release", "b", strings.TrimSpace(token))
+	s.wantExit(run, 0)
+}
+
+func TestProcessReleasesOutlastOutage(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	token, _ := s.want(0, "acquire", "other", "--lease", "1h")
+	route := ports.Free(t)
+	cut := s.openRoute(route)
+	run := s.startRun("k", []string{"--addr", route, "--lease", "1h"}, "echo begun; exec sleep 60")
+
+	cut()
+	poll.Until(t, "the route is cut", func() bool {
+		_, _, code := s.lock("ping", "--addr", route)
+		return code != 0
+	})
+	_ = run.Process.Signal(syscall.SIGUSR1)
+	release := s.start("release other " + token + " --unavailable-after 1h --addr " + route)
+	s.want(cli.ExitUnavailable, "query", "k", "--addr", route, "--unavailable-after", "10s") // Longer than a release and a close.
+
+	s.openRoute(route)
+	s.wantExit(run, cli.ExitSignal+int(syscall.SIGUSR1))
+	s.wantExit(release, 0)
+	s.match(0, "query k other", "k free\nother free")
+}
