@@ -58,6 +58,13 @@ func (a *abandonedAcquires) clear() {
 	a.list = nil
 }
 
+// anyLasts reports whether one of the acquires may still have a lease.
+func (a *abandonedAcquires) anyLasts(now int64) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.ContainsFunc(a.list, func(acquire abandonedAcquire) bool { return acquire.expires > now })
+}
+
 // maxAbandoned limits abandonedAcquires. A broken connection adds one entry per pending acquire.
 const maxAbandoned = 1024
 

@@ -30,12 +30,13 @@ type Lock struct {
 	// startLease.
 	deadlineGuessed bool
 
-	mu    sync.Mutex
-	lease time.Duration
-	expiry
-	renewAt int64     // when the next renewal is due, or noLimit
-	timer   lockTimer // nil until the lock needs its own; see lockSet
-	err     error     // why the lock ended; nil while it is held
+	mu       sync.Mutex
+	lease    time.Duration
+	deadline int64
+	notice   int64     // how long before deadline the holder is told
+	renewAt  int64     // when the next renewal is due, or noLimit
+	timer    lockTimer // nil until the lock needs its own; see lockSet
+	err      error     // why the lock ended; nil while it is held
 	// stopWork cancels the context of the function of Do or DoAll. It is nil without one.
 	stopWork context.CancelCauseFunc
 	// done, ctx and renewals are created on first use.
@@ -67,7 +68,7 @@ func (a *acquisition) granted(ctx context.Context, res *result, owner *identity)
 		limit: a.opts.limit, grantedAt: res.received, bounds: a.opts.boundsFrom(res.received),
 	}
 	l.startLease(a.call.req.Lease, res.notBefore, res.received, a.call.req.Wait != wire.Try)
-	dueSoon := min(l.renewAt, l.lostAt)-res.received < int64(2*ownTimerAfter)
+	dueSoon := min(l.renewAt, l.lostAt())-res.received < int64(2*ownTimerAfter)
 	if !a.client.locks.add(l) { // the lock's timer may fire from here on
 		a.client.background(func() { l.releaseUnattended(0) })
 		return nil, ErrClosed
@@ -91,7 +92,7 @@ func (l *Lock) startLease(lease time.Duration, earliest, latest int64, waited bo
 	if guess := latest - int64(lease/2); waited && guess > earliest {
 		start, l.deadlineGuessed = guess, true
 	}
-	l.expiry = l.expiryOf(start, lease)
+	l.applyExpiry(l.expiryOf(start, lease))
 
 	switch {
 	case latest-earliest > int64(l.lease/10):
@@ -120,7 +121,7 @@ func (l *Lock) confirm(ctx context.Context) (held bool) {
 
 // untilDue returns the time until the next renewal or the loss, whichever comes first.
 func (l *Lock) untilDue() time.Duration {
-	return time.Duration(min(l.renewAt, l.lostAt) - l.client.now())
+	return time.Duration(min(l.renewAt, l.lostAt()) - l.client.now())
 }
 
 // setTimer schedules the next tick, unless the lock has ended.
@@ -190,7 +191,7 @@ func (l *Lock) Err() error {
 func (l *Lock) look() (left time.Duration, _ error) {
 	l.mu.Lock()
 	now, err := l.client.now(), l.err
-	lease, endsAt := l.expiry, l.bounds.endsAt()
+	lease, endsAt := l.expiry(), l.bounds.endsAt()
 	l.mu.Unlock()
 
 	switch {

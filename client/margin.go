@@ -38,6 +38,17 @@ func (e expiry) orEarlier(other expiry) expiry {
 	return expiry{deadline: min(e.deadline, other.deadline), lostAt: min(e.lostAt, other.lostAt)}
 }
 
+// lostAt, expiry and applyExpiry need l.mu, once other goroutines can reach the lock.
+
+func (l *Lock) lostAt() int64 { return l.deadline - l.notice }
+
+func (l *Lock) expiry() expiry { return expiry{deadline: l.deadline, lostAt: l.lostAt()} }
+
+func (l *Lock) applyExpiry(e expiry) {
+	l.deadline = e.deadline
+	l.notice = e.deadline - e.lostAt
+}
+
 // marginOf returns the lock's margin under a lease of the given length.
 func (l *Lock) marginOf(lease time.Duration) time.Duration { return min(l.margin, maxMargin(lease)) }
 

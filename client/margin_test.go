@@ -53,6 +53,7 @@ func TestMarginIsCappedOnlyWhileTheLeaseIsTooShortForIt(t *testing.T) {
 			mustRenew(t, lock, time.Second)
 			mustRenew(t, lock, lease)
 			checkEqual(t, "told after", awaitEnd(t, lock).Sub(start), want)
+			checkIs(t, lock.Release(t.Context()), client.ErrLost)
 		}
 	})
 }

@@ -27,7 +27,8 @@ var errNotWorthWaiting = errors.New("the lock is already lost")
 // identity requires the "release" right. Without it the error matches [ErrRefused].
 //
 // The client retries for 5 seconds, in the background once ctx has ended. If ctx has already ended,
-// Release still waits up to a second for the reply.
+// Release still waits up to a second for the reply. The client knows the lease of its own locks, and
+// retries their releases until it expires.
 //
 // The error matches [ErrNotHeld] if the token does not hold the key, and also [ErrTaken] if another
 // token does. After an unanswered attempt, which may have released the lock, Release returns nil
@@ -42,7 +43,17 @@ func (c *Client) Release(ctx context.Context, key string, token uint64) error {
 	}
 	defer c.endOp()
 	ic := idempotentCall{op: wire.OpRelease, key: key, token: token, client: c}
-	return ic.release(ctx, 0)
+	return ic.release(ctx, c.leaseLeftOf(key, token))
+}
+
+// leaseLeftOf returns the remaining lease of a token, or 0 unless this client holds its lock.
+func (c *Client) leaseLeftOf(key string, token uint64) time.Duration {
+	for _, l := range c.locks.holders(key) {
+		if l.token == token {
+			return l.LeaseLeft()
+		}
+	}
+	return 0
 }
 
 // release runs a release, or the renewal that takes its place. lease is the remaining lease, or 0
@@ -57,15 +68,15 @@ func (ic *idempotentCall) release(ctx context.Context, lease time.Duration) erro
 	}
 	res, err := ic.run(ctx)
 	if err == nil {
-		err = ic.finishRelease(&res)
+		err = ic.finishRelease(&res, lease)
 	} else if isContextError(err) {
 		ic.searchTimeout = max(releaseTimeout, lease)
 		ic.duringClose = context.Cause(ctx) != errNotWorthWaiting
-		ic.client.releaseInBackground(*ic)
+		ic.client.releaseInBackground(*ic, lease)
 	} else if lease > releaseTimeout && errors.Is(err, ErrUnavailable) {
 		// The caller has already waited for releaseTimeout, so Close does not wait again.
 		ic.searchTimeout, ic.duringClose = lease, false
-		ic.client.releaseInBackground(*ic)
+		ic.client.releaseInBackground(*ic, lease)
 	}
 	switch {
 	case err == nil:
@@ -77,11 +88,11 @@ func (ic *idempotentCall) release(ctx context.Context, lease time.Duration) erro
 }
 
 // releaseInBackground continues a release after its caller has returned.
-func (c *Client) releaseInBackground(ic idempotentCall) {
+func (c *Client) releaseInBackground(ic idempotentCall, lease time.Duration) {
 	c.background(func() {
 		res, err := ic.run(c.lifetime)
 		if err == nil {
-			err = ic.finishRelease(&res)
+			err = ic.finishRelease(&res, lease)
 		}
 		if err != nil {
 			c.logFailedRelease(ic.key, ic.token, err)
@@ -97,15 +108,20 @@ func (c *Client) logFailedRelease(key string, token uint64, err error) {
 
 // finishRelease records a successful release, or returns the error in res. "Not held" is a success
 // if an earlier attempt may have released the lock.
-func (ic *idempotentCall) finishRelease(res *result) error {
+func (ic *idempotentCall) finishRelease(res *result, lease time.Duration) error {
 	c := ic.client
 	notHeld := res.code == wire.CodeNotHeld || res.code == wire.CodeTaken
 	if res.kind == wire.KindError && !(notHeld && ic.attempts > 1) {
 		return ic.refusal(res)
 	}
 	c.count.released.Add(1)
-	if ic.keepUntil == 0 { // otherwise a replay would free the key too early
+
+	switch {
+	case ic.keepUntil != 0: // A replay would free the key too early.
+	case lease == 0:
 		c.recent.add(ic.key, ic.token, res.received)
+	default:
+		c.recent.addWithLease(ic.key, ic.token, res.received, lease)
 	}
 	return nil
 }

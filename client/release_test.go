@@ -333,3 +333,16 @@ func TestSecondReleaseDoesNothing(t *testing.T) {
 		checkEqual(t, "releases", len(fx.requests(wire.OpRelease)), 1)
 	})
 }
+
+func TestReleaseOfAnOwnLockByItsTokenGoesOnInTheBackground(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		lock := fx.acquire(c, "k", client.WithLease(10*time.Minute))
+		fx.intercept("", sequence(wire.OpRelease, notReady))
+		checkIs(t, c.Release(t.Context(), "k", lock.Token()), client.ErrUnavailable)
+
+		time.Sleep(time.Minute)
+		fx.intercept("", nil)
+		time.Sleep(time.Second)
+		fx.checkIdle("after the outage")
+	})
+}

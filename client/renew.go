@@ -77,7 +77,7 @@ func (l *Lock) scheduleRetry(err error) {
 	now := l.client.now()
 	pause := int64(min(retryInterval, l.lease/10+time.Millisecond))
 	if errors.Is(err, ErrRefused) {
-		pause = max(pause, (l.lostAt-now)/10)
+		pause = max(pause, (l.lostAt()-now)/10)
 	}
 	l.renewAt = now + pause
 }
@@ -120,7 +120,7 @@ func (l *Lock) endedWith() error {
 func (l *Lock) currentExpiry() expiry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.expiry
+	return l.expiry()
 }
 
 // Renew renews the lock with a new lease that starts now, which may move its deadline earlier.
@@ -287,7 +287,8 @@ func (l *Lock) renewed(sent int64, lease, granted time.Duration) error {
 	if l.err != nil {
 		return l.err
 	}
-	l.lease, l.expiry = lease, l.expiryOf(sent, granted)
+	l.lease = lease
+	l.applyExpiry(l.expiryOf(sent, granted))
 	l.renewAt, l.confirmed = noLimit, true
 	if l.autoRenew {
 		l.renewAt = l.renewalOf(sent, lease)
@@ -300,8 +301,8 @@ func (l *Lock) renewed(sent int64, lease, granted time.Duration) error {
 func (l *Lock) setExpiry(e expiry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.err == nil && e != l.expiry {
-		l.expiry = e
+	if l.err == nil && e != l.expiry() {
+		l.applyExpiry(e)
 		l.setTimerLocked()
 	}
 }

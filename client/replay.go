@@ -15,24 +15,27 @@ const (
 	replayPause = time.Millisecond
 )
 
-// maxReplays limits how often one connection repeats a replay for a node that is not ready.
-const maxReplays = 25
-
 // startReplay sends a new active node the requests that it may have missed: cancellations of
 // abandoned acquires, and recent releases. Repeating a release is harmless, because a token
-// releases only its own grant.
+// releases only its own grant. Each request is repeated until the node has executed it, or its lease
+// would have ended.
 func (c *Client) startReplay(cn *conn, change uint64) {
 	c.goroutines.Go(func() {
-		releases := c.recent.list(c.now())
-		for range maxReplays {
-			if c.replay(cn, releases) {
-				c.router.replayDone(change)
-				return
-			}
+		releases := c.recent.beginReplay(change, c.now())
+		for !c.replay(cn, releases) {
 			if !cn.pause(jitter(retryInterval)) || !c.router.isActive(cn) {
 				return
 			}
+
+			now := c.now()
+			releases = withoutExpired(releases, now)
+			if len(releases) == 0 && !c.abandoned.anyLasts(now) {
+				break
+			}
 		}
+
+		c.recent.endReplay(change)
+		c.router.replayDone(change)
 	})
 }
 
@@ -120,7 +123,7 @@ func (cn *conn) barrier() bool {
 }
 
 const (
-	// recentWindow is how long the client remembers a release.
+	// recentWindow is how long the client remembers a release, unless a replay is unfinished.
 	recentWindow = 5 * time.Second
 	// maxRecent is how many releases it remembers.
 	maxRecent = 1 << 16
@@ -133,23 +136,55 @@ type recentReleases struct {
 	ring  []pastRelease // grows up to maxRecent
 	first int
 	count int
+	// begun and ended are the last changes of the active node whose replays have begun and ended. In
+	// between no release gets too old, because the replay may have to restart on another connection.
+	begun, ended uint64
 }
 
 type pastRelease struct {
 	key   string
 	token uint64
 	at    int64
+	// expires is when the lease would have ended without the release.
+	expires int64
 }
 
+func withoutExpired(list []pastRelease, now int64) []pastRelease {
+	return slices.DeleteFunc(list, func(past pastRelease) bool { return past.expires < now })
+}
+
+// add remembers the release of a lock whose lease the client does not know.
 func (r *recentReleases) add(key string, token uint64, now int64) {
+	r.addWithLease(key, token, now, DefaultLease)
+}
+
+// addWithLease remembers the release of a lock that had the given lease left. That counts as at least
+// recentWindow, because a new active node extends leases that are about to end.
+func (r *recentReleases) addWithLease(key string, token uint64, now int64, lease time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.trim(now)
 	if r.count == len(r.ring) {
 		r.grow()
 	}
-	r.ring[(r.first+r.count)%len(r.ring)] = pastRelease{key, token, now}
+	r.ring[(r.first+r.count)%len(r.ring)] = pastRelease{key, token, now, now + int64(max(lease, recentWindow))}
 	r.count++
+}
+
+// beginReplay returns the releases to replay for a change, and keeps them until endReplay.
+func (r *recentReleases) beginReplay(change uint64, now int64) []pastRelease {
+	r.mu.Lock()
+	r.trim(now)
+	r.begun = max(r.begun, change)
+	r.mu.Unlock()
+
+	return withoutExpired(r.list(now), now)
+}
+
+func (r *recentReleases) endReplay(change uint64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ended = max(r.ended, change)
 }
 
 func (r *recentReleases) clear() {
@@ -158,8 +193,11 @@ func (r *recentReleases) clear() {
 	r.ring, r.first, r.count = nil, 0, 0
 }
 
-// trim drops the releases that are older than recentWindow.
+// trim drops the releases that are older than recentWindow, unless a replay is unfinished.
 func (r *recentReleases) trim(now int64) {
+	if r.begun > r.ended {
+		return
+	}
 	for r.count > 0 && now-r.ring[r.first].at > int64(recentWindow) {
 		r.dropOldest()
 	}

@@ -252,3 +252,28 @@ func TestReplayedReleaseThatGetsNotReadyIsRepeated(t *testing.T) {
 		checkEqual(t, "releases at the new node", countByNode(fx.requests(wire.OpRelease))[nodeB], 3)
 	})
 }
+
+func TestReplayOutlastsItsConnectionAndEndsWithEachLease(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c, start := fx.client([]string{nodeA, nodeB}), time.Now()
+		leases := make(map[uint64]time.Duration)
+		for _, lease := range []time.Duration{10 * time.Second, time.Minute} {
+			lock := fx.acquire(c, "k", client.WithLease(lease))
+			leases[lock.Token()] = lease
+			fx.release(lock)
+		}
+
+		fx.intercept(nodeB, sequence(wire.OpRelease, notReady))
+		fx.activate(nodeB)
+		time.Sleep(20 * time.Second)
+		fx.reset(nodeB)
+		time.Sleep(time.Minute)
+
+		last := make(map[uint64]time.Duration)
+		for _, r := range fx.requests(wire.OpRelease) {
+			last[r.Token] = r.at.Sub(start).Round(time.Second)
+		}
+		checkEqual(t, "the last attempt for each token", fmt.Sprint(last), fmt.Sprint(leases))
+	})
+}
