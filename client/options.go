@@ -72,6 +72,9 @@ func WithDialer(dial DialFunc) Option {
 	}
 }
 
+// Logger returns the logger from [WithLogger], or one that discards everything.
+func (c *Client) Logger() *slog.Logger { return c.opts.log }
+
 // WithLogger logs new and lost connections, changes of the active node, lost locks, failed cleanups
 // and duplicate addresses. Successful requests are not logged. By default the client logs nothing.
 func WithLogger(log *slog.Logger) Option {

@@ -4,7 +4,8 @@
 // queue, first in, first out. A term lasts from the grant until the leader resigns or loses the
 // lock. A candidate has the name of its client, see [client.WithName].
 //
-// Most programs need only [Election.Run]. [Election.Campaign] returns a single term.
+// Most programs need only [Election.Run], or [Election.Start] for a candidate in the background.
+// [Election.Campaign] returns a single term.
 // [Election.Leader] and [Election.Observe] report the leader, also to a process that does not
 // campaign.
 //

@@ -13,12 +13,13 @@ import (
 // DefaultInterval is the default of [WithInterval].
 const DefaultInterval = time.Second
 
-// Election is the election for one key. It is safe for concurrent use. Each call of Campaign or Run
-// is a separate candidate.
+// Election is the election for one key. It is safe for concurrent use. Each call of Campaign, Run or
+// Start is a separate candidate.
 type Election struct {
 	locks           *client.Client
 	key             string
 	lease, interval time.Duration
+	margin          *time.Duration // nil until New sets the default
 	onError         func(error)
 }
 
@@ -29,25 +30,38 @@ type Option func(*Election)
 // [client.DefaultLease].
 func WithLease(lease time.Duration) Option { return func(e *Election) { e.lease = lease } }
 
+// WithMargin sets how long before the end of its lease a leader that cannot renew is told to stop.
+// The default and the maximum are a quarter of the lease. See [client.WithMargin].
+func WithMargin(d time.Duration) Option { return func(e *Election) { e.margin = &d } }
+
 // WithInterval sets the pause between two polls of [Election.Observe], and the pause of
-// [Election.Run] after an error.
+// [Election.Run] and [Election.Start] after an error.
 func WithInterval(d time.Duration) Option { return func(e *Election) { e.interval = d } }
 
-// WithErrorHandler passes handle the errors after which [Election.Run] campaigns again.
+// WithErrorHandler passes handle the errors after which [Election.Run] campaigns again, and all
+// errors of [Election.Start].
 func WithErrorHandler(handle func(error)) Option { return func(e *Election) { e.onError = handle } }
 
 // New returns the election for key, without contacting a server. It fails if the lease or the
-// interval is not positive.
+// interval is not positive, or if the margin is out of range.
 func New(locks *client.Client, key string, opts ...Option) (*Election, error) {
 	e := &Election{locks: locks, key: key, lease: client.DefaultLease, interval: DefaultInterval}
 	for _, opt := range opts {
 		opt(e)
 	}
+
+	maxMargin := e.lease / 4
+	if e.margin == nil {
+		e.margin = &maxMargin
+	}
+
 	switch {
 	case e.lease <= 0:
 		return nil, fmt.Errorf("election %q: WithLease(%s): must be positive", key, e.lease)
 	case e.interval <= 0:
 		return nil, fmt.Errorf("election %q: WithInterval(%s): must be positive", key, e.interval)
+	case *e.margin < 0 || *e.margin > maxMargin:
+		return nil, fmt.Errorf("election %q: WithMargin(%s): the margin must be from 0 to a quarter of the lease of %s", key, *e.margin, e.lease)
 	}
 	return e, nil
 }
@@ -58,7 +72,7 @@ func New(locks *client.Client, key string, opts ...Option) (*Election, error) {
 // Closing the client ends the term and resigns at once, because the client cannot see the work.
 // [Election.Run] keeps the key until the work has ended.
 func (e *Election) Campaign(ctx context.Context) (*Term, error) {
-	lock, err := e.locks.Acquire(ctx, e.key, client.WithLease(e.lease))
+	lock, err := e.locks.Acquire(ctx, e.key, client.WithLease(e.lease), client.WithMargin(*e.margin))
 	if err != nil {
 		return nil, err
 	}
@@ -72,15 +86,11 @@ func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 // After a lost term, an outage or any other error that can pass, Run pauses for one interval and
 // campaigns again. If lead returns while it is still the leader, Run resigns and returns the result
 // of lead. Run fails if ctx ends between terms, the client is closed, or the server refuses the
-// key, the lease or the credentials.
+// key, the lease or the credentials. For a candidate that outlives the errors of lead, use
+// [Election.Start].
 func (e *Election) Run(ctx context.Context, lead func(ctx context.Context) error) error {
 	for ; ; e.pause(ctx) {
-		// The result bypasses Do, because it may report the loss of some other lock.
-		var result error
-		err := e.locks.Do(ctx, e.key, func(ctx context.Context) error {
-			result = lead(ctx)
-			return nil
-		}, client.WithLease(e.lease))
+		result, err := e.serveTerm(ctx, lead)
 		switch {
 		case err == nil:
 			return result
@@ -90,6 +100,16 @@ func (e *Election) Run(ctx context.Context, lead func(ctx context.Context) error
 			e.onError(errors.Join(err, result))
 		}
 	}
+}
+
+// serveTerm campaigns once and calls lead. It keeps the two errors apart, because the one of lead may
+// be about some other lock.
+func (e *Election) serveTerm(ctx context.Context, lead func(ctx context.Context) error) (leadErr, lockErr error) {
+	lockErr = e.locks.Do(ctx, e.key, func(ctx context.Context) error {
+		leadErr = lead(ctx)
+		return nil
+	}, client.WithLease(e.lease), client.WithMargin(*e.margin))
+	return leadErr, lockErr
 }
 
 // isLasting reports whether another attempt would fail with err again. Unknown codes can pass,

@@ -77,6 +77,26 @@ func TestDisconnectedLeaderIsReplacedAfterItsLease(t *testing.T) {
 	})
 }
 
+func TestDisconnectedLeaderIsToldItsMarginBeforeItsLeaseEnds(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		for after, opt := range map[time.Duration]election.Option{
+			6 * time.Second:  election.WithLease(8 * time.Second),
+			28 * time.Second: election.WithMargin(2 * time.Second),
+			30 * time.Second: election.WithMargin(0),
+		} {
+			locks, began := server.NewClient(), time.Now()
+			term := campaign(t, newElection(t, locks, opt))
+			server.Disconnect(locks)
+
+			<-term.Done()
+			if took := time.Since(began); took != after {
+				t.Errorf("told after %s, want %s", took, after)
+			}
+			server.Advance(time.Minute)
+		}
+	})
+}
+
 func TestRunCampaignsAgainAfterLossAndOutage(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
 		var reported []error
@@ -93,7 +113,7 @@ func TestRunCampaignsAgainAfterLossAndOutage(t *testing.T) {
 			return interrupted
 		}), nil)
 		if !slices.EqualFunc(reported, []error{interrupted, client.ErrUnavailable}, errors.Is) {
-			t.Errorf("got %v, want the loss after 30s, and a failed attempt after 50s", reported)
+			t.Errorf("got %v, want the loss after 22.5s, and a failed attempt after 42.5s", reported)
 		}
 	})
 }
