@@ -46,22 +46,25 @@ func (s *Server) Advance(d time.Duration) {
 func (s *Server) AwaitWaiters(key string, n int) {
 	got := 0
 	if !poll(patience, func() bool {
-		got = s.countWaiters(func(of []byte) bool { return string(of) == key })
+		got = s.countWaiters(func(w *lockcore.Waiting) bool { return string(w.Key) == key })
 		return got == n
 	}) {
 		s.fatalf("%q has %d waiters after %s, want %d", key, got, patience, n)
 	}
 }
 
-// countWaiters counts the connected waiters of the matching keys.
-func (s *Server) countWaiters(matches func(key []byte) bool) (n int) {
+// countWaiters counts the connected waiters that match.
+func (s *Server) countWaiters(matches func(*lockcore.Waiting) bool) (n int) {
 	s.node.Walk(func(*lockcore.Held) {}, func(w *lockcore.Waiting) {
-		if !w.Away && matches(w.Key) {
+		if !w.Away && matches(w) {
 			n++
 		}
 	})
 	return n
 }
+
+// isInMemory reports whether a waiter belongs to a client from NewClient. See [replication.Caller].
+func isInMemory(w *lockcore.Waiting) bool { return w.Owner.Addr == "memory" }
 
 // settle waits until the clients have handled everything that has happened.
 func (s *Server) settle() { s.runUntil(s.Now()) }
@@ -80,7 +83,7 @@ func (s *Server) step(end time.Time) (fire func()) {
 	if !poll(patience, func() (moved bool) {
 		decisions := s.activity.decisions.Load()
 		if decisions != s.queuedAfter {
-			s.queued, s.queuedAfter = s.countWaiters(func([]byte) bool { return true }), decisions
+			s.queued, s.queuedAfter = s.countWaiters(isInMemory), decisions
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()

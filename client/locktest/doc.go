@@ -4,6 +4,10 @@
 //	server := locktest.New(t)
 //	locks := server.NewClient() // for the code under test
 //
+// Other processes, and code that creates its own client, need [WithPort]:
+//
+//	t.Setenv("LOCK_ADDR", locktest.New(t, locktest.WithPort(0)).Addr())
+//
 // # Time
 //
 // The server and its clients share a clock that stands still until [Server.Advance] moves it.

@@ -73,6 +73,9 @@ func (s *Server) selectEndpoints(clients []*client.Client, down bool) (selected 
 	defer s.mu.Unlock()
 	if len(clients) == 0 {
 		s.down = down
+		if s.listener != nil {
+			s.listener.setDown(down)
+		}
 		return slices.DeleteFunc(slices.Clone(s.endpoints), func(e *endpoint) bool { return e.spared })
 	}
 	for _, c := range clients {

@@ -32,6 +32,7 @@ type Server struct {
 	node     *replication.Node
 	clock    clock
 	activity activity
+	listener *listener // nil without WithPort
 	// turn serialises the methods that wait for clients. It is not a mutex, because a goroutine
 	// that waits for a mutex stops the clock of a synctest bubble.
 	turn chan struct{}
@@ -55,16 +56,17 @@ func WithSystemClock() Option { return func(s *Server) { s.clock.system = true }
 
 // New starts a server that is closed when the test ends. Its methods report misuse with t.Fatal.
 func New(t testing.TB, opts ...Option) *Server {
-	s := Start(opts...)
-	s.t = t
+	s := start(t, opts)
 	t.Cleanup(s.Close)
 	return s
 }
 
 // Start is like [New], for examples and TestMain. The caller must close the server. Its methods
 // report misuse with a panic.
-func Start(opts ...Option) *Server {
-	s := &Server{clock: clock{now: time.Now()}, turn: make(chan struct{}, 1)}
+func Start(opts ...Option) *Server { return start(nil, opts) }
+
+func start(t testing.TB, opts []Option) *Server {
+	s := &Server{t: t, clock: clock{now: time.Now()}, turn: make(chan struct{}, 1)}
 	for _, opt := range opts {
 		opt(s)
 	}
@@ -78,6 +80,13 @@ func Start(opts ...Option) *Server {
 	// The clients send no pings. Start accepts a timeout of at most a day.
 	settings.Options.ClientTimeout = never
 	s.node.Reconfigure(settings)
+
+	if s.listener != nil {
+		if err := s.listener.start(s.node.Serve); err != nil {
+			_ = s.node.Shutdown(context.Background())
+			s.fatalf("WithPort: %v", err)
+		}
+	}
 	return s
 }
 
@@ -116,6 +125,9 @@ func (s *Server) Close() {
 	for _, e := range s.allEndpoints() {
 		_ = e.client.Close(context.Background())
 		e.disconnect()
+	}
+	if s.listener != nil {
+		s.listener.close()
 	}
 	_ = s.node.Shutdown(context.Background())
 }
