@@ -166,7 +166,7 @@ func (d *driver) deliver(line string) (err error) {
 	if a.fields["message"] == "" && slices.Contains([]string{"timeout", "unavailable", "invalid"}, a.outcome) {
 		return errors.New("this outcome needs a message")
 	}
-	if a.outcome != "entered" {
+	if !slices.Contains([]string{"entered", "told", "reported"}, a.outcome) {
 		d.calls.Delete(words[0])
 	}
 	a.fields["took"] = strconv.FormatInt(time.Since(c.sent).Milliseconds(), 10)

@@ -22,7 +22,7 @@ type Drivers struct {
 }
 
 // processVerbs are the steps that concern a driver's process, or the variables that it started with.
-var processVerbs = []string{"env", "open-env", "signal", "exit"}
+var processVerbs = []string{"env", "open-env", "fake", "signal", "exit"}
 
 // mayShare reports whether a scenario can share processes with others.
 func (ds *Drivers) mayShare(steps []step) bool {

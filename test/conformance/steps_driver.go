@@ -17,8 +17,10 @@ import (
 
 var (
 	commandVerbs = strings.Fields(`open open-env acquire run leave cancel release renew detach check watch
-		release-token renew-token query holder close`)
-	timeFields = strings.Fields("lease wait at-least at-most block ping-interval ping-timeout dial-timeout unavailable-after")
+		release-token renew-token query holder campaign resign fake close`)
+	timeFields = strings.Fields("lease margin interval wait at-least at-most block ping-interval ping-timeout dial-timeout unavailable-after")
+	// features are what a driver may lack.
+	features = strings.Fields("cancel exit-release election fake")
 	// plainer undoes the escapes that the protocol does not need, for readable transcripts.
 	plainer = strings.NewReplacer("+", "%20", "%2F", "/", "%3A", ":", "%2C", ",")
 )
@@ -146,8 +148,8 @@ func (p *play) env(s step) error {
 
 func (p *play) needs(s step) error {
 	feature := strings.Join(s.Args, " ")
-	if feature != "cancel" && feature != "exit-release" {
-		return errors.New("write cancel or exit-release")
+	if !slices.Contains(features, feature) {
+		return fmt.Errorf("write one of %s", strings.Join(features, ", "))
 	}
 	d, err := p.driver(s.Driver)
 	if err == nil && slices.Contains(d.lacks, feature) {

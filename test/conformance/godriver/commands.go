@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/locktest"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -38,6 +39,11 @@ func (c *call) execute() error {
 		return c.acquire(locks)
 	case "run":
 		return c.run(locks)
+	case "campaign":
+		return c.campaign(locks)
+	case "fake":
+		c.result("addr", locktest.Start(locktest.WithPort(0)).Addr())
+		return nil
 	case "leave":
 		var err error
 		if c.fields.Get("fail") == "true" {
@@ -45,7 +51,7 @@ func (c *call) execute() error {
 		}
 		c.other("call").leave <- err
 		return nil
-	case "cancel":
+	case "cancel", "resign":
 		c.other("call").cancel()
 		return nil
 	case "release", "renew", "detach", "check", "watch":

@@ -30,6 +30,8 @@ func (c *call) lockOptions() (opts []client.LockOption) {
 		switch value := c.fields.Get(field); {
 		case field == "lease":
 			opts = append(opts, client.WithLease(c.duration(field, 0)))
+		case field == "margin":
+			opts = append(opts, client.WithMargin(c.duration(field, 0)))
 		case field == "wait" && value == "0":
 			opts = append(opts, client.WithoutWait())
 		case field == "wait":
