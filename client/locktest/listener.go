@@ -55,7 +55,9 @@ func (l *listener) start(serve func(net.Conn) error) (err error) {
 			l.goroutines.Go(func() {
 				defer l.drop(conn)
 				if l.admit(conn) {
-					_ = serve(conn) // The client receives a rejection as a reply.
+					// The wrapper keeps the node from taking over the descriptor, after which a Close would
+					// not end the connection. The client receives a rejection as a reply.
+					_ = serve(struct{ net.Conn }{conn})
 				}
 			})
 		}
