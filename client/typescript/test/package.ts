@@ -2,7 +2,15 @@
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { test } from "node:test";
 import { startServer, temporaryDirectory } from "./support/server.js";
@@ -51,6 +59,22 @@ for (const flags of ["", "--install-links --omit=dev"]) {
     }
   });
 }
+
+test("after the README's install, npm ci works without the clone and the cache", () => {
+  using directory = temporaryDirectory();
+  const [source, project] = [join(directory.path, "caddylock"), join(directory.path, "project")];
+  clone(join(source, "client/typescript"));
+  mkdirSync(project);
+  run(project, "npm init --yes");
+
+  const commands =
+    /## Install.*?```\n(.*?)\n```/s.exec(readFileSync("README.md", "utf8"))?.[1] ?? "";
+  for (const command of commands.split("\n")) run(project, `${command} --no-audit`);
+
+  rmSync(source, { recursive: true });
+  run(project, "npm ci --offline --no-audit --cache ../empty");
+  assert.equal(run(project, `node -p 'require("caddylock").LockClient.name'`), "LockClient\n");
+});
 
 test("the tarball works in an empty project", async (t) => {
   using directory = temporaryDirectory();
