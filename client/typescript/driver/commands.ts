@@ -1,4 +1,5 @@
 import { once } from "node:events";
+import { Election, type Term } from "../src/election.js";
 import {
   ClientClosedError,
   type ClientOptions,
@@ -9,6 +10,7 @@ import {
   LockReleasedError,
   type MultiLock,
 } from "../src/index.js";
+import { FakeLockServer } from "../src/testing.js";
 
 type Fields = Record<string, string | undefined>;
 export type Answer = Record<string, unknown> | undefined;
@@ -35,6 +37,9 @@ export class Commands {
     acquire: async (f, id) =>
       this.#keep(id, await this.#client.acquire(keys(f), lockOptions(f, this.#signal(id)))),
     run: (f, id) => this.#request(f, id),
+    campaign: (f, id) => this.#campaign(f, id),
+    resign: (f) => this.#cancels.get(f.call)?.abort(),
+    fake: async () => ({ addr: await new FakeLockServer().listen() }),
     leave: (f) => this.#leaves.get(f.call)?.(f.fail === "true"),
     cancel: (f) => this.#cancels.get(f.call)?.abort(),
     release: (f) => this.#lock(f).release(),
@@ -96,6 +101,29 @@ export class Commands {
     this.#lock(fields).check();
   }
 
+  async #campaign(fields: Fields, id: string): Promise<void> {
+    const election = new Election(this.#client, fields.key ?? "", {
+      lease: number(fields.lease),
+      margin: number(fields.margin),
+      interval: number(fields.interval),
+      onError: (error) => this.print(id, "reported", { message: error }),
+    });
+    const resigned = aborted(this.#signal(id)).then(() => election.stop());
+    const lead = (term: Term) => this.#lead(term, id);
+
+    if (fields.background !== "true") return election.run(lead);
+    election.start(lead);
+    await resigned;
+  }
+
+  async #lead({ token, signal }: Term, id: string): Promise<void> {
+    const left = new Promise<boolean>((resolve) => this.#leaves.set(id, resolve));
+    this.print(id, "entered", { token });
+
+    if ((await Promise.race([left, aborted(signal)])) === true) throw new BodyError();
+    if (signal.aborted) this.print(id, "told", {});
+  }
+
   #request(fields: Fields, id: string): Promise<void> {
     const signal = this.#signal(id);
     const left = new Promise<boolean>((resolve) => this.#leaves.set(id, resolve));
@@ -132,6 +160,7 @@ function keys(fields: Fields): Keys {
 function lockOptions(fields: Fields, signal: AbortSignal): LockOptions {
   return {
     lease: number(fields.lease),
+    margin: number(fields.margin),
     wait: number(fields.wait),
     renew: fields.renew !== "false",
     mode: fields.shared === "true" ? "shared" : undefined,

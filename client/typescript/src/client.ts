@@ -8,7 +8,7 @@ import type { Runtime } from "./core/runtime.js";
 import type { Session } from "./core/session.js";
 import { codeOf, formatTime, type Reply, type Request } from "./core/wire.js";
 import { ClientClosedError, LockRefusedError, LockTimeoutError } from "./errors.js";
-import { checkCallback, checkResult } from "./input/callback.js";
+import { checkCallback, settleResult } from "./input/callback.js";
 import { readEnvironment } from "./input/environment.js";
 import { nameInId } from "./input/name.js";
 import { type OptionNames, parseSettings } from "./input/settings.js";
@@ -84,8 +84,11 @@ export class LockClient implements AsyncDisposable {
    *
    * It returns the callback's result or passes on its error. It rejects with `LockLostError` if the
    * lock was lost meanwhile, unless the callback threw an unrelated error. If the acquire fails,
-   * the callback does not run. See {@link acquire}. A generator is refused with a `TypeError`,
-   * because its body would run after the release.
+   * the callback does not run. See {@link acquire}.
+   *
+   * The lock also covers the promises in a returned array, set or map. Other results whose work
+   * would run after the release, such as a generator, an Observable or a stream, are refused with a
+   * `TypeError`.
    */
   request<K extends Keys, T>(key: K, callback: (lock: LockOf<K>) => T): Promise<Awaited<T>>;
   /** Runs the callback under a lock with the given options. */
@@ -103,13 +106,13 @@ export class LockClient implements AsyncDisposable {
   async request(key: Keys, second: unknown, third?: unknown): Promise<unknown> {
     const callback = checkCallback(third === undefined ? second : third);
     const lock = await this.#acquire(key, requestTerms, third === undefined ? undefined : second);
-    if (!lock) return checkResult(await callback(null));
+    if (!lock) return settleResult(callback(null));
     let result: unknown;
     this.#session.ref();
     lock.enter();
     try {
       lock.check(); // other promise jobs have run since the grant
-      result = checkResult(await callback(lock));
+      result = await settleResult(callback(lock));
     } catch (error) {
       throw lock.failure && isAbortBy(error, lock.failure) ? lock.failure : error;
     } finally {
@@ -181,9 +184,12 @@ export class LockClient implements AsyncDisposable {
    * the token does not hold the key. For your own lock, use `Lock.release`.
    */
   async release(key: string, token: bigint | string): Promise<void> {
-    const release = new Release(this.#session, checkKey(key), wireToken(token));
+    const digits = wireToken(token);
+    const release = new Release(this.#session, checkKey(key), digits);
     if (this.#session.state !== "open") throw new ClientClosedError();
-    await this.#session.call(release.send(0));
+
+    const leaseEnd = this.#core.locks.withToken(digits)?.lease.deadline ?? 0;
+    await this.#session.call(release.send(leaseEnd));
   }
 
   /**
@@ -202,6 +208,11 @@ export class LockClient implements AsyncDisposable {
     return this.close();
   }
 
+  /** @internal Logs an error that no caller receives, even if the client has no logger. */
+  alert(message: string): void {
+    this.#session.settings.alert(message);
+  }
+
   async #acquire(
     key: Keys,
     parse: (options: unknown) => Terms,
@@ -210,6 +221,7 @@ export class LockClient implements AsyncDisposable {
     const session = this.#session;
     const terms = parse(options);
     session.warnIfSeconds("lease", terms.lease);
+    session.warnIfSeconds("margin", terms.margin);
     session.warnIfSeconds("wait", terms.wait);
     session.warnIfSeconds("atLeast", terms.atLeast);
     session.warnIfSeconds("atMost", terms.atMost);

@@ -6,23 +6,62 @@
 
 import { LockClient } from "./client.js";
 import { MAX_TIME } from "./core/wire.js";
+import { Listener } from "./fake/listener.js";
 import { VirtualNetwork } from "./fake/network.js";
 import { Table } from "./fake/table.js";
-import { checkKey, positiveTime } from "./input/values.js";
+import { checkKey, describe, positiveTime } from "./input/values.js";
 import type { ClientOptions } from "./types.js";
 
 /**
  * A lock server in memory, whose time moves only by {@link advance}. It has no access rules and no
- * limits. It uses no sockets and no real timers, so neither it nor its clients need to be closed.
+ * limits. Until {@link listen} it uses no sockets and no real timers. Neither it nor its clients
+ * need to be closed.
  */
-export class FakeLockServer {
+export class FakeLockServer implements AsyncDisposable {
   readonly #network = new VirtualNetwork((peer, line) => this.#table.serve(peer, line));
   readonly #table: Table = new Table(this.#network.clock);
+  #listener: Listener | undefined;
 
   /** Returns a real `LockClient` of this server. Use several to play several processes. */
   client(options: ClientOptions = {}): LockClient {
     // Pings would only slow down a long advance.
     return new LockClient("fake", { pingInterval: MAX_TIME, ...options }, this.#network);
+  }
+
+  /**
+   * Listens on a loopback port, by default a free one, and returns the address for `LOCK_ADDR`. The
+   * port does not keep the process running, and answers only while its event loop runs.
+   *
+   * From now on the server's time also follows the real time. Clients on the port keep their own
+   * clocks, so they do not renew during {@link advance}, and notice {@link expire} when they renew.
+   */
+  async listen(port = 0): Promise<string> {
+    if (!Number.isInteger(port) || port < 0 || port > 65_535) {
+      throw new RangeError(`the port must be an integer from 0 to 65535, not ${describe(port)}`);
+    }
+    if (this.#listener) {
+      throw new Error(`the fake already listens on ${await this.#listener.address}`);
+    }
+
+    this.#listener = new Listener(this.#network, port);
+    try {
+      return await this.#listener.address;
+    } catch (error) {
+      await this.close();
+      throw error;
+    }
+  }
+
+  /** Undoes {@link listen}. The locks and the clients in memory stay. */
+  async close(): Promise<void> {
+    const listener = this.#listener;
+    this.#listener = undefined;
+    await listener?.close();
+  }
+
+  /** Closes the port at the end of `await using`. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
   }
 
   /**

@@ -92,6 +92,12 @@ export type LockMode = "exclusive" | "shared";
 export interface LockOptions extends CallOptions {
   /** How long the server keeps the lock without a renewal. The default is 30,000. */
   lease?: number | undefined;
+  /**
+   * Gives the work time to stop: a lock that could not be renewed is lost when only this much of its
+   * lease is left. Renewals come earlier by the same time. The default is 0, and the maximum is a
+   * quarter of the lease.
+   */
+  margin?: number | undefined;
   /** How long to wait for a held key. 0 does not wait. The default is `Infinity`. */
   wait?: number | undefined;
   /** `"shared"` tolerates other shared holders. The default is `"exclusive"`. */

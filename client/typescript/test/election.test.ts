@@ -155,3 +155,50 @@ test("stop returns inside the leader and inside onError", { timeout: 20_000 }, a
   const refused = new Election(refusedTwice("too-many-keys"), "k", { onError });
   await refused.run(() => assert.fail());
 });
+
+test("a leader that cannot renew is told a quarter before its lease ends", async () => {
+  const server = new FakeLockServer();
+  const election = new Election(server.client(), "k", { onError: () => {} });
+  const { terms, lead, finish } = slowLeader();
+  election.start(lead);
+  await server.advance(0);
+  server.disconnect();
+
+  await server.advance(22_499);
+  assert.equal(terms[0]?.held, true);
+  await server.advance(1);
+  assert.equal(terms[0]?.signal.aborted, true);
+
+  finish();
+  await election.stop();
+});
+
+test("start outlives every error of its leader, and of onError", async () => {
+  const logged: string[] = [];
+  const locks = new FakeLockServer().client({ logger: { warn: (line) => logged.push(line) } });
+  const onError = () => Promise.reject(new Error("no pager"));
+  const election = new Election(locks, "k", { interval: 1, onError });
+  const errors = [new Error("no database"), new ClientClosedError()];
+
+  let terms = 0;
+  election.start(() => {
+    const error = errors[terms++];
+    if (error) throw error;
+  });
+  await until(() => terms === 3);
+  await election.stop();
+
+  assert.equal(logged.length, 2);
+  assert.match(logged[0] ?? "", /no database.*no pager/s);
+});
+
+test("start without a handler or a logger prints a refusal, but not a close", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  const closing = new FakeLockServer().client();
+  new Election(closing, "k").start(({ signal }) => once(signal, "abort"));
+  await closing.close();
+
+  new Election(refusedTwice("denied"), "k").start(() => {});
+  await until(() => warn.mock.callCount());
+  assert.match(warn.mock.calls[0]?.arguments[0], /"k" leaves the election.*denied/s);
+});

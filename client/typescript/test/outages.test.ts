@@ -48,6 +48,24 @@ test("a replay that got not-ready starts again on the next connection", async ()
   assert.equal(await stage.client.holder("k"), null);
 });
 
+test("a replay outlasts its connection, and ends with each lease", async () => {
+  const stage = new Stage();
+  await stage.client.request("short", { lease: 10_000 }, () => {});
+  await stage.client.request("long", { lease: 90_000 }, () => {});
+  const notReady = (line: string) =>
+    line.startsWith("R") ? `E#${tagOf(line)} R not-ready ${line.split(" ")[2]}` : undefined;
+
+  failOver(stage, 2, notReady);
+  await stage.clock.advance(20_000);
+  failOver(stage, 2, notReady);
+  await stage.clock.advance(100_000);
+
+  const seconds = stage
+    .requests("R")
+    .map(({ line, at }) => [line.split(" ")[2], Math.round(at / 1000)]);
+  assert.deepEqual(Object.fromEntries(seconds), { short: 10, long: 90 });
+});
+
 test("a grant that may have expired on its way is not returned without a renewal", async () => {
   const stage = new Stage("a", { pingInterval: 1e6 });
   stage.intercept = (line) => (line.startsWith("H") ? undefined : "");

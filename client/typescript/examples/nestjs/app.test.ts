@@ -5,6 +5,7 @@ import { SchedulerRegistry } from "@nestjs/schedule";
 import { Test } from "@nestjs/testing";
 import { ClientClosedError, LockClient } from "caddylock";
 import { FakeLockServer } from "caddylock/testing";
+import { defer, lastValueFrom } from "rxjs";
 import { AppModule } from "./app.module";
 import { DigestService } from "./digest.service";
 import { LeaderService } from "./leader.service";
@@ -55,4 +56,29 @@ test("the leader resigns when the application closes", async () => {
   await until(() => app.get(LeaderService).election.leader());
   await app.close();
   assert.equal(await server.client().holder("leader"), null);
+});
+
+test("a leader that throws leads again", async (t) => {
+  const app = await Test.createTestingModule({ imports: [AppModule] })
+    .overrideProvider(LockClient)
+    .useValue(new FakeLockServer().client())
+    .compile();
+  app.useLogger(false);
+  const lead = t.mock.method(app.get(LeaderService), "lead");
+  lead.mock.mockImplementationOnce(() => Promise.reject(new Error("the database restarts")));
+
+  await app.init();
+  await until(() => lead.mock.callCount() === 2);
+  await app.close();
+});
+
+test("an Observable is refused, and runs under the lock with lastValueFrom", async () => {
+  const locks = new FakeLockServer().client();
+  const work = defer(() => locks.holder("k"));
+
+  await assert.rejects(
+    locks.request("k", () => work),
+    /must not return an Observable/,
+  );
+  assert.ok(await locks.request("k", () => lastValueFrom(work)));
 });

@@ -13,11 +13,11 @@ export class LeaderService implements OnApplicationBootstrap, OnModuleDestroy {
   readonly election: Election;
 
   constructor(locks: LockClient) {
-    this.election = new Election(locks, "leader", { onError: (error) => Logger.warn(error) });
+    this.election = new Election(locks, "leader", { onError: (error) => Logger.error(error) });
   }
 
   onApplicationBootstrap(): void {
-    this.election.run((term) => this.lead(term)).catch((error) => Logger.error(error));
+    this.election.start((term) => this.lead(term));
   }
 
   onModuleDestroy(): Promise<void> {

@@ -28,7 +28,7 @@ export class Core implements Hooks {
   readonly locks: LockTable;
 
   readonly #pool = new Pool(
-    (token) => this.locks.byTag.values().some((lock) => lock.wireToken === token),
+    (token) => this.locks.withToken(token) !== undefined,
     (refused) => this.#becomeNewClient(refused),
   );
   #closed: Promise<void> | undefined;
@@ -102,6 +102,7 @@ export class Core implements Hooks {
     if (this.locks.byTag.size > 0) await sleeper.sleep(this.session.clock.now());
     this.#releaseOutsideBlocks();
     if (this.session.watchTasks(sleeper.wake)) await sleeper.sleep(deadline);
+    this.session.unref();
     this.#stop();
   }
 

@@ -1,5 +1,5 @@
 import { LockLostError, LockRefusedError, type LossReason } from "../errors.js";
-import type { Terms } from "../input/terms.js";
+import { maxMargin, type Terms } from "../input/terms.js";
 import { messageOf, quote } from "../text.js";
 import { Timer } from "./clock.js";
 import { MAX_OLD_CONNECTIONS } from "./operation.js";
@@ -23,10 +23,17 @@ export interface Leased {
   lose(reason: LossReason): void;
 }
 
+/** The end of a lease. */
+interface Expiry {
+  /** When the lease expires. Unless it is guessed, the server's deadline is no earlier. */
+  readonly deadline: number;
+  /** When the holder is told, which is the margin before the deadline. */
+  readonly lostAt: number;
+}
+
 /** The deadline and the renewals of one lock. */
 export class Lease {
-  /** When the lease expires. Unless it is guessed, the server's deadline is no earlier. */
-  deadline = 0;
+  expiry: Expiry = { deadline: 0, lostAt: 0 };
   /** Whether the lease may have expired before the grant arrived. */
   guessed = false;
   /** The length that renewals request. */
@@ -58,6 +65,10 @@ export class Lease {
     this.autoRenew = terms.renew;
   }
 
+  get deadline(): number {
+    return this.expiry.deadline;
+  }
+
   /**
    * Starts a lease that the server granted between earliest and latest. The two are far apart if
    * the acquire waited on a quiet connection. An immediate renewal then gives an exact deadline,
@@ -67,9 +78,9 @@ export class Lease {
     const granted = Math.max(this.length, this.terms.atLeast);
     if (this.terms.atLeast > 0) this.keepUntil = latest + this.terms.atLeast;
     if (latest - earliest > this.length / 10) this.#renewAt = latest;
-    else if (this.autoRenew) this.#renewAt = earliest + this.length / 3;
+    else if (this.autoRenew) this.#renewAt = this.#renewalOf(earliest, this.length);
     this.guessed = waited && latest - earliest > granted / 2;
-    this.setDeadline(this.guessed ? latest + granted / 2 : earliest + granted);
+    this.setExpiry(this.expiryOf(this.guessed ? latest - granted / 2 : earliest, granted));
   }
 
   stop(): void {
@@ -77,15 +88,20 @@ export class Lease {
     this.#renewal?.wake();
   }
 
-  setDeadline(deadline: number): void {
-    this.deadline = deadline;
+  expiryOf(start: number, length: number): Expiry {
+    const deadline = start + length;
+    return { deadline, lostAt: deadline - this.#marginOf(length) };
+  }
+
+  setExpiry(expiry: Expiry): void {
+    this.expiry = expiry;
     this.schedule();
   }
 
   schedule(): void {
     if (this.lock.ended) return;
     const renewAt = this.renewing ? Infinity : this.#renewAt;
-    this.session.clock.set(this.#timer, Math.min(renewAt, this.deadline, this.endAt));
+    this.session.clock.set(this.#timer, Math.min(renewAt, this.expiry.lostAt, this.endAt));
   }
 
   renewSoon(): void {
@@ -122,6 +138,15 @@ export class Lease {
     await request;
   }
 
+  #marginOf(length: number): number {
+    return Math.min(this.terms.margin, maxMargin(length));
+  }
+
+  /** Returns when to renew, so that two thirds of the lease are left before the holder is told. */
+  #renewalOf(start: number, length: number): number {
+    return start + length / 3 - this.#marginOf(length);
+  }
+
   #tick(): void {
     if (!this.lock.live) return;
     this.renew(this.length).catch((error) => {
@@ -130,7 +155,7 @@ export class Lease {
       const now = this.session.clock.now();
       // A refusal is likely to recur, so it gets a longer pause.
       const pause = Math.min(RETRY_INTERVAL, this.length / 10 + 1);
-      const longer = error instanceof LockRefusedError ? (this.deadline - now) / 10 : 0;
+      const longer = error instanceof LockRefusedError ? (this.expiry.lostAt - now) / 10 : 0;
       this.#renewAt = now + Math.max(pause, longer);
       this.schedule();
     });
@@ -154,8 +179,8 @@ export class Lease {
       this.length = length;
       this.guessed = false;
       this.#failure = undefined;
-      this.deadline = renewal.answeredSent + requested;
-      this.#renewAt = this.autoRenew ? renewal.answeredSent + length / 3 : Infinity;
+      this.expiry = this.expiryOf(renewal.answeredSent, requested);
+      this.#renewAt = this.autoRenew ? this.#renewalOf(renewal.answeredSent, length) : Infinity;
       this.lock.reporter?.emit("renew", began);
     } catch (error) {
       this.#failure = error;
@@ -176,7 +201,7 @@ export class Lease {
 
 /** One renewal of a lock. It gives up when the lock ends. */
 class Renewal extends Repeatable {
-  readonly #oldDeadline: number;
+  readonly #oldExpiry: Expiry;
 
   constructor(
     session: Session,
@@ -186,7 +211,7 @@ class Renewal extends Repeatable {
     signal: AbortSignal | undefined,
   ) {
     super(session, "K", lock.key, `${lock.wireToken} ${formatTime(length)}`, signal);
-    this.#oldDeadline = lease.deadline;
+    this.#oldExpiry = lease.expiry;
     this.duringClose = this.duringRefusal = true;
     this.attemptTimeout = Math.max(1, Math.min(this.attemptTimeout, lease.length / 6));
   }
@@ -209,7 +234,11 @@ class Renewal extends Repeatable {
   protected override countAttempt(delta: 1 | -1): void {
     super.countAttempt(delta);
     const { lease } = this;
-    const earlier = Math.min(lease.deadline, this.clock.now() + this.length);
-    lease.setDeadline(this.attempts === 0 ? this.#oldDeadline : earlier);
+    const requested = lease.expiryOf(this.clock.now(), this.length);
+    const earlier = {
+      deadline: Math.min(lease.expiry.deadline, requested.deadline),
+      lostAt: Math.min(lease.expiry.lostAt, requested.lostAt),
+    };
+    lease.setExpiry(this.attempts === 0 ? this.#oldExpiry : earlier);
   }
 }

@@ -26,6 +26,10 @@ export class LockTable {
   readonly keys = new HeldKeys();
 
   constructor(readonly session: Session) {}
+
+  withToken(token: string): HeldLock | undefined {
+    return this.byTag.values().find((lock) => lock.wireToken === token);
+  }
 }
 
 /** Implements Lock. It creates its signal and its errors only on demand, because they are slow. */
@@ -110,9 +114,9 @@ export class HeldLock implements Lock, Leased {
     // The exit hook releases locks without ending them, so that it runs no abort listeners.
     if (!this.ended && this.#session.state === "closed") this.#end(new ClientClosedError());
     if (this.ended) return false;
-    const { deadline, endAt } = this.lease;
-    if (this.#session.clock.now() < Math.min(deadline, endAt)) return true;
-    this.lose(endAt <= deadline ? LossReason.HeldTooLong : LossReason.LeaseOver);
+    const { expiry, endAt } = this.lease;
+    if (this.#session.clock.now() < Math.min(expiry.lostAt, endAt)) return true;
+    this.lose(endAt <= expiry.lostAt ? LossReason.HeldTooLong : LossReason.LeaseOver);
     return false;
   }
 

@@ -26,11 +26,11 @@ export class Release extends Repeatable {
     this.duringRefusal = owner !== undefined;
   }
 
-  /** Retries for RELEASE_TIMEOUT, and then in the background until leaseEnd. */
+  /** Retries for RELEASE_TIMEOUT, and then in the background until leaseEnd, which is 0 if unknown. */
   send(leaseEnd: number): Promise<void> {
     this.deadline = this.clock.now() + RELEASE_TIMEOUT;
     return this.run().then(
-      (reply) => this.#finish(reply),
+      (reply) => this.#finish(reply, leaseEnd),
       (error) => {
         if (leaseEnd > this.deadline) this.sendInBackground(leaseEnd).catch(() => {});
         throw error;
@@ -42,7 +42,7 @@ export class Release extends Repeatable {
   async sendInBackground(leaseEnd: number): Promise<void> {
     this.deadline = leaseEnd;
     try {
-      this.#finish(await this.run());
+      this.#finish(await this.run(), leaseEnd);
     } catch (error) {
       if (!isLoss(error)) logFailedRelease(this.session, this.key, error);
       throw error;
@@ -62,12 +62,12 @@ export class Release extends Repeatable {
     super.throwIfStopped();
   }
 
-  #finish(reply: Reply): void {
+  #finish(reply: Reply, leaseEnd: number): void {
     // "Not held" is a success if an earlier attempt may have released the lock.
     if (reply.kind === "E" && !(isNotHeld(reply.code) && this.attempts > 1)) {
       throw refusal(this.key, this.token, reply.code);
     }
-    if (this.keepUntil === 0) this.session.replay.noteRelease(this.key, this.token);
+    if (this.keepUntil === 0) this.session.replay.noteRelease(this.key, this.token, leaseEnd);
   }
 }
 

@@ -29,6 +29,9 @@ export class VirtualNetwork implements Runtime {
   readonly clients = new Set<Hooks>();
   instant = true;
   reachable = true;
+  /** Counts the clients that have a pending call. */
+  #busy = 0;
+  #onCalls: ((pending: boolean) => void) | undefined;
 
   constructor(private readonly serve: (peer: Peer, line: string) => void) {}
 
@@ -54,7 +57,16 @@ export class VirtualNetwork implements Runtime {
     for (const peer of this.peers) peer.cut();
   }
 
-  keepAlive(): void {}
+  keepAlive(on: boolean): void {
+    this.#busy += on ? 1 : -1;
+    this.#onCalls?.(this.#busy > 0);
+  }
+
+  /** Tells the watcher, now and after each change, whether any client has a pending call. */
+  watchCalls(watcher: (pending: boolean) => void): void {
+    this.#onCalls = watcher;
+    watcher(this.#busy > 0);
+  }
 
   start(hooks: Hooks): () => void {
     this.clients.add(hooks);

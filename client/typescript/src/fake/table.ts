@@ -40,11 +40,13 @@ export class Table {
     const key = words.join(" ");
     if (op === "H") {
       peer.client = first;
-      peer.send("H lock/1 active - 1");
+      peer.send(`${head} lock/1 active - 1`);
     } else if (op === "A") {
       this.#acquire(this.#find(peer, tag, key) ?? this.#add(peer, tag, key, first), peer, second);
     } else if (op === "Q") {
       peer.send(`${head} ${this.#status(key)} ${key}`);
+    } else if (second === "ready") {
+      peer.send(head.replace("K", "P"));
     } else if (second.startsWith("who")) {
       peer.send(`W#${tag} ${this.#who(key, limitIn(second))} ${key}`);
     } else if (op === "R" || op === "K") {

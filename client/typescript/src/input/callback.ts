@@ -1,8 +1,72 @@
-// A generator's body runs when someone iterates it, which would be after the release.
+// A block ends when its callback has returned and the result has settled. A result that stands for
+// later work would run that work without the lock. Promises are awaited, because they have an end.
+// The other kinds are refused, because they may end only when the caller consumes them.
 
-const ADVICE =
-  "its body would run after the release; iterate it inside the callback, " +
-  "or acquire the lock inside the generator with await using";
+import { ChildProcess } from "node:child_process";
+import { Writable } from "node:stream";
+import { isMap, isPromise, isSet } from "node:util/types";
+import { Worker } from "node:worker_threads";
+
+interface LaterWork {
+  readonly name: string;
+  /** What the callback should do instead. */
+  readonly advice: string;
+  matches(value: object): boolean;
+}
+
+const ITERATE =
+  "iterate it inside the callback, or acquire the lock inside the generator with await using";
+
+// Most kinds go by their methods, because compilers and libraries have their own classes.
+const LATER_WORK: readonly LaterWork[] = [
+  {
+    name: "a generator",
+    advice: ITERATE,
+    matches: (value) => hasMethods(value, "next", "throw"),
+  },
+  {
+    name: "a lazy iterator",
+    advice: "return iterator.toArray()",
+    matches: (value) => property(value, Symbol.toStringTag) === "Iterator Helper",
+  },
+  {
+    name: "an Observable",
+    advice: "return lastValueFrom(observable)",
+    matches: (value) =>
+      hasMethods(value, "subscribe") &&
+      ["pipe", "forEach", "map"].some((operator) => hasMethods(value, operator)),
+  },
+  {
+    name: "an open subscription",
+    advice: "return lastValueFrom(observable)",
+    matches: (value) => hasMethods(value, "unsubscribe") && property(value, "closed") === false,
+  },
+  {
+    name: "an open stream or an async iterable",
+    advice: "await its pipeline or iterate it inside the callback",
+    matches: (value) =>
+      (value instanceof Writable && value.writable) ||
+      (hasMethods(value, Symbol.asyncIterator) && property(value, "readable") !== false),
+  },
+  {
+    name: "a running process or thread",
+    advice: 'return once(child, "exit")',
+    matches: (value) =>
+      (value instanceof ChildProcess && value.exitCode === null && value.signalCode === null) ||
+      (value instanceof Worker && value.threadId !== -1),
+  },
+  {
+    name: "a timer",
+    advice: "await a timer of node:timers/promises",
+    matches: (value) => hasMethods(value, "hasRef", "unref"),
+  },
+  {
+    // Some queries run again for each call of then, so the client must not await them.
+    name: "a collection of thenables",
+    advice: "return Promise.all(collection)",
+    matches: (value) => hasMethods(value, "then") && !isPromise(value),
+  },
+];
 
 /** Checks the callback of request. */
 export function checkCallback(callback: unknown): (lock: unknown) => unknown {
@@ -10,16 +74,54 @@ export function checkCallback(callback: unknown): (lock: unknown) => unknown {
     throw new TypeError("the last argument must be a function: request(key, options, callback)");
   }
   if (Object(callback)[Symbol.toStringTag]?.endsWith?.("GeneratorFunction")) {
-    throw new TypeError(`the callback must not be a generator function, because ${ADVICE}`);
+    throw refusal("be a generator function", ITERATE);
   }
   return callback as (lock: unknown) => unknown;
 }
 
-/** Checks the callback's result. It goes by the methods, because compilers imitate generators. */
-export function checkResult(result: unknown): unknown {
-  const isObject = typeof result === "object" && result !== null;
-  if (isObject && "next" in result && "throw" in result && typeof result.throw === "function") {
-    throw new TypeError(`the callback must not return a generator, because ${ADVICE}`);
+/**
+ * Awaits a callback's result and the promises in its arrays, sets and maps, and returns the result.
+ * It rejects with the first of their errors, or with a TypeError for any other kind of later work.
+ */
+export async function settleResult(returned: unknown): Promise<unknown> {
+  const result = await returned;
+  if (!isObject(result)) return result;
+
+  const objects = objectsIn(result);
+  for (const outcome of await Promise.allSettled(objects.filter(isPromise))) {
+    if (outcome.status === "rejected") throw outcome.reason;
   }
+
+  const kind = LATER_WORK.find(({ matches }) => objects.some(matches));
+  if (kind) throw refusal(`return ${kind.name}`, kind.advice);
   return result;
+}
+
+/** Returns the result itself, and the objects in its collections at any depth. */
+function objectsIn(result: object): object[] {
+  const found = new Set([result]);
+  for (const value of found) {
+    if (!Array.isArray(value) && !isSet(value) && !isMap(value)) continue;
+    for (const member of value.values()) if (isObject(member)) found.add(member);
+  }
+  return [...found];
+}
+
+function refusal(mistake: string, advice: string): TypeError {
+  return new TypeError(
+    `the callback must not ${mistake}, because its work would run after the release; ${advice}`,
+  );
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null;
+}
+
+/** Reads a property only if it exists, because some proxies invent or reject unknown ones. */
+function property(value: object, name: PropertyKey): unknown {
+  return name in value ? Reflect.get(value, name) : undefined;
+}
+
+function hasMethods(value: object, ...names: PropertyKey[]): boolean {
+  return names.every((name) => typeof property(value, name) === "function");
 }

@@ -5,6 +5,7 @@ const LIMITS = {
   lease: 1000,
   atLeast: 1000,
   atMost: 1000,
+  margin: 100,
   wait: 100,
   unavailableAfter: 100,
   dialTimeout: 100,

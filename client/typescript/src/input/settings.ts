@@ -36,6 +36,8 @@ export interface Settings {
   readonly pingInterval: number;
   readonly pingTimeout: number;
   readonly log: (level: keyof Logger, message: string) => void;
+  /** Logs a warning that must be seen, so it goes to the console if there is no logger. */
+  readonly alert: (message: string) => void;
   readonly hook: Hook | undefined;
 }
 
@@ -43,6 +45,7 @@ export function parseSettings(list: unknown, options: unknown, names: OptionName
   const parsed = parseAddresses(list);
   const given = checkOptions(options, CLIENT_OPTIONS);
   const log = logTo(parseLogger(given.logger));
+  const visibleLog = given.logger === undefined ? logTo(console) : log;
   const origin: Origin = {
     nameOf: (option) => names[option] ?? option,
     warn: (message) => log("warn", message),
@@ -58,6 +61,7 @@ export function parseSettings(list: unknown, options: unknown, names: OptionName
     pingInterval: positiveTime("pingInterval", given.pingInterval ?? DEFAULT_TIME),
     pingTimeout: positiveTime("pingTimeout", given.pingTimeout ?? DEFAULT_TIME),
     log,
+    alert: (message: string) => visibleLog("warn", message),
     hook: parseHook(given.hook),
   };
   warnOfDoubts(settings);

@@ -1,9 +1,18 @@
 import { checkBoolean, checkOptions, describe, positiveTime, timeLimit } from "./values.js";
 
-const DEFAULT_LEASE = 30_000;
+export const DEFAULT_LEASE = 30_000;
 const MAX_LIMIT = 1_000_000;
 
-const TRY_OPTIONS = ["lease", "signal", "mode", "limit", "renew", "atLeast", "atMost"] as const;
+const TRY_OPTIONS = [
+  "lease",
+  "margin",
+  "signal",
+  "mode",
+  "limit",
+  "renew",
+  "atLeast",
+  "atMost",
+] as const;
 const ACQUIRE_OPTIONS = [...TRY_OPTIONS, "wait", "holderLookup"] as const;
 const REQUEST_OPTIONS = [...ACQUIRE_OPTIONS, "ifAvailable", "steal"] as const;
 
@@ -12,6 +21,7 @@ type Given = Partial<Record<(typeof REQUEST_OPTIONS)[number], unknown>>;
 /** The checked options of an acquire. Infinity stands for no limit. */
 export interface Terms {
   readonly lease: number;
+  readonly margin: number;
   readonly wait: number;
   readonly limit: number;
   readonly renew: boolean;
@@ -53,8 +63,11 @@ function parseTerms(given: Given, ifAvailable: boolean): Terms {
   if (atLeast > atMost) {
     throw new RangeError(`atLeast (${atLeast}) must not exceed atMost (${atMost})`);
   }
+
+  const length = positiveTime("lease", lease);
   return {
-    lease: positiveTime("lease", lease),
+    lease: length,
+    margin: given.margin === undefined ? 0 : checkMargin(given.margin, length),
     wait: ifAvailable ? 0 : timeLimit("wait", wait),
     limit: parseLimit(given),
     renew: checkBoolean("renew", renew),
@@ -64,6 +77,19 @@ function parseTerms(given: Given, ifAvailable: boolean): Terms {
     ifAvailable,
     signal: checkSignal(given.signal),
   };
+}
+
+/** Returns the longest margin of a lease. A third would leave no time between renewals. */
+export function maxMargin(lease: number): number {
+  return lease / 4;
+}
+
+export function checkMargin(given: unknown, lease: number): number {
+  const margin = timeLimit("margin", given);
+  if (margin <= Math.ceil(maxMargin(lease))) return margin;
+  throw new RangeError(
+    `margin (${margin}) must not exceed a quarter of the lease (${lease}); shorten the margin or lengthen the lease`,
+  );
 }
 
 function parseLimit({ mode, limit }: Given): number {

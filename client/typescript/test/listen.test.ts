@@ -1,0 +1,65 @@
+// The fake on a port.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { LockClient, LockTimeoutError, LockUnavailableError } from "../src/index.js";
+import { FakeLockServer } from "../src/testing.js";
+
+const portOf = (address: string) => Number(address.split(":")[1]);
+
+test("clients on the port and in memory share the keys, and wait in real time", async () => {
+  await using server = new FakeLockServer();
+  await using remote = new LockClient(await server.listen());
+  const local = server.client();
+
+  await remote.request("größe", () =>
+    assert.rejects(local.acquire("größe", { wait: 20 }), LockTimeoutError),
+  );
+  await local.request("größe", () =>
+    assert.rejects(remote.acquire("größe", { wait: 20 }), LockTimeoutError),
+  );
+});
+
+test("an outage reaches a client on the port", async () => {
+  await using server = new FakeLockServer();
+  await using remote = new LockClient(await server.listen(), { unavailableAfter: 0 });
+  const lock = await remote.acquire("k");
+
+  server.disconnect();
+  await assert.rejects(remote.query("k"), LockUnavailableError);
+  server.reconnect();
+  await lock.release();
+});
+
+test("a listening fake keeps its process running only during a call", async () => {
+  const program = `
+    import { FakeLockServer } from "${new URL("../src/testing.js", import.meta.url)}";
+    const server = new FakeLockServer();
+    await server.listen();
+    await server.client().acquire("k", { lease: 50, renew: false });
+    const locks = server.client();
+    await locks.request("k", () => console.log("granted"));
+    await locks.close();`;
+
+  const args = ["--input-type=module", "-e", program];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 });
+  assert.equal(stdout, "granted\n");
+});
+
+test("a bad port, a busy port and a bad request fail, and the fake stays usable", async () => {
+  await using first = new FakeLockServer();
+  await using second = new FakeLockServer();
+  const address = await first.listen();
+
+  await assert.rejects(first.listen(), /already listens/);
+  await assert.rejects(second.listen(-1), /the port must be/);
+  await assert.rejects(second.listen(portOf(address)), { code: "EADDRINUSE" });
+
+  const socket = connect(portOf(await second.listen()), "127.0.0.1");
+  socket.write("A#1 soon 0 k\n");
+  assert.match(await text(socket), /^E malformed/);
+});
