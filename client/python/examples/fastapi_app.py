@@ -3,18 +3,18 @@
 import asyncio
 import logging
 import os
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 
 from fastapi import FastAPI, Request
 
-from caddylock import ClientClosed, LockError, LockTimeout
+from caddylock import ClientClosed, LockTimeout
 from caddylock.aio import Client
 from caddylock.election import AsyncElection, AsyncTerm
 
 
-async def write_rows(key: str, token: int) -> None:
-    """Stand in for real work. Once cancelled, it writes as many rows as KEY_FINAL_ROWS says."""
+async def write_rows(key: str, token: int, may_go_on: Callable[[], bool]) -> None:
+    """Stand in for real work. When it must stop, it writes as many rows as KEY_FINAL_ROWS says."""
 
     async def write() -> None:
         print(f"writing {key} with token {token}", flush=True)
@@ -22,43 +22,47 @@ async def write_rows(key: str, token: int) -> None:
 
     try:
         for _ in range(240):
-            await write()
-    except asyncio.CancelledError:
-        for _ in range(int(os.environ.get(f"{key.upper()}_FINAL_ROWS", "0"))):
-            await write()
-        raise
+            if may_go_on():
+                await write()
+    finally:
+        if not may_go_on():
+            for _ in range(int(os.environ.get(f"{key.upper()}_FINAL_ROWS", "0"))):
+                await write()
 
 
-async def export_forever(locks: Client) -> None:
-    while True:
+async def export_until(stopping: asyncio.Event, locks: Client) -> None:
+    while not stopping.is_set():
         try:
             with suppress(LockTimeout):  # Another machine is exporting.
-                async with locks.lock("export", wait=0, lease=10) as lock:
-                    await write_rows("export", lock.token)
+                async with locks.lock("export", wait=0, lease=10, margin=2) as lock:
+                    await write_rows("export", lock.token, lambda: not stopping.is_set())
         except ClientClosed:
             return
-        except LockError as error:
-            logging.warning("the export failed: %s", error)
-        await asyncio.sleep(1)
+        except Exception:  # The database may be back for the next attempt.
+            logging.exception("the export failed")
+        with suppress(asyncio.TimeoutError):
+            await asyncio.wait_for(stopping.wait(), 1)
 
 
 async def lead(term: AsyncTerm) -> None:
     while term.held:
-        await write_rows("leader", term.token)
+        await write_rows("leader", term.token, lambda: term.held)
 
 
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, AsyncElection]]:
     locks = Client.from_env()
     election = AsyncElection(locks, "leader")
-    election.start(lead)
-    job = asyncio.create_task(export_forever(locks))
+    election.start(lead)  # If lead raises, this logs the error and campaigns again.
+    stopping = asyncio.Event()
+    job = asyncio.create_task(export_until(stopping, locks))
     try:
         yield {"election": election}
     finally:
+        stopping.set()
         await election.stop()
-        await locks.close()  # This cancels a running export, and waits for it.
-        await asyncio.wait([job], timeout=1)
+        await asyncio.wait([job], timeout=5)
+        await locks.close()  # This cancels an export that still runs, and keeps its key a while.
 
 
 app = FastAPI(lifespan=lifespan)

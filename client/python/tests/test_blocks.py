@@ -5,8 +5,10 @@ import contextlib
 import contextvars
 import gc
 import itertools
+import multiprocessing
+import sys
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 
 import pytest
 from starlette.concurrency import run_in_threadpool
@@ -78,12 +80,13 @@ async def test_close_waits_for_the_cleanup_of_a_cancelled_body(server):
     locks, seen = server.aio_client(), []
 
     async def work():
-        async with await locks.acquire("k"):
+        async with await locks.acquire("k") as lock:
             try:
                 await asyncio.Event().wait()
             finally:
                 await asyncio.sleep(0)
                 seen.append(holders(server))
+                await lock.release()
 
     task = asyncio.create_task(work())
     await asyncio.sleep(0)
@@ -120,6 +123,10 @@ async def in_executor(work):
     await asyncio.get_running_loop().run_in_executor(None, work)
 
 
+async def in_own_pool(work):
+    await asyncio.get_running_loop().run_in_executor(ThreadPoolExecutor(1), work)
+
+
 async def in_group(work):
     async with asyncio.TaskGroup() as group:
         group.create_task(asyncio.to_thread(work))
@@ -128,7 +135,9 @@ async def in_group(work):
 
 WAYS_TO_A_THREAD = [
     in_executor,
-    run_in_threadpool,
+    asyncio.to_thread,
+    in_own_pool,
+    lambda work: asyncio.gather(asyncio.sleep(LONG), asyncio.to_thread(work)),
     lambda work: asyncio.wait_for(asyncio.to_thread(work), LONG),
     *([in_group] if hasattr(asyncio, "TaskGroup") else []),
 ]
@@ -136,7 +145,12 @@ WAYS_TO_A_THREAD = [
 
 @pytest.mark.parametrize(
     ("way", "cause"),
-    [*itertools.product(WAYS_TO_A_THREAD, ["close", "loss", "caller"]), (swallowing, "close")],
+    [
+        *itertools.product(WAYS_TO_A_THREAD, ["close", "loss", "caller"]),
+        (swallowing, "close"),
+        (run_in_threadpool, "close"),
+        (run_in_threadpool, "loss"),
+    ],
 )
 async def test_no_cancellation_releases_a_key_under_a_thread(server, way, cause):
     locks, started, finish = server.aio_client(), threading.Event(), threading.Event()
@@ -156,31 +170,101 @@ async def test_no_cancellation_releases_a_key_under_a_thread(server, way, cause)
     await eventually(lambda: server.advance(30) or not holders(server))
 
 
-@pytest.mark.parametrize("wait", [lambda: asyncio.sleep(LONG), lambda: asyncio.Queue().get()])
-async def test_close_hands_over_the_key_of_a_body_that_only_waits(server, wait):
-    locks = server.aio_client()
+@pytest.mark.parametrize("way", WAYS_TO_A_THREAD)
+async def test_a_key_is_renewed_until_the_thread_of_its_cancelled_block_ends(server, way):
+    started, finish = threading.Event(), threading.Event()
 
     async def work():
-        async with locks.lock("k"):
-            await wait()
+        async with server.aio_client().lock("k"):
+            await way(lambda: (started.set(), finish.wait(PATIENCE)))
+
+    task = contextvars.Context().run(asyncio.create_task, work())
+    await eventually(started.is_set)
+    task.cancel()
+    await asyncio.wait([task])
+    server.advance(3600)
+    held = holders(server)
+    finish.set()
+    assert held
+    await eventually(lambda: not holders(server))
+
+
+async def test_a_job_that_is_cancelled_in_the_queue_does_not_keep_the_key(server):
+    loop, finish = asyncio.get_running_loop(), threading.Event()
+    loop.set_default_executor(ThreadPoolExecutor(1))
+    busy = loop.run_in_executor(None, finish.wait, PATIENCE)
+    async with server.aio_client().lock("k"):
+        loop.run_in_executor(None, pytest.fail).cancel()
+    await asyncio.sleep(0)
+    held = holders(server)
+    finish.set()
+    await busy
+    assert not held
+
+
+@pytest.mark.parametrize("lease", [1, LONG])
+@pytest.mark.parametrize("swallowed", [(), asyncio.CancelledError])
+async def test_close_keeps_the_key_of_a_cancelled_body_for_seven_seconds(server, lease, swallowed):
+    locks = server.aio_client()
+    child = await asyncio.create_subprocess_exec(
+        sys.executable, "-Sc", "input()", stdin=asyncio.subprocess.PIPE
+    )
+
+    async def work():
+        async with locks.lock("k", lease=lease):
+            with contextlib.suppress(swallowed):
+                await child.wait()
 
     task = asyncio.create_task(work())
     await eventually(lambda: holders(server))
     await locks.close()
-    assert not holders(server)
+    await child.communicate(b"\n")
+    assert server.client().query("k").left == 7
     with pytest.raises(ClientClosed):
         await task
 
 
-async def test_a_timeout_in_any_await_releases_the_key_while_all_pools_are_idle(server):
+@pytest.mark.parametrize(("options", "left"), [({"at_least": 60}, 60), ({"at_most": 3}, 3)])
+async def test_the_bounds_of_a_lock_also_apply_after_an_interrupt(server, options, left):
+    locks = server.aio_client()
+    task = asyncio.create_task(locks.lock("k", **options)(asyncio.Event().wait)())
+    await eventually(lambda: holders(server))
+    await asyncio.gather(locks.close(), task, return_exceptions=True)
+    assert server.client().query("k").left == left
+
+
+async def test_an_interrupt_keeps_the_whole_margin_if_the_network_returns(server):
+    scope = server.aio_client().lock("k", lease=120, margin=30)
+    task = asyncio.create_task(scope(asyncio.Event().wait)())
+    await eventually(lambda: holders(server))
+    with server.outage():
+        server.advance(90)
+    with pytest.raises(LockLost):
+        await task
+    server.advance(29)
+    assert holders(server)
+    server.advance(1.1)
+    assert not holders(server)
+
+
+@pytest.mark.parametrize("inside", [False, True])
+async def test_a_timeout_releases_the_key_whatever_other_pools_do(server, inside):
+    loop, finish = asyncio.get_running_loop(), threading.Event()
+    busy = loop.run_in_executor(None, finish.wait, PATIENCE)
+
     async def work():
         async with server.aio_client().lock("k"):
-            await run_in_threadpool(int)
-            await asyncio.Future()
+            await asyncio.wait_for(asyncio.Future(), 0.01 if inside else None)
 
-    with pytest.raises(asyncio.TimeoutError):
-        await asyncio.wait_for(work(), 0.2)
-    await eventually(lambda: not holders(server))
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+        async with server.aio_client().lock("k"):
+            assert await loop.run_in_executor(pool, abs, -1) == 1
+        with pytest.raises(asyncio.TimeoutError):
+            await asyncio.wait_for(work(), None if inside else 0.01)
+        held = holders(server)
+    finish.set()
+    await busy
+    assert not held
 
 
 def test_a_loop_that_closes_under_a_block_leaves_the_lock(address, rival):

@@ -8,7 +8,7 @@ import pytest
 from caddylock import LossReason, Unavailable
 from caddylock._core import wire
 from caddylock._core.core import Core
-from caddylock._core.release import ReleaseHold
+from caddylock._core.release import Release, ReleaseHold
 from caddylock._core.renewal import Renewal
 from caddylock._settings import Settings
 from stage import Stage
@@ -90,9 +90,37 @@ def test_renewals_run_one_at_a_time():
     assert stage.lines()[2:] == ["K#3 7 50 k"]
 
 
-def test_a_release_outlasts_its_caller_until_the_lease_ends():
+def test_a_margin_brings_the_renewal_forward_and_shrinks_with_the_lease():
     stage = Stage()
-    release = stage.start(ReleaseHold(stage.hold()))
+    hold = stage.hold(margin=6)
+    assert hold.renew_at == 4
+    stage.start(Renewal(hold, 4))
+    stage.reply("K 7 k")
+    assert (hold.fate_at(2.9), hold.fate_at(3)) == ("", "expired")
+
+
+def test_the_replay_of_a_release_ends_with_its_lease():
+    stage = Stage()
+    stage.start(ReleaseHold(stage.hold(lease=100)))
+    stage.reply("R 7 k")
+    stage.hellos["a:7301"] = "active - 2"
+    for _ in range(2):
+        for connection in list(stage.core.pool.connections):
+            connection.close("cut")
+        stage.advance(10)
+    for pause, repeats in (60, True), (20, False):
+        stage.advance(pause)
+        stage.sent.clear()
+        stage.advance(10)
+        assert bool(stage.sent) == repeats
+
+
+@pytest.mark.parametrize("by_token", [False, True])
+def test_a_release_outlasts_its_caller_until_the_lease_ends(by_token):
+    stage = Stage()
+    hold = stage.hold(renew=False)
+    release = Release(stage.core.holds, b"k", 7) if by_token else ReleaseHold(hold)
+    stage.start(release)
     stage.advance(4.9)
     assert not release.reported
     stage.advance(0.1)

@@ -14,7 +14,7 @@ import pytest
 from caddylock import ClientClosed, LockLost, Refused, Unavailable
 from caddylock.election import AsyncElection, Election
 from caddylock.testing import FakeServer
-from support import PATIENCE, PROJECT, environment, eventually, until
+from support import PATIENCE, PROJECT, environment, eventually, run_program, until
 
 BRIEF = 0.001
 PASSING = ["too-many-keys", "too-many-waiters", "too-many-conns", "old-peer", "a-new-code"]
@@ -144,6 +144,62 @@ async def test_an_error_of_the_leader_ends_the_run(server, error):
     assert election.leader() is None
 
 
+@pytest.mark.parametrize("error", [OSError(), ClientClosed("another client")], ids=repr)
+async def test_a_background_leader_that_fails_resigns_and_campaigns_again(server, error):
+    tokens, seen = [], []
+
+    def lead(term):
+        tokens.append(term.token)
+        if len(tokens) % 2:
+            raise error
+
+    async def lead_async(term):
+        lead(term)
+
+    def on_error(error):
+        seen.append((error, server.client().holder("k")))
+
+    options = {"interval": BRIEF, "on_error": on_error}
+    Election(server.client(), "k", **options).start(lead).result(PATIENCE)
+    await AsyncElection(server.aio_client(), "k", **options).start(lead_async)
+    assert (seen, len(set(tokens))) == ([(error, None)] * 2, 4)
+
+
+@pytest.mark.skipif(sys.version_info < (3, 11), reason="tasks do not count their cancellations")
+async def test_a_background_leader_that_awaits_a_cancelled_future_campaigns_again(server, caplog):
+    steps = [asyncio.sleep(0), asyncio.Future()]
+    steps[-1].cancel()
+    await AsyncElection(server.aio_client(), "k", interval=BRIEF).start(lambda _: steps.pop())
+    assert "something that was cancelled" in caplog.text
+
+
+def test_the_error_of_a_background_leader_is_printed_without_any_logging_setup():
+    program = """
+        import sys
+        from caddylock.election import Election
+        from caddylock.testing import FakeServer
+        sys.stderr, divisors = sys.stdout, [1, 0]
+        election = Election(FakeServer().client(), "k", interval=0.001)
+        election.start(lambda _: 1 / divisors.pop()).result()
+    """
+    assert run_program("", program).count("ZeroDivisionError") == 1
+
+
+@pytest.mark.parametrize(("margin", "told_after"), [(None, 22.5), (5, 25), (0, 30)])
+def test_a_leader_that_cannot_renew_is_told_a_margin_early(server, margin, told_after):
+    election, seen = Election(server.client(), "k", margin=margin), []
+
+    def lead(term):
+        with server.outage():
+            for step in told_after - 0.5, 0.5:
+                server.advance(step)
+                seen.append(term.ended.is_set())
+        election.stop()
+
+    election.run(lead)
+    assert seen == [False, True]
+
+
 def test_closing_the_client_keeps_the_key_until_the_work_has_ended(server):
     locks, rival, leading, seen = server.client(), server.client(), threading.Event(), []
 
@@ -187,6 +243,9 @@ async def test_async_work_is_cancelled_and_keeps_the_key_for_its_cleanup(server,
     (outcome,) = await asyncio.gather(run, return_exceptions=True)
     kinds = {"stop": type(None), "cancel": asyncio.CancelledError, "close": ClientClosed}
     assert isinstance(outcome, kinds[how])
+    if how == "close":
+        assert rival.query("k").left == 6
+        server.advance(6)
     assert (seen, rival.holder("k")) == ([True], None)
 
 
@@ -225,7 +284,7 @@ async def test_a_swallowed_cancellation_and_a_loss_end_the_run(server):
 
 
 def test_bad_arguments_fail_at_once(server):
-    for key, options in ("", {}), ("k", {"lease": 0}), ("k", {"interval": 0}):
+    for key, options in ("", {}), ("k", {"lease": 0}), ("k", {"interval": 0}), ("k", {"margin": 8}):
         with pytest.raises(ValueError, match=next(iter(options), "key")):
             Election(server.client(), key, **options)
     with pytest.raises(TypeError, match=r"AsyncElection a caddylock\.aio\.Client"):

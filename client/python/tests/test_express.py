@@ -61,7 +61,9 @@ EVENTS = {
     "a release": release,
     "a release after the lease": release_after(lambda hold: setattr(hold.core, "now", 31)),
     "a release after a detach": release_after(lambda hold: setattr(hold, "fate", "detached")),
-    "a release in doubt": release_after(lambda hold: setattr(hold.caller, "in_doubt", True)),
+    "a release after an interrupt": release_after(
+        lambda hold: setattr(hold.caller, "interrupted_at", 0)
+    ),
     "a cancellation": cancel,
     "a close": lambda stage, _: post(stage, stage.core.close),
     "an interrupted step": lambda stage, _: stage.core.recover(),

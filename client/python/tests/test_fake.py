@@ -1,11 +1,13 @@
 """The controls of the fake server."""
 
 import asyncio
+import socket
 
 import pytest
 
-from caddylock import LockLost, LockTimeout, Unavailable
+from caddylock import Client, LockLost, LockTimeout, Unavailable
 from caddylock.testing import FakeServer
+from support import PATIENCE, run_program
 
 
 @pytest.mark.parametrize("options", [{"lease": 60, "renew": False}, {"at_most": 60}])
@@ -43,3 +45,35 @@ def test_lose_needs_a_holder():
         server.lose("k")
     with pytest.raises(LockLost), server.client().lock("k"):
         server.lose("k")
+
+
+def test_another_process_shares_the_locks_of_a_listening_fake_in_real_time():
+    program = """
+        from caddylock import Client
+        locks = Client.from_env(name="worker")
+        print(locks.try_acquire("busy", wait=0.05))
+        locks.acquire("k", lease=600).detach()
+    """
+    with FakeServer() as server, server.client() as locks, locks.lock("busy"):
+        assert run_program(server.listen(), program) == "None\n"
+        assert locks.holder("k").name.startswith("worker@")
+
+
+def test_the_controls_of_the_fake_reach_the_clients_of_its_port():
+    with FakeServer() as server, Client(server.listen()) as locks:
+        with pytest.raises(LockLost), locks.lock("k"):
+            server.lose("k")
+        with server.outage(), Client(server.listen(), unavailable_after=0.01) as hasty:
+            with pytest.raises(Unavailable):
+                hasty.query("k")
+        assert locks.try_acquire("k")
+        with pytest.raises(ValueError, match="already listens"):
+            server.listen(1)
+
+
+def test_the_port_answers_untagged_requests_and_rejects_malformed_ones():
+    with FakeServer() as server:
+        with socket.create_connection(server.listen().split(":"), PATIENCE) as peer:
+            peer.sendall(b"A 30 try k\r\nA 30 try k\nK 0 ready -\nplease\n")
+            with peer.makefile() as replies:
+                assert [line.split()[0] for line in replies] == ["A", "T", "P", "E"]

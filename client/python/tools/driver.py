@@ -1,11 +1,14 @@
 """The common part of the conformance drivers. test/conformance/drivers.md has the protocol."""
 
+import logging
 import os
 import threading
 import time
 from urllib.parse import quote, unquote_plus
 
 import caddylock
+
+logging.getLogger("caddylock").addHandler(logging.NullHandler())
 
 
 class BodyError(Exception):
@@ -24,7 +27,7 @@ OUTCOMES = {
     caddylock.Refused: "refused",
     caddylock.Unavailable: "unavailable",
 }
-TIMES = {"lease", "wait", "at_least", "at_most", "block"}
+TIMES = {"lease", "margin", "wait", "at_least", "at_most", "block", "interval"}
 TIMES |= {"ping_interval", "ping_timeout", "dial_timeout", "unavailable_after"}
 
 
@@ -33,7 +36,7 @@ def convert(name, value):
         return int(value) / 1000
     if name in ("limit", "token"):
         return int(value)
-    if name in ("renew", "shared", "fail", "stubborn"):
+    if name in ("renew", "shared", "fail", "stubborn", "elsewhere", "background"):
         return value == "true"
     if name in ("addr", "keys"):
         return value.split(",") if value else []
@@ -48,7 +51,7 @@ def parse(line):
         name, _, value = word.partition("=")
         name = name.replace("-", "_")
         fields[name] = convert(name, unquote_plus(value))
-    if verb in ("acquire", "run"):
+    if verb in ("acquire", "run", "campaign"):
         fields["call"] = call
     return call, verb.replace("-", "_"), fields
 
@@ -60,7 +63,9 @@ def answer(call, outcome, **fields):
 
 def answer_result(call, result, outcome="ok"):
     fields = {"token": 0, "holders": 0, "age": 0}
-    if hasattr(result, "tokens"):
+    if isinstance(result, dict):
+        fields = result
+    elif hasattr(result, "tokens"):
         fields = {"token": ",".join(map(str, result.tokens.values()))}
     elif isinstance(result, (caddylock.Status, caddylock.Holder)):
         fields = {
@@ -93,6 +98,7 @@ class Commands:
         self.kind = kind
         self.client = None
         self.locks = {}
+        self.elections = {}
 
     def open(self, addr=(), **options):
         tls = {name[4:]: options.pop(name) for name in list(options) if name.startswith("tls_")}
@@ -106,6 +112,21 @@ class Commands:
     def form(self, name, **fields):
         """Call the client's method for one key or for several."""
         return getattr(self.client, name + "_all" if "keys" in fields else name)(**fields)
+
+    def new_election(self, kind, call, **fields):
+        def report(error):
+            answer(call, "reported", message=repr(error))
+
+        self.elections[call] = kind(self.client, on_error=report, **fields)
+        return self.elections[call]
+
+    def resign(self, call):
+        return self.elections[call].stop()
+
+    def fake(self):
+        from caddylock.testing import FakeServer  # It would slow every start.
+
+        return {"addr": FakeServer().listen()}
 
     def release(self, lock):
         return self.locks[lock].release()

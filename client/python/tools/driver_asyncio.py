@@ -2,9 +2,11 @@
 
 import asyncio
 import sys
+from contextlib import suppress
 
 import driver
-from caddylock import aio
+from caddylock import LockError, aio
+from caddylock.election import AsyncElection
 
 
 class Commands(driver.Commands):
@@ -21,12 +23,31 @@ class Commands(driver.Commands):
         self.locks[call] = await self.form("acquire", **fields)
         return self.locks[call]
 
-    async def run(self, call, stubborn=False, **fields):
+    async def run(self, call, stubborn=False, elsewhere=False, **fields):
         self.endings[call] = asyncio.Queue()
         async with self.form("lock", **fields) as self.locks[call]:
             driver.answer_result(call, self.locks[call], "entered")
-            if await self.ending(call, stubborn):
-                raise driver.BodyError
+            try:
+                if await self.ending(call, stubborn and not elsewhere):
+                    raise driver.BodyError
+            finally:
+                if not elsewhere and not self.locks[call].held:
+                    with suppress(LockError):  # The end of the block raises it again.
+                        await self.locks[call].release()
+
+    async def campaign(self, call, background=False, **fields):
+        async def lead(term):
+            driver.answer(call, "entered", token=term.token)
+            try:
+                if await self.endings[call].get():
+                    raise driver.BodyError
+            except asyncio.CancelledError:
+                driver.answer(call, "told")
+                raise
+
+        self.endings[call] = asyncio.Queue()
+        election = self.new_election(AsyncElection, call, **fields)
+        await (election.start(lead) if background else election.run(lead))
 
     async def ending(self, call, stubborn):
         while True:

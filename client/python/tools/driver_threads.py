@@ -21,7 +21,7 @@ class Commands(driver.Commands):
         self.locks[call] = self.form("acquire", cancel=self.cancellations[call], **fields)
         return self.locks[call]
 
-    def run(self, call, stubborn=False, **fields):
+    def run(self, call, stubborn=False, elsewhere=False, **fields):
         with self.form("lock", cancel=self.cancellations[call], **fields) as self.locks[call]:
             driver.answer_result(call, self.locks[call], "entered")
             if not stubborn:
@@ -31,6 +31,21 @@ class Commands(driver.Commands):
                 error = self.endings[call].get()
             if error:
                 raise error
+
+    def campaign(self, call, background=False, **fields):
+        from caddylock.election import Election  # It would slow every start.
+
+        def lead(term):
+            driver.answer(call, "entered", token=term.token)
+            while self.endings[call].empty():
+                if term.ended.wait(0.01):
+                    driver.answer(call, "told")
+                    return
+            if error := self.endings[call].get():
+                raise error
+
+        election = self.new_election(Election, call, **fields)
+        return election.start(lead).result() if background else election.run(lead)
 
     def end_when_told(self, call):
         self.locks[call].lost.wait()

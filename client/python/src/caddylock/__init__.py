@@ -7,8 +7,7 @@
 `caddylock.aio` has the same API for asyncio, and `caddylock.testing` has a fake server.
 """
 
-import logging
-
+from . import _logging
 from ._arguments import Duration, LockOptions
 from ._cancellation import Cancellation
 from ._errors import (
@@ -58,7 +57,7 @@ __all__ = [
     "current_lock",
 ]
 
-logging.getLogger(__name__).addHandler(logging.NullHandler())
+_logging.install()
 
 # Tracebacks and pickles then show the public names.
 for _class in (LossReason, LockError, *LockError.__subclasses__()):

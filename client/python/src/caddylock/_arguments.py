@@ -20,6 +20,11 @@ class LockOptions(TypedDict, total=False):
     """How long the server keeps the lock without a renewal. The default is 30 seconds."""
     wait: Duration | None
     """How long to wait for a held key. 0 tries once. The default, None, waits forever."""
+    margin: Duration
+    """Ends a lock that was not renewed this long before its lease, so that its work stops in time.
+
+    It is at most a quarter of the lease. The default is 0.
+    """
     renew: bool
     """False turns off the automatic renewal after each third of the lease."""
     shared: bool
@@ -44,6 +49,7 @@ class Terms:
             raise TypeError(f"unknown lock option {unknown!r}; use one of {known}")
         wait, least, most = options.get("wait"), options.get("at_least"), options.get("at_most")
         self.lease = seconds("lease", options.get("lease", 30))
+        self.margin = check_margin(options.get("margin", 0), self.lease)
         self.wait = inf
         if wait is not None:
             self.wait = seconds("wait", wait, zero="0 to try once, None to wait forever")
@@ -54,7 +60,7 @@ class Terms:
         self.limit = _limit(_flag("shared", options.get("shared", False)), options.get("limit"))
         self.renew = _flag("renew", options.get("renew", True))
         self.holder_lookup = _flag("holder_lookup", options.get("holder_lookup", True))
-        self.unbounded = least is None and most is None
+        self.unbounded = least is None and most is None and not self.margin
         self.fields = wire.terms(self.lease, self.limit, self.wait)  # as the fast path sends them
 
 
@@ -89,6 +95,22 @@ def seconds(name: str, value: object, *, zero: str = "") -> float:
         return 0.0
     others = f"{zero}, or " if zero else ""
     raise ValueError(f"{name} is {value!r}; write {others}a positive number of seconds")
+
+
+def max_margin(lease: float) -> float:
+    """Return the longest margin. Renewals come earlier by the margin, and need time in between."""
+    return lease / 4
+
+
+def check_margin(value: object, lease: float) -> float:
+    """Return a margin that fits the lease."""
+    margin = seconds("margin", value, zero="0 for none")
+    if margin > max(max_margin(lease), wire.MIN_TIME):
+        raise ValueError(
+            f"margin ({margin:g} s) exceeds a quarter of the lease ({lease:g} s); "
+            "write a shorter margin or a longer lease"
+        )
+    return min(margin, max_margin(lease))
 
 
 def _flag(name: str, value: object) -> bool:

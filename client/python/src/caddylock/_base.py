@@ -158,7 +158,7 @@ class BaseLock:
 
     @property
     def lease_left(self) -> float:
-        """The seconds until the lock ends unless it is renewed, or 0 if it has ended."""
+        """The seconds until the lease ends unless it is renewed, or 0 if the lock has ended."""
         now = self._runner.clock()
         return min(min(h.deadline, h.release_at) for h in self._holds) - now if self.held else 0.0
 

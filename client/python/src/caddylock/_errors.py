@@ -29,7 +29,7 @@ class LossReason(str, Enum):
     """
 
     LEASE_OVER = "expired"
-    """The lease ended by this process's clock."""
+    """The lease ended by this process's clock, or only the margin is left of it."""
     NOT_HELD = "not-held"
     """The server says that the key is free."""
     TAKEN = "taken"

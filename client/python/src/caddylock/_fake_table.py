@@ -3,18 +3,41 @@
 import itertools
 from dataclasses import dataclass, field
 from math import inf
+from typing import Protocol
 
 from ._core import wire
-from ._core.connection import Connection
 
 _FIRST_TOKEN = 1 << 60  # Like a real token, it does not survive a conversion to float.
+_FIELDS = {b"A": 2, b"K": 2, b"R": 1, b"C": 1, b"Q": 0}  # between the op and the key
+
+
+class Peer(Protocol):
+    """The server's side of a connection."""
+
+    client_id: str
+
+    def is_connected(self) -> bool:
+        """Report whether a reply can arrive."""
+        ...
+
+    def keeps_waiters(self) -> bool:
+        """Report whether its acquires keep their places in the queues."""
+        ...
+
+    def send(self, line: bytes) -> None:
+        """Deliver a reply."""
+
+
+def _name_in(client_id: str) -> bytes:
+    """Return name@host for an ID of the form name.host.random."""
+    return "@".join(filter(None, client_id.rsplit(".", 2)[:-1])).encode() or b"-"
 
 
 @dataclass(eq=False)
 class _Claim:
     """A waiter or a holder. `until` is the end of its wait or of its lease."""
 
-    connection: Connection
+    peer: Peer
     tag: bytes
     lease: float
     limit: float
@@ -28,36 +51,47 @@ class _Entry:
     holders: list[_Claim] = field(default_factory=list[_Claim])
     waiters: list[_Claim] = field(default_factory=list[_Claim])
 
-    def find(self, connection: Connection, tag: bytes) -> _Claim | None:
+    def find(self, peer: Peer, tag: bytes) -> _Claim | None:
         claims = self.holders + self.waiters
         return next(
-            (c for c in claims if (c.connection.core, c.tag) == (connection.core, tag)), None
+            (c for c in claims if tag and (c.peer.client_id, c.tag) == (peer.client_id, tag)), None
         )
 
 
 class Table:
-    """Executes the requests of this package's clients, and collects the replies."""
+    """Executes the requests of clients, and collects the replies."""
 
     def __init__(self, max_lease: float) -> None:
         self.now = 0.0
-        self.replies: list[tuple[Connection, bytes]] = []
+        self.replies: list[tuple[Peer, bytes]] = []
         self._max_lease = max_lease
         self._entries: dict[bytes, _Entry] = {}
         self._tokens = itertools.count(_FIRST_TOKEN + 1)
 
-    def execute(self, connection: Connection, line: bytes) -> None:
-        """Execute one request."""
+    def execute(self, peer: Peer, line: bytes) -> None:
+        """Execute one request. A malformed one raises ValueError."""
         head, _, rest = line.rstrip(b"\n").partition(b" ")
         op, tag = head[:1], head[2:]
-        if op in b"HXP":
-            self.replies.append((connection, b"H lock/1 active - 1\n" if op == b"H" else line))
-            return
-        *fields, key = rest.split(b" ", {b"Q": 0, b"R": 1, b"C": 1}.get(op, 2))
+        if op == b"H":
+            peer.client_id = rest.partition(b" ")[0].decode()
+            self.replies.append((peer, head + b" lock/1 active - 1\n"))
+        elif op in (b"X", b"P"):
+            self.replies.append((peer, line))
+        elif (op, rest) == (b"K", b"0 ready -"):
+            self.replies.append((peer, b"P%b\n" % head[1:]))
+        else:
+            self._execute_on_key(peer, op, tag, rest)
+
+    def _execute_on_key(self, peer: Peer, op: bytes, tag: bytes, rest: bytes) -> None:
+        *fields, key = rest.split(b" ", _FIELDS.get(op, 0))
+        if len(fields) != _FIELDS.get(op):
+            raise ValueError("unknown request or missing field")
+
         entry = self._entries.setdefault(key, _Entry())
         if op == b"A":
-            answer = self._acquire(entry, connection, tag, *fields)
+            answer = self._acquire(entry, peer, tag, *fields)
         elif op == b"C":
-            if claim := entry.find(connection, fields[0]):
+            if claim := entry.find(peer, fields[0]):
                 (entry.holders if claim.token else entry.waiters).remove(claim)
             answer = b"C " + fields[0]
         elif op == b"Q":
@@ -67,28 +101,27 @@ class Table:
         else:
             answer = self._set_lease(entry, op, *fields)
         if answer:
-            self._reply(connection, tag, answer, key)
+            self._reply(peer, tag, answer, key)
         self._settle(key)
 
-    def _reply(self, connection: Connection, tag: bytes, answer: bytes, key: bytes) -> None:
-        self.replies.append((connection, b"%b#%b%b %b\n" % (answer[:1], tag, answer[1:], key)))
+    def _reply(self, peer: Peer, tag: bytes, answer: bytes, key: bytes) -> None:
+        mark = b"#" + tag if tag else b""
+        self.replies.append((peer, b"%b%b%b %b\n" % (answer[:1], mark, answer[1:], key)))
 
-    def _acquire(
-        self, entry: _Entry, connection: Connection, tag: bytes, terms: bytes, wait: bytes
-    ) -> bytes:
+    def _acquire(self, entry: _Entry, peer: Peer, tag: bytes, terms: bytes, wait: bytes) -> bytes:
         lease, _, limit = terms.replace(b"*", b"inf").partition(b"/")
         if float(lease) > self._max_lease:
             return b"E A bad-lease"
         until = self.now + (0 if wait == b"try" else float(wait) or inf)
-        claim = entry.find(connection, tag)
+        claim = entry.find(peer, tag)
         if not claim:
-            claim = _Claim(connection, tag, float(lease), float(limit or 1), until, self.now)
+            claim = _Claim(peer, tag, float(lease), float(limit or 1), until, self.now)
             entry.waiters.append(claim)
         elif claim.token:
             claim.until = max(claim.until, self.now + claim.lease)
             return b"A %d" % claim.token
         else:
-            claim.connection, claim.until = connection, until
+            claim.peer, claim.until = peer, until
         return b""
 
     def _set_lease(self, entry: _Entry, op: bytes, token: bytes, lease: bytes = b"0") -> bytes:
@@ -111,7 +144,7 @@ class Table:
         has_room = len(entry.holders) < min(limit, *(holder.limit for holder in entry.holders))
         claims = entry.waiters if has_room and entry.waiters else entry.holders
         first = claims[0]
-        name, age = first.connection.core.settings.full_name.encode(), self.now - first.since
+        name, age = _name_in(first.peer.client_id), self.now - first.since
         return b"W %d %d %.3f %b" % (first.token, len(claims), age, name)
 
     def _settle(self, key: bytes) -> None:
@@ -120,7 +153,7 @@ class Table:
         waiters, entry.waiters = entry.waiters, []
         blocked = False
         for waiter in waiters:
-            connected = not waiter.connection.error
+            connected = waiter.peer.is_connected()
             if (
                 connected
                 and not blocked
@@ -129,10 +162,10 @@ class Table:
                 waiter.token, waiter.since = next(self._tokens), self.now
                 waiter.until = self.now + waiter.lease
                 holders.append(waiter)
-                self._reply(waiter.connection, waiter.tag, b"A %d" % waiter.token, key)
+                self._reply(waiter.peer, waiter.tag, b"A %d" % waiter.token, key)
             elif waiter.until <= self.now:
-                self._reply(waiter.connection, waiter.tag, b"T", key)
-            elif not waiter.connection.core.closed:
+                self._reply(waiter.peer, waiter.tag, b"T", key)
+            elif waiter.peer.keeps_waiters():
                 entry.waiters.append(waiter)
                 blocked = blocked or connected
         if not holders and not entry.waiters:

@@ -5,26 +5,16 @@ import gc
 import inspect
 import sys
 import threading
-import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
-from contextvars import Context
 from types import FrameType
 from typing import Any
 
 from ._core.caller import Block
+from ._work import Work
 
-_RECHECK = 0.02  # A generator gives no sign when it resumes, nor an abandoned thread when it ends.
+_RECHECK = 0.02  # A generator gives no sign when it resumes.
 _AWAITING = inspect.CO_ASYNC_GENERATOR | inspect.CO_COROUTINE
-_THREADLESS = (
-    "asyncio.locks",
-    "asyncio.queues",
-    "asyncio.selector_events",
-    "asyncio.streams",
-    "caddylock.aio",
-)
-_ANYIO = "anyio._backends._asyncio"
-_POOLS = ("concurrent.futures.thread", "concurrent.futures.process", _ANYIO)
 
 
 class TaskBlock(Block):
@@ -34,7 +24,13 @@ class TaskBlock(Block):
     generator. At other times the cancellation would hit its consumer, and never reach the block.
     """
 
-    def __init__(self, frame: FrameType, task: Any, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(
+        self,
+        frame: FrameType,
+        task: Any,
+        loop: asyncio.AbstractEventLoop,
+        clock: Callable[[], float],
+    ) -> None:
         self.thread = threading.get_ident()
         self._task: asyncio.Task[Any] | None = task
         self.task = task
@@ -42,7 +38,7 @@ class TaskBlock(Block):
         self._generator = _enclosing_generator(frame)
         self._earlier_cancellations = _cancellations(task)
         self._interrupted = self._left = False
-        self.interrupted_in: FrameType | None = None
+        self.work = Work(loop, clock)
 
     def lock_ended(self) -> None:
         """Interrupt the body soon. Any thread may call this."""
@@ -57,7 +53,7 @@ class TaskBlock(Block):
             self._task = next((t for t in asyncio.all_tasks() if frame in _frames(t)), None)
             self._earlier_cancellations = _cancellations(self._task)
         if self._task:
-            self.interrupted_in = next(reversed(_frames(self._task)), None)
+            self.work.interrupt(self._task)
             self._interrupted = self._task.cancel()
         elif frame:
             self._loop.call_later(_RECHECK, self.interrupt)
@@ -65,73 +61,14 @@ class TaskBlock(Block):
     def leave(self) -> bool:
         """Withdraw the interrupt. Report whether it was the task's only cancellation."""
         interrupted, self._interrupted = self._interrupted, False
-        self._left, self._generator, self.task = True, None, None
+        self._left = True
+        self._generator = self.task = None
+        self.work.close()
+
         if interrupted and self._task:
             if sys.version_info >= (3, 11):
                 return self._task.uncancel() <= self._earlier_cancellations
         return interrupted
-
-
-def unfinished_awaits(block: Block | None, error: BaseException | None) -> set[FrameType]:
-    """Return the frames whose await was cancelled, and whose work may go on in a thread."""
-    frames = set(_cancelled_frames(error))
-    if not frames and block and block.interrupted_in:
-        frames = {block.interrupted_in}  # The body has swallowed the cancellation.
-    frames = {frame for frame in frames if not _only_waits(frame)}
-    return frames if frames and any(map(_works_for_pool, sys._current_frames().values())) else set()
-
-
-def _works_for_pool(innermost: FrameType) -> bool:
-    """Report whether a thread runs a job of an executor or of anyio, or manages a process pool."""
-    callee = None
-    for frame, _ in traceback.walk_stack(innermost):
-        if frame.f_code.co_name == "run" and _module(frame) in _POOLS:
-            is_idle = _module(frame) == _ANYIO and callee == "queue"
-            return not is_idle
-        callee = _module(frame)
-    return False
-
-
-def _cancelled_frames(error: BaseException | None) -> Iterator[FrameType]:
-    """Follow the causes, because timeouts and inner blocks replace a cancellation."""
-    seen: set[int] = set()
-    while error and id(error) not in seen:
-        seen.add(id(error))
-        if isinstance(error, asyncio.CancelledError):
-            frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)]
-            yield from frames[-1:]
-            yield from (frame for frame in frames if _module(frame) == "asyncio.taskgroups")
-        error = error.__cause__ or error.__context__
-
-
-def _module(frame: FrameType) -> object:
-    return frame.f_globals.get("__name__")
-
-
-def _only_waits(frame: FrameType) -> bool:
-    if _module(frame) == "asyncio.tasks":
-        return frame.f_code.co_name in ("sleep", "__sleep0")
-    return _module(frame) in _THREADLESS
-
-
-def thread_context(frames: set[FrameType]) -> Context | None:
-    """Return the context of the thread, if the only frame is that of `asyncio.to_thread`."""
-    if [frame.f_code for frame in frames] != [asyncio.to_thread.__code__]:
-        return None
-    return next((v for f in frames for v in f.f_locals.values() if isinstance(v, Context)), None)
-
-
-def after_thread(context: Context, callback: Callable[[], object]) -> None:
-    """Call back when no thread runs in a context any more."""
-
-    def look() -> None:
-        with suppress(RuntimeError):  # The thread is still inside.
-            context.run(int)
-            callback()
-            return
-        after_thread(context, callback)
-
-    asyncio.get_running_loop().call_later(_RECHECK, look)
 
 
 def _cancellations(task: "asyncio.Task[Any] | None") -> int:

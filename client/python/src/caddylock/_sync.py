@@ -342,7 +342,7 @@ class Client(BaseClient):
     def release(self, key: str, token: int) -> None:
         """Release a lock that another process may have acquired, or raise `NotHeld`."""
         arguments, runner = (encode_key(key), check_token(token)), self._runner()
-        _run(runner, Release(runner.core, *arguments))
+        _run(runner, Release(runner.core.holds, *arguments))
 
     def renew(self, key: str, token: int, lease: Duration) -> None:
         """Make the lease of any process's lock end `lease` from now, or raise `NotHeld`."""

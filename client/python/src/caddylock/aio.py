@@ -7,7 +7,7 @@ import functools
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
-from contextvars import Context, ContextVar
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar
 
 from ._arguments import (
@@ -30,7 +30,7 @@ from ._core.release import Release
 from ._core.renewal import Renewal, RenewToken
 from ._decorators import is_async, key_builder
 from ._errors import LockError, LockTimeout
-from ._interrupt import TaskBlock, after_thread, thread_context, unfinished_awaits
+from ._interrupt import TaskBlock
 from ._io.looped import new_engine, start
 from ._io.runner import Runner
 from ._scope import BaseScope, PairedExit, Visit, claim_visit
@@ -105,7 +105,9 @@ class _Handle(BaseLock):
     async def __aenter__(self) -> Self:
         """Begin a block that behaves like that of `Client.lock`."""
         loop = asyncio.get_running_loop()
-        self._begin_block(TaskBlock(sys._getframe(1), asyncio.current_task(), loop))
+        self._begin_block(
+            TaskBlock(sys._getframe(1), asyncio.current_task(), loop, self._runner.clock)
+        )
         return self
 
     async def __aexit__(self, kind: object, error: BaseException | None, traceback: object) -> None:
@@ -114,27 +116,18 @@ class _Handle(BaseLock):
             task = asyncio.current_task()
         await self._leave(self._block_of(task), error)
 
-    def _thread_at_work(self, block: Block | None, error: BaseException | None) -> Context | None:
-        """Return the context of a thread that a cancelled await of the block has left running."""
-        unfinished = unfinished_awaits(block, error)
-        thread = thread_context(unfinished)
-        if unfinished and not thread:
-            self._caller.in_doubt = True
-        return thread
-
     async def _leave(self, block: Block | None, error: BaseException | None) -> None:
-        disturbed = error is not None or (block and block.interrupted_in)
-        thread = self._thread_at_work(block, error) if disturbed else None
+        work = block.work if isinstance(block, TaskBlock) else None
+        if work and work.interrupted_at > self._caller.interrupted_at:
+            self._caller.interrupted_at = work.interrupted_at
         if block and block.leave() and isinstance(error, asyncio.CancelledError):
             error = None
         try:
-            if isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot wait.
-                release_soon(self._runner, self._acquisition, block)
-            elif thread:  # The work goes on, and so does the block.
-                after_thread(
-                    thread, functools.partial(release_soon, self._runner, self._acquisition, block)
-                )
+            if work and work.abandoned_job():  # The work goes on, and so does the block.
+                work.after_jobs(lambda: release_soon(self._runner, self._acquisition, block))
                 self.check()
+            elif isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot wait.
+                release_soon(self._runner, self._acquisition, block)
             elif not self._caller.end_block(block):
                 self.check()
             elif isinstance(error, asyncio.CancelledError):
@@ -181,7 +174,7 @@ class _Scope(BaseScope[_L]):
         runner, acquisition = work = self._client._prepare(self._keys, self._terms, loop, task)
         try:
             await start(runner, acquisition, loop)
-            visit.block = TaskBlock(frame, task, loop)
+            visit.block = TaskBlock(frame, task, loop, runner.clock)
             visit.lock, visit.work = self._kind(runner, acquisition, visit.block), work
         except self._tolerated:
             pass
@@ -341,7 +334,7 @@ class Client(BaseClient):
     async def release(self, key: str, token: int) -> None:
         """Release a lock that another process may have acquired, or raise `NotHeld`."""
         arguments, runner = (encode_key(key), check_token(token)), self._runner()
-        await _run(runner, Release(runner.core, *arguments))
+        await _run(runner, Release(runner.core.holds, *arguments))
 
     async def renew(self, key: str, token: int, lease: Duration) -> None:
         """Make the lease of any process's lock end `lease` from now, or raise `NotHeld`."""
@@ -360,7 +353,11 @@ class Client(BaseClient):
         return (await _run(runner, Who(runner.core, encoded))).holder()
 
     async def close(self) -> None:
-        """Like `caddylock.Client.close`. It cancels the bodies of running blocks."""
+        """Like `caddylock.Client.close`. It cancels the bodies of running blocks.
+
+        That may end only their wait for work elsewhere, so their keys stay locked for 7 seconds. A
+        body whose work has ended frees its key at once with `await lock.release()`.
+        """
         task = asyncio.current_task()
         for runner in self._begin_close():
             await start(runner, Close(runner.core, lambda block: block.task is task))

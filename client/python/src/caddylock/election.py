@@ -13,7 +13,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Generic, TypeVar
 
 from . import aio
-from ._arguments import Duration, encode_key, seconds
+from ._arguments import Duration, LockOptions, check_margin, encode_key, max_margin, seconds
 from ._cancellation import Cancellation
 from ._decorators import reject_deferred
 from ._errors import AcquireCancelled, ClientClosed, LockError, Refused
@@ -71,18 +71,36 @@ class _Attempt:
             self.failed_while_held = lock.held
             raise
 
-    def can_pass(self, error: Exception) -> bool:
-        """Report whether another attempt may do better. That includes unknown codes."""
+    def can_pass(self, error: Exception, *, unattended: bool) -> bool:
+        """Report whether another attempt may do better. That includes unknown codes.
+
+        An error of the work ends a run only if a caller waits for that run, and so can react.
+        """
+        if self.failed_while_held:
+            return unattended
         if isinstance(error, ClientClosed):
             return False
         if self.failed_while_held is not None:
-            return not self.failed_while_held
+            return True
         if isinstance(error, Refused):
             return not error.code.startswith("bad-") and error.code not in (
                 "denied",
                 "cert-revoked",
             )
         return isinstance(error, LockError)
+
+
+@contextmanager
+def _failing_on_stray_cancellation(background: bool) -> Generator[None, None, None]:
+    """Keep a cancelled future that the work awaits from ending a background task in silence."""
+    try:
+        yield
+    except asyncio.CancelledError as error:
+        if sys.version_info >= (3, 11):
+            task = asyncio.current_task()
+            if background and task and not task.cancelling():
+                raise RuntimeError("the leader awaited something that was cancelled") from error
+        raise
 
 
 def _check_function(name: str, value: object) -> None:
@@ -105,6 +123,7 @@ class _BaseElection(Generic[_C, _W]):
         key: str,
         *,
         lease: Duration = 30,
+        margin: Duration | None = None,
         interval: Duration = 1,
         on_error: Callable[[Exception], object] | None = None,
     ) -> None:
@@ -113,6 +132,9 @@ class _BaseElection(Generic[_C, _W]):
         `lease` is the longest time for which a crashed leader stays in office. `interval` is the
         pause after an error. `on_error` gets the errors after which the candidate campaigns again,
         and may raise to end `run`. By default they are logged.
+
+        A leader that cannot renew is told to stop `margin` before its lease ends. The default is
+        the longest margin, a quarter of the lease.
         """
         if not isinstance(locks, self._client_type):
             raise TypeError(
@@ -124,14 +146,26 @@ class _BaseElection(Generic[_C, _W]):
         encode_key(key)
         self._locks: _C = locks
         self._key = key
-        self._lease = seconds("lease", lease)
+        length = seconds("lease", lease)
+        margin = max_margin(length) if margin is None else check_margin(margin, length)
+        self._options: LockOptions = {"lease": length, "margin": margin}
         self._interval = seconds("interval", interval)
-        self._on_error = on_error or self._log_error
+        self._on_error = on_error
         self._stop = Cancellation()
         self._running: list[_W] = []  # what `stop` waits for
 
-    def _log_error(self, error: Exception) -> None:
-        _log.warning("the election for %r goes on after an error: %s", self._key, error)
+    def _goes_on(self, attempt: _Attempt, error: Exception, background: bool) -> bool:
+        """Report whether the candidate campaigns again after an error, and then tell of it."""
+        if not attempt.can_pass(error, unattended=background and not self._stop.cancelled):
+            return False
+
+        if self._on_error:
+            self._on_error(error)
+        elif attempt.failed_while_held:
+            _log.error("the leader of %r failed, and campaigns again", self._key, exc_info=error)
+        else:
+            _log.warning("the election for %r goes on after an error: %s", self._key, error)
+        return True
 
     @contextmanager
     def _logging_failure(self) -> Generator[None, None, None]:
@@ -157,11 +191,14 @@ class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
         `ClientClosed`, and `Refused` for the key, the lease or the credentials.
         """
         _check_plain_function("lead", lead)
+        self._campaign(lead, background=False)
+
+    def _campaign(self, lead: Callable[[Term], object], *, background: bool) -> None:
         done: Future[None] = Future()
         entry = threading.get_ident(), done
         self._running.append(entry)
         try:
-            while not self._stop.cancelled and self._failed(lead):
+            while not self._stop.cancelled and self._failed(lead, background):
                 with self._setting_on_stop(woken := threading.Event()):
                     woken.wait(self._interval)
         finally:
@@ -169,7 +206,10 @@ class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
             done.set_result(None)
 
     def start(self, lead: Callable[[Term], object]) -> Future[None]:
-        """Call `run` in a daemon thread, and return its outcome. A failure is also logged."""
+        """Like `run`, in a daemon thread. Return its outcome. A failure is also logged.
+
+        If `lead` raises, the candidate resigns, reports the error, pauses and campaigns again.
+        """
         _check_plain_function("lead", lead)
         outcome: Future[None] = Future()
         outcome.set_running_or_notify_cancel()
@@ -177,7 +217,7 @@ class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
         def background() -> None:
             try:
                 with self._logging_failure():
-                    self.run(lead)
+                    self._campaign(lead, background=True)
                 outcome.set_result(None)
             except BaseException as error:
                 outcome.set_exception(error)
@@ -199,19 +239,18 @@ class Election(_BaseElection[Client, "tuple[int, Future[None]]"]):
         """Return the current leader, or None. The answer may be outdated when it arrives."""
         return self._locks.holder(self._key)
 
-    def _failed(self, lead: Callable[[Term], object]) -> bool:
+    def _failed(self, lead: Callable[[Term], object], background: bool) -> bool:
         """Campaign once, and report whether that ended with an error that can pass."""
         attempt = _Attempt()
-        scope = self._locks.lock(self._key, lease=self._lease, cancel=self._stop)
+        scope = self._locks.lock(self._key, cancel=self._stop, **self._options)
         try:
             with scope as lock, attempt.working(lock):
                 self._serve(Term(lock, self._stop), lead)
         except Exception as error:
             if isinstance(error, AcquireCancelled) and self._stop.cancelled:
                 return False
-            if not attempt.can_pass(error):
+            if not self._goes_on(attempt, error, background):
                 raise
-            self._on_error(error)
             return True
         return False
 
@@ -247,15 +286,15 @@ class AsyncElection(_BaseElection[aio.Client, "asyncio.Task[None]"]):
         Cancelling the caller also cancels `lead`, waits for it and resigns.
         """
         _check_function("lead", lead)
-        await self._spawn(self._campaign(lead))
+        await self._spawn(self._campaign(lead, background=False))
 
     def start(self, lead: Callable[[AsyncTerm], Awaitable[object]]) -> asyncio.Task[None]:
-        """Call `run` in a new task, and return the task. A failure is also logged."""
+        """Like `Election.start`, in a new task, which it returns."""
         _check_function("lead", lead)
 
         async def background() -> None:
             with self._logging_failure():
-                await self._campaign(lead)
+                await self._campaign(lead, background=True)
 
         return self._spawn(background())
 
@@ -276,13 +315,15 @@ class AsyncElection(_BaseElection[aio.Client, "asyncio.Task[None]"]):
         task.add_done_callback(self._running.remove)
         return task
 
-    async def _campaign(self, lead: Callable[[AsyncTerm], Awaitable[object]]) -> None:
+    async def _campaign(
+        self, lead: Callable[[AsyncTerm], Awaitable[object]], *, background: bool
+    ) -> None:
         task = asyncio.current_task()
         if not task or self._stop.cancelled:
             return
         try:
             with self._stop._calling(task.cancel):
-                while await self._failed(lead) and not self._stop.cancelled:
+                while await self._failed(lead, background) and not self._stop.cancelled:
                     if sys.version_info >= (3, 11) and task.cancelling():
                         raise asyncio.CancelledError  # The work has swallowed it.
                     await asyncio.sleep(self._interval)
@@ -290,15 +331,16 @@ class AsyncElection(_BaseElection[aio.Client, "asyncio.Task[None]"]):
             if not self._stop.cancelled:
                 raise
 
-    async def _failed(self, lead: Callable[[AsyncTerm], Awaitable[object]]) -> bool:
+    async def _failed(
+        self, lead: Callable[[AsyncTerm], Awaitable[object]], background: bool
+    ) -> bool:
         attempt = _Attempt()
         try:
-            async with self._locks.lock(self._key, lease=self._lease) as lock:
-                with attempt.working(lock):
+            async with self._locks.lock(self._key, **self._options) as lock:
+                with attempt.working(lock), _failing_on_stray_cancellation(background):
                     await lead(AsyncTerm(lock, self._stop))
         except Exception as error:
-            if not attempt.can_pass(error):
+            if not self._goes_on(attempt, error, background):
                 raise
-            self._on_error(error)
             return True
         return False

@@ -1,9 +1,11 @@
 """Lets a SQL database reject the writes of a program that has lost its lock.
 
     guard = SQLGuard("postgres")
-    with locks.lock("orders/42") as lock, connection.transaction():
-        guard.check(connection, "orders/42", lock.token)
-        connection.execute("UPDATE orders SET status = 'shipped' WHERE id = '42'")
+    with locks.lock("orders/42") as lock:
+        with connection.transaction():
+            guard.check(connection, "orders/42", lock.token)
+            connection.execute("UPDATE orders SET status = 'shipped' WHERE id = '42'")
+        connection.commit()  # After an earlier statement, psycopg's block is only a savepoint.
 
 The guards for Go and Java use the same table, rows and rules, so holders in several
 languages can protect one resource.

@@ -1,4 +1,4 @@
-"""A fake lock server for tests. It needs no network, and its time moves only when told to."""
+"""A fake lock server for tests. It runs in memory on its own clock, and can listen on a port."""
 
 from __future__ import annotations
 
@@ -15,13 +15,14 @@ from ._core.connection import Connection
 from ._core.core import Close, Core
 from ._core.operation import Operation
 from ._core.release import RELEASE_TIMEOUT
+from ._fake_port import Port, SocketPeer
 from ._fake_table import Table
 from ._io.runner import Runner
 from ._settings import ClientOptions, Settings
 from ._sync import Client
 
 if TYPE_CHECKING:
-    from typing_extensions import Unpack
+    from typing_extensions import Self, Unpack
 
 __all__ = ["FakeServer"]
 
@@ -42,6 +43,34 @@ class FakeServer:
         self._steps: deque[Callable[[], object]] = deque()
         self._stepping = False
         self._outages = 0
+        self._port: Port | None = None
+
+    def listen(self, port: int = 0) -> str:
+        """Also serve on a loopback port, by default a free one. Return the address for LOCK_ADDR.
+
+        The fake's clock then also follows real time, as the clients of that address do. They do
+        not renew during `advance`, and learn of a loss at their next renewal or release.
+        """
+        if type(port) is not int or not 0 <= port <= 65535:
+            raise ValueError(f"port is {port!r}; write a number up to 65535, or 0 for a free port")
+
+        with self._mutex:
+            self._port = self._port or Port(port, self._execute, self._advance)
+            if port not in (0, self._port.number):
+                raise ValueError(f"the fake already listens on {self._port.number}; close it first")
+            return f"127.0.0.1:{self._port.number}"
+
+    def close(self) -> None:
+        """Stop listening. The locks and the clients in memory are not affected."""
+        port, self._port = self._port, None
+        if port:
+            port.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *details: object) -> None:
+        self.close()
 
     def client(self, **options: Unpack[ClientOptions]) -> Client:
         """Return a new client of this server."""
@@ -53,14 +82,16 @@ class FakeServer:
 
     def advance(self, duration: Duration) -> None:
         """Move the clock. Clients renew their locks meanwhile, and leases and waits end."""
-        length = seconds("duration", duration, zero="0")
+        self._advance(seconds("duration", duration, zero="0"))
+
+    def _advance(self, length: float) -> None:
         with self._mutex:
             end = self._table.now + length
             while self._table.now < end:
                 self._tick(end)
 
     def lose(self, key: str) -> None:
-        """Take a key away from its holders, which notice at once."""
+        """Take a key away from its holders. Those in memory notice at once."""
         encoded = encode_key(key)
 
         def evict() -> None:
@@ -80,6 +111,8 @@ class FakeServer:
 
         def disconnect() -> None:
             self._outages += 1
+            if self._port:
+                self._port.disconnect()
             for connection in [c for core in self._cores for c in core.pool.connections]:
                 connection.close(_OUTAGE)
 
@@ -89,6 +122,9 @@ class FakeServer:
         finally:
             with self._mutex:
                 self._outages -= 1
+
+    def _execute(self, peer: SocketPeer, line: bytes) -> None:
+        self._run(lambda: peer.disconnect() if self._outages else self._table.execute(peer, line))
 
     def _tick(self, limit: float) -> None:
         due = min(limit, self._table.due(), *(core.timers.due for core in self._cores))
@@ -113,8 +149,8 @@ class FakeServer:
             core.now = table.now
         while table.replies or any(c.pool.changed or c.timers.due <= c.now for c in self._cores):
             replies, table.replies = table.replies, []
-            for connection, line in replies:
-                connection.receive(line)
+            for peer, line in replies:
+                peer.send(line)
             for core in self._cores:
                 core.timers.fire(core.now)
                 changed, core.pool.changed = core.pool.changed, {}
@@ -130,7 +166,22 @@ class FakeServer:
             connection.hello()
         lines, connection.out = connection.out, []
         for line in lines:
-            self._table.execute(connection, line)
+            self._table.execute(_MemoryPeer(connection), line)
+
+
+class _MemoryPeer:
+    def __init__(self, connection: Connection) -> None:
+        self.client_id = connection.core.identity.id
+        self._connection = connection
+
+    def is_connected(self) -> bool:
+        return not self._connection.error
+
+    def keeps_waiters(self) -> bool:
+        return not self._connection.core.closed
+
+    def send(self, line: bytes) -> None:
+        self._connection.receive(line)
 
 
 class _Runner(Runner):

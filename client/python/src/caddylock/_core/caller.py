@@ -1,6 +1,6 @@
 """What the core knows of the code that acquires a lock and works under it."""
 
-from types import FrameType
+from math import inf
 from typing import Any
 
 from .._errors import LockError
@@ -14,7 +14,6 @@ class Block:
     def __init__(self, thread: int) -> None:
         self.thread = thread
         self.task: object = None
-        self.interrupted_in: FrameType | None = None  # where an interrupt cancelled the body
 
     def lock_ended(self) -> None:
         """Interrupt the body, if that is possible, because the lock was taken away."""
@@ -27,7 +26,7 @@ class Block:
 class Caller:
     """The origin of one acquire. All its keys share it."""
 
-    __slots__ = ("blocks", "client", "flow", "in_doubt", "place", "trace")
+    __slots__ = ("blocks", "client", "flow", "interrupted_at", "place", "trace")
 
     def __init__(self, client: object, place: Any, flow: Any, trace: Trace | None) -> None:
         self.client = client  # This keeps it from being garbage collected.
@@ -35,7 +34,7 @@ class Caller:
         self.flow = flow  # the ID of the thread, or the task
         self.trace = trace
         self.blocks: list[Block] = []  # Any thread may change the list.
-        self.in_doubt = False  # A block has ended, but its work may go on.
+        self.interrupted_at = -inf  # when the client cancelled a block that has ended since
 
     def end_block(self, block: Block | None) -> bool:
         """Forget a block, and report whether no other remains."""

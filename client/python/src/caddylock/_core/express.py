@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from math import inf
 
 from .acquire import Acquire
 from .connection import Attempt, Connection
@@ -102,7 +103,7 @@ class Express:
 
     def _release(self, request: ReleaseHold) -> Connection | None:
         core, hold = self._core, request.hold
-        if hold.fate or core.now >= hold.deadline or hold.caller.in_doubt:
+        if hold.fate or core.now >= hold.deadline or hold.caller.interrupted_at > -inf:
             return None
         if not (route := self._pick_route()):
             return None
@@ -128,7 +129,7 @@ class Express:
     def _released(self, line: bytes) -> None:
         request, connection, _, sent = self.releases[line]
         connection.last_echo = sent
-        self._core.history.released(request.key, request.token)
+        self._core.history.released(request.key, request.token, request.hold.deadline)
         request.ended = True
         del self.releases[line]
         request.report()

@@ -12,7 +12,8 @@ _RELEASE_WINDOW = 5.0
 _MAX_RELEASES = 1 << 16
 _MAX_ABANDONED = 1024
 
-Line = tuple[bytes, int, bytes]  # R and a token, or C and a tag, and then the key
+# R and a token, or C and a tag, then the key, and when the lease ends that makes the line needless
+Line = tuple[bytes, int, bytes, float]
 
 
 class Abandoned(NamedTuple):
@@ -30,17 +31,19 @@ class History:
 
     def __init__(self, core: Context) -> None:
         self._core = core
-        self._releases: deque[tuple[float, bytes, int]] = deque(maxlen=_MAX_RELEASES)
+        self._releases: deque[tuple[float, bytes, int, float]] = deque(maxlen=_MAX_RELEASES)
         self._abandoned: deque[tuple[float, Abandoned]] = deque(maxlen=_MAX_ABANDONED)
+        # The releases that were recent when the active node changed, until a replay completes.
+        self._due: list[Line] = []
         self._generation: int = 0  # of the latest active node
         self._address: str = ""
         self._changes = 0
         self.replayed_for = 0  # the last change whose replay has completed
 
-    def released(self, key: bytes, token: int) -> None:
+    def released(self, key: bytes, token: int, lease_end: float) -> None:
         """Remember a release. A node that crashes may have confirmed it without replicating it."""
         now, releases = self._core.now, self._releases
-        releases.append((now + _RELEASE_WINDOW, key, token))
+        releases.append((now + _RELEASE_WINDOW, key, token, lease_end))
         while releases[0][0] < now:
             releases.popleft()
 
@@ -55,19 +58,27 @@ class History:
             return None
         node = active.generation, active.address
         if self._generation and node != (self._generation, self._address):
+            self._collect_due()
             self._changes += 1
         self._generation, self._address = node
         if self._changes in (self.replayed_for, active.replayed_for):
             return None
         active.replayed_for = self._changes
+        return self._due + self._cancellations(active)
+
+    def _collect_due(self) -> None:
         now = self._core.now
-        releases = [(b"R", token, key) for end, key, token in self._releases if end >= now]
-        return releases + self._cancellations(active)
+        unfinished = self._due if self.replayed_for != self._changes else []
+        lines = [line for line in unfinished if line[-1] > now]
+        for end, key, token, lease_end in self._releases:
+            if end >= now:
+                lines.append((b"R", token, key, max(end, lease_end)))
+        self._due = list(dict.fromkeys(lines))[-_MAX_RELEASES:]
 
     def _cancellations(self, active: Connection) -> list[Line]:
-        acquires = [acquire for end, acquire in self._abandoned if end > self._core.now]
-        for acquire in acquires:
+        acquires = [(end, acquire) for end, acquire in self._abandoned if end > self._core.now]
+        for _, acquire in acquires:
             active.give_up(acquire.unanswered)
             if acquire.last and acquire.last.error:
                 active.give_up([acquire.last])
-        return [(b"C", acquire.tag, acquire.key) for acquire in acquires]
+        return [(b"C", acquire.tag, acquire.key, end) for end, acquire in acquires]

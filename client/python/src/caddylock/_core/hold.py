@@ -6,7 +6,7 @@ import logging
 from collections.abc import Callable
 from math import inf
 
-from .._arguments import Terms
+from .._arguments import Terms, max_margin
 from .._errors import (
     CLOSED,
     NOT_HELD,
@@ -51,6 +51,7 @@ class Hold:
         self.key = key
         self.token = token
         self.lease = terms.lease
+        self.margin = self._wanted_margin = terms.margin
         self.limit = terms.limit  # the most holders that it tolerates
         self.renews = terms.renew
         self.fate = ""  # "released", "detached", "closed" or one of LOSSES. Callers may set it.
@@ -71,26 +72,36 @@ class Hold:
         if now - earliest > self.lease / 10:
             self.renew_at = now
         elif self.renews:
-            self.renew_at = earliest + self.lease / 3
+            self.renew_at = earliest + self.renewal_interval()
         self._holds.add(self)
         self.schedule()
         return guessed
+
+    def renewal_interval(self) -> float:
+        """Return the pause that leaves two thirds of the lease for an outage, before the margin."""
+        return self.lease / 3 - self.margin
+
+    def fit_margin(self, lease: float) -> None:
+        """Limit the margin to what a new lease allows."""
+        self.margin = min(self._wanted_margin, max_margin(lease))
 
     def schedule(self) -> None:
         """Set the timer after a change of any instant."""
         if not self.fate:
             renew_at = inf if self.renewals else self.renew_at
-            self.core.timers.set(self, min(renew_at, self.deadline, self.release_at))
+            self.core.timers.set(self, min(renew_at, self.deadline - self.margin, self.release_at))
 
     def fate_at(self, now: float) -> str:
         """Return why the lock is over, or "". It does not rely on timers, which may be starved."""
-        if not self.fate and (now >= self.deadline or now >= self.release_at):
-            self.fate = "expired" if self.deadline < self.release_at else "at-most"
+        expiry = self.deadline - self.margin
+        if not self.fate and (now >= expiry or now >= self.release_at):
+            self.fate = "expired" if expiry < self.release_at else "at-most"
         return self.fate
 
     def ending_at(self, now: float) -> str:
         """Return why the holder must stop, or ""."""
-        if not (self.fate or self.dismissed) and now < self.deadline and now < self.release_at:
+        expiry = self.deadline - self.margin
+        if not (self.fate or self.dismissed) and now < expiry and now < self.release_at:
             return ""
         return self.fate_at(now) or ("closed" if self.dismissed else "")
 

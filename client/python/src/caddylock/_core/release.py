@@ -6,15 +6,19 @@ import logging
 from collections.abc import Sequence
 from math import inf
 
+from .._arguments import DEFAULT_TERMS
 from .._errors import NOT_HELD, LockError
 from . import wire
 from .connection import Attempt
 from .history import Abandoned
-from .hold import Hold
+from .hold import Hold, Holds
 from .operation import Group, Session
 from .request import LATE, Request
 
 RELEASE_TIMEOUT = 5.0
+# An interrupt may end only a block's wait for work elsewhere. That work gets as long as a closing
+# client waits for a block, and then a short lease.
+_KEPT_AFTER_INTERRUPT = RELEASE_TIMEOUT + 2.0
 # By default a server keeps a silent waiter for client_timeout plus reconnect_grace.
 _WAITER_EXPIRY = 20.0
 
@@ -36,17 +40,32 @@ class _Cleanup(Request):
 
 
 class Release(_Cleanup):
-    """Releases any lock by key and token."""
+    """Releases any lock by key and token. If it knows the lease, it goes on until that ends."""
 
     kind, verb = b"R", "release"
+    _replay_until = -inf
 
-    def __init__(self, core: Session, key: bytes, token: int) -> None:
-        super().__init__(core, key)
+    def __init__(self, holds: Holds, key: bytes, token: int) -> None:
+        super().__init__(holds.core, key)
         self.token = token
+        self._holds = holds
 
     def begin(self) -> None:
-        self.end_by = self.core.now + RELEASE_TIMEOUT
+        now, own = self.core.now, self._holds.get(self.token)
+        self._set_deadlines(now, own.deadline if own else now)
+        if not own:
+            self._replay_until = now + DEFAULT_TERMS.lease
         super().begin()
+
+    def _set_deadlines(self, began: float, lease_end: float) -> None:
+        self.report_by = began + RELEASE_TIMEOUT
+        self.end_by = self._replay_until = max(self.report_by, lease_end)
+
+    def overdue(self) -> None:
+        super().overdue()
+        self.survives_close = False  # The caller has waited, so closing does not wait again.
+        if self.core.closing:
+            self.end_by = self.core.now
 
     def encode(self, tag: int) -> bytes:
         return b"R#%d %d %b\n" % (tag, self.token, self.key)
@@ -55,7 +74,7 @@ class Release(_Cleanup):
         # "Not held" is a success if an earlier attempt may have released the lock.
         if not reply.code or (reply.code in NOT_HELD and self.attempts > 1):
             if self.kind == b"R":
-                self.core.history.released(self.key, self.token)
+                self.core.history.released(self.key, self.token, self._replay_until)
             self.finish()
         elif reply.code not in NOT_HELD and (error := self.rejection(reply)):
             self.fail(error)
@@ -66,13 +85,15 @@ class Release(_Cleanup):
 class ReleaseHold(Release):
     """Ends and releases a lock of this client.
 
-    Within the time of at_least it sends a final renewal instead, which ends the lease then. Its
-    error is that of the request. An earlier end of the lock shows in the lock's fate.
+    Within the time of at_least, or soon after the client has interrupted the lock's block, it sends
+    a final renewal instead. Its error is that of the request. An earlier end of the lock shows in
+    the lock's fate.
     """
 
     outlasts_refusal = True
     _mark: object = None  # stands for this release without making a reference cycle
     _began: float | None = None  # It stays None if there is nothing to send.
+    _free_at = -inf
 
     def __init__(self, hold: Hold) -> None:
         # Calling the inherited constructors would slow every release.
@@ -89,11 +110,8 @@ class ReleaseHold(Release):
         if hold.releaser is not self._mark or fate == "detached" or hold.is_disowned():
             self.finish()
             return
-        if hold.caller.in_doubt and fate != "at-most":
-            self._warn("its block was cancelled in an await that may hide a thread")
-            self.finish()
-            return
-        if hold.keep_until > now:
+        self._free_at = max(hold.keep_until, self._end_of_unseen_work())
+        if self._free_at > now:
             self.kind, self.give_up = b"K", hold.in_transit
             self.prefer = hold.in_transit[-1] if hold.in_transit else None
         elif hold.abandoned:
@@ -102,21 +120,25 @@ class ReleaseHold(Release):
             self.finish()
             return
         self._began = now
-        self._set_deadlines(now)
+        self._set_deadlines(now, hold.deadline)
         if fate == "expired":  # An unanswered renewal may have extended the lease.
             self.report_by, self.end_by = now + self.attempt_timeout, now + hold.lease
         Request.begin(self)
         if fate:
             self.report()
 
-    def _set_deadlines(self, began: float) -> None:
-        self.report_by = began + RELEASE_TIMEOUT
-        self.end_by = max(self.report_by, self.hold.deadline)
+    def _end_of_unseen_work(self) -> float:
+        """Return until when the key must cover work that an interrupted block has left behind."""
+        hold = self.hold
+        end = hold.caller.interrupted_at + _KEPT_AFTER_INTERRUPT
+        if hold.fate == "expired" and end > -inf:
+            end = max(end, hold.deadline)  # The work was promised the whole margin.
+        return min(end, hold.release_at)
 
     def adopt(self, attempt: Attempt) -> None:
         self.hold.releaser = self._mark = object()
         self.hold.end("released")
-        self._set_deadlines(attempt.sent)
+        self._set_deadlines(attempt.sent, self.hold.deadline)
         super().adopt(attempt)
 
     def finish(self, error: LockError | None = None) -> None:
@@ -128,12 +150,6 @@ class ReleaseHold(Release):
     def disown(self) -> None:
         self.finish(self.hold.error("copied"))
 
-    def overdue(self) -> None:
-        super().overdue()
-        self.survives_close = False  # The caller has waited, so closing does not wait again.
-        if self.core.closing:
-            self.end_by = self.core.now
-
     def new_tag(self) -> int:
         tag = self.core.new_tag()
         ends_run = self.hold.keep_until > -inf  # The tag also makes the server record a run.
@@ -142,7 +158,7 @@ class ReleaseHold(Release):
     def encode(self, tag: int) -> bytes:
         if self.kind == b"R":
             return super().encode(tag)
-        rest = wire.time(self.hold.keep_until - self.core.now)
+        rest = wire.time(self._free_at - self.core.now)
         return b"K#%d %d %b %b\n" % (tag, self.token, rest, self.key)
 
     def rejection(self, reply: wire.Reply, detail: str = "") -> LockError | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 from math import inf
 
+from .._arguments import max_margin
 from .._errors import NOT_HELD, LockError, LockReleased, Refused
 from . import wire
 from .connection import Attempt
@@ -37,6 +38,7 @@ class Renewal(RenewToken):
     outlasts_refusal = True
     _began: float | None = None  # when its turn came
     _old_deadline = inf
+    _old_margin = 0.0
 
     def __init__(self, hold: Hold, lease: float | None = None) -> None:
         super().__init__(hold.core, hold.key, hold.token, 0)
@@ -57,6 +59,7 @@ class Renewal(RenewToken):
             super().wake()
         elif hold.renewals[0] is self:
             self._old_deadline = hold.deadline
+            self._old_margin = hold.margin
             self.lease = max(self._wanted or hold.lease, hold.keep_until - self.core.now)
             self.attempt_timeout = max(wire.MIN_TIME, min(self.attempt_timeout, hold.lease / 6))
             # A shorter renewal that arrived after this one would shorten the lease unnoticed.
@@ -68,6 +71,7 @@ class Renewal(RenewToken):
     def encode(self, tag: int) -> bytes:
         # While the server may have executed an attempt, the earlier deadline applies.
         self._hold.deadline = min(self._hold.deadline, self.core.now + self.lease)
+        self._hold.margin = min(self._hold.margin, max_margin(self.lease))
         self._hold.schedule()
         return super().encode(tag)
 
@@ -75,6 +79,7 @@ class Renewal(RenewToken):
         super().discount_attempt()
         if not self.attempts:
             self._hold.deadline = self._old_deadline
+            self._hold.margin = self._old_margin
 
     def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
         hold = self._hold
@@ -89,7 +94,8 @@ class Renewal(RenewToken):
             self.fail(error)
         else:
             hold.lease, hold.deadline = self._wanted or hold.lease, attempt.sent + self.lease
-            hold.renew_at = attempt.sent + hold.lease / 3 if hold.renews else inf
+            hold.fit_margin(hold.lease)
+            hold.renew_at = attempt.sent + hold.renewal_interval() if hold.renews else inf
             hold.failure = None
             self.finish()
 

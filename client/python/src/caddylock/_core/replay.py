@@ -15,7 +15,7 @@ _BATCH_PAUSE = 0.001
 
 
 class Replay:
-    """Sends requests again until a node has executed each.
+    """Sends requests again until a node has executed each, or its lease would have ended.
 
     The last go first, because the newest are the likeliest to be missing.
     """
@@ -44,7 +44,7 @@ class Replay:
         connection, core = self._connection, self._core
         if repeat.reply and repeat.reply.kind == b"M":
             connection.replayed_for = 0  # The replay starts over if this node becomes active again.
-        elif not repeat.reply or repeat.reply.retryable:
+        elif (not repeat.reply or repeat.reply.retryable) and core.now < repeat.lease_end:
             self._lines.append(repeat.line)
             core.timers.set(self, core.now + RETRY_INTERVAL)
         else:
@@ -61,7 +61,7 @@ class _Repeat(Probe):
 
     def __init__(self, core: Session, connection: Connection, line: Line) -> None:
         self.line = line
-        self.kind, self._number, key = line
+        self.kind, self._number, key, self.lease_end = line
         super().__init__(core, connection, key)
 
     def encode(self, tag: int) -> bytes:
