@@ -95,6 +95,10 @@ public interface LockClient extends AutoCloseable {
    * Runs the task on this thread under the lock, and returns its result. If the lock is lost or the
    * client is closed, it interrupts the task. It clears that interrupt afterwards.
    *
+   * <p>The interrupt may end only the task's wait for another thread or process, so the key stays
+   * locked for 7 seconds after it. A task whose work has ended frees the key at once with {@link
+   * Held#close}.
+   *
    * <p>If the task returns an unfinished {@code CompletionStage} or {@code Future}, this method
    * returns it at once, and the lock is released soon after it completes. That work is not
    * interrupted, so it should call {@link Held#check}.
@@ -164,7 +168,8 @@ public interface LockClient extends AutoCloseable {
    * <p>It never releases a lock under running work: a task of {@link #withLock}, or a lock that
    * another living thread has acquired or used. It renews such a lock while it waits for the holder
    * to release it. It releases the other locks once their listeners have returned. Locks that
-   * remain are logged and expire with their leases.
+   * remain are logged and expire with their leases. While the JVM exits, they are renewed with
+   * {@linkplain LockClientBuilder#shortenLeasesAtExit short leases} until it halts.
    *
    * <p>If the closing thread has called {@link #acquireAsync}, and that future has no stage and was
    * never fetched, close releases its lock and fails the future. It cannot see an {@code allOf} or

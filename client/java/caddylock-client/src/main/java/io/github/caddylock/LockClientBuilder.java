@@ -180,7 +180,7 @@ public final class LockClientBuilder {
   }
 
   /**
-   * Sets whether an unclosed client renews its locks with short leases while the JVM exits, as it
+   * Sets whether the client renews its remaining locks with short leases while the JVM exits, as it
    * does by default. They then expire soon after the halt, but an outage during the shutdown also
    * loses them sooner.
    */

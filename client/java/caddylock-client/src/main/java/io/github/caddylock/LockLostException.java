@@ -12,7 +12,10 @@ public final class LockLostException extends LockException {
    * default that treats the lock as lost.
    */
   public enum Reason {
-    /** The lease expired by the client's clock before a server confirmed a renewal. */
+    /**
+     * The lease expired by the client's clock, or reached its margin, before a server confirmed a
+     * renewal.
+     */
     LEASE_OVER("its lease ran out"),
     /** The server reported the key as free. */
     NOT_HELD("the server reports the key as free"),

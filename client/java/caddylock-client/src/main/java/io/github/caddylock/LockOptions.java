@@ -18,6 +18,7 @@ public final class LockOptions {
   /** Changed only before the final field publishes it. */
   private static final class Values {
     Duration lease = Duration.ofSeconds(30);
+    Duration margin = Duration.ZERO;
     Duration wait;
     boolean waitIsSet;
     Duration atLeast = Duration.ZERO;
@@ -48,6 +49,14 @@ public final class LockOptions {
    */
   public LockOptions withLease(Duration lease) {
     return with(v -> v.lease = Durations.positive("lease", lease));
+  }
+
+  /**
+   * Ends a lock that was not renewed this long before its lease, so that its work stops in time.
+   * The default is zero. An acquire rejects a margin of more than a quarter of its lease.
+   */
+  public LockOptions withMargin(Duration margin) {
+    return with(v -> v.margin = Durations.notNegative("margin", margin));
   }
 
   /** Limits the time in the queue of a held key. Zero only tries. */
@@ -133,6 +142,11 @@ public final class LockOptions {
     return values.lease;
   }
 
+  /** Returns the margin, or zero. */
+  public Duration margin() {
+    return values.margin;
+  }
+
   /** Returns the wait, or nothing if it is unlimited. */
   public Optional<Duration> maxWait() {
     return Optional.ofNullable(values.wait);
@@ -153,7 +167,7 @@ public final class LockOptions {
     return values.limit;
   }
 
-  /** Reports whether the client renews the lease after each third of it. */
+  /** Reports whether the client renews the lease after each third of it, less the margin. */
   public boolean renews() {
     return values.renews;
   }
@@ -181,7 +195,7 @@ public final class LockOptions {
   @Override
   public String toString() {
     return ("LockOptions[lease=%s, wait=%s, atLeast=%s, atMost=%s, limit=%s, renews=%s, lookup=%s,"
-            + " releasesOnClose=%s]")
+            + " releasesOnClose=%s, margin=%s]")
         .formatted(fields().toArray());
   }
 
@@ -207,12 +221,14 @@ public final class LockOptions {
         limit(),
         renews(),
         looksUpHolder(),
-        releasesOnClose());
+        releasesOnClose(),
+        margin());
   }
 
   private LockOptions with(Consumer<Values> change) {
     Values copy = new Values();
     copy.lease = values.lease;
+    copy.margin = values.margin;
     copy.wait = values.wait;
     copy.waitIsSet = values.waitIsSet;
     copy.atLeast = values.atLeast;

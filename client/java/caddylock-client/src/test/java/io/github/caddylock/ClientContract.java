@@ -281,6 +281,9 @@ abstract class ClientContract {
               held.onLost(lost -> told.complete(null));
               entered.complete(null);
               leave.join();
+              if (form.startsWith("withLock")) {
+                held.close(); // After an interrupt, only this shows that the work has ended.
+              }
             });
     entered.get();
     Future<Long> tokenWhileClosing =
@@ -415,6 +418,7 @@ abstract class ClientContract {
             () -> LONG.withLease(Duration.ZERO),
             () -> LONG.withWait(Duration.ofNanos(-1)),
             () -> LONG.withLimit(0),
+            () -> locks.acquire("k", LONG.withMargin(ofSeconds(151))),
             () -> LONG.withAtMost(ofSeconds(1)).withAtLeast(ofSeconds(2)));
     calls.forEach(
         call ->

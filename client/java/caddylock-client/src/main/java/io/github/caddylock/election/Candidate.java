@@ -5,10 +5,11 @@ import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockException;
 import io.github.caddylock.LockRefusedException;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 
-/** One call of {@link Election#run}, on the thread that creates it. */
+/** One call of {@link Election#run} or {@link Election#start}, on the thread that creates it. */
 final class Candidate {
   private enum TaskFailure {
     NONE,
@@ -20,10 +21,12 @@ final class Candidate {
   private final CompletableFuture<Void> ended = new CompletableFuture<>();
   private final Election.Settings settings;
   private final BooleanSupplier stopped;
+  private final boolean background;
   private TaskFailure taskFailure;
   private boolean interrupted;
 
-  Candidate(Election.Settings settings, BooleanSupplier stopped) {
+  Candidate(Election.Settings settings, BooleanSupplier stopped, boolean background) {
+    this.background = background;
     this.settings = settings;
     this.stopped = stopped;
   }
@@ -69,11 +72,14 @@ final class Candidate {
     try {
       settings.locks().<Void, E>withLock(settings.key(), settings.options(), l -> serve(l, task));
       return false;
-    } catch (Exception e) {
-      if (!canPass(e)) {
+    } catch (Exception | Error e) {
+      if (outlastsTask()) {
+        Thread.interrupted(); // An interrupt that the task has left behind would end the pause.
+      } else if (e instanceof Error || !canPass(e)) {
         throw e;
       }
-      settings.onError().accept(e);
+
+      settings.onError().accept(e instanceof Exception plain ? plain : new ExecutionException(e));
       return true;
     }
   }
@@ -85,14 +91,19 @@ final class Candidate {
         task.lead(new Term(lock, stopped));
       }
       return null;
-    } catch (Exception e) {
+    } catch (Exception | Error e) {
       taskFailure = lock.isHeld() ? TaskFailure.WHILE_HELD : TaskFailure.AFTER_THE_LOCK;
       throw e;
     }
   }
 
+  /** Reports whether the task has failed with no caller to react, so the candidate must go on. */
+  private boolean outlastsTask() {
+    return background && taskFailure == TaskFailure.WHILE_HELD && !stopped.getAsBoolean();
+  }
+
   /** Reports whether another attempt may do better. That includes unknown codes. */
-  private boolean canPass(Exception e) {
+  private boolean canPass(Throwable e) {
     // withLock reports its own interrupt as a LockException, so this one came from elsewhere.
     if (e instanceof LockClientClosedException || e instanceof InterruptedException) {
       return false;

@@ -6,6 +6,7 @@ import static java.lang.System.Logger.Level.WARNING;
 import io.github.caddylock.Holder;
 import io.github.caddylock.LockClient;
 import io.github.caddylock.LockClientClosedException;
+import io.github.caddylock.LockException;
 import io.github.caddylock.LockOptions;
 import io.github.caddylock.internal.config.Durations;
 import io.github.caddylock.internal.core.Wire;
@@ -63,7 +64,12 @@ public final class Election {
    */
   public <E extends Exception> void run(LeaderTask<E> task) throws E, InterruptedException {
     Objects.requireNonNull(task, "task");
-    Candidate candidate = new Candidate(settings, () -> stopped);
+    campaign(task, false);
+  }
+
+  private <E extends Exception> void campaign(LeaderTask<E> task, boolean background)
+      throws E, InterruptedException {
+    Candidate candidate = new Candidate(settings, () -> stopped, background);
     candidates.add(candidate);
     try {
       candidate.campaign(task);
@@ -73,7 +79,8 @@ public final class Election {
   }
 
   /**
-   * Calls {@link #run} on a new daemon thread, and returns its outcome. A failure is also logged.
+   * Like {@link #run}, on a new daemon thread. If the task throws, the candidate resigns, reports
+   * the error, pauses and campaigns again. A failure of the returned future is also logged.
    * Cancelling the future does not stop the candidate.
    */
   public CompletableFuture<Void> start(LeaderTask<?> task) {
@@ -102,7 +109,7 @@ public final class Election {
 
   private void runFor(CompletableFuture<Void> outcome, LeaderTask<?> task) {
     try {
-      run(task);
+      campaign(task, true);
       outcome.complete(null);
     } catch (LockClientClosedException e) {
       outcome.completeExceptionally(e);
@@ -117,18 +124,28 @@ public final class Election {
     private final LockClient locks;
     private final String key;
     private LockOptions options = LockOptions.defaults();
+    private Duration margin;
     private Duration interval = Duration.ofSeconds(1);
     private Consumer<? super Exception> onError;
 
     private Builder(LockClient locks, String key) {
       this.locks = locks;
       this.key = key;
-      onError = e -> LOG.log(WARNING, "the election for \"" + key + "\" goes on after " + e);
+      onError = this::log;
     }
 
     /** Sets the longest time for which a crashed leader stays in office. The default is 30 s. */
     public Builder lease(Duration lease) {
       options = options.withLease(lease);
+      return this;
+    }
+
+    /**
+     * Sets how long before the end of its lease a leader that cannot renew is told to stop. The
+     * default is the longest margin, a quarter of the lease.
+     */
+    public Builder margin(Duration margin) {
+      this.margin = Durations.notNegative("margin", margin);
       return this;
     }
 
@@ -149,7 +166,15 @@ public final class Election {
 
     /** Returns the election, without contacting a server. */
     public Election build() {
-      return new Election(new Settings(locks, key, options, interval, onError));
+      Duration longest = Duration.ofNanos(Durations.maxMargin(options.lease().toNanos()));
+      LockOptions forTerm = options.withMargin(margin == null ? longest : margin);
+      Durations.checkMargin(forTerm.margin(), forTerm.lease());
+      return new Election(new Settings(locks, key, forTerm, interval, onError));
+    }
+
+    private void log(Exception e) {
+      Throwable ofTask = e instanceof LockException ? null : e;
+      LOG.log(WARNING, "the election for \"" + key + "\" goes on after " + e, ofTask);
     }
   }
 }

@@ -32,6 +32,10 @@ public final class SqlGuard {
     T run(Connection connection) throws SQLException;
   }
 
+  private interface Check {
+    void run(Connection connection) throws SQLException;
+  }
+
   private final TokenTable table;
 
   /** Creates a guard with the table {@code fencing_tokens}. */
@@ -83,36 +87,33 @@ public final class SqlGuard {
 
   /**
    * Takes a connection, calls {@link #check}, runs the work and commits. It rolls back if the check
-   * or the work throws. As with any transaction, a commit that throws may have succeeded.
+   * or the work throws, and throws if the work has caught an error that aborted the transaction. As
+   * with any transaction, a commit that throws may have succeeded.
    */
   public <T> T run(DataSource database, String resource, long token, Work<T> work)
       throws SQLException {
-    return transact(
-        database,
-        connection -> {
-          check(connection, resource, token);
-          return work.run(connection);
-        });
+    return transact(database, connection -> check(connection, resource, token), work);
   }
 
   /** Is {@link #run} with {@link #checkShared} as its check. */
   public <T> T runShared(DataSource database, String resource, long token, Work<T> work)
       throws SQLException {
-    return transact(
-        database,
-        connection -> {
-          checkShared(connection, resource, token);
-          return work.run(connection);
-        });
+    return transact(database, connection -> checkShared(connection, resource, token), work);
   }
 
   // Some pools do not reset auto-commit. Turning it on commits, so a failed rollback leaves it off.
-  private static <T> T transact(DataSource database, Work<T> work) throws SQLException {
+  private static <T> T transact(DataSource database, Check check, Work<T> work)
+      throws SQLException {
     try (Connection connection = database.getConnection()) {
       boolean autoCommit = connection.getAutoCommit();
       connection.setAutoCommit(false);
       try {
+        check.run(connection);
         T result = work.run(connection);
+
+        // The work may have caught an error that ended the transaction. PostgreSQL would then take
+        // the commit for a rollback, and MySQL would commit the later writes without a check.
+        check.run(connection);
         connection.commit();
         connection.setAutoCommit(autoCommit);
         return result;

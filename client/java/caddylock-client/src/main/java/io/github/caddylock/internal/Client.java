@@ -93,7 +93,7 @@ public final class Client implements LockClient {
   @Override
   public CompletableFuture<Lock> acquireAsync(String key, LockOptions options) {
     List<String> keys = checked(key);
-    Objects.requireNonNull(options, "options");
+    check(options);
     Work work = new Work(core, null);
     LockFuture future = new LockFuture(work);
     work.offerThrough(future);
@@ -167,7 +167,9 @@ public final class Client implements LockClient {
   public void close(long limit) {
     long start = System.nanoTime();
     Pending.poll(reactor, core::close, () -> core.pollClose(System.nanoTime() - start >= limit));
-    afterClose.run();
+    if (reactor.get(core::isClosed)) {
+      afterClose.run();
+    }
   }
 
   @Override
@@ -176,7 +178,7 @@ public final class Client implements LockClient {
   }
 
   private List<Grant> await(List<String> keys, LockOptions options) throws InterruptedException {
-    Objects.requireNonNull(options, "options");
+    check(options);
     Work work = new Work(core, Thread.currentThread());
     try {
       return Pending.call(
@@ -222,6 +224,11 @@ public final class Client implements LockClient {
       throw new IllegalArgumentException("the list of keys is empty; write at least one key");
     }
     return List.copyOf(sorted);
+  }
+
+  private static void check(LockOptions options) {
+    Objects.requireNonNull(options, "options");
+    Durations.checkMargin(options.margin(), options.lease());
   }
 
   private static void check(String key, long token) {

@@ -13,7 +13,8 @@ import java.util.function.LongSupplier;
 /** The holders and the queue of one key in the fake. */
 final class FakeKey {
   /** An acquire. {@code onEnd} receives its token, or 0 after a timeout. */
-  record Request(String id, String clientName, long lease, int limit, Consumer<Long> onEnd) {}
+  record Request(
+      Object session, String id, String clientName, long lease, int limit, Consumer<Long> onEnd) {}
 
   private record Hold(Request request, long since, Timer expiry) {}
 
@@ -30,6 +31,15 @@ final class FakeKey {
   }
 
   void acquire(Request request, long wait) {
+    for (var held : holders.entrySet()) {
+      if (held.getValue().request.id.equals(request.id)) { // The client has resent it.
+        renew(held.getKey(), request.lease);
+        request.onEnd.accept(held.getKey());
+        return;
+      }
+    }
+
+    queue.removeIf(waiting -> waiting.request.id.equals(request.id));
     queue.add(new Waiting(request, reactor.now()));
     grantWaiters();
     new Timer(reactor, () -> timeOut(request)).after(wait);
@@ -38,6 +48,11 @@ final class FakeKey {
   void cancel(String id) {
     queue.removeIf(waiting -> waiting.request.id.equals(id));
     holders.values().removeIf(hold -> hold.request.id.equals(id));
+    grantWaiters();
+  }
+
+  void dropWaitersOf(Object session) {
+    queue.removeIf(waiting -> waiting.request.session == session);
     grantWaiters();
   }
 

@@ -11,6 +11,8 @@ import io.github.caddylock.internal.core.Core;
 import io.github.caddylock.internal.core.Transport;
 import io.github.caddylock.internal.core.VirtualReactor;
 import io.github.caddylock.internal.core.Wire;
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
@@ -30,9 +32,9 @@ import java.util.concurrent.TimeUnit;
  * }
  * }</pre>
  *
- * <p>Waits pass only in {@link #advance}, so wait with {@link LockClient#acquireAsync} or on
- * another thread. Listeners and futures run before the call that causes them returns, on its
- * thread.
+ * <p>Unless the server {@linkplain #listen() listens}, waits pass only in {@link #advance}, so wait
+ * with {@link LockClient#acquireAsync} or on another thread. Listeners and futures run before the
+ * call that causes them returns, on its thread.
  */
 public final class FakeLockServer implements AutoCloseable {
   /** Connections never fail here, and pings would only slow down long advances. */
@@ -43,8 +45,10 @@ public final class FakeLockServer implements AutoCloseable {
   private final VirtualReactor reactor =
       new VirtualReactor() {
         @Override
-        protected Transport dial(String clientName, Transport.Listener listener) {
-          return new FakeSession(this, clientName, listener, FakeLockServer.this::key);
+        protected Transport dial(String address, Transport.Listener listener) {
+          FakeSession session = new FakeSession(this, listener::received, FakeLockServer.this::key);
+          session.soon(listener::opened);
+          return session;
         }
       };
 
@@ -52,6 +56,7 @@ public final class FakeLockServer implements AutoCloseable {
   private long lastToken = 1L << 60;
 
   private boolean reachable = true;
+  private FakePort port;
 
   /** Creates a server on which all keys are free. */
   public FakeLockServer() {}
@@ -73,6 +78,31 @@ public final class FakeLockServer implements AutoCloseable {
           core.stageOutage(!reachable);
           clients.put(core, new Client(reactor, core, id.name(), () -> {}));
           return clients.get(core);
+        });
+  }
+
+  /** Like {@link #listen(int)}, on a free port. */
+  public String listen() {
+    return listen(0);
+  }
+
+  /**
+   * Also serves on a loopback port, and returns the address for {@code LOCK_ADDR}. The fake's clock
+   * then also follows real time, as the clients of that address do. They do not renew during {@link
+   * #advance}, and see an outage as broken connections.
+   *
+   * @throws UncheckedIOException if the port is in use
+   * @throws IllegalStateException if the server already listens on another port
+   */
+  public String listen(int number) {
+    return reactor.get(
+        () -> {
+          if (port == null) {
+            openPort(number);
+          } else if (number != 0 && number != port.number()) {
+            throw new IllegalStateException("the fake already listens on port " + port.number());
+          }
+          return FakePort.HOST + ":" + port.number();
         });
   }
 
@@ -101,14 +131,35 @@ public final class FakeLockServer implements AutoCloseable {
     reactor.run(
         () -> {
           this.reachable = reachable;
+          if (port != null) {
+            port.setReachable(reachable);
+          }
           clients.keySet().forEach(core -> core.stageOutage(!reachable));
         });
   }
 
-  /** Closes all clients, without waiting for work under their locks. */
+  /** Closes the port and all clients in memory, without waiting for work under their locks. */
   @Override
   public void close() {
     reactor.get(() -> List.copyOf(clients.values())).forEach(client -> client.close(0));
+    reactor.run(this::closePort);
+  }
+
+  private void openPort(int number) {
+    try {
+      port = new FakePort(number, reactor, this::key);
+    } catch (IOException e) {
+      throw new UncheckedIOException("the fake cannot listen on port " + number, e);
+    }
+    port.setReachable(reachable);
+    port.start();
+  }
+
+  private void closePort() {
+    if (port != null) {
+      port.close();
+      port = null;
+    }
   }
 
   private FakeKey key(String name) {

@@ -5,30 +5,31 @@ import io.github.caddylock.internal.core.Reactor;
 import io.github.caddylock.internal.core.Timer;
 import io.github.caddylock.internal.core.Transport;
 import io.github.caddylock.internal.core.Wire;
+import java.util.HashSet;
 import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
-/**
- * The fake's side of a connection. It understands the requests that this client sends on a healthy
- * network.
- */
+/** The fake's side of a connection. Its client is in memory, or behind the {@link FakePort}. */
 final class FakeSession implements Transport {
+  private static final Pattern NAMED_ID = Pattern.compile("(.+)\\.([^.]*)\\.[^.]*");
+
   private final Reactor reactor;
-  private final String clientName;
-  private final Listener listener;
+  private final Consumer<String> replies;
   private final Function<String, FakeKey> keys;
-  private String clientId;
+  private final Set<FakeKey> requested = new HashSet<>();
+  private String clientId = UUID.randomUUID().toString();
   private boolean closed;
 
-  FakeSession(
-      Reactor reactor, String clientName, Listener listener, Function<String, FakeKey> keys) {
+  FakeSession(Reactor reactor, Consumer<String> replies, Function<String, FakeKey> keys) {
     this.reactor = reactor;
-    this.clientName = clientName;
-    this.listener = listener;
+    this.replies = replies;
     this.keys = keys;
-    soon(listener::opened);
   }
 
   @Override
@@ -39,13 +40,15 @@ final class FakeSession implements Transport {
   @Override
   public void close() {
     closed = true;
+    requested.forEach(key -> key.dropWaitersOf(this));
   }
 
-  private void serve(String line) {
+  /** Executes a request now. A malformed one throws. */
+  void serve(String line) {
     switch (line.charAt(0)) {
       case 'H' -> {
         clientId = line.split(" ")[1];
-        reply("H lock/1 active - 1");
+        reply(line.split(" ")[0], "lock/1 active - 1");
       }
       case 'A' -> acquire(line.split(" ", 4));
       case 'R' -> withToken(line.split(" ", 3), FakeKey::release);
@@ -59,7 +62,8 @@ final class FakeSession implements Transport {
         String[] fields = line.split(" ", 2);
         reply(fields[0], keys.apply(fields[1]).status(), fields[1]);
       }
-      default -> reply(line);
+      case 'P', 'X' -> reply(line);
+      default -> throw new IllegalArgumentException("unknown request");
     }
   }
 
@@ -74,9 +78,20 @@ final class FakeSession implements Transport {
         };
     Consumer<Long> onEnd =
         token -> reply(token == 0 ? "T" + tag(fields) : fields[0] + " " + token, fields[3]);
-    keys.apply(fields[3])
-        .acquire(
-            new FakeKey.Request(clientId + tag(fields), clientName, lease, limit, onEnd), wait);
+    String id = clientId + (tag(fields).isEmpty() ? UUID.randomUUID() : tag(fields));
+
+    FakeKey key = keys.apply(fields[3]);
+    requested.add(key);
+    key.acquire(new FakeKey.Request(this, id, clientName(), lease, limit, onEnd), wait);
+  }
+
+  /** Returns name@host for an ID of the form name.host.random. */
+  private String clientName() {
+    Matcher id = NAMED_ID.matcher(clientId);
+    if (!id.matches()) {
+      return "-";
+    }
+    return id.group(2).isEmpty() ? id.group(1) : id.group(1) + "@" + id.group(2);
   }
 
   private static int limitIn(String field) {
@@ -87,8 +102,11 @@ final class FakeSession implements Transport {
   private void keep(String[] fields) {
     if (fields[2].startsWith("who")) {
       reply("W" + tag(fields), keys.apply(fields[3]).blocker(limitIn(fields[2])), fields[3]);
+    } else if (fields[2].equals("ready")) {
+      reply("P" + tag(fields));
     } else {
-      withToken(fields, (key, token) -> key.renew(token, nanos(fields[2])));
+      long lease = nanos(fields[2]);
+      withToken(fields, (key, token) -> key.renew(token, lease));
     }
   }
 
@@ -105,10 +123,11 @@ final class FakeSession implements Transport {
   }
 
   private void reply(String... fields) {
-    soon(() -> listener.received(String.join(" ", fields)));
+    soon(() -> replies.accept(String.join(" ", fields)));
   }
 
-  private void soon(Runnable action) {
+  /** Runs an action after the current step, unless the session has closed. */
+  void soon(Runnable action) {
     Runnable unlessClosed =
         () -> {
           if (!closed) {

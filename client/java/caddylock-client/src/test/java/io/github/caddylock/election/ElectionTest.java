@@ -57,6 +57,8 @@ class ElectionTest {
     locks.close();
     assertThatThrownBy(outcome::get).hasCauseInstanceOf(LockClientClosedException.class);
     assertThat(keptDuringCleanup).isCompletedWithValue(true);
+    assertThat(rival.query("k").leaseLeft()).hasSeconds(6);
+    server.advance(Duration.ofSeconds(6));
     assertThat(rival.holder("k")).isEmpty();
   }
 
@@ -116,6 +118,39 @@ class ElectionTest {
       assertThatThrownBy(() -> election.run(task)).isSameAs(failure);
       assertThat(election.leader()).isEmpty();
     }
+  }
+
+  @Test
+  void aBackgroundLeaderThatFailsIsReportedAndCampaignsAgain() throws Exception {
+    LeaderTask<Exception> task =
+        term -> {
+          terms.add(term);
+          switch (terms.size()) {
+            case 1 -> throw new IOException();
+            case 2 -> throw new StackOverflowError();
+            case 3 -> {
+              Thread.currentThread().interrupt();
+              throw new InterruptedException();
+            }
+            default -> {}
+          }
+        };
+    election(locks).build().start(task).get();
+    assertThat(errors).hasSize(3).first().isInstanceOf(IOException.class);
+    assertThat(terms).extracting(Term::token).hasSize(4).doesNotHaveDuplicates();
+  }
+
+  @Test
+  void aLeaderThatCannotRenewIsToldAQuarterOfItsLeaseEarly() throws Exception {
+    Election election = election(locks).build();
+    election.start(this::leadForever);
+    Term term = terms.take();
+    server.setReachable(false);
+    server.advance(Duration.ofMillis(22_499));
+    assertThat(term.isHeld()).isTrue();
+    server.advance(Duration.ofMillis(1));
+    assertThat(errors.take()).isInstanceOf(LockLostException.class);
+    election.stop();
   }
 
   @ParameterizedTest

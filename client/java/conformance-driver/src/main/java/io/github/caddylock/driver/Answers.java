@@ -70,7 +70,7 @@ final class Answers {
         .getOrDefault(failure.getClass(), "error");
   }
 
-  private static String field(String name, Object value) {
+  static String field(String name, Object value) {
     return " " + name + "=" + URLEncoder.encode(String.valueOf(value), UTF_8);
   }
 }

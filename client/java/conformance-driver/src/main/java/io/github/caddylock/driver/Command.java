@@ -50,6 +50,7 @@ record Command(String id, String verb, Map<String, String> fields) {
       options =
           switch (name) {
             case "lease" -> options.withLease(time(name));
+            case "margin" -> options.withMargin(time(name));
             case "wait" -> options.withWait(time(name));
             case "renew" -> text(name).equals("false") ? options.withoutRenewal() : options;
             case "shared" -> text(name).equals("true") ? options.shared() : options;

@@ -8,6 +8,7 @@ import io.github.caddylock.LockClient;
 import io.github.caddylock.LockClientBuilder;
 import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockLostException;
+import io.github.caddylock.testing.FakeLockServer;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.util.Map;
@@ -25,6 +26,7 @@ public final class Driver {
   private final Map<String, Thread> calls = new ConcurrentHashMap<>();
   private final Map<String, CompletableFuture<Boolean>> leaves = new ConcurrentHashMap<>();
   private final Map<String, Held> locks = new ConcurrentHashMap<>();
+  private final Map<String, Campaign> campaigns = new ConcurrentHashMap<>();
   private volatile LockClient client;
 
   private Driver() {}
@@ -64,7 +66,10 @@ public final class Driver {
       case "open-env" -> open(LockClient.builder().environment(System.getenv()));
       case "acquire" -> fields = acquire(command);
       case "run" -> run(command);
-      case "leave" -> leaves.get(command.text("call")).complete(command.has("fail"));
+      case "campaign" -> campaign(command);
+      case "resign" -> campaigns.get(command.text("call")).resign();
+      case "fake" -> fields = Answers.field("addr", new FakeLockServer().listen());
+      case "leave" -> leave(command.text("call"), command.has("fail"));
       case "cancel" -> calls.get(command.text("call")).interrupt();
       case "release" -> lock(command).release();
       case "renew" -> ((Lock) lock(command)).renew(command.time("lease"));
@@ -119,10 +124,34 @@ public final class Driver {
     locks.put(id, held);
     System.out.println(id + " entered" + Answers.tokens(held));
     CompletableFuture<Boolean> leave = leaves.get(id);
-    if ("true".equals(command.text("stubborn")) ? leave.join() : leave.get()) {
+    boolean worksHere = !command.has("elsewhere");
+    boolean fail = false;
+    try {
+      fail = worksHere && "true".equals(command.text("stubborn")) ? leave.join() : leave.get();
+    } finally {
+      if (worksHere && !fail && !held.isHeld()) {
+        held.close();
+      }
+    }
+
+    if (fail) {
       throw new BodyFailure();
     }
     return null;
+  }
+
+  private void campaign(Command command) throws Exception {
+    Campaign campaign = new Campaign(client, command);
+    campaigns.put(command.id(), campaign);
+    campaign.run();
+  }
+
+  private void leave(String call, boolean fail) {
+    if (campaigns.containsKey(call)) {
+      campaigns.get(call).leave(fail);
+    } else {
+      leaves.get(call).complete(fail);
+    }
   }
 
   private void close() throws InterruptedException, TimeoutException {

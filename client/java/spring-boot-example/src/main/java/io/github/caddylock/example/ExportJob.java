@@ -14,7 +14,10 @@ import org.springframework.stereotype.Component;
 @Component
 class ExportJob {
   private static final LockOptions OPTIONS =
-      LockOptions.defaults().withLease(Duration.ofSeconds(10)).withoutWait();
+      LockOptions.defaults()
+          .withLease(Duration.ofSeconds(10))
+          .withMargin(Duration.ofSeconds(2))
+          .withoutWait();
 
   private final LockClient locks;
   private final Rows rows;
@@ -42,6 +45,7 @@ class ExportJob {
 
   private boolean export(Lock lock) {
     rows.write("export", lock.token(), () -> lock.isHeld() && !closing);
+    lock.close(); // The work has ended, so hand over at once, even after an interrupt.
     return true;
   }
 }

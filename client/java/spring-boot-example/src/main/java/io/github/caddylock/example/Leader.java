@@ -20,7 +20,7 @@ class Leader {
 
   @EventListener(ApplicationReadyEvent.class)
   void start() {
-    election.start(this::lead);
+    election.start(this::lead); // If lead throws, this logs the error and campaigns again.
   }
 
   @PreDestroy

@@ -22,14 +22,17 @@ class Rows {
 
   void write(String key, long token, BooleanSupplier mayGoOn) {
     long stamp = writers.readLock();
-    for (int row = 0; row < 240 && mayGoOn.getAsBoolean(); row++) {
-      writeRow(key, token);
+    try {
+      for (int row = 0; row < 240 && mayGoOn.getAsBoolean(); row++) {
+        writeRow(key, token);
+      }
+      int finalRows = environment.getProperty(key + ".final.rows", Integer.class, 0);
+      for (int row = 0; row < finalRows && !mayGoOn.getAsBoolean(); row++) {
+        writeRow(key, token);
+      }
+    } finally {
+      writers.unlockRead(stamp);
     }
-    int finalRows = environment.getProperty(key + ".final.rows", Integer.class, 0);
-    for (int row = 0; row < finalRows && !mayGoOn.getAsBoolean(); row++) {
-      writeRow(key, token);
-    }
-    writers.unlockRead(stamp);
   }
 
   /** Takes a quarter of a second and ignores interrupts, as a call of a database may. */

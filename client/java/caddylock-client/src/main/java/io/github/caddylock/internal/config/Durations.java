@@ -30,4 +30,19 @@ public final class Durations {
     }
     return value.compareTo(MAX) > 0 ? MAX : Duration.ofMillis(value.plusNanos(999_999).toMillis());
   }
+
+  /** Returns the longest margin. Renewals come earlier by the margin, and need time in between. */
+  public static long maxMargin(long leaseNanos) {
+    return leaseNanos / 4;
+  }
+
+  /** Rejects a margin that does not fit the lease. Both are rounded already. */
+  public static void checkMargin(Duration margin, Duration lease) {
+    Duration longest = notNegative("margin", Duration.ofNanos(maxMargin(lease.toNanos())));
+    if (margin.compareTo(longest) > 0) {
+      throw new IllegalArgumentException(
+          "the margin of %s exceeds a quarter of the lease of %s; write a shorter margin or a longer lease"
+              .formatted(margin, lease));
+    }
+  }
 }

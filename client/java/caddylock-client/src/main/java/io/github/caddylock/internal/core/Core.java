@@ -24,7 +24,9 @@ public final class Core {
   /** How long closing waits for running work and for the server together. */
   public static final long CLOSE_TIMEOUT = Release.TIMEOUT;
 
-  private static final long EXIT_LEASE = 2 * Timer.SECOND;
+  /** The lease of a lock whose work is about to end unseen. */
+  static final long SHORT_LEASE = 2 * Timer.SECOND;
+
   private static final int MAX_NAMED_KEYS = 20;
 
   final Reactor reactor;
@@ -43,6 +45,13 @@ public final class Core {
   private final Timer quietCheck;
   private long lastTag;
   private long exitingSince = Timer.NEVER;
+
+  /** Whether the JVM exits, and the leases are to end soon after its halt. */
+  private boolean exiting;
+
+  /** Whether close has stopped waiting, and the remaining locks are renewed until the halt. */
+  private boolean renewsUntilHalt;
+
   private boolean closing;
   private boolean closed;
   private boolean outage;
@@ -72,10 +81,20 @@ public final class Core {
       beginClose();
     }
     whenQuiet(
+        CLOSE_TIMEOUT,
         (none, ignored) -> {
-          finishClose();
-          outcome.accept(null, null);
+          if (outlivesClose()) {
+            renewUntilHalt(outcome);
+          } else {
+            finishClose();
+            outcome.accept(null, null);
+          }
         });
+  }
+
+  /** Reports whether the client needs its reactor no more. */
+  public boolean isClosed() {
+    return closed;
   }
 
   /** Looks whether closing can go on. The end of a thread causes no event, so the caller polls. */
@@ -84,7 +103,7 @@ public final class Core {
       return;
     }
     checkQuiet();
-    if (timeIsUp) {
+    if (timeIsUp && !outlivesClose()) {
       finishClose();
     }
   }
@@ -99,11 +118,11 @@ public final class Core {
       outcome.accept(null, null);
       return;
     }
-    if (shortenLeases && !closing) {
-      exitingSince = now();
-      grants.all().forEach(grant -> grant.lease.shortenForExit());
+    exiting = shortenLeases;
+    if (exiting && !closing) {
+      shortenLeases();
     }
-    whenQuiet(outcome);
+    whenQuiet(CLOSE_TIMEOUT, outcome);
   }
 
   /**
@@ -135,6 +154,10 @@ public final class Core {
     return lastTag;
   }
 
+  boolean isExiting() {
+    return exiting;
+  }
+
   boolean isClosing() {
     return closing;
   }
@@ -144,7 +167,7 @@ public final class Core {
    * survives a failover.
    */
   long leaseCap() {
-    return exitingSince == Timer.NEVER ? Timer.NEVER : EXIT_LEASE + now() - exitingSince;
+    return exitingSince == Timer.NEVER ? Timer.NEVER : SHORT_LEASE + now() - exitingSince;
   }
 
   /** Adds an operation, and returns why it must abort, or null. */
@@ -186,21 +209,44 @@ public final class Core {
     abort(operation -> !operation.isCleanup, LockClientClosedException::new);
     grants.all().forEach(Grant::tellClosed);
     if (exitingSince != Timer.NEVER) {
-      // The renewals end with the client, and a short lease would then expire under running work.
+      // The work that close waits for must survive a failover.
       exitingSince = Timer.NEVER;
       grants.all().forEach(grant -> grant.lease.restoreAfterExit());
     }
   }
 
+  private boolean outlivesClose() {
+    return exiting && !grants.all().isEmpty();
+  }
+
+  /**
+   * Ends a close during the exit, with work still running. A full lease would outlast the JVM, and
+   * a short one without renewals would expire under that work if another hook delays the halt.
+   */
+  private void renewUntilHalt(Outcome<Void> outcome) {
+    if (!renewsUntilHalt) {
+      renewsUntilHalt = true;
+      warnOfRunningWork(grants.all());
+      shortenLeases();
+    }
+    whenQuiet(CLEANUP_TIMEOUT, outcome);
+  }
+
+  private void shortenLeases() {
+    exitingSince = now();
+    grants.all().forEach(grant -> grant.lease.shortenForExit());
+  }
+
   private void finishClose() {
     closed = true;
-    leaveToLeases(grants.all());
+    warnOfRunningWork(grants.all());
+    grants.all().forEach(Grant::leaveToLease);
     abort(operation -> true, router::unavailable);
     router.close();
     checkQuiet();
   }
 
-  private void leaveToLeases(List<Grant> left) {
+  private void warnOfRunningWork(List<Grant> left) {
     if (!left.isEmpty()) {
       reactor.log(
           Level.WARNING,
@@ -209,7 +255,6 @@ public final class Core {
               + left.stream().limit(MAX_NAMED_KEYS).map(Grant::key).toList()
               + (left.size() > MAX_NAMED_KEYS ? " and others" : ""));
     }
-    left.forEach(Grant::leaveToLease);
   }
 
   private static RuntimeException stagedOutage() {
@@ -221,8 +266,8 @@ public final class Core {
   }
 
   /** Reports when only acquires are left and closing waits for no work, or when the time is up. */
-  private void whenQuiet(Outcome<Void> outcome) {
-    quietListeners.add(new Bounded<>(reactor, CLOSE_TIMEOUT, outcome, () -> null));
+  private void whenQuiet(long limit, Outcome<Void> outcome) {
+    quietListeners.add(new Bounded<>(reactor, limit, outcome, () -> null));
     quietCheck.after(0);
   }
 
@@ -233,10 +278,12 @@ public final class Core {
         working |= grant.releaseOrAwait(closers);
       }
     }
-    if (!working && operations.stream().allMatch(operation -> operation instanceof Waiter)) {
-      while (!quietListeners.isEmpty()) {
-        quietListeners.remove(0).accept(null, null);
-      }
+
+    // A listener may start renewals, for which the next listener waits.
+    while ((!working || renewsUntilHalt)
+        && !quietListeners.isEmpty()
+        && operations.stream().allMatch(operation -> operation instanceof Waiter)) {
+      quietListeners.remove(0).accept(null, null);
     }
   }
 }

@@ -33,6 +33,7 @@ public final class Grant {
   private LockLostException.Reason lossReason;
   private RuntimeException lossCause;
   private Timer atMost;
+  private long heldTooLongAt = Timer.NEVER;
 
   /** When the hook learned of the lock. Without that acquire event it gets no others. */
   private long acquiredAt = Timer.NEVER;
@@ -147,6 +148,12 @@ public final class Grant {
       return;
     }
     releaseCalled = true;
+    if (toldClosed && core.isExiting() && options.renews() && work.unseenUntil() != 0) {
+      // The halt ends the threads that the task may have left behind, so renew until then.
+      outcome.accept(null, failure());
+      return;
+    }
+
     if (keptUntil() == 0) {
       core.replay.abandon(toAbandon);
     }
@@ -172,9 +179,9 @@ public final class Grant {
 
   /** Reports whether the lease runs. It reads the clock, because the timers may be late. */
   boolean isLeased() {
-    if (state == State.HELD && lease.left() <= 0) {
+    if (state == State.HELD && lease.isOver()) {
       lose(LockLostException.Reason.LEASE_OVER, lease.obstacle());
-    } else if (state == State.HELD && atMost != null && atMost.due() <= core.now()) {
+    } else if (state == State.HELD && heldTooLongAt <= core.now()) {
       heldTooLong();
     }
     return state == State.HELD;
@@ -200,7 +207,8 @@ public final class Grant {
     delivered = true;
     if (options.atMost().isPresent() && state == State.HELD) {
       atMost = core.timer(this::heldTooLong);
-      atMost.after(options.atMost().get().toNanos());
+      heldTooLongAt = core.now() + options.atMost().get().toNanos();
+      atMost.at(heldTooLongAt);
     }
   }
 
@@ -224,7 +232,7 @@ public final class Grant {
       return true;
     }
     if (end(State.RELEASED)) {
-      newRelease(Core.IGNORE).start(0);
+      newRelease(Core.IGNORE).start(lease.left());
     }
     return false;
   }
@@ -275,8 +283,15 @@ public final class Grant {
     listeners.forEach(Runnable::run);
   }
 
+  /** Returns until when the key must stay locked after a release, or 0. */
   private long keptUntil() {
-    return delivered && lease.keepUntil() > core.now() ? lease.keepUntil() : 0;
+    long unseen = work.unseenUntil();
+    if (unseen != 0 && lossReason == LockLostException.Reason.LEASE_OVER) {
+      unseen = Math.max(unseen, core.now() + lease.left()); // The work gets the whole margin.
+    }
+
+    long until = Math.max(lease.keepUntil(), Math.min(unseen, heldTooLongAt));
+    return delivered && until > core.now() ? until : 0;
   }
 
   private Release newRelease(Outcome<Void> outcome) {

@@ -5,6 +5,7 @@ import io.github.caddylock.LockException;
 import io.github.caddylock.LockLostException;
 import io.github.caddylock.LockOptions;
 import io.github.caddylock.LockRefusedException;
+import io.github.caddylock.internal.config.Durations;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,6 +21,7 @@ final class Lease {
   private final Core core;
   private final Grant grant;
   private final Timer timer;
+  private final long wantedMargin;
 
   /** The running renewal, followed by the queued ones. */
   private final List<Renewal> renewals = new ArrayList<>();
@@ -37,13 +39,18 @@ final class Lease {
   /** The end of the at-least time, which every lease must reach. */
   private long keepUntil;
 
-  /** When the lock counts as lost. Unless guessed, it is never later than at the server. */
+  /** When the lease ends. Unless guessed, it is never later than at the server. */
   private long deadline;
+
+  /** How long before the deadline the lock counts as lost. */
+  private long margin;
 
   Lease(Core core, Grant grant, LockOptions options) {
     this.core = core;
     this.grant = grant;
     length = options.lease().toNanos();
+    wantedMargin = options.margin().toNanos();
+    margin = marginFor(length);
     automatic = options.renews();
     keepUntil = core.now() + options.atLeast().toNanos();
     timer = core.timer(this::tick);
@@ -60,13 +67,18 @@ final class Lease {
     if (now - earliest > length / 10 || length > cap()) {
       renewAt = now;
     } else {
-      renewAt = automatic ? earliest + length / 3 : Timer.NEVER;
+      renewAt = automatic ? earliest + length / 3 - margin : Timer.NEVER;
     }
     schedule();
   }
 
   boolean isGuessed() {
     return guessed;
+  }
+
+  /** Reports whether the holder must stop, because at most the margin is left. */
+  boolean isOver() {
+    return left() <= margin;
   }
 
   long left() {
@@ -92,7 +104,7 @@ final class Lease {
   /** Keeps an earlier key of several alive, even if its options turn renewal off. */
   void renewUntilAligned() {
     automatic = true;
-    renewBy(deadline - length / 3 * 2);
+    renewBy(deadline - margin - length / 3 * 2);
   }
 
   /** Restarts the lease as if it had been granted together with the last key. */
@@ -127,9 +139,13 @@ final class Lease {
     return automatic ? core.leaseCap() : Timer.NEVER;
   }
 
+  private long marginFor(long lease) {
+    return Math.min(wantedMargin, Durations.maxMargin(lease));
+  }
+
   void shortenForExit() {
     if (length > cap()) {
-      renewBy(core.now());
+      tick();
     }
   }
 
@@ -160,7 +176,8 @@ final class Lease {
 
   private void schedule() {
     if (!stopped) {
-      timer.at(renewals.isEmpty() ? Math.min(renewAt, deadline) : deadline);
+      long lostAt = deadline - margin;
+      timer.at(renewals.isEmpty() ? Math.min(renewAt, lostAt) : lostAt);
     }
   }
 
@@ -192,6 +209,7 @@ final class Lease {
     private long capped;
     private long requested;
     private long oldDeadline;
+    private long oldMargin;
     private long firstSent;
 
     Renewal(long wanted, Outcome<Void> outcome) {
@@ -206,6 +224,7 @@ final class Lease {
       capped = Math.min(wanted, cap());
       requested = Math.max(capped, keepUntil - core.now());
       oldDeadline = deadline;
+      oldMargin = margin;
       attemptTimeout =
           Math.max(Timer.MILLISECOND, Math.min(attemptTimeout, Math.min(length, cap()) / 6));
       if (requested > shortestUnanswered) {
@@ -237,6 +256,7 @@ final class Lease {
       }
       super.countAttempt(delta);
       deadline = attempts == 0 ? oldDeadline : Math.min(oldDeadline, firstSent + requested);
+      margin = attempts == 0 ? oldMargin : Math.min(oldMargin, marginFor(requested));
       schedule();
     }
 
@@ -254,10 +274,8 @@ final class Lease {
       } else {
         length = wanted;
         deadline = call.sent() + requested;
-        renewAt = automatic ? call.sent() + capped / 3 : Timer.NEVER;
-        if (capped > cap()) {
-          renewAt = core.now(); // The exit began meanwhile.
-        }
+        margin = marginFor(capped);
+        renewAt = automatic ? call.sent() + capped / 3 - margin : Timer.NEVER;
         end(null);
       }
     }

@@ -1,9 +1,10 @@
 package io.github.caddylock.internal.core;
 
 import io.github.caddylock.LockLostException;
+import io.github.caddylock.LockOptions;
 import java.lang.System.Logger.Level;
 
-/** Frees a key, now or at the end of its at-least time. */
+/** Frees a key, now or at a later time. */
 final class Release extends Repeatable {
   /** How long a caller waits for a release. */
   static final long TIMEOUT = 5 * Timer.SECOND;
@@ -12,6 +13,7 @@ final class Release extends Repeatable {
   private final long keepUntil;
   private final Timer patience;
   private Outcome<Void> outcome;
+  private long replayUntil;
 
   /** Marks the release of a lock with an at-least time, so that the server records a run. */
   boolean endsRun;
@@ -29,8 +31,15 @@ final class Release extends Repeatable {
   /** Starts the release, which continues in the background while the lease lasts. */
   void start(long leaseLeft) {
     searchTimeout = Math.max(TIMEOUT, leaseLeft);
+    replayUntil = Math.max(replayUntil, core.now() + searchTimeout);
     patience.after(TIMEOUT);
     start();
+  }
+
+  /** Starts the release of another process's lock. A replay assumes the default lease. */
+  void startWithUnknownLease() {
+    replayUntil = core.now() + LockOptions.defaults().lease().toNanos();
+    start(0);
   }
 
   /** Drops the release, because a copy of the process may still work under the lock. */
@@ -40,7 +49,7 @@ final class Release extends Repeatable {
 
   @Override
   long nextTag() {
-    return keepUntil != 0 || endsRun ? Wire.finalTag(core.nextTag()) : core.nextTag();
+    return endsRun ? Wire.finalTag(core.nextTag()) : core.nextTag();
   }
 
   @Override
@@ -56,7 +65,7 @@ final class Release extends Repeatable {
     RuntimeException failure =
         reply.isNotHeld() && attempts > 1 ? null : Refusals.forToken(reply, token);
     if (failure == null && keepUntil == 0) {
-      core.replay.released(key, token);
+      core.replay.released(key, token, replayUntil);
     }
     patience.cancel();
     outcome.accept(null, failure);

@@ -3,7 +3,9 @@ package io.github.caddylock.internal.core;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Iterator;
+import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Set;
 
 /**
  * Sends a new active node the releases and cancellations that it may have missed. Repeating them is
@@ -17,9 +19,6 @@ final class Replay {
   /** Releases go out in batches, so that new requests do not queue behind thousands of them. */
   private static final int BATCH = 64;
 
-  /** How often a request goes to a node that is not ready, which takes about half a minute. */
-  private static final int MAX_ATTEMPTS = 150;
-
   /**
    * An acquire with an unanswered attempt, which a partitioned node may have granted. {@code last}
    * may be null.
@@ -28,11 +27,15 @@ final class Replay {
 
   private record Cancellation(Abandoned acquire, long expires) {}
 
-  private record Released(String key, long token, long expires) {}
+  private record Released(String key, long token, long expires, long leaseEnd) {}
 
   private final Core core;
   private final Deque<Released> releases = new ArrayDeque<>();
   private final Deque<Cancellation> cancellations = new ArrayDeque<>();
+
+  /** The releases that were recent when the active node changed, until a replay completes. */
+  private final Set<Released> due = new LinkedHashSet<>();
+
   private long lastGeneration;
   private String lastAddress = "";
   private long changes;
@@ -42,14 +45,15 @@ final class Replay {
     this.core = core;
   }
 
-  void released(String key, long token) {
+  void released(String key, long token, long leaseEnd) {
     long now = core.now();
-    releases.addFirst(new Released(key, token, now + RELEASE_WINDOW));
+    releases.addFirst(new Released(key, token, now + RELEASE_WINDOW, leaseEnd));
     trimReleases(now);
   }
 
   void clear() {
     releases.clear();
+    due.clear();
     cancellations.clear();
   }
 
@@ -78,6 +82,9 @@ final class Replay {
       return;
     }
     if (newer > 0 && lastGeneration != 0) {
+      trimReleases(core.now());
+      due.removeIf(release -> release.leaseEnd <= core.now());
+      releases.stream().limit(MAX_RELEASES - due.size()).forEach(due::add);
       changes++;
     }
     lastGeneration = active.generation;
@@ -85,9 +92,9 @@ final class Replay {
     if (completedFor != changes && active.replayedFor != changes) {
       active.replayedFor = changes;
       Pass pass = new Pass(active);
-      cancellations.forEach(cancellation -> pass.cancel(cancellation.acquire));
-      trimReleases(core.now());
-      pass.release(List.copyOf(releases).iterator());
+      cancellations.forEach(
+          cancellation -> pass.cancel(cancellation.acquire, cancellation.expires));
+      pass.release(List.copyOf(due).iterator());
     }
   }
 
@@ -98,7 +105,10 @@ final class Replay {
     }
   }
 
-  /** One replay on one connection. It is complete once the server has executed every request. */
+  /**
+   * One replay on one connection. It is complete once each request is executed or has outlived its
+   * lease.
+   */
   private final class Pass {
     private final Connection active;
     private final long change = changes;
@@ -110,20 +120,20 @@ final class Replay {
       this.active = active;
     }
 
-    void cancel(Abandoned acquire) {
+    void cancel(Abandoned acquire, long leaseEnd) {
       active.giveUp(acquire.oldConnections);
       if (acquire.last != null && acquire.last.isClosed()) {
         active.giveUp(List.of(acquire.last.number));
       }
       open++;
-      send('C', acquire.tag, acquire.key, 1);
+      send('C', acquire.tag, acquire.key, leaseEnd);
     }
 
     void release(Iterator<Released> rest) {
       for (int i = 0; i < BATCH && rest.hasNext(); i++) {
         Released release = rest.next();
         open++;
-        send('R', release.token, release.key, 1);
+        send('R', release.token, release.key, release.leaseEnd);
       }
       if (rest.hasNext()) {
         later(Timer.MILLISECOND, () -> release(rest));
@@ -132,17 +142,17 @@ final class Replay {
       }
     }
 
-    private void send(char op, long target, String key, int attempt) {
+    private void send(char op, long target, String key, long leaseEnd) {
       active.send(
           op,
           core.nextTag(),
           target + " ",
           key,
           (call, reply) -> {
-            if (reply != null && !reply.isRetryable()) {
+            if (reply != null && (!reply.isRetryable() || core.now() >= leaseEnd)) {
               countDown();
-            } else if (reply != null && reply.isError() && attempt < MAX_ATTEMPTS) {
-              later(Operation.RETRY_INTERVAL, () -> send(op, target, key, attempt + 1));
+            } else if (reply != null && reply.isError()) {
+              later(Operation.RETRY_INTERVAL, () -> send(op, target, key, leaseEnd));
             }
           });
     }
@@ -160,6 +170,9 @@ final class Replay {
     private void countDown() {
       if (--open == 0) {
         completedFor = Math.max(completedFor, change);
+      }
+      if (completedFor == changes) {
+        due.clear();
       }
     }
   }

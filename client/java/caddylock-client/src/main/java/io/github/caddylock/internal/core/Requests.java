@@ -47,10 +47,19 @@ public final class Requests {
   /** Releases by key and token, at once or after a delay. */
   public static void release(Core core, String key, long token, long delay, Outcome<Void> outcome) {
     // A block may give its own lock back while the closing client waits for it.
-    if (core.isClosing() && !core.grants.has(key, token)) {
+    Grant own = core.grants.find(key, token);
+    if (core.isClosing() && own == null) {
       outcome.accept(null, new LockClientClosedException());
+      return;
+    }
+
+    Release release = new Release(core, key, token, delay == 0 ? 0 : core.now() + delay, outcome);
+    release.endsRun = delay != 0;
+    if (own == null) {
+      release.startWithUnknownLease();
     } else {
-      new Release(core, key, token, delay == 0 ? 0 : core.now() + delay, outcome).start(0);
+      release.outlastsRefusal = true;
+      release.start(own.lease.left());
     }
   }
 

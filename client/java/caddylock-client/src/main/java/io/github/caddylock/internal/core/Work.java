@@ -26,6 +26,7 @@ public final class Work {
   private final Set<Callback> callbacks = ConcurrentHashMap.newKeySet();
   private volatile int sweepAt = MIN_SWEEP;
   private volatile boolean fetched;
+  private volatile long interruptedAt = Timer.NEVER;
   private volatile Offer offer = closers -> false;
 
   /** Creates the work of the thread that acquires, which is null for a future. */
@@ -59,6 +60,19 @@ public final class Work {
   /** Records that the work goes on in unknown threads, and no longer in the acquiring one. */
   public void handOver() {
     owner = null;
+  }
+
+  /** Records, at the end of a task, when the client interrupted it, or {@link Timer#NEVER}. */
+  public void setInterruptedAt(long instant) {
+    interruptedAt = instant;
+  }
+
+  /**
+   * Returns until when work may run that an interrupted task has left behind, or 0. It gets as long
+   * as a closing client waits for a task, and then a short lease.
+   */
+  long unseenUntil() {
+    return interruptedAt == Timer.NEVER ? 0 : interruptedAt + Core.CLOSE_TIMEOUT + Core.SHORT_LEASE;
   }
 
   /** Wraps a listener, which counts as work from now until it has returned. */

@@ -134,6 +134,63 @@ class CoreTest extends ScriptedFixture {
   }
 
   @Test
+  void aCloseDuringTheExitRenewsRunningWorkWithShortLeasesUntilTheHalt() {
+    grantedAfter(0, BLOCK);
+    CompletableFuture<Void> closed = new CompletableFuture<>();
+    network.run(() -> core.close((none, failure) -> closed.complete(null)));
+    exitAndConfirmRenewals(0);
+    pass(5000);
+    assertThat(closed).isNotDone();
+    network.reply("K# 7 k");
+    assertThat(closed).isDone();
+    pass(700);
+    assertThat(network.requests).containsExactly("A 30 0 k", "K 7 2 k", "K 7 2.667 k");
+  }
+
+  @Test
+  void aMarginBringsTheRenewalForwardAndShrinksWithTheLease() {
+    Lock lock = grantedAfter(0, DEFAULTS.withMargin(ofSeconds(6))).join();
+    pass(4000);
+    assertEquals("K 7 30 k", network.lastRequest());
+    network.reply("K# 7 k");
+    exitAndConfirmRenewals(0);
+    pass(1499);
+    assertTrue(lock.isHeld());
+    pass(1);
+    assertFalse(lock.isHeld());
+  }
+
+  @Test
+  void aReleaseOfAnOwnLockByItsTokenGoesOnUntilTheLeaseEnds() {
+    Lock lock = grantedAfter(0, BLOCK.withoutRenewal().withLease(ofMinutes(10))).join();
+    network.cut("a:1");
+    network.run(() -> Requests.release(core, "k", 7, 0, Core.IGNORE));
+    lock.detach();
+    pass(590_000);
+    network.hellos.put("a:1", "active - 5");
+    pass(200);
+    assertEquals("R 7 k", network.lastRequest());
+  }
+
+  @Test
+  void theReplayOfAReleaseOutlastsItsConnectionAndEndsWithItsLease() {
+    grantedAfter(0, DEFAULTS.withLease(ofSeconds(100))).join().releaseAsync();
+    network.reply("R# 7 k");
+    for (int connection = 0; connection < 2; connection++) {
+      network.cut("a:1");
+      network.hellos.put("a:1", "active - 6");
+      pass(10_000);
+    }
+
+    network.requests.clear();
+    for (int i = 0; i < 500; i++) {
+      network.reply("E# R not-ready k");
+      pass(200);
+    }
+    assertThat(network.requests).containsOnly("R 7 k").hasSize(400);
+  }
+
+  @Test
   void theExitShortensNoLeaseOfAClosingClient() {
     grantedAfter(0, BLOCK);
     network.run(() -> core.close(Core.IGNORE));

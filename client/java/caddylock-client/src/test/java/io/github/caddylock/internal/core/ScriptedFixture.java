@@ -47,6 +47,7 @@ abstract class ScriptedFixture {
 
   @AfterEach
   void closingLeavesNoTimerOrConnectionAfterFiveSeconds() {
+    network.run(() -> core.exit(false, Core.IGNORE)); // An exiting client would renew on.
     CompletableFuture<Void> closed = new CompletableFuture<>();
     network.run(() -> core.close((none, failure) -> closed.complete(null)));
     pass(5000);

@@ -1,0 +1,87 @@
+package io.github.caddylock;
+
+import static io.github.caddylock.ClientContract.LONG;
+import static java.time.Duration.ofMinutes;
+import static java.time.Duration.ofSeconds;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import io.github.caddylock.testing.FakeLockServer;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** A task that the client has interrupted may have been waiting for work that goes on. */
+@Timeout(120)
+class InterruptedTaskTest {
+  @AutoClose private final FakeLockServer server = new FakeLockServer();
+  private final LockClient locks = server.client();
+  private final LockClient rival = server.client();
+  private final Future<Void> elsewhere = new CompletableFuture<>();
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void closeKeepsTheKeyForSevenSeconds(boolean swallowed) throws Exception {
+    CountDownLatch entered = new CountDownLatch(1);
+    LockTask<Lock, Object, Exception> task =
+        lock -> {
+          entered.countDown();
+          return swallowed
+              ? assertThrows(InterruptedException.class, elsewhere::get)
+              : elsewhere.get();
+        };
+    Future<?> block = ClientContract.inThread(() -> locks.withLock("k", LONG, task));
+    entered.await();
+
+    locks.close();
+    assertThatThrownBy(block::get).hasCauseInstanceOf(LockClientClosedException.class);
+    assertThat(rival.query("k").leaseLeft()).hasSeconds(7);
+  }
+
+  @ParameterizedTest
+  @CsvSource({"outer, inner", "inner, outer"})
+  void theLossOfOneNestedLockKeepsTheOther(String lost, String kept) throws Exception {
+    LockTask<Lock, Void, Exception> task =
+        lock -> {
+          server.forceRelease(lost);
+          server.advance(ofSeconds(200));
+          return elsewhere.get();
+        };
+    assertThrows(
+        LockLostException.class,
+        () -> locks.withLock("outer", LONG, outer -> locks.withLock("inner", LONG, task)));
+    assertThat(rival.query(kept).leaseLeft()).hasSeconds(7);
+  }
+
+  @Test
+  void theWholeMarginIsKeptIfTheNetworkReturns() throws Exception {
+    LockTask<Lock, Void, Exception> task =
+        lock -> {
+          server.setReachable(false);
+          server.advance(ofMinutes(9));
+          server.setReachable(true);
+          return elsewhere.get();
+        };
+    assertThrows(
+        LockLostException.class, () -> locks.withLock("k", LONG.withMargin(ofMinutes(1)), task));
+    assertThat(rival.query("k").leaseLeft()).hasMinutes(1);
+  }
+
+  @Test
+  void theCallersOwnInterruptFreesTheKey() throws Exception {
+    LockTask<Lock, Void, Exception> task =
+        lock -> {
+          Thread.currentThread().interrupt();
+          return elsewhere.get();
+        };
+    assertThrows(InterruptedException.class, () -> locks.withLock("k", LONG, task));
+    assertThat(rival.holder("k")).isEmpty();
+  }
+}
