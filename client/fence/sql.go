@@ -111,6 +111,9 @@ func (s *SQL) checkFailed(resource string, err error) error {
 // Do begins a transaction, calls [SQL.Check], runs fn and commits. If the check fails, fn does not
 // run. If fn returns an error or panics, Do rolls back. fn must do all its work through tx. As with
 // any transaction, a commit that returns an error may have succeeded.
+//
+// fn must return the error of a statement that has ended the transaction. After a deadlock, MySQL
+// would run the later statements outside the transaction, and so without the guard.
 func (s *SQL) Do(ctx context.Context, db *sql.DB, resource string, token uint64, fn func(tx *sql.Tx) error) error {
 	return transact(ctx, db, func(tx *sql.Tx) error { return s.Check(ctx, tx, resource, token) }, fn)
 }

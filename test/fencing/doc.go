@@ -13,4 +13,6 @@
 //	ship ORDER TOKEN           runs the manual's example, which is for PostgreSQL: "done"
 //
 // A stale token is answered with "stale GREATEST", after a rollback. Any other error ends the holder.
+//
+// The TypeScript holder also takes "ignore-error RESOURCE TOKEN", whose work ignores a failed statement.
 package fencing

@@ -44,7 +44,8 @@ export async function fenced<T>(
     const greatest = await (shared ? raiseShared : raise)(db, resource, token);
     if (greatest > token) throw new StaleTokenError(resource, token, greatest);
     const result = await work(db);
-    await db.query("COMMIT");
+    const { command } = await db.query("COMMIT");
+    if (command !== "COMMIT") throw new Error("rolled back, because a statement of the work failed");
     return result;
   } catch (error) {
     await db.query("ROLLBACK").catch(ignore);

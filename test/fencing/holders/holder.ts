@@ -17,8 +17,21 @@ function write(kind: string, resource: string, token: bigint) {
   });
 }
 
+/** Runs work that ignores a failed statement, and returns "done" or the message of the error. */
+function ignoreError(resource: string, token: bigint): Promise<string> {
+  return fenced(pool, { resource, token }, (db) => db.query("SELECT 1/0").catch(() => {})).then(
+    () => "done",
+    (error) => error.message,
+  );
+}
+
 for await (const line of commands) {
   const [command, name, token] = line.split("\t");
+  if (command === "ignore-error") {
+    console.log(await ignoreError(name, BigInt(token)));
+    continue;
+  }
+
   try {
     if (command === "ship") await ship(pool, name, BigInt(token));
     else await write(command, name, BigInt(token));
