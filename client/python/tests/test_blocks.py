@@ -137,6 +137,7 @@ WAYS_TO_A_THREAD = [
     in_executor,
     asyncio.to_thread,
     in_own_pool,
+    run_in_threadpool,
     lambda work: asyncio.gather(asyncio.sleep(LONG), asyncio.to_thread(work)),
     lambda work: asyncio.wait_for(asyncio.to_thread(work), LONG),
     *([in_group] if hasattr(asyncio, "TaskGroup") else []),
@@ -145,12 +146,7 @@ WAYS_TO_A_THREAD = [
 
 @pytest.mark.parametrize(
     ("way", "cause"),
-    [
-        *itertools.product(WAYS_TO_A_THREAD, ["close", "loss", "caller"]),
-        (swallowing, "close"),
-        (run_in_threadpool, "close"),
-        (run_in_threadpool, "loss"),
-    ],
+    [*itertools.product(WAYS_TO_A_THREAD, ["close", "loss", "caller"]), (swallowing, "close")],
 )
 async def test_no_cancellation_releases_a_key_under_a_thread(server, way, cause):
     locks, started, finish = server.aio_client(), threading.Event(), threading.Event()

@@ -2,18 +2,20 @@
 
 A cancellation ends an await, and not the thread, process or query that was awaited. The client
 knows two facts about such work: whether the client itself cancelled the block, and which jobs the
-block gave to `loop.run_in_executor`, as `asyncio.to_thread` does. asyncio has no event for the end
-of a job whose await was cancelled, so the client wraps that method of each loop that runs a block.
+block gave to a thread or process pool. No event marks the end of a job whose await was cancelled,
+so the client wraps the two public ways to a pool: the loop's `run_in_executor`, which
+`asyncio.to_thread` uses, and anyio's `to_thread.run_sync`, which Starlette uses.
 """
 
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Callable
 from concurrent.futures import Executor, Future
 from contextlib import suppress
 from contextvars import Context, ContextVar
-from functools import partial
+from functools import cache, partial, wraps
 from math import inf
 from typing import Any, NamedTuple
 
@@ -22,7 +24,7 @@ _enclosing: ContextVar[tuple[Work, ...]] = ContextVar("caddylock.work", default=
 
 
 class _Job(NamedTuple):
-    """One call of `run_in_executor`."""
+    """One function that was given to a pool."""
 
     awaited: asyncio.Future[Any]
     to_thread_of: object  # the task that awaits nothing but this job, if that is certain
@@ -47,6 +49,7 @@ class Work:
         _enclosing.set((*outer, self))
 
         _Watcher.install(loop)
+        _watch_anyio(sys.modules.get("anyio.to_thread"))
 
     def add(self, ended: Future[Any], job: _Job) -> None:
         """Count a job as part of the work until it has ended."""
@@ -123,6 +126,32 @@ class _Watcher:
         for work in enclosing:
             work.add(ended, job)
         return awaited
+
+
+@cache
+def _watch_anyio(to_thread: Any) -> None:
+    """Make `run_sync` tell the enclosing blocks of each job, if the program has imported it."""
+    run_sync = getattr(to_thread, "run_sync", None)
+    if not run_sync:
+        return
+
+    @wraps(run_sync)
+    async def watched(func: Callable[..., object], *args: object, **options: object) -> object:
+        enclosing = _open_work()
+        if not enclosing:
+            return await run_sync(func, *args, **options)
+
+        ended: Future[None] = Future()
+        job = _Job(asyncio.Future(), None, asyncio.Event())
+        for work in enclosing:
+            work.add(ended, job)
+        try:
+            return await run_sync(_run_job, ended, func, *args, **options)
+        finally:
+            job.awaited.cancel()
+            ended.cancel()  # It spares a running job.
+
+    to_thread.run_sync = watched
 
 
 def _run_job(ended: Future[None], function: Callable[..., object], *args: object) -> object:

@@ -131,7 +131,8 @@ class _BaseElection(Generic[_C, _W]):
 
         `lease` is the longest time for which a crashed leader stays in office. `interval` is the
         pause after an error. `on_error` gets the errors after which the candidate campaigns again,
-        and may raise to end `run`. By default they are logged.
+        and the refusal that ends a `start`. It may raise to end the candidate. By default the
+        errors are logged.
 
         A leader that cannot renew is told to stop `margin` before its lease ends. The default is
         the longest margin, a quarter of the lease.
@@ -155,8 +156,10 @@ class _BaseElection(Generic[_C, _W]):
         self._running: list[_W] = []  # what `stop` waits for
 
     def _goes_on(self, attempt: _Attempt, error: Exception, background: bool) -> bool:
-        """Report whether the candidate campaigns again after an error, and then tell of it."""
+        """Report whether the candidate campaigns again after an error, and tell the handler."""
         if not attempt.can_pass(error, unattended=background and not self._stop.cancelled):
+            if background and self._on_error and isinstance(error, Refused):
+                self._on_error(error)
             return False
 
         if self._on_error:

@@ -76,6 +76,9 @@ final class Candidate {
       if (outlastsTask()) {
         Thread.interrupted(); // An interrupt that the task has left behind would end the pause.
       } else if (e instanceof Error || !canPass(e)) {
+        if (background && e instanceof LockRefusedException refused) {
+          settings.onError().accept(refused);
+        }
         throw e;
       }
 

@@ -156,8 +156,9 @@ public final class Election {
     }
 
     /**
-     * Sets the handler of the errors after which a candidate campaigns again. It may throw to end
-     * {@link Election#run}. By default they are logged.
+     * Sets the handler of the errors after which a candidate campaigns again, and of the refusal
+     * that ends a {@link Election#start}. It may throw to end {@link Election#run}. By default they
+     * are logged.
      */
     public Builder onError(Consumer<? super Exception> handler) {
       onError = Objects.requireNonNull(handler, "handler");
@@ -174,7 +175,7 @@ public final class Election {
 
     private void log(Exception e) {
       Throwable ofTask = e instanceof LockException ? null : e;
-      LOG.log(WARNING, "the election for \"" + key + "\" goes on after " + e, ofTask);
+      LOG.log(WARNING, "an error in the election for \"" + key + "\": " + e, ofTask);
     }
   }
 }
