@@ -30,6 +30,8 @@ const (
 type database struct {
 	dialect fence.Dialect
 	db      *sql.DB
+	// addr is set for PostgreSQL, which the frameworks use.
+	addr string
 	// impatient fails instead of waiting for another transaction.
 	impatient *sql.DB
 	// serial is the type of a column that numbers the rows.
@@ -49,6 +51,7 @@ func startPostgres(t *testing.T) *database {
 	url := "postgresql://test@" + addr + "/postgres?sslmode=disable"
 	return &database{
 		dialect:   fence.Postgres,
+		addr:      addr,
 		db:        connect(t, "pgx", url),
 		impatient: connect(t, "pgx", url+"&lock_timeout=1"),
 		serial:    "BIGSERIAL",
@@ -95,12 +98,16 @@ func startSQLite(t *testing.T) *database {
 	}
 }
 
-func python(driver, target string) []string {
-	return []string{"env", "PYTHONPATH=../../client/python/src", "holders/build/venv/bin/python", "-Xutf8", "-u", "holders/holder.py", driver, target}
+func python(driver, target string) []string { return pythonProgram("holder.py", driver, target) }
+
+func pythonProgram(file string, args ...string) []string {
+	return append([]string{"env", "PYTHONPATH=../../client/python/src", "holders/build/venv/bin/python", "-Xutf8", "-u", "holders/" + file}, args...)
 }
 
-func java(dialect, url string) []string {
-	return []string{"java", "-XX:TieredStopAtLevel=1", "-cp", "holders/build/classes:holders/build/jars/*", "Holder", dialect, url}
+func java(dialect, url string) []string { return javaProgram("Holder", dialect, url) }
+
+func javaProgram(class string, args ...string) []string {
+	return append([]string{"java", "-XX:TieredStopAtLevel=1", "-cp", "holders/build/classes:holders/build/jars/*", class}, args...)
 }
 
 // serverDir is not t.TempDir, whose parent only this user may enter.

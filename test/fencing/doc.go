@@ -14,5 +14,7 @@
 //
 // A stale token is answered with "stale GREATEST", after a rollback. Any other error ends the holder.
 //
-// The TypeScript holder also takes "ignore-error RESOURCE TOKEN", whose work ignores a failed statement.
+// The TypeScript and Java holders also take "ignore-error RESOURCE TOKEN", whose work ignores a failed statement.
+//
+// holders/ also has a Django site and a Spring site, with the code of docs/use/transactions.md.
 package fencing

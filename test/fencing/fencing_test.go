@@ -29,6 +29,8 @@ type suite struct {
 func TestPostgres(t *testing.T) {
 	s := testDatabase(t, startPostgres(t))
 	t.Run("the manual's examples reject a stale token", s.testExamples)
+	t.Run("the JDBC guard reports a transaction that its work has aborted", s.testAbortedInJDBC)
+	t.Run("a lock outside the transaction loses no increment", s.testFrameworks)
 }
 
 func TestMariaDB(t *testing.T) { testDatabase(t, startMariaDB(t)) }

@@ -75,9 +75,16 @@ func TestManualHasTheStatementsOfTheGuard(t *testing.T) {
 // test/fencing runs these programs against real databases.
 func TestManualHasTheCodeOfTheHolders(t *testing.T) {
 	t.Parallel()
-	for language, file := range map[string]string{"python": "ship.py", "java": "Holder.java", "ts": "fence.ts"} {
+	expectCode(t, guide, map[string]string{"python": "ship.py", "java": "Holder.java", "ts": "fence.ts"})
+	expectCode(t, "../../../docs/use/transactions.md", map[string]string{"python": "django_site.py", "java": "Counters.java"})
+}
+
+// expectCode checks that the file of each language contains the page's block in that language.
+func expectCode(t *testing.T, page string, files map[string]string) {
+	t.Helper()
+	for language, file := range files {
 		path := "../../../test/fencing/holders/" + file
-		if !strings.Contains(words(readFile(t, path)), codeBlocks(t, guide, language, 1)[0]) {
+		if !strings.Contains(words(readFile(t, path)), codeBlocks(t, page, language, 1)[0]) {
 			t.Errorf("%s does not contain the manual's block of %s", path, language)
 		}
 	}

@@ -29,9 +29,9 @@ record Holder(SqlGuard guard, String url, Connection connection, Scanner command
   private String answer(String command, String name, long token) throws SQLException {
     try {
       if (command.equals("ship")) {
-        PGSimpleDataSource database = new PGSimpleDataSource();
-        database.setUrl(url);
-        new Orders().ship(database, name, token);
+        new Orders().ship(postgres(), name, token);
+      } else if (command.equals("ignore-error")) {
+        return ignoreAnError(name, token);
       } else {
         write(command, name, token);
       }
@@ -39,6 +39,27 @@ record Holder(SqlGuard guard, String url, Connection connection, Scanner command
     } catch (StaleTokenException e) {
       connection.rollback();
       return "stale " + e.greatest();
+    }
+  }
+
+  private DataSource postgres() {
+    PGSimpleDataSource database = new PGSimpleDataSource();
+    database.setUrl(url);
+    return database;
+  }
+
+  private String ignoreAnError(String resource, long token) {
+    try {
+      return guard.run(postgres(), resource, token, transaction -> {
+        try (Statement statement = transaction.createStatement()) {
+          statement.execute("SELECT 1 / 0");
+        } catch (SQLException ignored) {
+          // PostgreSQL has aborted the transaction.
+        }
+        return "done";
+      });
+    } catch (SQLException e) {
+      return "rolled back";
     }
   }
 

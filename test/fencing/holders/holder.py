@@ -53,6 +53,7 @@ def main() -> None:
         command, name, token = line.split("\t")
         try:
             if command == "ship":
+                connection.execute("SELECT 1")  # This begins a transaction, as any read does.
                 ship(connection, name, int(token))
             else:
                 write(connection, command, name, int(token))
