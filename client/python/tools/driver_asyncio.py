@@ -47,7 +47,11 @@ class Commands(driver.Commands):
 
         self.endings[call] = asyncio.Queue()
         election = self.new_election(AsyncElection, call, **fields)
-        await (election.start(lead) if background else election.run(lead))
+        if background:
+            with suppress(LockError):  # The handler has reported it.
+                await election.start(lead)
+        else:
+            await election.run(lead)
 
     async def ending(self, call, stubborn):
         while True:

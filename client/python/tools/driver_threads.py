@@ -45,7 +45,10 @@ class Commands(driver.Commands):
                 raise error
 
         election = self.new_election(Election, call, **fields)
-        return election.start(lead).result() if background else election.run(lead)
+        if background:
+            election.start(lead).exception()  # The handler has reported it.
+        else:
+            election.run(lead)
 
     def end_when_told(self, call):
         self.locks[call].lost.wait()

@@ -4,7 +4,6 @@ import io.github.caddylock.LockClient;
 import io.github.caddylock.election.Election;
 import io.github.caddylock.election.Term;
 import java.util.concurrent.BlockingQueue;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 
 /** The candidate of one {@code campaign} command. */
@@ -29,14 +28,10 @@ final class Campaign {
   }
 
   void run() throws Exception {
-    try {
-      if (command.has("background")) {
-        election.start(this::lead).get();
-      } else {
-        election.run(this::lead);
-      }
-    } catch (ExecutionException e) {
-      throw e.getCause() instanceof Exception cause ? cause : e;
+    if (command.has("background")) {
+      election.start(this::lead).exceptionally(reported -> null).get();
+    } else {
+      election.run(this::lead);
     }
   }
 
