@@ -5,6 +5,7 @@ import io.github.caddylock.election.Election;
 import io.github.caddylock.election.Term;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.logging.LogManager;
 
 /** The candidate of one {@code campaign} command. */
 final class Campaign {
@@ -13,6 +14,8 @@ final class Campaign {
   private final BlockingQueue<Boolean> leaves = new LinkedBlockingQueue<>();
 
   Campaign(LockClient client, Command command) {
+    LogManager.getLogManager().reset(); // An election would log to the standard error.
+
     this.command = command;
     Election.Builder builder = Election.builder(client, command.text("key"));
     if (command.has("lease")) {
