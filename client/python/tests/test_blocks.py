@@ -185,6 +185,28 @@ async def test_a_key_is_renewed_until_the_thread_of_its_cancelled_block_ends(ser
     await eventually(lambda: not holders(server))
 
 
+@pytest.mark.parametrize(
+    "wait",
+    [
+        lambda job, failure: asyncio.gather(job, failure),
+        lambda job, _: asyncio.wait_for(asyncio.shield(job), 0),
+    ],
+)
+async def test_an_error_keeps_the_key_for_a_job_that_it_has_not_cancelled(server, wait):
+    loop, finish = asyncio.get_running_loop(), threading.Event()
+    failure = loop.create_future()
+    failure.set_exception(asyncio.TimeoutError())
+
+    with pytest.raises(type(failure.exception())):
+        async with server.aio_client().lock("k"):
+            await wait(loop.run_in_executor(None, finish.wait, PATIENCE), failure)
+    server.advance(3600)
+    held = holders(server)
+    finish.set()
+    assert held
+    await eventually(lambda: not holders(server))
+
+
 async def test_a_job_that_is_cancelled_in_the_queue_does_not_keep_the_key(server):
     loop, finish = asyncio.get_running_loop(), threading.Event()
     loop.set_default_executor(ThreadPoolExecutor(1))

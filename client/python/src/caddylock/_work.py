@@ -34,10 +34,11 @@ class _Job(NamedTuple):
 class Work:
     """The work of one block. Create it in the block's context."""
 
-    __slots__ = ("_clock", "_jobs", "_nested", "interrupted_at", "is_open")
+    __slots__ = ("_clock", "_jobs", "_nested", "has_raised", "interrupted_at", "is_open")
 
     def __init__(self, loop: asyncio.AbstractEventLoop, clock: Callable[[], float]) -> None:
         self.is_open = True
+        self.has_raised = False
         self.interrupted_at = -inf
         self._clock = clock
         self._jobs: dict[Future[Any], _Job] = {}  # by the future that ends when the job does
@@ -72,9 +73,10 @@ class Work:
             self._nested.pop()._nested.discard(self)
 
     def abandoned_job(self) -> Future[Any] | None:
-        """Return the end of a job that a cancellation has left running, if there is one."""
+        """Return the end of a job that a cancellation or an error has left running, if any."""
+        cut_short = self.has_raised or self.interrupted_at > -inf
         for ended, job in self._jobs.copy().items():
-            if not ended.done() and (job.awaited.cancelled() or self.interrupted_at > -inf):
+            if not ended.done() and (job.awaited.cancelled() or cut_short):
                 return ended
         return None
 

@@ -118,8 +118,9 @@ class _Handle(BaseLock):
 
     async def _leave(self, block: Block | None, error: BaseException | None) -> None:
         work = block.work if isinstance(block, TaskBlock) else None
-        if work and work.interrupted_at > self._caller.interrupted_at:
-            self._caller.interrupted_at = work.interrupted_at
+        if work:
+            work.has_raised = error is not None
+            self._caller.interrupted_at = max(self._caller.interrupted_at, work.interrupted_at)
         if block and block.leave() and isinstance(error, asyncio.CancelledError):
             error = None
         try:
