@@ -24,7 +24,7 @@ test("a result whose work would run after the release is refused", async () => {
   ];
 
   for (const [message, result] of results) {
-    for (const callback of [result, async () => [result()]]) {
+    for (const callback of [result, async () => [result()], () => [Promise.resolve(result())]]) {
       await assert.rejects(locks.request("k", callback), { name: "TypeError", message });
       assert.equal(await locks.holder("k"), null);
     }
@@ -51,6 +51,7 @@ test("the key is held until every promise of a returned collection has settled",
   const collections: ((work: Promise<unknown>[]) => unknown)[] = [
     (work) => work,
     (work) => [new Set(work)],
+    (work) => [Promise.resolve(work)],
     (work) => new Map(work.entries()),
   ];
 

@@ -10,8 +10,9 @@ export class ExportService {
 
   @Cron(CronExpression.EVERY_SECOND, { name: "export", waitForCompletion: true })
   async tick(): Promise<void> {
+    const options = { ifAvailable: true, lease: 10_000, margin: 2000 };
     try {
-      await this.locks.request("export", { ifAvailable: true, lease: 10_000 }, async (lock) => {
+      await this.locks.request("export", options, async (lock) => {
         if (lock) await writeRows("export", lock.token, lock.signal);
       });
     } catch (error) {

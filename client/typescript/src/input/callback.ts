@@ -87,14 +87,30 @@ export async function settleResult(returned: unknown): Promise<unknown> {
   const result = await returned;
   if (!isObject(result)) return result;
 
-  const objects = objectsIn(result);
-  for (const outcome of await Promise.allSettled(objects.filter(isPromise))) {
-    if (outcome.status === "rejected") throw outcome.reason;
-  }
+  const found = new Set<object>();
+  const errors: unknown[] = [];
+  await settleWithin(result, found, errors);
+  if (errors.length > 0) throw errors[0];
 
+  const objects = [...found];
   const kind = LATER_WORK.find(({ matches }) => objects.some(matches));
   if (kind) throw refusal(`return ${kind.name}`, kind.advice);
   return result;
+}
+
+/** Awaits the promises in a value and in their results. It collects all objects and errors. */
+async function settleWithin(value: unknown, found: Set<object>, errors: unknown[]): Promise<void> {
+  if (!isObject(value)) return;
+  const added = objectsIn(value).filter((object) => !found.has(object));
+  for (const object of added) found.add(object);
+
+  const settling = added.filter(isPromise).map((promise) =>
+    promise.then(
+      (result) => settleWithin(result, found, errors),
+      (error) => errors.push(error),
+    ),
+  );
+  await Promise.all(settling);
 }
 
 /** Returns the result itself, and the objects in its collections at any depth. */
