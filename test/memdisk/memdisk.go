@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -22,6 +23,7 @@ type Dir struct {
 	// failure is returned by writes, and by everything else if broken is set.
 	failure error
 	broken  bool
+	full    bool
 	syncs   int
 	before  atomic.Pointer[func(op, name string)]
 }
@@ -35,7 +37,14 @@ type file struct {
 	dirtyFrom, dirtyTo int
 }
 
-// FailWrites makes writes and syncs fail with err, as on a full disk. nil repairs the directory.
+// Fill makes the disk full, or frees it again. A full disk lets no file grow, but overwrites existing bytes.
+func (d *Dir) Fill(full bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.full = full
+}
+
+// FailWrites makes all writes and syncs fail with err. nil repairs the directory.
 func (d *Dir) FailWrites(err error) { d.fail(err, false) }
 
 // FailAll makes every access fail with err. nil repairs the directory.
@@ -187,6 +196,9 @@ func (d *Dir) Remove(name string) error {
 func (f *file) WriteAt(data []byte, offset int64) (n int, err error) {
 	err = f.dir.do("write", f.name, true, func() error {
 		at := int(offset)
+		if f.dir.full && at+len(data) > len(f.data) {
+			return syscall.ENOSPC
+		}
 		if f.dirtyFrom == f.dirtyTo {
 			f.dirtyFrom = at
 		}

@@ -20,10 +20,13 @@ type Runtime struct {
 	Go func(f func())
 	// Disk is like Go for work that waits for a disk. If it is nil, Go is used.
 	Disk func(f func())
+	// Await is nil outside of a simulation. It calls ready until that returns true, and lets the rest
+	// of the simulation run in between.
+	Await func(ready func() bool)
 	// Boot differs after every start of the machine. It is 0 if the system does not tell.
 	Boot uint64
-	// Simulated reports whether one goroutine drives the node. The node must not block then, and
-	// starts no background loops.
+	// Simulated reports whether one goroutine drives the node. The node then blocks only in
+	// Await and on its disk, and starts no background loops.
 	Simulated bool
 }
 
@@ -65,6 +68,22 @@ func (r *Runtime) GoToDisk(f func()) {
 		r.Disk(f)
 	} else {
 		r.Go(f)
+	}
+}
+
+// TryLocker is the part of [sync.Mutex] that AwaitLock uses.
+type TryLocker interface {
+	Lock()
+	TryLock() bool
+}
+
+// AwaitLock locks a mutex whose holder may be waiting for a disk. That counts as a disk access, so the
+// caller must not hold the mutex of an engine or of a shard.
+func (r *Runtime) AwaitLock(m TryLocker) {
+	if r.Await != nil {
+		r.Await(m.TryLock)
+	} else {
+		m.Lock()
 	}
 }
 
