@@ -20,6 +20,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
@@ -146,7 +147,7 @@ func (p *PeerTLS) managedCertificate(request *tls.CertificateRequestInfo) (*tls.
 			return &managed.Certificate, nil
 		}
 	}
-	return nil, fmt.Errorf("finding the peer_tls certificate %s: %w", p.ClientCertificateAutomate, err)
+	return nil, fmt.Errorf("finding the peer_tls certificate %s: %w: %w", p.ClientCertificateAutomate, peer.ErrNoCertificate, err)
 }
 
 // certificateFiles loads a client certificate from files that may be renewed at any time.

@@ -111,12 +111,13 @@ type Handler interface {
 type Failure uint8
 
 const (
-	// Silent is any failure not listed below, such as a timeout, a reset, EOF, a TLS or DNS error,
+	// Silent is any failure not listed below, such as a timeout, a reset, EOF, a DNS error,
 	// or an answer in another protocol.
 	Silent Failure = iota + 1
 	// Refused means that the dial failed with ECONNREFUSED, so no process listens there.
 	Refused
-	// Rejected means that the other side speaks the peer protocol, but the handshake failed.
+	// Rejected means that the other side runs, but the handshake of TLS or of the peer protocol
+	// failed. Either node may have rejected the other.
 	Rejected
 	// Unlisted means that the peer rejected this node because it is not in its peers list.
 	Unlisted

@@ -136,12 +136,7 @@ func (d *dialler) attempt() bool {
 	defer cancel()
 	conn, err := d.connect(ctx, cfg)
 	if err != nil {
-		reason := Silent
-		if errors.Is(err, syscall.ECONNREFUSED) {
-			reason = Refused
-		}
-		d.logOutage(cfg, err)
-		d.failed(reason, err)
+		d.connectionFailed(cfg, err)
 		return false
 	}
 	defer closeNow(conn)
@@ -221,13 +216,28 @@ func (d *dialler) handshakeFailed(cfg *Config, err error) {
 	case errors.As(err, &rejected):
 		d.links.log.peer(cfg.Log, d.slot.addr, rejected, zap.String("self", cfg.Self))
 		d.failed(rejected.failure(), err)
-		return
 	case errors.Is(err, errNotPeer):
 		d.links.log.peer(cfg.Log, d.slot.addr, otherProtocol)
+		d.failed(Silent, err)
+	default:
+		d.connectionFailed(cfg, err)
+	}
+}
+
+// connectionFailed logs and reports an error below the peer protocol. With TLS 1.3, the peer's alert
+// about this node's certificate arrives only after Dial has succeeded.
+func (d *dialler) connectionFailed(cfg *Config, err error) {
+	switch {
+	case isTLSRejection(err):
+		d.links.log.peer(cfg.Log, d.slot.addr, unreachable, zap.Error(err))
+		d.failed(Rejected, err)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		d.logOutage(cfg, err)
+		d.failed(Refused, err)
 	default:
 		d.logOutage(cfg, err)
+		d.failed(Silent, err)
 	}
-	d.failed(Silent, err)
 }
 
 // failed reports a failed dial to the handler, unless a link has come up since the dial began.

@@ -56,7 +56,7 @@ func TestDialFailuresAreClassified(t *testing.T) {
 		"no such name":          {failing(&net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "b", IsNotFound: true}}), "b", Silent, problem{}},
 		"reset":                 {failing(syscall.ECONNRESET), "b", Silent, problem{}},
 		"no route":              {failing(syscall.EHOSTUNREACH), "b", Silent, problem{}},
-		"TLS":                   {failing(errors.New("tls: bad certificate")), "b", Silent, problem{}},
+		"no client certificate": {failing(fmt.Errorf("dial: %w", ErrNoCertificate)), "b", Rejected, unreachable},
 		"it is stopping":        {answering("E malformed the lock node has been shut down; try again later"), "b", Silent, problem{}},
 		"EOF":                   {answering(), "b", Silent, problem{}},
 		"EOF after the answer":  {answering(challenge), "b", Silent, problem{}},

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"syscall"
 )
 
 // Reasons why a new link cannot replace the registered one.
@@ -46,7 +47,9 @@ func (hs *handshake) dial(addr string, beginProof func() error) (incarnation str
 		lowest: lowestVersion, highest: highestVersion,
 		self: hs.cfg.Self, target: addr, incarnation: hs.incarnation, nonce: newRandom(),
 	}.String(), hs.relay)
-	if err := hs.send(helloLine); err != nil {
+	// After a reset, the read can still find the TLS alert with which the peer closed the connection.
+	err = hs.send(helloLine)
+	if err != nil && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {
 		return "", fmt.Errorf("greeting the peer: %w", err)
 	}
 	answerLine, err := readLine(hs.in)

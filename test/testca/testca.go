@@ -17,13 +17,20 @@ import (
 )
 
 // CA issues certificates that are valid for a day, for both servers and clients.
-type CA struct{ root tls.Certificate }
+type CA struct {
+	root tls.Certificate
+	// expired reports whether the certificates that it issues have already expired.
+	expired bool
+}
 
 // New returns a CA with a new key.
-func New() *CA { return &CA{sign(caTemplate(), nil)} }
+func New() *CA { return &CA{root: sign(caTemplate(), nil)} }
 
 // Intermediate returns a CA that ca has signed. Its certificates come without a chain.
-func (ca *CA) Intermediate() *CA { return &CA{sign(caTemplate(), ca)} }
+func (ca *CA) Intermediate() *CA { return &CA{root: sign(caTemplate(), ca)} }
+
+// Expired returns the same CA, but the certificates that it issues expired a minute ago.
+func (ca *CA) Expired() *CA { return &CA{root: ca.root, expired: true} }
 
 func caTemplate() *x509.Certificate {
 	return &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
@@ -78,6 +85,9 @@ func sign(template *x509.Certificate, issuer *CA) tls.Certificate {
 	parent := tls.Certificate{Leaf: template, PrivateKey: key}
 	if issuer != nil {
 		parent = issuer.root
+	}
+	if issuer != nil && issuer.expired {
+		template.NotAfter = time.Now().Add(-time.Minute)
 	}
 	der := must(x509.CreateCertificate(rand.Reader, template, parent.Leaf, key.Public(), parent.PrivateKey))
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: must(x509.ParseCertificate(der))}

@@ -1,0 +1,63 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/testca"
+)
+
+func TestPeerThatAnswersAFailedTLSHandshakeIsAlive(t *testing.T) {
+	t.Parallel()
+	ca := testca.New()
+	serving := func(cert tls.Certificate, clients tls.ClientAuthType, version uint16) func(net.Conn) {
+		config := &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: clients, MaxVersion: version}
+		return func(conn net.Conn) { _ = tls.Server(conn, config).Handshake() }
+	}
+	writing := func(text string) func(net.Conn) {
+		return func(conn net.Conn) {
+			_, _ = conn.Read(make([]byte, readBuffer))
+			_, _ = io.WriteString(conn, text)
+		}
+	}
+
+	for name, c := range map[string]struct {
+		serve func(net.Conn)
+		want  Failure
+	}{
+		"unknown CA":           {serving(testca.New().Issue("b"), tls.NoClientCert, 0), Rejected},
+		"wrong name":           {serving(ca.Issue("c"), tls.NoClientCert, 0), Rejected},
+		"expired":              {serving(ca.Expired().Issue("b"), tls.NoClientCert, 0), Rejected},
+		"alert in TLS 1.2":     {serving(ca.Issue("b"), tls.RequireAnyClientCert, tls.VersionTLS12), Rejected},
+		"alert in TLS 1.3":     {serving(ca.Issue("b"), tls.RequireAnyClientCert, tls.VersionTLS13), Rejected},
+		"node without TLS":     {writing("E malformed expected a request\n"), Rejected},
+		"another protocol":     {writing("HTTP/1.1 400 Bad Request\n"), Silent},
+		"proxy without a node": {writing(""), Silent},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newNetwork()
+			listener := w.listen(t, "b")
+			n := w.newNode(t, "a", "b")
+			n.cfg.Dial = func(ctx context.Context, _ string) (net.Conn, error) {
+				dialer := tls.Dialer{Config: &tls.Config{RootCAs: testca.Pool(ca), ServerName: "b"}}
+				return dialer.DialContext(ctx, "tcp", listener.Addr().String())
+			}
+			n.start()
+
+			conn, err := listener.Accept()
+			if err != nil {
+				t.Fatal(err)
+			}
+			c.serve(conn)
+			_ = conn.Close()
+
+			if got := n.awaitFailure(t); got.reason != c.want {
+				t.Errorf("got %v (%v), want %v", got.reason, got.err, c.want)
+			}
+		})
+	}
+}
