@@ -133,10 +133,6 @@ func (m *Machine) demoteForRival() {
 	m.follow()
 }
 
-// maxClockGeneration is the greatest generation taken from the wall clock. A broken clock must not
-// use up the range.
-const maxClockGeneration = lockcore.MaxGeneration - 1<<24
-
 // nextGeneration returns a generation above all known ones. It adds two to the peers' values,
 // because a lost node may have used one more without announcing it.
 func (m *Machine) nextGeneration() uint64 {
@@ -146,8 +142,6 @@ func (m *Machine) nextGeneration() uint64 {
 			next = max(next, p.last.Generation+2, p.last.Seen+2)
 		}
 	}
-	if seconds := m.at.Wall.Unix(); seconds > 0 && uint64(seconds) <= maxClockGeneration {
-		next = max(next, uint64(seconds))
-	}
+	next = max(next, oplog.ClockGeneration(m.at.Wall))
 	return min(next, lockcore.MaxGeneration)
 }

@@ -44,7 +44,7 @@ func TestImpossibleGenerationsAreIgnored(t *testing.T) {
 	a.heartbeatFrom("b", Heartbeat{Role: Active, Generation: oplog.MaxGeneration})
 	a.expect("redirect b 8581545983", "join b 8581545983")
 
-	for _, seconds := range []int64{-5, maxClockGeneration + 1, lockcore.MaxGeneration} {
+	for _, seconds := range []int64{-5, lockcore.MaxGeneration - 1<<24 + 1, lockcore.MaxGeneration} {
 		a := newNode(t, "a", "a")
 		a.at.Wall = time.Unix(seconds, 0)
 		a.step(Started{Stored: 41})

@@ -2,6 +2,7 @@ package oplog
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 )
@@ -10,6 +11,20 @@ import (
 // must not use up the range. The limit is above the greatest generation taken from a clock, because
 // nodes count up from there.
 const MaxGeneration = lockcore.MaxGeneration - 1<<23
+
+// maxClockGeneration leaves room to count up from a generation that was taken from a clock.
+const maxClockGeneration = MaxGeneration - 1<<23
+
+// ClockGeneration returns the least generation that a node may begin at a wall time, in any mode. It
+// keeps tokens growing when all nodes have lost their data, or were restored from a backup. It is 0
+// for a time before 1970 or after 2241, which must be wrong.
+func ClockGeneration(wall time.Time) uint64 {
+	seconds := wall.Unix()
+	if seconds < 0 || seconds > maxClockGeneration {
+		return 0
+	}
+	return uint64(seconds)
+}
 
 // Position says how recent a copy of the locks is. Its JSON names are part of the peer protocol and
 // must not change.

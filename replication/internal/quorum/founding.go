@@ -45,8 +45,7 @@ func asVoter(id raftlog.Identity) raftlog.Member {
 // found creates a cluster with the given members. This node's tables become its first snapshot.
 func (e *Engine) found(id raftlog.Identity, members []raftlog.Member, minGeneration uint64) {
 	state := *e.raftLog.State()
-	clock := uint64(min(max(0, e.Env.Wall().Unix()), oplog.MaxGeneration-1<<23))
-	state.Generation, state.Members = max(minGeneration, clock, e.raftLog.Identity().Cluster>>founderBits+1), members
+	state.Generation, state.Members = max(minGeneration, oplog.ClockGeneration(e.Env.Wall()), e.raftLog.Identity().Cluster>>founderBits+1), members
 	id.Cluster = state.Generation<<founderBits | id.Node&(1<<founderBits-1)
 	e.raftLog.Reset(id, state)
 	e.newRaft()

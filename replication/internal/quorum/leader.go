@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
@@ -59,7 +60,12 @@ func (e *Engine) beginLeadership() {
 	e.lead = &leadership{term: e.term, appliedAtTick: state.Index, appliedAtLastTick: state.Index}
 	e.raftLog.Lead()
 	e.Clients.ExpectOldTokens()
-	tokens.Start(max(state.Generation, tokens.Generation())+1, e.priority(e.config.Advertise), e.Env.Wall(), 0)
+
+	// The log alone is not enough, because all nodes may have been restored from a backup.
+	wall := e.Env.Wall()
+	generation := max(state.Generation+1, tokens.Generation()+1, oplog.ClockGeneration(wall))
+	tokens.Start(generation, e.priority(e.config.Advertise), wall, 0)
+
 	e.Shards.Promote()
 	e.Shards.ProlongLeases()
 	e.batcher.RequestRound()

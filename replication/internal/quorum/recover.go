@@ -7,11 +7,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
 // recoveryGap is how many generations a recovery skips at least, because the lost majority may have used
-// generations that this node has not seen.
+// generations that this node has not seen. Their leaders took them from clocks that may be ahead of
+// this node's.
 const recoveryGap = 60
 
 // Recover implements [engine.Engine]. If the node is in doubt, Recover only ends the doubt. Otherwise it
@@ -36,7 +38,8 @@ func (e *Engine) Recover(dryRun bool, by string) (r engine.Recovery, err error) 
 			r.Pending = int(e.raftLog.UnappliedDecisions())
 			return
 		}
-		id, generation := e.newIdentity(), max(e.raftLog.State().Generation, e.view.generation)
+		id := e.newIdentity()
+		generation := max(e.raftLog.State().Generation, e.view.generation, oplog.ClockGeneration(e.Env.Wall()))
 		for _, p := range e.peers {
 			generation = max(generation, p.status.Generation, p.status.Cluster>>founderBits)
 		}
