@@ -9,6 +9,8 @@
 //     without the LF.
 //   - An op is the first letter of a request, and a kind is the first letter of a reply.
 //   - A tag is a number that the client gives a request and that the reply repeats.
+//   - A fact is a named addition to a line, which a reader may skip. An ability is the name of
+//     something that a side can do. See [AbilityFacts].
 //   - A limit is the most holders of a key that an acquire tolerates.
 //   - A target is the tag of the acquire that C cancels.
 //   - A malformed line cannot be parsed, and its connection is closed. A refused request was parsed,

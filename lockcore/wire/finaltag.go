@@ -13,3 +13,6 @@ func FinalTag(n uint64) uint64 { return firstFinalTag + n%finalTags }
 
 // IsFinalTag reports whether tag is a result of [FinalTag].
 func IsFinalTag(tag uint64) bool { return tag-firstFinalTag < finalTags }
+
+// IsFinal reports whether an R or K says that the holder is done, by its fact or by its tag.
+func (r *Request) IsFinal() bool { return r.Final || IsFinalTag(r.Tag) }

@@ -45,7 +45,7 @@ type dialogueChecker struct{ open []string }
 
 // requestID returns the fields that match a reply to its request.
 func requestID(op Op, tag, target uint64, key []byte) string {
-	if !op.hasKey() {
+	if !op.hasKey() || op == OpCan {
 		key = nil
 	}
 	return fmt.Sprintf("%c#%d %d %q", op, tag, target, key)

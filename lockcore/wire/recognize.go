@@ -7,7 +7,7 @@ import "bytes"
 // always are. A match does not mean that the whole line is valid.
 //
 // This lets locks share a port with other protocols. The first byte of TLS is not an op. HTTP
-// methods and other protocols' keywords have a second letter where a request has a space, a # or
+// methods and other protocols' keywords have a second letter where a request has a space, a #, a + or
 // the end of the line.
 func Recognize(prefix []byte) (match, certain bool) {
 	v := recognize(prefix)
@@ -60,6 +60,8 @@ func recognizeTag(op Op, rest []byte) verdict {
 // recognizeRest checks the bytes after the op and its tag. rest must not be empty.
 func recognizeRest(op Op, rest []byte) verdict {
 	switch {
+	case rest[0] == factMark:
+		return yes
 	case op == OpPing:
 		return recognizeEnd(rest)
 	case rest[0] != ' ':

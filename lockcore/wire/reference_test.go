@@ -15,7 +15,8 @@ import (
 // it.
 
 var (
-	refHead   = regexp.MustCompile(`(?s)^([HXARKCQP])(?:#([^ ]*))?(?: (.*))?$`)
+	refHead   = regexp.MustCompile(`(?s)^([HXARKCQP])(?:#([^ +]*))?(?:\+[a-z0-9-]+(?:=[!-*,-~]*)?)*(?: (.*))?$`)
+	refFinal  = regexp.MustCompile(`^[RK][^ ]*\+final[ +]`)
 	refNumber = regexp.MustCompile(`^(?:0|[1-9][0-9]*)$`)
 	refTime   = regexp.MustCompile(`^[0-9]+(?:\.[0-9]{1,3})?$`)
 	refClient = regexp.MustCompile(`^[A-Za-z0-9._-]{16,64}$`)
@@ -38,6 +39,7 @@ func refParse(line string) (r Request, err error) {
 		return r, refMalformed
 	}
 	r.Op = Op(line[0])
+	r.Final = refFinal.MatchString(line)
 	ok := true
 	if m[4] >= 0 {
 		r.Tag, ok = refPositive(line[m[4]:m[5]])
@@ -110,6 +112,10 @@ func refRefuse(r Request, lease, wait string) (Request, error) {
 	}
 	if r.Op == OpKeep && r.Token == 0 && lease == "ready" {
 		r.Op = OpReady
+		return r, nil
+	}
+	if r.Op == OpKeep && r.Token == 0 && lease == "can" {
+		r.Op = OpCan
 		return r, nil
 	}
 	limit := "1"

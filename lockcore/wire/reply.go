@@ -16,6 +16,7 @@ const (
 	KindCancelled Kind = 'C'
 	KindQueried   Kind = 'Q'
 	KindWho       Kind = 'W'
+	KindCan       Kind = 'F'
 	KindPong      Kind = 'P'
 	KindMoved     Kind = 'M'
 	KindError     Kind = 'E'
@@ -75,7 +76,7 @@ type Reply struct {
 	Generation uint64
 	// Code is the reason in an E that answers a request.
 	Code Code
-	// Text is the reason in "E malformed".
+	// Text is the reason in "E malformed", or the server's abilities in F. See [Reply.Can].
 	Text []byte
 	// Key is the request's key. H, X and P have none, so an M or E that answers them has "-" in its
 	// place, which is parsed as an empty key.
@@ -109,7 +110,7 @@ func AppendGranted(dst []byte, tag, token uint64, key []byte) []byte {
 	return appendLast(appendNumber(appendHead(dst, byte(KindGranted), tag), token), key)
 }
 
-// appendOther appends the fields of H, X, W, P, M and E.
+// appendOther appends the fields of H, X, W, F, P, M and E.
 func appendOther(dst []byte, r *Reply) []byte {
 	switch r.Kind {
 	case KindGaveUp:
@@ -121,6 +122,8 @@ func appendOther(dst []byte, r *Reply) []byte {
 		dst = appendNumber(dst, r.Generation)
 	case KindWho:
 		return appendWho(dst, r)
+	case KindCan:
+		return appendLast(dst, r.Text)
 	case KindMoved:
 		return appendMoved(dst, r)
 	case KindError:

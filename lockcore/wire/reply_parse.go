@@ -11,7 +11,7 @@ type badReply string
 func (b badReply) Error() string { return "not a reply of the lock protocol: " + string(b) }
 
 const (
-	wantKind       badReply = "expected one of H X A T R K C Q W P M E, then # and a tag, or a space"
+	wantKind       badReply = "expected one of H X A T R K C Q W F P M E, then # and a tag, or a space"
 	speaksHTTP     badReply = "the server speaks HTTP, and this may not be the port of a lock server"
 	speaksTLS      badReply = "the server speaks TLS, and the client does not"
 	wantReplyTag   badReply = "expected a tag from 1 to 2^64-1 after #, without leading zeros"
@@ -24,6 +24,7 @@ const (
 	wantCancelled  badReply = "expected C <tag> <key>"
 	wantQueried    badReply = "expected Q <token> <lease-left> <waiters> <key>"
 	wantWho        badReply = "expected W <token> <holders> <age> <name> <key>"
+	wantCan        badReply = "expected F <abilities>"
 	wantPong       badReply = "expected P and nothing more"
 	wantMoved      badReply = "expected M <addr> <op> <key> or M <addr> <generation>"
 	wantError      badReply = "expected E <op> <code> <key> or E malformed <text>"
@@ -32,7 +33,7 @@ const (
 // ParseReply parses one line without its LF, and drops one trailing CR. The slices in r alias the
 // line. After an error r is undefined, and the rest of the connection cannot be trusted.
 //
-// ParseReply accepts unknown codes, which a newer server may send, and a tag on a line that answers
+// ParseReply accepts unknown codes and facts, which a newer server may send, and a tag on a line that answers
 // no request.
 func ParseReply(line []byte, r *Reply) error {
 	*r = Reply{}
@@ -42,6 +43,10 @@ func ParseReply(line []byte, r *Reply) error {
 	}
 	r.Kind = Kind(s.rest[0])
 	tag, malformed := s.head()
+	if malformed != "" {
+		tag, _, malformed = s.headWithFacts(line)
+	}
+
 	switch malformed {
 	case "":
 		r.Tag = tag
@@ -75,6 +80,8 @@ func (s *scanner) replyFields(r *Reply) error {
 		return s.queried(r)
 	case KindWho:
 		return s.who(r)
+	case KindCan:
+		return s.can(r)
 	case KindPong:
 		return s.pong()
 	case KindMoved:
@@ -169,6 +176,14 @@ func (s *scanner) who(r *Reply) error {
 		r.Name = name
 	}
 	return s.replyKey(r, wantWho)
+}
+
+func (s *scanner) can(r *Reply) error {
+	if len(s.rest) == 0 {
+		return wantCan
+	}
+	r.Text = s.rest
+	return nil
 }
 
 func (s *scanner) pong() error {

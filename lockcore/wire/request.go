@@ -10,6 +10,8 @@ import (
 // Request is one line from a client.
 type Request struct {
 	Op Op
+	// Final is the fact "final" of R and K, which needs [AbilityFinal]. See [Request.IsFinal].
+	Final bool
 	// Limit in A is the most holders that the acquire tolerates, itself included: up to MaxLimit, or
 	// Unlimited. 0 and 1 mean an exclusive lock, for which the parser always gives 0. In OpWho it is
 	// the limit of the acquire whose obstacle the client asks for.
@@ -50,7 +52,7 @@ func ParseRequest(line []byte, r *Request) error {
 	r.Op = Op(s.rest[0])
 	tag, malformed := s.head()
 	if malformed != "" {
-		return malformed
+		return s.requestWithFacts(line, r)
 	}
 	r.Tag = tag
 	return s.fields(r)
@@ -135,6 +137,10 @@ func (s *scanner) keep(r *Request) error {
 	}
 	if token == 0 && string(lease) == readyWord {
 		r.Op = OpReady
+		return nil
+	}
+	if token == 0 && string(lease) == canWord {
+		r.Op = OpCan
 		return nil
 	}
 	if r.Lease = parseTime(lease); r.Lease < time.Millisecond {
@@ -262,6 +268,10 @@ func isClientByte(b byte) bool {
 // It checks nothing else. In particular, an LF in Key would start another request.
 func AppendRequest(dst []byte, r *Request) []byte {
 	dst = appendHead(dst, r.Op.Letter(), r.Tag)
+	if r.Final {
+		dst = append(append(dst, factMark), AbilityFinal...)
+	}
+
 	switch r.Op {
 	case OpHello:
 		dst = appendNumber(append(append(dst, ' '), r.Client...), r.N)
@@ -287,6 +297,8 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		dst = appendLimit(append(dst, " 0 "+whoWord...), r.Limit)
 	case OpReady:
 		dst = append(dst, " 0 "+readyWord...)
+	case OpCan:
+		dst = append(dst, " 0 "+canWord...)
 	}
 	return appendLast(dst, r.Key)
 }

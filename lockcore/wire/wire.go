@@ -32,7 +32,7 @@ const (
 	Forever time.Duration = math.MaxInt64
 )
 
-// Op is the type of a request. Except for OpWho and OpReady, it is the first letter of the line.
+// Op is the type of a request. Except for OpWho, OpReady and OpCan, it is the first letter of the line.
 type Op byte
 
 // The requests.
@@ -51,17 +51,22 @@ const (
 	// OpReady asks whether the server is active or in sync. Its line is "K 0 ready <key>", for the
 	// same reason. The key is ignored.
 	OpReady Op = 'Y'
+	// OpCan names the client's abilities, and asks for the server's. Its line is "K 0 can <abilities>", for
+	// the same reason. Key has the names, separated by spaces, or "-". Any further op gets a letter of its
+	// own and an ability.
+	OpCan Op = 'F'
 )
 
-// These words take the place of the lease in the lines of OpWho and OpReady.
+// These words take the place of the lease in the lines of OpWho, OpReady and OpCan.
 const (
 	whoWord   = "who"
 	readyWord = "ready"
+	canWord   = "can"
 )
 
 // Letter returns the letter that begins the op's line, and that names the op in M and E.
 func (o Op) Letter() byte {
-	if o == OpWho || o == OpReady {
+	if o == OpWho || o == OpReady || o == OpCan {
 		return byte(OpKeep)
 	}
 	return byte(o)
@@ -80,7 +85,7 @@ func (o Op) Name() string { return opNames[o] }
 
 var opNames = map[Op]string{
 	OpHello: "hello", OpGiveUp: "give-up", OpAcquire: "acquire", OpRelease: "release", OpKeep: "keep", OpCancel: "cancel",
-	OpQuery: "query", OpPing: "ping", OpWho: "who", OpReady: "ready",
+	OpQuery: "query", OpPing: "ping", OpWho: "who", OpReady: "ready", OpCan: "can",
 }
 
 // hasKey reports whether the op's last field is a key.

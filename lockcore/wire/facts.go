@@ -1,0 +1,87 @@
+package wire
+
+import (
+	"bytes"
+	"slices"
+)
+
+// The protocol grows by facts and abilities. A fact follows the op and its tag, as in "K#7+final" or
+// "A+name=value", and a reader skips those that it does not know. A side sends one only after the
+// other has named AbilityFacts, in OpCan or its reply.
+const (
+	// AbilityFacts says that a side skips unknown facts.
+	AbilityFacts = "facts"
+	// AbilityFinal says that a server acts on the fact of the same name. See [Request.Final].
+	AbilityFinal = "final"
+
+	// ServerAbilities is the text of this release's answer to OpCan.
+	ServerAbilities = AbilityFacts + " " + AbilityFinal
+)
+
+const factMark = '+'
+
+const wantFact Malformed = "expected +name or +name=value, the name of a-z 0-9 -, the value of visible characters"
+
+// Can reports whether r answers OpCan, and names the ability.
+func (r *Reply) Can(ability string) bool {
+	return r.Kind == KindCan && slices.ContainsFunc(bytes.Fields(r.Text), func(name []byte) bool {
+		return string(name) == ability
+	})
+}
+
+// facts has the known facts of a line.
+type facts struct{ final bool }
+
+// headWithFacts is like head, but starts over with the whole line and accepts facts. The parsers call it
+// only after head has failed, so a line without facts pays nothing for them.
+func (s *scanner) headWithFacts(line []byte) (tag uint64, known facts, malformed Malformed) {
+	first, rest, spaced := bytes.Cut(scan(line).rest, []byte{' '})
+	opAndTag, list, more := bytes.Cut(first, []byte{factMark})
+	if len(opAndTag) == 0 {
+		return 0, known, wantOp
+	}
+
+	*s = scanner{rest: opAndTag}
+	tag, malformed = s.head()
+	if malformed != "" {
+		return 0, known, malformed
+	}
+
+	if more {
+		known, malformed = parseFacts(list)
+	}
+	*s = scanner{rest: rest, spaced: spaced}
+	return tag, known, malformed
+}
+
+// parseFacts parses the text after the first factMark.
+func parseFacts(list []byte) (known facts, malformed Malformed) {
+	for fact := range bytes.SplitSeq(list, []byte{factMark}) {
+		if !isFact(fact) {
+			return known, wantFact
+		}
+		if string(fact) == AbilityFinal {
+			known.final = true
+		}
+	}
+	return known, ""
+}
+
+func isFact(fact []byte) bool {
+	name, value, _ := bytes.Cut(fact, []byte{'='})
+	badName := slices.ContainsFunc(name, func(b byte) bool { return (b < 'a' || b > 'z') && !isDigit(b) && b != '-' })
+	badValue := slices.ContainsFunc(value, func(b byte) bool { return b <= ' ' || b > '~' })
+	return len(name) > 0 && !badName && !badValue
+}
+
+// requestWithFacts parses a line whose op is valid, but is not followed by a plain tag or a space.
+func (s *scanner) requestWithFacts(line []byte, r *Request) error {
+	tag, known, malformed := s.headWithFacts(line)
+	if malformed != "" {
+		return malformed
+	}
+
+	r.Tag = tag
+	r.Final = known.final && (r.Op == OpRelease || r.Op == OpKeep)
+	return s.fields(r)
+}
