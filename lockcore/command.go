@@ -99,6 +99,8 @@ type Release struct {
 	// Rights is consulted for a lock of another identity. If it is nil, the token is enough.
 	Rights Rights
 	Key    []byte
+	// Final says that the release ends a scheduled run. Only the holder's identity can say so.
+	Final bool
 }
 
 // Keep renews a lease, so that it ends Lease from now. That may also shorten it. Token, Identity
@@ -111,7 +113,7 @@ type Keep struct {
 	Identity string
 	Rights   Rights
 	Key      []byte
-	// Final says that the holder is done, and leaves the lock to expire. See [IsFinal].
+	// Final says that the holder is done, and leaves the lock to expire.
 	Final bool
 }
 

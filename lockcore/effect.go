@@ -130,6 +130,9 @@ type Effect struct {
 	Waited bool
 	// Planned marks an Expired whose holder had announced it with [Keep.Final].
 	Planned bool
+	// Final reports whether the holder has said that it is done, with [Keep.Final] (Granted, Regranted,
+	// Kept) or with [Release.Final] (Released).
+	Final bool
 	// Holders is the number of holders, or of waiters in line if it describes one of them (Identified).
 	Holders int32
 	// Age is how long the acquire was queued (Granted, TimedOut) or the key was held (Released,

@@ -33,7 +33,7 @@ func (t *Table) FollowGrant(now Instant, h *Held) error {
 func (t *Table) restoreHolder(now Instant, l *lock, h *Held) *lock {
 	t.forceKey(l, h)
 	holder := t.addHolder(l, h.Owner, h.Tag, h.Token, h.Limit, now.Add(h.Left))
-	holder.lease, holder.granted = h.Lease, t.ageTime(now)-Instant(h.Age)
+	holder.lease, holder.granted = newFullLease(h.Lease, h.Final), t.ageTime(now)-Instant(h.Age)
 	if t.monitored != nil {
 		t.noteGrant(holder)
 	}
@@ -58,11 +58,19 @@ func (t *Table) FollowKeep(now Instant, key []byte, token uint64, lease, left ti
 		return ErrBadSnapshot
 	}
 	if holder := t.holderByToken(t.locks.find(key), token); holder != nil {
-		holder.lease = lease
+		holder.lease = fullLease(lease)
 		t.forgetShortening(holder)
 		t.setLeaseEnd(holder, now.Add(left))
 	}
 	return nil
+}
+
+// FollowFinalKeep is like [Table.FollowKeep] for a renewal with [Keep.Final].
+func (t *Table) FollowFinalKeep(now Instant, key []byte, token uint64, lease, left time.Duration) error {
+	if lease <= 0 {
+		return ErrBadSnapshot
+	}
+	return t.FollowKeep(now, key, token, newFullLease(lease, true).length(), left)
 }
 
 // FollowRelease replays a release, an expiry or an eviction.

@@ -22,7 +22,7 @@ type lock struct {
 	tag     uint64
 	granted Instant
 	// lease is the full length, as granted or last renewed.
-	lease time.Duration
+	lease fullLease
 	// seq orders leases that end at the same instant. See Table.seqOf.
 	seq uint32
 	// queue is the index in Table.queues, or unplaced if there are no waiters.
@@ -172,7 +172,7 @@ func (t *Table) regrant(now Instant, holder *lock, a *Acquire) {
 		return
 	}
 	if end := now.Add(a.Lease); end > t.leaseEnd(holder) {
-		holder.lease = a.Lease
+		holder.lease = fullLease(a.Lease)
 		t.forgetShortening(holder)
 		t.setLeaseEnd(holder, end)
 	}
@@ -180,7 +180,8 @@ func (t *Table) regrant(now Instant, holder *lock, a *Acquire) {
 	t.locks.setOwner(holder, a.Owner)
 	t.emit(Effect{
 		Kind: Regranted, Conn: a.Conn, Tag: a.Tag, Owner: a.Owner, Acquire: a.Tag, Limit: limit,
-		Key: t.key(holder), Token: holder.token, Lease: t.leaseEnd(holder).Until(now), Term: holder.lease,
+		Key: t.key(holder), Token: holder.token, Lease: t.leaseEnd(holder).Until(now),
+		Term: holder.lease.length(), Final: holder.lease.final(),
 	})
 }
 
@@ -200,7 +201,7 @@ func (t *Table) grantTo(now Instant, l *lock, a *Acquire) {
 // lease starts now, however long the acquire waited. The caller has already charged the key.
 func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.Duration, limit Limit) *Effect {
 	holder := t.addHolder(l, owner, tag, t.tokens.Next(), limit, now.Add(lease))
-	holder.lease, holder.granted = lease, t.ageTime(now)
+	holder.lease, holder.granted = fullLease(lease), t.ageTime(now)
 	if t.monitored != nil {
 		t.noteDecided(holder)
 	}
@@ -217,7 +218,7 @@ func (t *Table) expire(now Instant, holder *lock) {
 	}
 	e := t.emitAbout(Expired, holder)
 	e.Waiters, e.Age = t.waitersInLine(l), t.ageTime(now).Since(holder.granted)
-	e.Planned = IsFinal(holder.lease)
+	e.Planned = holder.lease.final()
 	e.setBy(t.shortened.m[holder].by)
 	t.free(l, holder, byExpiry)
 	t.grantNext(now, l)

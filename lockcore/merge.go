@@ -109,7 +109,8 @@ func (t *Table) adopt(now Instant, l *lock, h *Held) {
 		w = nil
 	}
 	e := t.emitAbout(Granted, holder)
-	e.Tag, e.Lease, e.Term = h.Tag, h.Left, h.Lease
+	e.Tag, e.Lease = h.Tag, h.Left
+	e.Term, e.Final = holder.lease.length(), holder.lease.final()
 	if w != nil {
 		t.address(w)
 		t.dequeue(w)

@@ -2,19 +2,6 @@ package lockcore
 
 import "time"
 
-// A final lease is one that its holder will not renew. Its full length is one nanosecond above a
-// whole number of milliseconds, which no client can ask for. So every log and snapshot carries the
-// mark, and a release that does not know it sees an ordinary lease.
-
-func markFinal(lease time.Duration) time.Duration {
-	return max(time.Millisecond, lease.Truncate(time.Millisecond)) + 1
-}
-
-// IsFinal reports whether the full length of a lease comes from a renewal with [Keep.Final].
-func IsFinal(lease time.Duration) bool {
-	return lease > time.Millisecond && lease%time.Millisecond == 1
-}
-
 // ageTime returns the time by which ages are measured. It includes the outages.
 func (t *Table) ageTime(now Instant) Instant { return now + t.outages }
 
@@ -25,8 +12,8 @@ func (t *Table) AddOutage(d time.Duration) { t.outages += Instant(d) }
 // ShortenFinal lets every final lease end d earlier. Call it after the table's time stood still for
 // d. It returns Kept effects without a connection.
 func (t *Table) ShortenFinal(now Instant, d time.Duration) []Effect {
-	return t.moveLeases(now, func(lease, left time.Duration) time.Duration {
-		if IsFinal(lease) {
+	return t.moveLeases(now, func(lease fullLease, left time.Duration) time.Duration {
+		if lease.final() {
 			return max(0, left-d)
 		}
 		return left
@@ -36,11 +23,23 @@ func (t *Table) ShortenFinal(now Instant, d time.Duration) []Effect {
 // Prolong extends every lease to at least floor(full length) from now. Call it after a time in
 // which holders could not renew. It returns Kept effects without a connection.
 func (t *Table) Prolong(now Instant, floor func(lease time.Duration) time.Duration) []Effect {
-	return t.moveLeases(now, func(lease, left time.Duration) time.Duration { return max(left, floor(lease)) })
+	return t.moveLeases(now, func(lease fullLease, left time.Duration) time.Duration {
+		return max(left, floor(lease.length()))
+	})
+}
+
+// ProlongUnlessFinal is like [Table.Prolong], but skips the final leases, because their holders are done.
+func (t *Table) ProlongUnlessFinal(now Instant, floor func(lease time.Duration) time.Duration) []Effect {
+	return t.moveLeases(now, func(lease fullLease, left time.Duration) time.Duration {
+		if lease.final() {
+			return left
+		}
+		return max(left, floor(lease.length()))
+	})
 }
 
 // moveLeases gives each lease the remaining time that change returns.
-func (t *Table) moveLeases(now Instant, change func(lease, left time.Duration) time.Duration) []Effect {
+func (t *Table) moveLeases(now Instant, change func(lease fullLease, left time.Duration) time.Duration) []Effect {
 	t.resetEffects()
 	for l := range t.allHolders {
 		before := t.leaseEnd(l).Until(now)
@@ -49,7 +48,10 @@ func (t *Table) moveLeases(now Instant, change func(lease, left time.Duration) t
 			continue
 		}
 		t.setLeaseEnd(l, now.Add(left))
-		t.emit(Effect{Kind: Kept, Key: t.key(l), Token: l.token, Lease: left, Term: l.lease, Limit: t.limitOf(l)})
+		t.emit(Effect{
+			Kind: Kept, Key: t.key(l), Token: l.token, Limit: t.limitOf(l),
+			Lease: left, Term: l.lease.length(), Final: l.lease.final(),
+		})
 	}
 	return t.effects
 }

@@ -30,3 +30,17 @@ func TestOutageAgesOnlyTheHoldersBeforeIt(t *testing.T) {
 		}
 	}
 }
+
+func TestFinalLeaseStaysFinalInACopyAndIsNotProlonged(t *testing.T) {
+	t.Parallel()
+	table, _, _, token := withHolder(t)
+	held := Held{Key: []byte("key"), Token: token, Owner: &Owner{}, Lease: time.Hour, Left: time.Second, Final: true}
+	if err := table.FollowGrant(0, &held); err != nil {
+		t.Fatal(err)
+	}
+
+	table.ProlongUnlessFinal(0, func(lease time.Duration) time.Duration { return lease })
+	if seen, _, _ := table.Look(0, held.Key, 0); !seen.Final || !IsFinal(seen.Lease) || seen.Left != time.Second {
+		t.Errorf("got %+v, want a final lease with a second left", seen.Held)
+	}
+}

@@ -24,7 +24,7 @@ func (t *Table) stranger(holder *lock, identity string, rights Rights) *Owner {
 func (t *Table) keepForStranger(now Instant, holder *lock, k *Keep, by *Owner) {
 	before, end := t.leaseEnd(holder), now.Add(k.Lease)
 	cut, wasCut := t.shortened.m[holder]
-	holder.lease = k.Lease
+	holder.lease = fullLease(k.Lease)
 	t.setLeaseEnd(holder, end)
 	e := t.emitAbout(Kept, holder)
 	e.Conn, e.Tag, e.Lease, e.Term, e.Wait = k.Conn, k.Tag, k.Lease, k.Lease, before.Until(now)

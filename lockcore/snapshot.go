@@ -17,6 +17,8 @@ type Held struct {
 	Lease, Left, Age time.Duration
 	// Limit is the most holders that this one tolerates.
 	Limit Limit
+	// Final reports whether the holder is done, and leaves the lock to expire. See [Keep.Final].
+	Final bool
 }
 
 func (h *Held) valid() bool {
@@ -89,7 +91,7 @@ func (t *Table) snapshotGroup(now Instant, slot *lock, held func(*Held), waiting
 func (t *Table) describeHolder(now Instant, l *lock) Held {
 	return Held{
 		Key: t.key(l), Token: l.token, Owner: t.locks.owner(l), Tag: l.tag, Limit: t.limitOf(l),
-		Lease: l.lease, Left: t.leaseEnd(l).Until(now), Age: t.ageTime(now).Since(l.granted),
+		Lease: l.lease.length(), Final: l.lease.final(), Left: t.leaseEnd(l).Until(now), Age: t.ageTime(now).Since(l.granted),
 	}
 }
 

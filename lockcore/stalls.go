@@ -53,7 +53,7 @@ func (t *Table) Stalls(now Instant, from int, minAge time.Duration, s *Stall, vi
 func (t *Table) appendOldHolders(claims []Claim, l *lock, now Instant, minAge time.Duration) []Claim {
 	h := t.holderAfter(l, 0)
 	for n := 0; n < maxStallHolders && h != nil && now.Since(h.granted) >= minAge; n++ {
-		if !IsFinal(h.lease) {
+		if !h.lease.final() {
 			claims = append(claims, Claim{t.locks.owner(h), t.limitOf(h), now.Since(h.granted)})
 		}
 		h = t.holderAfter(l, h.token)

@@ -210,7 +210,12 @@ func (t *Table) Release(now Instant, r *Release) []Effect {
 	if r.Rights != nil {
 		by = t.stranger(holder, r.Identity, r.Rights)
 	}
+
+	released := len(t.effects)
 	t.release(now, l, holder, r.Conn, r.Tag, by)
+	if r.Final && by == nil {
+		t.effects[released].Final = true
+	}
 	return t.effects
 }
 
@@ -230,13 +235,12 @@ func (t *Table) Keep(now Instant, k *Keep) []Effect {
 		}
 	}
 	t.forgetShortening(holder)
-	if holder.lease = k.Lease; k.Final {
-		holder.lease = markFinal(k.Lease)
-	}
+	holder.lease = newFullLease(k.Lease, k.Final)
 	t.setLeaseEnd(holder, now.Add(k.Lease))
 	limit := t.limitOf(holder)
 	t.emit(Effect{
-		Kind: Kept, Conn: k.Conn, Tag: k.Tag, Key: t.key(l), Token: k.Token, Lease: k.Lease, Term: holder.lease, Limit: limit,
+		Kind: Kept, Conn: k.Conn, Tag: k.Tag, Key: t.key(l), Token: k.Token, Limit: limit,
+		Lease: k.Lease, Term: holder.lease.length(), Final: k.Final,
 	})
 	return t.effects
 }

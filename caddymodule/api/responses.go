@@ -34,7 +34,7 @@ func lockOf(l *replication.Lock) adminapi.Lock {
 		lock.Hold = &adminapi.Hold{
 			Token: l.Token, Holder: ownerOf(l.Holder), Sharing: sharingOf(l.Limit),
 			Lease: adminapi.Seconds(l.Lease), LeaseLeft: adminapi.Seconds(l.Left), HeldFor: adminapi.Seconds(l.Age),
-			GrantedAt: time.Now().Add(-l.Age).UTC().Truncate(time.Millisecond), Finished: lockcore.IsFinal(l.Lease),
+			GrantedAt: time.Now().Add(-l.Age).UTC().Truncate(time.Millisecond), Finished: l.Final,
 		}
 	}
 	return lock

@@ -205,11 +205,20 @@ func (o *Options) validateModes() error {
 func (o *Options) Durable() bool { return o.Quorum || o.Journal == JournalFsync }
 
 // LeaseFloor returns the least time left on a lease after an outage, so that its holder can renew
-// it. It never exceeds the full lease, because a dead holder's lock must still expire. A final
-// lease has no floor, because its holder is done.
+// it. It never exceeds the full lease, because a dead holder's lock must still expire. It is 0 for a
+// length that [lockcore.IsFinal] accepts.
 func (o *Options) LeaseFloor(lease time.Duration) time.Duration {
 	if lockcore.IsFinal(lease) {
 		return 0
 	}
 	return min(lease, 2*o.FailureTimeout)
+}
+
+// LeaseFloorOf returns the [Options.LeaseFloor] of a holder. A final lease has no floor, because its
+// holder is done.
+func (o *Options) LeaseFloorOf(h *lockcore.Held) time.Duration {
+	if h.Final {
+		return 0
+	}
+	return o.LeaseFloor(h.Lease)
 }

@@ -41,13 +41,21 @@ type ModeMessage struct {
 	EndedQuorum uint64 `json:"EndedQuorum,omitempty"`
 }
 
-// Abilities go with every heartbeat.
+// Abilities say what the sender can do. They go with every heartbeat, so the first message on a link
+// has them. A release omits the ones that it does not know, and they are then false.
 type Abilities struct {
 	// ReadsShared reports whether the sender knows shared locks.
 	ReadsShared bool `json:"ReadsShared,omitempty"`
+	// SkipsFacts reports whether the sender skips unknown facts in entries, records and frames.
+	SkipsFacts bool `json:"SkipsFacts,omitempty"`
 	// OldPeers lists the old peers that the sender hears itself. It does not pass on reports of
 	// other nodes, or they would outlive the peer.
 	OldPeers []string `json:"OldPeers,omitempty"`
+}
+
+// OwnAbilities returns the abilities of this release.
+func OwnAbilities() Abilities {
+	return Abilities{ReadsShared: true, SkipsFacts: true}
 }
 
 // MemoryMessage is a control message in which a standby announces the bytes that it has for a copy.

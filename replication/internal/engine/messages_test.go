@@ -56,6 +56,7 @@ var controlMessages = []struct {
 	{ControlMessage{Doubt: &store.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
 		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
 	{ControlMessage{LastGrants: shards.GrantList{"d": {Token: 1, Time: 2, Since: 3}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},
+	{Abilities{SkipsFacts: true}, `{"SkipsFacts":true}`},
 	{Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},
 	{MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},
 }

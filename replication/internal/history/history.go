@@ -84,7 +84,7 @@ func (h *History) Observe(shard int, effects []lockcore.Effect, cause shards.Cau
 		case lockcore.Expired:
 			notable = true
 		case lockcore.Kept:
-			notable = notable || lockcore.IsFinal(e.Term)
+			notable = notable || e.Final
 		}
 	}
 	if notable {

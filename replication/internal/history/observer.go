@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
@@ -56,7 +55,7 @@ func (o *observer) examine(effects []lockcore.Effect, cause *shards.Cause) {
 // did. That is the usual case for a watched key with a long queue.
 func (o *observer) absorbHandover(release, grant *lockcore.Effect) bool {
 	w, now := o.watches.find(grant.Key), o.shard.Time()
-	if w == nil || wire.IsFinalTag(release.Tag) || grant.Age >= o.history.longWait() && !w.bursts[Granted].absorb(now, grant.Age) {
+	if w == nil || release.Final || grant.Age >= o.history.longWait() && !w.bursts[Granted].absorb(now, grant.Age) {
 		return false
 	}
 	*w.past.next() = pastHoldOf(release, now, EndReleased)
@@ -74,7 +73,7 @@ func (o *observer) kindOfAcquire(e *lockcore.Effect, long time.Duration) (Kind, 
 		return TimedOut, e.Age >= long
 	}
 	oldest, holders, _ := o.shard.Table.Glance(o.shard.Time(), e.Key)
-	if holders == 1 && lockcore.IsFinal(oldest.Lease) {
+	if holders == 1 && oldest.Final {
 		return AlreadyRan, oldest.Age >= long
 	}
 	return Skipped, oldest.Age >= long
@@ -100,7 +99,7 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 				r.ShortenedBy = new(e.By().Named())
 			}
 		})
-	case wire.IsFinalTag(e.Tag) && e.By() == nil: // The run took longer than its at-least time.
+	case e.Final: // The run took longer than its at-least time.
 		o.recordRun(e, 0)
 	case isRun && e.Kind == lockcore.Released:
 		o.recordRun(e, 0)
@@ -120,7 +119,7 @@ func endOf(e *lockcore.Effect, cause *shards.Cause) End {
 // renewed records a run when its holder says that it is done. Waiting for the expiry would lose the
 // run's length, and the run itself if this node stops first.
 func (o *observer) renewed(e *lockcore.Effect) {
-	if e.Conn == nil || !lockcore.IsFinal(e.Term) {
+	if e.Conn == nil || !e.Final {
 		return
 	}
 	for _, h := range o.shard.Table.HoldersAfter(o.shard.Time(), e.Key, e.Token-1, 1) {
@@ -228,7 +227,7 @@ func (o *observer) currentHolds(key []byte, effects []lockcore.Effect) (holds []
 	now := o.shard.Time()
 	for _, h := range o.shard.Table.Holders(now, key, maxHolders) {
 		end := EndHeld
-		if lockcore.IsFinal(h.Lease) {
+		if h.Final {
 			end = EndKept
 		}
 		if h.Age > 0 {

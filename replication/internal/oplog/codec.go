@@ -151,8 +151,9 @@ func (r *decoder) owner() *lockcore.Owner {
 	return r.owners.intern(r.bytes(maxClientID), r.bytes(maxOrigin))
 }
 
-// end returns the first error. Unread bytes are an error too.
+// end skips any facts, and returns the first error. Other unread bytes are an error too.
 func (r *decoder) end() error {
+	r.facts()
 	if r.err == nil && len(r.rest) > 0 {
 		r.fail("trailing bytes after frame")
 	}

@@ -10,6 +10,7 @@
 //   - A snapshot is the content of one shard at an index, as a sequence of records. A record is a
 //     held lock or a waiter.
 //   - A position says how recent a node's copy of the locks is.
+//   - A fact is a named value after the fixed fields, which a reader may skip. See [Facts].
 //   - A frame is one message on a link. Its first byte is its [Kind], and the rest is its body.
 //
 // # Replicating to a standby
@@ -25,4 +26,5 @@
 //
 //  1. Times are encoded as durations, so the nodes' clocks need not agree.
 //  2. Encodings never change, because other releases read them. testdata/sent.txt pins the bytes.
+//     They grow only by facts.
 package oplog

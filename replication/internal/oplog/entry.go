@@ -22,19 +22,30 @@ const (
 	Queued
 	// Dequeued removes a waiter.
 	Dequeued
+	// Shortened says that Owner, a client of another identity, has cut the lease of Token short.
+	Shortened
+	// Clock relates the time of a quorum's tables to real time. Its key only selects the table.
+	Clock
 )
 
 // Entry is one decision. The comments list the kinds that use a field.
 type Entry struct {
 	Kind  EntryKind
+	Final bool           // the holder is done: Granted, Kept
 	Limit lockcore.Limit // Granted, Queued
 	Key   []byte
-	Token uint64 // Granted, Kept, Released
+	Token uint64 // Granted, Kept, Released, Shortened
 	Owner *lockcore.Owner
 	Tag   uint64        // with Owner: Granted, Queued, Dequeued
 	Lease time.Duration // the full length: Granted, Kept, Queued
 	// Remaining is the time left of the lease (Granted, Kept) or of the wait (Queued).
 	Remaining time.Duration
+	// Epoch is the wall time at which the table's time would have been zero, in Unix nanoseconds. It must
+	// be positive. Outage is for [lockcore.Table.AddOutage]. Both belong to Clock.
+	Epoch  int64
+	Outage time.Duration
+	// Facts may go with any kind. They must not exceed [MaxEntryFacts].
+	Facts Facts
 }
 
 // maxToken is the last token of MaxGeneration.
@@ -44,8 +55,21 @@ const maxToken = (MaxGeneration+1)<<(lockcore.PlaceBits+lockcore.CounterBits) - 
 // most grants.
 const flagFullLease = 0x80
 
+// flagFacts in the kind byte means that facts follow the other fields. It lets a sender find such
+// entries without decoding the others.
+const flagFacts = 0x20
+
+const entryFlags = flagFullLease | flagShared | flagFacts
+
 // AppendEntry appends e, prefixed by its length in two bytes.
 func AppendEntry(buf []byte, e *Entry) []byte {
+	switch e.Kind {
+	case Shortened:
+		e = new(e.encodeShortened())
+	case Clock:
+		e = new(e.encodeClock())
+	}
+
 	start := len(buf)
 	buf = beginEntry(buf, byte(e.Kind), e.Key)
 	switch e.Kind {
@@ -61,6 +85,11 @@ func AppendEntry(buf []byte, e *Entry) []byte {
 		buf = appendLimit(e.appendTimes(buf, start), start+2, e.Limit)
 	case Dequeued:
 		buf = appendUint(appendOwner(buf, e.Owner), e.Tag)
+	}
+
+	if len(e.Facts) > 0 {
+		buf[start+2] |= flagFacts
+		buf = append(buf, e.Facts...)
 	}
 	return endEntry(buf, start)
 }
@@ -78,8 +107,9 @@ func endEntry(buf []byte, start int) []byte {
 
 // appendTimes appends the times of an entry that begins at start.
 func (e *Entry) appendTimes(buf []byte, start int) []byte {
-	buf = appendDuration(buf, e.Lease)
-	if e.Remaining == e.Lease {
+	lease := encodeLease(e.Lease, e.Final)
+	buf = appendDuration(buf, lease)
+	if e.Remaining == lease {
 		buf[start+2] |= flagFullLease
 		return buf
 	}
@@ -111,7 +141,7 @@ func HasShared(entries []byte) bool {
 
 func isShared(entry []byte) bool { return entry[2]&flagShared != 0 }
 
-// ReadEntry decodes the first entry into e and returns the rest of buf. e.Key aliases buf.
+// ReadEntry decodes the first entry into e and returns the rest of buf. e.Key and e.Facts alias buf.
 func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 	length := SkipEntry(buf)
 	if length == 0 {
@@ -119,18 +149,23 @@ func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 	}
 	r := decoder{rest: buf[2:length], owners: owners}
 	kind := r.byte()
-	*e = Entry{Kind: EntryKind(kind &^ (flagFullLease | flagShared)), Key: r.bytes(maxKey)}
+	*e = Entry{}
+	e.Kind = EntryKind(kind &^ entryFlags)
+	e.Key = r.bytes(maxKey)
 	if len(e.Key) == 0 {
 		r.fail("entry has no key")
 	}
 	switch e.Kind {
 	case Granted:
-		e.Token, e.Owner, e.Tag = r.token(), r.owner(), r.uint(math.MaxUint64)
+		e.Token = r.token()
+		e.Owner, e.Tag = r.owner(), r.uint(math.MaxUint64)
 		e.Lease, e.Remaining = r.times(kind)
+		e.Lease, e.Final = decodeLease(e.Lease)
 		e.Limit = r.limit(kind)
 	case Kept:
 		e.Token = r.token()
 		e.Lease, e.Remaining = r.times(kind)
+		e.decodeKept()
 	case Released:
 		e.Token = r.token()
 	case Queued:
@@ -139,8 +174,13 @@ func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 		e.Limit = r.limit(kind)
 	case Dequeued:
 		e.Owner, e.Tag = r.owner(), r.uint(math.MaxUint64)
+		e.decodeDequeued()
 	default:
 		r.fail("unknown entry kind")
+	}
+
+	if kind&flagFacts != 0 && r.atFact() {
+		e.Facts = r.facts()
 	}
 	if kind&flagShared != 0 && !e.Limit.Shared() {
 		r.fail("entry of this kind cannot have a limit")
@@ -162,8 +202,11 @@ func (r *decoder) times(kind byte) (lease, remaining time.Duration) {
 // entryOf converts an effect into an entry. It reports whether standbys need the entry.
 func entryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 	// Assign every field separately. Building a struct and copying it takes as long as encoding it.
-	into.Key, into.Token, into.Owner, into.Tag = e.Key, e.Token, e.Owner, e.Acquire
-	into.Lease, into.Remaining, into.Limit = e.Term, e.Lease, e.Limit
+	into.Key, into.Token = e.Key, e.Token
+	into.Owner, into.Tag = e.Owner, e.Acquire
+	into.Lease, into.Remaining = e.Term, e.Lease
+	into.Limit, into.Final = e.Limit, e.Final
+
 	switch e.Kind {
 	case lockcore.Granted:
 		into.Kind = Granted
@@ -175,7 +218,8 @@ func entryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 		into.Kind = Released
 		return true
 	case lockcore.Queued:
-		into.Kind, into.Lease, into.Remaining = Queued, e.Lease, e.Wait
+		into.Kind = Queued
+		into.Lease, into.Remaining = e.Lease, e.Wait
 		return resendable(e)
 	case lockcore.TimedOut:
 		into.Kind = Dequeued
@@ -184,7 +228,7 @@ func entryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 		into.Kind = Dequeued
 		return resendable(e)
 	case lockcore.Shortened:
-		into.setShortened(e)
+		into.Kind, into.Owner = Shortened, e.By()
 		return true
 	default:
 		return false
@@ -206,7 +250,7 @@ func AppendEffects(buf []byte, effects []lockcore.Effect) (out []byte, count int
 		switch e, start := &effects[i], len(buf); {
 		case e.Kind == lockcore.Released:
 			buf = endEntry(appendToken(beginEntry(buf, byte(Released), e.Key), e.Token), start)
-		case e.Kind == lockcore.Granted && !e.Echo && e.Lease == e.Term && !e.Limit.Shared():
+		case e.Kind == lockcore.Granted && !e.Echo && !e.Final && e.Lease == e.Term && !e.Limit.Shared():
 			buf = appendToken(beginEntry(buf, byte(Granted)|flagFullLease, e.Key), e.Token)
 			buf = endEntry(appendDuration(appendUint(appendOwner(buf, e.Owner), e.Acquire), e.Term), start)
 		default:
@@ -230,11 +274,12 @@ func (e *Entry) Apply(now lockcore.Instant, t *lockcore.Table) error {
 	switch e.Kind {
 	case Granted:
 		return t.FollowGrant(now, &lockcore.Held{
-			Key: e.Key, Token: e.Token, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Remaining, Limit: e.Limit,
+			Key: e.Key, Token: e.Token, Owner: e.Owner, Tag: e.Tag,
+			Lease: e.Lease, Left: e.Remaining, Limit: e.Limit, Final: e.Final,
 		})
 	case Kept:
-		if e.isClock() {
-			t.AddOutage(e.Remaining)
+		if e.Final {
+			return t.FollowFinalKeep(now, e.Key, e.Token, e.Lease, e.Remaining)
 		}
 		return t.FollowKeep(now, e.Key, e.Token, e.Lease, e.Remaining)
 	case Released:
@@ -244,10 +289,11 @@ func (e *Entry) Apply(now lockcore.Instant, t *lockcore.Table) error {
 			Key: e.Key, Owner: e.Owner, Tag: e.Tag, Lease: e.Lease, Left: e.Remaining, Limit: e.Limit,
 		})
 	case Dequeued:
-		if e.isShortened() {
-			t.FollowShortened(e.Key, e.Tag, e.shortenedBy())
-		}
 		t.FollowLeave(e.Key, e.Owner, e.Tag)
+	case Shortened:
+		t.FollowShortened(e.Key, e.Token, e.Owner)
+	case Clock:
+		t.AddOutage(e.Outage)
 	}
 	return nil
 }

@@ -12,6 +12,8 @@ const (
 	// MaxFactName and MaxFactValue are the limits of a fact in bytes.
 	MaxFactName  = 32
 	MaxFactValue = 1 << 20
+	// MaxEntryFacts limits all facts of one entry, so that the entry stays below maxEntry.
+	MaxEntryFacts = 2 << 10
 )
 
 // Facts is a sequence of encoded facts.
@@ -59,4 +61,32 @@ func (r *decoder) facts() Facts {
 		r.fact()
 	}
 	return start[:len(start)-len(r.rest)]
+}
+
+// HasFacts reports whether any of the encoded entries has facts.
+func HasFacts(entries []byte) bool {
+	for n := SkipEntry(entries); n > 2; n = SkipEntry(entries) {
+		if entries[2]&flagFacts != 0 {
+			return true
+		}
+		entries = entries[n:]
+	}
+	return false
+}
+
+// WithoutFacts returns a copy of the encoded entries for a peer that cannot skip facts. No entry is
+// dropped, so each keeps its index.
+func WithoutFacts(entries []byte) (plain []byte, err error) {
+	var owners Owners
+	for len(entries) > 0 {
+		var e Entry
+		entries, err = ReadEntry(entries, &e, &owners)
+		if err != nil {
+			return nil, err
+		}
+
+		e.Facts = nil
+		plain = AppendEntry(plain, &e)
+	}
+	return plain, nil
 }

@@ -17,7 +17,8 @@ func AppendHeld(buf []byte, h *lockcore.Held) []byte {
 	start := len(buf)
 	buf = appendOwner(appendBytes(append(buf, recordHeld), h.Key), h.Owner)
 	buf = appendUint(appendUint(buf, h.Tag), h.Token)
-	buf = appendDuration(appendDuration(appendDuration(buf, h.Lease), h.Left), h.Age)
+	buf = appendDuration(buf, encodeLease(h.Lease, h.Final))
+	buf = appendDuration(appendDuration(buf, h.Left), h.Age)
 	return appendLimit(buf, start, h.Limit)
 }
 
@@ -32,6 +33,7 @@ func AppendWaiting(buf []byte, w *lockcore.Waiting) []byte {
 
 // ReadRecords decodes buf and calls held or waiting for each record, in order. It stops at the first
 // error. The callbacks must not keep their argument, which is reused. Keys alias buf.
+// It skips the facts after a record.
 func ReadRecords(buf []byte, owners *Owners, held func(*lockcore.Held) error, waiting func(*lockcore.Waiting) error) error {
 	var h lockcore.Held
 	var w lockcore.Waiting
@@ -47,6 +49,8 @@ func ReadRecords(buf []byte, owners *Owners, held func(*lockcore.Held) error, wa
 				Key: key, Owner: owner, Tag: tag, Token: r.uint(maxToken),
 				Lease: r.duration(), Left: r.duration(), Age: r.duration(), Limit: r.limit(kind),
 			}
+			h.Lease, h.Final = decodeLease(h.Lease)
+			r.facts()
 			if r.err == nil {
 				r.err = held(&h)
 			}
@@ -54,6 +58,7 @@ func ReadRecords(buf []byte, owners *Owners, held func(*lockcore.Held) error, wa
 			w = lockcore.Waiting{
 				Key: key, Owner: owner, Tag: tag, Lease: r.duration(), Left: r.duration(), Age: r.duration(), Limit: r.limit(kind),
 			}
+			r.facts()
 			if r.err == nil {
 				r.err = waiting(&w)
 			}

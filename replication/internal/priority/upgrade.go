@@ -23,7 +23,7 @@ func (c *Controller) abilities() engine.Abilities {
 	if c.ActOld {
 		return engine.Abilities{}
 	}
-	own := engine.Abilities{ReadsShared: true}
+	own := engine.OwnAbilities()
 	for addr, a := range c.peerAbilities {
 		if !a.ReadsShared {
 			own.OldPeers = append(own.OldPeers, addr)
@@ -37,7 +37,8 @@ func (c *Controller) abilities() engine.Abilities {
 func (c *Controller) heardAbilities(l *link, a engine.Abilities) {
 	// The peer may still remember the release that ran at this address before.
 	a.OldPeers = slices.DeleteFunc(a.OldPeers, func(addr string) bool { return addr == c.config.Advertise })
-	l.ReadsShared, c.peerAbilities[l.Addr()] = a.ReadsShared, a
+	l.ReadsShared, l.SkipsFacts = a.ReadsShared, a.SkipsFacts
+	c.peerAbilities[l.Addr()] = a
 	c.updateSharedAllowed()
 }
 

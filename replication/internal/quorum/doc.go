@@ -80,8 +80,7 @@
 //     because every message carries the cluster's ID, and a node never returns to an earlier cluster. A
 //     node takes a new ID if it was removed, moved or recovered, or has lost any part of its log.
 //     (TestRemovedNodeReturnsWithNewID, TestCopiedDataDirectoryMakesNoSecondVoter)
-//   - The leader ends a quorum by removing a member ID that no node has. A new kind of entry would be
-//     clearer, but a node of the previous release would halt on it.
+//   - The leader ends a quorum with a change of members that changes none, [raftlog.EndOfQuorum].
 //     (TestLeaderThatIsCutOffDoesNotLeaveQuorum)
 //
 // # Locking

@@ -81,7 +81,8 @@ func (e *Engine) sendHeartbeat(p *peerState, answers uint64) {
 	}
 	msg := &message{Raft: e.ownStatus()}
 	msg.Raft.Term, msg.Raft.Leader, msg.Raft.Memory = e.term, e.soft.Lead, e.Ledger.Memory.CopyLimit()
-	msg.Heartbeat, msg.ModeMessage, msg.Abilities = h, e.modeMessage(), engine.Abilities{ReadsShared: true}
+	msg.Heartbeat = h
+	msg.ModeMessage, msg.Abilities = e.modeMessage(), engine.OwnAbilities()
 	msg.Doubt = e.Store.Doubts.Current()
 	msg.Settings = e.Agreement.UnsentSettings(&p.link.agreement)
 	msg.LastGrants = e.Shards.LastGrants.Changes(&p.link.agreement.SentGrants)
@@ -108,6 +109,7 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 	if own := e.raftLog.Identity().Cluster; own != 0 && own == p.mode.EndedQuorum {
 		e.view.endedQuorum = own
 	}
+	p.link.skipsFacts = msg.SkipsFacts
 	e.Agreement.Heard(&p.link.agreement, h.SecretMark, msg.Settings)
 	e.Shards.LastGrants.Merge(msg.LastGrants)
 	e.handoffs.holdOffs.Hear(p.addr, h, e.now, p.addr == e.view.active && p.claimsActive())

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -79,7 +78,7 @@ func (e *Engine) proposeEnd() {
 	})
 	if !complete {
 		e.Env.SetAlarm(&e.view.endAlarm, endPoll)
-	} else if e.raft.ProposeConfChange(&pb.ConfChange{Type: pb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(raftlog.EndID))}) == nil {
+	} else if e.raft.ProposeConfChange(raftlog.EndOfQuorum()) == nil {
 		l.changingMembers, e.view.endProposedBy = true, l
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
 // link queues the frames for one peer's connection, and decodes the frames from it. The caller holds the
@@ -23,6 +24,8 @@ type link struct {
 	partLimit int
 	// greeted reports whether a heartbeat has arrived on this link.
 	greeted bool
+	// skipsFacts reports whether that heartbeat has said that the peer skips unknown facts.
+	skipsFacts bool
 	// Only the connection's reader uses Decoder and gathered. gathered is an append that waits for the
 	// connection's buffered frames, because they may continue it.
 	Decoder
@@ -55,6 +58,14 @@ func (l *link) queueControl(msg any) {
 
 // queueRaft adds a Raft message of the given cluster. Use beginSnapshot for a snapshot.
 func (l *link) queueRaft(cluster uint64, m *pb.Message) error {
+	if !l.skipsFacts {
+		plain, err := raftlog.WithoutFacts(m.GetEntries())
+		if err != nil {
+			return err
+		}
+		m.Entries = plain
+	}
+
 	data, err := encode(l.encoded[:0], cluster, m)
 	if err != nil {
 		return err

@@ -32,6 +32,7 @@ type buffer struct {
 // bufferedRequest is the part of a [wire.Request] that lock requests use.
 type bufferedRequest struct {
 	op                 wire.Op
+	final              bool
 	limit              uint32
 	tag, token, target uint64
 	lease, wait        time.Duration
@@ -40,7 +41,10 @@ type bufferedRequest struct {
 }
 
 func (b *bufferedRequest) request() *wire.Request {
-	return &wire.Request{Op: b.op, Limit: b.limit, Tag: b.tag, Token: b.token, Target: b.target, Lease: b.lease, Wait: b.wait, Key: b.key}
+	return &wire.Request{
+		Op: b.op, Final: b.final, Limit: b.limit, Tag: b.tag,
+		Token: b.token, Target: b.target, Lease: b.lease, Wait: b.wait, Key: b.key,
+	}
 }
 
 // size estimates the memory of the struct and its key.
@@ -94,7 +98,7 @@ func (c *Conn) bufferOrRefuse(now lockcore.Instant, r *wire.Request) {
 }
 
 func (c *Conn) addBuffered(now lockcore.Instant, r *wire.Request) {
-	b := bufferedRequest{r.Op, r.Limit, r.Tag, r.Token, r.Target, r.Lease, r.Wait, bytes.Clone(r.Key), now}
+	b := bufferedRequest{r.Op, r.Final, r.Limit, r.Tag, r.Token, r.Target, r.Lease, r.Wait, bytes.Clone(r.Key), now}
 	c.buffer.requests = append(c.buffer.requests, b)
 	c.setBufferSize(c.buffer.size + b.size())
 	c.retryBy(now, c.deadline(&b))

@@ -54,6 +54,8 @@ func (c *Conn) dispatch(now lockcore.Instant, line []byte) bool {
 		c.refuse(&r, code)
 	case r.Op == wire.OpReady:
 		c.answerReady(&r, c.server.State.Ready())
+	case r.Op == wire.OpCan:
+		c.answerCan(&r)
 	case r.Op == wire.OpGiveUp:
 		return c.giveUp(now, &r)
 	default:
@@ -98,6 +100,11 @@ func (c *Conn) answerReady(r *wire.Request, ready bool) {
 		reply = wire.Reply{Kind: wire.KindError, Tag: r.Tag, Op: r.Op, Code: wire.CodeNotReady, Key: r.Key}
 	}
 	c.out.Add(&reply)
+}
+
+// answerCan names this node's abilities. It ignores the client's, because no reply depends on them.
+func (c *Conn) answerCan(r *wire.Request) {
+	c.out.Add(&wire.Reply{Kind: wire.KindCan, Tag: r.Tag, Text: []byte(wire.ServerAbilities)})
 }
 
 // register attaches the connection to a named client. It reports false for a used number.

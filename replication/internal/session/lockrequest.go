@@ -159,10 +159,12 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 		}
 		return effects
 	case wire.OpRelease:
-		return t.Release(now, &lockcore.Release{Conn: c, Tag: r.Tag, Token: r.Token, Identity: owner.Identity, Rights: rights, Key: r.Key})
+		return t.Release(now, &lockcore.Release{
+			Conn: c, Tag: r.Tag, Token: r.Token, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.IsFinal(),
+		})
 	case wire.OpKeep:
 		return t.Keep(now, &lockcore.Keep{
-			Conn: c, Tag: r.Tag, Token: r.Token, Lease: r.Lease, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: wire.IsFinalTag(r.Tag),
+			Conn: c, Tag: r.Tag, Token: r.Token, Lease: r.Lease, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.IsFinal(),
 		})
 	case wire.OpCancel:
 		return t.Cancel(now, &lockcore.Cancel{Conn: c, Owner: owner, Tag: r.Tag, Target: r.Target, Key: r.Key})

@@ -59,9 +59,12 @@ func (c *Conn) rejectLines() (more bool) {
 			c.protocolError(text)
 			return false
 		}
-		if r.Op == wire.OpHello && err == nil {
+		switch {
+		case r.Op == wire.OpHello && err == nil:
 			c.answerAsStandby(&r)
-		} else {
+		case r.Op == wire.OpCan:
+			c.answerCan(&r)
+		default:
 			c.rejectRequest(&r)
 			more = false
 		}

@@ -84,9 +84,12 @@ func (set *Set) RecordEpoch() (epoch int64) {
 	return epoch
 }
 
-// recordClock bypasses the observers, because the entry is about no lock. The caller holds the mutex.
+// recordClock passes an entry straight to the quorum's log, because it is about no lock. The caller
+// holds the mutex.
 func (s *Shard) recordClock(epoch int64, outage time.Duration) {
-	s.record([]lockcore.Effect{oplog.ClockEffect(s.anyKey(), epoch, outage)}, false)
+	entry := oplog.Entry{Kind: oplog.Clock, Key: s.anyKey(), Epoch: max(1, epoch), Outage: outage}
+	recorder := *s.set.recorder.Load()
+	recorder.Record(nil, oplog.Encoded{Bytes: oplog.AppendEntry(nil, &entry), Count: 1}, false)
 }
 
 // anyKey returns a key that belongs to the shard.

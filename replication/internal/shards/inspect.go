@@ -25,12 +25,14 @@ type Lock struct {
 	// Limit is how many holders this holder tolerates, and Holders how many the key has.
 	Limit   lockcore.Limit
 	Holders int
+	// Final reports whether the holder is done, and leaves the lock to expire.
+	Final bool
 }
 
 func lockOf(s *lockcore.Seen) Lock {
 	l := Lock{
 		Key: string(s.Key), Token: s.Token, Lease: s.Lease, Left: s.Left, Age: s.Age, Waiters: s.Waiters, Waited: s.Waited,
-		Limit: s.Limit, Holders: s.Holders,
+		Limit: s.Limit, Holders: s.Holders, Final: s.Final,
 	}
 	if s.Owner != nil {
 		l.Holder = s.Owner.Named()

@@ -128,7 +128,7 @@ func (set *Set) promote(promote func(*lockcore.Table, lockcore.Instant)) {
 // ProlongLeases gives every holder time to renew its lease after an outage.
 func (set *Set) ProlongLeases() {
 	floor := set.env.Options().LeaseFloor
-	set.each(func(s *Shard) { s.Publish(s.Table.Prolong(s.now(), floor), Cause{}) })
+	set.each(func(s *Shard) { s.Publish(s.Table.ProlongUnlessFinal(s.now(), floor), Cause{}) })
 }
 
 // Demote turns the suspended tables into read-only copies. It returns the waiters whose clients

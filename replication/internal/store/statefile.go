@@ -158,7 +158,7 @@ func (s *State) Age(now time.Time, o *config.Options) {
 	downtime := max(0, now.Sub(s.Written))
 	for i := range s.Held {
 		h := &s.Held[i]
-		h.Left = max(h.Left-downtime, o.LeaseFloor(h.Lease))
+		h.Left = max(h.Left-downtime, o.LeaseFloorOf(h))
 		h.Age += min(downtime, math.MaxInt64-h.Age)
 	}
 	for i := range s.Waiting {

@@ -36,6 +36,7 @@ type follower struct {
 	snapshotsOnly bool
 	ackEachFrame  bool
 	readsShared   bool
+	skipsFacts    bool
 
 	// These are guarded by Link.mu.
 	reader    oplog.Reader
@@ -116,6 +117,12 @@ func (s *Sender) appendEntries(f *follower, buf []byte, limit int) (out []byte, 
 		return out[:len(buf)], nil
 	case !f.readsShared && oplog.HasShared(out[head:]):
 		return out[:len(buf)], errShared
+	case !f.skipsFacts && oplog.HasFacts(out[head:]):
+		plain, err := oplog.WithoutFacts(out[head:])
+		if err != nil {
+			return out[:len(buf)], err
+		}
+		out = append(out[:head], plain...)
 	}
 	if f.ackEachFrame && !f.is(snapshotting) {
 		f.inFlight = f.reader.Index

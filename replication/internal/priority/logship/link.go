@@ -12,6 +12,8 @@ type Link struct {
 	peer.Conn
 	// ReadsShared reports whether the peer has said that it knows shared locks.
 	ReadsShared bool
+	// SkipsFacts reports whether the peer has said that it skips unknown facts.
+	SkipsFacts bool
 	// copyLimit is the memory that the peer has for a copy; 0 means no limit.
 	copyLimit int64
 

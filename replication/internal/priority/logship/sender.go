@@ -127,7 +127,8 @@ func (s *Sender) StartFetch(l *Link, join oplog.JoinFrame, own oplog.Position) {
 }
 
 func (s *Sender) start(l *Link, join oplog.JoinFrame, f *follower) {
-	f.progressAt, f.readsShared = s.env.Now(), l.ReadsShared
+	f.progressAt = s.env.Now()
+	f.readsShared, f.skipsFacts = l.ReadsShared, l.SkipsFacts
 	f.lag.reset(f.progressAt, f.start.Index)
 	f.reader = oplog.Reader{Generation: f.start.Generation, Index: f.start.Index}
 	after, resume := s.resumePoint(f, join.Position)

@@ -75,9 +75,34 @@ type State struct {
 	Ended bool `json:"ended,omitempty"`
 }
 
-// EndID marks the end of a quorum: the leader proposes to remove the member with this ID. No node has it,
-// because the IDs of nodes are odd.
-const EndID = 2
+// The end of a quorum is encoded as the removal of the member endID. No node has that ID, because the IDs
+// of nodes are odd. A release that does not know the end would halt on a new kind of entry.
+const endID = 2
+
+// EndOfQuorum returns the change that a leader proposes to end its quorum. It sets [State.Ended].
+func EndOfQuorum() *pb.ConfChange {
+	return &pb.ConfChange{Type: pb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(endID))}
+}
+
+// WithoutFacts returns a copy of the entries for a peer that cannot skip facts. The logs of the two
+// nodes then differ in their bytes, but not in their decisions.
+func WithoutFacts(entries []*pb.Entry) ([]*pb.Entry, error) {
+	entries = slices.Clone(entries)
+	for i, e := range entries {
+		_, decisions, err := readHead(e.GetData(), kindBatch)
+		isBatch := err == nil && e.GetType() == pb.EntryNormal
+		if !isBatch || !oplog.HasFacts(decisions) {
+			continue
+		}
+
+		plain, err := oplog.WithoutFacts(decisions)
+		if err != nil {
+			return nil, err
+		}
+		entries[i] = &pb.Entry{Index: e.Index, Term: e.Term, Type: e.Type, Data: slices.Concat(e.Data[:headSize], plain)}
+	}
+	return entries, nil
+}
 
 func (s *State) metadata() *pb.SnapshotMetadata {
 	conf := new(pb.ConfState)
@@ -93,7 +118,7 @@ func (s *State) metadata() *pb.SnapshotMetadata {
 
 // changeMembers applies a change of members. It copies Members, because snapshots share the old slice.
 func (s *State) changeMembers(c *pb.ConfChange) {
-	s.Ended = s.Ended || c.GetNodeId() == EndID && c.GetType() == pb.ConfChangeRemoveNode
+	s.Ended = s.Ended || c.GetNodeId() == endID && c.GetType() == pb.ConfChangeRemoveNode
 	s.Members = slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.Node == c.GetNodeId() })
 	if c.GetType() != pb.ConfChangeRemoveNode {
 		s.Members = append(s.Members, Member{c.GetNodeId(), string(c.GetContext()), c.GetType() == pb.ConfChangeAddNode})
