@@ -142,6 +142,9 @@ func (d *dialler) attempt() bool {
 	defer closeNow(conn)
 	l, err := d.authenticate(ctx, conn, cfg)
 	if err != nil {
+		if d.needsTLS(ctx, cfg, conn, err) {
+			err = errNeedsTLS
+		}
 		d.handshakeFailed(cfg, err)
 		return false
 	}

@@ -1,15 +1,21 @@
 package peer
 
 import (
+	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
+	"io"
 	"net"
 	"strings"
+	"syscall"
 )
 
 // ErrNoCertificate is for [Config.Dial] to wrap if the peer asks for a client certificate, and this node
 // has none that the peer would accept.
 var ErrNoCertificate = errors.New("no suitable client certificate")
+
+var errNeedsTLS = errors.New("the peer accepts only TLS; configure peer_tls on this node")
 
 // isTLSRejection reports whether a dial failed because the two nodes disagree about TLS. The peer has
 // answered then, so it runs and may be active. A timeout, a reset or EOF is no answer, because a proxy
@@ -19,7 +25,7 @@ func isTLSRejection(err error) bool {
 	var notTLS tls.RecordHeaderError
 	var alert *net.OpError
 	switch {
-	case errors.As(err, &untrusted), errors.Is(err, ErrNoCertificate):
+	case errors.As(err, &untrusted), errors.Is(err, ErrNoCertificate), errors.Is(err, errNeedsTLS):
 		return true
 	case errors.As(err, &notTLS):
 		// A lock server without TLS takes the handshake for a malformed request.
@@ -29,4 +35,27 @@ func isTLSRejection(err error) bool {
 		return alert.Op == "remote error"
 	}
 	return false
+}
+
+// needsTLS reports whether a plaintext handshake failed with err because the peer's listener requires
+// TLS. Such a listener hangs up without an alert, so only a second dial tells it from a dead peer's proxy.
+// A peer that was linked before gets no second dial, which would delay the detection of its crash.
+func (d *dialler) needsTLS(ctx context.Context, cfg *Config, failed net.Conn, err error) bool {
+	_, usedTLS := failed.(interface{ ConnectionState() tls.ConnectionState })
+	hungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	if usedTLS || !hungUp || d.dialEpoch > 0 {
+		return false
+	}
+
+	conn, err := d.connect(ctx, cfg)
+	if err != nil {
+		return false
+	}
+	defer closeNow(conn)
+
+	// The pool is empty, so any certificate ends the handshake.
+	host, _, _ := net.SplitHostPort(d.slot.addr)
+	config := &tls.Config{ServerName: host, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
+	err = tls.Client(conn, config).HandshakeContext(ctx)
+	return isTLSRejection(err) && !errors.As(err, new(tls.RecordHeaderError))
 }

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"testing"
@@ -59,5 +60,27 @@ func TestPeerThatAnswersAFailedTLSHandshakeIsAlive(t *testing.T) {
 				t.Errorf("got %v (%v), want %v", got.reason, got.err, c.want)
 			}
 		})
+	}
+}
+
+func TestPeerThatAcceptsOnlyTLSIsAliveForANodeWithout(t *testing.T) {
+	t.Parallel()
+	w := newNetwork()
+	listener := w.listen(t, "b:1")
+	n := w.newNode(t, "a", "b:1")
+	n.start()
+
+	config := &tls.Config{Certificates: []tls.Certificate{testca.New().Issue("b")}}
+	for range 2 {
+		conn, err := listener.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = tls.Server(conn, config).Handshake()
+		_ = conn.Close()
+	}
+
+	if got := n.awaitFailure(t); got.reason != Rejected || !errors.Is(got.err, errNeedsTLS) {
+		t.Errorf("got %v (%v), want a rejection that names peer_tls", got.reason, got.err)
 	}
 }
