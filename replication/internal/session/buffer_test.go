@@ -210,3 +210,20 @@ func TestBufferedReleaseOutlivesClient(t *testing.T) {
 		})
 	}
 }
+
+func TestBufferedRenewalStaysFinal(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	client, conn := h.serve(nodetest.Pipe())
+	token := client.Acquire("3600", "k")
+
+	h.freeze()
+	client.Send("K+final " + token + " 600 k")
+	h.awaitBuffered(conn, 1)
+	h.thaw()
+
+	poll.Until(t, "the lease is final", func() bool {
+		lock, _, _ := h.Shards.Inspect("k")
+		return lock.Final
+	})
+}

@@ -19,7 +19,7 @@ func TestFactAndTagBothMakeALeaseFinal(t *testing.T) {
 	for head, want := range map[string]bool{"K+final": true, "K#10000000000000000001": true, "K+colour=red": false} {
 		key := "key of " + head
 		c.Call(head + " " + c.Acquire("3600", key) + " 600 " + key)
-		if lock, _, _ := h.Node.Inspect(key); lock.Final != want || lock.Left.Seconds() > 600 {
+		if lock, _, _ := h.Node.Lock(key); lock.Final != want || lock.Left.Seconds() > 600 {
 			t.Errorf("%s: got %+v, want a renewed lease with Final = %t", head, lock, want)
 		}
 	}
