@@ -93,6 +93,42 @@ func TestProcessFrozenDiskIsReported(t *testing.T) {
 	}
 }
 
+func TestProcessFrozenDiskLeadsToHandoffAndOneHolder(t *testing.T) {
+	t.Parallel()
+	c := New(t, Config{Size: 2, Options: "replication sync\nfailure_timeout 2s"})
+	frozen, successor := c.Nodes[0], c.Nodes[1]
+	disk := realdisk.Mount(t, frozen.DataDir())
+	frozen.Start()
+	frozen.awaitReady()
+	successor.Start()
+	c.AwaitInSync()
+	token := frozen.awaitToken("A 600 try held")
+
+	thaw := disk.Freeze()
+	var blocked []net.Conn
+	for i := range 4 {
+		blocked = append(blocked, frozen.send(fmt.Sprint("A 600 try blocked/", i)))
+	}
+	frozen.wantLogged(`"event":"handoff-done"`)
+	frozen.wantStatus("disk")
+	poll.UntilNil(t, func() error { return containsAll(frozen.metrics(), "caddy_lock_disk_stalled 1") })
+	if reply, err := frozen.ask(Timeout, "K 0 ready -"); !strings.Contains(reply, "not-ready") {
+		t.Errorf("the readiness probe got %q and the error %v, want not-ready", reply, err)
+	}
+	if got := successor.awaitToken("Q held"); got != token {
+		t.Errorf("the successor has the token %d, want %d", got, token)
+	}
+
+	thaw()
+	for _, conn := range blocked {
+		_ = conn.SetDeadline(time.Now().Add(Timeout))
+		if reply, err := bufio.NewReader(conn).ReadString('\n'); strings.HasPrefix(reply, "A ") || errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("after the handoff, got %q and the error %v, want the connection to end without a grant", reply, err)
+		}
+	}
+	frozen.awaitReady()
+}
+
 func TestProcessStopOnFrozenDiskKeepsItsTimeout(t *testing.T) {
 	const shutdownTimeout, slack = time.Second, 3 * time.Second
 	for _, journal := range effort.Of([]string{"off"}, []string{"off", "on", "fsync"}) {

@@ -9,4 +9,21 @@
 //
 //  1. Only the running engine writes the [service.State] and advances its gate.
 //  2. The indexes at the gate keep growing across a switch.
+//
+// # Lock order
+//
+// A node has one lock order, whichever engine runs. A goroutine may skip levels, but never goes back:
+//
+//  1. the node's lifecycle
+//  2. a connection's writer, and then the mutexes that package store or raftlog holds over a disk access
+//  3. a connection's requests
+//  4. the engine ([Base.Mu])
+//  5. a link's output
+//  6. a shard
+//  7. the mutexes around plain memory: the log, the batcher, the gate, the outboxes and the store's status
+//
+// Only levels 1 and 2 may be held while waiting for a disk or a socket, and their mutexes are locked with
+// [env.Runtime.AwaitLock]. So a node whose disk hangs still sends heartbeats, reports its status and hands
+// off. An engine may try to become a connection's writer, but never waits for that. The simulator fails a
+// run in which an engine's mutex is held at a disk access or in AwaitLock.
 package engine

@@ -14,11 +14,11 @@
 //
 //  1. All outputs of one event are applied before the next event.
 //  2. After a start, the node stores its generation before it decides anything.
+//  3. A node that steps down sends no reply that its mode has not secured. While it verifies its role after
+//     a pause, the loss of a standby releases no reply.
 //
 // # Locking
 //
 // Exported methods of [Controller] take its mutex, except those that pass on decisions. Unexported ones
-// expect it to be held, unless a timer or a goroutine runs them. The lock order of a node is: the
-// controller, a connection's requests, a link's output, a shard, and then the log and the outboxes.
-// Nothing waits for a socket under any of them.
+// expect it to be held, unless a timer or a goroutine runs them. Package engine has the lock order.
 package priority

@@ -43,6 +43,9 @@ func (c *Controller) mayEnterQuorum() bool {
 	if !c.Env.Options().Quorum || len(c.config.Peers) < config.MinQuorumPeers || c.machine == nil || c.tables == activating || c.stopping {
 		return false
 	}
+	if c.machine.Role() == role.Verifying {
+		return false // The switch would release the waiting replies.
+	}
 	var peerEntered bool
 	for _, l := range c.links {
 		peerEntered = peerEntered || l.mode.InQuorum

@@ -134,6 +134,11 @@ func (c *Controller) bumpGeneration(generation uint64) {
 func (c *Controller) demote(wasRival bool) {
 	c.State.Set(service.Status{Mode: service.Frozen})
 	c.Shards.Suspend()
+	if wasRival || c.fitness.Stalled {
+		// A rival lacks the decisions of the waiting replies. The successor of a handoff has them, but a
+		// grant that waits for a hanging disk could leave after its lease has ended there.
+		c.Clients.DropDelayed()
+	}
 	c.Store.Journal.Pause()
 	c.startup.mergesJournals = false
 	c.Receiver.Reset(c.Sender.EndLog())

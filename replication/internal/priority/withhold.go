@@ -12,12 +12,24 @@ import (
 
 func (c *Controller) withholds() bool { return c.Store.Stalled() || c.Store.Doubts.Current().Waits() }
 
+// checkDisk tells readiness probes and the role machine whether the disk keeps this node from granting.
+func (c *Controller) checkDisk() {
+	stalled := c.Store.Stalled()
+	c.State.SetStalled(stalled)
+	if stalled == c.fitness.Stalled {
+		return
+	}
+
+	c.fitness.Stalled = stalled
+	c.step(c.fitness)
+	if stalled && !c.isActive() {
+		c.Clients.DropDelayed() // The node had handed off before it noticed.
+	}
+}
+
 // checkWithholding stops or resumes the decisions of an active node.
 func (c *Controller) checkWithholding() {
-	if stalled := c.Store.Stalled(); stalled != c.fitness.Stalled {
-		c.fitness.Stalled = stalled
-		c.step(c.fitness)
-	}
+	c.checkDisk()
 	if c.tables != promoted || c.machine.Role() != role.Active {
 		return
 	}

@@ -85,7 +85,6 @@
 //
 // # Locking
 //
-// The exported methods of [Engine] take its mutex, except Record and RecheckClock. The lock order is: a
-// connection's requests, the engine, a shard, and then the batcher and the outboxes. The engine waits
-// for the disk under its mutex only when the node reloads its own locks.
+// The exported methods of [Engine] take its mutex, except Record and RecheckClock. Package engine has
+// the lock order.
 package quorum

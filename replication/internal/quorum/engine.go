@@ -99,6 +99,8 @@ type Engine struct {
 	hadDoubt bool
 	// leaveRequested reports whether OnLeave was called, and Detach has not declined since.
 	leaveRequested bool
+	// owesGrants is [engine.Switch.OwesGrants], from when Detach ended the leadership.
+	owesGrants bool
 }
 
 // New returns an engine. Call Restore or Begin, and then Start.
@@ -247,7 +249,8 @@ func (e *Engine) route(responses []*pb.Message) {
 func (e *Engine) evaluate() {
 	e.evaluateDisk()
 	e.evaluatePeers()
-	if e.evaluateArrival(); e.arrival == nil { // A founding needs the node's own locks in the tables.
+	e.evaluateArrival()
+	if !e.raftLog.Loading() { // A founding needs the node's own locks in the tables.
 		e.evaluateCluster()
 	}
 	e.evaluateLeadership()
@@ -255,7 +258,7 @@ func (e *Engine) evaluate() {
 	e.evaluateHandoff()
 	e.evaluateMembers()
 	e.evaluateService()
-	if e.arrival == nil { // The next replication mode needs them too.
+	if !e.raftLog.Loading() { // The next replication mode needs them too.
 		e.evaluateLeaving()
 	}
 	e.SignalChange()
@@ -278,7 +281,8 @@ func (e logListener) Offer(write func(), expected time.Duration) (taken bool) {
 
 func (e logListener) Progressed() {
 	e.observeClocks()
-	if !e.raftLog.Writable() || e.lead == nil && e.soft.Lead == raft.None || e.view.failing {
+	leaderless := e.lead == nil && (e.soft.Lead == raft.None || e.soft.RaftState == raft.StateLeader)
+	if !e.raftLog.Writable() || leaderless || e.ended() || e.view.failing {
 		e.unsettled = true
 	}
 	e.advance()

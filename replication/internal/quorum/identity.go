@@ -32,7 +32,7 @@ func (e *Engine) resetLog(id raftlog.Identity, members []raftlog.Member) {
 // switches, because it never returns to an earlier cluster under the same Raft ID.
 func (e *Engine) accepts(cluster uint64) bool {
 	id := e.raftLog.Identity()
-	if cluster > id.Cluster && cluster != e.view.endedQuorum && !e.raftLog.Formed() {
+	if cluster > id.Cluster && cluster != e.view.endedQuorum && !e.raftLog.Formed() && !e.raftLog.Loading() {
 		id.Cluster = cluster
 		e.resetLog(id, nil)
 		e.newRaft()

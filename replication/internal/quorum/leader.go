@@ -46,7 +46,7 @@ func (e *Engine) evaluateLeadership() {
 		e.resign()
 	case e.lead != nil && !e.raftLog.Writable():
 		e.endLeadership() // The log rewrites its journal only while the tables do not lead.
-	case e.lead == nil && e.raftLog.CanLead() && e.raftLog.State().Term == e.term:
+	case e.lead == nil && e.raftLog.CanLead() && e.raftLog.State().Term == e.term && !e.ended():
 		e.beginLeadership()
 	}
 }

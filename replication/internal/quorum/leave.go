@@ -109,6 +109,14 @@ func (e *Engine) evaluateLeaving() {
 // engine continues. The caller must then close the links. The journal stays valid until the next engine
 // replaces it.
 func (e *Engine) Detach() (s engine.Switch, ok bool) {
+	s, ok = e.detach()
+	if ok {
+		e.raftLog.Close()
+	}
+	return s, ok
+}
+
+func (e *Engine) detach() (s engine.Switch, ok bool) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
 	if !e.running || !e.mayLeave() {
@@ -116,9 +124,16 @@ func (e *Engine) Detach() (s engine.Switch, ok bool) {
 		return s, false
 	}
 	if e.lead != nil {
-		s.OwesGrants = slices.ContainsFunc(e.peers, func(p *peerState) bool { return e.alive(p) && !p.mode.InQuorum && p.claimsActive() })
+		e.owesGrants = slices.ContainsFunc(e.peers, func(p *peerState) bool { return e.alive(p) && !p.mode.InQuorum && p.claimsActive() })
 		e.endLeadership()
 	}
+	if e.raftLog.Loading() { // evaluateLeaving asks again when the tables have the locks.
+		e.leaveRequested = false
+		e.advance()
+		return s, false
+	}
+
+	s.OwesGrants = e.owesGrants
 	formed := e.raftLog.Formed()
 	if formed && !e.ended() {
 		e.Store.Doubts.Raise("the quorum ended without a majority, which may have had later locks", false)

@@ -95,25 +95,29 @@ func (e *Engine) AwaitLeaving(ctx context.Context) {
 // journal already has the locks.
 func (e *Engine) Stop() (mustSave bool) {
 	e.Mu.Lock()
-	defer e.Mu.Unlock()
 	e.RefuseRequests()
 	if e.lead != nil {
 		e.Shards.Suspend()
 		e.Clients.DropDelayed()
 	}
+	wasRunning := e.running
 	e.halt()
+	e.Mu.Unlock()
+
+	if wasRunning {
+		e.raftLog.Close()
+	}
 	return false
 }
 
+// halt ends all work. The caller closes the log once it has released the mutex.
 func (e *Engine) halt() {
-	if e.running {
-		e.running = false
-		e.alarm.Stop()
-		e.roundAlarm.Stop()
-		e.view.endAlarm.Stop()
-		e.raftLog.Close()
-		e.SignalChange()
-	}
+	e.running = false
+	e.alarm.Stop()
+	e.roundAlarm.Stop()
+	e.view.endAlarm.Stop()
+	e.raftLog.Stop()
+	e.SignalChange()
 }
 
 // CheckStopped implements [engine.Engine].

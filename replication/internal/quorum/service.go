@@ -201,6 +201,7 @@ func (e *Engine) logOutage() {
 // evaluateReadiness updates the answer to a readiness probe. A standby is ready if it is an up-to-date
 // voter, so that another node can be stopped safely.
 func (e *Engine) evaluateReadiness() {
+	e.State.SetStalled(e.diskFailing())
 	active, self := e.peerAt(e.view.active), e.member(e.raftLog.Identity().Node)
 	switch {
 	case active != nil && !active.mode.InQuorum:

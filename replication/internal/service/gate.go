@@ -14,7 +14,8 @@ const GateOpen uint64 = math.MaxUint64
 // Gate delays a reply until other nodes have acknowledged its decision. The engine that runs gives each
 // decision an index, and advances the gate. Its methods may be called concurrently.
 type Gate struct {
-	// Release writes the replies that no longer wait. It must not block, and is set before the first waiter.
+	// Release writes the replies that no longer wait. It runs under the engine's mutex, so it must wait for
+	// neither a socket nor the disk. It is set before the first waiter.
 	Release func([]DelayedReplies)
 
 	acked atomic.Uint64

@@ -67,6 +67,7 @@ type State struct {
 
 	status        atomic.Pointer[Status]
 	inSync        atomic.Bool
+	stalled       atomic.Bool
 	healing       atomic.Bool
 	sharedRefused atomic.Bool
 	// The clock lease holds until the monotonic instant leaseUntil, while the wall clock stays
@@ -106,14 +107,21 @@ func (s *State) Set(status Status) {
 	s.status.Store(&status)
 }
 
-// Ready reports whether this node is active, or a standby in sync. Another node may stop then.
+// Ready reports whether this node is active, or a standby in sync, and its disk lets it grant locks.
+// Another node may stop then.
 func (s *State) Ready() bool {
+	if s.stalled.Load() {
+		return false
+	}
 	mode := s.Mode()
 	return mode == Deciding || mode == Frozen || mode == Redirecting && s.inSync.Load()
 }
 
 // SetInSync changes the result of Ready for a node that redirects.
 func (s *State) SetInSync(inSync bool) { s.inSync.Store(inSync) }
+
+// SetStalled says whether the node's disk keeps it from granting locks.
+func (s *State) SetStalled(stalled bool) { s.stalled.Store(stalled) }
 
 // Healing reports whether clients must wait for the grants of another node that was active during
 // a partition. The tables still decide, because they have to merge those grants.

@@ -125,8 +125,8 @@ func (s *Server) AnnounceActive(addr string, generation uint64) {
 	}
 }
 
-// DropDelayed closes the connections whose replies wait for decisions that may never be committed. No
-// shard may decide meanwhile.
+// DropDelayed closes the connections whose replies still wait for other nodes or for the journal. An
+// engine calls it when it steps down, and the clients resend their requests. No shard may decide meanwhile.
 func (s *Server) DropDelayed() {
 	for _, c := range s.Conns.list() {
 		if c.out.DropIfDelayed() {

@@ -33,7 +33,7 @@ func newNode() *node {
 	ledger.Configure(e.Options())
 	set := shards.New(e, service.NewState(), ledger)
 	n := &node{
-		sender: NewSender(e, log, set, &ledger.Memory, new(service.Gate)), receiver: NewReceiver(e, log, set, &ledger.Memory),
+		sender: NewSender(e, log, set, &ledger.Memory, &service.NewState().Gate), receiver: NewReceiver(e, log, set, &ledger.Memory),
 		source: newLink("source"),
 	}
 	n.sender.Listener, n.receiver.Listener = n, n

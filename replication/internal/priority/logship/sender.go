@@ -44,6 +44,8 @@ type Sender struct {
 
 	peers       []string
 	synchronous bool
+	// holding reports whether the gate must not advance.
+	holding bool
 	// followers has every link with a follower. listed has those on the peers list, in its order.
 	followers map[string]*Link
 	listed    atomic.Pointer[[]*Link]
@@ -204,6 +206,14 @@ func (s *Sender) relist() {
 	}
 	s.memory.SetStandbyLimit(smallest)
 	s.listed.Store(&listed)
+	s.finishRound()
+}
+
+// SettleGate makes the gate match the followers that are left. With hold, it releases no reply until the
+// next call. The loss of a follower does not open the gate by itself, because that follower may have left
+// to take over. The caller must first find out whether this node is still active.
+func (s *Sender) SettleGate(hold bool) {
+	s.holding = hold
 	s.advanceGate()
 }
 
@@ -217,8 +227,10 @@ func (s *Sender) advanceGate() {
 			}
 		}
 	}
+	if s.holding {
+		acked = min(acked, s.gate.Acked())
+	}
 	s.gate.Advance(acked)
-	s.finishRound()
 }
 
 // HandleAck notes a standby's progress.
@@ -240,6 +252,7 @@ func (s *Sender) HandleAck(l *Link, ack oplog.AckFrame) {
 		s.Listener.FollowerInSync(l.Addr())
 	}
 	s.advanceGate()
+	s.finishRound()
 }
 
 // DropStalled disconnects standbys that send heartbeats but acknowledge nothing. They would delay

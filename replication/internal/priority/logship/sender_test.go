@@ -64,6 +64,11 @@ func TestFollowerGoesFromSnapshotsToInSync(t *testing.T) {
 	n.expectEvents(t, "a in sync")
 
 	n.sender.StartSync(l, oplog.JoinFrame{Position: n.sender.Position()})
+	n.sender.SettleGate(true)
+	if !n.sender.gate.Active() {
+		t.Fatal("the loss of the standby has opened a gate that is held")
+	}
+	n.sender.SettleGate(false)
 	expect("a join with a current copy", streaming)
 	n.expectEvents(t, "a lost, was in sync: true")
 }

@@ -3,6 +3,7 @@ package raftlog
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -27,8 +28,8 @@ type disk struct {
 	// Only the running write may use files, if a write is running.
 	files *journal.Files
 	// ioMu is read-locked during background work, so that Close can wait for it.
-	ioMu   sync.RWMutex
-	closed bool
+	ioMu    sync.RWMutex
+	stopped atomic.Bool
 
 	// pending collects the entries for the next write, and spare is a buffer for reuse. mustSync reports
 	// whether that write is needed. responses are held until it has finished.
@@ -68,7 +69,9 @@ func (l *Log) pendingRecord() entriesRecord {
 // log, and after [Listener.Progressed].
 func (l *Log) Flush() {
 	switch s := l.snapshotting; {
-	case l.writing, l.closed, l.halted:
+	case l.writing, l.stopped.Load(), l.halted:
+	case l.reloadDue:
+		l.beginReload()
 	case s != nil && (!s.shardsBegun || s.shardsDone && (l.needsRewrite || s.tableVersion != l.tableVersion)):
 		l.abandonSnapshot()
 	case s != nil && s.shardsDone && l.state.Decisions >= s.decided:
@@ -156,15 +159,18 @@ func (l *Log) inBackground(work func() error, done func(error)) {
 // newWork returns a function that runs work without the mutex, and then done with the mutex held.
 func (l *Log) newWork(work func() error, done func(error)) (run func()) {
 	return func() {
-		l.ioMu.RLock()
+		if !l.ioMu.TryRLock() {
+			return // Close has begun.
+		}
 		var err error
-		if !l.closed {
+		if !l.stopped.Load() {
 			err = work()
 		}
 		l.ioMu.RUnlock()
+
 		l.Mutex.Lock()
 		defer l.Mutex.Unlock()
-		if l.closed {
+		if l.stopped.Load() {
 			return
 		}
 		done(err)
@@ -219,19 +225,24 @@ func (l *Log) Status() store.JournalStatus {
 	return status
 }
 
-// Close waits for running disk work and closes the files. Entries that were not synced may be lost, as in
-// a crash. The log does not call the listener again.
-func (l *Log) Close() {
-	l.ioMu.Lock()
-	defer l.ioMu.Unlock()
-	l.closed = true
+// Stop begins no more disk work. The log does not call the listener again.
+func (l *Log) Stop() {
+	l.stopped.Store(true)
 	l.worker.Stop()
+	l.dropIncoming()
+}
+
+// Close waits for running disk work and closes the files. Call it once after Stop, without the mutex.
+// Entries that were not synced may be lost, as in a crash.
+func (l *Log) Close() {
+	l.Env.AwaitLock(&l.ioMu)
+	defer l.ioMu.Unlock()
+
 	if s := l.snapshotting; s != nil && s.file != nil {
 		s.file.Abandon()
 	}
 	for _, o := range l.outgoing {
 		o.closeFile()
 	}
-	l.dropIncoming()
 	l.files.Close()
 }

@@ -27,5 +27,6 @@
 //  3. A snapshot becomes valid on the disk only after Raft has committed every decision in it.
 //  4. A node that loses any part of its log never uses its Raft ID in that cluster again.
 //
-// The caller holds [Parts.Mutex] for every method, except for those of [Batcher] and [Incoming].
+// The caller holds [Parts.Mutex] for every method, except for [Log.Close] and those of [Batcher] and
+// [Incoming]. No method accesses the disk while it is held.
 package raftlog

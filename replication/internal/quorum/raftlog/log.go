@@ -61,10 +61,12 @@ type Log struct {
 	memberAddedAt uint64
 	// halted reports whether the log has stopped at data that it cannot use. Only Reset clears it.
 	halted bool
+	// reloadDue reports whether the next Flush must begin to reload the tables.
+	reloadDue bool
 
 	disk
-	// outgoing are the snapshots that this node is sending. incoming is the one that it is receiving, or
-	// nil.
+	// outgoing are the snapshots that this node is sending. incoming is the one that it is receiving or
+	// reloading, or nil.
 	outgoing []*Outgoing
 	incoming *Incoming
 }
@@ -122,6 +124,7 @@ func (l *Log) resetMemory(id Identity, s State) {
 	l.identity, l.state, l.hard = id, s, hardState{term: s.Term, commit: s.Index}
 	l.memory, l.memberAddedAt = raft.NewMemoryStorage(), 0
 	l.dropIncoming()
+	l.reloadDue = false
 	if s.Index > 0 {
 		_ = l.memory.ApplySnapshot(&pb.Snapshot{Metadata: s.metadata()}) // It fails only if the storage has a newer snapshot.
 	}

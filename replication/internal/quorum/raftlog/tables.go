@@ -14,7 +14,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
-	"github.com/caddylock/caddylock/replication/journal"
 )
 
 // tableMode says how the tables relate to the applied entries.
@@ -111,7 +110,7 @@ func (l *Log) Lead() {
 }
 
 // Follow undoes Lead. The caller must have suspended the shards. If the tables contain decisions that the
-// log has not applied, Follow reloads the tables without them. Raft may still commit some of those
+// log has not applied, Follow begins to reload them without those. Raft may still commit some of those
 // decisions, and Apply then applies them like any other.
 func (l *Log) Follow() {
 	if l.Batcher.decided() == l.state.Decisions {
@@ -135,32 +134,6 @@ func (l *Log) unload() {
 	l.mode = unloaded
 	l.tableVersion++
 	l.Shards.Clear()
-}
-
-// reload fills unloaded tables from the snapshot on the disk and the entries in memory.
-func (l *Log) reload() {
-	if l.mode != unloaded || l.halted || l.incoming != nil {
-		return
-	}
-	switch err := l.loadFromDisk(); {
-	case errors.Is(err, journal.ErrDamaged), errors.Is(err, errMalformed):
-		l.halt(err)
-	case err != nil:
-		l.fail(err)
-	}
-}
-
-func (l *Log) loadFromDisk() error {
-	file, err := journal.OpenSnapshot(l.Dir)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	head, err := readSnapshotHead(file.Next)
-	if err != nil {
-		return err
-	}
-	return l.load(head.state, file.Next, l.state.Index)
 }
 
 // load replaces the tables and the state with a snapshot, and then applies the entries up to index upTo.

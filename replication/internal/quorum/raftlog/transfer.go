@@ -112,10 +112,13 @@ func appendWithLength(buf, record []byte) []byte {
 
 // Close closes the snapshot's file. If a Read is running, the file is closed when that Read ends.
 func (o *Outgoing) Close() {
-	if o.closed = true; !o.reading {
-		o.closeFile()
-		o.log.outgoing = slices.DeleteFunc(o.log.outgoing, func(other *Outgoing) bool { return other == o })
+	o.closed = true
+	if o.reading {
+		return
 	}
+
+	o.log.outgoing = slices.DeleteFunc(o.log.outgoing, func(other *Outgoing) bool { return other == o })
+	o.log.Env.GoToDisk(o.closeFile) // Closing a replaced snapshot frees its blocks, which can hang.
 }
 
 func (o *Outgoing) closeFile() {
@@ -125,8 +128,8 @@ func (o *Outgoing) closeFile() {
 	}
 }
 
-// Incoming loads the leader's snapshot into the tables while it arrives. Its methods do not need the
-// log's mutex.
+// Incoming loads a snapshot into the tables while it arrives from the leader or the disk. Its methods do not
+// need the log's mutex.
 type Incoming struct {
 	mu    sync.Mutex
 	ended bool

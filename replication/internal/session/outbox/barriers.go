@@ -47,16 +47,32 @@ func (o *Outbox) DelayedBytes() int {
 	return len(o.buf)
 }
 
-// DropIfDelayed discards all replies, now and later, if one waits for an index that is not
-// acknowledged. It reports whether it did. The caller then ends the connection.
+// DropIfDelayed discards all replies, now and later, if one still waits for other nodes or for the journal.
+// It reports whether it did. The caller then ends the connection.
 func (o *Outbox) DropIfDelayed() (dropped bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+
 	acked := o.shared.Gate.Acked()
-	if dropped = slices.ContainsFunc(o.barriers, func(b barrier) bool { return b.index > acked }); dropped {
-		o.state, o.buf, o.barriers = closed, nil, nil
+	awaitsNodes := slices.ContainsFunc(o.barriers, func(b barrier) bool { return b.index > acked })
+	if !awaitsNodes && !o.awaitsJournal() {
+		return false
 	}
-	return dropped
+
+	o.dropped.Store(true)
+	o.discard()
+	return true
+}
+
+// awaitsJournal reports whether the journal lacks the decision of a queued or taken reply. The caller
+// holds mu.
+func (o *Outbox) awaitsJournal() bool {
+	write := o.takenWrite
+	if len(o.buf) > 0 {
+		o.noteWrite()
+		write = max(write, o.write)
+	}
+	return write != 0 && !o.shared.Journal.Written(write)
 }
 
 // maxInlineFlushes is how many outboxes Release writes itself. A goroutine for each of the others
@@ -69,13 +85,21 @@ func Release(released []service.DelayedReplies) {
 	inline := make([]eventloop.Output, 0, maxInlineFlushes)
 	for _, replies := range released {
 		if o := replies.(*Outbox); len(inline) < maxInlineFlushes {
-			inline = append(inline, o)
+			inline = append(inline, (*afterGate)(o))
 		} else {
 			o.FlushAsync()
 		}
 	}
 	eventloop.Flush(inline...)
 }
+
+// afterGate is an outbox that the gate has released. Its caller holds the engine's mutex, so it leaves every
+// write of the journal to the commit queue. Even a write to the system's cache can hang.
+type afterGate Outbox
+
+func (a *afterGate) BeginWrite() (*eventloop.Socket, []byte) { return (*Outbox)(a).beginWrite(false) }
+
+func (a *afterGate) EndWrite(n int) { (*Outbox)(a).EndWrite(n) }
 
 // awaitedIndex returns the index of the first barrier, or 0 if there is none or it is unknown.
 func (o *Outbox) awaitedIndex() uint64 {
@@ -90,9 +114,12 @@ func (o *Outbox) awaitedIndex() uint64 {
 // takeAcknowledged removes the bytes before the first closed barrier. The caller holds both locks.
 func (o *Outbox) takeAcknowledged() []byte {
 	acked := min(o.shared.Gate.Acked(), IndexUnknown-1)
-	for len(o.barriers) > 0 && o.barriers[0].index <= acked {
-		o.barriers = o.barriers[1:]
+	passed := 0
+	for passed < len(o.barriers) && o.barriers[passed].index <= acked {
+		passed++
 	}
+	o.barriers = o.barriers[:copy(o.barriers, o.barriers[passed:])]
+
 	end := len(o.buf)
 	if len(o.barriers) > 0 {
 		end = o.barriers[0].offset

@@ -14,6 +14,9 @@ type commitQueue struct {
 	// waiting is in the order of arrival. The queue holds their write locks.
 	waiting []*Outbox
 	running bool
+	// errand is commitAsErrand, and ready is the buffer for remove. They save two allocations for each write.
+	errand func()
+	ready  []eventloop.Output
 }
 
 // awaitDisk writes the taken replies of an outbox once the journal has their decisions.
@@ -21,10 +24,16 @@ func (s *Shared) awaitDisk(o *Outbox) {
 	q := &s.commits
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.waiting = append(q.waiting, o); q.running {
+	q.waiting = append(q.waiting, o)
+	if q.running {
 		return
 	}
-	if q.running = true; !o.socket.Offer(s.commitAsErrand, s.Journal.CommitTime()) {
+
+	q.running = true
+	if q.errand == nil {
+		q.errand = s.commitAsErrand
+	}
+	if !o.socket.Offer(q.errand, s.Journal.CommitTime()) {
 		s.Env.Go(s.runCommits)
 	}
 }
@@ -45,7 +54,9 @@ func (s *Shared) runCommits() {
 // commitUpTo waits for the write that an outbox needs, and sends all replies that it covers.
 func (s *Shared) commitUpTo(first *Outbox) {
 	s.Journal.CommitUpTo(first.taken.write)
-	eventloop.Flush(s.commits.remove(func(o *Outbox) bool { return o == first || s.Journal.Written(o.taken.write) })...)
+	ready := s.commits.remove(func(o *Outbox) bool { return o == first || s.Journal.Written(o.taken.write) })
+	eventloop.Flush(ready...)
+	clear(ready)
 }
 
 // first returns the outbox that has waited longest. If it returns nil, the goroutine must end.
@@ -58,17 +69,19 @@ func (q *commitQueue) first() *Outbox {
 	return q.waiting[0]
 }
 
-func (q *commitQueue) remove(ready func(*Outbox) bool) (removed []eventloop.Output) {
+// remove takes outboxes out of the queue. The result is valid until the next call.
+func (q *commitQueue) remove(ready func(*Outbox) bool) []eventloop.Output {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	q.ready = q.ready[:0]
 	q.waiting = slices.DeleteFunc(q.waiting, func(o *Outbox) bool {
 		if !ready(o) {
 			return false
 		}
-		removed = append(removed, (*afterCommit)(o))
+		q.ready = append(q.ready, (*afterCommit)(o))
 		return true
 	})
-	return removed
+	return q.ready
 }
 
 // afterCommit is an outbox that has left the queue.

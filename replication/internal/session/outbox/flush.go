@@ -13,14 +13,17 @@ func (o *Outbox) FlushAsync() { o.shared.Env.Go(func() { _ = o.Flush() }) }
 
 // BeginWrite implements [eventloop.Output]. It leaves the replies to another goroutine if they have
 // to wait for the socket or the disk.
-func (o *Outbox) BeginWrite() (*eventloop.Socket, []byte) {
+func (o *Outbox) BeginWrite() (*eventloop.Socket, []byte) { return o.beginWrite(true) }
+
+// beginWrite writes the journal itself only if mayCommit is set, and the write is likely to be quick.
+func (o *Outbox) beginWrite(mayCommit bool) (*eventloop.Socket, []byte) {
 	if !o.socket.CanTryWrite() || !o.tryLockWrites() {
 		if !o.hasWriter() {
 			o.FlushAsync()
 		}
 		return nil, nil
 	}
-	if !o.takeNext() {
+	if !o.takeNext(mayCommit) {
 		return nil, nil
 	}
 	return o.offerTaken()
@@ -28,11 +31,12 @@ func (o *Outbox) BeginWrite() (*eventloop.Socket, []byte) {
 
 // takeNext takes the next replies, and reports whether the caller should write them. Otherwise the
 // caller no longer holds writeLock.
-func (o *Outbox) takeNext() bool {
-	switch o.taken = o.takeQueued(); {
+func (o *Outbox) takeNext(mayCommit bool) bool {
+	o.taken = o.takeQueued()
+	switch journal := o.shared.Journal; {
 	case o.taken.data == nil:
 		o.unlockWrites()
-	case o.taken.decided && o.shared.Journal.CommitWaits() && !o.shared.Journal.Written(o.taken.write):
+	case o.taken.decided && (!mayCommit || journal.CommitWaits()) && !journal.Written(o.taken.write):
 		o.shared.awaitDisk(o)
 	default:
 		return true
@@ -53,7 +57,8 @@ func (o *Outbox) offerTaken() (*eventloop.Socket, []byte) {
 // cannot keep the caller.
 func (o *Outbox) EndWrite(n int) {
 	o.shared.BytesWritten.Add(uint64(n))
-	if o.taken = (replies{data: o.taken.data[n:]}); len(o.taken.data) > 0 || o.takeNext() {
+	o.taken = replies{data: o.taken.data[n:]}
+	if len(o.taken.data) > 0 || o.takeNext(true) {
 		o.shared.Env.Go(func() { _ = o.writeAndUnlock(o.commit(o.taken)) })
 	}
 }

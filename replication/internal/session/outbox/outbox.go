@@ -9,6 +9,7 @@
 //  2. Replies leave in the order added. One that waits for standbys delays all behind it.
 //  3. The caller that adds to an idle outbox must flush it. So no reply lies there forgotten.
 //  4. No reply leaves before the journal has its decision.
+//  5. [Release] never touches the disk, so an engine may call it under its mutex.
 package outbox
 
 import (
@@ -81,6 +82,8 @@ type Outbox struct {
 	decided bool
 	// write is the journal's write that covers these decisions, or 0 if it is not known yet.
 	write uint64
+	// takenWrite is the same for the last replies that a writer has taken.
+	takenWrite uint64
 	// writing reports whether a writer has taken bytes, and has yet to look for more.
 	writing bool
 	// recentlyUsed reports whether anything was written since the last Housekeep.
@@ -93,6 +96,8 @@ type Outbox struct {
 	writeLock chan struct{}
 	spare     []byte
 	taken     replies
+	// dropped tells a writer that returns from the disk not to send what it has taken.
+	dropped atomic.Bool
 	// writingSince is the start of the current blocking write, or 0.
 	writingSince atomic.Int64
 }
@@ -186,17 +191,23 @@ type replies struct {
 // take removes the bytes that may be written now, or returns nil. The caller holds writeLock.
 func (o *Outbox) take() []byte { return o.commit(o.takeQueued()) }
 
-// commit returns the bytes once the journal has their decisions. If that fails, it ends the connection
-// and returns nil.
+// commit returns the bytes once the journal has their decisions. If that fails, or if the replies were
+// dropped meanwhile, it ends the connection and returns nil.
 func (o *Outbox) commit(r replies) []byte {
-	if !r.decided || o.shared.Journal.CommitUpTo(r.write) {
+	if !r.decided || o.shared.Journal.CommitUpTo(r.write) && !o.dropped.Load() {
 		return r.data
 	}
 	o.mu.Lock()
-	o.state, o.buf, o.barriers = closed, nil, nil
+	o.discard()
 	o.mu.Unlock()
 	o.listener.Abort()
 	return nil
+}
+
+// discard drops the queued replies and all later ones. The caller holds mu.
+func (o *Outbox) discard() {
+	o.state = closed
+	o.buf, o.barriers = nil, nil
 }
 
 func (o *Outbox) takeQueued() (r replies) {
@@ -217,6 +228,7 @@ func (o *Outbox) takeQueued() (r replies) {
 		return r
 	}
 	o.noteWrite()
+	o.takenWrite = o.write
 	r.decided, r.write = o.decided && o.shared.Journal != nil, o.write
 	o.decided, o.recentlyUsed = o.decided && len(o.buf) > 0, true
 	return r
@@ -246,6 +258,7 @@ func (o *Outbox) Housekeep(now lockcore.Instant) {
 	o.mu.Lock()
 	if len(o.buf) == 0 && (!o.recentlyUsed || cap(o.buf)+cap(o.spare) > maxKeptBuffers) {
 		o.buf, o.spare = nil, nil
+		o.barriers = append([]barrier(nil), o.barriers...)
 	}
 	o.recentlyUsed = false
 	o.updateCharge()
@@ -257,7 +270,7 @@ func (o *Outbox) Housekeep(now lockcore.Instant) {
 // interrupt the socket first.
 func (o *Outbox) Close() {
 	o.mu.Lock()
-	o.state, o.buf, o.barriers = closed, nil, nil
+	o.discard()
 	o.mu.Unlock()
 	o.writeLock <- struct{}{}
 	o.mu.Lock()
