@@ -41,39 +41,6 @@ const (
 	stopped
 )
 
-// Start restores the saved locks and joins the cluster. A single node grants locks when Start
-// returns, unless its [Status] has a reason not to. Start fails if the journal cannot be read, if access
-// to a file is denied, or if a quorum's journal cannot be written. Other failures are logged.
-func (n *Node) Start(ctx context.Context, s Settings) error {
-	if err := s.Options.Validate(); err != nil {
-		return err
-	}
-	n.lifecycleMu.Lock()
-	defer n.lifecycleMu.Unlock()
-	if n.phase != unstarted {
-		return ErrStarted
-	}
-	if err := s.Cluster.ValidateFor(&s.Options); err != nil {
-		return err
-	}
-	n.configure(s)
-	restored, err := n.prepareEngine(ctx, &s)
-	if err != nil {
-		n.shards.Clear()
-		n.shards.StartClock()
-		return err
-	}
-	n.phase = running
-	n.sessions.IdentifyEarlyClients()
-	n.store.SyncLastGrants(ctx)
-	n.startEngine(ctx, restored)
-	n.started.Store(true)
-	n.env.StartLoop(n.runHousekeeping)
-	n.env.StartLoop(n.store.Run)
-	n.sessions.Start()
-	return nil
-}
-
 // CheckReload returns an error if Reconfigure must not be called with these settings, because a
 // cluster with quorum replication could lose its majority. The error says what to do instead.
 func (n *Node) CheckReload(s Settings) error {
@@ -92,8 +59,7 @@ func (n *Node) Reconfigure(s Settings) {
 	if n.phase == running {
 		n.engine().Reconfigure(s.Cluster)
 	}
-	n.store.Journal.Housekeep()
-	n.store.Doubts.Housekeep()
+	n.store.Journal.Housekeep(n.ledger.Memory.CopySize())
 	n.store.RequestBound() // A new storage does not know the generation yet.
 }
 
@@ -140,8 +106,7 @@ func (n *Node) runHousekeeping() {
 
 func (n *Node) housekeep() {
 	n.ledger.Prune()
-	n.store.Journal.Housekeep()
-	n.store.Doubts.Housekeep()
+	n.store.Journal.Housekeep(n.ledger.Memory.CopySize())
 	n.trail.Housekeep()
 	n.history.Housekeep()
 	n.sessions.Housekeep()
@@ -201,9 +166,13 @@ const closeTime = 500 * time.Millisecond
 func (n *Node) finishShutdown(ctx context.Context) error {
 	n.sessions.RetryBuffered() // Apply the releases that waited for a handoff that failed.
 	defer n.saveLastGrants(ctx)
-	defer n.store.Journal.Close()
+	if n.phase == running {
+		defer n.store.Close()
+	}
 	defer n.relaysIn.Close()
-	if mustSave := n.engine().Stop(); !mustSave {
+
+	parting := n.engine().Stop()
+	if parting == nil {
 		n.engine().CloseLinks() // First, because the active node may be waiting for acknowledgements.
 		n.stopBackground()
 		n.sessions.Close(ctx)
@@ -211,14 +180,13 @@ func (n *Node) finishShutdown(ctx context.Context) error {
 	}
 	defer n.engine().CloseLinks()
 	n.stopBackground()
-	snapshot := n.store.Snapshot()
 	if n.env.Simulated {
 		defer n.sessions.Close(ctx)
-		return n.store.Save(ctx, snapshot)
+		return n.store.Save(ctx, parting)
 	}
 	// Concurrently, so that a hanging storage does not cost the clients their last replies.
 	saved := make(chan error, 1)
-	go func() { saved <- n.store.Save(ctx, snapshot) }()
+	go func() { saved <- n.store.Save(ctx, parting) }()
 	n.sessions.Close(ctx)
 	return <-saved
 }

@@ -2,11 +2,12 @@ package replication
 
 import (
 	"context"
+	"slices"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
-	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -28,88 +29,57 @@ func (n *Node) runningQuorum() *quorum.Engine {
 }
 
 func (n *Node) newQuorum() *quorum.Engine {
-	var q *quorum.Engine
-	q = quorum.New(n.parts, quorum.Parts{
-		Budget: n.journalBudget, OnLeave: n.leaveQuorum, OnJoin: func(id uint64) { n.rememberMembership(q, id) },
-	})
-	q.SetEndedQuorum(n.priority.EndedQuorum())
+	q := quorum.New(n.parts, quorum.Parts{Budget: n.journalBudget, OnLeave: n.leaveQuorum})
+	q.SetEndedQuorum(n.store.EndedQuorum())
 	return q
 }
 
-// prepareEngine reads the journal, and returns the engine to start if that is the quorum's. A node
-// that belongs to a quorum starts there even if it is configured otherwise, because the others may
-// still count on it.
-func (n *Node) prepareEngine(ctx context.Context, s *Settings) (*quorum.Engine, error) {
-	var contents journal.Contents
-	var member uint64
-	if n.parts.Dir = s.Journal; s.Journal != nil {
-		var err error
-		if contents, err = n.store.Open(s.Journal, n.journalBudget); err != nil {
-			return nil, err
-		}
-		n.priority.SetEndedQuorum(n.readQuorumNote(endedNote))
-		member = n.readQuorumNote(memberNote)
+// restoreQuorum returns nil unless the journal is the whole log of a quorum. Of a damaged log it leaves
+// only the damage, because the node must not vote by a part of its log.
+func (n *Node) restoreQuorum(found *store.Found) (q *quorum.Engine, formed bool) {
+	contents := found.Journal
+	if !raftlog.Owns(contents) {
+		return nil, false
 	}
-	if raftlog.Owns(contents) {
-		if q, err := n.restoreQuorum(s, &contents); q != nil || err != nil {
-			return q, err
-		}
-		member = max(member, unknownQuorum)
+	found.Journal.Snapshot, found.Journal.Log = nil, nil
+	found.Quorum = max(found.Quorum, store.UnknownQuorum)
+	if contents.Damage != nil {
+		return nil, false
 	}
-	lostLog := member != 0 && member != n.priority.EndedQuorum() && contents.Snapshot == nil
-	if err := n.parts.CheckQuorumDir(&s.Options); err != nil {
-		return nil, err
-	}
-	if err := n.store.Load(ctx, &contents, lostLog || s.Options.Durable()); err != nil || !lostLog || n.store.Saved() != nil {
-		return nil, err
-	}
-	q := n.newQuorum()
-	q.Begin(s.Cluster, engine.Switch{Generation: n.store.LastBound(), Quorum: member})
-	return q, nil
-}
 
-// restoreQuorum returns nil if the log is damaged, and leaves only the damage in contents. The node
-// must not vote by a part of its log.
-func (n *Node) restoreQuorum(s *Settings, contents *journal.Contents) (*quorum.Engine, error) {
-	if contents.Damage == nil {
-		q := n.newQuorum()
-		formed, err := q.Restore(*contents, s.Cluster)
-		switch {
-		case err == nil && formed:
-			return q, nil
-		case err == nil:
-			return q, n.parts.CheckQuorumDir(&s.Options)
-		}
-		contents.Damage = journal.DamagedSnapshot(err)
+	q = n.newQuorum()
+	formed, err := q.Restore(contents, n.clusterConfig)
+	if err != nil {
+		found.Journal.Damage = journal.DamagedSnapshot(err)
 		n.shards.StartClock()
+		return nil, false
 	}
-	contents.Snapshot, contents.Log = nil, nil
-	return nil, nil
+	return q, formed
 }
 
-// startEngine starts the restored quorum, or else the engine that is configured.
-func (n *Node) startEngine(ctx context.Context, restored *quorum.Engine) {
+// startEngine starts the engine that is configured. But a node that belongs to a quorum starts there,
+// because the others may still count on it.
+func (n *Node) startEngine(ctx context.Context, found *store.Found, restored *quorum.Engine) {
+	cfg := n.clusterConfig
+	var memory store.Memory
+	if restored == nil {
+		memory = n.store.Load(found, slices.DeleteFunc(slices.Clone(cfg.Peers), func(addr string) bool { return addr == cfg.Advertise }))
+	}
+	n.store.Start()
+
 	switch {
 	case restored != nil:
 		n.runQuorum(restored)
-		if len(n.clusterConfig.Peers) < 2 {
-			n.leaveQuorumLocked()
-		}
+	case found.Quorum != 0 && memory.Saved == nil:
+		n.beginQuorum(engine.Switch{Generation: memory.Floor, Quorum: found.Quorum})
 	case n.env.Options().Quorum:
-		n.beginQuorum(n.loadCopy())
+		n.beginQuorum(n.priority.SkipToQuorum(memory))
 	default:
-		n.priority.Start(ctx, n.clusterConfig)
+		n.priority.Start(ctx, cfg, memory)
 	}
-}
-
-// loadCopy fills the tables with the locks that this node had before it was configured for a quorum.
-func (n *Node) loadCopy() engine.Switch {
-	stored, saved := n.store.LastBound(), n.store.Saved()
-	if saved == nil {
-		return engine.Switch{Generation: stored}
+	if len(cfg.Peers) < 2 {
+		n.leaveQuorumLocked()
 	}
-	n.store.Restore(saved)
-	return engine.Switch{Generation: stored, Position: oplog.Position{Generation: saved.Generation, Index: saved.Index}}
 }
 
 func (n *Node) beginQuorum(from engine.Switch) {
@@ -119,7 +89,6 @@ func (n *Node) beginQuorum(from engine.Switch) {
 }
 
 func (n *Node) runQuorum(q *quorum.Engine) {
-	n.priority.GiveUpUnmerged()
 	n.store.Journal.Close()
 	n.setEngine(q)
 	q.Start(n.clusterConfig)
@@ -150,7 +119,7 @@ func (n *Node) leaveQuorumLocked() {
 	}
 	q.CloseLinks()
 	if from.EndedQuorum != 0 {
-		n.rememberEndedQuorum(from.EndedQuorum)
+		n.store.LeaveQuorum(from.EndedQuorum)
 	}
 	n.store.Follow(from.Generation)
 	if from.EndedQuorum != 0 && n.env.Options().Quorum {

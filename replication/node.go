@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/audit"
 	"github.com/caddylock/caddylock/replication/internal/deadlock"
@@ -55,9 +56,8 @@ type Node struct {
 
 	// started reports whether Start has restored the saved state.
 	started atomic.Bool
-
-	// notesMu orders the writes of the notes about a quorum.
-	notesMu sync.Mutex
+	// loading reports whether it does so in the background.
+	loading atomic.Bool
 
 	// lifecycleMu is held during a start, a reload, a change of engine and a stop.
 	lifecycleMu   sync.Mutex
@@ -102,7 +102,7 @@ func NewNodeIn(w World) *Node {
 	})
 	n.setEngine(n.priority)
 	n.state.RecheckClock = func() { n.engine().RecheckClock() }
-	n.store.Journal.OnStalled = n.state.RecheckClock
+	n.store.Journal.OnChange = n.state.RecheckClock
 	n.journalBudget.SmallState = w.SmallJournal
 	n.shards.Observers = append([]shards.Observer{(*observers)(n)}, w.Observers...)
 	n.shards.Tokens.OnNearlyFull = n.store.RequestBound
@@ -117,6 +117,10 @@ func NewNodeIn(w World) *Node {
 // [ErrStopped]. A closed or broken connection is not an error.
 func (n *Node) Serve(conn net.Conn) error {
 	fromPeer, err := n.sessions.Serve(conn)
+	if fromPeer != nil && n.loading.Load() {
+		peer.Postpone(conn, fromPeer)
+		return nil
+	}
 	if fromPeer != nil {
 		return n.engine().AcceptPeer(conn, fromPeer)
 	}
@@ -138,6 +142,8 @@ type observers Node
 // Observe implements [shards.Observer]. It passes a routine decision only to the parts that need it,
 // because the calls would cost about 5% of a pipelined request.
 func (n *observers) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
+	n.store.Journal.NoteLeases(effects)
+
 	routine := cause.ForcedBy == nil && isRoutine(effects)
 	if !routine || n.reconciler.Tracks(shard, effects[0].Token) {
 		n.reconciler.Observe(shard, effects, cause)

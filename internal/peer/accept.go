@@ -67,6 +67,16 @@ func Refuse(conn net.Conn, first []byte) error {
 	return fmt.Errorf("%s lists this node as a peer, but this node has no peers", cmp.Or(h.self, "a node"))
 }
 
+// Postpone tells an incoming peer that this node runs, but is still loading its locks. A starting node
+// of any release then waits, as after every rejection.
+func Postpone(conn net.Conn, first []byte) {
+	_ = conn.SetDeadline(time.Now().Add(defaultTimeout))
+	hs := newHandshake(conn, first, nil, "")
+	if _, err := readLine(hs.in); err == nil {
+		_ = hs.refuse(codeLoading)
+	}
+}
+
 // enter adds an Accept to running. It returns false after Close.
 func (ls *Links) enter() bool {
 	ls.mu.Lock()

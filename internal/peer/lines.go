@@ -37,6 +37,7 @@ const (
 	codeSameAddress = "same-address"
 	codeSecret      = "secret"
 	codeBusy        = "busy"
+	codeLoading     = "loading"
 	codeDuplicate   = "duplicate"
 	codeTaken       = "address-taken"
 )

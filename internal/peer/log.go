@@ -40,6 +40,7 @@ var explanations = map[refusal]struct{ dialler, acceptor string }{
 	codeSameAddress: {"both advertise the same address, or are the same node", "it advertises this node's address"},
 	codeSecret:      {"the secrets differ", "the secrets differ"},
 	codeBusy:        {"too many concurrent handshakes", "too many concurrent handshakes"},
+	codeLoading:     {"it is still loading its locks", "this node is still loading its locks"},
 	codeTaken:       {"another node with the same address is connected", "another node with the same address is connected"},
 }
 

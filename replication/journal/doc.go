@@ -1,10 +1,12 @@
 // Package journal makes every durable write of a node. It keeps a snapshot and the records after it
-// in a directory, and small files with [WriteFile]. It does not know what a record means: packages
+// in a directory, and a small value in [Slots]. It does not know what a record means: packages
 // store and raftlog define that.
 //
 //	snapshot    magic | seed | epoch | records … | seal
 //	segment-0   sectors with the records of an even epoch … | seal, once the next epoch has begun
 //	segment-1   the same for an odd epoch
+//	reserve     space for a last snapshot on a full disk
+//	slots       twice 16 KiB, each with one record: sequence number (8 bytes) | value
 //
 //	record      salt (4 bytes) | length (4) | CRC-32C (4) | payload
 //	sector      salt (4) | number of its last record (4) | used (2) | records (498) | CRC-32C (4)

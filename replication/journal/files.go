@@ -9,8 +9,8 @@ import (
 const (
 	snapshotFile    = "snapshot"
 	newSnapshotFile = "snapshot.new"
-	// firstSnapshotFile is a journal's first snapshot until its segments exist. It is the whole
-	// journal, and the other files mean nothing meanwhile.
+	// firstSnapshotFile is a journal's first snapshot until its segments exist, or a last snapshot. It is
+	// the whole journal, and the other files mean nothing meanwhile.
 	firstSnapshotFile = "snapshot.first"
 	// discardedFile says that the segments have lost their snapshot on purpose.
 	discardedFile = "snapshot.discarded"
@@ -20,7 +20,7 @@ const (
 const maxIdleBuffer = 1 << 20
 
 // Files writes a journal. It is not safe for concurrent use. After an error, only Restart, Discard,
-// Abandon and Close may be called.
+// NewLastSnapshot and Close may be called.
 type Files struct {
 	// Lazy is for a caller that does not sync after each Append. It skips the syncs that keep a power
 	// loss from looking like damage.
@@ -138,20 +138,6 @@ func (f *Files) Discard() error {
 		}
 	}
 	return nil
-}
-
-// Abandon voids a journal that lacks records, and frees its space. The directory then counts as
-// damaged. It needs no free space, unless the journal had no files yet.
-func (f *Files) Abandon() error {
-	if err := f.renameSnapshot(newSnapshotFile); err != nil {
-		return err
-	}
-	file, err := f.dir.Open(segmentFiles[0])
-	if err != nil {
-		return err
-	}
-	_ = errors.Join(file.Truncate(0), file.Close(), f.remove(newSnapshotFile), f.remove(segmentFiles[1])) // This only frees space.
-	return f.remove(discardedFile)
 }
 
 // renameSnapshot takes the first snapshot last, because it hides the other one.

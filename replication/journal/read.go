@@ -15,7 +15,7 @@ var (
 	ErrGap          = errors.New("records are missing before its last ones")
 	ErrNotJournal   = errors.New("it is not a journal")
 	ErrLaterRelease = errors.New("a later release wrote it")
-	ErrNoSnapshot   = errors.New("it was deleted, or the node went on without a journal after a failed write")
+	ErrNoSnapshot   = errors.New("it was deleted")
 )
 
 // Contents are the payloads of a journal's records. They are empty if there is no journal.

@@ -43,14 +43,11 @@ func writeAndSync(dir Dir, name string, data []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// WriteNote is like WriteFile, and adds a checksum. A note lies beside the journal, and outlives
-// [Files.Discard]. value must not be empty.
+// WriteNote is like WriteFile, and adds a checksum. A note is a file that release 0.3 keeps beside
+// its journal. value must not be empty.
 func WriteNote(dir Dir, name string, value []byte) error {
 	return WriteFile(dir, name, epoch{}.frame(append(NewRecord(nil), value...)))
 }
-
-// VoidNote empties a note, which then counts as damaged. That needs no free space, unless the note is new.
-func VoidNote(dir Dir, name string) error { return writeAndSync(dir, name, nil) }
 
 // ReadNote returns the value of a note, or nil if there is none. If the note is damaged, the error
 // matches [ErrChecksum].

@@ -33,8 +33,12 @@ func (f *Files) NewSnapshot() *Snapshot {
 	if s.file, s.err = f.dir.Open(newSnapshotFile); s.err == nil {
 		s.err = s.file.Truncate(0)
 	}
-	s.write(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32([]byte(magic), s.epoch.seed), s.epoch.number))
+	s.writeHeader()
 	return s
+}
+
+func (s *Snapshot) writeHeader() {
+	s.write(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32([]byte(magic), s.epoch.seed), s.epoch.number))
 }
 
 // Add writes a record from [NewRecord].

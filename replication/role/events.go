@@ -42,6 +42,8 @@ type (
 	}
 	// CopyAdvanced says that the position of the node's own copy has advanced.
 	CopyAdvanced struct{}
+	// Changed says that something has changed that the caller adds to heartbeats. They are sent at once.
+	Changed struct{}
 	// FetchEnded answers the output Fetch.
 	FetchEnded struct {
 		Peer string
@@ -155,6 +157,8 @@ func (e SyncChanged) apply(m *Machine) {
 
 // apply has nothing to do, because the new position arrives in Observed.
 func (CopyAdvanced) apply(*Machine) {}
+
+func (Changed) apply(m *Machine) { m.nextHeartbeat = m.at.Now }
 
 func (e FetchEnded) apply(m *Machine) {
 	if m.fetching == e.Peer && e.Peer != "" {

@@ -33,6 +33,9 @@ type Observed struct {
 	Seen uint64
 	// Precedence reports whether the copy has locks that a live peer cannot read.
 	Precedence bool
+	// AwaitsPeers reports whether only absent peers can have the latest locks. A starting node then follows
+	// an active node, but does not become one. The caller bounds that time.
+	AwaitsPeers bool
 }
 
 // Machine tracks one node's role in its cluster. It is not safe for concurrent use.

@@ -12,7 +12,7 @@ func (m *Machine) evaluateStarting() {
 			return
 		}
 	}
-	if m.blocked() {
+	if m.blocked() || m.at.AwaitsPeers {
 		return
 	}
 	m.becomeStandby()

@@ -93,7 +93,7 @@ var ErrCannotRecover = errors.New("cannot recover")
 // EndDoubt is the recovery of a node that is in doubt. The caller does not hold Mu.
 func (b *Base) EndDoubt(doubt *store.Doubt, dryRun bool, by string) Recovery {
 	if !dryRun {
-		b.Store.Doubts.End(strings.TrimSuffix("an operator has accepted the loss: "+by, ": "))
+		b.Store.Doubts.Accept(strings.TrimSuffix("an operator has accepted the loss: "+by, ": "))
 		b.RecheckClock()
 	}
 	stats := b.Shards.Stats()

@@ -62,8 +62,8 @@ type Engine interface {
 	Leaving() bool
 	// AwaitLeaving waits a limited time for Leaving to turn false.
 	AwaitLeaving(ctx context.Context)
-	// Stop ends all decisions. It reports whether the caller must save the locks.
-	Stop() (mustSave bool)
+	// Stop ends all decisions. It describes the locks that the caller must save, or returns nil.
+	Stop() *store.Parting
 	// CloseLinks closes the links to all peers, after Stop.
 	CloseLinks()
 	// CheckStopped verifies that no link or timer is left after CloseLinks.

@@ -25,6 +25,8 @@ type Runtime struct {
 	Await func(ready func() bool)
 	// Boot differs after every start of the machine. It is 0 if the system does not tell.
 	Boot uint64
+	// Uptime returns the monotonic time that all processes of one boot share. It may be nil.
+	Uptime func() time.Duration
 	// Simulated reports whether one goroutine drives the node. The node then blocks only in
 	// Await and on its disk, and starts no background loops.
 	Simulated bool
@@ -47,6 +49,7 @@ func Real() Runtime {
 		AfterFunc: func(d time.Duration, f func()) Timer { return time.AfterFunc(d, f) },
 		Go:        func(f func()) { go f() },
 		Boot:      bootID(),
+		Uptime:    uptime,
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -57,8 +58,14 @@ type Controller struct {
 	// owesGrants reports whether this node was a rival, and the active node still lacks its locks.
 	owesGrants bool
 	startup    startup
-	origin     origin
-	healing    healing
+	own        ownCopy
+	// lineage describes the last complete copy in the tables.
+	lineage store.Lineage
+	// followed is the last active node that this one has known since it started or was active itself.
+	followed source
+	// announcedSecured is the generation of the journal in the last heartbeats.
+	announcedSecured uint64
+	healing          healing
 	// peerAbilities has the last announcement of each live peer.
 	peerAbilities map[string]engine.Abilities
 
@@ -72,7 +79,7 @@ type Controller struct {
 func New(node *engine.Parts, p Parts) *Controller {
 	c := &Controller{
 		Parts: p, peerAbilities: make(map[string]engine.Abilities), links: make(map[string]*link),
-		dialErrors: make(map[string]error), origin: origin{knew: make(map[string]uint64)},
+		dialErrors: make(map[string]error),
 	}
 	c.Base.Parts, c.Tick, c.alarm.Func = node, c.tick, c.tick
 	c.startup.activated = make(chan struct{})
@@ -128,7 +135,7 @@ func (c *Controller) observe() role.Observed {
 	mono, wall := c.Env.Clock()
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
-		Precedence: !c.isActive() && c.withholdsCopies(),
+		Precedence: !c.isActive() && c.withholdsCopies(), AwaitsPeers: len(c.awaitedPeers()) > 0,
 	}
 }
 
@@ -190,6 +197,10 @@ func (c *Controller) tick() {
 	c.Sender.DropStalled()
 	c.retryJoin()
 	c.checkSync()
+	c.checkAlone()
+	c.announceSecured()
+	c.dropComparedPeers()
+	c.logWait()
 	c.checkQuorum()
 	c.Receiver.Tick(c.announcedPosition())
 }

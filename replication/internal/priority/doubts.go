@@ -2,113 +2,208 @@ package priority
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/replication/role"
 )
 
-// A node is in doubt if it becomes active with locks that may not be the latest. A doubt then moves
-// with the locks that it concerns.
+// A node is in doubt if it is active on a copy with an open [store.Gap]. The gap narrows whenever a peer's
+// copy is fetched or merged, and the doubt ends with it. Standbys take over both with the locks.
 
-// origin says where the locks of the active node have come from.
-type origin struct {
-	// fromFiles reports whether it began without any running node's copy. generation then belongs
-	// to its latest saved locks, or is 0. first is the generation that it took.
-	fromFiles         bool
-	generation, first uint64
-	// awaited is the doubt that ends once no peer can have later locks, or nil.
-	awaited *store.Doubt
-	// knew has the generation that each peer had stored when it started, from its first heartbeat.
-	knew map[string]uint64
+// describeCopy describes the locks in this node's tables.
+func (c *Controller) describeCopy() store.Copy {
+	gap := c.Store.Doubts.Gap()
+	if !gap.IsOpen() {
+		gap.Have = c.lineage.Last().Generation
+	}
+	return store.Copy{Lineage: c.lineage, Gap: gap, Merges: !c.startup.joined || c.own.isPending() || c.owesGrants || c.isActive()}
 }
 
-// judgeCopy raises a doubt for a node that is about to decide on the given copy, unless that is known
-// to be the latest. In a cluster another node usually has the locks, so this one serves meanwhile.
-func (c *Controller) judgeCopy(base oplog.Position, generation uint64) {
-	s, o := &c.startup, &c.origin
-	o.fromFiles, o.generation, o.first, o.awaited = base.LogID == 0 && !s.sawActive, base.Generation, generation, nil
-	served := s.servedBefore || slices.ContainsFunc(c.otherPeers(), func(addr string) bool { return o.knew[addr] != 0 })
-	switch doubts := c.Store.Doubts; {
-	case base.LogID != 0 && base.SyncingGeneration == 0:
-	case s.sawActive:
-		doubts.Raise("this node took over before it had a complete copy of the locks", false)
-	case !served && !s.hasSaved:
-	case !c.hasPeers() && !s.hasSaved && base.Generation == 0:
-		doubts.Raise("this node has served before, but found neither a journal nor a state file", s.storedGeneration != 0 && c.Env.Options().Durable())
-	case !c.hasPeers(), !s.neverJoined && base.Generation != 0: // The second is the copy of a quorum that has ended.
-	case s.restored && !s.fromJournal && !s.restoredFromPeer: // It was the last to stop. A node that has served since has its own doubt.
-	case doubts.Current() == nil && !c.hasLatestLocks():
-		doubts.Raise("this node became active while a node that may have later locks was not running", false)
-		o.awaited = doubts.Current()
+// unsentCopy returns the description for a heartbeat, or nil if the peer has it.
+func (c *Controller) unsentCopy(l *link) *store.Copy {
+	described := c.describeCopy()
+	if c.ActOld || reflect.DeepEqual(&described, l.sentCopy) {
+		return nil
+	}
+	l.sentCopy = &described
+	return l.sentCopy
+}
+
+// heardCopy takes what a heartbeat says about the peer's locks, before the role machine gets it.
+func (c *Controller) heardCopy(l *link, msg *engine.ControlMessage) {
+	l.doubt, l.secured = msg.Doubt, msg.Secured
+	if msg.Copy != nil {
+		l.copy, l.describesCopy = *msg.Copy, true
+	}
+	if !l.describesCopy {
+		l.copy = c.guessCopy(msg)
 	}
 }
 
-// hasLatestLocks reports whether every node is known to have stored no later generation.
-func (c *Controller) hasLatestLocks() bool {
-	o := &c.origin
-	return o.generation != 0 && o.generation >= c.startup.storedGeneration && !slices.ContainsFunc(c.otherPeers(), func(addr string) bool {
-		knew, heard := o.knew[addr]
-		return !heard || knew > o.generation
+// guessCopy describes the copy of a peer whose release does not.
+func (c *Controller) guessCopy(msg *engine.ControlMessage) store.Copy {
+	h := msg.Heartbeat
+	fromFiles := h.Position.LogID == 0
+	guess := store.Copy{
+		Lineage: store.Lineage{}.At(h.Position), Gap: store.Gap{Have: h.Position.Generation},
+		Merges: h.Role == role.Active || fromFiles && (h.Position.Generation == 0 || c.Reconciler.HasHistory()),
+	}
+
+	switch {
+	case msg.Doubt != nil:
+		guess.Gap = store.Gap{Missing: max(1, h.Position.Generation, msg.StartGeneration)}
+	case h.Position.Generation == 0:
+		guess.Gap.Missing = msg.StartGeneration
+	}
+	if fromFiles && msg.StartGeneration != 0 {
+		guess.Gap.Peers = h.Peers
+	}
+	return guess
+}
+
+// unheard returns the gap with only the listed peers whose links heard does not select.
+func (c *Controller) unheard(gap store.Gap, heard func(*link) bool) store.Gap {
+	others := c.otherPeers()
+	return gap.Without(func(addr string) bool {
+		return !slices.Contains(others, addr) || c.links[addr] != nil && heard(c.links[addr])
 	})
 }
 
-func (c *Controller) endAwaitedDoubt() {
-	o, own := &c.origin, c.Store.Doubts.Current()
-	if c.isActive() && o.awaited != nil && own != nil && own.Since.Equal(o.awaited.Since) && c.hasLatestLocks() {
-		c.Store.Doubts.End("all nodes are back, and this one has the latest locks")
-	}
-}
-
-// noteStartGeneration is called for every heartbeat, before the role machine gets it.
-func (c *Controller) noteStartGeneration(addr string, generation uint64) {
-	if _, heard := c.origin.knew[addr]; !heard {
-		c.origin.knew[addr] = generation
-	}
-}
-
-// heardDoubt is called for every heartbeat, after the role machine.
-func (c *Controller) heardDoubt(l *link, theirs *store.Doubt) {
-	l.doubt = theirs
-	o, own := &c.origin, c.Store.Doubts.Current()
-	switch knew := o.knew[l.Addr()]; {
-	case c.isActive():
-		// The peer's loss counts only if this node may lack what the peer had.
-		matters := o.fromFiles && knew < o.first && (o.generation == 0 || knew > o.generation)
-		if matters && theirs != nil && (own == nil || !own.Waits() && (theirs.Waits() || o.awaited != nil)) {
-			c.Store.Doubts.Adopt(theirs)
+// takeIn narrows the gap by the copies of peers, whose locks this node has or is about to merge. A peer's
+// doubt becomes this node's if its loss remains.
+func (c *Controller) takeIn(links ...*link) {
+	own, doubts := c.describeCopy(), c.Store.Doubts
+	for _, l := range links {
+		l.compared = true
+		if !doubts.WasAccepted(l.doubt) {
+			own.Gap = own.GapWith(l.copy)
 		}
-		c.endAwaitedDoubt()
-	case c.machine.Following() != l.Addr():
-	case theirs.Waits(), theirs != nil && !own.Waits(), c.hasCopyOfActive():
-		c.Store.Doubts.Adopt(theirs)
+	}
+
+	var report *store.Doubt
+	for _, l := range links {
+		remains := l.copy.Gap.Lost || own.Gap.Missing != 0 && l.copy.Gap.Missing == own.Gap.Missing
+		if l.doubt != nil && remains && !report.Waits() && !doubts.WasAccepted(l.doubt) {
+			report = l.doubt
+		}
+	}
+	doubts.SetGap(c.unheard(own.Gap, func(l *link) bool { return l.compared }), report)
+}
+
+// judgeCopy raises a doubt for a node that is about to decide on the copy at base, unless that is known to
+// be the latest.
+func (c *Controller) judgeCopy(base oplog.Position) {
+	doubts := c.Store.Doubts
+	if !c.startup.joined || doubts.Gap().IsOpen() {
+		c.takeIn(slices.DeleteFunc(c.sortedLinks(), func(l *link) bool {
+			return !l.gotHeartbeat || base.Before(c.savedPositionOf(l))
+		})...)
+	}
+
+	gap, cause := c.describeCopy().Gap, "this node became active without knowing that it has the latest locks"
+	if source := c.unfinishedSource(base); source.addr != "" {
+		cause = "this node took over before it had a complete copy of the locks"
+		gap.Peers = append(gap.Without(func(addr string) bool { return addr == source.addr }).Peers, source.addr)
+		gap.Missing = max(gap.Missing, source.generation)
+		gap.Have = min(gap.Have, gap.Missing-1)
+	}
+	doubts.SetGap(gap, doubts.New(cause))
+}
+
+// savedPositionOf returns the last position at which a peer's copy was complete.
+func (c *Controller) savedPositionOf(l *link) oplog.Position {
+	p := c.machine.PeerInfo(l.Addr()).Position
+	return oplog.Position{Generation: p.Generation, Index: p.Index}
+}
+
+// unfinishedSource returns the node whose later locks this one should have, but has not received in full.
+// It returns the zero value if there is none.
+func (c *Controller) unfinishedSource(base oplog.Position) source {
+	if base.LogID != 0 && base.SyncingGeneration == 0 {
+		return source{} // A failover goes on from any running copy.
+	}
+	if c.followed.generation > base.Generation || c.followed.addr != "" && base.SyncedShards > 0 {
+		return c.followed
+	}
+
+	for _, l := range c.sortedLinks() {
+		if theirs := c.savedPositionOf(l); l.gotHeartbeat && base.Generation < theirs.Generation {
+			return source{l.Addr(), theirs.Generation}
+		}
+	}
+	return source{}
+}
+
+// compareJoiner is called at the active node once a joining peer has sent all its locks.
+func (c *Controller) compareJoiner(l *link) {
+	l.compared = true
+	before := c.Store.Doubts.Gap()
+	if l.copy.Merges && (before.IsOpen() || l.copy.Gap.Lost) {
+		c.takeIn(l)
+	}
+	c.dropComparedPeers()
+
+	if l.copy.Merges {
+		c.Store.Journal.MaintainSoon() // The peer keeps its journal until this node's has its locks.
+	}
+	if before.IsOpen() || c.Store.Doubts.Gap().IsOpen() {
+		c.step(role.Changed{}) // The peer must know the result when its copy is complete.
+	}
+}
+
+// dropComparedPeers removes the peers that have joined, or are no longer listed, from the active node's gap.
+func (c *Controller) dropComparedPeers() {
+	if c.isActive() && len(c.Store.Doubts.Gap().Peers) > 0 {
+		c.takeIn()
+	}
+}
+
+// reportUnmerged raises a doubt about a node's saved locks that could not be merged.
+func (c *Controller) reportUnmerged(addr string) {
+	c.Store.Doubts.ReportLoss("the cluster went on without the locks of " + addr + ", and could not merge them later")
+}
+
+// followDoubt takes over the doubt of the followed node with its copy. A wait applies even before that,
+// because this node may have to take over.
+func (c *Controller) followDoubt(l *link) {
+	doubts := c.Store.Doubts
+	if c.hasCopyOfActive() {
+		doubts.Adopt(l.doubt, l.copy.Gap)
+		return
+	}
+
+	if l.doubt.Waits() && !doubts.WasAccepted(l.doubt) {
+		gap := c.describeCopy().Gap
+		gap.Missing = max(gap.Missing, l.copy.Gap.Missing, 1)
+		doubts.SetGap(gap, l.doubt)
 	}
 }
 
 func (c *Controller) hasCopyOfActive() bool {
 	at := c.Receiver.Position()
-	return at.SyncingGeneration == 0 && at.LogID != 0 && at.Generation == c.machine.Generation()
+	return at.SyncingGeneration == 0 && at.LogID != 0 && at.Generation == c.machine.Generation() && !c.owesGrants
 }
 
-// copyFetched takes over a peer's doubt with its copy. A copy from a file may be older than this
-// node's own loss, and a running standby's is not.
-func (c *Controller) copyFetched(l *link) {
-	if l.doubt.Waits() || c.Receiver.Position().LogID != 0 || c.Store.Doubts.Current() == nil {
-		c.Store.Doubts.Adopt(l.doubt)
+// nameUnknown adds the peers that can end a doubt to its cause. doubt may be nil.
+func (c *Controller) nameUnknown(doubt *store.Doubt) {
+	if gap := c.Store.Doubts.Gap(); doubt != nil && !gap.Lost && len(gap.Peers) > 0 {
+		doubt.Cause += "; not yet compared with " + strings.Join(gap.Peers, ", ")
 	}
 }
 
-// savedLocksArrived notes the saved locks of a node that has returned late. The next heartbeat ends
-// the doubt if they are the latest.
-func (c *Controller) savedLocksArrived(generation uint64) {
-	if c.isActive() && c.Reconciler.HasHistory() {
-		c.origin.generation = max(c.origin.generation, generation)
-	}
-}
-
-// Recover implements [engine.Engine]. It ends the doubt of a node whose locks are not a copy.
+// Recover implements [engine.Engine]. It ends the wait of a starting node for its peers, or else the doubt
+// of a node whose locks are not a copy.
 func (c *Controller) Recover(dryRun bool, by string) (engine.Recovery, error) {
+	if wait := c.endWait(dryRun); wait != nil {
+		stats := c.Shards.Stats()
+		return engine.Recovery{Doubt: wait, Held: stats.Holders, Waiting: stats.Waiting}, nil
+	}
+
 	switch s := c.Status(); {
 	case s.Doubt == nil:
 		return engine.Recovery{}, fmt.Errorf("%w: this node has lost no locks, and does not run replication quorum", engine.ErrCannotRecover)
@@ -117,4 +212,22 @@ func (c *Controller) Recover(dryRun bool, by string) (engine.Recovery, error) {
 	default:
 		return c.EndDoubt(s.Doubt, dryRun, by), nil
 	}
+}
+
+// endWait lets a starting node go on without its absent peers. It describes the wait, or returns nil if
+// there is none.
+func (c *Controller) endWait(dryRun bool) *store.Doubt {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	if c.machine == nil || len(c.awaitedPeers()) == 0 {
+		return nil
+	}
+
+	wait := c.Store.Doubts.New("this node lacks the latest locks, and waits for " + strings.Join(c.awaitedPeers(), ", "))
+	wait.Wait = c.startup.waitUntil.Until(c.Env.Now())
+	if !dryRun {
+		c.startup.waitUntil = 0
+		c.step(role.Changed{})
+	}
+	return wait
 }

@@ -1,8 +1,6 @@
 package priority
 
 import (
-	"slices"
-
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/oplog"
@@ -12,21 +10,18 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
+// source is a node with the locks of a generation.
+type source struct {
+	addr       string
+	generation uint64
+}
+
 // redirect sends the clients to the active node.
 func (c *Controller) redirect(addr string, generation uint64) {
-	c.startup.sawActive = true
+	c.followed = source{addr, generation}
 	c.setService(service.Status{Mode: service.Redirecting, Active: addr, Generation: generation})
 	c.Clients.AnnounceActive(addr, generation)
-	if !c.startup.owesSaved() || c.startup.restoredFromPeer {
-		c.startup.neverJoined = false
-		if !c.healing.keptUnmerged {
-			c.keepUnmerged()
-		}
-		c.Env.Go(func() {
-			c.Store.WriteUnmerged()
-			c.Store.Follow(generation)
-		})
-	}
+	c.Env.Go(func() { c.Store.Follow(generation) })
 }
 
 // join asks the active node for a copy. It first sends the locks that only this node has, because
@@ -34,31 +29,35 @@ func (c *Controller) redirect(addr string, generation uint64) {
 func (c *Controller) join(addr string, generation uint64) {
 	c.Receiver.Cancel()
 	l := c.links[addr]
-	switch {
-	case l == nil:
-		return
-	case !l.gotHeartbeat && (c.healing.unmerged != nil || c.owesGrants && c.Shards.HasShared()):
-		l.joinDue = true // The heartbeat says whether the peer reads shared locks.
+	if l == nil {
 		return
 	}
-	c.sendUnmerged(l)
-	switch {
-	case c.owesGrants:
+
+	// The heartbeat says which locks the peer lacks, and whether it reads shared ones.
+	knowsCopy := l.gotHeartbeat && (!l.describesCopy || l.copy.Lineage.Last().Generation >= generation)
+	l.joinDue = !knowsCopy && (c.own.isPending() || c.owesGrants && c.Shards.HasShared())
+	if l.joinDue {
+		return
+	}
+
+	if c.owesGrants {
 		c.Reconciler.PreviewTombstones(&l.merge)
-		c.sendGrants(l)
+		// The locks of a replaced shard were merged before that, and may have been released since.
+		c.Reconciler.SendGrants(&l.merge, c.Receiver.Replaced())
 		c.Reconciler.SendTombstones(&l.merge)
-	case c.startup.owesSaved() && !l.gotHeartbeat:
-		return // The heartbeat says whether the peer merges saved locks. Then joinAfterHeartbeat runs.
-	case c.startup.owesSaved():
-		c.sendSavedLocks(l)
 	}
-	l.joinDue = false
+	c.sendOwnCopy(l)
 	c.Receiver.Join(l.Link, generation)
 }
 
-// sendGrants skips the shards that a copy has replaced. Their locks were merged before that, and
-// may have been released since.
-func (c *Controller) sendGrants(l *link) { c.Reconciler.SendGrants(&l.merge, c.Receiver.Replaced()) }
+// heardActive is called after each heartbeat of the followed node.
+func (c *Controller) heardActive(l *link) {
+	if l.joinDue {
+		c.join(l.Addr(), c.machine.Generation())
+	}
+	c.followDoubt(l)
+	c.retireOwnCopy(l)
+}
 
 // retryJoin asks again for a copy that was too large.
 func (c *Controller) retryJoin() {
@@ -70,6 +69,10 @@ func (c *Controller) retryJoin() {
 // fetch takes a more complete copy from another standby before this node becomes active.
 func (c *Controller) fetch(addr string) {
 	c.Receiver.Cancel()
+	if c.owesGrants && c.own.Saved == nil {
+		c.captureTables()
+	}
+
 	if l := c.links[addr]; l != nil {
 		c.Receiver.Fetch(l.Link)
 	} else {
@@ -87,6 +90,24 @@ func (c *Controller) discardLocks() {
 	c.Env.Log().Warn("discarded this node's copy of the locks", zap.String("event", "locks-forgotten"), zap.Int("shards", shards.Count))
 }
 
+// copyCompleted is called when the tables first have all locks of the followed node.
+func (c *Controller) copyCompleted() {
+	at := c.Receiver.Position()
+	c.owesGrants = false
+	c.ownCopyMerged(at)
+	c.SignalChange()
+
+	// The node may have lost the active node while the last frames were on their way.
+	l := c.links[c.followed.addr]
+	if l == nil {
+		c.lineage = c.lineage.At(at)
+		return
+	}
+	c.lineage = l.copy.Lineage.At(at)
+	c.Store.Doubts.Adopt(l.doubt, l.copy.Gap)
+	c.retireOwnCopy(l)
+}
+
 // copyListener implements the listeners of package logship. They are called with Mu held.
 type copyListener struct{ *Controller }
 
@@ -99,10 +120,7 @@ func (c copyListener) LinkTo(addr string) *logship.Link {
 
 func (c copyListener) CopyAdvanced(first bool) {
 	if first {
-		c.retireSavedLocks()
-		c.retireUnmerged()
-		c.owesGrants = false
-		c.SignalChange()
+		c.copyCompleted()
 	}
 	if first || c.machine.Offered() {
 		c.step(role.CopyAdvanced{})
@@ -111,26 +129,27 @@ func (c copyListener) CopyAdvanced(first bool) {
 
 func (c copyListener) CopyDiscarded() {
 	c.discardLocks()
-	c.retireSavedLocks() // The active node has received them, and they must not return weeks later.
-	c.retireUnmerged()
+	c.lineage = nil
+	c.ownCopyMerged(c.announcedPosition()) // The active node has received them, and they must not return weeks later.
 }
 
 func (c copyListener) FetchEnded(addr string, complete bool) {
-	c.startup.restoredFromPeer = c.startup.restoredFromPeer || complete
 	if l := c.links[addr]; complete && l != nil {
-		c.copyFetched(l)
+		c.takeIn(l)
+		c.lineage = l.copy.Lineage.At(c.Receiver.Position())
 	}
 	c.step(role.FetchEnded{Peer: addr, OK: complete})
 }
 
 func (c copyListener) FollowerInSync(addr string) {
-	c.healing.merging = slices.DeleteFunc(c.healing.merging, func(rival string) bool { return rival == addr })
+	c.checkAlone()
 	c.Reconciler.PeerReturned(addr, c.otherPeers())
 	c.step(role.SyncChanged{Peer: addr, InSync: true})
 }
 
 func (c copyListener) FollowerLost(addr string, wasInSync bool) {
 	c.Reconciler.KeepTombstones()
+	c.checkAlone()
 	if wasInSync {
 		c.step(role.SyncChanged{Peer: addr})
 	}

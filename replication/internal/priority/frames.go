@@ -25,9 +25,13 @@ func (c *Controller) send(addr string, message role.Message) {
 	}
 	if msg.Heartbeat != nil {
 		msg.Heartbeat = c.completeHeartbeat(*msg.Heartbeat, addr)
-		msg.StartGeneration, msg.MergesSaved = c.startup.storedGeneration, c.Reconciler.HasHistory()
-		msg.MergesJournals = msg.MergesSaved && c.startup.mergesJournals
+		msg.StartGeneration, msg.MergesSaved = c.own.Generation, c.Reconciler.HasHistory()
+		msg.MergesJournals = msg.MergesSaved && c.startup.fromFiles
 		msg.Doubt, msg.Stalled = c.Store.Doubts.Current(), c.fitness.Stalled
+		msg.Copy = c.unsentCopy(l)
+		if msg.Heartbeat.Active == c.config.Advertise {
+			msg.Secured = c.Store.Journal.Secured()
+		}
 		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
 		msg.LastGrants = c.Shards.LastGrants.Changes(&l.agreement.SentGrants)
 		msg.Abilities, msg.ModeMessage = c.abilities(), c.modeMessage()
@@ -83,9 +87,6 @@ func (c *Controller) handleFrame(l *link, kind oplog.Kind, body []byte) error {
 		}
 		return err
 	case oplog.Grants:
-		if c.isActive() && !l.merge.SendsSaved() {
-			c.healing.noteMerging(l.Addr()) // It may have stepped down before its first heartbeat.
-		}
 		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeGrants(&l.merge, body) })
 	case oplog.Begin, oplog.Entries, oplog.Snapshot, oplog.End:
 		return c.Receiver.HandleFrame(l.Link, kind, body)
@@ -117,7 +118,6 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 		return shards.ErrNotDeciding // A postponed join would end this merge before its grants.
 	case msg.SavedGeneration != 0:
 		l.merge.BeginSaved(&msg.MergeMessage)
-		c.savedLocksArrived(msg.SavedGeneration)
 	case msg.History != nil:
 		l.merge.AddHistory(msg.History)
 	default:
@@ -128,12 +128,13 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 
 func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 	if msg.Heartbeat != nil {
-		l.gotHeartbeat, l.mergesSaved, l.mergesJournals = true, msg.MergesSaved, msg.MergesJournals
+		l.gotHeartbeat = true
+		l.mergesSaved, l.mergesJournals = msg.MergesSaved, msg.MergesJournals
 		l.mode, l.stalled = msg.ModeMessage, msg.Stalled
 		c.checkQuorum()
 		c.heardAbilities(l, msg.Abilities)
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
-		c.noteStartGeneration(l.Addr(), msg.StartGeneration)
+		c.heardCopy(l, msg)
 		c.Agreement.Heard(&l.agreement, msg.Heartbeat.SecretMark, msg.Settings)
 		c.Shards.LastGrants.Merge(msg.LastGrants)
 	}
@@ -142,10 +143,9 @@ func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 		c.Reconciler.HandoffOffered(&l.merge)
 	}
 	c.step(role.Received{Peer: l.Addr(), Message: msg.Message})
-	if msg.Heartbeat != nil && c.machine != nil {
-		c.heardDoubt(l, msg.Doubt)
+	if msg.Heartbeat != nil && c.following() == l.Addr() {
+		c.heardActive(l)
 	}
-	c.joinAfterHeartbeat(l)
 }
 
 func (c *Controller) handleJoin(l *link, body []byte) error {
@@ -156,7 +156,11 @@ func (c *Controller) handleJoin(l *link, body []byte) error {
 	if err != nil {
 		return err
 	}
-	c.Reconciler.EndSaved(&l.merge)
+
+	// Locks from before a missing generation are part of what is missing.
+	if lost, generation := c.Reconciler.EndSaved(&l.merge); lost > 0 && generation >= c.Store.Doubts.Gap().Missing {
+		c.reportUnmerged(l.Addr())
+	}
 	c.serveJoin(l, join)
 	return nil
 }
@@ -170,7 +174,8 @@ func (c *Controller) serveJoin(l *link, join oplog.JoinFrame) {
 		}
 	case !join.Fetch && c.isActive() && join.Generation == c.machine.Generation():
 		c.grantsArrived(l) // A rival sends them before its join.
-		if c.admitJoin(l, join) {
+		c.compareJoiner(l)
+		if c.links[l.Addr()] == l && c.isActive() && c.admitJoin(l, join) { // The comparison has run the role machine.
 			c.Sender.StartSync(l.Link, join)
 		}
 	default:

@@ -26,12 +26,20 @@ type link struct {
 	withheld *oplog.JoinFrame
 	// joinDue reports whether this node's join waits for the peer's first heartbeat.
 	joinDue bool
+	// sentCopy is the last description of this node's copy that the peer was sent.
+	sentCopy *store.Copy
+	// compared reports whether this node's gap takes the peer's copy into account.
+	compared bool
 
 	// These come from the peer's heartbeats.
 	gotHeartbeat, mergesSaved, mergesJournals, stalled bool
 	doubt                                              *store.Doubt
 	mode                                               engine.ModeMessage
 	agreement                                          engine.PeerAgreement
+	secured                                            *oplog.Position
+	// copy is a guess unless describesCopy is set.
+	copy          store.Copy
+	describesCopy bool
 }
 
 // AcceptPeer implements [engine.Engine]. A single node tells the peer that it has no cluster.

@@ -8,7 +8,9 @@ import (
 
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -16,22 +18,27 @@ import (
 // until all nodes are. Then the active node stops deciding and leaves, and its standbys follow.
 
 func (c *Controller) modeMessage() engine.ModeMessage {
-	return engine.ModeMessage{WantsQuorum: c.Env.Options().Quorum, EndedQuorum: c.startup.endedQuorum}
+	return engine.ModeMessage{WantsQuorum: c.Env.Options().Quorum, EndedQuorum: c.Store.EndedQuorum()}
 }
 
-// SetEndedQuorum names the last quorum that this node has left. Heartbeats pass the ID on to the
-// members that missed its end.
-func (c *Controller) SetEndedQuorum(id uint64) {
+// SkipToQuorum replaces Start for a node that begins with a quorum. It returns the state for that engine.
+func (c *Controller) SkipToQuorum(memory store.Memory) engine.Switch {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	c.startup.endedQuorum = id
+	c.own = ownCopy{Memory: memory}
+	c.lineage = memory.Lineage
+	c.dropOwnCopy()
+	return engine.Switch{Generation: memory.Floor, Position: memory.Position()}
 }
 
-// EndedQuorum returns the ID from SetEndedQuorum, or 0.
-func (c *Controller) EndedQuorum() uint64 {
-	c.Mu.Lock()
-	defer c.Mu.Unlock()
-	return c.startup.endedQuorum
+// dropOwnCopy frees the saved locks, because a quorum merges nothing. Only the tables count there.
+func (c *Controller) dropOwnCopy() {
+	for range c.own.Unmerged.Running(c.Env.Now(), 0) {
+		c.Store.Doubts.ReportLoss("this node entered a quorum with the locks of an unfinished merge")
+		break
+	}
+	c.own.Sole = c.own.Sole && c.own.Saved != nil
+	c.own.Saved, c.own.Unmerged = nil, nil
 }
 
 // notReadyForQuorum returns the peers that are not known to be configured for it.
@@ -49,7 +56,7 @@ func (c *Controller) mayEnterQuorum() bool {
 	var peerEntered bool
 	for _, l := range c.links {
 		peerEntered = peerEntered || l.mode.InQuorum
-		ended := l.mode.Quorum != 0 && l.mode.Quorum == c.startup.endedQuorum
+		ended := l.mode.Quorum != 0 && l.mode.Quorum == c.Store.EndedQuorum()
 		if l.mode.QuorumFormed && !ended || l.mode.InQuorum && l.Addr() == c.transitions.predecessor {
 			return true
 		}
@@ -79,6 +86,7 @@ func (c *Controller) Detach() (s engine.Switch, ok bool) {
 		c.demote(false)
 	}
 	c.Receiver.Cancel()
+	c.dropOwnCopy()
 	s = engine.Switch{Position: c.position(), Generation: max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration()), Moves: c.transitions.counts}
 	s.HeldOff, s.GateIndex = c.machine.PeerInfo(c.config.Advertise).HeldOff, c.Sender.IndexBase()
 	c.Env.Log().Info("all nodes are configured for replication quorum: switching to it", zap.String("event", "quorum-entered"))
@@ -93,15 +101,33 @@ func (c *Controller) Detach() (s engine.Switch, ok bool) {
 func (c *Controller) Attach(cfg config.Cluster, s engine.Switch) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	c.config, c.Transport, c.owesGrants, c.transitions.counts = cfg, nil, s.OwesGrants, s.Moves
-	c.startup.neverJoined, c.startup.sawActive, c.startup.hasSaved, c.startup.servedBefore = false, false, false, s.Generation > 1
+	c.config, c.Transport = cfg, nil
+	c.owesGrants, c.transitions.counts = s.OwesGrants, s.Moves
 	c.Agreement.Configure(cfg)
 	c.Sender.SkipTo(s.GateIndex)
 	c.Sender.Configure(cfg.Peers)
-	c.Receiver.Reset(s.Position)
+	c.takeOverTables(s)
+
 	c.setService(service.Status{Mode: service.Buffering})
-	if c.startMachine(s.Generation); s.HeldOff > 0 {
+	c.startMachine(s.Generation)
+	if s.HeldOff > 0 {
 		c.step(role.Drained{For: s.HeldOff})
+	}
+}
+
+// takeOverTables makes the tables that the quorum's engine has left this node's copy.
+func (c *Controller) takeOverTables(s engine.Switch) {
+	c.Receiver.Reset(s.Position)
+	c.lineage = c.lineage.At(s.Position)
+	c.startup.joined = true
+	c.followed = source{}
+	c.own.mergedAt = oplog.Position{}
+
+	if c.own.Sole && s.EndedQuorum == 0 { // No quorum came about, so they are still this node's own.
+		c.captureTables()
+	}
+	if gap := c.Store.Doubts.Gap(); s.Position.Generation == 0 && s.Generation > 1 && !gap.IsOpen() {
+		c.Store.Doubts.SetGap(store.Gap{Peers: c.otherPeers(), Missing: 1}, nil)
 	}
 }
 

@@ -19,18 +19,6 @@ type healing struct {
 	// rivals maps each recent rival to whether its grants are still awaited.
 	rivals map[string]bool
 	alarm  env.Alarm
-	// merging lists the former rivals that have not been in sync since, while this node is active.
-	merging []string
-	// unmerged has the locks that the last stop kept from a merge, or is nil.
-	unmerged *store.State
-	// keptUnmerged reports whether this process has saved such locks.
-	keptUnmerged bool
-}
-
-func (h *healing) noteMerging(addr string) {
-	if !slices.Contains(h.merging, addr) {
-		h.merging = append(h.merging, addr)
-	}
 }
 
 // awaitRivalGrants makes the clients wait when the role machine has found a new rival. It must run
@@ -40,13 +28,27 @@ func (c *Controller) awaitRivalGrants() {
 	maps.DeleteFunc(h.rivals, func(addr string, awaited bool) bool { return !awaited && !slices.Contains(current, addr) })
 	for _, addr := range current {
 		if _, known := h.rivals[addr]; !known {
-			h.rivals[addr] = true
-			h.noteMerging(addr)
 			c.Reconciler.DropHistory()
-			c.State.SetHealing(true)
-			c.Env.SetAlarm(&h.alarm, MaxHealing)
+			c.awaitGrants(addr)
 		}
 	}
+}
+
+// awaitSavedGrants makes the clients of a new active node wait for the peers that have locks from
+// another log than the one that it continues.
+func (c *Controller) awaitSavedGrants(base store.Ancestor) {
+	for _, l := range c.sortedLinks() {
+		theirs := l.copy.Lineage.Last()
+		if l.describesCopy && l.copy.Merges && theirs.Generation != 0 && !theirs.IsSameLog(base) {
+			c.awaitGrants(l.Addr())
+		}
+	}
+}
+
+func (c *Controller) awaitGrants(addr string) {
+	c.healing.rivals[addr] = true
+	c.State.SetHealing(true)
+	c.Env.SetAlarm(&c.healing.alarm, MaxHealing)
 }
 
 // grantsArrived notes that no more grants or tombstones will come from the peer.

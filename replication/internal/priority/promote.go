@@ -3,9 +3,9 @@ package priority
 import (
 	"hash/fnv"
 
-	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // tableState says whose locks the shards hold. Whether they may decide is in [service.State].
@@ -41,16 +41,27 @@ func (c *Controller) promote(generation uint64, planned bool) {
 	c.Receiver.Cancel()
 	c.Sender.DropAll()
 	c.tables, c.owesGrants = activating, false
-	c.judgeCopy(c.Receiver.Position(), generation)
-	c.beginGeneration(generation, c.Receiver.Position())
-	if c.startup.neverJoined {
-		c.activateAfterStart(generation)
-		return
+
+	base := c.Receiver.Position()
+	if !planned {
+		c.judgeCopy(base)
+		c.awaitSavedGrants(c.lineage.Last())
 	}
+	c.beginGeneration(generation, base)
+
+	if c.startup.joined {
+		c.takeOver(planned)
+	} else {
+		c.activateAfterStart(generation)
+	}
+	c.followed = source{}
+}
+
+// takeOver opens the tables of a node whose stored bound covers the generation that it has followed.
+func (c *Controller) takeOver(planned bool) {
 	if planned {
 		c.Reconciler.InheritHistory()
 	}
-	c.Store.Journal.Begin()
 	c.openTables(!planned)
 	c.Store.RequestBound()
 }
@@ -65,6 +76,24 @@ func (c *Controller) beginGeneration(generation uint64, base oplog.Position) {
 	}
 	// The log ID includes the name, because differing peers lists can give two nodes one place.
 	c.Sender.StartLog(generation, tokens.Last()^name, base, c.hasPeers())
+	c.own.sharedToken = tokens.Last()
+	c.continueLineage(base)
+}
+
+// continueLineage adds the new log to the lineage of the copy at base.
+func (c *Controller) continueLineage(base oplog.Position) {
+	lineage, seen := c.lineage.At(base), c.Shards.Tokens.GreatestSeen()
+	if base.SyncedShards > 0 {
+		seen = 0 // A part of a later copy says nothing about the tokens in its other shards.
+	}
+	if unfinished := c.unfinishedSource(base); unfinished.generation > base.Generation {
+		lineage = lineage.Continue(seen, store.Ancestor{Generation: unfinished.generation})
+		seen = 0
+	}
+
+	log := c.Sender.Position()
+	c.lineage = lineage.Continue(seen, store.Ancestor{Generation: log.Generation, LogID: log.LogID})
+	c.Store.SetLineage(c.lineage)
 }
 
 // hashName returns 0 for a node without an address.
@@ -86,7 +115,14 @@ func (c *Controller) openTables(afterOutage bool) {
 	} else {
 		c.Shards.Promote()
 	}
-	c.resume(afterOutage)
+
+	if afterOutage {
+		c.Shards.ProlongLeases()
+	}
+	c.mergeOwnCopy()
+	c.Store.Journal.Begin()
+
+	c.resume(false)
 	c.announceActive()
 }
 
@@ -100,7 +136,6 @@ func (c *Controller) resume(afterOutage bool) {
 	if afterOutage {
 		c.Shards.ProlongLeases()
 	}
-	c.mergeUnmerged()
 	c.setService(service.Status{Mode: service.Deciding})
 	c.Shards.Resume()
 }
@@ -115,7 +150,7 @@ func (c *Controller) freeze() {
 func (c *Controller) thaw(paused bool) {
 	if c.tables == promoted {
 		c.resume(paused)
-	} else if env.IsClosed(c.startup.activated) {
+	} else if c.startup.stored {
 		c.openTables(true)
 	}
 }
@@ -140,9 +175,13 @@ func (c *Controller) demote(wasRival bool) {
 		c.Clients.DropDelayed()
 	}
 	c.Store.Journal.Pause()
-	c.startup.mergesJournals = false
+	c.startup.fromFiles = false
+	c.own.mergedAt, c.own.onDisk = oplog.Position{}, true
+	for _, l := range c.links {
+		l.compared = false
+	}
 	c.Receiver.Reset(c.Sender.EndLog())
-	c.tables, c.owesGrants, c.healing.merging = copied, wasRival, nil
+	c.tables, c.owesGrants = copied, wasRival
 	c.Reconciler.DropHistory()
 	c.DemoteTables()
 }

@@ -33,6 +33,7 @@ func (c *Controller) Status() engine.Status {
 		s.Waiting = c.machine.PeerInfo(s.Active).Waiting
 	}
 	c.CompleteStatus(&s, addrs, c.peerStatus)
+	c.nameUnknown(s.Doubt)
 	return s
 }
 
@@ -80,6 +81,8 @@ func (c *Controller) trouble(addr, fromRole string) string {
 		return "it runs replication quorum, so it is no standby of this node; configure all nodes alike"
 	case l != nil && l.stalled, addr == c.config.Advertise && c.fitness.Stalled:
 		return "its disk hangs or fails, so it grants no locks"
+	case addr == c.config.Advertise && c.describeWait() != "":
+		return c.describeWait()
 	case fromRole != "":
 		return fromRole
 	case addr == c.config.Advertise && !c.isActive() && c.Receiver.TooLarge():

@@ -7,6 +7,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -32,7 +35,7 @@ func (c *Controller) leaving() bool {
 	case role.Active:
 		return c.machine.Successor() != "" || c.machine.ExpectsSuccessor()
 	}
-	return c.owesGrants
+	return c.owesGrants || c.own.onDisk && c.links[c.machine.Following()] != nil
 }
 
 // AwaitLeaving implements [engine.Engine].
@@ -42,15 +45,15 @@ func (c *Controller) AwaitLeaving(ctx context.Context) {
 	c.WaitWhile(ctx, engine.MaxStopHandoff+c.Env.Options().FailureTimeout, c.leaving)
 }
 
-// Stop ends the role machine and all decisions. It reports whether this node must save the locks,
-// because no other node is known to have them.
-func (c *Controller) Stop() (mustSave bool) {
+// Stop implements [engine.Engine].
+func (c *Controller) Stop() *store.Parting {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	c.RefuseRequests()
 	if c.machine == nil {
-		return false
+		return nil
 	}
+
 	c.Shards.Suspend()
 	c.Store.Journal.Pause()
 	c.alarm.Stop()
@@ -58,16 +61,26 @@ func (c *Controller) Stop() (mustSave bool) {
 	for _, l := range c.sortedLinks() {
 		c.Reconciler.ReportConflicts(&l.merge)
 	}
-	if c.stopping && c.keepUnmerged() > 0 {
+	if c.stopping && c.owesGrants {
 		c.Env.Log().Warn("stopping during a merge: the other node may grant held keys until this node is started again", zap.String("event", "unmerged-stored"))
 	}
-	c.Store.WriteUnmerged()
-	mustSave = c.machine.Following() == "" && !c.startup.neverJoined
-	if !mustSave && !c.startup.neverJoined {
-		c.Store.Journal.Discard() // The stop may come before Store.Follow.
-	}
+
+	parting := c.parting()
 	c.finalHeartbeat, c.machine = c.machine.FinalHeartbeat(), nil
-	return mustSave
+	return parting
+}
+
+// parting describes the tables if they may be the best copy that is left, and otherwise returns nil.
+func (c *Controller) parting() *store.Parting {
+	position := c.position()
+	switch {
+	case c.own.Saved != nil && c.Receiver.Replaced() != [shards.Count]bool{}:
+		return nil // The files have locks that the tables have lost.
+	case c.isActive(), c.owesGrants:
+	case c.own.Saved != nil, c.machine.Following() != "", position == oplog.Position{}:
+		return nil
+	}
+	return &store.Parting{Lineage: c.lineage.At(position), Active: c.isActive()}
 }
 
 // CheckStopped implements [engine.Engine].

@@ -6,7 +6,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
-// evaluateDisk logs a hanging disk, and calls OnJoin for a newly formed cluster. It also ends this node's
+// evaluateDisk logs a hanging disk, and records a newly formed cluster. It also ends this node's
 // doubt about lost locks once the node has stored a formed log. That log must have come from the other
 // nodes, because a node that waits in doubt takes part in no founding.
 func (e *Engine) evaluateDisk() {
@@ -15,12 +15,12 @@ func (e *Engine) evaluateDisk() {
 	}
 	if id := e.raftLog.Identity().Cluster; e.raftLog.Formed() && id != e.joined {
 		e.joined = id
-		e.Env.Go(func() { e.OnJoin(id) })
+		e.Store.JoinQuorum(id)
 	}
 	doubt := e.Store.Doubts.Current()
 	e.hadDoubt = e.hadDoubt || doubt != nil
 	if e.inDoubt = doubt.Waits(); e.inDoubt && e.raftLog.Formed() && e.raftLog.Writable() {
-		e.Store.Doubts.Adopt(nil)
+		e.Store.Doubts.Adopt(nil, store.Gap{})
 		e.inDoubt = false
 	}
 }

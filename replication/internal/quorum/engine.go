@@ -36,8 +36,6 @@ type Parts struct {
 	// OnLeave is called on a new goroutine when the node may leave the quorum. It should call
 	// [Engine.Detach].
 	OnLeave func()
-	// OnJoin is called on a new goroutine when the node has become part of a formed cluster.
-	OnJoin func(cluster uint64)
 }
 
 // Engine is the [engine.Engine] that connects Raft to the rest of the node. It cannot be started again
@@ -93,7 +91,7 @@ type Engine struct {
 	election election
 	handoffs handoffs
 	view     view
-	// joined is the last cluster for which OnJoin was called. hadDoubt reports whether this engine has
+	// joined is the last cluster that the manifest has recorded. hadDoubt reports whether this engine has
 	// ever seen the node in doubt about its locks.
 	joined   uint64
 	hadDoubt bool

@@ -128,6 +128,6 @@ func (e *Engine) mustFound() bool {
 // locks. Only the founder calls it. The founder has the best copy, so no other node has one either.
 func (e *Engine) doubtEmptyFounding() {
 	if s := e.raftLog.State(); s.Generation != 0 && s.Origin.Generation == 0 && s.Members == nil && !e.hadDoubt {
-		e.Store.Doubts.Raise("the nodes have served before, but none had any locks to found the quorum with", false)
+		e.Store.Doubts.ReportLoss("the nodes have served before, but none had any locks to found the quorum with")
 	}
 }

@@ -136,7 +136,7 @@ func (e *Engine) detach() (s engine.Switch, ok bool) {
 	s.OwesGrants = e.owesGrants
 	formed := e.raftLog.Formed()
 	if formed && !e.ended() {
-		e.Store.Doubts.Raise("the quorum ended without a majority, which may have had later locks", false)
+		e.Store.Doubts.ReportLoss("the quorum ended without a majority, which may have had later locks")
 	}
 	// Apply the uncommitted entries too, because a follower may have missed the news of their commit.
 	whole := e.raftLog.Loaded() && (!formed || e.raftLog.ApplyUncommitted() == nil)

@@ -8,6 +8,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -91,9 +92,9 @@ func (e *Engine) AwaitLeaving(ctx context.Context) {
 	e.WaitWhile(ctx, engine.MaxStopHandoff+e.timeout(), e.leaving)
 }
 
-// Stop stops the engine, so that the node decides nothing more. It always returns false, because the
+// Stop stops the engine, so that the node decides nothing more. It always returns nil, because the
 // journal already has the locks.
-func (e *Engine) Stop() (mustSave bool) {
+func (e *Engine) Stop() *store.Parting {
 	e.Mu.Lock()
 	e.RefuseRequests()
 	if e.lead != nil {
@@ -107,7 +108,7 @@ func (e *Engine) Stop() (mustSave bool) {
 	if wasRunning {
 		e.raftLog.Close()
 	}
-	return false
+	return nil
 }
 
 // halt ends all work. The caller closes the log once it has released the mutex.

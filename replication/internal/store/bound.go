@@ -17,7 +17,7 @@ const (
 	// RetryInterval is the pause after a failed attempt to store the bound.
 	RetryInterval = 10 * time.Second
 	// ProbeInterval is how often the bound is written again to test the storage. Otherwise only the
-	// last node to stop would notice a failure, and lose its locks.
+	// last node to stop would notice a failure.
 	ProbeInterval = time.Minute
 )
 
@@ -40,7 +40,8 @@ func (s *Store) readBound(ctx context.Context) (uint64, error) {
 
 // writeBound stores a bound and logs a failure. The caller holds mu.
 func (s *Store) writeBound(ctx context.Context, bound uint64) error {
-	s.Journal.noteBounds(bounds{min(s.stored, bound), bound})
+	s.Journal.noteBound(bound)
+
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	at := s.place.Load()
@@ -48,8 +49,6 @@ func (s *Store) writeBound(ctx context.Context, bound uint64) error {
 	if err != nil {
 		err = fmt.Errorf("storing generation %d: %w", bound, err)
 	} else {
-		s.stored = bound
-		s.noteServed(bound)
 		s.staleState.Store(false)
 	}
 	s.bound, s.boundErr = bound, err
@@ -96,6 +95,7 @@ func (s *Store) Run() {
 			s.advanceBound(true)
 		case <-time.After(RetryInterval):
 			s.advanceBound(false)
+			s.removeReplaced(s.env.Context)
 			s.SyncLastGrants(s.env.Context)
 		case <-probe.C:
 			s.probe()
@@ -111,20 +111,22 @@ func (s *Store) Step() {
 	default:
 		s.advanceBound(false)
 	}
+	s.removeReplaced(s.env.Context)
 	s.SyncLastGrants(s.env.Context)
 }
 
-// advanceBound does nothing before Activate or Follow, because the state file must stay valid.
+// advanceBound does nothing before the node is active or follows, because the state file must stay valid.
 func (s *Store) advanceBound(requested bool) {
-	s.mu.Lock()
+	s.env.AwaitLock(&s.mu)
 	defer s.mu.Unlock()
-	if s.bound != 0 && (requested || s.boundErr != nil) {
+	hasBegun := s.bound != 0 || s.shards.Tokens.Generation() != 0
+	if hasBegun && (requested || s.boundErr != nil) {
 		_ = s.writeBound(s.env.Context, s.nextBound())
 	}
 }
 
 func (s *Store) probe() {
-	s.mu.Lock()
+	s.env.AwaitLock(&s.mu)
 	defer s.mu.Unlock()
 	if s.bound != 0 && s.boundErr == nil {
 		_ = s.writeBound(s.env.Context, s.bound)

@@ -42,8 +42,8 @@ func (r *Recorder) obstructed() bool {
 	return r.unopened.Load() || r.overfull.Load() || r.writeMu.hangs()
 }
 
-// Commit waits until the decisions so far are in the journal, or until the disk has no journal that
-// lacks them. It returns false if neither is possible. Their replies must not leave then. Never call
+// Commit waits until the decisions so far are in the journal, or until the manifest calls it
+// incomplete. It returns false if neither is possible. Their replies must not leave then. Never call
 // it under a shard's mutex.
 func (r *Recorder) Commit() (ok bool) { return r.CommitUpTo(r.NextWrite()) }
 
@@ -60,7 +60,7 @@ func (r *Recorder) CommitUpTo(write uint64) (ok bool) {
 // write writes a batch, unless another goroutine has done so meanwhile. It returns false if a snapshot
 // must come first.
 func (r *Recorder) write(number uint64, compacted bool) (done bool) {
-	r.writeMu.Lock()
+	r.env.AwaitLock(&r.writeMu)
 	defer r.writeMu.Unlock()
 	if r.Written(number) {
 		return true
@@ -89,13 +89,18 @@ func (r *Recorder) writeBatch(evenEmpty bool) (done bool, err error) {
 	r.mu.Unlock()
 	number := r.begun.Add(1)
 	r.shards.VisitUnwritten(func(s *shards.Shard) { r.collect(s) })
+	if err := r.saveLongestLease(); err != nil {
+		return true, err
+	}
+
 	batch, ok := r.takeBatch(position, evenEmpty)
 	if !ok {
 		return false, nil
 	}
 	if batch != nil {
 		err = r.appendRecord(batch)
-		if r.spare = batch; cap(batch) > maxIdleBatch {
+		r.spare = batch
+		if cap(batch) > maxIdleBatch {
 			r.spare = nil
 		}
 		if err != nil {
@@ -126,7 +131,9 @@ func (r *Recorder) takeBatch(position oplog.Position, evenEmpty bool) (batch []b
 	if r.run != r.filesRun || r.written == r.recorded && !evenEmpty {
 		return nil, !r.unopened.Load()
 	}
-	batch, r.batch, r.written = r.batch, newBatch(r.spare), r.recorded
+	batch = r.batch
+	r.batch = newBatch(r.spare)
+	r.written = r.recorded
 	r.stamp(position).put(batch[batchStampAt:])
 	return batch, true
 }
@@ -147,30 +154,35 @@ func (r *Recorder) stamp(position oplog.Position) stamp {
 	return stamp{r.shards.Time(lockcore.Instant(mono)), wall, position}
 }
 
-// noteBounds records the generation bounds under which the journal counts. A wider range is on the
-// disk when it returns, so that the caller may store the new bound. It also records the position,
-// because an idle node's generation can change.
-func (r *Recorder) noteBounds(b bounds) {
-	r.writeMu.Lock()
-	old := r.bounds
-	r.bounds = b
-	r.writeMu.Unlock()
-	if b == old {
-		return
-	}
-	r.Commit() // The first snapshot may be due.
-	r.writeMu.Lock()
+// noteBound puts a bound into the manifest, so that the caller may store it. The journal gets it too,
+// because an earlier release would otherwise take that for outdated.
+func (r *Recorder) noteBound(bound uint64) {
+	r.env.AwaitLock(&r.writeMu)
 	defer r.writeMu.Unlock()
-	if !r.isOpen() || b.next <= old.next {
-		return
-	}
-	if _, err := r.writeBatch(true); r.check(err) && r.check(r.files.Append(r.boundsRecord(r.unsyncedBoot()))) {
-		r.check(r.files.Sync())
+	raised := r.manifest.change(func(m *manifest) { m.Floor = max(m.Floor, bound) })
+	err := r.saveManifest()
+	if raised && r.isOpen() && r.check(err) {
+		r.check(r.appendBounds(r.unsyncedBoot()))
 	}
 }
 
+func (r *Recorder) appendBounds(unsyncedBoot uint64) error {
+	if err := r.files.Append(r.boundsRecord(unsyncedBoot)); err != nil {
+		return err
+	}
+	return r.files.Sync()
+}
+
 func (r *Recorder) boundsRecord(unsyncedBoot uint64) []byte {
-	return appendNumbers(r.bounds.appendTo(journal.NewRecord(nil)), unsyncedBoot)
+	saved, _ := r.manifest.onDisk()
+	record := bounds{saved.Floor, saved.Floor}.appendTo(journal.NewRecord(nil))
+	record = appendNumbers(record, unsyncedBoot)
+
+	// The boot clock is read last, so that a delay between the two cannot shorten a lease.
+	tables := r.shards.Time(r.env.Now())
+	origin := readBootClock(r.env)
+	origin.uptime -= time.Duration(tables)
+	return appendOrigin(record, origin)
 }
 
 // unsyncedBoot returns the machine's boot if the next records will not be synced, and otherwise 0.

@@ -10,82 +10,33 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
-// Housekeep writes the decisions that no reply has waited for, such as expiries. It also applies a
-// change of the mode, retries a failed journal, compacts one whose state has shrunk, and notices a
-// disk that hangs. It does not block.
-func (r *Recorder) Housekeep() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.watchDisk()
-	failed := r.lastErr.Load() != nil && !r.shards.KeepsEntries() && !r.unopened.Load() && r.retryAt <= r.env.Now()
-	if r.phase == deciding && (failed || r.mode != r.configuredMode()) {
-		r.beginRun()
-	}
-	if r.phase == deciding || r.phase == following && r.stale.Load() {
-		r.maintainSoon()
-	}
-}
-
-// maintainSoon runs maintain in the background. Even if the disk hangs, at most one goroutine works
-// and one waits. The caller holds mu.
-func (r *Recorder) maintainSoon() {
-	if (r.shards.KeepsEntries() || r.unopened.Load() || r.stale.Load()) && r.maintenanceDue.CompareAndSwap(false, true) {
-		r.env.Go(r.maintain)
-	}
-}
-
-func (r *Recorder) maintain() {
-	r.maintainMu.Lock()
-	defer r.maintainMu.Unlock()
-	r.maintenanceDue.Store(false)
-	if r.stale.Load() {
-		r.Discard()
-	}
-	r.Commit()
-	r.compact()
-}
-
 // checkSize starts a compaction when one is due. The caller holds writeMu.
 func (r *Recorder) checkSize() {
 	items := r.shards.ItemsAtMost()
 	r.size.Store(r.files.Size() + r.budget.SnapshotBytes())
 	r.overfull.Store(r.files.Appended() > r.budget.SegmentLimit(items))
 	if !r.compacting && r.budget.Due(r.files, items) {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.maintainSoon()
+		r.MaintainSoon()
 	}
-}
-
-// startAfterRestart writes the first snapshot of this process. Until that is on the disk, the
-// previous journal stays valid, so a node that crashes at every start loses nothing.
-func (r *Recorder) startAfterRestart(b bounds) {
-	r.writeMu.Lock()
-	r.mu.Lock()
-	if r.phase == activating {
-		r.phase, r.bounds = deciding, b
-		r.beginRun()
-	}
-	r.mu.Unlock()
-	r.writeMu.Unlock()
-	r.compact()
 }
 
 // compact writes a snapshot if one is due. Decisions go on meanwhile, except in the shard that is
 // being encoded. It returns false if the run lacks its first snapshot, and can no longer get one.
 func (r *Recorder) compact() (ok bool) {
-	r.compactMu.Lock()
+	r.env.AwaitLock(&r.compactMu)
 	defer r.compactMu.Unlock()
-	r.writeMu.Lock()
+	r.env.AwaitLock(&r.writeMu)
 	defer r.writeMu.Unlock()
 	r.mu.Lock()
-	run, mode, unopened, decides := r.run, r.mode, r.unopened.Load(), r.phase == deciding
+	run, mode := r.run, r.mode
+	unopened, decides := r.unopened.Load(), r.phase == deciding
 	r.mu.Unlock()
+
 	switch {
 	case !decides:
 		return !unopened
 	case unopened && mode == config.JournalOff:
-		r.discard(run)
+		r.switchOff(run)
 	case unopened:
 		r.replaceJournal(run, mode)
 	case r.isOpen() && r.budget.Due(r.files, r.shards.Items()) && r.check(r.rotate()) && r.isOpen():
@@ -96,17 +47,35 @@ func (r *Recorder) compact() (ok bool) {
 
 // replaceJournal writes the first snapshot of a run. The caller holds writeMu, so replies wait.
 func (r *Recorder) replaceJournal(run uint64, mode config.JournalMode) {
-	r.forgetFiles()
+	r.closeFiles()
 	r.files.Restart()
 	r.files.Lazy = mode != config.JournalFsync
-	snapshot := r.beginSnapshot()
-	items, err := r.finishSnapshot(snapshot)
-	r.onDisk = r.onDisk || err == nil
-	if current, err := r.commitSnapshot(snapshot, run); !current || !r.check(err) {
+	locks := locksUnsynced
+	if mode == config.JournalFsync {
+		locks = locksComplete
+		r.shards.Walk(func(h *lockcore.Held) { r.longest.note(h.Lease) }, func(*lockcore.Waiting) {})
+	}
+	if !r.check(r.saveManifest()) { // The old files may be the cause of a doubt.
 		return
 	}
+
+	snapshot := r.files.NewSnapshot()
+	r.addHead(snapshot)
+	items, err := r.finishSnapshot(snapshot)
+	r.onDisk = r.onDisk || err == nil
+	current, err := r.commitSnapshot(snapshot, run)
+	if !current || !r.check(err) {
+		return
+	}
+
+	r.setLocks(locks)
+	r.manifest.change(func(m *manifest) { m.StateFile = 0 })
+	if !r.check(r.saveManifest()) {
+		return
+	}
+
 	r.filesRun = run
-	r.stale.Store(false)
+	r.replaced.Store(true)
 	r.mu.Lock()
 	r.unopened.Store(r.unopened.Load() && r.run != run)
 	r.mu.Unlock()
@@ -116,25 +85,25 @@ func (r *Recorder) replaceJournal(run uint64, mode config.JournalMode) {
 // writeNextSnapshot releases writeMu while it works, so that replies do not wait.
 func (r *Recorder) writeNextSnapshot(run uint64) {
 	r.compacting = true
-	snapshot := r.beginSnapshot()
+	snapshot := r.files.NewSnapshot()
+	r.addHead(snapshot)
 	r.writeMu.Unlock()
 	items, _ := r.finishSnapshot(snapshot) // Commit returns the error.
 	current, err := r.commitSnapshot(snapshot, run)
-	r.writeMu.Lock()
-	if r.compacting = false; current && r.filesRun == run && r.check(err) {
+	r.env.AwaitLock(&r.writeMu)
+	r.compacting = false
+	if current && r.filesRun == run && r.check(err) {
 		r.noteSnapshot(snapshot.Size(), items)
 	}
 }
 
-func (r *Recorder) beginSnapshot() *journal.Snapshot {
-	snapshot := r.files.NewSnapshot()
+func (r *Recorder) addHead(snapshot *journal.Snapshot) {
 	r.mu.Lock()
 	r.notePosition()
 	h := head{stamp: r.stamp(r.position), entries: r.epochStart}
 	r.mu.Unlock()
 	snapshot.Add(h.appendTo(journal.NewRecord(nil)))
 	snapshot.Add(r.boundsRecord(r.unsyncedBoot()))
-	return snapshot
 }
 
 func (r *Recorder) finishSnapshot(snapshot *journal.Snapshot) (items int, err error) {
@@ -157,12 +126,10 @@ func (r *Recorder) rotate() error {
 	return err
 }
 
-// commitSnapshot drops a snapshot that may include another node's locks, or whose journal was voided.
+// commitSnapshot drops a snapshot that may include another node's locks, or whose run has ended.
 func (r *Recorder) commitSnapshot(snapshot *journal.Snapshot, run uint64) (current bool, err error) {
-	r.dirMu.Lock()
-	defer r.dirMu.Unlock()
 	r.mu.Lock()
-	current = r.run == run && r.phase == deciding && r.voidedRun != run
+	current = r.run == run && r.phase == deciding
 	r.mu.Unlock()
 	if !current {
 		snapshot.Abandon()

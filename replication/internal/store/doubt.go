@@ -1,9 +1,6 @@
 package store
 
 import (
-	"encoding/json"
-	"errors"
-	"io/fs"
 	"sync"
 	"time"
 
@@ -11,119 +8,42 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/journal"
 )
 
 // Doubt says that a node may lack locks that clients still hold. The JSON names are part of the peer
-// protocol and of the file that keeps it.
+// protocol and of the manifest.
 type Doubt struct {
 	// Since is when the loss was noticed.
 	Since time.Time `json:"Since"`
 	Cause string    `json:"Cause"`
 	// Wait is how much longer the node grants nothing, because those locks may last so long. It is 0
-	// if the node grants anyway. The doubt then lasts until an operator ends it.
+	// if the node grants anyway.
 	Wait time.Duration `json:"Wait,omitempty"`
 }
 
-const doubtFile = "doubt"
+// Waits reports whether the doubt keeps the node from granting. d may be nil.
+func (d *Doubt) Waits() bool { return d != nil && d.Wait > 0 }
 
-// Doubts holds a node's doubt, and keeps it over a restart. A restart begins its wait again. Its
-// methods may be called concurrently, and the exported ones do not wait for the disk.
+// maxCause bounds the bytes of a cause, so that it fits into the manifest.
+const maxCause = 1 << 10
+
+// Doubts holds the gap of a node's copy, and the doubt that reports it. A starting node can have an open
+// gap without a doubt, because it has yet to ask its peers. The manifest keeps a doubt over a restart,
+// which begins its wait again. The methods may be called concurrently, and do not block.
 type Doubts struct {
-	env     *env.Env
-	longest longestLease
+	env      *env.Env
+	manifest *manifestFile
 
-	mu sync.Mutex
+	mu  sync.Mutex
+	gap Gap
 	// current is nil unless the node is in doubt. Its wait ends at until.
 	current *Doubt
 	until   lockcore.Instant
-	// ended is the start of the last doubt that has ended. A peer may not know that yet.
-	ended time.Time
-	// dir may be nil. unsaved reports whether its file differs from current.
-	dir             journal.Dir
-	unsaved, saving bool
-
-	saveMu sync.Mutex
 }
 
-// load takes up the doubt of the previous process.
-func (d *Doubts) load(dir journal.Dir) error {
-	text, err := journal.ReadNote(dir, doubtFile)
-	if err != nil && !errors.Is(err, journal.ErrChecksum) {
-		return err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.dir = dir; text == nil && err == nil {
-		return nil
-	}
-	var stored Doubt
-	if json.Unmarshal(text, &stored) != nil {
-		stored = d.newDoubt(dir.Path(doubtFile)+" records a loss, but is damaged", d.env.Options().Durable())
-	}
-	d.replace(&stored)
-	d.unsaved = false
-	return nil
-}
-
-func (d *Doubts) newDoubt(cause string, waits bool) Doubt {
-	doubt := Doubt{Since: d.env.Wall().UTC().Round(0), Cause: cause}
-	if waits {
-		doubt.Wait = d.longest.get(d.env)
-	}
-	return doubt
-}
-
-// Raise notes a loss. If waits is set, the node grants nothing for max_lease. An earlier doubt stays
-// instead, unless only the new one waits. The store saves it before it replaces the journal.
-func (d *Doubts) Raise(cause string, waits bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.current == nil || waits && d.current.Wait == 0 {
-		d.replace(new(d.newDoubt(cause, waits)))
-	}
-}
-
-// Adopt takes the doubt of the node whose locks this one has, or ends this node's if that is nil.
-func (d *Doubts) Adopt(theirs *Doubt) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	own := d.current
-	switch {
-	case theirs == nil:
-		d.end("another node's locks have replaced this node's")
-	case theirs.Since.Equal(d.ended):
-	case own == nil || !own.Since.Equal(theirs.Since):
-		d.replace(new(*theirs))
-		d.saveSoon()
-	}
-}
-
-// End ends the doubt, and logs the reason.
-func (d *Doubts) End(reason string) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.current != nil {
-		d.ended = d.current.Since
-	}
-	d.end(reason)
-}
-
-func (d *Doubts) end(reason string) {
-	if d.current != nil {
-		d.current, d.unsaved = nil, true
-		d.saveSoon()
-		d.env.Log().Info("the locks are no longer in doubt", zap.String("event", "doubt-ended"), zap.String("detail", reason))
-	}
-}
-
-func (d *Doubts) replace(doubt *Doubt) {
-	d.current, d.until, d.unsaved = doubt, d.env.Now().Add(max(doubt.Wait, 0)), true
-	message := "locks may have been lost: this node grants their keys anyway"
-	if doubt.Wait > 0 {
-		message = "locks may have been lost: this node grants nothing until they have expired"
-	}
-	d.env.Log().Error(message, zap.String("event", "locks-in-doubt"), zap.String("cause", doubt.Cause), zap.Duration("wait", doubt.Wait))
+// New returns a doubt that begins now, and does not wait.
+func (d *Doubts) New(cause string) *Doubt {
+	return &Doubt{Since: d.env.Wall().UTC().Round(0), Cause: cause}
 }
 
 // Current returns the doubt with the rest of its wait, or nil.
@@ -133,70 +53,120 @@ func (d *Doubts) Current() *Doubt {
 	if d.current == nil {
 		return nil
 	}
+
 	doubt := *d.current
-	if doubt.Wait > 0 {
-		if doubt.Wait = d.until.Until(d.env.Now()); doubt.Wait <= 0 {
-			d.ended = doubt.Since
-			d.end("max_lease has passed")
-			return nil
-		}
+	doubt.Wait = d.until.Until(d.env.Now())
+	if d.current.Waits() && !doubt.Waits() {
+		d.accept("the longest lease has passed")
+		return nil
 	}
 	return &doubt
 }
 
-// Waits reports whether the doubt keeps the node from granting. d may be nil.
-func (d *Doubt) Waits() bool { return d != nil && d.Wait > 0 }
-
-// Housekeep retries a failed write, and notes a new max_lease.
-func (d *Doubts) Housekeep() {
+// Gap returns what the node's copy may lack.
+func (d *Doubts) Gap() Gap {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if dir := d.dir; dir != nil && !d.longest.pending.Load() && d.longest.outdated(d.env) {
-		d.env.Go(func() { d.longest.save(d.env, dir) })
+	return d.gap
+}
+
+// SetGap replaces the gap. A closed gap ends the doubt. For an open one, report becomes the doubt unless it
+// is nil, or the node has a doubt that is as grave.
+func (d *Doubts) SetGap(gap Gap, report *Doubt) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.setGap(gap, report)
+}
+
+func (d *Doubts) setGap(gap Gap, report *Doubt) {
+	if !gap.IsOpen() {
+		d.end("this node has the latest locks of all nodes")
+		return
 	}
-	d.saveSoon()
-}
 
-// isUnsaved reports whether there is a doubt that the next start would not find.
-func (d *Doubts) isUnsaved() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.current != nil && d.unsaved
-}
-
-func (d *Doubts) saveSoon() {
-	if d.unsaved && !d.saving && d.dir != nil {
-		d.saving = true
-		d.env.Go(d.save)
-	}
-}
-
-// save brings the file up to date. A failure is not logged, because the journal fails too then.
-func (d *Doubts) save() {
-	d.saveMu.Lock()
-	defer d.saveMu.Unlock()
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for d.unsaved && d.dir != nil {
-		doubt := d.current
-		d.mu.Unlock()
-		err := writeDoubt(d.dir, doubt)
-		d.mu.Lock()
-		if err != nil {
-			break
+	if report != nil {
+		waitsLonger := report.Wait > d.until.Until(d.env.Now())
+		firstLoss := gap.Lost && !d.gap.Lost && !d.current.Waits()
+		if d.current == nil || waitsLonger || firstLoss {
+			d.begin(*report)
 		}
-		d.unsaved = d.current != doubt
 	}
-	d.saving = false
+	d.gap = gap
+	d.record()
 }
 
-func writeDoubt(dir journal.Dir, doubt *Doubt) error {
-	if doubt != nil {
-		text, _ := json.Marshal(doubt) // It fails only after the year 9999.
-		return journal.WriteNote(dir, doubtFile, text)
+// ReportLoss raises a doubt about locks that no peer can have.
+func (d *Doubts) ReportLoss(cause string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	gap := d.gap
+	gap.Lost = true
+	d.setGap(gap, d.New(cause))
+}
+
+// Adopt takes the doubt and the gap of the node whose locks have replaced this node's. theirs may be nil.
+func (d *Doubts) Adopt(theirs *Doubt, gap Gap) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if theirs == nil || d.WasAccepted(theirs) {
+		d.end("another node's locks have replaced this node's")
+		return
 	}
-	if err := dir.Remove(doubtFile); !errors.Is(err, fs.ErrNotExist) {
-		return err
+
+	d.begin(*theirs)
+	d.gap = gap
+	d.record()
+}
+
+// Accept ends the doubt although its gap is open, and logs the reason.
+func (d *Doubts) Accept(reason string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.current != nil {
+		d.accept(reason)
 	}
-	return nil
+}
+
+// WasAccepted reports whether a peer's doubt, which may be nil, has been accepted here.
+func (d *Doubts) WasAccepted(theirs *Doubt) bool {
+	return theirs != nil && theirs.Since.Equal(d.manifest.get().Accepted)
+}
+
+func (d *Doubts) accept(reason string) {
+	d.manifest.change(func(m *manifest) { m.Accepted = d.current.Since })
+	d.end(reason)
+}
+
+// begin makes a doubt the current one, unless it is that already.
+func (d *Doubts) begin(doubt Doubt) {
+	if d.current != nil && d.current.Since.Equal(doubt.Since) && d.current.Waits() == doubt.Waits() {
+		return
+	}
+	doubt.Cause = doubt.Cause[:min(len(doubt.Cause), maxCause)]
+	d.current = &doubt
+	d.until = d.env.Now().Add(max(doubt.Wait, 0))
+
+	message := "locks may have been lost: this node grants their keys anyway"
+	if doubt.Wait > 0 {
+		message = "locks may have been lost: this node grants nothing until they have expired"
+	}
+	d.env.Log().Error(message, zap.String("event", "locks-in-doubt"), zap.String("cause", doubt.Cause), zap.Duration("wait", doubt.Wait))
+}
+
+func (d *Doubts) end(reason string) {
+	d.gap = Gap{}
+	if d.current == nil {
+		return
+	}
+
+	d.current = nil
+	d.manifest.update(func(m *manifest) { m.Doubt, m.Gap = nil, Gap{} })
+	d.env.Log().Info("the locks are no longer in doubt", zap.String("event", "doubt-ended"), zap.String("detail", reason))
+}
+
+// record puts the doubt into the manifest. A gap without a doubt follows from the files at every start.
+func (d *Doubts) record() {
+	if d.current != nil {
+		d.manifest.update(func(m *manifest) { m.Doubt, m.Gap = d.current, d.gap })
+	}
 }

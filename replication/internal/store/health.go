@@ -9,7 +9,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/journal"
 )
 
 // JournalStatus describes a node's journal.
@@ -20,8 +19,8 @@ type JournalStatus struct {
 	Bytes int64
 	// Error is set while the journal cannot be written.
 	Error string
-	// Stalled reports whether the node grants nothing because of that: its disk hangs, or holds a
-	// journal that it can neither write nor remove.
+	// Stalled reports whether the node grants nothing because of that: its disk hangs, or takes
+	// neither the journal nor the manifest.
 	Stalled bool
 }
 
@@ -44,20 +43,6 @@ func HangText(path string) string { return fmt.Sprintf("the disk of %s does not 
 // Stalled reports whether the disk keeps replies from leaving.
 func (r *Recorder) Stalled() bool { return r.stale.Load() || r.writeMu.hangs() }
 
-// supersedesState reports whether the next start would prefer the journal to an older state file.
-func (r *Recorder) supersedesState() bool { return r.size.Load() > 0 }
-
-// withDir calls f with the journal's directory, if there is one. The disk is watched meanwhile, and
-// replies wait.
-func (r *Recorder) withDir(f func(journal.Dir) error) error {
-	r.writeMu.Lock()
-	defer r.writeMu.Unlock()
-	if r.dir == nil {
-		return nil
-	}
-	return f(r.dir)
-}
-
 // snapshotTime is how long a healthy disk may take for each lock of a snapshot.
 const snapshotTime = 20 * time.Microsecond
 
@@ -69,7 +54,7 @@ func (r *Recorder) watchDisk() {
 	}
 	if r.writeMu.watch(r.env.Now(), limit) {
 		r.env.RepeatLog().Error("the disk does not answer: this node grants no locks", zap.String("event", "disk-stalled"), zap.String("directory", r.dir.Path("")))
-		r.OnStalled()
+		r.OnChange()
 	}
 }
 
@@ -106,4 +91,12 @@ func (m *watchedMutex) watch(now lockcore.Instant, limit time.Duration) bool {
 func (m *watchedMutex) hangs() bool {
 	turn := m.turn.Load()
 	return turn%2 == 1 && turn == m.overdue.Load()
+}
+
+func (m *watchedMutex) TryLock() bool {
+	if !m.mu.TryLock() {
+		return false
+	}
+	m.turn.Add(1)
+	return true
 }

@@ -21,7 +21,8 @@ const (
 	// A head has a stamp, and the number of entries before the log.
 	kindHead = 'H'
 	// A record of bounds has the stored generation bound and the next one. Since version 2 it also
-	// has the boot of the machine if the records after it are not synced, or else 0.
+	// has the boot of the machine if the records after it are not synced, or else 0. Only earlier
+	// releases and the importer read these numbers. Facts of package oplog follow them.
 	kindBounds = 'B'
 	// A shard has its index, its instant, the number of entries that it reflects, and then the
 	// records of package oplog.
@@ -94,6 +95,24 @@ type bounds struct{ stored, next uint64 }
 
 func (b bounds) appendTo(buf []byte) []byte {
 	return appendNumbers(append(buf, kindBounds), b.stored, b.next)
+}
+
+// originFact goes with a record of bounds. It has the boot, and the time of its clock at which the tables'
+// time was zero.
+const originFact = "boot-clock"
+
+func appendOrigin(record []byte, origin bootTime) []byte {
+	return oplog.AppendFact(record, originFact, appendNumbers(nil, origin.boot, uint64(origin.uptime)))
+}
+
+// originOf returns the zero value if a record of bounds lacks the fact.
+func originOf(record []byte) bootTime {
+	_, facts, _ := numbers(record, kindBounds, 3)
+	value, _ := oplog.Facts(facts).Get(originFact)
+	if len(value) != 16 {
+		return bootTime{}
+	}
+	return bootTime{binary.LittleEndian.Uint64(value), time.Duration(binary.LittleEndian.Uint64(value[8:]))}
 }
 
 // ShardImage describes the snapshot of one shard in a journal.

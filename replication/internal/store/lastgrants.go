@@ -43,7 +43,7 @@ func (s *Store) SyncLastGrants(ctx context.Context) {
 }
 
 func (s *Store) syncLastGrants(ctx context.Context) error {
-	s.grants.mu.Lock()
+	s.env.AwaitLock(&s.grants.mu)
 	defer s.grants.mu.Unlock()
 	at, version := s.place.Load(), s.grants.version
 	if at != s.grants.at { // A reload can change the storage.

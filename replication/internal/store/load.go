@@ -1,187 +1,220 @@
 package store
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
-	"time"
 
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
-// Open reads the journal's directory, which the store writes from now on. Call it at most once,
-// before the node starts. It returns an error if a file cannot be read, or if the node may not write
-// there, because the node would have to start without knowing its locks.
-func (s *Store) Open(dir journal.Dir, budget journal.Budget) (journal.Contents, error) {
-	c, err := journal.Read(dir)
-	if err != nil {
-		s.env.Log().Error("cannot read the journal: this node does not start", zap.String("event", "journal-not-read"), zap.Error(err))
-		return c, fmt.Errorf("reading the journal: %w", err)
-	}
-	exists := c.Snapshot != nil || c.Damage != nil
-	if exists || s.env.Options().Journal != config.JournalOff {
-		if err := journal.Probe(dir); errors.Is(err, fs.ErrPermission) {
-			return c, fmt.Errorf("writing the journal: %w", err)
-		}
-	}
-	s.Doubts.longest.load(s.env, dir)
-	s.servedEarlier, err = readServed(dir)
-	if err := errors.Join(err, s.Doubts.load(dir), s.loadUnmerged(dir)); err != nil {
-		return c, fmt.Errorf("reading the journal: %w", err)
-	}
-	s.Doubts.longest.save(s.env, dir)
-	if c.Torn > 0 && c.Damage == nil {
-		s.env.Log().Warn("discarded the journal's last record, which a crash had left incomplete", zap.String("event", "journal-torn"),
-			zap.String("directory", dir.Path("")), zap.Int("bytes", c.Torn))
-	}
-	r := s.Journal
-	r.writeMu.Lock()
-	defer r.writeMu.Unlock()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.dir, r.files, r.budget, r.onDisk = dir, journal.NewFiles(dir), budget, exists
-	return c, nil
+// Memory is what a node knows of its locks at a start.
+type Memory struct {
+	// Saved has the locks that the shards were filled with, or is nil. Lineage describes them.
+	Saved   *State
+	Lineage Lineage
+	// Sole reports whether the node knows that no peer has received all of them.
+	Sole bool
+	// Unmerged has further holders that no other node may have received, or is nil.
+	Unmerged *State
+	// Generation is the last one in which the node decided or followed. No token has one above Floor.
+	Generation, Floor uint64
 }
 
-// Load chooses between the state file and the journal from Open. [Store.Saved] then has the newer one,
-// unless a later bound shows that the node has served since. Load raises a doubt if that may lack
-// locks. durable says whether the node must then grant nothing. It drops the records of c as
-// early as it can, to save memory. It returns an error only if the storage denies access.
-func (s *Store) Load(ctx context.Context, c *journal.Contents, durable bool) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	stored, boundErr := s.readBound(ctx)
-	recorded := lastBounds(*c)
-	bound := max(stored, recorded.next, s.servedEarlier.bound)
-	hasJournal := c.Snapshot != nil
-	state, stateErr := s.readState(ctx, bound, c)
-	if s.loadErr = errors.Join(boundErr, stateErr); errors.Is(s.loadErr, fs.ErrPermission) {
-		return s.loadErr
+// Position returns the position of the saved locks in the replication log.
+func (m *Memory) Position() oplog.Position {
+	last := m.Lineage.Last()
+	return oplog.Position{Generation: last.Generation, Index: last.Index}
+}
+
+// Load decides how the node starts. It fills the shards, and sets the gap and the doubt. peers are the
+// other nodes. Load uses up f, to save memory.
+func (s *Store) Load(f *Found, peers []string) Memory {
+	m := s.manifest.get()
+	member := f.Quorum != 0 && f.Journal.Snapshot == nil
+	e := evidence{
+		locks: m.Locks, closed: m.Closed, granted: m.LongestLease > 0, rebooted: m.Boot != 0 && m.Boot != s.env.Boot,
+		journal: stateOfJournal(&f.Journal), stateFile: f.state != nil, peers: len(peers) > 0 || member,
+		// A node that only cannot read its storage may well be new.
+		durable: (member || s.env.Options().Durable()) && (m.Floor != 0 || m.Locks != locksElsewhere),
 	}
-	if boundErr != nil {
-		s.env.Log().Warn("cannot read the stored generation: using the clock instead", zap.String("event", "generation-not-read"), zap.Error(boundErr))
+
+	memory := Memory{Saved: s.restoreBest(f, &e), Sole: m.Alone || m.Closed, Floor: m.Floor}
+	f.state = nil
+	f.Journal.Snapshot, f.Journal.Log = nil, nil
+	if memory.Saved != nil {
+		memory.Lineage = m.lineageOf(memory.Saved)
+		s.logRestored(memory.Saved, m.Closed && e.stateFile)
 	}
-	s.stored, s.saved, s.lastBound = stored, state, bound
-	if state != nil {
-		s.lastBound = state.Generation
-	} else {
-		s.saved = s.readJournal(c, stored)
+	if f.Journal.Damage != nil {
+		s.setAsideDamage(f.Journal.Damage, memory.Saved != nil)
 	}
-	if c.Damage != nil {
-		s.setAsideDamage(c.Damage)
+
+	own := memory.Position().Generation
+	e.outdated = memory.Saved != nil && own < max(m.Followed, 1)
+	memory.Generation = max(own, m.Followed)
+	v := decide(e)
+	if v.loss != noLoss {
+		memory.Generation = max(memory.Generation, cmp.Or(m.Lineage.Last().Generation, own, m.Floor))
 	}
-	switch dir := s.Journal.dir; {
-	case state != nil && s.servedEarlier.bound != 0: // The note shows that it is the latest.
+
+	s.Doubts.SetGap(m.gapAfter(e, v, &memory, peers), s.doubtAbout(v, f, &m))
+	memory.Unmerged = s.importUnmerged(f.notes)
+	return memory
+}
+
+func stateOfJournal(c *journal.Contents) journalState {
+	switch {
+	case c.Snapshot == nil && c.Damage == nil:
+		return journalMissing
+	case c.Snapshot == nil:
+		return journalUnusable
 	case c.Damage != nil:
-		s.Doubts.Raise(fmt.Sprintf("%s is damaged: %v", dir.Path(c.Damage.Name), c.Damage.Cause), durable)
-	case state != nil && !hasJournal && s.servedEarlier.void:
-		s.Doubts.Raise(dir.Path(servedNote)+" is empty or damaged, so the state file may be an old one", durable)
-	case s.saved == nil && errors.Is(stateErr, ErrBadState):
-		s.Doubts.Raise(stateErr.Error(), durable)
-	case state == nil && s.saved != nil && recorded.unsyncedBoot != 0 && recorded.unsyncedBoot != s.env.Boot:
-		s.Doubts.Raise("the machine went down, and journal on does not keep the last decisions then", false)
+		return journalPartial
 	}
-	s.Doubts.save()
-	return nil
+	return journalWhole
 }
 
-// StartTimeout returns how long a start may still wait for the storage after Load.
-func (s *Store) StartTimeout() time.Duration {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if errors.Is(s.loadErr, context.DeadlineExceeded) {
-		return 0
-	}
-	return Timeout
-}
-
-// MayHaveServed reports whether Load has found a sign of an earlier run, or could not read the storage.
-func (s *Store) MayHaveServed() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.lastBound != 0 || s.servedEarlier.void || s.loadErr != nil
-}
-
-// LastBound returns the greatest generation bound that Load has found, or 0.
-func (s *Store) LastBound() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.lastBound
-}
-
-// readState returns nil and no error if there is no state file, or only one from before the bound.
-func (s *Store) readState(ctx context.Context, bound uint64, replaces *journal.Contents) (*State, error) {
-	log, at := s.env.Log(), s.place.Load()
-	key := at.prefix + stateFile
-	file, err := at.Load(ctx, key)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		if !errors.Is(err, fs.ErrPermission) {
-			log.Error("cannot read the state file", zap.String("event", "state-not-read"), zap.Error(err))
+// restoreBest fills the shards from the best source, and returns its state or nil. It corrects e if a
+// source turns out to be invalid, and tries the other one.
+func (s *Store) restoreBest(f *Found, e *evidence) *State {
+	for {
+		switch e.bestSource() {
+		case fromJournal:
+			state, err := s.restoreJournal(&f.Journal)
+			if err == nil {
+				return state
+			}
+			f.Journal.Damage = journal.DamagedSnapshot(err)
+			e.journal = journalUnusable
+		case fromStateFile:
+			state, err := s.restoreStateFile(f.state)
+			if err == nil {
+				return state
+			}
+			f.stateErr = s.setAside(s.env.Context, f.state, err)
+			e.stateFile = false
+		default:
+			return nil
 		}
-		return nil, fmt.Errorf("reading the state file: %w", err)
 	}
-	if generation, err := generationOf(file); err == nil && generation >= bound {
-		replaces.Snapshot, replaces.Log = nil, nil
+}
+
+func (s *Store) restoreJournal(c *journal.Contents) (*State, error) {
+	journaled, err := replay(s.shards, c)
+	s.shards.Clear()
+	if err != nil {
+		return nil, err
 	}
+	return journaled.state, s.restore(journaled.state)
+}
+
+func (s *Store) restoreStateFile(file []byte) (*State, error) {
 	state, err := Decode(file)
 	if err != nil {
-		s.setAside(ctx, file, err)
-		return nil, fmt.Errorf("%s is damaged: %w", key, err)
+		return nil, err
 	}
-	if state.Generation < bound {
-		log.Warn("ignored an outdated state file", zap.String("event", "state-outdated"), zap.String("file", key),
-			zap.Uint64("its_generation", state.Generation), zap.Uint64("last_generation", bound))
-		return nil, nil
-	}
-	return state, nil
+	return state, s.restore(state)
 }
 
-// setAside renames a state file that is damaged or from a later release.
-func (s *Store) setAside(ctx context.Context, file []byte, reason error) {
-	at := s.place.Load()
-	key := at.prefix + stateFile
-	aside := key + ".unreadable"
-	err := at.Store(ctx, aside, file)
-	if err == nil {
-		err = at.Delete(ctx, key)
+// restore fills the shards with all of a saved state, or with none of it.
+func (s *Store) restore(saved *State) error {
+	saved.noteDowntime(s.env)
+	err := saved.fill(s.shards, s.env.Now(), s.env.Options())
+	if err != nil {
+		s.shards.Clear()
+		s.env.Log().Error("cannot restore the saved locks", zap.String("event", "state-not-restored"), zap.Error(err))
 	}
-	s.env.Log().Warn("set aside an unreadable state file", zap.String("event", "state-unreadable"),
-		zap.String("file", key), zap.String("set_aside_as", aside), zap.Error(reason), zap.NamedError("setting_aside", err))
+	return err
 }
 
-// readJournal returns the journal's state, unless the node has stored a later bound since. It notes
-// invalid records as damage. It uses the shards, and leaves them empty.
-func (s *Store) readJournal(c *journal.Contents, stored uint64) *State {
-	if c.Snapshot == nil {
-		return nil
+func (s *Store) logRestored(saved *State, planned bool) {
+	held, waiting := zap.Int("held", len(saved.Held)), zap.Int("waiting", len(saved.Waiting))
+	if saved.FromJournal && !planned {
+		s.env.Log().Warn("this node crashed or saved no state file: restored its locks from the journal", zap.String("event", "journal-restored"),
+			held, waiting, zap.Duration("since_last_record", saved.downtime))
+		return
 	}
-	defer s.shards.Clear()
-	journaled, err := replay(s.shards, c)
-	switch {
-	case err != nil:
-		c.Damage = journal.DamagedSnapshot(err)
-		return nil
-	case journaled.bounds.next < stored && c.Damage == nil: // Damage may have taken the record of that bound.
-		s.env.Log().Warn("ignored an outdated journal", zap.String("event", "journal-outdated"), zap.Int("held", len(journaled.state.Held)),
-			zap.Uint64("its_generation", journaled.bounds.next), zap.Uint64("last_generation", stored))
-		return nil
-	}
-	return journaled.state
+	s.env.Log().Info("restored the saved locks", zap.String("event", "state-restored"), held, waiting, zap.Duration("stopped_for", saved.downtime))
 }
 
-func (s *Store) setAsideDamage(damage *journal.Damage) {
+func (s *Store) setAsideDamage(damage *journal.Damage, keptLocks bool) {
 	dir := s.Journal.dir
 	aside, err := damage.SetAside(dir)
 	s.env.Log().Error("a file of the journal is damaged", zap.String("event", "journal-damaged"),
-		zap.String("file", dir.Path(damage.Name)), zap.String("set_aside_as", aside), zap.Bool("earlier_locks_kept", s.saved != nil),
+		zap.String("file", dir.Path(damage.Name)), zap.String("set_aside_as", aside), zap.Bool("earlier_locks_kept", keptLocks),
 		zap.Error(damage.Cause), zap.NamedError("setting_aside", err))
+}
+
+// lineageOf returns the lineage of the node's saved locks. A state file has only a bound, so its log is the
+// last one up to that.
+func (m *manifest) lineageOf(saved *State) Lineage {
+	position := oplog.Position{Generation: saved.Generation, Index: saved.Index}
+	for _, a := range m.Lineage {
+		if !saved.FromJournal && a.Generation <= saved.Generation {
+			position = oplog.Position{Generation: a.Generation, Index: a.Index}
+		}
+	}
+	return m.Lineage.At(position)
+}
+
+// gapAfter adds the verdict to the gap of the previous process.
+func (m *manifest) gapAfter(e evidence, v verdict, memory *Memory, peers []string) Gap {
+	gap := m.Gap
+	if m.Locks == locksElsewhere && v.source == fromNowhere {
+		gap = Gap{} // The earlier gap has gone with the locks.
+	}
+	if m.Doubt == nil && v.loss == noLoss {
+		gap.Have = memory.Position().Generation
+		if m.Locks.isOwn() && !e.granted {
+			gap.Have = m.Lineage.Last().Generation // That generation had no locks, whatever is left of its journal.
+		}
+	}
+
+	if v.action != serve {
+		gap.Peers = peers
+	}
+	if v.loss != noLoss || e.isBehind(v.source) {
+		gap.Missing = max(gap.Missing, memory.Generation, 1)
+		gap.Have = min(gap.Have, gap.Missing-1)
+	}
+	if v.loss != noLoss && (m.Alone || !e.peers) {
+		gap.Lost = true
+	}
+	return gap
+}
+
+// doubtAbout returns the doubt that reports the verdict's loss, or nil.
+func (s *Store) doubtAbout(v verdict, f *Found, m *manifest) *Doubt {
+	if v.loss == noLoss {
+		return nil
+	}
+
+	doubt := s.Doubts.New(s.causeOf(v.loss, f))
+	if v.action == wait {
+		doubt.Wait = m.LongestLease
+		if v.loss == lossPeers || !m.Locks.isOwn() { // Other nodes have granted the leases.
+			doubt.Wait = max(doubt.Wait, s.env.Options().MaxLease)
+		}
+	}
+	return doubt
+}
+
+func (s *Store) causeOf(l loss, f *Found) string {
+	switch damage := f.Journal.Damage; {
+	case f.manifestDamage != nil:
+		return fmt.Sprintf("%s is damaged: %v", s.Journal.dir.Path(manifestName), f.manifestDamage)
+	case damage != nil:
+		return fmt.Sprintf("%s is damaged: %v", s.Journal.dir.Path(damage.Name), damage.Cause)
+	case l == lossUnrecorded:
+		return "the last process ended while its journal was off, or could not be written"
+	case l == lossPower:
+		return "the machine went down, and journal on does not keep the last decisions then"
+	case errors.Is(f.stateErr, ErrBadState), l == lossStateFile && f.stateErr != nil:
+		return f.stateErr.Error()
+	}
+	return "this node has served before, but found neither a journal nor a state file with its last locks"
 }

@@ -1,60 +1,69 @@
 package store
 
 import (
-	"encoding/binary"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
-	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/journal"
 )
 
-const longestLeaseNote = "max-lease"
+// The manifest says how long a lost lock can last. With journal fsync, that is the longest lease that the
+// process has granted or taken over, and a reply waits until the manifest covers its lease. In the other
+// modes no reply may wait for that write, so it is max_lease.
 
-// longestLease is how long a lost lock can last. After max_lease was lowered, that is the earlier value
-// until it has passed once. A note keeps it over a restart.
+// longestLease has the recorder's part of that. Both values are in nanoseconds.
 type longestLease struct {
-	// noted is the value in the note.
-	noted   atomic.Int64
-	pending atomic.Bool
-
-	mu sync.Mutex
-	// usedAt is when the noted value was last in force, or the start.
-	usedAt lockcore.Instant
+	// granted is rounded up to seconds, so that slowly growing leases cause few writes.
+	granted atomic.Int64
+	// saved is the value on the disk.
+	saved atomic.Int64
 }
 
-// load ignores a note that it cannot read, because the configured value is the best guess then.
-func (l *longestLease) load(e *env.Env, dir journal.Dir) {
-	if note, _ := journal.ReadNote(dir, longestLeaseNote); len(note) == 8 {
-		l.noted.Store(int64(binary.LittleEndian.Uint64(note)))
+func (l *longestLease) note(lease time.Duration) {
+	for old := l.granted.Load(); int64(lease) > old; old = l.granted.Load() {
+		l.granted.CompareAndSwap(old, int64(max(lease, (lease+time.Second-1).Truncate(time.Second))))
 	}
-	l.usedAt = e.Now()
 }
 
-func (l *longestLease) get(e *env.Env) time.Duration {
-	return max(time.Duration(l.noted.Load()), e.Options().MaxLease)
-}
+func (l *longestLease) isUnsaved() bool { return l.granted.Load() > l.saved.Load() }
 
-// outdated reports whether save has anything to do.
-func (l *longestLease) outdated(e *env.Env) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	o, noted := e.Options(), time.Duration(l.noted.Load())
-	if o.MaxLease >= noted {
-		l.usedAt = e.Now()
+// NoteLeases takes every decision, under its shard's mutex and before its replies.
+func (r *Recorder) NoteLeases(effects []lockcore.Effect) {
+	if r.syncs.Load() {
+		r.noteLeases(effects)
 	}
-	return o.Journal != config.JournalOff && o.MaxLease != noted && (o.MaxLease > noted || e.Now().Since(l.usedAt) >= noted)
 }
 
-// save brings the note up to date, unless another call does. The next call retries a failure.
-func (l *longestLease) save(e *env.Env, dir journal.Dir) {
-	if limit := e.Options().MaxLease; l.outdated(e) && l.pending.CompareAndSwap(false, true) {
-		defer l.pending.Store(false)
-		if journal.WriteNote(dir, longestLeaseNote, binary.LittleEndian.AppendUint64(nil, uint64(limit))) == nil {
-			l.noted.Store(int64(limit))
-		}
+func (r *Recorder) noteLeases(effects []lockcore.Effect) {
+	for i := range effects {
+		r.longest.note(effects[i].Term)
+	}
+	if r.longest.isUnsaved() {
+		r.shards.MarkUnwritten() // The replies must wait even if the journal has failed.
+	}
+}
+
+// saveLongestLease makes the manifest cover the leases so far. The caller holds writeMu.
+func (r *Recorder) saveLongestLease() error {
+	if !r.syncs.Load() || !r.longest.isUnsaved() {
+		return nil
+	}
+	r.manifest.change(func(m *manifest) { m.LongestLease = max(m.LongestLease, time.Duration(r.longest.granted.Load())) })
+	return r.saveManifest()
+}
+
+// followMaxLease keeps max_lease in the manifest, unless the leases themselves count. After max_lease was
+// lowered, the earlier value stays until it has passed once. The caller holds mu.
+func (r *Recorder) followMaxLease() {
+	o, now, noted := r.env.Options(), r.env.Now(), r.manifest.get()
+	countsLeases := o.Journal == config.JournalFsync && !o.Quorum && (r.phase == deciding || noted.Locks != locksElsewhere)
+	if countsLeases || o.MaxLease >= noted.LongestLease {
+		r.longestUsedAt = now
+	}
+
+	hasPassed := now.Since(r.longestUsedAt) >= noted.LongestLease
+	if !countsLeases && (o.MaxLease > noted.LongestLease || hasPassed) {
+		r.manifest.update(func(m *manifest) { m.LongestLease = o.MaxLease })
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/env"
@@ -17,16 +15,20 @@ import (
 // Recorder writes the active node's decisions to the journal. The entries wait in their shards. The
 // first goroutine that wants to send a reply collects them into a batch, and writes it for all.
 //
-// Its methods may be called concurrently. The lock order is maintainMu, compactMu, writeMu, dirMu,
+// Its methods may be called concurrently. The lock order is maintainMu, compactMu, writeMu,
 // a shard, mu.
 type Recorder struct {
-	// OnStalled is called when [Recorder.Stalled] turns true. It must not block.
-	OnStalled func()
+	// OnChange is called when [Recorder.Stalled] turns true, or [Recorder.Secured] reaches a new
+	// generation. It must not block.
+	OnChange func()
 
 	env    *env.Env
 	shards *shards.Set
 	// log is the replication log. Its position ranks the journal among the copies of a cluster.
-	log *oplog.Log
+	log      *oplog.Log
+	manifest *manifestFile
+	// dir is nil if the node has no directory. It is set before the node starts.
+	dir journal.Dir
 
 	// unopened reports whether the files still hold an earlier run. Replies wait until they do not.
 	// syncs reports whether the mode is fsync. Both change under mu.
@@ -36,9 +38,12 @@ type Recorder struct {
 	begun, finished atomic.Uint64
 	// overfull reports whether the next write has to wait for a compaction.
 	overfull atomic.Bool
-	// stale reports whether the disk has a journal that lacks decisions and cannot be voided. No reply
-	// may leave then, because a crash would bring that journal back.
+	// stale reports whether the journal lacks decisions, and the manifest on the disk does not say so. No
+	// reply may leave then, because the next start would trust that journal.
 	stale atomic.Bool
+	// replaced reports whether the files from which the node has started are no longer needed.
+	replaced atomic.Bool
+	longest  longestLease
 	// maintenanceDue reports whether a goroutine waits for maintainMu.
 	maintenanceDue atomic.Bool
 	lastErr        atomic.Pointer[error]
@@ -58,10 +63,17 @@ type Recorder struct {
 	epochStart uint64
 	position   oplog.Position
 	retryAt    lockcore.Instant
+	// secured is the result of Secured.
+	secured oplog.Position
+	// retired reports whether the journal may be removed.
+	retired bool
+	// reserved is the size of the reserve, and stateBytes the last estimate of what it must hold.
+	reserved, stateBytes int64
+	// longestUsedAt is when the manifest's longest lease could last be granted.
+	longestUsedAt lockcore.Instant
 
 	writeMu watchedMutex
-	// dir and files are nil if the node has no directory for a journal.
-	dir   journal.Dir
+	// files is nil if dir is.
 	files *journal.Files
 	// filesRun is the run for which the files are open, or 0.
 	filesRun uint64
@@ -69,14 +81,7 @@ type Recorder struct {
 	onDisk     bool
 	compacting bool
 	budget     journal.Budget
-	bounds     bounds
 	spare      []byte
-
-	// dirMu keeps the commit of a snapshot from following the removal of its journal. Replies do not
-	// wait for it.
-	dirMu sync.Mutex
-	// voidedRun is the last run whose journal was removed.
-	voidedRun uint64
 
 	compactMu, maintainMu sync.Mutex
 }
@@ -87,19 +92,23 @@ type phase uint8
 const (
 	// following shards are a copy. The journal may still hold this node's last decisions.
 	following phase = iota
-	// activating shards are about to decide for the first time since the start.
-	activating
 	deciding
 	// closed means that the node has stopped, or that the quorum's log has the directory.
 	closed
 )
 
-// Prepare announces the first decisions after the start. The journal of the previous process stays
-// as it is until [Store.Activate].
-func (r *Recorder) Prepare() {
+// useDir gives the recorder its directory. hasJournal reports whether that has a journal.
+func (r *Recorder) useDir(dir journal.Dir, slots *journal.Slots, budget journal.Budget, hasJournal bool) {
+	r.env.AwaitLock(&r.writeMu)
+	defer r.writeMu.Unlock()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.phase = activating
+	r.dir = dir
+	r.files = journal.NewFiles(dir)
+	r.manifest.slots = slots
+	r.budget = budget
+	r.onDisk = hasJournal
+	r.longestUsedAt = r.env.Now()
 }
 
 // Begin starts a new journal for shards that are about to decide. It does not block. Replies wait
@@ -108,8 +117,9 @@ func (r *Recorder) Begin() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.phase = deciding
+	r.retired = false
 	r.beginRun()
-	r.maintainSoon()
+	r.MaintainSoon()
 }
 
 // beginRun drops the batch. The new run's snapshot will reflect it, and the entries that are still in
@@ -151,112 +161,7 @@ func (r *Recorder) Pause() {
 // notePosition reads the end of the replication log. Call it before collecting, so that the journal gets
 // all entries up to that position. The caller holds mu.
 func (r *Recorder) notePosition() {
-	if r.phase == activating || r.phase == deciding {
+	if r.phase == deciding {
 		r.position.Generation, r.position.Index = r.log.End()
-	}
-}
-
-// check reports whether err is nil. Otherwise it voids the journal, which would bring released locks
-// back, and lets the node serve without one. The caller holds writeMu.
-func (r *Recorder) check(err error) bool {
-	if err == nil {
-		return true
-	}
-	// With fsync, the node may go on only if the disk shows the next start that decisions are missing.
-	r.onDisk = r.onDisk || r.env.Options().Durable()
-	_ = r.void(r.files.Abandon) // The first error is the cause.
-	r.noteFailure(err)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.endRun()
-	return false
-}
-
-func (r *Recorder) noteFailure(err error) {
-	r.lastErr.Store(&err)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.retryAt = r.env.Now(); r.stale.Load() {
-		r.env.RepeatLog().Error("cannot write or remove the journal: this node grants no locks", zap.String("event", "journal-stuck"), zap.Error(err))
-		r.OnStalled()
-		return
-	}
-	r.retryAt = r.retryAt.Add(RetryInterval)
-	r.env.RepeatLog().Error("cannot write the journal: a crash would lose this node's locks", zap.String("event", "journal-failed"), zap.Error(err))
-}
-
-// void ends the journal on the disk with Discard or Abandon. It returns an error if the journal may
-// still be valid. The caller holds writeMu.
-func (r *Recorder) void(end func() error) error {
-	r.dirMu.Lock()
-	defer r.dirMu.Unlock()
-	r.voidedRun = r.filesRun
-	r.forgetFiles()
-	err := end()
-	if !r.onDisk {
-		err = nil
-	}
-	r.onDisk = err != nil
-	r.stale.Store(r.onDisk)
-	return err
-}
-
-func (r *Recorder) forgetFiles() {
-	r.filesRun = 0
-	r.overfull.Store(false)
-	r.size.Store(0)
-}
-
-// discard removes the journal, and then ends the run. The caller holds writeMu.
-func (r *Recorder) discard(run uint64) {
-	if err := r.void(r.files.Discard); err != nil {
-		r.noteFailure(err)
-	} else {
-		r.lastErr.Store(nil)
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.run == run {
-		r.endRun()
-	}
-}
-
-// Discard removes the journal of a node that does not decide, because another copy has replaced it.
-func (r *Recorder) Discard() {
-	r.writeMu.Lock()
-	defer r.writeMu.Unlock()
-	r.mu.Lock()
-	run, follows := r.run, r.phase == following
-	r.mu.Unlock()
-	if follows && r.files != nil {
-		r.discard(run)
-	}
-}
-
-// keep puts the journal on the disk, and reports whether it has all decisions.
-func (r *Recorder) keep() bool {
-	r.Commit()
-	r.writeMu.Lock()
-	defer r.writeMu.Unlock()
-	// The second record says that the first ones are on the disk.
-	return r.isOpen() && r.check(r.files.Sync()) && r.check(r.files.Append(r.boundsRecord(0))) && r.check(r.files.Sync())
-}
-
-// Close writes the last decisions and closes the files. Call it after Pause. The recorder leaves the
-// directory alone then, until Prepare or Begin.
-func (r *Recorder) Close() {
-	r.Commit()
-	r.compactMu.Lock()
-	defer r.compactMu.Unlock()
-	r.writeMu.Lock()
-	defer r.writeMu.Unlock()
-	r.mu.Lock()
-	r.endRun()
-	r.phase = closed
-	r.mu.Unlock()
-	r.stale.Store(false)
-	if r.forgetFiles(); r.files != nil {
-		r.files.Close()
-		r.onDisk = true
 	}
 }

@@ -56,18 +56,24 @@ func replay(set *shards.Set, c *journal.Contents) (*replayed, error) {
 		return nil, errBadRecord
 	}
 	state, err := StateOf(set, r.last.at, r.last.wall, r.last.position)
-	return &replayed{state, r.bounds}, err
+	if err != nil {
+		return nil, err
+	}
+	state.writtenAt = bootTime{r.origin.boot, r.origin.uptime + time.Duration(r.last.at)}
+	return &replayed{state, r.bounds}, nil
 }
 
 type replayer struct {
 	Replayer
 	last   stamp
+	origin bootTime
 	bounds bounds
 }
 
 func (r *replayer) apply(record []byte) error {
 	if v, _, err := numbers(record, kindBounds, 2); err == nil {
 		r.bounds = bounds{v[0], v[1]}
+		r.origin = originOf(record)
 		return nil
 	}
 	v, entries, err := numbers(record, kindBatch, stampNumbers)

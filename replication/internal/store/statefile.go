@@ -11,9 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
 // A state file has this layout:
@@ -46,6 +44,12 @@ type State struct {
 	// then its position in the replication log.
 	FromJournal bool
 	Index       uint64
+
+	// writtenAt is Written on the boot clock. Only a journal has it.
+	writtenAt bootTime
+	// downtime is the age of the state at the instant readAt.
+	downtime time.Duration
+	readAt   lockcore.Instant
 }
 
 // Encoder builds a state file.
@@ -53,6 +57,8 @@ type Encoder struct {
 	buf           []byte
 	generation    uint64
 	held, waiting int
+	// longest is the longest lease.
+	longest time.Duration
 }
 
 // NewEncoder begins a file.
@@ -65,6 +71,7 @@ func NewEncoder(generation uint64, now time.Time) *Encoder {
 // AddHeld adds a lock.
 func (e *Encoder) AddHeld(h *lockcore.Held) {
 	e.held++
+	e.longest = max(e.longest, h.Lease)
 	e.raiseVersion(h.Limit)
 	e.buf = oplog.AppendHeld(e.buf, h)
 }
@@ -117,6 +124,9 @@ func Decode(file []byte) (*State, error) {
 func generationOf(file []byte) (uint64, error) {
 	body, err := verify(file)
 	generation, _ := binary.Uvarint(body)
+	if err == nil && (generation == 0 || generation > oplog.MaxGeneration) {
+		err = fmt.Errorf("%w: %d is not a valid generation", ErrBadState, generation)
+	}
 	return generation, err
 }
 
@@ -150,40 +160,4 @@ func (s *State) readRecords(records []byte) error {
 	return oplog.ReadRecords(records, &owners,
 		func(h *lockcore.Held) error { s.Held = append(s.Held, *h); return nil },
 		func(*lockcore.Waiting) error { return nil })
-}
-
-// Age subtracts the downtime from leases and waits. Leases keep their floor, because their holders
-// could not renew them.
-func (s *State) Age(now time.Time, o *config.Options) {
-	downtime := max(0, now.Sub(s.Written))
-	for i := range s.Held {
-		h := &s.Held[i]
-		h.Left = max(h.Left-downtime, o.LeaseFloorOf(h))
-		h.Age += min(downtime, math.MaxInt64-h.Age)
-	}
-	for i := range s.Waiting {
-		w := &s.Waiting[i]
-		if w.Left != lockcore.Forever {
-			w.Left = max(w.Left-downtime, 0)
-		}
-		w.Age += min(downtime, math.MaxInt64-w.Age)
-	}
-}
-
-func (s *State) fill(set *shards.Set, now lockcore.Instant) (err error) {
-	for i := range s.Held {
-		h := &s.Held[i]
-		set.Of(h.Key).With(now, func(t *lockcore.Table, at lockcore.Instant) { err = t.RestoreHeld(at, h) })
-		if err != nil {
-			return fmt.Errorf("restoring the lock %q: %w", h.Key, err)
-		}
-	}
-	for i := range s.Waiting {
-		w := &s.Waiting[i]
-		set.Of(w.Key).With(now, func(t *lockcore.Table, at lockcore.Instant) { err = t.RestoreWaiting(at, w) })
-		if err != nil {
-			return fmt.Errorf("restoring a waiter for %q: %w", w.Key, err)
-		}
-	}
-	return nil
 }

@@ -3,7 +3,8 @@
 //	partition heals:   rival ─── its grants, then its tombstones ──► active node
 //	cluster restarts:  latecomer ─── the locks that it had saved ──► active node
 //
-// A node that is stopped before such a heal is complete sends or merges its grants at its next start.
+// A node that returns with a journal from which the active node descends only in part sends the rest
+// like a rival's grants.
 //
 // # Vocabulary
 //

@@ -139,10 +139,10 @@ func (r *Reconciler) mergeLock(p *Peer, s *shards.Shard, at lockcore.Instant, h 
 	return effects, err
 }
 
-// SendUnmerged sends locks that are not in this node's shards, like a rival's grants. The holders of
+// SendHolders sends locks that are not in this node's shards, like a rival's grants. The holders of
 // a key must be together.
-func (r *Reconciler) SendUnmerged(p *Peer, holders iter.Seq[*lockcore.Held]) {
-	var frames grantFrames
+func (r *Reconciler) SendHolders(p *Peer, holders iter.Seq[*lockcore.Held]) {
+	frames := grantFrames{chunkSize: r.env.Sizes.Chunk}
 	add, sole := frames.add, soleHolders{send: frames.add}
 	if !p.Link.ReadsShared {
 		add = sole.add
@@ -156,9 +156,9 @@ func (r *Reconciler) SendUnmerged(p *Peer, holders iter.Seq[*lockcore.Held]) {
 	frames.sendFull(p.Link)
 }
 
-// MergeUnmerged merges such locks into this node's own shards, before they decide. The history stays
+// MergeHolders merges such locks into this node's own shards, before they decide. The history stays
 // complete, because these grants are older than it.
-func (r *Reconciler) MergeUnmerged(holders iter.Seq[*lockcore.Held]) {
+func (r *Reconciler) MergeHolders(holders iter.Seq[*lockcore.Held]) {
 	var self Peer
 	defer r.ReportConflicts(&self)
 	for h := range holders {

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"iter"
 	"slices"
 	"time"
 
@@ -27,20 +28,21 @@ func (p *Peer) BeginSaved(msg *engine.MergeMessage) {
 	p.saved.generation, p.saved.downtime = msg.SavedGeneration, msg.Downtime
 }
 
-// SendsSaved reports whether the peer's grants are saved locks.
-func (p *Peer) SendsSaved() bool { return p.saved != nil }
-
-// EndSaved logs the result of merging the peer's saved locks, if it sent any.
-func (r *Reconciler) EndSaved(p *Peer) {
+// EndSaved logs the result of merging the peer's saved locks, if it sent any. It returns how many of
+// them are lost, and their generation.
+func (r *Reconciler) EndSaved(p *Peer) (lost int, generation uint64) {
 	if p.saved == nil {
-		return
+		return 0, 0
 	}
 	p.saved.lost.log(r.env.Log(), p.Link.Addr())
 	if p.saved.merged > 0 {
 		r.env.Log().Info("restored the locks that a peer had saved",
 			zap.String("event", "stored-locks-merged"), zap.String("peer", p.Link.Addr()), zap.Int("held", p.saved.merged))
 	}
+
+	lost, generation = p.saved.lost.count, p.saved.generation
 	p.saved = nil
+	return lost, generation
 }
 
 // mergeSaved restores a saved lock in a locked shard, unless the key was granted since or the holder
@@ -77,15 +79,14 @@ func (r *Reconciler) mergeSaved(saved *savedLocks, s *shards.Shard, now lockcore
 	return effects, err
 }
 
-// LogLostLocks logs this node's own saved locks that the active node does not have.
-func (r *Reconciler) LogLostLocks(self string, saved []lockcore.Held, downtime time.Duration) {
+// LogLostLocks logs this node's own saved locks that the tables lack, and returns their number.
+func (r *Reconciler) LogLostLocks(self string, saved iter.Seq[*lockcore.Held]) int {
 	var lost lostLocks
-	for i := range saved {
-		if h := &saved[i]; downtime < h.Lease {
-			r.shards.Of(h.Key).With(0, func(t *lockcore.Table, at lockcore.Instant) { lost.addUnlessHeld(t, at, h) })
-		}
+	for h := range saved {
+		r.shards.Of(h.Key).With(0, func(t *lockcore.Table, at lockcore.Instant) { lost.addUnlessHeld(t, at, h) })
 	}
 	lost.log(r.env.Log(), self)
+	return lost.count
 }
 
 // lostLocks counts the locks that could not be restored or merged.

@@ -1,0 +1,160 @@
+package priority
+
+import (
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// A node gives up its own locks in three steps, so that a cluster never throws away its last copy:
+//
+//  1. It passes the locks that the active node has never seen to that node, or merges them into its own
+//     tables if it becomes active. Locks whose fate is unknown are reported as lost instead.
+//  2. It receives the active node's copy, which now has them.
+//  3. It removes its journal once the active node's journal has reached that copy.
+
+// ownCopy is what is left of the locks that this node has saved or decided.
+type ownCopy struct {
+	// Memory has the saved locks until step 2, because another copy may overwrite the tables.
+	store.Memory
+	// mergedAt is the position of the copy of step 2, or zero before it.
+	mergedAt oplog.Position
+	// onDisk reports whether step 3 is still to come.
+	onDisk bool
+	// declined reports whether the active node is of an earlier release, and could not take them in step 1.
+	declined bool
+	// sharedToken is the last token of the active node that a standby is known to have.
+	sharedToken uint64
+}
+
+func (o *ownCopy) isPending() bool { return o.Saved != nil || o.Unmerged != nil }
+
+// isSupersededBy reports whether a standby has gone on from the saved locks, so long ago that the lineage
+// does not show it.
+func (o *ownCopy) isSupersededBy(l store.Lineage) bool {
+	return !o.Sole && l.BeginsAfter(o.Position().Generation)
+}
+
+// captureTables keeps the locks in the tables for step 1.
+func (c *Controller) captureTables() {
+	saved, err := c.Store.Capture()
+	if err != nil {
+		c.Store.Doubts.ReportLoss("this node could not keep its locks for a merge: " + err.Error())
+		return
+	}
+	c.own.Saved = saved
+	c.own.Lineage = c.lineage.At(c.Receiver.Position())
+	c.own.Sole = true
+}
+
+// sendOwnCopy is step 1 for a node that joins. It needs the peer's heartbeat.
+func (c *Controller) sendOwnCopy(l *link) {
+	own, now := &c.own, c.Env.Now()
+	c.Reconciler.SendHolders(&l.merge, own.Unmerged.Running(now, 0))
+	if own.Saved == nil {
+		return
+	}
+
+	known, related := own.Lineage.KnownTo(l.copy.Lineage)
+	takesSaved := l.describesCopy || l.mergesJournals || l.mergesSaved && own.Sole
+	own.declined = false
+	switch {
+	case l.describesCopy && related:
+		c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now, known))
+	case l.describesCopy && own.isSupersededBy(l.copy.Lineage):
+	case takesSaved:
+		l.QueueControl(engine.MergeMessage{SavedGeneration: max(1, own.Position().Generation), Downtime: own.Saved.Downtime(now)})
+		c.Reconciler.SendHolders(&l.merge, own.Saved.Restored(now, c.Env.Options()))
+	case own.Sole && own.Saved.FromJournal: // Every release merges a rival's grants.
+		c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now, 0))
+	default:
+		own.declined = own.Sole
+	}
+}
+
+// mergeOwnCopy is step 1 for a node that becomes active. Its next journal replaces the other steps.
+func (c *Controller) mergeOwnCopy() {
+	own, now := &c.own, c.Env.Now()
+	c.Reconciler.MergeHolders(own.Unmerged.Running(now, 0))
+
+	known, related := own.Lineage.KnownTo(c.lineage)
+	switch {
+	case own.Saved == nil:
+	case related:
+		c.Reconciler.MergeHolders(own.Saved.Running(now, known))
+	case !own.isSupersededBy(c.lineage) && c.logLostLocks() > 0:
+		c.reportUnmerged(c.config.Advertise)
+	}
+	own.Saved, own.Unmerged = nil, nil
+}
+
+// logLostLocks logs the saved locks that the tables lack, and returns their number.
+func (c *Controller) logLostLocks() int {
+	return c.Reconciler.LogLostLocks(c.config.Advertise, c.own.Saved.Running(c.Env.Now(), 0))
+}
+
+// ownCopyMerged is step 2.
+func (c *Controller) ownCopyMerged(at oplog.Position) {
+	if c.own.declined {
+		c.logLostLocks()
+	}
+	c.own.Saved, c.own.Unmerged = nil, nil
+	c.own.mergedAt = at
+	c.startup.joined = true
+}
+
+// retireOwnCopy is step 3, if its time has come. l leads to the followed node. One that announces no
+// journal will never have more than its memory.
+func (c *Controller) retireOwnCopy(l *link) {
+	own, generation := &c.own, c.machine.Generation()
+	if l.secured == nil || l.secured.Generation == generation {
+		c.Store.NoteFollowed(generation)
+	}
+	if own.mergedAt.Generation == 0 || l.secured != nil && l.secured.Before(own.mergedAt) {
+		return
+	}
+
+	if own.onDisk {
+		own.onDisk = false
+		c.Env.Log().Info("the active node has this node's locks: its journal replaces this one", zap.String("event", "journal-superseded"))
+		c.SignalChange()
+	}
+	if c.Store.Journal.Retire() {
+		c.Env.Go(func() {
+			c.Store.Settle(c.Env.Context)
+			c.Store.Follow(generation)
+		})
+	}
+}
+
+// announceSecured tells the peers at once that this node's journal has begun. Its predecessor may be
+// waiting for that to stop.
+func (c *Controller) announceSecured() {
+	if secured := c.Store.Journal.Secured(); secured != nil && secured.Generation != c.announcedSecured {
+		c.announcedSecured = secured.Generation
+		c.step(role.Changed{})
+	}
+}
+
+// checkAlone records whether the active node has granted locks that no standby has. If it then loses its
+// journal, no peer's copy can make up for that.
+func (c *Controller) checkAlone() {
+	if !c.isActive() || !c.hasPeers() {
+		return
+	}
+
+	last := c.Shards.Tokens.Last()
+	for _, l := range c.links {
+		if missing, _, _ := c.Sender.Lag(l.Link); l.InSync() && missing == 0 {
+			c.own.sharedToken = last
+		}
+	}
+	if c.Sender.CountInSync() > 0 {
+		c.Store.SetAlone(false)
+	} else if last != c.own.sharedToken {
+		c.Store.SetAlone(true)
+	}
+}

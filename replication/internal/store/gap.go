@@ -1,0 +1,69 @@
+package store
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Gap says what a copy may lack. A node that is active with an open gap is in doubt, until the copies of
+// its peers have closed the gap. The JSON names are part of the peer protocol and of the manifest.
+//
+// For example, a and b follow c in generation 7, and all three lose power. a starts with the gap
+// {Peers: b c, Missing: 7}, and b only removes itself from that. c has {Peers: a b, Have: 7}, because a
+// standby may have taken over. Once a has merged c's journal, nothing is missing and no peer is left.
+type Gap struct {
+	// Peers may have later locks, and have not been compared yet.
+	Peers []string `json:"Peers,omitempty"`
+	// Missing is the latest generation whose decisions the copy is known to lack, or 0.
+	Missing uint64 `json:"Missing,omitempty"`
+	// Have is the generation up to which the copy lacks nothing.
+	Have uint64 `json:"Have,omitempty"`
+	// Lost reports whether locks are missing that no peer can have.
+	Lost bool `json:"Lost,omitempty"`
+}
+
+// IsOpen reports whether the copy may lack anything.
+func (g Gap) IsOpen() bool { return len(g.Peers) > 0 || g.Missing != 0 || g.Lost }
+
+// Without returns the gap without the peers that drop selects.
+func (g Gap) Without(drop func(addr string) bool) Gap {
+	g.Peers = slices.DeleteFunc(slices.Clone(g.Peers), drop)
+	return g
+}
+
+// Copy describes a node's copy of the locks. The JSON names are part of the peer protocol.
+type Copy struct {
+	Lineage Lineage `json:"Lineage,omitempty"`
+	Gap     Gap     `json:"Gap,omitzero"`
+	// Merges reports whether the node passes this copy's locks to the active node before it joins.
+	Merges bool `json:"Merges,omitempty"`
+}
+
+// has reports whether the copy reflects the decisions of a generation.
+func (c Copy) has(generation uint64) bool {
+	return generation <= c.Gap.Have || generation > c.Gap.Missing && c.Lineage.includes(generation)
+}
+
+// GapWith returns what is still unknown once two copies are merged. The caller removes the other copy's
+// node from the peers.
+func (c Copy) GapWith(other Copy) Gap {
+	own, theirs := c.Gap, other.Gap
+	if other.has(own.Missing) {
+		own.Missing = 0
+	}
+	if c.has(theirs.Missing) {
+		theirs.Missing = 0
+	}
+	merged := Gap{Missing: max(own.Missing, theirs.Missing), Have: max(own.Have, theirs.Have), Lost: own.Lost || theirs.Lost}
+
+	// The node that knows of the later generation knows better who may have gone on from there.
+	switch cmp.Compare(max(own.Have, own.Missing), max(theirs.Have, theirs.Missing)) {
+	case 1:
+		merged.Peers = own.Peers
+	case -1:
+		merged.Peers = theirs.Peers
+	default:
+		merged.Peers = own.Without(func(addr string) bool { return !slices.Contains(theirs.Peers, addr) }).Peers
+	}
+	return merged
+}

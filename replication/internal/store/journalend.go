@@ -1,0 +1,237 @@
+package store
+
+import (
+	"errors"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+)
+
+// This file has the ways in which a journal ends: it fails, it is switched off, its node follows another
+// or stops, or a later journal replaces it.
+
+// check reports whether err is nil. Otherwise it ends the run, and lets the node serve without a journal.
+// The files stay, because they may be the only copy on a disk. The caller holds writeMu.
+func (r *Recorder) check(err error) bool {
+	if err == nil {
+		return true
+	}
+
+	_ = r.markIncomplete() // The first error is the cause.
+	r.noteFailure(err)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.endRun()
+	return false
+}
+
+// markIncomplete tells the next start that decisions are missing. If that fails, and the next start could
+// be misled, the node stalls. The caller holds writeMu.
+func (r *Recorder) markIncomplete() (err error) {
+	r.closeFiles()
+	r.setLocks(locksIncomplete)
+	err = r.saveManifest()
+
+	found, _ := r.manifest.onDisk()
+	misleads := r.onDisk && found.Locks != locksIncomplete
+	r.stale.Store(err != nil && (misleads || r.env.Options().Durable()))
+	return err
+}
+
+func (r *Recorder) noteFailure(err error) {
+	r.lastErr.Store(&err)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.retryAt = r.env.Now()
+	if r.stale.Load() {
+		r.env.RepeatLog().Error("cannot write the journal or the manifest: this node grants no locks", zap.String("event", "journal-stuck"), zap.Error(err))
+		r.OnChange()
+		return
+	}
+
+	r.retryAt = r.retryAt.Add(RetryInterval)
+	r.env.RepeatLog().Error("cannot write the journal: a crash would lose this node's locks", zap.String("event", "journal-failed"), zap.Error(err))
+}
+
+// switchOff begins a run with journal off. The caller holds compactMu and writeMu.
+func (r *Recorder) switchOff(run uint64) {
+	r.files.Lazy = true
+	r.manifest.change(func(m *manifest) { m.StateFile = 0 })
+	err := r.markIncomplete()
+	if err == nil {
+		r.removeFiles()
+	} else if r.stale.Load() {
+		r.noteFailure(err)
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.run == run {
+		r.endRun()
+	}
+}
+
+// removeFiles removes a journal on which the manifest no longer relies. The caller holds compactMu and writeMu.
+func (r *Recorder) removeFiles() {
+	r.onDisk = r.files != nil && r.files.Discard() != nil
+	r.lastErr.Store(nil)
+	r.replaced.Store(true)
+}
+
+func (r *Recorder) closeFiles() {
+	if r.files != nil {
+		r.files.Close()
+	}
+	r.filesRun = 0
+	r.overfull.Store(false)
+	r.size.Store(0)
+}
+
+// seal ends the run of shards that no longer decide. It reports whether it has put a journal with all
+// their decisions on the disk.
+func (r *Recorder) seal() (complete bool) {
+	r.env.AwaitLock(&r.writeMu)
+	defer r.writeMu.Unlock()
+	r.mu.Lock()
+	run, follows := r.run, r.phase == following
+	r.mu.Unlock()
+	if !follows {
+		return false
+	}
+
+	complete = r.isOpen() && r.check(r.syncToEnd())
+	r.closeFiles()
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.run == run {
+		r.endRun()
+	}
+	return complete
+}
+
+func (r *Recorder) syncToEnd() error {
+	if _, err := r.writeBatch(true); err != nil {
+		return err
+	}
+	if err := r.files.Sync(); err != nil {
+		return err
+	}
+	if err := r.appendBounds(0); err != nil {
+		return err
+	}
+	r.manifest.change(func(m *manifest) { m.Locks, m.Boot = locksComplete, 0 })
+	return nil
+}
+
+var errNoDir = errors.New("the node has no directory for a journal")
+
+// finish makes the journal hold the shards of a stopping node. If it is not complete, a snapshot replaces
+// it. state has the same locks.
+func (r *Recorder) finish(p *Parting, state *Encoder) error {
+	if r.dir == nil {
+		return errNoDir
+	}
+	_ = r.flushManifest() // The journal's last record has the manifest's bound.
+	complete := r.seal() && p.Active
+
+	defer r.lockFiles()()
+	if !complete {
+		if err := r.writeLastSnapshot(p.Lineage.Last(), state); err != nil {
+			return err
+		}
+	}
+	r.manifest.change(func(m *manifest) {
+		m.Locks = locksComplete
+		m.Boot = 0
+		m.Closed = p.Active
+		m.StateFile = 0
+	})
+	return r.saveManifest()
+}
+
+// snapshotOverhead exceeds the bytes of a snapshot without locks.
+const snapshotOverhead = 4 << 10
+
+// writeLastSnapshot needs no free space if the reserve suffices. The caller has called lockFiles.
+func (r *Recorder) writeLastSnapshot(end Ancestor, state *Encoder) error {
+	r.mu.Lock()
+	r.position = oplog.Position{Generation: end.Generation, Index: end.Index}
+	r.retired = false
+	r.mu.Unlock()
+	r.manifest.change(func(m *manifest) { m.LongestLease = max(m.LongestLease, state.longest) })
+	if err := r.saveManifest(); err != nil {
+		return err
+	}
+
+	r.files.Lazy = false
+	snapshot := r.files.NewLastSnapshot(int64(len(state.buf))*17/16 + snapshotOverhead)
+	r.addHead(snapshot)
+	_, _ = r.finishSnapshot(snapshot) // Commit returns the error.
+	return snapshot.Commit()
+}
+
+// Retire notes that the journal of the active node descends from this node's, and reports whether that is
+// new. It does not block. [Store.Settle] then removes the journal.
+func (r *Recorder) Retire() (isNew bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isNew = !r.retired
+	r.retired = true
+	return isNew
+}
+
+func (r *Recorder) isRetired() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.retired
+}
+
+func (r *Recorder) discardRetired() {
+	if !r.isRetired() {
+		return
+	}
+
+	r.seal()
+	r.env.AwaitLock(&r.compactMu)
+	defer r.compactMu.Unlock()
+	r.env.AwaitLock(&r.writeMu)
+	defer r.writeMu.Unlock()
+	if !r.isRetired() { // The node has become active meanwhile.
+		return
+	}
+	r.manifest.change((*manifest).handOver)
+	if r.saveManifest() == nil {
+		r.removeFiles()
+	}
+}
+
+// Close writes the last decisions and closes the files. Call it after Pause. The recorder leaves the
+// journal alone then, until Pause or Begin.
+func (r *Recorder) Close() {
+	r.Commit()
+	defer r.lockFiles()()
+	r.mu.Lock()
+	r.endRun()
+	r.phase = closed
+	r.retired = false
+	r.mu.Unlock()
+
+	r.stale.Store(false)
+	r.syncs.Store(false)
+	r.closeFiles()
+	r.onDisk = r.files != nil
+}
+
+// lockFiles waits for all work on the directory, and keeps new work out until unlock.
+func (r *Recorder) lockFiles() (unlock func()) {
+	r.env.AwaitLock(&r.maintainMu)
+	r.env.AwaitLock(&r.compactMu)
+	r.env.AwaitLock(&r.writeMu)
+	return func() {
+		r.writeMu.Unlock()
+		r.compactMu.Unlock()
+		r.maintainMu.Unlock()
+	}
+}

@@ -1,0 +1,91 @@
+package store
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+)
+
+// maxAncestors bounds a lineage, so that it fits into the manifest.
+const maxAncestors = 32
+
+// Lineage lists the replication logs from which a copy descends, the oldest first. Each generation has a
+// new log, and the copy belongs to the last one. An ancestor of generation 0 says that the next log began
+// without any locks. A lineage is never changed in place.
+type Lineage []Ancestor
+
+// Ancestor is one log of a [Lineage]. The JSON names are part of the peer protocol and of the manifest.
+type Ancestor struct {
+	Generation uint64 `json:"Generation"`
+	// LogID tells the logs of one generation apart. It is 0 if it is unknown.
+	LogID uint64 `json:"LogID,omitempty"`
+	// Index is the last entry of this log that the copy has received.
+	Index uint64 `json:"Index,omitempty"`
+	// Token is the greatest token that the copy had received when the next log began.
+	Token uint64 `json:"Token,omitempty"`
+}
+
+// IsSameLog reports whether both name one log.
+func (a Ancestor) IsSameLog(b Ancestor) bool {
+	return a.Generation != 0 && a.Generation == b.Generation && (a.LogID == b.LogID || a.LogID == 0 || b.LogID == 0)
+}
+
+// Last returns the copy's own log, or the zero value if there is no copy.
+func (l Lineage) Last() Ancestor {
+	if len(l) == 0 {
+		return Ancestor{}
+	}
+	return l[len(l)-1]
+}
+
+// At returns the lineage of the copy at a position. If l lacks that log, nothing is known of its ancestors.
+func (l Lineage) At(p oplog.Position) Lineage {
+	last := Ancestor{Generation: p.Generation, LogID: p.LogID, Index: p.Index}
+	i := slices.IndexFunc(l, last.IsSameLog)
+	if i < 0 {
+		return Lineage{last}
+	}
+
+	last.LogID = cmp.Or(last.LogID, l[i].LogID)
+	return append(slices.Clone(l[:i]), last)
+}
+
+// Continue returns the lineage after a new log has begun on a copy that had received the tokens up to
+// token. l must not be empty.
+func (l Lineage) Continue(token uint64, next Ancestor) Lineage {
+	continued := append(slices.Clone(l), next)
+	continued[len(l)-1].Token = token
+	return continued[max(0, len(continued)-maxAncestors):]
+}
+
+// KnownTo returns the greatest token of this copy that the other copy has received too. If the other one
+// lacks such a lock, that lock has ended. related is false if the two have no common ancestor.
+func (l Lineage) KnownTo(other Lineage) (token uint64, related bool) {
+	for i, own := range slices.Backward(l) {
+		j := slices.IndexFunc(other, own.IsSameLog)
+		if j < 0 {
+			continue
+		}
+
+		token = math.MaxUint64
+		if i < len(l)-1 { // This copy has gone on in a log of its own.
+			token = own.Token
+		}
+		if j < len(other)-1 && other[j].Index <= own.Index { // The other copy has left the common log first.
+			token = min(token, other[j].Token)
+		}
+		return token, true
+	}
+	return 0, false
+}
+
+// BeginsAfter reports whether the lineage does not reach back to the generation.
+func (l Lineage) BeginsAfter(generation uint64) bool {
+	return len(l) > 0 && l[0].Generation > generation
+}
+
+func (l Lineage) includes(generation uint64) bool {
+	return slices.ContainsFunc(l, func(a Ancestor) bool { return a.Generation == generation })
+}

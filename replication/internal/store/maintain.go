@@ -1,0 +1,160 @@
+package store
+
+import (
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/journal"
+)
+
+// minReserve is the disk space that a node without locks keeps for its stop. It has room for some
+// thousand locks that are granted after the disk has filled.
+const minReserve = 256 << 10
+
+// Housekeep writes the decisions that no reply has waited for, such as expiries. It also applies a
+// change of the mode, retries failed writes, compacts a journal whose state has shrunk, and notices a
+// disk that hangs. stateBytes estimates the size of all locks. It does not block.
+func (r *Recorder) Housekeep(stateBytes int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.dir == nil {
+		return
+	}
+
+	r.watchDisk()
+	r.followMaxLease()
+	r.stateBytes = stateBytes
+	failed := r.lastErr.Load() != nil && !r.shards.KeepsEntries() && !r.unopened.Load() && r.retryAt <= r.env.Now()
+	if r.phase == deciding && (failed || r.mode != r.configuredMode()) {
+		r.beginRun()
+	}
+
+	_, saved := r.manifest.onDisk()
+	if r.shards.KeepsEntries() || r.unopened.Load() || !saved || r.dueReserve() != 0 {
+		r.MaintainSoon()
+	}
+}
+
+// MaintainSoon does the due disk work in the background. Even if the disk hangs, at most one goroutine works
+// and one waits.
+func (r *Recorder) MaintainSoon() {
+	if r.dir != nil && r.maintenanceDue.CompareAndSwap(false, true) {
+		r.env.Go(r.maintain)
+	}
+}
+
+// maintain does all disk work that is due.
+func (r *Recorder) maintain() {
+	r.env.AwaitLock(&r.maintainMu)
+	defer r.maintainMu.Unlock()
+	r.maintenanceDue.Store(false)
+	if r.env.Stopped() {
+		return
+	}
+
+	r.secure()
+	r.discardRetired()
+	r.compact()
+	r.resizeReserve()
+}
+
+// secure writes the decisions so far and the manifest, and advances [Recorder.Secured].
+func (r *Recorder) secure() {
+	r.mu.Lock()
+	r.notePosition()
+	position, run := r.position, r.run
+	isNewLog := position.Generation != r.secured.Generation
+	r.mu.Unlock()
+	r.Commit()
+
+	r.env.AwaitLock(&r.writeMu)
+	defer r.writeMu.Unlock()
+	if isNewLog && r.isOpen() { // An idle node's generation can change too.
+		_, err := r.writeBatch(true)
+		r.check(err)
+	}
+	if r.saveManifest() != nil || !r.isOpen() || r.filesRun != run {
+		return
+	}
+
+	r.mu.Lock()
+	r.secured = position
+	r.mu.Unlock()
+	if isNewLog {
+		r.OnChange()
+	}
+}
+
+// Secured returns the position up to which a restart would find this node's decisions. It returns nil if
+// the node keeps no journal. It does not block.
+func (r *Recorder) Secured() *oplog.Position {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.configuredMode() == config.JournalOff {
+		return nil
+	}
+	if found, _ := r.manifest.onDisk(); r.manifest.get().Gap.Lost && !found.Gap.Lost {
+		return new(oplog.Position) // A peer's files may be the only record of that loss.
+	}
+	return new(r.secured)
+}
+
+// dueReserve returns the size that the reserve should get, or 0 if it is about right. The caller holds mu.
+func (r *Recorder) dueReserve() int64 {
+	size := minReserve + r.stateBytes*3/2
+	if r.dir == nil || r.phase == closed || size*7/8 <= r.reserved && r.reserved <= 4*size {
+		return 0
+	}
+	return size
+}
+
+// resizeReserve leaves a failure to the next call, because the journal reports a full disk.
+func (r *Recorder) resizeReserve() {
+	r.mu.Lock()
+	size := r.dueReserve()
+	r.mu.Unlock()
+	if size == 0 || journal.Reserve(r.dir, size) != nil {
+		return
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reserved = size
+}
+
+// flushManifest puts the changes of the manifest on the disk. The disk is watched meanwhile.
+func (r *Recorder) flushManifest() error {
+	r.env.AwaitLock(&r.writeMu)
+	defer r.writeMu.Unlock()
+	return r.saveManifest()
+}
+
+// saveManifest is flushManifest for a caller that holds writeMu.
+func (r *Recorder) saveManifest() error {
+	if err := r.manifest.save(); err != nil {
+		r.env.RepeatLog().Warn("cannot write the manifest: the next start may not know what this node has done since",
+			zap.String("event", "manifest-not-stored"), zap.Error(err))
+		return err
+	}
+
+	saved, _ := r.manifest.onDisk()
+	r.longest.saved.Store(int64(saved.LongestLease))
+	r.stale.Store(false)
+	return nil
+}
+
+// setLocks notes in the manifest where the next decisions go. The caller holds writeMu, and saves it.
+func (r *Recorder) setLocks(locks lockState) {
+	r.manifest.change(func(m *manifest) {
+		m.Locks = locks
+		m.Closed = false
+		m.Boot = r.unsyncedBoot()
+		m.LongestLease = max(m.LongestLease, r.env.Options().MaxLease)
+		if !r.files.Lazy {
+			m.LongestLease = time.Duration(r.longest.granted.Load())
+		}
+	})
+}
