@@ -103,6 +103,9 @@ func (n *Node) CheckIdle() error {
 	return err
 }
 
+// EngineLocked reports whether the mutex of either engine is held. The simulator asks at each disk access.
+func (n *Node) EngineLocked() bool { return n.priority.Locked() || n.engine().Locked() }
+
 // QuorumPosition says what the tables of a quorum's node reflect. It is zero in the other modes.
 func (n *Node) QuorumPosition() raftlog.Position {
 	if q := n.runningQuorum(); q != nil {

@@ -72,6 +72,15 @@ func (b *Base) SignalChange() {
 	}
 }
 
+// Locked implements [Engine].
+func (b *Base) Locked() bool {
+	if !b.Mu.TryLock() {
+		return true
+	}
+	b.Mu.Unlock()
+	return false
+}
+
 // DemoteTables turns the suspended tables into read-only copies. The acquire of a waiter whose client
 // cannot resend it is retried as a new request.
 func (b *Base) DemoteTables() {

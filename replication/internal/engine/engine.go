@@ -68,6 +68,8 @@ type Engine interface {
 	CloseLinks()
 	// CheckStopped verifies that no link or timer is left after CloseLinks.
 	CheckStopped() error
+	// Locked reports whether any goroutine holds the engine's mutex. Only the simulator can tell which.
+	Locked() bool
 }
 
 // Parts are the parts of a node that an engine drives. Both engines have the same ones.

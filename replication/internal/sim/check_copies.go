@@ -115,6 +115,9 @@ func (w *world) compareCopies() {
 func (w *world) checkPeriodically() {
 	w.after(w.plan.options.FailureTimeout/3, func() {
 		for _, h := range w.hosts {
+			if h.proc != nil {
+				w.checkHangNoticed(h.proc)
+			}
 			if h.proc != nil && h.old {
 				w.checkOldNode(h.proc)
 			}

@@ -11,6 +11,9 @@ import (
 
 // afterStep detects a change of role or generation, and begins or ends the node's term.
 func (w *world) afterStep(p *process) {
+	if w.failure != nil {
+		return // A blocked step may hold the engine's mutex.
+	}
 	if w.quorum != nil {
 		w.afterQuorumStep(p)
 		return
@@ -71,6 +74,7 @@ func (w *world) beginTerm(p *process, before, generation uint64) {
 	}
 	w.checkNoneRevived(p)
 	w.checkJournal(p)
+	w.checkWitnessed(p)
 	if raised {
 		return
 	}

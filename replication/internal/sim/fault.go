@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// faultKind is a type of fault. inject relies on the order: process, clock, then network faults.
+// faultKind is a type of fault. inject relies on the order: process, clock, network, then disk faults.
 type faultKind uint8
 
 const (
@@ -35,6 +35,8 @@ const (
 	faultSlow
 	faultStall
 	faultTrap
+	faultHang
+	faultFill
 	numFaultKinds
 )
 
@@ -43,7 +45,7 @@ var kindNames = [numFaultKinds]string{
 	"node joins", "node leaves", "storage broken", "pause", "suspend", "wall clock step",
 	"one-way partition", "pair partitioned", "node isolated from peers", "node isolated from all",
 	"network split", "node isolated from clients", "link broken", "connections broken",
-	"slow link", "standby acknowledges nothing", "trap",
+	"slow link", "standby acknowledges nothing", "trap", "disk hangs", "disk full",
 }
 
 // fault is a scheduled failure or operator action.
@@ -91,7 +93,7 @@ func kindsOf(c class) []faultKind {
 		}
 	case wild:
 		all := []faultKind{faultTrap, faultTrap, faultTrap}
-		for k := range numFaultKinds {
+		for k := range faultHang { // addDiskFaults plans the rest.
 			all = append(all, k)
 		}
 		return all
@@ -166,7 +168,9 @@ func (w *world) inject(f *fault) {
 		w.injectProcessFault(f, h, other)
 	case f.kind < faultPartitionOneWay:
 		w.injectClockFault(f, h)
-	default:
+	case f.kind < faultHang:
 		w.injectNetworkFault(f, h, other)
+	default:
+		w.injectDiskFault(f, h)
 	}
 }

@@ -11,6 +11,48 @@ import (
 // diskRNG returns a generator for a disk's fault, so that the run's own draws stay as they are.
 func (w *world) diskRNG() rng { return newRNG(w.plan.seed ^ uint64(w.now)) }
 
+// longestHang leaves a node the time to notice it, and to hand off.
+const longestHang = 7 * time.Second
+
+// addDiskFaults lets disks hang and fill. Half of these faults begin just before another one.
+func (p *plan) addDiskFaults(r rng) {
+	for range r.IntN(4) {
+		f := fault{
+			kind: pick(r, faultHang, faultFill), node: pick(r, activeNode, r.IntN(p.nodes)),
+			at: r.between(0, p.length), duration: r.between(5*time.Millisecond, longestHang),
+		}
+		if len(p.faults) > 0 && r.chance(0.5) {
+			f.at = max(0, pick(r, p.faults...).at-r.between(0, f.duration))
+		}
+		p.faults = append(p.faults, f)
+	}
+}
+
+func (w *world) injectDiskFault(f *fault, h *host) {
+	set := h.setHanging
+	if f.kind == faultFill {
+		set = h.disk.setFull
+	}
+
+	set(true)
+	w.after(f.duration, func() { set(false) })
+	w.diskFailed = true
+	w.updateGenerationLost()
+}
+
+// setHanging freezes or thaws the host's disk.
+func (h *host) setHanging(hangs bool) {
+	if h.disk.hangs == hangs {
+		return
+	}
+
+	h.w.tracef("the disk of %s hangs: %t", h.name, hangs)
+	h.disk.hangs, h.disk.hangsSince = hangs, h.w.now
+	if h.proc != nil {
+		h.proc.wakeBlocked()
+	}
+}
+
 // damageFile spoils any file of a host without a process. It reports whether there was one.
 func (h *host) damageFile() bool {
 	r, files := h.w.diskRNG(), h.disk.journal.Files()
@@ -48,7 +90,8 @@ func (h *host) loseStorageWrites() {
 	s.earlier = nil
 }
 
-// acceptLossSoon does what an operator does about the alert for a doubt.
+// acceptLossSoon does what an operator does about a node that waits in doubt after a real fault. Other
+// doubts stay, so that checkMemory sees whether they end by themselves.
 func (w *world) acceptLossSoon(p *process) {
 	p.host.disk.reportedLoss = true
 	w.count(sometimesInDoubt)
@@ -57,12 +100,15 @@ func (w *world) acceptLossSoon(p *process) {
 	}
 	w.after(w.diskRNG().between(time.Millisecond, 3*w.plan.options.FailureTimeout), func() {
 		p.host.do(p.task(func() {
-			if p.node.Status().Doubt == nil {
+			doubt := p.node.Status().Doubt
+			if doubt == nil || !w.mayHaveLostLocks() || !doubt.Waits() && w.quorum == nil {
 				return
 			}
 			if _, err := p.node.Recover(replication.RecoveryRequest{}); err != nil {
 				w.acceptLossSoon(p)
+				return
 			}
+			w.noteLossReported()
 		}))
 	})
 }

@@ -209,6 +209,7 @@ func (w *world) changePeers(f *fault, h *host) {
 		if len(list) > 2 && h.member {
 			list = slices.DeleteFunc(list, func(addr string) bool { return addr == h.addr })
 			h.member = false
+			w.memberLeft = true
 		}
 	}
 	if slices.Equal(list, w.peers) {

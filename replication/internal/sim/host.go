@@ -50,6 +50,8 @@ type host struct {
 	tear          *tear
 	// damaged reports whether the journal was damaged under the running node.
 	damaged bool
+	// onAccess runs before each access to the disk, unless it is nil.
+	onAccess func(op, name string)
 }
 
 // process is one run of a node, from its start to its stop or crash.
@@ -65,12 +67,12 @@ type process struct {
 	// logged is set if the node has logged in this step, so its role may have changed.
 	logged  bool
 	serving bool
-	// reading is the client connection whose input the node is processing, or nil.
-	reading *socket
+	// running is the current step if it can block, and blocked are the steps that wait.
+	running *coroutine
+	blocked []*coroutine
+	stepContext
 	// merging is the token of the other node's grant that caused the current decision, or 0.
 	merging uint64
-	// inHousekeeping is set while the node runs its periodic housekeeping.
-	inHousekeeping bool
 	// knewActive is set once the node has been active or has known an active node.
 	knewActive bool
 	// pauseUnnoticed is set from the end of a long pause until the node detects the pause.
@@ -104,19 +106,6 @@ type process struct {
 	muted bool
 }
 
-// call runs f, which calls into the node, as one step. It then checks the node's new state.
-func (p *process) call(f func()) {
-	if p.dead {
-		return
-	}
-	p.host.w.steps++
-	f()
-	p.host.w.afterStep(p)
-}
-
-// task returns a task that runs f as a step of the node.
-func (p *process) task(f func()) task { return task{run: func() { p.call(f) }} }
-
 // world returns the hooks that run the node in the simulator.
 func (p *process) world() replication.World {
 	h := p.host
@@ -129,6 +118,7 @@ func (p *process) world() replication.World {
 		},
 		Go:        p.spawn,
 		Disk:      p.toDisk,
+		Await:     p.awaitLock,
 		Boot:      1 + h.powerLosses,
 		Simulated: true,
 	}
@@ -153,6 +143,9 @@ func (p *process) world() replication.World {
 
 // Observe implements shards.Observer.
 func (p *process) Observe(_ int, effects []lockcore.Effect, cause shards.Cause) {
+	if p.dead {
+		return
+	}
 	p.merging = cause.MergedToken
 	for i := range effects {
 		p.host.w.decided(p, &effects[i])
@@ -193,6 +186,11 @@ func (h *host) boot() {
 	if h.proc != nil || h.poweredOff {
 		return
 	}
+	if h.disk.hangs {
+		h.w.restart(h, h.options.Heartbeat) // The process cannot even lock its data directory.
+		return
+	}
+	h.disk.watch(h.accessDisk)
 	if !h.standalone && !slices.Contains(h.peers, h.addr) {
 		h.peers = h.w.peers
 	}
@@ -220,9 +218,11 @@ func (p *process) housekeep() {
 		if p.dead {
 			return
 		}
-		p.inHousekeeping = true
-		p.call(p.node.Housekeep)
-		p.inHousekeeping = false
+		p.call(func() {
+			p.inHousekeeping = true
+			p.node.Housekeep()
+			p.inHousekeeping = false
+		})
 		p.housekeep()
 	})
 }
@@ -253,6 +253,8 @@ func (p *process) end() {
 	p.dead, p.serving = true, false
 	p.term = nil
 	p.host.proc = nil
+	p.host.w.noteKeptLocks(p)
+	p.abandonBlocked()
 	p.host.w.updateGenerationLost()
 	p.host.discardWork()
 	p.host.paused = false
@@ -277,6 +279,7 @@ func (h *host) crash(powerLoss bool) {
 	h.w.tracef("%s crashes (power loss: %t)", h.name, powerLoss)
 	if p != nil {
 		h.crashes++
+		h.disk.lossy = h.disk.lossy || h.options.Journal == replication.JournalOff
 		if p.term != nil && h.w.now-p.term.since < storingTime {
 			h.w.diskFailed = true
 		}
@@ -328,15 +331,19 @@ const shutdownTimeout = 5 * time.Second
 
 // awaitStop completes a stop once the node is ready or the deadline has passed.
 func (h *host) awaitStop(p *process, deadline time.Duration, then func()) {
-	if p.node.Leaving() && h.mono() < deadline {
+	if (p.node.Leaving() || h.disk.hangs) && h.mono() < deadline || p.mayBlock() && !h.disk.hangs {
 		h.newTimer(10*time.Millisecond, func() { p.call(func() { h.awaitStop(p, deadline, then) }) })
 		return
 	}
-	p.finishShutdown()
-	p.checkStopped()
-	h.w.tracef("%s has stopped", h.name)
-	p.end()
-	p.dropConnections(false)
+	if h.disk.hangs {
+		h.crash(false) // The node gives up its stop.
+	} else {
+		p.finishShutdown()
+		p.checkStopped()
+		h.w.tracef("%s has stopped", h.name)
+		p.end()
+		p.dropConnections(false)
+	}
 	if then != nil {
 		then()
 	}

@@ -234,7 +234,11 @@ func (e *linkEnd) receive(frame []byte) {
 	e.w.mix(uint64(len(frame)), uint64(frame[0]))
 	e.w.observeArrival(e, frame)
 	var err error
+	blocked := len(p.blocked)
 	p.call(func() { err = p.events.Frame(e, frame) })
+	if len(p.blocked) > blocked {
+		e.w.fail("responsive", "%s waits for its disk while it reads the link with %s", p.host.name, e.slot.addr)
+	}
 	if err != nil {
 		e.w.fail("protocol", "%s rejects a frame from %s: %v", p.host.name, e.slot.addr, err)
 	}

@@ -26,8 +26,10 @@ type machine struct {
 	pausedAt time.Duration
 	// pausedSince is the same in virtual time.
 	pausedSince time.Duration
-	backlog     []task
-	timers      []*timer
+	// runningSince is when the last pause ended, in virtual time.
+	runningSince time.Duration
+	backlog      []task
+	timers       []*timer
 }
 
 func (m *machine) computer() *machine { return m }
@@ -104,6 +106,7 @@ func (m *machine) resume() {
 		return
 	}
 	m.paused = false
+	m.runningSince = m.w.now
 	if m.suspended {
 		m.suspended, m.since = false, m.w.now
 		for _, t := range m.timers {

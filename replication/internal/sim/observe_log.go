@@ -40,6 +40,9 @@ func (o *logObserver) Sync() error { return nil }
 
 // Write implements zapcore.Core.
 func (o *logObserver) Write(entry zapcore.Entry, fields []zapcore.Field) error {
+	if o.p.dead {
+		return nil
+	}
 	var event, addr string
 	for i := range fields {
 		switch fields[i].Key {
@@ -93,6 +96,7 @@ func (w *world) observeLog(p *process, event, addr string, fields []zapcore.Fiel
 		p.host.conflicts = append(p.host.conflicts, conflictOf(fields))
 	case "stored-locks-lost":
 		p.host.notRestored = keysOf(fields)
+		w.after(0, w.noteLossReported) // The node may hold a mutex now.
 	case "locks-in-doubt":
 		w.acceptLossSoon(p)
 	case "paused":

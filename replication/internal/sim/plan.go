@@ -24,6 +24,9 @@ const (
 	// oneCrash plans crash the active node once, under sync replication. No acknowledged grant may
 	// be lost.
 	oneCrash class = "one crash"
+	// outages plans have one fault at a time, which the mode promises to survive. No lock may be lost,
+	// and no doubt may remain.
+	outages class = "outages"
 	// crashes plans kill and restart processes and machines. Only one node may be active at a time.
 	crashes class = "crashes"
 	// wild plans may contain every kind of fault.
@@ -73,13 +76,17 @@ type plan struct {
 	diskLatency time.Duration
 	// faultsAtStart lets the faults of a quorum run begin before the cluster is founded.
 	faultsAtStart bool
+	// witnessed adds the witness to the clients.
+	witnessed bool
+	// socketRoom is how many bytes a node can write to a client without blocking.
+	socketRoom int
 	// unprotected is set if the active node crashes after the short log has left no standby in sync.
 	unprotected bool
 }
 
 // lossless reports whether every lock must survive the plan's faults.
 func (p *plan) lossless() bool {
-	return p.class == calm || p.class == planned || p.class == oneCrash && !p.unprotected
+	return p.class == calm || p.class == planned || p.class == outages || p.class == oneCrash && !p.unprotected
 }
 
 // singleActive reports whether at most one node may be active at a time.
@@ -152,6 +159,29 @@ func newPlan(seed uint64) plan {
 	p.smallJournal = pick[int64](r, 0, 500, 2000)
 	p.sizes = planSizes(newRNG(seed ^ 0x73697a6573))
 	return p
+}
+
+// testMemory adds the witness and the faults that endanger what nodes remember. It has its own generator,
+// so the rest of a seed's plan stays as it is.
+func (p *plan) testMemory() {
+	r := newRNG(p.seed ^ 0x6d656d6f7279)
+	p.witnessed = true
+	p.socketRoom = pick(r, 0, 1<<20)
+
+	switch {
+	case !p.quorum() && r.chance(0.2):
+		p.class, p.faults = outages, nil
+		p.spares, p.logTail = 0, 0
+		p.nodeDrift, p.clientDrift = false, false
+	case p.class == wild && r.chance(0.2):
+		// The first node is cut off, and killed after it has granted alone.
+		at, alone := r.between(p.length/4, p.length/2), 4*p.options.FailureTimeout
+		p.faults = append(p.faults,
+			fault{kind: faultIsolatePeers, at: at, duration: alone, variant: 1},
+			fault{kind: faultCrash, at: at + alone - r.between(time.Millisecond, alone), duration: r.between(0, alone)})
+	case p.class == crashes, p.class == wild, p.class == quorumWild, p.class == quorumRoughSwitch:
+		p.addDiskFaults(r)
+	}
 }
 
 // planSizes leaves each threshold at its default in some runs.

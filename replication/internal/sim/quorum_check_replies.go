@@ -146,6 +146,9 @@ func (w *world) checkWritten(s *socket, data []byte) {
 		if wire.ParseReply(bytes.TrimSuffix(line, []byte("\n")), &r) != nil {
 			continue // The client reports it.
 		}
+		if isBulk(r.Key) {
+			continue
+		}
 		i := slices.IndexFunc(s.unanswered, func(d unanswered) bool {
 			return d.reply == r.Kind && d.tag == r.Tag && keyNames[d.key] == string(r.Key) && (r.Token == 0 || r.Token == d.token) &&
 				r.Code != wire.CodeNotReady

@@ -22,6 +22,7 @@ func (w *world) afterQuorumStep(p *process) {
 		return
 	}
 	p.term = newTerm(p, st.Generation)
+	p.knewActive = true
 	if st.Quorum != nil && st.Generation != p.generation {
 		p.term.awaitWaiters()
 	}
@@ -29,6 +30,7 @@ func (w *world) afterQuorumStep(p *process) {
 	p.position = p.node.QuorumPosition()
 	if st.Generation != p.generation && !w.quorum.unsafe && !w.quorum.deposedBefore(p.position.Cluster, p.position.Term, w.now) {
 		w.checkInherited(p)
+		w.checkWitnessed(p)
 	}
 	p.generation = st.Generation
 }

@@ -129,7 +129,7 @@ func (p *process) awaitDisk(work func()) {
 		}
 		h.do(p.task(func() {
 			p.goroutines, p.diskJobs = p.goroutines-1, p.diskJobs-1
-			if h.tear == nil || w.healed {
+			if h.tear == nil || w.healed || h.disk.hangs || len(p.blocked) > 0 {
 				work()
 			} else {
 				p.workUntilTorn(work)
@@ -142,16 +142,17 @@ func (p *process) awaitDisk(work func()) {
 func (p *process) workUntilTorn(work func()) {
 	h, t, dir := p.host, p.host.tear, p.host.disk.journal
 	var torn *memdisk.Dir
-	dir.Before(func(op, _ string) {
+	h.onAccess = func(op, _ string) {
 		if op != "sync" && op != "rename" {
 			return
 		}
 		if t.operations--; t.operations == -1 {
 			torn, p.muted = dir.Fork(), true
 		}
-	})
+	}
 	work()
-	if dir.Before(nil); torn != nil {
+	h.onAccess = nil
+	if torn != nil {
 		h.w.count(sometimesWriteTorn)
 		h.tear, h.disk.journal = nil, torn
 		h.disk.setBroken(h.disk.broken)

@@ -94,7 +94,7 @@ func (w *world) notWhole() string {
 // noteWhole allows further lost disks and changes of members once the cluster has absorbed the last ones.
 func (w *world) noteWhole() {
 	q := w.quorum
-	if q.wholeChecks++; q.mistaken || w.notWhole() != "" || slices.ContainsFunc(w.hosts, func(h *host) bool { return h.paused || h.damaged || h.diskBusyUntil > w.now }) {
+	if q.wholeChecks++; q.mistaken || w.notWhole() != "" || slices.ContainsFunc(w.hosts, func(h *host) bool { return h.paused || h.damaged || h.disk.hangs || h.diskBusyUntil > w.now }) {
 		q.wholeChecks = 0
 	}
 	if q.wholeChecks > 2 {

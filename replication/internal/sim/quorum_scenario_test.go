@@ -81,12 +81,12 @@ func TestLeaderIsCutOffDuringCompaction(t *testing.T) {
 	for seed := range effort.Of[uint64](4, 32) {
 		w := settledQuorum(seed+1, 6)
 		leader, ft, cut := w.hosts[0], w.plan.options.FailureTimeout, false
-		leader.disk.journal.Before(func(op, name string) {
+		leader.onAccess = func(op, name string) {
 			if op == "open" && name == "snapshot.new" && !cut {
 				cut, leader.diskBusyUntil = true, w.now+ft/2
 				w.injectNetworkFault(&fault{kind: faultIsolatePeers, duration: 3 * ft, variant: 1}, leader, nil)
 			}
-		})
+		}
 		w.until("no-stall", time.Minute, func() string {
 			if !cut {
 				return "the leader has not compacted its journal"

@@ -60,10 +60,15 @@ func Run(seed uint64, o Options) (Result, error) {
 
 func (o *Options) plan(seed uint64) plan {
 	if o.Quorum {
-		return newQuorumPlan(seed)
+		p := newQuorumPlan(seed)
+		p.testMemory()
+		return p
 	}
 	p := newPlan(seed)
 	p.noJournal = o.NoJournal
+	if !o.NoJournal {
+		p.testMemory()
+	}
 	if o.Shared {
 		p.share()
 	}
@@ -87,6 +92,9 @@ func runOnce(seed uint64, o Options) (result Result, err error) {
 	}()
 	w.tracePlan()
 	w.run()
+	for _, p := range w.processes() {
+		p.end() // A failed run may leave blocked steps.
+	}
 	return result, nil
 }
 
@@ -114,6 +122,9 @@ func (w *world) run() {
 		if w.plan.class != wild {
 			w.settle("start")
 		}
+		if w.plan.class == outages {
+			w.runOutages()
+		}
 		w.runFor(w.startupTime() + w.plan.length - w.now)
 	}
 	if w.failure != nil {
@@ -134,6 +145,8 @@ func (w *world) run() {
 	if why := w.wrongRoles(); why != "" && w.failure == nil {
 		w.fail("one-active", "the cluster did not stay settled: %s", why)
 	}
+	w.checkMemory()
+	w.witness.leave()
 	w.windDown()
 	w.probe()
 	w.drain()
@@ -171,7 +184,7 @@ func (w *world) until(invariant string, limit time.Duration, problem func() stri
 // traceNodes adds every node's status to the trace.
 func (w *world) traceNodes() {
 	for _, h := range w.hosts {
-		if w.tracing && h.proc != nil {
+		if w.tracing && h.proc != nil && !h.proc.node.EngineLocked() {
 			w.tracef("%s: %+v", h.name, h.proc.node.Status())
 		}
 	}

@@ -23,6 +23,10 @@ type socket struct {
 	toNode   *pipe
 	toClient *pipe
 
+	// arrived and handled count the handler's steps. The current one began at handlingSince.
+	arrived, handled int
+	handlingSince    time.Duration
+
 	// closing is set once the node ignores further input, and closed once its end is closed.
 	closing, closed bool
 	// endedAt is when the node finished cleaning up the connection, or 0.
@@ -141,41 +145,61 @@ func (s *socket) send(data []byte) {
 	}
 }
 
-// feed delivers the client's bytes to the node.
-func (s *socket) feed(data []byte) {
+// handle runs f as a step of the connection's handler, unless the node has closed the connection by then.
+// The step waits for the earlier ones, which may be blocked on the disk.
+func (s *socket) handle(f func()) {
 	p := s.proc
-	if p == nil || p.dead || s.closed || s.conn == nil {
+	if p == nil || s.closed {
 		return
 	}
-	s.w.mix(uint64(len(data)), uint64(s.client.computer().index))
-	if !p.serving {
-		s.client.noteBuffered(s)
-	}
-	p.reading = s
-	open := true
+
 	p.call(func() {
+		turn := s.arrived
+		s.arrived++
+		p.await(func() bool { return s.handled == turn })
+
+		s.handlingSince = s.w.now
+		if !s.closed && !p.dead {
+			f()
+		}
+		s.handled++
+	})
+}
+
+// feed delivers the client's bytes to the node.
+func (s *socket) feed(data []byte) {
+	if s.conn == nil {
+		return
+	}
+
+	s.handle(func() {
+		s.w.mix(uint64(len(data)), uint64(s.client.computer().index))
+		if !s.proc.serving {
+			s.client.noteBuffered(s)
+		}
+
+		s.proc.reading = s
+		open := true
 		for s.input.Reset(data); open && s.input.Len() > 0; {
 			open = s.conn.Step()
 		}
+		s.proc.reading = nil
+
+		if !open {
+			s.cleanUp()
+		}
 	})
-	p.reading = nil
-	if !open {
-		s.finish()
-	}
 }
 
 // finish lets the node clean up the connection, and closes the node's end.
-func (s *socket) finish() {
-	p := s.proc
-	if s.closed || p == nil || p.dead {
-		return
-	}
+func (s *socket) finish() { s.handle(s.cleanUp) }
+
+func (s *socket) cleanUp() {
 	s.closed = true
 	if s.conn != nil {
-		p.call(s.conn.Close)
+		s.conn.Close()
 		s.endedAt = s.w.now
 	}
-	s.closing = true
 	s.closeNodeEnd()
 }
 
@@ -206,8 +230,8 @@ func (s *socket) closeClientEnd(silently bool) {
 
 // feedEOF delivers the client's EOF to the node.
 func (s *socket) feedEOF() {
-	if p := s.proc; p != nil && !p.dead && !s.closed && s.conn != nil {
-		p.call(func() { s.conn.Step() })
+	if s.conn != nil {
+		s.handle(func() { s.conn.Step() })
 	}
 	s.finish()
 }

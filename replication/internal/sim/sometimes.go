@@ -56,6 +56,10 @@ const (
 	sometimesRenewTaken
 	sometimesStoredMerged
 	sometimesStoredNotMerged
+	sometimesHangNoticed
+	sometimesMissingLockReturned
+	sometimesLossReported
+	sometimesLossUnknowable
 	sometimesSemaphoreFull
 	sometimesLimitsDiffer
 	sometimesQueuedDespiteRoom
@@ -136,6 +140,10 @@ var sometimesNames = [numSometimes]string{
 	sometimesRenewTaken:                 "a holder learns that its lock is taken",
 	sometimesStoredMerged:               "saved locks merged into a cluster that had started",
 	sometimesStoredNotMerged:            "saved locks not merged",
+	sometimesHangNoticed:                "hanging disk noticed",
+	sometimesMissingLockReturned:        "grant that a node lacked held in the end",
+	sometimesLossReported:               "lost grant reported",
+	sometimesLossUnknowable:             "grant lost with every trace of it",
 	sometimesSemaphoreFull:              "semaphore full",
 	sometimesLimitsDiffer:               "holders with different limits",
 	sometimesQueuedDespiteRoom:          "acquire that fits queued behind a waiter",

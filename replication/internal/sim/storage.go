@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"time"
+
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/memstorage"
 )
@@ -13,6 +15,11 @@ type storage struct {
 	journal, journalBackup *memdisk.Dir
 	// broken makes every access fail.
 	broken bool
+	// full lets no file grow.
+	full bool
+	// hangs blocks every access, since hangsSince.
+	hangs      bool
+	hangsSince time.Duration
 	// lossy is set once the disk may have lost or missed a decision.
 	lossy bool
 	// tampered is set once it may have done so without a trace. reportedLoss is set once a node has
@@ -25,19 +32,49 @@ type storage struct {
 func newStorage() *storage {
 	s := &storage{journal: new(memdisk.Dir)}
 	s.values.IgnoresContext = true // Contexts do not follow the simulated time.
-	s.values.BeforeWrite = func() { s.earlier = append(s.earlier, s.values.Files()) }
 	return s
 }
 
+// watch makes access run before each access to the journal, and before each write to the values.
+func (s *storage) watch(access func(op, name string)) {
+	s.journal.Before(access)
+	s.values.BeforeWrite = func() {
+		access("write", "the storage")
+		s.earlier = append(s.earlier, s.values.Files())
+	}
+}
+
 func (s *storage) setBroken(broken bool) {
-	s.broken, s.lossy = broken, s.lossy || broken
-	s.tampered = s.tampered || broken && len(s.values.Files()) == 0 // The node could note nothing at all.
+	s.broken = broken
+	s.noteFault(broken)
+}
+
+func (s *storage) setFull(full bool) {
+	s.full = full
+	s.noteFault(full)
+}
+
+func (s *storage) noteFault(begins bool) {
+	s.lossy = s.lossy || begins
+	s.tampered = s.tampered || begins && len(s.values.Files()) == 0 // The node could note nothing at all.
+	s.applyFaults()
+}
+
+func (s *storage) applyFaults() {
 	s.values.Repair()
 	s.journal.FailAll(nil)
-	if broken {
-		s.values.BreakAt(memstorage.Any, memstorage.Any, memstorage.Fails)
-		s.journal.FailAll(memstorage.ErrBroken)
+	s.journal.Fill(s.full)
+	if s.full {
+		s.values.BreakAt("store", memstorage.Any, memstorage.Fails)
 	}
+	if s.broken {
+		s.failAll()
+	}
+}
+
+func (s *storage) failAll() {
+	s.values.BreakAt(memstorage.Any, memstorage.Any, memstorage.Fails)
+	s.journal.FailAll(memstorage.ErrBroken)
 }
 
 func (s *storage) takeBackup() { s.backup, s.journalBackup = s.values.Files(), s.journal.Clone() }

@@ -24,6 +24,7 @@ func (s *story) repair() {
 	s.w.net.bandwidth = s.w.plan.bandwidth
 	for _, h := range s.w.hosts {
 		h.resume()
+		h.setHanging(false)
 	}
 	s.advance(stepTime)
 }

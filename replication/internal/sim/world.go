@@ -14,6 +14,7 @@ type world struct {
 
 	hosts   []*host
 	clients []*client
+	witness witness
 	// peers is the latest peers list. Every member has it after heal.
 	peers []string
 
@@ -47,6 +48,8 @@ type world struct {
 	generationLost bool
 	// diskFailed is set once a disk has lost data or missed a write.
 	diskFailed bool
+	// memberLeft is set once a node was taken off the peers list.
+	memberLeft bool
 	// lagged is set once a standby was disconnected because it fell behind the log.
 	lagged bool
 	// oldWasActive is set once an old release was active. A merge there makes shared locks exclusive.
@@ -77,7 +80,9 @@ func newWorld(p plan, trace bool) *world {
 		w.quorum = newQuorumModel(p.class)
 	}
 	hosts := p.nodes + p.spares
-	w.net = newNetwork(hosts + p.clients)
+	w.net = newNetwork(hosts + p.clients + 1)
+	w.net.socketRoom = p.socketRoom
+	w.witness.machine = machine{w: w, name: "witness", index: hosts + p.clients, rate: 1}
 	w.net.latency, w.net.bandwidth = p.latency, p.bandwidth
 	order := w.rand.Perm(hosts)
 	for i := range hosts {
@@ -147,7 +152,9 @@ func (w *world) boot() {
 	for i := range w.plan.faults {
 		f := &w.plan.faults[i]
 		w.after(f.at+w.startupTime(), func() { w.inject(f) })
+		w.witness.visitAround(f.at + w.startupTime())
 	}
+	w.witness.visitAround(w.startupTime())
 	w.checkPeriodically()
 }
 
@@ -158,7 +165,7 @@ func (w *world) updateGenerationLost() {
 			return
 		}
 	}
-	w.generationLost = w.generationLost || w.diskFailed || len(w.hosts) > 1 && w.plan.class != planned
+	w.generationLost = w.generationLost || w.diskFailed || len(w.hosts) > 1 && w.plan.class != planned && w.plan.class != outages
 }
 
 // startupTime returns the delay before the first fault. Plans that allow only one active node need
@@ -188,6 +195,8 @@ func (w *world) heal() {
 		h.powerOn()
 		h.resume()
 		h.disk.setBroken(false)
+		h.disk.setFull(false)
+		h.setHanging(false)
 		h.restartIfDamaged()
 		h.peers = w.peers
 		if h.proc != nil && !h.member {

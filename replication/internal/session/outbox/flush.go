@@ -4,7 +4,7 @@ import "github.com/caddylock/caddylock/internal/eventloop"
 
 // Flush writes until no more replies may leave. After an error the connection is unusable.
 func (o *Outbox) Flush() error {
-	o.writeLock <- struct{}{}
+	o.lockWrites()
 	return o.writeAndUnlock(o.take())
 }
 
@@ -72,7 +72,7 @@ func (o *Outbox) hasWriter() bool {
 
 // BetweenWrites calls f while no write is under way.
 func (o *Outbox) BetweenWrites(f func()) {
-	o.writeLock <- struct{}{}
+	o.lockWrites()
 	defer o.unlockWrites()
 	f()
 }
@@ -90,6 +90,15 @@ func (o *Outbox) writeAndUnlock(out []byte) error {
 		}
 	}
 	return nil
+}
+
+// lockWrites waits for the current writer, which may be waiting for the disk.
+func (o *Outbox) lockWrites() {
+	if await := o.shared.Env.Await; await != nil {
+		await(o.tryLockWrites)
+	} else {
+		o.writeLock <- struct{}{}
+	}
 }
 
 func (o *Outbox) tryLockWrites() bool {

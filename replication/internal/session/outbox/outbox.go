@@ -272,7 +272,7 @@ func (o *Outbox) Close() {
 	o.mu.Lock()
 	o.discard()
 	o.mu.Unlock()
-	o.writeLock <- struct{}{}
+	o.lockWrites()
 	o.mu.Lock()
 	o.spare = nil
 	o.updateCharge()

@@ -1,0 +1,143 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// witness is a client whose locks outlast the run. Each has a key of its own, so a lock that is missing
+// was lost. No partition affects the witness, so it also gets grants from a node that is cut off.
+type witness struct {
+	machine
+	asked int
+	// locks are the answered grants that it has not tried to release.
+	locks []*witnessed
+	// released are the locks whose release was confirmed.
+	released []*witnessed
+}
+
+// witnessed is a lock of the witness.
+type witnessed struct {
+	key   string
+	token uint64
+	// lacking is set once a running node lacked the lock when another ended, or began to serve without it.
+	lacking bool
+	// keepers are the hosts whose process ended while it had the lock.
+	keepers []*host
+	// reported is set once an operator was told of a loss that may include this lock.
+	reported bool
+}
+
+const (
+	// witnessLease is longer than all steps of the wall clock in a run.
+	witnessLease = 20 * time.Hour
+	// maxWitnessed keeps the copies small enough for the slowest links.
+	maxWitnessed = 12
+)
+
+func (l *witnessed) heldAt(p *process) bool {
+	held, _, _ := p.node.Lock(l.key)
+	return held.Token == l.token
+}
+
+// visitAround makes the witness ask for locks just before and some time after a fault that is due in d.
+func (c *witness) visitAround(d time.Duration) {
+	w := c.w
+	if w.plan.witnessed {
+		w.after(d-w.rand.between(4*w.net.latency, 20*w.net.latency), c.visit)
+		w.after(d+w.between(0, 3*w.plan.options.FailureTimeout), c.visit)
+	}
+}
+
+// visit acquires a new key at every node that serves, and sometimes releases an earlier one.
+func (c *witness) visit() {
+	for _, p := range c.w.processes() {
+		if !p.serving || c.w.healed {
+			continue
+		}
+
+		c.acquire(p.host)
+		if len(c.locks) >= maxWitnessed || len(c.locks) > 1 && c.w.chance(0.2) {
+			c.releaseOldest(p.host)
+		}
+	}
+}
+
+func (c *witness) acquire(h *host) {
+	c.asked++
+	key := fmt.Sprint("jobs/", c.asked)
+	c.ask(h, wire.Request{Op: wire.OpAcquire, Lease: witnessLease, Wait: wire.Try, Key: []byte(key)}, func(r *wire.Reply) {
+		if r.Kind == wire.KindGranted {
+			c.locks = append(c.locks, c.newLock(h, key, r.Token))
+		}
+	})
+}
+
+// newLock allows for a node that has ended while its reply was on the way.
+func (c *witness) newLock(from *host, key string, token uint64) *witnessed {
+	l := &witnessed{key: key, token: token}
+	if from.proc == nil {
+		c.w.noteKeeper(l, from)
+	}
+	return l
+}
+
+func (c *witness) releaseOldest(h *host) {
+	l := c.locks[0]
+	c.locks = c.locks[1:]
+	c.ask(h, wire.Request{Op: wire.OpRelease, Token: l.token, Key: []byte(l.key)}, func(r *wire.Reply) {
+		if r.Kind == wire.KindReleased {
+			c.released = append(c.released, l)
+		}
+	})
+}
+
+// leave releases all keys of the witness, including those whose grants it has not heard of.
+func (c *witness) leave() {
+	c.locks, c.released = nil, nil
+	active := c.w.active()
+	if active == nil {
+		return
+	}
+
+	inv := takeInventory(active.proc)
+	for _, key := range inv.keys {
+		if isBulk([]byte(key)) {
+			c.ask(active, wire.Request{Op: wire.OpRelease, Token: inv.held[key][0].token, Key: []byte(key)}, func(*wire.Reply) {})
+		}
+	}
+}
+
+// ask sends one request on a new connection. answered runs only if a reply arrives.
+func (c *witness) ask(h *host, request wire.Request, answered func(*wire.Reply)) {
+	c.w.dialNode(&question{&c.machine, request, answered}, h)
+}
+
+// question implements endpoint for one request.
+type question struct {
+	*machine
+	request  wire.Request
+	answered func(*wire.Reply)
+}
+
+func (q *question) connected(s *socket) { s.send(wire.AppendRequest(nil, &q.request)) }
+
+func (q *question) receive(s *socket, data []byte) {
+	line, _, _ := bytes.Cut(data, []byte("\n"))
+	q.w.tracef("%s < %s: %s", q.name, s.host.name, line)
+	s.closeClientEnd(false)
+
+	var r wire.Reply
+	if err := wire.ParseReply(line, &r); err != nil {
+		q.w.fail("protocol", "%s got %q from %s: %v", q.name, line, s.host.name, err)
+		return
+	}
+	q.answered(&r)
+}
+
+func (*question) dialFailed(*socket)   {}
+func (*question) disconnected(*socket) {}
+func (*question) noteBuffered(*socket) {}
