@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
@@ -50,8 +51,11 @@ func (w *world) runOutages() {
 		w.tracef("outage: %s", next.name)
 		next.play()
 		w.startAll()
-		w.settle("after " + next.name)
+		w.settle("after the outage")
 		w.checkMemory()
+		if w.failure != nil {
+			w.failure = fmt.Errorf("%w (%s, %d in all)", w.failure, next.name, len(w.hosts))
+		}
 	}
 }
 
