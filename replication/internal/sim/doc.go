@@ -18,7 +18,7 @@
 //   - A machine has clocks and timers. A host is a machine with a disk that can run a node, and a
 //     process is one run of that node.
 //   - A socket connects a client to a node, and a link connects two nodes. Each is a pair of pipes.
-//   - A step is one call into a node. It takes no virtual time.
+//   - A step is one call into a node. It takes no virtual time, unless it waits for a disk.
 //   - A term is the period in which one node is active in one generation.
 //   - A trap is a fault that waits for a certain type of frame.
 //
@@ -35,6 +35,7 @@
 //
 //	machine.go             clocks, timers and pauses
 //	host.go                starts, stops and crashes nodes
+//	step.go                steps that wait for a disk
 //	storage.go             disks
 //	network.go             pipes, delays and partitions
 //	socket.go              client connections
@@ -47,9 +48,11 @@
 //	client_job.go          chooses a client's next action
 //	client_limit.go        chooses between readers, writers and semaphores
 //	client_lock.go         held locks and the fenced resource
+//	witness.go             the client whose locks outlast the run
+//	outage.go              faults that must cost no lock
 //	fault.go               the kinds of fault and their schedule
 //	fault_node.go          crashes, stops, reloads, pauses and clock jumps
-//	fault_disk.go          damaged files, and the operator who accepts a loss
+//	fault_disk.go          hanging, full and damaged disks, and the operator who accepts a loss
 //	fault_network.go       partitions, resets and slow links
 //	fault_release.go       restarts with an old release
 //	fault_trap.go          traps
@@ -63,6 +66,8 @@
 //	check_copies.go        standbys have exact copies
 //	check_handoff.go       a handoff loses nothing
 //	check_restart.go       a restart neither loses nor revives a lock
+//	check_memory.go        no grant is lost in silence, and no doubt is false
+//	check_disk.go          a hanging disk holds up no engine
 //	check_conservation.go  nodes leak no resources
 //	observe_log.go         passes log events to the checks
 //	observe_frames.go      passes frames to the checks
