@@ -24,20 +24,33 @@ func TestChaosPowerCuts(t *testing.T) {
 	}
 	realdisk.Require(t)
 	useMutant(t)
-	quorumCuts := effort.Of(2, len(moments))
+	clusterCuts := effort.Of(2, len(moments))
 	if *flagFor > 0 || *flagSeed != 0 {
-		quorumCuts = len(moments)
+		clusterCuts = len(moments)
 	}
 	for seed, began := *flagFrom, time.Now(); ; seed++ {
 		if *flagSeed != 0 {
 			seed = *flagSeed
 		}
-		t.Run(fmt.Sprint("fsync/", seed), func(t *testing.T) { playPowerRound(t, seed, 1, "journal fsync", len(moments)) })
-		t.Run(fmt.Sprint("quorum/", seed), func(t *testing.T) { playPowerRound(t, seed, 3, "replication quorum", quorumCuts) })
+		for _, setup := range []powerSetup{
+			{name: "fsync", size: 1, options: "journal fsync", cuts: len(moments)},
+			{name: "sync", size: 2 + int(seed%2), options: "replication sync\njournal fsync", cuts: clusterCuts},
+			{name: "quorum", size: 3, options: "replication quorum", cuts: clusterCuts, partial: true},
+		} {
+			t.Run(fmt.Sprint(setup.name, "/", seed), func(t *testing.T) { playPowerRound(t, seed, setup) })
+		}
 		if t.Failed() || *flagSeed != 0 || time.Since(began) > *flagFor {
 			return
 		}
 	}
+}
+
+// powerSetup is a cluster that promises to keep its locks through power cuts.
+type powerSetup struct {
+	name, options string
+	size, cuts    int
+	// partial lets every other cut hit only some nodes. With sync, those that are left may not be in sync.
+	partial bool
 }
 
 // moments lead from the start of the victims to the instant at which they lose power.
@@ -78,19 +91,20 @@ type powerRound struct {
 	victims []*clustertest.Node
 }
 
-func playPowerRound(t *testing.T, seed uint64, size int, mode string, cuts int) {
+func playPowerRound(t *testing.T, seed uint64, setup powerSetup) {
+	size := setup.size
 	r := &powerRound{t: t, random: rand.New(rand.NewPCG(seed, uint64(size))), disks: make(map[*clustertest.Node]*realdisk.Disk)}
-	r.cluster = clustertest.New(t, clustertest.Config{Size: size, Options: mode + "\nfailure_timeout 2s\nheartbeat 100ms\nshutdown_timeout 1s"})
+	r.cluster = clustertest.New(t, clustertest.Config{Size: size, Options: setup.options + "\nfailure_timeout 2s\nheartbeat 100ms\nshutdown_timeout 1s"})
 	for _, n := range r.cluster.Nodes {
 		r.disks[n] = realdisk.Mount(t, n.DataDir())
 	}
 	r.ledger = startLedger(seed, r.cluster.Addrs())
 	defer r.ledger.stop()
 	defer r.wantNoDamage()
-	for i, moment := range r.random.Perm(len(moments))[:cuts] {
+	for i, moment := range r.random.Perm(len(moments))[:setup.cuts] {
 		r.victims = nil
-		count := size // Every other cut hits all nodes.
-		if i%2 == 1 {
+		count := size
+		if setup.partial && i%2 == 1 {
 			count = 1 + r.random.IntN(size)
 		}
 		for _, n := range r.random.Perm(size)[:count] {
