@@ -44,7 +44,7 @@ const (
 // CheckReload returns an error if Reconfigure must not be called with these settings, because a
 // cluster with quorum replication could lose its majority. The error says what to do instead.
 func (n *Node) CheckReload(s Settings) error {
-	n.lifecycleMu.Lock()
+	n.env.AwaitLock(&n.lifecycleMu)
 	defer n.lifecycleMu.Unlock()
 	return n.engine().CheckReload(s.Cluster, &s.Options)
 }
@@ -52,7 +52,7 @@ func (n *Node) CheckReload(s Settings) error {
 // Reconfigure applies new settings, also to open connections. A node whose address changes hands
 // off if it is active, and joins the cluster again.
 func (n *Node) Reconfigure(s Settings) {
-	n.lifecycleMu.Lock()
+	n.env.AwaitLock(&n.lifecycleMu)
 	defer n.lifecycleMu.Unlock()
 	n.configure(s)
 	n.sessions.ApplyRules()
@@ -130,7 +130,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	var first bool
 	done := make(chan error, 1)
 	go func() {
-		n.lifecycleMu.Lock()
+		n.env.AwaitLock(&n.lifecycleMu)
 		defer n.lifecycleMu.Unlock()
 		if first = n.phase != stopped; !first {
 			done <- nil

@@ -95,7 +95,7 @@ func (n *Node) runQuorum(q *quorum.Engine) {
 }
 
 func (n *Node) enterQuorum() {
-	n.lifecycleMu.Lock()
+	n.env.AwaitLock(&n.lifecycleMu)
 	defer n.lifecycleMu.Unlock()
 	if from, ok := n.priority.Detach(); ok {
 		n.beginQuorum(from)
@@ -103,7 +103,7 @@ func (n *Node) enterQuorum() {
 }
 
 func (n *Node) leaveQuorum() {
-	n.lifecycleMu.Lock()
+	n.env.AwaitLock(&n.lifecycleMu)
 	defer n.lifecycleMu.Unlock()
 	n.leaveQuorumLocked()
 }

@@ -60,14 +60,14 @@ func (n *Node) Housekeep() {
 
 // FinishShutdown completes a simulated stop after BeginShutdown.
 func (n *Node) FinishShutdown() {
-	n.lifecycleMu.Lock()
+	n.env.AwaitLock(&n.lifecycleMu)
 	defer n.lifecycleMu.Unlock()
 	_ = n.finishShutdown(n.env.Context)
 }
 
 // Kill stops a running node as a crash would: it hands nothing off and saves nothing.
 func (n *Node) Kill() {
-	n.lifecycleMu.Lock()
+	n.env.AwaitLock(&n.lifecycleMu)
 	defer n.lifecycleMu.Unlock()
 	if n.phase == running {
 		n.relaysIn.Close()
@@ -94,7 +94,7 @@ func (n *Node) Check() error {
 // and resendable acquires. A stopped node must have no watcher, link or timer either. Poll it
 // unless every client's Serve has returned.
 func (n *Node) CheckIdle() error {
-	n.lifecycleMu.Lock()
+	n.env.AwaitLock(&n.lifecycleMu)
 	defer n.lifecycleMu.Unlock()
 	err := errors.Join(n.Check(), n.sessions.CheckIdle(), n.shards.CheckIdle(), n.state.Gate.CheckIdle())
 	if n.phase == stopped {

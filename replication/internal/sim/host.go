@@ -120,6 +120,7 @@ func (p *process) world() replication.World {
 		Disk:      p.toDisk,
 		Await:     p.awaitLock,
 		Boot:      1 + h.powerLosses,
+		Uptime:    h.mono,
 		Simulated: true,
 	}
 	sizes := h.w.plan.sizes
