@@ -127,17 +127,23 @@ func (f *Files) Appended() int64 { return f.offset + int64(len(f.last.data)) }
 // Size returns the bytes that both segments take on the disk.
 func (f *Files) Size() int64 { return f.segments[0].size + f.segments[1].size }
 
-// Discard removes a journal that something newer has replaced. The directory then counts as empty.
+// Discard removes a journal that something newer has replaced. The directory then counts as empty. A last
+// snapshot gives its space back to the reserve.
 func (f *Files) Discard() error {
+	hasReserve := exists(f.dir, firstSnapshotFile)
 	if err := f.renameSnapshot(discardedFile); err != nil {
 		return err
 	}
-	for _, name := range []string{newSnapshotFile, segmentFiles[1], segmentFiles[0], discardedFile} {
+	for _, name := range []string{newSnapshotFile, segmentFiles[1], segmentFiles[0]} {
 		if err := f.remove(name); err != nil {
 			return err
 		}
 	}
-	return nil
+
+	if hasReserve {
+		return f.dir.Rename(discardedFile, reserveFile)
+	}
+	return f.remove(discardedFile)
 }
 
 // renameSnapshot takes the first snapshot last, because it hides the other one.

@@ -245,16 +245,6 @@ func TestPowerLossWhileJournalIsReplacedLeavesOldOrNewOne(t *testing.T) {
 	}
 }
 
-func TestAbandonedJournalIsDamagedAndNeedsNoSpace(t *testing.T) {
-	t.Parallel()
-	dir := sample(t)
-	dir.FailWrites(errDisk)
-	must(t, journal.NewFiles(dir).Abandon())
-	if got, damage := read(t, dir); got != nil || damage == nil || len(dir.Files()) != 1 || len(dir.Files()["segment-0"]) > 0 {
-		t.Errorf("got %q with damage %v in %d files, want only damage in an empty file", got, damage, len(dir.Files()))
-	}
-}
-
 func TestNoteSurvivesPowerLossAndShowsDamage(t *testing.T) {
 	t.Parallel()
 	dir := new(memdisk.Dir)

@@ -114,6 +114,16 @@ func (n *ClusterNode) Start() {
 	})
 }
 
+// StartAlone starts a node that lacks the latest locks, and makes it serve without waiting for its peers.
+func (n *ClusterNode) StartAlone() {
+	n.T.Helper()
+	n.Start()
+	if _, err := n.Node.Recover(replication.RecoveryRequest{}); err != nil {
+		n.T.Fatal(err)
+	}
+	AwaitSettled(n.T, n)
+}
+
 func (n *ClusterNode) Serve(sock net.Conn) {
 	n.mu.Lock()
 	n.socks[sock] = struct{}{}

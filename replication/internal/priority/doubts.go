@@ -148,9 +148,6 @@ func (c *Controller) compareJoiner(l *link) {
 	}
 	c.dropComparedPeers()
 
-	if l.copy.Merges {
-		c.Store.Journal.MaintainSoon() // The peer keeps its journal until this node's has its locks.
-	}
 	if before.IsOpen() || c.Store.Doubts.Gap().IsOpen() {
 		c.step(role.Changed{}) // The peer must know the result when its copy is complete.
 	}

@@ -94,7 +94,7 @@ func (c *Controller) discardLocks() {
 func (c *Controller) copyCompleted() {
 	at := c.Receiver.Position()
 	c.owesGrants = false
-	c.ownCopyMerged(at)
+	c.ownCopyMerged(c.Receiver.BeganAt())
 	c.SignalChange()
 
 	// The node may have lost the active node while the last frames were on their way.

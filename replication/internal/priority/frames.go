@@ -177,6 +177,7 @@ func (c *Controller) serveJoin(l *link, join oplog.JoinFrame) {
 		c.compareJoiner(l)
 		if c.links[l.Addr()] == l && c.isActive() && c.admitJoin(l, join) { // The comparison has run the role machine.
 			c.Sender.StartSync(l.Link, join)
+			c.secureMerged(l)
 		}
 	default:
 		l.withheld = nil

@@ -98,8 +98,7 @@ func TestSavedLocksAreRestoredIfTheyFitBesideLaterGrants(t *testing.T) {
 	}
 	saver.HangUp()
 	late.Stop()
-	active.Start()
-	hosttest.AwaitSettled(t, active)
+	active.StartAlone()
 	caller := active.Caller()
 	for _, c := range cases {
 		for limit := range strings.FieldsSeq(c.later) {

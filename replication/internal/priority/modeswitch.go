@@ -33,7 +33,7 @@ func (c *Controller) SkipToQuorum(memory store.Memory) engine.Switch {
 
 // dropOwnCopy frees the saved locks, because a quorum merges nothing. Only the tables count there.
 func (c *Controller) dropOwnCopy() {
-	for range c.own.Unmerged.Running(c.Env.Now(), 0) {
+	for range c.own.Unmerged.Running(c.Env.Now(), store.Seen{}) {
 		c.Store.Doubts.ReportLoss("this node entered a quorum with the locks of an unfinished merge")
 		break
 	}

@@ -20,7 +20,7 @@ import (
 type ownCopy struct {
 	// Memory has the saved locks until step 2, because another copy may overwrite the tables.
 	store.Memory
-	// mergedAt is the position of the copy of step 2, or zero before it.
+	// mergedAt is where the copy of step 2 began, or zero before it.
 	mergedAt oplog.Position
 	// onDisk reports whether step 3 is still to come.
 	onDisk bool
@@ -53,7 +53,7 @@ func (c *Controller) captureTables() {
 // sendOwnCopy is step 1 for a node that joins. It needs the peer's heartbeat.
 func (c *Controller) sendOwnCopy(l *link) {
 	own, now := &c.own, c.Env.Now()
-	c.Reconciler.SendHolders(&l.merge, own.Unmerged.Running(now, 0))
+	c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Unmerged.Running(now, store.Seen{})))
 	if own.Saved == nil {
 		return
 	}
@@ -63,13 +63,13 @@ func (c *Controller) sendOwnCopy(l *link) {
 	own.declined = false
 	switch {
 	case l.describesCopy && related:
-		c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now, known))
+		c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now, known)))
 	case l.describesCopy && own.isSupersededBy(l.copy.Lineage):
 	case takesSaved:
 		l.QueueControl(engine.MergeMessage{SavedGeneration: max(1, own.Position().Generation), Downtime: own.Saved.Downtime(now)})
 		c.Reconciler.SendHolders(&l.merge, own.Saved.Restored(now, c.Env.Options()))
 	case own.Sole && own.Saved.FromJournal: // Every release merges a rival's grants.
-		c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now, 0))
+		c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now, store.Seen{})))
 	default:
 		own.declined = own.Sole
 	}
@@ -78,22 +78,28 @@ func (c *Controller) sendOwnCopy(l *link) {
 // mergeOwnCopy is step 1 for a node that becomes active. Its next journal replaces the other steps.
 func (c *Controller) mergeOwnCopy() {
 	own, now := &c.own, c.Env.Now()
-	c.Reconciler.MergeHolders(own.Unmerged.Running(now, 0))
+	c.logUnseen(c.Reconciler.MergeHolders(own.Unmerged.Running(now, store.Seen{})))
 
 	known, related := own.Lineage.KnownTo(c.lineage)
 	switch {
 	case own.Saved == nil:
 	case related:
-		c.Reconciler.MergeHolders(own.Saved.Running(now, known))
+		c.logUnseen(c.Reconciler.MergeHolders(own.Saved.Running(now, known)))
 	case !own.isSupersededBy(c.lineage) && c.logLostLocks() > 0:
 		c.reportUnmerged(c.config.Advertise)
 	}
 	own.Saved, own.Unmerged = nil, nil
 }
 
+func (c *Controller) logUnseen(held int) {
+	if held > 0 {
+		c.Env.Log().Info("merging the saved locks that the cluster has not seen", zap.String("event", "unmerged-merged"), zap.Int("held", held))
+	}
+}
+
 // logLostLocks logs the saved locks that the tables lack, and returns their number.
 func (c *Controller) logLostLocks() int {
-	return c.Reconciler.LogLostLocks(c.config.Advertise, c.own.Saved.Running(c.Env.Now(), 0))
+	return c.Reconciler.LogLostLocks(c.config.Advertise, c.own.Saved.Running(c.Env.Now(), store.Seen{}))
 }
 
 // ownCopyMerged is step 2.
@@ -128,6 +134,20 @@ func (c *Controller) retireOwnCopy(l *link) {
 			c.Store.Follow(generation)
 		})
 	}
+}
+
+// secureMerged writes the locks of a joining peer to the journal at once, and then tells the peers.
+func (c *Controller) secureMerged(l *link) {
+	if !l.copy.Merges || l.copy.Lineage.Last().Generation == 0 || c.fitness.Stalled || c.Store.Journal.Secured() == nil {
+		return
+	}
+
+	c.Env.Go(func() {
+		c.Store.Settle(c.Env.Context)
+		c.Mu.Lock()
+		defer c.Mu.Unlock()
+		c.step(role.Changed{})
+	})
 }
 
 // announceSecured tells the peers at once that this node's journal has begun. Its predecessor may be

@@ -82,13 +82,14 @@ func (c *Controller) beginGeneration(generation uint64, base oplog.Position) {
 
 // continueLineage adds the new log to the lineage of the copy at base.
 func (c *Controller) continueLineage(base oplog.Position) {
-	lineage, seen := c.lineage.At(base), c.Shards.Tokens.GreatestSeen()
+	lineage := c.lineage.At(base)
+	seen := store.Seen{Token: c.Shards.Tokens.GreatestSeen(), Skipped: c.Shards.Tokens.Skipped()}
 	if base.SyncedShards > 0 {
-		seen = 0 // A part of a later copy says nothing about the tokens in its other shards.
+		seen = store.Seen{} // A part of a later copy says nothing about the tokens in its other shards.
 	}
 	if unfinished := c.unfinishedSource(base); unfinished.generation > base.Generation {
 		lineage = lineage.Continue(seen, store.Ancestor{Generation: unfinished.generation})
-		seen = 0
+		seen = store.Seen{}
 	}
 
 	log := c.Sender.Position()

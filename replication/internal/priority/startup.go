@@ -76,12 +76,14 @@ func (c *Controller) awaitedPeers() []string {
 	}
 
 	all := c.describeCopy()
+	latest := all.Lineage.Last().Generation
 	for _, l := range c.sortedLinks() {
 		if l.gotHeartbeat {
 			all.Gap = all.GapWith(l.copy)
+			latest = max(latest, l.copy.Lineage.Last().Generation)
 		}
 	}
-	if all.Gap.Missing == 0 {
+	if all.Gap.Missing == 0 || all.Gap.Missing < latest { // The cluster has gone on without earlier locks before.
 		return nil
 	}
 	return c.unheard(all.Gap, func(l *link) bool { return l.gotHeartbeat }).Peers

@@ -27,6 +27,8 @@ type Tokens struct {
 	place atomic.Uint64
 	// seen is the greatest token of another node, or from before the last Start.
 	seen atomic.Uint64
+	// skipped is the result of Skipped.
+	skipped atomic.Uint64
 
 	_ env.CacheLine
 	// packed is generation | counter, so a full counter overflows into the next generation. It is the
@@ -41,7 +43,11 @@ type Tokens struct {
 // within a second and has lost its storage. nameHash keeps the counters of two nodes apart if
 // differing peers lists give them the same place, and they start in the same millisecond.
 func (t *Tokens) Start(generation uint64, place int, wall time.Time, nameHash uint64) {
-	t.Observe(t.Last())
+	if last := t.Last(); last > t.seen.Load() {
+		t.seen.Store(last)
+		t.skipped.Store(0)
+	}
+
 	millis := uint64(wall.Nanosecond() / int(time.Millisecond))
 	t.place.Store(uint64(place))
 	t.packed.Store(generation<<lockcore.CounterBits | millis<<millisShift | nameHash&nameMask)
@@ -75,10 +81,24 @@ func (t *Tokens) IsOwn(token uint64) bool {
 
 // Observe notes a token that another node issued. Calls of Observe and Start must not overlap.
 func (t *Tokens) Observe(token uint64) {
-	if token > t.seen.Load() {
+	seen, old := t.seen.Load(), t.skipped.Load()
+	var skipped uint64
+	if token > seen {
+		between := uint64(1)<<(token-seen) - 2
+		skipped = old<<(token-seen) | between
 		t.seen.Store(token)
+	} else {
+		skipped = old &^ (1 << (seen - token))
+	}
+
+	if skipped != old {
+		t.skipped.Store(skipped)
 	}
 }
+
+// Skipped has bit n set if the token n below GreatestSeen was not observed. Shards decide concurrently, so
+// a log can have a greater token before a smaller one.
+func (t *Tokens) Skipped() uint64 { return t.skipped.Load() }
 
 // GreatestSeen returns the greatest token that was observed, or issued before the last Start.
 func (t *Tokens) GreatestSeen() uint64 { return t.seen.Load() }

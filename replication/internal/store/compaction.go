@@ -16,7 +16,7 @@ func (r *Recorder) checkSize() {
 	r.size.Store(r.files.Size() + r.budget.SnapshotBytes())
 	r.overfull.Store(r.files.Appended() > r.budget.SegmentLimit(items))
 	if !r.compacting && r.budget.Due(r.files, items) {
-		r.MaintainSoon()
+		r.maintainSoon()
 	}
 }
 

@@ -37,7 +37,6 @@ var losses = map[string]func(*memdisk.Dir){
 // hostAfterLoss returns a started host that has lost a lock.
 func hostAfterLoss(t *testing.T, mode replication.JournalMode, lose func(*memdisk.Dir)) *journalHost {
 	h := newJournalHost(t, mode)
-	h.Options.MaxLease = time.Minute
 	h.start().Connect().Acquire("60", "last")
 	h.Kill()
 	lose(h.disk)
@@ -79,18 +78,18 @@ func TestDefaultModeServesAfterLossAndReportsItUntilRecovery(t *testing.T) {
 	}
 }
 
-func TestFsyncGrantsNothingForMaxLeaseAfterLoss(t *testing.T) {
+func TestFsyncGrantsNothingForTheLongestLeaseAfterLoss(t *testing.T) {
 	t.Parallel()
 	for name, lose := range losses {
 		hosttest.BubbleRun(t, name, func(t *testing.T) {
 			h := hostAfterLoss(t, replication.JournalFsync, lose)
 			h.expectNoGrant()
-			// The lost lock may have the earlier max_lease.
+			// The lost lock outlasts the new max_lease.
 			h.Options.MaxLease, h.Options.Journal = time.Minute/2, replication.JournalOn
 			h.restart()
 			time.Sleep(time.Minute - time.Second)
 			if h.Node.Serving() {
-				t.Error("the node serves before max_lease has passed")
+				t.Error("the node serves before the lease has passed")
 			}
 			time.Sleep(3 * time.Second)
 			h.Connect().Acquire("30", "last")
@@ -103,13 +102,14 @@ func TestWaitCoversEarlierMaxLeaseUntilThatHasPassed(t *testing.T) {
 	t.Parallel()
 	for uptime, want := range map[time.Duration]time.Duration{time.Minute: 5 * time.Minute, 6 * time.Minute: time.Minute} {
 		hosttest.Bubble(t, func(t *testing.T) {
-			h := newJournalHost(t, replication.JournalFsync)
+			h := newJournalHost(t, replication.JournalOn)
 			h.Options.MaxLease = 5 * time.Minute
 			h.start().Options.MaxLease = time.Minute
 			h.Reload()
 			time.Sleep(uptime)
 			h.Kill()
 			losses["a missing snapshot"](h.disk)
+			h.Options.Journal = replication.JournalFsync
 			if got := h.start().Node.Status().Doubt; got == nil || got.Wait != want {
 				t.Errorf("after %s: got the doubt %+v, want a wait of %s", uptime, got, want)
 			}
@@ -200,7 +200,7 @@ func TestOnlyUnsyncedJournalIsInDoubtAfterReboot(t *testing.T) {
 	}
 }
 
-func TestNodeGrantsNothingWhileItCannotDropItsJournal(t *testing.T) {
+func TestNodeGrantsNothingWhileItCanWriteNeitherJournalNorManifest(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOn).start()
@@ -241,7 +241,7 @@ func TestNodeAnswersPingsAndStopsWhileItsDiskHangs(t *testing.T) {
 		t.Errorf("got %q, want a pong", reply)
 	}
 	poll.Until(t, "the node stops granting", func() bool {
-		h.Node.Parts().Store.Journal.Housekeep()
+		h.Node.Parts().Store.Journal.Housekeep(0)
 		return !h.Node.Serving()
 	})
 	h.expectNoGrant()

@@ -33,12 +33,14 @@ func (s *State) noteDowntime(e *env.Env) {
 	if now := readBootClock(e); now.boot != 0 && now.boot == s.writtenAt.boot {
 		s.downtime = now.uptime - s.writtenAt.uptime
 	}
-	s.downtime = min(max(0, s.downtime), 2*config.LongestMaxLease)
+	s.downtime = max(0, s.downtime)
 	s.readAt = e.Now()
 }
 
 // Downtime returns the time since the state was written.
-func (s *State) Downtime(now lockcore.Instant) time.Duration { return s.downtime + now.Since(s.readAt) }
+func (s *State) Downtime(now lockcore.Instant) time.Duration {
+	return s.downtime + min(now.Since(s.readAt), math.MaxInt64-s.downtime)
+}
 
 // Restored yields all holders with their times as of now. Leases keep their floor, because their holders
 // could not renew them.
@@ -49,10 +51,10 @@ func (s *State) Restored(now lockcore.Instant, o *config.Options) iter.Seq[*lock
 	})
 }
 
-// Running yields the holders whose tokens are greater than after and whose leases have not ended, with
+// Running yields the holders whose leases have not ended, except for the given tokens, with
 // their times as of now. s may be nil.
-func (s *State) Running(now lockcore.Instant, after uint64) iter.Seq[*lockcore.Held] {
-	return s.aged(now, func(h *lockcore.Held) bool { return h.Left > 0 && h.Token > after })
+func (s *State) Running(now lockcore.Instant, except Seen) iter.Seq[*lockcore.Held] {
+	return s.aged(now, func(h *lockcore.Held) bool { return h.Left > 0 && !except.has(h.Token) })
 }
 
 // aged subtracts the downtime from a copy of each holder, and yields those that keep accepts.

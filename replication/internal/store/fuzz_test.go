@@ -62,7 +62,7 @@ func mustRestore(t *testing.T, file []byte) {
 	st := newStore(nil)
 	held, waiting := len(s.Held), len(s.Waiting)
 	s.Written = time.Now()
-	st.Restore(s)
+	_ = st.restore(s)
 	var gotHeld, gotWaiting int
 	st.shards.Walk(func(*lockcore.Held) { gotHeld++ }, func(*lockcore.Waiting) { gotWaiting++ })
 	if (gotHeld != 0 || gotWaiting != 0) && (gotHeld != held || gotWaiting != waiting) {

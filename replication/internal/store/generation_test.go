@@ -195,6 +195,8 @@ func TestTokensGrowAcrossCarryAndNewPlace(t *testing.T) {
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := hosttest.PatientHost(t)
 		h.Storage.Put("generation", strconv.FormatInt(time.Now().Add(time.Hour).Unix(), 10))
+		h.Start()
+		h.MustStop() // Without saved locks it would wait for its peer.
 		other := hosttest.WithPeer(t, h)
 		other.Events.Down(other, nil)
 		other.Events.DialFailed(hosttest.PeerAddr, peer.Refused, syscall.ECONNREFUSED)

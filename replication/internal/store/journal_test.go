@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -160,16 +162,21 @@ func TestWaitersKeepTheirPlacesAcrossCrash(t *testing.T) {
 	})
 }
 
-// crashPoints returns an image for every access to the disk during the start of a node.
+// crashPoints returns an image for every step of a node's start that changes what is on the disk.
 func crashPoints(t *testing.T, from image) (images []image) {
 	h := from.host(t)
-	h.disk.Before(func(string, string) { images = append(images, h.image()) })
+	var mu sync.Mutex
+	h.disk.Before(func(op, name string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if name != "probe" && (op == "sync" || op == "rename" || op == "remove") {
+			images = append(images, h.image())
+		}
+	})
 	h.start()
-	h.disk.Before(nil)
-	images = append(images, h.image())
+	last := h.image()
 	h.Kill()
-	// The records of the 64 shards are all alike.
-	return append(images[:10:10], images[len(images)-9:]...)
+	return append(images, last)
 }
 
 func TestRepeatedCrashesDuringStartLoseNothing(t *testing.T) {
@@ -186,7 +193,7 @@ func TestRepeatedCrashesDuringStartLoseNothing(t *testing.T) {
 				if n%4 != 2 {
 					continue
 				}
-				for _, second := range crashPoints(t, first)[10:] {
+				for _, second := range crashPoints(t, first)[4:] {
 					second.expect(t, "held")
 				}
 			}
@@ -198,7 +205,9 @@ func TestOnlyFsyncWaitsForTheDiskOncePerBatch(t *testing.T) {
 	t.Parallel()
 	for mode, want := range map[replication.JournalMode]int{replication.JournalOn: 0, replication.JournalFsync: 1} {
 		h := newJournalHost(t, mode).start()
-		c, before := h.Connect(), h.disk.Syncs()
+		c := h.Connect()
+		churnKey(c, "first of its lease", 1)
+		before := h.disk.Syncs()
 		c.Send("A 600 try a", "A 600 try b", "A 600 try c")
 		for range 3 {
 			c.Receive()
@@ -282,8 +291,9 @@ func TestOnlyALaterBoundOutdatesTheJournal(t *testing.T) {
 		image{after.disk, before.storage}.expect(t, "held") // A power loss has taken the storage's last write.
 		image{after.disk, new(memstorage.Storage)}.expect(t, "held")
 		next := image{before.disk, after.storage}.host(t).start()
-		if !next.IsEmpty() || !next.Warned("journal-outdated") || next.Node.Status().Doubt == nil {
-			t.Errorf("got the warnings %q, want an empty node that reports an outdated journal and a doubt", next.Warnings())
+		expectKeys(t, next.Node, "held")
+		if !next.Warned("journal-outdated") || next.Node.Status().Doubt == nil {
+			t.Errorf("got the warnings %q, want an outdated journal and a doubt", next.Warnings())
 		}
 	})
 }
@@ -328,7 +338,7 @@ func TestJournalOutranksStateFileThatHasReturned(t *testing.T) {
 	image{h.disk, stopped}.withoutPower().expect(t, "new")
 }
 
-func TestFullDiskCostsNoGrantAndRevivesNoLock(t *testing.T) {
+func TestFullDiskCostsNoGrantAndACrashThenIsReported(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []replication.JournalMode{replication.JournalOn, replication.JournalFsync} {
 		hosttest.Bubble(t, func(t *testing.T) {
@@ -337,15 +347,15 @@ func TestFullDiskCostsNoGrantAndRevivesNoLock(t *testing.T) {
 			for round := range 2 {
 				c := h.Connect()
 				token := c.Acquire("600", "released")
-				h.disk.FailWrites(memstorage.ErrBroken)
+				h.fillDisk()
 				c.Call("R " + token + " released")
-				h.image().expectLoss(t)
+				h.image().expectLoss(t, "filler", "held", "released")
 				token = c.Acquire("600", "new")
 				time.Sleep(2 * store.RetryInterval)
-				if got := h.Node.Status().Journal; !strings.Contains(got.Error, memstorage.ErrBroken.Error()) || !h.Warned("journal-failed") {
+				if got := h.Node.Status().Journal; !strings.Contains(got.Error, syscall.ENOSPC.Error()) || !h.Warned("journal-failed") {
 					t.Errorf("got the status %+v and the warnings %q, want the disk's error", got, h.Warnings())
 				}
-				h.disk.FailWrites(nil)
+				h.freeDisk()
 				time.Sleep(store.RetryInterval + 2*time.Second)
 				if got := h.Node.Status().Journal; got.Error != "" || h.Logged("journal-resumed") != round+1 {
 					t.Errorf("after the repair: got the status %+v", got)
@@ -361,7 +371,7 @@ func TestNodeDoesNotStartIfFileCannotBeRead(t *testing.T) {
 	t.Parallel()
 	h := newJournalHost(t, replication.JournalOn).start()
 	h.grantAndRelease()
-	for _, name := range []string{"snapshot", "segment-0", "doubt"} {
+	for _, name := range []string{"snapshot", "segment-0", "manifest", "doubt"} {
 		next := h.image().host(t)
 		next.disk.Before(func(_, file string) {
 			if next.disk.FailAll(nil); file == name {

@@ -77,6 +77,10 @@ func (r *Recorder) removeFiles() {
 	r.onDisk = r.files != nil && r.files.Discard() != nil
 	r.lastErr.Store(nil)
 	r.replaced.Store(true)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.reserved = 0 // The reserve may have another size now.
 }
 
 func (r *Recorder) closeFiles() {
@@ -198,7 +202,9 @@ func (r *Recorder) discardRetired() {
 	defer r.compactMu.Unlock()
 	r.env.AwaitLock(&r.writeMu)
 	defer r.writeMu.Unlock()
-	if !r.isRetired() { // The node has become active meanwhile.
+	found, _ := r.manifest.onDisk()
+	isDone := r.replaced.Load() && !r.onDisk && found.Locks == locksElsewhere
+	if isDone || !r.isRetired() { // The node may have become active meanwhile.
 		return
 	}
 	r.manifest.change((*manifest).handOver)

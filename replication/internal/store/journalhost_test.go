@@ -21,6 +21,8 @@ type journalHost struct {
 	disk *memdisk.Dir
 	// reboots counts the starts of the machine after its first.
 	reboots uint64
+	// wallAhead is the error of the wall clock.
+	wallAhead time.Duration
 	// holdsBack delays the goroutines that the node starts by a second.
 	holdsBack atomic.Bool
 	// small is World.SmallJournal.
@@ -47,6 +49,12 @@ func (h *journalHost) tryStart() error {
 	world, settings := hosttest.RealWorld(), h.Settings()
 	world.SmallJournal, settings.Journal = h.small, h.disk
 	world.Runtime.Boot = 1 + h.reboots
+	world.Runtime.Uptime = func() time.Duration { return time.Duration(time.Now().UnixNano()) } // It follows virtual time.
+	clock, ahead := world.Runtime.Clock, h.wallAhead
+	world.Runtime.Clock = func() (time.Duration, time.Time) {
+		mono, wall := clock()
+		return mono, wall.Add(ahead)
+	}
 	world.Runtime.Go = func(f func()) {
 		if h.holdsBack.Load() {
 			time.AfterFunc(time.Second, f)
@@ -96,12 +104,13 @@ func (i image) expect(tb testing.TB, keys ...string) {
 	}
 }
 
-// expectLoss checks that a node that starts from the image has no locks, and says so.
-func (i image) expectLoss(tb testing.TB) {
+// expectLoss checks that a node that starts from the image has only these keys, and is in doubt.
+func (i image) expectLoss(tb testing.TB, keys ...string) {
 	tb.Helper()
 	h := i.host(tb).start()
 	defer h.Kill()
-	if expectKeys(tb, h.Node); h.Node.Status().Doubt == nil {
+	expectKeys(tb, h.Node, keys...)
+	if h.Node.Status().Doubt == nil {
 		tb.Error("the node is not in doubt")
 	}
 }
@@ -134,7 +143,7 @@ func (h *journalHost) setMode(mode replication.JournalMode) {
 
 func (h *journalHost) diskBytes() (size int) {
 	for name, file := range h.disk.Files() {
-		if name != "max-lease" && name != "served" {
+		if name != "manifest" && name != "reserve" {
 			size += len(file)
 		}
 	}
@@ -150,4 +159,21 @@ type spyConn struct {
 func (c spyConn) Write(b []byte) (int, error) {
 	c.beforeWrite()
 	return c.HalfCloser.Write(b)
+}
+
+// fillDisk fills the disk of the journal and the storage, and decides until the journal has failed.
+func (h *journalHost) fillDisk() {
+	h.disk.Fill(true)
+	h.Storage.BreakAt("store", memstorage.Any, memstorage.Fails)
+	c := h.Connect()
+	token := c.Acquire("1", "filler")
+	for h.Node.Status().Journal.Error == "" {
+		c.Call("K " + token + " 1 filler")
+	}
+	c.Call("R " + token + " filler")
+}
+
+func (h *journalHost) freeDisk() {
+	h.disk.Fill(false)
+	h.Storage.Repair()
 }

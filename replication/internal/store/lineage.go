@@ -23,9 +23,17 @@ type Ancestor struct {
 	LogID uint64 `json:"LogID,omitempty"`
 	// Index is the last entry of this log that the copy has received.
 	Index uint64 `json:"Index,omitempty"`
-	// Token is the greatest token that the copy had received when the next log began.
-	Token uint64 `json:"Token,omitempty"`
+	// Seen has the tokens that the copy had received when the next log began.
+	Seen
 }
+
+// Seen is a set of tokens: all up to Token, except that bit n of Skipped leaves out the one n below it.
+type Seen struct {
+	Token   uint64 `json:"Token,omitempty"`
+	Skipped uint64 `json:"Skipped,omitempty"`
+}
+
+func (s Seen) has(token uint64) bool { return token <= s.Token && s.Skipped>>(s.Token-token)&1 == 0 }
 
 // IsSameLog reports whether both name one log.
 func (a Ancestor) IsSameLog(b Ancestor) bool {
@@ -52,33 +60,30 @@ func (l Lineage) At(p oplog.Position) Lineage {
 	return append(slices.Clone(l[:i]), last)
 }
 
-// Continue returns the lineage after a new log has begun on a copy that had received the tokens up to
-// token. l must not be empty.
-func (l Lineage) Continue(token uint64, next Ancestor) Lineage {
+// Continue returns the lineage after a new log has begun on a copy that had received the given
+// tokens. l must not be empty.
+func (l Lineage) Continue(seen Seen, next Ancestor) Lineage {
 	continued := append(slices.Clone(l), next)
-	continued[len(l)-1].Token = token
+	continued[len(l)-1].Seen = seen
 	return continued[max(0, len(continued)-maxAncestors):]
 }
 
-// KnownTo returns the greatest token of this copy that the other copy has received too. If the other one
-// lacks such a lock, that lock has ended. related is false if the two have no common ancestor.
-func (l Lineage) KnownTo(other Lineage) (token uint64, related bool) {
+// KnownTo returns the tokens of this copy that the other copy has received too. If the other one lacks
+// such a lock, that lock has ended. related is false if the two have no common ancestor.
+func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
 	for i, own := range slices.Backward(l) {
 		j := slices.IndexFunc(other, own.IsSameLog)
-		if j < 0 {
-			continue
+		switch {
+		case j < 0:
+		case i < len(l)-1 && (j == len(other)-1 || other[j].Index >= own.Index): // This copy has left the common log first.
+			return own.Seen, true
+		case j < len(other)-1 && other[j].Index <= own.Index: // The other copy has left it first.
+			return other[j].Seen, true
+		default: // The other copy descends from this one.
+			return Seen{Token: math.MaxUint64}, true
 		}
-
-		token = math.MaxUint64
-		if i < len(l)-1 { // This copy has gone on in a log of its own.
-			token = own.Token
-		}
-		if j < len(other)-1 && other[j].Index <= own.Index { // The other copy has left the common log first.
-			token = min(token, other[j].Token)
-		}
-		return token, true
 	}
-	return 0, false
+	return Seen{}, false
 }
 
 // BeginsAfter reports whether the lineage does not reach back to the generation.

@@ -34,13 +34,13 @@ func (r *Recorder) Housekeep(stateBytes int64) {
 
 	_, saved := r.manifest.onDisk()
 	if r.shards.KeepsEntries() || r.unopened.Load() || !saved || r.dueReserve() != 0 {
-		r.MaintainSoon()
+		r.maintainSoon()
 	}
 }
 
-// MaintainSoon does the due disk work in the background. Even if the disk hangs, at most one goroutine works
+// maintainSoon does the due disk work in the background. Even if the disk hangs, at most one goroutine works
 // and one waits.
-func (r *Recorder) MaintainSoon() {
+func (r *Recorder) maintainSoon() {
 	if r.dir != nil && r.maintenanceDue.CompareAndSwap(false, true) {
 		r.env.Go(r.maintain)
 	}

@@ -119,7 +119,7 @@ func (r *Recorder) Begin() {
 	r.phase = deciding
 	r.retired = false
 	r.beginRun()
-	r.MaintainSoon()
+	r.maintainSoon()
 }
 
 // beginRun drops the batch. The new run's snapshot will reflect it, and the entries that are still in

@@ -26,9 +26,17 @@ func journalingStore(t *testing.T, dir journal.Dir) (s *Store, goroutines *atomi
 		running.Go(f)
 	}
 	s.Journal.log = new(oplog.Log)
-	_, err := s.Open(dir, journal.Budget{})
+	_, err := s.Open(t.Context(), dir, journal.Budget{})
 	must(t, err)
 	return s, goroutines
+}
+
+// activate begins a journal, and leaves no work in the background.
+func activate(s *Store, generation uint64) {
+	s.Activate(context.Background(), generation)
+	s.Journal.maintenanceDue.Store(true)
+	s.Journal.Begin()
+	s.Settle(context.Background())
 }
 
 // Without its log, the previous snapshot would bring released locks back.
@@ -38,13 +46,12 @@ func TestInterruptedStartLeavesPreviousJournalIntact(t *testing.T) {
 		dir := new(memdisk.Dir)
 		writeJournal(t, dir, sampleJournal(t))
 		s, _ := journalingStore(t, dir)
-		dir.Before(func(op, _ string) {
-			if op == interruptAt {
+		dir.Before(func(op, name string) {
+			if op == interruptAt && name == "snapshot.new" {
 				s.Journal.Pause()
 			}
 		})
-		s.Journal.Prepare()
-		s.Activate(context.Background(), 946684803, false)
+		activate(s, 946684803)
 		c, err := journal.Read(dir)
 		if err != nil || c.Damage != nil {
 			t.Fatalf("got %v with damage %v", err, c.Damage)
@@ -66,7 +73,7 @@ func TestHangingDiskCollectsNoGoroutines(t *testing.T) {
 	s.Journal.Begin()
 	poll.Until(t, "the disk hangs", hangs.Load)
 	for range 1000 {
-		s.Journal.Housekeep()
+		s.Journal.Housekeep(0)
 		runtime.Gosched()
 	}
 	if got := goroutines.Load(); got > 2 {
@@ -75,15 +82,14 @@ func TestHangingDiskCollectsNoGoroutines(t *testing.T) {
 }
 
 // A standby that has followed the new generation would otherwise void the journal's locks.
-func TestNewBoundRecordsThePositionOfIdleNode(t *testing.T) {
+func TestNewGenerationRecordsThePositionOfIdleNode(t *testing.T) {
 	t.Parallel()
 	dir := new(memdisk.Dir)
 	s, _ := journalingStore(t, dir)
 	s.Journal.log.Reset(5, 0)
-	s.Journal.Prepare()
-	s.Activate(context.Background(), 5, false)
+	activate(s, 5)
 	s.Journal.log.Reset(6, 0)
-	must(t, s.writeBound(context.Background(), 7))
+	s.Settle(t.Context())
 	c, err := journal.Read(dir)
 	got, replayErr := replay(newStore(nil).shards, &c)
 	must(t, errors.Join(err, replayErr))
@@ -102,15 +108,17 @@ func TestSnapshotOfDiscardedJournalIsNeverCommitted(t *testing.T) {
 		dir.Before(func(op, name string) {
 			if op == discardAt && name == "snapshot.new" {
 				s.Journal.Pause()
-				discarding.Go(s.Journal.Discard)
+				s.Journal.Retire()
+				discarding.Go(s.Journal.discardRetired)
 				runtime.Gosched()
 			}
 		})
-		s.Journal.Prepare()
-		s.Journal.startAfterRestart(bounds{})
+		activate(s, 5)
 		discarding.Wait()
 		files := dir.Files()
-		if delete(files, longestLeaseNote); len(files) > 0 || s.Journal.Status() != (JournalStatus{Mode: "on"}) {
+		delete(files, manifestName)
+		delete(files, "reserve")
+		if len(files) > 0 || s.Journal.Status() != (JournalStatus{Mode: "on"}) {
 			t.Errorf("%s: got %d files and the status %+v, want no journal", discardAt, len(files), s.Journal.Status())
 		}
 	}

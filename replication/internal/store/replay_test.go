@@ -154,9 +154,10 @@ func TestJournalWithInvalidRecordIsSetAside(t *testing.T) {
 		c, dir, s := sampleJournal(t), new(memdisk.Dir), newStore(nil)
 		spoil(&c)
 		writeJournal(t, dir, c)
-		c, err := s.Open(dir, journal.Budget{})
-		must(t, errors.Join(err, s.Load(t.Context(), &c, false)))
-		if _, aside := dir.Files()["snapshot.unreadable"]; !aside || s.Saved() != nil || s.shards.Items() != 0 || s.Doubts.Current() == nil {
+		found, err := s.Open(t.Context(), dir, journal.Budget{})
+		must(t, err)
+		saved := s.Load(found, nil).Saved
+		if _, aside := dir.Files()["snapshot.unreadable"]; !aside || saved != nil || s.shards.Items() != 0 || s.Doubts.Current() == nil {
 			t.Errorf("%s: want the snapshot set aside, a doubt, and no locks", name)
 		}
 	}

@@ -7,11 +7,13 @@ import (
 	"math"
 	"os"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/env"
 )
 
 // sample returns a state with every kind of record.
@@ -195,11 +197,12 @@ func TestDowntimeShortensLeases(t *testing.T) {
 	} {
 		written := time.Unix(0, 0)
 		s := &State{Written: written, Held: []lockcore.Held{{Lease: c.lease, Left: c.left, Age: math.MaxInt64}}}
-		s.Age(written.Add(c.gone), &o)
-		if got := s.Held[0].Left; got != c.want {
+		s.noteDowntime(envAt(written.Add(c.gone)))
+		h := slices.Collect(s.Restored(0, &o))[0]
+		if got := h.Left; got != c.want {
 			t.Errorf("%s: %s left, want %s", name, got, c.want)
 		}
-		if s.Held[0].Age < 0 {
+		if h.Age < 0 {
 			t.Errorf("%s: the age overflows", name)
 		}
 	}
@@ -207,15 +210,19 @@ func TestDowntimeShortensLeases(t *testing.T) {
 
 func TestDowntimeShortensLimitedWaits(t *testing.T) {
 	t.Parallel()
-	o := config.DefaultOptions()
 	written := time.Unix(1, 0)
 	s := &State{Written: written, Waiting: []lockcore.Waiting{
 		{Left: lockcore.Forever}, {Left: time.Minute}, {Left: time.Second},
 	}}
-	s.Age(written.Add(10*time.Second), &o)
+	s.noteDowntime(envAt(written.Add(10 * time.Second)))
+	waiters := slices.Collect(s.waiters(0))
 	for i, want := range []time.Duration{lockcore.Forever, 50 * time.Second, 0} {
-		if got := s.Waiting[i].Left; got != want {
+		if got := waiters[i].Left; got != want {
 			t.Errorf("waiter %d: %s left, want %s", i, got, want)
 		}
 	}
+}
+
+func envAt(wall time.Time) *env.Env {
+	return env.New(env.Runtime{Clock: func() (time.Duration, time.Time) { return 0, wall }})
 }

@@ -59,7 +59,7 @@ type place struct {
 func New(e *env.Env, set *shards.Set, log *oplog.Log) *Store {
 	file := new(manifestFile)
 	recorder := &Recorder{OnChange: func() {}, env: e, shards: set, log: log, manifest: file}
-	file.saveSoon = recorder.MaintainSoon
+	file.saveSoon = recorder.maintainSoon
 	return &Store{
 		Journal: recorder, Doubts: &Doubts{env: e, manifest: file},
 		env: e, shards: set, manifest: file, boundRequested: make(chan struct{}, 1),
@@ -172,8 +172,8 @@ func (s *Store) deleteState(ctx context.Context) error {
 
 // The methods below do not block. The manifest gets their changes soon.
 
-// SetLineage describes the locks on which this node decides.
-func (s *Store) SetLineage(l Lineage) { s.manifest.update(func(m *manifest) { m.Lineage = l }) }
+// SetLineage describes the locks on which this node decides. It is saved with their generation.
+func (s *Store) SetLineage(l Lineage) { s.manifest.change(func(m *manifest) { m.Lineage = l }) }
 
 // SetAlone notes whether this node has granted locks that no standby has received.
 func (s *Store) SetAlone(alone bool) {

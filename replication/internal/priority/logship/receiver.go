@@ -106,6 +106,11 @@ func (r *Receiver) Follows(addr string) bool {
 // Position returns how far the copy has got.
 func (r *Receiver) Position() oplog.Position { return r.position }
 
+// BeganAt returns the position from which the source has sent the entries of the current copy.
+func (r *Receiver) BeganAt() oplog.Position {
+	return oplog.Position{Generation: r.begin.Generation, Index: r.begin.Index}
+}
+
 // Replaced returns which shards hold another node's content.
 func (r *Receiver) Replaced() [shards.Count]bool { return r.replaced }
 

@@ -140,28 +140,31 @@ func (r *Reconciler) mergeLock(p *Peer, s *shards.Shard, at lockcore.Instant, h 
 }
 
 // SendHolders sends locks that are not in this node's shards, like a rival's grants. The holders of
-// a key must be together.
-func (r *Reconciler) SendHolders(p *Peer, holders iter.Seq[*lockcore.Held]) {
+// a key must be together. It returns their number.
+func (r *Reconciler) SendHolders(p *Peer, holders iter.Seq[*lockcore.Held]) (count int) {
 	frames := grantFrames{chunkSize: r.env.Sizes.Chunk}
 	add, sole := frames.add, soleHolders{send: frames.add}
 	if !p.Link.ReadsShared {
 		add = sole.add
 	}
 	for h := range holders {
+		count++
 		add(h)
 		frames.sendFull(p.Link)
 	}
 	sole.finish(r.env.Log(), p.Link.Addr())
 	frames.endFrame()
 	frames.sendFull(p.Link)
+	return count
 }
 
 // MergeHolders merges such locks into this node's own shards, before they decide. The history stays
-// complete, because these grants are older than it.
-func (r *Reconciler) MergeHolders(holders iter.Seq[*lockcore.Held]) {
+// complete, because these grants are older than it. It returns their number.
+func (r *Reconciler) MergeHolders(holders iter.Seq[*lockcore.Held]) (count int) {
 	var self Peer
 	defer r.ReportConflicts(&self)
 	for h := range holders {
+		count++
 		r.shards.Tokens.Observe(h.Token)
 		s := r.shards.Of(h.Key)
 		at, _ := s.Lock(r.env.Now())
@@ -170,4 +173,5 @@ func (r *Reconciler) MergeHolders(holders iter.Seq[*lockcore.Held]) {
 		s.Publish(effects, shards.Cause{MergedToken: h.Token})
 		s.Unlock()
 	}
+	return count
 }

@@ -25,32 +25,23 @@ func remove(d *memdisk.Dir, names ...string) {
 func TestStateFileThatHasReturnedIsNotTakenForTheLatest(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ before, after func(*journalHost) }{
-		"a missing snapshot":          {after: func(h *journalHost) { remove(h.disk, "snapshot") }},
-		"a damaged snapshot":          {after: func(h *journalHost) { h.disk.Put("snapshot", h.disk.Files()["snapshot"][:40]) }},
-		"a missing journal":           {after: func(h *journalHost) { remove(h.disk, "snapshot", "segment-0", "segment-1") }},
-		"a missing snapshot and note": {after: func(h *journalHost) { remove(h.disk, "snapshot", "served") }},
-		"a damaged note":              {after: func(h *journalHost) { remove(h.disk, "snapshot"); h.disk.Put("served", []byte("x")) }},
-		"journal off":                 {before: func(h *journalHost) { h.Options.Journal = replication.JournalOff }},
-		"a disk that was full":        {before: func(h *journalHost) { h.disk.FailWrites(memstorage.ErrBroken) }},
-		"journal off and a damaged note": {
+		"a missing snapshot":              {after: func(h *journalHost) { remove(h.disk, "snapshot") }},
+		"a damaged snapshot":              {after: func(h *journalHost) { h.disk.Put("snapshot", h.disk.Files()["snapshot"][:40]) }},
+		"a missing journal":               {after: func(h *journalHost) { remove(h.disk, "snapshot", "segment-0", "segment-1") }},
+		"a missing snapshot and manifest": {after: func(h *journalHost) { remove(h.disk, "snapshot", "manifest") }},
+		"a damaged manifest":              {after: func(h *journalHost) { remove(h.disk, "snapshot"); h.disk.Put("manifest", []byte("x")) }},
+		"journal off":                     {before: func(h *journalHost) { h.Options.Journal = replication.JournalOff }},
+		"a disk that was full":            {before: func(h *journalHost) { h.disk.Fill(true) }},
+		"journal off and a damaged manifest": {
 			before: func(h *journalHost) { h.Options.Journal = replication.JournalOff },
-			after:  func(h *journalHost) { h.disk.Put("served", []byte("x")) },
+			after:  func(h *journalHost) { h.disk.Put("manifest", []byte("x")) },
 		},
 		"journal off and a full disk": {before: func(h *journalHost) {
 			h.Options.Journal = replication.JournalOff
-			h.disk.FailWrites(memstorage.ErrBroken)
-		}},
-		"journal off and no room for another file": {before: func(h *journalHost) {
-			h.Options.Journal = replication.JournalOff
-			h.disk.Before(func(op, file string) {
-				if h.disk.FailAll(nil); op == "open" && file == "served.new" {
-					h.disk.FailAll(memstorage.ErrBroken)
-				}
-			})
+			h.disk.Fill(true)
 		}},
 		"a disk that filled": {after: func(h *journalHost) {
-			h.disk.FailWrites(memstorage.ErrBroken)
-			h.Connect().Acquire("600", "unrecorded")
+			h.fillDisk()
 		}},
 	} {
 		hosttest.BubbleRun(t, name, func(t *testing.T) {
@@ -78,11 +69,11 @@ func TestStateFileThatHasReturnedIsNotTakenForTheLatest(t *testing.T) {
 func TestPlannedStopMakesUpForALostJournal(t *testing.T) {
 	t.Parallel()
 	for name, stop := range map[string]func(*journalHost){
-		"a full disk": func(h *journalHost) {
+		"a failed disk": func(h *journalHost) {
 			h.disk.FailWrites(memstorage.ErrBroken)
 			h.MustStop()
 		},
-		"a disk that was full at the start": func(h *journalHost) {
+		"a disk that failed at the start": func(h *journalHost) {
 			h.MustStop()
 			h.disk.FailWrites(memstorage.ErrBroken)
 			h.start().disk.FailWrites(nil)
@@ -92,9 +83,9 @@ func TestPlannedStopMakesUpForALostJournal(t *testing.T) {
 			h.MustStop()
 			remove(h.disk, "snapshot")
 		},
-		"a damaged note beside a whole journal": func(h *journalHost) {
+		"a damaged slot of the manifest": func(h *journalHost) {
 			h.MustStop()
-			h.disk.Put("served", []byte("x"))
+			h.disk.Put("manifest", append([]byte("x"), h.disk.Files()["manifest"][1:]...))
 		},
 	} {
 		hosttest.BubbleRun(t, name, func(t *testing.T) {
@@ -136,7 +127,7 @@ func TestStateFileThatOutlivedAStallIsNotTakenForTheLatest(t *testing.T) {
 	})
 }
 
-func TestStateFileStaysValidOverAStartThatGrantedNothing(t *testing.T) {
+func TestSavedLocksStayValidOverAStartThatGrantedNothing(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOff).start()
@@ -144,19 +135,16 @@ func TestStateFileStaysValidOverAStartThatGrantedNothing(t *testing.T) {
 		h.MustStop()
 		h.Storage.BreakAt("store", "generation", memstorage.Fails)
 		h.Storage.BreakAt("delete", "state", memstorage.Fails)
-		h.start().Kill()
-		h.Storage.Repair()
-		if expectKeys(t, h.start().Node, "held"); h.Node.Status().Doubt != nil {
-			t.Errorf("got the doubt %+v", h.Node.Status().Doubt)
-		}
+		h.disk.FailWrites(memstorage.ErrBroken)
+		h.start().expectNoGrant()
+		h.image().expect(t, "held")
 	})
 }
 
-func TestEmptyNoteShowsThatANodeIsNotNew(t *testing.T) {
+func TestManifestShowsThatANodeIsNotNew(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOff)
-		h.disk.FailWrites(memstorage.ErrBroken)
 		h.Storage.BreakAt("store", "generation", memstorage.Fails)
 		h.start().Connect().Acquire("600", "k")
 		h.image().expectLoss(t)
@@ -165,50 +153,27 @@ func TestEmptyNoteShowsThatANodeIsNotNew(t *testing.T) {
 
 func TestPlannedStopKeepsADoubtThatWasNotSavedYet(t *testing.T) {
 	t.Parallel()
-	for name, refused := range map[string]string{"saved at the stop": "", "never saved": "doubt.new"} {
+	for name, atStop := range map[string]error{"saved at the stop": nil, "never saved": memstorage.ErrBroken} {
 		hosttest.BubbleRun(t, name, func(t *testing.T) {
 			h := hostAfterLoss(t, replication.JournalFsync, func(d *memdisk.Dir) {
 				remove(d, "snapshot")
 				d.FailWrites(memstorage.ErrBroken)
 			})
 			synctest.Wait()
-			h.disk.Before(func(_, file string) {
-				if h.disk.FailWrites(nil); file == refused && file != "" {
-					h.disk.FailWrites(memstorage.ErrBroken)
-				}
-			})
+			h.disk.FailWrites(atStop)
 			h.MustStop()
 			h.image().expectLoss(t)
 		})
 	}
 }
 
-func TestStopThatLeavesTheLocksToTheJournalSavesTheDoubt(t *testing.T) {
-	t.Parallel()
-	hosttest.Bubble(t, func(t *testing.T) {
-		h := hostAfterLoss(t, replication.JournalFsync, func(d *memdisk.Dir) {
-			remove(d, "snapshot")
-			d.Before(func(_, file string) {
-				if d.FailWrites(nil); file == "doubt.new" {
-					d.FailWrites(memstorage.ErrBroken)
-				}
-			})
-		})
-		synctest.Wait()
-		h.disk.Before(func(string, string) {})
-		h.disk.FailWrites(nil)
-		h.MustStop()
-		h.image().expectLoss(t)
-	})
-}
-
-func TestStandbyReportsADiskThatHangsInTheNote(t *testing.T) {
+func TestStandbyReportsADiskThatHangsInTheManifest(t *testing.T) {
 	t.Parallel()
 	nodes := hosttest.NewJournaledCluster(t, 2, func(o *replication.Options) { o.Journal = replication.JournalOff })
 	thawed := make(chan struct{})
 	defer close(thawed)
-	nodes[1].Journal.(*memdisk.Dir).Before(func(_, file string) {
-		if file == "served.new" {
+	nodes[1].Journal.(*memdisk.Dir).Before(func(op, file string) {
+		if op == "open" && file == "manifest" {
 			<-thawed
 		}
 	})
@@ -227,6 +192,7 @@ func TestSampleOfTheNoteOutdatesAStateFile(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOff).start()
 		h.grantAndRelease()
 		h.MustStop()
+		h.disk = new(memdisk.Dir)
 		h.disk.Put("served", note)
 		h.image().expectLoss(t)
 	})
@@ -248,7 +214,7 @@ func awaitStateDeleted(t *testing.T, n *hosttest.ClusterNode) {
 
 func TestFormerStandbyDoubtsAStateFileThatHasReturned(t *testing.T) {
 	t.Parallel()
-	for name, diskErr := range map[string]error{"a working disk": nil, "a full disk": memstorage.ErrBroken} {
+	for name, full := range map[string]bool{"a working disk": false, "a full disk": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 2, func(o *replication.Options) { o.Sync = true }))
@@ -258,15 +224,15 @@ func TestFormerStandbyDoubtsAStateFileThatHasReturned(t *testing.T) {
 			hosttest.AwaitSettled(t, b)
 			b.Stop()
 			stopped := b.Storage.Copy()
-			b.Journal.(*memdisk.Dir).FailWrites(diskErr)
+			b.Journal.(*memdisk.Dir).Fill(full)
 			hosttest.StartAll(t, nodes)
 			a.Caller().Acquire("600", "new")
 			awaitStateDeleted(t, b)
 			b.LosePower()
 			a.LosePower()
 			b.Storage = stopped
-			b.Start()
-			if hosttest.AwaitSettled(t, b); b.Node.Status().Doubt == nil {
+			b.StartAlone()
+			if b.Node.Status().Doubt == nil {
 				t.Error("the node is not in doubt")
 			}
 		})

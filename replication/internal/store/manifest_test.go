@@ -1,0 +1,66 @@
+package store
+
+import (
+	"errors"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/journal"
+	"github.com/caddylock/caddylock/test/memdisk"
+)
+
+func sampleManifest() manifest {
+	return manifest{
+		Floor: 9, Followed: 5, Locks: locksUnsynced, Boot: 77, Closed: true, Alone: true, StateFile: 8, LongestLease: time.Minute,
+		Lineage: Lineage{{5, 11, 12, Seen{13, 2}}, {Generation: 7}},
+		Doubt:   &Doubt{time.Unix(2, 0).UTC(), "cause", time.Second}, Gap: Gap{[]string{"b:7301"}, 4, 3, true},
+		Accepted: time.Unix(1, 0).UTC(), Quorum: 21, EndedQuorum: 20,
+	}
+}
+
+// A release that changes the format must add a sample, and keep reading this one.
+func TestManifestOfVersion1StaysReadable(t *testing.T) {
+	t.Parallel()
+	slots, _, _ := journal.ReadSlots(journal.OSDir("testdata"), "manifest-1")
+	_, value, err := journal.ReadSlots(journal.OSDir("testdata"), "manifest-1")
+	must(t, err)
+	if got, err := decodeManifest(value); err != nil || !reflect.DeepEqual(got, sampleManifest()) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestManifestSkipsUnknownFieldsAndRejectsWhatItCouldMisread(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]error{
+		manifestMagic + `{"Floor":1,"Later":[1]}`: nil,
+		manifestPrefix + "2\n{}":                  journal.ErrLaterRelease,
+		manifestMagic + `{"Locks":"later"}`:       errBadManifest,
+		manifestMagic + `{"Floor":99999999999}`:   errBadManifest,
+		manifestMagic + `{`:                       errBadManifest,
+		"{}":                                      errBadManifest,
+	} {
+		if _, err := decodeManifest([]byte(text)); !errors.Is(err, want) {
+			t.Errorf("%q: got %v, want %v", text, err, want)
+		}
+	}
+}
+
+func TestLargestManifestFitsIntoASlot(t *testing.T) {
+	t.Parallel()
+	const most = math.MaxUint64
+	m := sampleManifest()
+	for range 2 * maxAncestors {
+		m.Lineage = m.Lineage.Continue(Seen{most, most}, Ancestor{Generation: oplog.MaxGeneration, LogID: most, Index: most})
+	}
+	m.Doubt.Cause = strings.Repeat("<", maxCause)
+	m.Gap.Peers = slices.Repeat([]string{strings.Repeat("n", 260)}, lockcore.MaxPlaces)
+
+	slots, _, err := journal.ReadSlots(new(memdisk.Dir), manifestName)
+	must(t, errors.Join(err, slots.Write(m.encode())))
+}

@@ -1,0 +1,300 @@
+package store_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/test/memdisk"
+	"github.com/caddylock/caddylock/test/memstorage"
+)
+
+var journalModes = []replication.JournalMode{replication.JournalOn, replication.JournalFsync, replication.JournalOff}
+
+func TestStopsAndStartsOnAFullDiskKeepAllLocks(t *testing.T) {
+	t.Parallel()
+	for _, mode := range journalModes {
+		hosttest.BubbleRun(t, mode.String(), func(t *testing.T) {
+			h := newJournalHost(t, mode).start()
+			h.grantAndRelease()
+			h.disk.Fill(true)
+			h.Storage.BreakAt("store", memstorage.Any, memstorage.Fails)
+			if mode != replication.JournalOff {
+				h.fillDisk()
+			}
+
+			keys := []string{"held"}
+			for _, key := range []string{"late", "later", "latest"} {
+				keys = append(keys, key)
+				h.Connect().Acquire("600", key)
+				h.MustStop()
+				h.image().withoutPower().expect(t, keys...)
+				h.start()
+			}
+		})
+	}
+}
+
+func TestStartOnAFullDiskKeepsTheJournal(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOn).start()
+		h.grantAndRelease()
+		h.Kill()
+		h.disk.Fill(true)
+		expectKeys(t, h.start().Node, "held")
+		expectKeys(t, h.image().host(t).start().Node, "held")
+	})
+}
+
+// acquireLongKeys acquires more than the smallest reserve holds.
+func (h *journalHost) acquireLongKeys() (count int) {
+	c := h.Connect()
+	for ; count < 400; count++ {
+		c.Acquire("600", fmt.Sprint(count, strings.Repeat("k", 900)))
+	}
+	return count
+}
+
+func TestReserveGrowsWithTheLocks(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOn).start()
+		count := h.acquireLongKeys()
+		time.Sleep(2 * time.Second)
+		h.fillDisk()
+		h.restart()
+		h.ExpectHeld(count)
+	})
+}
+
+func TestStopFailsAndStartDoubtsIfTheLocksOutgrowTheReserve(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOn).start()
+		h.grantAndRelease()
+		h.fillDisk()
+		h.acquireLongKeys()
+		if err := h.Stop(); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("got %v, want the disk's error", err)
+		}
+		h.image().expectLoss(t, "filler", "held")
+	})
+}
+
+func TestWaitLastsAsLongAsTheLongestLeaseGranted(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		use  func(*journalHost)
+		want time.Duration
+	}{
+		"no lock": {func(*journalHost) {}, 0},
+		"a grant": {func(h *journalHost) { h.Connect().Acquire("29.5", "k") }, 30 * time.Second},
+		"a renewal": {func(h *journalHost) {
+			h.Connect().Call("K " + h.Connect().Acquire("30", "k") + " 120 k")
+		}, 2 * time.Minute},
+		"a restored lock": {func(h *journalHost) {
+			churnKey(h.Connect(), "longer, but released", 1)
+			h.Connect().Acquire("60", "k")
+			h.restart()
+		}, time.Minute},
+		"a grant on a full disk": {func(h *journalHost) {
+			h.fillDisk()
+			h.Connect().Acquire("3600", "k")
+		}, time.Hour},
+	} {
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := newJournalHost(t, replication.JournalFsync).start()
+			c.use(h)
+			next := h.image().withoutPower().host(t)
+			next.Options.Journal = replication.JournalFsync
+			remove(next.disk, "snapshot")
+			if got := next.start().Node.Status().Doubt; (got == nil) != (c.want == 0) || got != nil && got.Wait != c.want {
+				t.Errorf("got the doubt %+v, want a wait of %s", got, c.want)
+			}
+		})
+	}
+}
+
+func TestBootClockAgesLeasesUntilTheMachineRestarts(t *testing.T) {
+	t.Parallel()
+	for _, mode := range journalModes {
+		hosttest.BubbleRun(t, mode.String(), func(t *testing.T) {
+			h := newJournalHost(t, mode).start()
+			h.Connect().Acquire("7200", "k")
+			time.Sleep(2 * time.Second)
+			h.MustStop()
+			time.Sleep(58 * time.Second)
+
+			for reboots, want := range []time.Duration{119 * time.Minute, 59 * time.Minute} {
+				next := h.image().host(t)
+				next.wallAhead, next.reboots = time.Hour, uint64(reboots)
+				if got := locksOf(next.start().Node)["k"].Left; (got - want).Abs() > time.Second {
+					t.Errorf("after %d reboots: %s left, want %s", reboots, got, want)
+				}
+			}
+		})
+	}
+}
+
+func TestWaitingDoubtReplacesAServingOne(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hostAfterLoss(t, replication.JournalOn, losses["a missing snapshot"])
+		h.setMode(replication.JournalFsync)
+		h.Connect().Acquire("60", "last")
+		h.Kill()
+		losses["a missing snapshot"](h.disk)
+		h.start().expectNoGrant()
+	})
+}
+
+// An earlier release reads that from the journal, and not from the manifest.
+func TestJournalStaysUnsyncedOverAReload(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOn).start()
+		h.Reload()
+		synctest.Wait()
+		h.Connect().Acquire("600", "lost")
+
+		for _, missing := range []string{"nothing", "manifest"} {
+			next := h.image().withoutPower().host(t)
+			next.reboots++
+			remove(next.disk, missing)
+			if next.start().Node.Status().Doubt == nil {
+				t.Errorf("with %s missing, the power loss is not reported", missing)
+			}
+		}
+	})
+}
+
+func TestLockWhoseReleaseAPowerLossTookIsHeldAgain(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOn).start()
+		token := h.Connect().Acquire("600", "k")
+		h.restart()
+		h.Connect().Call("R " + token + " k")
+		expectKeys(t, h.image().withoutPower().host(t).start().Node, "k")
+	})
+}
+
+func TestWaitingNodeRefusesRenewalsAndReleases(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hostAfterLoss(t, replication.JournalFsync, losses["a flipped bit"])
+		h.Connect().Expect("K 1 60 last", "E K not-ready last")
+		h.Connect().Expect("R 1 last", "E R not-ready last")
+	})
+}
+
+func TestDamagedManifestKeepsTheLocksAndIsNamed(t *testing.T) {
+	t.Parallel()
+	h := newJournalHost(t, replication.JournalOn).start()
+	h.grantAndRelease()
+	next := h.image().host(t)
+	next.disk.Put("manifest", nil)
+	expectKeys(t, next.start().Node, "held")
+	if got := next.Node.Status().Doubt; got == nil || !strings.Contains(got.Cause, "manifest is damaged") {
+		t.Errorf("got the doubt %+v", got)
+	}
+}
+
+// recordedImage reads a data directory that an earlier release has written.
+func recordedImage(t *testing.T, dir string) image {
+	i := image{new(memdisk.Dir), new(memstorage.Storage)}
+	for pattern, put := range map[string]func(string, []byte){
+		"lock/journal/*":     i.disk.Put,
+		"caddylock/*/node/*": func(name string, data []byte) { i.storage.Put(name, string(data)) },
+	} {
+		paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+		for _, path := range paths {
+			data, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			put(filepath.Base(path), data)
+		}
+	}
+	return i
+}
+
+// outcome describes the locks and the doubt of a node that starts from the image.
+func (i image) outcome(t *testing.T) string {
+	h := i.host(t).start()
+	defer h.Kill()
+	held, waiting := h.Count()
+	doubt := h.Node.Status().Doubt
+	return fmt.Sprintf("%d held, %d waiting, in doubt: %t, waits: %t", held, waiting, doubt != nil, doubt.Waits())
+}
+
+func TestPowerLossDuringAMigrationChangesNothing(t *testing.T) {
+	t.Parallel()
+	const records = "../../../test/compat/testdata/"
+	for _, pattern := range []string{"state", "journal", "notes/doubt-*/1", "notes/served/1", "notes/max-lease/1", "notes/unmerged/2"} {
+		dirs, _ := filepath.Glob(records + "*/" + pattern)
+		if len(dirs) == 0 {
+			t.Errorf("no release has recorded %s", pattern)
+		}
+		for _, dir := range dirs {
+			hosttest.BubbleRun(t, strings.TrimPrefix(dir, records), func(t *testing.T) {
+				recorded := recordedImage(t, dir)
+				want := recorded.outcome(t)
+				for n, point := range crashPoints(t, recorded) {
+					for _, storage := range []*memstorage.Storage{point.storage, recorded.storage} {
+						if got := (image{point.disk, storage}).withoutPower().outcome(t); got != want {
+							t.Errorf("point %d: got %s, want %s", n, got, want)
+						}
+					}
+				}
+			})
+		}
+	}
+}
+
+func TestLoadingNodeHoldsAStartingPeerBack(t *testing.T) {
+	t.Parallel()
+	nodes := hosttest.NewJournaledCluster(t, 2, nil)
+	empty, loading := nodes[0], nodes[1]
+	loading.SmallJournal = 0
+	loading.Start()
+	hosttest.AwaitSettled(t, loading)
+	c := loading.Caller()
+	const locks = 700
+	for i := range locks {
+		c.Acquire("600", fmt.Sprint(i, strings.Repeat("k", 900)))
+	}
+	c.HangUp()
+	loading.Stop()
+
+	loaded := make(chan struct{})
+	finish := sync.OnceFunc(func() { close(loaded) })
+	defer finish()
+	loading.Journal.(*memdisk.Dir).Before(func(op, name string) {
+		if op == "open" && name == "manifest" {
+			<-loaded
+		}
+	})
+	loading.Start()
+	empty.Start()
+	empty.AwaitStatus("is held back", func(s replication.Status) bool {
+		return s.Role == role.Starting && strings.Contains(s.Peers[1].Trouble, "still loading")
+	})
+
+	finish()
+	hosttest.AwaitSettled(t, empty, loading)
+	if got := empty.Node.Stats().Held; got != locks {
+		t.Errorf("got %d locks, want %d", got, locks)
+	}
+}
