@@ -48,6 +48,7 @@ func wantNoGrant(t *testing.T, node *clustertest.Node) {
 
 func stageDoubt(t *testing.T, cluster *clustertest.Cluster) string {
 	node := cluster.Nodes[0]
+	nodetest.Dial(t, node.Addr).Acquire("600", "lost")
 	loseJournal(t, node)
 	node.Start()
 	began, _ := awaitDoubt(t, node)

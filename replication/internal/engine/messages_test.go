@@ -53,6 +53,11 @@ var controlMessages = []struct {
 			`"Peers":null,"Candidate":false},"Settings":{"access":"m","max_lease":"24h0m0s"}}`},
 	{ModeMessage{WantsQuorum: true, InQuorum: true, QuorumFormed: true, Quorum: 2, EndedQuorum: 1},
 		`{"WantsQuorum":true,"InQuorum":true,"QuorumFormed":true,"Quorum":2,"EndedQuorum":1}`},
+	{ControlMessage{Secured: &oplog.Position{Generation: 1, Index: 2}, Copy: &store.Copy{
+		Lineage: store.Lineage{{Generation: 1, LogID: 2, Index: 3, Seen: store.Seen{Token: 4, Skipped: 6}}},
+		Gap:     store.Gap{Peers: []string{"a"}, Missing: 7, Have: 5, Lost: true}, Merges: true,
+	}}, `{"Copy":{"Lineage":[{"Generation":1,"LogID":2,"Index":3,"Token":4,"Skipped":6}],` +
+		`"Gap":{"Peers":["a"],"Missing":7,"Have":5,"Lost":true},"Merges":true},"Secured":{"Generation":1,"Number":2}}`},
 	{ControlMessage{Doubt: &store.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
 		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
 	{ControlMessage{LastGrants: shards.GrantList{"d": {Token: 1, Time: 2, Since: 3}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},

@@ -177,7 +177,7 @@ func (c *Controller) demote(wasRival bool) {
 	}
 	c.Store.Journal.Pause()
 	c.startup.fromFiles = false
-	c.own.mergedAt, c.own.onDisk = oplog.Position{}, true
+	c.own.mergedAt, c.own.onDisk = oplog.Position{}, c.Dir != nil
 	for _, l := range c.links {
 		l.compared = false
 	}

@@ -27,7 +27,6 @@ func sampleManifest() manifest {
 // A release that changes the format must add a sample, and keep reading this one.
 func TestManifestOfVersion1StaysReadable(t *testing.T) {
 	t.Parallel()
-	slots, _, _ := journal.ReadSlots(journal.OSDir("testdata"), "manifest-1")
 	_, value, err := journal.ReadSlots(journal.OSDir("testdata"), "manifest-1")
 	must(t, err)
 	if got, err := decodeManifest(value); err != nil || !reflect.DeepEqual(got, sampleManifest()) {
