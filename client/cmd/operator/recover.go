@@ -20,6 +20,7 @@ const recoverHelp = `Lets a node go on after a loss.
 
 If "status" says that locks may have been lost, it accepts that loss. The warning ends,
 and a node that was waiting for those locks to expire grants their keys at once.
+A starting node that waits for the peers that have the locks goes on without them.
 
 Otherwise it makes one node of a cluster with "replication quorum" go on without its
 lost majority. The node becomes the only voter and keeps the locks that it has. The
@@ -82,9 +83,9 @@ func doubtText(r *adminapi.Recovery) string {
 	var heading string
 	switch waits := r.Doubt.Wait > 0; {
 	case waits && r.DryRun:
-		heading = "This node would stop waiting for its lost locks to expire, which takes another " + waitText(r.Doubt) + "."
+		heading = "This node would stop waiting for its missing locks, which can take another " + waitText(r.Doubt) + "."
 	case waits:
-		heading = "This node no longer waits for its lost locks to expire."
+		heading = "This node no longer waits for its missing locks."
 	case r.DryRun:
 		heading = "This node would stop reporting its loss."
 	default:

@@ -193,15 +193,16 @@ func (c *Controller) nameUnknown(doubt *store.Doubt) {
 	}
 }
 
-// Recover implements [engine.Engine]. It ends the wait of a starting node for its peers, or else the doubt
+// Recover implements [engine.Engine]. It ends the wait of a starting node for its peers, and the doubt
 // of a node whose locks are not a copy.
 func (c *Controller) Recover(dryRun bool, by string) (engine.Recovery, error) {
-	if wait := c.endWait(dryRun); wait != nil {
+	s := c.Status()
+	wait := c.endWait(dryRun)
+
+	switch {
+	case s.Doubt == nil && wait != nil:
 		stats := c.Shards.Stats()
 		return engine.Recovery{Doubt: wait, Held: stats.Holders, Waiting: stats.Waiting}, nil
-	}
-
-	switch s := c.Status(); {
 	case s.Doubt == nil:
 		return engine.Recovery{}, fmt.Errorf("%w: this node has lost no locks, and does not run replication quorum", engine.ErrCannotRecover)
 	case s.IsCopy && s.Active != "":

@@ -143,6 +143,7 @@ func (c *Controller) resume(afterOutage bool) {
 
 // freeze stops all decisions, including expiries, and waits for those under way.
 func (c *Controller) freeze() {
+	c.Reconciler.InDoubt = false // A peer that joins can cause a handoff.
 	c.setService(service.Status{Mode: service.Frozen})
 	c.Shards.Suspend()
 }

@@ -1,6 +1,8 @@
 package priority
 
 import (
+	"slices"
+
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/service"
@@ -38,11 +40,25 @@ func (c *Controller) checkWithholding() {
 		c.setService(service.Status{Mode: service.Buffering})
 		c.Shards.Suspend()
 		c.logServing()
+	case mode == service.Buffering && withholds && !c.fitness.Stalled:
+		c.mergeInDoubt()
 	case mode == service.Buffering && !withholds:
 		c.resume(true)
 		c.announceActive()
 		c.logServing()
 	}
+}
+
+// mergeInDoubt merges the locks of returning peers while this node waits for lost locks to expire.
+func (c *Controller) mergeInDoubt() {
+	if !slices.ContainsFunc(c.sortedLinks(), func(l *link) bool { return len(l.postponed) > 0 }) {
+		return
+	}
+
+	c.Shards.ProlongLeases() // A merge ends the leases that are due, and their holders cannot renew them now.
+	c.Reconciler.InDoubt = true
+	c.retryPostponed()
+	c.Reconciler.InDoubt = false
 }
 
 func (c *Controller) logServing() {

@@ -99,7 +99,7 @@ func (r *Reconciler) MergeGrants(p *Peer, records []byte) error {
 func (r *Reconciler) mergeKey(p *Peer, holders []lockcore.Held) error {
 	s := r.shards.Of(holders[0].Key)
 	at, ok := s.Lock(r.env.Now())
-	if !ok {
+	if !ok && !r.InDoubt {
 		s.Unlock()
 		return shards.ErrNotDeciding
 	}

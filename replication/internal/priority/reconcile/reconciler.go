@@ -15,6 +15,10 @@ import (
 
 // Reconciler remembers the decisions that a later merge needs, and does the merging.
 type Reconciler struct {
+	// InDoubt lets merges go on although the shards may not decide, because they can end the doubt that
+	// holds the shards back.
+	InDoubt bool
+
 	env    *env.Env
 	shards *shards.Set
 	trail  *audit.Trail

@@ -166,7 +166,7 @@ func (r *Reconciler) mergeTombstone(p *Peer, preview bool, t engine.Tombstone, b
 	}
 	s := r.shards.Of(t.Key)
 	at, ok := s.Lock(r.env.Now())
-	if !ok {
+	if !ok && !r.InDoubt {
 		s.Unlock()
 		return shards.ErrNotDeciding
 	}
