@@ -282,6 +282,29 @@ func TestReloadKeepsRunningAndWaitingRequests(t *testing.T) {
 	}
 }
 
+func TestMatcherSeesTheRewrittenPath(t *testing.T) {
+	l := newLab(t, "lock /v1/* k;uri strip_prefix /v1")
+	for range 2 {
+		call := l.get("/v1/work")
+		defer call.want(200)
+		defer l.next("/work").finish()
+	}
+}
+
+func TestWaitingRequestKeepsItsLimitOverAReload(t *testing.T) {
+	l := newLab(t, "lock k {;limit 2;}")
+	_, finishFirst := l.hold("/first")
+	_, finishSecond := l.hold("/second")
+	third := l.get("/third")
+	l.awaitKey("k", 2, 1)
+
+	l.load("lock k")
+	finishFirst()
+	l.next("/third").finish()
+	third.want(200)
+	finishSecond()
+}
+
 func TestLocalNodeAppliesItsRulesToTheAccessToken(t *testing.T) {
 	l := newLab(t, "")
 	l.global = fmt.Sprintf("lock {;access {;client proxy {;token_sha256 %x;allow acquire gpu user/a*;};};}", sha256.Sum256([]byte(labToken)))
