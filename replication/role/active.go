@@ -62,14 +62,17 @@ func (m *Machine) rivalWins(c claim) bool {
 	return m.higherPriority(c.addr, m.cfg.Self) || c.generation > m.generation && !slices.Contains(m.cfg.Peers, c.addr)
 }
 
-// outdated reports whether a peer knows a newer generation, or another node is active in the same
-// one. Standbys would not follow this node then.
+// outdated reports whether a peer knows a newer generation, or another node is or was active in the
+// same one. Standbys would not follow this node then, or the other's tokens could be the greater ones.
 func (m *Machine) outdated() bool {
 	for _, p := range m.peers {
 		if !m.reaches(p) {
 			continue
 		}
 		if p.last.Generation > m.generation || p.last.Generation == m.generation && p.last.Role.leads() {
+			return true
+		}
+		if theirs := p.last.Position; theirs.Generation == m.generation && theirs.LogID != m.at.Copy.LogID {
 			return true
 		}
 	}

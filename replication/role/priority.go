@@ -59,6 +59,9 @@ func (m *Machine) blocked() bool {
 // eligible reports whether this node should become active: no node is active, no live candidate
 // ranks before it, and no peer is still unknown.
 func (m *Machine) eligible() bool {
+	if m.at.AwaitsPeers { // The peer that had the locks has gone again before this node could fetch them.
+		return false
+	}
 	if _, ok := m.remoteActive(); ok || !m.candidate() || len(m.claims()) > 0 {
 		return false
 	}

@@ -71,7 +71,7 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store
 
 // awaitedPeers returns the absent peers for which this node still delays its start.
 func (c *Controller) awaitedPeers() []string {
-	if c.machine.Role() != role.Starting || c.startup.waitUntil <= c.Env.Now() {
+	if c.startup.joined || c.followed.addr != "" || c.startup.waitUntil <= c.Env.Now() {
 		return nil
 	}
 

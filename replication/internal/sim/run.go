@@ -114,9 +114,26 @@ func (w *world) tracePlan() {
 
 // run starts the cluster, injects the faults, repairs them, and checks that the cluster recovers.
 func (w *world) run() {
-	w.boot()
 	if w.quorum != nil {
 		defer w.checkReplies()
+	}
+
+	w.runFaults()
+	if w.failure != nil {
+		return
+	}
+
+	w.runRecovery()
+	w.witness.leave()
+	w.windDown()
+	w.probe()
+	w.drain()
+	w.checkConservation()
+}
+
+func (w *world) runFaults() {
+	w.boot()
+	if w.quorum != nil {
 		w.runQuorumFaults()
 	} else {
 		if w.plan.class != wild {
@@ -127,9 +144,10 @@ func (w *world) run() {
 		}
 		w.runFor(w.startupTime() + w.plan.length - w.now)
 	}
-	if w.failure != nil {
-		return
-	}
+}
+
+// runRecovery repairs all faults, and checks that the cluster settles with its locks.
+func (w *world) runRecovery() {
 	w.heal()
 	// Let resumed nodes process their backlog, which may include a handoff request.
 	w.runFor(10 * time.Millisecond)
@@ -146,11 +164,6 @@ func (w *world) run() {
 		w.fail("one-active", "the cluster did not stay settled: %s", why)
 	}
 	w.checkMemory()
-	w.witness.leave()
-	w.windDown()
-	w.probe()
-	w.drain()
-	w.checkConservation()
 }
 
 // runFor advances virtual time by d, or until the run fails.

@@ -23,7 +23,8 @@ type witness struct {
 type witnessed struct {
 	key   string
 	token uint64
-	// lacking is set once a running node lacked the lock when another ended, or began to serve without it.
+	// lacking is set once a running node lacked the lock when another ended, or began to serve without it. It
+	// is also set for the grant of a node in doubt, whose absent peers cannot know that it serves.
 	lacking bool
 	// keepers are the hosts whose process ended while it had the lock.
 	keepers []*host
@@ -67,21 +68,23 @@ func (c *witness) visit() {
 }
 
 func (c *witness) acquire(h *host) {
+	inDoubt := h.proc.node.Status().Doubt != nil
 	c.asked++
 	key := fmt.Sprint("jobs/", c.asked)
 	c.ask(h, wire.Request{Op: wire.OpAcquire, Lease: witnessLease, Wait: wire.Try, Key: []byte(key)}, func(r *wire.Reply) {
 		if r.Kind == wire.KindGranted {
-			c.locks = append(c.locks, c.newLock(h, key, r.Token))
+			c.locks = append(c.locks, c.newLock(h, key, r.Token, inDoubt))
 		}
 	})
 }
 
 // newLock allows for a node that has ended while its reply was on the way.
-func (c *witness) newLock(from *host, key string, token uint64) *witnessed {
+func (c *witness) newLock(from *host, key string, token uint64, inDoubt bool) *witnessed {
 	l := &witnessed{key: key, token: token}
 	if from.proc == nil {
 		c.w.noteKeeper(l, from)
 	}
+	l.lacking = l.lacking || inDoubt
 	return l
 }
 
