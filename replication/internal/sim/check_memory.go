@@ -15,7 +15,7 @@ func (w *world) mayHaveLostLocks() bool {
 	if w.keepsAllLocks() {
 		return w.lostDisks() > 0
 	}
-	return w.untraceable() || slices.ContainsFunc(w.hosts, (*host).mayHaveForgotten)
+	return w.untraceable() || w.droppedSaved || slices.ContainsFunc(w.hosts, (*host).mayHaveForgotten)
 }
 
 func (h *host) mayHaveForgotten() bool { return h.disk.lossy }

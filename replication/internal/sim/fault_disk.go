@@ -104,11 +104,12 @@ func (w *world) acceptLossSoon(p *process) {
 			if doubt == nil || !w.mayHaveLostLocks() || !doubt.Waits() && w.quorum == nil {
 				return
 			}
-			if _, err := p.node.Recover(replication.RecoveryRequest{}); err != nil {
+			_, _ = p.node.Recover(replication.RecoveryRequest{}) // A standby refuses, and a starting node needs two.
+			if p.node.Status().Doubt == nil {
+				w.noteLossReported()
+			} else {
 				w.acceptLossSoon(p)
-				return
 			}
-			w.noteLossReported()
 		}))
 	})
 }
