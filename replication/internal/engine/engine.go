@@ -104,6 +104,8 @@ type Switch struct {
 	// Position says how recent the tables are, and no token has a greater Generation.
 	Position   oplog.Position
 	Generation uint64
+	// Descent says from where the tables have come. It is zero after a formed quorum.
+	Descent store.Descent
 	// OwesGrants reports whether the node was active beside the active node of its next mode.
 	OwesGrants bool
 	// EndedQuorum is the ID of the quorum that the node leaves, or 0 if it belonged to none.

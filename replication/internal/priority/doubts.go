@@ -99,16 +99,26 @@ func (c *Controller) takeIn(links ...*link) {
 // be the latest.
 func (c *Controller) judgeCopy(base oplog.Position) {
 	doubts := c.Store.Doubts
+	var diverged []string
 	if !c.startup.joined || doubts.Gap().IsOpen() {
-		c.takeIn(slices.DeleteFunc(c.sortedLinks(), func(l *link) bool {
-			return !l.gotHeartbeat || base.Before(c.savedPositionOf(l))
-		})...)
+		var contained []*link
+		for _, l := range c.sortedLinks() {
+			switch {
+			case !l.gotHeartbeat, base.Before(c.savedPositionOf(l)):
+			case l.describesCopy && l.copy.Merges && l.copy.Lineage.DivergesFrom(c.lineage):
+				diverged = append(diverged, l.Addr()) // Its locks arrive only with its join.
+			default:
+				contained = append(contained, l)
+			}
+		}
+		c.takeIn(contained...)
 	}
 
 	gap, cause := c.describeCopy().Gap, "this node became active without knowing that it has the latest locks"
+	gap = gap.With(diverged...)
 	if source := c.unfinishedSource(base); source.addr != "" {
 		cause = "this node took over before it had a complete copy of the locks"
-		gap.Peers = append(gap.Without(func(addr string) bool { return addr == source.addr }).Peers, source.addr)
+		gap = gap.With(source.addr)
 		gap.Missing = max(gap.Missing, source.generation)
 		gap.Have = min(gap.Have, gap.Missing-1)
 	}

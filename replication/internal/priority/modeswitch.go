@@ -6,6 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
@@ -27,13 +28,30 @@ func (c *Controller) SkipToQuorum(memory store.Memory) engine.Switch {
 	defer c.Mu.Unlock()
 	c.own = ownCopy{Memory: memory}
 	c.lineage = memory.Lineage
+	descent := c.describeDescent()
 	c.dropOwnCopy()
-	return engine.Switch{Generation: memory.Floor, Position: memory.Position()}
+	return engine.Switch{Generation: memory.Floor, Position: memory.Position(), Descent: descent}
+}
+
+// describeDescent lets a quorum find out whether its founder has this node's locks.
+func (c *Controller) describeDescent() store.Descent {
+	d := store.Descent{Lineage: c.lineage.At(c.position())}
+	note := func(h *lockcore.Held) { d.Own = max(d.Own, h.Token) }
+	switch {
+	case c.own.Saved != nil:
+		d.Lineage = c.own.Lineage
+		for h := range c.own.Saved.Running(c.Env.Now()) {
+			note(h)
+		}
+	case c.position().SyncedShards == 0: // Otherwise the active node has taken them, and begun to send its own.
+		c.Shards.Walk(note, func(*lockcore.Waiting) {})
+	}
+	return d
 }
 
 // dropOwnCopy frees the saved locks, because a quorum merges nothing. Only the tables count there.
 func (c *Controller) dropOwnCopy() {
-	for range c.own.Unmerged.Running(c.Env.Now(), store.Seen{}) {
+	for range c.own.Unmerged.Running(c.Env.Now()) {
 		c.Store.Doubts.ReportLoss("this node entered a quorum with the locks of an unfinished merge")
 		break
 	}
@@ -86,8 +104,10 @@ func (c *Controller) Detach() (s engine.Switch, ok bool) {
 		c.demote(false)
 	}
 	c.Receiver.Cancel()
+	descent := c.describeDescent()
 	c.dropOwnCopy()
 	s = engine.Switch{Position: c.position(), Generation: max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration()), Moves: c.transitions.counts}
+	s.Descent = descent
 	s.HeldOff, s.GateIndex = c.machine.PeerInfo(c.config.Advertise).HeldOff, c.Sender.IndexBase()
 	c.Env.Log().Info("all nodes are configured for replication quorum: switching to it", zap.String("event", "quorum-entered"))
 	c.machine = nil
@@ -118,13 +138,15 @@ func (c *Controller) Attach(cfg config.Cluster, s engine.Switch) {
 // takeOverTables makes the tables that the quorum's engine has left this node's copy.
 func (c *Controller) takeOverTables(s engine.Switch) {
 	c.Receiver.Reset(s.Position)
-	c.lineage = c.lineage.At(s.Position)
+	c.lineage = s.Descent.Lineage.At(s.Position)
 	c.startup.joined = true
 	c.followed = source{}
 	c.own.mergedAt = oplog.Position{}
 
-	if c.own.Sole && s.EndedQuorum == 0 { // No quorum came about, so they are still this node's own.
+	if s.Descent.Own != 0 { // No quorum came about, so they are still this node's own.
+		sole := c.own.Sole
 		c.captureTables()
+		c.own.Sole = sole
 	}
 	if gap := c.Store.Doubts.Gap(); s.Position.Generation == 0 && s.Generation > 1 && !gap.IsOpen() {
 		c.Store.Doubts.SetGap(store.Gap{Peers: c.otherPeers(), Missing: 1}, nil)

@@ -53,23 +53,23 @@ func (c *Controller) captureTables() {
 // sendOwnCopy is step 1 for a node that joins. It needs the peer's heartbeat.
 func (c *Controller) sendOwnCopy(l *link) {
 	own, now := &c.own, c.Env.Now()
-	c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Unmerged.Running(now, store.Seen{})))
+	c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Unmerged.Running(now)))
 	if own.Saved == nil {
 		return
 	}
 
-	known, related := own.Lineage.KnownTo(l.copy.Lineage)
+	_, related := own.Lineage.KnownTo(l.copy.Lineage)
 	takesSaved := l.describesCopy || l.mergesJournals || l.mergesSaved && own.Sole
 	own.declined = false
 	switch {
 	case l.describesCopy && related:
-		c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now, known)))
+		c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Lineage.UnknownTo(l.copy.Lineage, own.Saved.Running(now))))
 	case l.describesCopy && own.isSupersededBy(l.copy.Lineage):
 	case takesSaved:
 		l.QueueControl(engine.MergeMessage{SavedGeneration: max(1, own.Position().Generation), Downtime: own.Saved.Downtime(now)})
 		c.Reconciler.SendHolders(&l.merge, own.Saved.Restored(now, c.Env.Options()))
 	case own.Sole && own.Saved.FromJournal: // Every release merges a rival's grants.
-		c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now, store.Seen{})))
+		c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now)))
 	default:
 		own.declined = own.Sole
 	}
@@ -78,13 +78,13 @@ func (c *Controller) sendOwnCopy(l *link) {
 // mergeOwnCopy is step 1 for a node that becomes active. Its next journal replaces the other steps.
 func (c *Controller) mergeOwnCopy() {
 	own, now := &c.own, c.Env.Now()
-	c.logUnseen(c.Reconciler.MergeHolders(own.Unmerged.Running(now, store.Seen{})))
+	c.logUnseen(c.Reconciler.MergeHolders(own.Unmerged.Running(now)))
 
-	known, related := own.Lineage.KnownTo(c.lineage)
+	_, related := own.Lineage.KnownTo(c.lineage)
 	switch {
 	case own.Saved == nil:
 	case related:
-		c.logUnseen(c.Reconciler.MergeHolders(own.Saved.Running(now, known)))
+		c.logUnseen(c.Reconciler.MergeHolders(own.Lineage.UnknownTo(c.lineage, own.Saved.Running(now))))
 	case !own.isSupersededBy(c.lineage) && c.logLostLocks() > 0:
 		c.reportUnmerged(c.config.Advertise)
 	}
@@ -99,7 +99,7 @@ func (c *Controller) logUnseen(held int) {
 
 // logLostLocks logs the saved locks that the tables lack, and returns their number.
 func (c *Controller) logLostLocks() int {
-	return c.Reconciler.LogLostLocks(c.config.Advertise, c.own.Saved.Running(c.Env.Now(), store.Seen{}))
+	return c.Reconciler.LogLostLocks(c.config.Advertise, c.own.Saved.Running(c.Env.Now()))
 }
 
 // ownCopyMerged is step 2.

@@ -203,9 +203,10 @@ func (e *Engine) handleReady(rd raft.Ready) {
 			voteRequests = append(voteRequests, m)
 		case m.GetTo() == raft.LocalAppendThread:
 			m.Responses = append(m.Responses, voteRequests...)
-			e.raftLog.Append(m)
 			if m.GetSnapshot() != nil {
-				e.membersChanged()
+				e.installSnapshot(m)
+			} else {
+				e.raftLog.Append(m)
 			}
 		case m.GetTo() == raft.LocalApplyThread:
 			e.apply(m.GetEntries())

@@ -81,6 +81,6 @@ func (e *Engine) joinAsNew(cluster uint64, why string) {
 	e.Shards.Clear()
 	id := e.newIdentity()
 	id.Cluster = cluster
-	e.raftLog.Reset(id, raftlog.State{Generation: e.raftLog.State().Generation})
+	e.raftLog.Reset(id, raftlog.State{Generation: e.raftLog.State().Generation, Descent: e.raftLog.State().Descent})
 	e.newRaft()
 }

@@ -152,6 +152,9 @@ func (e *Engine) detach() (s engine.Switch, ok bool) {
 		e.Env.Log().Warn("left the quorum: a partition can give a key two holders again", zap.String("event", "quorum-left"),
 			zap.String("replication", e.Env.Options().Replication()), zap.Int("keys", e.Ledger.Keys.Used()))
 	}
+	if whole && !formed {
+		s.Descent = state.Descent
+	}
 	if !whole {
 		s.Position = oplog.Position{}
 	}

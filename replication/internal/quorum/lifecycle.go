@@ -38,7 +38,7 @@ func (e *Engine) Begin(cfg config.Cluster, from engine.Switch) {
 	}
 	id := e.newIdentity()
 	id.Cluster = from.Quorum
-	e.raftLog.Reset(id, raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position})
+	e.raftLog.Reset(id, raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position, Descent: from.Descent})
 }
 
 // Start connects to the peers and starts Raft. From now on, only this engine may write the journal and set

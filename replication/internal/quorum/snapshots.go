@@ -125,6 +125,17 @@ func (e *Engine) loadSnapshot(a *arrival, r Received) error {
 	return nil
 }
 
+// installSnapshot stores a snapshot that Raft has accepted. The first one replaces the copy that this node
+// has brought along. A quorum merges nothing, so the node reports the locks that only it had.
+func (e *Engine) installSnapshot(m *pb.Message) {
+	own := e.raftLog.State().Descent
+	e.raftLog.Append(m)
+	if own.LosesLocksTo(e.raftLog.State().Descent) {
+		e.Store.Doubts.ReportLoss("the quorum was founded without some locks that only this node had")
+	}
+	e.membersChanged()
+}
+
 // evaluateArrival ends an arrival that Raft has handled, or that cannot succeed any more.
 func (e *Engine) evaluateArrival() {
 	switch a := e.arrival; {

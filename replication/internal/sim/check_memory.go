@@ -15,6 +15,9 @@ func (w *world) mayHaveLostLocks() bool {
 	if w.keepsAllLocks() {
 		return w.lostDisks() > 0
 	}
+	if w.plan.class == quorumRoughSwitch {
+		return true // A quorum that is founded amid partitions and crashes merges nothing.
+	}
 	return w.untraceable() || w.droppedSaved || slices.ContainsFunc(w.hosts, (*host).mayHaveForgotten)
 }
 

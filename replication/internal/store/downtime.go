@@ -51,10 +51,9 @@ func (s *State) Restored(now lockcore.Instant, o *config.Options) iter.Seq[*lock
 	})
 }
 
-// Running yields the holders whose leases have not ended, except for the given tokens, with
-// their times as of now. s may be nil.
-func (s *State) Running(now lockcore.Instant, except Seen) iter.Seq[*lockcore.Held] {
-	return s.aged(now, func(h *lockcore.Held) bool { return h.Left > 0 && !except.has(h.Token) })
+// Running yields the holders whose leases have not ended, with their times as of now. s may be nil.
+func (s *State) Running(now lockcore.Instant) iter.Seq[*lockcore.Held] {
+	return s.aged(now, func(h *lockcore.Held) bool { return h.Left > 0 })
 }
 
 // aged subtracts the downtime from a copy of each holder, and yields those that keep accepts.

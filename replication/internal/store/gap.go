@@ -25,6 +25,13 @@ type Gap struct {
 // IsOpen reports whether the copy may lack anything.
 func (g Gap) IsOpen() bool { return len(g.Peers) > 0 || g.Missing != 0 || g.Lost }
 
+// With returns the gap with further peers.
+func (g Gap) With(peers ...string) Gap {
+	g = g.Without(func(addr string) bool { return slices.Contains(peers, addr) })
+	g.Peers = append(g.Peers, peers...)
+	return g
+}
+
 // Without returns the gap without the peers that drop selects.
 func (g Gap) Without(drop func(addr string) bool) Gap {
 	g.Peers = slices.DeleteFunc(slices.Clone(g.Peers), drop)

@@ -29,7 +29,7 @@ func (r *Recorder) Status() JournalStatus {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	status := JournalStatus{Mode: r.configuredMode().String(), Bytes: r.size.Load(), Stalled: r.Stalled()}
-	if r.writeMu.hangs() {
+	if r.hangs() {
 		status.Error = HangText(r.dir.Path(""))
 	} else if err := r.lastErr.Load(); err != nil {
 		status.Error = (*err).Error()
@@ -41,18 +41,27 @@ func (r *Recorder) Status() JournalStatus {
 func HangText(path string) string { return fmt.Sprintf("the disk of %s does not answer", path) }
 
 // Stalled reports whether the disk keeps replies from leaving.
-func (r *Recorder) Stalled() bool { return r.stale.Load() || r.writeMu.hangs() }
+func (r *Recorder) Stalled() bool { return r.stale.Load() || r.hangs() }
+
+// hangs reports whether a write hangs, or a snapshot for which the next write has to wait.
+func (r *Recorder) hangs() bool {
+	return r.writeMu.hangs() || r.compactMu.hangs() && (r.overfull.Load() || r.unopened.Load())
+}
 
 // snapshotTime is how long a healthy disk may take for each lock of a snapshot.
 const snapshotTime = 20 * time.Microsecond
 
 // watchDisk notices a write that takes longer than the failure timeout. The caller holds mu.
 func (r *Recorder) watchDisk() {
-	limit := r.env.Options().FailureTimeout
+	now, limit := r.env.Now(), r.env.Options().FailureTimeout
+	snapshotLimit := limit + time.Duration(r.shards.Items())*snapshotTime
 	if r.unopened.Load() {
-		limit += time.Duration(r.shards.Items()) * snapshotTime
+		limit = snapshotLimit
 	}
-	if r.writeMu.watch(r.env.Now(), limit) {
+
+	r.writeMu.watch(now, limit)
+	r.compactMu.watch(now, snapshotLimit)
+	if r.hangs() {
 		r.env.RepeatLog().Error("the disk does not answer: this node grants no locks", zap.String("event", "disk-stalled"), zap.String("directory", r.dir.Path("")))
 		r.OnChange()
 	}
@@ -78,14 +87,13 @@ func (m *watchedMutex) Unlock() {
 	m.mu.Unlock()
 }
 
-// watch is called regularly by one goroutine. It reports whether the holder has exceeded the limit.
-func (m *watchedMutex) watch(now lockcore.Instant, limit time.Duration) bool {
+// watch is called regularly by one goroutine. It notes a holder that has exceeded the limit.
+func (m *watchedMutex) watch(now lockcore.Instant, limit time.Duration) {
 	if turn := m.turn.Load(); turn != m.seen {
 		m.seen, m.seenAt = turn, now
 	} else if turn%2 == 1 && now.Since(m.seenAt) >= limit*9/10 { // Calls at whole seconds vary a little.
 		m.overdue.Store(turn)
 	}
-	return m.hangs()
 }
 
 func (m *watchedMutex) hangs() bool {

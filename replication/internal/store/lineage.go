@@ -2,9 +2,11 @@ package store
 
 import (
 	"cmp"
+	"iter"
 	"math"
 	"slices"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
@@ -86,6 +88,34 @@ func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
 	return Seen{}, false
 }
 
+// UnknownTo yields those holders of this copy that a related copy may never have received. Besides the
+// later tokens, those are the older ones that this copy has got by a merge.
+func (l Lineage) UnknownTo(other Lineage, holders iter.Seq[*lockcore.Held]) iter.Seq[*lockcore.Held] {
+	known, _ := l.KnownTo(other)
+	return func(yield func(*lockcore.Held) bool) {
+		if known.Token == math.MaxUint64 {
+			return
+		}
+		for h := range holders {
+			if (!known.has(h.Token) || other.skips(h.Token)) && !yield(h) {
+				return
+			}
+		}
+	}
+}
+
+// skips reports whether a token lies between two logs of the lineage, so that only a merge can bring it.
+func (l Lineage) skips(token uint64) bool {
+	next := slices.IndexFunc(l, func(a Ancestor) bool { return a.Generation > lockcore.TokenGeneration(token) })
+	return next > 0 && !l[next-1].has(token)
+}
+
+// DivergesFrom reports whether this copy belongs to a log from which the other is known not to descend.
+func (l Lineage) DivergesFrom(other Lineage) bool {
+	last := l.Last()
+	return last.Generation != 0 && !other.BeginsAfter(last.Generation) && !slices.ContainsFunc(other, last.IsSameLog)
+}
+
 // BeginsAfter reports whether the lineage does not reach back to the generation.
 func (l Lineage) BeginsAfter(generation uint64) bool {
 	return len(l) > 0 && l[0].Generation > generation
@@ -93,4 +123,18 @@ func (l Lineage) BeginsAfter(generation uint64) bool {
 
 func (l Lineage) includes(generation uint64) bool {
 	return slices.ContainsFunc(l, func(a Ancestor) bool { return a.Generation == generation })
+}
+
+// Descent describes the copy that a node brings into a quorum. The JSON names are part of the quorum's log.
+type Descent struct {
+	Lineage Lineage `json:"Lineage,omitempty"`
+	// Own is the greatest token among the locks that the node has not passed on, or 0.
+	Own uint64 `json:"Own,omitempty"`
+}
+
+// LosesLocksTo reports whether the founder's copy has never received some of this copy's locks. A founder
+// of an earlier release has no lineage.
+func (d Descent) LosesLocksTo(founder Descent) bool {
+	known, related := d.Lineage.KnownTo(founder.Lineage)
+	return d.Own > known.Token && len(founder.Lineage) > 0 && (related || d.Lineage.DivergesFrom(founder.Lineage))
 }

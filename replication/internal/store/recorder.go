@@ -83,7 +83,8 @@ type Recorder struct {
 	budget     journal.Budget
 	spare      []byte
 
-	compactMu, maintainMu sync.Mutex
+	compactMu  watchedMutex
+	maintainMu sync.Mutex
 }
 
 // phase says whose locks the shards hold.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -71,6 +72,8 @@ type State struct {
 	Members   []Member `json:"members"`
 	// Origin is the position that the founder's copy of the locks had before the founding.
 	Origin oplog.Position `json:"origin"`
+	// Descent describes that copy. Until a snapshot arrives, both refer to the node's own.
+	Descent store.Descent `json:"descent,omitzero"`
 	// Ended reports whether the entry that ends the quorum is applied. No leader decides after it.
 	Ended bool `json:"ended,omitempty"`
 }

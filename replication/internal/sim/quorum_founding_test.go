@@ -1,0 +1,25 @@
+package sim
+
+import "testing"
+
+func TestFoundingReportsLocksThatOnlyAnotherNodeHad(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 3, 0)
+	a := o.hosts[0]
+	o.setMode(false, o.hosts...)
+	o.settle("after the switch")
+
+	o.quorum.unsafe = true
+	o.injectNetworkFault(&fault{kind: faultIsolatePeers, duration: 5 * o.ft, variant: 1}, a, nil)
+	o.hold(a)
+	a.crash(false)
+	o.runFor(5 * o.ft)
+
+	o.setMode(true, o.hosts...)
+	a.boot()
+	o.settle("after the founding")
+	for _, h := range o.hosts {
+		inDoubt := h.proc.node.Status().Doubt != nil
+		o.must(inDoubt == (h == a), "%s is in doubt: %t", h.name, inDoubt)
+	}
+}
