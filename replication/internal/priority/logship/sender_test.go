@@ -73,6 +73,17 @@ func TestFollowerGoesFromSnapshotsToInSync(t *testing.T) {
 	n.expectEvents(t, "a lost, was in sync: true")
 }
 
+func TestCopyOfAnotherLogOfTheSameGenerationIsNotResumed(t *testing.T) {
+	t.Parallel()
+	n, l := newActiveNode(), newLink("a")
+	twin := n.sender.Position()
+	twin.LogID++
+	n.sender.StartSync(l, oplog.JoinFrame{Position: twin})
+	if !l.follower.is(snapshotting) {
+		t.Error("the standby gets no snapshots")
+	}
+}
+
 func TestFetchEndsWithoutBeingInSync(t *testing.T) {
 	t.Parallel()
 	n, l := newActiveNode(), newLink("a")
