@@ -173,8 +173,8 @@ type App struct {
 
 	ctx      caddy.Context
 	settings settings
-	// doubts are the unusual values that UnmarshalJSON found.
-	doubts []option.Doubt
+	// oddities are the unusual values that UnmarshalJSON found.
+	oddities []option.Oddity
 	// logQueue buffers the node's log lines. Each configuration has its own, so a blocked log does
 	// not delay the next configuration's log.
 	logQueue logqueue.Queue
@@ -320,7 +320,7 @@ func (h stoppingHandler) Handle(context.Context, caddy.Event) error {
 // rejected, because its unit was probably forgotten.
 func (a *App) UnmarshalJSON(data []byte) (err error) {
 	type plain App // has no UnmarshalJSON
-	a.doubts, err = option.DecodeJSON(data, (*plain)(a))
+	a.oddities, err = option.DecodeJSON(data, (*plain)(a))
 	return err
 }
 

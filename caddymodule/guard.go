@@ -53,8 +53,8 @@ type Guard struct {
 	timeout time.Duration
 	limit   int
 	log     *zap.Logger
-	// doubts is a pointer, so that a Guard is comparable. It is nil unless JSON was decoded.
-	doubts *[]option.Doubt
+	// oddities is a pointer, so that a Guard is comparable. It is nil unless JSON was decoded.
+	oddities *[]option.Oddity
 }
 
 // CaddyModule returns the Caddy module information.
@@ -80,8 +80,8 @@ func (g *Guard) Provision(ctx caddy.Context) error {
 		g.limit = min(g.limit, g.MaxConnections)
 	}
 	g.log = logline.NewBudget().Logger(logline.Printable(ctx.Logger()))
-	if g.doubts != nil {
-		option.Warn(g.log, *g.doubts...)
+	if g.oddities != nil {
+		option.Warn(g.log, *g.oddities...)
 	}
 	return nil
 }
@@ -174,8 +174,8 @@ func (g *Guard) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 // UnmarshalJSON reads durations as [App.UnmarshalJSON] does.
 func (g *Guard) UnmarshalJSON(data []byte) error {
 	type plain Guard
-	doubts, err := option.DecodeJSON(data, (*plain)(g))
-	g.doubts = &doubts
+	oddities, err := option.DecodeJSON(data, (*plain)(g))
+	g.oddities = &oddities
 	return err
 }
 

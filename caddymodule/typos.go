@@ -27,19 +27,19 @@ func (a *App) warnOfTypos(repl *caddy.Replacer, log *zap.Logger) {
 		log.Warn("a key in the access rules looks like a mistake and is matched literally",
 			zap.String("event", "access-key-unusual"), zap.String("key", key), zap.String("advice", typo.InRule(key)))
 	}
-	found := slices.Concat(a.doubts, a.Access.unusualCredentials(repl))
+	found := slices.Concat(a.oddities, a.Access.unusualCredentials(repl))
 	for i, text := range a.Secret {
 		if secrets, err := parseSecrets(repl, []string{text}); err == nil {
-			found = appendDoubt(found, fmt.Sprintf("secret number %d", i+1), typo.InSecret(secrets[0]))
+			found = appendOddity(found, fmt.Sprintf("secret number %d", i+1), typo.InSecret(secrets[0]))
 		}
 	}
 	for _, m := range a.Monitor {
 		if key, err := expandKey(repl, m.Key); err == nil {
-			found = appendDoubt(found, fmt.Sprintf("monitor %q", key), cmp.Or(adviceForMonitor(key, m.Interval), typo.InKey(key)))
+			found = appendOddity(found, fmt.Sprintf("monitor %q", key), cmp.Or(adviceForMonitor(key, m.Interval), typo.InKey(key)))
 		}
 	}
 	if 0 < a.MaxHistory && a.MaxHistory < smallHistory {
-		found = appendDoubt(found, "max_history", fmt.Sprintf("it counts bytes, and %d leaves room for few records or none; write 16777216 for 16 MiB", a.MaxHistory))
+		found = appendOddity(found, "max_history", fmt.Sprintf("it counts bytes, and %d leaves room for few records or none; write 16777216 for 16 MiB", a.MaxHistory))
 	}
 	option.Warn(log, found...)
 }
@@ -69,11 +69,11 @@ func WarningsIn(config []byte) (warnings []string) {
 	return warnings
 }
 
-func appendDoubt(found []option.Doubt, path, advice string) []option.Doubt {
+func appendOddity(found []option.Oddity, path, advice string) []option.Oddity {
 	if advice == "" {
 		return found
 	}
-	return append(found, option.Doubt{Path: path, Advice: advice})
+	return append(found, option.Oddity{Path: path, Advice: advice})
 }
 
 // unusualKeys returns the keys of rules for which [typo.InRule] has advice, each once.
@@ -111,32 +111,32 @@ func (a *Access) unusualKeys(repl *caddy.Replacer) (keys []string) {
 }
 
 // unusualCredentials checks the names, logins, certificates and hashes of clients and operators.
-func (a *Access) unusualCredentials(repl *caddy.Replacer) (found []option.Doubt) {
+func (a *Access) unusualCredentials(repl *caddy.Replacer) (found []option.Oddity) {
 	if a == nil {
 		return nil
 	}
 	for _, c := range a.Clients {
 		owner := fmt.Sprintf("client '%s'", c.Name)
-		found = appendDoubt(found, owner, typo.InName(c.Name))
+		found = appendOddity(found, owner, typo.InName(c.Name))
 		found = append(found, unusualCertificates(owner, c.Certificates)...)
 		for _, text := range c.TokenSHA256 {
 			text, _ = expand(repl, "token_sha256", text)
-			found = appendDoubt(found, owner+" token_sha256", adviceForHash(text))
+			found = appendOddity(found, owner+" token_sha256", adviceForHash(text))
 		}
 	}
 	for _, o := range a.Operators {
 		owner := fmt.Sprintf("operator '%s'", o.Name)
-		found = appendDoubt(found, owner, typo.InName(o.Name))
+		found = appendOddity(found, owner, typo.InName(o.Name))
 		found = append(found, unusualCertificates(owner, o.Certificates)...)
 		logins, _ := a.logins(repl, &o)
 		for _, login := range logins {
-			found = appendDoubt(found, fmt.Sprintf("%s user '%s'", owner, login), typo.InName(login))
+			found = appendOddity(found, fmt.Sprintf("%s user '%s'", owner, login), typo.InName(login))
 		}
 	}
 	return found
 }
 
-func unusualCertificates(owner string, list []CertificateField) (found []option.Doubt) {
+func unusualCertificates(owner string, list []CertificateField) (found []option.Oddity) {
 	for i := range list {
 		for f := &list[i]; f != nil; f = f.And {
 			check := typo.InField
@@ -146,7 +146,7 @@ func unusualCertificates(owner string, list []CertificateField) (found []option.
 			case strings.HasPrefix(f.Field, "san."):
 				check = typo.InName
 			}
-			found = appendDoubt(found, fmt.Sprintf("%s certificate %s '%s'", owner, f.Field, f.Value), check(f.Value))
+			found = appendOddity(found, fmt.Sprintf("%s certificate %s '%s'", owner, f.Field, f.Value), check(f.Value))
 		}
 	}
 	return found

@@ -59,7 +59,7 @@ func (a *API) Provision(ctx caddy.Context) error {
 	}
 	caddymodule.WarnOfOpenSite(ctx)
 	if pattern := listeners.UnstrippedPath(ctx); pattern != "" {
-		option.Warn(logline.Printable(ctx.Logger()), option.Doubt{Path: "lock_api " + pattern, Advice: "the whole path is the key, " +
+		option.Warn(logline.Printable(ctx.Logger()), option.Oddity{Path: "lock_api " + pattern, Advice: "the whole path is the key, " +
 			"including the matched prefix; to leave that out, put lock_api without a matcher inside 'handle_path " + pattern + "'"})
 	}
 	a.handler = lockapi.Handler{

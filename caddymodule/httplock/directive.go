@@ -94,8 +94,8 @@ type Directive struct {
 	// A file with the access token, which is read again for each connection.
 	AccessTokenFile string `json:"access_token_file,omitempty"`
 
-	doubts  []option.Doubt
-	limiter *requestlock.Limiter
+	oddities []option.Oddity
+	limiter  *requestlock.Limiter
 }
 
 // ServerTLS configures TLS to the lock servers. The files are read again for each connection.
@@ -124,7 +124,7 @@ func (*Directive) CaddyModule() caddy.ModuleInfo {
 // Provision checks the options. Without servers, it makes the configuration start a node.
 func (d *Directive) Provision(ctx caddy.Context) error {
 	log := logline.Printable(ctx.Logger())
-	option.Warn(log, d.doubts...)
+	option.Warn(log, d.oddities...)
 	settings, err := d.settings(ctx)
 	if err == nil {
 		d.limiter, err = requestlock.New(settings)
@@ -133,7 +133,7 @@ func (d *Directive) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("lock %s: %w", d.Key, err)
 	}
 	if advice := typo.InKey(settings.Key.Example()); advice != "" {
-		option.Warn(log, option.Doubt{Path: fmt.Sprintf("lock %q", d.Key), Advice: advice})
+		option.Warn(log, option.Oddity{Path: fmt.Sprintf("lock %q", d.Key), Advice: advice})
 	}
 	return nil
 }
@@ -154,7 +154,7 @@ func (d *Directive) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddy
 // UnmarshalJSON accepts durations, numbers and sizes in the same formats as a Caddyfile.
 func (d *Directive) UnmarshalJSON(data []byte) (err error) {
 	type plain Directive // has no UnmarshalJSON
-	d.doubts, err = option.DecodeJSON(data, (*plain)(d))
+	d.oddities, err = option.DecodeJSON(data, (*plain)(d))
 	return err
 }
 

@@ -147,7 +147,7 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 	case err != nil && ctx.Err() != nil:
 		return true, exiting()
 	case err != nil:
-		return s.inDoubt, explainLimit(err, q)
+		return s.unanswered, explainLimit(err, q)
 	case reply.Kind == wire.KindTimeout:
 		return false, conflict(ctx, s, q)
 	}
@@ -206,7 +206,7 @@ func writeGrant(w http.ResponseWriter, q *request, token uint64) error {
 
 func release(ctx context.Context, w http.ResponseWriter, s *session, q *request) error {
 	reply, err := s.do(ctx, wire.Request{Op: wire.OpRelease, Key: []byte(q.key), Token: q.token})
-	releasedEarlier := s.inDoubt && (reply.Code == wire.CodeNotHeld || reply.Code == wire.CodeTaken)
+	releasedEarlier := s.unanswered && (reply.Code == wire.CodeNotHeld || reply.Code == wire.CodeTaken)
 	if err != nil && !releasedEarlier {
 		return err
 	}

@@ -64,8 +64,8 @@ type session struct {
 	number, lead uint64
 	// broken has the connections that ended without an answer, and whose requests may yet arrive.
 	broken []uint64
-	// inDoubt reports whether a request may have taken effect without an answer.
-	inDoubt bool
+	// unanswered reports whether a request may have taken effect without an answer.
+	unanswered bool
 }
 
 // sessionFor returns the session for a request. An acquire with an Idempotency-Key gets a new one,
@@ -117,7 +117,7 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 			s.handler.pool.pause()
 		}
 		switch unserved := time.Since(lastServed); {
-		case errors.Is(err, wire.CodeTooManyConns) && unserved >= quotaPatience && !s.inDoubt:
+		case errors.Is(err, wire.CodeTooManyConns) && unserved >= quotaPatience && !s.unanswered:
 			return reply, refusal(wire.CodeTooManyConns)
 		case ctx.Err() != nil, unserved >= patience, errors.Is(err, replication.ErrStopped):
 			return reply, err
@@ -156,7 +156,7 @@ func (s *session) attempt(ctx context.Context, r *wire.Request, giveUpAt time.Ti
 		reply, err = s.receive(r)
 	}
 	if err != nil {
-		s.broken, s.inDoubt = append(s.broken, s.number), true
+		s.broken, s.unanswered = append(s.broken, s.number), true
 		return wire.Reply{}, err
 	}
 	return reply, s.errorOf(&reply)
@@ -234,7 +234,7 @@ func (s *session) errorOf(reply *wire.Reply) error {
 
 // finish ends a request. It keeps a sound connection if the sender can use it again.
 func (s *session) finish(r *http.Request, q *request) {
-	sound := s.conn != nil && s.greeted && !s.ending && !s.inDoubt && r.Context().Err() == nil
+	sound := s.conn != nil && s.greeted && !s.ending && !s.unanswered && r.Context().Err() == nil
 	if !sound || r.Close || q.idempotencyKey != "" || !s.handler.pool.keep(s.from, s) {
 		s.close()
 	}
@@ -244,7 +244,7 @@ func (s *session) finish(r *http.Request, q *request) {
 // node answers, the lease ends the lock.
 func (s *session) cancel(key string) {
 	s.close()
-	s.inDoubt = true
+	s.unanswered = true
 	_, _ = s.do(context.Background(), wire.Request{Op: wire.OpCancel, Target: s.tag, Key: []byte(key)})
 	s.close()
 }

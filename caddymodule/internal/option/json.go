@@ -18,15 +18,15 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
-// Doubt is a value in JSON that is valid, but probably does not mean what its author wanted.
-type Doubt struct {
+// Oddity is a value in JSON that is valid, but probably does not mean what its author wanted.
+type Oddity struct {
 	// Path names the option, as in access.clients[0].max_keys.
 	Path, Advice string
 }
 
-// Warn logs each doubt.
-func Warn(log *zap.Logger, doubts ...Doubt) {
-	for _, d := range doubts {
+// Warn logs each oddity.
+func Warn(log *zap.Logger, oddities ...Oddity) {
+	for _, d := range oddities {
 		log.Warn("the value of an option looks like a mistake",
 			zap.String("event", "option-unusual"), zap.String("option", d.Path), zap.String("advice", d.Advice))
 	}
@@ -37,18 +37,18 @@ type DurationOrWord string
 
 // DecodeJSON decodes a struct and rejects unknown fields. At any depth, it accepts the Caddyfile's
 // formats of durations, numbers (int) and sizes (int64), and a single string in place of a list.
-func DecodeJSON[T any](data []byte, into *T) ([]Doubt, error) {
+func DecodeJSON[T any](data []byte, into *T) ([]Oddity, error) {
 	var n normalizer
 	normalized, err := n.value("", reflect.TypeFor[T](), data)
 	if err != nil {
 		return nil, err
 	}
-	return n.doubts, caddy.StrictUnmarshalJSON(normalized, into)
+	return n.oddities, caddy.StrictUnmarshalJSON(normalized, into)
 }
 
 // normalizer rewrites JSON to the forms that encoding/json accepts. It leaves a value of the wrong
 // type unchanged, for the decoder to reject.
-type normalizer struct{ doubts []Doubt }
+type normalizer struct{ oddities []Oddity }
 
 func (n *normalizer) value(path string, t reflect.Type, raw json.RawMessage) (json.RawMessage, error) {
 	switch {
@@ -127,7 +127,7 @@ func (n *normalizer) number(path string, raw json.RawMessage, parse func(path, t
 		return nil, fmt.Errorf("%s is %s: %w", path, raw, err)
 	}
 	if number == 0 {
-		n.doubts = append(n.doubts, Doubt{path, "0 means the default, which for a quota is no limit; write a value above 0, or leave it out"})
+		n.oddities = append(n.oddities, Oddity{path, "0 means the default, which for a quota is no limit; write a value above 0, or leave it out"})
 	}
 	return strconv.AppendInt(nil, number, 10), nil
 }
@@ -150,7 +150,7 @@ func (n *normalizer) duration(path, text string, quoted bool) (int64, error) {
 	case 0 < d && d < time.Millisecond:
 		return 0, fmt.Errorf(`a number without a unit means nanoseconds; write "%ss" for seconds`, text)
 	case 0 < d && d < time.Second && d%time.Millisecond != 0:
-		n.doubts = append(n.doubts, Doubt{path, fmt.Sprintf(`a number without a unit means nanoseconds, so it is %s; write "%sms" for milliseconds`, d, text)})
+		n.oddities = append(n.oddities, Oddity{path, fmt.Sprintf(`a number without a unit means nanoseconds, so it is %s; write "%sms" for milliseconds`, d, text)})
 	}
 	return exact, nil
 }

@@ -19,9 +19,9 @@ func (e *Engine) evaluateDisk() {
 	}
 	doubt := e.Store.Doubts.Current()
 	e.hadDoubt = e.hadDoubt || doubt != nil
-	if e.inDoubt = doubt.Waits(); e.inDoubt && e.raftLog.Formed() && e.raftLog.Writable() {
+	if e.waitsInDoubt = doubt.Waits(); e.waitsInDoubt && e.raftLog.Formed() && e.raftLog.Writable() {
 		e.Store.Doubts.Adopt(nil, store.Gap{})
-		e.inDoubt = false
+		e.waitsInDoubt = false
 	}
 }
 

@@ -58,8 +58,8 @@ type Engine struct {
 	raftLog *raftlog.Log
 	// now is the time of the current event.
 	now lockcore.Instant
-	// inDoubt reports whether this node may have lost locks, and must therefore not found a cluster.
-	inDoubt bool
+	// waitsInDoubt reports whether this node may have lost locks, and must therefore not found a cluster.
+	waitsInDoubt bool
 	// running is true from Start until Stop or Detach.
 	running, stopping bool
 

@@ -61,7 +61,7 @@ func (e *Engine) whyNotFounded() string {
 		return "peers lists fewer than three nodes"
 	}
 	var reasons []string
-	if e.inDoubt {
+	if e.waitsInDoubt {
 		reasons = append(reasons, "this node"+mayLackLocks)
 	}
 	for _, p := range e.listed() {
@@ -74,7 +74,7 @@ func (e *Engine) whyNotFounded() string {
 			reasons = append(reasons, p.addr+" does not run replication quorum")
 		case !slices.Equal(p.heartbeat.Peers, e.config.Peers):
 			reasons = append(reasons, p.addr+" has another peers list")
-		case p.inDoubt:
+		case p.waitsInDoubt:
 			reasons = append(reasons, p.addr+mayLackLocks)
 		}
 	}

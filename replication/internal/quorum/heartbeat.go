@@ -102,7 +102,7 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 		e.Env.Log().Info("a peer is reachable", zap.String("event", "peer-alive"), zap.String("peer", p.addr))
 	}
 	p.heartbeat, p.mode, p.status, p.dead, p.link.greeted = h, msg.ModeMessage, raftStatus{}, false, true
-	p.inDoubt = msg.Doubt.Waits()
+	p.waitsInDoubt = msg.Doubt.Waits()
 	if p.mode.InQuorum = msg.Raft != nil; p.mode.InQuorum {
 		p.status = *msg.Raft
 	}

@@ -28,10 +28,10 @@ type peerState struct {
 
 	// These fields come from the peer's last heartbeat. heartbeat is nil before the first one, and status
 	// is zero unless the peer runs quorum replication.
-	heartbeat *role.Heartbeat
-	mode      engine.ModeMessage
-	status    raftStatus
-	inDoubt   bool
+	heartbeat    *role.Heartbeat
+	mode         engine.ModeMessage
+	status       raftStatus
+	waitsInDoubt bool
 
 	// syncedSince is when the peer caught up with this leader, or 0 if it is not in sync. lastSynced is
 	// when it was last seen in sync.
