@@ -188,6 +188,35 @@ func TestProcessReleasedLockDoesNotReturnFromReadOnlyDisk(t *testing.T) {
 	}
 }
 
+func TestProcessStopsOnAFullDiskKeepAllLocks(t *testing.T) {
+	for _, journal := range effort.Of([]string{"on"}, []string{"on", "fsync"}) {
+		t.Run(journal, func(t *testing.T) {
+			t.Parallel()
+			n, disk := startOnDisk(t, "journal "+journal)
+			tokens := map[string]uint64{"before": n.awaitToken("A 600 try before")}
+			disk.Fill()
+			for i := range 20 { // They outgrow the first segment.
+				key := fmt.Sprint(i, strings.Repeat("k", 900))
+				tokens[key] = n.awaitToken("A 600 try " + key)
+			}
+			n.wantLogged(`"event":"journal-failed"`)
+
+			for range 2 {
+				disk.Fill()
+				n.Stop()
+				n.Start()
+				n.wantLogged("serving initial configuration")
+				for key, token := range tokens {
+					if got := n.awaitToken("Q " + key); got != token {
+						t.Errorf("%.10s has the token %d, want %d", key, got, token)
+					}
+				}
+			}
+			poll.UntilNil(t, func() error { return containsAll(n.metrics(), "caddy_lock_locks_in_doubt 0") })
+		})
+	}
+}
+
 // nobody is the ID of a user without rights.
 const nobody = 65534
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/compat/goapi"
@@ -23,8 +24,12 @@ var offered = []string{
 }
 
 // hooks matches the names that exist for the simulator, and may change in any release.
-var hooks = regexp.MustCompile(`^replication\.(World|NewNodeIn|Conn|Link|LinkEvents|Transport|Timer|` +
-	`Node\.(Open|Kill|Housekeep|FinishShutdown|Walk|Check|CheckIdle|QuorumPosition))$`)
+var hooks = regexp.MustCompile(`^replication\.(World|NewNodeIn|Conn|Link|LinkEvents|Transport|Timer|Parts|` +
+	`Node\.(Open|Kill|Housekeep|FinishShutdown|Walk|Check|CheckIdle|QuorumPosition|Parts))$`)
+
+// behindParts matches the changes of types that only the hook Node.Parts leads to. Release 0.3 declares
+// that hook free to change, but its record has them.
+var behindParts = regexp.MustCompile(`^(\(\*)?replication/internal/(priority/reconcile\.\w+|store\.(Store|Recorder|Doubts|Encoder))\b`)
 
 func loadModule(t *testing.T, dir string) *goapi.Module {
 	t.Helper()
@@ -58,7 +63,7 @@ func TestRecordedGoAPIIsKept(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", file, err)
 		}
-		for _, change := range breaks {
+		for _, change := range slices.DeleteFunc(breaks, behindParts.MatchString) {
 			t.Errorf("%s: %s", filepath.Dir(file), change)
 		}
 	}

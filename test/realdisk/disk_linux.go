@@ -117,6 +117,25 @@ func (d *Disk) Freeze() (thaw func()) {
 	return thaw
 }
 
+// Fill takes all free space.
+func (d *Disk) Fill() {
+	d.tb.Helper()
+	d.must(d.control(func(dir int) error {
+		file, err := syscall.Openat(dir, "filler", syscall.O_WRONLY|syscall.O_CREAT|syscall.O_CLOEXEC, 0o600)
+		if err != nil {
+			return err
+		}
+
+		var end int64
+		for step := int64(64 << 20); step >= 4096; step /= 2 {
+			for syscall.Fallocate(file, 0, end, step) == nil {
+				end += step
+			}
+		}
+		return syscall.Close(file)
+	}))
+}
+
 // Reboot mounts the file system again, which replays its own journal. No process may be using it.
 func (d *Disk) Reboot() {
 	d.tb.Helper()

@@ -26,8 +26,6 @@ type ownCopy struct {
 	onDisk bool
 	// declined reports whether the active node is of an earlier release, and could not take them in step 1.
 	declined bool
-	// sharedToken is the last token of the active node that a standby is known to have.
-	sharedToken uint64
 }
 
 func (o *ownCopy) isPending() bool { return o.Saved != nil || o.Unmerged != nil }
@@ -159,22 +157,22 @@ func (c *Controller) announceSecured() {
 	}
 }
 
-// checkAlone records whether the active node has granted locks that no standby has. If it then loses its
-// journal, no peer's copy can make up for that.
+// checkAlone records whether the active node lacks a standby in sync. If it then loses its journal, no
+// peer's copy can make up for that.
 func (c *Controller) checkAlone() {
-	if !c.isActive() || !c.hasPeers() {
-		return
+	if c.tables == promoted && c.hasPeers() {
+		c.Store.SetAlone(c.Sender.CountInSync() == 0)
 	}
+}
 
-	last := c.Shards.Tokens.Last()
-	for _, l := range c.links {
-		if missing, _, _ := c.Sender.Lag(l.Link); l.InSync() && missing == 0 {
-			c.own.sharedToken = last
-		}
-	}
-	if c.Sender.CountInSync() > 0 {
-		c.Store.SetAlone(false)
-	} else if last != c.own.sharedToken {
-		c.Store.SetAlone(true)
+// keepOwnCopy begins the three steps for a node that has stopped deciding.
+func (c *Controller) keepOwnCopy(wasRival bool) {
+	c.Store.Journal.Pause()
+	c.own.mergedAt = oplog.Position{}
+	c.own.onDisk = c.Dir != nil
+
+	if problem := c.Store.Journal.Status().Error; wasRival && problem != "" {
+		c.Env.Log().Warn("cannot save the locks for a merge: they are lost if this node crashes before it ends",
+			zap.String("event", "unmerged-not-stored"), zap.String("error", problem))
 	}
 }

@@ -76,7 +76,6 @@ func (c *Controller) beginGeneration(generation uint64, base oplog.Position) {
 	}
 	// The log ID includes the name, because differing peers lists can give two nodes one place.
 	c.Sender.StartLog(generation, tokens.Last()^name, base, c.hasPeers())
-	c.own.sharedToken = tokens.Last()
 	c.continueLineage(base)
 }
 
@@ -119,6 +118,7 @@ func (c *Controller) openTables(afterOutage bool) {
 
 	if afterOutage {
 		c.Shards.ProlongLeases()
+		c.checkAlone()
 	}
 	c.mergeOwnCopy()
 	c.Store.Journal.Begin()
@@ -176,9 +176,8 @@ func (c *Controller) demote(wasRival bool) {
 		// grant that waits for a hanging disk could leave after its lease has ended there.
 		c.Clients.DropDelayed()
 	}
-	c.Store.Journal.Pause()
+	c.keepOwnCopy(wasRival)
 	c.startup.fromFiles = false
-	c.own.mergedAt, c.own.onDisk = oplog.Position{}, c.Dir != nil
 	for _, l := range c.links {
 		l.compared = false
 	}

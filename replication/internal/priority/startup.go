@@ -86,6 +86,9 @@ func (c *Controller) awaitedPeers() []string {
 	if all.Gap.Missing == 0 || all.Gap.Missing < latest { // The cluster has gone on without earlier locks before.
 		return nil
 	}
+	if c.own.Sole && all.Gap.Lost && all.Gap.Missing == c.own.Generation { // No peer has what this node has lost.
+		return nil
+	}
 	return c.unheard(all.Gap, func(l *link) bool { return l.gotHeartbeat }).Peers
 }
 

@@ -16,7 +16,7 @@ type Memory struct {
 	// Saved has the locks that the shards were filled with, or is nil. Lineage describes them.
 	Saved   *State
 	Lineage Lineage
-	// Sole reports whether the node knows that no peer has received all of them.
+	// Sole reports whether the node was the last to stop or had no standby, so that no peer may have them.
 	Sole bool
 	// Unmerged has further holders that no other node may have received, or is nil.
 	Unmerged *State
@@ -43,8 +43,6 @@ func (s *Store) Load(f *Found, peers []string) Memory {
 	}
 
 	memory := Memory{Saved: s.restoreBest(f, &e), Sole: m.Alone || m.Closed, Floor: m.Floor}
-	f.state = nil
-	f.Journal.Snapshot, f.Journal.Log = nil, nil
 	if memory.Saved != nil {
 		memory.Lineage = m.lineageOf(memory.Saved)
 		s.logRestored(memory.Saved, m.Closed && e.stateFile)
@@ -79,24 +77,29 @@ func stateOfJournal(c *journal.Contents) journalState {
 }
 
 // restoreBest fills the shards from the best source, and returns its state or nil. It corrects e if a
-// source turns out to be invalid, and tries the other one.
+// source turns out to be invalid, and tries the state file after the journal. To save memory, it keeps
+// only one source at a time.
 func (s *Store) restoreBest(f *Found, e *evidence) *State {
 	for {
 		switch e.bestSource() {
 		case fromJournal:
+			f.state = nil
 			state, err := s.restoreJournal(&f.Journal)
 			if err == nil {
 				return state
 			}
 			f.Journal.Damage = journal.DamagedSnapshot(err)
 			e.journal = journalUnusable
+			e.stateFile = e.stateFile && s.readStorage(s.env.Context, f) == nil && f.state != nil
 		case fromStateFile:
+			f.Journal.Snapshot, f.Journal.Log = nil, nil
 			state, err := s.restoreStateFile(f.state)
 			if err == nil {
 				return state
 			}
 			f.stateErr = s.setAside(s.env.Context, f.state, err)
 			e.stateFile = false
+			e.journal = min(e.journal, journalUnusable)
 		default:
 			return nil
 		}

@@ -136,7 +136,7 @@ func (r *Recorder) flushManifest() error {
 func (r *Recorder) saveManifest() error {
 	if err := r.manifest.save(); err != nil {
 		r.env.RepeatLog().Warn("cannot write the manifest: the next start may not know what this node has done since",
-			zap.String("event", "manifest-not-stored"), zap.Error(err))
+			zap.String("event", "served-not-stored"), zap.Error(err))
 		return err
 	}
 

@@ -58,7 +58,7 @@ type manifest struct {
 	Boot uint64 `json:"Boot,omitempty"`
 	// Closed reports whether the node was active until its planned stop, so that no peer took over.
 	Closed bool `json:"Closed,omitempty"`
-	// Alone reports whether the node has granted locks that no standby has received.
+	// Alone reports whether the node was last active without a standby in sync.
 	Alone bool `json:"Alone,omitempty"`
 	// StateFile is the generation of the state file that is at least as recent as the journal, or 0. Any
 	// other state file is outdated.

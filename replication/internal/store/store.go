@@ -170,12 +170,20 @@ func (s *Store) deleteState(ctx context.Context) error {
 	return s.place.Load().Delete(ctx, s.stateKey())
 }
 
+// LeaveQuorum records the end of the node's quorum.
+func (s *Store) LeaveQuorum(id uint64) {
+	s.manifest.change(func(m *manifest) { m.Quorum, m.EndedQuorum = 0, id })
+	if err := s.Journal.flushManifest(); err != nil {
+		s.env.Log().Warn("cannot record the end of the quorum: a node that missed it may need a recovery", zap.String("event", "quorum-end-not-stored"), zap.Error(err))
+	}
+}
+
 // The methods below do not block. The manifest gets their changes soon.
 
 // SetLineage describes the locks on which this node decides. It is saved with their generation.
 func (s *Store) SetLineage(l Lineage) { s.manifest.change(func(m *manifest) { m.Lineage = l }) }
 
-// SetAlone notes whether this node has granted locks that no standby has received.
+// SetAlone notes whether this node decides without a standby in sync.
 func (s *Store) SetAlone(alone bool) {
 	if s.manifest.get().Alone != alone {
 		s.manifest.update(func(m *manifest) { m.Alone = alone })
@@ -202,9 +210,4 @@ func (s *Store) JoinQuorum(id uint64) {
 	if s.Doubts.Current() == nil {
 		s.Doubts.SetGap(Gap{}, nil)
 	}
-}
-
-// LeaveQuorum notes the end of the node's quorum.
-func (s *Store) LeaveQuorum(id uint64) {
-	s.manifest.update(func(m *manifest) { m.Quorum, m.EndedQuorum = 0, id })
 }
