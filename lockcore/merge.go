@@ -1,5 +1,7 @@
 package lockcore
 
+import "time"
+
 // Merge adds a holder that another node granted while both were active. If the key was granted here
 // too, holders are kept from the greatest token down, as long as they tolerate each other. The first
 // one that does not loses, and so do all below it, in whichever order they arrive. A losing holder
@@ -35,6 +37,46 @@ func (t *Table) Merge(now Instant, h *Held) ([]Effect, error) {
 	}
 	t.noteUnblocked(l)
 	return t.effects, nil
+}
+
+// renewalSlack is how much later a lease can end in another copy without a renewal.
+const renewalSlack = 100 * time.Millisecond
+
+// MergeRenewal takes over the lease of a holder that this table has had too, and that another node may have
+// renewed. The later end counts, unless the lease is final here. A holder that has expired here lately gets
+// its key back, or loses as in [Table.Merge]. Any other holder has no effects.
+func (t *Table) MergeRenewal(now Instant, h *Held) []Effect {
+	t.resetEffects()
+	if !h.valid() || h.Left <= renewalSlack {
+		return t.effects
+	}
+
+	l := t.locks.find(h.Key)
+	holder := t.holderByToken(l, h.Token)
+	switch {
+	case holder != nil:
+		t.extendLease(now, holder, h)
+	case !t.expired.has(t.locks.sum(h.Key), h.Token):
+	case !h.Limit.Shared() && t.pastOf(h.Key).last == h.Token && (l == nil || !l.held()):
+		t.adopt(now, t.useKey(h.Key), h)
+	default:
+		_, _ = t.Merge(now, h) // It fails only for an invalid holder.
+	}
+	return t.effects
+}
+
+func (t *Table) extendLease(now Instant, holder *lock, h *Held) {
+	if holder.lease.final() || h.Left-renewalSlack <= t.leaseEnd(holder).Until(now) {
+		return
+	}
+
+	t.forgetShortening(holder)
+	holder.lease = newFullLease(h.Lease, h.Final)
+	t.setLeaseEnd(holder, now.Add(h.Left))
+	t.emit(Effect{
+		Kind: Kept, Key: t.key(holder), Token: h.Token, Limit: t.limitOf(holder),
+		Lease: h.Left, Term: holder.lease.length(), Final: h.Final,
+	})
 }
 
 // Reject is like Merge for a holder that loses whatever its token, because the key was granted here

@@ -5,13 +5,19 @@ import "errors"
 // reserveFile holds disk space for a last snapshot. Its content means nothing.
 const reserveFile = "reserve"
 
-// Reserve sets size bytes of the disk aside for [Files.NewLastSnapshot].
-func Reserve(dir Dir, size int64) error {
-	file, err := openWithSpace(dir, reserveFile, size)
+// Reserve sets between least and most bytes of the disk aside for [Files.NewLastSnapshot], and returns
+// their number.
+func Reserve(dir Dir, least, most int64) (size int64, err error) {
+	file, err := openWithSpace(dir, reserveFile, least)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	return errors.Join(file.Truncate(size), file.Close())
+
+	size, err = file.Size()
+	if err == nil && size > most {
+		size, err = least, file.Truncate(least)
+	}
+	return size, errors.Join(err, file.Close())
 }
 
 // openWithSpace opens a file, and extends it to at least size bytes.

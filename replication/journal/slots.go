@@ -56,6 +56,9 @@ func ReadSlots(dir Dir, name string) (s *Slots, value []byte, err error) {
 	return s, value, nil
 }
 
+// Exists reports whether the file was found whole, or has been created since.
+func (s *Slots) Exists() bool { return s.allocated }
+
 // Write replaces the value, and returns once both slots are on the disk. value must not be empty.
 func (s *Slots) Write(value []byte) error {
 	s.sequence++

@@ -2,6 +2,7 @@ package role
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -50,6 +51,11 @@ func (m *Machine) PeerInfo(addr string) PeerInfo {
 func (m *Machine) Live(addr string) bool {
 	p := m.peer(addr)
 	return p != nil && m.live(p)
+}
+
+// PeerMayRun reports whether a peer has been heard, and is not known to have stopped since.
+func (m *Machine) PeerMayRun() bool {
+	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.last != nil && !p.last.Stopping && !m.refused(p) })
 }
 
 func selfCheckTrouble(unreachable bool) string {

@@ -87,9 +87,21 @@ type MergeMessage struct {
 	// SavedGeneration announces that the following grants are saved locks, Downtime old.
 	SavedGeneration uint64        `json:"Stored,omitempty"`
 	Downtime        time.Duration `json:"Stopped,omitempty"`
+	// Grants says what the following grants are, up to the join. Only a peer that sends Copy knows it.
+	Grants GrantKind `json:"Grants,omitempty"`
 	// History precedes a handoff.
 	History *HistoryPart `json:"Decisions,omitempty"`
 }
+
+// GrantKind qualifies the grants from a journal. It is empty for those that count like a rival's.
+type GrantKind string
+
+const (
+	// Unanswered grants never reached a client, so one that loses is no conflict.
+	Unanswered GrantKind = "unanswered"
+	// Renewals are grants that the active node has had too. Only their leases are merged.
+	Renewals GrantKind = "renewals"
+)
 
 // Tombstone is a release in a [MergeMessage].
 type Tombstone struct {

@@ -58,6 +58,8 @@ var controlMessages = []struct {
 		Gap:     store.Gap{Peers: []string{"a"}, Missing: 7, Have: 5, Lost: true}, Merges: true,
 	}}, `{"Copy":{"Lineage":[{"Generation":1,"LogID":2,"Index":3,"Token":4,"Skipped":6}],` +
 		`"Gap":{"Peers":["a"],"Missing":7,"Have":5,"Lost":true},"Merges":true},"Secured":{"Generation":1,"Number":2}}`},
+	{ControlMessage{MergeMessage: MergeMessage{Grants: Renewals}}, `{"Grants":"renewals"}`},
+	{ControlMessage{Copy: &store.Copy{Gap: store.Gap{Reached: store.Ancestor{Generation: 1}}}}, `{"Copy":{"Gap":{"Reached":{"Generation":1}}}}`},
 	{ControlMessage{Doubt: &store.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
 		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
 	{ControlMessage{LastGrants: shards.GrantList{"d": {Token: 1, Time: 2, Since: 3}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},

@@ -87,12 +87,28 @@ func (c *Controller) takeIn(links ...*link) {
 
 	var report *store.Doubt
 	for _, l := range links {
-		remains := l.copy.Gap.Lost || own.Gap.Missing != 0 && l.copy.Gap.Missing == own.Gap.Missing
+		remains := l.copy.Gap.Lost || own.Gap.Lost && l.copy.Gap.Reached.Generation != 0 ||
+			own.Gap.Missing != 0 && l.copy.Gap.Missing == own.Gap.Missing
 		if l.doubt != nil && remains && !report.Waits() && !doubts.WasAccepted(l.doubt) {
 			report = l.doubt
 		}
 	}
-	doubts.SetGap(c.unheard(own.Gap, func(l *link) bool { return l.compared }), report)
+
+	gap := c.unheard(own.Gap, func(l *link) bool { return l.compared })
+	if slices.ContainsFunc(links, (*link).remembers) {
+		c.startup.needsWitness = false
+	}
+	if c.startup.needsWitness && len(links) > 0 && len(gap.Peers) == 0 {
+		c.startup.needsWitness = false
+		gap.Lost = true
+		report = doubts.New("a standby may have taken over from this node, and has lost its data")
+	}
+	doubts.SetGap(gap, report)
+}
+
+// remembers reports whether the peer has ever had or followed any locks.
+func (l *link) remembers() bool {
+	return !l.describesCopy || l.copy.Lineage.Last().Generation != 0 || l.copy.Gap.IsOpen()
 }
 
 // judgeCopy raises a doubt for a node that is about to decide on the copy at base, unless that is known to
@@ -153,7 +169,7 @@ func (c *Controller) unfinishedSource(base oplog.Position) source {
 func (c *Controller) compareJoiner(l *link) {
 	l.compared = true
 	before := c.Store.Doubts.Gap()
-	if l.copy.Merges && (before.IsOpen() || l.copy.Gap.Lost) {
+	if l.copy.Merges && (before.IsOpen() || l.copy.Gap.Lost || !c.lineage.Reaches(l.copy.Gap.Reached)) {
 		c.takeIn(l)
 	}
 	c.dropComparedPeers()
@@ -227,12 +243,13 @@ func (c *Controller) Recover(dryRun bool, by string) (engine.Recovery, error) {
 func (c *Controller) endWait(dryRun bool) *store.Doubt {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	if c.machine == nil || len(c.awaitedPeers()) == 0 {
+	peers, left := c.awaitedPeers()
+	if c.machine == nil || len(peers) == 0 {
 		return nil
 	}
 
-	wait := c.Store.Doubts.New("this node lacks the latest locks, and waits for " + strings.Join(c.awaitedPeers(), ", "))
-	wait.Wait = c.startup.waitUntil.Until(c.Env.Now())
+	wait := c.Store.Doubts.New("this node may lack the latest locks, and waits for " + strings.Join(peers, ", "))
+	wait.Wait = left
 	if !dryRun {
 		c.startup.waitUntil = 0
 		c.step(role.Changed{})

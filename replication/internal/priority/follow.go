@@ -135,6 +135,7 @@ func (c copyListener) CopyDiscarded() {
 
 func (c copyListener) FetchEnded(addr string, complete bool) {
 	if l := c.links[addr]; complete && l != nil {
+		c.own.Sole = c.own.Sole || l.copy.Gap.IsOpen() && l.copy.Gap.Have < c.own.Position().Generation
 		c.takeIn(l)
 		c.lineage = l.copy.Lineage.At(c.Receiver.Position())
 	}
@@ -149,6 +150,7 @@ func (c copyListener) FollowerInSync(addr string) {
 
 func (c copyListener) FollowerLost(addr string, wasInSync bool) {
 	c.Reconciler.KeepTombstones()
+	c.own.partedAt = c.Sender.Position().Index
 	c.checkAlone()
 	if wasInSync {
 		c.step(role.SyncChanged{Peer: addr})

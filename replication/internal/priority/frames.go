@@ -114,10 +114,12 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 		c.Sender.SetCopyLimit(l.Link, *msg.Memory)
 	case len(msg.Released)+len(msg.Claimed) > 0:
 		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeTombstones(&l.merge, &msg.MergeMessage) })
-	case msg.SavedGeneration != 0 && len(l.postponed) > 0:
+	case (msg.SavedGeneration != 0 || msg.Grants != "") && len(l.postponed) > 0:
 		return shards.ErrNotDeciding // A postponed join would end this merge before its grants.
 	case msg.SavedGeneration != 0:
 		l.merge.BeginSaved(&msg.MergeMessage)
+	case msg.Grants != "":
+		l.merge.Kind = msg.Grants
 	case msg.History != nil:
 		l.merge.AddHistory(msg.History)
 	default:
@@ -157,6 +159,7 @@ func (c *Controller) handleJoin(l *link, body []byte) error {
 		return err
 	}
 
+	l.merge.Kind = ""
 	// Locks from before a missing generation are part of what is missing.
 	if lost, generation := c.Reconciler.EndSaved(&l.merge); lost > 0 && generation >= c.Store.Doubts.Gap().Missing {
 		c.reportUnmerged(l.Addr())
@@ -170,6 +173,7 @@ func (c *Controller) serveJoin(l *link, join oplog.JoinFrame) {
 	switch {
 	case join.Fetch && !c.isActive():
 		if c.admitJoin(l, join) {
+			c.Store.NoteFetched()
 			c.Sender.StartFetch(l.Link, join, c.Receiver.Position())
 		}
 	case !join.Fetch && c.isActive() && join.Generation == c.machine.Generation():

@@ -1,8 +1,11 @@
 package priority
 
 import (
+	"iter"
+
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/store"
@@ -26,6 +29,9 @@ type ownCopy struct {
 	onDisk bool
 	// declined reports whether the active node is of an earlier release, and could not take them in step 1.
 	declined bool
+	// partedAt is the end of the active node's log when it last lost a standby. reached is the place in
+	// that log that the manifest has.
+	partedAt, reached uint64
 }
 
 func (o *ownCopy) isPending() bool { return o.Saved != nil || o.Unmerged != nil }
@@ -61,8 +67,13 @@ func (c *Controller) sendOwnCopy(l *link) {
 	own.declined = false
 	switch {
 	case l.describesCopy && related:
-		c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Lineage.UnknownTo(l.copy.Lineage, own.Saved.Running(now))))
-	case l.describesCopy && own.isSupersededBy(l.copy.Lineage):
+		c.passOnUnseen(l.copy.Lineage, func(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) int {
+			if kind != "" {
+				l.QueueControl(engine.MergeMessage{Grants: kind})
+			}
+			return c.Reconciler.SendHolders(&l.merge, holders)
+		})
+	case l.describesCopy && !l.copy.Gap.IsOpen() && own.isSupersededBy(l.copy.Lineage):
 	case takesSaved:
 		l.QueueControl(engine.MergeMessage{SavedGeneration: max(1, own.Position().Generation), Downtime: own.Saved.Downtime(now)})
 		c.Reconciler.SendHolders(&l.merge, own.Saved.Restored(now, c.Env.Options()))
@@ -76,17 +87,33 @@ func (c *Controller) sendOwnCopy(l *link) {
 // mergeOwnCopy is step 1 for a node that becomes active. Its next journal replaces the other steps.
 func (c *Controller) mergeOwnCopy() {
 	own, now := &c.own, c.Env.Now()
-	c.logUnseen(c.Reconciler.MergeHolders(own.Unmerged.Running(now)))
+	c.logUnseen(c.Reconciler.MergeHolders("", own.Unmerged.Running(now)))
 
 	_, related := own.Lineage.KnownTo(c.lineage)
 	switch {
 	case own.Saved == nil:
 	case related:
-		c.logUnseen(c.Reconciler.MergeHolders(own.Lineage.UnknownTo(c.lineage, own.Saved.Running(now))))
+		c.passOnUnseen(c.lineage, c.Reconciler.MergeHolders)
 	case !own.isSupersededBy(c.lineage) && c.logLostLocks() > 0:
 		c.reportUnmerged(c.config.Advertise)
 	}
 	own.Saved, own.Unmerged = nil, nil
+}
+
+// passOnUnseen passes the grants and then the renewals that a related copy lacks to merge, which counts them.
+func (c *Controller) passOnUnseen(other store.Lineage, merge func(engine.GrantKind, iter.Seq[*lockcore.Held]) int) {
+	own, running := &c.own, c.own.Saved.Running(c.Env.Now())
+
+	// With sync, a client has heard only of what the standbys in sync have received.
+	var kind engine.GrantKind
+	if c.Env.Options().Sync && !own.Sole && other.Reaches(own.Reached) && other.ContinuesWhole(own.Lineage.Last()) {
+		kind = engine.Unanswered
+	}
+	c.logUnseen(merge(kind, own.Lineage.UnknownTo(other, running)))
+
+	if !other.Reaches(own.Lineage.Last()) {
+		merge(engine.Renewals, running)
+	}
 }
 
 func (c *Controller) logUnseen(held int) {
@@ -108,6 +135,7 @@ func (c *Controller) ownCopyMerged(at oplog.Position) {
 	c.own.Saved, c.own.Unmerged = nil, nil
 	c.own.mergedAt = at
 	c.startup.joined = true
+	c.startup.needsWitness = false
 }
 
 // retireOwnCopy is step 3, if its time has come. l leads to the followed node. One that announces no
@@ -157,11 +185,23 @@ func (c *Controller) announceSecured() {
 	}
 }
 
-// checkAlone records whether the active node lacks a standby in sync. If it then loses its journal, no
-// peer's copy can make up for that.
+// checkAlone records which copies can make up for a loss of the active node's journal. None can if it has
+// no standby in sync. If only some peers are in sync, it records a place in its log that the others lack.
 func (c *Controller) checkAlone() {
-	if c.tables == promoted && c.hasPeers() {
-		c.Store.SetAlone(c.Sender.CountInSync() == 0)
+	if c.tables != promoted {
+		return
+	}
+	inSync := c.Sender.CountInSync()
+	c.Store.SetAlone(inSync == 0)
+	if inSync == 0 || inSync == len(c.config.Peers)-1 || c.own.reached > c.own.partedAt {
+		return
+	}
+
+	if acked := c.Sender.Acknowledged(); acked > c.own.reached {
+		place := c.lineage.Last()
+		place.Index = acked
+		c.own.reached = acked
+		c.Store.SetReached(place)
 	}
 }
 

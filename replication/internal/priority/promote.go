@@ -76,6 +76,7 @@ func (c *Controller) beginGeneration(generation uint64, base oplog.Position) {
 	}
 	// The log ID includes the name, because differing peers lists can give two nodes one place.
 	c.Sender.StartLog(generation, tokens.Last()^name, base, c.hasPeers())
+	c.own.partedAt, c.own.reached = 0, 0
 	c.continueLineage(base)
 }
 

@@ -19,10 +19,18 @@ import (
 // is scheduled. The node then serves in doubt, because one live node must be enough.
 const PeerWaitTimeouts = 30
 
+// successorWait is how long a node that has crashed with its locks waits for the standbys that may have
+// taken over. It covers processes that are started together.
+const successorWait = 4 * time.Second
+
 // startup tracks a node from its start until it is first active, or has the active node's copy.
 type startup struct {
 	// joined reports whether that has happened.
 	joined bool
+	// needsWitness reports whether a standby may have taken over from the saved locks, and no peer with a
+	// memory has been compared yet.
+	needsWitness bool
+	began        lockcore.Instant
 	// waitUntil ends the wait for absent peers. loggedWait reports whether the log has named them.
 	waitUntil  lockcore.Instant
 	loggedWait bool
@@ -54,6 +62,8 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store
 
 	single, floor := !c.hasPeers(), memory.Floor
 	c.startup.ctx = ctx
+	c.startup.began = c.Env.Now()
+	c.startup.needsWitness = memory.Saved != nil && !memory.Sole && len(c.Store.Doubts.Gap().Peers) > 0
 	if !single {
 		c.startup.ctx = c.Env.Context // The node may become active much later.
 		c.startup.waitUntil = c.Env.Now().Add(PeerWaitTimeouts * c.Env.Options().FailureTimeout)
@@ -69,10 +79,10 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store
 	}
 }
 
-// awaitedPeers returns the absent peers for which this node still delays its start.
-func (c *Controller) awaitedPeers() []string {
+// awaitedPeers returns the absent peers for which this node still delays its start, and for how long.
+func (c *Controller) awaitedPeers() (peers []string, left time.Duration) {
 	if c.startup.joined || c.followed.addr != "" || c.startup.waitUntil <= c.Env.Now() {
-		return nil
+		return nil, 0
 	}
 
 	all := c.describeCopy()
@@ -83,34 +93,46 @@ func (c *Controller) awaitedPeers() []string {
 			latest = max(latest, l.copy.Lineage.Last().Generation)
 		}
 	}
-	if all.Gap.Missing == 0 || all.Gap.Missing < latest { // The cluster has gone on without earlier locks before.
-		return nil
+
+	// The cluster has gone on without a generation before the latest. And no peer has what a node has lost
+	// while it was alone.
+	lacksLatest := all.Gap.Missing != 0 && all.Gap.Missing >= latest
+	lostAlone := c.own.Sole && all.Gap.Lost && all.Gap.Missing == c.own.Generation
+	switch {
+	case lacksLatest && !lostAlone:
+		left = c.startup.waitUntil.Until(c.Env.Now())
+	case c.startup.needsWitness:
+		left = c.startup.began.Add(min(successorWait, 2*c.Env.Options().FailureTimeout)).Until(c.Env.Now())
 	}
-	if c.own.Sole && all.Gap.Lost && all.Gap.Missing == c.own.Generation { // No peer has what this node has lost.
-		return nil
+	if left == 0 {
+		return nil, 0
 	}
-	return c.unheard(all.Gap, func(l *link) bool { return l.gotHeartbeat }).Peers
+	return c.unheard(all.Gap, func(l *link) bool { return l.gotHeartbeat }).Peers, left
+}
+
+func (c *Controller) awaitsPeers() bool {
+	peers, _ := c.awaitedPeers()
+	return len(peers) > 0
 }
 
 // describeWait says why the node delays its start, or returns "".
 func (c *Controller) describeWait() string {
-	peers := c.awaitedPeers()
+	peers, left := c.awaitedPeers()
 	if len(peers) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("it lacks the latest locks, and waits up to %s for %s; if they are gone, run 'caddylock recover'",
-		c.startup.waitUntil.Until(c.Env.Now()).Round(time.Second), strings.Join(peers, ", "))
+	return fmt.Sprintf("it may lack the latest locks, and waits up to %s for %s; if they are gone, run 'caddylock recover'",
+		left.Round(time.Second), strings.Join(peers, ", "))
 }
 
 // logWait reports the wait once it has lasted longer than an ordinary start.
 func (c *Controller) logWait() {
 	s := &c.startup
-	left := s.waitUntil.Until(c.Env.Now())
-	if s.loggedWait || left > (PeerWaitTimeouts-1)*c.Env.Options().FailureTimeout {
+	if s.loggedWait || c.Env.Now().Since(s.began) < c.Env.Options().FailureTimeout {
 		return
 	}
 
-	if peers := c.awaitedPeers(); len(peers) > 0 {
+	if peers, left := c.awaitedPeers(); len(peers) > 0 {
 		s.loggedWait = true
 		c.Env.Log().Warn("not serving clients yet: waiting for the peers that may have the locks", zap.String("event", "awaiting-peers"),
 			zap.Strings("peers", peers), zap.Duration("wait", left))

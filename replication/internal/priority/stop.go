@@ -80,7 +80,7 @@ func (c *Controller) parting() *store.Parting {
 	case c.own.Saved != nil, c.machine.Following() != "", position == oplog.Position{}:
 		return nil
 	}
-	return &store.Parting{Lineage: c.lineage.At(position), Active: c.isActive()}
+	return &store.Parting{Lineage: c.lineage.At(position), Active: c.isActive(), Last: c.isActive() && !c.machine.PeerMayRun()}
 }
 
 // CheckStopped implements [engine.Engine].

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -89,7 +90,7 @@ func (r *Recorder) writeBatch(evenEmpty bool) (done bool, err error) {
 	r.mu.Unlock()
 	number := r.begun.Add(1)
 	r.shards.VisitUnwritten(func(s *shards.Shard) { r.collect(s) })
-	if err := r.saveLongestLease(); err != nil {
+	if err := cmp.Or(r.postponedFailure(), r.saveLongestLease()); err != nil {
 		return true, err
 	}
 

@@ -55,6 +55,8 @@ func (r *Recorder) replaceJournal(run uint64, mode config.JournalMode) {
 		locks = locksComplete
 		r.shards.Walk(func(h *lockcore.Held) { r.longest.note(h.Lease) }, func(*lockcore.Waiting) {})
 	}
+
+	r.manifest.change(func(m *manifest) { m.Closed = false })
 	if !r.check(r.saveManifest()) { // The old files may be the cause of a doubt.
 		return
 	}
@@ -64,7 +66,7 @@ func (r *Recorder) replaceJournal(run uint64, mode config.JournalMode) {
 	items, err := r.finishSnapshot(snapshot)
 	r.onDisk = r.onDisk || err == nil
 	current, err := r.commitSnapshot(snapshot, run)
-	if !current || !r.check(err) {
+	if !current || r.postponeFailure(err, run) || !r.check(err) {
 		return
 	}
 
@@ -78,6 +80,7 @@ func (r *Recorder) replaceJournal(run uint64, mode config.JournalMode) {
 	r.replaced.Store(true)
 	r.mu.Lock()
 	r.unopened.Store(r.unopened.Load() && r.run != run)
+	r.unchanged = r.unchanged && r.run != run
 	r.mu.Unlock()
 	r.noteSnapshot(snapshot.Size(), items)
 }

@@ -16,6 +16,9 @@ type Gap struct {
 	Peers []string `json:"Peers,omitempty"`
 	// Missing is the latest generation whose decisions the copy is known to lack, or 0.
 	Missing uint64 `json:"Missing,omitempty"`
+	// Reached is a place that the missing log is known to have reached, or zero. A copy that has left the
+	// log before it comes from the other side of a partition.
+	Reached Ancestor `json:"Reached,omitzero"`
 	// Have is the generation up to which the copy lacks nothing.
 	Have uint64 `json:"Have,omitempty"`
 	// Lost reports whether locks are missing that no peer can have.
@@ -51,17 +54,21 @@ func (c Copy) has(generation uint64) bool {
 	return generation <= c.Gap.Have || generation > c.Gap.Missing && c.Lineage.includes(generation)
 }
 
+// fill returns another copy's gap without the generation that this one has.
+func (c Copy) fill(g Gap) Gap {
+	if c.has(g.Missing) {
+		g.Lost = g.Lost || !c.Lineage.Reaches(g.Reached)
+		g.Missing, g.Reached = 0, Ancestor{}
+	}
+	return g
+}
+
 // GapWith returns what is still unknown once two copies are merged. The caller removes the other copy's
 // node from the peers.
 func (c Copy) GapWith(other Copy) Gap {
-	own, theirs := c.Gap, other.Gap
-	if other.has(own.Missing) {
-		own.Missing = 0
-	}
-	if c.has(theirs.Missing) {
-		theirs.Missing = 0
-	}
+	own, theirs := other.fill(c.Gap), c.fill(other.Gap)
 	merged := Gap{Missing: max(own.Missing, theirs.Missing), Have: max(own.Have, theirs.Have), Lost: own.Lost || theirs.Lost}
+	merged.Reached = cmp.Or(own.Reached, theirs.Reached)
 
 	// The node that knows of the later generation knows better who may have gone on from there.
 	switch cmp.Compare(max(own.Have, own.Missing), max(theirs.Have, theirs.Missing)) {

@@ -26,6 +26,37 @@ func (r *Recorder) check(err error) bool {
 	return false
 }
 
+// postponeFailure takes the error of a run's first snapshot. It reports whether the earlier files stay
+// complete until the first decision. The caller holds writeMu.
+func (r *Recorder) postponeFailure(err error, run uint64) bool {
+	r.mu.Lock()
+	postponed := err != nil && r.run == run && r.unchanged && r.recorded == r.epochStart
+	if postponed {
+		r.unopened.Store(false)
+	}
+	r.mu.Unlock()
+
+	if postponed {
+		r.noteFailure(err)
+	}
+	return postponed
+}
+
+// postponedFailure returns that error once a decision has been collected. The caller holds writeMu.
+func (r *Recorder) postponedFailure() error {
+	err := r.lastErr.Load()
+	if err == nil {
+		return nil
+	}
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.unchanged && !r.unopened.Load() && r.recorded != r.epochStart {
+		return *err
+	}
+	return nil
+}
+
 // markIncomplete tells the next start that decisions are missing. If that fails, and the next start could
 // be misled, the node stalls. The caller holds writeMu.
 func (r *Recorder) markIncomplete() (err error) {
@@ -34,7 +65,7 @@ func (r *Recorder) markIncomplete() (err error) {
 	err = r.saveManifest()
 
 	found, _ := r.manifest.onDisk()
-	misleads := r.onDisk && found.Locks != locksIncomplete
+	misleads := (r.onDisk || r.manifest.slots.Exists()) && found.Locks != locksIncomplete
 	r.stale.Store(err != nil && (misleads || r.env.Options().Durable()))
 	return err
 }
@@ -80,7 +111,7 @@ func (r *Recorder) removeFiles() {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.reserved = 0 // The reserve may have another size now.
+	r.reserve.size = 0 // The reserve may have another size now.
 }
 
 func (r *Recorder) closeFiles() {
@@ -100,11 +131,12 @@ func (r *Recorder) seal() (complete bool) {
 	r.mu.Lock()
 	run, follows := r.run, r.phase == following
 	r.mu.Unlock()
-	if !follows {
+	if !follows || r.dir == nil {
 		return false
 	}
 
-	complete = r.isOpen() && r.check(r.syncToEnd())
+	_, err := r.writeBatch(r.isOpen())
+	complete = r.check(err) && r.isOpen() && r.check(r.syncToEnd())
 	r.closeFiles()
 
 	r.mu.Lock()
@@ -116,9 +148,6 @@ func (r *Recorder) seal() (complete bool) {
 }
 
 func (r *Recorder) syncToEnd() error {
-	if _, err := r.writeBatch(true); err != nil {
-		return err
-	}
 	if err := r.files.Sync(); err != nil {
 		return err
 	}
@@ -149,7 +178,7 @@ func (r *Recorder) finish(p *Parting, state *Encoder) error {
 	r.manifest.change(func(m *manifest) {
 		m.Locks = locksComplete
 		m.Boot = 0
-		m.Closed = p.Active
+		m.Closed = p.Last
 		m.StateFile = 0
 	})
 	return r.saveManifest()

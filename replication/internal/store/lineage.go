@@ -104,6 +104,21 @@ func (l Lineage) UnknownTo(other Lineage, holders iter.Seq[*lockcore.Held]) iter
 	}
 }
 
+// Reaches reports whether the copy may have received a log up to the given place. That may be zero.
+func (l Lineage) Reaches(place Ancestor) bool {
+	i := slices.IndexFunc(l, place.IsSameLog)
+	if i < 0 {
+		return place.Generation == 0 || l.BeginsAfter(place.Generation)
+	}
+	return i == len(l)-1 || l[i].Index >= place.Index
+}
+
+// ContinuesWhole reports whether the copy descends from a complete copy of a log. An incomplete one leaves
+// no log ID or no tokens in the lineage.
+func (l Lineage) ContinuesWhole(log Ancestor) bool {
+	return slices.ContainsFunc(l, func(a Ancestor) bool { return a.IsSameLog(log) && a.LogID != 0 && (a.Token != 0 || a.Index == 0) })
+}
+
 // skips reports whether a token lies between two logs of the lineage, so that only a merge can bring it.
 func (l Lineage) skips(token uint64) bool {
 	next := slices.IndexFunc(l, func(a Ancestor) bool { return a.Generation > lockcore.TokenGeneration(token) })

@@ -18,6 +18,8 @@ type Memory struct {
 	Lineage Lineage
 	// Sole reports whether the node was the last to stop or had no standby, so that no peer may have them.
 	Sole bool
+	// Reached is a place in its log that its standbys in sync had received, or zero if all peers were in sync.
+	Reached Ancestor
 	// Unmerged has further holders that no other node may have received, or is nil.
 	Unmerged *State
 	// Generation is the last one in which the node decided or followed. No token has one above Floor.
@@ -42,10 +44,10 @@ func (s *Store) Load(f *Found, peers []string) Memory {
 		durable: (member || s.env.Options().Durable()) && (m.Floor != 0 || m.Locks != locksElsewhere),
 	}
 
-	memory := Memory{Saved: s.restoreBest(f, &e), Sole: m.Alone || m.Closed, Floor: m.Floor}
+	memory := Memory{Saved: s.restoreBest(f, &e), Sole: m.Alone || m.Closed, Reached: m.Reached, Floor: m.Floor}
 	if memory.Saved != nil {
 		memory.Lineage = m.lineageOf(memory.Saved)
-		s.logRestored(memory.Saved, m.Closed && e.stateFile)
+		s.logRestored(memory.Saved, e.stateFile)
 	}
 	if f.Journal.Damage != nil {
 		s.setAsideDamage(f.Journal.Damage, memory.Saved != nil)
@@ -184,8 +186,9 @@ func (m *manifest) gapAfter(e evidence, v verdict, memory *Memory, peers []strin
 		gap.Missing = max(gap.Missing, memory.Generation, 1)
 		gap.Have = min(gap.Have, gap.Missing-1)
 	}
-	if v.loss != noLoss && (m.Alone || !e.peers) {
-		gap.Lost = true
+	if v.loss != noLoss {
+		gap.Lost = gap.Lost || m.Alone || !e.peers
+		gap.Reached = m.Reached
 	}
 	return gap
 }

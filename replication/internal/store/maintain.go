@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"time"
 
 	"go.uber.org/zap"
@@ -26,14 +27,19 @@ func (r *Recorder) Housekeep(stateBytes int64) {
 
 	r.watchDisk()
 	r.followMaxLease()
-	r.stateBytes = stateBytes
-	failed := r.lastErr.Load() != nil && !r.shards.KeepsEntries() && !r.unopened.Load() && r.retryAt <= r.env.Now()
-	if r.phase == deciding && (failed || r.mode != r.configuredMode()) {
+	r.reserve.fit(stateBytes, r.phase == deciding)
+
+	retries := r.lastErr.Load() != nil && !r.unopened.Load() && r.retryAt <= r.env.Now()
+	switch {
+	case r.phase != deciding:
+	case r.mode != r.configuredMode(), retries && !r.shards.KeepsEntries():
 		r.beginRun()
+	case retries && r.unchanged:
+		r.unopened.Store(true)
 	}
 
 	_, saved := r.manifest.onDisk()
-	if r.shards.KeepsEntries() || r.unopened.Load() || !saved || r.dueReserve() != 0 {
+	if r.shards.KeepsEntries() || r.unopened.Load() || !saved || r.isReserveDue() {
 		r.maintainSoon()
 	}
 }
@@ -102,27 +108,39 @@ func (r *Recorder) Secured() *oplog.Position {
 	return new(r.secured)
 }
 
-// dueReserve returns the size that the reserve should get, or 0 if it is about right. The caller holds mu.
-func (r *Recorder) dueReserve() int64 {
-	size := minReserve + r.stateBytes*3/2
-	if r.dir == nil || r.phase == closed || size*7/8 <= r.reserved && r.reserved <= 4*size {
-		return 0
+// reserve has the size of the space for a last snapshot, and the range in which that should be.
+type reserve struct{ size, least, most int64 }
+
+// fit sets the range. The reserve shrinks only if the node has all locks, because a disk may not give the
+// space back.
+func (r *reserve) fit(stateBytes int64, hasAllLocks bool) {
+	r.least = minReserve + stateBytes*3/2
+	r.most = math.MaxInt64
+	if hasAllLocks {
+		r.most = 4 * r.least
 	}
-	return size
+}
+
+// isReserveDue reports whether the reserve needs another size. The caller holds mu.
+func (r *Recorder) isReserveDue() bool {
+	return r.dir != nil && r.phase != closed && (r.reserve.size < r.reserve.least*7/8 || r.reserve.size > r.reserve.most)
 }
 
 // resizeReserve leaves a failure to the next call, because the journal reports a full disk.
 func (r *Recorder) resizeReserve() {
 	r.mu.Lock()
-	size := r.dueReserve()
+	wanted, due := r.reserve, r.isReserveDue()
 	r.mu.Unlock()
-	if size == 0 || journal.Reserve(r.dir, size) != nil {
+	if !due {
 		return
 	}
 
+	size, err := journal.Reserve(r.dir, wanted.least, wanted.most)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.reserved = size
+	if err == nil {
+		r.reserve.size = size
+	}
 }
 
 // flushManifest puts the changes of the manifest on the disk. The disk is watched meanwhile.

@@ -56,10 +56,12 @@ type manifest struct {
 	Locks lockState `json:"Locks,omitempty"`
 	// Boot is the boot of the machine in which the journal is unsynced, or 0 if the system does not tell.
 	Boot uint64 `json:"Boot,omitempty"`
-	// Closed reports whether the node was active until its planned stop, so that no peer took over.
+	// Closed reports whether the node was active until its planned stop, and no peer can have taken over.
 	Closed bool `json:"Closed,omitempty"`
 	// Alone reports whether the node was last active without a standby in sync.
 	Alone bool `json:"Alone,omitempty"`
+	// Reached is a place in the node's log that some standbys have received, but another peer has not.
+	Reached Ancestor `json:"Reached,omitzero"`
 	// StateFile is the generation of the state file that is at least as recent as the journal, or 0. Any
 	// other state file is outdated.
 	StateFile uint64  `json:"StateFile,omitempty"`
@@ -86,6 +88,7 @@ func (m *manifest) handOver() {
 	m.Boot = 0
 	m.Closed = false
 	m.Alone = false
+	m.Reached = Ancestor{}
 	m.StateFile = 0
 }
 

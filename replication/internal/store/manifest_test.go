@@ -19,7 +19,7 @@ func sampleManifest() manifest {
 	return manifest{
 		Floor: 9, Followed: 5, Locks: locksUnsynced, Boot: 77, Closed: true, Alone: true, StateFile: 8, LongestLease: time.Minute,
 		Lineage: Lineage{{5, 11, 12, Seen{13, 2}}, {Generation: 7}},
-		Doubt:   &Doubt{time.Unix(2, 0).UTC(), "cause", time.Second}, Gap: Gap{[]string{"b:7301"}, 4, 3, true},
+		Doubt:   &Doubt{time.Unix(2, 0).UTC(), "cause", time.Second}, Gap: Gap{Peers: []string{"b:7301"}, Missing: 4, Have: 3, Lost: true},
 		Accepted: time.Unix(1, 0).UTC(), Quorum: 21, EndedQuorum: 20,
 	}
 }

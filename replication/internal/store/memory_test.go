@@ -14,6 +14,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/memstorage"
@@ -53,7 +54,23 @@ func TestStartOnAFullDiskKeepsTheJournal(t *testing.T) {
 		h.Kill()
 		h.disk.Fill(true)
 		expectKeys(t, h.start().Node, "held")
-		expectKeys(t, h.image().host(t).start().Node, "held")
+		time.Sleep(3 * store.RetryInterval)
+		h.image().expect(t, "held")
+
+		h.Connect().Acquire("600", "unrecorded")
+		h.image().expectLoss(t, "held")
+	})
+}
+
+func TestMigrationOnAFullDiskKeepsTheStateFile(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOn)
+		h.Storage = hosttest.SavedStorage(t)
+		h.disk.Fill(true)
+		h.Storage.BreakAt("store", memstorage.Any, memstorage.Fails)
+		h.start().expectNoGrant()
+		h.image().expect(t, "k")
 	})
 }
 
@@ -72,7 +89,10 @@ func TestReserveGrowsWithTheLocks(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOn).start()
 		count := h.acquireLongKeys()
 		time.Sleep(2 * time.Second)
-		h.fillDisk()
+		h.MustStop()
+
+		h.disk.Fill(true)
+		h.start().fillDisk()
 		h.restart()
 		h.ExpectHeld(count)
 	})

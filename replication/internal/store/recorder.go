@@ -67,8 +67,10 @@ type Recorder struct {
 	secured oplog.Position
 	// retired reports whether the journal may be removed.
 	retired bool
-	// reserved is the size of the reserve, and stateBytes the last estimate of what it must hold.
-	reserved, stateBytes int64
+	// unchanged reports whether the run has no journal yet, and has counted every decision since the node
+	// became active. While that count is zero, the earlier files lack nothing.
+	unchanged bool
+	reserve   reserve
 	// longestUsedAt is when the manifest's longest lease could last be granted.
 	longestUsedAt lockcore.Instant
 
@@ -109,6 +111,7 @@ func (r *Recorder) useDir(dir journal.Dir, slots *journal.Slots, budget journal.
 	r.manifest.slots = slots
 	r.budget = budget
 	r.onDisk = hasJournal
+	r.reserve.fit(0, false)
 	r.longestUsedAt = r.env.Now()
 }
 
@@ -120,6 +123,7 @@ func (r *Recorder) Begin() {
 	r.phase = deciding
 	r.retired = false
 	r.beginRun()
+	r.unchanged = true
 	r.maintainSoon()
 }
 
@@ -138,6 +142,7 @@ func (r *Recorder) beginRun() {
 func (r *Recorder) endRun() {
 	r.shards.KeepEntries(false)
 	r.run++
+	r.unchanged = false
 	r.batch, r.written = newBatch(r.batch), r.recorded
 	r.unopened.Store(false)
 }

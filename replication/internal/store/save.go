@@ -16,8 +16,8 @@ import (
 type Parting struct {
 	// Lineage ends at their position.
 	Lineage Lineage
-	// Active reports whether the node was active until its stop.
-	Active bool
+	// Active reports whether the node was active until its stop, and Last whether no peer can take over.
+	Active, Last bool
 }
 
 // errWaitsInDoubt is a reason to write no state file. That file cannot record a doubt, so it would pass
@@ -44,7 +44,7 @@ func (s *Store) Save(ctx context.Context, p *Parting) error {
 	}
 	if stateErr == nil {
 		s.manifest.change(func(m *manifest) {
-			m.StateFile, m.Closed = bound, p.Active
+			m.StateFile, m.Closed = bound, p.Last
 			if journalErr != nil {
 				m.Locks = locksExported
 			}

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -95,6 +96,8 @@ func (s *Store) Start() {
 // hasManifest reports whether the next start would find the manifest as it is now.
 func (s *Store) hasManifest() bool { return s.Journal.flushManifest() == nil && s.Journal.dir != nil }
 
+var errLastCopy = errors.New("no journal has its locks yet")
+
 // Activate stores the first generation after a start, before any token of it is issued. The saved locks
 // stay valid until the next journal has them, so a node that crashes at every start loses nothing.
 func (s *Store) Activate(ctx context.Context, generation uint64) {
@@ -111,8 +114,12 @@ func (s *Store) Activate(ctx context.Context, generation uint64) {
 		return
 	}
 
-	// Without a manifest, only the storage can keep the state file from the next start.
-	deleteErr := s.deleteState(ctx)
+	// Without a manifest, only the storage can keep the state file from the next start. A node with a
+	// directory does not delete its last copy, because it can wait for its journal instead.
+	deleteErr := errLastCopy
+	if s.Journal.dir == nil {
+		deleteErr = s.deleteState(ctx)
+	}
 	if storeErr != nil && deleteErr != nil {
 		s.staleState.Store(true)
 		s.env.Log().Error("cannot write the data directory: this node grants no locks until it can", zap.String("event", "state-not-voided"),
@@ -190,6 +197,12 @@ func (s *Store) SetAlone(alone bool) {
 	}
 }
 
+// SetReached notes how far the standbys in sync have got, while another peer is not in sync.
+func (s *Store) SetReached(a Ancestor) { s.manifest.update(func(m *manifest) { m.Reached = a }) }
+
+// NoteFetched notes that a peer takes this node's copy, and may go on from it.
+func (s *Store) NoteFetched() { s.manifest.update(func(m *manifest) { m.Closed = false }) }
+
 // NoteFollowed notes that another node keeps the locks of a generation.
 func (s *Store) NoteFollowed(generation uint64) {
 	if s.manifest.get().Followed < generation {
@@ -207,7 +220,7 @@ func (s *Store) JoinQuorum(id uint64) {
 		m.Quorum = id
 	})
 	s.Journal.replaced.Store(true)
-	if s.Doubts.Current() == nil {
+	if gap := s.Doubts.Gap(); s.Doubts.Current() == nil || gap.Missing == 0 && !gap.Lost { // A founding compares all nodes.
 		s.Doubts.SetGap(Gap{}, nil)
 	}
 }

@@ -287,6 +287,17 @@ func (s *Sender) CountInSync() (count int) {
 	return count
 }
 
+// Acknowledged returns the last entry that all standbys in sync have.
+func (s *Sender) Acknowledged() uint64 {
+	acked := s.log.Last()
+	for _, l := range *s.listed.Load() {
+		if l.InSync() {
+			acked = min(acked, l.follower.acked)
+		}
+	}
+	return acked
+}
+
 // Lag returns how many entries a peer lacks and the age of its copy. It reports whether the peer
 // is a follower.
 func (s *Sender) Lag(l *Link) (missing uint64, age time.Duration, ok bool) {

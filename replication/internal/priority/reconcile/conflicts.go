@@ -8,6 +8,7 @@ import (
 	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/events"
 )
 
@@ -23,7 +24,7 @@ func (r *Reconciler) noteConflicts(p *Peer, effects []lockcore.Effect) {
 	for i := range effects {
 		e := &effects[i]
 		// Without its tombstone, a lock that was released in time would look like a conflict.
-		if e.Kind != lockcore.Conflicted || !r.tombstones.covers(e.Lost.Token) {
+		if e.Kind != lockcore.Conflicted || p.Kind == engine.Unanswered || !r.tombstones.covers(e.Lost.Token) {
 			continue
 		}
 		if len(p.conflicts) >= maxTombstones {

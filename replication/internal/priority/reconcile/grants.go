@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -133,10 +134,18 @@ func (r *Reconciler) mergeLock(p *Peer, s *shards.Shard, at lockcore.Instant, h 
 		effects, err = r.mergeSaved(p.saved, s, at, h)
 	default:
 		r.DropHistory()
-		effects, err = s.Table.Merge(at, h)
+		effects, err = mergeHolder(s.Table, at, h, p.Kind)
 	}
 	r.noteConflicts(p, effects)
 	return effects, err
+}
+
+// mergeHolder merges the lease of a holder that the table has had, or else the holder itself.
+func mergeHolder(t *lockcore.Table, at lockcore.Instant, h *lockcore.Held, kind engine.GrantKind) ([]lockcore.Effect, error) {
+	if effects := t.MergeRenewal(at, h); len(effects) > 0 || kind == engine.Renewals {
+		return effects, nil
+	}
+	return t.Merge(at, h)
 }
 
 // SendHolders sends locks that are not in this node's shards, like a rival's grants. The holders of
@@ -160,15 +169,15 @@ func (r *Reconciler) SendHolders(p *Peer, holders iter.Seq[*lockcore.Held]) (cou
 
 // MergeHolders merges such locks into this node's own shards, before they decide. The history stays
 // complete, because these grants are older than it. It returns their number.
-func (r *Reconciler) MergeHolders(holders iter.Seq[*lockcore.Held]) (count int) {
-	var self Peer
+func (r *Reconciler) MergeHolders(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) (count int) {
+	self := Peer{Kind: kind}
 	defer r.ReportConflicts(&self)
 	for h := range holders {
 		count++
 		r.shards.Tokens.Observe(h.Token)
 		s := r.shards.Of(h.Key)
 		at, _ := s.Lock(r.env.Now())
-		effects, _ := s.Table.Merge(at, h) // It fails only for an invalid holder, which it leaves out.
+		effects, _ := mergeHolder(s.Table, at, h, kind) // It fails only for an invalid holder, which it leaves out.
 		r.noteConflicts(&self, effects)
 		s.Publish(effects, shards.Cause{MergedToken: h.Token})
 		s.Unlock()

@@ -38,6 +38,8 @@ func New(e *env.Env, set *shards.Set, trail *audit.Trail, hub *events.Hub) *Reco
 // Peer is the state of the merge with one peer. It lasts as long as the link.
 type Peer struct {
 	Link *logship.Link
+	// Kind qualifies the grants that the peer is sending.
+	Kind engine.GrantKind
 
 	// conflicts wait for the peer's tombstones, which may show that they are none.
 	conflicts []events.Event
@@ -64,7 +66,7 @@ func (r *Reconciler) Observe(shard int, effects []lockcore.Effect, cause shards.
 	}
 	for i := range effects {
 		switch e := &effects[i]; {
-		case e.Kind == lockcore.Released && e.Token <= r.tombstones.mayBeMissed.Load():
+		case (e.Kind == lockcore.Released || e.Kind == lockcore.Expired && e.Planned) && e.Token <= r.tombstones.mayBeMissed.Load():
 			r.tombstones.add(e.Token, e.Key, privileged)
 		case e.Refuses(lockcore.OpRelease) && e.Conn != nil && e.Refusal != lockcore.Denied:
 			r.noteUnknownRelease(e)
