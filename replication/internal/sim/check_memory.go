@@ -66,12 +66,12 @@ func (w *world) checkWitnessed(p *process) {
 
 		switch status := p.node.Status(); {
 		case w.keepsAllLocks():
-			w.fail("no-loss", "%s serves without the answered grant of %s", p.host.name, l.key)
+			w.fail("no-loss", "%s serves without %s", p.host.name, l)
 		case status.Doubt != nil, l.reported, w.untraceable():
 		case l.lacking, !w.plan.singleActive(), w.quorum != nil:
 			l.lacking = true
 		default:
-			w.fail("no-silent-loss", "%s serves without the answered grant of %s, and is not in doubt", p.host.name, l.key)
+			w.fail("no-silent-loss", "%s serves without %s, and is not in doubt", p.host.name, l)
 		}
 	}
 
@@ -123,13 +123,13 @@ func (w *world) checkNoSilentLoss(active *process) {
 				w.count(sometimesMissingLockReturned)
 			}
 		case w.keepsAllLocks():
-			w.fail("no-loss", "%s lacks the answered grant of %s", active.host.name, l.key)
+			w.fail("no-loss", "%s lacks %s", active.host.name, l)
 		case l.reported:
 			w.count(sometimesLossReported)
 		case w.untraceable(), l.lacking && slices.ContainsFunc(l.keepers, (*host).mayHaveForgotten):
 			w.count(sometimesLossUnknowable)
 		default:
-			w.fail("no-silent-loss", "%s lacks the answered grant of %s, and no node has reported a loss", active.host.name, l.key)
+			w.fail("no-silent-loss", "%s lacks %s, and no node has reported a loss", active.host.name, l)
 		}
 	}
 }

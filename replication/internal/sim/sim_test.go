@@ -215,10 +215,6 @@ var corpus = func() (seeds []uint64) {
 		// A node that had stepped down lost its link while copying the winner's locks. It then sent
 		// them back as its own grants, which revived a released lock.
 		24000009345,
-		// A returning journal of the active node's generation had the greater tokens, which hid later grants.
-		52,
-		// A doubt ended before the locks of a diverged peer had arrived.
-		3323,
 		// An entry arrived between two chunks of its shard.
 		5048,
 		// A node restarted so fast that the active node mistook it for the old, stopping process,

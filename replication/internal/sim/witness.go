@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -13,16 +14,17 @@ import (
 type witness struct {
 	machine
 	asked int
-	// locks are the answered grants that it has not tried to release.
+	// locks are the answered grants and renewals of the keys that it has not tried to release.
 	locks []*witnessed
 	// released are the locks whose release was confirmed.
 	released []*witnessed
 }
 
-// witnessed is a lock of the witness.
+// witnessed is a grant or a renewal that the witness was told of.
 type witnessed struct {
 	key   string
 	token uint64
+	renewal bool
 	// lacking is set once a running node lacked the lock when another ended, or began to serve without it. It
 	// is also set for the grant of a node in doubt, whose absent peers cannot know that it serves.
 	lacking bool
@@ -33,15 +35,22 @@ type witnessed struct {
 }
 
 const (
-	// witnessLease is longer than all steps of the wall clock in a run.
-	witnessLease = 20 * time.Hour
+	// firstLease, and the time that a renewal adds, are longer than all steps of the wall clock in a run.
+	firstLease, renewedLease = 11 * time.Hour, 23 * time.Hour
 	// maxWitnessed keeps the copies small enough for the slowest links.
-	maxWitnessed = 12
+	maxWitnessed = 16
 )
 
 func (l *witnessed) heldAt(p *process) bool {
 	held, _, _ := p.node.Lock(l.key)
-	return held.Token == l.token
+	return held.Token == l.token && (!l.renewal || held.Left > firstLease)
+}
+
+func (l *witnessed) String() string {
+	if l.renewal {
+		return "the answered renewal of " + l.key
+	}
+	return "the answered grant of " + l.key
 }
 
 // visitAround makes the witness ask for locks just before and some time after a fault that is due in d.
@@ -53,44 +62,60 @@ func (c *witness) visitAround(d time.Duration) {
 	}
 }
 
-// visit acquires a new key at every node that serves, and sometimes releases an earlier one.
+// visit acquires a new key or renews a lock at every node that serves, and sometimes releases a lock.
 func (c *witness) visit() {
 	for _, p := range c.w.processes() {
 		if !p.serving || c.w.healed {
 			continue
 		}
 
-		c.acquire(p.host)
-		if len(c.locks) >= maxWitnessed || len(c.locks) > 1 && c.w.chance(0.2) {
+		if len(c.locks) > 0 && c.w.chance(0.3) {
+			c.renew(p, pick(c.w.rand, c.locks...))
+		} else {
+			c.acquire(p)
+		}
+		if len(c.locks) >= maxWitnessed || len(c.locks) > 1 && c.w.chance(0.15) {
 			c.releaseOldest(p.host)
 		}
 	}
 }
 
-func (c *witness) acquire(h *host) {
-	inDoubt := h.proc.node.Status().Doubt != nil
+func (c *witness) acquire(p *process) {
 	c.asked++
-	key := fmt.Sprint("jobs/", c.asked)
-	c.ask(h, wire.Request{Op: wire.OpAcquire, Lease: witnessLease, Wait: wire.Try, Key: []byte(key)}, func(r *wire.Reply) {
+	l := newWitnessed(p, fmt.Sprint("jobs/", c.asked))
+	c.ask(p.host, wire.Request{Op: wire.OpAcquire, Lease: firstLease, Wait: wire.Try, Key: []byte(l.key)}, func(r *wire.Reply) {
 		if r.Kind == wire.KindGranted {
-			c.locks = append(c.locks, c.newLock(h, key, r.Token, inDoubt))
+			c.note(l, p, r.Token)
 		}
 	})
 }
 
-// newLock allows for a node that has ended while its reply was on the way.
-func (c *witness) newLock(from *host, key string, token uint64, inDoubt bool) *witnessed {
-	l := &witnessed{key: key, token: token}
-	if from.proc == nil {
-		c.w.noteKeeper(l, from)
+func (c *witness) renew(p *process, granted *witnessed) {
+	l := newWitnessed(p, granted.key)
+	l.renewal = true
+	c.ask(p.host, wire.Request{Op: wire.OpKeep, Token: granted.token, Lease: renewedLease, Key: []byte(l.key)}, func(r *wire.Reply) {
+		if r.Kind == wire.KindKept && slices.Contains(c.locks, granted) {
+			c.note(l, p, r.Token)
+		}
+	})
+}
+
+func newWitnessed(from *process, key string) *witnessed {
+	return &witnessed{key: key, lacking: from.node.Status().Doubt != nil}
+}
+
+// note allows for a node that has ended while its reply was on the way.
+func (c *witness) note(l *witnessed, from *process, token uint64) {
+	l.token = token
+	c.locks = append(c.locks, l)
+	if from.dead {
+		c.w.noteKeeper(l, from.host)
 	}
-	l.lacking = l.lacking || inDoubt
-	return l
 }
 
 func (c *witness) releaseOldest(h *host) {
 	l := c.locks[0]
-	c.locks = c.locks[1:]
+	c.locks = slices.DeleteFunc(c.locks, func(other *witnessed) bool { return other.key == l.key })
 	c.ask(h, wire.Request{Op: wire.OpRelease, Token: l.token, Key: []byte(l.key)}, func(r *wire.Reply) {
 		if r.Kind == wire.KindReleased {
 			c.released = append(c.released, l)
