@@ -22,8 +22,8 @@ type witness struct {
 
 // witnessed is a grant or a renewal that the witness was told of.
 type witnessed struct {
-	key   string
-	token uint64
+	key     string
+	token   uint64
 	renewal bool
 	// lacking is set once a running node lacked the lock when another ended, or began to serve without it. It
 	// is also set for the grant of a node in doubt, whose absent peers cannot know that it serves.

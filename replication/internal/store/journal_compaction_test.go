@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -112,6 +115,27 @@ func TestGrantsGoOnWhileSnapshotWaitsForDisk(t *testing.T) {
 		h.image().expect(t, "held")
 		resume()
 	}
+}
+
+func TestNodeStallsOnceRepliesWaitForAHangingSnapshot(t *testing.T) {
+	t.Parallel()
+	h := compactingHost(t, replication.JournalOn)
+	resume := h.holdUp("rename", "snapshot.new")
+	defer resume()
+
+	c := h.Connect()
+	for i := 0; h.Node.Parts().Store.Journal.CommitTime() != lockcore.Forever; i++ { // Fill the segment.
+		c.Acquire("600", fmt.Sprint(i, strings.Repeat("k", 500)))
+	}
+	h.Options.FailureTimeout, h.Options.Heartbeat = 100*time.Millisecond, 20*time.Millisecond
+	h.Reload()
+	poll.Until(t, "the node reports its disk", func() bool {
+		h.Node.Parts().Store.Journal.Housekeep(0)
+		return h.Node.Status().Journal.Stalled && !h.Node.Serving()
+	})
+
+	resume()
+	poll.Until(t, "the node serves again", h.Node.Serving)
 }
 
 func TestJournalShrinksWithItsState(t *testing.T) {
