@@ -35,7 +35,7 @@ func (c *Controller) join(addr string, generation uint64) {
 
 	// The heartbeat says which locks the peer lacks, and whether it reads shared ones.
 	knowsCopy := l.gotHeartbeat && (!l.describesCopy || l.copy.Lineage.Last().Generation >= generation)
-	l.joinDue = !knowsCopy && (c.own.isPending() || c.owesGrants && c.Shards.HasShared())
+	l.joinDue = !knowsCopy && (c.own.isPending() || c.own.onDisk && !c.owesGrants || c.owesGrants && c.Shards.HasShared())
 	if l.joinDue {
 		return
 	}
@@ -46,6 +46,7 @@ func (c *Controller) join(addr string, generation uint64) {
 		c.Reconciler.SendGrants(&l.merge, c.Receiver.Replaced())
 		c.Reconciler.SendTombstones(&l.merge)
 	}
+	c.captureIfLacking(l)
 	c.sendOwnCopy(l)
 	c.Receiver.Join(l.Link, generation)
 }
@@ -74,6 +75,7 @@ func (c *Controller) fetch(addr string) {
 	}
 
 	if l := c.links[addr]; l != nil {
+		c.captureIfLacking(l)
 		c.Receiver.Fetch(l.Link)
 	} else {
 		c.step(role.FetchEnded{Peer: addr})

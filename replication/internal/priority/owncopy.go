@@ -54,6 +54,20 @@ func (c *Controller) captureTables() {
 	c.own.Sole = true
 }
 
+// captureIfLacking returns to step 1 if the peer's copy does not descend from the tables, while this node's
+// journal still waits for step 3. Its successor has then died, or has never taken over.
+func (c *Controller) captureIfLacking(l *link) {
+	at := c.Receiver.Position()
+	if !c.own.onDisk || c.own.Saved != nil || c.owesGrants || at.SyncedShards > 0 {
+		return
+	}
+
+	if l.describesCopy && !l.copy.Lineage.Reaches(c.lineage.At(at).Last()) {
+		c.captureTables()
+		c.own.mergedAt = oplog.Position{}
+	}
+}
+
 // sendOwnCopy is step 1 for a node that joins. It needs the peer's heartbeat.
 func (c *Controller) sendOwnCopy(l *link) {
 	own, now := &c.own, c.Env.Now()

@@ -147,9 +147,13 @@ type Descent struct {
 	Own uint64 `json:"Own,omitempty"`
 }
 
-// LosesLocksTo reports whether the founder's copy has never received some of this copy's locks. A founder
-// of an earlier release has no lineage.
+// LosesLocksTo reports whether the founder's copy may lack grants or renewals of this copy. A founder of an
+// earlier release has no lineage.
 func (d Descent) LosesLocksTo(founder Descent) bool {
+	if d.Own == 0 || len(founder.Lineage) == 0 {
+		return false
+	}
+
 	known, related := d.Lineage.KnownTo(founder.Lineage)
-	return d.Own > known.Token && len(founder.Lineage) > 0 && (related || d.Lineage.DivergesFrom(founder.Lineage))
+	return !founder.Lineage.Reaches(d.Lineage.Last()) || related && d.Own > known.Token
 }
