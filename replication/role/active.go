@@ -62,14 +62,17 @@ func (m *Machine) rivalWins(c claim) bool {
 	return m.higherPriority(c.addr, m.cfg.Self) || c.generation > m.generation && !slices.Contains(m.cfg.Peers, c.addr)
 }
 
-// outdated reports whether a peer knows a newer generation, or another node is active in the same
-// one. Standbys would not follow this node then.
+// outdated reports whether a peer knows a newer generation, or another node is or was active in the
+// same one. Standbys would not follow this node then, or the other's tokens could be the greater ones.
 func (m *Machine) outdated() bool {
 	for _, p := range m.peers {
 		if !m.reaches(p) {
 			continue
 		}
 		if p.last.Generation > m.generation || p.last.Generation == m.generation && p.last.Role.leads() {
+			return true
+		}
+		if theirs := p.last.Position; theirs.Generation == m.generation && theirs.LogID != m.at.Copy.LogID {
 			return true
 		}
 	}
@@ -133,10 +136,6 @@ func (m *Machine) demoteForRival() {
 	m.follow()
 }
 
-// maxClockGeneration is the greatest generation taken from the wall clock. A broken clock must not
-// use up the range.
-const maxClockGeneration = lockcore.MaxGeneration - 1<<24
-
 // nextGeneration returns a generation above all known ones. It adds two to the peers' values,
 // because a lost node may have used one more without announcing it.
 func (m *Machine) nextGeneration() uint64 {
@@ -146,8 +145,6 @@ func (m *Machine) nextGeneration() uint64 {
 			next = max(next, p.last.Generation+2, p.last.Seen+2)
 		}
 	}
-	if seconds := m.at.Wall.Unix(); seconds > 0 && uint64(seconds) <= maxClockGeneration {
-		next = max(next, uint64(seconds))
-	}
+	next = max(next, oplog.ClockGeneration(m.at.Wall))
 	return min(next, lockcore.MaxGeneration)
 }

@@ -93,6 +93,42 @@ func TestProcessFrozenDiskIsReported(t *testing.T) {
 	}
 }
 
+func TestProcessFrozenDiskLeadsToHandoffAndOneHolder(t *testing.T) {
+	t.Parallel()
+	c := New(t, Config{Size: 2, Options: "replication sync\nfailure_timeout 2s"})
+	frozen, successor := c.Nodes[0], c.Nodes[1]
+	disk := realdisk.Mount(t, frozen.DataDir())
+	frozen.Start()
+	frozen.awaitReady()
+	successor.Start()
+	c.AwaitInSync()
+	token := frozen.awaitToken("A 600 try held")
+
+	thaw := disk.Freeze()
+	var blocked []net.Conn
+	for i := range 4 {
+		blocked = append(blocked, frozen.send(fmt.Sprint("A 600 try blocked/", i)))
+	}
+	frozen.wantLogged(`"event":"handoff-done"`)
+	frozen.wantStatus("disk")
+	poll.UntilNil(t, func() error { return containsAll(frozen.metrics(), "caddy_lock_disk_stalled 1") })
+	if reply, err := frozen.ask(Timeout, "K 0 ready -"); !strings.Contains(reply, "not-ready") {
+		t.Errorf("the readiness probe got %q and the error %v, want not-ready", reply, err)
+	}
+	if got := successor.awaitToken("Q held"); got != token {
+		t.Errorf("the successor has the token %d, want %d", got, token)
+	}
+
+	thaw()
+	for _, conn := range blocked {
+		_ = conn.SetDeadline(time.Now().Add(Timeout))
+		if reply, err := bufio.NewReader(conn).ReadString('\n'); strings.HasPrefix(reply, "A ") || errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("after the handoff, got %q and the error %v, want the connection to end without a grant", reply, err)
+		}
+	}
+	frozen.awaitReady()
+}
+
 func TestProcessStopOnFrozenDiskKeepsItsTimeout(t *testing.T) {
 	const shutdownTimeout, slack = time.Second, 3 * time.Second
 	for _, journal := range effort.Of([]string{"off"}, []string{"off", "on", "fsync"}) {
@@ -148,6 +184,35 @@ func TestProcessReleasedLockDoesNotReturnFromReadOnlyDisk(t *testing.T) {
 			if reply, err := n.ask(Timeout, fmt.Sprintf("K %d 600 key", old)); err != nil || newer != 0 && reply[0] == 'K' {
 				t.Errorf("renewing the released lock after the grant of %d: got %q and the error %v", newer, reply, err)
 			}
+		})
+	}
+}
+
+func TestProcessStopsOnAFullDiskKeepAllLocks(t *testing.T) {
+	for _, journal := range effort.Of([]string{"on"}, []string{"on", "fsync"}) {
+		t.Run(journal, func(t *testing.T) {
+			t.Parallel()
+			n, disk := startOnDisk(t, "journal "+journal)
+			tokens := map[string]uint64{"before": n.awaitToken("A 600 try before")}
+			disk.Fill()
+			for i := range 20 { // They outgrow the first segment.
+				key := fmt.Sprint(i, strings.Repeat("k", 900))
+				tokens[key] = n.awaitToken("A 600 try " + key)
+			}
+			n.wantLogged(`"event":"journal-failed"`)
+
+			for range 2 {
+				disk.Fill()
+				n.Stop()
+				n.Start()
+				n.wantLogged("serving initial configuration")
+				for key, token := range tokens {
+					if got := n.awaitToken("Q " + key); got != token {
+						t.Errorf("%.10s has the token %d, want %d", key, got, token)
+					}
+				}
+			}
+			poll.UntilNil(t, func() error { return containsAll(n.metrics(), "caddy_lock_locks_in_doubt 0") })
 		})
 	}
 }

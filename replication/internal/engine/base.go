@@ -72,6 +72,15 @@ func (b *Base) SignalChange() {
 	}
 }
 
+// Locked implements [Engine].
+func (b *Base) Locked() bool {
+	if !b.Mu.TryLock() {
+		return true
+	}
+	b.Mu.Unlock()
+	return false
+}
+
 // DemoteTables turns the suspended tables into read-only copies. The acquire of a waiter whose client
 // cannot resend it is retried as a new request.
 func (b *Base) DemoteTables() {
@@ -93,7 +102,7 @@ var ErrCannotRecover = errors.New("cannot recover")
 // EndDoubt is the recovery of a node that is in doubt. The caller does not hold Mu.
 func (b *Base) EndDoubt(doubt *store.Doubt, dryRun bool, by string) Recovery {
 	if !dryRun {
-		b.Store.Doubts.End(strings.TrimSuffix("an operator has accepted the loss: "+by, ": "))
+		b.Store.Doubts.Accept(strings.TrimSuffix("an operator has accepted the loss: "+by, ": "))
 		b.RecheckClock()
 	}
 	stats := b.Shards.Stats()

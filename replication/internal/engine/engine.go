@@ -62,12 +62,14 @@ type Engine interface {
 	Leaving() bool
 	// AwaitLeaving waits a limited time for Leaving to turn false.
 	AwaitLeaving(ctx context.Context)
-	// Stop ends all decisions. It reports whether the caller must save the locks.
-	Stop() (mustSave bool)
+	// Stop ends all decisions. It describes the locks that the caller must save, or returns nil.
+	Stop() *store.Parting
 	// CloseLinks closes the links to all peers, after Stop.
 	CloseLinks()
 	// CheckStopped verifies that no link or timer is left after CloseLinks.
 	CheckStopped() error
+	// Locked reports whether any goroutine holds the engine's mutex. Only the simulator can tell which.
+	Locked() bool
 }
 
 // Parts are the parts of a node that an engine drives. Both engines have the same ones.
@@ -102,6 +104,8 @@ type Switch struct {
 	// Position says how recent the tables are, and no token has a greater Generation.
 	Position   oplog.Position
 	Generation uint64
+	// Descent says from where the tables have come. It is zero after a formed quorum.
+	Descent store.Descent
 	// OwesGrants reports whether the node was active beside the active node of its next mode.
 	OwesGrants bool
 	// EndedQuorum is the ID of the quorum that the node leaves, or 0 if it belonged to none.

@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
@@ -20,6 +21,10 @@ type ControlMessage struct {
 	ModeMessage
 	// Doubt goes with every heartbeat of a node that may lack locks.
 	Doubt *store.Doubt `json:"Doubt,omitempty"`
+	// Copy goes with the first heartbeat on a link, and the first after each change.
+	Copy *store.Copy `json:"Copy,omitempty"`
+	// Secured goes with every heartbeat of an active node that keeps a journal. It says how far that has got.
+	Secured *oplog.Position `json:"Secured,omitempty"`
 	// Stalled reports whether the sender's disk keeps it from granting.
 	Stalled bool `json:"Stalled,omitempty"`
 	// Settings goes with the first heartbeat on a link, and the first after each change.
@@ -41,13 +46,21 @@ type ModeMessage struct {
 	EndedQuorum uint64 `json:"EndedQuorum,omitempty"`
 }
 
-// Abilities go with every heartbeat.
+// Abilities say what the sender can do. They go with every heartbeat, so the first message on a link
+// has them. A release omits the ones that it does not know, and they are then false.
 type Abilities struct {
 	// ReadsShared reports whether the sender knows shared locks.
 	ReadsShared bool `json:"ReadsShared,omitempty"`
+	// SkipsFacts reports whether the sender skips unknown facts in entries, records and frames.
+	SkipsFacts bool `json:"SkipsFacts,omitempty"`
 	// OldPeers lists the old peers that the sender hears itself. It does not pass on reports of
 	// other nodes, or they would outlive the peer.
 	OldPeers []string `json:"OldPeers,omitempty"`
+}
+
+// OwnAbilities returns the abilities of this release.
+func OwnAbilities() Abilities {
+	return Abilities{ReadsShared: true, SkipsFacts: true}
 }
 
 // MemoryMessage is a control message in which a standby announces the bytes that it has for a copy.
@@ -74,9 +87,21 @@ type MergeMessage struct {
 	// SavedGeneration announces that the following grants are saved locks, Downtime old.
 	SavedGeneration uint64        `json:"Stored,omitempty"`
 	Downtime        time.Duration `json:"Stopped,omitempty"`
+	// Grants says what the following grants are, up to the join. Only a peer that sends Copy knows it.
+	Grants GrantKind `json:"Grants,omitempty"`
 	// History precedes a handoff.
 	History *HistoryPart `json:"Decisions,omitempty"`
 }
+
+// GrantKind qualifies the grants from a journal. It is empty for those that count like a rival's.
+type GrantKind string
+
+const (
+	// Unanswered grants never reached a client, so one that loses is no conflict.
+	Unanswered GrantKind = "unanswered"
+	// Renewals are grants that the active node has had too. Only their leases are merged.
+	Renewals GrantKind = "renewals"
+)
 
 // Tombstone is a release in a [MergeMessage].
 type Tombstone struct {

@@ -3,9 +3,9 @@ package priority
 import (
 	"hash/fnv"
 
-	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // tableState says whose locks the shards hold. Whether they may decide is in [service.State].
@@ -41,16 +41,27 @@ func (c *Controller) promote(generation uint64, planned bool) {
 	c.Receiver.Cancel()
 	c.Sender.DropAll()
 	c.tables, c.owesGrants = activating, false
-	c.judgeCopy(c.Receiver.Position(), generation)
-	c.beginGeneration(generation, c.Receiver.Position())
-	if c.startup.neverJoined {
-		c.activateAfterStart(generation)
-		return
+
+	base := c.Receiver.Position()
+	if !planned {
+		c.judgeCopy(base)
+		c.awaitSavedGrants(c.lineage.Last())
 	}
+	c.beginGeneration(generation, base)
+
+	if c.startup.joined {
+		c.takeOver(planned)
+	} else {
+		c.activateAfterStart(generation)
+	}
+	c.followed = source{}
+}
+
+// takeOver opens the tables of a node whose stored bound covers the generation that it has followed.
+func (c *Controller) takeOver(planned bool) {
 	if planned {
 		c.Reconciler.InheritHistory()
 	}
-	c.Store.Journal.Begin()
 	c.openTables(!planned)
 	c.Store.RequestBound()
 }
@@ -65,6 +76,25 @@ func (c *Controller) beginGeneration(generation uint64, base oplog.Position) {
 	}
 	// The log ID includes the name, because differing peers lists can give two nodes one place.
 	c.Sender.StartLog(generation, tokens.Last()^name, base, c.hasPeers())
+	c.own.partedAt, c.own.reached = 0, 0
+	c.continueLineage(base)
+}
+
+// continueLineage adds the new log to the lineage of the copy at base.
+func (c *Controller) continueLineage(base oplog.Position) {
+	lineage := c.lineage.At(base)
+	seen := store.Seen{Token: c.Shards.Tokens.GreatestSeen(), Skipped: c.Shards.Tokens.Skipped()}
+	if base.SyncedShards > 0 {
+		seen = store.Seen{} // A part of a later copy says nothing about the tokens in its other shards.
+	}
+	if unfinished := c.unfinishedSource(base); unfinished.generation > base.Generation {
+		lineage = lineage.Continue(seen, store.Ancestor{Generation: unfinished.generation})
+		seen = store.Seen{}
+	}
+
+	log := c.Sender.Position()
+	c.lineage = lineage.Continue(seen, store.Ancestor{Generation: log.Generation, LogID: log.LogID})
+	c.Store.SetLineage(c.lineage)
 }
 
 // hashName returns 0 for a node without an address.
@@ -86,7 +116,15 @@ func (c *Controller) openTables(afterOutage bool) {
 	} else {
 		c.Shards.Promote()
 	}
-	c.resume(afterOutage)
+
+	if afterOutage {
+		c.Shards.ProlongLeases()
+		c.checkAlone()
+	}
+	c.mergeOwnCopy()
+	c.Store.Journal.Begin()
+
+	c.resume(false)
 	c.announceActive()
 }
 
@@ -100,13 +138,13 @@ func (c *Controller) resume(afterOutage bool) {
 	if afterOutage {
 		c.Shards.ProlongLeases()
 	}
-	c.mergeUnmerged()
 	c.setService(service.Status{Mode: service.Deciding})
 	c.Shards.Resume()
 }
 
 // freeze stops all decisions, including expiries, and waits for those under way.
 func (c *Controller) freeze() {
+	c.Reconciler.InDoubt = false // A peer that joins can cause a handoff.
 	c.setService(service.Status{Mode: service.Frozen})
 	c.Shards.Suspend()
 }
@@ -115,7 +153,7 @@ func (c *Controller) freeze() {
 func (c *Controller) thaw(paused bool) {
 	if c.tables == promoted {
 		c.resume(paused)
-	} else if env.IsClosed(c.startup.activated) {
+	} else if c.startup.stored {
 		c.openTables(true)
 	}
 }
@@ -134,10 +172,18 @@ func (c *Controller) bumpGeneration(generation uint64) {
 func (c *Controller) demote(wasRival bool) {
 	c.State.Set(service.Status{Mode: service.Frozen})
 	c.Shards.Suspend()
-	c.Store.Journal.Pause()
-	c.startup.mergesJournals = false
+	if wasRival || c.fitness.Stalled {
+		// A rival lacks the decisions of the waiting replies. The successor of a handoff has them, but a
+		// grant that waits for a hanging disk could leave after its lease has ended there.
+		c.Clients.DropDelayed()
+	}
+	c.keepOwnCopy(wasRival)
+	c.startup.fromFiles = false
+	for _, l := range c.links {
+		l.compared = false
+	}
 	c.Receiver.Reset(c.Sender.EndLog())
-	c.tables, c.owesGrants, c.healing.merging = copied, wasRival, nil
+	c.tables, c.owesGrants = copied, wasRival
 	c.Reconciler.DropHistory()
 	c.DemoteTables()
 }

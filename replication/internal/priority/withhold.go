@@ -1,6 +1,8 @@
 package priority
 
 import (
+	"slices"
+
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/service"
@@ -12,12 +14,24 @@ import (
 
 func (c *Controller) withholds() bool { return c.Store.Stalled() || c.Store.Doubts.Current().Waits() }
 
+// checkDisk tells readiness probes and the role machine whether the disk keeps this node from granting.
+func (c *Controller) checkDisk() {
+	stalled := c.Store.Stalled()
+	c.State.SetStalled(stalled)
+	if stalled == c.fitness.Stalled {
+		return
+	}
+
+	c.fitness.Stalled = stalled
+	c.step(c.fitness)
+	if stalled && !c.isActive() {
+		c.Clients.DropDelayed() // The node had handed off before it noticed.
+	}
+}
+
 // checkWithholding stops or resumes the decisions of an active node.
 func (c *Controller) checkWithholding() {
-	if stalled := c.Store.Stalled(); stalled != c.fitness.Stalled {
-		c.fitness.Stalled = stalled
-		c.step(c.fitness)
-	}
+	c.checkDisk()
 	if c.tables != promoted || c.machine.Role() != role.Active {
 		return
 	}
@@ -26,11 +40,25 @@ func (c *Controller) checkWithholding() {
 		c.setService(service.Status{Mode: service.Buffering})
 		c.Shards.Suspend()
 		c.logServing()
+	case mode == service.Buffering && withholds && !c.fitness.Stalled:
+		c.mergeInDoubt()
 	case mode == service.Buffering && !withholds:
 		c.resume(true)
 		c.announceActive()
 		c.logServing()
 	}
+}
+
+// mergeInDoubt merges the locks of returning peers while this node waits for lost locks to expire.
+func (c *Controller) mergeInDoubt() {
+	if !slices.ContainsFunc(c.sortedLinks(), func(l *link) bool { return len(l.postponed) > 0 }) {
+		return
+	}
+
+	c.Shards.ProlongLeases() // A merge ends the leases that are due, and their holders cannot renew them now.
+	c.Reconciler.InDoubt = true
+	c.retryPostponed()
+	c.Reconciler.InDoubt = false
 }
 
 func (c *Controller) logServing() {

@@ -36,8 +36,6 @@ type Parts struct {
 	// OnLeave is called on a new goroutine when the node may leave the quorum. It should call
 	// [Engine.Detach].
 	OnLeave func()
-	// OnJoin is called on a new goroutine when the node has become part of a formed cluster.
-	OnJoin func(cluster uint64)
 }
 
 // Engine is the [engine.Engine] that connects Raft to the rest of the node. It cannot be started again
@@ -60,8 +58,8 @@ type Engine struct {
 	raftLog *raftlog.Log
 	// now is the time of the current event.
 	now lockcore.Instant
-	// inDoubt reports whether this node may have lost locks, and must therefore not found a cluster.
-	inDoubt bool
+	// waitsInDoubt reports whether this node may have lost locks, and must therefore not found a cluster.
+	waitsInDoubt bool
 	// running is true from Start until Stop or Detach.
 	running, stopping bool
 
@@ -93,12 +91,14 @@ type Engine struct {
 	election election
 	handoffs handoffs
 	view     view
-	// joined is the last cluster for which OnJoin was called. hadDoubt reports whether this engine has
+	// joined is the last cluster that the manifest has recorded. hadDoubt reports whether this engine has
 	// ever seen the node in doubt about its locks.
 	joined   uint64
 	hadDoubt bool
 	// leaveRequested reports whether OnLeave was called, and Detach has not declined since.
 	leaveRequested bool
+	// owesGrants is [engine.Switch.OwesGrants], from when Detach ended the leadership.
+	owesGrants bool
 }
 
 // New returns an engine. Call Restore or Begin, and then Start.
@@ -203,9 +203,10 @@ func (e *Engine) handleReady(rd raft.Ready) {
 			voteRequests = append(voteRequests, m)
 		case m.GetTo() == raft.LocalAppendThread:
 			m.Responses = append(m.Responses, voteRequests...)
-			e.raftLog.Append(m)
 			if m.GetSnapshot() != nil {
-				e.membersChanged()
+				e.installSnapshot(m)
+			} else {
+				e.raftLog.Append(m)
 			}
 		case m.GetTo() == raft.LocalApplyThread:
 			e.apply(m.GetEntries())
@@ -247,7 +248,8 @@ func (e *Engine) route(responses []*pb.Message) {
 func (e *Engine) evaluate() {
 	e.evaluateDisk()
 	e.evaluatePeers()
-	if e.evaluateArrival(); e.arrival == nil { // A founding needs the node's own locks in the tables.
+	e.evaluateArrival()
+	if !e.raftLog.Loading() { // A founding needs the node's own locks in the tables.
 		e.evaluateCluster()
 	}
 	e.evaluateLeadership()
@@ -255,7 +257,7 @@ func (e *Engine) evaluate() {
 	e.evaluateHandoff()
 	e.evaluateMembers()
 	e.evaluateService()
-	if e.arrival == nil { // The next replication mode needs them too.
+	if !e.raftLog.Loading() { // The next replication mode needs them too.
 		e.evaluateLeaving()
 	}
 	e.SignalChange()
@@ -278,7 +280,8 @@ func (e logListener) Offer(write func(), expected time.Duration) (taken bool) {
 
 func (e logListener) Progressed() {
 	e.observeClocks()
-	if !e.raftLog.Writable() || e.lead == nil && e.soft.Lead == raft.None || e.view.failing {
+	leaderless := e.lead == nil && (e.soft.Lead == raft.None || e.soft.RaftState == raft.StateLeader)
+	if !e.raftLog.Writable() || leaderless || e.ended() || e.view.failing {
 		e.unsettled = true
 	}
 	e.advance()

@@ -45,8 +45,7 @@ func asVoter(id raftlog.Identity) raftlog.Member {
 // found creates a cluster with the given members. This node's tables become its first snapshot.
 func (e *Engine) found(id raftlog.Identity, members []raftlog.Member, minGeneration uint64) {
 	state := *e.raftLog.State()
-	clock := uint64(min(max(0, e.Env.Wall().Unix()), oplog.MaxGeneration-1<<23))
-	state.Generation, state.Members = max(minGeneration, clock, e.raftLog.Identity().Cluster>>founderBits+1), members
+	state.Generation, state.Members = max(minGeneration, oplog.ClockGeneration(e.Env.Wall()), e.raftLog.Identity().Cluster>>founderBits+1), members
 	id.Cluster = state.Generation<<founderBits | id.Node&(1<<founderBits-1)
 	e.raftLog.Reset(id, state)
 	e.newRaft()
@@ -62,7 +61,7 @@ func (e *Engine) whyNotFounded() string {
 		return "peers lists fewer than three nodes"
 	}
 	var reasons []string
-	if e.inDoubt {
+	if e.waitsInDoubt {
 		reasons = append(reasons, "this node"+mayLackLocks)
 	}
 	for _, p := range e.listed() {
@@ -75,7 +74,7 @@ func (e *Engine) whyNotFounded() string {
 			reasons = append(reasons, p.addr+" does not run replication quorum")
 		case !slices.Equal(p.heartbeat.Peers, e.config.Peers):
 			reasons = append(reasons, p.addr+" has another peers list")
-		case p.inDoubt:
+		case p.waitsInDoubt:
 			reasons = append(reasons, p.addr+mayLackLocks)
 		}
 	}
@@ -129,6 +128,6 @@ func (e *Engine) mustFound() bool {
 // locks. Only the founder calls it. The founder has the best copy, so no other node has one either.
 func (e *Engine) doubtEmptyFounding() {
 	if s := e.raftLog.State(); s.Generation != 0 && s.Origin.Generation == 0 && s.Members == nil && !e.hadDoubt {
-		e.Store.Doubts.Raise("the nodes have served before, but none had any locks to found the quorum with", false)
+		e.Store.Doubts.ReportLoss("the nodes have served before, but none had any locks to found the quorum with")
 	}
 }

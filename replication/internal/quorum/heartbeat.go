@@ -81,7 +81,8 @@ func (e *Engine) sendHeartbeat(p *peerState, answers uint64) {
 	}
 	msg := &message{Raft: e.ownStatus()}
 	msg.Raft.Term, msg.Raft.Leader, msg.Raft.Memory = e.term, e.soft.Lead, e.Ledger.Memory.CopyLimit()
-	msg.Heartbeat, msg.ModeMessage, msg.Abilities = h, e.modeMessage(), engine.Abilities{ReadsShared: true}
+	msg.Heartbeat = h
+	msg.ModeMessage, msg.Abilities = e.modeMessage(), engine.OwnAbilities()
 	msg.Doubt = e.Store.Doubts.Current()
 	msg.Settings = e.Agreement.UnsentSettings(&p.link.agreement)
 	msg.LastGrants = e.Shards.LastGrants.Changes(&p.link.agreement.SentGrants)
@@ -101,13 +102,14 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 		e.Env.Log().Info("a peer is reachable", zap.String("event", "peer-alive"), zap.String("peer", p.addr))
 	}
 	p.heartbeat, p.mode, p.status, p.dead, p.link.greeted = h, msg.ModeMessage, raftStatus{}, false, true
-	p.inDoubt = msg.Doubt.Waits()
+	p.waitsInDoubt = msg.Doubt.Waits()
 	if p.mode.InQuorum = msg.Raft != nil; p.mode.InQuorum {
 		p.status = *msg.Raft
 	}
 	if own := e.raftLog.Identity().Cluster; own != 0 && own == p.mode.EndedQuorum {
 		e.view.endedQuorum = own
 	}
+	p.link.skipsFacts = msg.SkipsFacts
 	e.Agreement.Heard(&p.link.agreement, h.SecretMark, msg.Settings)
 	e.Shards.LastGrants.Merge(msg.LastGrants)
 	e.handoffs.holdOffs.Hear(p.addr, h, e.now, p.addr == e.view.active && p.claimsActive())

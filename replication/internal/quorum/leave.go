@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	pb "go.etcd.io/raft/v3/raftpb"
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -79,7 +78,7 @@ func (e *Engine) proposeEnd() {
 	})
 	if !complete {
 		e.Env.SetAlarm(&e.view.endAlarm, endPoll)
-	} else if e.raft.ProposeConfChange(&pb.ConfChange{Type: pb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(raftlog.EndID))}) == nil {
+	} else if e.raft.ProposeConfChange(raftlog.EndOfQuorum()) == nil {
 		l.changingMembers, e.view.endProposedBy = true, l
 	}
 }
@@ -110,6 +109,14 @@ func (e *Engine) evaluateLeaving() {
 // engine continues. The caller must then close the links. The journal stays valid until the next engine
 // replaces it.
 func (e *Engine) Detach() (s engine.Switch, ok bool) {
+	s, ok = e.detach()
+	if ok {
+		e.raftLog.Close()
+	}
+	return s, ok
+}
+
+func (e *Engine) detach() (s engine.Switch, ok bool) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
 	if !e.running || !e.mayLeave() {
@@ -117,12 +124,19 @@ func (e *Engine) Detach() (s engine.Switch, ok bool) {
 		return s, false
 	}
 	if e.lead != nil {
-		s.OwesGrants = slices.ContainsFunc(e.peers, func(p *peerState) bool { return e.alive(p) && !p.mode.InQuorum && p.claimsActive() })
+		e.owesGrants = slices.ContainsFunc(e.peers, func(p *peerState) bool { return e.alive(p) && !p.mode.InQuorum && p.claimsActive() })
 		e.endLeadership()
 	}
+	if e.raftLog.Loading() { // evaluateLeaving asks again when the tables have the locks.
+		e.leaveRequested = false
+		e.advance()
+		return s, false
+	}
+
+	s.OwesGrants = e.owesGrants
 	formed := e.raftLog.Formed()
 	if formed && !e.ended() {
-		e.Store.Doubts.Raise("the quorum ended without a majority, which may have had later locks", false)
+		e.Store.Doubts.ReportLoss("the quorum ended without a majority, which may have had later locks")
 	}
 	// Apply the uncommitted entries too, because a follower may have missed the news of their commit.
 	whole := e.raftLog.Loaded() && (!formed || e.raftLog.ApplyUncommitted() == nil)
@@ -137,6 +151,9 @@ func (e *Engine) Detach() (s engine.Switch, ok bool) {
 		s.Position = oplog.Position{Generation: state.Generation, Index: state.Decisions}
 		e.Env.Log().Warn("left the quorum: a partition can give a key two holders again", zap.String("event", "quorum-left"),
 			zap.String("replication", e.Env.Options().Replication()), zap.Int("keys", e.Ledger.Keys.Used()))
+	}
+	if whole && !formed {
+		s.Descent = state.Descent
 	}
 	if !whole {
 		s.Position = oplog.Position{}

@@ -8,6 +8,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -37,7 +38,7 @@ func (e *Engine) Begin(cfg config.Cluster, from engine.Switch) {
 	}
 	id := e.newIdentity()
 	id.Cluster = from.Quorum
-	e.raftLog.Reset(id, raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position})
+	e.raftLog.Reset(id, raftlog.State{Time: e.Shards.Time(e.Env.Now()), Generation: from.Generation, Origin: from.Position, Descent: from.Descent})
 }
 
 // Start connects to the peers and starts Raft. From now on, only this engine may write the journal and set
@@ -91,29 +92,33 @@ func (e *Engine) AwaitLeaving(ctx context.Context) {
 	e.WaitWhile(ctx, engine.MaxStopHandoff+e.timeout(), e.leaving)
 }
 
-// Stop stops the engine, so that the node decides nothing more. It always returns false, because the
+// Stop stops the engine, so that the node decides nothing more. It always returns nil, because the
 // journal already has the locks.
-func (e *Engine) Stop() (mustSave bool) {
+func (e *Engine) Stop() *store.Parting {
 	e.Mu.Lock()
-	defer e.Mu.Unlock()
 	e.RefuseRequests()
 	if e.lead != nil {
 		e.Shards.Suspend()
 		e.Clients.DropDelayed()
 	}
+	wasRunning := e.running
 	e.halt()
-	return false
+	e.Mu.Unlock()
+
+	if wasRunning {
+		e.raftLog.Close()
+	}
+	return nil
 }
 
+// halt ends all work. The caller closes the log once it has released the mutex.
 func (e *Engine) halt() {
-	if e.running {
-		e.running = false
-		e.alarm.Stop()
-		e.roundAlarm.Stop()
-		e.view.endAlarm.Stop()
-		e.raftLog.Close()
-		e.SignalChange()
-	}
+	e.running = false
+	e.alarm.Stop()
+	e.roundAlarm.Stop()
+	e.view.endAlarm.Stop()
+	e.raftLog.Stop()
+	e.SignalChange()
 }
 
 // CheckStopped implements [engine.Engine].

@@ -60,10 +60,15 @@ func Run(seed uint64, o Options) (Result, error) {
 
 func (o *Options) plan(seed uint64) plan {
 	if o.Quorum {
-		return newQuorumPlan(seed)
+		p := newQuorumPlan(seed)
+		p.testMemory()
+		return p
 	}
 	p := newPlan(seed)
 	p.noJournal = o.NoJournal
+	if !o.NoJournal {
+		p.testMemory()
+	}
 	if o.Shared {
 		p.share()
 	}
@@ -87,6 +92,9 @@ func runOnce(seed uint64, o Options) (result Result, err error) {
 	}()
 	w.tracePlan()
 	w.run()
+	for _, p := range w.processes() {
+		p.end() // A failed run may leave blocked steps.
+	}
 	return result, nil
 }
 
@@ -106,19 +114,40 @@ func (w *world) tracePlan() {
 
 // run starts the cluster, injects the faults, repairs them, and checks that the cluster recovers.
 func (w *world) run() {
-	w.boot()
 	if w.quorum != nil {
 		defer w.checkReplies()
+	}
+
+	w.runFaults()
+	if w.failure != nil {
+		return
+	}
+
+	w.runRecovery()
+	w.witness.leave()
+	w.windDown()
+	w.probe()
+	w.drain()
+	w.checkConservation()
+}
+
+func (w *world) runFaults() {
+	w.boot()
+	if w.quorum != nil {
 		w.runQuorumFaults()
 	} else {
 		if w.plan.class != wild {
 			w.settle("start")
 		}
+		if w.plan.class == outages {
+			w.runOutages()
+		}
 		w.runFor(w.startupTime() + w.plan.length - w.now)
 	}
-	if w.failure != nil {
-		return
-	}
+}
+
+// runRecovery repairs all faults, and checks that the cluster settles with its locks.
+func (w *world) runRecovery() {
 	w.heal()
 	// Let resumed nodes process their backlog, which may include a handoff request.
 	w.runFor(10 * time.Millisecond)
@@ -134,10 +163,7 @@ func (w *world) run() {
 	if why := w.wrongRoles(); why != "" && w.failure == nil {
 		w.fail("one-active", "the cluster did not stay settled: %s", why)
 	}
-	w.windDown()
-	w.probe()
-	w.drain()
-	w.checkConservation()
+	w.checkMemory()
 }
 
 // runFor advances virtual time by d, or until the run fails.
@@ -171,7 +197,7 @@ func (w *world) until(invariant string, limit time.Duration, problem func() stri
 // traceNodes adds every node's status to the trace.
 func (w *world) traceNodes() {
 	for _, h := range w.hosts {
-		if w.tracing && h.proc != nil {
+		if w.tracing && h.proc != nil && !h.proc.node.EngineLocked() {
 			w.tracef("%s: %+v", h.name, h.proc.node.Status())
 		}
 	}

@@ -44,6 +44,8 @@ type Sender struct {
 
 	peers       []string
 	synchronous bool
+	// holding reports whether the gate must not advance.
+	holding bool
 	// followers has every link with a follower. listed has those on the peers list, in its order.
 	followers map[string]*Link
 	listed    atomic.Pointer[[]*Link]
@@ -127,7 +129,8 @@ func (s *Sender) StartFetch(l *Link, join oplog.JoinFrame, own oplog.Position) {
 }
 
 func (s *Sender) start(l *Link, join oplog.JoinFrame, f *follower) {
-	f.progressAt, f.readsShared = s.env.Now(), l.ReadsShared
+	f.progressAt = s.env.Now()
+	f.readsShared, f.skipsFacts = l.ReadsShared, l.SkipsFacts
 	f.lag.reset(f.progressAt, f.start.Index)
 	f.reader = oplog.Reader{Generation: f.start.Generation, Index: f.start.Index}
 	after, resume := s.resumePoint(f, join.Position)
@@ -203,6 +206,14 @@ func (s *Sender) relist() {
 	}
 	s.memory.SetStandbyLimit(smallest)
 	s.listed.Store(&listed)
+	s.finishRound()
+}
+
+// SettleGate makes the gate match the followers that are left. With hold, it releases no reply until the
+// next call. The loss of a follower does not open the gate by itself, because that follower may have left
+// to take over. The caller must first find out whether this node is still active.
+func (s *Sender) SettleGate(hold bool) {
+	s.holding = hold
 	s.advanceGate()
 }
 
@@ -216,8 +227,10 @@ func (s *Sender) advanceGate() {
 			}
 		}
 	}
+	if s.holding {
+		acked = min(acked, s.gate.Acked())
+	}
 	s.gate.Advance(acked)
-	s.finishRound()
 }
 
 // HandleAck notes a standby's progress.
@@ -239,6 +252,7 @@ func (s *Sender) HandleAck(l *Link, ack oplog.AckFrame) {
 		s.Listener.FollowerInSync(l.Addr())
 	}
 	s.advanceGate()
+	s.finishRound()
 }
 
 // DropStalled disconnects standbys that send heartbeats but acknowledge nothing. They would delay
@@ -271,6 +285,17 @@ func (s *Sender) CountInSync() (count int) {
 		}
 	}
 	return count
+}
+
+// Acknowledged returns the last entry that all standbys in sync have.
+func (s *Sender) Acknowledged() uint64 {
+	acked := s.log.Last()
+	for _, l := range *s.listed.Load() {
+		if l.InSync() {
+			acked = min(acked, l.follower.acked)
+		}
+	}
+	return acked
 }
 
 // Lag returns how many entries a peer lacks and the age of its copy. It reports whether the peer

@@ -64,8 +64,24 @@ func TestFollowerGoesFromSnapshotsToInSync(t *testing.T) {
 	n.expectEvents(t, "a in sync")
 
 	n.sender.StartSync(l, oplog.JoinFrame{Position: n.sender.Position()})
+	n.sender.SettleGate(true)
+	if !n.sender.gate.Active() {
+		t.Fatal("the loss of the standby has opened a gate that is held")
+	}
+	n.sender.SettleGate(false)
 	expect("a join with a current copy", streaming)
 	n.expectEvents(t, "a lost, was in sync: true")
+}
+
+func TestCopyOfAnotherLogOfTheSameGenerationIsNotResumed(t *testing.T) {
+	t.Parallel()
+	n, l := newActiveNode(), newLink("a")
+	twin := n.sender.Position()
+	twin.LogID++
+	n.sender.StartSync(l, oplog.JoinFrame{Position: twin})
+	if !l.follower.is(snapshotting) {
+		t.Error("the standby gets no snapshots")
+	}
 }
 
 func TestFetchEndsWithoutBeingInSync(t *testing.T) {

@@ -1,0 +1,232 @@
+package priority
+
+import (
+	"iter"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// A node gives up its own locks in three steps, so that a cluster never throws away its last copy:
+//
+//  1. It passes the locks that the active node has never seen to that node, or merges them into its own
+//     tables if it becomes active. Locks whose fate is unknown are reported as lost instead.
+//  2. It receives the active node's copy, which now has them.
+//  3. It removes its journal once the active node's journal has reached that copy.
+
+// ownCopy is what is left of the locks that this node has saved or decided.
+type ownCopy struct {
+	// Memory has the saved locks until step 2, because another copy may overwrite the tables.
+	store.Memory
+	// mergedAt is where the copy of step 2 began, or zero before it.
+	mergedAt oplog.Position
+	// onDisk reports whether step 3 is still to come.
+	onDisk bool
+	// declined reports whether the active node is of an earlier release, and could not take them in step 1.
+	declined bool
+	// partedAt is the end of the active node's log when it last lost a standby. reached is the place in
+	// that log that the manifest has.
+	partedAt, reached uint64
+}
+
+func (o *ownCopy) isPending() bool { return o.Saved != nil || o.Unmerged != nil }
+
+// isSupersededBy reports whether a standby has gone on from the saved locks, so long ago that the lineage
+// does not show it.
+func (o *ownCopy) isSupersededBy(l store.Lineage) bool {
+	return !o.Sole && l.BeginsAfter(o.Position().Generation)
+}
+
+// captureTables keeps the locks in the tables for step 1.
+func (c *Controller) captureTables() {
+	saved, err := c.Store.Capture()
+	if err != nil {
+		c.Store.Doubts.ReportLoss("this node could not keep its locks for a merge: " + err.Error())
+		return
+	}
+	c.own.Saved = saved
+	c.own.Lineage = c.lineage.At(c.Receiver.Position())
+	c.own.Sole = true
+}
+
+// captureIfLacking returns to step 1 if the peer's copy does not descend from the tables, while this node's
+// journal still waits for step 3. Its successor has then died, or has never taken over.
+func (c *Controller) captureIfLacking(l *link) {
+	at := c.Receiver.Position()
+	if !c.own.onDisk || c.own.Saved != nil || c.owesGrants || at.SyncedShards > 0 {
+		return
+	}
+
+	if l.describesCopy && !l.copy.Lineage.Reaches(c.lineage.At(at).Last()) {
+		c.captureTables()
+		c.own.mergedAt = oplog.Position{}
+	}
+}
+
+// sendOwnCopy is step 1 for a node that joins. It needs the peer's heartbeat.
+func (c *Controller) sendOwnCopy(l *link) {
+	own, now := &c.own, c.Env.Now()
+	c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Unmerged.Running(now)))
+	if own.Saved == nil {
+		return
+	}
+
+	_, related := own.Lineage.KnownTo(l.copy.Lineage)
+	takesSaved := l.describesCopy || l.mergesJournals || l.mergesSaved && own.Sole
+	own.declined = false
+	switch {
+	case l.describesCopy && related:
+		c.passOnUnseen(l.copy.Lineage, func(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) int {
+			if kind != "" {
+				l.QueueControl(engine.MergeMessage{Grants: kind})
+			}
+			return c.Reconciler.SendHolders(&l.merge, holders)
+		})
+	case l.describesCopy && !l.copy.Gap.IsOpen() && own.isSupersededBy(l.copy.Lineage):
+	case takesSaved:
+		l.QueueControl(engine.MergeMessage{SavedGeneration: max(1, own.Position().Generation), Downtime: own.Saved.Downtime(now)})
+		c.Reconciler.SendHolders(&l.merge, own.Saved.Restored(now, c.Env.Options()))
+	case own.Sole && own.Saved.FromJournal: // Every release merges a rival's grants.
+		c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now)))
+	default:
+		own.declined = own.Sole
+	}
+}
+
+// mergeOwnCopy is step 1 for a node that becomes active. Its next journal replaces the other steps.
+func (c *Controller) mergeOwnCopy() {
+	own, now := &c.own, c.Env.Now()
+	c.logUnseen(c.Reconciler.MergeHolders("", own.Unmerged.Running(now)))
+
+	_, related := own.Lineage.KnownTo(c.lineage)
+	switch {
+	case own.Saved == nil:
+	case related:
+		c.passOnUnseen(c.lineage, c.Reconciler.MergeHolders)
+	case !own.isSupersededBy(c.lineage) && c.logLostLocks() > 0:
+		c.reportUnmerged(c.config.Advertise)
+	}
+	own.Saved, own.Unmerged = nil, nil
+}
+
+// passOnUnseen passes the grants and then the renewals that a related copy lacks to merge, which counts them.
+func (c *Controller) passOnUnseen(other store.Lineage, merge func(engine.GrantKind, iter.Seq[*lockcore.Held]) int) {
+	own, running := &c.own, c.own.Saved.Running(c.Env.Now())
+
+	// With sync, a client has heard only of what the standbys in sync have received.
+	var kind engine.GrantKind
+	if c.Env.Options().Sync && !own.Sole && other.Reaches(own.Reached) && other.ContinuesWhole(own.Lineage.Last()) {
+		kind = engine.Unanswered
+	}
+	c.logUnseen(merge(kind, own.Lineage.UnknownTo(other, running)))
+
+	if !other.Reaches(own.Lineage.Last()) {
+		merge(engine.Renewals, running)
+	}
+}
+
+func (c *Controller) logUnseen(held int) {
+	if held > 0 {
+		c.Env.Log().Info("merging the saved locks that the cluster has not seen", zap.String("event", "unmerged-merged"), zap.Int("held", held))
+	}
+}
+
+// logLostLocks logs the saved locks that the tables lack, and returns their number.
+func (c *Controller) logLostLocks() int {
+	return c.Reconciler.LogLostLocks(c.config.Advertise, c.own.Saved.Running(c.Env.Now()))
+}
+
+// ownCopyMerged is step 2.
+func (c *Controller) ownCopyMerged(at oplog.Position) {
+	if c.own.declined {
+		c.logLostLocks()
+	}
+	c.own.Saved, c.own.Unmerged = nil, nil
+	c.own.mergedAt = at
+	c.startup.joined = true
+	c.startup.needsWitness = false
+}
+
+// retireOwnCopy is step 3, if its time has come. l leads to the followed node. One that announces no
+// journal will never have more than its memory.
+func (c *Controller) retireOwnCopy(l *link) {
+	own, generation := &c.own, c.machine.Generation()
+	if l.secured == nil || l.secured.Generation == generation {
+		c.Store.NoteFollowed(generation)
+	}
+	if own.mergedAt.Generation == 0 || l.secured != nil && l.secured.Before(own.mergedAt) {
+		return
+	}
+
+	if own.onDisk {
+		own.onDisk = false
+		c.Env.Log().Info("the active node has this node's locks: its journal replaces this one", zap.String("event", "journal-superseded"))
+		c.SignalChange()
+	}
+	if c.Store.Journal.Retire() {
+		c.Env.Go(func() {
+			c.Store.Settle(c.Env.Context)
+			c.Store.Follow(generation)
+		})
+	}
+}
+
+// secureMerged writes the locks of a joining peer to the journal at once, and then tells the peers.
+func (c *Controller) secureMerged(l *link) {
+	if !l.copy.Merges || l.copy.Lineage.Last().Generation == 0 || c.fitness.Stalled || c.Store.Journal.Secured() == nil {
+		return
+	}
+
+	c.Env.Go(func() {
+		c.Store.Settle(c.Env.Context)
+		c.Mu.Lock()
+		defer c.Mu.Unlock()
+		c.step(role.Changed{})
+	})
+}
+
+// announceSecured tells the peers at once that this node's journal has begun. Its predecessor may be
+// waiting for that to stop.
+func (c *Controller) announceSecured() {
+	if secured := c.Store.Journal.Secured(); secured != nil && secured.Generation != c.announcedSecured {
+		c.announcedSecured = secured.Generation
+		c.step(role.Changed{})
+	}
+}
+
+// checkAlone records which copies can make up for a loss of the active node's journal. None can if it has
+// no standby in sync. If only some peers are in sync, it records a place in its log that the others lack.
+func (c *Controller) checkAlone() {
+	if c.tables != promoted {
+		return
+	}
+	inSync := c.Sender.CountInSync()
+	c.Store.SetAlone(inSync == 0)
+	if inSync == 0 || inSync == len(c.config.Peers)-1 || c.own.reached > c.own.partedAt {
+		return
+	}
+
+	if acked := c.Sender.Acknowledged(); acked > c.own.reached {
+		place := c.lineage.Last()
+		place.Index = acked
+		c.own.reached = acked
+		c.Store.SetReached(place)
+	}
+}
+
+// keepOwnCopy begins the three steps for a node that has stopped deciding.
+func (c *Controller) keepOwnCopy(wasRival bool) {
+	c.Store.Journal.Pause()
+	c.own.mergedAt = oplog.Position{}
+	c.own.onDisk = c.Dir != nil
+
+	if problem := c.Store.Journal.Status().Error; wasRival && problem != "" {
+		c.Env.Log().Warn("cannot save the locks for a merge: they are lost if this node crashes before it ends",
+			zap.String("event", "unmerged-not-stored"), zap.String("error", problem))
+	}
+}

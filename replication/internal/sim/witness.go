@@ -1,0 +1,171 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// witness is a client whose locks outlast the run. Each has a key of its own, so a lock that is missing
+// was lost. No partition affects the witness, so it also gets grants from a node that is cut off.
+type witness struct {
+	machine
+	asked int
+	// locks are the answered grants and renewals of the keys that it has not tried to release.
+	locks []*witnessed
+	// released are the locks whose release was confirmed.
+	released []*witnessed
+}
+
+// witnessed is a grant or a renewal that the witness was told of.
+type witnessed struct {
+	key     string
+	token   uint64
+	renewal bool
+	// lacking is set once a running node lacked the lock when another ended, or began to serve without it. It
+	// is also set for the grant of a node in doubt, whose absent peers cannot know that it serves.
+	lacking bool
+	// keepers are the hosts whose process ended while it had the lock.
+	keepers []*host
+	// reported is set once an operator was told of a loss that may include this lock.
+	reported bool
+}
+
+const (
+	// firstLease, and the time that a renewal adds, are longer than all steps of the wall clock in a run.
+	firstLease, renewedLease = 11 * time.Hour, 23 * time.Hour
+	// maxWitnessed keeps the copies small enough for the slowest links.
+	maxWitnessed = 16
+)
+
+func (l *witnessed) heldAt(p *process) bool {
+	held, _, _ := p.node.Lock(l.key)
+	return held.Token == l.token && (!l.renewal || held.Left > firstLease)
+}
+
+func (l *witnessed) String() string {
+	if l.renewal {
+		return "the answered renewal of " + l.key
+	}
+	return "the answered grant of " + l.key
+}
+
+// visitAround makes the witness ask for locks just before and some time after a fault that is due in d.
+func (c *witness) visitAround(d time.Duration) {
+	w := c.w
+	if w.plan.witnessed {
+		w.after(d-w.rand.between(4*w.net.latency, 20*w.net.latency), c.visit)
+		w.after(d+w.between(0, 3*w.plan.options.FailureTimeout), c.visit)
+	}
+}
+
+// visit acquires a new key or renews a lock at every node that serves, and sometimes releases a lock.
+func (c *witness) visit() {
+	for _, p := range c.w.processes() {
+		if !p.serving || c.w.healed {
+			continue
+		}
+
+		if len(c.locks) > 0 && c.w.chance(0.3) {
+			c.renew(p, pick(c.w.rand, c.locks...))
+		} else {
+			c.acquire(p)
+		}
+		if len(c.locks) >= maxWitnessed || len(c.locks) > 1 && c.w.chance(0.15) {
+			c.releaseOldest(p.host)
+		}
+	}
+}
+
+func (c *witness) acquire(p *process) {
+	c.asked++
+	l := newWitnessed(p, fmt.Sprint("jobs/", c.asked))
+	c.ask(p.host, wire.Request{Op: wire.OpAcquire, Lease: firstLease, Wait: wire.Try, Key: []byte(l.key)}, func(r *wire.Reply) {
+		if r.Kind == wire.KindGranted {
+			c.note(l, p, r.Token)
+		}
+	})
+}
+
+func (c *witness) renew(p *process, granted *witnessed) {
+	l := newWitnessed(p, granted.key)
+	l.renewal = true
+	c.ask(p.host, wire.Request{Op: wire.OpKeep, Token: granted.token, Lease: renewedLease, Key: []byte(l.key)}, func(r *wire.Reply) {
+		if r.Kind == wire.KindKept && slices.Contains(c.locks, granted) {
+			c.note(l, p, r.Token)
+		}
+	})
+}
+
+func newWitnessed(from *process, key string) *witnessed {
+	return &witnessed{key: key, lacking: from.node.Status().Doubt != nil}
+}
+
+// note allows for a node that has ended while its reply was on the way.
+func (c *witness) note(l *witnessed, from *process, token uint64) {
+	l.token = token
+	c.locks = append(c.locks, l)
+	if from.dead {
+		c.w.noteKeeper(l, from.host)
+	}
+}
+
+func (c *witness) releaseOldest(h *host) {
+	l := c.locks[0]
+	c.locks = slices.DeleteFunc(c.locks, func(other *witnessed) bool { return other.key == l.key })
+	c.ask(h, wire.Request{Op: wire.OpRelease, Token: l.token, Key: []byte(l.key)}, func(r *wire.Reply) {
+		if r.Kind == wire.KindReleased {
+			c.released = append(c.released, l)
+		}
+	})
+}
+
+// leave releases all keys of the witness, including those whose grants it has not heard of.
+func (c *witness) leave() {
+	c.locks, c.released = nil, nil
+	active := c.w.active()
+	if active == nil {
+		return
+	}
+
+	inv := takeInventory(active.proc)
+	for _, key := range inv.keys {
+		if isBulk([]byte(key)) {
+			c.ask(active, wire.Request{Op: wire.OpRelease, Token: inv.held[key][0].token, Key: []byte(key)}, func(*wire.Reply) {})
+		}
+	}
+}
+
+// ask sends one request on a new connection. answered runs only if a reply arrives.
+func (c *witness) ask(h *host, request wire.Request, answered func(*wire.Reply)) {
+	c.w.dialNode(&question{&c.machine, request, answered}, h)
+}
+
+// question implements endpoint for one request.
+type question struct {
+	*machine
+	request  wire.Request
+	answered func(*wire.Reply)
+}
+
+func (q *question) connected(s *socket) { s.send(wire.AppendRequest(nil, &q.request)) }
+
+func (q *question) receive(s *socket, data []byte) {
+	line, _, _ := bytes.Cut(data, []byte("\n"))
+	q.w.tracef("%s < %s: %s", q.name, s.host.name, line)
+	s.closeClientEnd(false)
+
+	var r wire.Reply
+	if err := wire.ParseReply(line, &r); err != nil {
+		q.w.fail("protocol", "%s got %q from %s: %v", q.name, line, s.host.name, err)
+		return
+	}
+	q.answered(&r)
+}
+
+func (*question) dialFailed(*socket)   {}
+func (*question) disconnected(*socket) {}
+func (*question) noteBuffered(*socket) {}

@@ -1,0 +1,159 @@
+package store
+
+import (
+	"cmp"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+)
+
+// maxAncestors bounds a lineage, so that it fits into the manifest.
+const maxAncestors = 32
+
+// Lineage lists the replication logs from which a copy descends, the oldest first. Each generation has a
+// new log, and the copy belongs to the last one. An ancestor of generation 0 says that the next log began
+// without any locks. A lineage is never changed in place.
+type Lineage []Ancestor
+
+// Ancestor is one log of a [Lineage]. The JSON names are part of the peer protocol and of the manifest.
+type Ancestor struct {
+	Generation uint64 `json:"Generation"`
+	// LogID tells the logs of one generation apart. It is 0 if it is unknown.
+	LogID uint64 `json:"LogID,omitempty"`
+	// Index is the last entry of this log that the copy has received.
+	Index uint64 `json:"Index,omitempty"`
+	// Seen has the tokens that the copy had received when the next log began.
+	Seen
+}
+
+// Seen is a set of tokens: all up to Token, except that bit n of Skipped leaves out the one n below it.
+type Seen struct {
+	Token   uint64 `json:"Token,omitempty"`
+	Skipped uint64 `json:"Skipped,omitempty"`
+}
+
+func (s Seen) has(token uint64) bool { return token <= s.Token && s.Skipped>>(s.Token-token)&1 == 0 }
+
+// IsSameLog reports whether both name one log.
+func (a Ancestor) IsSameLog(b Ancestor) bool {
+	return a.Generation != 0 && a.Generation == b.Generation && (a.LogID == b.LogID || a.LogID == 0 || b.LogID == 0)
+}
+
+// Last returns the copy's own log, or the zero value if there is no copy.
+func (l Lineage) Last() Ancestor {
+	if len(l) == 0 {
+		return Ancestor{}
+	}
+	return l[len(l)-1]
+}
+
+// At returns the lineage of the copy at a position. If l lacks that log, nothing is known of its ancestors.
+func (l Lineage) At(p oplog.Position) Lineage {
+	last := Ancestor{Generation: p.Generation, LogID: p.LogID, Index: p.Index}
+	i := slices.IndexFunc(l, last.IsSameLog)
+	if i < 0 {
+		return Lineage{last}
+	}
+
+	last.LogID = cmp.Or(last.LogID, l[i].LogID)
+	return append(slices.Clone(l[:i]), last)
+}
+
+// Continue returns the lineage after a new log has begun on a copy that had received the given
+// tokens. l must not be empty.
+func (l Lineage) Continue(seen Seen, next Ancestor) Lineage {
+	continued := append(slices.Clone(l), next)
+	continued[len(l)-1].Seen = seen
+	return continued[max(0, len(continued)-maxAncestors):]
+}
+
+// KnownTo returns the tokens of this copy that the other copy has received too. If the other one lacks
+// such a lock, that lock has ended. related is false if the two have no common ancestor.
+func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
+	for i, own := range slices.Backward(l) {
+		j := slices.IndexFunc(other, own.IsSameLog)
+		switch {
+		case j < 0:
+		case i < len(l)-1 && (j == len(other)-1 || other[j].Index >= own.Index): // This copy has left the common log first.
+			return own.Seen, true
+		case j < len(other)-1 && other[j].Index <= own.Index: // The other copy has left it first.
+			return other[j].Seen, true
+		default: // The other copy descends from this one.
+			return Seen{Token: math.MaxUint64}, true
+		}
+	}
+	return Seen{}, false
+}
+
+// UnknownTo yields those holders of this copy that a related copy may never have received. Besides the
+// later tokens, those are the older ones that this copy has got by a merge.
+func (l Lineage) UnknownTo(other Lineage, holders iter.Seq[*lockcore.Held]) iter.Seq[*lockcore.Held] {
+	known, _ := l.KnownTo(other)
+	return func(yield func(*lockcore.Held) bool) {
+		if known.Token == math.MaxUint64 {
+			return
+		}
+		for h := range holders {
+			if (!known.has(h.Token) || other.skips(h.Token)) && !yield(h) {
+				return
+			}
+		}
+	}
+}
+
+// Reaches reports whether the copy may have received a log up to the given place. That may be zero.
+func (l Lineage) Reaches(place Ancestor) bool {
+	i := slices.IndexFunc(l, place.IsSameLog)
+	if i < 0 {
+		return place.Generation == 0 || l.BeginsAfter(place.Generation)
+	}
+	return i == len(l)-1 || l[i].Index >= place.Index
+}
+
+// ContinuesWhole reports whether the copy descends from a complete copy of a log. An incomplete one leaves
+// no log ID or no tokens in the lineage.
+func (l Lineage) ContinuesWhole(log Ancestor) bool {
+	return slices.ContainsFunc(l, func(a Ancestor) bool { return a.IsSameLog(log) && a.LogID != 0 && (a.Token != 0 || a.Index == 0) })
+}
+
+// skips reports whether a token lies between two logs of the lineage, so that only a merge can bring it.
+func (l Lineage) skips(token uint64) bool {
+	next := slices.IndexFunc(l, func(a Ancestor) bool { return a.Generation > lockcore.TokenGeneration(token) })
+	return next > 0 && !l[next-1].has(token)
+}
+
+// DivergesFrom reports whether this copy belongs to a log from which the other is known not to descend.
+func (l Lineage) DivergesFrom(other Lineage) bool {
+	last := l.Last()
+	return last.Generation != 0 && !other.BeginsAfter(last.Generation) && !slices.ContainsFunc(other, last.IsSameLog)
+}
+
+// BeginsAfter reports whether the lineage does not reach back to the generation.
+func (l Lineage) BeginsAfter(generation uint64) bool {
+	return len(l) > 0 && l[0].Generation > generation
+}
+
+func (l Lineage) includes(generation uint64) bool {
+	return slices.ContainsFunc(l, func(a Ancestor) bool { return a.Generation == generation })
+}
+
+// Descent describes the copy that a node brings into a quorum. The JSON names are part of the quorum's log.
+type Descent struct {
+	Lineage Lineage `json:"Lineage,omitempty"`
+	// Own is the greatest token among the locks that the node has not passed on, or 0.
+	Own uint64 `json:"Own,omitempty"`
+}
+
+// LosesLocksTo reports whether the founder's copy may lack grants or renewals of this copy. A founder of an
+// earlier release has no lineage.
+func (d Descent) LosesLocksTo(founder Descent) bool {
+	if d.Own == 0 || len(founder.Lineage) == 0 {
+		return false
+	}
+
+	known, related := d.Lineage.KnownTo(founder.Lineage)
+	return !founder.Lineage.Reaches(d.Lineage.Last()) || related && d.Own > known.Token
+}

@@ -1,0 +1,62 @@
+package journal
+
+import "errors"
+
+// reserveFile holds disk space for a last snapshot. Its content means nothing.
+const reserveFile = "reserve"
+
+// Reserve sets between least and most bytes of the disk aside for [Files.NewLastSnapshot], and returns
+// their number.
+func Reserve(dir Dir, least, most int64) (size int64, err error) {
+	file, err := openWithSpace(dir, reserveFile, least)
+	if err != nil {
+		return 0, err
+	}
+
+	size, err = file.Size()
+	if err == nil && size > most {
+		size, err = least, file.Truncate(least)
+	}
+	return size, errors.Join(err, file.Close())
+}
+
+// openWithSpace opens a file, and extends it to at least size bytes.
+func openWithSpace(dir Dir, name string, size int64) (File, error) {
+	file, err := dir.Open(name)
+	if err != nil {
+		return nil, err
+	}
+
+	end, err := file.Size()
+	for ; err == nil && end < size; end += blankPiece {
+		_, err = file.WriteAt(blanks()[:min(size-end, blankPiece)], end)
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return file, nil
+}
+
+// NewLastSnapshot begins a snapshot of at most size bytes that replaces the whole journal. No record can
+// follow it. It needs no free space if it fits into the reserve.
+//
+// If the disk has been full since the previous such snapshot, that one still has the reserve's space, and
+// is overwritten. A crash during that write leaves a damaged journal.
+func (f *Files) NewLastSnapshot(size int64) *Snapshot {
+	f.Restart()
+	s := &Snapshot{dir: f.dir, epoch: f.epoch}
+	s.file, s.err = openWithSpace(f.dir, reserveFile, size)
+	s.commit = func() error { return f.dir.Rename(reserveFile, firstSnapshotFile) }
+
+	if s.err != nil && exists(f.dir, firstSnapshotFile) {
+		s.file, s.err = openWithSpace(f.dir, firstSnapshotFile, size)
+		s.commit = func() error { return nil }
+	}
+	s.writeHeader()
+	return s
+}
+
+func exists(dir Dir, name string) bool {
+	file, _, err := openReader(dir, name)
+	return err == nil && file.Close() == nil
+}
