@@ -57,6 +57,7 @@ type SQLConfig struct {
 // its resource. Set a transaction timeout in the database, because a paused program cannot enforce
 // its own.
 type SQL struct {
+	dialect    Dialect
 	table      string
 	statements statements
 }
@@ -73,7 +74,7 @@ func NewSQL(config SQLConfig) (*SQL, error) {
 	if !known {
 		return nil, fmt.Errorf("create sql fence: unknown dialect %d", config.Dialect)
 	}
-	return &SQL{table: config.Table, statements: statements.expand(config.Table, config.Placeholder)}, nil
+	return &SQL{dialect: config.Dialect, table: config.Table, statements: statements.expand(config.Table, config.Placeholder)}, nil
 }
 
 // Schema returns the statement that creates the token table. If the table exists, the statement
@@ -112,13 +113,25 @@ func (s *SQL) checkFailed(resource string, err error) error {
 // run. If fn returns an error or panics, Do rolls back. fn must do all its work through tx. As with
 // any transaction, a commit that returns an error may have succeeded.
 //
-// fn must return the error of a statement that has ended the transaction. After a deadlock, MySQL
-// would run the later statements outside the transaction, and so without the guard.
+// In [MySQL], fn can go on after a deadlock has undone the check and its earlier writes. So Do turns
+// off autocommit while it runs, and checks again before the commit.
 func (s *SQL) Do(ctx context.Context, db *sql.DB, resource string, token uint64, fn func(tx *sql.Tx) error) error {
-	return transact(ctx, db, func(tx *sql.Tx) error { return s.Check(ctx, tx, resource, token) }, fn)
+	return s.transact(ctx, db, func(tx *sql.Tx) error { return s.Check(ctx, tx, resource, token) }, fn)
 }
 
-func transact(ctx context.Context, db *sql.DB, check, fn func(tx *sql.Tx) error) error {
+func (s *SQL) transact(ctx context.Context, db *sql.DB, check, fn func(tx *sql.Tx) error) error {
+	if s.dialect == MySQL {
+		return transactInMySQL(ctx, db, check, fn)
+	}
+	return transact(ctx, db, check, fn)
+}
+
+// beginner is a *sql.DB or a *sql.Conn.
+type beginner interface {
+	BeginTx(ctx context.Context, opts *sql.TxOptions) (*sql.Tx, error)
+}
+
+func transact(ctx context.Context, db beginner, check, fn func(tx *sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return fmt.Errorf("begin fenced transaction: %w", err)
@@ -202,7 +215,7 @@ func (s *SQL) CheckShared(ctx context.Context, tx Tx, resource string, token uin
 
 // DoShared is [SQL.Do] with [SQL.CheckShared] as its check.
 func (s *SQL) DoShared(ctx context.Context, db *sql.DB, resource string, token uint64, fn func(tx *sql.Tx) error) error {
-	return transact(ctx, db, func(tx *sql.Tx) error { return s.CheckShared(ctx, tx, resource, token) }, fn)
+	return s.transact(ctx, db, func(tx *sql.Tx) error { return s.CheckShared(ctx, tx, resource, token) }, fn)
 }
 
 // raiseShared records a shared token and returns the greatest exclusive one.
