@@ -48,8 +48,9 @@ const (
 
 // result is the reply to a call, or the reason why there is none.
 type result struct {
-	kind  wire.Kind
-	token uint64
+	kind      wire.Kind
+	canExtend bool // in the answer to OpCan
+	token     uint64
 	// received is when the reply arrived. The server acted between notBefore and received.
 	received, notBefore int64
 	// err is set if no reply can arrive any more. All other fields are then zero.
@@ -93,6 +94,8 @@ func (cl *call) setReply(r *wire.Reply, received, notBefore int64) {
 	switch r.Kind {
 	case wire.KindMoved:
 		cl.result.addr = string(r.Addr)
+	case wire.KindCan:
+		cl.result.canExtend = r.Can(wire.AbilityExtend)
 	case wire.KindWho:
 		cl.result.holder = &Holder{Name: string(r.Name), Token: r.Token, Holders: r.Holders, Age: r.Age, Waiting: r.Token == 0 && r.Holders > 0}
 	}

@@ -35,6 +35,8 @@ type idempotentCall struct {
 	keepUntil int64
 	// endsRun marks the release of a lock with an at-least time, so that the server records a run.
 	endsRun bool
+	// extends marks a renewal that must not shorten the lease.
+	extends bool
 	// owner, if set, is the identity that holds the lock. The call fails once it is copied.
 	owner *identity
 	// prefer is the connection for the first attempt, or nil.
@@ -137,6 +139,12 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 	if ic.owner != nil && ic.owner.copied.Load() {
 		return attempt{}, &LostError{Key: ic.key, Token: ic.token, Reason: ErrCopied}
 	}
+	if ic.extends {
+		if confirmed, err := ic.client.confirmExtend(ctx, cn); !confirmed {
+			return attempt{conn: cn}, err
+		}
+	}
+
 	att := attempt{cn, ic.newCall(tag)}
 	if ic.attempts == 0 {
 		ic.firstSent = att.call.sent
@@ -167,6 +175,7 @@ func (ic *idempotentCall) newCall(tag uint64) *call {
 	c := ic.client
 	cl := c.newCall(ic.op, tag, ic.key)
 	cl.req.Token, cl.req.Lease, cl.req.Target, cl.req.Limit = ic.token, ic.lease, ic.target, ic.limit
+	cl.req.Extend = ic.extends
 	cl.sent = c.now()
 	if ic.keepUntil != 0 {
 		cl.req.Lease = max(time.Millisecond, time.Duration(ic.keepUntil-cl.sent))

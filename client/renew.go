@@ -315,13 +315,16 @@ func (l *Lock) setExpiry(e expiry) {
 // token does. After [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error, the lease
 // may or may not have changed.
 func (c *Client) Renew(ctx context.Context, key string, token uint64, lease time.Duration) error {
-	lease, err := wireDuration("lease", lease)
+	return c.renewByToken(ctx, &idempotentCall{op: wire.OpKeep, key: key, token: token, client: c}, lease)
+}
+
+func (c *Client) renewByToken(ctx context.Context, ic *idempotentCall, lease time.Duration) (err error) {
+	ic.lease, err = wireDuration("lease", lease)
 	if err == nil {
-		ic := idempotentCall{op: wire.OpKeep, key: key, token: token, lease: lease, client: c}
 		_, err = ic.runAsOp(ctx)
 	}
 	if err != nil {
-		return fmt.Errorf("renew %q: %w", key, err)
+		return fmt.Errorf("renew %q: %w", ic.key, err)
 	}
 	return nil
 }

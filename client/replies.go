@@ -159,12 +159,12 @@ func (cn *conn) handleUnmatched(r *wire.Reply) error {
 // showsActive reports whether only an active node can have sent r. An older standby answers
 // bad-lease itself if it cannot parse the request.
 func showsActive(r *wire.Reply) bool {
-	return !isRetryable(r.Kind, r.Code) && r.Code != wire.CodeBadLease
+	return !isRetryable(r.Kind, r.Code) && r.Code != wire.CodeBadLease && r.Kind != wire.KindCan
 }
 
-// answers reports whether r fits the op and the key of req.
+// answers reports whether r fits the op and the key of req. A list of abilities has no key.
 func answers(r *wire.Reply, req *wire.Request) bool {
-	if !bytes.Equal(req.Key, r.Key) {
+	if !bytes.Equal(req.Key, r.Key) && r.Kind != wire.KindCan {
 		return false
 	}
 	switch r.Kind {

@@ -13,9 +13,11 @@ const (
 	AbilityFacts = "facts"
 	// AbilityFinal says that a server acts on the fact of the same name. See [Request.Final].
 	AbilityFinal = "final"
+	// AbilityExtend says that a server acts on the fact of the same name. See [Request.Extend].
+	AbilityExtend = "extend"
 
 	// ServerAbilities is the text of this release's answer to OpCan.
-	ServerAbilities = AbilityFacts + " " + AbilityFinal
+	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend
 )
 
 const factMark = '+'
@@ -30,7 +32,7 @@ func (r *Reply) Can(ability string) bool {
 }
 
 // facts has the known facts of a line.
-type facts struct{ final bool }
+type facts struct{ final, extend bool }
 
 // headWithFacts is like head, but starts over with the whole line and accepts facts. The parsers call it
 // only after head has failed, so a line without facts pays nothing for them.
@@ -60,8 +62,11 @@ func parseFacts(list []byte) (known facts, malformed Malformed) {
 		if !isFact(fact) {
 			return known, wantFact
 		}
-		if string(fact) == AbilityFinal {
+		switch string(fact) {
+		case AbilityFinal:
 			known.final = true
+		case AbilityExtend:
+			known.extend = true
 		}
 	}
 	return known, ""
@@ -83,5 +88,6 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 
 	r.Tag = tag
 	r.Final = known.final && (r.Op == OpRelease || r.Op == OpKeep)
+	r.Extend = known.extend && r.Op == OpKeep
 	return s.fields(r)
 }

@@ -11,6 +11,8 @@ func TestUnknownFactsInARequestAreSkipped(t *testing.T) {
 		"P#1+a\r":                   "P#1",
 		"K#7+a+final+b 9 30 k":      "K#7+final 9 30 k",
 		"R+final 9 k":               "R+final 9 k",
+		"K+extend 9 30 k":           "K+extend 9 30 k",
+		"R+extend 9 k":              "R 9 k",
 		"R+finally 9 k":             "R 9 k",
 		"K+a 0 can facts wings":     "K 0 can facts wings",
 	} {

@@ -16,6 +16,7 @@ import (
 
 var (
 	refHead   = regexp.MustCompile(`(?s)^([HXARKCQP])(?:#([^ +]*))?(?:\+[a-z0-9-]+(?:=[!-*,-~]*)?)*(?: (.*))?$`)
+	refExtend = regexp.MustCompile(`^K[^ ]*\+extend[ +]`)
 	refFinal  = regexp.MustCompile(`^[RK][^ ]*\+final[ +]`)
 	refNumber = regexp.MustCompile(`^(?:0|[1-9][0-9]*)$`)
 	refTime   = regexp.MustCompile(`^[0-9]+(?:\.[0-9]{1,3})?$`)
@@ -39,6 +40,7 @@ func refParse(line string) (r Request, err error) {
 		return r, refMalformed
 	}
 	r.Op = Op(line[0])
+	r.Extend = refExtend.MatchString(line)
 	r.Final = refFinal.MatchString(line)
 	ok := true
 	if m[4] >= 0 {

@@ -12,6 +12,8 @@ type Request struct {
 	Op Op
 	// Final is the fact "final" of R and K, which needs [AbilityFinal]. See [Request.IsFinal].
 	Final bool
+	// Extend is the fact "extend" of K, which needs [AbilityExtend]. Such a renewal never shortens the lease.
+	Extend bool
 	// Limit in A is the most holders that the acquire tolerates, itself included: up to MaxLimit, or
 	// Unlimited. 0 and 1 mean an exclusive lock, for which the parser always gives 0. In OpWho it is
 	// the limit of the acquire whose obstacle the client asks for.
@@ -270,6 +272,9 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	dst = appendHead(dst, r.Op.Letter(), r.Tag)
 	if r.Final {
 		dst = append(append(dst, factMark), AbilityFinal...)
+	}
+	if r.Extend {
+		dst = append(append(dst, factMark), AbilityExtend...)
 	}
 
 	switch r.Op {

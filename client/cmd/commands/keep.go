@@ -46,8 +46,18 @@ func newKeep(sys *cli.System) *cobra.Command {
 }
 
 // renewWithoutShortening renews a lock for the default lease, or for its remaining time if that is
-// longer. A client that may not query the key still gets its renewal, because its work depends on it.
+// longer.
 func renewWithoutShortening(ctx context.Context, sys *cli.System, locks *client.Client, key string, token uint64) error {
+	err := locks.Extend(ctx, key, token, client.DefaultLease)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return queryAndRenew(ctx, sys, locks, key, token)
+	}
+	return err
+}
+
+// queryAndRenew is for a server that cannot extend a lease. A client that may not query the key still
+// gets its renewal, because its work depends on it.
+func queryAndRenew(ctx context.Context, sys *cli.System, locks *client.Client, key string, token uint64) error {
 	status, err := locks.Query(ctx, key)
 	denied := errors.Is(err, client.ErrRefused)
 	if err != nil && !denied {
@@ -59,7 +69,7 @@ func renewWithoutShortening(ctx context.Context, sys *cli.System, locks *client.
 		return err
 	}
 	if denied {
-		sys.PrintStderr(fmt.Sprintf("warning: the lease now ends in %s, because this client may not query how long it was; pass --lease", lease))
+		sys.PrintStderr(fmt.Sprintf("warning: the lease now ends in %s, because this client may not query how long it was; upgrade the server, or pass --lease", lease))
 	}
 	return nil
 }

@@ -3,6 +3,10 @@
 package processtest
 
 import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
 	"strings"
 	"testing"
 )
@@ -128,10 +132,72 @@ func TestProcessKeepShortensOnlyIfAsked(t *testing.T) {
 	}
 }
 
-func TestProcessKeepWithoutQueryRightRenewsAndWarns(t *testing.T) {
+// serveWithoutAbilities returns an address at which the server rejects "K 0 can", as an older one does.
+func (s *shell) serveWithoutAbilities() string {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { _ = listener.Close() })
+
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			go relayWithoutAbilities(conn, s.addr)
+		}
+	}()
+	return listener.Addr().String()
+}
+
+func relayWithoutAbilities(conn net.Conn, addr string) {
+	defer func() { _ = conn.Close() }()
+	server, err := net.Dial("tcp", addr)
+	if err != nil {
+		return
+	}
+	defer func() { _ = server.Close() }()
+
+	go func() { _, _ = io.Copy(conn, server) }()
+	for lines := bufio.NewScanner(conn); lines.Scan(); {
+		_, _ = fmt.Fprintln(server, strings.Replace(lines.Text(), " 0 can ", " 0 unknown ", 1))
+	}
+}
+
+func TestProcessKeepQueriesAnOlderServerOrWarns(t *testing.T) {
+	s := newShell(t)
+	s.serveWith(`"access":{"allow":{"query":["probe","k"],"acquire":["*"]}}`)
+	keep := "keep --addr " + s.serveWithoutAbilities()
+
+	token, _ := s.want(0, "acquire", "k", "--lease", "50m")
+	s.match(0, keep+" k "+token, "")
+	s.match(0, "query k", `k held token=\d+ left=(4\d|50)m.*`)
+
+	token, _ = s.want(0, "acquire", "hidden")
+	s.match(0, keep+" hidden "+token, ".*warning: .*pass --lease")
+}
+
+func TestProcessKeepWithoutQueryRightNeedsNoWarning(t *testing.T) {
 	s := newShell(t)
 	s.serveWith(`"access":{"allow":{"query":["probe"],"acquire":["*"]}}`)
 	token, _ := s.want(0, "acquire", "k")
-	s.match(0, "keep k "+token, ".*warning: .*pass --lease")
+	s.match(0, "keep k "+token, "")
 	s.match(0, "keep k --lease 1h "+token, "")
+}
+
+func TestProcessKeepIgnoresTheLeasesOfOtherHolders(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	long, _ := s.want(0, "acquire", "k", "--shared", "--lease", "50m")
+	short, _ := s.want(0, "acquire", "k", "--shared", "--lease", "10m")
+
+	s.match(0, "keep k "+short, "")
+	s.match(0, "release k "+long, "")
+	s.match(0, "query k", `k held token=\d+ left=(\d|10)m.*`)
+}
+
+// A shorter renewal would let the script count on 30 seconds that it does not have.
+func TestProcessKeepFailsIfMaxLeaseIsBelowTheDefault(t *testing.T) {
+	s := newShell(t)
+	s.serveWith(`"max_lease":"20s"`)
+	token, _ := s.want(0, "acquire", "k", "--lease", "20s")
+	s.match(77, "keep k "+token, ".*max_lease.*")
 }

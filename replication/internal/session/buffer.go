@@ -32,7 +32,7 @@ type buffer struct {
 // bufferedRequest is the part of a [wire.Request] that lock requests use.
 type bufferedRequest struct {
 	op                 wire.Op
-	final              bool
+	final, extend      bool
 	limit              uint32
 	tag, token, target uint64
 	lease, wait        time.Duration
@@ -42,7 +42,7 @@ type bufferedRequest struct {
 
 func (b *bufferedRequest) request() *wire.Request {
 	return &wire.Request{
-		Op: b.op, Final: b.final, Limit: b.limit, Tag: b.tag,
+		Op: b.op, Final: b.final, Extend: b.extend, Limit: b.limit, Tag: b.tag,
 		Token: b.token, Target: b.target, Lease: b.lease, Wait: b.wait, Key: b.key,
 	}
 }
@@ -98,7 +98,7 @@ func (c *Conn) bufferOrRefuse(now lockcore.Instant, r *wire.Request) {
 }
 
 func (c *Conn) addBuffered(now lockcore.Instant, r *wire.Request) {
-	b := bufferedRequest{r.Op, r.Final, r.Limit, r.Tag, r.Token, r.Target, r.Lease, r.Wait, bytes.Clone(r.Key), now}
+	b := bufferedRequest{r.Op, r.Final, r.Extend, r.Limit, r.Tag, r.Token, r.Target, r.Lease, r.Wait, bytes.Clone(r.Key), now}
 	c.buffer.requests = append(c.buffer.requests, b)
 	c.setBufferSize(c.buffer.size + b.size())
 	c.retryBy(now, c.deadline(&b))

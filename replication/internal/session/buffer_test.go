@@ -227,3 +227,20 @@ func TestBufferedRenewalStaysFinal(t *testing.T) {
 		return lock.Final
 	})
 }
+
+func TestBufferedExtensionDoesNotShorten(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	client, conn := h.serve(nodetest.Pipe())
+	token := client.Acquire("3600", "k")
+
+	h.freeze()
+	client.Send("K+extend+final " + token + " 600 k")
+	h.awaitBuffered(conn, 1)
+	h.thaw()
+
+	poll.Until(t, "the lease is renewed, and still long", func() bool {
+		lock, _, _ := h.Shards.Inspect("k")
+		return lock.Final && lock.Left.Seconds() > 600
+	})
+}

@@ -163,9 +163,13 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 			Conn: c, Tag: r.Tag, Token: r.Token, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.IsFinal(),
 		})
 	case wire.OpKeep:
-		return t.Keep(now, &lockcore.Keep{
+		keep := lockcore.Keep{
 			Conn: c, Tag: r.Tag, Token: r.Token, Lease: r.Lease, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.IsFinal(),
-		})
+		}
+		if r.Extend {
+			return t.Extend(now, &keep)
+		}
+		return t.Keep(now, &keep)
 	case wire.OpCancel:
 		return t.Cancel(now, &lockcore.Cancel{Conn: c, Owner: owner, Tag: r.Tag, Target: r.Target, Key: r.Key})
 	case wire.OpQuery, wire.OpWho:
