@@ -173,7 +173,6 @@ func (c *Controller) serveJoin(l *link, join oplog.JoinFrame) {
 	switch {
 	case join.Fetch && !c.isActive():
 		if c.admitJoin(l, join) {
-			c.Store.NoteFetched()
 			c.Sender.StartFetch(l.Link, join, c.Receiver.Position())
 		}
 	case !join.Fetch && c.isActive() && join.Generation == c.machine.Generation():

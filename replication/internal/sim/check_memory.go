@@ -67,7 +67,7 @@ func (w *world) checkWitnessed(p *process) {
 		switch status := p.node.Status(); {
 		case w.keepsAllLocks():
 			w.fail("no-loss", "%s serves without %s", p.host.name, l)
-		case status.Doubt != nil, l.reported, w.untraceable():
+		case status.Doubt != nil, l.reported, l.refused, w.untraceable():
 		case l.lacking, !w.plan.singleActive(), w.quorum != nil:
 			l.lacking = true
 		default:
@@ -124,7 +124,7 @@ func (w *world) checkNoSilentLoss(active *process) {
 			}
 		case w.keepsAllLocks():
 			w.fail("no-loss", "%s lacks %s", active.host.name, l)
-		case l.reported:
+		case l.reported, l.refused:
 			w.count(sometimesLossReported)
 		case w.untraceable(), l.lacking && slices.ContainsFunc(l.keepers, (*host).mayHaveForgotten):
 			w.count(sometimesLossUnknowable)

@@ -32,6 +32,8 @@ type witnessed struct {
 	keepers []*host
 	// reported is set once an operator was told of a loss that may include this lock.
 	reported bool
+	// refused is set once a node has refused to renew the lock.
+	refused bool
 }
 
 const (
@@ -94,10 +96,20 @@ func (c *witness) renew(p *process, granted *witnessed) {
 	l := newWitnessed(p, granted.key)
 	l.renewal = true
 	c.ask(p.host, wire.Request{Op: wire.OpKeep, Token: granted.token, Lease: renewedLease, Key: []byte(l.key)}, func(r *wire.Reply) {
-		if r.Kind == wire.KindKept && slices.Contains(c.locks, granted) {
+		switch {
+		case r.Kind == wire.KindKept && slices.Contains(c.locks, granted):
 			c.note(l, p, r.Token)
+		case r.Code == wire.CodeNotHeld:
+			c.noteRefused(l.key)
 		}
 	})
+}
+
+// noteRefused notes that the holder itself was told of a loss. No merge brings such a lock back.
+func (c *witness) noteRefused(key string) {
+	for _, l := range c.locks {
+		l.refused = l.refused || l.key == key
+	}
 }
 
 func newWitnessed(from *process, key string) *witnessed {

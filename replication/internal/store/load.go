@@ -63,6 +63,11 @@ func (s *Store) Load(f *Found, peers []string) Memory {
 
 	s.Doubts.SetGap(m.gapAfter(e, v, &memory, peers), s.doubtAbout(v, f, &m))
 	memory.Unmerged = s.importUnmerged(f.notes)
+
+	// From now on a peer may go on from this copy, and by then the disk may have failed.
+	if m.Closed && len(peers) > 0 {
+		s.manifest.change(func(m *manifest) { m.Closed = false })
+	}
 	return memory
 }
 

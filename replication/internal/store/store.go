@@ -200,9 +200,6 @@ func (s *Store) SetAlone(alone bool) {
 // SetReached notes how far the standbys in sync have got, while another peer is not in sync.
 func (s *Store) SetReached(a Ancestor) { s.manifest.update(func(m *manifest) { m.Reached = a }) }
 
-// NoteFetched notes that a peer takes this node's copy, and may go on from it.
-func (s *Store) NoteFetched() { s.manifest.update(func(m *manifest) { m.Closed = false }) }
-
 // NoteFollowed notes that another node keeps the locks of a generation.
 func (s *Store) NoteFollowed(generation uint64) {
 	if s.manifest.get().Followed < generation {
