@@ -139,6 +139,11 @@ func (c *Controller) Attach(cfg config.Cluster, s engine.Switch) {
 func (c *Controller) takeOverTables(s engine.Switch) {
 	c.Receiver.Reset(s.Position)
 	c.lineage = s.Descent.Lineage.At(s.Position)
+	c.own.quorum = 0
+	if s.Descent.Lineage == nil && s.Position.Generation != 0 {
+		c.own.quorum = s.EndedQuorum
+		c.lineage[0].LogID = s.EndedQuorum // A node outside the quorum may have used the same generation.
+	}
 	c.startup.joined = true
 	c.followed = source{}
 	c.own.mergedAt = oplog.Position{}

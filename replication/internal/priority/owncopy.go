@@ -32,6 +32,8 @@ type ownCopy struct {
 	// partedAt is the end of the active node's log when it last lost a standby. reached is the place in
 	// that log that the manifest has.
 	partedAt, reached uint64
+	// quorum is the ID of the quorum that this node has left, or 0. It names that log in the lineage.
+	quorum uint64
 }
 
 func (o *ownCopy) isPending() bool { return o.Saved != nil || o.Unmerged != nil }
@@ -55,14 +57,17 @@ func (c *Controller) captureTables() {
 }
 
 // captureIfLacking returns to step 1 if the peer's copy does not descend from the tables, while this node's
-// journal still waits for step 3. Its successor has then died, or has never taken over.
+// journal still waits for step 3. Its successor has then died, or has never taken over. It does the same
+// for the tables of a quorum, if the peer has served beside that quorum.
 func (c *Controller) captureIfLacking(l *link) {
 	at := c.Receiver.Position()
-	if !c.own.onDisk || c.own.Saved != nil || c.owesGrants || at.SyncedShards > 0 {
+	if !l.describesCopy || c.own.Saved != nil || c.owesGrants || at.SyncedShards > 0 {
 		return
 	}
 
-	if l.describesCopy && !l.copy.Lineage.Reaches(c.lineage.At(at).Last()) {
+	own := c.lineage.At(at)
+	fromQuorum := c.own.quorum != 0 && own.Last().LogID == c.own.quorum
+	if c.own.onDisk && !l.copy.Lineage.Reaches(own.Last()) || fromQuorum && own.DivergesFrom(l.copy.Lineage) {
 		c.captureTables()
 		c.own.mergedAt = oplog.Position{}
 	}

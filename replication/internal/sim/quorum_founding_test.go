@@ -23,3 +23,26 @@ func TestFoundingReportsLocksThatOnlyAnotherNodeHad(t *testing.T) {
 		o.must(inDoubt == (h == a), "%s is in doubt: %t", h.name, inDoubt)
 	}
 }
+
+func TestLocksOfEndedQuorumDoNotVanishSilently(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 3, 0)
+	a, c := o.hosts[0], o.hosts[2]
+	o.hold(a)
+
+	// c serves beside the quorum, in a later generation.
+	o.quorum.unsafe = true
+	c.crash(false)
+	c.disk.wipe()
+	o.injectNetworkFault(&fault{kind: faultIsolatePeers, duration: 10 * o.ft, variant: 1}, c, nil)
+	o.runFor(5 * o.ft)
+	o.setMode(false, o.hosts...)
+	c.boot()
+	o.await("the node outside the quorum serves", func() bool { return c.proc.serving })
+
+	o.runFor(15 * o.ft)
+	o.settle("after the quorum has ended")
+	if o.active().proc.node.Status().Doubt == nil {
+		o.wantAllLocksAt(o.active())
+	}
+}
