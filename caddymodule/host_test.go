@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // newApp is an app with default options, outside of Caddy.
@@ -129,11 +130,17 @@ func TestHostRestartsAfterFailedSave(t *testing.T) {
 		s.Acquire("3600", "k")
 		must(t, s.Conn.Close())
 		app.settings.storage.(*memstorage.Storage).BreakAt("store", memstorage.Any, memstorage.Fails)
+		// A file takes the directory's place, because a snapshot there would save the locks too.
+		poll.Until(t, "the journal's directory is a file", func() bool {
+			return os.RemoveAll(journalDir()) == nil && os.WriteFile(journalDir(), nil, 0o600) == nil
+		})
+
 		// The garbage collector would close a forgotten file, and so unlock it.
 		defer runtime.KeepAlive(h.fileLock)
 		if err := h.remove(app); !errors.Is(err, memstorage.ErrBroken) {
-			t.Fatalf("stopping with a full disk: %v, want %v", err, memstorage.ErrBroken)
+			t.Fatalf("stopping with a broken disk: %v, want %v", err, memstorage.ErrBroken)
 		}
+		must(t, os.Remove(journalDir()))
 	}
 }
 

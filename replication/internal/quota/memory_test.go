@@ -227,7 +227,7 @@ func TestStateFileIsDeletedEvenIfCopyIsTooLarge(t *testing.T) {
 	acquire("stored")
 	active.Stop()
 	standby.Stop()
-	active.Start()
+	active.StartAlone()
 	for i := range 3000 {
 		acquire(fmt.Sprint(i, strings.Repeat("k", 1000)))
 	}

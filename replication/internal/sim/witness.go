@@ -87,7 +87,7 @@ func (c *witness) acquire(p *process) {
 	l := newWitnessed(p, fmt.Sprint("jobs/", c.asked))
 	c.ask(p.host, wire.Request{Op: wire.OpAcquire, Lease: firstLease, Wait: wire.Try, Key: []byte(l.key)}, func(r *wire.Reply) {
 		if r.Kind == wire.KindGranted {
-			c.note(l, p, r.Token)
+			c.record(l, p, r.Token)
 		}
 	})
 }
@@ -98,7 +98,7 @@ func (c *witness) renew(p *process, granted *witnessed) {
 	c.ask(p.host, wire.Request{Op: wire.OpKeep, Token: granted.token, Lease: renewedLease, Key: []byte(l.key)}, func(r *wire.Reply) {
 		switch {
 		case r.Kind == wire.KindKept && slices.Contains(c.locks, granted):
-			c.note(l, p, r.Token)
+			c.record(l, p, r.Token)
 		case r.Code == wire.CodeNotHeld:
 			c.noteRefused(l.key)
 		}
@@ -116,8 +116,8 @@ func newWitnessed(from *process, key string) *witnessed {
 	return &witnessed{key: key, lacking: from.node.Status().Doubt != nil}
 }
 
-// note allows for a node that has ended while its reply was on the way.
-func (c *witness) note(l *witnessed, from *process, token uint64) {
+// record allows for a node that has ended while its reply was on the way.
+func (c *witness) record(l *witnessed, from *process, token uint64) {
 	l.token = token
 	c.locks = append(c.locks, l)
 	if from.dead {
