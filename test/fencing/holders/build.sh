@@ -15,5 +15,5 @@ if [ "$wanted" != "$(cat build/installed 2>/dev/null)" ]; then
 fi
 
 node_modules/.bin/tsc --strict --skipLibCheck --target es2022 --module nodenext --types node --outDir build holder.ts
-find ../../../client/java/caddylock-client/src/main -name '*.java' ! -name module-info.java -exec \
-	javac -J-XX:TieredStopAtLevel=1 --release 17 -encoding UTF-8 -cp 'build/jars/*' -d build/classes ./*.java {} +
+find ./*.java ../../../client/java/caddylock-client/src/main -name '*.java' ! -name module-info.java -exec \
+	javac -J-XX:TieredStopAtLevel=1 --release 17 -encoding UTF-8 -cp 'build/jars/*' -d build/classes {} +
