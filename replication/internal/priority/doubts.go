@@ -248,7 +248,7 @@ func (c *Controller) endWait(dryRun bool) *store.Doubt {
 		return nil
 	}
 
-	wait := c.Store.Doubts.New("this node may lack the latest locks, and waits for " + strings.Join(peers, ", "))
+	wait := c.Store.Doubts.New("the latest locks may be on a node that is absent: " + strings.Join(peers, ", "))
 	wait.Wait = left
 	if !dryRun {
 		c.startup.waitUntil = 0

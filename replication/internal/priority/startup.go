@@ -121,7 +121,7 @@ func (c *Controller) describeWait() string {
 	if len(peers) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("it may lack the latest locks, and waits up to %s for %s; if they are gone, run 'caddylock recover'",
+	return fmt.Sprintf("it may lack the latest locks, and waits up to %s for %s; to serve without those locks, run 'caddylock recover'",
 		left.Round(time.Second), strings.Join(peers, ", "))
 }
 
