@@ -110,13 +110,18 @@ func fillWithLocks(n *hosttest.ClusterNode, c *nodetest.Caller, bytes int64) (gr
 }
 
 // renewUntilCompacted renews the grants of fillWithLocks until the node has replaced its snapshot.
+// Its limit is an amount of work, because the time for that depends on the machine.
 func renewUntilCompacted(n *hosttest.ClusterNode, c *nodetest.Caller, grants []string) {
 	old, _ := os.Stat(n.Journal.Path("snapshot"))
-	poll.Until(n.T, "the snapshot is replaced", func() bool {
+	limit := int(n.Options.Memory / 2) // Their keys alone take eight times the budget.
+	for range limit / len(grants) {
 		callMany(c, func(i int) string { return fmt.Sprintf("K %s 3600 key/%012d", strings.Fields(grants[i])[1], i) })
 		current, err := os.Stat(n.Journal.Path("snapshot"))
-		return err == nil && !os.SameFile(old, current)
-	})
+		if err == nil && !os.SameFile(old, current) {
+			return
+		}
+	}
+	n.T.Fatalf("the snapshot is not replaced after %d renewals", limit)
 }
 
 // The budget for locks is half of a node's memory, so a node may need twice its budget at any moment.
