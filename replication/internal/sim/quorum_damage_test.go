@@ -108,3 +108,23 @@ func TestDryRunOfRecoveryCountsDecisionsThatAreNotApplied(t *testing.T) {
 	o.must(o.recoverAt(c) == nil, "the recovery is refused")
 	o.wantAllLocksAt(c)
 }
+
+func TestLeaderRewritesSnapshotThatItCannotSend(t *testing.T) {
+	t.Parallel()
+	for name, place := range placesInSnapshot {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o := newOperated(t, 1, 3, 0)
+			a, c := o.hosts[0], o.hosts[2]
+			c.crash(false)
+			c.disk.wipe()
+			c.boot()
+			o.awaitSnapshotRead(a, func() { a.damageSnapshotAt(place) })
+
+			o.await("the leader reports the damage", func() bool { return journalError(a) != "" })
+			o.await("the journal works again", func() bool { return journalError(a) == "" })
+			a.damaged = false
+			o.finish()
+		})
+	}
+}

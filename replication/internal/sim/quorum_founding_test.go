@@ -1,6 +1,9 @@
 package sim
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestFoundingReportsLocksThatOnlyAnotherNodeHad(t *testing.T) {
 	t.Parallel()
@@ -45,4 +48,35 @@ func TestLocksOfEndedQuorumDoNotVanishSilently(t *testing.T) {
 	if o.active().proc.node.Status().Doubt == nil {
 		o.wantAllLocksAt(o.active())
 	}
+}
+
+func TestDoubtAboutAbsentPeerEndsWhenAllPeersFoundQuorum(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 3, 0)
+	a, b, c := o.hosts[0], o.hosts[1], o.hosts[2]
+	o.setMode(false, o.hosts...)
+	o.settle("after the switch")
+	o.runFor(5 * o.ft)
+
+	for _, h := range o.hosts {
+		h.crash(false)
+	}
+	a.boot()
+	b.boot()
+	o.wantAllLocksAt(a)
+	o.runFor(o.ft)
+	doubt := a.proc.node.Status().Doubt
+	o.must(doubt != nil && strings.Contains(doubt.Cause, "not yet compared with "+c.addr), "the doubt is %+v", doubt)
+
+	// c starts with the new mode, so it never joins a as a standby.
+	o.setMode(true, o.hosts...)
+	c.boot()
+	o.settle("after the founding")
+	o.runFor(5 * o.ft)
+	for _, h := range o.hosts {
+		status := h.proc.node.Status()
+		o.must(status.Replication == "quorum", "%s runs replication %s", h.name, status.Replication)
+		o.must(status.Doubt == nil, "%s is still in doubt: %+v", h.name, status.Doubt)
+	}
+	o.finish()
 }

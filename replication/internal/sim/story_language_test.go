@@ -44,6 +44,7 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) reports (a|no) storage failure$`), (*story).reportsStorage},
 	{regexp.MustCompile(`^(\w+) reports (?:no trouble with (\w+)|trouble with (\w+): (.+))$`), (*story).reportsTrouble},
 	{regexp.MustCompile(`^a standby was disconnected for (lagging|stalling)$`), (*story).standbyWasDisconnected},
+	{regexp.MustCompile(`^(\w+) was sent (a|no) fact$`), (*story).wasSentFact},
 	{regexp.MustCompile(`^(.+) holds? (\S+)(?: at (\w+))?$`), (*story).holds},
 	{regexp.MustCompile(`^(.+) waits? for (\S+)(?: at (\w+))?$`), (*story).waitFor},
 
@@ -58,6 +59,7 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) has stopped$`), (*story).hasStopped},
 	{regexp.MustCompile(`^(\w+) is reloaded with (.+)$`), (*story).nodeIsReloaded},
 	{regexp.MustCompile(`^(\w+) starts( with an old release)?$`), (*story).nodeStarts},
+	{regexp.MustCompile(`^(\w+) records an entry with a fact$`), (*story).recordsFact},
 	{regexp.MustCompile(`^(\w+) is paused$`), (*story).nodeIsPaused},
 	{regexp.MustCompile(`^(\w+) resumes$`), (*story).nodeResumes},
 	{regexp.MustCompile(`^(\w+) resumes and reads its links first$`), (*story).nodeReadsFirst},

@@ -43,8 +43,10 @@ func (s *story) whenLogged(args []string) {
 	s.triggers = append(s.triggers, &trigger{at: s.at, do: s.parse(args[2]), event: logEvent{s.node(args[0]), args[1]}})
 }
 
-// frameSent puts the triggers that wait for a frame into the pipe just ahead of it.
+// frameSent notes the facts in a frame, and puts the triggers that wait for it into the pipe just ahead of it.
 func (s *story) frameSent(e *linkEnd, frame []byte) {
+	s.noteFacts(e.other.slot.t.p.host, frame)
+
 	for _, t := range s.triggers {
 		if t.from == e.slot.t.p.host && t.to == e.other.slot.t.p.host && t.frame.matches(frame) {
 			e.out.put(0, func() {
