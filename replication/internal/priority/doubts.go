@@ -170,12 +170,28 @@ func (c *Controller) compareJoiner(l *link) {
 	l.compared = true
 	before := c.Store.Doubts.Gap()
 	if l.copy.Merges && (before.IsOpen() || l.copy.Gap.Lost || !c.lineage.Reaches(l.copy.Gap.Reached)) {
+		c.waiveWait(l)
 		c.takeIn(l)
 	}
 	c.dropComparedPeers()
 
 	if before.IsOpen() || c.Store.Doubts.Gap().IsOpen() {
 		c.step(role.Changed{}) // The peer must know the result when its copy is complete.
+	}
+}
+
+// waiveWait turns the wait of the active node or of a joining peer into a mere report, if the other one has
+// served beside the lost locks. Their keys may have been granted already, and a wait would end every lease.
+func (c *Controller) waiveWait(l *link) {
+	doubts := c.Store.Doubts
+	own, doubt := c.describeCopy(), doubts.Current()
+	wasRival := l.describesCopy && c.machine.PeerInfo(l.Addr()).Position.LogID != 0
+
+	switch {
+	case l.doubt.Waits() && !doubt.Waits() && (own.ServesDespite(l.copy.Gap) || doubt.SameLoss(l.doubt)):
+		l.doubt = l.doubt.WithoutWait()
+	case doubt.Waits() && !l.doubt.Waits() && wasRival && l.copy.ServesDespite(own.Gap):
+		doubts.Adopt(doubt.WithoutWait(), own.Gap)
 	}
 }
 
@@ -192,7 +208,7 @@ func (c *Controller) reportUnmerged(addr string) {
 }
 
 // followDoubt takes over the doubt of the followed node with its copy. A wait applies even before that,
-// because this node may have to take over.
+// because this node may have to take over. A rival's locks may end that wait instead.
 func (c *Controller) followDoubt(l *link) {
 	doubts := c.Store.Doubts
 	if c.hasCopyOfActive() {
@@ -200,7 +216,8 @@ func (c *Controller) followDoubt(l *link) {
 		return
 	}
 
-	if l.doubt.Waits() && !doubts.WasAccepted(l.doubt) {
+	waives := c.owesGrants && c.describeCopy().ServesDespite(l.copy.Gap)
+	if l.doubt.Waits() && !doubts.WasAccepted(l.doubt) && !waives {
 		gap := c.describeCopy().Gap
 		gap.Missing = max(gap.Missing, l.copy.Gap.Missing, 1)
 		doubts.SetGap(gap, l.doubt)

@@ -24,6 +24,12 @@ type Doubt struct {
 // Waits reports whether the doubt keeps the node from granting. d may be nil.
 func (d *Doubt) Waits() bool { return d != nil && d.Wait > 0 }
 
+// WithoutWait returns a doubt about the same loss that lets the node grant.
+func (d *Doubt) WithoutWait() *Doubt { return &Doubt{Since: d.Since, Cause: d.Cause} }
+
+// SameLoss reports whether both doubts began as one. d may be nil.
+func (d *Doubt) SameLoss(other *Doubt) bool { return d != nil && d.Since.Equal(other.Since) }
+
 // maxCause bounds the bytes of a cause, so that it fits into the manifest.
 const maxCause = 1 << 10
 
@@ -139,7 +145,7 @@ func (d *Doubts) accept(reason string) {
 
 // begin makes a doubt the current one, unless it is that already.
 func (d *Doubts) begin(doubt Doubt) {
-	if d.current != nil && d.current.Since.Equal(doubt.Since) && d.current.Waits() == doubt.Waits() {
+	if d.current.SameLoss(&doubt) && d.current.Waits() == doubt.Waits() {
 		return
 	}
 	doubt.Cause = doubt.Cause[:min(len(doubt.Cause), maxCause)]

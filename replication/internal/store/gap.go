@@ -54,6 +54,13 @@ func (c Copy) has(generation uint64) bool {
 	return generation <= c.Gap.Have || generation > c.Gap.Missing && c.Lineage.includes(generation)
 }
 
+// ServesDespite reports whether a node that serves on this copy goes on when it learns of another copy's
+// gap. This copy must be older than that gap, and be complete or already have a loss that no peer can end.
+func (c Copy) ServesDespite(other Gap) bool {
+	beganEmptySince := len(c.Lineage) > 0 && c.Lineage[0].Generation == 0 && c.Lineage[1:].BeginsAfter(other.Missing)
+	return !beganEmptySince && (!c.Gap.IsOpen() || c.Gap.Lost)
+}
+
 // fill returns another copy's gap without the generation that this one has.
 func (c Copy) fill(g Gap) Gap {
 	if c.has(g.Missing) {
