@@ -39,7 +39,7 @@ const (
 	Redirected
 	// Conflicted records that [Table.Merge] found a key granted by both tables. Token and Owner
 	// describe the winning lock, and Lost the other. Owner is nil if the winner was already
-	// released. It has no reply.
+	// released, and the owner in Lost is empty if that lock had expired. It has no reply.
 	Conflicted
 	// Identified answers a query with Who. Token, Owner, Limit and Age describe the longest-standing
 	// holder, which has the smallest token. They are zero if the key is free. For a waiter, see

@@ -45,6 +45,9 @@ const renewalSlack = 100 * time.Millisecond
 // MergeRenewal takes over the lease of a holder that this table has had too, and that another node may have
 // renewed. The later end counts, unless the lease is final here. A holder that has expired here lately gets
 // its key back, or loses as in [Table.Merge]. Any other holder has no effects.
+//
+// It does not lose to a later grant that has expired too. That grant may never have reached its client,
+// and the key would be free while its holder still works.
 func (t *Table) MergeRenewal(now Instant, h *Held) []Effect {
 	t.resetEffects()
 	if !h.valid() || h.Left <= renewalSlack {
@@ -56,6 +59,10 @@ func (t *Table) MergeRenewal(now Instant, h *Held) []Effect {
 	switch {
 	case holder != nil:
 		t.extendLease(now, holder, h)
+	case t.outlivedSuccessor(l, h):
+		lost := &Held{Key: h.Key, Token: t.pastOf(h.Key).lastExcluding(h.Limit), Owner: &Owner{}}
+		t.emit(Effect{Kind: Conflicted, Key: h.Key, Token: h.Token, Owner: h.Owner, Limit: h.Limit.normal(), Lost: lost})
+		t.adopt(now, t.useKey(h.Key), h)
 	case !t.expired.has(t.locks.sum(h.Key), h.Token):
 	case !h.Limit.Shared() && t.pastOf(h.Key).last == h.Token && (l == nil || !l.held()):
 		t.adopt(now, t.useKey(h.Key), h)
@@ -63,6 +70,16 @@ func (t *Table) MergeRenewal(now Instant, h *Held) []Effect {
 		_, _ = t.Merge(now, h) // It fails only for an invalid holder.
 	}
 	return t.effects
+}
+
+// outlivedSuccessor reports whether h has expired here, and only a later grant that has expired too stands
+// in its way. l may be nil.
+func (t *Table) outlivedSuccessor(l *lock, h *Held) bool {
+	successor := t.pastOf(h.Key).lastExcluding(h.Limit)
+	if successor <= h.Token || l != nil && t.obstacle(l, h) != nil {
+		return false
+	}
+	return t.hasExpired(h.Key, h.Token) && t.hasExpired(h.Key, successor) && !t.shareWasReleased(h)
 }
 
 func (t *Table) extendLease(now Instant, holder *lock, h *Held) {

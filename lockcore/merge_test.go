@@ -64,6 +64,34 @@ func TestMergeRestoresOnlyReadersThatWereNotReleased(t *testing.T) {
 	expect(t, mergeHolder(t, table, later, remoteHolder(expired, Unlimited)), Granted)
 }
 
+func TestRenewedHolderBeatsOnlyAnExpiredSuccessor(t *testing.T) {
+	t.Parallel()
+	const hour = Instant(time.Hour)
+	for _, limits := range [][2]Limit{{Exclusive, Exclusive}, {Exclusive, Unlimited}, {Unlimited, Exclusive}} {
+		for fate, want := range map[string][]uint64{"expired": {10}, "released": nil, "held": {20}} {
+			table, _ := newTestTable(t)
+			renewed := remoteHolder(10, limits[0])
+			mergeHolder(t, table, 0, renewed)
+			mergeHolder(t, table, hour, remoteHolder(20, limits[1]))
+
+			now := hour
+			switch fate {
+			case "expired":
+				now += hour
+				expect(t, table.Tick(now), Expired)
+			case "released":
+				table.Release(now, anonymous().release("doc", 20))
+			}
+
+			table.MergeRenewal(now, renewed)
+			check(t, table)
+			if got := tokensByKey(table.Table)["doc"]; !slices.Equal(got, want) {
+				t.Errorf("with the limits %v and the successor %s, the holders are %v, want %v", limits, fate, got, want)
+			}
+		}
+	}
+}
+
 func TestForgottenKeyStillTellsReadersFromWriters(t *testing.T) {
 	t.Parallel()
 	table, _ := newTestTable(t)

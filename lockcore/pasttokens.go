@@ -15,6 +15,14 @@ func (p keyPast) with(q keyPast) keyPast {
 	return keyPast{max(p.last, q.last), max(p.barrier, q.barrier)}
 }
 
+// lastExcluding returns the greatest token that leaves no room for a holder with the limit.
+func (p keyPast) lastExcluding(limit Limit) uint64 {
+	if limit.Shared() {
+		return p.barrier
+	}
+	return p.last
+}
+
 const (
 	// recentKeys is how many of the latest forgotten keys a table is sure to know.
 	recentKeys = 256
@@ -146,6 +154,14 @@ func (r *tokenRing) add(sum, token uint64, size int) {
 }
 
 func (r *tokenRing) has(sum, token uint64) bool { return slices.Contains(r.fingerprints, sum^token) }
+
+// hasExpired reports whether the lease of an exclusive or shared holder has run out lately.
+func (t *Table) hasExpired(key []byte, token uint64) bool {
+	sum := t.locks.sum(key)
+	return t.expired.has(sum, token) || slices.ContainsFunc(t.pastShares.ring, func(s pastShare) bool {
+		return s.key == sum && s.token == token && s.how == byExpiry
+	})
+}
 
 // HasHeld reports whether the token holds the key or is known to have held it. The table knows the
 // last token of recent keys, and the latest that expired, were handed over or were shared. Of earlier
