@@ -186,7 +186,9 @@ function journalProblems({ journal, quorum }) {
 }
 
 function storageProblems({ storage_error: detail, journal }) {
-	const effect = journal.mode === "off" || journal.error ? "locks are lost" : "only the journal keeps the locks";
+	const needsReserve = journal.mode === "off" || journal.error;
+	const kept = needsReserve ? "the locks depend on the journal's reserved space" : "only the journal keeps the locks";
+	const effect = journal.stalled ? "locks are lost" : kept;
 	return detail ? [{ text: `Cannot write the data directory: ${effect} if this node is the last to stop.`, detail }] : [];
 }
 

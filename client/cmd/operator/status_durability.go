@@ -87,9 +87,13 @@ func storageWarning(s *adminapi.Status) string {
 	if s.StorageError == "" {
 		return ""
 	}
-	effect := "locks are lost"
-	if j := &s.Journal; j.Mode != "" && j.Mode != "off" && j.Error == "" {
-		effect = "only the journal keeps the locks"
+
+	effect := "only the journal keeps the locks"
+	switch j := &s.Journal; {
+	case j.Mode == "" || j.Stalled:
+		effect = "locks are lost"
+	case j.Mode == "off" || j.Error != "":
+		effect = "the locks depend on the journal's reserved space"
 	}
 	return "cannot write the data directory: " + effect + " if this node is the last to stop (" + s.StorageError + ")"
 }

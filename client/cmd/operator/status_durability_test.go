@@ -27,8 +27,9 @@ func TestStatusShowsJournalAndQuorum(t *testing.T) {
 		"single node":         {adminapi.Status{Journal: on, Replication: "async"}, []string{"\njournal on\n"}, "cannot"},
 		"failing journal":     {adminapi.Status{Journal: failing}, []string{"a crash would lose this node's locks (disk full)"}, "data directory"},
 		"failing storage":     {adminapi.Status{Journal: on, StorageError: "x"}, []string{"only the journal keeps the locks"}, "lost"},
-		"both fail":           {adminapi.Status{Journal: failing, StorageError: "x"}, []string{"locks are lost if"}, "keeps"},
-		"storage, no journal": {adminapi.Status{Journal: adminapi.Journal{Mode: "off"}, StorageError: "x"}, []string{"locks are lost if"}, "keeps"},
+		"failed disk":         {adminapi.Status{Journal: adminapi.Journal{Mode: "on", Error: "x", Stalled: true}, StorageError: "x"}, []string{"locks are lost if"}, "keeps"},
+		"both fail":           {adminapi.Status{Journal: failing, StorageError: "x"}, []string{"reserved space if"}, "are lost"},
+		"storage, no journal": {adminapi.Status{Journal: adminapi.Journal{Mode: "off"}, StorageError: "x"}, []string{"reserved space if"}, "are lost"},
 		"pending switch": {
 			adminapi.Status{Journal: on, Replication: "sync", Switching: "c is down", Peers: peers},
 			[]string{"journal on, replication sync\n", "replication is still sync: c is down"}, "voter",

@@ -30,8 +30,8 @@ type Status struct {
 	// Waiting is the number of waiters in the active node's last heartbeat. It is nil at the active
 	// node, and if it is unknown.
 	Waiting *int
-	// StorageError is set while the storage cannot be written. The locks are lost if this node is
-	// the last to stop then.
+	// StorageError is set while the storage cannot be written. The locks then depend on the journal
+	// if this node is the last to stop.
 	StorageError string
 	Journal      store.JournalStatus
 	// Doubt is nil unless the node may lack locks that clients still hold.
