@@ -95,9 +95,6 @@ func (r *Receiver) Reset(p oplog.Position) {
 // Cancel abandons the current request. The shards keep what has arrived.
 func (r *Receiver) Cancel() { r.state, r.source = idle, "" }
 
-// Idle reports whether no copy is requested.
-func (r *Receiver) Idle() bool { return r.state == idle }
-
 // Follows reports whether the copy is complete, and receives the new entries of the node at addr.
 func (r *Receiver) Follows(addr string) bool {
 	return r.state == following && r.source == addr && r.Listener.LinkTo(addr) != nil
