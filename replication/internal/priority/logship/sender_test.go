@@ -45,6 +45,9 @@ func TestFollowerGoesFromSnapshotsToInSync(t *testing.T) {
 	n, l := newActiveNode(), newLink("a")
 	expect := func(after string, want followerState) {
 		t.Helper()
+		if l.InSync() != (want == inSync) {
+			t.Fatalf("after %s: InSync reports %t in state %d", after, l.InSync(), want)
+		}
 		if gated := n.sender.gate.Active(); !l.follower.is(want) || gated != (want == inSync) {
 			t.Fatalf("after %s: got state %d, replies delayed = %t; want state %d", after, l.follower.state.Load(), gated, want)
 		}
