@@ -88,7 +88,7 @@ func TestErrorsAreThoseOfPackageNet(t *testing.T) {
 		if opErr, ok := err.(*net.OpError); n != 0 || !errors.Is(err, want) || err != io.EOF && (!ok || opErr.Op != "read") {
 			t.Errorf("read %d bytes and %v, want %v", n, err, want)
 		}
-		if _, err := c.Write([]byte("x")); want != io.EOF && err == nil {
+		if _, err := c.(TryWriter).TryWrite([]byte("x")); want != io.EOF && err == nil {
 			t.Errorf("a write succeeded after %v", want)
 		}
 	}
@@ -98,7 +98,7 @@ func TestReadsAndWritesDoNotAllocate(t *testing.T) {
 	ours, theirs := connect(t)
 	from, to, data := Wrap(ours), Wrap(theirs), make([]byte, 1)
 	allocs := testing.AllocsPerRun(200, func() {
-		_, err := from.Write(data)
+		_, err := from.(TryWriter).TryWrite(data)
 		check(t, err)
 		_, err = to.Read(data)
 		check(t, err)

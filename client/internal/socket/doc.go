@@ -1,5 +1,5 @@
-// Package socket makes the reads and writes of a TCP or Unix socket cheaper for a program that waits
-// for one reply at a time. Such a program spends most of its processor time on waking threads.
+// Package socket lets a caller write its request to a TCP or Unix socket without the risk of blocking.
+// That saves waking the goroutine that writes otherwise.
 package socket
 
 // TryWriter is a connection that can write without blocking.
