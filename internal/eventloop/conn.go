@@ -7,9 +7,6 @@ import (
 	"time"
 )
 
-// RestTime is how long [Conn.Rest] delays input. It is the shortest timeout of epoll.
-const RestTime = time.Millisecond
-
 // Conn is a connection that an event loop polls. Its methods may be called concurrently, but only
 // one Serve or Read may run at a time.
 type Conn interface {
@@ -23,9 +20,6 @@ type Conn interface {
 	// Defer flushes o at the end of the round, together with the other deferred outputs. That wakes
 	// a client process once for all its replies. Only ready may call Defer.
 	Defer(o Output)
-	// Rest delays the next call of ready by about [RestTime], so that input can collect without waking
-	// the loop. That call may find no input. Only ready may call Rest.
-	Rest()
 	// Offer asks the loop to run an errand after its current round, and reports whether that will happen.
 	// The errand may block, for about the expected time. A loop takes only short ones, and passes them
 	// to a goroutine if more input is waiting.

@@ -19,7 +19,6 @@
 //   - round: the turns for one call of epoll, and then the writes that they have deferred.
 //   - errand: a short call that blocks, which a loop with time to spare makes between two rounds.
 //   - watchdog: the goroutine that replaces a runner whose callback is slow, and moves sockets.
-//   - rest: a short time in which a socket's input does not wake its loop.
 //   - team: sockets that should be in one loop.
 //
 // A process begins with one loop, and every socket begins in it. The governor adds loops up to the
@@ -30,7 +29,7 @@
 //  1. A socket's read callbacks never overlap, even while it moves to another loop. None runs after
 //     Serve has returned, but a deferred output may still be flushed then.
 //  2. A callback or errand that blocks delays other sockets only until the watchdog notices, some 10 ms.
-//  3. A priority socket waits for at most one round, one errand and one slow callback, unless it rests.
+//  3. A priority socket waits for at most one round, one errand and one slow callback.
 //  4. A process without input uses no processor time here.
 //  5. An errand that a loop has taken runs exactly once.
 package eventloop

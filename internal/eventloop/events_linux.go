@@ -64,18 +64,15 @@ func (s *fdConn) readable(l *loop) {
 			return
 		}
 	}
-	s.caller, s.restDue = l, false
+	s.caller = l
 	more := s.ready != nil && s.ready()
 	if !more {
 		s.ready = nil
 	}
-	rests := s.restDue
 	s.readyMu.Unlock()
 	switch {
 	case !more:
 		s.endInput()
-	case rests:
-		l.beginRest(s)
 	default:
 		s.awaitInput()
 	}

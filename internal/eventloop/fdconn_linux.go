@@ -40,8 +40,6 @@ type fdConn struct {
 	ready   func() (more bool)
 	// caller is the loop that runs the callback. The socket may have moved to another one meanwhile.
 	caller *loop
-	// restDue reports whether the callback has called Rest.
-	restDue bool
 }
 
 // direction is the state of either the reading or the writing side.

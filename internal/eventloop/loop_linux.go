@@ -25,8 +25,6 @@ type loop struct {
 	// deferred outputs are flushed at the end of the round. begun are those that have bytes.
 	deferred []Output
 	begun    []write
-	// rests are ordered by their end.
-	rests []rest
 	// active lists the sockets that have had a turn since the pool last asked.
 	active []*fdConn
 
@@ -88,7 +86,6 @@ const (
 
 func (l *loop) run(r *runner) {
 	events := make([]unix.EpollEvent, batchSize)
-	defer l.cancelRests()
 	l.errand.shed()
 	l.servePriority(r)
 	l.flushDeferred(r)
@@ -107,17 +104,16 @@ func (l *loop) run(r *runner) {
 	}
 }
 
-// round serves the ready and the rested sockets, and flushes their outputs. It reports whether one of
-// them had priority or had rested, as only links to other nodes do.
+// round serves the ready sockets, and flushes their outputs. It reports whether one of
+// them had priority, as only links to other nodes do.
 func (l *loop) round(r *runner, events []unix.EpollEvent, now time.Time) (servedPeer bool) {
 	l.errand.open()
 	priority := l.serve(r, events, now)
-	rested := l.endRests(r, now)
 	if len(events) == batchSize {
 		l.servePriority(r)
 	}
 	l.flushDeferred(r) // A replaced runner does so too, because the new one may be asleep.
-	return priority || rested
+	return priority
 }
 
 // serve gives each ready socket its turn, and reports whether a priority socket was among them.

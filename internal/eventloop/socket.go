@@ -100,13 +100,6 @@ func (s *Socket) Serve(read func() (more bool)) {
 // Attached reports whether an event loop has the socket. Only the reader may call it.
 func (s *Socket) Attached() bool { return s.polled != nil }
 
-// Rest is [Conn.Rest] for the read function of Serve. Without an event loop it does nothing.
-func (s *Socket) Rest() {
-	if s.polled != nil {
-		s.polled.Rest()
-	}
-}
-
 // Defer flushes an output, for any socket, after the loop's other ready sockets have had their turn.
 // Only the callback of Serve may call it, and only for an attached socket.
 func (s *Socket) Defer(o Output) { s.polled.Defer(o) }

@@ -52,7 +52,7 @@ func (l *loop) wait(r *runner, events []unix.EpollEvent, mayPoll bool) (n int) {
 		}
 	}
 	if n == 0 {
-		n, _ = unix.EpollWait(l.epoll, events, l.timeout())
+		n, _ = unix.EpollWait(l.epoll, events, -1)
 	}
 	return max(n, 0)
 }

@@ -77,10 +77,6 @@ type Conn interface {
 	Send()
 	// Answer is like Wake, for a short answer to the frame being handled.
 	Answer()
-	// Buffered reports whether the frame after the one being handled has already been read.
-	Buffered() bool
-	// Rest lets the frames that are not read yet wait for about [RestTime]. Only Frame may call it.
-	Rest()
 	// Offer asks the link's event loop to run an errand that blocks for about the expected time, and
 	// reports whether it will.
 	Offer(errand func(), expected time.Duration) (taken bool)

@@ -178,3 +178,8 @@ func (l *Link) deliver() error {
 		}
 	}
 }
+
+// Offer implements [Conn].
+func (l *Link) Offer(errand func(), expected time.Duration) (taken bool) {
+	return l.sock.Offer(errand, expected)
+}

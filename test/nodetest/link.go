@@ -27,12 +27,6 @@ func (*Link) WakeSoon() {}
 // Answer does nothing.
 func (*Link) Answer() {}
 
-// Buffered returns false.
-func (*Link) Buffered() bool { return false }
-
-// Rest does nothing.
-func (*Link) Rest() {}
-
 // Offer takes no errand.
 func (*Link) Offer(func(), time.Duration) (taken bool) { return false }
 

@@ -119,10 +119,6 @@ type Sizes struct {
 	InFlight int
 	// Round is the number of concurrent requests above which a round waits for them.
 	Round int
-	// Late is the number of rounds for which a follower must be too late to become a reserve.
-	Late int
-	// Rest is the time within which a round must follow the previous one for reserves to rest.
-	Rest time.Duration
 	// Interleave sends entries between the chunks of one shard, as the earlier releases do.
 	Interleave bool
 }

@@ -37,7 +37,6 @@
 //     it takes a new ID and joins as a learner, even at the same address.
 //   - A founding creates the first snapshot of a cluster. The cluster is formed once it has committed an
 //     entry.
-//   - A reserve is a follower that the majority does not need, and that may answer late (reserves.go).
 //
 // # Invariants
 //
@@ -65,8 +64,6 @@
 //   - The leader drops appends that only announce a new commit index. The library always produces them,
 //     which would double the messages of a round. The next round or heartbeat carries that index too.
 //     (TestRoundTakesOneAppendForEachFollower)
-//   - A follower joins consecutive appends into one before Raft sees them. The library would answer each.
-//     (TestReserveStoresManyRoundsAtOnce)
 //   - A node whose journal has failed keeps running, but ignores Raft's messages. The library expects such
 //     a node to exit, but it can still redirect clients and repair its journal.
 //     (TestNodeWithFailedDiskTakesNoEntries)

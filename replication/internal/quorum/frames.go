@@ -61,21 +61,6 @@ type Received struct {
 	First, Last bool
 }
 
-// lastIndex returns the index at which an append ends.
-func lastIndex(m *pb.Message) uint64 { return m.GetIndex() + uint64(len(m.GetEntries())) }
-
-// join adds next to r if both are appends of one leader and next continues r, and reports whether it did.
-// The result is an append that the leader could have sent in place of next.
-func (r Received) join(next Received) bool {
-	m, n := r.Message, next.Message
-	if m.GetType() != pb.MsgApp || n.GetType() != pb.MsgApp || r.Cluster != next.Cluster ||
-		m.GetFrom() != n.GetFrom() || m.GetTo() != n.GetTo() || m.GetTerm() != n.GetTerm() || lastIndex(m) != n.GetIndex() {
-		return false
-	}
-	m.Entries, m.Commit, m.Context = append(m.Entries, n.Entries...), n.Commit, n.Context
-	return true
-}
-
 // Receive decodes a frame. It returns an ordinary Raft message with the message's last frame, and a
 // snapshot part by part. For any other frame, the result has no Message.
 func (d *Decoder) Receive(frame []byte) (Received, error) {

@@ -200,11 +200,6 @@ type link struct {
 	ended   bool
 	// stalled keeps the link from pulling frames.
 	stalled bool
-	// delay is added to the latency of the frames that this end sends.
-	delay time.Duration
-	// backlog has the frames that have arrived while this end was resting.
-	resting bool
-	backlog [][]byte
 }
 
 func (w *world) connect(a, b *host) {
@@ -222,13 +217,12 @@ func (h *host) linkTo(other *host) *link {
 	return nil
 }
 
-func (l *link) Addr() string   { return l.other.from.addr }
-func (l *link) Wake()          { l.from.w.after(0, l.pump) }
-func (l *link) WakeSoon()      { l.Wake() }
-func (l *link) Send()          { l.Wake() }
-func (l *link) Answer()        { l.Wake() }
-func (l *link) Buffered() bool { return len(l.backlog) > 0 }
-func (l *link) Close(error)    { l.from.w.after(0, l.end) }
+func (l *link) Addr() string { return l.other.from.addr }
+func (l *link) Wake()        { l.from.w.after(0, l.pump) }
+func (l *link) WakeSoon()    { l.Wake() }
+func (l *link) Send()        { l.Wake() }
+func (l *link) Answer()      { l.Wake() }
+func (l *link) Close(error)  { l.from.w.after(0, l.end) }
 
 func (l *link) pump() {
 	w, to := l.from.w, l.other.from
@@ -241,33 +235,21 @@ func (l *link) pump() {
 			if r, _ := l.decoder.Receive(frame); r.Message != nil && w.passes != nil && !w.passes(l.from, to, r) {
 				continue
 			}
-			w.after(latency+l.delay, func() {
-				l.other.backlog = append(l.other.backlog, frame)
-				l.other.deliver()
-			})
+			w.after(latency, func() { l.other.deliver(frame) })
 		}
 	}
 }
 
-func (l *link) deliver() {
-	for !l.ended && !l.resting && len(l.backlog) > 0 {
-		frame := l.backlog[0]
-		l.backlog = l.backlog[1:]
-		if err := l.from.events.Frame(l, frame); err != nil {
-			l.from.w.t.Errorf("%s rejects a frame: %v", l.from.addr, err)
-		}
+func (l *link) deliver(frame []byte) {
+	if l.ended {
+		return
+	}
+	if err := l.from.events.Frame(l, frame); err != nil {
+		l.from.w.t.Errorf("%s rejects a frame: %v", l.from.addr, err)
 	}
 }
 
 func (*link) Offer(func(), time.Duration) (taken bool) { return false }
-
-func (l *link) Rest() {
-	l.resting = true
-	l.from.w.after(l.from.w.sizes.Rest, func() {
-		l.resting = false
-		l.deliver()
-	})
-}
 
 func (l *link) end() {
 	if l.ended {

@@ -30,8 +30,6 @@ type leadership struct {
 	delayedUntil lockcore.Instant
 	// lastRoundAt is when the last round began.
 	lastRoundAt lockcore.Instant
-	// reservesUntil is when the leader forgets which followers are reserves.
-	reservesUntil lockcore.Instant
 	// appliedAtTick and appliedAtLastTick are the applied index at the latest Raft tick and at the one
 	// before it. A follower is in sync if it has the entries up to appliedAtLastTick.
 	appliedAtTick, appliedAtLastTick uint64

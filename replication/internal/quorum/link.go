@@ -26,10 +26,8 @@ type link struct {
 	greeted bool
 	// skipsFacts reports whether that heartbeat has said that the peer skips unknown facts.
 	skipsFacts bool
-	// Only the connection's reader uses Decoder and gathered. gathered is an append that waits for the
-	// connection's buffered frames, because they may continue it.
+	// Only the connection's reader uses Decoder.
 	Decoder
-	gathered Received
 	// encoded is the buffer for an outgoing message.
 	encoded []byte
 	// unsent reports whether frames were queued since the last flush.

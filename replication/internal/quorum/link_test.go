@@ -166,34 +166,6 @@ func TestMessagesThatNoPeerSendsAreRefused(t *testing.T) {
 	}
 }
 
-func TestOnlyAnAppendThatContinuesTheLastIsJoined(t *testing.T) {
-	t.Parallel()
-	continuation := func() Received {
-		m := appendMessage(1)
-		m.Index, m.Entries[0].Index, m.Commit = new(uint64(5)), new(uint64(6)), new(uint64(5))
-		return Received{Message: m}
-	}
-	r := Received{Message: appendMessage(1)}
-	for name, spoil := range map[string]func(*Received){
-		"no message":       func(r *Received) { r.Message = nil },
-		"a heartbeat":      func(r *Received) { r.Message.Type = pb.MsgHeartbeat.Enum() },
-		"another cluster":  func(r *Received) { r.Cluster++ },
-		"another term":     func(r *Received) { *r.Message.Term++ },
-		"another sender":   func(r *Received) { r.Message.From = new(uint64(1)) },
-		"another receiver": func(r *Received) { r.Message.To = new(uint64(1)) },
-		"a gap":            func(r *Received) { *r.Message.Index++ },
-		"a repetition":     func(r *Received) { *r.Message.Index-- },
-	} {
-		next := continuation()
-		if spoil(&next); r.join(next) {
-			t.Fatalf("joined %s", name)
-		}
-	}
-	if m := r.Message; !r.join(continuation()) || m.GetIndex() != 4 || lastIndex(m) != 6 || m.GetCommit() != 5 {
-		t.Errorf("got %v, want entries 5 and 6, and commit index 5", m)
-	}
-}
-
 func FuzzReceive(f *testing.F) {
 	f.Add(framesOf(f, appendMessage(3))[0][1:])
 	f.Add(framesOf(f, snapshotMessage([]byte{1, 2, 3}))[0][1:])

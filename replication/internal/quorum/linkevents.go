@@ -17,24 +17,17 @@ func (e *Engine) sendOutgoing() {
 		case m.GetType() == pb.MsgSnap:
 			e.sendSnapshot(p, m)
 		case e.onlyAnnouncesCommit(m):
-		case p == nil || !p.greeted() || e.queueRaft(p, m) != nil:
+		case p == nil || !p.greeted() || p.link.queueRaft(e.raftLog.Identity().Cluster, m) != nil:
 			e.raft.ReportUnreachable(m.GetTo())
 		}
 	}
 	clear(e.outgoing)
 	e.outgoing, e.probing = e.outgoing[:0], false
-	for _, reserves := range [...]bool{false, true} { // The round does not wait for reserves, so they come last.
-		for _, p := range e.peers {
-			if p.link != nil && e.isReserve(p) == reserves {
-				p.link.flush()
-			}
+	for _, p := range e.peers {
+		if p.link != nil {
+			p.link.flush()
 		}
 	}
-}
-
-func (e *Engine) queueRaft(p *peerState, m *pb.Message) error {
-	e.offerRest(p, m)
-	return p.link.queueRaft(e.raftLog.Identity().Cluster, m)
 }
 
 // onlyAnnouncesCommit reports whether m is an empty append that only carries a new commit index. The
@@ -66,8 +59,8 @@ func (e linkEvents) Up(conn peer.Conn) {
 	}
 }
 
-// Frame handles a control message or a part of a Raft message. It joins the appends that have arrived
-// together, so that they take one write to the journal and one answer.
+// Frame handles a control message or a part of a Raft message. It ignores the frames of the replication
+// log, which a peer in another mode may send.
 func (e linkEvents) Frame(conn peer.Conn, frame []byte) error {
 	l := e.linkOf(conn)
 	if l == nil {
@@ -77,35 +70,15 @@ func (e linkEvents) Frame(conn peer.Conn, frame []byte) error {
 	if err != nil {
 		return err
 	}
-	if !l.gathered.join(r) {
-		e.receiveGathered(l)
-		if r.Message.GetType() != pb.MsgApp {
-			return e.receive(l, frame, r)
-		}
-		l.gathered = r
-	}
-	if !conn.Buffered() {
-		if string(l.gathered.Message.GetContext()) == mayRest {
-			conn.Rest()
-		}
-		e.receiveGathered(l)
-	}
-	return nil
-}
 
-// receiveGathered passes the link's gathered append to Raft, if there is one.
-func (e *Engine) receiveGathered(l *link) {
-	if r := l.gathered; r.Message != nil {
-		l.gathered = Received{}
-		e.handleFrom(l, func(p *peerState) { e.receiveRaft(p, r) })
-	}
-}
-
-// receive handles any frame but the last one of an append. It ignores the frames of the replication log,
-// which a peer in another mode may send.
-func (e *Engine) receive(l *link, frame []byte, r Received) (err error) {
 	var snapshot *arrival
-	e.handleFrom(l, func(p *peerState) {
+	e.handle(func() {
+		p := e.peerOn(conn)
+		if p == nil {
+			return
+		}
+		p.heard = e.now
+
 		switch {
 		case oplog.Kind(frame[0]) == oplog.Control:
 			var msg message
@@ -123,16 +96,6 @@ func (e *Engine) receive(l *link, frame []byte, r Received) (err error) {
 		return e.loadSnapshot(snapshot, r)
 	}
 	return err
-}
-
-// handleFrom is like handle for something that has arrived on l. It skips the event if l was dropped.
-func (e *Engine) handleFrom(l *link, event func(p *peerState)) {
-	e.handle(func() {
-		if p := e.peerOn(l.Conn); p != nil {
-			p.heard = e.now
-			event(p)
-		}
-	})
 }
 
 func (e linkEvents) Down(conn peer.Conn, _ error) {

@@ -37,8 +37,6 @@ type peerState struct {
 	// when it was last seen in sync.
 	syncedSince, lastSynced lockcore.Instant
 	crashes                 role.Crashes
-	// late grows with each round that this leader commits without the peer, and shrinks with the others.
-	late int
 }
 
 // greeted reports whether a heartbeat has arrived on the current link. Until then, the stored heartbeat

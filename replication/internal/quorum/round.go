@@ -27,8 +27,6 @@ type round struct {
 	// doubted reports whether the process was paused while the round was in flight. The followers may have
 	// acknowledged it and then elected another leader, so its commit releases no replies.
 	doubted bool
-	// restPays is the result of [Engine.restPays] when the round began.
-	restPays bool
 }
 
 // Record implements [shards.Recorder]. It adds the effects to the current round, and returns that round as
@@ -60,7 +58,10 @@ func (e *Engine) proposeRound() bool {
 		return false
 	}
 	e.roundInFlight.Store(true)
-	l.round, l.lastRoundAt, l.delayedUntil = round{requests: e.batcher.Requests(), restPays: e.restPays()}, e.now, 0
+	l.round = round{requests: e.batcher.Requests()}
+	l.lastRoundAt = e.now
+	l.delayedUntil = 0
+
 	var err error
 	l.round.number = e.batcher.Take(func() (lockcore.Instant, uint64) {
 		return e.Shards.Time(e.Env.Now()), e.Shards.Tokens.Generation()
@@ -96,7 +97,6 @@ func (e *Engine) batchCommitted() {
 		return
 	}
 	e.roundInFlight.Store(false)
-	e.findReserves()
 	l.expected = l.round.requests + e.batcher.Requests()
 	e.unsettled = e.unsettled || e.State.Mode() != service.Deciding || e.stopping
 	if l.round.doubted {

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -9,7 +8,6 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
-	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum"
 )
@@ -44,9 +42,6 @@ type linkEnd struct {
 	closing       bool
 	lastReceived  time.Duration
 	upSince       time.Duration
-	// backlog has the frames that have arrived during a rest.
-	resting bool
-	backlog [][]byte
 	// withheld is the last acknowledgement, if a fault has kept it back.
 	withheld []byte
 	// progress records the replication frames seen on the link.
@@ -115,29 +110,8 @@ func (e *linkEnd) Send() { e.Wake() }
 // Answer implements peer.Conn.
 func (e *linkEnd) Answer() { e.Wake() }
 
-// Buffered implements peer.Conn.
-func (e *linkEnd) Buffered() bool { return len(e.backlog) > 0 }
-
 // Offer implements peer.Conn. The simulator runs all work for a disk itself.
 func (*linkEnd) Offer(func(), time.Duration) (taken bool) { return false }
-
-// Rest implements peer.Conn.
-func (e *linkEnd) Rest() {
-	e.resting = true
-	e.slot.t.p.host.newTimer(cmp.Or(e.w.plan.sizes.Rest, peer.RestTime), e.endRest)
-}
-
-// endRest hands the backlog to the node.
-func (e *linkEnd) endRest() {
-	if len(e.backlog) > 1 {
-		e.w.count(sometimesRested)
-	}
-	for e.resting = false; len(e.backlog) > 0; {
-		frame := e.backlog[0]
-		e.backlog = e.backlog[1:]
-		e.receive(frame)
-	}
-}
 
 // Close implements peer.Conn.
 func (e *linkEnd) Close(why error) {
@@ -226,10 +200,6 @@ func (e *linkEnd) receive(frame []byte) {
 	if e.state != linkUp || p.dead || e.closing {
 		return
 	}
-	if e.resting {
-		e.backlog = append(e.backlog, frame)
-		return
-	}
 	e.lastReceived = e.w.now
 	e.w.mix(uint64(len(frame)), uint64(frame[0]))
 	e.w.observeArrival(e, frame)
@@ -247,7 +217,6 @@ func (e *linkEnd) receive(frame []byte) {
 // end takes this end of the link down and schedules a redial. If notify is set, the other end
 // receives an EOF.
 func (e *linkEnd) end(why error, notify bool) {
-	e.endRest() // A reader gets the frames before the end of its input.
 	if e.state == linkDown {
 		return
 	}

@@ -189,7 +189,6 @@ func planSizes(r rng) env.Sizes {
 	return env.Sizes{
 		Chunk: pick(r, 0, 1, 150), Batch: pick(r, 0, 30, 30, 150), Part: pick(r, 0, 0, 100, 600),
 		InFlight: pick(r, 0, 0, 600, 2000), Round: pick(r, 0, 1, 3), Interleave: r.chance(0.5),
-		Late: pick(r, 0, 1, 1, 4), Rest: pick(r, 0, 5*time.Millisecond, 30*time.Millisecond),
 	}
 }
 

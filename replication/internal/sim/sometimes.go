@@ -72,7 +72,6 @@ const (
 	sometimesElectedWithWaiters
 	sometimesLeaderSteppedDown
 	sometimesRaftSnapshot
-	sometimesRested
 	sometimesQuorumTablesCompared
 	sometimesWriteTorn
 	sometimesAllLostPower
@@ -155,7 +154,6 @@ var sometimesNames = [numSometimes]string{
 	sometimesElectedWithWaiters:         "quorum: leader elected with waiters",
 	sometimesLeaderSteppedDown:          "quorum: leader stepped down",
 	sometimesRaftSnapshot:               "quorum: snapshot sent",
-	sometimesRested:                     "quorum: several frames arrived during a rest",
 	sometimesQuorumTablesCompared:       "quorum: tables compared",
 	sometimesWriteTorn:                  "quorum: power lost during a write",
 	sometimesAllLostPower:               "quorum: all nodes lost power",

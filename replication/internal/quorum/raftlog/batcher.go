@@ -27,8 +27,6 @@ type Batcher struct {
 	due   bool
 	// requests counts the calls of Record that wait for the current round.
 	requests int
-	// handsOver reports whether one of them has freed a key and granted it again.
-	handsOver bool
 	// batches are those of the current round. Record appends to the last one. A leader always has one.
 	batches []batch
 	// decisions counts the decisions since the founding, including those that are not committed.
@@ -58,7 +56,6 @@ func (b *Batcher) Record(effects []lockcore.Effect, entries oplog.Encoded) (roun
 	if waits {
 		b.due = true
 		b.requests++
-		b.handsOver = b.handsOver || len(effects) > 1 && effects[len(effects)-1].Kind == lockcore.Granted
 	}
 	return b.round, waits
 }
@@ -85,13 +82,6 @@ func (b *Batcher) Requests() int {
 	return b.requests
 }
 
-// HandsOver reports whether the current round passes a key from one holder to the next.
-func (b *Batcher) HandsOver() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.handsOver
-}
-
 // Round returns the number of the current round.
 func (b *Batcher) Round() uint64 {
 	b.mu.Lock()
@@ -112,7 +102,10 @@ func (b *Batcher) SkipTo(round uint64) {
 func (b *Batcher) Take(stamp func() (at lockcore.Instant, generation uint64), propose func(data []byte)) (round uint64) {
 	b.mu.Lock()
 	taken := b.batches
-	round, b.round, b.due, b.requests, b.handsOver = b.round, b.round+1, false, 0, false
+	round = b.round
+	b.round++
+	b.due = false
+	b.requests = 0
 	b.batches = []batch{{data: make([]byte, headSize, len(taken[0].data))}}
 	b.mu.Unlock()
 	at, generation := stamp()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -42,7 +43,11 @@ type disk struct {
 	// writingSince is when the running write began.
 	writingSince lockcore.Instant
 
-	writer
+	// lastWrite is how long the last write and its sync took.
+	lastWrite time.Duration
+	// worker runs the writes that no event loop takes. A new goroutine for each would first have to grow
+	// its stack for Raft.
+	worker env.DiskWorker
 
 	// needsRewrite reports whether the journal differs from the log in memory in a way that appending
 	// cannot repair.
@@ -113,7 +118,8 @@ func (l *Log) writePending(compacts bool) {
 		}
 		return err
 	}, func() {
-		if l.noteWrite(len(record), took); cap(record) <= maxIdleRecord {
+		l.lastWrite = took
+		if cap(record) <= maxIdleRecord {
 			l.spare = record
 		}
 		l.respond(&l.inFlight)
