@@ -64,6 +64,8 @@
 //	internal/option      table-driven parsing of options
 //	internal/requestkey  keys made from HTTP requests
 //	internal/requestlock locks around HTTP requests
+//	internal/requestmemory
+//	                     the memory budget of waiting HTTP requests
 //
 // # Lifecycle
 //

@@ -14,6 +14,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
+	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/revocation"
 )
@@ -256,6 +257,7 @@ func (h *host) startNode(a *App) error {
 	}
 	h.node.Store(node)
 	h.nodeUsed = true
+	requestmemory.Process().ShareWith(node)
 	return nil
 }
 
@@ -271,6 +273,7 @@ func (h *host) shutdownLocked(timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	err := h.node.Load().Shutdown(ctx)
+	requestmemory.Process().ShareWith(nil)
 	newest(h.apps).logQueue.Flush()
 	if errors.Is(err, replication.ErrDiskHangs) {
 		hangingNode = h.fileLock

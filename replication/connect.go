@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/session"
 )
 
@@ -94,6 +95,12 @@ func (n *Node) serveCaller(conn nodeEnd) error {
 func (n *Node) Dialer(caller Caller) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(context.Context, string, string) (net.Conn, error) { return n.Connect(caller), nil }
 }
+
+// FrontEndMemory lets a front end count its own memory in the node's budget.
+type FrontEndMemory = quota.FrontEndMemory
+
+// FrontEndMemory returns the part of the memory budget that all front ends share.
+func (n *Node) FrontEndMemory() *FrontEndMemory { return n.ledger.FrontEndMemory() }
 
 var errPeerInMemory = errors.New("this connection is for clients; a peer must use the lock port")
 

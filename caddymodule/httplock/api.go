@@ -14,6 +14,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/caddymodule/internal/lockapi"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/logline"
 )
@@ -70,6 +71,7 @@ func (a *API) Provision(ctx caddy.Context) error {
 		DefaultLease: min(client.DefaultLease, node.Options().MaxLease),
 		MaxLease:     node.Options().MaxLease,
 		Exiting:      node.Exiting(),
+		Memory:       requestmemory.Process(),
 	}
 	return nil
 }

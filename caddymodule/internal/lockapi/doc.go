@@ -7,7 +7,7 @@
 //	                     path.go           ▼              ▲▼
 //	                                   problem.go       pool.go
 //
-// openapi.json describes the API.
+// memory.go counts waiters in the memory budget, and openapi.json describes the API.
 //
 // # Invariants
 //

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/expect"
+	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
 	"github.com/caddylock/caddylock/client/fence"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/typo"
@@ -38,6 +39,8 @@ type Handler struct {
 	MaxLease time.Duration
 	// Exiting ends when the process begins to exit, which no waiter may delay.
 	Exiting context.Context
+	// Memory counts the requests that wait.
+	Memory *requestmemory.Budget
 
 	pool pool
 }
@@ -94,17 +97,11 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if q.key == "" {
 		return serveOpenAPI(w, sent)
 	}
-	s := h.sessionFor(r, q)
 	if r.Method == http.MethodPost {
-		q.lease = cmp.Or(q.lease, h.DefaultLease)
-		orphaned, err := h.acquire(w, r, s, q)
-		if orphaned && q.idempotencyKey == "" {
-			h.abandon(s, q.key)
-		} else {
-			s.finish(r, q)
-		}
-		return err
+		return h.postWithinBudget(w, r, q)
 	}
+
+	s := h.sessionFor(r, q)
 	defer s.finish(r, q)
 	// A release must take effect even if its caller does not stay for the answer.
 	ctx := context.Background()
@@ -116,6 +113,19 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	default:
 		return query(ctx, w, s, q)
 	}
+}
+
+// post answers a POST, and cancels an acquire that its caller cannot know of.
+func (h *Handler) post(w http.ResponseWriter, r *http.Request, q *request) error {
+	s := h.sessionFor(r, q)
+	q.lease = cmp.Or(q.lease, h.DefaultLease)
+	orphaned, err := h.acquire(w, r, s, q)
+	if orphaned && q.idempotencyKey == "" {
+		h.abandon(s, q.key)
+	} else {
+		s.finish(r, q)
+	}
+	return err
 }
 
 // abandon cancels an acquire. That happens in the background, unless the process would not live to do it.

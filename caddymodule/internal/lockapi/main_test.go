@@ -16,6 +16,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/leaks"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -67,6 +68,7 @@ func (s *server) newHandler() *Handler {
 		DefaultLease: 30 * time.Second,
 		MaxLease:     24 * time.Hour,
 		Exiting:      context.Background(),
+		Memory:       requestmemory.NewBudget(0),
 	}
 }
 

@@ -34,6 +34,8 @@ type request struct {
 	token          uint64
 	idempotencyKey string
 	accessToken    string
+	// crowdedOut reports whether the request may not wait for lack of memory. Its session is not kept.
+	crowdedOut bool
 	// given has a bit for each of the method's parameters that was set.
 	given uint
 }

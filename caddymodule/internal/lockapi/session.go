@@ -235,7 +235,7 @@ func (s *session) errorOf(reply *wire.Reply) error {
 // finish ends a request. It keeps a sound connection if the sender can use it again.
 func (s *session) finish(r *http.Request, q *request) {
 	sound := s.conn != nil && s.greeted && !s.ending && !s.unanswered && r.Context().Err() == nil
-	if !sound || r.Close || q.idempotencyKey != "" || !s.handler.pool.keep(s.from, s) {
+	if !sound || r.Close || q.crowdedOut || q.idempotencyKey != "" || !s.handler.pool.keep(s.from, s) {
 		s.close()
 	}
 }

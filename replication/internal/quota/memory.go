@@ -30,6 +30,7 @@ const (
 	ForConns
 	ForReplies
 	ForRequests
+	ForFrontEnds
 	purposes
 )
 
@@ -151,8 +152,10 @@ func (c *Charge) Update(m *Memory, p Purpose, size int) (exceeded bool) {
 type MemoryUse struct {
 	// Limit bounds Taken; 0 means no limit.
 	Limit int64
-	// Taken is the sum of the other five.
+	// Taken is the sum of the other five and FrontEnds.
 	Taken, Locks, Waiters, Connections, Replies, Requests int64
+	// FrontEnds is what the front ends have counted, such as waiting HTTP requests.
+	FrontEnds int64
 	// Standbys bounds Locks plus Waiters, so that the copy fits every standby; 0 means no limit.
 	Standbys int64
 	// Keys is how many keys the node can have, and KeysBound is the reason.
@@ -180,7 +183,7 @@ func (l *Ledger) MemoryUse() MemoryUse {
 	use := MemoryUse{
 		Limit: m.limit.Load(), Taken: m.total.Load(), Standbys: m.effectiveStandbyLimit(),
 		Locks: m.Used(ForLocks), Waiters: m.Used(ForWaiters), Connections: m.Used(ForConns),
-		Replies: m.Used(ForReplies), Requests: m.Used(ForRequests),
+		Replies: m.Used(ForReplies), Requests: m.Used(ForRequests), FrontEnds: m.Used(ForFrontEnds),
 		Keys: int(l.Keys.limit.Load()), KeysBound: BoundMaxKeys,
 	}
 	if m.fixedKeys.Load() {

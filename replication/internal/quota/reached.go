@@ -35,7 +35,7 @@ var limitTexts = [limits]struct{ name, advice string }{
 	MaxKeyBytes:      {"max_key_bytes", "Keys were too long; shorten them, or raise max_key_bytes up to 1024."},
 	MaxLease:         {"max_lease", "Leases were too long; shorten them, or raise max_lease."},
 	MaxOutbox:        {"max_outbox", "Clients were disconnected for leaving replies unread; look for a hung client, or raise max_outbox or client_timeout."},
-	OwnMemory:        {"memory", "New keys, waiters, connections or replies did not fit; look for locks that are never released, or give the server more memory."},
+	OwnMemory:        {"memory", "New keys, waiters, connections, replies or waiting HTTP requests did not fit; look for locks that are never released, or give the server more memory."},
 	StandbyMemory:    {"standby_memory", "New keys or waiters did not fit on a standby; give all nodes the same memory."},
 	OpenFiles:        {"open_files", "Connections were rejected or closed before they reached the server; raise the open file limit, or the limit of lock_guard."},
 	IdentityQuota:    {"quota", "A client reached its quota or fair share; the recent denials name it."},
