@@ -10,43 +10,25 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
-	"github.com/caddylock/caddylock/replication/config"
 )
 
 func init() {
 	httpcaddyfile.RegisterGlobalOption("lock", parseGlobalOption)
 }
 
-// appOptions are the options of the global lock block, in the order that errors list them.
-var appOptions = []option.Option[App]{
-	option.Duration("max_lease", "24h", func(a *App) *caddy.Duration { return &a.MaxLease }),
-	option.Number("max_keys", "10000000", func(a *App) *int { return &a.MaxKeys }),
-	option.Number("max_waiters_per_key", "100000", func(a *App) *int { return &a.MaxWaitersPerKey }),
-	option.Number("max_waiters", "10000000", func(a *App) *int { return &a.MaxWaiters }),
-	option.Number("max_connections", "100000", func(a *App) *int { return &a.MaxConnections }),
-	option.Number("max_key_bytes", "1024", func(a *App) *int { return &a.MaxKeyBytes }),
-	option.Number("max_outbox", "1048576", func(a *App) *int { return &a.MaxOutbox }),
-	option.Duration("reconnect_grace", "5s", func(a *App) *caddy.Duration { return &a.ReconnectGrace }),
-	option.Duration("client_timeout", "15s", func(a *App) *caddy.Duration { return &a.ClientTimeout }),
-	option.Duration("max_connection_age", "1h", func(a *App) *caddy.Duration { return &a.MaxConnectionAge }),
-	option.Duration("long_wait", "1s", func(a *App) *caddy.Duration { return &a.LongWait }),
-	option.Number("max_history", "16777216", func(a *App) *int { return &a.MaxHistory }),
+// otherOptions are the options of the global lock block whose syntax does not follow from a row of
+// config.Table.
+var otherOptions = []option.Option[App]{
 	{Name: "monitor", Repeatable: true, Read: readMonitor},
 	option.Block("access", accessOptions, func(a *App) **Access { return &a.Access }),
 	option.List("crl_file", "the path of a certificate revocation list", "/etc/caddy/clients-crl.pem", func(a *App) *[]string { return &a.CRLFile }),
 	option.Flag("audit", func(a *App) *bool { return &a.Audit }),
-	option.Enum("journal", config.JournalModes, func(a *App) *string { return &a.Journal }),
-	option.Enum("event_loop", eventLoopModes, func(a *App) *string { return &a.EventLoop }),
 	option.Duration("shutdown_timeout", "5s", func(a *App) *caddy.Duration { return &a.ShutdownTimeout }),
 	option.Text("advertise", "host:port", "lock-a.example.com:7301", func(a *App) *string { return &a.Advertise }),
 	option.List("peers", "the host:port of every node", "lock-a.example.com:7301 lock-b.example.com:7301", func(a *App) *[]string { return &a.Peers }),
 	option.SecretList("secret", "the secret that all peers share", "{env.LOCK_SECRET}", func(a *App) *[]string { return &a.Secret }),
 	option.Block("peer_tls", peerTLSOptions, func(a *App) **PeerTLS { return &a.PeerTLS }),
 	option.Flag("insecure_peers", func(a *App) *bool { return &a.InsecurePeers }),
-	option.Enum("replication", replicationModes, func(a *App) *string { return &a.Replication }),
-	option.Duration("heartbeat", "250ms", func(a *App) *caddy.Duration { return &a.Heartbeat }),
-	option.Duration("failure_timeout", "2s", func(a *App) *caddy.Duration { return &a.FailureTimeout }),
-	option.Duration("failback_delay", "5s", func(a *App) *caddy.Duration { return &a.FailbackDelay }),
 }
 
 // peerTLSOptions are the options of the peer_tls block.

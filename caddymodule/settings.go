@@ -10,9 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
-	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/replication/config"
 )
 
 // settings are an app's validated options, with defaults applied.
@@ -38,24 +36,7 @@ const (
 // resolve applies defaults and validates the options. maxClients is the number of client
 // connections that fit the open file limit.
 func (a *App) resolve(maxClients int, log *zap.Logger) (settings, error) {
-	o := replication.DefaultOptions()
-	o.MaxLease = cmp.Or(time.Duration(a.MaxLease), o.MaxLease)
-	o.MaxKeys = cmp.Or(a.MaxKeys, o.MaxKeys)
-	o.MaxWaitersPerKey = cmp.Or(a.MaxWaitersPerKey, o.MaxWaitersPerKey)
-	o.MaxWaiters = cmp.Or(a.MaxWaiters, o.MaxWaiters)
-	o.MaxConnections = cmp.Or(a.MaxConnections, o.MaxConnections)
-	o.FixedMaxKeys, o.FixedMaxConnections = a.MaxKeys != 0, a.MaxConnections != 0
-	o.MaxKeyBytes = cmp.Or(a.MaxKeyBytes, o.MaxKeyBytes)
-	o.MaxOutbox = cmp.Or(a.MaxOutbox, o.MaxOutbox)
-	o.ReconnectGrace = cmp.Or(time.Duration(a.ReconnectGrace), o.ReconnectGrace)
-	o.ClientTimeout = cmp.Or(time.Duration(a.ClientTimeout), o.ClientTimeout)
-	o.MaxConnectionAge = cmp.Or(time.Duration(a.MaxConnectionAge), o.MaxConnectionAge)
-	o.LongWait = cmp.Or(time.Duration(a.LongWait), o.LongWait)
-	o.MaxHistory = cmp.Or(a.MaxHistory, o.MaxHistory)
-	o.Heartbeat = cmp.Or(time.Duration(a.Heartbeat), o.Heartbeat)
-	o.FailureTimeout = cmp.Or(time.Duration(a.FailureTimeout), o.FailureTimeout)
-	o.FailbackDelay = cmp.Or(time.Duration(a.FailbackDelay), o.FailbackDelay)
-	err := a.resolveModes(&o)
+	o, err := a.tableOptions()
 	if err != nil {
 		return settings{}, err
 	}
@@ -91,28 +72,6 @@ func resolveTimeout(name string, configured caddy.Duration, fallback time.Durati
 		return 0, fmt.Errorf("%s is %s; write a duration from %s to %s", name, timeout, minTimeout, maxTimeout)
 	}
 	return timeout, nil
-}
-
-// replicationModes are the values of the replication option, with the default first.
-var replicationModes = []string{"async", "sync", "quorum"}
-
-// eventLoopModes are the values of the event_loop option, with the default first.
-var eventLoopModes = []string{"on", "off"}
-
-// resolveModes sets the modes of replication, the event loop and the journal.
-func (a *App) resolveModes(o *replication.Options) error {
-	mode, err := option.Choice("replication", a.Replication, replicationModes)
-	if err != nil {
-		return err
-	}
-	loop, err := option.Choice("event_loop", a.EventLoop, eventLoopModes)
-	if err != nil {
-		return err
-	}
-	o.NoEventLoop = eventLoopModes[loop] == "off"
-	journal, err := option.Choice("journal", a.Journal, config.JournalModes)
-	o.Sync, o.Quorum, o.Journal = replicationModes[mode] == "sync", replicationModes[mode] == "quorum", replication.JournalMode(journal)
-	return err
 }
 
 // auditLog returns the logger lock.audit. Its lines name the node by its advertised address, or by

@@ -70,6 +70,7 @@ func (n *Node) configure(s Settings) {
 	}
 	n.clusterConfig = s.Cluster
 	s.Options.Sync = s.Options.Sync || s.Options.Quorum
+	s.Options.Audited = s.Audit != nil
 	s.Options.Access = s.Options.Access.At(n.env.Wall())
 	n.env.SetOptions(s.Options)
 	n.env.SetLog(s.Log)

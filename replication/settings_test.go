@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/replication"
@@ -187,6 +188,15 @@ func TestEveryDifferingSettingIsNamed(t *testing.T) {
 				o.MaxKeys, o.FixedMaxKeys, o.MaxConnections, o.FixedMaxConnections = 7, true, 8, true
 				o.MaxWaitersPerKey, o.MaxWaiters, o.MaxKeyBytes, o.MaxOutbox, o.Sync = 9, 11, 10, replication.LeastMaxOutbox, true
 				o.Revoked = hosttest.NewCA(t).Revoke()
+				o.LongWait, o.MaxHistory = time.Minute, 1<<20
+				o.Heartbeat, o.FailureTimeout = 100*time.Millisecond, 3*time.Second
+				o.FailbackDelay = time.Minute
+				o.Journal = replication.JournalOff
+				o.Monitor = &replication.Monitor{"nightly": time.Hour}
+				o.NoEventLoop = true
+				settings.Audit = zap.NewNop()
+			} else {
+				settings.Audit = nil
 			}
 		})
 		defer p.stop()
@@ -195,10 +205,14 @@ func TestEveryDifferingSettingIsNamed(t *testing.T) {
 		for _, name := range []string{
 			"max_lease", "max_keys", "max_waiters_per_key", "max_waiters", "max_connections", "max_key_bytes", "max_outbox",
 			"reconnect_grace", "client_timeout", "max_connection_age", "replication", "crl_file",
+			"long_wait", "max_history", "heartbeat", "failure_timeout", "failback_delay", "journal", "monitor", "audit",
 		} {
 			if !strings.Contains(got, "a different "+name+" (") {
 				t.Errorf("%s is missing from %q", name, got)
 			}
+		}
+		if strings.Contains(got, "event_loop") || strings.Contains(got, "nightly") {
+			t.Errorf("got %q, want neither a local option nor a monitored key", got)
 		}
 		if !strings.Contains(got, "max_lease (1h0m0s there, 24h0m0s here)") || !strings.Contains(got, "max_keys (7 there, not set here)") {
 			t.Errorf("got %q, want both nodes' values", got)

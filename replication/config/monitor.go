@@ -1,6 +1,7 @@
 package config
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,6 +24,15 @@ func (m *Monitor) Intervals() map[string]time.Duration {
 		return nil
 	}
 	return *m
+}
+
+// summary stands for all keys and intervals. It names no key, because every operator may see it.
+func (m *Monitor) summary() string {
+	if len(m.Intervals()) == 0 {
+		return notSet
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", m.Intervals())) // Package fmt sorts the keys.
+	return fmt.Sprintf("a list of %d with the digest %x", len(*m), sum[:4])
 }
 
 func (m *Monitor) validate(maxKeyBytes int) error {

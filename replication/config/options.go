@@ -5,11 +5,9 @@ package config
 import (
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/revocation"
 )
@@ -60,6 +58,9 @@ type Options struct {
 	Revoked *revocation.Lists
 	// Monitor names the keys whose last grant is remembered. It may be nil.
 	Monitor *Monitor
+	// Audited reports whether the node writes an audit trail. The node sets it when it gets a logger
+	// for one.
+	Audited bool
 
 	// Sync delays each reply until every standby in sync has acknowledged the change.
 	Sync bool
@@ -78,6 +79,14 @@ type Options struct {
 	// FailbackDelay is how long a node of higher priority must be in sync before it gets the
 	// active role back.
 	FailbackDelay time.Duration
+}
+
+// ReplicationModes are the names of the replication modes.
+var ReplicationModes = []string{"async", "sync", "quorum"}
+
+func (o *Options) setReplication(word string) {
+	o.Sync = word == "sync"
+	o.Quorum = word == "quorum"
 }
 
 // Replication returns the name of the replication mode.
@@ -109,71 +118,50 @@ var JournalModes = []string{"on", "fsync", "off"}
 // String returns the mode's name.
 func (m JournalMode) String() string { return JournalModes[m] }
 
-// DefaultOptions returns the default of every option.
-func DefaultOptions() Options {
-	return Options{
-		MaxLease:         24 * time.Hour,
-		MaxKeys:          10_000_000,
-		MaxWaitersPerKey: 100_000,
-		MaxWaiters:       10_000_000,
-		MaxConnections:   100_000,
-		MaxKeyBytes:      wire.MaxKey,
-		MaxOutbox:        1 << 20,
-		ReconnectGrace:   5 * time.Second,
-		ClientTimeout:    15 * time.Second,
-		LongWait:         time.Second,
-		MaxHistory:       16 << 20,
-		Heartbeat:        250 * time.Millisecond,
-		FailureTimeout:   2 * time.Second,
-		FailbackDelay:    5 * time.Second,
+// journalInForce returns the name of the journal's mode, or "" in a quorum, which ignores the option.
+func (o *Options) journalInForce() string {
+	if o.Quorum {
+		return ""
+	}
+	return o.Journal.String()
+}
+
+func (o *Options) setJournal(word string) {
+	for mode := JournalOn; mode <= JournalOff; mode++ {
+		if mode.String() == word {
+			o.Journal = mode
+		}
 	}
 }
 
-// The ranges of options.
-const (
-	// LongestMaxLease catches a mistaken unit.
-	LongestMaxLease = 100 * 365 * 24 * time.Hour
-	LeastMaxOutbox  = 64 << 10
-	// ShortestHeartbeat leaves time for a process to be scheduled.
-	ShortestHeartbeat = 5 * time.Millisecond
-)
+// DefaultOptions returns the default of every option.
+func DefaultOptions() (o Options) {
+	for _, row := range Table {
+		switch value := row.Value.(type) {
+		case Number:
+			*value.Field(&o) = value.Default
+		case Duration:
+			*value.Field(&o) = value.Default
+		}
+	}
+	return o
+}
 
 // Validate checks the ranges. Its error names the option and the allowed values.
 func (o Options) Validate() error {
-	for _, c := range []struct {
-		name       string
-		value, min int
-		max        int
-	}{
-		{"max_keys", o.MaxKeys, 1, math.MaxInt32},
-		{"max_waiters_per_key", o.MaxWaitersPerKey, 1, math.MaxInt32},
-		{"max_waiters", o.MaxWaiters, 1, math.MaxInt32},
-		{"max_connections", o.MaxConnections, 1, math.MaxInt32},
-		{"max_key_bytes", o.MaxKeyBytes, 1, wire.MaxKey},
-		{"max_outbox", o.MaxOutbox, LeastMaxOutbox, math.MaxInt32},
-		{"max_history", o.MaxHistory, 0, math.MaxInt32},
-	} {
-		if c.value < c.min || c.value > c.max {
-			return fmt.Errorf("%s is %d; write a number from %d to %d", c.name, c.value, c.min, c.max)
+	for _, row := range Table {
+		var err error
+		switch value := row.Value.(type) {
+		case Number:
+			err = value.check(&o, row.Name, "number")
+		case Duration:
+			err = value.check(&o, row.Name, "duration")
+		}
+		if err != nil {
+			return err
 		}
 	}
-	for _, c := range []struct {
-		name            string
-		value, min, max time.Duration
-	}{
-		{"max_lease", o.MaxLease, time.Millisecond, LongestMaxLease},
-		{"reconnect_grace", o.ReconnectGrace, 0, time.Hour},
-		{"client_timeout", o.ClientTimeout, time.Second, 24 * time.Hour},
-		{"max_connection_age", o.MaxConnectionAge, 0, LongestMaxLease},
-		{"long_wait", o.LongWait, 0, LongestMaxLease},
-		{"heartbeat", o.Heartbeat, ShortestHeartbeat, time.Minute},
-		{"failure_timeout", o.FailureTimeout, 10 * time.Millisecond, time.Hour},
-		{"failback_delay", o.FailbackDelay, 0, time.Hour},
-	} {
-		if c.value < c.min || c.value > c.max {
-			return fmt.Errorf("%s is %s; write a duration from %s to %s", c.name, c.value, c.min, c.max)
-		}
-	}
+
 	if err := o.validateModes(); err != nil {
 		return err
 	}

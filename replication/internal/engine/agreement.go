@@ -22,6 +22,9 @@ type Agreement struct {
 	// configVersion counts the reloads.
 	configVersion int
 	mismatches    map[string]*mismatch
+	// settings are the compared values of the options settingsOf.
+	settings   []setting
+	settingsOf *config.Options
 }
 
 // PeerAgreement is the comparison with one peer. It lasts as long as the link.

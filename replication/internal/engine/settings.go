@@ -1,9 +1,7 @@
 package engine
 
 import (
-	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -23,36 +21,25 @@ const (
 	// accessSetting is sent as a mark. A plain digest would let an eavesdropper guess the rules.
 	accessSetting     = "access"
 	revocationSetting = "content of crl_file"
-	notSet            = "not set"
 )
 
 type setting struct{ name, value string }
 
-// comparedSettings returns the options whose difference clients would notice after a handoff. Limits
-// derived from the machine are left out. Names and values are part of the peer protocol.
-func comparedSettings(o *config.Options) []setting {
-	ifFixed := func(fixed bool, limit int) string {
-		if !fixed {
-			return notSet
+// ownSettings returns the options that nodes compare. It computes them again only after a change.
+func (a *Agreement) ownSettings() []setting {
+	o := a.env.Options()
+	if a.settingsOf == o {
+		return a.settings
+	}
+
+	a.settings, a.settingsOf = nil, o
+	for _, row := range config.Table {
+		if !row.Local {
+			a.settings = append(a.settings, setting{row.Name, row.Value.Text(o)})
 		}
-		return strconv.Itoa(limit)
 	}
-	return []setting{
-		{accessSetting, o.Access.Digest()},
-		{"max_lease", o.MaxLease.String()},
-		{"max_keys", ifFixed(o.FixedMaxKeys, o.MaxKeys)},
-		{"max_waiters_per_key", strconv.Itoa(o.MaxWaitersPerKey)},
-		{"max_waiters", strconv.Itoa(o.MaxWaiters)},
-		{"max_connections", ifFixed(o.FixedMaxConnections, o.MaxConnections)},
-		{"max_key_bytes", strconv.Itoa(o.MaxKeyBytes)},
-		{"max_outbox", strconv.Itoa(o.MaxOutbox)},
-		{"reconnect_grace", o.ReconnectGrace.String()},
-		{"client_timeout", o.ClientTimeout.String()},
-		{"max_connection_age", o.MaxConnectionAge.String()},
-		{"replication", o.Replication()},
-		{"crl_file", cmp.Or(o.Revoked.Authorities(), notSet)},
-		{revocationSetting, o.Revoked.Digest()},
-	}
+	a.settings = append(a.settings, setting{revocationSetting, o.Revoked.Digest()})
+	return a.settings
 }
 
 // settingsVersion changes with every reload, expired access token and new revocation list.
@@ -69,7 +56,7 @@ func (a *Agreement) UnsentSettings(p *PeerAgreement) map[string]string {
 	}
 	p.sentSettings = version
 	settings := make(map[string]string)
-	for _, s := range comparedSettings(version.options) {
+	for _, s := range a.ownSettings() {
 		settings[s.name] = s.value
 	}
 	settings[accessSetting] = a.sign(accessSetting, p.Addr, settings[accessSetting])
@@ -113,7 +100,7 @@ func (a *Agreement) compareSettings(p *PeerAgreement, received map[string]string
 func (a *Agreement) lastingDifferences(p *PeerAgreement, m *mismatch) string {
 	var lasting []string
 	now := a.env.Now()
-	for _, own := range comparedSettings(a.env.Options()) {
+	for _, own := range a.ownSettings() {
 		tolerance := SettingsTolerance
 		if own.name == revocationSetting {
 			tolerance = RevocationTolerance

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/memstorage"
 )
@@ -105,21 +106,12 @@ func (s *story) optionsAre(args []string) {
 
 // setOption sets one option by its name in the configuration.
 func setOption(o *replication.Options, name, value string) bool {
-	numbers := map[string]*int{
-		"max_keys": &o.MaxKeys, "max_waiters_per_key": &o.MaxWaitersPerKey, "max_waiters": &o.MaxWaiters,
-		"max_connections": &o.MaxConnections,
-		"max_key_bytes":   &o.MaxKeyBytes, "max_outbox": &o.MaxOutbox,
-	}
-	durations := map[string]*time.Duration{
-		"max_lease": &o.MaxLease, "reconnect_grace": &o.ReconnectGrace, "client_timeout": &o.ClientTimeout,
-		"failure_timeout": &o.FailureTimeout, "heartbeat": &o.Heartbeat, "failback_delay": &o.FailbackDelay,
-	}
 	var err error
-	switch {
-	case numbers[name] != nil:
-		*numbers[name], err = strconv.Atoi(value)
-	case durations[name] != nil:
-		*durations[name], err = time.ParseDuration(value)
+	switch kind := config.ValueOf(name).(type) {
+	case config.Number:
+		*kind.Field(o), err = strconv.Atoi(value)
+	case config.Duration:
+		*kind.Field(o), err = time.ParseDuration(value)
 	default:
 		return false
 	}
