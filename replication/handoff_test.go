@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -16,10 +15,6 @@ func TestStandbyCanTakeOverOnceTheStatusShowsItInSync(t *testing.T) {
 			c := startTrio(t, mode, nil)
 			for i := 1; i <= 30; i++ {
 				to := i % len(c.nodes)
-				// A heartbeat from before the last handoff would make the successor yield to its sender.
-				poll.Until(t, "the successor knows that the third node is a standby", func() bool {
-					return mode == "quorum" || c.nodes[to].Status().Peers[(i+1)%len(c.nodes)].Role == role.Standby
-				})
 				poll.Until(t, "the successor is in sync", func() bool {
 					from := c.nodes[(i-1)%len(c.nodes)]
 					return from.Serving() && slices.Contains(from.Status().Synced, trioAddrs[to])

@@ -34,8 +34,14 @@ func (m *Machine) evaluateActive() {
 
 // winningRival returns the active node that this one must step down for. An indirect claim may be
 // stale, so it wins only with a greater generation. A rival that really is active will take one.
+//
+// A claim that is older than this node's predecessor may be stale too. After a hands off to b, and b to c,
+// the heartbeat in which a is a standby can still be on its way to c.
 func (m *Machine) winningRival() (claim, bool) {
 	for _, c := range m.claims() {
+		if c.generation < m.inherited {
+			continue
+		}
 		if c.certain && m.rivalWins(c) && (c.generation > m.generation || !c.indirect) {
 			return c, true
 		}

@@ -141,5 +141,6 @@ func (m *Machine) receiveTakeOver(p *peer, id uint64) {
 		return
 	}
 	p.last.Role = Fenced
+	m.inherited = m.generation
 	m.promote(true)
 }

@@ -47,6 +47,8 @@ type Machine struct {
 	// generation is the greatest one in which this node was active or followed. It never follows a
 	// smaller one. seen is the greatest generation known from any source.
 	generation, seen uint64
+	// inherited is the generation of the last node that has handed off to this one.
+	inherited uint64
 	// tokenPlace is the place that this node had when it last took a generation.
 	tokenPlace int
 	// following is the address of the active node that this one follows, or empty.

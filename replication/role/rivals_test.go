@@ -67,3 +67,17 @@ func TestVerifyingNodeDoesNotYieldToVerifyingPeer(t *testing.T) {
 	a.run(heartbeat)
 	a.expect("thaw paused", "bump 1800000060")
 }
+
+func TestSuccessorYieldsOnlyToAClaimAsRecentAsItsPredecessor(t *testing.T) {
+	c := started(t, "c", "a", "b", "c")
+	c.linked("a", "b")
+	c.heartbeatFrom("a", Heartbeat{Role: HandingOff, Generation: 7})
+	c.heartbeatFrom("b", Heartbeat{Role: Active, Generation: 9})
+	c.at.Copy.Generation = 9
+	c.receive("b", Message{Offer: &Offer{ID: 1, Generation: 9}})
+	c.receive("b", Message{TakeOver: 1})
+	c.expectRole(Active)
+
+	c.heartbeatFrom("a", Heartbeat{Role: Active, Generation: 9})
+	c.expectRole(Standby)
+}
