@@ -3,6 +3,7 @@ package caddymodule
 import (
 	"errors"
 	"net"
+	"strings"
 	"testing"
 
 	"github.com/mholt/caddy-l4/layer4"
@@ -70,4 +71,14 @@ func TestMatchedBytesReachHandler(t *testing.T) {
 	s.Send("ders/42")
 	s.ReceiveGrant("orders/42")
 	nodetest.Dial(t, addr).Expect("hello", "hello")
+}
+
+func TestPeerDialNamesAListenerThatMatchesOnlyPlaintext(t *testing.T) {
+	addr := ports.Free(t)
+	run(t, "{\nadmin off\nlock {\npeer_tls\n}\nlayer4 {\n"+addr+" {\n@lock lock\nroute @lock {\nlock\n}\n}\n}\n}\n")
+
+	_, err := nodeEnv(t).Cluster.Dial(t.Context(), addr)
+	if err == nil || !strings.Contains(err.Error(), "the peer accepts no TLS") {
+		t.Errorf("got %v, want an error that says that the peer accepts no TLS", err)
+	}
 }

@@ -203,7 +203,7 @@ func (a *App) peerDialer(ctx caddy.Context) (dialFunc, error) {
 		}
 		tlsConn, err := eventloop.Secure(ctx, conn, addr, config)
 		if err != nil {
-			return nil, fmt.Errorf("TLS handshake with peer %s: %w", addr, err)
+			return nil, fmt.Errorf("TLS handshake with peer %s: %w", addr, peer.ExplainTLSFailure(ctx, err, addr, dialTCP))
 		}
 		return tlsConn, nil
 	}, nil

@@ -84,3 +84,22 @@ func TestPeerThatAcceptsOnlyTLSIsAliveForANodeWithout(t *testing.T) {
 		t.Errorf("got %v (%v), want a rejection that names peer_tls", got.reason, got.err)
 	}
 }
+
+func TestListenerThatHangsUpOnTLSIsAliveIfItAnswersAPlainPing(t *testing.T) {
+	t.Parallel()
+	for answer, alive := range map[string]bool{"P\n": true, "HTTP/1.1 400 Bad Request\n": false, "": false} {
+		dial := func(context.Context, string) (net.Conn, error) {
+			near, far := net.Pipe()
+			go func() {
+				_, _ = far.Read(make([]byte, readBuffer))
+				_, _ = io.WriteString(far, answer)
+				_ = far.Close()
+			}()
+			return near, nil
+		}
+
+		if err := ExplainTLSFailure(t.Context(), io.EOF, "b:1", dial); isTLSRejection(err) != alive {
+			t.Errorf("after the answer %q: got %v, want a rejection: %t", answer, err, alive)
+		}
+	}
+}
