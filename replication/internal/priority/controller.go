@@ -122,7 +122,7 @@ func (c *Controller) step(event role.Event) {
 			c.countTransition(&outputs[i])
 		}
 	}
-	c.Sender.SettleGate(c.machine.Role() == role.Verifying)
+	c.Sender.SettleGate(c.machine.Role() == role.Verifying || c.own.savingAlone > 0)
 	c.State.SetInSync(c.Receiver.Follows(c.machine.Following()))
 	if c.machine.Role() != oldRole || c.machine.Following() != oldActive {
 		c.Hub.Publish(events.Event{Kind: events.RoleChanged, Role: c.machine.Role(), Active: c.activeAddr(), Generation: c.machine.Generation()})

@@ -32,6 +32,8 @@ type ownCopy struct {
 	// partedAt is the end of the active node's log when it last lost a standby. reached is the place in
 	// that log that the manifest has.
 	partedAt, reached uint64
+	// savingAlone counts the unfinished writes that tell the manifest that the last standby is gone.
+	savingAlone int
 	// quorum is the ID of the quorum that this node has left, or 0. It names that log in the lineage.
 	quorum uint64
 }
@@ -211,7 +213,12 @@ func (c *Controller) checkAlone() {
 		return
 	}
 	inSync := c.Sender.CountInSync()
-	c.Store.SetAlone(inSync == 0)
+	changed := c.Store.SetAlone(inSync == 0)
+	if changed && inSync == 0 && c.State.Gate.Active() {
+		c.own.savingAlone++
+		c.Env.Go(c.saveAlone)
+	}
+
 	if inSync == 0 || inSync == len(c.config.Peers)-1 || c.own.reached > c.own.partedAt {
 		return
 	}
@@ -222,6 +229,17 @@ func (c *Controller) checkAlone() {
 		c.own.reached = acked
 		c.Store.SetReached(place)
 	}
+}
+
+// saveAlone releases the replies that have waited for the lost standby, once the manifest knows of the loss.
+// After a power cut, the node would otherwise take that standby's copy for complete, and report nothing.
+func (c *Controller) saveAlone() {
+	c.Store.AwaitManifest()
+
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	c.own.savingAlone--
+	c.step(role.Changed{})
 }
 
 // keepOwnCopy begins the three steps for a node that has stopped deciding.

@@ -185,16 +185,24 @@ func (s *Store) LeaveQuorum(id uint64) {
 	}
 }
 
+// AwaitManifest returns once the disk has the changes of the manifest so far, or has failed to take them.
+func (s *Store) AwaitManifest() {
+	_ = s.Journal.flushManifest() // It logs the failure, and the next maintenance tries again.
+}
+
 // The methods below do not block. The manifest gets their changes soon.
 
 // SetLineage describes the locks on which this node decides. It is saved with their generation.
 func (s *Store) SetLineage(l Lineage) { s.manifest.change(func(m *manifest) { m.Lineage = l }) }
 
-// SetAlone notes whether this node decides without a standby in sync.
-func (s *Store) SetAlone(alone bool) {
-	if s.manifest.get().Alone != alone {
-		s.manifest.update(func(m *manifest) { m.Alone = alone })
+// SetAlone notes whether this node decides without a standby in sync, and reports whether that is new.
+func (s *Store) SetAlone(alone bool) (changed bool) {
+	if s.manifest.get().Alone == alone {
+		return false
 	}
+
+	s.manifest.update(func(m *manifest) { m.Alone = alone })
+	return true
 }
 
 // SetReached notes how far the standbys in sync have got, while another peer is not in sync.
