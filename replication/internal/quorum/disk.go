@@ -19,7 +19,8 @@ func (e *Engine) evaluateDisk() {
 	}
 	doubt := e.Store.Doubts.Current()
 	e.hadDoubt = e.hadDoubt || doubt != nil
-	if e.waitsInDoubt = doubt.Waits(); e.waitsInDoubt && e.raftLog.Formed() && e.raftLog.Writable() {
+	e.waitsInDoubt = doubt.Waits()
+	if e.waitsInDoubt && e.raftLog.Formed() && e.raftLog.Writable() {
 		e.Store.Doubts.Adopt(nil, store.Gap{})
 		e.waitsInDoubt = false
 	}

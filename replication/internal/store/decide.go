@@ -13,7 +13,7 @@ type evidence struct {
 	journal journalState
 	// stateFile reports whether the state file that the manifest names is there and valid.
 	stateFile bool
-	// outdated reports whether the node has followed a later generation than that of its own locks.
+	// outdated reports whether the node has followed a generation that is later than its own locks.
 	outdated bool
 
 	// peers reports whether the node is part of a cluster, and durable whether its mode promises that no

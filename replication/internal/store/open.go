@@ -45,7 +45,7 @@ func (f *Found) Size() int {
 	return size
 }
 
-// Open reads the node's files, and imports those of an earlier release. dir may be nil. Call it before the
+// Open reads the node's files, and imports an earlier release's files. dir may be nil. Call it before the
 // node starts. It returns an error if a file in dir cannot be read, or if access is denied, because the
 // node would have to start without knowing its locks.
 func (s *Store) Open(ctx context.Context, dir journal.Dir, budget journal.Budget) (*Found, error) {
