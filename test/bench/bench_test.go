@@ -25,7 +25,6 @@ func (scripted) SetDeadline(time.Time) error  { return nil }
 
 var lockers = map[string]func(*conn) locker{
 	"lock":  func(c *conn) locker { return &lineLocker{conn: c} },
-	"echo":  func(c *conn) locker { return &lineLocker{conn: c, echoed: true, last: token("7")} },
 	"redis": func(c *conn) locker { return &redisLocker{conn: c} },
 	"blpop": func(c *conn) locker { return &redisLocker{conn: c, contended: true} },
 	"wait":  func(c *conn) locker { return &redisLocker{conn: c, wait: true} },
@@ -36,7 +35,6 @@ const popped = "*2\r\n$1\r\na\r\n$1\r\nt\r\n*2\r\n$1\r\nb\r\n$1\r\nt\r\n"
 // correctReplies answers a batch of the keys a and b.
 var correctReplies = map[string]string{
 	"lock":  "A 9 a\nA 10 b\nR 9 a\nR 10 b\n",
-	"echo":  "A 300 0 a\nA 300 0 b\nR 7 a\nR 7 b\n",
 	"redis": "+OK\r\n+OK\r\n:1\r\n:1\r\n",
 	"blpop": popped + ":1\r\n:1\r\n",
 	"wait":  "+OK\r\n+OK\r\n:2\r\n:1\r\n:1\r\n:2\r\n",
@@ -47,7 +45,7 @@ func TestWrongRepliesFailTheMeasurement(t *testing.T) {
 	for _, c := range []struct{ kind, right, wrong string }{
 		{"lock", "10", "9"}, {"lock", "10", "8"}, {"lock", "10", "010"}, {"lock", "A 10 b", "A 10 c"},
 		{"lock", "A 9 a", "T a"}, {"lock", "R 9 a", "E R not-held a"}, {"lock", "R 10", "R 11"},
-		{"echo", "300", "301"}, {"redis", "+OK", "$-1"}, {"redis", ":1", ":0"},
+		{"redis", "+OK", "$-1"}, {"redis", ":1", ":0"},
 		{"blpop", ":1", ":2"}, {"blpop", "\na\r", "\nc\r"}, {"wait", ":2", ":1"},
 	} {
 		replies := strings.ReplaceAll(correctReplies[c.kind], c.right, c.wrong)

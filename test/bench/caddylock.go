@@ -118,8 +118,6 @@ func (v *service) caddyfile(addr string) []byte {
 // lineLocker speaks the lock protocol.
 type lineLocker struct {
 	*conn
-	// echoed means that the server is the echo, whose "grant" is the request itself.
-	echoed bool
 	// shared makes the acquires ask for one of two places.
 	shared bool
 	// releases holds the lines that release the last batch, which are also the replies to them.
@@ -160,9 +158,6 @@ func (l *lineLocker) accept(line []byte, key string) bool {
 	end := len(line) - len(key) - 2
 	if end <= 2 || string(line[:2]) != "A " || line[end] != ' ' || string(line[end+1:len(line)-1]) != key {
 		return false
-	}
-	if l.echoed {
-		return string(line[:end+1]) == acquireHead
 	}
 	return l.last.advance(line[2:end])
 }

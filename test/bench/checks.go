@@ -11,31 +11,6 @@ import (
 	"github.com/caddylock/caddylock/internal/load"
 )
 
-// growth shows the cost of a pair as connections, waiters, held locks and keys grow. It should stay
-// flat, or rise with the echo's.
-func (s *suite) growth() {
-	many := min(s.locks/200, load.MaxConns/2)
-	loads := append(connections(2, many), load.Workload{Connections: 8, InFlight: 64},
-		load.Workload{Connections: 2, InFlight: 1, Contended: true}, load.Workload{Connections: many, InFlight: 1, Contended: true})
-	t := s.table("Growth", header(ratesHeader, loads)...)
-	// One product at a time needs fewer descriptors.
-	for _, u := range []setup{lockServer("caddylock"), {name: "echo", product: echo}, redisWith("Redis")} {
-		plain, long, full := &row{setup: u}, &row{setup: u, generator: withKeys(strings.Repeat("k", 1009))}, &row{setup: u}
-		long.name += ", keys of 1,024 bytes"
-		full.name += ", " + short(float64(s.locks)) + " locks held"
-		full.generator = func(s *suite, v *service, w load.Workload) (turn, error) {
-			if err := holdLocks(v, s.locks); err != nil {
-				return nil, err
-			}
-			return ordinary(s, v, w)
-		}
-		s.compare(loads, plain)
-		s.compare(loads[2:3], long, full)
-		addRates(t, loads, plain, long, full)
-		s.stopServices()
-	}
-}
-
 // soak looks for slow growth. In each step, new connections use 100,000 new keys, and a holder and a
 // waiter disconnect. After the first rows, the figures should stay level.
 func (s *suite) soak() {

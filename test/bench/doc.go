@@ -12,7 +12,8 @@
 //   - setup: a product in one configuration. A service is a running setup, with a process for each
 //     node.
 //   - generator: puts a workload on a service. The ordinary one has a goroutine and blocking calls for
-//     each connection. The other is package load, which "caddylock bench" uses.
+//     each connection. It sends as fast as the service answers.
+//   - crowd: clients whose callers arrive at a given rate, however fast the service answers.
 //   - turn: one short measurement of one service, which gives a sample.
 //   - entrant: one side of a comparison. Entrants alternate, and a figure is the median of their turns.
 //   - section: a group of services that run at the same time, and that -run selects by its name.
@@ -22,7 +23,7 @@
 // Three sections check the server without giving figures to the manual. They run only if -run names
 // them, or is "all":
 //
-//	growth      the cost of a pair with more connections, waiters or locks, and with longer keys
+//	cores       a model of the rates with more event loops than this machine can run
 //	neighbours  a client's latency while others misbehave
 //	soak        memory and descriptors during a long run
 package main

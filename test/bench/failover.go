@@ -80,14 +80,14 @@ func (s *suite) failover() {
 func (s *suite) outage(v *service, open library, disrupt event) (sample, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, 2*patience)
 	defer cancel()
-	pair, err := open(v)
+	lock, err := open(v)
 	if err != nil {
 		return nil, err
 	}
 	// Use each key once, because a key whose release is lost stays locked until its lease ends.
 	var serial atomic.Int64
 	meter := startGapMeter(ctx, func(ctx context.Context, key string) error {
-		return pair(ctx, fmt.Sprintf("%s/%d", key, serial.Add(1)))
+		return lock.pair(ctx, fmt.Sprintf("%s/%d", key, serial.Add(1)))
 	})
 	defer meter.stop()
 	sleep(ctx, s.slice) // This keeps the start of the processes out of the measurement.

@@ -66,35 +66,27 @@ type generator func(*suite, *service, load.Workload) (turn, error)
 var errUnsupported = errors.New("unsupported workload")
 
 // ordinary is the load generator with a goroutine and blocking calls for each connection.
-func ordinary(s *suite, v *service, w load.Workload) (turn, error) { return withKeys("k")(s, v, w) }
-
-// withKeys returns the ordinary generator, with free keys that are 15 bytes longer than prefix.
-func withKeys(prefix string) generator {
-	return func(s *suite, v *service, w load.Workload) (turn, error) {
-		if w.Contended && v.product == echo {
-			return nil, errUnsupported
+func ordinary(s *suite, v *service, w load.Workload) (turn, error) {
+	contests := make([]contest, max(w.Keys, 1))
+	callers := make([]caller, w.Connections*len(contests))
+	for i := range callers {
+		l, err := v.connect(v, w.Contended)
+		if err != nil {
+			return nil, err
 		}
-		contests := make([]contest, max(w.Keys, 1))
-		callers := make([]caller, w.Connections*len(contests))
-		for i := range callers {
-			l, err := v.connect(v, w.Contended)
-			if err != nil {
+		if !w.Contended {
+			callers[i] = pairsOf(l, keysOf("k", i, 0, rotation*w.InFlight), w.InFlight, nil)
+			continue
+		}
+		key := keysOf("c", i%len(contests), 0, 1)
+		if r, ok := l.(*redisLocker); ok && i < len(contests) {
+			if err := r.offer(key[0]); err != nil {
 				return nil, err
 			}
-			if !w.Contended {
-				callers[i] = pairsOf(l, keysOf(prefix, i, 0, rotation*w.InFlight), w.InFlight, nil)
-				continue
-			}
-			key := keysOf("c", i%len(contests), 0, 1)
-			if r, ok := l.(*redisLocker); ok && i < len(contests) {
-				if err := r.offer(key[0]); err != nil {
-					return nil, err
-				}
-			}
-			callers[i] = pairsOf(l, key, 1, &contests[i%len(contests)])
 		}
-		return s.repeat(v, callers), nil
+		callers[i] = pairsOf(l, key, 1, &contests[i%len(contests)])
 	}
+	return s.repeat(v, callers), nil
 }
 
 // keysOf returns n keys of a connection, numbered from first.

@@ -19,7 +19,22 @@ import (
 const manyCallers = 64
 
 // A library opens one client of a service, which the service closes.
-type library func(*service) (workload.PairFunc, error)
+type library func(*service) (lockFunc, error)
+
+// A lockFunc acquires a key through a library. It may be called concurrently.
+type lockFunc func(ctx context.Context, key string) (heldLock, error)
+
+// A heldLock is a library's handle of a lock.
+type heldLock interface{ Release(context.Context) error }
+
+// pair acquires a key and releases it at once.
+func (acquire lockFunc) pair(ctx context.Context, key string) error {
+	lock, err := acquire(ctx, key)
+	if err != nil {
+		return err
+	}
+	return lock.Release(ctx)
+}
 
 // libraryTable returns the table of the libraries, and begins the rows of a language.
 func (s *suite) libraryTable(language string) *table {
@@ -54,43 +69,49 @@ func versionOf(module string) string {
 	return ""
 }
 
-// through returns a generator whose callers share one client. Each locks its own key in a loop.
+// through returns a generator whose callers share one client. Each locks one new key after another.
 func through(open library) generator {
 	return func(s *suite, v *service, w load.Workload) (turn, error) {
-		pair, err := open(v)
+		lock, err := open(v)
 		if err != nil {
 			return nil, err
 		}
 		callers := make([]caller, w.Connections)
-		for i, key := range keysOf("k", 0, 0, len(callers)) {
-			callers[i] = func(*load.Histogram) (int, error) { return 1, pair(s.ctx, key) }
+		for i := range callers {
+			callers[i] = func(*load.Histogram) (int, error) { return 1, lock.pair(s.ctx, orderKey(uuidKey)) }
 		}
 		return s.repeat(v, callers), nil
 	}
 }
 
 // caddylockClient has the default options, which include automatic renewal.
-func caddylockClient(v *service) (workload.PairFunc, error) {
+func caddylockClient(v *service) (lockFunc, error) {
+	c, err := v.lockClient()
+	return func(ctx context.Context, key string) (heldLock, error) { return c.Acquire(ctx, key) }, err
+}
+
+// lockClient opens a Go client, which disconnect closes.
+func (v *service) lockClient() (*client.Client, error) {
 	c, err := client.New(v.addrs)
 	if err != nil {
 		return nil, err
 	}
 	v.closers = append(v.closers, func() { workload.CloseNow(c) })
-	return workload.ClientPair(c), nil
+	return c, nil
 }
 
-func pooledRedislock(v *service) (workload.PairFunc, error) {
-	return redislockPair(v.redisClient()), nil
+func pooledRedislock(v *service) (lockFunc, error) {
+	return redislockOn(v.redisClient()), nil
 }
 
 // pipelinedRedislock uses go-redis's experimental AutoPipeline, which batches the commands of
 // concurrent callers as caddylock's client does.
-func pipelinedRedislock(v *service) (workload.PairFunc, error) {
+func pipelinedRedislock(v *service) (lockFunc, error) {
 	pipeliner, err := v.redisClient().AutoPipeline()
 	if err != nil {
 		return nil, err
 	}
-	return redislockPair(pipeliner), nil
+	return redislockOn(pipeliner), nil
 }
 
 // redisClient has a connection for every caller. With the default of ten for each core, callers would
@@ -101,24 +122,21 @@ func (v *service) redisClient() *redis.Client {
 	return c
 }
 
-func redislockPair(c redislock.RedisClient) workload.PairFunc {
+func redislockOn(c redislock.RedisClient) lockFunc {
 	locker := redislock.New(c)
-	return func(ctx context.Context, key string) error {
-		lock, err := locker.Obtain(ctx, key, 30*time.Second, nil)
-		if err != nil {
-			return err
-		}
-		return lock.Release(ctx)
+	return func(ctx context.Context, key string) (heldLock, error) {
+		return locker.Obtain(ctx, key, 30*time.Second, nil)
 	}
 }
 
-func etcdMutexes(v *service) (workload.PairFunc, error) {
+func etcdMutexes(v *service) (lockFunc, error) {
 	session, err := v.etcdSession(v.addrs...)
-	return func(ctx context.Context, key string) error {
+	return func(ctx context.Context, key string) (heldLock, error) {
 		m := concurrency.NewMutex(session, key)
-		if err := m.Lock(ctx); err != nil {
-			return err
-		}
-		return m.Unlock(ctx)
+		return etcdMutex{m}, m.Lock(ctx)
 	}, err
 }
+
+type etcdMutex struct{ *concurrency.Mutex }
+
+func (m etcdMutex) Release(ctx context.Context) error { return m.Unlock(ctx) }

@@ -27,6 +27,9 @@ type section struct {
 
 // sections lists everything that the suite measures. The group "docs" is the default.
 var sections = []section{
+	{"steady", "all docs", (*suite).steady},
+	{"busy", "all docs", (*suite).busy},
+	{"renewals", "all docs", (*suite).renewals},
 	{"node", "all docs", (*suite).node},
 	{"tls", "all docs", (*suite).tls},
 	{"fsync", "all docs", (*suite).fsync},
@@ -40,8 +43,8 @@ var sections = []section{
 	{"typescript", "all docs libraries", func(s *suite) { s.librariesOf("typescript") }},
 	{"java", "all docs libraries", func(s *suite) { s.librariesOf("java") }},
 	{"http", "all docs", (*suite).http},
-	{"cores", "all docs", (*suite).cores},
-	{"growth", "all", (*suite).growth},
+	{"cores", "all", (*suite).cores},
+	{"growth", "all docs", (*suite).growth},
 	{"neighbours", "all", (*suite).neighbours},
 	{"soak", "all", (*suite).soak},
 }
@@ -73,14 +76,9 @@ func main() {
 	// Linux kills a child when the thread that started it ends, so all start from the main thread.
 	runtime.LockOSThread()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	var err error
-	if len(os.Args) > 1 && os.Args[1] == echoCommand {
-		stop()
-		err = serveEcho(os.Args[2:])
-	} else {
-		err = run(ctx, os.Args[1:], os.Stdout)
-	}
-	if stop(); err != nil {
+	err := run(ctx, os.Args[1:], os.Stdout)
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
@@ -90,12 +88,12 @@ func parseFlags(args []string) (o options, err error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	names := flags.String("run", "docs", "comma-separated `names` to measure: "+strings.Join(sectionNames(), ", ")+".\n"+
 		"docs selects what the manual shows, and libraries its table of clients.\n"+
-		"all adds growth (larger loads), neighbours (misbehaving clients) and soak (a long run)")
+		"all adds cores (a model of larger machines), neighbours (misbehaving clients) and soak (a long run)")
 	skipped := flags.String("skip", "", "comma-separated `names` to leave out")
 	loads := flags.String("loads", "1x1,64x1,8x64,contended64", "comma-separated `workloads`, named as in \"caddylock bench\"")
 	flags.IntVar(&o.rounds, "rounds", 5, fmt.Sprintf("turns of each service; the main comparisons get %d times as many", steadyFactor))
 	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "length of a turn")
-	flags.IntVar(&o.locks, "locks", 1_000_000, "held locks in memory and growth; idle has a hundredth as many waiters")
+	flags.IntVar(&o.locks, "locks", 1_000_000, "held locks in memory and growth; renewals has a tenth as many, and idle a hundredth as many waiters")
 	flags.DurationVar(&o.soakTime, "soak", 20*time.Minute, "length of soak")
 	flags.StringVar(&o.server, "server", "", "measure this Caddy `binary or commit` instead of the working tree; a relative path begins at the repository")
 	flags.StringVar(&o.against, "against", "", "also measure this Caddy `binary or commit`, and show it beside the other")

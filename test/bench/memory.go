@@ -3,8 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"sync"
 	"time"
@@ -13,7 +13,6 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/load"
-	"github.com/caddylock/caddylock/test/workload"
 )
 
 // A burden gives a service n things to keep: locks, connections or waiters.
@@ -23,22 +22,25 @@ func (s *suite) costTable() *table {
 	return s.table("Memory and idle time", "", "bytes of RSS for each", "% of a core for all")
 }
 
-// memory measures held locks as an application takes them, and then in the cheapest way: with short
-// keys, and without the client ID and tag that a library adds to each acquire.
+// memory measures held locks as an application takes them.
 func (s *suite) memory() {
 	locks := short(float64(s.locks))
-	s.memoryBesideRedis(locks+" locks on `orders/UUID` from a Go library", s.holdThroughClient, s.holdThroughRedislock)
-	s.memoryBesideRedis(locks+" locks on short keys", holdLocks, holdLocks)
+	for _, length := range []int{16, uuidKey, 100} {
+		name := fmt.Sprintf("%s locks on keys of %d bytes", locks, length)
+		s.memoryBesideRedis(name,
+			func(v *service, n int) error { return s.holdThroughClient(v, n, length) },
+			func(v *service, n int) error { return s.holdThroughRedislock(v, n, length) })
+	}
 
-	shared := s.freshEntrant(lockServer(locks+" shared locks on short keys, one holder each"), 1, s.cost(holdSharedLocks, s.locks, 0))
+	shared := s.freshEntrant(lockServer(locks+" shared locks on keys of 16 bytes, one holder each"), 1, s.cost(holdSharedLocks, s.locks, 0))
 	s.alternate("held", shared)
 	s.costTable().add(shared.name, short(shared.median(bytesEach)))
 }
 
 // memoryBesideRedis adds a row for caddylock and a row for Redis.
 func (s *suite) memoryBesideRedis(name string, inCaddylock, inRedis burden) {
-	ours := s.freshEntrant(lockServer(name), s.fewRounds(), s.cost(inCaddylock, s.locks, 0))
-	redis := s.freshEntrant(redisWith(name+", in Redis"), s.fewRounds(), s.cost(inRedis, s.locks, 0))
+	ours := s.freshEntrant(lockServer(name), 1, s.cost(inCaddylock, s.locks, 0))
+	redis := s.freshEntrant(redisWith(name+", in Redis"), 1, s.cost(inRedis, s.locks, 0))
 	s.alternate("held", ours, redis)
 
 	ourBytes, redisBytes := ours.median(bytesEach), redis.median(bytesEach)
@@ -109,14 +111,13 @@ func (s *suite) burst(v *service, _ int) error {
 // orderLease outlasts a measurement, so that no lock needs a renewal.
 const orderLease = time.Hour
 
-func (s *suite) holdThroughClient(v *service, n int) error {
-	c, err := client.New(v.addrs)
+func (s *suite) holdThroughClient(v *service, n, length int) error {
+	c, err := v.lockClient()
 	if err != nil {
 		return err
 	}
-	v.closers = append(v.closers, func() { workload.CloseNow(c) })
 
-	return holdOrders(n, func(key string) error {
+	return holdOrders(n, length, func(key string) error {
 		lock, err := c.Acquire(s.ctx, key, client.WithLease(orderLease))
 		if err != nil {
 			return err
@@ -126,27 +127,27 @@ func (s *suite) holdThroughClient(v *service, n int) error {
 	})
 }
 
-func (s *suite) holdThroughRedislock(v *service, n int) error {
+func (s *suite) holdThroughRedislock(v *service, n, length int) error {
 	pipeliner, err := v.redisClient().AutoPipeline()
 	if err != nil {
 		return err
 	}
 	locker := redislock.New(pipeliner)
 
-	return holdOrders(n, func(key string) error {
+	return holdOrders(n, length, func(key string) error {
 		_, err := locker.Obtain(s.ctx, key, orderLease, nil)
 		return err
 	})
 }
 
 // holdOrders lets concurrent callers acquire n keys from orderKey.
-func holdOrders(n int, acquire func(key string) error) error {
+func holdOrders(n, length int, acquire func(key string) error) error {
 	var callers sync.WaitGroup
 	errs := make([]error, manyCallers)
 	for caller := range manyCallers {
 		callers.Go(func() {
 			for i := caller; i < n && errs[caller] == nil; i += manyCallers {
-				errs[caller] = acquire(orderKey())
+				errs[caller] = acquire(orderKey(length))
 			}
 		})
 	}
@@ -154,11 +155,18 @@ func holdOrders(n int, acquire func(key string) error) error {
 	return cmp.Or(errs...)
 }
 
-// orderKey returns "orders/" and random digits in the form of a UUID, which makes 43 bytes.
-func orderKey() string {
-	var id [16]byte
-	_, _ = rand.Read(id[:]) // It never fails.
-	return fmt.Sprintf("orders/%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+// uuidKey is the length of orderPrefix and a UUID.
+const orderPrefix, uuidKey = "orders/", 43
+
+// orderKey returns a new key of the given length, which must be at least 16. Among a million of the
+// shortest keys, two are equal once in 36,000 runs.
+func orderKey(length int) string {
+	const digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_"
+	key := append(make([]byte, 0, length), orderPrefix...)
+	for len(key) < length {
+		key = append(key, digits[rand.N(len(digits))])
+	}
+	return string(key)
 }
 
 func holdLocks(v *service, n int) error {

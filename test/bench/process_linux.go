@@ -40,3 +40,32 @@ func (p *process) residentBytes() (bytes float64, err error) {
 	_, err = fmt.Sscan(rss, &bytes)
 	return 1024 * bytes, err
 }
+
+// A fineTimer sleeps for less than a millisecond, which Go's timers cannot in an idle program. Their
+// delay would count as latency, and would make requests arrive in batches.
+type fineTimer struct {
+	*os.File
+	fd int
+}
+
+func newFineTimer() (*fineTimer, error) {
+	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	if err != nil {
+		return nil, fmt.Errorf("creating a timer: %w", err)
+	}
+	return &fineTimer{os.NewFile(uintptr(fd), "timer"), fd}, nil
+}
+
+func (t *fineTimer) sleepUntil(at time.Time) error {
+	left := time.Until(at)
+	if left <= 0 {
+		return nil
+	}
+	if err := unix.TimerfdSettime(t.fd, 0, &unix.ItimerSpec{Value: unix.NsecToTimespec(int64(left))}, nil); err != nil {
+		return fmt.Errorf("setting a timer: %w", err)
+	}
+
+	var expiries [8]byte
+	_, err := t.Read(expiries[:])
+	return err
+}

@@ -14,3 +14,9 @@ func endWithParent(*exec.Cmd)                    {}
 func (*process) freeze() error                   { return errors.ErrUnsupported }
 func (*process) cpuTime() (time.Duration, error) { return 0, errors.ErrUnsupported }
 func (*process) residentBytes() (float64, error) { return 0, errors.ErrUnsupported }
+
+type fineTimer struct{}
+
+func newFineTimer() (*fineTimer, error)       { return nil, errors.ErrUnsupported }
+func (*fineTimer) sleepUntil(time.Time) error { return errors.ErrUnsupported }
+func (*fineTimer) Close() error               { return nil }

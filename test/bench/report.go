@@ -73,7 +73,7 @@ func (s *suite) addChange(what string, e *entrant) {
 			add(string(m), e.before.median(m), now, ratio(e, e.before, m))
 		}
 	}
-	for _, percent := range []float64{99, 99.9} {
+	for _, percent := range []float64{50, 99, 99.9} {
 		if before, now := e.before.percentile(percent), e.percentile(percent); now > 0 {
 			add(fmt.Sprint("µs at p", percent), before, now, now/before)
 		}

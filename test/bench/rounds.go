@@ -10,7 +10,7 @@ import (
 
 // steadyFactor is how many times more turns the rows of the main comparisons get. They are often so
 // close that noise would decide their order.
-const steadyFactor = 5
+const steadyFactor = 3
 
 // A metric is a kind of figure. Its value names it in the table "Before and after".
 type metric string
@@ -108,6 +108,21 @@ func (s *suite) freshEntrant(u setup, rounds int, measure func(*service) (sample
 	}}
 	if before, ok := s.earlier(u); ok {
 		e.before = s.freshEntrant(before, rounds, measure)
+	}
+	return e
+}
+
+// lastingEntrant returns an entrant that starts one service for all its turns.
+func (s *suite) lastingEntrant(u setup, rounds int, open func(*service) (turn, error)) *entrant {
+	e := &entrant{name: u.name, rounds: rounds, warmUps: 1, open: func() (turn, error) {
+		v, err := s.start(u)
+		if err != nil {
+			return nil, err
+		}
+		return open(v)
+	}}
+	if before, ok := s.earlier(u); ok {
+		e.before = s.lastingEntrant(before, rounds, open)
 	}
 	return e
 }

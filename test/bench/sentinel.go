@@ -8,8 +8,6 @@ import (
 	"path/filepath"
 
 	"github.com/redis/go-redis/v9"
-
-	"github.com/caddylock/caddylock/test/workload"
 )
 
 // sentinel is Redis with three Sentinel processes. The addresses of its service are theirs.
@@ -74,10 +72,10 @@ type discardLogger struct{}
 func (discardLogger) Printf(context.Context, string, ...any) {}
 
 // sentinelClient uses the failover client of go-redis, which asks the sentinels for the master.
-func sentinelClient(v *service) (workload.PairFunc, error) {
+func sentinelClient(v *service) (lockFunc, error) {
 	c := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: masterName, SentinelAddrs: v.addrs})
 	v.closeLater(c.Close)
-	return redislockPair(c), nil
+	return redislockOn(c), nil
 }
 
 // sentinelHandoff requests a failover and waits until the master has changed.

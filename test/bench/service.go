@@ -40,9 +40,8 @@ type setup struct {
 	// replication is "" for a single node. A cluster has three, and "async", "sync" or "quorum".
 	replication string
 	// sites are the bodies of caddylock's HTTP sites.
-	sites []string
-	// tmpfs puts the data where a sync costs nothing.
-	useTLS, tmpfs bool
+	sites  []string
+	useTLS bool
 	// before selects the server of -against.
 	before bool
 }
@@ -78,12 +77,8 @@ func (s *suite) start(u setup) (*service, error) {
 	if u.useTLS {
 		v.certificate = s.certificate
 	}
-	parent := s.dir
-	if u.tmpfs {
-		parent = "/dev/shm"
-	}
 	var err error
-	if v.dir, err = os.MkdirTemp(parent, "bench"); err != nil {
+	if v.dir, err = os.MkdirTemp(s.dir, "bench"); err != nil {
 		return nil, err
 	}
 	s.running = append(s.running, v)

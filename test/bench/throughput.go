@@ -13,24 +13,20 @@ func (s *suite) rates(title, group string) *table {
 	return t
 }
 
-// node measures a single node with its defaults, with single options changed, and under the other
-// load generator.
+// node measures a single node with its defaults, and with single options changed.
 func (s *suite) node() {
-	const free = "1x1 64x1 8x64"
-	var (
-		ours     = &row{setup: lockServer("caddylock"), steady: free + " contended64"}
-		bare     = &row{setup: setup{name: "echo", product: echo}, steady: free}
-		redis    = &row{setup: redisWith("Redis"), steady: "contended64"}
-		noLoop   = &row{setup: lockServer("`event_loop off`", "event_loop off")}
-		noFile   = &row{setup: lockServer("`journal off`", "journal off")}
-		audit    = &row{setup: lockServer("`audit`", "audit")}
-		looped   = &row{setup: lockServer("caddylock, event-loop generator"), generator: eventLoop}
-		bareLoop = &row{setup: setup{name: "echo, event-loop generator", product: echo}, generator: eventLoop}
-	)
-	rows := []*row{ours, bare, redis, noLoop, noFile, audit, looped, bareLoop}
+	const all = "1x1 64x1 8x64 contended64"
+	ours := &row{setup: lockServer("caddylock"), steady: all}
+	redis := &row{setup: redisWith("Redis"), steady: all}
+	rows := []*row{
+		ours, redis,
+		{setup: lockServer("`event_loop off`", "event_loop off")},
+		{setup: lockServer("`journal off`", "journal off")},
+		{setup: lockServer("`audit`", "audit")},
+	}
 	s.compare(s.loads, rows...)
 	addRates(s.rates("A single node", "plain TCP"), s.loads, rows...)
-	addLatencies(s.table("Latency", header(latencyHeader, s.loads)...), s.loads, ours, bare, redis)
+	addLatencies(s.table("Latency", header(latencyHeader, s.loads)...), s.loads, ours, redis)
 }
 
 func (s *suite) tls() {
@@ -61,13 +57,9 @@ func (s *suite) async() {
 
 // quorum measures the clusters whose replies wait for other nodes.
 func (s *suite) quorum() {
-	const free = "1x1 64x1 8x64"
-	sync := &row{setup: setup{name: "`replication sync`", product: caddylock, replication: "sync"}, steady: free}
-	tmpfs := &row{setup: setup{name: "`replication quorum` on a tmpfs", product: caddylock, replication: "quorum", tmpfs: true}, steady: free}
 	rows := []*row{
-		sync,
+		{setup: setup{name: "`replication sync`", product: caddylock, replication: "sync"}},
 		{setup: setup{name: "Redis, `WAIT 2`", product: redisServer, replication: "sync"}},
-		tmpfs,
 		{setup: setup{name: "`replication quorum`", product: caddylock, replication: "quorum"}},
 		{setup: setup{name: "etcd", product: etcd, replication: "quorum"}},
 	}
