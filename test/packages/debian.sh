@@ -8,14 +8,17 @@
 set -eu
 
 make_root() {
-	debootstrap --variant=minbase --include=systemd-sysv,dbus,cron,sudo,man-db,bash-completion,rpm \
+	debootstrap --variant=minbase --include=systemd-sysv,dbus,cron,sudo,man-db,bash-completion,rpm,openssh-server \
 		bookworm "$1" "${DEBIAN_MIRROR:-http://deb.debian.org/debian}"
 	cp /etc/hosts "$1/etc/hosts" # It may name the mirror.
 	chroot "$1" sh -c 'cd /opt && apt-get -qq update && apt-get -qq download caddy'
+	chroot "$1" apt-get -qq install --download-only --no-install-recommends prometheus
 	echo lock1 >"$1/etc/hostname"
 	echo '127.0.0.1 localhost lock1 lock2 lock3' >"$1/etc/hosts"
-	# Without package lists, apt cannot even try to download anything.
-	rm -r "$1"/var/lib/apt/lists/*
+	# Without package lists, apt cannot even try to download anything. A test that installs
+	# Prometheus from apt's cache puts them back.
+	mkdir "$1/opt/lists"
+	mv "$1"/var/lib/apt/lists/* "$1/opt/lists"
 }
 
 # boot gives the machine its own /run and control group. That way several machines can run at once,
