@@ -51,7 +51,7 @@ type Admin struct {
 
 func newAdmin() *Admin {
 	return &Admin{
-		node: func() (adminNode, error) { return runningNode() },
+		node: runningAdminNode,
 		api: api.New(api.Config{
 			Node: RunningNode,
 			Log:  func() *zap.Logger { return caddy.Log().Named("lock") },
@@ -92,6 +92,23 @@ func (a *Admin) Routes() []caddy.AdminRoute {
 		{Pattern: "/lock/", Handler: caddy.AdminHandlerFunc(a.serveAPI)},
 	}
 }
+
+// ServeRoleChange serves /handoff, /drain and /recover for the status page, whose API identifies the
+// operator.
+func ServeRoleChange(page *api.Handler, w http.ResponseWriter, r *http.Request) {
+	admin := &Admin{node: runningAdminNode, api: page}
+	for _, route := range admin.Routes() {
+		if route.Pattern != path.Join("/lock", r.URL.Path) {
+			continue
+		}
+		err := route.Handler.ServeHTTP(w, r)
+		if failure, ok := errors.AsType[caddy.APIError](err); ok {
+			api.WriteError(w, failure.HTTPStatus, failure.Err.Error())
+		}
+	}
+}
+
+func runningAdminNode() (adminNode, error) { return runningNode() }
 
 var errNoNode = errors.New("no lock server runs in this process; unless it is starting or stopping, load a configuration that has one, such as a layer4 server with the lock handler")
 

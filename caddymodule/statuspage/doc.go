@@ -9,6 +9,7 @@
 //	GET    ./status, ./keys, …   the API
 //	GET    ./links               the configured URLs of the nodes' pages
 //	DELETE ./keys/{key}?token=   only with force_release
+//	POST   ./handoff, ./drain, … only with handoff
 //
 // # Security
 //

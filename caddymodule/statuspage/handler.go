@@ -35,6 +35,10 @@ type Handler struct {
 	// rules allow them. Default: false.
 	ForceRelease bool `json:"force_release,omitempty"`
 
+	// Serve the routes of `caddylock handoff`, `drain` and `recover`. Operators also need the right
+	// `handoff`. Default: false.
+	Handoff bool `json:"handoff,omitempty"`
+
 	// The URLs of the other nodes' pages. Set them if browsers do not reach the nodes at the hosts in
 	// peers, for example behind a proxy. Default: the page derives them from its own URL if it can.
 	Links *Links `json:"links,omitempty"`
@@ -72,7 +76,7 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 	if err := events.(*caddyevents.App).On("stopping", stoppingHandler{h.api}); err != nil {
 		return fmt.Errorf("subscribing to the event stopping: %w", err)
 	}
-	if h.ForceRelease {
+	if h.ForceRelease || h.Handoff {
 		warnIfUnprotected(ctx)
 	}
 	return nil
@@ -112,6 +116,7 @@ func operator(operators access.Operators, r *http.Request) (*access.Operator, er
 //
 //	lock_status [<matcher>] {
 //		force_release
+//		handoff
 //		link <node> <url>
 //	}
 func parseDirective(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error) {
@@ -132,6 +137,11 @@ func (h *Handler) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 				return d.Errf("lock_status: force_release takes no value, got '%s'", d.Val())
 			}
 			h.ForceRelease = true
+		case "handoff":
+			if d.NextArg() {
+				return d.Errf("lock_status: handoff takes no value, got '%s'", d.Val())
+			}
+			h.Handoff = true
 		case "link":
 			var link Link
 			if !d.AllArgs(&link.Node, &link.URL) {
@@ -140,7 +150,7 @@ func (h *Handler) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			h.Links = cmp.Or(h.Links, new(Links))
 			h.Links.Pages = append(h.Links.Pages, link)
 		default:
-			return d.Errf("lock_status: unknown option '%s'; use force_release or link", d.Val())
+			return d.Errf("lock_status: unknown option '%s'; use force_release, handoff or link", d.Val())
 		}
 	}
 	return nil

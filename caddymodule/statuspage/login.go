@@ -22,7 +22,7 @@ func warnIfUnprotected(ctx caddy.Context) {
 			continue
 		}
 		if _, warned := warnedListeners.LoadOrStore(addr.String(), true); !warned {
-			logline.Printable(ctx.Logger()).Warn("anyone who can open the status page can force-release locks, unless the access rules define operators; add basic_auth before lock_status, or remove force_release",
+			logline.Printable(ctx.Logger()).Warn("anyone who can open the status page can force-release locks, or hand off, unless the access rules define operators; add basic_auth before lock_status, or remove force_release and handoff",
 				zap.String("event", "open-status-page"), zap.Stringer("listen", addr))
 		}
 	}

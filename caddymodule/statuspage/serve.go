@@ -10,6 +10,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/caddymodule/api"
 )
 
@@ -53,6 +54,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.
 	default:
 		if err := sameOrigin.Check(r); err != nil {
 			api.WriteError(w, http.StatusForbidden, "cross-origin request rejected: "+err.Error())
+			return nil
+		}
+		if h.Handoff && (name == "handoff" || name == "drain" || name == "recover") {
+			caddymodule.ServeRoleChange(h.api, w, r)
 			return nil
 		}
 		h.api.ServeHTTP(w, r)

@@ -16,7 +16,7 @@ import (
 
 const (
 	defaultAdminPort = "2019"
-	addressUsage     = "`address` of Caddy's admin endpoint, not of the lock port (default $CADDY_ADMIN, then the service's socket, then localhost:" + defaultAdminPort + ")"
+	addressUsage     = "`address` of Caddy's admin endpoint or https URL of a status page, not the lock port (default $LOCK_STATUS_URL, then $CADDY_ADMIN, then the service's socket, then localhost:" + defaultAdminPort + ")"
 )
 
 // serviceSocket is the admin endpoint of the service that packaging/ installs. Only root and
@@ -24,16 +24,31 @@ const (
 const serviceSocket = "unix//run/caddylock/admin.sock"
 
 // resolve determines the address from the flags on first use.
-func (a *adminClient) resolve() (err error) {
+func (a *adminClient) resolve() error {
 	if a.resolved {
 		return nil
 	}
-	if strings.HasPrefix(a.address, "https://") {
-		return cli.UsageErrorf("--address is %q, but the admin endpoint uses plain HTTP; use host:port", a.address)
+	pages, err := a.selectPages()
+	switch {
+	case err != nil:
+	case len(pages) > 0:
+		a.pages, err = newStatusPages(a.sys, pages)
+	default:
+		err = a.resolveAdmin()
 	}
+	if err != nil {
+		return cli.WithCode(cli.ExitUsage, err)
+	}
+	a.resolved = true
+	return nil
+}
+
+// resolveAdmin determines the address of the admin endpoint.
+func (a *adminClient) resolveAdmin() (err error) {
 	chosen := os.Getenv("CADDY_ADMIN")
 	caddyDefault := cmp.Or(chosen, "localhost:"+defaultAdminPort)
-	switch a.address = adminAddress(a.address); {
+	a.address = adminAddress(a.address)
+	switch {
 	case a.address != "":
 	case a.config == "":
 		a.address = defaultAdmin(caddyDefault, serviceSocket, chosen != "")
@@ -43,9 +58,8 @@ func (a *adminClient) resolve() (err error) {
 		a.address, err = a.addressInJSON(caddyDefault)
 	}
 	if err != nil {
-		return cli.UsageErrorf("finding the admin address: %w", err)
+		return fmt.Errorf("finding the admin address: %w", err)
 	}
-	a.resolved = true
 	return nil
 }
 

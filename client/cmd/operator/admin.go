@@ -21,10 +21,13 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-const adminExitHelp = `Exit codes:
+const adminExitHelp = `From another machine, set the variables in the operator.env that "caddylock init"
+wrote. The command then finds the active node among the pages in LOCK_STATUS_URL.
+
+Exit codes:
   0   success
   64  usage error
-  69  the admin endpoint is unreachable, or Caddy runs no lock server
+  69  the node is unreachable, or Caddy runs no lock server
   70  other error
   77  rejected, for example because the node is not active
   79  the key is not held (only from show and force-release)
@@ -37,7 +40,7 @@ const (
 	defaultAdminTimeout = 15 * time.Second
 )
 
-// adminClient sends requests to Caddy's admin endpoint.
+// adminClient sends requests to Caddy's admin endpoint, or to a status page.
 type adminClient struct {
 	address, config, adapter string
 	sys                      *cli.System
@@ -45,8 +48,12 @@ type adminClient struct {
 	caddy *Caddy
 	// timeout bounds get.
 	timeout time.Duration
-	// resolved reports whether address is final.
+	// resolved reports whether the flags and the environment have been read.
 	resolved bool
+	// pages is nil for an admin endpoint. Otherwise address is one of its URLs while hasPage is set.
+	// The page stays until it fails, so that the requests of one command see the same node.
+	pages   *statusPages
+	hasPage bool
 }
 
 // addAdminFlags declares the flags that select the admin endpoint.
@@ -59,21 +66,38 @@ func addAdminFlags(cmd *cobra.Command, sys *cli.System, caddy *Caddy) *adminClie
 	return a
 }
 
+// locate sets address to the node that gets the next request.
+func (a *adminClient) locate(ctx context.Context) error {
+	if err := a.resolve(); err != nil || a.pages == nil || a.hasPage {
+		return err
+	}
+	page, err := a.pages.choose(ctx)
+	if err != nil {
+		return err
+	}
+	a.address = page
+	a.hasPage = true
+	return nil
+}
+
 // open sends a request and returns the response body. path must already be encoded.
 func (a *adminClient) open(ctx context.Context, method, path string, query url.Values) (io.ReadCloser, error) {
-	if err := a.resolve(); err != nil {
+	if err := a.locate(ctx); err != nil {
 		return nil, err
 	}
 	if len(query) > 0 {
 		path += "?" + query.Encode()
 	}
 	resp, err := a.send(ctx, method, path)
+	if err != nil || resp.StatusCode >= http.StatusInternalServerError {
+		a.hasPage = false
+	}
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case err != nil:
 		return nil, a.unreachable(err)
-	case resp.StatusCode < http.StatusBadRequest:
+	case resp.StatusCode < http.StatusMultipleChoices:
 		return resp.Body, nil
 	}
 	defer func() { _ = resp.Body.Close() }()
@@ -87,6 +111,9 @@ func (a *adminClient) open(ctx context.Context, method, path string, query url.V
 // send makes one request on a new connection, without a proxy. It sets the headers Host and Origin
 // as Caddy's own commands do, because the endpoint checks them.
 func (a *adminClient) send(ctx context.Context, method, path string) (*http.Response, error) {
+	if a.pages != nil {
+		return a.pages.send(ctx, a.address, method, path)
+	}
 	network, addr, err := splitAddress(a.address)
 	if err != nil {
 		return nil, err
@@ -116,7 +143,7 @@ func (a *adminClient) send(ctx context.Context, method, path string) (*http.Resp
 
 // get sends a GET request with a timeout and decodes the response.
 func (a *adminClient) get(ctx context.Context, path string, query url.Values, into any) error {
-	if err := a.resolve(); err != nil {
+	if err := a.locate(ctx); err != nil {
 		return err
 	}
 	timedOut := cli.ExitErrorf(cli.ExitUnavailable, "caddy at %s did not respond within %s", a.address, a.timeout)
@@ -156,6 +183,9 @@ var errUnknownPath = errors.New("does not offer this command, so it is a status 
 
 // unreachable explains why a request got no response.
 func (a *adminClient) unreachable(err error) error {
+	if a.pages != nil {
+		return pageFailure(a.address, err)
+	}
 	if strings.HasPrefix(a.address, "unix/") && errors.Is(err, os.ErrPermission) {
 		return cli.ExitErrorf(cli.ExitUnavailable, "cannot connect to caddy at %s: permission denied; run this with sudo or as caddy's user", a.address)
 	}
@@ -171,6 +201,9 @@ func (a *adminClient) explain(status int, response []byte) error {
 		Error string `json:"error"`
 	}
 	fromPlugin := json.Unmarshal(response, &body) == nil && body.Error != ""
+	if err := explainPage(a.address, status, body.Error); a.pages != nil && err != nil {
+		return err
+	}
 	if !fromPlugin {
 		body.Error = fmt.Sprintf("status %d", status)
 	}
@@ -228,13 +261,14 @@ const (
 
 // completeKey offers the keys that are held or waited for.
 func (a *adminClient) completeKey(_ *cobra.Command, args []string, typed string) (keys []string, _ cobra.ShellCompDirective) {
-	a.timeout = completionTimeout
+	ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
+	defer cancel()
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	var page adminapi.Page
 	query := url.Values{"prefix": {typed}, "limit": {strconv.Itoa(maxCompletions)}}
-	if a.get(context.Background(), "/lock/keys", query, &page) != nil {
+	if a.get(ctx, "/lock/keys", query, &page) != nil {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	for _, lock := range page.Keys {

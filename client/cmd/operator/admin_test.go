@@ -105,7 +105,7 @@ func TestAdminAddressIsNormalized(t *testing.T) {
 func TestHangingAdminEndpointTimesOut(t *testing.T) {
 	t.Parallel()
 	for name, reply := range map[string]string{"before its answer": "", "within it": "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{"} {
-		a := &adminClient{address: hangingServer(t, reply), timeout: 50 * time.Millisecond}
+		a := &adminClient{sys: new(cli.System), address: hangingServer(t, reply), timeout: 50 * time.Millisecond}
 		if err := a.get(t.Context(), "/lock/status", nil, new(adminapi.Status)); cli.ExitCode(err) != cli.ExitUnavailable || !strings.Contains(err.Error(), "did not respond within 50ms") {
 			t.Errorf("caddy hangs %s: got %v, want a timeout", name, err)
 		}

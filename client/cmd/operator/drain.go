@@ -60,6 +60,9 @@ func (d *drain) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		return cli.UsageErrorf("unexpected argument %q; select the node with --address", args[0])
 	}
+	if err := d.admin.requireOneNode(); err != nil {
+		return err
+	}
 	for deadline, pause := time.Now().Add(d.wait), minDrainBackoff; ; pause = min(2*pause, maxDrainBackoff) {
 		message, err := d.try(ctx)
 		if err == nil {

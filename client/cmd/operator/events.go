@@ -90,6 +90,7 @@ func (e *events) run(ctx context.Context, args []string) error {
 func (e *events) printStream(ctx context.Context, stream io.ReadCloser) error {
 	defer func() { _ = stream.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = stream.Close() })()
+	defer e.admin.closeWhenActiveMoves(ctx, stream)()
 	screen := newScreen(e.sys)
 	// Every stream starts by replaying the recent notable events.
 	printed, missed := e.last, false

@@ -61,6 +61,9 @@ func (r *recovery) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		return cli.UsageErrorf("unexpected argument %q; select the node with --address", args[0])
 	}
+	if err := r.admin.requireOneNode(); err != nil {
+		return err
+	}
 	var result adminapi.Recovery
 	if err := r.admin.do(ctx, http.MethodPost, "/lock/recover", url.Values{"dry_run": {strconv.FormatBool(!r.yes)}}, &result); err != nil {
 		return err

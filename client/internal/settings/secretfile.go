@@ -41,6 +41,13 @@ func (s Source) readPrivate(path string) ([]byte, error) {
 	return io.ReadAll(file)
 }
 
+// ReadPassword returns the first line of a file that holds a secret.
+func (s Source) ReadPassword(path string) (string, error) {
+	text, err := s.readPrivate(path)
+	line, _, _ := strings.Cut(string(text), "\n")
+	return strings.TrimSuffix(line, "\r"), err
+}
+
 // checkWriters fails if other users can write or replace the file. Files on a read-only file system
 // always pass.
 func checkWriters(path string, info fs.FileInfo) error {
