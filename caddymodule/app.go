@@ -104,6 +104,11 @@ type App struct {
 	// do anything.
 	Access *Access `json:"access,omitempty"`
 
+	// The certificate that Caddy's TLS listeners serve for the names in it, and to clients that send no
+	// name. The files are read for every connection, so renewing them needs no reload. Default: the
+	// certificates that Caddy loads or manages for its sites.
+	Certificate *Certificate `json:"certificate,omitempty"`
+
 	// Files with certificate revocation lists, in PEM or DER. A client with a revoked certificate
 	// is denied everything. The files are reloaded when they change. Placeholders are expanded.
 	// Default: none.
@@ -180,6 +185,8 @@ type App struct {
 	logQueue logqueue.Queue
 	// crls is nil without crl_file.
 	crls *revocations
+	// tls says where the certificates that the node serves and trusts come from.
+	tls certificateSources
 	// servers are the configuration's servers that serve locks.
 	servers []listeners.Server
 	// hasFrontEnd reports whether an HTTP handler uses the node.
@@ -234,6 +241,9 @@ func (a *App) Provision(ctx caddy.Context) error {
 	s.memory = limits.ReadMemory()
 	s.options.Memory, s.options.MemoryFrom = s.memory.ForClients(), s.memory.Source
 	a.settings = s
+	if err := a.provisionCertificates(ctx); err != nil {
+		return err
+	}
 	events, err := ctx.App("events")
 	if err != nil {
 		return fmt.Errorf("getting the events app: %w", err)

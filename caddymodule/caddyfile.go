@@ -21,6 +21,7 @@ func init() {
 var otherOptions = []option.Option[App]{
 	{Name: "monitor", Repeatable: true, Read: readMonitor},
 	option.Block("access", accessOptions, func(a *App) **Access { return &a.Access }),
+	{Name: "certificate", Read: readCertificateFiles},
 	option.List("crl_file", "the path of a certificate revocation list", "/etc/caddy/clients-crl.pem", func(a *App) *[]string { return &a.CRLFile }),
 	option.Flag("audit", func(a *App) *bool { return &a.Audit }),
 	option.Duration("shutdown_timeout", "5s", func(a *App) *caddy.Duration { return &a.ShutdownTimeout }),
@@ -82,6 +83,7 @@ var peerTLSOptions = []option.Option[PeerTLS]{
 //					max_lease       <duration>
 //				}
 //			}
+//			certificate         <cert_file> <key_file>
 //			crl_file            <file...>
 //			audit
 //			journal             on|fsync|off

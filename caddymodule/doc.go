@@ -21,6 +21,7 @@
 //	caddyfile*.go        Caddyfile syntax of the global lock block and its access block
 //	settings.go          defaults and validation of limits and timeouts, the audit logger
 //	cluster.go           advertise, peers and secret
+//	certificate*.go      the certificates that the node serves and trusts
 //	peertls.go           peer_tls and dialling peers
 //	access*.go           rules, credentials, quotas, operators, and warnings about them
 //	revocation.go        loading and watching crl_file

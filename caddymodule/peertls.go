@@ -1,7 +1,6 @@
 package caddymodule
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -9,17 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
-	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/internal/eventloop"
-	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
@@ -48,6 +43,8 @@ type PeerTLS struct {
 
 	// manager is set if Caddy manages the certificate.
 	manager *caddytls.TLS
+	// files is set if the certificate comes from files.
+	files *certificateFiles
 }
 
 // These must match the struct tag of TrustPoolRaw.
@@ -78,11 +75,12 @@ func (p *PeerTLS) config(ctx caddy.Context) (*tls.Config, error) {
 		return nil, errors.New("peer_tls has a trust_pool without a certificate, so no peer could be verified; use one with PEM certificates")
 	}
 	if p.ClientCertificateFile != "" {
-		if err := checkUsage(&config.Certificates[0]); err != nil {
+		p.files, err = loadCertificateFiles(ctx, p.ClientCertificateFile, p.ClientCertificateKeyFile, checkClientUsage)
+		if err != nil {
 			return nil, fmt.Errorf("peer_tls cannot use the client_auth certificate %s: %w", p.ClientCertificateFile, err)
 		}
-		pair := &certificateFiles{cert: p.ClientCertificateFile, key: p.ClientCertificateKeyFile, last: &config.Certificates[0], log: logline.Printable(ctx.Logger())}
-		config.Certificates, config.GetClientCertificate = nil, pair.get
+		config.Certificates = nil
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return p.files.current(), nil }
 	}
 	if p.ClientCertificateAutomate != "" {
 		app, err := ctx.App("tls")
@@ -108,7 +106,7 @@ func (p *PeerTLS) manage() error {
 	// On the first start there is no certificate yet, and managedCertificate checks it later.
 	var err error
 	for _, managed := range caddytls.AllMatchingCertificates(p.ClientCertificateAutomate) {
-		if err = checkUsage(&managed.Certificate); err == nil {
+		if err = checkClientUsage(managed.Leaf); err == nil {
 			return nil
 		}
 	}
@@ -120,27 +118,19 @@ func (p *PeerTLS) manage() error {
 
 var errNoClientAuth = errors.New("it lacks the usage clientAuth, like certificates from public CAs, so peers would reject it; use one from a private CA, such as Caddy's own (tls internal)")
 
-// checkUsage rejects a certificate that is not valid for client authentication.
-func checkUsage(cert *tls.Certificate) error {
-	leaf := cert.Leaf
-	if leaf == nil {
-		var err error
-		if leaf, err = x509.ParseCertificate(cert.Certificate[0]); err != nil {
-			return fmt.Errorf("reading it: %w", err)
-		}
+// checkClientUsage rejects a certificate that is not valid for client authentication.
+func checkClientUsage(leaf *x509.Certificate) error {
+	if !hasUsage(leaf, x509.ExtKeyUsageClientAuth) {
+		return errNoClientAuth
 	}
-	unlimited := len(leaf.ExtKeyUsage)+len(leaf.UnknownExtKeyUsage) == 0
-	if unlimited || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageClientAuth) || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
-		return nil
-	}
-	return errNoClientAuth
+	return nil
 }
 
 // managedCertificate returns a managed certificate that the peer accepts.
 func (p *PeerTLS) managedCertificate(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	err := errors.New("caddy has not obtained it yet")
 	for _, managed := range caddytls.AllMatchingCertificates(p.ClientCertificateAutomate) {
-		if err = checkUsage(&managed.Certificate); err != nil {
+		if err = checkClientUsage(managed.Leaf); err != nil {
 			continue
 		}
 		if err = request.SupportsCertificate(&managed.Certificate); err == nil {
@@ -148,37 +138,6 @@ func (p *PeerTLS) managedCertificate(request *tls.CertificateRequestInfo) (*tls.
 		}
 	}
 	return nil, fmt.Errorf("finding the peer_tls certificate %s: %w: %w", p.ClientCertificateAutomate, peer.ErrNoCertificate, err)
-}
-
-// certificateFiles loads a client certificate from files that may be renewed at any time.
-type certificateFiles struct {
-	cert, key string
-	log       *zap.Logger
-
-	mu sync.Mutex
-	// last is the most recent usable certificate.
-	last *tls.Certificate
-	// warned is the last unusable certificate that was logged.
-	warned []byte
-}
-
-// get reloads the files. It keeps the previous certificate while only one file has been renewed, or
-// if peers would reject the new one.
-func (c *certificateFiles) get(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	pair, err := tls.LoadX509KeyPair(c.cert, c.key)
-	if err != nil {
-		return c.last, nil
-	}
-	if err := checkUsage(&pair); err == nil {
-		c.last = &pair
-	} else if !bytes.Equal(c.warned, pair.Certificate[0]) {
-		c.warned = pair.Certificate[0]
-		c.log.Warn("cannot use the renewed client_auth certificate: still presenting the previous one to peers",
-			zap.String("event", "certificate-not-shown"), zap.String("file", c.cert), zap.Error(err))
-	}
-	return c.last, nil
 }
 
 // peerKeepAlive detects a broken network path even on an idle connection.

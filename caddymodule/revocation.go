@@ -65,19 +65,6 @@ func readRevocations(repl *caddy.Replacer, paths []string) (*revocations, error)
 	return r, nil
 }
 
-// trust adds the CAs of a lock server to the accepted signers of lists. r may be nil.
-func (r *revocations) trust(ctx caddy.Context, server listeners.Server) error {
-	if r == nil {
-		return nil
-	}
-	pools, err := server.TrustPools(ctx)
-	if err != nil {
-		return fmt.Errorf("reading the trust_pool of a listener for crl_file: %w", err)
-	}
-	r.trusted = append(r.trusted, pools...)
-	return nil
-}
-
 // read reads the file if it may have changed, and reports whether it has.
 func (f *crlFile) read(now time.Time) (changed bool, err error) {
 	info, err := os.Stat(f.path)
@@ -185,6 +172,9 @@ func (a *App) prepareCRLs() (watch func(), err error) {
 	r := a.crls
 	if r == nil {
 		return func() {}, nil
+	}
+	for _, trust := range a.tls.clientCAs {
+		r.trusted = append(r.trusted, trust.Pool)
 	}
 	if a.hasFrontEnd {
 		r.trusted = append(r.trusted, listeners.HTTPTrustPools(a.ctx)...)

@@ -36,7 +36,7 @@ func (a *App) addServers(ctx caddy.Context) error {
 		if err := listeners.CheckConflicts(server, others); err != nil {
 			return err
 		}
-		if err := a.crls.trust(ctx, server); err != nil {
+		if err := a.addListenerTLS(ctx, server); err != nil {
 			return err
 		}
 		a.warnOfOpenListener(server, log)

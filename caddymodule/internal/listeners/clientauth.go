@@ -21,21 +21,6 @@ type clientAuth struct {
 	LeafCerts []string          `json:"trusted_leaf_certs"`
 }
 
-// TrustPools returns the CAs against which the server verifies client certificates. It loads
-// modules, so it may be called only during provisioning.
-func (s Server) TrustPools(ctx caddy.Context) (pools []*x509.CertPool, err error) {
-	for _, route := range s.Routes {
-		for _, auth := range clientAuths(route.HandlersRaw) {
-			pool, err := auth.trustPool(ctx)
-			if err != nil {
-				return nil, err
-			}
-			pools = append(pools, pool)
-		}
-	}
-	return pools, nil
-}
-
 // HTTPTrustPools returns the CAs against which the HTTP servers verify client certificates. All apps
 // must have been provisioned.
 func HTTPTrustPools(ctx caddy.Context) (pools []*x509.CertPool) {
@@ -53,25 +38,6 @@ func HTTPTrustPools(ctx caddy.Context) (pools []*x509.CertPool) {
 	return pools
 }
 
-// clientAuths returns the settings that verify client certificates in handlers and their subroutes.
-func clientAuths(handlers []json.RawMessage) (found []*clientAuth) {
-	for _, raw := range handlers {
-		var handler handlerConfig
-		if json.Unmarshal(raw, &handler) != nil {
-			continue
-		}
-		for _, policy := range handler.Policies {
-			if auth := policy.ClientAuth; auth != nil && auth.verifies() {
-				found = append(found, auth)
-			}
-		}
-		for _, route := range handler.Routes {
-			found = append(found, clientAuths(route.Handle)...)
-		}
-	}
-	return found
-}
-
 // verifies reports whether a certificate is verified when a client presents one.
 func (auth *clientAuth) verifies() bool {
 	switch auth.Mode {
@@ -83,26 +49,18 @@ func (auth *clientAuth) verifies() bool {
 	return false
 }
 
-// trustPool loads the CAs against which certificates are verified.
-func (auth *clientAuth) trustPool(ctx caddy.Context) (*x509.CertPool, error) {
-	var source struct {
-		Raw json.RawMessage `caddy:"namespace=tls.ca_pool.source inline_key=provider"`
-	}
+// source returns the configuration of the CAs against which certificates are verified, or nil for the
+// system's CAs.
+func (auth *clientAuth) source() json.RawMessage {
 	switch {
 	case auth.CA != nil:
-		source.Raw = auth.CA
+		return auth.CA
 	case len(auth.CACerts) > 0:
-		source.Raw = caddyconfig.JSONModuleObject(caddytls.InlineCAPool{TrustedCACerts: auth.CACerts}, "provider", "inline", nil)
+		return caddyconfig.JSONModuleObject(caddytls.InlineCAPool{TrustedCACerts: auth.CACerts}, "provider", "inline", nil)
 	case len(auth.CAFiles) > 0:
-		source.Raw = caddyconfig.JSONModuleObject(caddytls.FileCAPool{TrustedCACertPEMFiles: auth.CAFiles}, "provider", "file", nil)
-	default:
-		return x509.SystemCertPool()
+		return caddyconfig.JSONModuleObject(caddytls.FileCAPool{TrustedCACertPEMFiles: auth.CAFiles}, "provider", "file", nil)
 	}
-	module, err := ctx.LoadModule(&source, "Raw")
-	if err != nil {
-		return nil, err
-	}
-	return module.(caddytls.CA).CertPool(), nil // Caddy rejects any other type of module.
+	return nil
 }
 
 // admitsUnverified reports whether a client can connect without a certificate or with a self-signed

@@ -38,13 +38,11 @@ type routeConfig struct {
 }
 
 type handlerConfig struct {
-	Handler  string `json:"handler"`
-	Policies []struct {
-		ClientAuth *clientAuth `json:"client_authentication"`
-	} `json:"connection_policies"`
-	Routes         []routeConfig `json:"routes"`
-	Allow          []string      `json:"allow"`
-	FallbackPolicy string        `json:"fallback_policy"`
+	Handler        string         `json:"handler"`
+	Policies       []policyConfig `json:"connection_policies"`
+	Routes         []routeConfig  `json:"routes"`
+	Allow          []string       `json:"allow"`
+	FallbackPolicy string         `json:"fallback_policy"`
 }
 
 // paths returns the guarantees of each path that leads to a lock handler.
