@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"slices"
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/commands"
 	"github.com/caddylock/caddylock/client/cmd/operator"
+	"github.com/caddylock/caddylock/client/cmd/setup"
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
@@ -20,9 +22,10 @@ func init() {
 		Usage: "<command>",
 		Short: cli.Summary,
 		CobraFunc: func(lock *cobra.Command) {
+			cobra.OnInitialize(func() { confineValidate(lock.Root()) })
 			sys := cli.NewSystem(cmp.Or(os.Getenv(cli.NameVariable), cli.ProgramName()+" lock"))
 			sys.Exit = exitThroughCaddy
-			sys.SetUp(lock, append(commands.Client(sys), operator.Commands(sys, &operator.Caddy{
+			sys.SetUp(lock, slices.Concat(commands.Client(sys), setup.Commands(sys), operator.Commands(sys, &operator.Caddy{
 				AdminAddress: func(file, adapter string) (string, error) {
 					config, err := readConfig(sys, file, adapter) // Caddy would log that it reads the file.
 					if err != nil {
@@ -33,7 +36,7 @@ func init() {
 				Decide: func(file, adapter string, q adminapi.AccessQuery) (*adminapi.AccessDecision, error) {
 					return decide(sys, file, adapter, q)
 				},
-			})...)...)
+			}))...)
 		},
 	})
 }

@@ -50,6 +50,7 @@ var commandSynonyms = map[string][]string{
 	"force-release": {"break", "delete", "rm", "steal"},
 	"handoff":       {"failover", "promote"},
 	"history":       {"log", "past", "slowlog"},
+	"init":          {"bootstrap", "setup"},
 	"keep":          {"extend", "refresh", "renew"},
 	"ls":            {"keys", "list"},
 	"may":           {"can", "check", "dryrun", "permission", "test"},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/operator"
+	"github.com/caddylock/caddylock/client/cmd/setup"
 	"github.com/caddylock/caddylock/internal/version"
 )
 
@@ -16,6 +17,7 @@ import (
 const (
 	clientGroup   = "client"
 	operatorGroup = "operator"
+	setupGroup    = "setup"
 )
 
 // Client returns the commands that connect to the lock port.
@@ -36,6 +38,7 @@ func NewProgram(sys *cli.System, ownVersion string) *cobra.Command {
 	sys.SetUp(root, slices.Concat(
 		group(root, clientGroup, "Client Commands:", Client(sys)),
 		group(root, operatorGroup, "Operator Commands:", operator.Commands(sys, nil)),
+		group(root, setupGroup, "Setup Commands:", setup.Commands(sys)),
 		[]*cobra.Command{newVersion(sys, root.Version)},
 	)...)
 	root.Flags().SetInterspersed(false) // Report an unknown command, not the flags after it.

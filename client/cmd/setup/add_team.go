@@ -1,0 +1,121 @@
+package setup
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+const addTeamHelp = `Adds a team to the folder that "caddylock init" wrote. The team gets an access token
+in an environment file for its clients, and every node gets its rules.
+
+The team may acquire and query the keys under NAME/, or those of --keys.`
+
+const addTeamExample = `
+  caddylock add-team --dir cluster billing
+  caddylock add-team search --keys 'search/*' --keys catalog`
+
+func newAddTeam(sys *cli.System) *cobra.Command {
+	var keys []string
+	cmd := newCommand(sys, "add-team NAME [flags]", "Adds a team to a cluster's files", addTeamHelp, addTeamExample,
+		func(f *folder, args []string) (string, error) {
+			if len(args) != 1 {
+				return "", cli.UsageErrorf("expected the team's name, not %s", cli.Count(len(args), "argument", "arguments"))
+			}
+			return prepareTeam(f, newTeam(args[0], keys))
+		})
+	cmd.Flags().StringArrayVar(&keys, "keys", nil, "a key, or a `pattern` that ends in *; may be repeated (default NAME/*)")
+	return cmd
+}
+
+func prepareTeam(f *folder, t team) (string, error) {
+	c, err := readCluster(f)
+	if err != nil {
+		return "", err
+	}
+	if err := c.addTeam(t); err != nil {
+		return "", err
+	}
+	return fmt.Sprintf(`Added the team %s, which may lock %s
+
+Next steps:
+1. Apply the rules to each node:
+%s2. Give the team the folder %s. LOCK_TLS_CA in client.env must name its ca.pem.
+`, t.name, strings.Join(t.keys, " "), c.applyCommands("reload", c.nodes), c.path(t.dir())), nil
+}
+
+// team is a client of the access rules.
+type team struct {
+	name string
+	// keys are the patterns that it may lock.
+	keys []string
+}
+
+func newTeam(name string, keys []string) team {
+	if len(keys) == 0 {
+		keys = []string{name + "/*"}
+	}
+	return team{name, keys}
+}
+
+func (t team) dir() string     { return "teams/" + t.name }
+func (t team) envFile() string { return t.dir() + "/client.env" }
+
+var (
+	teamName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+	// keyPattern matches the patterns that need no quotes in a Caddyfile.
+	keyPattern  = regexp.MustCompile(`^([\pL\pN_./:@=+-]+\*?|\*)$`)
+	accessBlock = regexp.MustCompile(`(?m)^[ \t]*access[ \t]+\{.*\n`)
+)
+
+func (t team) check() error {
+	if !teamName.MatchString(t.name) {
+		return cli.UsageErrorf("%q is no name for a team; use up to 64 letters, digits, dots, hyphens and underscores", t.name)
+	}
+	if t.name == "anonymous" {
+		return cli.UsageErrorf(`"anonymous" stands for clients without a team; choose another name`)
+	}
+	for _, key := range t.keys {
+		if !keyPattern.MatchString(key) {
+			return cli.UsageErrorf("--keys is %q; write one key of letters, digits and _./:@=+- with an optional * at its end, or edit the rules in %s", key, settingsFile)
+		}
+	}
+	return nil
+}
+
+// addTeam writes a team's folder, and adds its rules to the settings.
+func (c *cluster) addTeam(t team) error {
+	if err := t.check(); err != nil {
+		return err
+	}
+	// Some file systems ignore the case of the folder's name.
+	if regexp.MustCompile(`(?im)^\s*client\s+"?` + regexp.QuoteMeta(t.name) + `"?\s`).MatchString(c.settings) {
+		return cli.UsageErrorf("the cluster already has the team %s", t.name)
+	}
+	block := accessBlock.FindStringIndex(c.settings)
+	if block == nil {
+		return fmt.Errorf("%s has no access block to add the team to", c.path(c.nodes[0].file(settingsFile)))
+	}
+	trusted, err := c.read(c.nodes[0].file(trustFile))
+	if err != nil {
+		return err
+	}
+
+	token := rand.Text()
+	rules := fmt.Sprintf("\tclient %s {\n\t\ttoken_sha256 %x\n\t\tallow acquire %s\n\t\tallow query %[3]s\n\t}\n",
+		t.name, sha256.Sum256([]byte(token)), strings.Join(t.keys, " "))
+	c.settings = c.settings[:block[1]] + rules + c.settings[block[1]:]
+	c.writeSettings()
+
+	// The file has neither comments nor "export", so that shells, systemd and Docker all read it.
+	ca := t.dir() + "/" + trustFile
+	c.write(ca, trusted)
+	c.write(t.envFile(), fmt.Sprintf("%s\nLOCK_ACCESS_TOKEN=%s\nLOCK_TLS_CA=%s\n", c.addressesLine(), token, quote(c.absolute(ca))))
+	return nil
+}

@@ -1,0 +1,152 @@
+package setup
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+// stagingDir holds new files until all are written. It also keeps a second command from saving.
+const stagingDir = ".saving"
+
+// folder is a cluster's folder, with changes that are not saved yet. The names of its files are
+// relative, and have slashes.
+type folder struct {
+	// dir is the path that the user typed, and abs its absolute form.
+	dir, abs string
+	// seen has the files as they were read. Only these may be replaced.
+	seen map[string]string
+	// changed has the files to save.
+	changed map[string]string
+}
+
+func openFolder(dir string) (*folder, error) {
+	if dir == "" {
+		return nil, cli.UsageErrorf("--dir is empty; name the cluster's folder")
+	}
+	abs, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, fmt.Errorf("finding the folder %s: %w", dir, err)
+	}
+	abs = filepath.ToSlash(abs)
+	if strings.ContainsAny(abs, "\"`$\\{}|") || strings.ContainsFunc(abs, unicode.IsControl) {
+		return nil, cli.UsageErrorf("the path %q has a character that is special in configuration files; choose another --dir", abs)
+	}
+	return &folder{dir: dir, abs: abs, seen: make(map[string]string), changed: make(map[string]string)}, nil
+}
+
+// path returns a file's path for messages and for the file system.
+func (f *folder) path(name string) string { return filepath.Join(f.dir, filepath.FromSlash(name)) }
+
+// absolute returns a file's path for other files.
+func (f *folder) absolute(name string) string { return path.Join(f.abs, name) }
+
+// word returns a file's path for a command that the user should run.
+func (f *folder) word(name string) string { return quote(f.path(name)) }
+
+var plainWord = regexp.MustCompile(`^[\pL\pN_./:,@+-]+$`)
+
+// quote makes one word of a path, for a shell, an environment file or a Caddyfile.
+func quote(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return `"` + text + `"`
+}
+
+// has reports whether a file is on the disk.
+func (f *folder) has(name string) bool {
+	_, err := os.Lstat(f.path(name))
+	return err == nil
+}
+
+// glob returns the files on the disk that match a pattern.
+func (f *folder) glob(pattern string) []string {
+	names, _ := fs.Glob(os.DirFS(f.dir), pattern) // It fails only for a malformed pattern.
+	return names
+}
+
+// read returns a file with its unsaved changes.
+func (f *folder) read(name string) (string, error) {
+	if text, ok := f.changed[name]; ok {
+		return text, nil
+	}
+	data, err := os.ReadFile(f.path(name))
+	if err != nil {
+		return "", fmt.Errorf("reading the cluster's folder: %w", err)
+	}
+	if _, ok := f.seen[name]; !ok {
+		f.seen[name] = string(data)
+	}
+	return string(data), nil
+}
+
+// write adds a file, or replaces one that was read.
+func (f *folder) write(name, text string) { f.changed[name] = text }
+
+// save writes the changes. It writes all files before it moves any into place, so that a full disk
+// changes nothing.
+func (f *folder) save() error {
+	if err := os.MkdirAll(f.dir, 0o700); err != nil {
+		return fmt.Errorf("creating the cluster's folder: %w", err)
+	}
+	staging := f.path(stagingDir)
+	err := os.Mkdir(staging, 0o700)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("another command is changing %s; if none is running, delete %s", f.dir, staging)
+	}
+	if err != nil {
+		return fmt.Errorf("writing to the cluster's folder: %w", err)
+	}
+	defer func() { _ = os.RemoveAll(staging) }()
+
+	names := slices.Sorted(maps.Keys(f.changed))
+	for i, name := range names {
+		if err := f.checkUnchanged(name); err != nil {
+			return err
+		}
+		if err := os.WriteFile(filepath.Join(staging, strconv.Itoa(i)), []byte(f.changed[name]), 0o600); err != nil {
+			return fmt.Errorf("writing %s: %w", f.path(name), err)
+		}
+	}
+
+	for i, name := range names {
+		if err := os.MkdirAll(filepath.Dir(f.path(name)), 0o700); err != nil {
+			return fmt.Errorf("writing %s: %w", f.path(name), err)
+		}
+		if err := os.Rename(filepath.Join(staging, strconv.Itoa(i)), f.path(name)); err != nil {
+			return fmt.Errorf("writing %s: %w", f.path(name), err)
+		}
+	}
+	return nil
+}
+
+// checkUnchanged fails if saving a file would overwrite text that this command has not read.
+func (f *folder) checkUnchanged(name string) error {
+	before, wasRead := f.seen[name]
+	if !wasRead {
+		return f.checkAbsent(name)
+	}
+	if now, err := os.ReadFile(f.path(name)); err != nil || string(now) != before {
+		return fmt.Errorf("%s has just been changed, so nothing was written; run this again", f.path(name))
+	}
+	return nil
+}
+
+func (f *folder) checkAbsent(name string) error {
+	if f.has(name) {
+		return cli.UsageErrorf("%s already exists, so nothing was written; move it away, or choose another --dir", f.path(name))
+	}
+	return nil
+}

@@ -1,0 +1,43 @@
+package setup
+
+import (
+	"fmt"
+	"regexp"
+)
+
+// The lines that list the nodes for clients, for the operator and for Prometheus begin like this.
+const (
+	addressesStart = "LOCK_ADDR="
+	pagesStart     = "LOCK_STATUS_URL="
+	targetsStart   = "- targets: ["
+)
+
+func (c *cluster) addressesLine() string { return addressesStart + join(c.nodes, node.address, ",") }
+
+func (c *cluster) pagesLine() string { return pagesStart + join(c.nodes, node.url, ",") }
+
+func (c *cluster) targetsLine() string {
+	return targetsStart + `"` + join(c.nodes, node.page, `", "`) + `"]`
+}
+
+// updateLists rewrites those lines in the files that are still in the folder.
+func (c *cluster) updateLists() error {
+	for _, list := range []struct{ files, start, line string }{
+		{team{name: "*"}.envFile(), addressesStart, c.addressesLine()},
+		{operatorEnvFile, pagesStart, c.pagesLine()},
+		{targetsFile, targetsStart, c.targetsLine()},
+	} {
+		old := regexp.MustCompile(regexp.QuoteMeta(list.start) + `[^\r\n]*`)
+		for _, name := range c.glob(list.files) {
+			text, err := c.read(name)
+			if err != nil {
+				return err
+			}
+			if !old.MatchString(text) {
+				return fmt.Errorf("%s has no line with %q that lists the nodes; restore that line, or move the file away", c.path(name), list.start)
+			}
+			c.write(name, old.ReplaceAllLiteralString(text, list.line))
+		}
+	}
+	return nil
+}

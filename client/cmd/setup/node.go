@@ -1,0 +1,118 @@
+package setup
+
+import (
+	"net"
+	"net/netip"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
+)
+
+const (
+	// pageOffset is the distance from a node's lock port to the port of its status page.
+	pageOffset = 10
+	maxPort    = 65535 - pageOffset
+	// maxNodes is the server's limit on peers.
+	maxNodes = 16
+)
+
+// node is the address of a node.
+type node struct {
+	host string
+	port int
+}
+
+// hostName matches a DNS name. Its last label is no number, so a mistyped IP address does not match.
+var hostName = regexp.MustCompile(`^([a-z0-9_][a-z0-9_-]{0,62}\.)*[0-9]*[a-z_][a-z0-9_-]{0,62}$`)
+
+// parseNodes reads names or addresses, each with an optional port.
+func parseNodes(args []string) (nodes []node, err error) {
+	if len(args) == 0 {
+		return nil, cli.UsageErrorf("expected the name or address of each node, such as lock-a.example.com or 10.0.0.1:7301")
+	}
+	for _, arg := range args {
+		addrs, err := input.Addresses(arg)
+		if err != nil {
+			return nil, cli.UsageErrorf("address %w", err)
+		}
+		for _, addr := range addrs {
+			n, err := parseNode(addr)
+			if err != nil {
+				return nil, err
+			}
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes, nil
+}
+
+func parseNode(addr string) (node, error) {
+	host, portText, _ := net.SplitHostPort(strings.ToLower(addr)) // A socket has no host.
+	host = strings.TrimSuffix(host, ".")
+	ip, err := netip.ParseAddr(host)
+	switch {
+	case err == nil && !ip.IsUnspecified() && !ip.IsMulticast() && ip.Zone() == "":
+		host = ip.Unmap().String()
+	case !hostName.MatchString(host):
+		return node{}, cli.UsageErrorf("other machines cannot dial %q; write a host name or an IP address, such as lock-a.example.com", addr)
+	}
+
+	port, err := strconv.Atoi(portText)
+	if err != nil || port < 1 || port > maxPort {
+		return node{}, cli.UsageErrorf("the port of %s must be from 1 to %d, because the status page takes the port %d above it", addr, maxPort, pageOffset)
+	}
+	return node{host, port}, nil
+}
+
+// checkNodes rejects nodes that cannot form a cluster.
+func checkNodes(nodes []node) error {
+	if len(nodes) > maxNodes {
+		return cli.UsageErrorf("a cluster has at most %d nodes, not %d", maxNodes, len(nodes))
+	}
+	for i, n := range nodes {
+		for _, other := range nodes[:i] {
+			switch {
+			case n.dir() == other.dir():
+				return cli.UsageErrorf("the cluster would have the node %s twice", n.address())
+			case n.address() == other.page() || n.page() == other.address():
+				return cli.UsageErrorf("%s and %s collide, because a status page takes the port %d above its node's; choose another port", other.address(), n.address(), pageOffset)
+			case n.isLoopback() != other.isLoopback():
+				return cli.UsageErrorf("%s and %s cannot reach each other, because one is a loopback address; write the address that other machines dial", other.address(), n.address())
+			}
+		}
+	}
+	return nil
+}
+
+func (n node) address() string { return net.JoinHostPort(n.host, strconv.Itoa(n.port)) }
+
+// page returns the host and port of the node's status page.
+func (n node) page() string { return net.JoinHostPort(n.host, strconv.Itoa(n.port+pageOffset)) }
+
+func (n node) url() string { return "https://" + n.page() }
+
+func (n node) isLoopback() bool { return !input.IsElsewhere(n.address()) }
+
+// dir returns the node's folder. Its name has no colon, which scp would take for the end of a host.
+func (n node) dir() string {
+	name := strings.ReplaceAll(n.host, ":", "_")
+	if port := strconv.Itoa(n.port); port != input.DefaultPort {
+		name += "_" + port
+	}
+	return "nodes/" + name
+}
+
+func (n node) file(name string) string { return path.Join(n.dir(), name) }
+
+// join lists one property of each node.
+func join(nodes []node, property func(node) string, separator string) string {
+	words := make([]string, len(nodes))
+	for i, n := range nodes {
+		words[i] = property(n)
+	}
+	return strings.Join(words, separator)
+}

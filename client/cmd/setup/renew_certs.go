@@ -1,0 +1,79 @@
+package setup
+
+import (
+	"encoding/pem"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+)
+
+const renewCertsHelp = `Issues a new certificate for every node in the folder that "caddylock init" wrote.
+The keys and the CA stay, so only node.pem changes, and clients need nothing new.
+A node serves the new file as soon as it has it, without a reload.`
+
+const renewCertsExample = `
+  caddylock renew-certs --dir cluster
+  caddylock renew-certs --valid-for 90d`
+
+func newRenewCerts(sys *cli.System) *cobra.Command {
+	var validity time.Duration
+	cmd := newCommand(sys, "renew-certs [flags]", "Renews the certificates in a cluster's files", renewCertsHelp, renewCertsExample,
+		func(f *folder, args []string) (string, error) {
+			if len(args) > 0 {
+				return "", cli.UsageErrorf("unexpected argument %q; name the cluster's folder with --dir", args[0])
+			}
+			return prepareRenewal(f, validity)
+		})
+	addValidityFlag(cmd, &validity)
+	return cmd
+}
+
+func prepareRenewal(f *folder, validity time.Duration) (string, error) {
+	c, err := readCluster(f)
+	if err != nil {
+		return "", err
+	}
+	ca, err := readAuthority(f)
+	if err != nil {
+		return "", err
+	}
+
+	for _, n := range c.nodes {
+		if err := c.checkTrusts(n, ca); err != nil {
+			return "", err
+		}
+		old, err := readPair(f, n.file(certFile), n.file(keyFile))
+		if err != nil {
+			return "", err
+		}
+		if err := ca.issue(f, n, old.Leaf.PublicKey, validity); err != nil {
+			return "", err
+		}
+	}
+
+	report := "Renewed " + cli.Count(len(c.nodes), "certificate", "certificates") + ".\n" + ca.endText(validity)
+	if c.inPlace {
+		return report + "Running nodes serve them from now on.\n", nil
+	}
+	return report + "\nNext, give each node its " + certFile + ":\n" + c.applyCommands("reload", c.nodes), nil
+}
+
+// checkTrusts fails if a node would reject the CA's certificates, because the operator has moved it to
+// another CA.
+func (c *cluster) checkTrusts(n node, ca *authority) error {
+	text, err := c.read(n.file(trustFile))
+	if err != nil {
+		return err
+	}
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		if slices.Equal(block.Bytes, ca.pair.Leaf.Raw) {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s lacks the CA of %s, so the nodes would reject new certificates; get them from your own CA, or let nodes and clients trust this one first",
+		c.path(n.file(trustFile)), c.path(caFile))
+}

@@ -1,0 +1,43 @@
+#!/bin/sh
+# Copies this folder to /etc/caddylock, and applies it to the service. Run it as root on the node,
+# after every change. A file that it replaces is kept with the suffix ~.
+set -eu
+cd "$(dirname "$0")"
+target=/etc/caddylock
+
+fail() { echo "install.sh: $*" >&2 && exit 1; }
+address_in() { sed -n 's/^advertise //p' "$1/node.caddyfile" 2>/dev/null || true; }
+
+[ "$(id -u)" = 0 ] || fail 'run this as root'
+getent group caddylock >/dev/null || fail 'install the package caddylock first'
+server=$(command -v caddylock-server || command -v caddy) || fail 'install the package caddylock first'
+installed=$(address_in $target)
+if [ -n "$installed" ] && [ "$installed" != "$(address_in .)" ]; then
+	fail "this machine is the node $installed, and the folder is for another; to change its address, delete $target/node.caddyfile first"
+fi
+
+# A configuration that does not load must not stay, because it would stop the next start.
+previous=$(mktemp -d)
+trap 'rm -rf "$previous"' EXIT
+cp -a $target "$previous/files"
+undo() {
+	for file in *; do rm -f "$target/$file"; done
+	cp -a "$previous/files/." $target
+	fail "$1, so the previous files are back"
+}
+
+for file in *; do
+	if [ -f "$file" ] && [ "$file" != install.sh ]; then
+		install --compare --backup=simple --mode 0640 --group caddylock -- "$file" $target
+	fi
+done
+
+set -- --config $target/Caddyfile
+[ ! -e $target/environment ] || set -- "$@" --envfile $target/environment
+valid=true
+output=$("$server" validate "$@" 2>&1) || valid=false
+printf '%s\n' "$output" | grep -v -e '"level":"info"' -e '^Valid configuration' >&2 || true
+$valid || undo 'the configuration is invalid'
+
+systemctl reload-or-restart caddylock || undo 'the service did not load the configuration (see: journalctl -u caddylock)'
+echo "$(uname -n) runs the new configuration."
