@@ -18,6 +18,8 @@ import (
 // holder may have overlapped with fn, or with [ErrClosed] if the client was closed. An unanswered
 // release is not an error. It continues in the background, and at worst the lease expires.
 //
+// With [WithAtLeast], the server learns whether fn succeeded. See [Lock.SetOutcome].
+//
 // A loop around Do must pause after an error, because [ErrRefused] and [ErrClosed] are returned
 // immediately.
 func (c *Client) Do(ctx context.Context, key string, fn func(ctx context.Context) error, opts ...LockOption) (err error) {
@@ -34,7 +36,10 @@ func (c *Client) Do(ctx context.Context, key string, fn func(ctx context.Context
 	if err := l.beginWork(stop); err != nil {
 		return acquireError(key, err)
 	}
-	return fn(fnCtx)
+
+	err = fn(fnCtx)
+	endRun(err, l)
+	return err
 }
 
 // DoAll is like [Client.Do] for several keys, which it acquires with [Client.AcquireAll]. The
@@ -58,13 +63,18 @@ func (c *Client) DoAll(ctx context.Context, keys []string, fn func(ctx context.C
 			return acquireError(l.key, err)
 		}
 	}
-	return fn(fnCtx)
+
+	err = fn(fnCtx)
+	endRun(err, m.locks...)
+	return err
 }
 
 // beginWork records that a function is about to run under the lock, and that stop cancels its
 // context. After an error the function must not run. Close sets closing before it calls work, so
 // either Close sees the function or the function does not start.
 func (l *Lock) beginWork(stop context.CancelCauseFunc) error {
+	l.beginRun()
+
 	l.mu.Lock()
 	l.stopWork = stop
 	l.mu.Unlock()

@@ -37,6 +37,8 @@ type idempotentCall struct {
 	endsRun bool
 	// extends marks a renewal that must not shorten the lease.
 	extends bool
+	// outcome goes with each attempt whose server can take it.
+	outcome wire.Outcome
 	// owner, if set, is the identity that holds the lock. The call fails once it is copied.
 	owner *identity
 	// prefer is the connection for the first attempt, or nil.
@@ -136,6 +138,8 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 	if err != nil {
 		return attempt{}, err
 	}
+
+	reports := ic.outcome != 0 && cn.can(ctx, wire.AbilityOutcome)
 	if ic.owner != nil && ic.owner.copied.Load() {
 		return attempt{}, &LostError{Key: ic.key, Token: ic.token, Reason: ErrCopied}
 	}
@@ -146,6 +150,9 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 	}
 
 	att := attempt{cn, ic.newCall(tag)}
+	if reports {
+		att.call.req.Outcome = ic.outcome
+	}
 	if ic.attempts == 0 {
 		ic.firstSent = att.call.sent
 	}

@@ -54,6 +54,8 @@ type Lock struct {
 	// needsRelease reports whether the lock expired by the client's clock, so that the server may
 	// still hold it.
 	needsRelease bool
+	// outcome goes with the release, unless it is 0.
+	outcome wire.Outcome
 
 	// Membership in a list of lockSet, guarded by lockSet.mu.
 	sharesTimer bool

@@ -35,6 +35,10 @@ var errNotWorthWaiting = errors.New("the lock is already lost")
 // instead. [ErrUnavailable] or the context's error means that no reply arrived, so the lock may
 // stay held until its lease expires. [ErrClosed] means that nothing was sent.
 func (c *Client) Release(ctx context.Context, key string, token uint64) error {
+	return c.releaseByToken(ctx, key, token, 0)
+}
+
+func (c *Client) releaseByToken(ctx context.Context, key string, token uint64, outcome wire.Outcome) error {
 	if err := checkKey(wire.OpRelease, key); err != nil {
 		return fmt.Errorf("release %q: %w", key, err)
 	}
@@ -42,7 +46,7 @@ func (c *Client) Release(ctx context.Context, key string, token uint64) error {
 		return fmt.Errorf("release %q: %w", key, err)
 	}
 	defer c.endOp()
-	ic := idempotentCall{op: wire.OpRelease, key: key, token: token, client: c}
+	ic := idempotentCall{op: wire.OpRelease, key: key, token: token, client: c, outcome: outcome, endsRun: outcome != 0}
 	return ic.release(ctx, c.leaseLeftOf(key, token))
 }
 
@@ -167,6 +171,7 @@ func (l *Lock) sendRelease(ctx context.Context, lease time.Duration) error {
 	began := l.client.startEvent()
 	ic := idempotentCall{op: wire.OpRelease, key: l.key, token: l.token, client: l.client, owner: l.owner}
 	ic.outlastsRefusal, ic.endsRun = true, l.isRun()
+	ic.outcome = l.currentOutcome()
 	l.renewInstead(ctx, &ic)
 	err := ic.release(ctx, lease)
 	l.emit(EventRelease, began, err)

@@ -15,7 +15,15 @@ type MonitoredKey struct {
 	// LastGrant is the last grant by any node. It is zero if there was none after Since, when the
 	// first node began to monitor the key.
 	LastGrant, Since time.Time
+	// LastSuccess is the end of the last run that reported a success, or zero.
+	LastSuccess time.Time
+	// LastFailure is zero unless the last run with a known outcome failed. ExitCode is that run's, or 0.
+	LastFailure time.Time
+	ExitCode    int
 }
+
+// Failing reports whether the last run with a known outcome failed.
+func (k *MonitoredKey) Failing() bool { return !k.LastFailure.IsZero() }
 
 // monitoredKeys returns the keys in byte order, or none before the node has read the stored grants.
 func (n *Node) monitoredKeys() (keys []MonitoredKey) {
@@ -29,6 +37,13 @@ func (n *Node) monitoredKeys() (keys []MonitoredKey) {
 		k := MonitoredKey{Key: key, Interval: intervals[key], Since: time.UnixMilli(last.Since).UTC()}
 		if last.Token != 0 {
 			k.LastGrant = time.UnixMilli(last.Time).UTC()
+		}
+		if last.Success != 0 {
+			k.LastSuccess = time.UnixMilli(last.Success).UTC()
+		}
+		if last.End.Outcome.Failed() {
+			k.LastFailure = time.UnixMilli(last.End.Time).UTC()
+			k.ExitCode = last.End.Outcome.ExitCode()
 		}
 		if last.Since != 0 { // It is 0 while a reload adds the key.
 			keys = append(keys, k)

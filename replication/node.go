@@ -84,7 +84,7 @@ func NewNodeIn(w World) *Node {
 	n.store = store.New(e, n.shards, log)
 	n.sessions = session.NewServer(session.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Trail: n.trail, Denials: n.denials,
-		Journal: n.store.Journal, Flush: func() { n.engine().Flush() },
+		Journal: n.store.Journal, Flush: func() { n.engine().Flush() }, NoteOutcome: n.history.NoteOutcome,
 	})
 	n.parts = &engine.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub, Store: n.store, Clients: n.sessions,

@@ -163,6 +163,7 @@ func coverageOf(node historyNode) adminapi.Coverage {
 func recordOf(r *replication.Record) adminapi.Record {
 	record := adminapi.Record{
 		Event: r.Kind.Event(), Outcome: r.Kind.Outcome(), Key: adminapi.KeyOf(r.Key),
+		Result: r.Outcome.Result(), ExitCode: r.Outcome.ExitCode(),
 		Who: ownerOf(r.Who), Machine: r.Machine(), Token: r.Token, Sharing: sharingOf(r.Limit),
 		From: timeOf(r.From()), Until: timeOf(r.Until), For: adminapi.Seconds(r.For),
 		HolderCount: r.HolderCount, Similar: r.Similar(), Waiters: r.Waiters, KeptFor: adminapi.Seconds(r.KeptFor), By: r.By,

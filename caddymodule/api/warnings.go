@@ -54,6 +54,8 @@ func (v *view) monitored(keys []replication.MonitoredKey, now time.Time) []admin
 		if !k.LastGrant.IsZero() {
 			last, m.LastGrant = k.LastGrant, new(k.LastGrant.Truncate(time.Millisecond))
 		}
+		m.LastSuccess, m.LastFailure = k.LastSuccess, k.LastFailure
+		m.Failing, m.ExitCode = k.Failing(), k.ExitCode
 		m.Overdue = k.Interval > 0 && now.Sub(last) > k.Interval
 		list = append(list, m)
 	}

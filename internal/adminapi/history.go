@@ -58,6 +58,9 @@ type Record struct {
 	// Outcome is "granted", "timed-out" or "cancelled" for a wait. It is "already-ran" for a skip
 	// that found the key kept after a finished run.
 	Outcome string `json:"outcome,omitempty"`
+	// Result is "ok" or "failed" for a run whose client has reported it. A failed command has an ExitCode.
+	Result   string `json:"result,omitempty"`
+	ExitCode int    `json:"exit_code,omitempty"`
 	Key
 	// Who is the waiter or the holder. Machine is the host in its name, or else in its address.
 	Who     Owner  `json:"who"`

@@ -41,4 +41,11 @@ type MonitoredKey struct {
 	// whether more has passed since LastGrant, or else since Since.
 	Interval Seconds `json:"interval,omitempty"`
 	Overdue  bool    `json:"overdue"`
+	// LastSuccess is the end of the last run that reported a success.
+	LastSuccess time.Time `json:"last_success,omitzero"`
+	// Failing reports whether the last run with a known outcome failed. LastFailure and ExitCode then
+	// describe that run.
+	Failing     bool      `json:"failing"`
+	LastFailure time.Time `json:"last_failure,omitzero"`
+	ExitCode    int       `json:"exit_code,omitempty"`
 }

@@ -15,9 +15,11 @@ const (
 	AbilityFinal = "final"
 	// AbilityExtend says that a server acts on the fact of the same name. See [Request.Extend].
 	AbilityExtend = "extend"
+	// AbilityOutcome says that a server acts on the fact of the same name. See [Request.Outcome].
+	AbilityOutcome = "outcome"
 
 	// ServerAbilities is the text of this release's answer to OpCan.
-	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend
+	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend + " " + AbilityOutcome
 )
 
 const factMark = '+'
@@ -32,7 +34,10 @@ func (r *Reply) Can(ability string) bool {
 }
 
 // facts has the known facts of a line.
-type facts struct{ final, extend bool }
+type facts struct {
+	final, extend bool
+	outcome       Outcome
+}
 
 // headWithFacts is like head, but starts over with the whole line and accepts facts. The parsers call it
 // only after head has failed, so a line without facts pays nothing for them.
@@ -62,6 +67,9 @@ func parseFacts(list []byte) (known facts, malformed Malformed) {
 		if !isFact(fact) {
 			return known, wantFact
 		}
+		if value, ok := bytes.CutPrefix(fact, []byte(AbilityOutcome+"=")); ok {
+			known.outcome = parseOutcome(string(value))
+		}
 		switch string(fact) {
 		case AbilityFinal:
 			known.final = true
@@ -89,5 +97,8 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 	r.Tag = tag
 	r.Final = known.final && (r.Op == OpRelease || r.Op == OpKeep)
 	r.Extend = known.extend && r.Op == OpKeep
+	if r.Op == OpRelease || r.Op == OpKeep && r.IsFinal() {
+		r.Outcome = known.outcome
+	}
 	return s.fields(r)
 }

@@ -14,6 +14,8 @@ type Request struct {
 	Final bool
 	// Extend is the fact "extend" of K, which needs [AbilityExtend]. Such a renewal never shortens the lease.
 	Extend bool
+	// Outcome is the fact "outcome" of R and of a final K, which needs [AbilityOutcome].
+	Outcome Outcome
 	// Limit in A is the most holders that the acquire tolerates, itself included: up to MaxLimit, or
 	// Unlimited. 0 and 1 mean an exclusive lock, for which the parser always gives 0. In OpWho it is
 	// the limit of the acquire whose obstacle the client asks for.
@@ -275,6 +277,9 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	}
 	if r.Extend {
 		dst = append(append(dst, factMark), AbilityExtend...)
+	}
+	if r.Outcome != 0 {
+		dst = appendOutcome(dst, r.Outcome)
 	}
 
 	switch r.Op {

@@ -114,6 +114,7 @@ func (s sink) load(stats *replication.Stats) {
 func (s sink) monitored(keys []replication.MonitoredKey) {
 	for _, k := range keys {
 		s.gauge(metricLastGrant, float64(max(0, k.LastGrant.UnixMilli()))/1000, k.Key)
+		s.gauge(metricLastSuccess, float64(max(0, k.LastSuccess.UnixMilli()))/1000, k.Key)
 		s.gauge(metricMonitoredSince, float64(k.Since.UnixMilli())/1000, k.Key)
 		if k.Interval > 0 {
 			s.gauge(metricGrantInterval, k.Interval.Seconds(), k.Key)

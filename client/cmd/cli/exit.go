@@ -69,6 +69,9 @@ type QuietExit struct {
 
 func (e *QuietExit) Error() string { return fmt.Sprintf("exit status %d", e.Code) }
 
+// ExitCode returns the code, for [client.Lock.SetOutcome].
+func (e *QuietExit) ExitCode() int { return e.Code }
+
 // SignalError means that a signal ended the subcommand.
 type SignalError struct{ Signal os.Signal }
 

@@ -56,7 +56,7 @@ func (a *acquire) run(ctx context.Context, args []string) error {
 			return err
 		}
 		if err := a.print(ctx, inOrder(all, req.keys)); err != nil {
-			giveBack(a.sys, locks, all) // The user cannot release the locks without their tokens.
+			giveBack(a.sys, locks.Release, all) // The user cannot release the locks without their tokens.
 			return err
 		}
 		all.Detach()

@@ -125,7 +125,7 @@ func (r *request) acquireWithinWait(ctx context.Context, locks *client.Client, o
 
 // giveBack frees keys under which no work has begun. It releases them by their tokens, because
 // [client.Lock.Release] would keep them for --at-least.
-func giveBack(sys *cli.System, locks *client.Client, all *client.MultiLock) {
+func giveBack(sys *cli.System, release func(ctx context.Context, key string, token uint64) error, all *client.MultiLock) {
 	var releases sync.WaitGroup
 	for _, lock := range all.Locks() {
 		if lock.Err() != nil {
@@ -133,7 +133,7 @@ func giveBack(sys *cli.System, locks *client.Client, all *client.MultiLock) {
 		}
 		lock.Detach()
 		releases.Go(func() {
-			if err := locks.Release(context.Background(), lock.Key(), lock.Token()); err != nil && !errors.Is(err, client.ErrNotHeld) {
+			if err := release(context.Background(), lock.Key(), lock.Token()); err != nil && !errors.Is(err, client.ErrNotHeld) {
 				sys.PrintStderr(fmt.Sprintf("warning: could not release the lock, so it stays held until its lease expires: %v", err))
 			}
 		})

@@ -175,7 +175,7 @@ func (r *run) acquire(locks *client.Client, req *request) (*client.MultiLock, er
 		return lock, err
 	}
 	if err == nil { // The grant arrived as well.
-		giveBack(r.sys, locks, lock)
+		giveBack(r.sys, locks.Release, lock)
 	}
 	return nil, interrupted
 }
@@ -196,7 +196,10 @@ func (r *run) runLocked(locks *client.Client, lock *client.MultiLock, keys []str
 	}
 	started, err := command.Run(lock)
 	if !started {
-		giveBack(r.sys, locks, lock)
+		releaseAsFailed := func(ctx context.Context, key string, token uint64) error {
+			return locks.ReleaseWithOutcome(ctx, key, token, &cli.QuietExit{Code: cli.ExitCode(err)})
+		}
+		giveBack(r.sys, releaseAsFailed, lock)
 	}
 	return err
 }

@@ -21,7 +21,7 @@ const historyHelp = `Lists what happened to KEY, or to all keys, oldest first:
   granted, timed-out, cancelled  a long wait ended; those who held the key meanwhile follow
   skipped                        an acquire with --try found a key that had been held for long
   already-ran                    it found the key kept after a finished run, as is usual
-  run                            a job with --at-least or a monitored key ended, well or not
+  run, failed                    a job with --at-least or a monitored key ended
   deadlock                       this wait was part of a possible deadlock
   expired, forced                a lease ran out, or an operator released the lock
 
@@ -184,6 +184,9 @@ func recordRows(records []adminapi.Record) [][]cell {
 	for i := range records {
 		r := &records[i]
 		event, length := cmp.Or(r.Outcome, r.Event), formatDuration(r.For)
+		if r.Result == "failed" {
+			event = r.Result
+		}
 		if r.Event == "skipped" {
 			length = ""
 		}
@@ -208,6 +211,8 @@ func recordNote(r *adminapi.Record) string {
 			notes = append(notes, text)
 		}
 	}
+	note(r.Result == "ok", "succeeded")
+	note(r.ExitCode != 0, fmt.Sprint("exit code ", r.ExitCode))
 	note(r.Event == "run", "on "+printable(r.Machine))
 	note(r.Event == "deadlock", "possibly; waited in a circle")
 	note(r.KeptFor > 0, "key kept for "+formatDuration(r.KeptFor))

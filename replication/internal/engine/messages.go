@@ -29,7 +29,8 @@ type ControlMessage struct {
 	Stalled bool `json:"Stalled,omitempty"`
 	// Settings goes with the first heartbeat on a link, and the first after each change.
 	Settings map[string]string `json:"Settings,omitempty"`
-	// LastGrants does so too. It tells a node about the grants that it missed while it was away.
+	// LastGrants has the monitored keys that are new to the link, or have changed. It tells a node how
+	// jobs ended, and about the grants that it missed while it was away.
 	LastGrants shards.GrantList `json:"LastGrants,omitempty"`
 }
 

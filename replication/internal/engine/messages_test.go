@@ -63,6 +63,7 @@ var controlMessages = []struct {
 	{ControlMessage{Doubt: &store.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
 		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
 	{ControlMessage{LastGrants: shards.GrantList{"d": {Token: 1, Time: 2, Since: 3}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},
+	{shards.LastGrant{End: shards.RunEnd{Token: 1, Time: 2, Outcome: 3}, Success: 4}, `{"T":0,"G":0,"S":0,"E":{"T":1,"G":2,"O":3},"K":4}`},
 	{Abilities{SkipsFacts: true}, `{"SkipsFacts":true}`},
 	{Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},
 	{MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},

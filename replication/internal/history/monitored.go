@@ -1,13 +1,16 @@
 package history
 
-import "github.com/caddylock/caddylock/lockcore"
+import (
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
 
 // Every hold of a monitored key is a run. The observer sees the end of a hold that is not brief. A
 // brief one is taken from the table afterwards, so that the release of a lock has no more to do.
 
 // isNewRun notes the end of a hold. It reports whether the key is monitored and the end is news.
 func (o *observer) isNewRun(key []byte, token uint64) bool {
-	if _, monitored := o.history.env.Options().Monitor.Intervals()[string(key)]; !monitored || o.lastEnded[string(key)] == token {
+	if !o.history.monitors(key) || o.lastEnded[string(key)] == token {
 		return false
 	}
 	if o.lastEnded == nil {
@@ -40,4 +43,37 @@ func (o *observer) takeGrant(grant lockcore.Held, held bool) bool {
 		o.recordHold(Run, &e, func(r *Record) { r.Until = r.Until.Add(-grant.Age) })
 	}
 	return true
+}
+
+// NoteOutcome records the run that r ends, with its outcome. The caller holds the shard's mutex, and
+// has not yet passed the effects to Observe, which then leaves the run out.
+func (h *History) NoteOutcome(shard int, r *wire.Request, effects []lockcore.Effect) {
+	o := &h.observers[shard]
+	for i := range effects {
+		e := &effects[i]
+		if e.Token != r.Token {
+			continue
+		}
+
+		switch {
+		case e.Kind == lockcore.Kept:
+			o.renewed(e, r.Outcome)
+		case e.Kind == lockcore.Released && (o.isNewRun(e.Key, e.Token) || e.Final):
+			o.recordRun(e, 0, r.Outcome)
+		}
+	}
+}
+
+// noteExpiry counts an expired lease as a failed run, because the job's process has died or was cut
+// off. It leaves out a key whose clients report no outcomes, because no success would clear the failure.
+func (o *observer) noteExpiry(e *lockcore.Effect) {
+	h := o.history
+	if h.monitors(e.Key) && h.shards.LastGrants.Of(string(e.Key)).End.Outcome != 0 {
+		h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), wire.OutcomeFailed)
+	}
+}
+
+func (h *History) monitors(key []byte) bool {
+	_, monitored := h.env.Options().Monitor.Intervals()[string(key)]
+	return monitored
 }

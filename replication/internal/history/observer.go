@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
@@ -42,7 +43,7 @@ func (o *observer) examine(effects []lockcore.Effect, cause *shards.Cause) {
 		case lockcore.Released, lockcore.Expired:
 			o.holdEnded(e, cause)
 		case lockcore.Kept:
-			o.renewed(e)
+			o.renewed(e, 0)
 		case lockcore.Granted, lockcore.TimedOut, lockcore.Withdrawn, lockcore.Abandoned:
 			if kind, ok := o.kindOfAcquire(e, long); ok && endsWait(e, cause) {
 				o.acquireEnded(kind, effects, i, cause)
@@ -94,15 +95,16 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 	case end == EndForced:
 		o.recordHold(Forced, e, func(r *Record) { r.By = cause.ForcedBy.Name() })
 	case end == EndExpired:
+		o.noteExpiry(e)
 		o.recordHold(Expired, e, func(r *Record) {
 			if r.Waiters = e.Waiters; e.By() != nil {
 				r.ShortenedBy = new(e.By().Named())
 			}
 		})
 	case e.Final: // The run took longer than its at-least time.
-		o.recordRun(e, 0)
+		o.recordRun(e, 0, 0)
 	case isRun && e.Kind == lockcore.Released:
-		o.recordRun(e, 0)
+		o.recordRun(e, 0, 0)
 	}
 }
 
@@ -118,21 +120,30 @@ func endOf(e *lockcore.Effect, cause *shards.Cause) End {
 
 // renewed records a run when its holder says that it is done. Waiting for the expiry would lose the
 // run's length, and the run itself if this node stops first.
-func (o *observer) renewed(e *lockcore.Effect) {
+func (o *observer) renewed(e *lockcore.Effect, outcome wire.Outcome) {
 	if e.Conn == nil || !e.Final {
 		return
 	}
 	for _, h := range o.shard.Table.HoldersAfter(o.shard.Time(), e.Key, e.Token-1, 1) {
 		o.isNewRun(e.Key, h.Token)
-		o.recordRun(&lockcore.Effect{Key: e.Key, Owner: h.Owner, Token: h.Token, Limit: h.Limit, Age: h.Age}, e.Lease)
+		o.recordRun(&lockcore.Effect{Key: e.Key, Owner: h.Owner, Token: h.Token, Limit: h.Limit, Age: h.Age}, e.Lease, outcome)
 	}
 }
 
-func (o *observer) recordRun(e *lockcore.Effect, keptFor time.Duration) {
-	if e.Token != o.lastRun {
-		o.lastRun = e.Token
-		o.recordHold(Run, e, func(r *Record) { r.KeptFor = keptFor })
+func (o *observer) recordRun(e *lockcore.Effect, keptFor time.Duration, outcome wire.Outcome) {
+	if h := o.history; outcome != 0 && h.monitors(e.Key) {
+		h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), outcome)
 	}
+	if e.Token == o.lastRun {
+		return
+	}
+
+	o.lastRun = e.Token
+	kind := Run
+	if outcome.Failed() {
+		kind = FailedRun
+	}
+	o.recordHold(kind, e, func(r *Record) { r.KeptFor, r.Outcome = keptFor, outcome })
 }
 
 func (o *observer) recordHold(kind Kind, e *lockcore.Effect, complete func(*Record)) {

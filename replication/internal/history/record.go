@@ -37,17 +37,19 @@ const (
 	Forced
 	// Deadlock is one wait of a possible deadlock, at the time when that was found.
 	Deadlock
+	// FailedRun is a Run that failed. It is a kind of its own, so that many good runs do not displace it.
+	FailedRun
 )
 
 // Outcome returns how a wait ended or why a skip was harmless, or else "".
 func (k Kind) Outcome() string {
-	return [...]string{Granted: "granted", TimedOut: "timed-out", Cancelled: "cancelled", AlreadyRan: "already-ran", Deadlock: ""}[k]
+	return [...]string{Granted: "granted", TimedOut: "timed-out", Cancelled: "cancelled", AlreadyRan: "already-ran", FailedRun: ""}[k]
 }
 
 // Event returns the kind's name, which is the same for all waits.
 func (k Kind) Event() string {
 	return cmp.Or([...]string{
-		Skipped: "skipped", AlreadyRan: "skipped", Run: "run", Expired: "expired", Forced: "forced", Deadlock: "deadlock",
+		Skipped: "skipped", AlreadyRan: "skipped", Run: "run", FailedRun: "run", Expired: "expired", Forced: "forced", Deadlock: "deadlock",
 	}[k], "wait")
 }
 
@@ -116,6 +118,8 @@ type Record struct {
 	Waiters int
 	// KeptFor is how long the key stays held after a run.
 	KeptFor time.Duration
+	// Outcome is how a run ended, if its client has said so.
+	Outcome wire.Outcome
 	// By is the operator who forced a release.
 	By string
 	// ShortenedBy is the client of another identity that made a lease expire early, or nil.
@@ -173,7 +177,9 @@ func (r *Record) log(log *zap.Logger) {
 	case r.Kind.isSkip():
 		log.Info("an acquire that does not wait found the key held", r.acquireFields("try-skipped")...)
 	case r.Kind == Run:
-		log.Info("a scheduled job ran", r.holdFields("job-ran", zap.Duration("kept_for", r.KeptFor))...)
+		log.Info("a scheduled job ran", r.holdFields("job-ran", r.runFields()...)...)
+	case r.Kind == FailedRun:
+		log.Info("a scheduled job failed", r.holdFields("job-ran", r.runFields()...)...)
 	case r.Kind == Expired && r.Waiters == 0:
 		log.Info("lease expired with nobody waiting", r.holdFields("lease-lapsed", shards.ByFields(r.ShortenedBy)...)...)
 	}
@@ -190,6 +196,17 @@ func (r *Record) fields(event string, first []zap.Field, last ...zap.Field) []za
 
 func (r *Record) holdFields(event string, first ...zap.Field) []zap.Field {
 	return r.fields(event, first, zap.String("machine", r.Machine()), zap.String("token", wire.FormatToken(r.Token)), zap.Duration("held", r.For))
+}
+
+func (r *Record) runFields() []zap.Field {
+	fields := []zap.Field{zap.Duration("kept_for", r.KeptFor)}
+	if r.Outcome != 0 {
+		fields = append(fields, zap.String("result", r.Outcome.Result()))
+	}
+	if code := r.Outcome.ExitCode(); code != 0 {
+		fields = append(fields, zap.Int("exit_code", code))
+	}
+	return fields
 }
 
 func (r *Record) acquireFields(event string, first ...zap.Field) []zap.Field {

@@ -33,7 +33,7 @@ func (c *Controller) send(addr string, message role.Message) {
 			msg.Secured = c.Store.Journal.Secured()
 		}
 		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
-		msg.LastGrants = c.Shards.LastGrants.Changes(&l.agreement.SentGrants)
+		msg.LastGrants = c.Shards.LastGrants.News(&l.agreement.SentGrants)
 		msg.Abilities, msg.ModeMessage = c.abilities(), c.modeMessage()
 	}
 	l.QueueControl(msg)

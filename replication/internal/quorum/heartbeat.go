@@ -85,7 +85,7 @@ func (e *Engine) sendHeartbeat(p *peerState, answers uint64) {
 	msg.ModeMessage, msg.Abilities = e.modeMessage(), engine.OwnAbilities()
 	msg.Doubt = e.Store.Doubts.Current()
 	msg.Settings = e.Agreement.UnsentSettings(&p.link.agreement)
-	msg.LastGrants = e.Shards.LastGrants.Changes(&p.link.agreement.SentGrants)
+	msg.LastGrants = e.Shards.LastGrants.News(&p.link.agreement.SentGrants)
 	p.link.queueControl(msg)
 }
 

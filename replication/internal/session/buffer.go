@@ -33,6 +33,7 @@ type buffer struct {
 type bufferedRequest struct {
 	op                 wire.Op
 	final, extend      bool
+	outcome            wire.Outcome
 	limit              uint32
 	tag, token, target uint64
 	lease, wait        time.Duration
@@ -42,13 +43,13 @@ type bufferedRequest struct {
 
 func (b *bufferedRequest) request() *wire.Request {
 	return &wire.Request{
-		Op: b.op, Final: b.final, Extend: b.extend, Limit: b.limit, Tag: b.tag,
+		Op: b.op, Final: b.final, Extend: b.extend, Outcome: b.outcome, Limit: b.limit, Tag: b.tag,
 		Token: b.token, Target: b.target, Lease: b.lease, Wait: b.wait, Key: b.key,
 	}
 }
 
 // size estimates the memory of the struct and its key.
-func (b *bufferedRequest) size() int { return 80 + len(b.key) }
+func (b *bufferedRequest) size() int { return 88 + len(b.key) }
 
 // waitEnd returns when the wait of an acquire ends, counted from its arrival.
 func (b *bufferedRequest) waitEnd() lockcore.Instant {
@@ -98,7 +99,7 @@ func (c *Conn) bufferOrRefuse(now lockcore.Instant, r *wire.Request) {
 }
 
 func (c *Conn) addBuffered(now lockcore.Instant, r *wire.Request) {
-	b := bufferedRequest{r.Op, r.Final, r.Extend, r.Limit, r.Tag, r.Token, r.Target, r.Lease, r.Wait, bytes.Clone(r.Key), now}
+	b := bufferedRequest{r.Op, r.Final, r.Extend, r.Outcome, r.Limit, r.Tag, r.Token, r.Target, r.Lease, r.Wait, bytes.Clone(r.Key), now}
 	c.buffer.requests = append(c.buffer.requests, b)
 	c.setBufferSize(c.buffer.size + b.size())
 	c.retryBy(now, c.deadline(&b))

@@ -9,7 +9,7 @@ import (
 func TestServerNamesItsAbilitiesWithoutAnyRight(t *testing.T) {
 	t.Parallel()
 	h := hosttest.HostWithRules(t, twoTeams())
-	h.ConnectAs("janitor").Expect("K#1 0 can facts wings", "F#1 facts final extend")
+	h.ConnectAs("janitor").Expect("K#1 0 can facts wings", "F#1 facts final extend outcome")
 }
 
 func TestFactAndTagBothMakeALeaseFinal(t *testing.T) {

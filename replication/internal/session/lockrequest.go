@@ -104,6 +104,10 @@ func (c *Conn) commit(s *shards.Shard, at lockcore.Instant, r *wire.Request, eff
 		c.commitRefusal(s, at, r, effects)
 		return
 	}
+	if r.Outcome != 0 {
+		c.server.NoteOutcome(s.Index(), r, effects)
+	}
+
 	queued := last.Kind == lockcore.Queued // The effects are valid only until the shard is unlocked.
 	c.batch.recorded = s.Commit(effects, shards.Cause{Requester: c}) || c.batch.recorded
 	if queued {

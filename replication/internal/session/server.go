@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/audit"
 	"github.com/caddylock/caddylock/replication/internal/env"
@@ -30,6 +31,9 @@ type Parts struct {
 	Denials *audit.Denials
 	// Flush sends the decisions of a batch of requests to the other nodes.
 	Flush func()
+	// NoteOutcome gets a request that says how a job ended, with its effects. It is called under the
+	// shard's mutex, before the observers.
+	NoteOutcome func(shard int, r *wire.Request, effects []lockcore.Effect)
 	// Journal may be nil.
 	Journal outbox.Committer
 }

@@ -10,16 +10,39 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
+// maxNews is how many keys go with one heartbeat. They take up to 38 of its 64 KiB.
+const maxNews = 250
+
 // LastGrant is what a node knows about a monitored key. Its JSON is stored, and sent to peers. It is
-// terse, because all keys must fit into a heartbeat.
+// terse, because many keys must fit into a heartbeat.
 type LastGrant struct {
 	// Token and Time are 0 if no grant is known. Times are Unix milliseconds.
 	Token uint64 `json:"T"`
 	Time  int64  `json:"G"`
 	// Since is when the first node began to monitor the key.
 	Since int64 `json:"S"`
+	// End is the last run whose outcome is known, and Success the end of the last one that succeeded.
+	End     RunEnd `json:"E,omitzero"`
+	Success int64  `json:"K,omitempty"`
+}
+
+// RunEnd says when and how the job under a token ended.
+type RunEnd struct {
+	Token   uint64       `json:"T"`
+	Time    int64        `json:"G"`
+	Outcome wire.Outcome `json:"O"`
+}
+
+// laterEnd returns the end of the later run. Two nodes can each see an end of the same run, as when a
+// failover loses a release and the lease then expires. The first of those counts.
+func laterEnd(a, b RunEnd) RunEnd {
+	if cmp.Or(cmp.Compare(a.Token, b.Token), cmp.Compare(b.Time, a.Time), cmp.Compare(b.Outcome, a.Outcome)) > 0 {
+		return a
+	}
+	return b
 }
 
 // GrantList has the monitored keys by their digests.
@@ -37,6 +60,15 @@ type LastGrants struct {
 	known GrantList
 	// version grows whenever the storage or a peer may lack something.
 	version uint64
+	// changed has the version of each key's last change.
+	changed map[string]uint64
+}
+
+// set stores a key's entry as news. The caller holds mu.
+func (g *LastGrants) set(id string, entry LastGrant) {
+	g.version++
+	g.known[id] = entry
+	g.changed[id] = g.version
 }
 
 // Of returns what is known about a key.
@@ -57,6 +89,44 @@ func (g *LastGrants) Changes(version *uint64) GrantList {
 	return maps.Clone(g.known)
 }
 
+// News is like Changes for a heartbeat. It returns only the changed keys, and leaves those that do not
+// fit to the next call.
+func (g *LastGrants) News(version *uint64) GrantList {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if *version == g.version {
+		return nil
+	}
+
+	news := make(GrantList)
+	oldestFirst := func(a, b string) int { return cmp.Compare(g.changed[a], g.changed[b]) }
+	for _, id := range slices.SortedFunc(maps.Keys(g.changed), oldestFirst) {
+		if g.changed[id] > *version {
+			news[id] = g.known[id]
+		}
+		if len(news) == maxNews {
+			*version = g.changed[id]
+			return news
+		}
+	}
+	*version = g.version
+	return news
+}
+
+// NoteEnd notes how the job under a token ended. It ignores a key that is not monitored.
+func (g *LastGrants) NoteEnd(key string, token uint64, at time.Time, outcome wire.Outcome) {
+	entry := g.Of(key)
+	if entry.Since == 0 {
+		return
+	}
+
+	entry.End = RunEnd{token, at.UnixMilli(), outcome}
+	if outcome == wire.OutcomeOK {
+		entry.Success = at.UnixMilli()
+	}
+	g.Merge(GrantList{digest(key): entry})
+}
+
 // Merge adds what another node or an earlier process knew. It ignores keys that are not monitored.
 func (g *LastGrants) Merge(others GrantList) {
 	g.mu.Lock()
@@ -71,8 +141,9 @@ func (g *LastGrants) Merge(others GrantList) {
 			known.Token, known.Time = other.Token, other.Time
 		}
 		known.Since = min(known.Since, other.Since)
-		g.known[id] = known
-		g.version++
+		known.End = laterEnd(known.End, other.End)
+		known.Success = max(known.Success, other.Success)
+		g.set(id, known)
 	}
 }
 
@@ -82,8 +153,8 @@ func (g *LastGrants) Collect(t *lockcore.Table, at lockcore.Instant, wall time.T
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		if known, monitored := g.known[digest(key)]; monitored && token > known.Token {
-			g.known[digest(key)] = LastGrant{token, wall.Add(-age).UnixMilli(), known.Since}
-			g.version++
+			known.Token, known.Time = token, wall.Add(-age).UnixMilli()
+			g.set(digest(key), known)
 		}
 	})
 }
@@ -96,11 +167,17 @@ func (g *LastGrants) setKeys(keys []string, now time.Time) (changed bool) {
 	for _, key := range keys {
 		known[digest(key)] = cmp.Or(g.known[digest(key)], LastGrant{Since: now.UnixMilli()})
 	}
-	if changed = !maps.Equal(known, g.known); changed {
-		g.known = known
-		g.version++
+	if maps.Equal(known, g.known) {
+		return false
 	}
-	return changed
+
+	g.known = known
+	g.changed = make(map[string]uint64, len(keys))
+	g.version++ // The storage must also learn that no key is left.
+	for _, key := range keys {
+		g.set(digest(key), known[digest(key)])
+	}
+	return true
 }
 
 // CollectGrants brings LastGrants up to date. It does nothing without monitored keys.

@@ -78,6 +78,12 @@ func (v Vars) MatchLine(patterns []string, line string) (_ Vars, ok bool) {
 }
 
 func (v Vars) matchOp(pattern, word string) (Vars, bool) {
+	pattern, wantFacts, needsFacts := strings.Cut(pattern, "+")
+	word, facts, _ := strings.Cut(word, "+")
+	if needsFacts && facts != wantFacts {
+		return nil, false
+	}
+
 	wantOp, wantTag, needsTag := strings.Cut(pattern, "#")
 	op, tag, hasTag := strings.Cut(word, "#")
 	v, ok := v.Match(wantOp, op)

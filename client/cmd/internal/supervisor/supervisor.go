@@ -52,6 +52,7 @@ type heldLock interface {
 	Done() <-chan struct{}
 	Err() error
 	Detach()
+	SetOutcome(error)
 	Release(context.Context) error
 	expiring() <-chan struct{}
 	awaitServer(context.Context)
@@ -264,6 +265,8 @@ func (s *supervisor) tryResume() {
 // finish releases the lock and returns the result of the run.
 func (s *supervisor) finish() error {
 	loss := s.lock.Err()
+	s.lock.SetOutcome(s.outcome(loss))
+
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
 	err := s.lock.Release(ctx) // Also after a loss, because the server may still count the key as held.
@@ -285,6 +288,19 @@ func (s *supervisor) finish() error {
 		return cli.ExitErrorf(cli.ExitTooLong, "the command exceeded --at-most %s and was terminated", s.AtMost)
 	}
 	return &cli.QuietExit{Code: s.job.code(), BeforeExit: s.job.propagateInterrupt}
+}
+
+// outcome returns the exit code of the run as an error, or nil for a success.
+func (s *supervisor) outcome(loss error) error {
+	switch {
+	case loss != nil:
+		return &cli.QuietExit{Code: cli.ExitNotHeld}
+	case s.tooLong:
+		return &cli.QuietExit{Code: cli.ExitTooLong}
+	case s.job.code() != 0:
+		return &cli.QuietExit{Code: s.job.code()}
+	}
+	return nil
 }
 
 // awaitServer keeps the wrapper alive while the client retries the release. A terminating signal

@@ -71,6 +71,7 @@ func (f *fakeRun) Key() string                     { return "k" }
 func (f *fakeRun) Done() <-chan struct{}           { return f.lost }
 func (f *fakeRun) expiring() <-chan struct{}       { return f.leaseEnds }
 func (f *fakeRun) awaitServer(ctx context.Context) { <-ctx.Done() }
+func (f *fakeRun) SetOutcome(error)                {}
 func (f *fakeRun) Detach()                         { f.record("detach") }
 
 func (f *fakeRun) Err() error {

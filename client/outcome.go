@@ -1,0 +1,77 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// SetOutcome says how the job under the lock has ended: well if err is nil. The release tells the
+// server, which shows the outcome in its history if the lock has [WithAtLeast] or the key is monitored.
+// [Client.Do] and [Client.DoAll] set the outcome themselves for a lock with WithAtLeast.
+//
+// The text of err is not sent. Its exit code is, if it has a method ExitCode like [os/exec.ExitError].
+func (l *Lock) SetOutcome(err error) { l.setOutcome(outcomeOf(err)) }
+
+// SetOutcome sets the outcome of all locks. See [Lock.SetOutcome].
+func (m *MultiLock) SetOutcome(err error) {
+	for _, l := range m.locks {
+		l.SetOutcome(err)
+	}
+}
+
+// ReleaseWithOutcome is like [Client.Release], and records a run with this outcome in the server's
+// history. See [Lock.SetOutcome].
+func (c *Client) ReleaseWithOutcome(ctx context.Context, key string, token uint64, outcome error) error {
+	return c.releaseByToken(ctx, key, token, outcomeOf(outcome))
+}
+
+func outcomeOf(err error) wire.Outcome {
+	if err == nil {
+		return wire.OutcomeOK
+	}
+
+	var exit interface{ ExitCode() int }
+	if errors.As(err, &exit) {
+		return wire.FailedWith(exit.ExitCode())
+	}
+	return wire.OutcomeFailed
+}
+
+func (l *Lock) setOutcome(outcome wire.Outcome) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.outcome = outcome
+}
+
+func (l *Lock) currentOutcome() wire.Outcome {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.outcome
+}
+
+// beginRun makes a scheduled job count as failed until it returns, because it may panic or exceed its
+// at-most time. It asks for the servers' abilities now, so that the release need not wait for them.
+func (l *Lock) beginRun() {
+	if !l.isRun() {
+		return
+	}
+	l.setOutcome(wire.OutcomeFailed)
+
+	if usable := l.client.router.usable.Load(); usable != nil {
+		for _, cn := range *usable {
+			cn.askAbilities()
+		}
+	}
+}
+
+// endRun sets the outcome of a scheduled job that has returned err. A job that lost a lock has failed.
+func endRun(err error, locks ...*Lock) {
+	for _, l := range locks {
+		if l.isRun() {
+			l.SetOutcome(cmp.Or(err, firstErr(locks)))
+		}
+	}
+}

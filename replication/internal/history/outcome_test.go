@@ -1,0 +1,131 @@
+package history_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/test/poll"
+)
+
+func (s stage) monitorJob() {
+	s.Options.Monitor = &config.Monitor{"job": time.Hour}
+	s.Reload()
+}
+
+// run holds the key "job" for a time. end is the last request, with a verb for the token.
+func (s stage) run(c *hosttest.AsyncCaller, length time.Duration, end string) {
+	c.Send("A 60 0 job").Take()
+	pass(length)
+	c.Send(fmt.Sprintf(end, s.token("job"))).Take()
+	pass(2 * time.Second)
+}
+
+func (s stage) job() *replication.MonitoredKey { return &s.Node.Stats().Monitored[0] }
+
+func TestOutcomeIsRecordedOnceAndReachesTheMonitor(t *testing.T) {
+	onStage(t, func(s stage) {
+		s.monitorJob()
+		ann := s.client("ann")
+		for i, c := range []struct {
+			length time.Duration
+			end    string
+			want   wire.Outcome
+		}{
+			{0, "R+outcome=127 %d job", 127},
+			{time.Second, "R+outcome=ok %d job", wire.OutcomeOK},
+			{0, "K+final+outcome=failed %d 1 job", wire.OutcomeFailed},
+			{0, "R+final+outcome=ok %d job", wire.OutcomeOK},
+		} {
+			s.run(ann, c.length, c.end)
+			if records := s.records(); len(records) != i+1 || records[i].Outcome != c.want {
+				s.t.Fatalf("%s: got %d records, want %d, the last with the outcome %d", c.end, len(records), i+1, c.want)
+			}
+			if job := s.job(); job.Failing() != c.want.Failed() || job.ExitCode != c.want.ExitCode() || job.LastSuccess.IsZero() != (i == 0) {
+				s.t.Errorf("%s: got %+v", c.end, job)
+			}
+		}
+	})
+}
+
+func TestRefusedReleaseReportsNoOutcome(t *testing.T) {
+	onStage(t, func(s stage) {
+		s.monitorJob()
+		ann := s.client("ann")
+		ann.Send("A 60 0 job").Take()
+		ann.Send(fmt.Sprintf("R+outcome=1 %d job", s.token("job")+1)).Take()
+
+		s.expect()
+		if s.job().Failing() {
+			s.t.Error("a wrong token made the job fail")
+		}
+	})
+}
+
+func TestExpiryIsAFailureOnceTheJobHasReported(t *testing.T) {
+	onStage(t, func(s stage) {
+		s.monitorJob()
+		ann := s.client("ann")
+		for _, want := range []bool{false, true} {
+			s.run(ann, 0, "K %d 1 job")
+			if got := s.job().Failing(); got != want {
+				s.t.Errorf("after an expiry: got failing = %t, want %t", got, want)
+			}
+			s.run(ann, 0, "R+outcome=ok %d job")
+		}
+	})
+}
+
+func TestOutcomesSurviveARestart(t *testing.T) {
+	onStage(t, func(s stage) {
+		s.monitorJob()
+		ann := s.client("ann")
+		s.run(ann, 0, "R+outcome=ok %d job")
+		s.run(ann, 0, "R+outcome=3 %d job")
+		want := *s.job()
+
+		s.MustStop()
+		s.Start()
+		if got := *s.job(); got != want || got.ExitCode != 3 {
+			s.t.Errorf("got %+v, want %+v", got, want)
+		}
+	})
+}
+
+// The outcomes of 500 jobs do not fit into one heartbeat.
+func TestReturningNodeLearnsTheOutcomesOfAllJobs(t *testing.T) {
+	t.Parallel()
+	jobs := config.Monitor{}
+	for i := range 500 {
+		jobs[fmt.Sprint("job/", i)] = time.Hour
+	}
+
+	for _, quorum := range []bool{false, true} {
+		nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) { o.Monitor, o.Quorum = &jobs, quorum }))
+		hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
+		nodes[2].Stop()
+
+		caller := nodes[0].Caller()
+		for key := range jobs {
+			caller.Call("R+outcome=ok " + caller.Acquire("60", key) + " " + key)
+		}
+		_ = hosttest.NewLockClient(t, nodes).Do(t.Context(), "job/0", func(context.Context) error { return io.EOF }, client.WithAtLeast(time.Hour))
+
+		nodes[2].Start()
+		poll.UntilNil(t, func() error {
+			for _, job := range nodes[2].Node.Stats().Monitored {
+				if job.LastSuccess.IsZero() || job.Failing() != (job.Key == "job/0") {
+					return fmt.Errorf("got %+v", job)
+				}
+			}
+			return nil
+		})
+	}
+}
