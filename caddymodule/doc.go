@@ -35,7 +35,7 @@
 //
 //	host.go              starting, reconfiguring and stopping the node
 //	retain.go            keeping the node for running requests after its configuration has stopped
-//	exit.go              telling the front ends that the process exits
+//	exit.go              stopping the node at an exit, after the requests that need it
 //	mainthread_linux.go  keeping the main thread free for signals
 //	nodeid.go            the node's ID and lock file in Caddy's data directory
 //	owner_*.go           naming the owner of a file that cannot be opened
@@ -57,6 +57,7 @@
 //	load                 the public API of the load generator
 //	internal/admission   the gate, which limits and evicts connections
 //	internal/claim       exclusive claims on listen addresses
+//	internal/inflight    the HTTP requests that an exit waits for
 //	internal/limits      open file and memory limits
 //	internal/listeners   analysis of Caddy's servers and routes
 //	internal/lockapi     the HTTP API behind the lock_api handler

@@ -69,6 +69,8 @@ type host struct {
 	// retained counts the front ends that need the node after its last app. standIn is then among apps.
 	retained int
 	standIn  *App
+	// awaitsTunnels reports whether the exit will stop the node after its last app. That app stays in apps.
+	awaitsTunnels bool
 }
 
 func newHost() *host {
@@ -132,6 +134,9 @@ func (h *host) setRevoked(a *App, lists *revocation.Lists) {
 func (h *host) remove(a *App) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.awaitsTunnels {
+		return nil
+	}
 	if len(h.apps) == 1 && h.apps[0] == a {
 		h.addStandIn(a)
 	}

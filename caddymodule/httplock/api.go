@@ -70,7 +70,7 @@ func (a *API) Provision(ctx caddy.Context) error {
 		IsOwnHost:    isOwnHost,
 		DefaultLease: min(client.DefaultLease, node.Options().MaxLease),
 		MaxLease:     node.Options().MaxLease,
-		Exiting:      node.Exiting(),
+		Exiting:      node.Stopping(),
 		Memory:       requestmemory.Process(),
 	}
 	return nil

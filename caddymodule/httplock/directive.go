@@ -132,6 +132,7 @@ func (d *Directive) Provision(ctx caddy.Context) error {
 	if err != nil {
 		return fmt.Errorf("lock %s: %w", d.Key, err)
 	}
+	awaitRequestsAtExit(ctx)
 	if advice := typo.InKey(settings.Key.Example()); advice != "" {
 		option.Warn(log, option.Oddity{Path: fmt.Sprintf("lock %q", d.Key), Advice: advice})
 	}
@@ -148,6 +149,8 @@ func (d *Directive) Cleanup() error {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (d *Directive) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	w, end := d.track(w, r)
+	defer end()
 	return d.limiter.ServeHTTP(w, r, next)
 }
 

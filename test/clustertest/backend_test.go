@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"path"
@@ -37,13 +38,17 @@ func startBackEnd(t *testing.T) *backEnd {
 	return b
 }
 
-func (b *backEnd) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
+func (b *backEnd) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	key, name := path.Split(r.URL.Path)
 	b.count(key, 1)
 	defer b.count(key, -1)
 	token, err := strconv.ParseUint(r.Header.Get("Fencing-Token"), 10, 64)
 	if err != nil {
 		b.t.Errorf("%s has no fencing token: %v", r.URL, err)
+	}
+	if r.Header.Get("Upgrade") != "" {
+		b.serveTunnel(w)
+		return
 	}
 	if name == "" {
 		time.Sleep(20 * time.Millisecond) // Work, so that requests overlap.
@@ -55,6 +60,18 @@ func (b *backEnd) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	case <-v.end:
 	case <-r.Context().Done():
 	}
+}
+
+// serveTunnel accepts a WebSocket, and reads it until the proxy closes it.
+func (b *backEnd) serveTunnel(w http.ResponseWriter) {
+	conn, _, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		b.t.Error(err)
+		return
+	}
+	defer conn.Close()
+	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n")
+	_, _ = io.Copy(io.Discard, conn)
 }
 
 func (b *backEnd) count(key string, change int) {

@@ -388,12 +388,9 @@ func TestProcessSingleNodeServesItsRequestsToTheEnd(t *testing.T) {
 	}
 }
 
-func TestProcessSingleNodeStopsUnderAnEndlessRequest(t *testing.T) {
+func TestProcessNodeWithoutAJournalStopsUnderAnEndlessRequest(t *testing.T) {
 	t.Parallel()
-	f, n := newFleet(t), newNode(t, "proxy")
-	n.Write(f.withSite(n, fmt.Sprintf("{\nadmin %s\npersist_config off\nlock {\nshutdown_timeout 1s\n}\n}\n", n.Admin()), nil))
-	n.Start()
-	f.awaitServing(n)
+	f, n := startSingleProxy(t, "lock {\njournal off\nshutdown_timeout 1s\n}")
 	var request sync.WaitGroup
 	t.Cleanup(request.Wait)
 	request.Go(func() {

@@ -18,6 +18,24 @@ type apiCluster struct {
 	sites map[*Node]string
 }
 
+func startAPICluster(t *testing.T, mode string) apiCluster {
+	c := apiCluster{sites: make(map[*Node]string)}
+	c.Cluster = Start(t, Config{Options: "reconnect_grace 1m\nreplication " + mode, Configure: func(n *Node, base string) string {
+		c.sites[n] = ports.Free(t)
+		return base + fmt.Sprintf("http://%s {\nbind 127.0.0.1\nlock_api\n}\n", c.sites[n])
+	}})
+	c.AwaitReplication(mode)
+	for _, n := range c.Nodes {
+		poll.UntilNil(t, func() error {
+			if status, _ := c.send(t.Context(), n, http.MethodGet, "", ""); status != http.StatusOK {
+				return fmt.Errorf("%s answers with the status %d", n.Addr, status)
+			}
+			return nil
+		})
+	}
+	return c
+}
+
 // send returns the status and the token of a request for the key "k".
 func (c apiCluster) send(ctx context.Context, n *Node, method, query, idempotencyKey string) (status int, token string) {
 	request, err := http.NewRequestWithContext(ctx, method, "http://"+c.sites[n]+"/k?"+query, nil)
@@ -51,21 +69,8 @@ func TestProcessIdempotencyKeyWorksAcrossNodesAndAFailover(t *testing.T) {
 	t.Parallel()
 	for _, mode := range effort.Of([]string{"sync"}, []string{"sync", "quorum"}) {
 		t.Run(mode, func(t *testing.T) {
-			c := apiCluster{sites: make(map[*Node]string)}
-			c.Cluster = Start(t, Config{Options: "reconnect_grace 1m\nreplication " + mode, Configure: func(n *Node, base string) string {
-				c.sites[n] = ports.Free(t)
-				return base + fmt.Sprintf("http://%s {\nbind 127.0.0.1\nlock_api\n}\n", c.sites[n])
-			}})
-			c.AwaitReplication(mode)
+			c := startAPICluster(t, mode)
 			active, standbys := c.Nodes[0], c.Nodes[1:]
-			for _, n := range c.Nodes {
-				poll.UntilNil(t, func() error {
-					if status, _ := c.send(t.Context(), n, http.MethodGet, "", ""); status != http.StatusOK {
-						return fmt.Errorf("%s answers with the status %d", n.Addr, status)
-					}
-					return nil
-				})
-			}
 			const acquire = "lease=5m&wait=5m"
 			token := c.expect(standbys[0], http.MethodPost, acquire, "holder", http.StatusOK)
 			wantSameToken := func() {

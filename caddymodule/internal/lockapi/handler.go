@@ -37,7 +37,7 @@ type Handler struct {
 	DefaultLease time.Duration
 	// MaxLease is the max_lease of this node, for messages.
 	MaxLease time.Duration
-	// Exiting ends when the process begins to exit, which no waiter may delay.
+	// Exiting ends when the node is about to stop for an exit, which no waiter may delay.
 	Exiting context.Context
 	// Memory counts the requests that wait.
 	Memory *requestmemory.Budget

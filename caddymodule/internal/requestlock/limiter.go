@@ -105,9 +105,6 @@ func (l *Limiter) enter() (*sharedClient, error) {
 		l.usage.requests.Add(-1)
 		return nil, errTooManyRequests
 	}
-	if l.Node != nil {
-		l.Node.AddRequests(1)
-	}
 	shared := join(l.servers)
 	if err := shared.open(l.Node); err != nil {
 		l.exit()
@@ -117,9 +114,6 @@ func (l *Limiter) enter() (*sharedClient, error) {
 }
 
 func (l *Limiter) exit() {
-	if l.Node != nil {
-		l.Node.AddRequests(-1)
-	}
 	l.usage.requests.Add(-1)
 	if l.closed.Load() {
 		go leave(l.servers) // Closing the client must not delay the last answer.
