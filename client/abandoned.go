@@ -17,8 +17,9 @@ type abandonedAcquires struct {
 }
 
 type abandonedAcquire struct {
-	key string
-	tag uint64
+	// keys has the key, or the members of a pool.
+	keys []string
+	tag  uint64
 	// oldConns are the connections of the unanswered attempts. lastConn is the connection of the
 	// final attempt, and lastClosed its closed channel.
 	oldConns   []uint64
@@ -35,11 +36,22 @@ func (a *acquisition) toAbandon(oldConns []uint64, last *conn) *abandonedAcquire
 	if len(oldConns) == 0 {
 		return nil
 	}
-	record := &abandonedAcquire{key: a.key, tag: a.call.req.Tag, oldConns: slices.Clone(oldConns), lease: a.opts.firstLease()}
+	record := &abandonedAcquire{keys: []string{a.key}, tag: a.call.req.Tag, oldConns: slices.Clone(oldConns), lease: a.opts.firstLease()}
+	if a.opts.pool != nil {
+		record.keys = slices.Clone(a.opts.pool.keys)
+	}
 	if last != nil {
 		record.lastConn, record.lastClosed = last.number, last.closed
 	}
 	return record
+}
+
+// only removes the keys that are not wanted, and returns a, which may be nil.
+func (a *abandonedAcquire) only(wanted func(key string) bool) *abandonedAcquire {
+	if a != nil {
+		a.keys = slices.DeleteFunc(a.keys, func(key string) bool { return !wanted(key) })
+	}
+	return a
 }
 
 // toGiveUp returns the connections to give up before cancelling the acquire.
@@ -98,9 +110,11 @@ func (c *Client) cancelAbandoned(cn *conn) error {
 	list := slices.Clone(c.abandoned.list)
 	c.abandoned.mu.Unlock()
 	for _, a := range list {
-		req := wire.Request{Op: wire.OpCancel, Tag: c.newTag(), Target: a.tag, Key: []byte(a.key)}
-		if err := cn.post(c.lifetime, &req, a.toGiveUp()); err != nil {
-			return err
+		for _, key := range a.keys {
+			req := wire.Request{Op: wire.OpCancel, Tag: c.newTag(), Target: a.tag, Key: []byte(key)}
+			if err := cn.post(c.lifetime, &req, a.toGiveUp()); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

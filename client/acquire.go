@@ -147,6 +147,8 @@ type acquisition struct {
 	// no reply.
 	conn     *conn
 	oldConns []uint64
+	// offered reports whether the attempt on conn was answered with an offer.
+	offered bool
 }
 
 // setCancelAt reserves a tenth of the context's remaining time, at most 50 ms, for cancelling.
@@ -161,12 +163,15 @@ func (a *acquisition) setCancelAt(ctx context.Context) {
 // run sends attempts until the acquire is granted or fails.
 func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 	for {
-		cn, err := a.pick(ctx, a.client)
+		cn, err := a.nextConn(ctx)
 		if err != nil {
 			return nil, a.cancel(ctx, err)
 		}
-		a.prepare()
-		if cn.send(ctx, a.call, a.oldConns) != nil {
+		err = a.prepareFor(ctx, cn)
+		if err != nil && err != errAbilitiesUnknown {
+			return nil, a.cancel(ctx, err)
+		}
+		if err != nil || cn.send(ctx, a.call, a.oldConns) != nil {
 			if err := a.sendFailed(ctx, cn); err != nil {
 				return nil, a.cancel(ctx, err)
 			}
@@ -186,7 +191,7 @@ func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 // wait has no deadline.
 func (a *acquisition) prepare() {
 	req, now := &a.call.req, a.began
-	if !a.searchStart.IsZero() {
+	if !a.searchStart.IsZero() || a.opts.isExtended() {
 		now = a.client.now()
 	}
 	a.call.sent = now
@@ -242,27 +247,37 @@ func (a *acquisition) handleResult(ctx context.Context) (l *Lock, done bool, err
 		return nil, true, ErrClosed
 	case res.err != nil:
 		a.noteUnanswered()
+		a.opts.pool.noteInterruption()
 		return nil, false, nil
 	case a.client.router.shouldRetry(a.conn, res):
 		a.noteFailure(a.conn)
 		a.conn = nil
+		a.opts.pool.noteInterruption()
+		return nil, false, nil
+	case res.kind == wire.KindOffered:
+		a.noteOffer()
 		return nil, false, nil
 	}
 	oldConns, last := a.oldConns, a.conn
 	a.conn, a.oldConns = nil, nil
 	switch res.kind {
 	case wire.KindGranted:
-		if l, err = a.granted(ctx, res, last.identity); l != nil {
+		l, err = a.newLock(ctx, res, last.identity, grant{a.key, res.token, a.opts.limit})
+		if l != nil {
 			l.toAbandon = a.toAbandon(oldConns, last)
 		}
+	case wire.KindMembers:
+		l, err = a.grantedMembers(ctx, res, oldConns, last)
 	case wire.KindTimeout:
 		a.client.abandon(a.toAbandon(oldConns, last))
 		err = a.timedOut(ctx, last)
 	default:
 		// Only this attempt was refused. An earlier one may still wait or hold the key.
 		a.oldConns = oldConns
-		a.client.count.refused.Add(1)
-		err = a.refusedError(ctx, last, res.code)
+		if res.code != CodeQueueFull {
+			a.client.count.refused.Add(1)
+		}
+		err = a.opts.pool.nameMember(a.refusedError(ctx, last, res.code), res)
 	}
 	return l, true, err
 }
@@ -282,7 +297,12 @@ func (a *acquisition) noteUnanswered() {
 }
 
 func (a *acquisition) timedOut(ctx context.Context, cn *conn) error {
-	if a.waitShortened {
+	switch pool := a.opts.pool; {
+	case pool != nil && pool.usable < pool.take:
+		return ErrTooFewMembers
+	case a.opts.bounded && !a.call.req.Bounded: // A try has stood in for a queue of 0.
+		return &RefusedError{Op: wire.OpAcquire, Key: a.key, Code: CodeQueueFull}
+	case a.waitShortened:
 		return context.DeadlineExceeded
 	}
 	a.client.count.timedOut.Add(1)
@@ -292,7 +312,7 @@ func (a *acquisition) timedOut(ctx context.Context, cn *conn) error {
 // cancel removes a failed acquire from the server, whether it waits there or was granted. It
 // returns cause, and does nothing if cause is nil.
 func (a *acquisition) cancel(ctx context.Context, cause error) error {
-	if cause == nil || a.conn == nil && len(a.oldConns) == 0 {
+	if cause == nil || a.conn == nil && len(a.oldConns) == 0 && !a.opts.pool.mayHoldSome() {
 		return cause
 	}
 	a.client.abandon(a.toAbandon(a.oldConns, a.conn))
@@ -302,6 +322,7 @@ func (a *acquisition) cancel(ctx context.Context, cause error) error {
 	}
 	ic.searchTimeout, ic.duringClose, ic.outlastsRefusal = noLimit, true, true
 	ic.prefer, ic.oldConns = a.conn, a.oldConns
+	ic.members = a.call.req.Members
 	if a.conn != nil {
 		ic.oldConns = append(ic.oldConns, a.conn.number)
 	}

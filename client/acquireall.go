@@ -44,13 +44,19 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 		c.discard(ctx, locks...)
 		return nil, err
 	}
+	for _, l := range locks {
+		l.enforceBounds(o.atMost)
+	}
+	return newMultiLock(ctx, locks), nil
+}
+
+func newMultiLock(ctx context.Context, locks []*Lock) *MultiLock {
 	m := &MultiLock{locks: locks}
 	m.ctx, m.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	for _, l := range locks {
-		l.enforceBounds(o.atMost)
 		l.onEnd(m.cancel)
 	}
-	return m, nil
+	return m
 }
 
 func checkSortedKeys(keys []string) error {
@@ -113,8 +119,8 @@ func alignWithLast(ctx context.Context, locks []*Lock, o lockOptions) error {
 	return nil
 }
 
-// MultiLock holds the locks of one [Client.AcquireAll], and ends as soon as one of them ends. It is
-// safe for concurrent use.
+// MultiLock holds the locks of one [Client.AcquireAll] or [Client.AcquireSome], and ends as soon as one of
+// them ends. It is safe for concurrent use.
 //
 // Call [MultiLock.Release] even after a loss. Until then the client renews the remaining locks, so
 // that they protect the work while it stops.
@@ -124,7 +130,7 @@ type MultiLock struct {
 	cancel context.CancelCauseFunc
 }
 
-// Locks returns the locks, sorted by key. Each has its own fencing token.
+// Locks returns the locks, sorted by key, or in the order of a pool's list. Each has its own fencing token.
 func (m *MultiLock) Locks() []*Lock { return slices.Clone(m.locks) }
 
 // Done returns a channel that is closed when any of the locks ends.

@@ -60,6 +60,8 @@ type result struct {
 	waiters int
 	addr    string
 	holder  *Holder
+	// pool is set in the answer to a request with members.
+	pool *poolResult
 }
 
 func (r *result) isRetryable() bool { return isRetryable(r.kind, r.code) }

@@ -27,14 +27,19 @@ func (c *Client) Do(ctx context.Context, key string, fn func(ctx context.Context
 	if err != nil {
 		return err
 	}
+	return l.do(ctx, fn)
+}
+
+// do calls fn under the lock, and releases it.
+func (l *Lock) do(ctx context.Context, fn func(ctx context.Context) error) (err error) {
 	fnCtx, stop := context.WithCancelCause(&lockContext{ctx, l, true})
 	defer func() {
 		stop(nil)
-		closed := c.closing.Load()
+		closed := l.client.closing.Load()
 		err = l.joinRelease(err, l.Release(ctx), closed)
 	}()
 	if err := l.beginWork(stop); err != nil {
-		return acquireError(key, err)
+		return acquireError(l.key, err)
 	}
 
 	err = fn(fnCtx)
@@ -49,6 +54,11 @@ func (c *Client) DoAll(ctx context.Context, keys []string, fn func(ctx context.C
 	if err != nil {
 		return err
 	}
+	return c.doUnder(ctx, m, fn)
+}
+
+// doUnder calls fn under the locks, and releases them.
+func (c *Client) doUnder(ctx context.Context, m *MultiLock, fn func(ctx context.Context) error) (err error) {
 	fnCtx, stop := context.WithCancelCause(ctx)
 	defer func() {
 		stop(nil)

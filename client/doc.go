@@ -8,7 +8,8 @@
 //	})
 //
 // A lock is exclusive by default. [Shared] makes it a read lock and [Limit] a semaphore.
-// [Client.DoAll] locks several keys, and [WithAtLeast] runs a scheduled job only once.
+// [Client.DoAll] locks several keys, and [Client.DoAny] any free one of a pool. [WithAtLeast] runs a
+// scheduled job only once.
 //
 // # Terms
 //

@@ -69,6 +69,7 @@ const (
 	CodeOldPeer        = wire.CodeOldPeer
 	CodeDenied         = wire.CodeDenied
 	CodeRevoked        = wire.CodeRevoked
+	CodeQueueFull      = wire.CodeQueueFull
 )
 
 // NotHeldError reports that a token does not hold its key. It matches [ErrNotHeld], and also
@@ -114,6 +115,12 @@ const (
 	atLeastTooLong  = "the at-least time exceeds the max_lease of the server or of this client's quota"
 )
 
+// Details of an old-peer refusal that the client makes itself.
+const (
+	tooOldForPools = "the server is too old for pools; upgrade caddylock on every node"
+	tooOldForQueue = "the server is too old to limit a queue; upgrade caddylock on every node"
+)
+
 // ownLockDenied is the detail if the server denies the renewal or release of the client's own lock.
 const ownLockDenied = "the client's credentials have expired, or its access rules have changed"
 
@@ -126,6 +133,7 @@ var refusalTexts = map[wire.Code]string{
 	wire.CodeTooManyKeys:    "the key limit of this client or of the server is reached",
 	wire.CodeTooManyWaiters: "the waiter limit of the key, of this client or of the server is reached",
 	wire.CodeTooManyConns:   "the connection limit of this client's quota or fair share is reached",
+	wire.CodeQueueFull:      "the queue is as long as the acquire allows",
 	wire.CodeDenied:         "its access rules do not allow it",
 	wire.CodeRevoked:        "the client certificate was revoked",
 }

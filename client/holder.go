@@ -151,11 +151,14 @@ type HeldError struct {
 	Holder Holder
 	waited bool
 	own    bool // the client's own locks exclude the acquire
+	pool   bool // Key is the name of a pool
 }
 
 func (e *HeldError) Error() string {
 	holder := ""
-	if e.own {
+	if e.pool {
+		holder = "too few members are free, or an earlier caller is next"
+	} else if e.own {
 		holder = heldByThisClient + e.Holder.others()
 	} else if e.Holder.Holders != 0 {
 		holder = e.Holder.String()
@@ -177,7 +180,7 @@ func (e *HeldError) Unwrap() error { return ErrTimeout }
 
 // heldError returns the error for an acquire that timed out on cn.
 func (a *acquisition) heldError(ctx context.Context, cn *conn) error {
-	err := &HeldError{Key: a.key, waited: a.opts.wait != wire.Try, own: a.checkReentry()}
+	err := &HeldError{Key: a.key, waited: a.opts.wait != wire.Try, own: a.checkReentry(), pool: a.opts.pool != nil}
 	if a.opts.skipLookup {
 		return err
 	}
@@ -200,7 +203,7 @@ func (a *acquisition) refusedError(ctx context.Context, cn *conn, code wire.Code
 	if a.opts.firstLease() > a.opts.lease {
 		err.detail = atLeastTooLong
 	}
-	if a.opts.limit == 0 {
+	if a.opts.limit == 0 || a.opts.pool != nil {
 		return err
 	}
 	// An older server reads the limit as part of the lease. It does not know "who" either.

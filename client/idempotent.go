@@ -39,6 +39,8 @@ type idempotentCall struct {
 	extends bool
 	// outcome goes with each attempt whose server can take it.
 	outcome wire.Outcome
+	// members is the list of the pool whose acquire is to be cancelled, or nil.
+	members []wire.Member
 	// owner, if set, is the identity that holds the lock. The call fails once it is copied.
 	owner *identity
 	// prefer is the connection for the first attempt, or nil.
@@ -149,7 +151,16 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 		}
 	}
 
+	members, err := ic.membersFor(ctx, cn)
+	if err != nil {
+		return attempt{conn: cn}, ctx.Err()
+	}
+
 	att := attempt{cn, ic.newCall(tag)}
+	if members != nil {
+		att.call.req.Members = members
+		att.call.req.Key = []byte(wire.PoolKey)
+	}
 	if reports {
 		att.call.req.Outcome = ic.outcome
 	}

@@ -62,14 +62,22 @@ type Lock struct {
 	next, prev  *Lock
 }
 
-// granted creates the Lock for a grant. If the client is closing, it releases the grant instead.
-func (a *acquisition) granted(ctx context.Context, res *result, owner *identity) (*Lock, error) {
+// grant is one key that a reply has granted.
+type grant struct {
+	key   string
+	token uint64
+	limit uint32 // as in wire.Request
+}
+
+// newLock creates the Lock for a grant. If the client is closing, it releases the grant instead.
+func (a *acquisition) newLock(ctx context.Context, res *result, owner *identity, g grant) (*Lock, error) {
 	l := &Lock{
-		client: a.client, owner: owner, key: a.key, token: res.token,
+		client: a.client, owner: owner, key: g.key, token: g.token,
 		lease: a.opts.lease, margin: a.opts.margin, autoRenew: a.opts.renew || a.opts.provisional, values: ctx,
-		limit: a.opts.limit, grantedAt: res.received, bounds: a.opts.boundsFrom(res.received),
+		limit: g.limit, grantedAt: res.received, bounds: a.opts.boundsFrom(res.received),
 	}
-	l.startLease(a.call.req.Lease, res.notBefore, res.received, a.call.req.Wait != wire.Try)
+	mayHaveWaited := a.call.req.Wait != wire.Try && a.opts.pool == nil // A pool grants only on arrival.
+	l.startLease(a.call.req.Lease, res.notBefore, res.received, mayHaveWaited)
 	dueSoon := min(l.renewAt, l.lostAt())-res.received < int64(2*ownTimerAfter)
 	if !a.client.locks.add(l) { // the lock's timer may fire from here on
 		a.client.background(func() { l.releaseUnattended(0) })

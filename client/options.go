@@ -145,10 +145,16 @@ type lockOptions struct {
 	// provisional marks a key that AcquireAll holds while it waits for others. It is always renewed,
 	// and atLeast does not apply yet.
 	provisional bool
+
+	// offer, bounded and maxQueue are as in wire.Request.
+	offer, bounded bool
+	maxQueue       uint32
+	// limitOf is the argument of WithMemberLimits, or nil. pool is nil unless the acquire is a pool's.
+	limitOf func(key string) int
+	pool    *poolAcquisition
 }
 
-// LockOption configures [Client.Acquire], [Client.TryAcquire], [Client.AcquireAll], [Client.Do] and
-// [Client.DoAll].
+// LockOption configures [Client.Acquire], [Client.Do] and the other methods that acquire keys.
 type LockOption func(*lockOptions) error
 
 // WithLease requests a lease other than [DefaultLease]. The lease must be positive and at most the

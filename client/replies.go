@@ -95,6 +95,11 @@ func (cn *conn) handleLine(line []byte, at int64) error {
 	if !answers(r, &cl.req) {
 		return fmt.Errorf("the reply does not match the request with its tag: %q", line)
 	}
+	pool, err := poolResultOf(r, &cl.req)
+	if err != nil {
+		return fmt.Errorf("%w: %q", err, line)
+	}
+
 	delete(cn.pending, cl.req.Tag)
 	if r.Kind == wire.KindGranted {
 		cn.grants[cn.grantCount%maxGrants] = r.Token
@@ -110,6 +115,7 @@ func (cn *conn) handleLine(line []byte, at int64) error {
 	}
 	cn.noteEcho(cl.sent)
 	cl.setReply(r, at, notBefore)
+	cl.result.pool = pool
 	cn.finished = append(cn.finished, cl)
 	return nil
 }
@@ -163,12 +169,19 @@ func showsActive(r *wire.Reply) bool {
 	return !isRetryable(r.Kind, r.Code) && r.Code != wire.CodeBadLease && r.Kind != wire.KindCan
 }
 
-// answers reports whether r fits the op and the key of req. A list of abilities has no key.
+// answers reports whether r fits the op and the key of req. A list of abilities has no key, and a
+// reply about a pool has its name or a member.
 func answers(r *wire.Reply, req *wire.Request) bool {
-	if !bytes.Equal(req.Key, r.Key) && r.Kind != wire.KindCan {
+	if !bytes.Equal(req.Key, r.Key) && r.Kind != wire.KindCan && (req.Members == nil || r.Tag == 0) {
 		return false
 	}
 	switch r.Kind {
+	case wire.KindGranted:
+		return req.Op == wire.OpAcquire && req.Members == nil
+	case wire.KindMembers:
+		return req.Op == wire.OpAcquire && req.Members != nil
+	case wire.KindOffered:
+		return req.Op == wire.OpAcquire && (req.Members != nil || req.Offer)
 	case wire.KindTimeout:
 		return req.Op == wire.OpAcquire
 	case wire.KindMoved, wire.KindError:

@@ -29,19 +29,23 @@ func Shared() LockOption { return Limit(Unlimited) }
 // 1, which is exclusive, to [MaxLimit], or [Unlimited]. If the holders and a newcomer differ in
 // their limits, the smallest applies. Each holder has its own token and lease. See also [Shared].
 func Limit(n int) LockOption {
-	return func(o *lockOptions) error {
-		switch {
-		case n == Unlimited:
-			o.limit = wire.Unlimited
-		case n < 1 || n > MaxLimit:
-			return fmt.Errorf("limit of %d holders: must be from 1 to %d; use Shared for no limit", n, MaxLimit)
-		case n == 1:
-			o.limit = 0
-		default:
-			o.limit = uint32(n)
-		}
-		return nil
+	return func(o *lockOptions) (err error) {
+		o.limit, err = wireLimit(n)
+		return err
 	}
+}
+
+// wireLimit converts the argument of Limit for a wire.Request.
+func wireLimit(n int) (uint32, error) {
+	switch {
+	case n == Unlimited:
+		return wire.Unlimited, nil
+	case n < 1 || n > MaxLimit:
+		return 0, fmt.Errorf("limit of %d holders: must be from 1 to %d; use Shared for no limit", n, MaxLimit)
+	case n == 1:
+		return 0, nil
+	}
+	return uint32(n), nil
 }
 
 // Limit returns how many holders of its key the lock tolerates, itself included. That is 1 for an

@@ -3,16 +3,16 @@ package lockcore
 // This file decides whether an acquire may join a queue.
 
 // admitWaiter charges a new waiter of a lock. It returns 0 on success, or the limit that was reached.
-func (t *Table) admitWaiter(l *lock, owner *Owner) Refusal {
+func (t *Table) admitWaiter(l *lock, owner *Owner, d *Demand) Refusal {
 	switch {
 	case t.waitersFor(l) >= t.limits.MaxWaiters:
 		t.shortages().QueueFull()
 		return TooManyWaiters
-	case !t.waiterFits():
+	case !t.waiterFits(d.Bytes()):
 		t.shortages().NoMemory(false)
 		return TooManyWaiters
 	case !t.limits.Counted:
-	case !t.couldHold(l, owner):
+	case d == nil && !t.couldHold(l, owner): // The holders of a pool are in other tables.
 		return OwnKeys
 	case t.hasItsPlaces(l, owner.Identity):
 		return OwnPlaces

@@ -72,6 +72,12 @@ type Acquire struct {
 	ResendOnly bool
 	// WrongLimit rejects the acquire unless it already holds the key. If it waits, it leaves the queue.
 	WrongLimit bool
+	// Offer makes a resendable acquire that has to wait get Offered in place of its grant. It is granted when
+	// it is resent within [OfferTime], which shows that its client is alive.
+	Offer bool
+	// Bounded rejects a new acquire that would have to wait behind MaxQueue or more others.
+	Bounded  bool
+	MaxQueue uint32
 	// Key may be reused by the caller. The table stores a copy.
 	Key []byte
 }

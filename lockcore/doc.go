@@ -21,6 +21,8 @@
 //     disconnected. It keeps its place for a grace period, but is skipped until it is resent.
 //   - A disconnected waiter is awaited instead of skipped if maintenance has taken its connection. No
 //     later acquire passes it, so it can block its key for the grace period.
+//   - An offer tells a waiter to resend its acquire, and makes it awaited. See [Acquire.Offer].
+//   - A pool is a set of keys of which an acquire wants any few. See [Table.AwaitPool].
 //
 // # The life of a key
 //
@@ -51,5 +53,5 @@
 //     redirected or abandoned. Unless it is granted, nothing stays held or queued for it. The table
 //     keeps no lock for an unused key.
 //  5. no-stall: a key has no room for its first connected waiter, unless that is behind an awaited
-//     one or the table is due at once.
+//     one, waits for a pool, or the table is due at once.
 package lockcore

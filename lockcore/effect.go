@@ -50,6 +50,9 @@ const (
 	Evicted
 	// Shortened follows Kept if the lease now ends early because of [Effect.By]. It has no reply.
 	Shortened
+	// Offered tells a waiter to resend its acquire, because its turn has come. It changes nothing that
+	// another node needs to know.
+	Offered
 )
 
 // Op says which command was refused.
@@ -92,6 +95,8 @@ const (
 	OwnPlaces
 	// WrongLimit means that the caller does not allow the acquire's limit for the key.
 	WrongLimit
+	// QueueFull means that the acquire would have to wait behind its own [Acquire.MaxQueue].
+	QueueFull
 )
 
 // Effect is one decision of a table. It is valid until the next call to the table.

@@ -26,6 +26,7 @@ func (t *Table) Check() error {
 		}
 	}
 	c.heaps()
+	c.assert(c.demandBytes == t.demandBytes, "no-leak: the demands take %d bytes, and %d are counted", c.demandBytes, t.demandBytes)
 	kept := t.locks.size() - c.shares
 	c.assert(kept == t.locks.count+len(t.forgotten), "no-leak: %d locks in pages, %d known and %d just forgotten",
 		kept, t.locks.count, len(t.forgotten))
@@ -43,6 +44,7 @@ type checker struct {
 	err error
 	// Totals to compare with the table's own counters.
 	held, contended            int // locks
+	demandBytes                int
 	leasedPages                int
 	waiting, timed, resendable int // waiters
 	byWaiter, byConn           int // reply targets
@@ -129,6 +131,7 @@ func (c *checker) queue(key string, l *lock) {
 
 func (c *checker) waiter(l *lock, w *waiter) {
 	c.waiting++
+	c.demandBytes += c.t.demandOf(w).Bytes()
 	c.assert(w.disconnected() == (w.targets == nil), "no-leak: a waiter for %q is wrong about its connections", c.t.key(l))
 	if w.limit.Shared() {
 		c.sharedWaiters++

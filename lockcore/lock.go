@@ -12,7 +12,7 @@ const maxInlineKey = 26
 //
 //	held    token != 0, and it has a lease
 //	shared  token is the greatest in its group, and owner == groupOwner
-//	free    token == 0, and its waiters are disconnected or in Table.unblocked
+//	free    token == 0, and its waiters are disconnected, in Table.unblocked or those of a pool
 //
 // The slot of a shared holder is like a held lock, but has queue == inGroup and is not in the index.
 type lock struct {
@@ -150,16 +150,18 @@ func (t *Table) acquireNow(now Instant, l *lock, a *Acquire) {
 	t.grantTo(now, l, a)
 }
 
-// acquireHeld queues for a key that has no room, or has waiters in line.
-func (t *Table) acquireHeld(now Instant, l *lock, a *Acquire) {
-	if a.Wait <= 0 {
+// acquireHeld queues for a key that has no room, or has waiters in line. d is nil except for a pool.
+func (t *Table) acquireHeld(now Instant, l *lock, a *Acquire, d *Demand) {
+	if a.Bounded && int64(t.waitersInLine(l)) >= int64(a.MaxQueue) {
+		t.emit(refuse(a, QueueFull))
+	} else if a.Wait <= 0 {
 		t.emit(Effect{
 			Kind: TimedOut, Conn: a.Conn, Tag: a.Tag, Owner: a.Owner, Acquire: a.Tag, Key: a.Key, Limit: a.Limit.normal(),
 		})
-	} else if reason := t.admitWaiter(l, a.Owner); reason != 0 {
+	} else if reason := t.admitWaiter(l, a.Owner, d); reason != 0 {
 		t.emit(refuse(a, reason))
 	} else {
-		t.enqueue(now, l, a)
+		t.enqueue(now, l, a, d)
 	}
 }
 

@@ -105,13 +105,15 @@ func (t *Table) lockBytes() int {
 	return t.locks.bytes + t.shares*shareBytes
 }
 
-// waiterFits reports whether there is memory for one more waiter.
-func (t *Table) waiterFits() bool {
+// waiterFits reports whether there is memory for one more waiter, and for extra bytes.
+func (t *Table) waiterFits(extra int) bool {
 	return t.limits.Memory == nil ||
-		t.waiterBytes()+WaiterBytes+queueBytes <= int(t.waiterMemory) || t.limits.Memory.WaiterFits()
+		t.waiterBytes()+WaiterBytes+queueBytes+extra <= int(t.waiterMemory) || t.limits.Memory.WaiterFits()
 }
 
-func (t *Table) waiterBytes() int { return t.waiters*WaiterBytes + len(t.queues)*queueBytes }
+func (t *Table) waiterBytes() int {
+	return t.waiters*WaiterBytes + len(t.queues)*queueBytes + t.demandBytes
+}
 
 type ignoredShortages struct{}
 

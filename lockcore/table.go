@@ -100,6 +100,9 @@ type Table struct {
 	acquires shrinkingMap[acquireID, *waiter]
 	// targets maps a connection to the head of its list of reply targets.
 	targets shrinkingMap[Conn, *replyTarget]
+	// demands has the waiters that get offers, and demandBytes is their memory.
+	demands     shrinkingMap[*waiter, sentDemand]
+	demandBytes int
 
 	expired, handedOver tokenRing
 	pastShares          pastShares
@@ -133,6 +136,7 @@ func NewTable(tokens Tokens, quota Quota, limits Limits) *Table {
 		waits:    deadlines[*waiter]{moved: (*waiter).setPlace},
 		acquires: newShrinkingMap[acquireID, *waiter](),
 		targets:  newShrinkingMap[Conn, *replyTarget](),
+		demands:  newShrinkingMap[*waiter, sentDemand](),
 
 		groups:         newShrinkingMap[*lock, *share](),
 		sharedAcquires: newShrinkingMap[acquireID, *lock](),
@@ -192,7 +196,7 @@ func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 	} else if t.hasRoom(l, a.Limit) && t.waitersInLine(l) == 0 {
 		t.acquireNow(now, l, a)
 	} else {
-		t.acquireHeld(now, l, a)
+		t.acquireHeld(now, l, a, nil)
 	}
 	return t.effects
 }
@@ -361,7 +365,7 @@ func (t *Table) Review(now Instant, conn Conn, judge func(key []byte, limit Limi
 		w := rt.waiter
 		rt = rt.nextOfConn
 		l := t.lockOf(w)
-		reason := judge(t.key(l), w.limit)
+		reason := t.judgeWaiter(w, judge)
 		switch {
 		case reason == 0:
 			continue

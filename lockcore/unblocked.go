@@ -10,7 +10,7 @@ func (t *Table) nextInTurn(l *lock) *waiter {
 	if !l.hasWaiters() {
 		return nil
 	}
-	if w := t.queue(l).front(); w != nil && !w.disconnected() && t.hasRoom(l, w.limit) {
+	if w := t.queue(l).front(); w != nil && !w.disconnected() && t.hasRoom(l, w.limit) && !t.waitsForPool(w) {
 		return w
 	}
 	return nil
@@ -20,7 +20,11 @@ func (t *Table) nextInTurn(l *lock) *waiter {
 // Waiters that would exceed a quota are rejected on the way.
 func (t *Table) grantWaiters(now Instant, l *lock) {
 	for w := t.nextInTurn(l); w != nil; w = t.nextInTurn(l) {
-		t.grantWaiter(now, w)
+		if t.demandOf(w) == ownKey {
+			t.offerTurn(now, w)
+		} else {
+			t.grantWaiter(now, w)
+		}
 	}
 }
 

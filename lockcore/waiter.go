@@ -60,9 +60,12 @@ func (t *Table) findWaiter(l *lock, owner *Owner, tag uint64) *waiter {
 }
 
 // enqueue adds an acquire to the end of the queue. The caller has already charged the waiter.
-func (t *Table) enqueue(now Instant, l *lock, a *Acquire) {
+func (t *Table) enqueue(now Instant, l *lock, a *Acquire, d *Demand) {
 	w := t.addWaiter(now, l, a.Owner, a.Tag, a.Limit)
 	t.queue(l).append(w)
+	if d != nil {
+		t.setDemand(now, w, d)
+	}
 	t.addTarget(w, a.Conn)
 	t.startWait(now, w, a)
 }
@@ -92,6 +95,10 @@ func (t *Table) addWaiter(now Instant, l *lock, owner *Owner, tag uint64, limit 
 
 // startWait sets the waiter's requested lease and starts its wait from now.
 func (t *Table) startWait(now Instant, w *waiter, a *Acquire) {
+	if a.Offer && resendable(w.owner, w.tag) && !t.waitsForPool(w) {
+		t.setDemand(now, w, ownKey)
+	}
+
 	w.lease = a.Lease
 	w.waitEnd = now.Add(a.Wait)
 	t.setWaitDeadline(w)
@@ -218,6 +225,9 @@ func (t *Table) dequeue(w *waiter) {
 	t.returnWaiter(w.owner)
 	if w.limit.Shared() {
 		t.sharedWaiters--
+	}
+	if t.demandBytes > 0 {
+		t.dropDemand(w)
 	}
 	t.freeWaiters.put(w)
 	t.waiters--

@@ -111,6 +111,7 @@ func (n *Node) housekeep() {
 	n.trail.Housekeep()
 	n.history.Housekeep()
 	n.sessions.Housekeep()
+	n.shards.Pools.Housekeep()
 	n.ledger.Reached.Set(quota.OpenFiles, n.turnedAwayByProcess())
 	n.ledger.LogReached(n.env.Wall(), n.env.Log())
 	n.shards.CollectGrants()

@@ -17,9 +17,16 @@ const (
 	AbilityExtend = "extend"
 	// AbilityOutcome says that a server acts on the fact of the same name. See [Request.Outcome].
 	AbilityOutcome = "outcome"
+	// AbilityQueue says that a server acts on the fact of the same name. See [Request.Bounded].
+	AbilityQueue = "queue"
+	// AbilityOffer says that a server acts on the fact of the same name. See [Request.Offer].
+	AbilityOffer = "offer"
+	// AbilityPools says that a server knows [OpList]. See [Request.Members].
+	AbilityPools = "pools"
 
 	// ServerAbilities is the text of this release's answer to OpCan.
-	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend + " " + AbilityOutcome
+	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend + " " + AbilityOutcome +
+		" " + AbilityQueue + " " + AbilityOffer + " " + AbilityPools
 )
 
 const factMark = '+'
@@ -35,6 +42,8 @@ func (r *Reply) Can(ability string) bool {
 
 // facts has the known facts of a line.
 type facts struct {
+	acquireFacts
+
 	final, extend bool
 	outcome       Outcome
 }
@@ -70,6 +79,7 @@ func parseFacts(list []byte) (known facts, malformed Malformed) {
 		if value, ok := bytes.CutPrefix(fact, []byte(AbilityOutcome+"=")); ok {
 			known.outcome = parseOutcome(string(value))
 		}
+		known.parse(fact)
 		switch string(fact) {
 		case AbilityFinal:
 			known.final = true
@@ -99,6 +109,9 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 	r.Extend = known.extend && r.Op == OpKeep
 	if r.Op == OpRelease || r.Op == OpKeep && r.IsFinal() {
 		r.Outcome = known.outcome
+	}
+	if r.Op == OpAcquire && !known.applyTo(r) {
+		return wantCounts
 	}
 	return s.fields(r)
 }

@@ -20,6 +20,10 @@ const (
 	KindPong      Kind = 'P'
 	KindMoved     Kind = 'M'
 	KindError     Kind = 'E'
+	// KindOffered tells a waiter that its turn has come, and that it must resend its acquire.
+	KindOffered Kind = 'O'
+	// KindMembers grants members of a pool. See [Reply.Grants].
+	KindMembers Kind = 'G'
 )
 
 // Role is a node's role as reported to clients.
@@ -76,7 +80,7 @@ type Reply struct {
 	Generation uint64
 	// Code is the reason in an E that answers a request.
 	Code Code
-	// Text is the reason in "E malformed", or the server's abilities in F. See [Reply.Can].
+	// Text is the reason in "E malformed", the grants in G, or the server's abilities in F. See [Reply.Can].
 	Text []byte
 	// Key is the request's key. H, X and P have none, so an M or E that answers them has "-" in its
 	// place, which is parsed as an empty key.
@@ -97,7 +101,7 @@ func AppendReply(dst []byte, r *Reply) []byte {
 		dst = appendNumber(dst, r.Token)
 		dst = appendTime(append(dst, ' '), r.Left)
 		dst = appendNumber(dst, uint64(max(0, r.Waiters)))
-	case KindTimeout:
+	case KindTimeout, KindOffered:
 	default:
 		return appendOther(dst, r)
 	}
@@ -110,7 +114,7 @@ func AppendGranted(dst []byte, tag, token uint64, key []byte) []byte {
 	return appendLast(appendNumber(appendHead(dst, byte(KindGranted), tag), token), key)
 }
 
-// appendOther appends the fields of H, X, W, F, P, M and E.
+// appendOther appends the fields of H, X, W, F, G, P, M and E.
 func appendOther(dst []byte, r *Reply) []byte {
 	switch r.Kind {
 	case KindGaveUp:
@@ -122,7 +126,7 @@ func appendOther(dst []byte, r *Reply) []byte {
 		dst = appendNumber(dst, r.Generation)
 	case KindWho:
 		return appendWho(dst, r)
-	case KindCan:
+	case KindCan, KindMembers:
 		return appendLast(dst, r.Text)
 	case KindMoved:
 		return appendMoved(dst, r)

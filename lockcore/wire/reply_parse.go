@@ -11,7 +11,7 @@ type badReply string
 func (b badReply) Error() string { return "not a reply of the lock protocol: " + string(b) }
 
 const (
-	wantKind       badReply = "expected one of H X A T R K C Q W F P M E, then # and a tag, or a space"
+	wantKind       badReply = "expected one of H X A G O T R K C Q W F P M E, then # and a tag, or a space"
 	speaksHTTP     badReply = "the server speaks HTTP, and this may not be the port of a lock server"
 	speaksTLS      badReply = "the server speaks TLS, and the client does not"
 	wantReplyTag   badReply = "expected a tag from 1 to 2^64-1 after #, without leading zeros"
@@ -19,6 +19,7 @@ const (
 	wantGaveUp     badReply = "expected X <n>"
 	wantGranted    badReply = "expected A <token> <key>"
 	wantTimeout    badReply = "expected T <key>"
+	wantOffered    badReply = "expected O <key>"
 	wantReleased   badReply = "expected R <token> <key>"
 	wantKept       badReply = "expected K <token> <key>"
 	wantCancelled  badReply = "expected C <tag> <key>"
@@ -81,7 +82,11 @@ func (s *scanner) replyFields(r *Reply) error {
 	case KindWho:
 		return s.who(r)
 	case KindCan:
-		return s.can(r)
+		return s.text(r, wantCan)
+	case KindMembers:
+		return s.text(r, wantGrants)
+	case KindOffered:
+		return s.replyKey(r, wantOffered)
 	case KindPong:
 		return s.pong()
 	case KindMoved:
@@ -178,9 +183,9 @@ func (s *scanner) who(r *Reply) error {
 	return s.replyKey(r, wantWho)
 }
 
-func (s *scanner) can(r *Reply) error {
+func (s *scanner) text(r *Reply, want badReply) error {
 	if len(s.rest) == 0 {
-		return wantCan
+		return want
 	}
 	r.Text = s.rest
 	return nil

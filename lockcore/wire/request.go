@@ -38,6 +38,23 @@ type Request struct {
 	Target uint64
 	// Key is the last field of A, R, K, C and Q, as it was sent.
 	Key []byte
+
+	// Members turns an A or C into a request for a pool, which needs [AbilityPools]. Each is a line of its own
+	// before the request. So ParseRequest returns them one by one, as OpList with Key, Limit and Excluded.
+	Members []Member
+	// Take is the fact "take" of A: how many of the members it needs. 0 means one.
+	Take int
+	// MaxQueue is the fact "queue" of A if Bounded is set, which needs [AbilityQueue]. The acquire is refused
+	// if it would have to wait behind that many others.
+	MaxQueue uint32
+	Bounded  bool
+	// Offer is the fact "offer" of A, which needs [AbilityOffer]. The waiter gets [KindOffered] at its turn.
+	Offer bool
+	// Recheck is the fact "recheck" of A. It asks for an offer from time to time, because the limits of the
+	// members can change.
+	Recheck bool
+	// Excluded in L is as in [Member].
+	Excluded bool
 }
 
 // ParseRequest parses one line without its LF, and drops one trailing CR. Client, AccessToken and
@@ -50,7 +67,7 @@ type Request struct {
 func ParseRequest(line []byte, r *Request) error {
 	*r = Request{}
 	s := scan(line)
-	if len(s.rest) == 0 || !isOp(s.rest[0]) {
+	if len(s.rest) == 0 || !isOp(s.rest[0]) && Op(s.rest[0]) != OpList {
 		return wantOp
 	}
 	r.Op = Op(s.rest[0])
@@ -79,6 +96,8 @@ func (s *scanner) fields(r *Request) error {
 		return s.hello(r)
 	case OpGiveUp:
 		return s.giveUp(r)
+	case OpList:
+		return s.member(r)
 	default:
 		return s.ping()
 	}
@@ -271,6 +290,10 @@ func isClientByte(b byte) bool {
 //
 // It checks nothing else. In particular, an LF in Key would start another request.
 func AppendRequest(dst []byte, r *Request) []byte {
+	for i := range r.Members {
+		dst = appendMember(append(dst, byte(OpList)), r.Members[i])
+	}
+
 	dst = appendHead(dst, r.Op.Letter(), r.Tag)
 	if r.Final {
 		dst = append(append(dst, factMark), AbilityFinal...)
@@ -293,7 +316,10 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		return append(appendNumber(dst, r.N), '\n')
 	case OpPing:
 		return append(dst, '\n')
+	case OpList:
+		return appendMember(dst, Member{Key: r.Key, Limit: r.Limit, Excluded: r.Excluded})
 	case OpAcquire:
+		dst = appendAcquireFacts(dst, r)
 		dst = appendLimit(appendTime(append(dst, ' '), r.Lease), r.Limit)
 		dst = appendWait(append(dst, ' '), r.Wait)
 	case OpRelease:

@@ -55,6 +55,9 @@ const (
 	// the same reason. Key has the names, separated by spaces, or "-". Any further op gets a letter of its
 	// own and an ability.
 	OpCan Op = 'F'
+	// OpList names a member of the pool that the next request is about. It needs [AbilityPools], has no reply,
+	// and cannot begin a connection.
+	OpList Op = 'L'
 )
 
 // These words take the place of the lease in the lines of OpWho, OpReady and OpCan.
@@ -85,7 +88,7 @@ func (o Op) Name() string { return opNames[o] }
 
 var opNames = map[Op]string{
 	OpHello: "hello", OpGiveUp: "give-up", OpAcquire: "acquire", OpRelease: "release", OpKeep: "keep", OpCancel: "cancel",
-	OpQuery: "query", OpPing: "ping", OpWho: "who", OpReady: "ready", OpCan: "can",
+	OpQuery: "query", OpPing: "ping", OpWho: "who", OpReady: "ready", OpCan: "can", OpList: "list",
 }
 
 // hasKey reports whether the op's last field is a key.
@@ -114,13 +117,16 @@ const (
 	CodeOldPeer        Code = "old-peer"
 )
 
+// CodeQueueFull answers only an acquire with [Request.Bounded]. It is no fault, so servers do not count it.
+const CodeQueueFull Code = "queue-full"
+
 var codes = [...]Code{
 	CodeNotHeld, CodeTaken, CodeBadLease, CodeBadWait, CodeBadKey, CodeNeedHello,
 	CodeClientInUse, CodeTooManyKeys, CodeTooManyWaiters, CodeTooManyConns,
 	CodeNotReady, CodeDenied, CodeRevoked, CodeBadLimit, CodeOldPeer,
 }
 
-// Codes returns all codes.
+// Codes returns all codes that servers count.
 func Codes() []Code { return slices.Clone(codes[:]) }
 
 func (c Code) Error() string { return "refused: " + string(c) }

@@ -88,6 +88,9 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 			w = o.watches.add(e.Key)
 		}
 	}
+	if w == nil && o.shard.Pooled(e.Key) {
+		w = o.watches.add(e.Key)
+	}
 	if w != nil {
 		*w.past.next() = pastHoldOf(e, o.shard.Time(), end)
 	}

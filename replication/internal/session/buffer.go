@@ -29,34 +29,23 @@ type buffer struct {
 	alarmAt  lockcore.Instant
 }
 
-// bufferedRequest is the part of a [wire.Request] that lock requests use.
+// bufferedRequest is a lock request with its own copy of the key.
 type bufferedRequest struct {
-	op                 wire.Op
-	final, extend      bool
-	outcome            wire.Outcome
-	limit              uint32
-	tag, token, target uint64
-	lease, wait        time.Duration
-	key                []byte
-	arrived            lockcore.Instant
+	wire.Request
+	arrived lockcore.Instant
 }
 
-func (b *bufferedRequest) request() *wire.Request {
-	return &wire.Request{
-		Op: b.op, Final: b.final, Extend: b.extend, Outcome: b.outcome, Limit: b.limit, Tag: b.tag,
-		Token: b.token, Target: b.target, Lease: b.lease, Wait: b.wait, Key: b.key,
-	}
-}
+func (b *bufferedRequest) request() *wire.Request { return new(b.Request) }
 
-// size estimates the memory of the struct and its key.
-func (b *bufferedRequest) size() int { return 88 + len(b.key) }
+// size estimates the memory of the struct, its key and its members.
+func (b *bufferedRequest) size() int { return 192 + len(b.Key) + sizeOfMembers(b.Members...) }
 
 // waitEnd returns when the wait of an acquire ends, counted from its arrival.
 func (b *bufferedRequest) waitEnd() lockcore.Instant {
-	if b.op != wire.OpAcquire || b.wait == wire.Try || b.wait == wire.Forever {
+	if b.Op != wire.OpAcquire || b.Wait == wire.Try || b.Wait == wire.Forever {
 		return lockcore.Never
 	}
-	return b.arrived.Add(b.wait)
+	return b.arrived.Add(b.Wait)
 }
 
 // deadline returns when the request is answered even without an active node.
@@ -99,7 +88,8 @@ func (c *Conn) bufferOrRefuse(now lockcore.Instant, r *wire.Request) {
 }
 
 func (c *Conn) addBuffered(now lockcore.Instant, r *wire.Request) {
-	b := bufferedRequest{r.Op, r.Final, r.Extend, r.Outcome, r.Limit, r.Tag, r.Token, r.Target, r.Lease, r.Wait, bytes.Clone(r.Key), now}
+	b := bufferedRequest{Request: *r, arrived: now}
+	b.Key = bytes.Clone(r.Key)
 	c.buffer.requests = append(c.buffer.requests, b)
 	c.setBufferSize(c.buffer.size + b.size())
 	c.retryBy(now, c.deadline(&b))

@@ -77,6 +77,7 @@ func (c *Conn) Close() {
 	c.requestMu.Lock()
 	c.setBuffered(nil)
 	c.buffer.alarm.Stop()
+	c.dropList()
 	everQueued := c.everQueued
 	c.requestMu.Unlock()
 	if everQueued {
@@ -97,10 +98,10 @@ func (c *Conn) finishBuffered() {
 	c.advance(closing)
 	c.requestMu.Lock()
 	c.setBuffered(slices.DeleteFunc(c.buffer.requests, func(b bufferedRequest) bool {
-		if b.op == wire.OpAcquire {
+		if b.Op == wire.OpAcquire {
 			c.refuse(b.request(), wire.CodeNotReady)
 		}
-		return b.op == wire.OpAcquire
+		return b.Op == wire.OpAcquire
 	}))
 	mustDequeue := c.everQueued && len(c.buffer.requests) > 0
 	c.requestMu.Unlock()

@@ -37,6 +37,8 @@ type Conn struct {
 	mayHaveWaiters atomic.Bool
 	// movingUntil ends the time in which the client is expected to replace this connection.
 	movingUntil atomic.Int64
+	// offeredAt is when a waiter got an offer, or 0. See unansweredOffer.
+	offeredAt atomic.Int64
 
 	// These belong to the handler.
 	in    inbox
@@ -60,6 +62,7 @@ type Conn struct {
 	guesses      guessDetector
 	buffer       buffer
 	batch        batch
+	list         memberList
 	// everQueued reports whether any acquire of this connection has waited in a shard.
 	everQueued bool
 	// lastAwaited is the checksum of the last key for which the connection has waited.

@@ -34,15 +34,15 @@ type batch struct {
 
 // Deliver implements [shards.Receiver].
 func (c *Conn) Deliver(e *lockcore.Effect, requester shards.Receiver, index uint64) {
+	if e.Kind == lockcore.Offered {
+		c.noteOffer()
+	}
 	if by, _ := requester.(*Conn); by != c {
 		c.deliverToWaiter(e, by, index)
 		return
 	}
 	if c.server.State.Gate.Active() {
-		if !c.batch.delayed {
-			c.out.WaitFrom(outbox.IndexUnknown)
-		}
-		c.batch.delayed, c.batch.lastIndex = true, index
+		c.delayBatch(index)
 	}
 	if e.Kind == lockcore.Released && c.batch.line != nil {
 		// The reply equals the request. Copying it saves a tenth of an acquire and release.
@@ -53,6 +53,14 @@ func (c *Conn) Deliver(e *lockcore.Effect, requester shards.Receiver, index uint
 	if e.Refusal == lockcore.OwnKeys {
 		c.batch.overQuota = append(c.batch.overQuota, bytes.Clone(e.Key))
 	}
+}
+
+// delayBatch makes the following replies wait until the other nodes have the log entry at index.
+func (c *Conn) delayBatch(index uint64) {
+	if !c.batch.delayed {
+		c.out.WaitFrom(outbox.IndexUnknown)
+	}
+	c.batch.delayed, c.batch.lastIndex = true, index
 }
 
 // deliverToWaiter queues a reply that another connection caused, or a timer if by is nil.

@@ -28,12 +28,18 @@ func (c *Conn) dispatch(now lockcore.Instant, line []byte) bool {
 	}
 	var r wire.Request
 	err := wire.ParseRequest(line, &r)
+	if c.list.lines > 0 || r.Take > 0 {
+		err = c.attachList(&r, err)
+	}
 	if r.Op == wire.OpHello && err == nil {
 		return c.hello(now, &r)
 	}
 	if text, ok := err.(wire.Malformed); ok {
 		c.protocolError(text)
 		return false
+	}
+	if r.Op == wire.OpList {
+		return c.addMember(&r)
 	}
 	if c.greeting == noRequestYet {
 		c.greeting = anonymous

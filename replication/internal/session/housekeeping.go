@@ -25,6 +25,7 @@ func (s *Server) Housekeep() {
 	for _, c := range s.Conns.list() {
 		c.out.Housekeep(now)
 		c.closeIfSilent(now)
+		c.closeIfOfferIgnored(now)
 		c.replaceIfOld(now, wall)
 	}
 }

@@ -49,8 +49,12 @@ func (c *Conn) exceedsLeaseQuota(r *wire.Request) bool {
 func (c *Conn) tryAnswer(now lockcore.Instant, r *wire.Request) bool {
 	s := c.server.Shards.Of(r.Key)
 	at, mayDecide := s.Lock(now)
-	tooLate := c.reached(closing) && (r.Op == wire.OpAcquire || c.reached(closed))
+	tooLate := c.tooLateFor(r.Op)
 	if mayDecide && !tooLate && !c.server.State.Healing() {
+		if r.Members != nil {
+			s.Unlock()
+			return c.decidePool(now, r)
+		}
 		c.decide(s, at, r)
 		return true
 	}
@@ -64,6 +68,11 @@ func (c *Conn) tryAnswer(now lockcore.Instant, r *wire.Request) bool {
 		return false
 	}
 	return true
+}
+
+// tooLateFor reports whether the connection is too far in closing for a request to take effect.
+func (c *Conn) tooLateFor(op wire.Op) bool {
+	return c.reached(closing) && (op == wire.OpAcquire || c.reached(closed))
 }
 
 // decide authorizes and applies a request, and unlocks the shard. Only the active node authorizes,
@@ -91,6 +100,12 @@ func (c *Conn) decide(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
 		}
 	}
 	c.commit(s, at, r, c.apply(s.Table, at, r, rights, verdict))
+	if len(c.batch.overQuota) > 0 {
+		c.reportOverQuota()
+	}
+}
+
+func (c *Conn) reportOverQuota() {
 	for ; len(c.batch.overQuota) > 0; c.batch.overQuota = c.batch.overQuota[1:] {
 		c.reportDenial(&c.principal, &wire.Request{Op: wire.OpAcquire, Key: c.batch.overQuota[0]}, audit.DeniedQuota, "max_keys")
 	}
@@ -122,16 +137,22 @@ func (c *Conn) commitRefusal(s *shards.Shard, at lockcore.Instant, r *wire.Reque
 	wrongToken := (refusal == lockcore.Taken || refusal == lockcore.NotHeld) && !s.Table.HasHeld(r.Key, r.Token)
 	wrongToken = wrongToken && !c.server.mayBeOldShare(s.Table, at, r)
 	c.batch.recorded = s.Commit(effects, shards.Cause{Requester: c}) || c.batch.recorded
-	switch {
-	case wrongToken:
+	if wrongToken {
 		c.noteWrongToken(c.server.Env.Now(), r)
-	case refusal == lockcore.Denied:
+	}
+	c.reportRefusal(r, refusal)
+}
+
+// reportRefusal reports a table's refusal as a denial, if a rule or a quota has caused it.
+func (c *Conn) reportRefusal(r *wire.Request, refusal lockcore.Refusal) {
+	switch refusal {
+	case lockcore.Denied:
 		c.reportDenial(&c.principal, r, audit.DeniedLock, "")
-	case refusal == lockcore.OwnWaiters:
+	case lockcore.OwnWaiters:
 		c.reportDenial(&c.principal, r, audit.DeniedQuota, "max_waiters")
-	case refusal == lockcore.OwnPlaces:
+	case lockcore.OwnPlaces:
 		c.reportDenial(&c.principal, r, audit.DeniedQuota, "max_waiters_per_key")
-	case refusal == lockcore.WrongLimit:
+	case lockcore.WrongLimit:
 		c.reportDenial(&c.principal, r, audit.DeniedLimit, "")
 	}
 }
@@ -151,11 +172,15 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 	owner := c.Owner()
 	switch r.Op {
 	case wire.OpAcquire:
+		if r.Offer {
+			c.offeredAt.Store(0)
+		}
 		limit := lockcore.Limit(r.Limit)
 		effects := t.Acquire(now, &lockcore.Acquire{
 			Conn: c, Owner: owner, Tag: r.Tag, Lease: r.Lease, Wait: r.Wait, Key: r.Key, Limit: limit,
 			ResendOnly: limit.Shared() && !c.server.State.SharedAllowed(),
 			WrongLimit: verdict == access.WrongLimit,
+			Offer:      r.Offer, Bounded: r.Bounded, MaxQueue: r.MaxQueue,
 		})
 		if effects[len(effects)-1].Kind == lockcore.Queued {
 			c.everQueued = true

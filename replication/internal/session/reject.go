@@ -62,6 +62,7 @@ func (c *Conn) rejectLines() (more bool) {
 		switch {
 		case r.Op == wire.OpHello && err == nil:
 			c.answerAsStandby(&r)
+		case r.Op == wire.OpList: // The request after the list gets the rejection.
 		case r.Op == wire.OpCan:
 			c.answerCan(&r)
 		default:

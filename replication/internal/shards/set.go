@@ -31,11 +31,13 @@ type Set struct {
 	shards     [Count]Shard
 	Tokens     Tokens
 	LastGrants LastGrants
+	Pools      Pools
 }
 
 // New returns empty shards.
 func New(e *env.Env, state *service.State, ledger *quota.Ledger) *Set {
 	set := &Set{env: e, state: state, ledger: ledger}
+	set.Pools = Pools{set: set, byName: make(map[string]*pool)}
 	for i := range set.shards {
 		s := &set.shards[i]
 		s.set, s.index = set, i

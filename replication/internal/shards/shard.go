@@ -1,6 +1,7 @@
 package shards
 
 import (
+	"slices"
 	"sync"
 
 	"go.uber.org/zap"
@@ -69,6 +70,9 @@ type Shard struct {
 	deferred    map[Receiver]func()
 	// expiries are logged by the next Commit.
 	expiries []expiry
+	// watchers has the pools with waiters, under their names and members. The next Commit wakes those in touched.
+	watchers map[string][]*pool
+	touched  []*pool
 
 	tally Tally
 	alarm env.Alarm
@@ -101,10 +105,16 @@ func (s *Shard) Unlock() { s.mu.Unlock() }
 func (s *Shard) Commit(effects []lockcore.Effect, cause Cause) (recorded bool) {
 	recorded = s.Publish(effects, cause)
 	s.setAlarm()
-	if s.expiries == nil {
+	if s.expiries == nil && s.touched == nil {
 		s.mu.Unlock()
-	} else {
-		s.unlockAndLogExpiries()
+		return recorded
+	}
+
+	touched := s.touched
+	s.touched = nil
+	s.unlockAndLogExpiries()
+	for _, p := range slices.Compact(touched) {
+		s.set.Pools.wake(p)
 	}
 	return recorded
 }
@@ -126,6 +136,9 @@ func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) 
 		} else if e.Kind == lockcore.Refused {
 			s.noteRefusal(e)
 		}
+	}
+	if s.watchers != nil {
+		s.touchPools(effects)
 	}
 	return recorded
 }
@@ -178,6 +191,9 @@ func (s *Shard) disconnect(now lockcore.Instant, conn Receiver) (more bool) {
 		}
 		s.Unlock()
 		return false
+	}
+	if s.Table.Waits(conn) {
+		s.touchAllPools()
 	}
 	effects := s.Table.Disconnect(at, conn)
 	more = s.Table.Waits(conn)

@@ -89,7 +89,9 @@ func (t *Tally) count(e *lockcore.Effect, forced bool) {
 			t.ExpiredWaited++
 		}
 	case lockcore.Refused:
-		t.refused[e.Refusal]++
+		if e.Refusal != lockcore.QueueFull {
+			t.refused[e.Refusal]++
+		}
 	}
 }
 

@@ -79,6 +79,9 @@ func (c *call) adopt(locks *client.Client, err error) error {
 }
 
 func (c *call) acquire(locks *client.Client) error {
+	if c.fields.Has("any") {
+		return c.acquireFromPool(locks)
+	}
 	if !c.fields.Has("keys") {
 		l, err := locks.Acquire(c.ctx, c.fields.Get("key"), c.lockOptions()...)
 		if err == nil {
@@ -101,7 +104,12 @@ func (c *call) acquire(locks *client.Client) error {
 }
 
 func (c *call) run(locks *client.Client) error {
-	if c.fields.Has("keys") {
+	switch {
+	case c.fields.Has("take"):
+		return locks.DoSome(c.ctx, c.list("any"), c.take(), c.body, c.lockOptions()...)
+	case c.fields.Has("any"):
+		return locks.DoAny(c.ctx, c.list("any"), c.body, c.lockOptions()...)
+	case c.fields.Has("keys"):
 		return locks.DoAll(c.ctx, c.list("keys"), c.body, c.lockOptions()...)
 	}
 	return locks.Do(c.ctx, c.fields.Get("key"), c.body, c.lockOptions()...)
@@ -114,8 +122,15 @@ func (c *call) body(ctx context.Context) error {
 		}
 		return client.ErrReleased
 	}})
+
+	keys := slices.Sorted(slices.Values(append(c.list("keys"), c.fields["key"]...)))
+	if c.fields.Has("any") {
+		keys = client.KeysFrom(ctx)
+		c.result("key", strings.Join(keys, ","))
+	}
+
 	var tokens []string
-	for _, key := range slices.Sorted(slices.Values(append(c.list("keys"), c.fields["key"]...))) {
+	for _, key := range keys {
 		tokens = append(tokens, strconv.FormatUint(client.TokenFor(ctx, key), 10))
 	}
 	c.result("token", strings.Join(tokens, ","))

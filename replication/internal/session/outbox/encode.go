@@ -16,6 +16,8 @@ func appendEffect(dst []byte, e *lockcore.Effect) []byte {
 	switch e.Kind {
 	case lockcore.TimedOut:
 		r.Kind = wire.KindTimeout
+	case lockcore.Offered:
+		r.Kind = wire.KindOffered
 	case lockcore.Released:
 		r.Kind = wire.KindReleased
 	case lockcore.Kept:
@@ -53,6 +55,7 @@ var (
 		lockcore.OtherLimit:     wire.CodeBadLimit,
 		lockcore.NotResent:      wire.CodeOldPeer,
 		lockcore.OwnPlaces:      wire.CodeTooManyWaiters,
+		lockcore.QueueFull:      wire.CodeQueueFull,
 		lockcore.WrongLimit:     wire.CodeBadLimit,
 	}
 	ops = map[lockcore.Op]wire.Op{
