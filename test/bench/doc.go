@@ -3,7 +3,7 @@
 //	go run -C test/bench .
 //	go run -C test/bench . -run node,fsync -loads 8x64 -against HEAD
 //
-// It needs Linux, and looks for redis-server and etcd in PATH. It skips a peer or a language that is
+// It needs Linux, and looks for redis-server, etcd and haproxy in PATH. It skips a peer or a language that is
 // missing, and says so. It is a separate module, so that users of caddylock do not depend on the
 // peers' clients. That page describes the method, and -help lists the flags.
 //

@@ -33,13 +33,9 @@ func (s *suite) http() {
 // overHTTP returns a generator with an HTTP/1.1 connection and a key for each caller.
 func overHTTP(newCaller func(c *conn, key string) caller) generator {
 	return func(s *suite, v *service, w load.Workload) (turn, error) {
-		addr := v.addrs[0]
-		if len(v.sites) > 0 {
-			addr = v.siteAddrs[0]
-		}
 		callers := make([]caller, w.Connections)
 		for i := range callers {
-			c, err := v.dial(addr)
+			c, err := v.dial(v.httpAddr())
 			if err != nil {
 				return nil, err
 			}
@@ -47,6 +43,14 @@ func overHTTP(newCaller func(c *conn, key string) caller) generator {
 		}
 		return s.repeat(v, callers), nil
 	}
+}
+
+// httpAddr returns the address at which the service answers HTTP.
+func (v *service) httpAddr() string {
+	if len(v.sites) > 0 {
+		return v.siteAddrs[0]
+	}
+	return v.addrs[0]
 }
 
 // sendHTTP costs less than [http.Client], which would compete with the server for the cores.

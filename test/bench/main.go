@@ -43,6 +43,8 @@ var sections = []section{
 	{"typescript", "all docs libraries", func(s *suite) { s.librariesOf("typescript") }},
 	{"java", "all docs libraries", func(s *suite) { s.librariesOf("java") }},
 	{"http", "all docs", (*suite).http},
+	{"overload", "all docs", (*suite).overload},
+	{"fleet", "all docs", (*suite).fleet},
 	{"cores", "all", (*suite).cores},
 	{"growth", "all docs", (*suite).growth},
 	{"neighbours", "all", (*suite).neighbours},

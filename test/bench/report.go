@@ -150,5 +150,8 @@ func (s *suite) describeMachine() string {
 			facts = append(facts, peer.name+" "+versionNumber.FindString(version))
 		}
 	}
+	if version, err := output(s.ctx, ".", haproxy.program, "-v"); err == nil {
+		facts = append(facts, "HAProxy "+versionNumber.FindString(version))
+	}
 	return strings.Join(facts, ", ") + "."
 }

@@ -35,7 +35,7 @@ type product struct {
 type setup struct {
 	name string
 	*product
-	// options are lines of caddylock's global option "lock", or arguments of Redis.
+	// options are lines of caddylock's global option "lock", arguments of Redis, or HAProxy's servers.
 	options []string
 	// replication is "" for a single node. A cluster has three, and "async", "sync" or "quorum".
 	replication string
