@@ -8,28 +8,34 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// postWithinBudget answers a POST, and counts it in the memory budget if it may wait. A request that
-// does not fit still gets a free key, as it does at max_waiters.
+// postWithinBudget answers a POST, and counts it in the memory budget meanwhile. A request that has
+// no room to wait still gets a free key, as it does at max_waiters.
 func (h *Handler) postWithinBudget(w http.ResponseWriter, r *http.Request, q *request) error {
-	if q.wait == wire.Try {
-		return h.post(w, r, q)
-	}
-
 	size := requestmemory.Of(r)
 	if r.ContentLength != 0 {
 		size += maxBodyBytes
 	}
-	if h.Memory.Take(size) == nil {
+	if q.wait != wire.Try && h.Memory.Take(size) == nil {
 		defer h.Memory.Return(size)
 		return h.post(w, r, q)
 	}
 
-	requestmemory.CloseConnection(w, r)
+	// A try counts too, because it waits for seconds if the node is full or away.
+	if h.Memory.TakeBriefly(size) != nil {
+		return noMemory(w, r)
+	}
+	defer h.Memory.Return(size)
+
+	q.crowdedOut = q.wait != wire.Try
 	q.wait = wire.Try
-	q.crowdedOut = true
 	err := h.post(w, r, q)
-	if p, ok := errors.AsType[*problem](err); ok && p.Code == wire.CodeTaken {
-		return newProblem(http.StatusTooManyRequests, wire.CodeTooManyWaiters, "%v; try again later", requestmemory.ErrFull)
+	if p, ok := errors.AsType[*problem](err); ok && q.crowdedOut && p.Code == wire.CodeTaken {
+		return noMemory(w, r)
 	}
 	return err
+}
+
+func noMemory(w http.ResponseWriter, r *http.Request) *problem {
+	requestmemory.CloseConnection(w, r)
+	return newProblem(http.StatusTooManyRequests, wire.CodeTooManyWaiters, "%v; try again later", requestmemory.ErrFull)
 }

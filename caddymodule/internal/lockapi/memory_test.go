@@ -10,7 +10,8 @@ import (
 func TestFullMemoryRefusesOnlyWaiters(t *testing.T) {
 	run(t, nil, func(s *server) {
 		const wait = "POST /k?wait=forever"
-		s.handler.Memory = requestmemory.NewBudget(2 * requestmemory.Of(newRequest(s.Context(), wait)))
+		// There is room for one waiter, and for one try beside it.
+		s.handler.Memory = requestmemory.NewBudget(requestmemory.Of(newRequest(s.Context(), wait)) * 5 / 2)
 		token := s.want(200, wait).Token
 		for range 2 { // The second waiter gets the memory of the first.
 			answered, _ := s.start(wait)
@@ -27,5 +28,18 @@ func TestFullMemoryRefusesOnlyWaiters(t *testing.T) {
 			token = (<-answered).Token
 		}
 		s.want(204, "DELETE /k?token="+token)
+	})
+}
+
+func TestAcquireBeyondAllMemoryDoesNotReachTheNode(t *testing.T) {
+	run(t, nil, func(s *server) {
+		token := s.want(200, "POST /k").Token
+		s.handler.Memory = requestmemory.NewBudget(1)
+		s.want(200, "PATCH /k?lease=30s&token="+token)
+		s.want(204, "DELETE /k?token="+token)
+
+		s.wantProblem(429, "too-many-waiters", "POST /k")
+		s.wantProblem(429, "too-many-waiters", "POST /k?wait=1m")
+		s.wantState(0, 0)
 	})
 }

@@ -13,6 +13,13 @@ import (
 // ErrFull says that a request cannot wait, because it does not fit into the budget.
 var ErrFull = errors.New("the server has no memory for more waiting requests")
 
+// Requests may take so many eighths of the free memory. The rest is for the node, so that a flood of
+// HTTP requests does not keep its other clients from getting locks.
+const (
+	waitingEighths = 6
+	briefEighths   = 7
+)
+
 // Budget counts the bytes of waiting requests. It is safe for concurrent use.
 type Budget struct {
 	mu sync.Mutex
@@ -42,11 +49,16 @@ func (b *Budget) ShareWith(node *replication.Node) {
 }
 
 // Take counts n more bytes. If they do not fit, it counts nothing and returns [ErrFull].
-func (b *Budget) Take(n int64) error {
+func (b *Budget) Take(n int64) error { return b.take(n, waitingEighths) }
+
+// TakeBriefly is like Take for a request that joins no queue. It still fits when waiters do not.
+func (b *Budget) TakeBriefly(n int64) error { return b.take(n, briefEighths) }
+
+func (b *Budget) take(n, eighths int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 
-	if n > b.room()-b.taken {
+	if n > b.room(eighths)-b.taken {
 		if b.node != nil {
 			b.node.NoteRefusal()
 		}
@@ -70,16 +82,14 @@ func (b *Budget) add(n int64) {
 	}
 }
 
-// Room returns how many bytes all requests together may take now, including those that they have.
+// Room returns how many bytes all waiting requests together may take now, including those that they have.
 func (b *Budget) Room() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.room()
+	return b.room(waitingEighths)
 }
 
-// room leaves a quarter of the free memory to the node, so that a flood of HTTP requests does not
-// keep its other clients from getting locks.
-func (b *Budget) room() int64 {
+func (b *Budget) room(eighths int64) int64 {
 	free := b.limit
 	if b.node != nil {
 		free = b.node.Available()
@@ -87,5 +97,5 @@ func (b *Budget) room() int64 {
 	if free == 0 {
 		return math.MaxInt64
 	}
-	return free - free/4
+	return free / 8 * eighths
 }
