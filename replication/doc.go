@@ -40,6 +40,7 @@
 // Being a cluster:
 //
 //   - engine is the contract of the two engines, and has what they share.
+//   - selfcheck finds out whether clients can reach this node.
 //   - priority is the engine for async and sync replication. role decides which node is active,
 //     logship copies the locks to standbys, and reconcile merges the locks of two nodes.
 //   - quorum is the engine on Raft, and raftlog keeps its log.

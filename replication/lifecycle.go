@@ -69,6 +69,7 @@ func (n *Node) configure(s Settings) {
 		n.sessions.ResetConnAges()
 	}
 	n.clusterConfig = s.Cluster
+	n.parts.SelfCheck.Configure(s.Cluster)
 	s.Options.Sync = s.Options.Sync || s.Options.Quorum
 	s.Options.Audited = s.Audit != nil
 	s.Options.Access = s.Options.Access.At(n.env.Wall())
@@ -92,15 +93,23 @@ func (n *Node) SetRevoked(lists *revocation.Lists) {
 	n.sessions.ApplyRules()
 }
 
+// SetCertificates tells the node which certificates it presents and trusts. The status of every node shows
+// their ends, and the node hands off once a served one has expired.
+func (n *Node) SetCertificates(all []Certificate) { n.parts.SelfCheck.SetCertificates(all) }
+
 func (n *Node) runHousekeeping() {
 	ticker := time.NewTicker(session.HousekeepingInterval)
 	defer ticker.Stop()
+	samples := time.NewTicker(sampleInterval)
+	defer samples.Stop()
 	for {
 		select {
 		case <-n.env.Context.Done():
 			return
 		case <-ticker.C:
 			n.housekeep()
+		case <-samples.C:
+			n.sampleIncidents()
 		}
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/relay"
+	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -51,6 +52,7 @@ type Node struct {
 	parts    *engine.Parts
 
 	journalBudget journal.Budget
+	incidents     incidentSamples
 	// turnedAwayEarly is Settings.TurnedAway.
 	turnedAwayEarly atomic.Pointer[func() uint64]
 
@@ -88,7 +90,8 @@ func NewNodeIn(w World) *Node {
 	})
 	n.parts = &engine.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub, Store: n.store, Clients: n.sessions,
-		Agreement: engine.NewAgreement(e), NewTransport: w.NewTransport, ServeRelay: n.relaysIn.Serve,
+		Agreement: engine.NewAgreement(e), SelfCheck: selfcheck.New(e, n.turnedAway),
+		NewTransport: w.NewTransport, ServeRelay: n.relaysIn.Serve,
 	}
 	n.relaysIn.State, n.relaysIn.ServeClient = n.state, n.serveRelayed
 	n.state.OnSet = func(status service.Status) {
@@ -98,7 +101,7 @@ func NewNodeIn(w World) *Node {
 	n.priority = priority.New(n.parts, priority.Parts{
 		Sender:     logship.NewSender(e, log, n.shards, &n.ledger.Memory, &n.state.Gate),
 		Receiver:   logship.NewReceiver(e, log, n.shards, &n.ledger.Memory),
-		Reconciler: n.reconciler, TurnedAway: n.turnedAway, OnEnterQuorum: n.enterQuorum, ActOld: w.Old,
+		Reconciler: n.reconciler, OnEnterQuorum: n.enterQuorum, ActOld: w.Old,
 	})
 	n.setEngine(n.priority)
 	n.state.RecheckClock = func() { n.engine().RecheckClock() }

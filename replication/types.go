@@ -8,6 +8,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/events"
 	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
@@ -60,6 +61,7 @@ const TokenNotice = session.ExpiryNotice
 type (
 	Status          = engine.Status
 	Peer            = engine.Peer
+	Certificate     = selfcheck.Certificate
 	RoleTransitions = engine.RoleTransitions
 	Durations       = engine.Durations
 	QuorumStatus    = engine.QuorumStatus

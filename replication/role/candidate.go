@@ -52,7 +52,7 @@ func (m *Machine) promote(planned bool) {
 	m.fetching, m.fetchFailed = "", nil
 	m.offered, m.ready = nil, false
 	m.delisted = false
-	m.note(false, "became-active", "this node is active", m.cfg.Self)
+	m.log.BecameActive(m.cfg.Self)
 	m.emit(Output{Kind: Promote, Generation: m.generation, Planned: planned})
 }
 

@@ -13,14 +13,14 @@ const (
 	maxFailbackDelay = 5 * time.Minute
 )
 
-// Crashes counts how often a peer has crashed lately while it was active.
-type Crashes struct {
+// crashes counts how often a peer has crashed lately while it was active.
+type crashes struct {
 	count int
 	last  lockcore.Instant
 }
 
-// Record counts a crash.
-func (c *Crashes) Record(now lockcore.Instant) {
+// record counts a crash.
+func (c *crashes) record(now lockcore.Instant) {
 	if c.last.Add(crashMemory) <= now {
 		c.count = 0
 	}
@@ -28,8 +28,8 @@ func (c *Crashes) Record(now lockcore.Instant) {
 	c.last = now
 }
 
-// FailbackDelay doubles the configured delay for each recent crash.
-func (c *Crashes) FailbackDelay(now lockcore.Instant, delay time.Duration) time.Duration {
+// failbackDelay doubles the configured delay for each recent crash.
+func (c *crashes) failbackDelay(now lockcore.Instant, delay time.Duration) time.Duration {
 	if c.count == 0 || c.last.Add(crashMemory) <= now {
 		return delay
 	}

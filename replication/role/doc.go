@@ -40,4 +40,10 @@
 //     or while that candidate gets no copy.
 //  2. A node that becomes active takes a generation above all that it knows. Two nodes never have
 //     both the same generation and the same place.
+//
+// # What a quorum uses too
+//
+// A quorum elects with Raft instead of a [Machine], but watches its peers with the same parts: [Contact]
+// says whether a peer is alive, [Pulse] whether this node was paused, [Succession] and [HoldOffs] when to
+// hand off, and [Logger] has their log lines.
 package role

@@ -74,12 +74,13 @@ func (e Started) apply(m *Machine) {
 }
 
 func (e Reconfigured) apply(m *Machine) {
-	m.forgiveSilence(m.cfg.FailureTimeout - e.Config.FailureTimeout)
+	for _, p := range m.peers {
+		p.ChangeTimeout(m.at.Now, m.cfg.FailureTimeout, e.Config.FailureTimeout)
+	}
+
 	m.setConfig(e.Config)
 	for _, p := range m.peers {
-		if p.last != nil {
-			m.compareLists(p, p.last.Peers)
-		}
+		p.CompareLists(m.cfg.Peers)
 	}
 	m.bumpIfMoved()
 }
@@ -90,7 +91,7 @@ func (e StopRequested) apply(m *Machine) {
 	m.handoff.notBefore = min(m.handoff.notBefore, m.after(m.cfg.Heartbeat))
 }
 
-func (Tick) apply(m *Machine) { m.lastTick, m.lastWall = m.at.Now, m.at.Wall }
+func (Tick) apply(m *Machine) { m.lastTick = m.at.pulse() }
 
 func (e LinkUp) apply(m *Machine) {
 	if p := m.peer(e.Peer); p != nil {
@@ -129,7 +130,7 @@ func (e Received) apply(m *Machine) {
 	if p == nil || !p.linked {
 		return
 	}
-	p.recordContact(m.at.Now)
+	p.Heard(m.at.Now)
 	switch msg := e.Message; {
 	case msg.Heartbeat != nil:
 		m.receiveHeartbeat(p, msg.Heartbeat)
@@ -147,11 +148,14 @@ func (e Received) apply(m *Machine) {
 }
 
 func (e SyncChanged) apply(m *Machine) {
-	if p := m.peer(e.Peer); p != nil && p.synced != e.InSync {
-		p.synced, p.syncedSince = e.InSync, m.at.Now
-		if e.InSync {
-			m.note(false, "standby-synced", "a standby is in sync", p.addr)
-		}
+	p := m.peer(e.Peer)
+	if p == nil {
+		return
+	}
+
+	changed := p.SetSynced(m.at.Now, e.InSync)
+	if changed && e.InSync {
+		m.log.StandbySynced(p.addr)
 	}
 }
 
@@ -174,11 +178,8 @@ func (e FetchEnded) apply(m *Machine) {
 func (e SelfChecked) apply(m *Machine) {
 	m.unreachable = !e.Reachable || e.Stalled
 	if m.addressSilent == e.Reachable {
-		if m.addressSilent = !e.Reachable; m.addressSilent {
-			m.note(true, "unreachable", "clients cannot reach this node at its own address", m.cfg.Self)
-		} else {
-			m.note(false, "reachable", "clients can reach this node again", m.cfg.Self)
-		}
+		m.addressSilent = !e.Reachable
+		m.log.Reachability(m.cfg.Self, e.Reachable)
 	}
 }
 

@@ -59,7 +59,7 @@ func (m *Machine) beginHandoff(to string, within time.Duration, keep time.Durati
 	m.round++
 	m.handoff = handoff{to: to, id: m.round, keep: keep, deadline: m.after(within)}
 	m.role = HandingOff
-	m.note(false, "handoff-started", "handing off", to)
+	m.log.HandoffStarted(to)
 	m.emit(Output{Kind: Freeze})
 	m.send(to, Message{Offer: &Offer{ID: m.handoff.id, Generation: m.generation, Keep: cmp.Or(keep, m.holdOffs.Left(m.cfg.Self, m.at.Now))}})
 }
@@ -71,7 +71,7 @@ func (m *Machine) evaluateHandingOff() {
 	if p != nil && m.reaches(p) && p.synced && m.handoff.deadline > m.at.Now {
 		return
 	}
-	m.note(true, "handoff-failed", "handoff failed: this node stays active", m.handoff.to)
+	m.log.HandoffFailed(m.handoff.to)
 	m.role = Active
 	pause := m.cfg.FailureTimeout
 	if m.stopping {
@@ -92,7 +92,7 @@ func (m *Machine) receiveReady(p *peer, id uint64) {
 	}
 	m.noFailbackUntil = m.after(m.cfg.Heartbeat)
 	m.send(p.addr, Message{TakeOver: id})
-	m.note(false, "handoff-done", "handed off", p.addr)
+	m.log.HandoffDone(p.addr)
 	m.emit(Output{Kind: Demote})
 	m.emit(Output{Kind: Buffer})
 	m.role = Fenced

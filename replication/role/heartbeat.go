@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
 // sendHeartbeats sends heartbeats when they are due, and at once when their content or interval has
@@ -30,56 +29,28 @@ func (m *Machine) sendHeartbeats() {
 // assumedTimeout is the failure timeout assumed for a peer that does not announce a shorter one.
 const assumedTimeout = 2 * time.Second
 
-// minHeartbeatInterval suffices for the shortest failure timeout that can be configured. Without a
-// floor, two nodes could do nothing but answer each other's heartbeats.
-const minHeartbeatInterval = 5 * time.Millisecond
-
-// heartbeatInterval returns the time between heartbeats. It is short enough for the peer with the
-// shortest failure timeout, because timeouts differ during a rolling reload.
+// heartbeatInterval returns the time between heartbeats, which is short enough for every peer.
 func (m *Machine) heartbeatInterval() time.Duration {
 	interval := min(m.cfg.Heartbeat, assumedTimeout/2)
 	for _, p := range m.peers {
-		if p.linked && p.last != nil && p.last.Timeout > 0 {
-			interval = min(interval, max(p.last.Timeout/2, minHeartbeatInterval))
+		if p.linked {
+			interval = p.FitInterval(interval)
 		}
 	}
 	return interval
 }
 
 func (m *Machine) receiveHeartbeat(p *peer, h *Heartbeat) {
-	if max(h.Generation, h.Seen) > oplog.MaxGeneration {
-		m.note(true, "peer-generation-invalid", "ignored a heartbeat with an impossible generation", p.addr)
+	if !p.Receive(h, m.cfg.Peers) {
 		return
 	}
-	m.compareLists(p, h.Peers)
-	if p.last == nil || p.dead {
-		m.note(false, "peer-alive", "a peer is reachable", p.addr)
-	}
-	p.dead = false
-	p.last = h
+
 	m.delisted = false
 	m.seen = max(m.seen, h.Generation, h.Seen)
 	m.holdOffs.Hear(p.addr, h, m.at.Now, p.addr == m.following)
 	if h.Answers != 0 && h.Answers == p.asked {
 		p.answered = h.Answers
 	}
-}
-
-// compareLists logs how a peer's list differs from this node's, once per change.
-func (m *Machine) compareLists(p *peer, theirs []string) {
-	var difference, detail string
-	if !slices.Equal(theirs, m.cfg.Peers) {
-		detail = fmt.Sprintf("this node has %v, the peer has %v", m.cfg.Peers, theirs)
-		difference = "the peers lists differ: " + detail
-	}
-	switch difference {
-	case p.listDiff:
-	case "":
-		m.note(false, "peers-lists-agree", "the peers lists agree again", p.addr)
-	default:
-		m.note(true, "peers-lists-differ", "the peers lists differ", p.addr, detail)
-	}
-	p.listDiff = difference
 }
 
 // ask requests a fresh heartbeat, which names the active node and the peer's log position.

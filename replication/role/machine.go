@@ -38,6 +38,8 @@ type Observed struct {
 	AwaitsPeers bool
 }
 
+func (o *Observed) pulse() Pulse { return Pulse{o.Now, o.Wall} }
+
 // Machine tracks one node's role in its cluster. It is not safe for concurrent use.
 type Machine struct {
 	cfg Config
@@ -62,9 +64,8 @@ type Machine struct {
 	// delisted reports whether the followed node has removed this one from its peers list.
 	delisted bool
 
-	// lastTick and lastWall are the clock readings from which a pause is measured.
-	lastTick lockcore.Instant
-	lastWall time.Time
+	// lastTick is the reading from which a pause is measured.
+	lastTick Pulse
 
 	// nextHeartbeat is when the next heartbeat is due. lastSent summarizes the previous one.
 	nextHeartbeat lockcore.Instant
@@ -95,11 +96,14 @@ type Machine struct {
 	ready   bool
 
 	out []Output
+	// log adds lines to out.
+	log Logger
 }
 
 // New returns a machine that has not been started.
 func New(cfg Config) *Machine {
 	m := &Machine{role: Starting, holdOffs: HoldOffs{Self: cfg.Self}}
+	m.log = m.emitLine
 	m.setConfig(cfg)
 	return m
 }
@@ -114,7 +118,7 @@ func (m *Machine) setConfig(cfg Config) {
 		}
 		p := m.peer(addr)
 		if p == nil {
-			p = &peer{addr: addr, silentSince: m.at.Now}
+			p = &peer{Contact: NewContact(addr, m.at.Now, m.log)}
 		}
 		peers = append(peers, p)
 	}
@@ -134,7 +138,7 @@ func (m *Machine) setConfig(cfg Config) {
 func (m *Machine) Step(at Observed, e Event) []Output {
 	m.out = m.out[:0]
 	if _, first := e.(Started); first {
-		m.lastTick, m.lastWall = at.Now, at.Wall
+		m.lastTick = at.pulse()
 	}
 	m.observe(at)
 	e.apply(m)
@@ -150,9 +154,9 @@ func (m *Machine) observe(at Observed) {
 	at.Now = max(at.Now, m.at.Now)
 	m.at = at
 	m.seen = max(m.seen, at.Seen)
-	if m.paused() {
+	if at.pulse().PausedSince(m.lastTick, m.cfg.FailureTimeout, m.log, m.cfg.Self) {
 		m.resumeAfterPause()
-		m.lastTick, m.lastWall = at.Now, at.Wall
+		m.lastTick = at.pulse()
 	}
 }
 
@@ -160,7 +164,7 @@ func (m *Machine) observe(at Observed) {
 // outputs.
 func (m *Machine) Heard(now lockcore.Instant, from string) {
 	if p := m.peer(from); p != nil && p.linked {
-		p.recordContact(max(now, m.at.Now))
+		p.Heard(max(now, m.at.Now))
 	}
 }
 
@@ -200,7 +204,7 @@ func (m *Machine) Place() int { return max(0, m.place()) }
 // Due returns the deadline for the next [Tick]. Other events do not postpone it, because a busy
 // node would then miss its ticks and appear paused.
 func (m *Machine) Due() lockcore.Instant {
-	due := min(m.nextHeartbeat, m.lastTick.Add(m.cfg.FailureTimeout/8))
+	due := min(m.nextHeartbeat, m.lastTick.Now.Add(m.cfg.FailureTimeout/8))
 	for _, p := range m.peers {
 		due = min(due, m.peerDue(p))
 	}

@@ -1,7 +1,5 @@
 package role
 
-import "strings"
-
 // OutputKind says which action an [Output] asks for.
 type OutputKind uint8
 
@@ -62,8 +60,12 @@ func (m *Machine) send(to string, msg Message) {
 	m.emit(Output{Kind: Send, Peer: to, Message: msg})
 }
 
-// note emits a log line. Programs match the event, so the text may change. Pass literals where
-// possible: a test in caddymodule finds these calls and checks them against docs/reference/logs.md.
+func (m *Machine) emitLine(o Output) {
+	o.Generation = m.generation
+	m.emit(o)
+}
+
+// note logs a line that only this machine writes.
 func (m *Machine) note(warn bool, event, text, peer string, detail ...string) {
-	m.emit(Output{Kind: Log, Event: event, Text: text, Detail: strings.Join(detail, " "), Peer: peer, Warn: warn, Generation: m.generation})
+	m.log.note(warn, event, text, peer, detail...)
 }

@@ -1,28 +1,6 @@
 package role
 
-import (
-	"fmt"
-	"time"
-)
-
-// paused reports whether the process was stopped since the last tick. It also checks the wall
-// clock, because the monotonic clock stands still while a host is suspended.
-func (m *Machine) paused() bool {
-	limit := m.cfg.FailureTimeout / 2
-	wall := m.at.Wall.Round(0).Sub(m.lastWall.Round(0))
-	return m.at.Now.Since(m.lastTick) > limit || wall > limit || wall < -limit
-}
-
-// logPause logs a stopped process or a jump of the wall clock.
-func (m *Machine) logPause() {
-	stopped, wall := m.at.Now.Since(m.lastTick), m.at.Wall.Round(0).Sub(m.lastWall.Round(0))
-	if stopped > m.cfg.FailureTimeout/2 {
-		m.note(true, "paused", "this node was paused", m.cfg.Self, fmt.Sprintf("for %s", stopped.Round(time.Millisecond)))
-		return
-	}
-	m.note(true, "clock-jumped", "this machine was suspended, or its clock was set", m.cfg.Self,
-		fmt.Sprintf("the clock moved by %s in %s", wall.Round(time.Millisecond), stopped.Round(time.Millisecond)))
-}
+import "time"
 
 // resumeAfterPause discards state that may be stale. Linked peers get a new failure timeout, and an
 // active node verifies that it is still active.
@@ -32,7 +10,6 @@ func (m *Machine) resumeAfterPause() {
 			p.silentSince = m.at.Now
 		}
 	}
-	m.logPause()
 	if m.role == Candidate {
 		m.becomeStandby()
 	}

@@ -1,7 +1,6 @@
 package role
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -29,7 +28,7 @@ type PeerInfo struct {
 func (m *Machine) PeerInfo(addr string) PeerInfo {
 	if addr == m.cfg.Self {
 		return PeerInfo{
-			Role: m.role, Position: m.at.Copy, Heard: m.at.Now, HeldOff: m.holdOffs.Left(addr, m.at.Now), Trouble: selfCheckTrouble(m.unreachable),
+			Role: m.role, Position: m.at.Copy, Heard: m.at.Now, HeldOff: m.holdOffs.Left(addr, m.at.Now), Trouble: SelfCheckTrouble(m.unreachable),
 		}
 	}
 	p := m.peer(addr)
@@ -42,7 +41,7 @@ func (m *Machine) PeerInfo(addr string) PeerInfo {
 	}
 	if m.live(p) {
 		info.Role, info.Waiting = p.last.Role, p.last.Waiting
-		info.Trouble = cmp.Or(p.listDiff, selfCheckTrouble(p.last.Unreachable))
+		info.Trouble = p.Trouble()
 	}
 	return info
 }
@@ -56,11 +55,4 @@ func (m *Machine) Live(addr string) bool {
 // PeerMayRun reports whether a peer has been heard, and is not known to have stopped since.
 func (m *Machine) PeerMayRun() bool {
 	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.last != nil && !p.last.Stopping && !m.refused(p) })
-}
-
-func selfCheckTrouble(unreachable bool) string {
-	if unreachable {
-		return "clients cannot reach it at its own address"
-	}
-	return ""
 }

@@ -9,28 +9,16 @@ import (
 
 // peer is the machine's view of another node.
 type peer struct {
-	addr   string
+	Contact
 	linked bool
 	// everLinked reports whether there has been a link since the machine started.
 	everLinked bool
-	// silentSince is the time of the last contact, or when the machine began to wait for one.
-	silentSince lockcore.Instant
 	// refusedSince is the start of the current run of refused dials, or 0.
 	refusedSince lockcore.Instant
 	// rejectedAt is when the peer last rejected this node, or 0. A new link resets it.
 	rejectedAt lockcore.Instant
-	// dead reports whether the peer was declared dead and has sent no heartbeat since.
-	dead bool
-	// last is the peer's latest heartbeat, or nil.
-	last *Heartbeat
-	// listDiff describes how the peer's list differs from this node's. It is empty if they agree.
-	listDiff string
 	// asked and answered are the last rounds in which the peer was asked and has answered.
 	asked, answered uint64
-	// synced reports whether the peer follows this node and is in sync.
-	synced      bool
-	syncedSince lockcore.Instant
-	crashes     Crashes
 }
 
 func (m *Machine) peer(addr string) *peer {
@@ -41,8 +29,6 @@ func (m *Machine) peer(addr string) *peer {
 	}
 	return nil
 }
-
-func (p *peer) recordContact(now lockcore.Instant) { p.silentSince = max(p.silentSince, now) }
 
 func (m *Machine) linkUp(p *peer) {
 	p.linked, p.everLinked = true, true
@@ -55,7 +41,7 @@ func (m *Machine) linkUp(p *peer) {
 		restarted.Stopping = false
 		p.last = &restarted
 	}
-	p.recordContact(m.at.Now)
+	p.Heard(m.at.Now)
 	m.send(p.addr, Message{Heartbeat: m.heartbeat()})
 	if m.role == Candidate || m.role == Verifying || m.role == Fenced && p.addr == m.handoff.to {
 		m.ask(p)
@@ -96,18 +82,7 @@ func (m *Machine) refused(p *peer) bool {
 
 // silent reports whether the peer has sent nothing for the failure timeout.
 func (m *Machine) silent(p *peer) bool {
-	return p.silentSince.Add(m.cfg.FailureTimeout) <= m.at.Now
-}
-
-// forgiveSilence prepares for a failure timeout that is shorter by d. A live peer keeps its old
-// heartbeat interval until it learns the new timeout, so the new timeout starts now, unless the old
-// one ends first. A negative d changes nothing.
-func (m *Machine) forgiveSilence(d time.Duration) {
-	for _, p := range m.peers {
-		if m.live(p) {
-			p.recordContact(min(m.at.Now, p.silentSince.Add(d)))
-		}
-	}
+	return p.Silent(m.at.Now, m.cfg.FailureTimeout)
 }
 
 // reaches reports whether the peer is live and linked.
@@ -115,7 +90,7 @@ func (m *Machine) reaches(p *peer) bool { return p.linked && m.live(p) }
 
 // live reports whether this node has recent, direct evidence that the peer is running.
 func (m *Machine) live(p *peer) bool {
-	return p.last != nil && !p.dead && !m.refused(p) && !m.silent(p)
+	return p.Alive(m.at.Now, m.cfg.FailureTimeout) && !m.refused(p)
 }
 
 // liveAnywhere reports whether the peer is live, or a reachable peer reaches it.
@@ -150,29 +125,18 @@ func (m *Machine) rejected(p *peer) bool {
 // cannot revive them.
 func (m *Machine) declareDead() {
 	for _, p := range m.peers {
-		if p.last == nil || p.dead || m.live(p) {
+		if !p.Known() || m.live(p) {
 			continue
 		}
-		p.dead = true
 		if p.linked {
 			m.emit(Output{Kind: CloseLink, Peer: p.addr})
 			p.linked, p.synced = false, false
 		}
-		m.logDeath(p)
-	}
-}
 
-func (m *Machine) logDeath(p *peer) {
-	switch {
-	case p.last.Stopping:
-		m.note(false, "peer-stopped", "a peer has stopped", p.addr)
-	case m.rejected(p):
-		m.note(true, "peer-rejects-node", "a peer is considered dead: it rejects this node", p.addr)
-	default:
-		m.note(true, "peer-dead", "a peer is unreachable", p.addr)
-	}
-	if !slices.ContainsFunc(m.peers, m.live) {
-		m.note(true, "alone", "no peer is reachable", m.cfg.Self)
+		p.DeclareDead(m.rejected(p))
+		if !slices.ContainsFunc(m.peers, m.live) {
+			m.log.Alone(m.cfg.Self)
+		}
 	}
 }
 
@@ -192,7 +156,7 @@ func (m *Machine) peerDue(p *peer) lockcore.Instant {
 		consider(p.rejectedAt, m.cfg.FailureTimeout+2*m.cfg.Heartbeat)
 	}
 	if p.synced {
-		consider(p.syncedSince, m.failbackDelay(p))
+		consider(p.syncedSince, p.crashes.failbackDelay(m.at.Now, m.cfg.FailbackDelay))
 		consider(m.holdOffs.Until(p.addr), 0)
 	}
 	return due

@@ -24,9 +24,11 @@ func (m *Machine) order() []string {
 // place returns this node's index in the order, or -1.
 func (m *Machine) place() int { return slices.Index(m.order(), m.cfg.Self) }
 
-// higherPriority reports whether a ranks before b. Unlisted nodes rank last, by address.
-func (m *Machine) higherPriority(a, b string) bool {
-	order := m.order()
+// higherPriority reports whether a ranks before b in the current order.
+func (m *Machine) higherPriority(a, b string) bool { return ranksBefore(m.order(), a, b) }
+
+// ranksBefore reports whether a comes before b. Unlisted nodes rank last, by address.
+func ranksBefore(order []string, a, b string) bool {
 	i, j := slices.Index(order, a), slices.Index(order, b)
 	switch {
 	case i < 0 && j < 0:

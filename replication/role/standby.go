@@ -54,7 +54,7 @@ func (m *Machine) follow() {
 func (m *Machine) startFollowing(best claim) {
 	m.following, m.generation = best.addr, best.generation
 	m.offered, m.ready = nil, false
-	m.note(false, "following", "following the active node", best.addr)
+	m.log.Following(best.addr)
 	m.emit(Output{Kind: Redirect, Peer: best.addr, Generation: best.generation})
 	m.emit(Output{Kind: Join, Peer: best.addr, Generation: best.generation})
 }
@@ -62,9 +62,8 @@ func (m *Machine) startFollowing(best claim) {
 // stopFollowing handles the loss of the active node.
 func (m *Machine) stopFollowing() {
 	p := m.peer(m.following)
-	if p != nil && !m.liveAnywhere(p) && (p.last == nil || !p.last.Stopping) {
-		p.crashes.Record(m.at.Now)
-		m.note(true, "active-lost", "lost the active node", m.following)
+	if p != nil && !m.liveAnywhere(p) {
+		p.DiedActive(m.at.Now)
 	}
 	m.following = ""
 	m.offered, m.ready = nil, false

@@ -1,57 +1,40 @@
 package role
 
-import (
-	"cmp"
-	"slices"
-	"time"
-)
+import "slices"
 
-// Successor returns the standby that a handoff would choose now, or "" if none is in sync. It
-// prefers standbys that clients can reach, then standbys that are not held off, then priority.
-func (m *Machine) Successor() string {
-	return cmp.Or(
-		m.bestStandby(func(p *peer) bool { return !p.last.Unreachable && !m.heldOff(p.addr) }),
-		m.bestStandby(func(p *peer) bool { return !p.last.Unreachable }),
-		m.bestStandby(func(*peer) bool { return true }),
-	)
-}
+// Successor returns the standby that a handoff would choose now, or "" if none is in sync.
+func (m *Machine) Successor() string { return m.succession().Best() }
 
-// bestStandby returns the in-sync candidate of the highest priority that fits, or "".
-func (m *Machine) bestStandby(fits func(*peer) bool) string {
-	var best string
+func (m *Machine) succession() *Succession {
+	s := &Succession{
+		Now: m.at.Now, Self: m.cfg.Self, Peers: m.cfg.Peers, Unreachable: m.unreachable,
+		FailbackDelay: m.cfg.FailbackDelay, HoldOffs: &m.holdOffs,
+	}
 	for _, p := range m.peers {
-		if p.synced && m.reaches(p) && p.last.Candidate && fits(p) && (best == "" || m.higherPriority(p.addr, best)) {
-			best = p.addr
+		if p.synced && m.reaches(p) && p.last.Candidate {
+			s.Ready = append(s.Ready, &p.Contact)
 		}
 	}
-	return best
+
+	slices.SortFunc(s.Ready, func(a, b *Contact) int {
+		if m.higherPriority(a.addr, b.addr) {
+			return -1
+		}
+		return 1
+	})
+	return s
 }
 
 // automaticSuccessor returns the standby to hand off to without an operator's request, or "". The
-// node hands off when it is stopping, is not on the list or cannot be reached by clients, and when
-// the failback delay of a standby of higher priority has passed. A node that is held off ranks last.
+// node hands off when it is stopping or is not on the list, and when [Succession.Due] says so.
 func (m *Machine) automaticSuccessor() string {
 	switch {
 	case m.handoff.notBefore > m.at.Now:
 		return ""
 	case m.stopping || m.place() < 0:
 		return m.Successor()
-	case m.unreachable:
-		return m.bestStandby(func(p *peer) bool { return !p.last.Unreachable })
-	case m.noFailbackUntil > m.at.Now:
+	case m.noFailbackUntil > m.at.Now && !m.unreachable:
 		return ""
 	}
-	return m.bestStandby(func(p *peer) bool {
-		// A peer with a different list might hand the role straight back.
-		return slices.Equal(p.last.Peers, m.cfg.Peers) &&
-			!p.last.Unreachable && (m.higherPriority(p.addr, m.cfg.Self) || m.heldOff(m.cfg.Self)) &&
-			p.syncedSince.Add(m.failbackDelay(p)) <= m.at.Now && !m.heldOff(p.addr)
-	})
+	return m.succession().Due()
 }
-
-// failbackDelay returns how long the peer must be in sync before it gets the role back.
-func (m *Machine) failbackDelay(p *peer) time.Duration {
-	return p.crashes.FailbackDelay(m.at.Now, m.cfg.FailbackDelay)
-}
-
-func (m *Machine) heldOff(addr string) bool { return m.holdOffs.Until(addr) > m.at.Now }

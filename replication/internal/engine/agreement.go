@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 )
 
 // Agreement notices peers whose secret or settings differ from this node's. Heartbeats carry both, so
@@ -36,6 +37,10 @@ type PeerAgreement struct {
 	secretDiffers bool
 	settings      map[string]string
 	sentSettings  settingsVersion
+	profile       selfcheck.Profile
+	sentProfile   *selfcheck.Profile
+	// unreachable reports whether the peer has failed its self-check.
+	unreachable bool
 }
 
 // NewAgreement returns an Agreement that needs Configure.
@@ -58,15 +63,22 @@ func (a *Agreement) Heard(p *PeerAgreement, secretMark string, settings map[stri
 	a.compareSettings(p, settings)
 }
 
-// Trouble adds a linked peer's differences to its other trouble, and reports whether there are any.
-func (a *Agreement) Trouble(p *PeerAgreement, other string) (trouble string, differs bool) {
-	if trouble = other; p.secretDiffers {
-		trouble = "it uses a secret that this node does not know, so the two may fail to reconnect; give both the same secret"
+// describe adds what a linked peer has said about itself to its status.
+func (a *Agreement) describe(p *PeerAgreement, s *Peer) {
+	s.Version, s.Journal = p.profile.Version, p.settings["journal"]
+	s.ShutsOutClients = p.unreachable
+
+	var differences []string
+	if p.secretDiffers {
+		differences = append(differences, "it uses a secret that this node does not know, so the two may fail to reconnect; give both the same secret")
 	}
 	if m := a.mismatches[p.Addr]; p.settings != nil && m.reported != "" {
-		return strings.TrimPrefix(trouble+"; it has "+m.reported+"; configure all nodes alike", "; "), true
+		differences = append(differences, "it has "+m.reported+"; configure all nodes alike")
 	}
-	return trouble, p.secretDiffers
+	if differences != nil {
+		s.Differs, s.Differences = true, strings.Join(differences, "; ")
+		s.Trouble = strings.TrimPrefix(s.Trouble+"; "+s.Differences, "; ")
+	}
 }
 
 // mark authenticates a value between two nodes. The handshake signs a different input, so a

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/store"
 )
@@ -26,7 +27,8 @@ type Base struct {
 	// Transport is nil until the engine has peers.
 	Transport Transport
 	// changed is closed when a waiting caller should look again. It is nil while none waits.
-	changed chan struct{}
+	changed   chan struct{}
+	roleLines logline.Limiter
 }
 
 // RecheckClock runs a tick soon, and then resumes the work that found the clock lease ended. It

@@ -4,6 +4,7 @@
 //
 // The package also has what both need: the [Base] that they embed, the [Transport] and the
 // [ControlMessage] between peers, the [Agreement] about settings, and the [Status] for operators.
+// The pure parts of watching peers are in package role.
 //
 // # Invariants
 //

@@ -14,6 +14,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/events"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
@@ -81,6 +82,7 @@ type Parts struct {
 	Hub       *events.Hub
 	Store     *store.Store
 	Agreement *Agreement
+	SelfCheck *selfcheck.Check
 	Clients   Clients
 	// Dir is the directory of the journal, or nil. It is set before an engine starts.
 	Dir journal.Dir

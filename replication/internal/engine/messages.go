@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
@@ -29,6 +30,8 @@ type ControlMessage struct {
 	Stalled bool `json:"Stalled,omitempty"`
 	// Settings goes with the first heartbeat on a link, and the first after each change.
 	Settings map[string]string `json:"Settings,omitempty"`
+	// Profile does so too.
+	Profile *selfcheck.Profile `json:"Profile,omitempty"`
 	// LastGrants has the monitored keys that are new to the link, or have changed. It tells a node how
 	// jobs ended, and about the grants that it missed while it was away.
 	LastGrants shards.GrantList `json:"LastGrants,omitempty"`

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
@@ -64,6 +65,8 @@ var controlMessages = []struct {
 		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
 	{ControlMessage{LastGrants: shards.GrantList{"d": {Token: 1, Time: 2, Since: 3}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},
 	{shards.LastGrant{End: shards.RunEnd{Token: 1, Time: 2, Outcome: 3}, Success: 4}, `{"T":0,"G":0,"S":0,"E":{"T":1,"G":2,"O":3},"K":4}`},
+	{ControlMessage{Profile: &selfcheck.Profile{Version: "v1", Certificates: []selfcheck.Certificate{{Name: "n", File: "f", CA: true, Served: true, From: time.Unix(1, 0).UTC(), Until: time.Unix(2, 0).UTC()}}}},
+		`{"Profile":{"Version":"v1","Certificates":[{"Name":"n","File":"f","CA":true,"Served":true,"From":"1970-01-01T00:00:01Z","Until":"1970-01-01T00:00:02Z"}]}}`},
 	{Abilities{SkipsFacts: true}, `{"SkipsFacts":true}`},
 	{Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},
 	{MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},

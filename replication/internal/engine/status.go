@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/replication/stream"
@@ -41,6 +42,9 @@ type Status struct {
 	Replication, Switching string
 	// Quorum is nil unless Replication is "quorum".
 	Quorum *QuorumStatus
+	// Certificates has the certificates that expire first, by the address of each linked peer. This node's
+	// own are under "". The caller must not change the slices.
+	Certificates map[string][]selfcheck.Certificate
 	// Moves stays available after the stop.
 	Moves RoleTransitions
 }
@@ -68,6 +72,15 @@ type Peer struct {
 	Trouble string
 	// Differs reports whether it is linked but has a different secret or different settings.
 	Differs bool
+	// Differences is the end of Trouble that says how.
+	Differences string
+	// Version is its release, and Journal the mode of its journal. Each is empty while it is unknown.
+	Version, Journal string
+	// ShutsOutClients reports whether clients cannot reach it at its own address, and Stalled whether its
+	// disk keeps it from taking part in grants.
+	ShutsOutClients, Stalled bool
+	// OtherMode reports whether only one of it and this node runs quorum replication.
+	OtherMode bool
 	// Old reports whether it is alive and runs a release without shared locks. The active node
 	// refuses shared acquires then.
 	Old bool
@@ -135,14 +148,30 @@ func (d *Durations) Add(took time.Duration) {
 }
 
 // CompleteStatus adds what both engines report alike: the state of the storage, the doubt, and the nodes at
-// addrs as peerStatus describes them. The caller holds Mu, and has set s.IsCopy.
-func (b *Base) CompleteStatus(s *Status, addrs []string, peerStatus func(addr string) Peer) {
+// addrs as peerStatus describes them. That function also returns the agreement of a linked peer, or nil. The
+// caller holds Mu, and has set s.IsCopy, s.Journal and s.Quorum.
+func (b *Base) CompleteStatus(s *Status, addrs []string, peerStatus func(addr string) (Peer, *PeerAgreement)) {
+	own := b.SelfCheck.Profile()
+	s.Certificates = map[string][]selfcheck.Certificate{"": own.Certificates}
 	if err := b.Store.Err(); err != nil {
 		s.StorageError = err.Error()
 	}
 	s.Doubt = b.Store.Doubts.Current()
+
 	for _, addr := range addrs {
-		p := peerStatus(addr)
+		p, agreement := peerStatus(addr)
+		switch {
+		case p.This:
+			p.Version, p.Journal = own.Version, s.Journal.Mode
+			p.ShutsOutClients, p.Stalled = !b.SelfCheck.Reachable(), s.Journal.Stalled
+		case agreement != nil:
+			b.Agreement.describe(agreement, &p)
+			s.Certificates[addr] = agreement.profile.Certificates
+			if s.Quorum != nil && !p.OtherMode {
+				p.Journal = s.Journal.Mode
+			}
+		}
+
 		s.Peers = append(s.Peers, p)
 		if p.Linked {
 			s.Linked = append(s.Linked, addr)

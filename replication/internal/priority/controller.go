@@ -3,9 +3,6 @@ package priority
 import (
 	"time"
 
-	"go.uber.org/zap"
-
-	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -24,8 +21,6 @@ type Parts struct {
 	Sender     *logship.Sender
 	Receiver   *logship.Receiver
 	Reconciler *reconcile.Reconciler
-	// TurnedAway counts the connections that were evicted or rejected because of a limit.
-	TurnedAway func() uint64
 	// OnEnterQuorum runs on its own goroutine when [Controller.Detach] is likely to succeed.
 	OnEnterQuorum func()
 	// ActOld makes the node behave like a release without shared locks, for tests.
@@ -39,8 +34,8 @@ type Controller struct {
 
 	// machine is nil before Start, after Stop, and between Detach and Attach.
 	machine *role.Machine
-	// stopping reports whether a planned stop has begun, and checksSelf whether the self-check has.
-	stopping, checksSelf bool
+	// stopping reports whether a planned stop has begun.
+	stopping bool
 	// fitness is what the role machine was last told about this node.
 	fitness role.SelfChecked
 	// pending holds the event being applied, and those that it has caused.
@@ -72,7 +67,6 @@ type Controller struct {
 	// These only serve the log and the status.
 	syncWarning syncWarning
 	transitions transitionLog
-	roleLines   logline.Limiter
 }
 
 // New returns a controller that has not started. It registers itself with its parts.
@@ -191,6 +185,7 @@ func (c *Controller) tick() {
 	before := c.observe() // The lease must not cover a pause that the machine has not seen.
 	c.step(role.Tick{})
 	c.extendClockLease(before)
+	c.checkReachable()
 	c.checkWithholding()
 	c.retryPostponed()
 	c.retryWithheld()
@@ -205,32 +200,22 @@ func (c *Controller) tick() {
 	c.Receiver.Tick(c.announcedPosition())
 }
 
+// checkReachable tells the role machine a changed result of the self-check.
+func (c *Controller) checkReachable() {
+	if reachable := c.SelfCheck.Reachable(); reachable != c.fitness.Reachable {
+		c.fitness.Reachable = reachable
+		c.step(c.fitness)
+	}
+}
+
 func (c *Controller) extendClockLease(from role.Observed) {
 	c.State.ExtendClockLease(from.Now, from.Wall, c.Env.Options().FailureTimeout/2)
 }
 
-// MaxRoleLines bounds the role machine's log lines about one node per minute. A turbulent minute
-// has a few dozen, but a flapping peer could fill the log.
-const MaxRoleLines = 200
-
 func (c *Controller) logRoleLine(o *role.Output) {
-	subject := zap.String("peer", o.Peer)
-	if !c.hasPeers() {
-		subject = zap.Skip()
-	} else if o.Peer == c.config.Advertise {
-		subject = zap.String("node", o.Peer)
-	}
-	generation, detail := zap.Uint64("generation", o.Generation), zap.Skip()
-	if o.Detail != "" {
-		detail = zap.String("detail", o.Detail)
-	}
-	switch line := c.roleLines.Count(time.Duration(c.Env.Now()), o.Peer); {
-	case line > MaxRoleLines:
-	case line == MaxRoleLines:
-		c.Env.Log().Warn("too many cluster events: not logging them for a minute", zap.String("event", "lines-left-out"), subject, generation)
-	case o.Warn:
-		c.Env.Log().Warn(o.Text, zap.String("event", o.Event), subject, generation, detail)
-	case c.hasPeers():
-		c.Env.Log().Info(o.Text, zap.String("event", o.Event), subject, generation, detail)
+	if c.hasPeers() {
+		c.LogRoleLine(o, c.config.Advertise)
+	} else {
+		c.LogRoleLine(o, "")
 	}
 }

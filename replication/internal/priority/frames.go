@@ -32,8 +32,7 @@ func (c *Controller) send(addr string, message role.Message) {
 		if msg.Heartbeat.Active == c.config.Advertise {
 			msg.Secured = c.Store.Journal.Secured()
 		}
-		msg.Settings = c.Agreement.UnsentSettings(&l.agreement)
-		msg.LastGrants = c.Shards.LastGrants.News(&l.agreement.SentGrants)
+		c.CompleteHeartbeat(&msg, &l.agreement)
 		msg.Abilities, msg.ModeMessage = c.abilities(), c.modeMessage()
 	}
 	l.QueueControl(msg)
@@ -137,8 +136,7 @@ func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 		c.heardAbilities(l, msg.Abilities)
 		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
 		c.heardCopy(l, msg)
-		c.Agreement.Heard(&l.agreement, msg.Heartbeat.SecretMark, msg.Settings)
-		c.Shards.LastGrants.Merge(msg.LastGrants)
+		c.HeardHeartbeat(msg, &l.agreement)
 	}
 	if msg.Offer != nil {
 		c.transitions.offeredAt = c.Env.Now()

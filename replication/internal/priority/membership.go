@@ -18,10 +18,6 @@ func (c *Controller) startMachine(lastGeneration uint64) {
 	if c.Transport == nil && c.hasPeers() {
 		c.Transport = c.NewTransport(linkEvents{c})
 	}
-	if c.hasPeers() && !c.checksSelf {
-		c.checksSelf = true
-		c.Env.StartLoop(c.runSelfCheck)
-	}
 	c.configureTransport()
 }
 

@@ -63,6 +63,7 @@ func (c *Controller) takeOver(planned bool) {
 		c.Reconciler.InheritHistory()
 	}
 	c.openTables(!planned)
+	c.logServing()
 	c.Store.RequestBound()
 }
 

@@ -39,9 +39,9 @@ func (c *Controller) Status() engine.Status {
 
 const withheldReason = "runs an older release, and gets no copy until the shared locks have ended"
 
-func (c *Controller) peerStatus(addr string) engine.Peer {
+func (c *Controller) peerStatus(addr string) (p engine.Peer, agreement *engine.PeerAgreement) {
 	info, l := c.machine.PeerInfo(addr), c.links[addr]
-	p := engine.Peer{
+	p = engine.Peer{
 		Address: addr, This: addr == c.config.Advertise, Role: info.Role, Linked: l != nil, HeldOff: info.HeldOff,
 		Trouble: c.trouble(addr, info.Trouble),
 	}
@@ -50,7 +50,8 @@ func (c *Controller) peerStatus(addr string) engine.Peer {
 		p.Trouble = strings.TrimPrefix(p.Trouble+"; it "+withheldReason+"; upgrade it", "; ")
 	}
 	if p.Linked {
-		p.Trouble, p.Differs = c.Agreement.Trouble(&l.agreement, p.Trouble)
+		agreement = &l.agreement
+		p.Stalled, p.OtherMode = l.stalled, l.mode.InQuorum
 	}
 	switch {
 	case p.CopyWithheld:
@@ -69,7 +70,7 @@ func (c *Controller) peerStatus(addr string) engine.Peer {
 	if p.Synced && p.Missing == 0 {
 		p.Behind = 0
 	}
-	return p
+	return p, agreement
 }
 
 // trouble returns a node's most important problem, or "".

@@ -66,6 +66,5 @@ func (c *Controller) logServing() {
 		c.Env.Log().Warn("this node is active, but grants no locks", zap.String("event", "not-serving"))
 		return
 	}
-	c.Env.Log().Info("this node is ready to grant locks", zap.String("event", "serving"),
-		zap.Uint64("generation", c.machine.Generation()), zap.Int("keys", c.Ledger.Keys.Used()))
+	c.LogServing(c.machine.Generation())
 }

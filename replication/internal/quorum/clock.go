@@ -1,19 +1,16 @@
 package quorum
 
 import (
-	"time"
-
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/role"
 )
 
 // tick runs the periodic work of the log and of Raft. It also extends the clock lease, which tells the
 // sessions that the process has not been paused.
 func (e *Engine) tick() {
 	e.handleChange(func() {
-		e.lastTick, e.lastWall = e.now, e.Env.Wall()
-		e.State.ExtendClockLease(e.now, e.lastWall, e.timeout()/2)
+		e.lastTick = role.Pulse{Now: e.now, Wall: e.Env.Wall()}
+		e.State.ExtendClockLease(e.now, e.lastTick.Wall, e.timeout()/2)
 		e.raftLog.Tick()
 		if e.nextRaftTick <= e.now {
 			e.nextRaftTick = e.now.Add(e.timeout() / ticksPerTimeout)
@@ -32,7 +29,7 @@ func (e *Engine) due() lockcore.Instant {
 	}
 	for _, p := range e.peers {
 		if e.alive(p) {
-			due = min(due, p.heard.Add(e.timeout()))
+			due = min(due, p.SilentSince().Add(e.timeout()))
 		}
 	}
 	return due
@@ -44,17 +41,22 @@ func (e *Engine) due() lockcore.Instant {
 func (e *Engine) observeClocks() {
 	mono, wall := e.Env.Clock()
 	e.now = max(e.now, lockcore.Instant(mono))
-	gap := max(e.now.Since(e.lastTick), wall.Round(0).Sub(e.lastWall.Round(0)).Abs())
-	if gap <= e.timeout()/2 {
+	timeout := e.timeout()
+	if timeout != e.lastTimeout {
+		for _, p := range e.peers {
+			p.ChangeTimeout(e.now, e.lastTimeout, timeout)
+		}
+		e.lastTimeout = timeout
+	}
+
+	pulse := role.Pulse{Now: e.now, Wall: wall}
+	if !pulse.PausedSince(e.lastTick, timeout, e.log, e.config.Advertise) {
 		return
 	}
-	e.Env.Log().Warn("this node was paused", zap.String("event", "paused"), zap.String("node", e.config.Advertise),
-		zap.String("detail", "for "+gap.Round(time.Millisecond).String()))
-	e.lastTick, e.lastWall, e.unsettled = e.now, wall, true
+
+	e.lastTick, e.unsettled = pulse, true
 	for _, p := range e.peers {
-		if !p.dead {
-			p.heard = e.now
-		}
+		p.Heard(e.now)
 	}
 	if e.arrival != nil {
 		e.arrival.heard = e.now

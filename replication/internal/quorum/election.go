@@ -61,7 +61,7 @@ func (e *Engine) campaignRank() (rank int, possible bool) {
 			continue
 		}
 		leaderless++
-		if !p.heartbeat.Stopping && cmp.Or(e.compareLogs(p), e.comparePriority(p)) > 0 {
+		if !p.Heartbeat().Stopping && cmp.Or(e.compareLogs(p), e.comparePriority(p)) > 0 {
 			rank++
 		}
 	}
@@ -79,8 +79,14 @@ func (e *Engine) compareLogs(p *peerState) int {
 
 // comparePriority returns a positive number if the peer has a higher priority than this node. If their
 // peers lists differ, it compares the addresses, because each node might come first in its own list.
+// A node that clients cannot reach ranks last.
 func (e *Engine) comparePriority(p *peerState) int {
-	if !slices.Equal(p.heartbeat.Peers, e.config.Peers) {
+	switch h := p.Heartbeat(); {
+	case h.Unreachable && !e.view.unreachable:
+		return -1
+	case !h.Unreachable && e.view.unreachable:
+		return 1
+	case !slices.Equal(h.Peers, e.config.Peers):
 		return cmp.Compare(e.config.Advertise, p.addr)
 	}
 	return e.priority(e.config.Advertise) - e.priority(p.addr)

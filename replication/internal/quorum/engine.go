@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/journal"
+	"github.com/caddylock/caddylock/replication/role"
 )
 
 const (
@@ -81,10 +82,12 @@ type Engine struct {
 	// unsettled reports whether the current event may have changed a role, so that evaluate must run.
 	unsettled         bool
 	alarm, roundAlarm env.Alarm
-	// lastTick and lastWall are the monotonic and the wall time of the last tick. observeClocks compares
-	// them with the clocks to detect a pause.
-	lastTick, nextRaftTick lockcore.Instant
-	lastWall               time.Time
+	// lastTick is the reading from which observeClocks measures a pause.
+	lastTick     role.Pulse
+	nextRaftTick lockcore.Instant
+	// lastTimeout is the failure timeout at the last event.
+	lastTimeout time.Duration
+	log         role.Logger
 
 	// lead is nil unless this node is the leader and has let its tables run ahead of the log.
 	lead     *leadership
@@ -105,12 +108,21 @@ type Engine struct {
 func New(node *engine.Parts, p Parts) *Engine {
 	e := &Engine{Parts: p, departures: make(map[peer.Conn]*departure)}
 	e.Base.Parts, e.Tick = node, e.tick
+	e.log = func(o role.Output) { e.logIn(e.view.generation)(o) }
 	e.raftLogger.env, e.batcher.MaxBatch = node.Env, node.Env.Sizes.Batch
 	e.alarm.Func, e.roundAlarm.Func = e.tick, e.Flush
 	e.raftLog = raftlog.New(raftlog.Parts{
 		Env: node.Env, Shards: node.Shards, Batcher: &e.batcher, Dir: node.Dir, Budget: p.Budget, Mutex: &e.Mu, Listener: logListener{e},
 	})
 	return e
+}
+
+// logIn returns a logger whose lines name the given generation.
+func (e *Engine) logIn(generation uint64) role.Logger {
+	return func(o role.Output) {
+		o.Generation = generation
+		e.LogRoleLine(&o, e.config.Advertise)
+	}
 }
 
 // newRaft creates the Raft node after the log was restored or reset, and links to the log's members.
@@ -247,6 +259,7 @@ func (e *Engine) route(responses []*pb.Message) {
 // evaluate checks each part of the engine's state, and makes the transitions that are due.
 func (e *Engine) evaluate() {
 	e.evaluateDisk()
+	e.evaluateReachability()
 	e.evaluatePeers()
 	e.evaluateArrival()
 	if !e.raftLog.Loading() { // A founding needs the node's own locks in the tables.

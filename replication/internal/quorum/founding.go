@@ -72,7 +72,7 @@ func (e *Engine) whyNotFounded() string {
 			return "this node has no log, and waits for the majority of " + p.addr + " to add it; if that majority is gone for good, run 'caddylock recover' there"
 		case !p.mode.InQuorum:
 			reasons = append(reasons, p.addr+" does not run replication quorum")
-		case !slices.Equal(p.heartbeat.Peers, e.config.Peers):
+		case !slices.Equal(p.Heartbeat().Peers, e.config.Peers):
 			reasons = append(reasons, p.addr+" has another peers list")
 		case p.waitsInDoubt:
 			reasons = append(reasons, p.addr+mayLackLocks)

@@ -1,13 +1,9 @@
 package quorum
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -16,7 +12,7 @@ import (
 )
 
 // handoffs is the state of planned moves of the active role. The leader hands off when an operator asks,
-// when it stops, and when a node of higher priority is ready to take the role back (a failback).
+// when it stops, and when [role.Succession.Due] says so.
 type handoffs struct {
 	// current is nil unless a handoff from this node is under way.
 	current *handoff
@@ -61,7 +57,7 @@ func (e *Engine) evaluateHandoff() {
 	case e.lead == nil && e.activePeer() != nil:
 		e.view.moves.Handoffs.Add(e.now.Since(h.began))
 		e.handoffs.current = nil
-		e.Env.Log().Info("handed off", zap.String("event", "handoff-done"), zap.String("peer", e.activePeer().addr))
+		e.log.HandoffDone(e.activePeer().addr)
 	case h.deadline <= e.now, e.lead != nil && (e.lead != h.from || !e.present(h.to)):
 		e.failHandoff()
 	case e.lead != nil && !h.transferred && e.drained():
@@ -73,14 +69,16 @@ func (e *Engine) evaluateHandoff() {
 // noteSync records whether a peer is in sync. It logs a peer that has caught up, unless the peer lagged
 // for less than the failure timeout.
 func (e *Engine) noteSync(p *peerState) {
-	if !e.inSync(p) {
-		p.syncedSince = 0
+	synced := e.inSync(p)
+	p.SetSynced(e.now, synced)
+	if !synced {
 		return
 	}
+
 	if p.lastSynced == 0 || e.now.Since(p.lastSynced) > e.timeout() {
-		e.Env.Log().Info("a standby is in sync", zap.String("event", "standby-synced"), zap.String("peer", p.addr))
+		e.log.StandbySynced(p.addr)
 	}
-	p.syncedSince, p.lastSynced = cmp.Or(p.syncedSince, e.now, 1), e.now
+	p.lastSynced = e.now
 }
 
 // dueSuccessor returns the peer to which this leader should hand off now without being asked, or nil.
@@ -91,28 +89,32 @@ func (e *Engine) dueSuccessor() *peerState {
 	if e.stopping {
 		return e.successor()
 	}
+	if e.handoffs.notBefore > e.now {
+		return nil
+	}
+
 	for _, p := range e.byPriority() {
-		if e.replaces(p) && e.obstacle(p) == "" && e.handoffs.notBefore <= e.now {
-			return p
-		}
-		delay := p.crashes.FailbackDelay(e.now, e.Env.Options().FailbackDelay)
-		precedes := !e.heldOff(p.addr) && (e.priority(p.addr) < e.priority(e.config.Advertise) || e.heldOff(e.config.Advertise))
-		if precedes && e.obstacle(p) == "" && e.now.Since(p.syncedSince) >= delay && e.handoffs.notBefore <= e.now &&
-			slices.Equal(p.heartbeat.Peers, e.config.Peers) {
+		if e.replaces(p) && e.obstacle(p) == "" && !p.Heartbeat().Unreachable {
 			return p
 		}
 	}
-	return nil
+	return e.peerAt(e.succession().Due())
 }
 
-// successor returns the best peer that can take over, or nil. It prefers one that is not held off.
-func (e *Engine) successor() (best *peerState) {
+// successor returns the best peer that can take over, or nil.
+func (e *Engine) successor() *peerState { return e.peerAt(e.succession().Best()) }
+
+func (e *Engine) succession() *role.Succession {
+	s := &role.Succession{
+		Now: e.now, Self: e.config.Advertise, Peers: e.config.Peers, Unreachable: e.view.unreachable,
+		FailbackDelay: e.Env.Options().FailbackDelay, HoldOffs: &e.handoffs.holdOffs,
+	}
 	for _, p := range e.listed() {
-		if e.obstacle(p) == "" && (best == nil || e.heldOff(best.addr) && !e.heldOff(p.addr)) {
-			best = p
+		if e.obstacle(p) == "" {
+			s.Ready = append(s.Ready, &p.Contact)
 		}
 	}
-	return best
+	return s
 }
 
 // obstacle returns why a peer cannot take over, or "" if it can.
@@ -122,7 +124,7 @@ func (e *Engine) obstacle(p *peerState) string {
 		return fmt.Sprintf("is unreachable (%v)", p.dialErr)
 	case !e.present(p):
 		return "is unreachable"
-	case p.heartbeat.Stopping:
+	case p.Heartbeat().Stopping:
 		return "is stopping"
 	case p.status.Failing:
 		return "cannot write its journal"
@@ -138,7 +140,7 @@ func (e *Engine) beginHandoff(to *peerState) {
 		limit = min(limit, engine.MaxStopHandoff)
 	}
 	e.handoffs.current = &handoff{to: to, began: e.now, deadline: e.now.Add(limit), from: e.lead, heldOffBefore: e.handoffs.holdOffs.Until(e.config.Advertise)}
-	e.Env.Log().Info("handing off", zap.String("event", "handoff-started"), zap.String("peer", to.addr))
+	e.log.HandoffStarted(to.addr)
 	e.evaluateService() // Freeze the tables now, so that no decision follows the check in drained.
 	e.unsettled = true
 }
@@ -150,11 +152,9 @@ func (e *Engine) failHandoff() {
 	if e.lead != nil {
 		e.raft.TransferLeader(e.raftLog.Identity().Node) // This cancels the transfer.
 		e.holdOff(h.heldOffBefore.Until(e.now))
-		e.Env.Log().Warn("handoff failed: this node stays active", zap.String("event", "handoff-failed"), zap.String("peer", h.to.addr))
+		e.log.HandoffFailed(h.to.addr)
 	}
 }
-
-func (e *Engine) heldOff(addr string) bool { return e.handoffs.holdOffs.Until(addr) > e.now }
 
 // holdOff keeps the active role away from this node for d, and tells the peers at once. It replaces any
 // earlier hold-off.

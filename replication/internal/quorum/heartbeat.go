@@ -3,8 +3,6 @@ package quorum
 import (
 	"time"
 
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/role"
@@ -26,6 +24,7 @@ type announced struct {
 	cluster, node            uint64
 	term, leader, generation uint64
 	stopping, failing        bool
+	unreachable              bool
 	members                  int
 }
 
@@ -46,7 +45,7 @@ func (e *Engine) sendHeartbeats() {
 	v.failing = e.diskFailing()
 	current := announced{
 		v.role, v.active, e.modeMessage(), id.Cluster, id.Node, e.term, e.soft.Lead, v.generation,
-		e.stopping, v.failing, len(e.raftLog.State().Members),
+		e.stopping, v.failing, v.unreachable, len(e.raftLog.State().Members),
 	}
 	if current == v.announced && e.now < v.nextHeartbeat {
 		return
@@ -61,7 +60,7 @@ func (e *Engine) sendHeartbeats() {
 
 func (e *Engine) sendHeartbeat(p *peerState, answers uint64) {
 	h := &role.Heartbeat{
-		Role: e.view.role, Peers: e.config.Peers, Timeout: e.timeout(), Stopping: e.stopping,
+		Role: e.view.role, Peers: e.config.Peers, Timeout: e.timeout(), Stopping: e.stopping, Unreachable: e.view.unreachable,
 		SecretMark: e.Agreement.SecretMark(p.addr), Answers: answers, HeldOff: e.handoffs.holdOffs.Announce(e.now, e.lead != nil),
 	}
 	if e.raftLog.Formed() {
@@ -84,8 +83,7 @@ func (e *Engine) sendHeartbeat(p *peerState, answers uint64) {
 	msg.Heartbeat = h
 	msg.ModeMessage, msg.Abilities = e.modeMessage(), engine.OwnAbilities()
 	msg.Doubt = e.Store.Doubts.Current()
-	msg.Settings = e.Agreement.UnsentSettings(&p.link.agreement)
-	msg.LastGrants = e.Shards.LastGrants.News(&p.link.agreement.SentGrants)
+	e.CompleteHeartbeat(&msg.ControlMessage, &p.link.agreement)
 	p.link.queueControl(msg)
 }
 
@@ -95,23 +93,26 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 		e.sendHeartbeat(p, msg.Ask)
 	}
 	h := msg.Heartbeat
-	if h == nil || max(h.Generation, h.Seen) > oplog.MaxGeneration || msg.Raft != nil && msg.Raft.Generation > oplog.MaxGeneration {
+	if h == nil || msg.Raft != nil && msg.Raft.Generation > oplog.MaxGeneration {
 		return
 	}
-	if p.heartbeat == nil || p.dead {
-		e.Env.Log().Info("a peer is reachable", zap.String("event", "peer-alive"), zap.String("peer", p.addr))
+	valid := p.Receive(h, e.config.Peers)
+	if !valid {
+		return
 	}
-	p.heartbeat, p.mode, p.status, p.dead, p.link.greeted = h, msg.ModeMessage, raftStatus{}, false, true
+
+	p.link.greeted = true
+	p.mode, p.status = msg.ModeMessage, raftStatus{}
 	p.waitsInDoubt = msg.Doubt.Waits()
-	if p.mode.InQuorum = msg.Raft != nil; p.mode.InQuorum {
+	p.mode.InQuorum = msg.Raft != nil
+	if p.mode.InQuorum {
 		p.status = *msg.Raft
 	}
 	if own := e.raftLog.Identity().Cluster; own != 0 && own == p.mode.EndedQuorum {
 		e.view.endedQuorum = own
 	}
 	p.link.skipsFacts = msg.SkipsFacts
-	e.Agreement.Heard(&p.link.agreement, h.SecretMark, msg.Settings)
-	e.Shards.LastGrants.Merge(msg.LastGrants)
+	e.HeardHeartbeat(&msg.ControlMessage, &p.link.agreement)
 	e.handoffs.holdOffs.Hear(p.addr, h, e.now, p.addr == e.view.active && p.claimsActive())
 }
 
@@ -170,8 +171,8 @@ func (e *Engine) ownStatus() *raftStatus {
 func (e *Engine) heartbeatInterval() time.Duration {
 	interval := e.Env.Options().Heartbeat
 	for _, p := range e.peers {
-		if p.greeted() && p.heartbeat.Timeout > 0 {
-			interval = min(interval, max(p.heartbeat.Timeout/2, 5*time.Millisecond))
+		if p.greeted() {
+			interval = p.FitInterval(interval)
 		}
 	}
 	return interval

@@ -68,7 +68,7 @@ func (e *Engine) beginLeadership() {
 	e.Shards.ProlongLeases()
 	e.batcher.RequestRound()
 	for _, p := range e.peers {
-		p.syncedSince = 0
+		p.SetSynced(e.now, false)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
+	"github.com/caddylock/caddylock/replication/role"
 )
 
 // Restore loads the log that the previous process left in the journal, and reports whether its cluster is
@@ -47,8 +48,10 @@ func (e *Engine) Start(cfg config.Cluster) {
 	e.Mu.Lock()
 	e.configure(cfg)
 	e.running, e.handoffs.holdOffs.Self = true, e.config.Advertise
-	e.now, e.lastTick, e.lastWall = e.Env.Now(), e.Env.Now(), e.Env.Wall()
-	e.view.since, e.view.leaderlessSince, e.view.endAlarm.Func = e.lastWall, e.now, e.tick
+	e.now = e.Env.Now()
+	e.lastTick = role.Pulse{Now: e.now, Wall: e.Env.Wall()}
+	e.view.since, e.view.leaderlessSince = e.lastTick.Wall, e.now
+	e.view.endAlarm.Func = e.tick
 	e.batcher.SkipTo(e.committedRound)
 	e.State.Gate.Advance(e.committedRound)
 	e.State.SetSharedAllowed(true) // Every release that can join a quorum knows shared locks.
@@ -67,6 +70,9 @@ func (e *Engine) Reconfigure(cfg config.Cluster) {
 		e.handoffs.holdOffs.Self = e.config.Advertise
 		e.Agreement.Configure(cfg)
 		e.configureTransport()
+		for _, p := range e.peers {
+			p.CompareLists(e.config.Peers)
+		}
 		e.view.nextHeartbeat, e.nextRaftTick = e.now, min(e.nextRaftTick, e.now.Add(e.timeout()/ticksPerTimeout))
 	})
 }

@@ -50,7 +50,9 @@ func (e linkEvents) Up(conn peer.Conn) {
 			return
 		}
 		p.link = &link{Conn: conn, agreement: engine.PeerAgreement{Addr: p.addr}, partLimit: e.Env.Sizes.Part}
-		p.heard, p.refused, p.disowns, p.dialErr = e.now, false, false, nil
+		p.Heard(e.now)
+		p.dialErr, p.refused = nil, false
+		p.rejects, p.disowns = false, false
 		e.LinksByConn.Store(conn, p.link)
 		e.sendHeartbeat(p, 0)
 	})
@@ -77,7 +79,7 @@ func (e linkEvents) Frame(conn peer.Conn, frame []byte) error {
 		if p == nil {
 			return
 		}
-		p.heard = e.now
+		p.Heard(e.now)
 
 		switch {
 		case oplog.Kind(frame[0]) == oplog.Control:
@@ -111,7 +113,9 @@ func (e linkEvents) Down(conn peer.Conn, _ error) {
 func (e linkEvents) DialFailed(addr string, why peer.Failure, err error) {
 	e.handleChange(func() {
 		if p := e.peerAt(addr); p != nil {
-			p.dialErr, p.refused, p.disowns = err, why == peer.Refused, why == peer.Unlisted
+			p.dialErr, p.refused = err, why == peer.Refused
+			p.disowns = why == peer.Unlisted
+			p.rejects = p.disowns || why == peer.Rejected
 		}
 	})
 }

@@ -105,13 +105,13 @@ func (e *Engine) listUnanimous() bool {
 
 // hasSameList reports whether a peer is alive, and lists the same nodes as this one.
 func (e *Engine) hasSameList(p *peerState) bool {
-	return e.alive(p) && len(difference(p.heartbeat.Peers, e.config.Peers)) == 0
+	return e.alive(p) && len(difference(p.Heartbeat().Peers, e.config.Peers)) == 0
 }
 
 // replaces reports whether a peer has an agreed peers list that omits this node. The leader then hands off
 // to that peer, because only a leader with the new list can change the members.
 func (e *Engine) replaces(p *peerState) bool {
-	return e.present(p) && p.status.ListAgreed && !slices.Contains(p.heartbeat.Peers, e.config.Advertise) && !e.listUnanimous()
+	return e.present(p) && p.status.ListAgreed && !slices.Contains(p.Heartbeat().Peers, e.config.Advertise) && !e.listUnanimous()
 }
 
 // difference returns the addresses that only one of the lists has.

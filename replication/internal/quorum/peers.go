@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"go.uber.org/zap"
-
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/role"
@@ -13,30 +11,24 @@ import (
 
 // peerState is what this node knows about another node.
 type peerState struct {
+	role.Contact
 	addr string
 	// link is nil while the peer is not connected. dialErr is the error of the last failed dial, or nil.
 	link    *link
 	dialErr error
-	// disowns reports whether the peer rejected the last dial because it does not list this node.
-	disowns bool
-	// heard is when the peer's last frame arrived. refused reports whether the last dial was refused,
-	// which shows that the peer's process is gone.
-	heard   lockcore.Instant
-	refused bool
-	// dead reports whether this node has logged the peer as stopped or unreachable.
-	dead bool
+	// refused reports whether the last dial was refused, which shows that the peer's process is gone.
+	// rejects reports whether the peer rejected it, and disowns whether that was because it does not list
+	// this node.
+	refused, rejects, disowns bool
 
-	// These fields come from the peer's last heartbeat. heartbeat is nil before the first one, and status
-	// is zero unless the peer runs quorum replication.
-	heartbeat    *role.Heartbeat
+	// These fields come from the peer's last heartbeat. status is zero unless the peer runs quorum
+	// replication.
 	mode         engine.ModeMessage
 	status       raftStatus
 	waitsInDoubt bool
 
-	// syncedSince is when the peer caught up with this leader, or 0 if it is not in sync. lastSynced is
-	// when it was last seen in sync.
-	syncedSince, lastSynced lockcore.Instant
-	crashes                 role.Crashes
+	// lastSynced is when the peer was last seen in sync with this leader.
+	lastSynced lockcore.Instant
 }
 
 // greeted reports whether a heartbeat has arrived on the current link. Until then, the stored heartbeat
@@ -45,13 +37,13 @@ func (p *peerState) greeted() bool { return p.link != nil && p.link.greeted }
 
 // claimsActive reports whether the peer's last heartbeat says that it is the active node, in any mode.
 func (p *peerState) claimsActive() bool {
-	return p.heartbeat.Role == role.Active || p.heartbeat.Role == role.HandingOff
+	return p.Heartbeat().Role == role.Active || p.Heartbeat().Role == role.HandingOff
 }
 
 // alive reports whether a peer was heard within the failure timeout, and has not refused a dial since. p
 // may be nil.
 func (e *Engine) alive(p *peerState) bool {
-	return p != nil && p.heartbeat != nil && !p.refused && e.now.Since(p.heard) < e.timeout()
+	return p != nil && !p.refused && p.Alive(e.now, e.timeout())
 }
 
 // present reports whether a peer is alive and has sent a heartbeat on the current link.
@@ -111,7 +103,7 @@ func (e *Engine) configureTransport() {
 	addrs = slices.DeleteFunc(slices.Compact(addrs), func(addr string) bool { return addr == e.config.Advertise })
 	var peers []*peerState
 	for _, addr := range addrs {
-		peers = append(peers, cmp.Or(e.peerAt(addr), &peerState{addr: addr}))
+		peers = append(peers, cmp.Or(e.peerAt(addr), &peerState{Contact: role.NewContact(addr, 0, e.log), addr: addr}))
 	}
 	for _, p := range e.peers {
 		if p.link != nil && !slices.Contains(peers, p) {
@@ -128,14 +120,14 @@ func (e *Engine) configureTransport() {
 func (e *Engine) evaluatePeers() {
 	var smallest int64
 	for _, p := range e.peers {
-		if l := p.link; l != nil && e.now.Since(p.heard) >= e.timeout() {
+		if l := p.link; l != nil && p.Silent(e.now, e.timeout()) {
 			e.dropLink(p)
 			l.Close(engine.ErrSilent)
 		}
 		if limit := p.status.Memory; e.alive(p) && limit > 0 && (smallest == 0 || limit < smallest) {
 			smallest = limit
 		}
-		if p.heartbeat != nil && !p.dead && !e.alive(p) {
+		if p.Known() && !e.alive(p) {
 			e.declareDead(p)
 		}
 	}
@@ -143,14 +135,11 @@ func (e *Engine) evaluatePeers() {
 }
 
 func (e *Engine) declareDead(p *peerState) {
-	p.dead = true
-	if p.heartbeat.Stopping {
-		e.Env.Log().Info("a peer has stopped", zap.String("event", "peer-stopped"), zap.String("peer", p.addr))
-		return
+	p.DeclareDead(p.rejects)
+	if !slices.ContainsFunc(e.peers, e.alive) {
+		e.log.Alone(e.config.Advertise)
 	}
-	e.Env.Log().Warn("a peer is unreachable", zap.String("event", "peer-dead"), zap.String("peer", p.addr))
 	if p.addr == e.view.active {
-		p.crashes.Record(e.now)
-		e.Env.Log().Warn("lost the active node", zap.String("event", "active-lost"), zap.String("peer", p.addr))
+		p.DiedActive(e.now)
 	}
 }

@@ -44,6 +44,9 @@ type view struct {
 	// endAlarm wakes a leader that waits for the members before it proposes the end.
 	endAlarm env.Alarm
 
+	// unreachable reports whether this node has failed its self-check.
+	unreachable bool
+
 	announced     announced
 	failing       bool
 	nextHeartbeat lockcore.Instant
@@ -56,11 +59,19 @@ func (e *Engine) activePeer() (active *peerState) {
 		if !e.alive(p) || !p.claimsActive() || e.raftLog.Formed() && (p.status.Cluster != e.raftLog.Identity().Cluster || p.status.Term < e.term) {
 			continue
 		}
-		if active == nil || p.heartbeat.Generation > active.heartbeat.Generation {
+		if active == nil || p.Heartbeat().Generation > active.Heartbeat().Generation {
 			active = p
 		}
 	}
 	return active
+}
+
+// evaluateReachability takes over a changed result of the self-check.
+func (e *Engine) evaluateReachability() {
+	if reachable := e.SelfCheck.Reachable(); reachable == e.view.unreachable {
+		e.view.unreachable = !reachable
+		e.log.Reachability(e.config.Advertise, reachable)
+	}
 }
 
 // evaluateService updates the node's role, and sets whether sessions decide, buffer or redirect requests.
@@ -122,12 +133,13 @@ func (e *Engine) becomeActive() {
 	if v.handedAt != 0 {
 		v.moves.Takeovers.Add(e.now.Since(v.handedAt))
 	} else if v.predecessor != nil {
-		v.moves.Failovers.Add(e.now.Since(v.predecessor.heard))
+		v.moves.Failovers.Add(e.now.Since(v.predecessor.SilentSince()))
 	}
 	v.active, v.predecessor, v.handedAt = e.config.Advertise, nil, 0
 	generation := e.Shards.Tokens.Generation()
 	e.Clients.AnnounceActive(v.active, generation)
-	e.Env.Log().Info("this node is active", zap.String("event", "became-active"), zap.String("node", v.active), zap.Uint64("generation", generation))
+	e.logIn(generation).BecameActive(v.active)
+	e.LogServing(generation)
 }
 
 func (e *Engine) serveAsFollower() {
@@ -153,8 +165,10 @@ func (e *Engine) serveAsFollower() {
 }
 
 func (e *Engine) follow(p *peerState) {
-	v, generation := &e.view, p.heartbeat.Generation
-	if v.active, v.predecessor, v.handedAt = p.addr, p, 0; p.heartbeat.Role == role.HandingOff {
+	v, generation := &e.view, p.Heartbeat().Generation
+	v.active, v.predecessor = p.addr, p
+	v.handedAt = 0
+	if p.Heartbeat().Role == role.HandingOff {
 		v.handedAt = e.now
 	}
 	if p.mode.InQuorum {
@@ -162,7 +176,7 @@ func (e *Engine) follow(p *peerState) {
 	}
 	if e.setService(service.Status{Mode: service.Redirecting, Active: p.addr, Generation: generation}) {
 		e.Clients.AnnounceActive(p.addr, generation)
-		e.Env.Log().Info("following the active node", zap.String("event", "following"), zap.String("peer", p.addr), zap.Uint64("generation", generation))
+		e.logIn(generation).Following(p.addr)
 	}
 }
 

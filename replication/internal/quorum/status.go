@@ -27,7 +27,7 @@ func (e *Engine) Status() engine.Status {
 		Journal:  e.journalStatus(), Replication: "quorum", Quorum: e.quorumStatus(),
 	}
 	if p := e.peerAt(v.active); p != nil {
-		s.Waiting = p.heartbeat.Waiting
+		s.Waiting = p.Heartbeat().Waiting
 	}
 	s.Switching = e.whyNotSwitched()
 	addrs := slices.Clone(e.config.Peers)
@@ -66,29 +66,30 @@ func (e *Engine) quorumStatus() *engine.QuorumStatus {
 	return q
 }
 
-func (e *Engine) peerStatus(addr string) engine.Peer {
-	s := engine.Peer{Address: addr, This: addr == e.config.Advertise, HeldOff: e.handoffs.holdOffs.Left(addr, e.now)}
+func (e *Engine) peerStatus(addr string) (s engine.Peer, agreement *engine.PeerAgreement) {
+	s = engine.Peer{Address: addr, This: addr == e.config.Advertise, HeldOff: e.handoffs.holdOffs.Left(addr, e.now)}
 	p, status := e.peerAt(addr), e.ownStatus()
 	switch {
 	case p == nil:
-		s.Role = e.view.role
+		s.Role, s.Trouble = e.view.role, role.SelfCheckTrouble(e.view.unreachable)
 	case e.alive(p):
-		s.Role, status = p.heartbeat.Role, &p.status
+		s.Role, status = p.Heartbeat().Role, &p.status
 		s.Trouble = e.trouble(p)
+		s.Stalled, s.OtherMode = status.Failing, !p.mode.InQuorum
 	default:
 		status = &p.status
 		if p.link == nil && p.dialErr != nil {
 			s.Trouble = p.dialErr.Error()
 		}
 	}
-	if s.Linked = p != nil && p.link != nil; s.Linked {
-		s.Trouble, s.Differs = e.Agreement.Trouble(&p.link.agreement, s.Trouble)
+	if p != nil && p.link != nil {
+		s.Linked, agreement = true, &p.link.agreement
 	}
 	for _, m := range e.voters() {
 		s.Voter = s.Voter || m.Address == addr && m.Node == cmp.Or(status.Node, m.Node)
 	}
 	e.describeProgress(&s, p, status)
-	return s
+	return s, agreement
 }
 
 // describeProgress fills in whether a node is in sync, and how far it lags. p is nil for this node.
@@ -134,8 +135,6 @@ func (e *Engine) trouble(p *peerState) string {
 		return "its log belongs to another address, so it does not vote"
 	case p.status.Failing:
 		return "it cannot write its journal, so it does not count for the majority"
-	case !slices.Equal(p.heartbeat.Peers, e.config.Peers):
-		return fmt.Sprintf("the peers lists differ: this node has %v, the peer has %v", e.config.Peers, p.heartbeat.Peers)
 	}
-	return ""
+	return p.Trouble()
 }

@@ -9,8 +9,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/replication/internal/priority"
 	"github.com/caddylock/caddylock/replication/role"
 	"github.com/caddylock/caddylock/test/effort"
 )
@@ -103,7 +103,7 @@ func TestFlappingPeerDoesNotFloodLog(t *testing.T) {
 			Role: role.Standby, Peers: []string{hosttest.SelfAddr, hosttest.PeerAddr, fmt.Sprintf("elsewhere:%d", i)},
 		}})
 	}
-	if lines := h.Logs.Len() - before; lines < 10 || lines > 2*priority.MaxRoleLines {
+	if lines := h.Logs.Len() - before; lines < 10 || lines > 2*engine.MaxRoleLines {
 		t.Errorf("got %d lines for 5000 changes, want at least 10 and at most twice the limit", lines)
 	}
 	if !h.Warned("lines-left-out") {

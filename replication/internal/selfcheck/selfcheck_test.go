@@ -1,4 +1,4 @@
-package priority_test
+package selfcheck_test
 
 import (
 	"context"

@@ -1,0 +1,28 @@
+package engine
+
+// unnamedVersion stands for the releases that send no profile.
+const unnamedVersion = "v0.3 or earlier"
+
+// CompleteHeartbeat adds what both engines send with a heartbeat, unless the peer already has it. The
+// caller holds Mu.
+func (b *Base) CompleteHeartbeat(msg *ControlMessage, p *PeerAgreement) {
+	msg.Settings = b.Agreement.UnsentSettings(p)
+	msg.LastGrants = b.Shards.LastGrants.News(&p.SentGrants)
+	if own := b.SelfCheck.Profile(); own != p.sentProfile {
+		msg.Profile, p.sentProfile = own, own
+	}
+}
+
+// HeardHeartbeat takes what the peer's CompleteHeartbeat has added. The caller holds Mu.
+func (b *Base) HeardHeartbeat(msg *ControlMessage, p *PeerAgreement) {
+	b.Agreement.Heard(p, msg.Heartbeat.SecretMark, msg.Settings)
+	b.Shards.LastGrants.Merge(msg.LastGrants)
+	p.unreachable = msg.Heartbeat.Unreachable && !msg.Stalled
+
+	switch {
+	case msg.Profile != nil:
+		p.profile = *msg.Profile
+	case p.profile.Version == "" && !msg.Heartbeat.Stopping: // A stopped node's last heartbeat is bare.
+		p.profile.Version = unnamedVersion
+	}
+}
