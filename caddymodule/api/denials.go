@@ -21,14 +21,19 @@ func serveDenials(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err := v.requireAllKeys("list denials"); err != nil {
 		return err
 	}
-	all := adminapi.Denials{Source: source(v.node), Denials: []adminapi.Denial{}}
-	if node, ok := v.node.(extendedNode); ok {
-		list := node.Denials()
-		for _, d := range list[:min(limit, len(list))] {
-			all.Denials = append(all.Denials, denialOf(&d))
+	list := v.denials()
+	return writeJSON(w, adminapi.Denials{Source: source(v.node), Denials: list[:min(limit, len(list))]})
+}
+
+// denials returns the recent denials. The list is empty unless the operator may see all keys.
+func (v *view) denials() []adminapi.Denial {
+	list := []adminapi.Denial{}
+	if node, ok := v.node.(extendedNode); ok && v.seesAll() {
+		for _, d := range node.Denials() {
+			list = append(list, denialOf(&d))
 		}
 	}
-	return writeJSON(w, all)
+	return list
 }
 
 func denialOf(d *replication.Denial) adminapi.Denial {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/health"
 	"github.com/caddylock/caddylock/internal/version"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
@@ -17,20 +18,30 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 	if _, err := parseParameters(r); err != nil {
 		return err
 	}
-	n := v.node
-	status, stats, limits := n.Status(), n.Stats(), n.Options()
+	status, stats := v.node.Status(), v.node.Stats()
+	return writeJSON(w, v.status(&status, &stats))
+}
+
+// StatusOf returns an administrator's response to /status, from the node's current status and statistics.
+func StatusOf(node Node, status *replication.Status, stats *replication.Stats) *Status {
+	return (&view{node: node, operator: access.Administrator}).status(status, stats)
+}
+
+func (v *view) status(status *replication.Status, stats *replication.Stats) *adminapi.Status {
+	limits := v.node.Options()
 	waiting, lowerBound := stats.Waiting, status.IsCopy
 	if status.Waiting != nil {
 		waiting, lowerBound = max(waiting, *status.Waiting), false
 	}
-	return writeJSON(w, adminapi.Status{
-		Source:     sourceOf(&status),
+
+	s := &adminapi.Status{
+		Source:     sourceOf(status),
 		Generation: status.Generation,
 		Version:    version.String(), Started: started.UTC().Truncate(time.Millisecond), Uptime: adminapi.Seconds(time.Since(started)),
 		Peers: peersOf(status.Peers),
 		Held:  stats.Held, Waiting: waiting, WaitingIsLeast: lowerBound, Contended: stats.Contended, LongestWait: adminapi.Seconds(stats.LongestWait),
 		Holders: stats.Holders, Connections: stats.Connections, Crowd: v.connectionSummary(), Memory: stats.Memory.Taken,
-		Totals: totalsOf(&stats),
+		Totals: totalsOf(stats),
 		Limits: adminapi.Limits{
 			MaxLease: adminapi.Seconds(limits.MaxLease), MaxKeys: limits.MaxKeys, MaxWaitersPerKey: limits.MaxWaitersPerKey,
 			MaxWaiters: limits.MaxWaiters, MaxConnections: limits.MaxConnections, MaxKeyBytes: limits.MaxKeyBytes,
@@ -39,10 +50,31 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 		},
 		NearLimits: v.nearLimits(), TokenEnds: v.tokenExpiries(time.Now()), Operator: v.describeOperator(),
 		LimitsReached: limitsReached(stats.Limits, time.Now()), Deadlocks: v.deadlocks(stats.Deadlocks), Monitored: v.monitored(stats.Monitored, time.Now()),
-		Guesser:      v.guesser(&stats),
+		Guesser:      v.guesser(stats),
 		StorageError: status.StorageError, Journal: journalOf(status.Journal), Doubt: DoubtOf(status.Doubt),
 		Replication: status.Replication, Switching: status.Switching, Quorum: quorumOf(status.Quorum),
+		Expiries: v.expiries(status.Certificates), Recent: v.incidents(status, stats),
+	}
+	health.Judge(s, v.denials(), time.Now())
+	return s
+}
+
+func (v *view) incidents(status *replication.Status, stats *replication.Stats) adminapi.Incidents {
+	node, ok := v.node.(interface {
+		RecentIncidents(*replication.Stats, *replication.Status) replication.Incidents
 	})
+	if !ok {
+		return adminapi.Incidents{}
+	}
+
+	r := node.RecentIncidents(stats, status)
+	recent := adminapi.Incidents{
+		Conflicts: r.Conflicts, ExpiredWaited: r.ExpiredWaited, Denied: r.Denied, Failovers: r.Failovers, FailedHandoffs: r.FailedHandoffs,
+	}
+	if r.Failovers > 0 {
+		recent.LostChanges = status.Moves.Unreceived
+	}
+	return recent
 }
 
 // guesserShownFor is how long a guesser stays in the status.
@@ -73,6 +105,8 @@ func peersOf(list []replication.Peer) []adminapi.Peer {
 		peers[i] = adminapi.Peer{
 			Address: p.Address, This: p.This, Role: string(p.Role), Linked: p.Linked, Synced: p.Synced,
 			HeldOff: adminapi.Seconds(p.HeldOff), Error: p.Trouble, BlocksShared: p.Old, CopyWithheld: p.CopyWithheld, Voter: p.Voter,
+			Version: p.Version, Journal: p.Journal, Differences: p.Differences,
+			ShutsOutClients: p.ShutsOutClients, Stalled: p.Stalled, OtherMode: p.OtherMode,
 		}
 		if p.Measured {
 			peers[i].Lag, peers[i].LagTime = new(p.Missing), new(adminapi.Seconds(p.Behind))

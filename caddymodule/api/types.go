@@ -15,9 +15,11 @@ type (
 	Detail            = adminapi.Detail
 	Doubt             = adminapi.Doubt
 	Event             = adminapi.Event
+	Expiry            = adminapi.Expiry
 	Guesser           = adminapi.Guesser
 	Hold              = adminapi.Hold
 	HoldList          = adminapi.HoldList
+	Incidents         = adminapi.Incidents
 	Journal           = adminapi.Journal
 	Key               = adminapi.Key
 	Limits            = adminapi.Limits
@@ -30,6 +32,7 @@ type (
 	Owner             = adminapi.Owner
 	Page              = adminapi.Page
 	Peer              = adminapi.Peer
+	Problem           = adminapi.Problem
 	Quorum            = adminapi.Quorum
 	Quota             = adminapi.Quota
 	ReachedLimit      = adminapi.ReachedLimit
@@ -37,6 +40,7 @@ type (
 	Released          = adminapi.Released
 	RoleEvent         = adminapi.RoleEvent
 	Seconds           = adminapi.Seconds
+	Severity          = adminapi.Severity
 	Sharing           = adminapi.Sharing
 	Source            = adminapi.Source
 	Status            = adminapi.Status

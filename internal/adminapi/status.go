@@ -8,7 +8,10 @@ import "time"
 // that may see all keys.
 type Status struct {
 	Source
-	Generation uint64 `json:"generation,string"`
+	// Problems is the verdict on all other fields, the worst first. It is nil only in a response from an
+	// earlier release.
+	Problems   []Problem `json:"problems"`
+	Generation uint64    `json:"generation,string"`
 	// Version is the lock server's version. Started is the start time of its process.
 	Version string    `json:"version"`
 	Started time.Time `json:"started"`
@@ -44,6 +47,10 @@ type Status struct {
 	Monitored []MonitoredKey `json:"monitored"`
 	// TokenEnds lists the access tokens that have expired or expire within two weeks.
 	TokenEnds []TokenExpiry `json:"access_token_ends"`
+	// Expiries lists the ends of all nodes' certificates and of the first 20 access tokens, the earliest
+	// first. Tokens are listed only with TokenEnds.
+	Expiries []Expiry  `json:"expiries"`
+	Recent   Incidents `json:"recent"`
 	// Guesser is the last client that was disconnected for guessing tokens in the past hour.
 	Guesser *Guesser `json:"guesser,omitempty"`
 	// Operator is the requester. It is nil for an administrator, which has all rights.
@@ -89,6 +96,20 @@ type Peer struct {
 	CopyWithheld bool `json:"copy_withheld"`
 	// Voter reports whether the peer counts for the majority of a quorum.
 	Voter bool `json:"voter"`
+	// Version is the peer's release, and Journal the mode of its journal. Each is empty while it is unknown.
+	Version string `json:"version"`
+	Journal string `json:"journal"`
+	// Differences is the end of Error that says how the peer's secret or options differ.
+	Differences string `json:"differences,omitempty"`
+	// ShutsOutClients reports whether clients cannot reach the peer at its own address.
+	ShutsOutClients bool `json:"shuts_out_clients,omitempty"`
+	// Stalled reports whether its disk keeps it from taking part in grants.
+	Stalled bool `json:"stalled,omitempty"`
+	// OtherMode reports whether only one of the peer and the responding node runs quorum replication.
+	OtherMode bool `json:"other_mode,omitempty"`
+	// State sums up the other fields in a few words for people, and Severity says how bad that is.
+	State    string   `json:"state"`
+	Severity Severity `json:"severity"`
 }
 
 // Totals counts the responding node's decisions since its process started.

@@ -34,6 +34,9 @@ type ReachedLimit struct {
 // MonitoredKey is a key whose last grant the node remembers.
 type MonitoredKey struct {
 	Key
+	// State is "no run yet", "ran", "on time", "overdue" or "failing". Severity says how bad that is.
+	State    string   `json:"state"`
+	Severity Severity `json:"severity"`
 	// LastGrant is nil if the node knows of no grant since the time Since.
 	LastGrant *time.Time `json:"last_grant"`
 	Since     time.Time  `json:"since"`

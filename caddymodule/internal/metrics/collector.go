@@ -5,7 +5,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/internal/health"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/role"
@@ -33,6 +35,7 @@ func (c Collector) Collect(out chan<- prometheus.Metric) {
 	}
 	stats, status := node.Stats(), node.Status()
 	s := sink(out)
+	s.verdict(api.StatusOf(node, &status, &stats))
 	s.decisions(&stats)
 	s.load(&stats)
 	s.monitored(stats.Monitored)
@@ -73,6 +76,26 @@ func (s sink) histogram(d *prometheus.Desc, h *replication.Histogram) {
 
 func (s sink) durations(d *prometheus.Desc, observed replication.Durations, labels ...string) {
 	s <- prometheus.MustNewConstSummary(d, observed.Count, observed.Total.Seconds(), nil, labels...)
+}
+
+// verdict emits a series for every kind of problem, and the first end of each kind of credential.
+func (s sink) verdict(status *api.Status) {
+	counts := make(map[string]int)
+	for _, p := range status.Problems {
+		counts[p.Code] += 1 + p.More
+	}
+	for _, kind := range health.Kinds() {
+		s.gauge(metricProblems, float64(counts[kind.Code]), kind.Code, string(kind.Severity))
+	}
+
+	emitted := make(map[string]bool)
+	for _, e := range status.Expiries {
+		if e.Node == "" && !emitted[e.Kind] {
+			emitted[e.Kind] = true
+			s.gauge(metricExpiry, float64(e.Until.Unix()), e.Kind)
+		}
+	}
+	s.gauge(metricBuild, 1, status.Version)
 }
 
 func (s sink) decisions(stats *replication.Stats) {

@@ -5,6 +5,10 @@ import (
 )
 
 var (
+	metricProblems = describe("problems", "Problems in this node's status now, by code and severity.", "code", "severity")
+	metricExpiry   = describe("expiry_timestamp_seconds", "Unix time at which this node's first certificate, CA certificate or access token expires.", "kind")
+	metricBuild    = describe("build_info", "Always 1. The label has the version of the lock server.", "version")
+
 	metricGrants   = describe("grants_total", "Locks granted.")
 	metricReleases = describe("releases_total", "Locks released by their holders or force-released by an operator.")
 	metricForced   = describe("forced_releases_total", "Locks force-released by an operator.")

@@ -4,20 +4,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"strconv"
-	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-// QuoteKey formats key as a single whitespace-free field. It quotes a key with special characters,
-// and writes spaces as \x20.
-func QuoteKey(key string) string {
-	quoted := strconv.Quote(key)
-	if quoted == `"`+key+`"` && !strings.Contains(key, " ") {
-		return key
-	}
-	return strings.ReplaceAll(quoted, " ", `\x20`)
-}
+// QuoteKey formats key as a single whitespace-free field.
+func QuoteKey(key string) string { return adminapi.QuoteKey(key) }
 
 // JSONLine returns object as one line of JSON that is safe to print on a terminal.
 func JSONLine(object any) []byte {

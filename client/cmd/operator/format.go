@@ -18,26 +18,7 @@ const day = 24 * time.Hour
 
 // formatDuration formats a duration with at most two units.
 func formatDuration[D time.Duration | adminapi.Seconds](duration D) string {
-	switch d := time.Duration(duration); {
-	case d < time.Second:
-		return d.Round(time.Millisecond).String()
-	case d < time.Minute:
-		return d.Truncate(100 * time.Millisecond).String()
-	case d < time.Hour:
-		return twoUnits(d, time.Minute, "m", time.Second, "s")
-	case d < day:
-		return twoUnits(d, time.Hour, "h", time.Minute, "m")
-	default:
-		return twoUnits(d, day, "d", time.Hour, "h")
-	}
-}
-
-func twoUnits(d, large time.Duration, largeName string, small time.Duration, smallName string) string {
-	text := fmt.Sprintf("%d%s", d/large, largeName)
-	if rest := d % large / small; rest > 0 {
-		text += fmt.Sprintf("%02d%s", rest, smallName)
-	}
-	return text
+	return adminapi.DurationText(duration)
 }
 
 // printable escapes untrusted text, so that it cannot control the terminal.
@@ -60,32 +41,11 @@ func printableLines(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-// clientLabel joins a client's identity and its own name, as one field. The name is always in
-// quotes, so that it cannot pass for an identity.
-func clientLabel(o *adminapi.Owner) string {
-	switch {
-	case o.ClientName == "":
-		return o.Identity
-	case o.Identity == "":
-		return `"` + o.ClientName + `"`
-	}
-	return o.Identity + `:"` + o.ClientName + `"`
-}
+// clientLabel joins a client's identity and its own name, as one field.
+func clientLabel(o *adminapi.Owner) string { return adminapi.ClientLabel(o) }
 
 // ownerText formats a client's identity, its name or else its ID, and its address.
-func ownerText(o *adminapi.Owner) string {
-	names := clientLabel(o)
-	if o.ClientName == "" {
-		names = strings.TrimSpace(names + " " + o.Client)
-	}
-	if names != "" && o.Address == "memory" { // The client is an HTTP handler of the server.
-		return printable(names + " inside Caddy")
-	}
-	if names != "" {
-		return printable(names + " at " + o.Address)
-	}
-	return printable(o.Address)
-}
+func ownerText(o *adminapi.Owner) string { return printable(adminapi.OwnerText(o)) }
 
 // clientRow returns a table row with a client between other cells.
 func clientRow(before []cell, o *adminapi.Owner, after ...string) []cell {

@@ -86,7 +86,7 @@ func doubtText(r *adminapi.Recovery) string {
 	var heading string
 	switch waits := r.Doubt.Wait > 0; {
 	case waits && r.DryRun:
-		heading = "This node would stop waiting for its missing locks, which can take another " + waitText(r.Doubt) + "."
+		heading = "This node would stop waiting for its missing locks, which can take another " + r.Doubt.WaitText() + "."
 	case waits:
 		heading = "This node no longer waits for its missing locks."
 	case r.DryRun:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/health"
 )
 
 const (
@@ -20,8 +21,8 @@ const (
 	contendedLimit = "5"
 )
 
-const statusHelp = `Shows the health of the cluster, the numbers of locks and waiters, and the keys with
-the longest waits.
+const statusHelp = `Shows the problems of the cluster and what to do about them, the numbers of locks and
+waiters, and the keys with the longest waits.
 
 It uses one node's admin endpoint, and shows the peers as that node sees them. Only
 the active node knows the lag of every standby.
@@ -92,6 +93,11 @@ func (s *status) render(ctx context.Context, screen *screen) (string, error) {
 	if err := s.admin.get(ctx, "/lock/status", nil, &state); err != nil {
 		return "", err
 	}
+	if state.Problems == nil { // An earlier release does not judge its own health.
+		var denied adminapi.Denials
+		_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // It may lack this endpoint too.
+		health.Judge(&state, denied.Denials, time.Now())
+	}
 	if s.json {
 		return string(cli.JSONLine(state)), nil
 	}
@@ -99,14 +105,10 @@ func (s *status) render(ctx context.Context, screen *screen) (string, error) {
 	if err := s.admin.get(ctx, "/lock/contended", url.Values{"limit": {contendedLimit}}, &contended); err != nil {
 		return "", err
 	}
-	var denied adminapi.Denials
-	_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // Earlier releases lack this endpoint.
-	text := screen.warn(clusterAlert(&state)) + screen.durabilityWarnings(&state) + screen.wrap(overview(&state)+semaphoreLines(contended.Longest)) +
-		screen.deadlockWarnings(state.Deadlocks) + screen.overdueWarnings(state.Monitored) + screen.reachedWarnings(state.LimitsReached) +
-		screen.limitWarnings(state.NearLimits) + screen.tokenWarnings(state.TokenEnds, time.Now()) +
-		screen.denialWarnings(denied.Denials, time.Now()) + screen.warn(guesserWarning(&state, screen.program))
+
+	text := screen.problems(state.Problems) + screen.wrap(overview(&state)+semaphoreLines(contended.Longest))
 	if len(state.Peers) > 0 {
-		text += "\n" + screen.table(peerRows(&state)...) + screen.peerWarnings(state.Peers)
+		text += "\n" + screen.table(peerRows(&state)...)
 	}
 	if len(contended.Longest) > 0 {
 		text += "\n" + screen.table(lockRows(contended.Longest)...)
@@ -135,8 +137,8 @@ func overview(s *adminapi.Status) string {
 		text.WriteString(" (longest wait " + formatDuration(s.LongestWait) + ")")
 	}
 	fmt.Fprintf(&text, ", %s\n", cli.Count(s.Connections, "connection", "connections"))
-	text.WriteString(connectionSummary(s))
 	text.WriteString(keyCapacity(s))
+	text.WriteString(nextExpiries(s.Expiries))
 	return text.String()
 }
 
@@ -150,22 +152,6 @@ func semaphoreLines(locks []adminapi.Lock) string {
 		}
 	}
 	return text.String()
-}
-
-// connectionSummary shows which clients use the connections, once 80% of the limit is reached.
-func connectionSummary(s *adminapi.Status) string {
-	if s.Crowd == nil || s.Connections*5 < s.Limits.MaxConnections*4 {
-		return ""
-	}
-	c := s.Crowd
-	text := fmt.Sprintf("near the limit of %d connections: %d not yet authorized", s.Limits.MaxConnections, c.WithoutRight)
-	if c.BusiestNetwork != "" {
-		text += fmt.Sprintf(", %d from %s", c.FromNetwork, printable(c.BusiestNetwork))
-	}
-	if c.BusiestIdentity != "" {
-		text += fmt.Sprintf(", %d by %s", c.OfIdentity, printable(c.BusiestIdentity))
-	}
-	return text + "\n"
 }
 
 // keyCapacity describes the key limit and its source. Earlier releases do not report it.

@@ -1,0 +1,58 @@
+package operator
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+var severityColours = map[adminapi.Severity]colour{adminapi.Critical: red, adminapi.Warning: yellow}
+
+// problems returns a heading for each problem, with its details and advice below. The lines are wrapped
+// and never shortened. Consecutive problems with the same advice share it.
+func (s *screen) problems(all []adminapi.Problem) string {
+	var text strings.Builder
+	for i, p := range all {
+		heading := printable(fmt.Sprintf("%s: %s [%s]", p.Severity, p.Summary, p.Code))
+		for line := range strings.SplitSeq(s.wrap(heading), "\n") {
+			text.WriteString(s.paint(severityColours[p.Severity], line) + "\n")
+		}
+
+		text.WriteString(s.indent(p.Detail))
+		if p.More > 0 {
+			text.WriteString(s.indent(fmt.Sprintf("and %d more of this kind; see --json", p.More)))
+		}
+		if i+1 == len(all) || all[i+1].Advice != p.Advice {
+			text.WriteString(s.indent(strings.ReplaceAll(p.Advice, "'caddylock ", "'"+s.program+" ")))
+		}
+	}
+
+	if len(all) > 0 {
+		text.WriteString("\n")
+	}
+	return text.String()
+}
+
+// indent escapes, wraps and indents lines. It returns "" for none.
+func (s *screen) indent(lines string) string {
+	const margin = "  "
+	if lines == "" {
+		return ""
+	}
+	narrow := screen{width: max(0, s.width-len(margin))}
+	return margin + strings.ReplaceAll(narrow.wrap(printableLines(lines)), "\n", "\n"+margin) + "\n"
+}
+
+// nextExpiries returns a line for the first certificate, CA and access token that will expire.
+func nextExpiries(all []adminapi.Expiry) string {
+	var text strings.Builder
+	shown := make(map[string]bool)
+	for _, e := range all {
+		if e.Left > 0 && !shown[e.Kind] {
+			shown[e.Kind] = true
+			fmt.Fprintf(&text, "%s expires in %s\n", printable(e.Subject()), formatDuration(e.Left))
+		}
+	}
+	return text.String()
+}

@@ -1,0 +1,43 @@
+package health
+
+func (j *judge) doubt() {
+	d := j.Doubt
+	if d == nil {
+		return
+	}
+
+	lost := "Locks may have been lost at " + timeText(d.Since)
+	switch {
+	case j.Quorum != nil && d.Wait > 0:
+		j.report(locksInDoubt, "This node has lost its log, and does not vote until a majority has given it the locks.", d.Cause)
+	case d.Wait > 0:
+		j.report(locksInDoubt, lost+".", d.Cause, "this node grants nothing for another "+d.WaitText())
+	default:
+		j.report(locksInDoubt, lost+", so their keys can be granted again.", d.Cause)
+	}
+}
+
+func (j *judge) disk() {
+	const cannotWrite = "This node cannot write the journal to its disk, so "
+	journal := &j.Journal
+	switch {
+	case j.Quorum != nil && journal.Error != "":
+		j.report(diskStalled, cannotWrite+"it cannot store changes for the majority.", journal.Error)
+	case journal.Stalled:
+		j.report(diskStalled, cannotWrite+"it grants no locks.", journal.Error)
+	case journal.Error != "":
+		j.report(journalFails, cannotWrite+"a crash would lose its locks.", journal.Error)
+	}
+	if j.StorageError == "" {
+		return
+	}
+
+	effect := "only the journal keeps the locks"
+	switch {
+	case journal.Mode == "" || journal.Stalled:
+		effect = "locks are lost"
+	case journal.Mode == "off" || journal.Error != "":
+		effect = "the locks depend on the journal's reserved space"
+	}
+	j.report(storageFails, "This node cannot write the data directory, so "+effect+" if it is the last to stop.", j.StorageError)
+}

@@ -1,0 +1,82 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+// Kind is a kind of problem. Programs and alerts match its code, so that must not change.
+type Kind struct {
+	Code     string
+	Severity adminapi.Severity
+	// advice is the usual one. A problem may have a more specific one.
+	advice string
+}
+
+// Kinds returns all kinds, the worst first.
+func Kinds() []*Kind { return slices.Clone(kinds) }
+
+var kinds []*Kind
+
+func define(severity adminapi.Severity, code, advice string) *Kind {
+	kind := &Kind{code, severity, advice}
+	kinds = append(kinds, kind)
+	return kind
+}
+
+func critical(code, advice string) *Kind { return define(adminapi.Critical, code, advice) }
+func warning(code, advice string) *Kind  { return define(adminapi.Warning, code, advice) }
+func info(code, advice string) *Kind     { return define(adminapi.Info, code, advice) }
+
+const (
+	checkResources = "Check the resources that the locks protect, unless these reject old fencing tokens."
+	seeDenials     = "See 'caddylock denials'. Change the access rules, or stop the client."
+)
+
+// A status lists its problems in this order, so a cause comes before its effects.
+var (
+	noMajority         = critical("no-majority", "Bring the other voters back. If they are gone for good, see 'caddylock recover --help'.")
+	severalActive      = critical("several-active", "Give all nodes the same peers and replication, or stop all active nodes but one.")
+	locksInDoubt       = critical("locks-in-doubt", "Start any node that is down, because it may have the locks. To accept the loss, see 'caddylock recover'.")
+	diskStalled        = critical("disk-stalled", "Repair the disk, or free space on it. The node resumes by itself.")
+	noActiveNode       = critical("no-active-node", "Start any node that is down. If all are running, the log of the first in the peers list says what it waits for.")
+	certificateExpired = critical("certificate-expired", "Renew it. If Caddy manages it, the log says why that fails.")
+	clientsShutOut     = critical("clients-shut-out", "Repair its listener or certificate; its log has the error. Or bring a standby into sync, which then takes over.")
+	twoHolders         = critical("two-holders", "The log event 'conflict' names the keys. "+checkResources)
+	noStandby          = critical("no-standby", "Do not restart the active node. Bring another node back.")
+
+	peerUnreachable     = warning("peer-unreachable", "Start it if it is down. If it runs, the logs of both nodes say why they do not connect.")
+	noSpareVoter        = warning("no-spare-voter", "Do not restart a voter. Bring another node back.")
+	journalFails        = warning("journal-fails", "Free space in Caddy's data directory, or repair it. The node retries by itself.")
+	storageFails        = warning("storage-fails", "Repair Caddy's data directory before you restart this node.")
+	decisionsLost       = warning("decisions-lost", checkResources+" With 'replication sync', one crash loses no answered request.")
+	peerTrouble         = warning("peer-trouble", "See the status and the log of that node.")
+	nodesDiffer         = warning("nodes-differ", "Give all nodes the same options, and reload them.")
+	votersDiffer        = warning("voters-differ", "Give all nodes the same peers, and start them. A new node votes once it has caught up.")
+	switchPending       = warning("switch-pending", "Give all nodes the same replication, and start them.")
+	sharedLocksBlocked  = warning("shared-locks-blocked", "Finish the upgrade.")
+	copyWithheld        = warning("copy-withheld", "Upgrade it.")
+	catchingUp          = warning("catching-up", "Wait before you restart another node. If it lasts, check that node's CPU, memory and network.")
+	standbyBehind       = warning("standby-behind", "Check its CPU, disk and network.")
+	repeatedFailovers   = warning("repeated-failovers", "Find the node that crashes or is cut off. Meanwhile, keep the role from it with 'caddylock drain'.")
+	handoffsFail        = warning("handoffs-fail", "The log event 'handoff-failed' names the other node. Check that node's log.")
+	caExpired           = warning("ca-expired", "Replace it and the certificates that it has issued, or stop trusting it if none is in use.")
+	certificateExpiring = warning("certificate-expiring", "Renew it. If Caddy manages it, the log says why that fails.")
+	tokenExpired        = warning("token-expired", "Give the client a new token, and remove this one from the access rules.")
+	tokenExpiring       = warning("token-expiring", "Give the client a new token, and remove this one from the access rules.")
+	deadlock            = warning("deadlock", "Stop one of these clients to end it.")
+	jobFailing          = warning("job-failing", "Read the job's own output. 'caddylock history KEY' shows where it ran.")
+	jobOverdue          = warning("job-overdue", "Check the job's scheduler. 'caddylock history KEY' shows its last runs, and who held the key.")
+	holdersDie          = warning("holders-die", "Holders crash or forget to release. The log event 'lease-expired' names them.")
+	limitReached        = warning("limit-reached", "")
+	nearLimit           = warning("near-limit", "Find the clients responsible before you raise the limit.")
+	clientNearLimit     = warning("client-near-limit", "Look for unreleased locks with 'caddylock ls', or raise the quota in the access rules.")
+	denialLoop          = warning("denial-loop", seeDenials)
+	tokenGuessing       = warning("token-guessing", "See 'caddylock denials', and repair or stop that client.")
+
+	versionsDiffer   = info("versions-differ", "Finish the upgrade, one node at a time.")
+	longWait         = info("long-wait", "That is normal in a leader election. Otherwise 'caddylock ls --waiting' lists the keys and their holders.")
+	requestsRejected = info("requests-rejected", "")
+	requestsDenied   = info("requests-denied", seeDenials)
+)
