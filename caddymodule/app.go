@@ -290,6 +290,7 @@ func (a *App) Start() error {
 		return err
 	}
 	watch()
+	go a.host.followCertificates(a)
 	return nil
 }
 

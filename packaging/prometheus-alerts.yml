@@ -15,6 +15,7 @@ groups:
         labels:
           severity: critical
         annotations:
+          problem: no-active-node
           summary: >-
             No lock server is active, so no locks are granted. Start any node that is down. If all
             are running, the log of the first node in the peers list says what it is waiting for.
@@ -25,6 +26,7 @@ groups:
         labels:
           severity: critical
         annotations:
+          problem: several-active
           summary: >-
             {{ $value }} lock servers are active at once, so a key can have a holder on each. The
             nodes cannot reach each other: fix the network, or the error in the log event
@@ -35,6 +37,7 @@ groups:
         labels:
           severity: critical
         annotations:
+          problem: two-holders
           summary: >-
             Keys had two holders, because two nodes granted them during a partition. The active node
             logs them with the event "conflict". Check the resources that they protect, unless these
@@ -48,6 +51,7 @@ groups:
         labels:
           severity: critical
         annotations:
+          problem: no-standby
           summary: >-
             {{ $labels.instance }} has no standby in sync, so a crash can lose its locks. Do not
             restart it. Bring another node back; `caddylock status` shows what is wrong.
@@ -59,6 +63,7 @@ groups:
         labels:
           severity: critical
         annotations:
+          problem: no-majority
           summary: >-
             No lock server reaches a majority of the voters, so no locks are granted. Start the
             nodes that are down, or fix the network. If they are gone for good, read
@@ -72,6 +77,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: no-spare-voter
           summary: >-
             {{ $labels.instance }} reaches only the voters that a majority needs, so one more
             failure stops the service. Do not restart any of them. Bring another node back;
@@ -83,6 +89,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: switch-pending
           summary: >-
             The configured replication mode is not in force, so its guarantees do not apply yet.
             `caddylock status` says what the switch is waiting for.
@@ -93,6 +100,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: peer-unreachable
           summary: >-
             {{ $labels.instance }} cannot reach {{ $labels.peer }}. Start the peer if it is down. If
             it is running, the logs of both nodes say why they do not connect.
@@ -103,8 +111,9 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: nodes-differ
           summary: >-
-            {{ $labels.peer }} and {{ $labels.instance }} differ in their access rules, limits or
+            {{ $labels.peer }} and {{ $labels.instance }} differ in their access rules, options or
             secret. Clients will notice when the active node changes, and a node without access
             rules serves anyone. `caddylock status` shows the difference. Give all nodes the same
             options.
@@ -118,6 +127,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: shared-locks-blocked
           summary: >-
             Clients are refused shared locks, because a node runs a release without them.
             `caddylock status` names it. Upgrade or stop that node.
@@ -128,6 +138,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: copy-withheld
           summary: >-
             {{ $labels.peer }} runs a release without shared locks. It has no copy and cannot take
             over while any are held. Upgrade it.
@@ -138,6 +149,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: standby-behind
           summary: >-
             Standby {{ $labels.peer }} is {{ $value | humanizeDuration }} behind. A crash of the
             active node would lose the changes of that time. Check the standby's CPU and network.
@@ -147,6 +159,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: repeated-failovers
           summary: >-
             Repeated failovers to {{ $labels.instance }}. Find the node that crashes or becomes
             unreachable, and meanwhile keep it from becoming active with
@@ -159,6 +172,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: decisions-lost
           summary: >-
             The last failover to {{ $labels.instance }} lost at least {{ $value }} changes, so a key
             may have been granted twice. Check the resources that the locks protect, unless these
@@ -170,6 +184,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: storage-fails
           summary: >-
             {{ $labels.instance }} cannot write Caddy's data directory. If it is the last node to
             stop, all locks are lost unless its journal works. Fix this before you restart it;
@@ -181,6 +196,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: journal-fails
           summary: >-
             {{ $labels.instance }} cannot write its journal, so a crash would lose its copy of the
             locks. Free space in Caddy's data directory, or fix the error that `caddylock status`
@@ -192,6 +208,7 @@ groups:
         labels:
           severity: critical
         annotations:
+          problem: disk-stalled
           summary: >-
             The disk of {{ $labels.instance }} hangs or fails, so that node takes no part in grants.
             `caddylock status` names the directory. The node resumes when the disk works again.
@@ -202,6 +219,7 @@ groups:
         labels:
           severity: critical
         annotations:
+          problem: locks-in-doubt
           summary: >-
             {{ $labels.instance }} may have lost locks that clients still hold. `caddylock status`
             says why, and whether the node grants locks. `caddylock recover` accepts the loss.
@@ -211,9 +229,40 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: handoffs-fail
           summary: >-
             Handoffs from {{ $labels.instance }} keep failing. Its log names the target node. Check
             that node's log.
+
+  # These cover every problem in the status that no other alert names in its annotations, such as a
+  # certificate near its end or a failing job.
+  - name: caddy-lock-problems
+    rules:
+      - alert: CaddyLockCriticalProblem
+        expr: >-
+          max by (job, code) (
+          caddy_lock_problems{severity="critical",code!~"no-majority|several-active|locks-in-doubt|disk-stalled|no-active-node|two-holders|no-standby"}
+          ) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            A lock server reports the problem {{ $labels.code }}. `caddylock status` describes it,
+            and says what to do.
+
+      - alert: CaddyLockProblem
+        expr: >-
+          max by (job, code) (
+          caddy_lock_problems{severity="warning",code!~"peer-unreachable|no-spare-voter|journal-fails|storage-fails|decisions-lost|nodes-differ|switch-pending|shared-locks-blocked|copy-withheld|standby-behind|repeated-failovers|handoffs-fail|job-overdue|holders-die|client-near-limit"}
+          ) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            A lock server reports the problem {{ $labels.code }}. `caddylock status` describes it,
+            and says what to do.
 
   - name: caddy-lock-clients
     rules:
@@ -225,6 +274,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: long-wait
           summary: >-
             A client has been waiting for a lock for {{ $value | humanizeDuration }}.
             `caddylock ls --waiting` lists the keys, and `caddylock show KEY` shows the holders.
@@ -238,6 +288,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: job-overdue
           summary: >-
             The job with the key {{ $labels.key }} has not run for {{ $value | humanizeDuration }}.
             `caddylock history KEY` shows its last runs, and who held the key.
@@ -247,6 +298,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: holders-die
           summary: >-
             About {{ $value }} leases expired within 15 minutes while other clients waited. Holders
             are crashing or forgetting to release. The log event "lease-expired" names them.
@@ -272,6 +324,7 @@ groups:
         labels:
           severity: warning
         annotations:
+          problem: client-near-limit
           summary: >-
             {{ with $labels.identity }}{{ . }} uses{{ else }}Anonymous clients use{{ end }}
             {{ $value | humanizePercentage }} of the allowed {{ $labels.of }}. Requests over the
@@ -283,6 +336,7 @@ groups:
         labels:
           severity: info
         annotations:
+          problem: requests-denied
           summary: >-
             The access rules are denying requests. The log names the clients and keys. Change the
             rules, or stop the clients.

@@ -6,7 +6,7 @@ import "time"
 type Severity string
 
 const (
-	// Critical means that no locks are granted, that a key may have two holders, or that no standby could
+	// Critical means that a node cannot grant locks, that a key may have two holders, or that no standby could
 	// take over after a crash.
 	Critical Severity = "critical"
 	// Warning means that an operator should act.

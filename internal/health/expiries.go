@@ -57,5 +57,9 @@ func (j *judge) reportExpiry(kind *Kind, e *adminapi.Expiry) {
 	}
 
 	e.Severity = kind.Severity
-	j.report(kind, "The "+e.Subject()+verb+timeText(e.Until)+".", e.File, rest).Node = e.Node
+	problem := j.report(kind, "The "+e.Subject()+verb+timeText(e.Until)+".", e.File, rest)
+	problem.Node = e.Node
+	if e.Kind == adminapi.ExpiryCA {
+		problem.Advice = caExpired.advice
+	}
 }

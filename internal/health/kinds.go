@@ -31,6 +31,8 @@ func info(code, advice string) *Kind     { return define(adminapi.Info, code, ad
 
 const (
 	checkResources = "Check the resources that the locks protect, unless these reject old fencing tokens."
+	renew          = "Renew it, with 'caddylock renew-certs' if init has issued it. If Caddy manages it, the log says why that fails."
+	replaceToken   = "Give the client a new token, and remove this one from the access rules."
 	seeDenials     = "See 'caddylock denials'. Change the access rules, or stop the client."
 )
 
@@ -41,7 +43,7 @@ var (
 	locksInDoubt       = critical("locks-in-doubt", "Start any node that is down, because it may have the locks. To accept the loss, see 'caddylock recover'.")
 	diskStalled        = critical("disk-stalled", "Repair the disk, or free space on it. The node resumes by itself.")
 	noActiveNode       = critical("no-active-node", "Start any node that is down. If all are running, the log of the first in the peers list says what it waits for.")
-	certificateExpired = critical("certificate-expired", "Renew it. If Caddy manages it, the log says why that fails.")
+	certificateExpired = critical("certificate-expired", renew)
 	clientsShutOut     = critical("clients-shut-out", "Repair its listener or certificate; its log has the error. Or bring a standby into sync, which then takes over.")
 	twoHolders         = critical("two-holders", "The log event 'conflict' names the keys. "+checkResources)
 	noStandby          = critical("no-standby", "Do not restart the active node. Bring another node back.")
@@ -62,9 +64,9 @@ var (
 	repeatedFailovers   = warning("repeated-failovers", "Find the node that crashes or is cut off. Meanwhile, keep the role from it with 'caddylock drain'.")
 	handoffsFail        = warning("handoffs-fail", "The log event 'handoff-failed' names the other node. Check that node's log.")
 	caExpired           = warning("ca-expired", "Replace it and the certificates that it has issued, or stop trusting it if none is in use.")
-	certificateExpiring = warning("certificate-expiring", "Renew it. If Caddy manages it, the log says why that fails.")
-	tokenExpired        = warning("token-expired", "Give the client a new token, and remove this one from the access rules.")
-	tokenExpiring       = warning("token-expiring", "Give the client a new token, and remove this one from the access rules.")
+	certificateExpiring = warning("certificate-expiring", renew)
+	tokenExpired        = warning("token-expired", replaceToken)
+	tokenExpiring       = warning("token-expiring", replaceToken)
 	deadlock            = warning("deadlock", "Stop one of these clients to end it.")
 	jobFailing          = warning("job-failing", "Read the job's own output. 'caddylock history KEY' shows where it ran.")
 	jobOverdue          = warning("job-overdue", "Check the job's scheduler. 'caddylock history KEY' shows its last runs, and who held the key.")

@@ -63,10 +63,14 @@ func readFile(t *testing.T, path string) string {
 // The manual, the alert rules and the dashboard must match the metrics that a node exports.
 func TestProcessMetricsMatchDocsAndDashboards(t *testing.T) {
 	t.Parallel()
-	// An identity has metrics if it has a lock and a quota, and a key if it is monitored.
+	// An identity has metrics if it has a lock and a quota, a key if it is monitored, and a token if it ends.
 	cluster := Start(t, Config{Options: `monitor k 1h
 	access {
 		allow acquire *
+		client expiring {
+			token_sha256 ` + strings.Repeat("5a", 32) + ` until 2999-01-01
+			allow query *
+		}
 		quota anonymous {
 			max_keys 1000
 		}

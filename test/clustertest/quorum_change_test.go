@@ -56,7 +56,7 @@ func TestProcessesWithDifferentModesAreNamedAndServe(t *testing.T) {
 			callers.AwaitGrants()
 			callers.Stop().wantFlawless(t)
 			if c.cluster == "quorum" { // The warning takes ten seconds, so one case waits for it.
-				first.wantStatus(odd.Addr + ": it has a different replication (async there, quorum here)")
+				first.wantStatus(odd.Addr+" is configured differently", "it has a different replication (async there, quorum here)")
 			}
 		})
 	}

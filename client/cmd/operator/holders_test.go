@@ -20,11 +20,6 @@ func TestChosenNameCannotPassForIdentity(t *testing.T) {
 	}
 }
 
-func TestDenialWarningHasAddressOfAnonymousClient(t *testing.T) {
-	t.Parallel()
-	wantParts(t, denialWarning(&adminapi.Denial{Owner: adminapi.Owner{ClientName: "sync@web3", Address: "192.0.2.1:5"}}), `"sync@web3" at 192.0.2.1:5 `)
-}
-
 func TestHolderFlagMatchesWholeNames(t *testing.T) {
 	t.Parallel()
 	o := &adminapi.Owner{Identity: "team", ClientName: "sync@web3"}
@@ -36,12 +31,6 @@ func TestHolderFlagMatchesWholeNames(t *testing.T) {
 			t.Errorf("%q: got %t, want %t", text, got, want)
 		}
 	}
-}
-
-func TestStatusNamesOlderPeer(t *testing.T) {
-	t.Parallel()
-	old := adminapi.Peer{Address: "b:7301", Linked: true, Role: "standby", BlocksShared: true, CopyWithheld: true}
-	wantParts(t, new(screen).peerWarnings([]adminapi.Peer{old})+peerState(&old).text, "shared locks are refused until b:7301 is upgraded", "no copy")
 }
 
 func TestSemaphoreSaysHowFullItIs(t *testing.T) {

@@ -120,15 +120,3 @@ func (s *screen) repaint(text string) error {
 	lines = lines[:min(len(lines), max(1, s.height-1))]
 	return s.print(home + strings.ReplaceAll(strings.Join(lines, ""), "\n", clearRest+"\n") + clearBelow)
 }
-
-// warn formats a warning in red, wrapped and never shortened. It returns "" for an empty one.
-func (s *screen) warn(warning string) string {
-	if warning == "" {
-		return ""
-	}
-	var text strings.Builder
-	for line := range strings.SplitSeq(s.wrap(printable(warning)), "\n") {
-		text.WriteString(s.paint(red, line) + "\n")
-	}
-	return text.String()
-}

@@ -96,10 +96,22 @@ func TestColoursDoNotMoveColumns(t *testing.T) {
 	}
 }
 
-func TestPeerWarningsAreWrapped(t *testing.T) {
+func TestProblemsAreWrappedAndEscaped(t *testing.T) {
 	t.Parallel()
-	peers := []adminapi.Peer{{Address: "a:1"}, {Address: "b:1", Role: "standby", Linked: true, Error: "connection refused by the machine"}}
-	if got, want := (&screen{width: 20}).peerWarnings(peers), "b:1: connection\nrefused by the\nmachine\n"; got != want {
+	problem := adminapi.Problem{
+		Code: "down", Severity: adminapi.Warning, Summary: "b:1 is down.", Detail: "connection refused by the machine\n\x1b", Advice: "See 'caddylock ls'.", More: 2,
+	}
+	const want = `warning: b:1 is down.
+[down]
+  connection refused by
+  the machine
+  \x1b
+  and 2 more of this
+  kind; see --json
+  See 'caddy lock ls'.
+
+`
+	if got := (&screen{width: 24, program: "caddy lock"}).problems([]adminapi.Problem{problem}); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

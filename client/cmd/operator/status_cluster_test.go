@@ -1,34 +1,21 @@
 package operator
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-func TestClusterAlert(t *testing.T) {
+func TestTableHasVersionsAndJournalsIfTheyDiffer(t *testing.T) {
 	t.Parallel()
-	active := adminapi.Peer{Address: "a", This: true, Role: "active", Synced: true}
-	inSync := adminapi.Peer{Role: "standby", Linked: true, Synced: true}
-	catchingUp := adminapi.Peer{Role: "standby", Linked: true}
-	down, silent := adminapi.Peer{}, adminapi.Peer{Linked: true, Synced: true}
-	const atRisk = "; locks can be lost if the active node crashes"
-	for name, c := range map[string]struct {
-		active string
-		peers  []adminapi.Peer
-		want   string
-	}{
-		"single node":     {},
-		"healthy":         {"a", []adminapi.Peer{active, inSync, inSync}, ""},
-		"one down":        {"a", []adminapi.Peer{active, inSync, down}, "1 of 3 nodes is unreachable"},
-		"none in sync":    {"a", []adminapi.Peer{active, catchingUp, down}, "1 of 3 nodes is unreachable" + atRisk},
-		"down and silent": {"a", []adminapi.Peer{active, down, silent}, "2 of 3 nodes are unreachable" + atRisk},
-		"no active node":  {"", []adminapi.Peer{{This: true, Role: "starting"}, down}, "no active node; 1 of 2 nodes is unreachable"},
-	} {
-		if got := clusterAlert(&adminapi.Status{Source: adminapi.Source{Active: c.active}, Peers: c.peers}); got != c.want {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
-		}
+	s := adminapi.Status{Version: "v1", Journal: adminapi.Journal{Mode: "on"}, Peers: []adminapi.Peer{{Version: "v1", Journal: "on"}, {}}}
+	if text := new(screen).table(peerRows(&s)...); strings.Contains(text, "VERSION") {
+		t.Errorf("got\n%s\nwant no column of equal versions", text)
 	}
+
+	s.Peers[1] = adminapi.Peer{Version: "v2", Journal: "off"}
+	wantParts(t, new(screen).table(peerRows(&s)...), "JOURNAL  VERSION\n", "on       v1\n", "off      v2\n")
 }
 
 func TestTransitionalRolesHaveDisplayNames(t *testing.T) {

@@ -3,8 +3,10 @@ package operator
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/health"
 )
 
 func TestStatusShowsJournalAndQuorum(t *testing.T) {
@@ -23,16 +25,16 @@ func TestStatusShowsJournalAndQuorum(t *testing.T) {
 		want   []string
 		not    string
 	}{
-		"earlier release":     {adminapi.Status{StorageError: "x"}, []string{"locks are lost if this node is the last to stop (x)"}, "journal"},
+		"earlier release":     {adminapi.Status{StorageError: "x"}, []string{"locks are lost if it is the last to stop. [storage-fails]\n  x\n"}, "journal"},
 		"single node":         {adminapi.Status{Journal: on, Replication: "async"}, []string{"\njournal on\n"}, "cannot"},
-		"failing journal":     {adminapi.Status{Journal: failing}, []string{"a crash would lose this node's locks (disk full)"}, "data directory"},
+		"failing journal":     {adminapi.Status{Journal: failing}, []string{"a crash would lose its locks. [journal-fails]\n  disk full"}, "storage-fails"},
 		"failing storage":     {adminapi.Status{Journal: on, StorageError: "x"}, []string{"only the journal keeps the locks"}, "lost"},
 		"failed disk":         {adminapi.Status{Journal: adminapi.Journal{Mode: "on", Error: "x", Stalled: true}, StorageError: "x"}, []string{"locks are lost if"}, "keeps"},
 		"both fail":           {adminapi.Status{Journal: failing, StorageError: "x"}, []string{"reserved space if"}, "are lost"},
 		"storage, no journal": {adminapi.Status{Journal: adminapi.Journal{Mode: "off"}, StorageError: "x"}, []string{"reserved space if"}, "are lost"},
 		"pending switch": {
 			adminapi.Status{Journal: on, Replication: "sync", Switching: "c is down", Peers: peers},
-			[]string{"journal on, replication sync\n", "replication is still sync: c is down"}, "voter",
+			[]string{"journal on, replication sync\n", "replication is still sync. [switch-pending]\n  c is down"}, "voter",
 		},
 		"active node that waits": {adminapi.Status{Doubt: waits, Peers: peers}, []string{"grants nothing\n"}, "serving"},
 		"active node with a stalled disk": {
@@ -46,7 +48,7 @@ func TestStatusShowsJournalAndQuorum(t *testing.T) {
 		},
 		"lost majority": {
 			quorum(adminapi.Quorum{Voters: 3, Reachable: 1, Needed: 2, Error: "b and c are down"}, peers...),
-			[]string{"no majority, so this node grants no locks", "b and c are down; bring", "caddylock recover --help"}, "one more",
+			[]string{"no majority, so this node grants no locks", "b and c are down\n  Bring", "caddylock recover --help"}, "one more",
 		},
 		"no node to catch up with": {
 			adminapi.Status{Quorum: &adminapi.Quorum{Voters: 3, Reachable: 1, Needed: 2}, Peers: peers[1:]},
@@ -66,7 +68,8 @@ func TestStatusShowsJournalAndQuorum(t *testing.T) {
 		},
 	} {
 		screen := &screen{program: "caddylock"}
-		text := clusterAlert(&c.status) + overview(&c.status) + screen.durabilityWarnings(&c.status) + screen.table(peerRows(&c.status)...)
+		health.Judge(&c.status, nil, time.Now())
+		text := screen.problems(c.status.Problems) + overview(&c.status) + screen.table(peerRows(&c.status)...)
 		for _, want := range c.want {
 			if !strings.Contains(text, want) || strings.Contains(text, c.not) {
 				t.Errorf("%s: want %q without %q in\n%s", name, want, c.not, text)

@@ -344,6 +344,7 @@ func TestProcessDenialsListsDeniedRequests(t *testing.T) {
 	o.wantAdmin(cli.ExitUsage, "denials", "payroll")
 }
 
+// The response has no problems, like that of an earlier release.
 func TestProcessStatusLeadsWithUnreachableNodes(t *testing.T) {
 	s := newShell(t)
 	admin, _ := adminEndpoint(t, http.StatusOK, `{"node": "a:1", "role": "active", "active": "a:1", "peers": [
@@ -351,8 +352,8 @@ func TestProcessStatusLeadsWithUnreachableNodes(t *testing.T) {
 		{"address": "b:1", "error": "dial tcp: connection refused"},
 		{"address": "c:1"}]}`)
 	out, _ := s.want(0, "status", "--address", admin)
-	if want := "2 of 3 nodes are unreachable"; !strings.HasPrefix(out, want) {
+	if want := "critical: No standby is in sync"; !strings.HasPrefix(out, want) {
 		t.Errorf("got\n%swant it to start with %q", out, want)
 	}
-	wantParts(t, out, "\na:1 is active\n", "serving clients\n", "  unreachable\n", "\nb:1 is unreachable (dial tcp: connection refused)\n")
+	wantParts(t, out, "\na:1 is active\n", "serving clients\n", "  unreachable\n", "b:1 is unreachable. [peer-unreachable]\n  dial tcp: connection refused\n", "c:1 is unreachable.")
 }

@@ -41,6 +41,7 @@ func alerts(t *testing.T) (rules []rulefmt.Rule) {
 
 // healthy is a two-node cluster for which no alert should fire.
 const healthy = `
+	caddy_lock_problems{job="lock", instance="a", code="job-failing", severity="warning"} 0x40
 	caddy_lock_role{job="lock", instance="a", role="active"}  1x40
 	caddy_lock_role{job="lock", instance="a", role="standby"} 0x40
 	caddy_lock_role{job="lock", instance="b", role="active"}  0x40
@@ -79,6 +80,13 @@ var scenarios = map[string]struct {
 	fires     []string
 }{
 	"healthy": {},
+	"two nodes report an expired certificate": {
+		`caddy_lock_problems{job="lock", instance="a", code="certificate-expired", severity="critical"} 1x40
+		caddy_lock_problems{job="lock", instance="b", code="certificate-expired", severity="critical"} 1x40`, []string{"CaddyLockCriticalProblem"},
+	},
+	"a job fails":                       {`caddy_lock_problems{job="lock", instance="a", code="job-failing", severity="warning"} 1x40`, []string{"CaddyLockProblem"}},
+	"a problem has an alert of its own": {`caddy_lock_problems{job="lock", instance="a", code="peer-unreachable", severity="warning"} 1x40`, nil},
+	"an upgrade is under way":           {`caddy_lock_problems{job="lock", instance="a", code="versions-differ", severity="info"} 1x40`, nil},
 	"no node is active": {
 		`caddy_lock_role{job="lock", instance="a", role="active"} 0x40`, []string{"CaddyLockNobodyActive"},
 	},
