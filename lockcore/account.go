@@ -56,7 +56,7 @@ func (t *Table) attachAccount(owner *Owner) {
 
 // ExtraBytes estimates the memory that a key needs outside its lock. It is 0 for a short key.
 func ExtraBytes(key []byte) int {
-	if len(key) <= maxInlineKey {
+	if len(key) <= maxShortKey {
 		return 0
 	}
 	return LockBytes(len(key)) - LockBytes(0)

@@ -179,8 +179,8 @@ func (s *slab) recountBytes() (bytes int) {
 		}
 		bytes += p.bytes()
 		for at := range p.taken.all {
-			if l := &p.locks[at]; l.size > maxInlineKey {
-				bytes += cap(s.longKey(l))
+			if length := len(s.key(&p.locks[at])); length > maxShortKey {
+				bytes += longKeyBytes(length)
 			}
 		}
 	}

@@ -56,7 +56,7 @@ var damages = []struct {
 	{"waiters counted", func(s *specimen) { s.waiters++ }},
 	{"locks listed as waited for", func(s *specimen) { s.queues = append(s.queues, s.q) }},
 	{"reply targets by waiter", func(s *specimen) { clear(s.targets.m) }},
-	{"is not found", func(s *specimen) { s.held.inline[0]++ }},
+	{"is not found", func(s *specimen) { s.key(s.held)[0]++ }},
 	{"misplaced", func(s *specimen) { s.leases.heap[0].at++ }},
 	{"not those of its holders", func(s *specimen) { s.locks.pages[1].leased.add(s.free.slot()) }},
 	{"a lease will not end", func(s *specimen) { s.Acquire(0, anonymous().acquire("k", 0, 20, 0)); s.locks.pages[1].ends[2] = 1 }},

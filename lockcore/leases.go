@@ -51,9 +51,9 @@ func (t *Table) leaseEndingBy(limit Instant) *deadline[*page] {
 }
 
 func (t *Table) findEarliest(p *page) {
-	first, end, body := unknownSlot, Never, p.pageBody
+	first, end := unknownSlot, Never
 	for at := range p.leased.all {
-		if e := body.ends[at]; e < end || e == end && (first == unknownSlot || t.seqOf(&body.locks[at]) < t.seqOf(&body.locks[first])) {
+		if e := p.ends[at]; e < end || e == end && (first == unknownSlot || t.seqOf(&p.locks[at]) < t.seqOf(&p.locks[first])) {
 			first, end = at, e
 		}
 	}

@@ -2,10 +2,6 @@ package lockcore
 
 import "time"
 
-// maxInlineKey is the length of the longest key that is stored inside its lock. Such a key is no
-// object of its own, so it costs neither an allocation nor work for the garbage collector.
-const maxInlineKey = 26
-
 // lock is the state of one key in use. There may be millions, so it is small and has no pointers for
 // the garbage collector to scan. The table looks up its key, owner, queue and the end of its lease. It
 // has three states:
@@ -29,11 +25,10 @@ type lock struct {
 	queue int32
 	// id is the lock's address in the slab.
 	id uint32
-	// size is the length of an inline key. It exceeds maxInlineKey for longer keys.
-	size uint8
+	// padding is the number of unused bytes in the cell of the key.
+	padding uint8
 	// owner is the holder's index in the page's owners. It is valid only while the key is held.
-	owner  uint8
-	inline [maxInlineKey]byte
+	owner uint8
 }
 
 // slot returns the lock's index in its page.

@@ -1,6 +1,6 @@
 package lockcore
 
-import "unsafe"
+import "math/bits"
 
 // Memory limits the memory for locks and waiters across a node's tables. A table reserves memory in
 // steps, and asks for more only when its reservation is used up.
@@ -17,10 +17,13 @@ type Memory interface {
 // The active node decides by its own estimate whether the locks fit the memory of its standbys, which
 // may run another release. So no figure may fall below what any supported release needs.
 const (
-	// pageBytes covers a full page and the index slots of its locks. This release needs three quarters.
-	pageBytes = 16_584
-	// longBytes covers a page's array of long keys. This release needs a third.
-	longBytes = perPage * int(unsafe.Sizeof([]byte{}))
+	// pageBytes covers a full page, the index slots of its locks, and keys of up to maxShortKey bytes.
+	// This release has pageKeyRoom of it left for the keys.
+	pageBytes   = 16_584
+	maxShortKey = 26
+	pageKeyRoom = 6 << 10
+	// longBytes covers a slice for each key of a page with longer keys. This release needs none.
+	longBytes = perPage * 3 * bits.UintSize / 8
 	// ownerBytes covers an owner and its strings. Each page pays for every slot of its owner list,
 	// including vacant ones.
 	ownerBytes = 160
@@ -38,7 +41,7 @@ const WaiterBytes = 416
 
 // LockBytes estimates the memory of a lock whose key has the given length.
 func LockBytes(key int) int {
-	if key <= maxInlineKey {
+	if key <= maxShortKey {
 		return pageBytes / perPage
 	}
 	return (pageBytes+longBytes)/perPage + roundedUp(key)
@@ -47,10 +50,32 @@ func LockBytes(key int) int {
 // roundedUp estimates the allocator's size class for a length.
 func roundedUp(bytes int) int { return bytes + bytes/8 }
 
+// longKeyBytes is what a long key counts: its size as an allocation of its own.
+func longKeyBytes(length int) int {
+	const allocatorStep = 16
+	return (cellSizeFor(length) + allocatorStep - 1) &^ (allocatorStep - 1)
+}
+
+func (s *slab) countLongKey(p *page, length int) {
+	if !p.hadLongKey {
+		p.hadLongKey = true
+		s.bytes += longBytes
+	}
+	s.countKeyRoom(longKeyBytes(length))
+}
+
+func (s *slab) countKeyRoom(bytes int) {
+	s.bytes += bytes
+	s.keyRoom += bytes
+}
+
+// estimate returns the slab's memory. The key store exceeds its room only if many blocks are nearly empty.
+func (s *slab) estimate() int { return s.bytes + max(s.keys.bytes-s.keyRoom, 0) }
+
 // bytes estimates the memory of a page, excluding its long keys.
 func (p *page) bytes() int {
 	bytes := pageBytes + len(p.owners)*ownerBytes
-	if p.long != nil {
+	if p.hadLongKey {
 		bytes += longBytes
 	}
 	return bytes
@@ -61,7 +86,7 @@ func (s *slab) needs(key []byte) (bytes int) {
 	if len(s.open) == 0 && s.empty == nil {
 		bytes = pageBytes
 	}
-	if len(key) > maxInlineKey {
+	if len(key) > maxShortKey {
 		bytes += roundedUp(len(key))
 	}
 	return bytes
@@ -102,7 +127,7 @@ func (t *Table) lockFits(key []byte, extra int) bool {
 }
 
 func (t *Table) lockBytes() int {
-	return t.locks.bytes + t.shares*shareBytes
+	return t.locks.estimate() + t.shares*shareBytes
 }
 
 // waiterFits reports whether there is memory for one more waiter, and for extra bytes.

@@ -167,7 +167,7 @@ func TestLockBytes(t *testing.T) {
 		t.Errorf("a page of locks counts as %d bytes, want 16584", pageBytes)
 	}
 	const slice = 3 * bits.UintSize / 8
-	for length, extra := range map[int]int{1: 0, maxInlineKey: 0, maxInlineKey + 1: slice + 30, 1024: slice + 1152} {
+	for length, extra := range map[int]int{1: 0, maxShortKey: 0, maxShortKey + 1: slice + 30, 1024: slice + 1152} {
 		if got := LockBytes(length) - LockBytes(0); got != extra || ExtraBytes(make([]byte, length)) != extra {
 			t.Errorf("a key of %d bytes adds %d to its lock and %d to its account, want %d",
 				length, got, ExtraBytes(make([]byte, length)), extra)
@@ -175,10 +175,10 @@ func TestLockBytes(t *testing.T) {
 	}
 	s := newSlab()
 	for range perPage {
-		s.alloc(make([]byte, maxInlineKey))
+		s.alloc(make([]byte, maxShortKey))
 	}
-	if each := s.bytes / perPage; each != LockBytes(maxInlineKey) {
-		t.Errorf("a lock with the longest short key counts as %d bytes, want %d", each, LockBytes(maxInlineKey))
+	if each := s.bytes / perPage; each != LockBytes(maxShortKey) {
+		t.Errorf("a lock with the longest short key counts as %d bytes, want %d", each, LockBytes(maxShortKey))
 	}
 }
 
@@ -197,7 +197,7 @@ func TestMemoryIsReportedInStepsAndReturnedLate(t *testing.T) {
 
 func TestTableUsesItsReservationAtMemoryLimit(t *testing.T) {
 	t.Parallel()
-	short, long := strings.Repeat("k", maxInlineKey), strings.Repeat("k", 800)
+	short, long := strings.Repeat("k", maxShortKey), strings.Repeat("k", 800)
 	for _, c := range []struct {
 		key   string
 		spare int

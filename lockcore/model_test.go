@@ -150,7 +150,7 @@ func (m *model) account(identity string) fakeAccount {
 			if a.limit != Exclusive {
 				account.extra += shareBytes
 			}
-			if len(a.key) > maxInlineKey {
+			if len(a.key) > maxShortKey {
 				account.extra += LockBytes(len(a.key)) - LockBytes(0)
 			}
 		}

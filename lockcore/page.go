@@ -11,7 +11,12 @@ const perPage = 128
 
 // page is a block of slots for locks, with everything that they refer to.
 type page struct {
-	*pageBody
+	// locks and ends have no pointers, because scanning them would triple the time for garbage
+	// collection. Each fills one of the allocator's size classes, so nothing is lost to rounding.
+	locks *[perPage]lock
+	// ends has the end of each holder's lease. It is apart from the locks, so that a search for the
+	// earliest reads few cache lines.
+	ends *[perPage]Instant
 	// taken has the slots in use. leased has the slots that belong to holders.
 	taken, leased slotSet
 	// owners lists the holders of the page's locks. A nil element is vacant.
@@ -25,19 +30,12 @@ type page struct {
 	number uint32
 	// place is the page's index in slab.open, and leasePlace its index in Table.leases.
 	place, leasePlace int32
-	// long holds the keys that are too long to be inline. It is nil until one is needed.
-	long *longKeys
+	// hadLongKey reports whether the page has had a key above maxShortKey, and so counts longBytes.
+	hadLongKey bool
 	// owned counts the locks of each owner.
 	owned [perPage]uint8
-}
-
-// pageBody has no pointers, because scanning it would triple the time for garbage collection. Its
-// 10 KiB are one of the allocator's size classes, so nothing is lost to rounding.
-type pageBody struct {
-	locks [perPage]lock
-	// ends has the end of each holder's lease. It is apart from the locks, so that a search for the
-	// earliest reads few cache lines.
-	ends [perPage]Instant
+	// cells has the address of each lock's key. Inside the lock, alignment would double its size.
+	cells [perPage]keyCell
 }
 
 // wordBits is the size of one word of a slotSet.

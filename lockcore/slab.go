@@ -14,8 +14,10 @@ type slab struct {
 	bytes int
 	// vacant lists the numbers of freed pages.
 	vacant []uint32
-	// spareKeys are the buffers of the long keys that were freed last.
-	spareKeys [][]byte
+
+	keys keyStore
+	// keyRoom is the part of bytes that covers the key store.
+	keyRoom int
 }
 
 func newSlab() slab { return slab{pages: make([]*page, 1)} }
@@ -27,10 +29,7 @@ func (s *slab) pageOf(l *lock) *page { return s.pages[l.id/perPage] }
 
 // key returns the lock's key without copying it. The caller must not modify it.
 func (s *slab) key(l *lock) []byte {
-	if l.size <= maxInlineKey {
-		return l.inline[:l.size:l.size]
-	}
-	return s.longKey(l)
+	return s.keys.key(s.pageOf(l).cells[l.slot()], l.padding)
 }
 
 // alloc returns a new lock with only its ID and key set.
@@ -46,10 +45,9 @@ func (s *slab) alloc(key []byte) *lock {
 	}
 	l := &p.locks[at]
 	l.id = p.number*perPage + uint32(at)
-	if len(key) <= maxInlineKey {
-		l.size = uint8(copy(l.inline[:], key)) //nolint:gosec // at most maxInlineKey
-	} else {
-		s.setLongKey(l, key)
+	p.cells[at], l.padding = s.keys.add(key)
+	if len(key) > maxShortKey {
+		s.countLongKey(p, len(key))
 	}
 	return l
 }
@@ -60,12 +58,17 @@ func (s *slab) free(l *lock) {
 	if p.used == perPage {
 		s.addOpen(p)
 	}
-	if l.size > maxInlineKey {
-		s.freeLongKey(l)
+
+	cell := p.cells[l.slot()]
+	if length := len(s.keys.key(cell, l.padding)); length > maxShortKey {
+		s.countKeyRoom(-longKeyBytes(length))
 	}
+	s.keys.remove(cell)
+
 	p.taken.remove(l.slot())
 	*l = lock{}
-	if p.used--; p.used == 0 {
+	p.used--
+	if p.used == 0 {
 		s.closePage(p)
 	}
 }
@@ -75,8 +78,9 @@ func (s *slab) openPage() {
 	p := s.empty
 	s.empty = nil
 	if p == nil {
-		p = &page{pageBody: new(pageBody), leasePlace: unplaced}
+		p = &page{locks: new([perPage]lock), ends: new([perPage]Instant), leasePlace: unplaced}
 		s.bytes += pageBytes
+		s.keyRoom += pageKeyRoom
 		if last := len(s.vacant) - 1; last >= 0 {
 			p.number = s.vacant[last]
 			s.vacant = s.vacant[:last]
@@ -106,6 +110,7 @@ func (s *slab) closePage(p *page) {
 		return
 	}
 	s.bytes -= p.bytes()
+	s.keyRoom -= pageKeyRoom
 	s.pages[p.number] = nil
 	s.vacant = append(s.vacant, p.number)
 }

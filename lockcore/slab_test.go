@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Key lengths straddle the inline limit, pages have one or many owners, and the number of locks
+// Key lengths straddle maxShortKey, pages have one or many owners, and the number of locks
 // rises and falls.
 func TestSlabMatchesMap(t *testing.T) {
 	t.Parallel()
@@ -30,7 +30,7 @@ func TestSlabMatchesMap(t *testing.T) {
 					break
 				}
 			} else {
-				g := given{strings.Repeat("k", maxInlineKey-2) + "012345"[:random.IntN(6)], &owners[random.IntN(len(owners))]}
+				g := given{strings.Repeat("k", maxShortKey-2) + "012345"[:random.IntN(6)], &owners[random.IntN(len(owners))]}
 				l := s.alloc([]byte(g.key))
 				if _, taken := reference[l]; taken || s.at(l.id) != l {
 					t.Fatalf("seed %d: lock %d is not a new one", seed, l.id)
@@ -69,7 +69,7 @@ func checkPages(t *testing.T, s *slab, locks int) {
 		for at := range perPage {
 			if p.taken[at/wordBits]>>(at%wordBits)&1 == 1 {
 				used++
-			} else if p.locks[at] != (lock{}) || p.long != nil && p.long[at] != nil {
+			} else if p.locks[at] != (lock{}) {
 				t.Errorf("page %d has not cleared a freed lock", number)
 			}
 		}
@@ -79,6 +79,15 @@ func checkPages(t *testing.T, s *slab, locks int) {
 				t.Errorf("page %d is misplaced in the open list", number)
 			}
 		}
+	}
+	keys := 0
+	for _, b := range s.keys.blocks {
+		if b != nil {
+			keys += int(b.used)
+		}
+	}
+	if keys != locks {
+		t.Errorf("%d keys are stored for %d locks", keys, locks)
 	}
 	if used != locks || open != len(s.open) || pages+len(s.vacant) != len(s.pages)-1 {
 		t.Errorf("%d locks for %d; %d open pages of %d; %d pages and %d vacant of %d",
@@ -149,7 +158,7 @@ func TestStandbyFreesReleasedLocks(t *testing.T) {
 // The garbage collector takes three times as long if it has to look into pages.
 func TestPagesHaveNoPointers(t *testing.T) {
 	t.Parallel()
-	types := []reflect.Type{reflect.TypeFor[pageBody]()}
+	types := []reflect.Type{reflect.TypeFor[lock]()}
 	for i := 0; i < len(types); i++ {
 		switch in := types[i]; in.Kind() {
 		case reflect.Struct:
