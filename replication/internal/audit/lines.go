@@ -40,20 +40,34 @@ type line struct {
 	time   time.Time
 	key    string
 	token  uint64
-	// owner is the holder or the denied client. It is nil if the event is not about a key.
-	owner *lockcore.Owner
+	// owner is the holder or the denied client, if the line is about a key.
+	aboutKey bool
+	owner    lockcore.Owner
+	// times are the fields that nearly every line has. In extra they would cost an allocation.
+	times [2]namedTime
 	extra []zap.Field
 }
 
-func (l *line) fields() []zap.Field {
-	fields := append(make([]zap.Field, 0, 12), zap.String("event", l.event), zap.String("number", wire.FormatToken(l.number)))
-	if l.owner != nil {
+// namedTime is a field with a duration. It is left out if it has no name.
+type namedTime struct {
+	name  string
+	value time.Duration
+}
+
+func (l *line) appendFields(fields []zap.Field) []zap.Field {
+	fields = append(fields, zap.String("event", l.event), zap.String("number", wire.FormatToken(l.number)))
+	if l.aboutKey {
 		token := zap.Skip()
 		if l.token != 0 {
 			token = zap.String("token", wire.FormatToken(l.token))
 		}
 		fields = append(fields, zap.String("key", l.key), token, zap.String("identity", l.owner.Identity),
 			zap.String("client", l.owner.Client), logline.ClientName(l.owner.Client), zap.String("client_addr", l.owner.Addr))
+	}
+	for _, t := range l.times {
+		if t.name != "" {
+			fields = append(fields, zap.Duration(t.name, t.value))
+		}
 	}
 	return append(fields, l.extra...)
 }
@@ -62,9 +76,16 @@ func (l *line) fields() []zap.Field {
 func (t *Trail) Observe(_ int, effects []lockcore.Effect, cause shards.Cause) {
 	for i := range effects {
 		e := &effects[i]
-		if event, extra := describe(e, effects[i:], cause); event != "" && !e.Echo {
-			t.add(line{event: event, key: string(e.Key), token: e.Token, owner: new(*e.Owner), extra: appendKind(extra, e.Limit)})
+		l := line{aboutKey: true, token: e.Token}
+		l.describe(e, effects[i:], cause)
+		if l.event == "" || e.Echo {
+			continue
 		}
+
+		l.key = string(e.Key)
+		l.owner = *e.Owner
+		l.extra = appendKind(l.extra, e.Limit)
+		t.add(l)
 	}
 }
 
@@ -80,48 +101,46 @@ func appendKind(fields []zap.Field, limit lockcore.Limit) []zap.Field {
 	return fields
 }
 
-// describe returns the event for an effect, or "" if the trail does not record it.
-func describe(e *lockcore.Effect, following []lockcore.Effect, cause shards.Cause) (event string, extra []zap.Field) {
-	switch e.Kind {
-	case lockcore.Granted:
-		event = eventGranted
+// describe sets the event for an effect, and its fields. It sets none if the trail does not record it.
+func (l *line) describe(e *lockcore.Effect, following []lockcore.Effect, cause shards.Cause) {
+	switch {
+	case e.Kind == lockcore.Granted:
+		l.event = eventGranted
 		if e.Token == cause.MergedToken {
-			event = eventTakenOver
+			l.event = eventTakenOver
 		}
-		return event, []zap.Field{zap.Duration("waited", e.Age), zap.Duration("lease", e.Lease)}
-	case lockcore.TimedOut:
-		if e.Waited {
-			return eventTimedOut, []zap.Field{zap.Duration("waited", e.Age)}
-		}
-	case lockcore.Expired:
-		if e.Planned {
-			return eventReleased, []zap.Field{zap.Duration("held", e.Age), zap.Bool("delayed", true)}
-		}
-		return eventExpired, append(shards.ByFields(e.By()), zap.Duration("held", e.Age), zap.Int("waiters", e.Waiters))
-	case lockcore.Kept:
-		if e.By() != nil {
-			return eventRenewed, append(shards.ByFields(e.By()), zap.Duration("lease", e.Lease), zap.Duration("before", e.Wait))
-		}
-	case lockcore.Released:
-		return describeRelease(e, following, cause)
+		l.times = [2]namedTime{{"waited", e.Age}, {"lease", e.Lease}}
+	case e.Kind == lockcore.TimedOut && e.Waited:
+		l.event = eventTimedOut
+		l.times[0] = namedTime{"waited", e.Age}
+	case e.Kind == lockcore.Expired && e.Planned:
+		l.event = eventReleased
+		l.extra = []zap.Field{zap.Duration("held", e.Age), zap.Bool("delayed", true)}
+	case e.Kind == lockcore.Expired:
+		l.event = eventExpired
+		l.extra = append(shards.ByFields(e.By()), zap.Duration("held", e.Age), zap.Int("waiters", e.Waiters))
+	case e.Kind == lockcore.Kept && e.By() != nil:
+		l.event = eventRenewed
+		l.extra = append(shards.ByFields(e.By()), zap.Duration("lease", e.Lease), zap.Duration("before", e.Wait))
+	case e.Kind == lockcore.Released:
+		l.event, l.extra = describeRelease(e, following, cause)
+		l.times[0] = namedTime{"held", e.Age}
 	}
-	return "", nil
 }
 
 // describeRelease says how a lock ended, and who ended it if that was not its holder.
 func describeRelease(e *lockcore.Effect, following []lockcore.Effect, cause shards.Cause) (event string, extra []zap.Field) {
-	extra = []zap.Field{zap.Duration("held", e.Age)}
 	switch {
 	case cause.ForcedBy != nil:
-		return eventForced, operatorFields(*cause.ForcedBy, extra...)
+		return eventForced, operatorFields(*cause.ForcedBy)
 	case e.Conn == nil && slices.ContainsFunc(following, func(e lockcore.Effect) bool { return e.Kind == lockcore.Cancelled }):
-		return eventCancelled, extra
+		return eventCancelled, nil
 	case e.Conn == nil:
-		return eventReleased, append(extra, zap.Bool("at_another_node", true))
+		return eventReleased, []zap.Field{zap.Bool("at_another_node", true)}
 	}
 	by := e.Conn.(shards.Receiver).Owner()
 	if by.Identity != e.Owner.Identity || by.Client != e.Owner.Client || by.Client == "" && by.Addr != e.Owner.Addr {
-		extra = append(extra, shards.ByFields(by)...)
+		extra = shards.ByFields(by)
 	}
 	return eventReleased, extra
 }
@@ -132,7 +151,7 @@ func operatorFields(by shards.Operator, extra ...zap.Field) []zap.Field {
 
 // RecordConflict records that a key had two holders.
 func (t *Trail) RecordConflict(e events.Event) {
-	t.add(line{event: eventConflict, key: e.Key, token: e.Token, owner: &e.Owner, extra: []zap.Field{
+	t.add(line{event: eventConflict, aboutKey: true, key: e.Key, token: e.Token, owner: e.Owner, extra: []zap.Field{
 		zap.String("lost_token", wire.FormatToken(e.LostToken)), zap.String("lost_identity", e.LostOwner.Identity),
 		zap.String("lost_client", e.LostOwner.Client), logline.ClientNameAs("lost_client_name", e.LostOwner.Client),
 		zap.String("lost_client_addr", e.LostOwner.Addr),

@@ -58,7 +58,7 @@ func (k *denialKind) line(owner lockcore.Owner, extra ...zap.Field) line {
 	if k.overflow {
 		fields = append(fields, zap.Bool("others", true))
 	}
-	return line{event: eventDenied, key: k.key, owner: &owner, extra: append(fields, extra...)}
+	return line{event: eventDenied, aboutKey: true, key: k.key, owner: owner, extra: append(fields, extra...)}
 }
 
 // recordDenial writes the first denial of a kind at once, and counts the others.

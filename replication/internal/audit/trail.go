@@ -26,6 +26,9 @@ const (
 	// MaxPending is the number of unwritten lines at which the trail is full. It stays full until
 	// half of them are written.
 	MaxPending = 10_000
+	// gatherTime is how long lines collect before a writer starts. Waking a thread for each line would
+	// cost more than writing it.
+	gatherTime = 2 * time.Millisecond
 	// retryDelay is the pause after a failed write.
 	retryDelay = 100 * time.Millisecond
 	// stuckAfter is how long one write may take before the node logs an error.
@@ -45,7 +48,7 @@ type Trail struct {
 	mu sync.Mutex
 	// sink stays set after the trail is disabled, for the pending lines.
 	sink    *sink
-	pending []line
+	pending queue
 	// lastNumber is the number of the last line added.
 	lastNumber uint64
 	// writer is nil while no goroutine writes.
@@ -56,6 +59,7 @@ type Trail struct {
 
 // sink is a configured log.
 type sink struct {
+	// core comes from [logline.Printable], so its Write applies the filters of the log.
 	core zapcore.Core
 	name string
 }
@@ -66,6 +70,8 @@ type writer struct {
 	sink  *sink
 	since time.Time
 	err   error
+	// fields is the buffer for the fields of a line.
+	fields []zap.Field
 }
 
 // NewTrail returns a disabled trail.
@@ -126,8 +132,8 @@ func (t *Trail) add(l line) {
 	defer t.mu.Unlock()
 	t.lastNumber++
 	l.number = t.lastNumber
-	t.pending = append(t.pending, l)
-	if len(t.pending) >= MaxPending {
+	t.pending.add(&l)
+	if t.pending.size >= MaxPending {
 		t.full.Store(true)
 	}
 	if t.writer == nil {
@@ -136,8 +142,9 @@ func (t *Trail) add(l line) {
 }
 
 func (t *Trail) startWriter() {
-	t.writer = &writer{sink: t.sink, since: time.Now()}
-	go t.writePending(t.writer)
+	w := &writer{sink: t.sink, since: time.Now()}
+	t.writer = w
+	time.AfterFunc(gatherTime, func() { t.writePending(w) })
 }
 
 func (t *Trail) writePending(w *writer) {
@@ -145,11 +152,12 @@ func (t *Trail) writePending(w *writer) {
 	defer t.mu.Unlock()
 	for t.writer == w {
 		w.sink, w.since = t.sink, time.Now()
-		next := t.pending[0]
+		next := t.pending.first.line
 		t.mu.Unlock()
 		err := t.writeLine(w, &next)
 		t.mu.Lock()
-		if w.err = err; err == nil && t.writer == w {
+		w.err = err
+		if err == nil && t.writer == w {
 			t.removeWritten()
 		}
 	}
@@ -159,13 +167,14 @@ func (t *Trail) writePending(w *writer) {
 // as on a full disk, so a marker line precedes the next attempt.
 func (t *Trail) writeLine(w *writer, l *line) (err error) {
 	write := func(at time.Time, event string, fields ...zap.Field) error {
-		return logline.Write(w.sink.core, zapcore.Entry{Level: zap.InfoLevel, Time: at, LoggerName: w.sink.name, Message: event}, fields)
+		return w.sink.core.Write(zapcore.Entry{Level: zap.InfoLevel, Time: at, LoggerName: w.sink.name, Message: event}, fields)
 	}
 	if w.err != nil {
 		err = write(t.env.Wall(), eventInterrupted, zap.String("event", eventInterrupted))
 	}
 	if err == nil {
-		err = write(l.time, l.event, l.fields()...)
+		w.fields = l.appendFields(w.fields[:0])
+		err = write(l.time, l.event, w.fields...)
 	}
 	if err != nil {
 		time.Sleep(retryDelay)
@@ -174,11 +183,11 @@ func (t *Trail) writeLine(w *writer, l *line) (err error) {
 }
 
 func (t *Trail) removeWritten() {
-	t.pending[0] = line{}
-	if t.pending = t.pending[1:]; len(t.pending) == 0 {
-		t.pending, t.writer = nil, nil
+	t.pending.removeFirst()
+	if t.pending.size == 0 {
+		t.writer = nil
 	}
-	if t.full.Load() && len(t.pending) < MaxPending/2 {
+	if t.full.Load() && t.pending.size < MaxPending/2 {
 		t.full.Store(false)
 		t.signalSpace()
 	}
@@ -205,14 +214,14 @@ func (t *Trail) checkWriter() (stuck bool, pending int, err error) {
 	if hangs && w.sink != t.sink {
 		t.startWriter()
 	}
-	return hangs || w.err != nil, len(t.pending), w.err
+	return hangs || w.err != nil, t.pending.size, w.err
 }
 
 // Progress returns the numbers of the last line written and of the last line added.
 func (t *Trail) Progress() (written, added uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.lastNumber - uint64(len(t.pending)), t.lastNumber
+	return t.lastNumber - uint64(t.pending.size), t.lastNumber //nolint:gosec // not negative
 }
 
 // Flush waits until the log has everything recorded so far.
@@ -240,7 +249,7 @@ func (t *Trail) Close() {
 	defer t.mu.Unlock()
 	if t.writer != nil {
 		t.env.Log().Error("could not write the end of the audit trail",
-			zap.String("event", "audit-lost"), zap.Int("lines", len(t.pending)), zap.Error(t.writer.err))
+			zap.String("event", "audit-lost"), zap.Int("lines", t.pending.size), zap.Error(t.writer.err))
 		t.writer = nil
 	}
 }
