@@ -126,7 +126,7 @@ type App struct {
 	Journal string `json:"journal,omitempty"`
 
 	// With `off`, each connection is served by a goroutine of its own, and not by an event loop. That
-	// is slower, but uses neither epoll nor `io_uring` directly. After a reload, connections that are
+	// is slower, but does not use epoll directly. After a reload, connections that are
 	// in a loop stay there. Default: `on`.
 	EventLoop string `json:"event_loop,omitempty"`
 

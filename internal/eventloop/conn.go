@@ -7,6 +7,12 @@ import (
 	"time"
 )
 
+// Output has bytes for a socket.
+type Output interface {
+	// TryFlush writes what it can without blocking, and leaves the rest to another goroutine.
+	TryFlush()
+}
+
 // Conn is a connection that an event loop polls. Its methods may be called concurrently, but only
 // one Serve or Read may run at a time.
 type Conn interface {
@@ -17,15 +23,13 @@ type Conn interface {
 	// passes. ready should call TryRead. It must not block, because the loop's other sockets wait
 	// for it.
 	Serve(ready func() (more bool))
-	// Defer flushes o at the end of the round, together with the other deferred outputs. That wakes
-	// a client process once for all its replies. Only ready may call Defer.
+	// Defer flushes o at the end of the round, together with the other deferred outputs. So their
+	// decisions share one write of the journal. Only ready may call Defer.
 	Defer(o Output)
 	// Offer asks the loop to run an errand after its current round, and reports whether that will happen.
 	// The errand may block, for about the expected time. A loop takes only short ones, and passes them
 	// to a goroutine if more input is waiting.
 	Offer(errand func(), expected time.Duration) (taken bool)
-	// Join asks for the socket to be in the same loop as the others of the team. 0 is no team.
-	Join(team uint32)
 	// Prioritize makes the loop serve this socket soon, however many others are ready. Call it before
 	// the first read.
 	Prioritize()

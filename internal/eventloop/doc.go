@@ -18,11 +18,16 @@
 //   - turn: one callback for one ready socket.
 //   - round: the turns for one call of epoll, and then the writes that they have deferred.
 //   - errand: a short call that blocks, which a loop with time to spare makes between two rounds.
-//   - watchdog: the goroutine that replaces a runner whose callback is slow, and moves sockets.
-//   - team: sockets that should be in one loop.
+//   - watchdog: the goroutine that replaces a runner whose callback is slow, and counts the loops
+//     that the load needs.
 //
-// A process begins with one loop, and every socket begins in it. The governor adds loops up to the
-// number of cores while that raises the throughput, and takes them away when the load falls.
+// A process begins with one loop, and every socket begins in it. While the loops are nearly always busy,
+// the pool adds more, up to one less than there are cores. Whenever their number changes, the sockets are
+// dealt out anew, each after its next turn.
+//
+// A loop sleeps as soon as it has no input. Polling would answer a single fast caller sooner, but it
+// wastes a core, and on a busy machine each poll loses a time slice. A loop writes each socket with a
+// system call of its own, because io_uring gains nothing below saturation or with TLS.
 //
 // # Invariants
 //

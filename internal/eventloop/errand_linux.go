@@ -56,6 +56,6 @@ func (l *loop) runErrand(r *runner, busy bool) {
 	default:
 		l.beginCall(r)
 		e.run()
-		r.calls.Add(1)
+		r.endCall()
 	}
 }

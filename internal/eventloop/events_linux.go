@@ -70,23 +70,11 @@ func (s *fdConn) readable(l *loop) {
 		s.ready = nil
 	}
 	s.readyMu.Unlock()
-	switch {
-	case !more:
-		s.endInput()
-	default:
-		s.awaitInput()
-	}
-}
 
-// awaitInput lets epoll report the socket's input.
-func (s *fdConn) awaitInput() {
-	if s.watch(unix.EPOLLIN, 0) != nil {
-		s.endInput()
+	if more && s.watch(unix.EPOLLIN, 0) == nil {
+		return
 	}
-}
-
-// endInput leaves the socket's input to the goroutine that waits in Serve or Read.
-func (s *fdConn) endInput() {
+	// The input now belongs to the goroutine that waits in Serve or Read.
 	_ = s.watch(0, unix.EPOLLIN)
 	s.in.signal()
 }
@@ -100,7 +88,5 @@ func (s *fdConn) setPriority(on bool) {
 		s.loop.Load().setPriority(s, on)
 	}
 }
-
-func (s *fdConn) Join(team uint32) { s.team.Store(team) }
 
 func (s *fdConn) Defer(o Output) { s.caller.addDeferred(o) }

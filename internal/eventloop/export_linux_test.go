@@ -16,7 +16,7 @@ func KeepMoving(t *testing.T) {
 		t.Skip("this machine has one core, so there are no event loops")
 	}
 	for range 3 {
-		l, err := startLoop(&loops, 0)
+		l, err := startLoop(&loops)
 		if err != nil {
 			t.Fatal(err)
 		}

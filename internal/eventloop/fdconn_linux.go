@@ -30,9 +30,8 @@ type fdConn struct {
 	loop     atomic.Pointer[loop]
 	priority atomic.Bool
 
-	// The pool chooses the socket's loop by these. turns and received, in bytes, cover one interval.
-	turns, received atomic.Int64
-	team            atomic.Uint32
+	// dealtAmong is the number of loops that were in use when the socket got its loop.
+	dealtAmong atomic.Int64
 
 	in, out direction
 	// readyMu guards ready, the callback of Serve, and is held while it runs.
@@ -100,6 +99,7 @@ func moveSocket(conn net.Conn) *fdConn {
 		return nil
 	}
 	s.loop.Store(first)
+	s.dealtAmong.Store(1)
 	err = raw.Control(func(fd uintptr) {
 		s.fd, _ = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) // -1 on failure
 	})
@@ -172,7 +172,6 @@ func (s *fdConn) blockingRead(tryRead func(p []byte) (int, error), p []byte) (n 
 
 func (s *fdConn) TryRead(p []byte) (n int, err error) {
 	n, err = s.transfer(&s.in, unix.SYS_READ, p)
-	s.received.Add(int64(n))
 	switch {
 	case err == unix.EAGAIN:
 		return 0, nil

@@ -14,7 +14,6 @@ import (
 // as long as the process.
 type loop struct {
 	pool  *pool
-	index int
 	epoll int
 
 	mu sync.Mutex
@@ -22,11 +21,8 @@ type loop struct {
 	sockets map[int32]*fdConn
 	// priority sockets wait for at most one round and one slow callback.
 	priority []*fdConn
-	// deferred outputs are flushed at the end of the round. begun are those that have bytes.
+	// deferred outputs are flushed at the end of the round.
 	deferred []Output
-	begun    []write
-	// active lists the sockets that have had a turn since the pool last asked.
-	active []*fdConn
 
 	errand errandSlot
 	runner atomic.Pointer[runner]
@@ -41,18 +37,14 @@ type runner struct {
 	replaced atomic.Bool
 	// seenCalls belongs to the watchdog.
 	seenCalls uint64
-
-	poller poller
-	// writes is a spare buffer for loop.begun.
-	writes []write
 }
 
-func startLoop(p *pool, index int) (*loop, error) {
+func startLoop(p *pool) (*loop, error) {
 	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, err
 	}
-	l := &loop{pool: p, index: index, epoll: epoll, sockets: make(map[int32]*fdConn)}
+	l := &loop{pool: p, epoll: epoll, sockets: make(map[int32]*fdConn)}
 	l.replaceRunner()
 	return l, nil
 }
@@ -66,13 +58,9 @@ func (l *loop) replaceRunner() {
 	go l.run(next)
 }
 
-const (
-	// yieldAfter is how long a loop runs before it yields to other goroutines. After 10 ms the
-	// runtime's monitor would check on it every 20 µs and take its core away at each system call.
-	yieldAfter = 8 * time.Millisecond
-	// yieldSoon applies instead while the loops leave no core for other goroutines.
-	yieldSoon = 200 * time.Microsecond
-)
+// yieldAfter is how long a loop runs before it yields to other goroutines. After 10 ms the runtime
+// would preempt it, and take its core away while it waits in epoll.
+const yieldAfter = 8 * time.Millisecond
 
 const (
 	// batchSize is the maximum number of events in a round. With fewer, clients would wake more often,
@@ -85,75 +73,74 @@ const (
 )
 
 func (l *loop) run(r *runner) {
-	events := make([]unix.EpollEvent, batchSize)
+	// Finish the round of the previous runner.
 	l.errand.shed()
 	l.servePriority(r)
 	l.flushDeferred(r)
-	for yielded, mayPoll := time.Now(), false; !r.replaced.Load(); {
-		n := l.wait(r, events, mayPoll)
+
+	buf := make([]unix.EpollEvent, batchSize)
+	yielded := time.Now()
+	for !r.replaced.Load() {
+		events := l.wait(buf)
+
 		began := time.Now()
-		// Nodes that share cores would delay each other if they polled for each other's answers.
-		mayPoll = !l.round(r, events[:n], began)
+		l.round(r, events, began)
 		took := time.Since(began)
 		l.busy.Add(int64(took))
-		l.runErrand(r, n == batchSize || took > maxDelay)
-		if ran := began.Sub(yielded) + took; ran > yieldAfter || ran > yieldSoon && l.pool.crowded.Load() {
+		l.runErrand(r, len(events) == batchSize || took > maxDelay)
+
+		if began.Sub(yielded)+took > yieldAfter {
 			runtime.Gosched()
 			yielded = time.Now()
 		}
 	}
 }
 
-// round serves the ready sockets, and flushes their outputs. It reports whether one of
-// them had priority, as only links to other nodes do.
-func (l *loop) round(r *runner, events []unix.EpollEvent, now time.Time) (servedPeer bool) {
-	l.errand.open()
-	priority := l.serve(r, events, now)
-	if len(events) == batchSize {
-		l.servePriority(r)
-	}
-	l.flushDeferred(r) // A replaced runner does so too, because the new one may be asleep.
-	return priority
+// wait returns the next events, or none after a signal. It blocks its thread, because waiting in the
+// runtime's poller would cost a third more for a single request.
+func (l *loop) wait(buf []unix.EpollEvent) []unix.EpollEvent {
+	n, _ := unix.EpollWait(l.epoll, buf, -1)
+	return buf[:max(n, 0)]
 }
 
-// serve gives each ready socket its turn, and reports whether a priority socket was among them.
-func (l *loop) serve(r *runner, events []unix.EpollEvent, flushed time.Time) (priority bool) {
+// round gives each ready socket its turn, and flushes their outputs.
+func (l *loop) round(r *runner, events []unix.EpollEvent, began time.Time) {
+	l.errand.open()
+	flushed := began
 	for i, e := range events {
 		if i > 0 && i%turnsPerLook == 0 && time.Since(flushed) > maxDelay {
-			l.servePriority(r)
-			l.flushDeferred(r)
-			l.runErrand(r, true)
-			l.errand.open()
+			l.flushEarly(r)
 			flushed = time.Now()
 		}
 		if r.replaced.Load() {
 			break // epoll reports the remaining events to the new runner.
 		}
 		// The descriptor may have been reused meanwhile. A spurious event is harmless.
-		if s := l.beginTurn(e.Fd); s != nil {
-			priority = priority || s.priority.Load()
+		if s := l.socket(e.Fd); s != nil {
 			l.dispatch(r, s, e.Events)
+			l.pool.deal(s)
 		}
 	}
-	return priority
-}
 
-// beginTurn returns the socket with the descriptor, or nil, and counts its turn.
-func (l *loop) beginTurn(fd int32) *fdConn {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	s := l.sockets[fd]
-	if s != nil && s.turns.Add(1) == 1 {
-		l.active = append(l.active, s)
+	if len(events) == batchSize {
+		l.servePriority(r)
 	}
-	return s
+	l.flushDeferred(r) // A replaced runner does so too, because the new one may be asleep.
 }
 
-func (l *loop) takeActive() (active []*fdConn) {
+// flushEarly does in the middle of a long round what is otherwise done at its end.
+func (l *loop) flushEarly(r *runner) {
+	l.servePriority(r)
+	l.flushDeferred(r)
+	l.runErrand(r, true)
+	l.errand.open()
+}
+
+// socket returns the socket with the descriptor, or nil.
+func (l *loop) socket(fd int32) *fdConn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	active, l.active = l.active, nil
-	return active
+	return l.sockets[fd]
 }
 
 // servePriority gives the priority sockets a turn without asking epoll. After a full round or a change
@@ -172,7 +159,8 @@ func (l *loop) servePriority(r *runner) {
 func (l *loop) setPriority(s *fdConn, on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.priority = slices.DeleteFunc(l.priority, func(other *fdConn) bool { return other == s }); on {
+	l.priority = slices.DeleteFunc(l.priority, func(other *fdConn) bool { return other == s })
+	if on {
 		l.priority = append(l.priority, s)
 	}
 }
@@ -180,7 +168,7 @@ func (l *loop) setPriority(s *fdConn, on bool) {
 func (l *loop) dispatch(r *runner, s *fdConn, events uint32) {
 	l.beginCall(r)
 	s.handle(l, events)
-	r.calls.Add(1)
+	r.endCall()
 }
 
 // beginCall marks the start of a callback and wakes the watchdog to time it.
@@ -189,48 +177,33 @@ func (l *loop) beginCall(r *runner) {
 	l.pool.wake()
 }
 
+func (r *runner) endCall() { r.calls.Add(1) }
+
 func (l *loop) addDeferred(o Output) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.deferred = append(l.deferred, o)
 }
 
-// flushDeferred is like Flush. It keeps its progress in the loop, so that a new runner can continue
-// if one output is slow.
+// flushDeferred takes one output at a time, so that a new runner can continue if one is slow.
 func (l *loop) flushDeferred(r *runner) {
-	var begun write
-	for {
-		next, writes := l.nextDeferred(r, begun)
-		if next == nil && len(writes) == 0 {
-			return
-		}
+	for o := l.nextDeferred(); o != nil; o = l.nextDeferred() {
 		l.beginCall(r)
-		begun = write{output: next}
-		if next != nil {
-			begun.socket, begun.data = next.BeginWrite()
-		} else {
-			writeAll(writes)
-			clear(writes)
-		}
-		r.calls.Add(1)
+		o.TryFlush()
+		r.endCall()
 	}
 }
 
-// nextDeferred adds begun to the loop's writes, unless it is empty. It then returns the next output to
-// begin. If there is none, or the writes have reached maxWrites, it returns the writes instead.
-func (l *loop) nextDeferred(r *runner, begun write) (next Output, writes []write) {
+// nextDeferred removes the first deferred output and returns it, or nil if there is none.
+func (l *loop) nextDeferred() Output {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(begun.data) > 0 {
-		l.begun = append(l.begun, begun)
+	if len(l.deferred) == 0 {
+		return nil
 	}
-	if len(l.deferred) == 0 || len(l.begun) == maxWrites {
-		l.begun, r.writes = r.writes[:0], l.begun
-		return nil, r.writes
-	}
-	next = l.deferred[0]
+	next := l.deferred[0]
 	l.deferred = slices.Delete(l.deferred, 0, 1)
-	return next, nil
+	return next
 }
 
 // watch changes the set of events that epoll reports for a socket.

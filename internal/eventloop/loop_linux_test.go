@@ -51,12 +51,7 @@ func loopOf(c Conn) *loop { return c.(*fdConn).loop.Load() }
 // Call is an output that only calls a function.
 type Call func()
 
-func (f Call) BeginWrite() (*Socket, []byte) {
-	f()
-	return nil, nil
-}
-
-func (Call) EndWrite(int) {}
+func (f Call) TryFlush() { f() }
 
 // The other sockets are always ready, so epoll reports the priority socket last. The test takes the
 // median because a busy machine sometimes stalls the loop's thread.

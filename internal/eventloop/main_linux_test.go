@@ -11,7 +11,7 @@ import (
 // TestMain also fails if the first loop remembers a socket after all tests have closed theirs.
 func TestMain(m *testing.M) {
 	code := leaks.Run(m)
-	if l := loops.first.Load(); l != nil {
+	if l := loops.start(); l != nil {
 		l.mu.Lock()
 		if len(l.sockets)+len(l.priority) > 0 {
 			fmt.Fprintf(os.Stderr, "FAIL: a loop still has %d watched and %d priority sockets\n", len(l.sockets), len(l.priority))

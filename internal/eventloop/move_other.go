@@ -9,5 +9,3 @@ func Move(net.Conn) Conn { return nil }
 
 // Loops returns 0.
 func Loops() int { return 0 }
-
-func writeTogether([]write) bool { return false }

@@ -114,16 +114,6 @@ func (s *Socket) Offer(errand func(), expected time.Duration) (taken bool) {
 	return s.polled != nil && s.polled.Offer(errand, expected)
 }
 
-// Join asks for the socket to be in the same event loop as the others of the team. It is only a
-// hint, and 0 is no team.
-func (s *Socket) Join(team uint32) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.polled != nil {
-		s.polled.Join(team)
-	}
-}
-
 // Receive reads on behalf of Serve. It blocks only without an event loop, and may return 0 bytes
 // without an error.
 func (s *Socket) Receive(p []byte) (int, error) {

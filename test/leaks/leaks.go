@@ -78,13 +78,13 @@ func goroutines() map[string]string {
 }
 
 // Descriptors lists the open files, sockets and pipes, each with its number. It leaves
-// out the pollers and rings, which Go and the event loops open on first use and keep.
+// out the pollers, which Go and the event loops open on first use and keep.
 func Descriptors() (open []string) {
 	const dir = "/proc/self/fd/"
 	entries, _ := os.ReadDir(dir)
 	for _, entry := range entries {
 		target, err := os.Readlink(dir + entry.Name())
-		if err == nil && !strings.HasPrefix(target, "anon_inode:[event") && target != "anon_inode:[io_uring]" {
+		if err == nil && !strings.HasPrefix(target, "anon_inode:[event") {
 			open = append(open, entry.Name()+" ("+target+")")
 		}
 	}

@@ -65,8 +65,6 @@ type Conn struct {
 	list         memberList
 	// everQueued reports whether any acquire of this connection has waited in a shard.
 	everQueued bool
-	// lastAwaited is the checksum of the last key for which the connection has waited.
-	lastAwaited uint32
 }
 
 func newConn(s *Server, socket net.Conn) *Conn {

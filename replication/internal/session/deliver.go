@@ -5,7 +5,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -95,12 +94,7 @@ func (c *Conn) endBatch() (recorded bool, other *Conn) {
 // ready connections, so that their decisions travel together.
 type logOutput Server
 
-func (l *logOutput) BeginWrite() (*eventloop.Socket, []byte) {
-	l.Flush()
-	return nil, nil
-}
-
-func (*logOutput) EndWrite(int) {}
+func (l *logOutput) TryFlush() { l.Flush() }
 
 // notify sends a line that answers no request.
 func (c *Conn) notify(r *wire.Reply) {

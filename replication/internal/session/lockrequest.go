@@ -1,8 +1,6 @@
 package session
 
 import (
-	"hash/crc32"
-
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
@@ -127,7 +125,6 @@ func (c *Conn) commit(s *shards.Shard, at lockcore.Instant, r *wire.Request, eff
 	c.batch.recorded = s.Commit(effects, shards.Cause{Requester: c}) || c.batch.recorded
 	if queued {
 		c.out.NoteDecision() // A client can ping to learn that it has its place.
-		c.noteContention(r.Key)
 	}
 }
 
@@ -155,16 +152,6 @@ func (c *Conn) reportRefusal(r *wire.Request, refusal lockcore.Refusal) {
 	case lockcore.WrongLimit:
 		c.reportDenial(&c.principal, r, audit.DeniedLimit, "")
 	}
-}
-
-// noteContention moves the clients that keep waiting for one key into one event loop. A handover then
-// needs no other core.
-func (c *Conn) noteContention(key []byte) {
-	sum := crc32.ChecksumIEEE(key)
-	if sum == c.lastAwaited {
-		c.socket.Join(sum)
-	}
-	c.lastAwaited = sum
 }
 
 // apply passes a request to the table.

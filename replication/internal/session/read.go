@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"io"
 
-	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/quota"
@@ -113,7 +112,7 @@ func (c *Conn) repliesStuck() bool {
 	if c.out.Size() == 0 {
 		return false
 	}
-	eventloop.Flush(c.out)
+	c.out.TryFlush()
 	return c.out.Size() > 0 && c.out.DelayedBytes() == 0
 }
 
@@ -174,13 +173,14 @@ func (c *Conn) processBatch(buf []byte) (n int, ok bool) {
 func (c *Conn) unlockAndSend() {
 	recorded, other := c.endBatch()
 	c.requestMu.Unlock()
-	switch log := (*logOutput)(c.server); {
+	switch {
 	case other != nil:
 		// The key is unused until its next holder knows. If the grant waited for the end of the
 		// round, handovers would be a fifth slower.
-		eventloop.Flush(log, other.out)
+		c.server.Flush()
+		other.out.TryFlush()
 	case recorded && c.step.inLoop:
-		c.socket.Defer(log)
+		c.socket.Defer((*logOutput)(c.server))
 	case recorded:
 		c.server.Flush()
 	}

@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
@@ -81,25 +80,19 @@ const maxInlineFlushes = 64
 
 // Release is the value for [service.Gate.Release]. The reader of an acknowledgement writes the replies
 // itself, because that costs less than waking a goroutine.
+//
+// It holds the engine's mutex, so it leaves every write of the journal to the commit queue. Even a write to
+// the system's cache can hang.
 func Release(released []service.DelayedReplies) {
-	inline := make([]eventloop.Output, 0, maxInlineFlushes)
-	for _, replies := range released {
-		if o := replies.(*Outbox); len(inline) < maxInlineFlushes {
-			inline = append(inline, (*afterGate)(o))
+	for i, replies := range released {
+		o := replies.(*Outbox)
+		if i < maxInlineFlushes {
+			o.tryFlush(false)
 		} else {
 			o.FlushAsync()
 		}
 	}
-	eventloop.Flush(inline...)
 }
-
-// afterGate is an outbox that the gate has released. Its caller holds the engine's mutex, so it leaves every
-// write of the journal to the commit queue. Even a write to the system's cache can hang.
-type afterGate Outbox
-
-func (a *afterGate) BeginWrite() (*eventloop.Socket, []byte) { return (*Outbox)(a).beginWrite(false) }
-
-func (a *afterGate) EndWrite(n int) { (*Outbox)(a).EndWrite(n) }
 
 // awaitedIndex returns the index of the first barrier, or 0 if there is none or it is unknown.
 func (o *Outbox) awaitedIndex() uint64 {

@@ -3,8 +3,6 @@ package outbox
 import (
 	"slices"
 	"sync"
-
-	"github.com/caddylock/caddylock/internal/eventloop"
 )
 
 // commitQueue has the outboxes whose replies wait for the disk. One goroutine waits for all of them,
@@ -16,7 +14,7 @@ type commitQueue struct {
 	running bool
 	// errand is commitAsErrand, and ready is the buffer for remove. They save two allocations for each write.
 	errand func()
-	ready  []eventloop.Output
+	ready  []*Outbox
 }
 
 // awaitDisk writes the taken replies of an outbox once the journal has their decisions.
@@ -55,7 +53,9 @@ func (s *Shared) runCommits() {
 func (s *Shared) commitUpTo(first *Outbox) {
 	s.Journal.CommitUpTo(first.taken.write)
 	ready := s.commits.remove(func(o *Outbox) bool { return o == first || s.Journal.Written(o.taken.write) })
-	eventloop.Flush(ready...)
+	for _, o := range ready {
+		o.tryWriteTaken()
+	}
 	clear(ready)
 }
 
@@ -70,7 +70,7 @@ func (q *commitQueue) first() *Outbox {
 }
 
 // remove takes outboxes out of the queue. The result is valid until the next call.
-func (q *commitQueue) remove(ready func(*Outbox) bool) []eventloop.Output {
+func (q *commitQueue) remove(ready func(*Outbox) bool) []*Outbox {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.ready = q.ready[:0]
@@ -78,15 +78,8 @@ func (q *commitQueue) remove(ready func(*Outbox) bool) []eventloop.Output {
 		if !ready(o) {
 			return false
 		}
-		q.ready = append(q.ready, (*afterCommit)(o))
+		q.ready = append(q.ready, o)
 		return true
 	})
 	return q.ready
 }
-
-// afterCommit is an outbox that has left the queue.
-type afterCommit Outbox
-
-func (a *afterCommit) BeginWrite() (*eventloop.Socket, []byte) { return (*Outbox)(a).offerTaken() }
-
-func (a *afterCommit) EndWrite(n int) { (*Outbox)(a).EndWrite(n) }

@@ -80,7 +80,7 @@ func (c *diskClients) decide(t *testing.T) (o *Outbox, here, there net.Conn) {
 	here, there = socketPair(t)
 	o = New(&c.shared, eventloop.NewSocket(here), new(fakeConn))
 	o.AddLine([]byte("a"))
-	eventloop.Flush(o)
+	o.TryFlush()
 	return o, here, there
 }
 
@@ -99,7 +99,7 @@ func TestConnectionsShareOneGoroutineAndOneWriteOfTheJournal(t *testing.T) {
 	<-c.writing
 	first.AddLine([]byte("b"))
 	first.EndBatch()
-	eventloop.Flush(first)
+	first.TryFlush()
 	var clients []net.Conn
 	for range 20 {
 		_, _, client := c.decide(t)

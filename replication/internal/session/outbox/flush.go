@@ -1,7 +1,5 @@
 package outbox
 
-import "github.com/caddylock/caddylock/internal/eventloop"
-
 // Flush writes until no more replies may leave. After an error the connection is unusable.
 func (o *Outbox) Flush() error {
 	o.lockWrites()
@@ -11,22 +9,21 @@ func (o *Outbox) Flush() error {
 // FlushAsync flushes on a new goroutine.
 func (o *Outbox) FlushAsync() { o.shared.Env.Go(func() { _ = o.Flush() }) }
 
-// BeginWrite implements [eventloop.Output]. It leaves the replies to another goroutine if they have
+// TryFlush writes what the socket takes at once. It leaves the replies to another goroutine if they have
 // to wait for the socket or the disk.
-func (o *Outbox) BeginWrite() (*eventloop.Socket, []byte) { return o.beginWrite(true) }
+func (o *Outbox) TryFlush() { o.tryFlush(true) }
 
-// beginWrite writes the journal itself only if mayCommit is set, and the write is likely to be quick.
-func (o *Outbox) beginWrite(mayCommit bool) (*eventloop.Socket, []byte) {
+// tryFlush writes the journal itself only if mayCommit is set, and the write is likely to be quick.
+func (o *Outbox) tryFlush(mayCommit bool) {
 	if !o.socket.CanTryWrite() || !o.tryLockWrites() {
 		if !o.hasWriter() {
 			o.FlushAsync()
 		}
-		return nil, nil
+		return
 	}
-	if !o.takeNext(mayCommit) {
-		return nil, nil
+	if o.takeNext(mayCommit) {
+		o.tryWriteTaken()
 	}
-	return o.offerTaken()
 }
 
 // takeNext takes the next replies, and reports whether the caller should write them. Otherwise the
@@ -44,18 +41,16 @@ func (o *Outbox) takeNext(mayCommit bool) bool {
 	return false
 }
 
-// offerTaken returns the taken replies for a BeginWrite, once the journal has their decisions.
-func (o *Outbox) offerTaken() (*eventloop.Socket, []byte) {
+// tryWriteTaken writes the taken replies once the journal has their decisions, and gives up writeLock. A
+// goroutine writes what is left, so that a busy connection cannot keep the caller.
+func (o *Outbox) tryWriteTaken() {
 	data := o.commit(o.taken)
 	if data == nil {
 		o.unlockWrites()
+		return
 	}
-	return o.socket, data
-}
 
-// EndWrite implements [eventloop.Output]. A goroutine writes what is left, so that a busy connection
-// cannot keep the caller.
-func (o *Outbox) EndWrite(n int) {
+	n := o.socket.TryWrite(data)
 	o.shared.BytesWritten.Add(uint64(n))
 	o.taken = replies{data: o.taken.data[n:]}
 	if len(o.taken.data) > 0 || o.takeNext(true) {

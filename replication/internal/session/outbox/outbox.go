@@ -1,6 +1,6 @@
 // Package outbox queues the replies of one client connection and writes them to its socket.
 //
-// There are three ways to write: [Outbox.Flush] blocks, [eventloop.Flush] writes what the socket
+// There are three ways to write: [Outbox.Flush] blocks, [Outbox.TryFlush] writes what the socket
 // takes at once, and [Outbox.FlushAsync] leaves it to a goroutine.
 //
 // # Invariants
