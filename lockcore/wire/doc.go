@@ -31,6 +31,6 @@
 //  3. Times are rounded up, so a positive time is never written as 0.
 //  4. The reply to an accepted or refused request fits a line, if its address has at most 3,000
 //     bytes.
-//  5. A certain result of [Recognize] does not change with more bytes, and every valid request but
-//     [OpList] is recognized.
+//  5. A certain result of [Recognize] does not change with more bytes, and every valid request is
+//     recognized.
 package wire

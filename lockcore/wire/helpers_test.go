@@ -27,7 +27,7 @@ func equal[T Request | Reply](a, b T) bool {
 		if isBytes && !bytes.Equal(p, y.Field(i).Bytes()) {
 			return false
 		}
-		if !isBytes && x.Field(i).Interface() != y.Field(i).Interface() {
+		if !isBytes && !reflect.DeepEqual(x.Field(i).Interface(), y.Field(i).Interface()) {
 			return false
 		}
 	}

@@ -26,7 +26,7 @@ func recognize(prefix []byte) verdict {
 	switch {
 	case len(prefix) == 0:
 		return unsure
-	case !isOp(prefix[0]):
+	case !isOp(prefix[0]) && Op(prefix[0]) != OpList:
 		return no
 	case len(prefix) == 1:
 		return unsure
@@ -70,7 +70,7 @@ func recognizeRest(op Op, rest []byte) verdict {
 		return yes
 	case len(rest) == 1:
 		return unsure
-	case isDigit(rest[1]), op == OpHello && isClientByte(rest[1]):
+	case isDigit(rest[1]), op == OpHello && isClientByte(rest[1]), op == OpList && rest[1] == '*':
 		return yes
 	default:
 		return no

@@ -55,8 +55,7 @@ const (
 	// the same reason. Key has the names, separated by spaces, or "-". Any further op gets a letter of its
 	// own and an ability.
 	OpCan Op = 'F'
-	// OpList names a member of the pool that the next request is about. It needs [AbilityPools], has no reply,
-	// and cannot begin a connection.
+	// OpList names a member of the pool that the next request is about. It needs [AbilityPools], and has no reply.
 	OpList Op = 'L'
 )
 

@@ -20,7 +20,7 @@ var (
 		release-token renew-token query holder campaign resign fake close`)
 	timeFields = strings.Fields("lease margin interval wait at-least at-most block ping-interval ping-timeout dial-timeout unavailable-after")
 	// features are what a driver may lack.
-	features = strings.Fields("cancel exit-release election fake")
+	features = strings.Fields("cancel exit-release election fake pools")
 	// plainer undoes the escapes that the protocol does not need, for readable transcripts.
 	plainer = strings.NewReplacer("+", "%20", "%2F", "/", "%3A", ":", "%2C", ",")
 )

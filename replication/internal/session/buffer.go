@@ -29,23 +29,39 @@ type buffer struct {
 	alarmAt  lockcore.Instant
 }
 
-// bufferedRequest is a lock request with its own copy of the key.
+// bufferedRequest is a lock request in its encoding, which is much smaller than a [wire.Request].
 type bufferedRequest struct {
-	wire.Request
+	op      wire.Op
+	wait    time.Duration
+	line    []byte
+	members []wire.Member
 	arrived lockcore.Instant
 }
 
-func (b *bufferedRequest) request() *wire.Request { return new(b.Request) }
+func newBufferedRequest(now lockcore.Instant, r wire.Request) bufferedRequest {
+	b := bufferedRequest{op: r.Op, wait: r.Wait, members: r.Members, arrived: now}
+	r.Members = nil
+	line := wire.AppendRequest(nil, &r)
+	b.line = bytes.Clone(line[:len(line)-1])
+	return b
+}
 
-// size estimates the memory of the struct, its key and its members.
-func (b *bufferedRequest) size() int { return 192 + len(b.Key) + sizeOfMembers(b.Members...) }
+func (b *bufferedRequest) request() *wire.Request {
+	r := new(wire.Request)
+	_ = wire.ParseRequest(b.line, r) // A valid request round-trips.
+	r.Members = b.members
+	return r
+}
+
+// size estimates the memory of the struct, its line and its members.
+func (b *bufferedRequest) size() int { return 72 + len(b.line) + sizeOfMembers(b.members...) }
 
 // waitEnd returns when the wait of an acquire ends, counted from its arrival.
 func (b *bufferedRequest) waitEnd() lockcore.Instant {
-	if b.Op != wire.OpAcquire || b.Wait == wire.Try || b.Wait == wire.Forever {
+	if b.op != wire.OpAcquire || b.wait == wire.Try || b.wait == wire.Forever {
 		return lockcore.Never
 	}
-	return b.arrived.Add(b.Wait)
+	return b.arrived.Add(b.wait)
 }
 
 // deadline returns when the request is answered even without an active node.
@@ -88,8 +104,7 @@ func (c *Conn) bufferOrRefuse(now lockcore.Instant, r *wire.Request) {
 }
 
 func (c *Conn) addBuffered(now lockcore.Instant, r *wire.Request) {
-	b := bufferedRequest{Request: *r, arrived: now}
-	b.Key = bytes.Clone(r.Key)
+	b := newBufferedRequest(now, *r)
 	c.buffer.requests = append(c.buffer.requests, b)
 	c.setBufferSize(c.buffer.size + b.size())
 	c.retryBy(now, c.deadline(&b))

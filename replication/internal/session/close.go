@@ -98,10 +98,10 @@ func (c *Conn) finishBuffered() {
 	c.advance(closing)
 	c.requestMu.Lock()
 	c.setBuffered(slices.DeleteFunc(c.buffer.requests, func(b bufferedRequest) bool {
-		if b.Op == wire.OpAcquire {
+		if b.op == wire.OpAcquire {
 			c.refuse(b.request(), wire.CodeNotReady)
 		}
-		return b.Op == wire.OpAcquire
+		return b.op == wire.OpAcquire
 	}))
 	mustDequeue := c.everQueued && len(c.buffer.requests) > 0
 	c.requestMu.Unlock()
