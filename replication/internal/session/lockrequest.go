@@ -118,7 +118,7 @@ func (c *Conn) commit(s *shards.Shard, at lockcore.Instant, r *wire.Request, eff
 		return
 	}
 	if r.Outcome != 0 {
-		c.server.NoteOutcome(s.Index(), r, effects)
+		c.server.NoteOutcome(s.Index(), new(*r), effects) // Passing r would move every request to the heap.
 	}
 
 	queued := last.Kind == lockcore.Queued // The effects are valid only until the shard is unlocked.
