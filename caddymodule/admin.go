@@ -25,6 +25,7 @@ func init() {
 //	GET    /lock/keys/{key}    one key with its holder and its queue
 //	GET    /lock/contended     the most contended keys
 //	GET    /lock/history       past waits, runs, expiries and forced releases
+//	GET    /lock/pools         who has which member of each pool
 //	GET    /lock/usages        each identity's usage and limits
 //	GET    /lock/denials       recent denials and their reasons
 //	GET    /lock/may           whether a client may do something, and by which rule

@@ -49,6 +49,12 @@ func (n *Node) ContendedAmong(limit int, filter func(key []byte) bool) (byWait, 
 	return n.shards.Contended(limit, filter)
 }
 
+// Pools returns up to limit of the pools that this node has recently served, those with waiters first, and
+// reports whether there are more. Unless may is nil, it must include every member of a pool.
+func (n *Node) Pools(may KeyFilter, limit int) (pools []Pool, more bool) {
+	return n.shards.Pools.List(may, limit)
+}
+
 // Watch returns a watcher that receives the recent notable events, and then new events.
 func (n *Node) Watch(w Watch) *Watcher { return n.hub.Watch(w) }
 

@@ -8,6 +8,7 @@
 //	GET    /history?key=&since=…     long waits, runs, expiries and forced releases, newest first
 //	GET    /history/contended?limit= the keys with the most waiting in the last hour and day
 //	GET    /history/series           the load in the last 24 hours
+//	GET    /pools?limit=             the pools, with their members, holders and waiters
 //	GET    /usages                   each identity's usage and limits
 //	GET    /denials?limit=           recently denied requests
 //	GET    /may?identity=&op=&key=   a dry run of the access rules

@@ -143,7 +143,7 @@ func (h *Handler) LogRefusal(r *http.Request, err error) {
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	methods := h.endpoint(r.URL.EscapedPath())
 	if methods == nil { // caddylock matches the start of this message to detect an older server.
-		return errorf(http.StatusNotFound, "there is nothing at this path; ask for status, keys, keys/…, browse, contended, history, usages, denials, may or events")
+		return errorf(http.StatusNotFound, "there is nothing at this path; ask for status, keys, keys/…, browse, contended, pools, history, usages, denials, may or events")
 	}
 	serve := methods[r.Method]
 	if serve == nil {
@@ -177,6 +177,8 @@ func (h *Handler) endpoint(path string) map[string]serveFunc {
 		return map[string]serveFunc{http.MethodGet: serveMostContended}
 	case "/history/series":
 		return map[string]serveFunc{http.MethodGet: serveSeries}
+	case "/pools":
+return map[string]serveFunc{http.MethodGet: servePools}
 	case "/usages":
 		return map[string]serveFunc{http.MethodGet: serveUsages}
 	case "/may":

@@ -157,8 +157,8 @@ func TestBadRequestsAreExplained(t *testing.T) {
 		status       int
 		message      string
 	}{
-		{"GET", "/lock/", 404, "there is nothing at this path; ask for status, keys, keys/…, browse, contended, history, usages, denials, may or events"},
-		{"GET", "/lock/status/x", 404, "there is nothing at this path; ask for status, keys, keys/…, browse, contended, history, usages, denials, may or events"},
+		{"GET", "/lock/", 404, "there is nothing at this path; ask for status, keys, keys/…, browse, contended, pools, history, usages, denials, may or events"},
+		{"GET", "/lock/status/x", 404, "there is nothing at this path; ask for status, keys, keys/…, browse, contended, pools, history, usages, denials, may or events"},
 		{"POST", "/lock/status", 405, "method POST is not allowed; use GET"},
 		{"PUT", "/lock/keys/k", 405, "method PUT is not allowed; use DELETE or GET"},
 		{"GET", "/lock/status?a=1", 400, `unknown parameter "a"; leave it out`},

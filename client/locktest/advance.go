@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -51,6 +52,15 @@ func (s *Server) AwaitWaiters(key string, n int) {
 	}) {
 		s.fatalf("%q has %d waiters after %s, want %d", key, got, patience, n)
 	}
+}
+
+// AwaitPoolWaiters is like [Server.AwaitWaiters] for the callers of the pool with these keys.
+func (s *Server) AwaitPoolWaiters(keys []string, n int) {
+	members := wire.MembersOf(keys, 0)
+	if err := wire.CheckPool(members, 1); err != nil {
+		s.fatalf("AwaitPoolWaiters: %v", err)
+	}
+	s.AwaitWaiters(wire.PoolName(members), n)
 }
 
 // countWaiters counts the connected waiters that match.

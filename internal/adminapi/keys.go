@@ -34,7 +34,7 @@ type Owner struct {
 type Lock struct {
 	Key
 	// Hold describes the holder with the greatest token. It is nil if the key has no holder, which
-	// happens when all its waiters are disconnected.
+	// happens when all its waiters are disconnected, or the key is the name of a [Pool].
 	*Hold
 	Waiters int `json:"waiters"`
 	// LongestWait is the age of the oldest current waiter.

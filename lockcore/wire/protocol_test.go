@@ -67,7 +67,9 @@ func (c *dialogueChecker) request(line string) error {
 	var r Request
 	switch err := ParseRequest([]byte(line), &r).(type) {
 	case nil:
-		c.open = append(c.open, requestID(r.Op, r.Tag, r.Target, r.Key))
+		if r.Op != OpList {
+			c.open = append(c.open, requestID(r.Op, r.Tag, r.Target, r.Key))
+		}
 		if sent := request(r); sent != line+"\n" {
 			return fmt.Errorf("it would be written %q", sent)
 		}
@@ -99,6 +101,9 @@ func (c *dialogueChecker) reply(line string) error {
 	}
 	switch r.Kind {
 	case KindMoved, KindError:
+	case KindOffered, KindMembers:
+		op = OpAcquire
+		r.Key = []byte(PoolKey)
 	case KindTimeout:
 		op = OpAcquire
 	default:

@@ -39,9 +39,35 @@ func WarnIfEmpty(cmd *cobra.Command, flag string) {
 	cmd.Flags().Lookup(flag).Annotations = map[string][]string{emptyAnnotation: {}}
 }
 
+// poolAnnotation marks the commands of [AcceptPoolNames].
+const poolAnnotation = "accept-pool-names"
+
+// AcceptPoolNames keeps cmd from taking a pool's name, such as gpu/{0..3}, for a mistake. It returns cmd.
+func AcceptPoolNames(cmd *cobra.Command) *cobra.Command {
+	if cmd.Annotations == nil {
+		cmd.Annotations = make(map[string]string)
+	}
+	cmd.Annotations[poolAnnotation] = "true"
+	return cmd
+}
+
+// withoutPatterns replaces each pattern with its first key, if cmd accepts patterns. The command itself
+// rejects an invalid one.
+func withoutPatterns(cmd *cobra.Command, args []string) (keys []string) {
+	if anyOf, _ := cmd.Flags().GetBool("any"); !anyOf && cmd.Annotations[poolAnnotation] == "" {
+		return args
+	}
+	for _, arg := range args {
+		expanded, _ := input.Keys(arg)
+		keys = append(keys, append(expanded, "")[0])
+	}
+	return keys
+}
+
 // warnOfTypos warns of arguments and flags that are valid, but probably not what the user meant.
 // The command's usage line tells which arguments are keys or prefixes.
 func (s *System) warnOfTypos(cmd *cobra.Command, args []string) {
+	args = withoutPatterns(cmd, args)
 	_, usage, _ := strings.Cut(cmd.Use, " ")
 	for i, name := range strings.Fields(usage) {
 		if i >= len(args) {
@@ -77,7 +103,7 @@ func (s *System) warnOfFlag(cmd *cobra.Command, flag *pflag.Flag) {
 		values = list.GetSlice()
 	}
 	if name, _ := pflag.UnquoteUsage(flag); name == "KEY" {
-		s.warnOfKeys("key", typo.InKey, values...)
+		s.warnOfKeys("key", typo.InKey, withoutPatterns(cmd, values)...)
 	}
 	if _, marked := flag.Annotations[emptyAnnotation]; marked && flag.Value.String() == "" {
 		s.PrintStderr(fmt.Sprintf("warning: --%s is empty, so it is ignored; give it a value, or leave it out", flag.Name))

@@ -18,6 +18,9 @@ Use this in scripts that cannot run under "caddylock run".
 
 With --and, it prints one line for each key, in the order given.
 
+` + poolHelp + `
+It then prints the key before each token.
+
 ` + cli.ExitHelp
 
 const acquireExample = `
@@ -42,11 +45,7 @@ type acquire struct {
 }
 
 func (a *acquire) run(ctx context.Context, args []string) error {
-	key, err := cli.OneKey(args)
-	if err != nil {
-		return err
-	}
-	req, err := newRequest(a.flags, a.connection, key)
+	req, err := newRequest(a.flags, a.connection, args)
 	if err != nil {
 		return err
 	}
@@ -81,6 +80,9 @@ func (a *acquire) print(ctx context.Context, held []*client.Lock) error {
 
 func (a *acquire) format(lock *client.Lock) []byte {
 	token := wire.FormatToken(lock.Token())
+	if !a.json && a.flags.isPool() {
+		return []byte(cli.QuoteKey(lock.Key()) + " " + token + "\n")
+	}
 	if !a.json {
 		return []byte(token + "\n")
 	}

@@ -29,6 +29,11 @@ type acquireFlags struct {
 	limit, conflictCode int
 	and                 []string
 	name                string
+
+	// or, anyOf and take describe a pool.
+	or    []string
+	anyOf bool
+	take  int
 }
 
 // addAcquireFlags declares the flags. defaultName describes the default of --name in the help.
@@ -41,6 +46,7 @@ func addAcquireFlags(cmd *cobra.Command, defaultName string) *acquireFlags {
 	f.set.BoolVar(&f.shared, "shared", false, "share the key with other readers")
 	f.set.IntVar(&f.limit, "limit", 1, "share the key among at most `N` holders")
 	f.set.StringArrayVar(&f.and, "and", nil, "also acquire this `KEY`, all or none; may be repeated")
+	f.addPoolFlags()
 	f.set.StringVar(&f.name, "name", "", "the holder's `name` for other clients and operators (or LOCK_NAME; default "+defaultName+")")
 	f.set.BoolVarP(&f.quiet, "quiet", "q", false, "do not report a wait, or that the key is held; other errors are still printed")
 	f.set.IntVar(&f.conflictCode, "conflict-exit-code", cli.ExitTimeout, "the exit `code` if --try or --wait does not get the lock")
@@ -66,7 +72,7 @@ func (f *acquireFlags) check() error {
 	case f.set.Changed("name") && !isName(f.name):
 		return cli.UsageErrorf("--name is %q: it needs an ASCII letter or digit", f.name)
 	}
-	return nil
+	return f.checkPool()
 }
 
 // isName reports whether [client.WithName] accepts name.
@@ -76,8 +82,16 @@ func isName(name string) bool {
 	})
 }
 
-// keys returns first, followed by the keys of --and.
-func (f *acquireFlags) keys(first string) ([]string, error) {
+// keys returns the keys of the arguments, followed by those of --and or --or.
+func (f *acquireFlags) keys(args []string) ([]string, error) {
+	first, err := cli.OneKey(args)
+	switch {
+	case err != nil && !f.anyOf:
+		return nil, err
+	case f.isPool():
+		return f.members(args)
+	}
+
 	keys := []string{first}
 	for _, arg := range f.and {
 		key, err := cli.ParseKey(arg)
@@ -130,6 +144,10 @@ func (f *acquireFlags) conflict(held *client.HeldError) error {
 	switch known := held.Holder.Holders > 0; {
 	case f.quiet:
 		return &cli.QuietExit{Code: f.conflictCode}
+	case f.isPool() && f.try:
+		return cli.ExitErrorf(f.conflictCode, "cannot have %s now: too few are free, or an earlier caller is next", f.describeDemand(held.Key))
+	case f.isPool():
+		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %s after %s", f.describeDemand(held.Key), f.wait)
 	case f.try && known:
 		return cli.ExitErrorf(f.conflictCode, "%q is %s%s", held.Key, held.Holder, f.sharingHint(held.Holder))
 	case f.try:

@@ -52,22 +52,30 @@ func parseEnclosing(list string) (locks []enclosingLock) {
 // checkEnclosing returns errEnclosed if the request would wait for a run that waits for this process.
 // The environment only raises the suspicion, and an attempt to acquire the key confirms it.
 func (r *request) checkEnclosing(ctx context.Context, locks *client.Client) error {
-	for _, key := range r.keys {
-		tokens := r.excludedBy(key)
-		if tokens == nil {
-			continue
-		}
+	spare := 0 // how many keys the request can do without
+	if r.flags.isPool() {
+		spare = len(r.keys) - r.flags.take
+	}
 
+	suspects := slices.DeleteFunc(slices.Clone(r.keys), func(key string) bool { return r.excludedBy(key) == nil })
+	if len(suspects) <= spare {
+		return nil
+	}
+
+	for _, key := range suspects {
 		lock, err := locks.TryAcquire(ctx, key, append(r.flags.sharing(), client.WithLease(r.flags.lease))...)
 		if err == nil {
 			err = lock.Release(ctx)
 		}
 		held, isHeld := errors.AsType[*client.HeldError](err)
 		switch {
-		case isHeld && mayHold(tokens, held.Holder):
-			return fmt.Errorf("%q is %w", key, errEnclosed)
+		case isHeld && mayHold(r.excludedBy(key), held.Holder):
+			spare--
 		case !isHeld && err != nil:
 			return err
+		}
+		if spare < 0 {
+			return fmt.Errorf("%q is %w", key, errEnclosed)
 		}
 	}
 	return nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"golang.org/x/term"
@@ -37,7 +36,7 @@ func noticeDelay(f *acquireFlags, c *connection) time.Duration {
 func (r *request) printNotices(ctx context.Context, locks *client.Client) {
 	const outage = "" // No key is empty.
 	told := make(map[string]bool)
-	keys := slices.Sorted(slices.Values(r.keys))
+	keys := r.awaitedKeys()
 	awaited := func() string { return keys[min(int(r.granted.Load()), len(keys)-1)] }
 
 	for {
@@ -72,6 +71,8 @@ func (r *request) describeWait(ctx context.Context, locks *client.Client, key st
 	unavailable, isOutage := errors.AsType[*client.UnavailableError](err)
 
 	switch {
+	case r.flags.isPool() && (err == nil || !isOutage && errors.Is(err, client.ErrRefused)):
+		return "waiting for " + r.flags.describeDemand(key), true
 	case holder.Holders > 0:
 		return fmt.Sprintf("waiting for %q, which is %s", key, holder), true
 	case isOutage:

@@ -29,12 +29,12 @@ type request struct {
 	granted atomic.Int64
 }
 
-// newRequest checks the flags, and returns the request for key and the keys of --and.
-func newRequest(f *acquireFlags, c *connection, key string) (*request, error) {
+// newRequest checks the flags, and returns the request for the keys in args and in the flags.
+func newRequest(f *acquireFlags, c *connection, args []string) (*request, error) {
 	if err := f.check(); err != nil {
 		return nil, err
 	}
-	keys, err := f.keys(key)
+	keys, err := f.keys(args)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +67,7 @@ func (r *request) observe(_ context.Context, e client.Event) {
 
 // acquire acquires all keys or none.
 func (r *request) acquire(ctx context.Context, locks *client.Client, more ...client.LockOption) (*client.MultiLock, error) {
-	for _, key := range r.keys {
+	for _, key := range r.awaitedKeys() {
 		r.connection.logger().Info("acquiring the lock", "key", key)
 	}
 	if r.noticeAfter != 0 {
@@ -110,7 +110,7 @@ func (r *request) acquireWithinWait(ctx context.Context, locks *client.Client, o
 
 	for {
 		r.granted.Store(0)
-		all, err := locks.AcquireAll(ctx, r.keys, opts...)
+		all, err := r.acquireOnce(ctx, locks, opts)
 		left := time.Until(end)
 		switch {
 		case errors.Is(err, client.ErrLeaseOver) && left > 0: // The outage outlasted the lease of an earlier key.
@@ -121,6 +121,13 @@ func (r *request) acquireWithinWait(ctx context.Context, locks *client.Client, o
 			return all, err
 		}
 	}
+}
+
+func (r *request) acquireOnce(ctx context.Context, locks *client.Client, opts []client.LockOption) (*client.MultiLock, error) {
+	if r.flags.isPool() {
+		return locks.AcquireSome(ctx, r.keys, r.flags.take, opts...)
+	}
+	return locks.AcquireAll(ctx, r.keys, opts...)
 }
 
 // giveBack frees keys under which no work has begun. It releases them by their tokens, because
@@ -143,9 +150,7 @@ func giveBack(sys *cli.System, release func(ctx context.Context, key string, tok
 
 // inOrder returns the locks of all in the order of keys.
 func inOrder(all *client.MultiLock, keys []string) []*client.Lock {
-	locks := make([]*client.Lock, len(keys))
-	for _, lock := range all.Locks() {
-		locks[slices.Index(keys, lock.Key())] = lock
-	}
+	locks := all.Locks()
+	slices.SortFunc(locks, func(a, b *client.Lock) int { return slices.Index(keys, a.Key()) - slices.Index(keys, b.Key()) })
 	return locks
 }

@@ -28,8 +28,10 @@ const (
 const runHelp = `Acquires the lock KEY, runs a command, and renews the lease while it runs. The lock
 is released once the command and its processes have exited. Signals are forwarded.
 
+` + poolHelp + `
+
 The command gets the key in LOCK_KEY and the fencing token in LOCK_TOKEN. The keys
-of --and follow in LOCK_KEY_2 and LOCK_TOKEN_2, LOCK_KEY_3 and so on.
+of --and or --take follow in LOCK_KEY_2 and LOCK_TOKEN_2, LOCK_KEY_3 and so on.
 LOCK_ACCESS_TOKEN and LOCK_SECRET are removed from its environment, unless you pass
 --pass-secrets.
 
@@ -66,6 +68,7 @@ const runExample = `
   caddylock run database --shared -- ./backup.sh
   caddylock run encoders --limit 5 -- ./encode.sh
   caddylock run accounts/alice --and accounts/bob -- ./transfer.sh
+  caddylock run --any 'gpu/{0..3}' -- sh -c 'train --device "${LOCK_KEY#gpu/}"'
 
   # In a crontab. Cron's default PATH has only /usr/bin and /bin.
   PATH=/usr/local/bin:/usr/bin:/bin
@@ -105,11 +108,11 @@ type run struct {
 }
 
 func (r *run) run(cmd *cobra.Command, args []string) error {
-	key, argv, err := splitAtDash(args, cmd.ArgsLenAtDash())
+	keys, argv, err := splitAtDash(args, cmd.ArgsLenAtDash(), r.flags.anyOf)
 	if err != nil {
 		return err
 	}
-	req, err := newRequest(r.flags, r.connection, key)
+	req, err := newRequest(r.flags, r.connection, keys)
 	if err != nil {
 		return err
 	}
@@ -133,20 +136,19 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	})
 }
 
-// splitAtDash returns the key before "--" and the command after it.
-func splitAtDash(args []string, dash int) (key string, argv []string, err error) {
+// splitAtDash returns the keys before "--" and the command after it. Only a pool can have several.
+func splitAtDash(args []string, dash int, several bool) (keys, argv []string, err error) {
 	switch {
 	case dash < 0:
-		return "", nil, cli.UsageErrorf("expected a key, then -- and the command to run")
+		return nil, nil, cli.UsageErrorf("expected a key, then -- and the command to run")
 	case dash == 0:
-		return "", nil, cli.UsageErrorf("expected a key before --")
-	case dash > 1:
-		return "", nil, cli.UsageErrorf("expected one key before --, not %d; put --and before each further key", dash)
-	case len(args) == 1:
-		return "", nil, cli.UsageErrorf("missing command after --")
+		return nil, nil, cli.UsageErrorf("expected a key before --")
+	case dash > 1 && !several:
+		return nil, nil, cli.UsageErrorf("expected one key before --, not %d; put --and before each further key, or pass --any to take one of them", dash)
+	case len(args) == dash:
+		return nil, nil, cli.UsageErrorf("missing command after --")
 	}
-	key, err = cli.ParseKey(args[0])
-	return key, args[1:], err
+	return args[:dash], args[dash:], nil
 }
 
 // acquire waits for the lock or a signal. It consumes a signal only if it returns that signal as

@@ -49,14 +49,21 @@ func (s *show) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+
+	screen := newScreen(s.sys)
 	lock, err := s.admin.lock(ctx, key)
+	if !s.json && (err == nil && lock.Hold == nil || cli.ExitCode(err) == cli.ExitNotHeld) {
+		if pool := s.admin.poolNamed(ctx, key); pool != nil {
+			return screen.print(screen.describePool(pool))
+		}
+	}
+
 	if err == nil && s.all {
 		err = s.admin.fetchRemainingHolds(ctx, &lock.Lock)
 	}
 	if err != nil {
 		return err
 	}
-	screen := newScreen(s.sys)
 	if s.json {
 		return screen.print(string(cli.JSONLine(lock)))
 	}

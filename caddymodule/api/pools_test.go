@@ -1,0 +1,29 @@
+package api
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+func TestOperatorSeesOnlyPoolsOfVisibleKeysWithTheirPlaces(t *testing.T) {
+	s := newServer(t)
+	s.actAsOperator()
+	s.acquire("own/0") // It is out of service, with both its places.
+	for _, keys := range [][]string{{"own/0", "own/1", "own/2"}, {"others", "own/2"}} {
+		if _, err := s.newClient().AcquireAny(t.Context(), keys, client.Limit(2)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	var got adminapi.Pools
+	s.request(http.MethodGet, "/lock/pools", &got)
+	if len(got.Pools) != 1 {
+		t.Fatalf("got %+v, want one pool", got)
+	}
+	if p := got.Pools[0]; p.Name != "own/{0..2}" || p.InUse != 3 || p.Places != 6 || len(p.Members[1].Holders) != 1 {
+		t.Errorf("got %+v, want 3 of 6 places in use", p)
+	}
+}

@@ -1,0 +1,35 @@
+package adminapi
+
+// Pools lists the pools that the active node has recently served, those with waiters first.
+type Pools struct {
+	Source
+	Pools []Pool `json:"pools"`
+	// More reports whether the limit has left some out.
+	More bool `json:"more"`
+}
+
+// Pool is a set of keys that clients take any of.
+type Pool struct {
+	// Name is the key under which the pool's callers wait, such as "gpu/{0..3}".
+	Name string `json:"name"`
+	// Places is the sum of the members' limits, or 0 if one has none. InUse counts the places that a
+	// caller cannot have.
+	Places  int `json:"places"`
+	InUse   int `json:"in_use"`
+	Waiters int `json:"waiters"`
+	// LongestWait is the age of the oldest current waiter.
+	LongestWait Seconds      `json:"longest_wait"`
+	Members     []PoolMember `json:"members"`
+	// Queue lists the first 20 waiters.
+	Queue []Waiter `json:"queue"`
+}
+
+// PoolMember is one key of a [Pool].
+type PoolMember struct {
+	Key
+	// Limit is how many holders the pool's latest caller allowed, or 0 for any number.
+	Limit       int `json:"limit"`
+	HolderCount int `json:"holder_count"`
+	// Holders lists the 8 oldest holders.
+	Holders []Hold `json:"holders"`
+}

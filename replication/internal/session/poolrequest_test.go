@@ -1,0 +1,96 @@
+package session_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
+)
+
+// twoMembers begins a request for the pool g/{0..1}.
+const twoMembers = "L 1 g/0\nL 1 g/1\n"
+
+func TestPoolCallerCountsOnceAndAFirstTryNotAtAll(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c := h.ConnectAs("")
+		c.Acquire("60", "g/0")
+		c.Acquire("10", "g/1")
+		c.Expect(twoMembers+"A#1+queue=0 30 0 -", "E#1 A queue-full g/{0..1}")
+		c.Expect(twoMembers+"A#2 30 0 -", "O#2 g/{0..1}")
+		c.Send(twoMembers + "A#2 30 0 -")
+		c.ExpectLines("G#2 1:")
+
+		s := h.Node.Stats()
+		if s.Granted != 3 || s.Holders != 2 || s.Waits.Sum != 10 || s.Released+s.TimedOut != 0 || s.Waiting+len(s.Refused) != 0 {
+			t.Errorf("got %+v, want one more grant, after a wait of 10 s", s)
+		}
+	})
+}
+
+func TestPoolWaiterIsJudgedByItsMembersWhenTheRulesChange(t *testing.T) {
+	t.Parallel()
+	grants := []access.Grant{{Right: access.Acquire, Key: "g/0"}, {Right: access.Acquire, Key: "g/1"}}
+	h := hosttest.HostWithRules(t, access.NewRules(grants, nil))
+	c := h.ConnectAs("")
+	c.Acquire("600", "g/0")
+	c.Expect(twoMembers+"A#1+take=2 30 0 -\nP", "P")
+
+	h.Options.Access = access.NewRules(grants, nil)
+	h.Reload()
+	c.Expect("P", "P")
+
+	h.Options.Access = access.NewRules(grants[:1], nil)
+	h.Reload()
+	c.ExpectLines("E#1 A denied g/{0..1}")
+	c.Expect("L 1 g/0\nL 0 g/1\nA#2 30 0 -", "E#2 A denied g/1")
+}
+
+func TestIdentityAtItsQuotaOfKeysMayWaitForItsOwnPool(t *testing.T) {
+	t.Parallel()
+	h := hosttest.HostWithRules(t, hosttest.Teams(hosttest.QuotaFor("team-a", access.Quota{MaxKeys: 2})))
+	c := h.ConnectAs("team-a")
+	c.Call(twoMembers + "A#1+take=2 600 0 -")
+	c.Expect(twoMembers+"A#2 30 0 -\nP", "P")
+	c.Expect("L 1 other\nA#3 30 0 -", "E#3 A too-many-keys other")
+}
+
+func TestPoolIsForgottenOnlyWhenItsMembersAreFree(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		h.ConnectAs("").Call(twoMembers + "A#1 900 0 -")
+		for _, want := range []int{1, 0} {
+			time.Sleep(11 * time.Minute)
+			synctest.Wait()
+			if pools, _ := h.Node.Pools(nil, 10); len(pools) != want {
+				t.Errorf("got %+v, want %d pools", pools, want)
+			}
+		}
+	})
+}
+
+func TestNumberOfPoolsIsBounded(t *testing.T) {
+	t.Parallel()
+	h := hosttest.StartedHost(t)
+	c := h.ConnectAs("")
+	c.Acquire("600", "busy")
+	request := func(n int, wait string) string {
+		return fmt.Sprintf("L 1 busy\nL 1 %d%s\nA#%[1]d+take=2 30 %[3]s -", n, strings.Repeat("k", 1000), wait)
+	}
+
+	for n := 1; n <= 257; n++ {
+		c.Send(request(n, "0"))
+	}
+	c.ExpectLines("E#257 A too-many-waiters ")
+
+	for n := 1000; n < 3000; n++ {
+		c.Call(request(n, "try"))
+	}
+	if pools, more := h.Node.Pools(nil, 1200); more || pools[255].Waiters != 1 {
+		t.Errorf("got %d pools, more = %t; want those with waiters, and at most 2 MiB of others", len(pools), more)
+	}
+}
