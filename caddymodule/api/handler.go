@@ -178,7 +178,7 @@ func (h *Handler) endpoint(path string) map[string]serveFunc {
 	case "/history/series":
 		return map[string]serveFunc{http.MethodGet: serveSeries}
 	case "/pools":
-return map[string]serveFunc{http.MethodGet: servePools}
+		return map[string]serveFunc{http.MethodGet: servePools}
 	case "/usages":
 		return map[string]serveFunc{http.MethodGet: serveUsages}
 	case "/may":

@@ -7,7 +7,7 @@
 //	                     path.go           ▼              ▲▼
 //	                                   problem.go       pool.go
 //
-// memory.go counts waiters in the memory budget, and openapi.json describes the API.
+// members.go adds pools, memory.go counts waiters in the memory budget, and openapi.json describes the API.
 //
 // # Invariants
 //

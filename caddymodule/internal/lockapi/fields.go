@@ -113,6 +113,13 @@ func readJSON(body []byte, set setter) error {
 		name, _ := token.(string)
 		var raw json.RawMessage
 		_ = object.Decode(&raw)
+		if name == anyParameter && raw[0] == '[' {
+			if err := readMembers(raw, set); err != nil {
+				return err
+			}
+			continue
+		}
+
 		value := string(raw)
 		switch raw[0] {
 		case 'n':
@@ -120,7 +127,7 @@ func readJSON(body []byte, set setter) error {
 		case '{', '[':
 			return invalid(codeMalformed, "%.60q is an object or an array; write a string", name)
 		case 't', 'f':
-			if name == "key" || name == "name" { // A function that fails in PHP returns false.
+			if name == "key" || name == "name" || name == anyParameter { // A function that fails in PHP returns false.
 				return invalid(codeMalformed, "%s is %s; write a string", name, raw)
 			}
 		case '"':

@@ -53,6 +53,12 @@ type grant struct {
 	Lease float64 `json:"lease"`
 	// Warning says why the key looks like a mistake.
 	Warning string `json:"warning,omitempty"`
+	// Locks has all members that the acquire of a pool has taken.
+	Locks []memberLock `json:"locks,omitempty"`
+}
+
+func newGrant(key string, token uint64, lease time.Duration) *grant {
+	return &grant{Key: adminapi.KeyOf(key), Token: wire.FormatToken(token), Lease: seconds(lease), Warning: warningAbout(key)}
 }
 
 // state describes the holders and waiters of a key.
@@ -121,7 +127,7 @@ func (h *Handler) post(w http.ResponseWriter, r *http.Request, q *request) error
 	q.lease = cmp.Or(q.lease, h.DefaultLease)
 	orphaned, err := h.acquire(w, r, s, q)
 	if orphaned && q.idempotencyKey == "" {
-		h.abandon(s, q.key)
+		h.abandon(s, q)
 	} else {
 		s.finish(r, q)
 	}
@@ -129,11 +135,11 @@ func (h *Handler) post(w http.ResponseWriter, r *http.Request, q *request) error
 }
 
 // abandon cancels an acquire. That happens in the background, unless the process would not live to do it.
-func (h *Handler) abandon(s *session, key string) {
+func (h *Handler) abandon(s *session, q *request) {
 	if h.Exiting.Err() != nil {
-		s.cancel(key)
+		s.cancel(q)
 	} else {
-		go s.cancel(key)
+		go s.cancel(q)
 	}
 }
 
@@ -150,21 +156,30 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 		defer context.AfterFunc(h.Exiting, cancel)()
 	}
 	s.tag++
-	reply, err := s.do(ctx, wire.Request{Op: wire.OpAcquire, Tag: s.tag, Key: []byte(q.key), Lease: q.lease, Wait: q.wait, Limit: q.holders()})
+	acquire := q.addressed(wire.Request{Op: wire.OpAcquire, Tag: s.tag, Lease: q.lease, Wait: q.wait})
+	reply, err := s.do(ctx, acquire)
+	mayHoldSome := q.take > 1 && s.interrupted // A node may have stopped between two members.
 	switch {
 	case r.Context().Err() != nil:
 		return true, newProblem(statusCallerLeft, wire.CodeNotReady, "the caller closed its side of the connection; keep it open until the answer")
 	case err != nil && ctx.Err() != nil:
 		return true, exiting()
 	case err != nil:
-		return s.unanswered, explainLimit(err, q)
+		return s.unanswered || mayHoldSome, explainLimit(err, q)
+	case reply.Kind == wire.KindTimeout && q.members != nil:
+		return mayHoldSome, poolConflict(q)
 	case reply.Kind == wire.KindTimeout:
 		return false, conflict(ctx, s, q)
+	}
+
+	g, err := q.grantFrom(&reply, &acquire)
+	if err != nil {
+		return true, err
 	}
 	if q.holders() > 1 {
 		w.Header().Set(fence.ModeHeader, "shared")
 	}
-	err = writeGrant(w, q, reply.Token)
+	err = writeGrant(w, g)
 	if r.ProtoMajor > 1 {
 		// Writing to a stream also fails if the caller has read the answer and then closed it.
 		return false, nil
@@ -203,15 +218,14 @@ func nameOf(name string) string { return cmp.Or(wire.DisplayName(name), "a clien
 func renew(ctx context.Context, w http.ResponseWriter, s *session, q *request) error {
 	_, err := s.do(ctx, wire.Request{Op: wire.OpKeep, Key: []byte(q.key), Token: q.token, Lease: q.lease})
 	if err == nil {
-		_ = writeGrant(w, q, q.token)
+		_ = writeGrant(w, newGrant(q.key, q.token, q.lease))
 	}
 	return err
 }
 
-func writeGrant(w http.ResponseWriter, q *request, token uint64) error {
-	g := grant{adminapi.KeyOf(q.key), wire.FormatToken(token), seconds(q.lease), warningAbout(q.key)}
+func writeGrant(w http.ResponseWriter, g *grant) error {
 	w.Header()[fence.Header] = []string{g.Token}
-	return writeJSON(w, http.StatusOK, "application/json", &g)
+	return writeJSON(w, http.StatusOK, "application/json", g)
 }
 
 func release(ctx context.Context, w http.ResponseWriter, s *session, q *request) error {

@@ -11,7 +11,7 @@ import (
 // postWithinBudget answers a POST, and counts it in the memory budget meanwhile. A request that has
 // no room to wait still gets a free key, as it does at max_waiters.
 func (h *Handler) postWithinBudget(w http.ResponseWriter, r *http.Request, q *request) error {
-	size := requestmemory.Of(r)
+	size := requestmemory.Of(r) + q.membersBytes()
 	if r.ContentLength != 0 {
 		size += maxBodyBytes
 	}

@@ -16,7 +16,7 @@ import (
 
 // parameters lists what each method accepts.
 var parameters = map[string][]string{
-	http.MethodPost:   {"key", "lease", "wait", "name", "limit", "shared"},
+	http.MethodPost:   {"key", "lease", "wait", "name", "limit", "shared", anyParameter, "take"},
 	http.MethodPatch:  {"key", "token", "lease"},
 	http.MethodDelete: {"key", "token"},
 	http.MethodGet:    {"key"},
@@ -34,6 +34,9 @@ type request struct {
 	token          uint64
 	idempotencyKey string
 	accessToken    string
+	// members are the keys of a pool, of which the request wants take. key is then the name of the pool.
+	members []string
+	take    int
 	// crowdedOut reports whether the request may not wait for lack of memory. Its session is not kept.
 	crowdedOut bool
 	// given has a bit for each of the method's parameters that was set.
@@ -57,6 +60,9 @@ func parseRequest(r *http.Request, sent *url.URL) (q *request, err error) {
 		if q.idempotencyKey = strings.Trim(values[0], `" `); q.idempotencyKey == "" || len(values) > 1 {
 			return nil, invalid(codeMalformed, "Idempotency-Key is empty or repeated; send one value that is unique to this acquire, such as a UUID")
 		}
+	}
+	if err := q.checkMembers(); err != nil {
+		return nil, err
 	}
 	return q, q.check()
 }
@@ -82,7 +88,7 @@ func (q *request) set(name, value string) (err error) {
 	if i < 0 {
 		return invalid(codeMalformed, "unknown parameter %.60q; %s takes %s", name, q.method, strings.Join(known, ", "))
 	}
-	if q.given&(1<<i) != 0 {
+	if q.given&(1<<i) != 0 && name != anyParameter {
 		return invalid(codeMalformed, "the parameter %s is repeated; pass it once", name)
 	}
 	q.given |= 1 << i
@@ -90,6 +96,10 @@ func (q *request) set(name, value string) (err error) {
 	switch name {
 	case "key":
 		code, err = wire.CodeBadKey, q.setKey(value)
+	case anyParameter:
+		code, err = wire.CodeBadKey, q.addMembers(value)
+	case "take":
+		q.take, err = parseTake(value)
 	case "lease":
 		code = wire.CodeBadLease
 		q.lease, err = parseLease(value)

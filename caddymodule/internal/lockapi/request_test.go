@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -44,7 +45,7 @@ func TestParametersAreReadInEveryForm(t *testing.T) {
 			t.Errorf("%s: %v", c.line, err)
 			continue
 		}
-		if c.want.method, c.want.key, c.want.given = r.Method, "k", got.given; *got != c.want {
+		if c.want.method, c.want.key, c.want.given = r.Method, "k", got.given; !reflect.DeepEqual(*got, c.want) {
 			t.Errorf("%s: got %+v, want %+v", c.line, *got, c.want)
 		}
 	}

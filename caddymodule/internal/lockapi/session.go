@@ -56,6 +56,8 @@ type session struct {
 	timeout *time.Timer
 	// greeted reports whether the node has accepted the hello on conn.
 	greeted bool
+	// knowsPools reports whether the node has named that ability on conn.
+	knowsPools bool
 	// ending reports whether conn is about to close.
 	ending bool
 	// lines is the buffer for requests.
@@ -66,6 +68,8 @@ type session struct {
 	broken []uint64
 	// unanswered reports whether a request may have taken effect without an answer.
 	unanswered bool
+	// interrupted reports whether any attempt has failed.
+	interrupted bool
 }
 
 // sessionFor returns the session for a request. An acquire with an Idempotency-Key gets a new one,
@@ -104,10 +108,16 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 		if wait != wire.Forever {
 			r.Wait = max(0, wait-sent.Sub(began))
 		}
-		reply, err := s.attempt(ctx, &r, lastServed.Add(patience))
+		reply, err := s.attemptIfAble(ctx, &r, lastServed.Add(patience))
+		if err == nil && reply.Kind == wire.KindOffered {
+			lastServed = time.Now()
+			continue
+		}
 		if _, refused := errors.AsType[*problem](err); err == nil || refused {
 			return reply, err
 		}
+
+		s.interrupted = true
 		// A waiter has been served until now, unless the node only turned it away.
 		if now := time.Now(); r.Wait > 0 && s.greeted && (reply.Kind == 0 || now.Sub(sent) > patience) {
 			lastServed = now
@@ -242,10 +252,10 @@ func (s *session) finish(r *http.Request, q *request) {
 
 // cancel ends the latest acquire, whether it waits or holds the key, and closes the session. If no
 // node answers, the lease ends the lock.
-func (s *session) cancel(key string) {
+func (s *session) cancel(q *request) {
 	s.close()
 	s.unanswered = true
-	_, _ = s.do(context.Background(), wire.Request{Op: wire.OpCancel, Target: s.tag, Key: []byte(key)})
+	_, _ = s.do(context.Background(), q.addressed(wire.Request{Op: wire.OpCancel, Target: s.tag}))
 	s.close()
 }
 
@@ -257,5 +267,6 @@ func (s *session) close() {
 		s.replies.Reset(nil)
 		readers.Put(s.replies)
 		s.conn, s.replies = nil, nil
+		s.knowsPools = false
 	}
 }
