@@ -72,8 +72,8 @@ type (
 type (
 	Lock           = shards.Lock
 	HolderPage     = shards.HolderPage
-Pool = shards.Pool
-PoolMember = shards.PoolMember
+	Pool           = shards.Pool
+	PoolMember     = shards.PoolMember
 	Waiter         = shards.Waiter
 	Listing        = shards.Listing
 	KeyFilter      = shards.KeyFilter

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
 

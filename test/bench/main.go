@@ -42,6 +42,7 @@ var sections = []section{
 	{"python", "all docs libraries", func(s *suite) { s.librariesOf("python") }},
 	{"typescript", "all docs libraries", func(s *suite) { s.librariesOf("typescript") }},
 	{"java", "all docs libraries", func(s *suite) { s.librariesOf("java") }},
+	{"pools", "all docs", (*suite).pools},
 	{"http", "all docs", (*suite).http},
 	{"overload", "all docs", (*suite).overload},
 	{"fleet", "all docs", (*suite).fleet},

@@ -22,8 +22,8 @@ import (
 const (
 	// numClients is the number of clients. Each has its own connections and client ID.
 	numClients = 24
-	// goroutinesPerClient includes one that uses the shared keys.
-	goroutinesPerClient = 4
+	// goroutinesPerClient includes one that uses the shared keys, and one that uses the pools.
+	goroutinesPerClient = 5
 	// Callers compete for the hot keys, and hold the long keys for longer than one lease.
 	hotKeys, longKeys = 6, 12
 	// defaultLease bounds how long a key stays locked if its release is lost. longLease is for
@@ -43,6 +43,8 @@ type callers struct {
 	all       []*caller
 	// lostWhileAcquiring counts the calls of AcquireAll that lost a key while waiting for another.
 	lostWhileAcquiring atomic.Int64
+	// poolGrants counts the grants of pools since the last awaitGrants began.
+	poolGrants atomic.Int64
 }
 
 // caller is one of the clients.
@@ -77,8 +79,11 @@ func startCallers(seed uint64, addrs []string, dial func(ctx context.Context, cl
 		for i := range goroutinesPerClient {
 			r := rand.New(rand.NewPCG(seed, uint64(cl.number*goroutinesPerClient+i)))
 			run := cl.run
-			if i == 0 {
+			switch i {
+			case 0:
 				run = cl.runShared
+			case 1:
+				run = cl.runPools
 			}
 			c.running.Go(func() { run(ctx, r, seed) })
 		}
@@ -86,13 +91,18 @@ func startCallers(seed uint64, addrs []string, dial func(ctx context.Context, cl
 	return c, nil
 }
 
-// awaitGrants waits until every client has received a few more grants.
+// awaitGrants waits until every client has received a few more grants, and the pools have made some.
 func (c *callers) awaitGrants() error {
 	const enough = 5
 	for _, cl := range c.all {
 		cl.grants.Store(0)
 	}
+	c.poolGrants.Store(0)
+
 	return poll.Within(context.Background(), callTimeout, func() error {
+		if grants := c.poolGrants.Load(); grants < enough {
+			return fmt.Errorf("the pools made only %d grants", grants)
+		}
 		for _, cl := range c.all {
 			if grants := cl.grants.Load(); grants < enough {
 				return fmt.Errorf("client %d got only %d grants", cl.number, grants)

@@ -115,13 +115,18 @@ func (c *caller) workOnAll(ctx context.Context, keys []string, l limit) {
 	}
 }
 
-// checkNoPlaceLeaked checks, after all callers have closed, that the shared keys have no holders
-// left except short leases, which are meant to expire.
+// checkNoPlaceLeaked checks, after all callers have closed, that the shared keys and the members of
+// pools have no holders left except short leases, which are meant to expire.
 func checkNoPlaceLeaked(seed uint64, query func(context.Context, string) (client.Status, error)) error {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
+	keys := poolKeys(seed)
 	for kind := range sharedKeys {
-		st, err := query(ctx, sharedKey(seed, kind))
+		keys = append(keys, sharedKey(seed, kind))
+	}
+
+	for _, key := range keys {
+		st, err := query(ctx, key)
 		if err != nil {
 			return err
 		}

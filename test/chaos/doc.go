@@ -35,8 +35,9 @@
 //   - Waiters of all kinds get their key in order of arrival, wherever the recorded traffic shows
 //     that order.
 //   - Clients do not renew a lock that has ended.
-//   - No call fails, and calls of AcquireAll do not deadlock.
-//   - No shared key stays held after its callers have closed, unless the faults may lose a release.
+//   - No call fails, and neither calls of AcquireAll nor overlapping pools deadlock.
+//   - No shared key or member of a pool stays held after its callers have closed, unless the faults
+//     may lose a release.
 //   - More callers rely on a key than their limits allow only after a crash or a partition. Such
 //     overlaps are measured.
 //   - After each round, every node has freed its clients' connections, slots, quota, waiters,

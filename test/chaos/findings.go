@@ -18,8 +18,8 @@ type findings struct {
 	// orderedPairs counts the adjacent waiters whose order checkFIFO could verify.
 	orderedPairs int
 	// beside counts the shared locks that joined other holders, and filled those that took the last
-	// place. together counts the keys that AcquireAll acquired.
-	beside, filled, together int
+	// place. together counts the keys that AcquireAll acquired, and pooled those that pools granted.
+	beside, filled, together, pooled int
 	// faults counts the faults by name, and clusters the rounds by size and mode.
 	faults, clusters map[string]int
 	// lost counts the locks that ended before their release. longestOverlap is the longest time
@@ -49,6 +49,9 @@ func (f *findings) count(p *plan, c *callers) {
 // countSharing counts the situations that the attempts of one key have reached.
 func (f *findings) countSharing(attempts []*attempt) {
 	for a, others := range arrivals(attempts) {
+		if a.pooled {
+			f.pooled++
+		}
 		if a.together {
 			f.together++
 		}
@@ -65,7 +68,7 @@ func (f *findings) countSharing(attempts []*attempt) {
 func (f *findings) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d rounds, %d acquires, %d of them granted; verified the order of %d adjacent waiters\n", f.rounds, f.calls, f.grants, f.orderedPairs)
-	fmt.Fprintf(&b, "%d shared locks joined other holders, %d filled a semaphore; AcquireAll got %d keys\n", f.beside, f.filled, f.together)
+	fmt.Fprintf(&b, "%d shared locks joined other holders, %d filled a semaphore; AcquireAll got %d keys, and pools granted %d\n", f.beside, f.filled, f.together, f.pooled)
 	fmt.Fprintf(&b, "after the faults the cluster was in sync and served every client within %s\n\n", f.recovery.Round(time.Millisecond))
 	fmt.Fprintf(&b, "after a round the nodes were idle within %s\n\n", f.idle.Round(time.Millisecond))
 	if f.stalled > 0 {

@@ -63,6 +63,8 @@ type attempt struct {
 	overruns bool
 	// together reports whether the key was one of several in a call of AcquireAll.
 	together bool
+	// pooled reports whether the key was granted as a member of a pool.
+	pooled bool
 }
 
 // history records the calls of one round.
