@@ -13,6 +13,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/gofrs/flock"
 
+	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
 	"github.com/caddylock/caddylock/replication"
@@ -218,6 +219,8 @@ func (h *host) nodeSettings(apps []*App) replication.Settings {
 		Cluster: member.cluster,
 		// With "journal off" too, so that the node takes up an old journal and removes it.
 		Journal: replication.JournalIn(journalDir()),
+		History: replication.JournalIn(historyDir()),
+		Answer:  api.Answer,
 		Storage: s.storage,
 		Prefix:  h.prefix,
 		Log:     newest(apps).logQueue.Logger(s.log),

@@ -27,6 +27,9 @@ func nodeFile(suffix string) string {
 // journalDir returns the journal's directory. It is local even if Caddy has another storage.
 func journalDir() string { return filepath.Join(caddy.AppDataDir(), "lock", "journal") }
 
+// historyDir returns the history's directory, which is local too.
+func historyDir() string { return filepath.Join(caddy.AppDataDir(), "lock", "history") }
+
 // lockNodeFile takes the file lock that keeps a second process from running the same node. Caddy
 // would not notice one, because it lets processes share a port. The system releases the lock when
 // the process dies.

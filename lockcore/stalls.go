@@ -16,7 +16,7 @@ const (
 type Stall struct {
 	Key []byte
 	// Holders leaves out the holders that are done, because their locks end by themselves. Waiters has
-	// the waiters in line, in order.
+	// the waiters in line, in order. A standby's copy has no line, so all its waiters count.
 	Holders, Waiters []Claim
 }
 
@@ -37,7 +37,7 @@ func (t *Table) Stalls(now Instant, from int, minAge time.Duration, s *Stall, vi
 	for ; next >= 0 && work < scanBudget; next-- {
 		q := t.queues[next]
 		work++
-		if w := q.front(); w == nil || now.Since(w.queued) < minAge {
+		if w := q.front(); !q.isCopy() && (w == nil || now.Since(w.queued) < minAge) {
 			continue
 		}
 		if s.Holders = t.appendOldHolders(s.Holders[:0], q.lock, now, minAge); len(s.Holders) == 0 {
@@ -45,9 +45,19 @@ func (t *Table) Stalls(now Instant, from int, minAge time.Duration, s *Stall, vi
 		}
 		s.Key, s.Waiters = t.key(q.lock), q.appendOldWaiters(s.Waiters[:0], now, minAge)
 		work += len(s.Holders) + len(s.Waiters)
-		visit(s)
+		if q.isCopy() {
+			work += min(q.skipped, maxStallWaiters) - len(s.Waiters) // The young ones were read too.
+		}
+		if len(s.Waiters) > 0 {
+			visit(s)
+		}
 	}
 	return next, work
+}
+
+// isCopy reports whether the queue's waiters have their connections to another node.
+func (q *queue) isCopy() bool {
+	return q.inLine() == 0 && q.skipped > 0 && q.firstSkipped.graceEnd == endlessGrace
 }
 
 func (t *Table) appendOldHolders(claims []Claim, l *lock, now Instant, minAge time.Duration) []Claim {
@@ -75,7 +85,10 @@ func (q *queue) appendOldWaiters(claims []Claim, now Instant, minAge time.Durati
 	for w := q.first; w != nil && len(claims) < maxStallWaiters && add(w); {
 		w = w.next
 	}
-	if len(resumed) > 0 {
+	for w, n := q.firstSkipped, 0; q.isCopy() && w != nil && n < maxStallWaiters; w, n = w.next, n+1 {
+		add(w)
+	}
+	if len(resumed) > 0 || q.isCopy() {
 		slices.SortStableFunc(claims, func(a, b Claim) int { return cmp.Compare(b.Age, a.Age) })
 	}
 	return claims

@@ -13,7 +13,7 @@ import (
 	"github.com/caddylock/caddylock/replication/revocation"
 )
 
-// Settings is everything that a node runs with. [Node.Reconfigure] can change all but Journal.
+// Settings is everything that a node runs with. [Node.Reconfigure] can change all but Journal and History.
 type Settings struct {
 	Options Options
 	Cluster Cluster
@@ -23,6 +23,10 @@ type Settings struct {
 	// Journal is the local directory for the journal. Without one, a crash loses the node's locks.
 	// Only Start reads it.
 	Journal JournalDir
+	// History is the local directory for the history. Without one, a restart loses it.
+	History JournalDir
+	// Answer answers the questions of peers. It may be nil.
+	Answer Answerer
 	// TurnedAway counts the connections that a limit of the process kept from reaching the node. It
 	// may be nil.
 	TurnedAway func() uint64
@@ -75,6 +79,7 @@ func (n *Node) configure(s Settings) {
 	s.Options.Access = s.Options.Access.At(n.env.Wall())
 	n.env.SetOptions(s.Options)
 	n.env.SetLog(s.Log)
+	n.answerer.Store(&s.Answer)
 	n.turnedAwayEarly.Store(&s.TurnedAway)
 	n.trail.Configure(s.Audit, old.Access, s.Options.Access)
 	n.ledger.Configure(&s.Options)
@@ -124,7 +129,7 @@ func (n *Node) housekeep() {
 	n.ledger.Reached.Set(quota.OpenFiles, n.turnedAwayByProcess())
 	n.ledger.LogReached(n.env.Wall(), n.env.Log())
 	n.shards.CollectGrants()
-	n.deadlocks.Housekeep(n.ledger.Waiters.Used() > 0 && n.Serving())
+	n.deadlocks.Housekeep(n.ledger.Waiters.Used() > 0, n.Serving())
 }
 
 // BeginShutdown announces a planned stop without waiting. An active node begins to hand off.
@@ -176,6 +181,8 @@ const closeTime = 500 * time.Millisecond
 
 func (n *Node) finishShutdown(ctx context.Context) error {
 	n.sessions.RetryBuffered() // Apply the releases that waited for a handoff that failed.
+	n.history.BeginClose()
+	defer n.history.AwaitClosed(ctx)
 	defer n.saveLastGrants(ctx)
 	if n.phase == running {
 		defer n.store.Close()

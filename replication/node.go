@@ -55,6 +55,8 @@ type Node struct {
 	incidents     incidentSamples
 	// turnedAwayEarly is Settings.TurnedAway.
 	turnedAwayEarly atomic.Pointer[func() uint64]
+	// answerer is Settings.Answer.
+	answerer atomic.Pointer[Answerer]
 
 	// started reports whether Start has restored the saved state.
 	started atomic.Bool
@@ -94,6 +96,7 @@ func NewNodeIn(w World) *Node {
 		NewTransport: w.NewTransport, ServeRelay: n.relaysIn.Serve,
 	}
 	n.relaysIn.State, n.relaysIn.ServeClient = n.state, n.serveRelayed
+	n.relaysIn.Answer = n.answer
 	n.state.OnSet = func(status service.Status) {
 		n.history.NoteStatus(status)
 		n.relaysOut.Follow(status)

@@ -28,6 +28,7 @@ func (n *Node) Start(ctx context.Context, s Settings) error {
 	}
 
 	n.phase = running
+	n.history.Open(s.History)
 	n.sessions.IdentifyEarlyClients()
 	n.store.SyncLastGrants(ctx)
 	if n.env.Simulated || restored != nil || len(s.Cluster.Peers) < 2 || found.Size() < largeFiles {

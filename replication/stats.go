@@ -36,7 +36,7 @@ type Stats struct {
 
 	// Limits has every limit with its rejections so far.
 	Limits []ReachedLimit
-	// Deadlocks has the possible deadlocks, the oldest first. Only the active node finds them. The
+	// Deadlocks has the possible deadlocks, the oldest first. A standby finds them in its copy. The
 	// caller must not change it.
 	Deadlocks []Deadlock
 	// Monitored has the keys of [Options.Monitor].

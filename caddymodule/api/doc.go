@@ -22,6 +22,12 @@
 // The [Handler] does not depend on Caddy. The admin endpoint and the status page each mount one.
 // Clients can decode responses into the types of this package.
 //
+// # Clusters
+//
+// A standby passes the requests about keys to the active node. Every node merges the history routes with
+// the responses of its peers. The other node runs the same route, through [Answer]. With local=true, a
+// node asks no other.
+//
 // # JSON
 //
 // Durations are seconds, rounded to milliseconds. Tokens and generations are strings, because

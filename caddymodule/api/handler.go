@@ -165,20 +165,6 @@ func (h *Handler) endpoint(path string) map[string]serveFunc {
 	switch path {
 	case "/status":
 		return map[string]serveFunc{http.MethodGet: serveStatus}
-	case "/keys":
-		return map[string]serveFunc{http.MethodGet: serveKeys}
-	case "/browse":
-		return map[string]serveFunc{http.MethodGet: serveBrowse}
-	case "/contended":
-		return map[string]serveFunc{http.MethodGet: serveContended}
-	case "/history":
-		return map[string]serveFunc{http.MethodGet: serveHistory}
-	case "/history/contended":
-		return map[string]serveFunc{http.MethodGet: serveMostContended}
-	case "/history/series":
-		return map[string]serveFunc{http.MethodGet: serveSeries}
-	case "/pools":
-		return map[string]serveFunc{http.MethodGet: servePools}
 	case "/usages":
 		return map[string]serveFunc{http.MethodGet: serveUsages}
 	case "/may":
@@ -188,10 +174,16 @@ func (h *Handler) endpoint(path string) map[string]serveFunc {
 	case "/events":
 		return map[string]serveFunc{http.MethodGet: h.serveEvents}
 	}
-	if strings.HasPrefix(path, keyPath) {
-		return map[string]serveFunc{http.MethodGet: serveKey, http.MethodDelete: h.serveForceRelease}
+
+	serve := clusterRoute(path)
+	if serve == nil {
+		return nil
 	}
-	return nil
+	methods := map[string]serveFunc{http.MethodGet: withLocal(serve)}
+	if strings.HasPrefix(path, keyPath) {
+		methods[http.MethodDelete] = h.serveForceRelease
+	}
+	return methods
 }
 
 // chunkSize is how many bytes a client must read within writeTimeout.

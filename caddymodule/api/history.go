@@ -61,19 +61,24 @@ func serveHistory(v *view, w http.ResponseWriter, r *http.Request) error {
 		ThinnedUntil: timeOf(page.ThinnedUntil), Bytes: page.Bytes, MaxBytes: options.MaxHistory,
 	}
 	for i, record := range page.Records {
-		response.Records[i] = recordOf(record)
+		row, repeats := recordOf(record), page.Repeats[record]
+		row.Node = response.Node
+		row.Repeats, row.OtherKeys = repeats.Count, repeats.OtherKeys
+		row.RepeatsSince = timeOf(repeats.Since)
+		response.Records[i] = row
 	}
-	if len(page.Records) == 0 {
+	v.addPeersRecords(r, &response, q.Limit)
+
+	if len(response.Records) == 0 {
 		response.Warning = cmp.Or(typo.InKey(q.Key), typo.InPrefix(q.Prefix))
-	}
-	if page.More {
-		response.Before = page.Records[len(page.Records)-1].Number
+	} else if response.More {
+		response.Before = response.Records[len(response.Records)-1].ID
 	}
 	return writeJSON(w, response)
 }
 
 func parseHistoryQuery(r *http.Request) (q replication.HistoryQuery, err error) {
-	p, err := parseParameters(r, "key", "prefix", "event", "since", "until", "limit", "before")
+	p, err := parseParameters(r, "key", "prefix", "event", "since", "until", "limit", "before", "routine", "fold")
 	if err != nil {
 		return q, err
 	}
@@ -95,6 +100,17 @@ func parseHistoryQuery(r *http.Request) (q replication.HistoryQuery, err error) 
 			return q, errorf(http.StatusBadRequest, "unknown event %q; choose from %s", event, strings.Join(historyEvents, ", "))
 		}
 	}
+
+	q.Routine, err = p.optionalBool("routine")
+	if err != nil {
+		return q, err
+	}
+	fold, err := p.optionalBool("fold")
+	if err != nil {
+		return q, err
+	}
+	q.Fold = fold != nil && *fold
+
 	q.Limit, err = p.number("limit", defaultRecords, maxPageSize)
 	return q, err
 }
@@ -125,8 +141,10 @@ func serveMostContended(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	hour, day := node.MostContended(limit, may)
-	return writeJSON(w, adminapi.MostContended{Source: source(v.node), Coverage: coverageOf(node), Hour: contentionsOf(hour), Day: contentionsOf(day)})
+	hour, day := node.MostContended(max(limit, minRanked), may)
+	most := adminapi.MostContended{Source: source(v.node), Coverage: coverageOf(node), Hour: contentionsOf(hour), Day: contentionsOf(day)}
+	v.addPeersContention(r, &most, limit)
+	return writeJSON(w, most)
 }
 
 // serveSeries serves every operator, because it has only totals that /status has too.
@@ -146,6 +164,7 @@ func serveSeries(v *view, w http.ResponseWriter, r *http.Request) error {
 		}
 		series.Points = append(series.Points, point)
 	}
+	v.addPeersPoints(r, &series)
 	return writeJSON(w, series)
 }
 
@@ -155,14 +174,14 @@ func coverageOf(node historyNode) adminapi.Coverage {
 	c := node.Coverage()
 	periods := make([]adminapi.Period, len(c.Periods))
 	for i, p := range c.Periods {
-		periods[i] = adminapi.Period{From: timeOf(p.From), Until: timeOf(p.Until), This: p.Other == "", Node: p.Other}
+		periods[i] = adminapi.Period{From: timeOf(p.From), Until: timeOf(p.Until), This: p.Other == "", Node: p.Other, Cut: p.Cut}
 	}
 	return adminapi.Coverage{Now: timeOf(time.Now()), Started: timeOf(c.Started), KnownSince: timeOf(c.KnownSince), AskBefore: c.AskBefore, Periods: periods}
 }
 
 func recordOf(r *replication.Record) adminapi.Record {
 	record := adminapi.Record{
-		Event: r.Kind.Event(), Outcome: r.Kind.Outcome(), Key: adminapi.KeyOf(r.Key),
+		ID: r.Number, Event: r.Kind.Event(), Outcome: r.Kind.Outcome(), Key: adminapi.KeyOf(r.Key),
 		Result: r.Outcome.Result(), ExitCode: r.Outcome.ExitCode(),
 		Who: ownerOf(r.Who), Machine: r.Machine(), Token: r.Token, Sharing: sharingOf(r.Limit),
 		From: timeOf(r.From()), Until: timeOf(r.Until), For: adminapi.Seconds(r.For),

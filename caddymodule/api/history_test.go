@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -50,7 +51,7 @@ func TestHistoryIsFilteredAndPaged(t *testing.T) {
 		"since=1h":                          {"wait b/\xff", "forced b/\xff", "wait a/1", "forced a/1"},
 		"key=" + url.QueryEscape("b/\xff"):  {"wait b/\xff", "forced b/\xff"},
 		"prefix=a/&event=forced,run":        {"forced a/1"},
-		"before=2":                          {"forced a/1"},
+		fmt.Sprint("before=", first.Before): {"forced a/1"},
 		"until=1h":                          nil,
 		"since=2999-01-01T00:00:00Z&key=a/": nil,
 	} {
@@ -59,8 +60,8 @@ func TestHistoryIsFilteredAndPaged(t *testing.T) {
 		}
 	}
 	wait, forced := first.Records[0], first.Records[1]
-	if !first.More || first.Before != 2 || first.KnownSince.IsZero() || !first.Periods[0].This {
-		t.Errorf("got %+v, want a page before record 2 from an active node", first)
+	if !first.More || first.Before != first.Records[2].ID || first.KnownSince.IsZero() || !first.Periods[0].This {
+		t.Errorf("got %+v, want a page that ends with its third record, from an active node", first)
 	}
 	if wait.Outcome != "granted" || wait.Holders[0].Token != forced.Token || wait.Holders[0].End != "forced" || forced.By != "olga" {
 		t.Errorf("got %+v and %+v, want a wait behind the lock that olga released", wait, forced)

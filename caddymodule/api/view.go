@@ -15,6 +15,8 @@ type view struct {
 	operator *access.Operator
 	// readOnly disables force-release, regardless of the operator's rights.
 	readOnly bool
+	// local keeps the node from asking its peers.
+	local bool
 }
 
 // view returns the view for the sender of r.
@@ -27,7 +29,7 @@ func (h *Handler) view(r *http.Request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &view{n, operator, h.config.ReadOnly}, nil
+	return &view{node: n, operator: operator, readOnly: h.config.ReadOnly}, nil
 }
 
 // OperatorOf returns the operator that sent r, or [access.Administrator] if the access rules in o

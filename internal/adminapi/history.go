@@ -2,32 +2,62 @@ package adminapi
 
 import "time"
 
-// Coverage says which times a node knows about. A node remembers only what it decided itself, and
-// only since its start.
+// Coverage says which times a response knows about. Each node remembers what it decided itself, and
+// the responding node asks the others.
 type Coverage struct {
 	// Now is the time of the response on the node's clock.
 	Now     time.Time `json:"now"`
 	Started time.Time `json:"started"`
-	// KnownSince is when the node first became active. It is absent if it never has.
+	// KnownSince is when the first of the nodes that answered became active. It is absent if none has.
 	KnownSince time.Time `json:"known_since,omitzero"`
 	// AskBefore is the node to ask about the time before KnownSince. It is empty if this node knows
 	// of none, and then only the logs tell.
 	AskBefore string `json:"ask_before,omitempty"`
-	// Periods says which node was active when, oldest first.
+	// Periods says which node the responding node saw active when, oldest first.
 	Periods []Period `json:"periods"`
+	// Unknown lists the times of which the response knows nothing, oldest first. It is nil only in the
+	// response of a release that does not ask its peers.
+	Unknown []Gap `json:"unknown"`
+	// Unanswered lists the peers whose part is missing, without times. During a partition, such a node may
+	// also have been active at a time that is not unknown.
+	Unanswered []Gap `json:"unanswered,omitempty"`
 }
+
+// Gap is a part of the history that a response lacks.
+type Gap struct {
+	// From is absent if the gap has no start, and Until if it goes on.
+	From  time.Time `json:"from,omitzero"`
+	Until time.Time `json:"until,omitzero"`
+	// Node is the node that was active, if that is known.
+	Node string `json:"node,omitempty"`
+	// Reason is one of the constants below, and Text says the same as a clause.
+	Reason string `json:"reason"`
+	Text   string `json:"text"`
+}
+
+// The reasons for a [Gap].
+const (
+	GapBefore      = "before"      // the history begins later
+	GapDown        = "down"        // no node is known to have been active
+	GapLost        = "lost"        // the node crashed, could not save, or lost its file
+	GapUnreachable = "unreachable" // the node does not answer
+	GapTooOld      = "too-old"     // its release does not answer its peers
+	GapNotAsked    = "not-asked"   // it is no longer a peer, or the request was local
+)
 
 // Period is a time in which one node was active.
 type Period struct {
 	From time.Time `json:"from"`
 	// Until is absent if the period goes on.
 	Until time.Time `json:"until,omitzero"`
-	// This reports whether it was the responding node. If not, Node is the one to ask.
+	// This reports whether it was the responding node. If not, Node is the one.
 	This bool   `json:"this"`
 	Node string `json:"node,omitempty"`
+	// Cut reports whether the period still went on when the responding node crashed or stopped saving.
+	Cut bool `json:"cut,omitempty"`
 }
 
-// History is what a node remembers about one key, or about all.
+// History is what a cluster remembers about one key, or about all.
 type History struct {
 	Source
 	Coverage
@@ -44,13 +74,16 @@ type History struct {
 	// ThinnedUntil is the end of the newest record that was dropped for lack of memory. It is absent
 	// if that is before the requested time.
 	ThinnedUntil time.Time `json:"thinned_until,omitzero"`
-	// Bytes is the memory that all records take, and MaxBytes its limit.
+	// Bytes is the memory that the responding node's records take, and MaxBytes its limit.
 	Bytes    int `json:"bytes"`
 	MaxBytes int `json:"max_bytes"`
 }
 
 // Record is a wait or a hold that has ended.
 type Record struct {
+	// ID orders the records. Node is the node that made this one, and is empty without peers.
+	ID   uint64 `json:"id,string,omitempty"`
+	Node string `json:"node,omitempty"`
 	// Event is "wait" or "skipped" for an acquire, and "run", "expired" or "forced" for a hold. An
 	// acquire is skipped if it does not wait, and finds a holder that has had the key for long.
 	// "deadlock" is one wait of a possible deadlock, at the time when that was found.
@@ -79,6 +112,11 @@ type Record struct {
 	// Similar counts the later acquires of this key, with this outcome, that have no record of their
 	// own because they came too fast.
 	Similar int `json:"similar,omitempty"`
+	// Repeats counts the older records that were folded into this one. RepeatsSince is the end of the
+	// oldest, and OtherKeys the number of further keys among them.
+	Repeats      int       `json:"repeats,omitempty"`
+	RepeatsSince time.Time `json:"repeats_since,omitzero"`
+	OtherKeys    int       `json:"other_keys,omitempty"`
 	// Waiters is the length of the queue when a lease expired.
 	Waiters int `json:"waiters,omitempty"`
 	// KeptFor is how long a run's key stays held after its end, to fill its at-least time.
@@ -119,7 +157,7 @@ type Contention struct {
 	TimedOut    int     `json:"timed_out"`
 }
 
-// Series is the node's load in the last 24 hours.
+// Series is the cluster's load in the last 24 hours.
 type Series struct {
 	Source
 	Coverage
@@ -132,7 +170,7 @@ type Series struct {
 // Point is the load during the step that ends at Time.
 type Point struct {
 	Time time.Time `json:"time"`
-	// Active reports whether the node was active during the step. If not, it granted nothing.
+	// Active reports whether a node that answered was active during the step. If not, the load is unknown.
 	Active          bool    `json:"active"`
 	GrantsPerSecond float64 `json:"grants_per_second"`
 	// MeanWait is the mean wait of the grants, in seconds. It is nil if there were none.

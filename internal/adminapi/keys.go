@@ -2,8 +2,8 @@ package adminapi
 
 import "time"
 
-// Source identifies the node that responded. A standby responds from its copy, which may lag by a
-// few milliseconds.
+// Source identifies the node that responded. A standby that cannot ask the active node responds from
+// its copy, which may lag.
 type Source struct {
 	// Node is the node's address. It is empty for a node without peers.
 	Node string `json:"node"`
@@ -12,6 +12,8 @@ type Source struct {
 	// Active is the address of the active node. It is empty if no active node is known or the node
 	// has no peers.
 	Active string `json:"active"`
+	// AnsweredBy is the active node, if a standby has passed on its response.
+	AnsweredBy string `json:"answered_by,omitempty"`
 	// WaitersIncomplete reports whether waiters may be missing. A standby knows only the resendable
 	// acquires, which come from named clients.
 	WaitersIncomplete bool `json:"waiters_incomplete"`

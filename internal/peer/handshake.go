@@ -68,7 +68,7 @@ func (hs *handshake) dial(addr string, beginProof func() error) (incarnation str
 	case a.incarnation == hs.incarnation:
 		return "", peerIsSelf
 	case hs.relay && !isRelay(answerLine):
-		return "", errNoRelays
+		return "", ErrNoRelays
 	case len(hs.cfg.Secrets) == 0:
 		return "", noSecret
 	}

@@ -12,7 +12,8 @@ import (
 // relayField ends the hello and the answer of a relay. See "Relays" in the package comment.
 const relayField = "relay"
 
-var errNoRelays = errors.New("its release cannot serve the HTTP handlers of other nodes; upgrade it")
+// ErrNoRelays means that the peer has declined a relay.
+var ErrNoRelays = errors.New("its release cannot serve the HTTP handlers of other nodes; upgrade it")
 
 // DialRelay opens an authenticated connection that the peer at addr passes to its
 // [Config.ServeRelay]. It has no effect on the link to that peer.

@@ -56,8 +56,8 @@ func TestRelayToAnOlderNodeFailsAndKeepsTheLink(t *testing.T) {
 	t.Parallel()
 	a, b := linkedPair(t, nil)
 	link := a.link("b")
-	if _, err := DialRelay(t.Context(), b.cfg, "a"); !errors.Is(err, errNoRelays) {
-		t.Errorf("got %v, want %v", err, errNoRelays)
+	if _, err := DialRelay(t.Context(), b.cfg, "a"); !errors.Is(err, ErrNoRelays) {
+		t.Errorf("got %v, want %v", err, ErrNoRelays)
 	}
 	if a.link("b") != link || !sameLink(a, b) {
 		t.Error("the link was replaced")

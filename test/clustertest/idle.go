@@ -144,6 +144,7 @@ func (u usage) lastingGoroutines() map[string]int {
 	}
 	return map[string]int{
 		"(*Node).runHousekeeping(": 1,
+		"history.(*saver).run(":    1,
 		"(*Store).Run(":            1,
 		").runSelfCheck(":          1,
 		"(*revocations).watch(":    1,

@@ -71,8 +71,13 @@ func (m member) limit() string {
 // locksOf lists the state that survives a restart: each lock's tokens, holders and named waiters.
 func locksOf(t *testing.T, n *clustertest.Node) string {
 	t.Helper()
+	own := "" // An earlier release always answers from its own copy, and rejects the parameter.
+	if n.Binary == "" {
+		own = "?local=true"
+	}
+
 	var page struct{ Keys []struct{ Key string } }
-	getJSON(t, n, "/lock/keys", &page)
+	getJSON(t, n, "/lock/keys"+own, &page)
 	var list []string
 	for _, k := range page.Keys {
 		var lock struct {
@@ -83,7 +88,7 @@ func locksOf(t *testing.T, n *clustertest.Node) string {
 		if strings.ContainsRune(k.Key, '\uFFFD') {
 			k.Key = "\xff"
 		}
-		getJSON(t, n, "/lock/keys/"+fmt.Sprintf("%%%02X", k.Key[0])+k.Key[1:], &lock)
+		getJSON(t, n, "/lock/keys/"+fmt.Sprintf("%%%02X", k.Key[0])+k.Key[1:]+own, &lock)
 		line := fmt.Sprintf("%q: token %s, holder %s %s, waiting", k.Key, lock.Token, lock.Holder.Client, lock.Holder.Identity)
 		for _, waiter := range lock.Queue {
 			if waiter.Client != "" {

@@ -36,6 +36,10 @@ func (c Collector) Collect(out chan<- prometheus.Metric) {
 	stats, status := node.Stats(), node.Status()
 	s := sink(out)
 	s.verdict(api.StatusOf(node, &status, &stats))
+
+	if status.IsCopy {
+		stats.Deadlocks = nil // Only the active node counts them, or one circle would raise several alerts.
+	}
 	s.decisions(&stats)
 	s.load(&stats)
 	s.monitored(stats.Monitored)

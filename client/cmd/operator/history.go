@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -25,8 +26,9 @@ const historyHelp = `Lists what happened to KEY, or to all keys, oldest first:
   deadlock                       this wait was part of a possible deadlock
   expired, forced                a lease ran out, or an operator released the lock
 
-A node remembers what it decided itself since its start. The last lines say when
-its history begins, and which node to ask about other times.
+Any node answers for the whole cluster. The last lines say when the history begins,
+and which times are unknown. If there are over 100 records, repeats are folded into
+one line, unless you pass --limit or --json.
 
 ` + adminExitHelp
 
@@ -45,6 +47,7 @@ func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys")
 	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day")
 	cmd.Flags().BoolVar(&h.json, "json", false, "print a JSON object for each record, or one for --contended")
+	h.limitGiven = func() bool { return cmd.Flags().Changed("limit") }
 	h.admin = addAdminFlags(cmd, sys, caddy)
 	cmd.ValidArgsFunction = h.admin.completeKey
 	return cmd
@@ -55,6 +58,7 @@ type history struct {
 	admin           *adminClient
 	since           sinceValue
 	limit           int
+	limitGiven      func() bool
 	contended, json bool
 }
 
@@ -78,7 +82,12 @@ func (h *history) run(ctx context.Context, args []string) error {
 	if h.since.ago != 0 {
 		query.Set("since", h.since.String())
 	}
+
 	past, err := h.fetch(ctx, query)
+	if err == nil && past.More && answersForCluster(&past.Coverage) && !h.json && !h.limitGiven() {
+		query.Set("fold", "true")
+		past, err = h.fetch(ctx, query)
+	}
 	if err != nil {
 		return err
 	}
@@ -87,16 +96,23 @@ func (h *history) run(ctx context.Context, args []string) error {
 
 // fetch returns the newest records up to the limit, oldest first.
 func (h *history) fetch(ctx context.Context, query url.Values) (*adminapi.History, error) {
+	query = maps.Clone(query)
 	var records []adminapi.Record
+	var coverage adminapi.Coverage
 	for {
 		var page adminapi.History
 		query.Set("limit", strconv.Itoa(min(h.limit-len(records), historyPage)))
 		if err := h.admin.get(ctx, "/lock/history", query, &page); err != nil {
 			return nil, err
 		}
-		if records = append(records, page.Records...); !page.More || len(page.Records) == 0 || len(records) >= h.limit {
+		if len(page.Unanswered) >= len(coverage.Unanswered) { // A node may miss only one of the pages.
+			coverage = page.Coverage
+		}
+
+		records = append(records, page.Records...)
+		if !page.More || len(page.Records) == 0 || len(records) >= h.limit {
 			slices.Reverse(records)
-			page.Records = records
+			page.Records, page.Coverage = records, coverage
 			return &page, nil
 		}
 		query.Set("before", strconv.FormatUint(page.Before, 10))
@@ -111,6 +127,9 @@ func (h *history) printRecords(past *adminapi.History) (err error) {
 		err = screen.print(jsonLines(past.Records))
 	default:
 		err = screen.print(screen.table(recordRows(past.Records)...))
+	}
+	if slices.ContainsFunc(past.Records, func(r adminapi.Record) bool { return r.Repeats > 0 }) {
+		h.sys.PrintStderr("repeats are folded; pass --limit to see each record")
 	}
 	if past.More {
 		h.sys.PrintStderr("there are older records; raise --limit to see them")
@@ -131,7 +150,7 @@ func (h *history) printContended(ctx context.Context) (err error) {
 	case h.json:
 		return screen.print(string(cli.JSONLine(most)))
 	case len(most.Day) == 0:
-		h.sys.PrintStderr("no wait has ended in the last day")
+		h.sys.PrintStderr("no wait is recorded for the last day")
 	default:
 		header := [][]cell{cells("LAST", "KEY", "TOTAL WAIT", "WAITS", "LONGEST", "TIMED OUT")}
 		err = screen.print(screen.table(slices.Concat(header, contentionRows("hour", most.Hour), contentionRows("day", most.Day))...))
@@ -144,37 +163,6 @@ func (h *history) printCoverage(c *adminapi.Coverage, since time.Duration) {
 	for _, line := range coverageLines(c, since) {
 		h.sys.PrintStderr(line)
 	}
-}
-
-// coverageLines says when a node's history begins, and whom to ask about the rest of the time since.
-// A since of 0 means all time.
-func coverageLines(c *adminapi.Coverage, since time.Duration) []string {
-	asked := func(until time.Time) bool { return since == 0 || until.IsZero() || c.Now.Sub(until) < since }
-	first := "this node's history begins at " + localTime(c.KnownSince)
-	if c.KnownSince.IsZero() {
-		first = "this node has not been active since its start at " + localTime(c.Started)
-	}
-	switch {
-	case c.KnownSince.IsZero(), !asked(c.KnownSince):
-	case c.AskBefore != "":
-		first += "; ask " + printable(c.AskBefore) + " about the time before"
-	default:
-		first += "; for the time before, see the log, or ask the other nodes if there are any"
-	}
-	lines := []string{first}
-	for _, p := range c.Periods {
-		switch {
-		case p.This, p.From.Before(c.KnownSince) && p.Node == c.AskBefore, !asked(p.Until):
-		case p.Until.IsZero():
-			lines = append(lines, fmt.Sprintf("ask %s about the time since %s", printable(p.Node), localTime(p.From)))
-		default:
-			lines = append(lines, fmt.Sprintf("ask %s about %s to %s, or see its log if it has restarted since", printable(p.Node), localTime(p.From), localTime(p.Until)))
-		}
-	}
-	if asked(c.Started) && (c.AskBefore != "" || c.KnownSince.IsZero()) {
-		lines = append(lines, "this node started or restarted at "+localTime(c.Started)+"; for what it decided before, see its log")
-	}
-	return lines
 }
 
 func localTime(t time.Time) string { return t.Local().Format(time.DateTime) }
@@ -191,6 +179,9 @@ func recordRows(records []adminapi.Record) [][]cell {
 			length = ""
 		}
 		rows = append(rows, clientRow(cells(localTime(r.Until), cli.QuoteKey(r.Raw()), printable(event), length), &r.Who, recordNote(r)))
+		if r.Repeats > 0 {
+			rows = append(rows, repeatsRow(r))
+		}
 		if r.Behind != nil {
 			rows = append(rows, clientRow(cells("", "", "  behind", ""), r.Behind, "an earlier waiter; the holders left room"))
 		}
@@ -202,6 +193,14 @@ func recordRows(records []adminapi.Record) [][]cell {
 		}
 	}
 	return rows
+}
+
+func repeatsRow(r *adminapi.Record) []cell {
+	keys := ""
+	if r.OtherKeys > 0 {
+		keys = "with " + cli.Count(r.OtherKeys, "other key", "other keys")
+	}
+	return cells("", "", "  repeats", "", fmt.Sprintf("%d since %s", r.Repeats, localTime(r.RepeatsSince)), keys)
 }
 
 func recordNote(r *adminapi.Record) string {

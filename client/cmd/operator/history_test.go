@@ -73,3 +73,20 @@ func TestNarrowTablesDropAddressesAndKeepNames(t *testing.T) {
 		}
 	}
 }
+
+func TestHistoryNamesTheUnknownTimesThatWereAskedFor(t *testing.T) {
+	t.Parallel()
+	at := func(hour int) time.Time { return time.Date(2030, 1, 31, hour, 0, 0, 0, time.Local) }
+	coverage := adminapi.Coverage{
+		Now: at(12), KnownSince: at(1), Unanswered: []adminapi.Gap{{Node: "b", Text: "b is silent"}},
+		Unknown: []adminapi.Gap{{Until: at(1)}, {From: at(2), Until: at(3), Node: "b", Text: "b was active"}, {From: at(9), Text: "down"}},
+	}
+	for since, want := range map[time.Duration]string{
+		0:         "the history begins at 01:00:00|unknown from 02:00:00 to 03:00:00: b was active|unknown since 09:00:00: down",
+		time.Hour: "the history begins at 01:00:00|unknown since 09:00:00: down|records may be missing: b is silent",
+	} {
+		if got := strings.ReplaceAll(strings.Join(coverageLines(&coverage, since), "|"), "2030-01-31 ", ""); got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+}

@@ -55,9 +55,9 @@ type Watch struct {
 // Circles returns the result of the last search, the oldest first. The caller must not change it.
 func (w *Watch) Circles() []Circle { return *cmp.Or(w.circles.Load(), new([]Circle)) }
 
-// Housekeep searches if that is due, and logs the new circles. waiters is false if the node has none or
-// does not decide. Calls must not overlap.
-func (w *Watch) Housekeep(waiters bool) {
+// Housekeep searches if that is due. Only the active node logs and records the new circles, so that a
+// cluster reports each once. Calls must not overlap.
+func (w *Watch) Housekeep(waiters, active bool) {
 	if !waiters {
 		w.circles.Store(nil)
 		w.due, w.logged = 0, nil
@@ -75,7 +75,12 @@ func (w *Watch) Housekeep(waiters bool) {
 	slices.SortStableFunc(circles, func(a, b Circle) int { return cmp.Compare(b.Lasted, a.Lasted) })
 	w.circles.Store(&circles)
 	w.due = w.Env.Now().Add(time.Duration(work+s.edges) * pausePerItem)
-	w.logNew(circles)
+
+	if active {
+		w.logNew(circles)
+	} else {
+		w.logged = nil
+	}
 }
 
 func (w *Watch) logNew(circles []Circle) {

@@ -33,7 +33,7 @@ func (c *crowd) count(now lockcore.Instant, kind Kind, e *lockcore.Effect) (leve
 	if now >= c.until {
 		*c = crowd{until: now.Add(time.Hour)}
 	}
-	class := hash(0, []byte{byte(kind), byte(bits.Len64(uint64(e.Age/time.Second)) / 2)}) //nolint:gosec // ages are positive
+	class := hash(0, []byte{byte(kind), byte(roughly(e.Age))}) //nolint:gosec // it is at most 32
 	key := &c.keys[hash(class, e.Key)%crowdSlots]
 	client := &c.clients[hash(class, cmp.Or(e.Owner.Client, e.Owner.Addr))%crowdSlots]
 	// Stop at the last level, or one client's million keys would fill the counters of all keys.
@@ -67,9 +67,18 @@ type shelf struct {
 	bytes   int
 }
 
+// nextNumber returns the number of a record that is made now. Numbers grow unless the clock is set back
+// by over a minute. They follow it then, or they would stay ahead of those of the other nodes.
+func (a *archive) nextNumber(now time.Time) uint64 {
+	number := uint64(max(1, now.UnixNano())) //nolint:gosec // it is positive
+	if number <= a.lastNumber && a.lastNumber-number < uint64(time.Minute) {
+		number = a.lastNumber + 1
+	}
+	a.lastNumber = number
+	return number
+}
+
 func (a *archive) add(r *Record, level int) {
-	a.lastNumber++
-	r.Number = a.lastNumber
 	s, size := &a.levels[level], r.bytes()
 	s.records = append(s.records, r)
 	s.bytes += size
@@ -106,7 +115,9 @@ const routineLevel = 2
 // keep archives and logs a new record.
 func (h *History) keep(r *Record, level int) {
 	h.mu.Lock()
+	r.Number = h.archive.nextNumber(h.env.Wall())
 	h.archive.add(r, level)
+	h.unsaved.records[level]++
 	h.mu.Unlock()
 	if routine := level >= routineLevel && r.Kind <= AlreadyRan && wire.IsIndependent(r.Who.Client); !routine {
 		r.log(h.env.ClientLog())
@@ -123,6 +134,10 @@ type Query struct {
 	May func(key []byte) bool
 	// Since and Until leave out the records that ended earlier or later, unless they are zero.
 	Since, Until time.Time
+	// Routine selects only the routine records, or only the others, unless it is nil.
+	Routine *bool
+	// Fold lets the newest of the records that are alike stand for them all.
+	Fold bool
 	// Before leaves out the records from this number on, unless it is 0.
 	Before uint64
 	Limit  int
@@ -132,7 +147,8 @@ func (q *Query) selects(r *Record) bool {
 	switch {
 	case q.Key != "" && q.Key != r.Key, !strings.HasPrefix(r.Key, q.Prefix):
 	case len(q.Events) > 0 && !slices.Contains(q.Events, r.Kind.Event()):
-	case r.Until.Before(q.Since), !q.Until.IsZero() && r.Until.After(q.Until), q.Before != 0 && r.Number >= q.Before:
+	case r.Until.Before(q.Since), !q.Until.IsZero() && r.Until.After(q.Until):
+	case q.Routine != nil && *q.Routine != r.Kind.isRoutine():
 	default:
 		return q.May == nil || r.visible(q.May)
 	}
@@ -144,6 +160,8 @@ type Page struct {
 	// Records are the newest that match, newest first. More reports whether older ones match too.
 	Records []*Record
 	More    bool
+	// Repeats says what the records stand for after Query.Fold.
+	Repeats map[*Record]Repeats
 	// ThinnedUntil is the end of the newest record that was dropped. It is zero if that is before
 	// Query.Since.
 	ThinnedUntil time.Time
@@ -153,6 +171,7 @@ type Page struct {
 
 // Records returns the records that a query selects.
 func (h *History) Records(q Query) Page {
+	h.awaitLoaded()
 	h.collectBriefRuns()
 	h.mu.Lock()
 	page := Page{Bytes: h.archive.bytes, ThinnedUntil: h.archive.thinnedUntil}
@@ -166,6 +185,11 @@ func (h *History) Records(q Query) Page {
 	}
 	all = slices.DeleteFunc(all, func(r *Record) bool { return !q.selects(r) })
 	slices.SortFunc(all, func(a, b *Record) int { return cmp.Compare(b.Number, a.Number) })
+	if q.Fold { // Before paging, or a later page would repeat what an earlier one has counted.
+		all, page.Repeats = fold(all)
+	}
+
+	all = slices.DeleteFunc(all, func(r *Record) bool { return q.Before != 0 && r.Number >= q.Before })
 	page.Records, page.More = all[:min(len(all), q.Limit)], len(all) > q.Limit
 	return page
 }

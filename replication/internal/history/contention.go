@@ -145,7 +145,9 @@ type bucket struct {
 	keys  summary
 }
 
-func newWindow(length, step time.Duration) window { return window{length: length, step: step} }
+func hourWindow() window { return window{length: time.Hour, step: 5 * time.Minute} }
+
+func dayWindow() window { return window{length: 24 * time.Hour, step: time.Hour} }
 
 func (w *window) expire(now lockcore.Instant) {
 	w.buckets = slices.DeleteFunc(w.buckets, func(b bucket) bool { return now.Since(b.until) >= w.length })
@@ -173,6 +175,7 @@ func (w *window) total(now lockcore.Instant) summary {
 // Contended returns up to limit keys with the greatest total wait in the last hour, and in the last
 // day. may selects keys, unless it is nil.
 func (h *History) Contended(limit int, may func(key []byte) bool) (hour, day []*Contention) {
+	h.awaitLoaded()
 	h.collect()
 	rank := func(w *window) []*Contention {
 		h.mu.Lock()

@@ -27,6 +27,11 @@ type Period struct {
 	From, Until time.Time
 	// Other is the address of the active node. It is empty for this node.
 	Other string
+	// Cut reports whether the period still went on when an earlier process last saved the history.
+	Cut bool
+
+	// restored reports whether the period is from an earlier process, so that this one cannot continue it.
+	restored bool
 }
 
 // current returns the period that goes on, or nil.
@@ -46,7 +51,7 @@ func (c *Coverage) end(now time.Time) {
 }
 
 func (c *Coverage) begin(now time.Time, other string) {
-	if last := len(c.Periods) - 1; last >= 0 && c.Periods[last].Other == other {
+	if last := len(c.Periods) - 1; last >= 0 && c.Periods[last].Other == other && !c.Periods[last].restored {
 		c.Periods[last].Until = time.Time{}
 		return
 	}
@@ -65,6 +70,8 @@ func (c *Coverage) begin(now time.Time, other string) {
 func (h *History) NoteStatus(s service.Status) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.unsaved.periods = true
+
 	switch now := h.env.Wall(); {
 	case s.Mode == service.Deciding:
 		h.coverage.begin(now, "")
@@ -75,8 +82,11 @@ func (h *History) NoteStatus(s service.Status) {
 	}
 }
 
+func (h *History) endPeriod() { h.NoteStatus(service.Status{Mode: service.Refusing}) }
+
 // Coverage returns which node was active when.
 func (h *History) Coverage() Coverage {
+	h.awaitLoaded()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	c := h.coverage

@@ -1,6 +1,6 @@
 // Package history remembers what an operator asks about afterwards: long waits and who caused them,
-// scheduled runs, expiries, forced releases, the most contended keys, and the node's load. It has no
-// goroutine or timer, and nothing in it influences a decision.
+// scheduled runs, expiries, forced releases, the most contended keys, and the node's load. Nothing in
+// it influences a decision.
 //
 //	             under the shard's mutex             under the history's mutex
 //	effects ─┬─► watch: past holders ─► Record ────► archive ─► Records
@@ -10,10 +10,16 @@
 // A wait or hold is brief if it is shorter than a twentieth of a long wait, and than 50 ms. Brief
 // waits are only summed up.
 //
+// A node records only its own decisions. Package api merges the histories of a cluster when an operator
+// asks. The saver appends a batch of news to a file every two seconds, and replaces the file at each
+// start and whenever it has grown by half.
+//
 // # Invariants
 //
 //  1. A brief hold without a wait never reaches this package.
 //  2. Every part has a fixed limit, whatever the number of keys, clients and events.
 //  3. Frequent records displace other frequent records, and leave rare ones their share.
 //  4. A shard's mutex is taken before the history's. Readers hold the history's only to copy.
+//  5. Only the saver's goroutine touches the disk, and it holds no mutex meanwhile.
+//  6. After a restart, the node's own periods cover only time whose records were saved.
 package history

@@ -33,13 +33,17 @@ type History struct {
 	hour, day window
 	series    series
 	coverage  Coverage
+	unsaved   unsaved
+
+	// saver is nil if the history has no file.
+	saver atomic.Pointer[saver]
 }
 
 // New returns an empty history of the shards' decisions.
 func New(e *env.Env, set *shards.Set, ledger *quota.Ledger) *History {
 	h := &History{
 		env: e, shards: set, ledger: ledger,
-		hour: newWindow(time.Hour, 5*time.Minute), day: newWindow(24*time.Hour, time.Hour),
+		hour: hourWindow(), day: dayWindow(), unsaved: unsaved{waits: make(summary)},
 		series: series{stepStart: e.Now()}, coverage: Coverage{Started: e.Wall()},
 	}
 	for i := range h.observers {
@@ -123,6 +127,7 @@ func (h *History) Housekeep() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.series.finishStep(now, h.env.Wall(), &stats)
+		h.unsaved.points++
 	}
 }
 
@@ -142,6 +147,8 @@ func (h *History) collect() {
 			h.hour.add(now, waits)
 			h.day.add(now, waits)
 			h.series.noteWaits(waits)
+			h.unsaved.waits.merge(waits)
+			h.unsaved.waits.makeRoom(maxBucketKeys)
 			h.mu.Unlock()
 		}
 	}

@@ -21,6 +21,7 @@ import (
 type Kind uint8
 
 // The kinds of records. Those up to AlreadyRan are about an acquire, and the next three about a hold.
+// The file has their numbers, so a new kind goes last.
 const (
 	// Granted, TimedOut and Cancelled are the ends of a long wait. A wait is also cancelled if its
 	// client disconnects for good.
@@ -39,6 +40,8 @@ const (
 	Deadlock
 	// FailedRun is a Run that failed. It is a kind of its own, so that many good runs do not displace it.
 	FailedRun
+
+	kinds
 )
 
 // Outcome returns how a wait ended or why a skip was harmless, or else "".
@@ -103,7 +106,8 @@ type Hold struct {
 
 // Record is an acquire or a hold that has ended. It must not be changed.
 type Record struct {
-	// Number grows with every record.
+	// Number is about the time at which the record was made, in Unix nanoseconds. So it also orders the
+	// records of different processes and nodes.
 	Number uint64
 	Kind   Kind
 	Key    string

@@ -49,19 +49,33 @@ func (s *series) noteWaits(waits summary) {
 // due allows for a tick that comes a little early, which would make the step a second longer.
 func (s *series) due(now lockcore.Instant) bool { return now.Since(s.stepStart) > Step-time.Second/2 }
 
-func (s *series) finishStep(now lockcore.Instant, wall time.Time, stats *shards.Stats) {
-	p, tally := s.next, &stats.Tally
-	p.Time, p.LongestWait = wall, max(p.LongestWait, stats.LongestWait)
-	if granted := float64(tally.Granted - s.granted); granted > 0 {
-		p.Rate, p.MeanWait = granted/now.Since(s.stepStart).Seconds(), (tally.Waits.Sum-s.waited)/granted
+// soFar returns the point of the running step. granted and waited are the node's counters.
+func (s *series) soFar(now lockcore.Instant, wall time.Time, granted uint64, waited float64) Point {
+	p := s.next
+	p.Time = wall
+	if granted > s.granted {
+		count := float64(granted - s.granted)
+		p.Rate = count / now.Since(s.stepStart).Seconds()
+		p.MeanWait = (waited - s.waited) / count
 	}
-	points := append(s.points, p)
-	*s = series{points: points[max(0, len(points)-maxPoints):], stepStart: now, granted: tally.Granted, waited: tally.Waits.Sum}
+	return p
+}
+
+func (s *series) finishStep(now lockcore.Instant, wall time.Time, stats *shards.Stats) {
+	granted, waited := stats.Tally.Granted, stats.Tally.Waits.Sum
+	p := s.soFar(now, wall, granted, waited)
+	p.LongestWait = max(p.LongestWait, stats.LongestWait)
+
+	*s = series{points: last(append(s.points, p), maxPoints), stepStart: now, granted: granted, waited: waited}
 }
 
 // Series returns the load of the last 24 hours, oldest first.
 func (h *History) Series() []Point {
+	h.awaitLoaded()
 	h.mu.Lock()
-	defer h.mu.Unlock()
-	return slices.Clone(h.series.points)
+	points := slices.Clone(h.series.points)
+	h.mu.Unlock()
+
+	start := h.env.Wall().Add(-24 * time.Hour)
+	return slices.DeleteFunc(points, func(p Point) bool { return p.Time.Before(start) })
 }

@@ -34,6 +34,8 @@ type Host struct {
 	Options replication.Options
 	Cluster replication.Cluster
 	Storage *memstorage.Storage
+	// History is nil unless the test gives the history a directory.
+	History replication.JournalDir
 	Logs    *observer.ObservedLogs
 	Log     *zap.Logger
 	Audit   *zap.Logger
@@ -63,7 +65,7 @@ func StartedHost(tb testing.TB) *Host {
 }
 
 func (h *Host) Settings() replication.Settings {
-	return replication.Settings{Options: h.Options, Cluster: h.Cluster, Storage: h.Storage, Log: h.Log, Audit: h.Audit}
+	return replication.Settings{Options: h.Options, Cluster: h.Cluster, Storage: h.Storage, History: h.History, Log: h.Log, Audit: h.Audit}
 }
 
 // Start starts the node, replacing it first if it has stopped.

@@ -9,6 +9,8 @@
 // an ordinary client instead would lend the node's own certificate and address to every caller, and
 // would cost a port and a TLS handshake for each.
 //
+// An operator's question to any peer also travels on a relay. See [Dialer.Ask].
+//
 // # Frames
 //
 // A frame has 1 byte for its kind, 8 for its stream and 4 for the length of its payload, in big
@@ -24,5 +26,5 @@
 //  1. Writing to a stream and closing it never block.
 //  2. Each write is one frame, so a broken connection cuts no request short.
 //  3. A stream whose reader stalls delays the others for at most stallTimeout, and then ends.
-//  4. A running node has no relay to another node than the last that it knew as active.
+//  4. A running node relays clients only to the last node that it knew as active.
 package relay

@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"context"
 	"encoding/json"
 	"net"
 	"net/netip"
@@ -19,6 +20,8 @@ type header struct {
 	Certificate *clientcert.Encoded `json:"certificate,omitempty"`
 	// Probe marks a stream without a client. The server sends one byte if it is active, and closes.
 	Probe bool `json:"probe,omitempty"`
+	// Question marks a stream without a client too. The server sends its answer, and closes.
+	Question []byte `json:"question,omitempty"`
 }
 
 // Server serves the relays of other nodes. Its methods may be called concurrently.
@@ -26,6 +29,8 @@ type Server struct {
 	State *service.State
 	// ServeClient serves a stream until it ends. The certificate may be nil.
 	ServeClient func(conn session.HalfCloser, certificate access.Certificate)
+	// Answer answers a question from [Dialer.Ask].
+	Answer func(ctx context.Context, question []byte) []byte
 
 	mu sync.Mutex
 	// relays has the address of each relay's dialler.
@@ -71,6 +76,8 @@ func (s *Server) open(m *mux, id uint64, encoded []byte) {
 		defer func() { _ = stream.Close() }()
 		if h.Probe {
 			s.answerProbe(stream)
+		} else if h.Question != nil {
+			s.answerQuestion(stream, h.Question)
 		} else if certificate, err := h.Certificate.Decode(); err == nil {
 			s.ServeClient(stream, certificate)
 		}

@@ -135,3 +135,15 @@ func (set *Set) Stats() (stats Stats) {
 	})
 	return stats
 }
+
+// Grants returns the number of grants and their total wait in seconds. Unlike Stats, it visits no key.
+func (set *Set) Grants() (granted uint64, waited float64) {
+	for i := range set.shards {
+		s := &set.shards[i]
+		s.mu.Lock()
+		granted += s.tally.Granted
+		waited += s.tally.Waits.Sum
+		s.mu.Unlock()
+	}
+	return granted, waited
+}

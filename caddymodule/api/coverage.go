@@ -1,0 +1,169 @@
+package api
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+// minGap is the shortest time between two periods that counts as unknown without further evidence. A
+// handoff leaves a shorter one, and so do clocks that differ.
+const minGap = time.Second
+
+// openEnd stands for the end of a period that goes on.
+var openEnd = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// timeline finds out which times the nodes that have answered know together.
+type timeline struct {
+	// known are the periods in which those nodes were active, and seen those in which they saw another
+	// node active. Each has a Node and an Until.
+	known, seen []adminapi.Period
+	knownSince  time.Time
+	answered    []string
+	unanswered  []adminapi.Gap
+}
+
+// add includes the response of one node.
+func (t *timeline) add(node string, c *adminapi.Coverage) {
+	t.answered = append(t.answered, node)
+	if t.knownSince.IsZero() || !c.KnownSince.IsZero() && c.KnownSince.Before(t.knownSince) {
+		t.knownSince = c.KnownSince
+	}
+
+	for _, p := range c.Periods {
+		if p.Until.IsZero() {
+			p.Until = openEnd
+		}
+		if p.This {
+			p.Node = node
+			t.known = append(t.known, p)
+		} else {
+			t.seen = append(t.seen, p)
+		}
+	}
+}
+
+// complete turns the coverage of the responding node into that of all nodes.
+func (t *timeline) complete(c *adminapi.Coverage) {
+	if !t.knownSince.Equal(c.KnownSince) {
+		c.AskBefore = ""
+	}
+	c.KnownSince = t.knownSince
+
+	c.Unknown = t.gaps()
+	for i := range c.Unknown {
+		gap := &c.Unknown[i]
+		gap.Text = describeGap(gap, " was active and")
+		if gap.Until.Equal(openEnd) {
+			gap.Until = time.Time{}
+		}
+	}
+
+	for _, gap := range t.unanswered {
+		gap.Text = describeGap(&gap, "")
+		c.Unanswered = append(c.Unanswered, gap)
+	}
+}
+
+// gaps returns the times outside all known periods, oldest first.
+func (t *timeline) gaps() (gaps []adminapi.Gap) {
+	byStart := func(a, b adminapi.Period) int { return a.From.Compare(b.From) }
+	slices.SortStableFunc(t.known, byStart)
+	slices.SortStableFunc(t.seen, byStart)
+
+	next := adminapi.Gap{Reason: adminapi.GapBefore}
+	for _, p := range t.known {
+		next.Until = p.From
+		gaps = t.appendParts(gaps, next)
+
+		switch {
+		case p.Until.Before(next.From):
+		case p.Cut:
+			next = adminapi.Gap{From: p.Until, Node: p.Node, Reason: adminapi.GapLost}
+		default:
+			next = adminapi.Gap{From: p.Until, Reason: adminapi.GapDown}
+		}
+	}
+	next.Until = openEnd
+	return t.appendParts(gaps, next)
+}
+
+// appendParts appends a gap, divided by the nodes that were seen active during it.
+func (t *timeline) appendParts(gaps []adminapi.Gap, rest adminapi.Gap) []adminapi.Gap {
+	for _, p := range t.seen {
+		part := adminapi.Gap{From: later(p.From, rest.From), Until: earlier(p.Until, rest.Until), Node: p.Node, Reason: t.reasonFor(p.Node)}
+		length := part.Until.Sub(part.From)
+		if length <= 0 || length < minGap && part.Reason == adminapi.GapLost {
+			continue
+		}
+
+		before := rest
+		before.Until = part.From
+		gaps = appendGap(appendGap(gaps, before), part)
+		rest = adminapi.Gap{From: part.Until, Until: rest.Until, Reason: adminapi.GapDown}
+	}
+	return appendGap(gaps, rest)
+}
+
+// appendGap extends the last gap if the new one continues it, because several nodes see the same period.
+func appendGap(gaps []adminapi.Gap, gap adminapi.Gap) []adminapi.Gap {
+	length := gap.Until.Sub(gap.From)
+	if length <= 0 || length < minGap && gap.Reason == adminapi.GapDown {
+		return gaps
+	}
+
+	if len(gaps) > 0 {
+		last := &gaps[len(gaps)-1]
+		if last.Node == gap.Node && last.Reason == gap.Reason && last.Until.Equal(gap.From) {
+			last.Until = gap.Until
+			return gaps
+		}
+	}
+	return append(gaps, gap)
+}
+
+// reasonFor says why a time is unknown in which a node was seen active.
+func (t *timeline) reasonFor(node string) string {
+	if slices.Contains(t.answered, node) {
+		return adminapi.GapLost
+	}
+	for _, gap := range t.unanswered {
+		if gap.Node == node {
+			return gap.Reason
+		}
+	}
+	return adminapi.GapNotAsked
+}
+
+// describeGap returns the reason as a clause. role follows the name of a node that has not answered.
+func describeGap(gap *adminapi.Gap, role string) string {
+	switch gap.Reason {
+	case adminapi.GapBefore:
+		return "the history begins later"
+	case adminapi.GapUnreachable:
+		return gap.Node + role + " does not answer"
+	case adminapi.GapTooOld:
+		return gap.Node + role + " runs an earlier release, so ask it directly"
+	case adminapi.GapNotAsked:
+		return gap.Node + role + " was not asked"
+	case adminapi.GapLost:
+		return cmp.Or(gap.Node, "the node") + " was down or has lost its records, so see its log"
+	}
+	return "no node is known to have been active"
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}

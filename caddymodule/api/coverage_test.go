@@ -1,0 +1,67 @@
+package api
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+func TestUnknownTimesAreThoseThatNoAnsweringNodeHas(t *testing.T) {
+	t.Parallel()
+	type periods = []adminapi.Period
+	period := func(node string, from, until int64) adminapi.Period { // in milliseconds; 0 is an open end
+		p := adminapi.Period{From: time.UnixMilli(from), This: node == "", Node: node}
+		if until != 0 {
+			p.Until = time.UnixMilli(until)
+		}
+		return p
+	}
+	crashed := period("", 1000, 3000)
+	crashed.Cut = true
+
+	// a and b answer, and c does not.
+	for name, c := range map[string]struct {
+		a, b periods
+		want string
+	}{
+		"a handoff":           {periods{period("", 1000, 3000), period("b", 3001, 0)}, periods{period("", 3020, 0)}, ""},
+		"a partition":         {periods{period("", 1000, 0)}, periods{period("", 2000, 4000)}, ""},
+		"a restart":           {periods{period("", 1000, 3000), period("", 9000, 0)}, nil, "3000-9000 down"},
+		"a short crash":       {periods{crashed, period("", 3500, 0)}, nil, "3000-3500 lost a"},
+		"no active node":      {periods{period("", 1000, 3000)}, nil, "3000-0 down"},
+		"a lost file":         {periods{period("", 1000, 3000), period("b", 3000, 0)}, periods{period("", 8000, 0)}, "3000-8000 lost b"},
+		"two saw a dead node": {periods{period("", 1000, 3000), period("c", 3000, 5000)}, periods{period("c", 4000, 7000), period("", 9000, 0)}, "3000-7000 unreachable c, 7000-9000 down"},
+	} {
+		times := timeline{unanswered: []adminapi.Gap{{Node: "c", Reason: adminapi.GapUnreachable}}}
+		times.add("a", &adminapi.Coverage{Periods: c.a})
+		times.add("b", &adminapi.Coverage{Periods: c.b})
+		var coverage adminapi.Coverage
+		times.complete(&coverage)
+
+		var got []string
+		for _, g := range coverage.Unknown {
+			got = append(got, strings.TrimSpace(fmt.Sprintf("%d-%d %s %s", max(0, g.From.UnixMilli()), max(0, g.Until.UnixMilli()), g.Reason, g.Node)))
+		}
+		if got[0] != "0-1000 before" || strings.Join(got[1:], ", ") != c.want {
+			t.Errorf("%s: got %q, want the time before and %q", name, got, c.want)
+		}
+	}
+}
+
+func TestChartHasThePointsOfWhicheverNodeWasActive(t *testing.T) {
+	t.Parallel()
+	point := func(second int64, active bool) adminapi.Point {
+		return adminapi.Point{Time: time.Unix(second, 0), Active: active}
+	}
+	own := []adminapi.Point{point(60, true), point(120, false), point(180, false), point(240, false)}
+	peer := []adminapi.Point{point(70, false), point(130, true)}
+
+	got := mergePoints(own, slices.Concat(own, peer))
+	if want := []adminapi.Point{own[0], peer[1], own[3]}; !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

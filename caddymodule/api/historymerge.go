@@ -1,0 +1,108 @@
+package api
+
+import (
+	"cmp"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/replication"
+)
+
+// minRanked is how many keys each node contributes to a ranking at least, because a key can lead the
+// sum without leading on any node.
+const minRanked = 100
+
+// addPeersRecords merges the pages of all nodes into own, and keeps the newest records.
+func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, limit int) {
+	pages, unanswered := askAll(v, r, own)
+	times := timeline{unanswered: unanswered}
+	records := []adminapi.Record{}
+	for _, page := range pages {
+		times.add(page.Node, &page.Coverage)
+		records = append(records, page.Records...)
+		own.More = own.More || page.More
+		own.ThinnedUntil = later(own.ThinnedUntil, page.ThinnedUntil)
+	}
+	times.complete(&own.Coverage)
+
+	// Two nodes have the same records if one was restored from the other's backup.
+	slices.SortStableFunc(records, func(a, b adminapi.Record) int { return cmp.Compare(b.ID, a.ID) })
+	records = slices.CompactFunc(records, func(a, b adminapi.Record) bool { return a.ID == b.ID && a.Raw() == b.Raw() })
+
+	own.Records = records[:min(len(records), limit)]
+	own.More = own.More || len(records) > limit
+}
+
+// addPeersContention adds up the rankings of all nodes in own.
+func (v *view) addPeersContention(r *http.Request, own *adminapi.MostContended, limit int) {
+	rankings, unanswered := askAll(v, withParameter(r, "limit", strconv.Itoa(max(limit, minRanked))), own)
+	times := timeline{unanswered: unanswered}
+	var hour, day []adminapi.Contention
+	for _, ranking := range rankings {
+		times.add(ranking.Node, &ranking.Coverage)
+		hour = append(hour, ranking.Hour...)
+		day = append(day, ranking.Day...)
+	}
+	times.complete(&own.Coverage)
+
+	own.Hour = rank(hour, limit)
+	own.Day = rank(day, limit)
+}
+
+// rank adds up the entries of each key, and returns those with the greatest total wait.
+func rank(entries []adminapi.Contention, limit int) []adminapi.Contention {
+	sums := []adminapi.Contention{}
+	places := make(map[string]int)
+	for _, c := range entries {
+		place, found := places[c.Raw()]
+		if !found {
+			places[c.Raw()] = len(sums)
+			sums = append(sums, c)
+			continue
+		}
+
+		sum := &sums[place]
+		sum.TotalWait += min(c.TotalWait, math.MaxInt64-sum.TotalWait)
+		sum.LongestWait = max(sum.LongestWait, c.LongestWait)
+		sum.Waits += c.Waits
+		sum.TimedOut += c.TimedOut
+	}
+
+	slices.SortStableFunc(sums, func(a, b adminapi.Contention) int { return cmp.Compare(b.TotalWait, a.TotalWait) })
+	return sums[:min(len(sums), limit)]
+}
+
+// addPeersPoints merges the charts of all nodes into own.
+func (v *view) addPeersPoints(r *http.Request, own *adminapi.Series) {
+	all, unanswered := askAll(v, r, own)
+	times := timeline{unanswered: unanswered}
+	points := []adminapi.Point{}
+	for _, series := range all {
+		times.add(series.Node, &series.Coverage)
+		points = append(points, series.Points...)
+	}
+	times.complete(&own.Coverage)
+
+	own.Points = mergePoints(own.Points, points)
+}
+
+// mergePoints returns the points of whichever node was active, and the responding node's own where no
+// such point is near. It reuses all.
+func mergePoints(own, all []adminapi.Point) []adminapi.Point {
+	byTime := func(a, b adminapi.Point) int { return a.Time.Compare(b.Time) }
+	active := slices.DeleteFunc(all, func(p adminapi.Point) bool { return !p.Active })
+	slices.SortStableFunc(active, byTime)
+
+	merged := active
+	for _, p := range own {
+		next, _ := slices.BinarySearchFunc(active, adminapi.Point{Time: p.Time.Add(-replication.LoadStep)}, byTime)
+		if next == len(active) || active[next].Time.Sub(p.Time) >= replication.LoadStep {
+			merged = append(merged, p)
+		}
+	}
+	slices.SortStableFunc(merged, byTime)
+	return merged
+}

@@ -1,0 +1,20 @@
+package replication
+
+import "context"
+
+// Answerer answers a question that a peer has passed to [Node.Ask]. The peer has proved that it knows
+// the cluster's secret. Calls may be concurrent.
+type Answerer func(ctx context.Context, n *Node, question []byte) []byte
+
+// Ask returns what the [Answerer] of a peer makes of a question, which must not be empty. A peer of an
+// earlier release, or one without an Answerer, returns nothing or lines of the lock protocol.
+func (n *Node) Ask(ctx context.Context, peer string, question []byte) ([]byte, error) {
+	return n.relaysOut.Ask(ctx, peer, question)
+}
+
+func (n *Node) answer(ctx context.Context, question []byte) []byte {
+	if answer := *n.answerer.Load(); answer != nil {
+		return answer(ctx, n, question)
+	}
+	return nil
+}

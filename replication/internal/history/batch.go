@@ -1,0 +1,125 @@
+package history
+
+import (
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// unsaved is what the history has gained since the last batch.
+type unsaved struct {
+	// records and points count from the ends of their lists.
+	records [levels]int
+	points  int
+	waits   summary
+	periods bool
+}
+
+// batch is the content of one save. Its records are encoded later, outside the history's mutex.
+type batch struct {
+	records [levels][]*Record
+	others  []entry
+	mark    mark
+	// notable reports whether it has records or periods, which are worth a sync.
+	notable bool
+}
+
+// takeBatch returns the whole history, or only what is new since the last call.
+func (h *History) takeBatch(whole bool) *batch {
+	granted, waited := h.shards.Grants()
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	now, wall := h.env.Now(), h.env.Wall()
+	news := h.unsaved
+	h.unsaved = unsaved{waits: make(summary)}
+
+	b := &batch{mark: mark{Time: stampOf(wall), KnownSince: stampOf(h.coverage.KnownSince), Thinned: stampOf(h.archive.thinnedUntil)}}
+	if now.Since(h.series.stepStart) >= time.Second {
+		b.mark.Step = storePoint(h.series.soFar(now, wall, granted, waited))
+	}
+
+	if whole {
+		news = unsaved{points: maxPoints, periods: true}
+		for level, s := range h.archive.levels {
+			news.records[level] = len(s.records)
+		}
+		b.addWindow(&h.hour, now, wall)
+		b.addWindow(&h.day, now, wall)
+	}
+
+	for level, s := range h.archive.levels {
+		b.records[level] = slices.Clone(last(s.records, news.records[level]))
+		b.notable = b.notable || news.records[level] > 0
+	}
+	for _, p := range last(h.series.points, news.points) {
+		b.others = append(b.others, entry{Point: storePoint(p)})
+	}
+	if len(news.waits) > 0 {
+		b.others = append(b.others, entry{Waits: storeWaits(wall, 0, news.waits)})
+	}
+	if news.periods {
+		b.addPeriods(h.coverage.Periods)
+	}
+	return b
+}
+
+func (b *batch) addWindow(w *window, now lockcore.Instant, wall time.Time) {
+	for _, bucket := range w.buckets {
+		start := wall.Add(time.Duration(bucket.until-now) - w.step)
+		b.others = append(b.others, entry{Waits: storeWaits(start, w.length, bucket.keys)})
+	}
+}
+
+func (b *batch) addPeriods(periods []Period) {
+	var e entry
+	for _, p := range periods {
+		e.Periods = append(e.Periods, storedPeriod{stampOf(p.From), stampOf(p.Until), p.Other, p.Cut})
+	}
+	b.others = append(b.others, e)
+	b.notable = true
+}
+
+// entries yields the lines of the batch, the mark last.
+func (b *batch) entries(yield func(*entry) bool) {
+	for level, records := range b.records {
+		for _, r := range records {
+			if !yield(&entry{Record: storeRecord(r, level)}) {
+				return
+			}
+		}
+	}
+	for i := range b.others {
+		if !yield(&b.others[i]) {
+			return
+		}
+	}
+	yield(&entry{Mark: &b.mark})
+}
+
+// counting has the saved records whose count of similar acquires can still grow, with the saved count.
+type counting map[*Record]int
+
+// update adds the counts that have grown to a batch, and begins to follow the batch's records.
+func (c counting) update(b *batch) {
+	grown := make(map[uint64]int)
+	for r, saved := range c {
+		if count := r.Similar(); count > saved {
+			grown[r.Number], c[r] = count, count
+		} else if b.mark.Time.time().Sub(r.Until).Abs() > 2*burstLength {
+			delete(c, r)
+		}
+	}
+	if len(grown) > 0 {
+		b.others = append(b.others, entry{Similar: grown})
+	}
+
+	for _, records := range b.records {
+		for _, r := range records {
+			if r.similar != nil {
+				c[r] = r.Similar()
+			}
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package history_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/caddylock/caddylock/replication"
+)
+
+func TestRoutineRunsOfManyKeysDoNotHideAFailure(t *testing.T) {
+	onStage(t, func(s stage) {
+		ann := s.client("ann")
+		s.run(ann, 0, "R+final+outcome=1 %d job")
+		s.run(ann, 0, "R+final+outcome=ok %d job")
+		for i := range 60 {
+			key := fmt.Sprint("k", i%20)
+			ann.Send("A 60 0 " + key).Take()
+			ann.Send(fmt.Sprintf("R+final+outcome=ok %d %s", s.token(key), key)).Take()
+		}
+
+		var got []string
+		query := replication.HistoryQuery{Fold: true, Limit: 4}
+		for range 2 {
+			page := s.Node.History(query)
+			for _, r := range page.Records {
+				got = append(got, fmt.Sprint(r.Key, " ", page.Repeats[r].Count, page.Repeats[r].OtherKeys))
+				query.Before = r.Number
+			}
+		}
+		if want := []string{"k19 2 0", "k18 2 0", "k17 2 0", "k16 2 0", "k15 2 0", "k14 45 15", "job 0 0"}; !slices.Equal(got, want) {
+			s.t.Errorf("got %q, want %q", got, want)
+		}
+
+		if page := s.Node.History(replication.HistoryQuery{Routine: new(false), Limit: 9}); len(page.Records) != 1 || page.Records[0].Outcome != 1 {
+			s.t.Errorf("without the routine: got %+v, want only the failure", page)
+		}
+	})
+}

@@ -1,0 +1,227 @@
+package history
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"hash/crc32"
+	"sync/atomic"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// The file begins with magic, which has the version. Every further line is an entry:
+//
+//	CRC-32C of the JSON, as 8 hex digits | space | JSON
+//
+// So damage costs only the lines that it hits. A reader skips the fields that it does not know. Times
+// are Unix nanoseconds, durations are nanoseconds, and keys are in base64.
+const (
+	fileName = "history"
+	magic    = "caddylock history 1\n"
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// entry has one of its fields.
+type entry struct {
+	Record *storedRecord `json:"record,omitempty"`
+	// Similar updates the counts of earlier records, by their numbers.
+	Similar map[uint64]int `json:"similar,omitempty"`
+	Point   *storedPoint   `json:"point,omitempty"`
+	Waits   *storedWaits   `json:"waits,omitempty"`
+	// Periods and Mark replace those of earlier entries.
+	Periods []storedPeriod `json:"periods,omitempty"`
+	Mark    *mark          `json:"mark,omitempty"`
+}
+
+// mark ends a save. The lines before it have everything up to Time.
+type mark struct {
+	Time       stamp `json:"time"`
+	KnownSince stamp `json:"known_since,omitempty"`
+	Thinned    stamp `json:"thinned,omitempty"`
+	// Step is the part of the charts' next point that has passed.
+	Step *storedPoint `json:"step,omitempty"`
+}
+
+func appendEntry(dst []byte, e *entry) []byte {
+	text, _ := json.Marshal(e) // Its numbers are finite.
+	return fmt.Appendf(dst, "%s %s\n", checksum(text), text)
+}
+
+func parseEntry(line []byte) (e entry, valid bool) {
+	sum, text, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(" "))
+	valid = string(sum) == checksum(text) && json.Unmarshal(text, &e) == nil
+	return e, valid
+}
+
+func checksum(text []byte) string { return fmt.Sprintf("%08x", crc32.Checksum(text, castagnoli)) }
+
+// stamp is a time in Unix nanoseconds, or 0 for the zero time.
+type stamp int64
+
+func stampOf(t time.Time) stamp {
+	if t.IsZero() {
+		return 0
+	}
+	return stamp(t.UnixNano())
+}
+
+func (s stamp) time() time.Time {
+	if s == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, int64(s))
+}
+
+type storedPeriod struct {
+	From  stamp  `json:"from"`
+	Until stamp  `json:"until,omitempty"`
+	Other string `json:"other,omitempty"`
+	Cut   bool   `json:"cut,omitempty"`
+}
+
+type storedPoint struct {
+	Time        stamp         `json:"time"`
+	Active      bool          `json:"active,omitempty"`
+	Rate        float64       `json:"rate,omitempty"`
+	MeanWait    float64       `json:"mean_wait,omitempty"`
+	Waiting     int           `json:"waiting,omitempty"`
+	LongestWait time.Duration `json:"longest_wait,omitempty"`
+}
+
+func storePoint(p Point) *storedPoint {
+	return &storedPoint{stampOf(p.Time), p.Active, p.Rate, p.MeanWait, p.Waiting, p.LongestWait}
+}
+
+func (p *storedPoint) point() Point {
+	return Point{p.Time.time(), p.Active, p.Rate, p.MeanWait, p.Waiting, p.LongestWait}
+}
+
+// storedWaits adds to the bucket that Time falls in.
+type storedWaits struct {
+	Time stamp `json:"time"`
+	// Window is the length of the bucket's window, or 0 for both.
+	Window time.Duration      `json:"window,omitempty"`
+	Keys   []storedContention `json:"keys"`
+}
+
+type storedContention struct {
+	Key      []byte        `json:"key"`
+	Total    time.Duration `json:"total"`
+	Longest  time.Duration `json:"longest"`
+	Waits    int           `json:"waits"`
+	TimedOut int           `json:"timed_out,omitempty"`
+}
+
+func storeWaits(at time.Time, window time.Duration, waits summary) *storedWaits {
+	stored := &storedWaits{Time: stampOf(at), Window: window}
+	for _, c := range waits {
+		stored.Keys = append(stored.Keys, storedContention{[]byte(c.Key), c.Total, c.Longest, c.Waits, c.TimedOut})
+	}
+	return stored
+}
+
+func (w *storedWaits) summary() summary {
+	waits := make(summary)
+	for _, c := range w.Keys {
+		waits.of(string(c.Key)).add(&Contention{Total: c.Total, Longest: c.Longest, Waits: c.Waits, TimedOut: c.TimedOut})
+	}
+	return waits
+}
+
+// storedOwner has a client's ID, identity and address.
+type storedOwner [3]string
+
+func storeOwner(o *lockcore.Owner) *storedOwner {
+	if o == nil {
+		return nil
+	}
+	return &storedOwner{o.Client, o.Identity, o.Addr}
+}
+
+func (o *storedOwner) owner() *lockcore.Owner {
+	if o == nil {
+		return nil
+	}
+	return &lockcore.Owner{Client: o[0], Identity: o[1], Addr: o[2]}
+}
+
+type storedSpan struct {
+	Who   storedOwner    `json:"who"`
+	Token uint64         `json:"token,omitempty"`
+	Limit lockcore.Limit `json:"limit,omitempty"`
+	Until stamp          `json:"until"`
+	For   time.Duration  `json:"for"`
+	End   End            `json:"end,omitempty"`
+}
+
+func storeSpan(s *Span, end End) storedSpan {
+	return storedSpan{*storeOwner(&s.Who), s.Token, s.Limit, stampOf(s.Until), s.For, end}
+}
+
+func (s *storedSpan) span() Span {
+	return Span{*s.Who.owner(), s.Token, s.Limit, s.Until.time(), s.For}
+}
+
+type storedRecord struct {
+	Number uint64 `json:"number"`
+	Kind   Kind   `json:"kind"`
+	Level  int    `json:"level,omitempty"`
+	Key    []byte `json:"key"`
+	storedSpan
+	Holders     []storedSpan  `json:"holders,omitempty"`
+	HolderCount int           `json:"holder_count,omitempty"`
+	Behind      *storedOwner  `json:"behind,omitempty"`
+	Waiters     int           `json:"waiters,omitempty"`
+	KeptFor     time.Duration `json:"kept_for,omitempty"`
+	Outcome     wire.Outcome  `json:"outcome,omitempty"`
+	By          string        `json:"by,omitempty"`
+	ShortenedBy *storedOwner  `json:"shortened_by,omitempty"`
+	Similar     int           `json:"similar,omitempty"`
+	Circle      [][]byte      `json:"circle,omitempty"`
+}
+
+func storeRecord(r *Record, level int) *storedRecord {
+	stored := &storedRecord{
+		Number: r.Number, Kind: r.Kind, Level: level, Key: []byte(r.Key), storedSpan: storeSpan(&r.Span, ""),
+		HolderCount: r.HolderCount, Behind: storeOwner(r.Behind), Waiters: r.Waiters, KeptFor: r.KeptFor,
+		Outcome: r.Outcome, By: r.By, ShortenedBy: storeOwner(r.ShortenedBy), Similar: r.Similar(),
+	}
+	for _, hold := range r.Holders {
+		stored.Holders = append(stored.Holders, storeSpan(&hold.Span, hold.End))
+	}
+	for _, key := range r.circle {
+		stored.Circle = append(stored.Circle, []byte(key))
+	}
+	return stored
+}
+
+// known reports whether this release has the record's kind and level.
+func (s *storedRecord) known() bool { return s.Kind < kinds && s.Level >= 0 && s.Level < levels }
+
+func (s *storedRecord) record() *Record {
+	r := &Record{
+		Number: s.Number, Kind: s.Kind, Key: string(s.Key), Span: s.span(), Holders: make([]Hold, len(s.Holders)),
+		HolderCount: s.HolderCount, Behind: s.Behind.owner(), Waiters: s.Waiters, KeptFor: s.KeptFor,
+		Outcome: s.Outcome, By: s.By, ShortenedBy: s.ShortenedBy.owner(),
+	}
+	r.restoreSimilar(s.Similar)
+	for i, hold := range s.Holders {
+		r.Holders[i] = Hold{hold.span(), hold.End}
+	}
+	for _, key := range s.Circle {
+		r.circle = append(r.circle, string(key))
+	}
+	return r
+}
+
+// restoreSimilar raises the count of a record that no reader has yet.
+func (r *Record) restoreSimilar(count int) {
+	if count > r.Similar() {
+		r.similar = new(atomic.Int64)
+		r.similar.Store(int64(count))
+	}
+}

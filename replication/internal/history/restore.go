@@ -1,0 +1,145 @@
+package history
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// past is what the file says about earlier processes.
+type past struct {
+	// now and wall are one moment on both clocks.
+	now  lockcore.Instant
+	wall time.Time
+
+	archive   archive
+	similar   map[uint64]int
+	hour, day window
+	points    []Point
+	periods   []storedPeriod
+	mark      mark
+}
+
+// restore puts the content of a file before what this process has recorded. It restores all that it
+// can read, and the error describes the rest.
+func (h *History) restore(file []byte) error {
+	lines, ok := bytes.CutPrefix(file, []byte(magic))
+	if !ok {
+		return errors.New("the file is damaged or from a later release")
+	}
+
+	p := &past{
+		now: h.env.Now(), wall: h.env.Wall(), similar: make(map[uint64]int),
+		archive: archive{maxBytes: h.env.Options().MaxHistory}, hour: hourWindow(), day: dayWindow(),
+	}
+	damaged := p.read(lines)
+	h.prepend(p)
+
+	if damaged > 0 {
+		return fmt.Errorf("damaged lines: %d", damaged)
+	}
+	return nil
+}
+
+// read applies the lines, and counts the damaged ones. Those after the last mark do not count, because
+// a crash can leave them, and the history does not claim to know their time.
+func (p *past) read(lines []byte) (damaged int) {
+	invalid := 0
+	for line := range bytes.Lines(lines) {
+		e, valid := parseEntry(line)
+		if !valid {
+			invalid++
+			continue
+		}
+
+		p.apply(&e)
+		if e.Mark != nil && invalid > damaged {
+			damaged = invalid
+			p.archive.noteDropped(e.Mark.Time.time())
+		}
+	}
+
+	p.archive.noteDropped(p.mark.Thinned.time())
+	for _, s := range p.archive.levels {
+		for _, r := range s.records {
+			r.restoreSimilar(p.similar[r.Number])
+		}
+	}
+	if p.mark.Step != nil {
+		p.points = append(p.points, p.mark.Step.point())
+	}
+	return damaged
+}
+
+func (p *past) apply(e *entry) {
+	switch {
+	case e.Record != nil && e.Record.known():
+		p.archive.add(e.Record.record(), e.Record.Level)
+	case e.Similar != nil:
+		maps.Copy(p.similar, e.Similar)
+	case e.Point != nil:
+		p.points = append(p.points, e.Point.point())
+		p.mark.Step = nil // The point includes it.
+	case e.Waits != nil:
+		p.addWaits(e.Waits)
+	case e.Periods != nil:
+		p.periods = e.Periods
+	case e.Mark != nil:
+		p.mark = *e.Mark
+	}
+}
+
+func (p *past) addWaits(waits *storedWaits) {
+	age := max(0, p.wall.Sub(waits.Time.time()))
+	for _, w := range []*window{&p.hour, &p.day} {
+		if cmp.Or(waits.Window, w.length) == w.length && age < w.length+w.step {
+			w.add(p.now-lockcore.Instant(age), waits.summary())
+		}
+	}
+}
+
+// endedPeriods ends a period that still went on at the last save.
+func (p *past) endedPeriods() (periods []Period) {
+	for _, s := range p.periods {
+		if s.Until == 0 {
+			s.Until = max(s.From, p.mark.Time)
+			s.Cut = true
+		}
+		periods = append(periods, Period{From: s.From.time(), Until: s.Until.time(), Other: s.Other, Cut: s.Cut, restored: true})
+	}
+	return periods
+}
+
+func (h *History) prepend(p *past) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	p.archive.resize(h.archive.maxBytes)
+	p.archive.noteDropped(h.archive.thinnedUntil)
+	for level, s := range h.archive.levels {
+		for _, r := range s.records {
+			p.archive.add(r, level)
+		}
+	}
+	p.archive.lastNumber = h.archive.lastNumber
+	h.archive = p.archive
+
+	h.hour.buckets = append(p.hour.buckets, h.hour.buckets...)
+	h.day.buckets = append(p.day.buckets, h.day.buckets...)
+	h.series.points = last(slices.Concat(p.points, h.series.points), maxPoints)
+
+	h.coverage.Periods = last(append(p.endedPeriods(), h.coverage.Periods...), maxPeriods)
+	if p.mark.KnownSince != 0 {
+		h.coverage.KnownSince = p.mark.KnownSince.time()
+		h.coverage.AskBefore = ""
+	}
+}
+
+// last returns up to n elements from the end of a list.
+func last[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }
