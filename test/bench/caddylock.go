@@ -28,11 +28,12 @@ func site(name, body string) setup {
 	return setup{name: name, product: caddylock, sites: []string{body}}
 }
 
-// serverSource is the program that xcaddy would generate, without Caddy's unused modules.
+// serverSource is the program that xcaddy would generate.
 const serverSource = `package main
 
 import (
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
+	_ "github.com/caddyserver/caddy/v2/modules/standard"
 
 	_ "` + rootModule + `"
 )
@@ -81,17 +82,21 @@ func startCaddylock(ctx context.Context, v *service) error {
 			return err
 		}
 	}
-	err := v.active().await(ctx, func(context.Context) error {
+	if err := v.awaitStandbys(ctx); err != nil {
+		return err
+	}
+	return v.awaitReply(ctx, "Q ready\n", "Q 0 ")
+}
+
+// awaitStandbys waits until the first node has started, and the others are in sync with it.
+func (v *service) awaitStandbys(ctx context.Context) error {
+	return v.active().await(ctx, func(context.Context) error {
 		log := v.active().logged()
 		if !strings.Contains(log, "serving initial configuration") || strings.Count(log, `"event":"standby-synced"`) < v.nodes()-1 {
 			return fmt.Errorf("the node has not started, or its standbys are not in sync:\n%s", log)
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	return v.awaitReply(ctx, "Q ready\n", "Q 0 ")
 }
 
 // caddyfile returns the configuration of the node at addr.

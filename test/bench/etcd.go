@@ -17,7 +17,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// etcd syncs every write to the disk before it replies, and in a cluster waits for a majority.
+// etcd syncs every write to the disk before it replies, and in a cluster waits for a majority. With
+// TLS it also checks users.
 var etcd = &product{program: "etcd", start: startEtcd, connect: func(v *service, _ bool) (locker, error) {
 	session, err := v.etcdSession(v.addrs[0])
 	return &etcdLocker{session: session}, err
@@ -29,16 +30,18 @@ func startEtcd(ctx context.Context, v *service) error {
 		return err
 	}
 	peers := addrs[copy(v.addrs, addrs):]
+	scheme, security := v.etcdSecurity()
 	var cluster []string
 	for i, peer := range peers {
-		cluster = append(cluster, fmt.Sprintf("%d=http://%s", i, peer))
+		cluster = append(cluster, fmt.Sprintf("%d=%s%s", i, scheme, peer))
 	}
 	for i, addr := range v.addrs {
-		err := v.run(exec.Command(v.executable, "--name", fmt.Sprint(i), "--data-dir", filepath.Join(v.dir, fmt.Sprint(i)),
-			"--listen-client-urls", "http://"+addr, "--advertise-client-urls", "http://"+addr,
-			"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i],
-			"--initial-cluster", strings.Join(cluster, ","), "--log-level", "error", "--logger", "zap"))
-		if err != nil {
+		cmd := exec.Command(v.executable, "--name", fmt.Sprint(i), "--data-dir", filepath.Join(v.dir, fmt.Sprint(i)),
+			"--listen-client-urls", scheme+addr, "--advertise-client-urls", scheme+addr,
+			"--listen-peer-urls", scheme+peers[i], "--initial-advertise-peer-urls", scheme+peers[i],
+			"--initial-cluster", strings.Join(cluster, ","), "--log-level", "error", "--logger", "zap")
+		cmd.Args = append(cmd.Args, security...)
+		if err := v.run(cmd); err != nil {
 			return err
 		}
 	}
@@ -47,7 +50,52 @@ func startEtcd(ctx context.Context, v *service) error {
 		return err
 	}
 	defer v.disconnect()
-	return v.active().await(ctx, func(ctx context.Context) error { return v.putLeaderFirst(ctx, client) })
+	err = v.active().await(ctx, func(ctx context.Context) error { return v.putLeaderFirst(ctx, client) })
+	if err != nil || !v.useTLS {
+		return err
+	}
+
+	v.etcdUser = "orders"
+	return enableEtcdUsers(ctx, client, v.etcdUser)
+}
+
+// etcdSecurity returns the scheme of the URLs, and the arguments for TLS and users. Passwords get the
+// cheapest hash, which matters only while clients connect.
+func (v *service) etcdSecurity() (scheme string, args []string) {
+	c := v.certificate
+	if c == nil {
+		return "http://", nil
+	}
+	return "https://", []string{
+		"--cert-file", c.certFile, "--key-file", c.keyFile, "--bcrypt-cost", "4",
+		"--peer-cert-file", c.certFile, "--peer-key-file", c.keyFile, "--peer-trusted-ca-file", c.caFile,
+	}
+}
+
+// enableEtcdUsers adds a user who may use the keys of orderKey, and the root that etcd requires. The name
+// of each is also its password and its role.
+func enableEtcdUsers(ctx context.Context, c *clientv3.Client, user string) error {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+
+	for _, name := range []string{"root", user} {
+		if _, err := c.RoleAdd(ctx, name); err != nil {
+			return err
+		}
+		if _, err := c.UserAdd(ctx, name, name); err != nil {
+			return err
+		}
+		if _, err := c.UserGrantRole(ctx, name, name); err != nil {
+			return err
+		}
+	}
+
+	readWrite := clientv3.PermissionType(clientv3.PermReadWrite)
+	if _, err := c.RoleGrantPermission(ctx, user, orderPrefix, clientv3.GetPrefixRangeEnd(orderPrefix), readWrite); err != nil {
+		return err
+	}
+	_, err := c.AuthEnable(ctx)
+	return err
 }
 
 func (v *service) putLeaderFirst(ctx context.Context, client *clientv3.Client) error {
@@ -68,7 +116,10 @@ func (v *service) putLeaderFirst(ctx context.Context, client *clientv3.Client) e
 }
 
 func (v *service) etcdClient(addrs ...string) (*clientv3.Client, error) {
-	client, err := clientv3.New(clientv3.Config{Endpoints: addrs, DialTimeout: patience, Logger: zap.NewNop()})
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints: addrs, DialTimeout: patience, Logger: zap.NewNop(),
+		TLS: v.clientTLS(), Username: v.etcdUser, Password: v.etcdUser,
+	})
 	if err == nil {
 		v.closeLater(client.Close)
 	}

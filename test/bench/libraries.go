@@ -92,7 +92,7 @@ func caddylockClient(v *service) (lockFunc, error) {
 
 // lockClient opens a Go client, which disconnect closes.
 func (v *service) lockClient() (*client.Client, error) {
-	c, err := client.New(v.addrs)
+	c, err := client.New(v.addrs, v.clientOptions...)
 	if err != nil {
 		return nil, err
 	}

@@ -28,6 +28,7 @@ type section struct {
 // sections lists everything that the suite measures. The group "docs" is the default.
 var sections = []section{
 	{"steady", "all docs", (*suite).steady},
+	{"production", "all docs", (*suite).production},
 	{"busy", "all docs", (*suite).busy},
 	{"renewals", "all docs", (*suite).renewals},
 	{"node", "all docs", (*suite).node},

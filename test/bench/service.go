@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/test/testca"
 )
 
@@ -63,6 +64,9 @@ type service struct {
 	// processes and addrs begin with the active node.
 	processes []*process
 	closers   []func()
+	// clientOptions and etcdUser are the credentials for a service that needs some.
+	clientOptions []client.Option
+	etcdUser      string
 }
 
 // start starts a service. It runs until it is stopped, or the section ends.
@@ -180,11 +184,11 @@ func (v *service) awaitReply(ctx context.Context, request, want string) error {
 
 // certificate is the servers' TLS certificate for 127.0.0.1.
 type certificate struct {
-	ca                *testca.CA
-	certFile, keyFile string
+	ca                        *testca.CA
+	caFile, certFile, keyFile string
 }
 
 func newCertificate(dir string) (*certificate, error) {
-	c := &certificate{testca.New(), filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")}
-	return c, c.ca.IssueFiles("127.0.0.1", c.certFile, c.keyFile)
+	c := &certificate{testca.New(), filepath.Join(dir, "ca.pem"), filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")}
+	return c, errors.Join(testca.WriteRoots(c.caFile, c.ca), c.ca.IssueFiles("127.0.0.1", c.certFile, c.keyFile))
 }
