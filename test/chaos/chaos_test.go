@@ -24,6 +24,7 @@ var (
 	flagSeed     = flag.Uint64("chaos.seed", 0, "run only the round with this seed")
 	flagFrom     = flag.Uint64("chaos.from", 1, "the first seed")
 	flagClock    = flag.Bool("chaos.clock", false, "also shift wall clocks, with a patched caddy")
+	flagLoops    = flag.Bool("chaos.loops", false, "force many event loops, with a patched caddy")
 	flagQuorum   = flag.Bool("chaos.quorum", false, "run every round with replication quorum")
 	flagMutant   = flag.String("chaos.mutant", "", "build caddy with the mutant of test/mutants whose title contains this text")
 	flagLoopback = flag.Bool("chaos.loopback", false, "run on the loopback, without the faults that need network namespaces")
@@ -57,9 +58,7 @@ func TestChaos(t *testing.T) {
 		}
 	}
 	possible := slices.DeleteFunc(slices.Clone(faults), func(f *fault) bool { return f.shiftsClock && !*flagClock || f.needsNamespaces && *flagLoopback })
-	if useMutant(t); *flagMutant == "" && *flagClock {
-		t.Setenv("CADDYLOCK_BINARY", build(t, filepath.Join("testdata", "clock.txt"), ""))
-	}
+	usePatches(t)
 	beds := make(map[int]*testbed) // by size
 	found := newFindings()
 	for seed, began := *flagFrom, time.Now(); ; seed++ {
@@ -87,22 +86,36 @@ func TestChaos(t *testing.T) {
 	t.Log(found)
 }
 
-// useMutant makes the nodes run the mutant that -chaos.mutant names, if any.
-func useMutant(t *testing.T) {
+// usePatches makes the nodes run a caddy with the patches that the flags ask for, if any.
+func usePatches(t *testing.T) {
 	t.Helper()
+	var patches []*mutants.Mutant
 	if *flagMutant != "" {
-		t.Setenv("CADDYLOCK_BINARY", build(t, filepath.Join("..", "mutants", "mutants.txt"), *flagMutant))
+		patches = append(patches, findMutant(t, *flagMutant))
 	}
+	if *flagClock {
+		patches = append(patches, mutants.Load(t, filepath.Join("testdata", "clock.txt"))...)
+	}
+	if *flagLoops {
+		patches = append(patches, mutants.Load(t, filepath.Join("testdata", "loops.txt"))...)
+	}
+	if patches == nil {
+		return
+	}
+
+	patch := mutants.Combine(patches...)
+	t.Log("patching caddy: ", patch.Sentence)
+	t.Setenv("CADDYLOCK_BINARY", clustertest.Build(t, patch.Overlay(t, filepath.Join("..", ".."), t.TempDir())))
 }
 
-// build builds a caddy with the first patch in list whose title contains words.
-func build(t *testing.T, list, words string) (binary string) {
+// findMutant returns the first mutant whose title contains words.
+func findMutant(t *testing.T, words string) *mutants.Mutant {
 	t.Helper()
+	list := filepath.Join("..", "mutants", "mutants.txt")
 	all := mutants.Load(t, list)
 	i := slices.IndexFunc(all, func(m *mutants.Mutant) bool { return strings.Contains(m.Sentence, words) })
 	if i < 0 {
 		t.Fatalf("%s has no %q", list, words)
 	}
-	t.Log("patching caddy: ", all[i].Sentence)
-	return clustertest.Build(t, all[i].Overlay(t, filepath.Join("..", ".."), t.TempDir()))
+	return all[i]
 }

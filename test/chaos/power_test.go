@@ -23,7 +23,7 @@ func TestChaosPowerCuts(t *testing.T) {
 		t.Skip("starts many processes")
 	}
 	realdisk.Require(t)
-	useMutant(t)
+	usePatches(t)
 	clusterCuts := effort.Of(2, len(moments))
 	if *flagFor > 0 || *flagSeed != 0 {
 		clusterCuts = len(moments)

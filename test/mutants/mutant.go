@@ -38,6 +38,18 @@ func Load(tb testing.TB, list string) (all []*Mutant) {
 	return all
 }
 
+// Combine returns a mutant with the changes of all the given ones.
+func Combine(all ...*Mutant) *Mutant {
+	combined := new(Mutant)
+	var sentences []string
+	for _, m := range all {
+		sentences = append(sentences, m.Sentence)
+		combined.changes = append(combined.changes, m.changes...)
+	}
+	combined.Sentence = strings.Join(sentences, ". ")
+	return combined
+}
+
 // parseLine adds the test's name, a file path or a patch line. It returns false for a patch line before any path.
 func (m *Mutant) parseLine(line string) bool {
 	if test, ok := strings.CutPrefix(line, "> "); ok {
