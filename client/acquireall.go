@@ -112,7 +112,7 @@ func alignWithLast(ctx context.Context, locks []*Lock, o lockOptions) error {
 			l.bounds.keepUntil = locks[last].bounds.keepUntil
 		}
 		l.mu.Unlock()
-		if err := l.renewForCaller(ctx, o.lease); err != nil {
+		if err := l.renewForCaller(ctx, renewal{lease: o.lease}); err != nil {
 			return acquireError(l.key, err)
 		}
 	}

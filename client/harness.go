@@ -89,7 +89,7 @@ func (v harnessView) Inflight() int { return int(v.client.inflight.Load()) }
 func (v harnessView) Renew(token uint64) {
 	for _, l := range v.client.locks.list() {
 		if l.token == token {
-			_ = l.renewForCaller(v.client.lifetime, l.currentLease()) // Lock.Err reports a loss.
+			_ = l.renewForCaller(v.client.lifetime, renewal{lease: l.currentLease()}) // Lock.Err reports a loss.
 		}
 	}
 }

@@ -28,7 +28,7 @@ type idempotentCall struct {
 	key            string
 	token          uint64
 	lease          time.Duration
-	limit          uint32        // of the acquire that OpWho is about
+	limit          uint32        // of the acquire that OpWho is about, or to which a renewal raises the lock
 	target         uint64        // the tag of the acquire to cancel
 	attemptTimeout time.Duration // for the next attempt
 	// keepUntil, if not 0, replaces lease. Each attempt requests the time left until this instant.
@@ -144,6 +144,11 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 	reports := ic.outcome != 0 && cn.can(ctx, wire.AbilityOutcome)
 	if ic.owner != nil && ic.owner.copied.Load() {
 		return attempt{}, &LostError{Key: ic.key, Token: ic.token, Reason: ErrCopied}
+	}
+	if ic.op == wire.OpKeep && ic.limit != 0 {
+		if confirmed, err := ic.client.confirmRaise(ctx, cn); !confirmed {
+			return attempt{conn: cn}, err
+		}
 	}
 	if ic.extends {
 		if confirmed, err := ic.client.confirmExtend(ctx, cn); !confirmed {

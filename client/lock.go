@@ -121,7 +121,7 @@ func (l *Lock) startLease(lease time.Duration, earliest, latest int64, waited bo
 func (l *Lock) confirm(ctx context.Context) (held bool) {
 	renewCtx, cancel := l.untilLost(ctx)
 	defer cancel()
-	_ = l.renewForCaller(renewCtx, 0)
+	_ = l.renewForCaller(renewCtx, renewal{})
 	if ctx.Err() == nil && l.Err() == nil && l.wasRenewed() {
 		return true
 	}

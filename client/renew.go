@@ -24,6 +24,12 @@ type renewals struct {
 	confirmed bool
 }
 
+// renewal is what a renewal asks for. A limit, as in wire.Request, raises that of the lock.
+type renewal struct {
+	lease time.Duration
+	limit uint32
+}
+
 // tick renews or expires the lock. It runs in the goroutine of the lock's timer.
 func (l *Lock) tick() {
 	for l.Err() == nil && l.checkDue() {
@@ -50,7 +56,7 @@ func (l *Lock) renewOnSchedule() {
 	defer c.endOp()
 	ctx, cancel := l.untilLost(l.Context())
 	defer cancel()
-	err := l.renew(ctx, 0)
+	err := l.renew(ctx, renewal{})
 	switch {
 	case err == nil:
 		c.count.renewed.Add(1)
@@ -135,7 +141,7 @@ func (l *Lock) Renew(ctx context.Context, lease time.Duration) error {
 	l.client.yieldToClock()
 	lease, err := wireDuration("lease", lease)
 	if err == nil {
-		err = l.renewForCaller(ctx, lease)
+		err = l.renewForCaller(ctx, renewal{lease: lease})
 	}
 	if err != nil {
 		return fmt.Errorf("renew %q: %w", l.key, err)
@@ -149,7 +155,7 @@ func (l *Lock) Renew(ctx context.Context, lease time.Duration) error {
 func (l *Lock) Keep(ctx context.Context, lease time.Duration) error { return l.Renew(ctx, lease) }
 
 // renewForCaller runs renew as an operation, unless the context, the lock or the client has ended.
-func (l *Lock) renewForCaller(ctx context.Context, lease time.Duration) error {
+func (l *Lock) renewForCaller(ctx context.Context, r renewal) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -161,18 +167,18 @@ func (l *Lock) renewForCaller(ctx context.Context, lease time.Duration) error {
 	}
 	defer l.client.endOp()
 	if l.bounds != nil {
-		return l.renewUntilEnd(ctx, lease)
+		return l.renewUntilEnd(ctx, r)
 	}
-	return l.renew(ctx, lease)
+	return l.renew(ctx, r)
 }
 
 // renewUntilEnd is like renew, but gives up when the lock ends. With WithAtLeast the token outlives
 // the Lock, so a later attempt would override the final renewal.
-func (l *Lock) renewUntilEnd(ctx context.Context, lease time.Duration) error {
+func (l *Lock) renewUntilEnd(ctx context.Context, r renewal) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(l.Context(), cancel)()
-	if err := l.renew(ctx, lease); err != nil {
+	if err := l.renew(ctx, r); err != nil {
 		return cmp.Or(l.endedWith(), err)
 	}
 	return nil
@@ -181,7 +187,7 @@ func (l *Lock) renewUntilEnd(ctx context.Context, lease time.Duration) error {
 // renew requests a new lease. A lease of 0 stands for the current lease, and is only sent if a
 // renewal is still due. Renewals of one lock run one at a time, so that the client knows which the
 // server applied last.
-func (l *Lock) renew(ctx context.Context, lease time.Duration) error {
+func (l *Lock) renew(ctx context.Context, r renewal) error {
 	if err := l.beginRenewal(ctx); err != nil {
 		return err
 	}
@@ -189,14 +195,15 @@ func (l *Lock) renew(ctx context.Context, lease time.Duration) error {
 	if err := l.endedWith(); err != nil {
 		return err
 	}
-	if lease == 0 {
-		if lease = l.leaseIfDue(); lease == 0 {
+	if r.lease == 0 {
+		r.lease = l.leaseIfDue()
+		if r.lease == 0 {
 			return nil
 		}
 	}
 	began := l.client.startEvent()
 	l.noteRenewal(errLate)
-	err := l.loseIfGone(l.requestLease(ctx, lease))
+	err := l.loseIfGone(l.requestLease(ctx, r))
 	l.noteRenewal(err)
 	if !errors.Is(l.endedWith(), ErrReleased) { // a release interrupts the renewal, which is no failure
 		l.emit(EventRenew, began, err)
@@ -215,14 +222,14 @@ func (l *Lock) noteRenewal(err error) {
 }
 
 // requestLease is the part of renew that needs the semaphore l.renewing.
-func (l *Lock) requestLease(ctx context.Context, lease time.Duration) error {
-	ic := idempotentCall{op: wire.OpKeep, key: l.key, token: l.token, lease: l.coverAtLeast(lease), client: l.client}
+func (l *Lock) requestLease(ctx context.Context, r renewal) error {
+	ic := idempotentCall{op: wire.OpKeep, key: l.key, token: l.token, lease: l.coverAtLeast(r.lease), limit: r.limit, client: l.client}
 	ic.lock, ic.owner = l, l.owner
 	ic.oldExpiry = l.currentExpiry()
 	ic.duringClose = l.work() != nil
 	res, err := l.sendRenewal(ctx, &ic)
 	if err == nil && res.kind != wire.KindError {
-		return l.renewed(ic.answeredSent, lease, ic.lease)
+		return l.renewed(ic.answeredSent, r.lease, ic.lease)
 	}
 	if err == nil {
 		err = ic.refusal(&res)

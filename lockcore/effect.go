@@ -53,6 +53,9 @@ const (
 	// Offered tells a waiter to resend its acquire, because its turn has come. It changes nothing that
 	// another node needs to know.
 	Offered
+	// Raised follows Kept if [Table.Raise] has changed the holder's limit. It has the fields of Granted, and
+	// no reply.
+	Raised
 )
 
 // Op says which command was refused.

@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"slices"
+	"strconv"
 )
 
 // The protocol grows by facts and abilities. A fact follows the op and its tag, as in "K#7+final" or
@@ -23,10 +24,12 @@ const (
 	AbilityOffer = "offer"
 	// AbilityPools says that a server knows [OpList]. See [Request.Members].
 	AbilityPools = "pools"
+	// AbilityRaise says that a server acts on the fact of the same name. See [Request.Limit].
+	AbilityRaise = "raise"
 
 	// ServerAbilities is the text of this release's answer to OpCan.
 	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend + " " + AbilityOutcome +
-		" " + AbilityQueue + " " + AbilityOffer + " " + AbilityPools
+		" " + AbilityQueue + " " + AbilityOffer + " " + AbilityPools + " " + AbilityRaise
 )
 
 const factMark = '+'
@@ -46,6 +49,8 @@ type facts struct {
 
 	final, extend bool
 	outcome       Outcome
+	// raise is the text of a limit, or nil.
+	raise []byte
 }
 
 // headWithFacts is like head, but starts over with the whole line and accepts facts. The parsers call it
@@ -78,6 +83,9 @@ func parseFacts(list []byte) (known facts, malformed Malformed) {
 		}
 		if value, ok := bytes.CutPrefix(fact, []byte(AbilityOutcome+"=")); ok {
 			known.outcome = parseOutcome(string(value))
+		}
+		if value, ok := bytes.CutPrefix(fact, []byte(AbilityRaise+"=")); ok {
+			known.raise = value
 		}
 		known.parse(fact)
 		switch string(fact) {
@@ -113,5 +121,19 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 	if r.Op == OpAcquire && !known.applyTo(r) {
 		return wantCounts
 	}
-	return s.fields(r)
+	if err := s.fields(r); err != nil || r.Op != OpKeep || known.raise == nil {
+		return err
+	}
+	if r.Extend {
+		return CodeBadLimit
+	}
+	return parseLimit(known.raise, r)
+}
+
+func appendRaise(dst []byte, limit uint32) []byte {
+	dst = append(dst, "+"+AbilityRaise+"="...)
+	if limit == Unlimited {
+		return append(dst, '*')
+	}
+	return strconv.AppendUint(dst, uint64(limit), 10)
 }

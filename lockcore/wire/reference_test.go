@@ -17,6 +17,7 @@ import (
 var (
 	refHead   = regexp.MustCompile(`(?s)^([HXARKCQP])(?:#([^ +]*))?(?:\+[a-z0-9-]+(?:=[!-*,-~]*)?)*(?: (.*))?$`)
 	refExtend = regexp.MustCompile(`^K[^ ]*\+extend[ +]`)
+	refRaise  = regexp.MustCompile(`^K[^ ]*\+raise=([^ +]*)`)
 	refFinal  = regexp.MustCompile(`^[RK][^ ]*\+final[ +]`)
 	refNumber = regexp.MustCompile(`^(?:0|[1-9][0-9]*)$`)
 	refTime   = regexp.MustCompile(`^[0-9]+(?:\.[0-9]{1,3})?$`)
@@ -59,7 +60,15 @@ func refParse(line string) (r Request, err error) {
 	if !ok || len(fields) != refFields[r.Op] {
 		return r, refMalformed
 	}
-	return refRead(r, fields)
+
+	r, err = refRead(r, fields)
+	if raise := refRaise.FindStringSubmatch(line); raise != nil && err == nil && r.Op == OpKeep {
+		r.Limit, ok = refLimit(raise[1])
+		if !ok || r.Extend {
+			return r, CodeBadLimit
+		}
+	}
+	return r, err
 }
 
 func refRead(r Request, fields []string) (Request, error) {

@@ -19,6 +19,7 @@ type Request struct {
 	// Limit in A is the most holders that the acquire tolerates, itself included: up to MaxLimit, or
 	// Unlimited. 0 and 1 mean an exclusive lock, for which the parser always gives 0. In OpWho it is
 	// the limit of the acquire whose obstacle the client asks for.
+	// In K it is the fact "raise", which needs [AbilityRaise]: the holder's new limit, if that is greater.
 	Limit uint32
 	// Tag is chosen by the client and repeated in the reply. Zero means no tag.
 	Tag uint64
@@ -325,6 +326,9 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	case OpRelease:
 		dst = appendNumber(dst, r.Token)
 	case OpKeep:
+		if r.Limit > 1 {
+			dst = appendRaise(dst, r.Limit)
+		}
 		dst = appendNumber(dst, r.Token)
 		dst = appendTime(append(dst, ' '), r.Lease)
 	case OpCancel:

@@ -12,7 +12,8 @@ type EntryKind byte
 
 // The kinds of entries.
 const (
-	// Granted makes an acquire a holder of the key and removes it from the queue.
+	// Granted makes an acquire a holder of the key and removes it from the queue. It replaces a holder
+	// that has the same token.
 	Granted EntryKind = iota + 1
 	// Kept renews a lease.
 	Kept
@@ -208,7 +209,7 @@ func entryOf(e *lockcore.Effect, into *Entry) (ok bool) {
 	into.Limit, into.Final = e.Limit, e.Final
 
 	switch e.Kind {
-	case lockcore.Granted:
+	case lockcore.Granted, lockcore.Raised:
 		into.Kind = Granted
 		return !e.Echo
 	case lockcore.Regranted, lockcore.Kept:

@@ -3,13 +3,14 @@ package session_test
 import (
 	"testing"
 
+	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
 func TestServerNamesItsAbilitiesWithoutAnyRight(t *testing.T) {
 	t.Parallel()
 	h := hosttest.HostWithRules(t, twoTeams())
-	h.ConnectAs("janitor").Expect("K#1 0 can facts wings", "F#1 facts final extend outcome queue offer pools")
+	h.ConnectAs("janitor").Expect("K#1 0 can facts wings", "F#1 facts final extend outcome queue offer pools raise")
 }
 
 func TestFactAndTagBothMakeALeaseFinal(t *testing.T) {
@@ -25,6 +26,33 @@ func TestFactAndTagBothMakeALeaseFinal(t *testing.T) {
 	}
 }
 
+func TestRaisedLimitAdmitsWaitersAndIsNeverLowered(t *testing.T) {
+	t.Parallel()
+	h := hosttest.StartedHost(t)
+	c, waiter := h.Connect(), h.Connect()
+	token := c.Acquire("600", "k")
+	waiter.Send("A 600/9 0 k")
+	waiter.Expect("P", "P")
+
+	c.Expect("K+raise=2 "+token+" 600 k", "K "+token+" k")
+	waiter.ReceiveGrant("k")
+	c.Expect("A 600/9 try k", "T k")
+	h.Check()
+
+	for _, limit := range []string{"*", "2", "1"} {
+		c.Expect("K+raise="+limit+" "+token+" 600 k", "K "+token+" k")
+	}
+	c.Acquire("600/9", "k")
+	h.Check()
+
+	for _, limit := range []string{"", "0", "x", "1000001", "2+extend"} {
+		c.Expect("K+raise="+limit+" "+token+" 600 k", "E K bad-limit k")
+	}
+	c.Expect("K+raise=2 1 600 k", "E K taken k")
+	c.Expect("K+raise=2 1 600 free", "E K not-held free")
+	c.Expect("R "+token+" k", "R "+token+" k")
+}
+
 func TestExtendNeverShortensALease(t *testing.T) {
 	t.Parallel()
 	h := hosttest.StartedHost(t)
@@ -36,4 +64,17 @@ func TestExtendNeverShortensALease(t *testing.T) {
 			t.Errorf("lease of %s s: got %s left, want %v s", lease, lock.Left, want)
 		}
 	}
+}
+
+func TestOnlyItsHolderRaisesALimitAndOnlyWithinTheRules(t *testing.T) {
+	t.Parallel()
+	h := hosttest.HostWithRules(t, sharedKeysPolicy(access.FixedLimit{Holders: 5, Key: "pool"}).Rules())
+	holder := h.ConnectAs("video")
+	holder.Expect("K+raise=6 "+holder.Acquire("600/5", "pool")+" 600 pool", "E K bad-limit pool")
+
+	token := holder.Acquire("600", "k")
+	for _, stranger := range []string{"search", "reader", "janitor"} {
+		h.ConnectAs(stranger).Expect("K+raise=* "+token+" 600 k", "E K denied k")
+	}
+	holder.Expect("A 600/* try k", "T k")
 }

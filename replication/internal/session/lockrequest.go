@@ -154,6 +154,20 @@ func (c *Conn) reportRefusal(r *wire.Request, refusal lockcore.Refusal) {
 	}
 }
 
+// raise raises the limit of a holder, unless an acquire with that limit would be refused.
+func (c *Conn) raise(t *lockcore.Table, now lockcore.Instant, k *lockcore.Keep, limit lockcore.Limit, verdict access.Verdict) []lockcore.Effect {
+	refusal := lockcore.Effect{Kind: lockcore.Refused, Op: lockcore.OpKeep, Conn: c, Tag: k.Tag, Key: k.Key, Token: k.Token}
+	switch {
+	case verdict == access.WrongLimit:
+		refusal.Refusal = lockcore.WrongLimit
+	case !c.server.State.SharedAllowed():
+		refusal.Refusal = lockcore.NotResent
+	default:
+		return t.Raise(now, k, limit)
+	}
+	return []lockcore.Effect{refusal}
+}
+
 // apply passes a request to the table.
 func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, rights lockcore.Rights, verdict access.Verdict) []lockcore.Effect {
 	owner := c.Owner()
@@ -181,6 +195,9 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 	case wire.OpKeep:
 		keep := lockcore.Keep{
 			Conn: c, Tag: r.Tag, Token: r.Token, Lease: r.Lease, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.IsFinal(),
+		}
+		if r.Limit != 0 {
+			return c.raise(t, now, &keep, lockcore.Limit(r.Limit), verdict)
 		}
 		if r.Extend {
 			return t.Extend(now, &keep)

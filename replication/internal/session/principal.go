@@ -87,7 +87,7 @@ func (p *principal) judge(o *config.Options, r *wire.Request) access.Verdict {
 		return access.NoRight
 	case o.Access == nil:
 		return access.Allowed
-	case r.Op == wire.OpAcquire:
+	case r.Op == wire.OpAcquire, r.Op == wire.OpKeep && r.Limit != 0:
 		return p.clientIn(o.Access).JudgeAcquire(r.Key, r.Limit)
 	case r.Op == wire.OpRelease, r.Op == wire.OpKeep:
 		rights = access.Acquire | access.AcquireShared | access.Release
