@@ -75,7 +75,7 @@ func TestCaddyfileToleratesEditorArtifacts(t *testing.T) {
 func TestExampleCaddyfilesAreFormatted(t *testing.T) {
 	t.Parallel()
 	files, _ := filepath.Glob("../packaging/caddyfiles/*.caddyfile")
-	for _, path := range append(files, "../caddyfile.example", "../docs/examples/model-server.caddyfile") {
+	for _, path := range append(files, "../caddyfile.example", "../docs/examples/model-server.caddyfile", "../docs/examples/model-fleet.caddyfile") {
 		file, err := os.ReadFile(path)
 		must(t, err)
 		if formatted := caddyfile.Format(file); !bytes.Equal(formatted, file) {

@@ -14,7 +14,9 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/caddymodule/internal/lockapi"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
 	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
+	"github.com/caddylock/caddylock/caddymodule/internal/routing"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/logline"
 )
@@ -79,6 +81,7 @@ func (a *API) Provision(ctx caddy.Context) error {
 // ServeHTTP implements [caddyhttp.MiddlewareHandler]. It writes its errors itself, because callers
 // read their codes.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.Handler) error {
+	requestlock.EndWithCaller(r)
 	a.handler.ServeHTTP(w, r)
 	return nil
 }
@@ -95,7 +98,7 @@ func sentURL(r *http.Request) *url.URL {
 // such as :8080, answers to every host.
 func isOwnHost(r *http.Request) bool {
 	server, ok := r.Context().Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
-	return ok && slices.ContainsFunc(server.Routes, func(route caddyhttp.Route) bool {
+	return ok && slices.ContainsFunc(routing.Routes(server), func(route caddyhttp.Route) bool {
 		return slices.ContainsFunc(slices.Concat(route.MatcherSets...), func(matcher any) bool {
 			hosts, ok := matcher.(*caddyhttp.MatchHost)
 			return ok && hosts.Match(r)

@@ -47,6 +47,10 @@ type Directive struct {
 	// How many requests may hold a key at once, up to 1000000. Default: 1.
 	Limit int `json:"limit,omitempty"`
 
+	// Apply the limit to each upstream of the following `reverse_proxy`, which needs `lb_policy lock`.
+	// A request then holds the key `<key>/<address>` of a free upstream. Default: false.
+	PerUpstream bool `json:"per_upstream,omitempty"`
+
 	// Let any number of shared holders hold the key, but no exclusive one. Default: false.
 	Shared bool `json:"shared,omitempty"`
 
@@ -72,13 +76,20 @@ type Directive struct {
 	// if that is greater.
 	MaxBuffered int64 `json:"max_buffered,omitempty"`
 
-	// When a caller leaves, keep its request running and its lock held until the back end has
-	// answered. Default: false.
+	// How long a request keeps its slot after its caller has left, while the back end has not answered:
+	// a duration, or `off` to cancel it at once. Default: 10m, or no limit with `hold_until_answered`.
+	Linger option.DurationOrWord `json:"linger,omitempty"`
+
+	// Let a streamed answer outlast its caller too, until it is complete. Default: false.
 	HoldUntilAnswered bool `json:"hold_until_answered,omitempty"`
 
 	// What happens to a request if no lock server answers: `refuse` it with 503, or let it `pass`
 	// without a lock. Default: `refuse`.
 	Unavailable string `json:"unavailable,omitempty"`
+
+	// How many requests for one key this process runs at once while no lock server answers. It implies
+	// `unavailable pass`. Default: no limit.
+	FallbackLimit int `json:"fallback_limit,omitempty"`
 
 	// The addresses of the lock servers. Placeholders such as `{env.LOCK_ADDR}` are expanded.
 	// Default: the node of this process.
@@ -127,14 +138,33 @@ func (d *Directive) Provision(ctx caddy.Context) error {
 	option.Warn(log, d.oddities...)
 	settings, err := d.settings(ctx)
 	if err == nil {
-		d.limiter, err = requestlock.New(settings)
+		d.limiter, err = requestlock.New(ctx, settings)
 	}
 	if err != nil {
 		return fmt.Errorf("lock %s: %w", d.Key, err)
 	}
 	awaitRequestsAtExit(ctx)
-	if advice := typo.InKey(settings.Key.Example()); advice != "" {
+
+	warn := func(advice string) {
 		option.Warn(log, option.Oddity{Path: fmt.Sprintf("lock %q", d.Key), Advice: advice})
+	}
+	if advice := typo.InKey(settings.Key.Example()); advice != "" {
+		warn(advice)
+	}
+	if name := settings.Key.ExposedSecret(); name != "" {
+		warn("{" + name + "} looks like a secret, and keys appear in the log, the history and the journal; add the option hash")
+	}
+	if !settings.Place.MatchBeforeRewrites() {
+		warn("a rewrite runs first, so the matcher sees only the rewritten request; " +
+			"to limit the request as it was sent, write lock above the rewrite inside a route block")
+	}
+	return nil
+}
+
+// limiterOf returns the limiter of a lock directive, or nil for any other handler.
+func limiterOf(handler caddyhttp.MiddlewareHandler) *requestlock.Limiter {
+	if d, ok := handler.(*Directive); ok {
+		return d.limiter
 	}
 	return nil
 }

@@ -35,8 +35,8 @@ func (l *lab) loadExample(n int, oldnew ...string) {
 	page, err := os.ReadFile("../../docs/use/http-limits.md")
 	l.must(err)
 	examples := regexp.MustCompile("(?s)```\n\\w+.example.com( .*?)```").FindAllStringSubmatch(string(page), -1)
-	if len(examples) != 5 {
-		l.t.Fatalf("the page has %d examples, and the tests run 5", len(examples))
+	if len(examples) != 6 {
+		l.t.Fatalf("the page has %d examples, and the tests run 6", len(examples))
 	}
 	replacer := strings.NewReplacer(append(oldnew, "llm:8000", l.backend, "app:8000", l.backend)...)
 	l.must(l.loadSite("http://" + l.addr + replacer.Replace(examples[n][1])))
@@ -96,7 +96,7 @@ func TestExampleRunsOneRequestOfEachUser(t *testing.T) {
 	finish()
 	for i := range waiting {
 		a := l.next("/")
-		l.awaitKey("account/alice#queue", 9-i, 0)
+		l.awaitKey("account/alice", 1, 9-i)
 		a.finish()
 	}
 	for _, c := range waiting {
@@ -144,6 +144,10 @@ func TestExampleKeepsCallerFromTakingAllSlots(t *testing.T) {
 	l.awaitKey(fmt.Sprintf("api-key/%.16x", sha256.Sum256([]byte("Bearer secret"))), 2, 1)
 	l.awaitKey("gpu", 2, 0)
 	l.get("/").want(400)
+	l.send("OPTIONS", "/", nil).want(400)
+	preflight := l.send("OPTIONS", "/", nil, "Origin", "https://app.example.com", "Access-Control-Request-Method", "POST")
+	l.next("/").finish()
+	preflight.want(200)
 	first()
 	second()
 	l.next("/").finish()
@@ -256,63 +260,14 @@ func TestLaterHandlersKeepTheirPlaceholders(t *testing.T) {
 	c.want(200)
 }
 
-func TestReloadKeepsRunningAndWaitingRequests(t *testing.T) {
-	const before = "lock k {;lease 1s;}"
-	for name, after := range map[string]string{
-		"same": before, "without the directive": "vars a b", "other servers": "lock k {;servers " + ports.Free(t) + ";}",
-	} {
-		t.Run(name, func(t *testing.T) {
-			l := newLab(t, before)
-			node := l.node()
-			_, finish := l.hold("/first")
-			second := l.post("/second", "prompt")
-			l.awaitKey("k", 1, 1)
-			l.load(after)
-			l.remote = node
-			l.awaitKey("k", 1, 1)
-			finish()
-			a := l.next("/second")
-			l.awaitKey("k", 1, 0)
-			l.remote = nil
-			a.finish()
-			second.want(200)
-			l.must(caddy.Stop())
-			poll.Until(l.t, "the node has stopped", func() bool { return l.node() == nil })
-		})
-	}
-}
-
-func TestMatcherSeesTheRewrittenPath(t *testing.T) {
-	l := newLab(t, "lock /v1/* k;uri strip_prefix /v1")
-	for range 2 {
-		call := l.get("/v1/work")
-		defer call.want(200)
-		defer l.next("/work").finish()
-	}
-}
-
-func TestWaitingRequestKeepsItsLimitOverAReload(t *testing.T) {
-	l := newLab(t, "lock k {;limit 2;}")
-	_, finishFirst := l.hold("/first")
-	_, finishSecond := l.hold("/second")
-	third := l.get("/third")
-	l.awaitKey("k", 2, 1)
-
-	l.load("lock k")
-	finishFirst()
-	l.next("/third").finish()
-	third.want(200)
-	finishSecond()
-}
-
 func TestLocalNodeAppliesItsRulesToTheAccessToken(t *testing.T) {
 	l := newLab(t, "")
 	l.global = fmt.Sprintf("lock {;access {;client proxy {;token_sha256 %x;allow acquire gpu user/a*;};};}", sha256.Sum256([]byte(labToken)))
 	for directive, want := range map[string]string{
 		"lock gpu": "add 'allow acquire gpu'",
-		"lock gpu {;max_queue 1;access_token " + labToken + ";}": "add 'allow acquire gpu#queue'",
-		"lock team/{query.id} {;access_token " + labToken + ";}": "add 'allow acquire team/*'",
-		"lock gpu {;access_token " + labToken + "x;}":            "no client in the access rules has the access token",
+		"lock gpu {;per_upstream;access_token " + labToken + ";};reverse_proxy {;lb_policy lock;}": "add 'allow acquire gpu/*'",
+		"lock team/{query.id} {;access_token " + labToken + ";}":                                   "add 'allow acquire team/*'",
+		"lock gpu {;access_token " + labToken + "x;}":                                              "no client in the access rules has the access token",
 	} {
 		if err := l.tryLoad(directive); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), labToken) {
 			t.Errorf("%s: got %v, want %s", directive, err, want)
@@ -381,19 +336,25 @@ func TestBadDirectiveIsRejectedWithAdvice(t *testing.T) {
 	l := newLab(t, "")
 	l.global = "lock {;max_lease 1m;}"
 	for directive, want := range map[string]string{
-		"lock":                                         "has no key",
-		"lock /v1/*":                                   "is a matcher",
-		"lock {;limit 4;}":                             "has no key",
-		"lock gpu 4":                                   "takes one key",
-		"lock {http.auth.user.id}":                     "as in user/{http.auth.user.id}",
-		"lock k {;limt 4;}":                            "write one of limit, shared",
-		"lock k {;limit 0;}":                           "above 0",
-		"lock k {;limit 1000001;}":                     "from 1 to 1000000",
-		"lock k {;limit 2;shared;}":                    "either shared or limit",
-		"lock k {;wait 0s;}":                           "try",
-		"lock k {;wait 30;}":                           "30s",
-		"lock k {;wait try;max_queue 1;}":              "remove max_queue",
-		"lock k {;lease 2m;}":                          "exceeds the max_lease",
+		"lock":                                           "has no key",
+		"lock /v1/*":                                     "is a matcher",
+		"lock {;limit 4;}":                               "has no key",
+		"lock gpu 4":                                     "takes one key",
+		"lock {http.auth.user.id}":                       "as in user/{http.auth.user.id}",
+		"lock k {;limt 4;}":                              "write one of limit, shared",
+		"lock k {;limit 0;}":                             "above 0",
+		"lock k {;limit 1000001;}":                       "from 1 to 1000000",
+		"lock k {;limit 2;shared;}":                      "either shared or limit",
+		"lock k {;wait 0s;}":                             "try",
+		"lock k {;wait 30;}":                             "30s",
+		"lock k {;wait try;max_queue 1;}":                "remove max_queue",
+		"lock k {;lease 2m;}":                            "exceeds the max_lease",
+		"lock k {;linger 0s;}":                           "or off",
+		"lock k {;linger off;hold_until_answered;}":      "remove one of them",
+		"lock k {;fallback_limit 1;unavailable refuse;}": "remove it",
+		"lock k {;per_upstream;}":                        "add 'lb_policy lock'",
+		"lock k;reverse_proxy {;lb_policy lock;}":        "with per_upstream",
+		"reverse_proxy {;lb_policy query a {;fallback lock;};}": "cannot be the fallback",
 		"lock k {;hash;}":                              "remove hash",
 		"lock k {;max_body 1,5MB;}":                    "has a comma",
 		"lock k {;max_body lots;}":                     "max_body 10MiB",

@@ -23,6 +23,7 @@ var unavailableWords = []string{"refuse", "pass"}
 var directiveOptions = []option.Option[Directive]{
 	option.Number("limit", "4", func(d *Directive) *int { return &d.Limit }),
 	option.Flag("shared", func(d *Directive) *bool { return &d.Shared }),
+	option.Flag("per_upstream", func(d *Directive) *bool { return &d.PerUpstream }),
 	option.Value("wait", "a duration or try", "30s", func(d *Directive, value string) error {
 		d.Wait = option.DurationOrWord(value)
 		_, err := parseWait(d.Wait)
@@ -31,11 +32,17 @@ var directiveOptions = []option.Option[Directive]{
 	option.Duration("lease", "30s", func(d *Directive) *caddy.Duration { return &d.Lease }),
 	option.Number("max_queue", "100", func(d *Directive) *int { return &d.MaxQueue }),
 	option.Flag("hash", func(d *Directive) *bool { return &d.Hash }),
+	option.Value("linger", "a duration or off", "10m", func(d *Directive, value string) error {
+		d.Linger = option.DurationOrWord(value)
+		_, err := d.parseLinger()
+		return err
+	}),
 	option.Flag("hold_until_answered", func(d *Directive) *bool { return &d.HoldUntilAnswered }),
 	option.Number("max_requests", "20000", func(d *Directive) *int { return &d.MaxRequests }),
 	option.Size("max_body", "10MiB", func(d *Directive) *int64 { return &d.MaxBody }),
 	option.Size("max_buffered", "256MiB", func(d *Directive) *int64 { return &d.MaxBuffered }),
 	option.Enum("unavailable", unavailableWords, func(d *Directive) *string { return &d.Unavailable }),
+	option.Number("fallback_limit", "2", func(d *Directive) *int { return &d.FallbackLimit }),
 	option.List("servers", "addresses", "lock-a:7301 lock-b:7301", func(d *Directive) *[]string { return &d.Servers }),
 	option.Block("tls", serverTLSOptions, func(d *Directive) **ServerTLS { return &d.TLS }),
 	{Name: "access_token", Secret: true, Read: readAccessToken},
@@ -68,15 +75,18 @@ func parseDirective(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error)
 //	lock [<matcher>] <key> {
 //		limit <n>
 //		shared
+//		per_upstream
 //		wait <duration>|try
 //		lease <duration>
 //		max_queue <n>
 //		hash
+//		linger <duration>|off
 //		hold_until_answered
 //		max_requests <n>
 //		max_body <size>
 //		max_buffered <size>
 //		unavailable refuse|pass
+//		fallback_limit <n>
 //		servers <addresses...>
 //		tls {
 //			ca <file>

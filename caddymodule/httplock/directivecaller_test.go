@@ -26,7 +26,6 @@ func TestCallerThatLeftNeverReachesBackEnd(t *testing.T) {
 					l.awaitKey("k", 1, 1)
 					c.leave()
 					l.awaitKey("k", 1, 0)
-					l.awaitKey("k#queue", 0, 0)
 				}
 				finish()
 			})
@@ -69,8 +68,8 @@ func TestOnlyWaitingBodiesAreLimited(t *testing.T) {
 	for range 2 { // The second round needs the room of the first.
 		free := l.post("/free", strings.Repeat("x", 5000))
 		a := l.next("/free")
-		l.wantStatus(bufio.NewReader(l.dial(head+"Content-Length: 1001\n\n")), 413)
-		l.send("POST", "/", io.MultiReader(strings.NewReader(strings.Repeat("x", 1001)))).want(413)
+		l.wantStatus(bufio.NewReader(l.dial(head+"Content-Length: 1001\n\n")), 429)
+		l.send("POST", "/", io.MultiReader(strings.NewReader(strings.Repeat("x", 1001)))).want(429)
 
 		conn := l.dial(head + "Content-Length: 1000\n\n")
 		answers := bufio.NewReader(conn)
@@ -107,8 +106,8 @@ func TestStalledSenderIsRefusedInTime(t *testing.T) {
 	finish()
 }
 
-func TestCallerThatLeavesCancelsRequestAndFreesSlot(t *testing.T) {
-	inEachProtocol(t, "lock k", func(t *testing.T, l *lab) {
+func TestWithLingerOffCallerThatLeavesCancelsRequest(t *testing.T) {
+	inEachProtocol(t, "lock k {;linger off;}", func(t *testing.T, l *lab) {
 		c := l.post("/", "prompt")
 		a := l.next("/")
 		c.leave()
@@ -198,7 +197,7 @@ func TestLostLockEndsRequestThatIsBlockedOnItsCaller(t *testing.T) {
 	l.awaitKey("other", 0, 0)
 
 	t.Log("the caller does not send")
-	conn := l.dial("POST / HTTP/1.1\nHOST\nContent-Length: 10\n\nhalf")
+	conn := l.dial("POST / HTTP/1.1\nHOST\nTransfer-Encoding: chunked\n\n4\nhalf")
 	l.lose()
 	l.wantStatus(bufio.NewReader(conn), 503)
 	l.next("/")

@@ -10,6 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
+	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -101,8 +102,9 @@ func TestUnsafeTemplateIsRejected(t *testing.T) {
 
 func TestKeyWithoutRoomForItsQueueStaysOneKey(t *testing.T) {
 	l := newLab(t, "")
-	l.global = "lock {;max_key_bytes 64;}"
-	l.load("lock k/{query.id} {;max_queue 1;}")
+	options := replication.DefaultOptions()
+	options.MaxKeyBytes = 64
+	l.load("lock k/{query.id} {;max_queue 1;servers " + l.oldServer(options) + ";}")
 	id := strings.Repeat("x", 62)
 	_, finish := l.hold("/?id=" + id)
 	second := l.get("/second?id=" + id)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
@@ -20,10 +19,11 @@ import (
 // every request.
 func (d *Directive) fitNode(s *requestlock.Settings) error {
 	node := s.Node.Options()
-	size := len(s.Key.Sample())
-	if d.MaxQueue > 0 {
-		size += len(requestkey.QueueSuffix)
+	keys := s.Key
+	if d.PerUpstream {
+		keys = keys.Below()
 	}
+	size := len(s.Key.Sample())
 	if size > node.MaxKeyBytes {
 		return fmt.Errorf("the key needs %d bytes, but max_key_bytes is %d; shorten the key, or raise the limit", size, node.MaxKeyBytes)
 	}
@@ -31,7 +31,7 @@ func (d *Directive) fitNode(s *requestlock.Settings) error {
 	if node.Access != nil {
 		c, err := identify(node.Access, s.Servers)
 		if err == nil {
-			identity, err = c.Name, d.checkRules(c, s.Key)
+			identity, err = c.Name, d.checkRules(c, keys)
 		}
 		if err != nil {
 			return err
@@ -88,28 +88,21 @@ func identify(rules *access.Rules, servers requestlock.Servers) (*access.Client,
 // checkRules checks that c may acquire at least one of the template's keys.
 func (d *Directive) checkRules(c *access.Client, template *requestkey.Template) error {
 	for _, key := range c.NamedKeys() {
-		if key = strings.TrimSuffix(key, requestkey.QueueSuffix); template.Covers(key) && d.checkKey(c, template, key) == nil {
+		if template.Covers(key) && d.checkKey(c, template, key) == nil {
 			return nil
 		}
 	}
 	return d.checkKey(c, template, template.Sample())
 }
 
-// checkKey checks the acquires that a request for key needs.
+// checkKey checks the acquire that a request for key needs.
 func (d *Directive) checkKey(c *access.Client, template *requestkey.Template, key string) error {
 	limit := uint32(max(d.Limit, 1)) //nolint:gosec // checkNumbers has checked the range
 	if d.Shared {
 		limit = wire.Unlimited
 	}
-	if err := checkAcquire(c, key, template.Pattern(key), "limit", limit); err != nil || d.MaxQueue == 0 {
-		return err
-	}
-	key += requestkey.QueueSuffix
-	return checkAcquire(c, key, template.Pattern(key), "max_queue", uint32(d.MaxQueue)) //nolint:gosec // as above
-}
 
-// checkAcquire checks one acquire. Errors name the key as pattern, and the limit as option.
-func checkAcquire(c *access.Client, key, pattern, option string, limit uint32) error {
+	pattern := template.Pattern(key)
 	terms := c.Terms([]byte(key), limit)
 	switch {
 	case c.JudgeAcquire([]byte(key), limit) == access.Allowed:
@@ -119,12 +112,12 @@ func checkAcquire(c *access.Client, key, pattern, option string, limit uint32) e
 			"or add the access_token of a client that has this right", pattern)
 	case !terms.Accepts(limit):
 		rule := cmp.Or(terms.Own, terms.Shared)
-		return fmt.Errorf("the access rule '%s' fixes the number of holders; write '%s %d' in the directive, or change the rule",
-			rule.Text(), option, rule.Holders)
+		return fmt.Errorf("the access rule '%s' fixes the number of holders; write 'limit %d' in the directive, or change the rule",
+			rule.Text(), rule.Holders)
 	case terms.Right == access.AcquireShared:
 		return fmt.Errorf("the access rules deny acquire_shared for %s, which more than one holder needs; remove that denial", pattern)
 	case limit == 1:
-		return fmt.Errorf("the access rules allow only acquire_shared, and %s 1 is exclusive; add 'allow acquire %s' to them", option, pattern)
+		return fmt.Errorf("the access rules allow only acquire_shared, and limit 1 is exclusive; add 'allow acquire %s' to them", pattern)
 	}
 	return fmt.Errorf("the access rules allow only acquire_shared, which needs shared or a fixed limit; add 'limit %d %s' to them", limit, pattern)
 }

@@ -12,13 +12,11 @@ func TestDirectiveObeysRulesForReadersAndPools(t *testing.T) {
 	l := newLab(t, "")
 	l.global = "lock {;access {;allow acquire_shared doc pool/*;allow acquire gpu*;limit 2 pool/* gpu;limit 3 gpu#queue pool/big*;};}"
 	for directive, want := range map[string]string{
-		"lock doc":                            "add 'allow acquire doc'",
-		"lock doc {;limit 3;}":                "add 'limit 3 doc'",
-		"lock gpu":                            "write 'limit 2' in the directive",
-		"lock gpu {;shared;}":                 "'limit 2 gpu' fixes",
-		"lock gpu {;limit 2;max_queue 5;}":    "write 'max_queue 3'",
-		"lock pool/{query.id} {;limit 4;}":    "'limit 2 pool/*' fixes",
-		"lock pool/a {;limit 2;max_queue 1;}": "add 'allow acquire pool/a#queue'",
+		"lock doc":                         "add 'allow acquire doc'",
+		"lock doc {;limit 3;}":             "add 'limit 3 doc'",
+		"lock gpu":                         "write 'limit 2' in the directive",
+		"lock gpu {;shared;}":              "'limit 2 gpu' fixes",
+		"lock pool/{query.id} {;limit 4;}": "'limit 2 pool/*' fixes",
 	} {
 		if err := l.tryLoad(directive); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", directive, err, want)
@@ -29,7 +27,7 @@ func TestDirectiveObeysRulesForReadersAndPools(t *testing.T) {
 	_, second := l.hold("/pool?id=a")
 	third := l.get("/pool?id=a")
 	l.awaitKey("pool/a", 2, 1)
-	l.awaitKey("pool/a#queue", 1, 0)
+	l.awaitKey("pool/a#queue", 0, 0)
 	first()
 	l.next("/pool").finish()
 	third.want(200)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
 	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
+	"github.com/caddylock/caddylock/caddymodule/internal/routing"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
@@ -22,6 +24,7 @@ import (
 // Defaults of the directive.
 const (
 	defaultRequestWait = 30 * time.Second
+	defaultLinger      = 10 * time.Minute
 	defaultMaxRequests = 20_000
 	defaultMaxBody     = 10 << 20
 	defaultMaxBuffered = 256 << 20
@@ -42,6 +45,24 @@ func parseWait(w option.DurationOrWord) (time.Duration, error) {
 	return d, err
 }
 
+// parseLinger returns 0 for off.
+func (d *Directive) parseLinger() (time.Duration, error) {
+	switch word := input.Word(string(d.Linger)); {
+	case word == "" && d.HoldUntilAnswered:
+		return math.MaxInt64, nil
+	case word == "":
+		return defaultLinger, nil
+	case word == "off":
+		return 0, nil
+	}
+
+	linger, err := input.Duration(string(d.Linger))
+	if err == nil && linger <= 0 {
+		err = errors.New("write a duration above 0, or off to cancel a request when its caller leaves")
+	}
+	return linger, err
+}
+
 // settings checks the options and applies their defaults.
 func (d *Directive) settings(ctx caddy.Context) (s requestlock.Settings, err error) {
 	if err := d.checkNumbers(); err != nil {
@@ -55,7 +76,11 @@ func (d *Directive) settings(ctx caddy.Context) (s requestlock.Settings, err err
 		MaxBody:           cmp.Or(d.MaxBody, defaultMaxBody),
 		MaxBuffered:       cmp.Or(d.MaxBuffered, max(defaultMaxBuffered, d.MaxBody)),
 		HoldUntilAnswered: d.HoldUntilAnswered,
-		Pass:              input.Word(d.Unavailable) == "pass",
+		Pass:              input.Word(d.Unavailable) == "pass" || d.FallbackLimit > 0,
+		FallbackLimit:     d.FallbackLimit,
+		PerUpstream:       d.PerUpstream,
+		Place:             routing.PlaceOf(ctx, d),
+		LimiterOf:         limiterOf,
 	}
 	s.MaxBody = min(s.MaxBody, s.MaxBuffered)
 	if d.Shared {
@@ -67,10 +92,17 @@ func (d *Directive) settings(ctx caddy.Context) (s requestlock.Settings, err err
 	if s.Wait, err = parseWait(d.Wait); err != nil {
 		return s, fmt.Errorf("wait is '%s': %w", d.Wait, err)
 	}
+	s.Linger, err = d.parseLinger()
+	if err != nil {
+		return s, fmt.Errorf("linger is '%s': %w", d.Linger, err)
+	}
 	if err := d.checkCombinations(&s); err != nil {
 		return s, err
 	}
-	if s.Servers, err = d.servers(); err != nil || len(d.Servers) > 0 {
+
+	s.Servers, err = d.servers()
+	s.Servers.Impatient = s.Pass
+	if err != nil || len(d.Servers) > 0 {
 		return s, err
 	}
 	if s.Node, err = caddymodule.NewFrontEnd(ctx); err != nil {
@@ -80,7 +112,7 @@ func (d *Directive) settings(ctx caddy.Context) (s requestlock.Settings, err err
 }
 
 func (d *Directive) checkNumbers() error {
-	for name, n := range map[string]int{"limit": d.Limit, "max_queue": d.MaxQueue} {
+	for name, n := range map[string]int{"limit": d.Limit, "max_queue": d.MaxQueue, "fallback_limit": d.FallbackLimit} {
 		if n < 0 || n > client.MaxLimit {
 			return fmt.Errorf("%s is %d; write a number from 1 to %d", name, n, client.MaxLimit)
 		}
@@ -101,6 +133,12 @@ func (d *Directive) checkCombinations(s *requestlock.Settings) error {
 		return errors.New("shared means no limit; write either shared or limit")
 	case s.Wait == 0 && d.MaxQueue != 0:
 		return errors.New("with 'wait try' no request queues; remove max_queue, or wait for a duration")
+	case d.PerUpstream && !s.Place.LeadsToPolicy("lock"):
+		return errors.New("per_upstream limits nothing on its own; add 'lb_policy lock' to a reverse_proxy that follows in the same block")
+	case d.HoldUntilAnswered && s.Linger == 0:
+		return errors.New("'linger off' cancels a request that hold_until_answered would keep; remove one of them")
+	case d.FallbackLimit > 0 && input.Word(d.Unavailable) == "refuse":
+		return errors.New("fallback_limit lets requests pass while no server answers; remove it, or 'unavailable refuse'")
 	case d.Hash && !s.Key.Varies():
 		return errors.New("hash applies to values from the request, and the key has none; remove hash")
 	case d.MaxBody > s.MaxBuffered:

@@ -9,16 +9,16 @@ import (
 const withheldBody = "HOST\nExpect: 100-continue\nContent-Length: 1001\n\n"
 
 func TestDirectiveRejectsRequestWithoutWaitingForWithheldBody(t *testing.T) {
-	for option, status := range map[string]int{"max_body 1000": 413, "wait try": 429, "max_requests 1": 429} {
+	for _, option := range []string{"max_body 1000", "wait try", "max_requests 1"} {
 		t.Run(option, func(t *testing.T) {
 			l := newLab(t, "lock k {;"+option+";}")
 			_, finish := l.hold("/")
 			answers := bufio.NewReader(l.dial("POST / HTTP/1.1\n" + withheldBody))
-			// After a slow try, the directive asks for the body. It must still not wait for it.
+			// The directive asks for a small body. It must not wait long for it while the key is held.
 			if line, _ := answers.Peek(len("HTTP/1.1 100")); option == "wait try" && string(line) == "HTTP/1.1 100" {
 				l.wantStatus(answers, 100)
 			}
-			l.wantStatus(answers, status)
+			l.wantStatus(answers, 429)
 			finish()
 		})
 	}

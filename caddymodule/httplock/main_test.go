@@ -261,7 +261,7 @@ func (c *call) want(status int) *call {
 	c.lab.t.Helper()
 	<-c.done
 	c.lab.must(c.err)
-	retry := status == 413 || status == 429 || status == 503
+	retry := status == 429 || status == 503
 	if c.StatusCode != status || retry != (c.Header.Get("Retry-After") != "") {
 		c.lab.t.Fatalf("got %s with %v, want %d; the log has\n%s", c.Status, c.Header, status, c.lab.log())
 	}

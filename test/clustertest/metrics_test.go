@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 // metrics returns the node's lock and process metrics in Prometheus's text format.
@@ -64,7 +66,9 @@ func readFile(t *testing.T, path string) string {
 func TestProcessMetricsMatchDocsAndDashboards(t *testing.T) {
 	t.Parallel()
 	// An identity has metrics if it has a lock and a quota, a key if it is monitored, and a token if it ends.
-	cluster := Start(t, Config{Options: `monitor k 1h
+	site := "http://" + ports.Free(t) + " {\n\tbind 127.0.0.1\n\tlock gpu\n}\n"
+	withDirective := func(_ *Node, base string) string { return base + site }
+	cluster := Start(t, Config{Configure: withDirective, Options: `monitor k 1h
 	access {
 		allow acquire *
 		client expiring {

@@ -22,7 +22,13 @@ type features map[string]bool
 func (f features) add(format string, args ...any) { f[fmt.Sprintf(format, args...)] = true }
 
 func (f features) missing(list []string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(line string) bool { return f[line] })
+	return slices.DeleteFunc(slices.Clone(list), func(line string) bool { return f[line] || f[corrected[line]] })
+}
+
+// corrected maps a wrong result of an earlier release to the right one.
+var corrected = map[string]string{
+	// No client repeats a request after 413, although this one succeeds when the key is free.
+	"directive /upload, key held | status 413": "directive /upload, key held | status 429",
 }
 
 // addJSON adds the fields of a JSON document with their types. It skips null fields, which a later

@@ -118,6 +118,8 @@ func (p *prober) httpLocks() {
 		rival.Send("A 600 0 " + key)
 		rival.ReceiveGrant(key)
 	}
+	rival.Send("A 600 0 queued") // A release counts either the waiters, or the holders of queued#queue.
+	rival.Expect("P", "P")
 	p.directive(site, "held", "/exclusive", "/limited", "/queued", "/upload")
 }
 

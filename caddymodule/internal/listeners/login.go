@@ -7,6 +7,8 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/routing"
 )
 
 // Site describes who can reach an HTTP handler.
@@ -33,8 +35,9 @@ func SiteOf(ctx caddy.Context) Site {
 // policy may apply to a site without a name.
 func requiresClientCerts(server *caddyhttp.Server) bool {
 	var hosts []string
-	if i := beingProvisioned(server.Routes); i >= 0 {
-		hosts = patternsOf[caddyhttp.MatchHost](server.Routes[i].MatcherSets)
+	routes := routing.Routes(server)
+	if i := beingProvisioned(routes); i >= 0 {
+		hosts = patternsOf[caddyhttp.MatchHost](routes[i].MatcherSets)
 	}
 	for _, policy := range server.TLSConnPolicies {
 		var names []string
@@ -71,7 +74,7 @@ func hasLogin(ctx caddy.Context, server *caddyhttp.Server) bool {
 
 // routesAround returns the route lists of the server and of each subroute that contains the handler.
 func routesAround(ctx caddy.Context, server *caddyhttp.Server) []caddyhttp.RouteList {
-	lists := []caddyhttp.RouteList{server.Routes}
+	lists := []caddyhttp.RouteList{routing.Routes(server)}
 	for _, module := range ctx.Modules() {
 		if sub, ok := module.(*caddyhttp.Subroute); ok {
 			lists = append(lists, sub.Routes)

@@ -162,3 +162,34 @@ func (t *Template) Pattern(key string) string {
 	}
 	return key
 }
+
+// Below returns a template that covers the keys which add a slash and any name to those of t.
+func (t *Template) Below() *Template {
+	below := &Template{prefix: t.prefix, fields: slices.Clone(t.fields)}
+	below.addText("/")
+	below.fields = append(below.fields, field{})
+	return below
+}
+
+// String returns the template, with the placeholders that depend on the request.
+func (t *Template) String() string {
+	var text strings.Builder
+	text.WriteString(t.prefix)
+	for _, f := range t.fields {
+		text.WriteString("{" + f.name + "}" + f.after)
+	}
+	return text.String()
+}
+
+// secretName matches the names of placeholders that usually carry credentials.
+var secretName = regexp.MustCompile(`(?i)authorization|cookie|token|secret|passw|session|jwt|api[-_]?key`)
+
+// ExposedSecret returns the name of a placeholder that seems to put a credential into the key, or "".
+func (t *Template) ExposedSecret() string {
+	for _, f := range t.fields {
+		if !t.hash && secretName.MatchString(f.name) {
+			return f.name
+		}
+	}
+	return ""
+}

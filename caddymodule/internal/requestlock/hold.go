@@ -1,118 +1,148 @@
 package requestlock
 
 import (
-	"cmp"
+	"container/list"
 	"context"
 	"errors"
-	"fmt"
-	"strings"
+	"net/http"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
 	"github.com/caddylock/caddylock/client"
 )
 
-var errQueueFull = errors.New("the queue is full (max_queue)")
-
 // hold is a request's claim on the key of one limiter.
 type hold struct {
+	// These fields do not change once the hold has entered its usage. line is nil until then.
+	usage   *usage
+	line    *line
+	element *list.Element
+	request Request
+	arrived time.Time
+
+	// Only the request's goroutine uses these fields.
+	client *sharedClient
+	key    string
+	// waited is the time spent acquiring. It may grow up to mayWaitFor.
+	waited, mayWaitFor time.Duration
+	// hadPlace exempts the request from max_queue, because it queues again through no fault of its own.
+	hadPlace bool
+	outcome  string
+	// upstreams is set with [Settings.PerUpstream].
+	upstreams *upstreams
+
+	// The request's goroutine changes these fields under usage.mu, under which others read them.
 	limiter *Limiter
-	client  *sharedClient
-	key     string
-	// waited is the time spent acquiring, which counts against the limiter's wait.
-	waited time.Duration
+	visit   *visit
 	// lock is nil while the key is not held.
 	lock *client.Lock
+	// running is set while the request counts against the limit, with a lock or without. It began to at
+	// since. upstream is the key of its upstream, or "".
+	running  bool
+	since    time.Time
+	upstream string
+	// interrupt is set while the request waits, and ends the wait.
+	interrupt context.CancelCauseFunc
+	// turn wakes the request while it is stopped in its line.
+	turn chan struct{}
 }
 
-// compare defines the order in which requests wait for keys. Keys made from requests come first, so
-// that a request does not hold a slot that all callers share while it waits for its own caller.
-func compare(a, b *hold) int {
-	if a.key == b.key {
-		return strings.Compare(a.limiter.Servers.Addrs, b.limiter.Servers.Addrs)
-	}
-	return cmp.Or(a.rank()-b.rank(), strings.Compare(a.key, b.key))
+// newHold adds a hold to the visit, which calls exit in the end.
+func (v *visit) newHold(l *Limiter, key string, r *http.Request) *hold {
+	h := &hold{usage: l.usage, limiter: l, visit: v, key: key, request: describe(r), arrived: time.Now(), mayWaitFor: l.Wait}
+	v.holds = append(v.holds, h)
+	v.resumeWait(h)
+	return h
 }
 
-// rank is 0 for a key that a request could make, and otherwise 1. A fixed key within the prefix of
-// a template has rank 0, because a key with two places in the order would allow a deadlock.
-func (h *hold) rank() int {
-	covered := h.limiter.Key.Varies()
-	if !covered {
-		usages.Range(func(_, u any) bool {
-			covered = covered || u.(*usage).key.Covers(h.key)
-			return !covered
-		})
-	}
-	if covered {
-		return 0
-	}
-	return 1
+// change runs f under the mutex that guards the hold.
+func (h *hold) change(f func()) {
+	h.usage.mu.Lock()
+	defer h.usage.mu.Unlock()
+	f()
 }
 
-func (h *hold) mayWait() bool { return h.waited < h.limiter.Wait }
+func (h *hold) mayWait() bool { return h.waited < h.mayWaitFor }
 
-// acquire acquires the key within wait. A later loss aborts the visit that ctx carries.
-func (h *hold) acquire(ctx context.Context, wait time.Duration) (err error) {
-	if h.limiter.isExiting() {
-		return errExiting
+// enter counts the request, and opens its client.
+func (h *hold) enter() error {
+	if err := h.usage.add(h); err != nil {
+		return err
 	}
-	ctx, stop := h.limiter.untilExit(ctx)
-	defer stop()
-	began := time.Now()
-	h.lock, err = h.client.acquire(ctx, h.key, h.limiter.Limit, h.limiter.Lease, wait)
-	h.waited += time.Since(began)
-	if err != nil && h.limiter.isExiting() {
-		return errExiting
-	}
-	return err
+
+	h.client = join(h.limiter.servers)
+	return h.client.open(h.limiter.Node)
 }
 
-// abortOnLoss is the hook of every client. It costs much less than watching each lock's context.
-func abortOnLoss(ctx context.Context, event client.Event) {
+// exit counts the outcome, releases the key and undoes enter.
+func (h *hold) exit() {
+	h.countOutcome()
+	if h.line == nil {
+		return
+	}
+
+	h.release()
+	h.usage.remove(h)
+
+	l := h.limiter
+	if l.isOutdated() {
+		go leave(l.servers) // Closing the client must not delay the last answer.
+	} else {
+		leave(l.servers)
+	}
+}
+
+// release frees the request's slot, if it has one.
+func (h *hold) release() {
+	lock := h.lock
+	h.change(func() {
+		h.lock = nil
+		h.line.stopRunning(h)
+	})
+
+	if lock != nil {
+		h.client.release(lock)
+	}
+}
+
+// shortenKey hashes the values in the key if err says that the server has a lower max_key_bytes. It
+// reports whether it did.
+func (h *hold) shortenKey(r *http.Request, err error) bool {
+	if !errors.Is(err, client.CodeBadKey) || !h.limiter.Key.Varies() {
+		return false
+	}
+
+	key, err := h.limiter.Key.Key(r, replacerOf(r), true)
+	if err == nil {
+		h.key = key
+	}
+	return err == nil
+}
+
+// holdKey is the context key of the hold that an acquire belongs to.
+type holdKey struct{}
+
+// reportLoss is the hook of every client. It costs much less than watching each lock's context.
+func reportLoss(ctx context.Context, event client.Event) {
 	if event.Kind != client.EventHold || !errors.Is(event.Err, client.ErrLost) {
 		return
 	}
-	if v, ok := ctx.Value(visitKey{}).(*visit); ok {
-		v.abort(event.Err)
+	if h, ok := ctx.Value(holdKey{}).(*hold); ok {
+		h.noteLoss(event.Token, event.Err)
 	}
 }
 
-// queue waits for the key for the rest of the limiter's wait. With max_queue it holds a slot of a
-// second semaphore meanwhile, which limits the waiters of all processes together.
-func (h *hold) queue(ctx context.Context) error {
-	if h.limiter.MaxQueue > 0 {
-		slot, err := h.takeQueueSlot(ctx)
-		if err != nil {
-			return err
-		}
-		defer h.client.release(slot)
+// noteLoss aborts the visit if it relies on the lost token. A request that could begin without a server
+// may also go on without one.
+func (h *hold) noteLoss(token uint64, err error) {
+	h.usage.mu.Lock()
+	defer h.usage.mu.Unlock()
+	if h.lock == nil || h.lock.Token() != token {
+		return
 	}
-	return h.acquire(ctx, h.limiter.Wait-h.waited)
-}
 
-// takeQueueSlot never returns [client.CodeBadKey], which would make the request take another key than
-// the one that is held.
-func (h *hold) takeQueueSlot(ctx context.Context) (*client.Lock, error) {
-	l := h.limiter
-	ctx = context.WithValue(ctx, visitKey{}, nil) // The loss of this slot does no harm.
-	slot, err := h.client.acquire(ctx, h.key+requestkey.QueueSuffix, l.MaxQueue, l.Lease, 0)
-	if errors.Is(err, client.CodeBadKey) {
-		slot, err = h.client.acquire(ctx, l.Key.ShortQueueKey(h.key), l.MaxQueue, l.Lease, 0)
-	}
-	switch {
-	case errors.Is(err, client.ErrHeld):
-		return nil, fmt.Errorf("acquire %q: %w", h.key, errQueueFull)
-	case errors.Is(err, client.CodeBadKey):
-		return nil, fmt.Errorf("acquire %q: the key of its queue is too long; raise the server's max_key_bytes", h.key)
-	}
-	return slot, err
-}
-
-// release releases the key, if it is held.
-func (h *hold) release() {
-	if h.lock != nil {
-		h.client.release(h.lock)
-		h.lock = nil
+	lost, _ := errors.AsType[*client.LostError](err)
+	unanswered := lost != nil && errors.Is(lost.Reason, client.ErrLeaseOver) && !errors.Is(lost.Cause, client.ErrRefused)
+	if !h.limiter.Pass || !unanswered {
+		h.visit.response.abort(err)
 	}
 }

@@ -2,13 +2,7 @@ package requestlock
 
 import (
 	"context"
-	"crypto/tls"
-	"errors"
-	"fmt"
-	"net"
 	"net/http"
-	"slices"
-	"sync/atomic"
 	"time"
 	"unique"
 
@@ -17,7 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
-	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/caddymodule/internal/routing"
 )
 
 // Settings are the checked options of a directive, with their defaults applied.
@@ -25,6 +19,8 @@ type Settings struct {
 	Key *requestkey.Template
 	// Limit is the argument of [client.Limit].
 	Limit int
+	// PerUpstream leaves the acquire to [SelectUpstream], which takes the key of one upstream.
+	PerUpstream bool
 	// Wait is 0 for a try.
 	Wait, Lease time.Duration
 	// MaxQueue limits the waiters for one key in all processes, unless it is 0.
@@ -33,14 +29,22 @@ type Settings struct {
 	MaxRequests int64
 	// MaxBody limits the bytes buffered for one request. MaxBuffered limits their total.
 	MaxBody, MaxBuffered int64
-	// HoldUntilAnswered lets a request that has its lock go on after its caller has left.
+	// Linger is how long a request that has its lock may go on after its caller has left. A stream goes
+	// on only with HoldUntilAnswered.
+	Linger            time.Duration
 	HoldUntilAnswered bool
-	// Pass lets requests pass without a lock if no server answers.
-	Pass bool
+	// Pass lets requests pass without a lock if no server answers. FallbackLimit then limits those of
+	// one key in this process, unless it is 0.
+	Pass          bool
+	FallbackLimit int
 
 	Servers Servers
 	// Node is the node of this process. It is nil if Servers has addresses.
 	Node *caddymodule.FrontEnd
+
+	// Place is where the directive stands. LimiterOf returns the limiter of another handler, or nil.
+	Place     routing.Place
+	LimiterOf func(caddyhttp.MiddlewareHandler) *Limiter
 }
 
 // Limiter locks the requests of one directive. It keeps serving after Close, because Caddy cleans
@@ -49,80 +53,57 @@ type Limiter struct {
 	Settings
 	servers unique.Handle[Servers]
 	usage   *usage
-	closed  atomic.Bool
-}
-
-// usage counts what the requests for one key template use. Limiters share it, so a reload does not
-// reset the counts.
-type usage struct {
-	key             *requestkey.Template
-	requests, bytes atomic.Int64
-	reached         [len(ownLimits)]reached
-}
-
-// Destruct implements [caddy.Destructor].
-func (*usage) Destruct() error { return nil }
-
-// usages has the usage of each loaded template. Its keys are the results of usageID.
-var usages = caddy.NewUsagePool()
-
-func (l *Limiter) usageID() any {
-	return [...]any{l.Servers.Addrs, fmt.Sprint(*l.Key)}
+	// config is closed when Caddy shuts down the limiter's configuration.
+	config <-chan struct{}
 }
 
 // New returns a limiter, which connects when its first request arrives. Pair it with Close.
-func New(s Settings) (*Limiter, error) {
+func New(ctx caddy.Context, s Settings) (*Limiter, error) {
 	if err := s.Servers.check(); err != nil {
 		return nil, err
 	}
+	if err := registerMetrics(ctx); err != nil {
+		return nil, err
+	}
+	if err := routing.Wrap(ctx, serveArrival); err != nil {
+		return nil, err
+	}
+
 	l := &Limiter{Settings: s, servers: unique.Make(s.Servers)}
-	u, _, _ := usages.LoadOrNew(l.usageID(), func() (caddy.Destructor, error) { return &usage{key: s.Key}, nil })
-	l.usage = u.(*usage)
+	if ctx.Context != nil {
+		l.config = ctx.Done()
+	}
+	l.joinUsage()
 	join(l.servers).node.Store(s.Node)
 	return l, nil
 }
 
-// Close gives up the limiter's share of its client.
+// Close applies the limit of the next configuration, and gives up the limiter's share of its client.
 func (l *Limiter) Close() {
-	l.closed.Store(true)
-	_, _ = usages.Delete(l.usageID())
+	l.usage.retire(l)
+	_, _ = usages.Delete(l.usage.id)
 	leave(l.servers)
 }
 
 // ServeHTTP runs next under the request's lock.
 func (l *Limiter) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
-	if v, ok := r.Context().Value(visitKey{}).(*visit); ok && !v.ended {
+	if v := visitOf(r); v != nil {
 		return v.pass(l, w, r, next)
 	}
 	return serveVisit(l, w, r, next)
 }
 
-var errTooManyRequests = errors.New("too many requests hold or wait for a lock (max_requests)")
+// isOutdated reports whether Caddy has shut down the handlers around the limiter.
+func (l *Limiter) isOutdated() bool { return isClosed(l.config) }
 
-// enter counts a request and returns its client. Unless it fails, pair it with exit.
-func (l *Limiter) enter() (*sharedClient, error) {
-	if l.usage.requests.Add(1) > l.MaxRequests {
-		l.usage.requests.Add(-1)
-		return nil, errTooManyRequests
-	}
-	shared := join(l.servers)
-	if err := shared.open(l.Node); err != nil {
-		l.exit()
-		return nil, err
-	}
-	return shared, nil
-}
-
-func (l *Limiter) exit() {
-	l.usage.requests.Add(-1)
-	if l.closed.Load() {
-		go leave(l.servers) // Closing the client must not delay the last answer.
-	} else {
-		leave(l.servers)
+func isClosed(done <-chan struct{}) bool {
+	select {
+	case <-done:
+		return true
+	default:
+		return false
 	}
 }
-
-var errExiting = errors.New("caddy is exiting, and its lock node with it")
 
 // isExiting reports whether the limiter's only server is about to stop.
 func (l *Limiter) isExiting() bool { return l.Node != nil && l.Node.ExitingAlone().Err() != nil }
@@ -135,61 +116,4 @@ func (l *Limiter) untilExit(ctx context.Context) (_ context.Context, stop func()
 	ctx, cancel := context.WithCancel(ctx)
 	unwatch := context.AfterFunc(l.Node.ExitingAlone(), cancel)
 	return ctx, func() { unwatch(); cancel() }
-}
-
-// statusCallerLeft is what Caddy logs for a request whose caller has left.
-const statusCallerLeft = 499
-
-var errCallerLeft = errors.New("the caller left before its request got the lock")
-
-// refusal turns the reason why a request has no lock into a Caddy error, and sets Retry-After if a
-// retry can help.
-func refusal(w http.ResponseWriter, err error) error {
-	status, retryAfter := http.StatusInternalServerError, ""
-	switch {
-	case errors.Is(err, errCallerLeft):
-		status = statusCallerLeft
-	case errors.Is(err, errBodyTooLarge):
-		status, retryAfter = http.StatusRequestEntityTooLarge, "1"
-	case errors.Is(err, errBadBody):
-		status = http.StatusBadRequest
-	case errors.Is(err, client.ErrLost), errors.Is(err, errExiting), isOutage(err):
-		status, retryAfter = http.StatusServiceUnavailable, "5"
-	case isBusy(err):
-		status, retryAfter = http.StatusTooManyRequests, "1"
-	}
-	if retryAfter != "" {
-		w.Header().Set("Retry-After", retryAfter)
-	}
-	return caddyhttp.Error(status, err)
-}
-
-// isOutage reports whether no server answered. A server that refuses the credentials, or
-// disagrees about TLS, has answered.
-func isOutage(err error) bool {
-	return errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrRefused) && !isTLSMismatch(err)
-}
-
-// isTLSMismatch reports whether a server answered without TLS, with a certificate that is not
-// trusted, or with an alert. A connection that only closes may be a load balancer without servers.
-func isTLSMismatch(err error) bool {
-	unavailable, ok := errors.AsType[*client.UnavailableError](err)
-	return ok && slices.ContainsFunc(unavailable.Addrs, func(addr client.AddrError) bool {
-		_, plain := errors.AsType[tls.RecordHeaderError](addr)
-		_, untrusted := errors.AsType[*tls.CertificateVerificationError](addr)
-		op, _ := errors.AsType[*net.OpError](addr)
-		return plain || untrusted || op != nil && op.Op == "remote error"
-	})
-}
-
-func isBusy(err error) bool {
-	for _, busy := range []error{
-		client.ErrHeld, client.CodeTooManyKeys, client.CodeTooManyWaiters, client.CodeTooManyConns,
-		errQueueFull, errTooManyRequests, errBuffersFull,
-	} {
-		if errors.Is(err, busy) {
-			return true
-		}
-	}
-	return false
 }

@@ -3,6 +3,7 @@ package requestlock
 import (
 	"context"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -11,69 +12,113 @@ import (
 // blocked on a caller that neither reads nor sends, so its connection is cut.
 const abortPatience = 100 * time.Millisecond
 
-// response is the writer of a visit. It lets nothing through once the visit has been aborted.
+// response is the writer of a visit, and decides when its handlers are cancelled. It lets nothing
+// through once the visit has been aborted.
 type response struct {
 	http.ResponseWriter
-	// outlastCaller hides failed writes, so that the handler reads its back end's whole answer.
-	outlastCaller bool
+	// cancel ends the context of the handlers, and with it every wait for a lock.
+	cancel context.CancelFunc
+	isHead bool
+	// delaysEnd keeps the last byte of an answer in end until the locks are released. Otherwise the
+	// caller's next request could arrive before that, and be refused.
+	delaysEnd bool
+	end       []byte
 
 	// mu guards the fields below.
 	mu      sync.Mutex
-	cancels []context.CancelFunc
 	aborted error
 	// started is set by the first byte or final status, and finished when the handler has returned.
 	started, finished bool
+	// isStream is set if the answer has started without a length. Otherwise unsent is its rest.
+	isStream bool
+	unsent   int64
+	lingering
 }
 
 // Unwrap serves [http.ResponseController].
 func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// begin returns an error if nothing more may be sent. final reports whether the answer starts.
-func (w *response) begin(final bool) error {
+// send accounts for a status or for bytes of the body. It reports whether they complete the answer,
+// and returns an error if nothing more may be sent.
+func (w *response) send(status, bytes int) (complete bool, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.started = w.started || final && w.aborted == nil
-	return w.aborted
+	if w.aborted != nil || status < http.StatusOK && status != http.StatusSwitchingProtocols {
+		return false, w.aborted
+	}
+
+	if !w.started {
+		w.start(status)
+	}
+	w.unsent -= int64(bytes)
+	return !w.isStream && w.unsent == 0, nil
+}
+
+// start reads the length of the answer. The caller holds mu.
+func (w *response) start(status int) {
+	w.started = true
+	if w.isHead || status == http.StatusNoContent || status == http.StatusNotModified {
+		return
+	}
+
+	length, err := strconv.ParseInt(w.Header().Get("Content-Length"), 10, 64)
+	w.unsent = length
+	w.isStream = err != nil || status == http.StatusSwitchingProtocols
+	w.reviewLingering()
+}
+
+func (w *response) hasStream() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.isStream
 }
 
 func (w *response) WriteHeader(status int) {
-	if w.begin(status >= http.StatusOK || status == http.StatusSwitchingProtocols) == nil {
+	if _, err := w.send(status, 0); err == nil {
 		w.ResponseWriter.WriteHeader(status)
 	}
 }
 
 func (w *response) Write(p []byte) (int, error) {
-	if err := w.begin(true); err != nil {
+	complete, err := w.send(http.StatusOK, len(p))
+	if err != nil {
 		return 0, err
 	}
-	if n, err := w.ResponseWriter.Write(p); !w.outlastCaller {
+
+	now := p
+	if len(p) > 0 {
+		w.writeEnd() // in case the length was wrong
+		if complete && w.delaysEnd {
+			now, w.end = p[:len(p)-1], []byte{p[len(p)-1]}
+		}
+	}
+	if n, err := w.ResponseWriter.Write(now); err != nil && !w.untilEnd {
 		return n, err
 	}
 	return len(p), nil
 }
 
+// writeEnd writes what delaysEnd has kept back.
+func (w *response) writeEnd() {
+	if w.end != nil {
+		_, _ = w.ResponseWriter.Write(w.end) // Only a caller that has left can miss it.
+		w.end = nil
+	}
+}
+
 // FlushError serves [http.ResponseController].
 func (w *response) FlushError() error {
-	if err := w.begin(true); err != nil {
+	complete, err := w.send(http.StatusOK, 0)
+	if err != nil || complete && w.delaysEnd {
 		return err
 	}
-	if err := http.NewResponseController(w.ResponseWriter).Flush(); !w.outlastCaller {
+	if err := http.NewResponseController(w.ResponseWriter).Flush(); !w.untilEnd {
 		return err
 	}
 	return nil
 }
 
-// onAbort makes abort call cancel.
-func (w *response) onAbort(cancel context.CancelFunc) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.cancels = append(w.cancels, cancel)
-	if w.aborted != nil {
-		cancel()
-	}
-}
-
-// abort cancels the handler, unless it has returned. The contexts do not get the cause, because
+// abort cancels the handler, unless it has returned. The context does not get the cause, because
 // reverse_proxy would count it as a failure of its back end.
 func (w *response) abort(cause error) {
 	w.mu.Lock()
@@ -82,9 +127,7 @@ func (w *response) abort(cause error) {
 		return
 	}
 	w.aborted = cause
-	for _, cancel := range w.cancels {
-		cancel()
-	}
+	w.cancel()
 	time.AfterFunc(abortPatience, w.cut)
 }
 
@@ -116,6 +159,7 @@ func (w *response) finish() (started bool, aborted error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.finished = true
+	w.reviewLingering()
 	return w.started, w.aborted
 }
 

@@ -2,8 +2,12 @@ package requestlock
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"log/slog"
 	"net"
+	"slices"
+	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
@@ -20,12 +24,27 @@ type Servers struct {
 	UseTLS                       bool
 	TLSFiles                     client.TLSFiles
 	AccessToken, AccessTokenFile string
+	// Impatient gives up on silent servers sooner, for requests that can go on without them.
+	Impatient bool
 }
+
+// An impatient client gives up on a frozen server after 5 seconds, the sum of these times.
+// That still covers a failover.
+const (
+	impatientPing   = 500 * time.Millisecond
+	impatientReply  = 1500 * time.Millisecond
+	impatientSearch = 3 * time.Second
+)
 
 // newClient returns a client. dial is nil for the network.
 func (s Servers) newClient(dial client.DialFunc, log slog.Handler) (*client.Client, error) {
 	options := []client.Option{
-		client.WithName("caddy-request"), client.WithIndependentCallers(), client.WithHook(abortOnLoss), client.WithLogger(slog.New(log)),
+		client.WithName("caddy-request"), client.WithIndependentCallers(),
+		client.WithHook(reportLoss), client.WithLogger(slog.New(log)),
+	}
+	if s.Impatient {
+		options = append(options, client.WithPing(impatientPing, impatientReply),
+			client.WithDialTimeout(impatientSearch), client.WithUnavailableAfter(impatientSearch))
 	}
 	if dial != nil {
 		options = append(options, client.WithDialer(dial))
@@ -52,6 +71,24 @@ func (s Servers) check() error {
 		return err
 	}
 	return c.Close(context.Background())
+}
+
+// isOutage reports whether no server answered. A server that refuses the credentials, or
+// disagrees about TLS, has answered.
+func isOutage(err error) bool {
+	return errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrRefused) && !isTLSMismatch(err)
+}
+
+// isTLSMismatch reports whether a server answered without TLS, with a certificate that is not
+// trusted, or with an alert. A connection that only closes may be a load balancer without servers.
+func isTLSMismatch(err error) bool {
+	unavailable, ok := errors.AsType[*client.UnavailableError](err)
+	return ok && slices.ContainsFunc(unavailable.Addrs, func(addr client.AddrError) bool {
+		_, plain := errors.AsType[tls.RecordHeaderError](addr)
+		_, untrusted := errors.AsType[*tls.CertificateVerificationError](addr)
+		op, _ := errors.AsType[*net.OpError](addr)
+		return plain || untrusted || op != nil && op.Op == "remote error"
+	})
 }
 
 // logger returns the log of the current configuration.

@@ -126,27 +126,22 @@ func awaitClients(ctx context.Context) {
 	}
 }
 
-// acquire acquires a key. The first requests of an outage look for a server long enough to survive a
-// failover, and later ones only briefly.
-func (c *sharedClient) acquire(ctx context.Context, key string, limit int, lease, wait time.Duration) (*client.Lock, error) {
-	if o := c.outage.Load(); o != nil {
-		select {
-		case <-o.over:
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(outagePatience):
-			return nil, o.err
-		}
+// awaitServer fails if an outage is known, and does not end within patience. So only the first
+// requests of an outage look for a server long enough to survive a failover.
+func (c *sharedClient) awaitServer(ctx context.Context, patience time.Duration) error {
+	o := c.outage.Load()
+	if o == nil {
+		return nil
 	}
-	waiting := client.WithoutWait()
-	if wait > 0 {
-		waiting = client.WithWait(wait)
+
+	select {
+	case <-o.over:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(patience):
+		return o.err
 	}
-	lock, err := c.client.Acquire(ctx, key, client.Limit(limit), client.WithLease(lease), waiting, client.WithoutHolderLookup())
-	if isOutage(err) && ctx.Err() == nil {
-		c.beginOutage(err)
-	}
-	return lock, err
 }
 
 // release releases a lock. The client retries after a failure, and logs if it gives up.

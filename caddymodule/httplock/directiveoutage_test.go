@@ -1,0 +1,142 @@
+package httplock
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+// filteredWriter passes each write through a filter, which keeps its length.
+type filteredWriter struct {
+	io.Writer
+	filter func([]byte) []byte
+}
+
+func (w filteredWriter) Write(p []byte) (int, error) { return w.Writer.Write(w.filter(p)) }
+
+// link returns another address of the remote node, at which all traffic passes the filter.
+func (l *lab) link(filter func([]byte) []byte) (addr string) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	l.must(err)
+	l.t.Cleanup(func() { listener.Close() })
+
+	node := l.remote
+	forward := func(to, from net.Conn) {
+		_, _ = io.Copy(filteredWriter{to, filter}, from)
+		to.Close()
+	}
+	go func() {
+		for near, err := listener.Accept(); err == nil; near, err = listener.Accept() {
+			far := node.Connect(replication.Caller{})
+			go forward(near, far)
+			go forward(far, near)
+		}
+	}()
+	return listener.Addr().String()
+}
+
+// freezableLink returns a link. After freeze, each end of it looks to the other like a stopped process.
+func (l *lab) freezableLink() (addr string, freeze func() (thaw func())) {
+	var gate sync.RWMutex
+	addr = l.link(func(p []byte) []byte {
+		gate.RLock()
+		defer gate.RUnlock()
+		return p
+	})
+	return addr, func() func() {
+		gate.Lock()
+		return sync.OnceFunc(gate.Unlock)
+	}
+}
+
+// oldServer returns the address of a node that seems to have no abilities.
+func (l *lab) oldServer(options replication.Options) (addr string) {
+	l.serveRemote(ports.Free(l.t), nil, options)
+	return l.link(func(p []byte) []byte {
+		return bytes.ReplaceAll(p, []byte(wire.ServerAbilities), bytes.Repeat([]byte("x"), len(wire.ServerAbilities)))
+	})
+}
+
+func TestOldServerStillLimitsTheQueue(t *testing.T) {
+	l := newLab(t, "")
+	servers := "servers " + l.oldServer(replication.DefaultOptions())
+	l.load("lock k {;max_queue 2;" + servers + ";}")
+	_, finish := l.hold("/")
+	calls := l.queue("k", 1, 2)
+	l.get("/").want(429)
+	calls[1].leave()
+	l.awaitKey("k#queue", 1, 0)
+
+	l.load("lock k {;limit 2;" + servers + ";}")
+	poll.Until(t, "the log says why the limit stays", func() bool { return strings.Contains(l.log(), "too old to raise a limit") })
+	finish()
+	l.next("/0").finish()
+	calls[0].want(200)
+	l.awaitKey("k#queue", 0, 0)
+}
+
+func TestWaitersOfAFrozenProxyDelayOthersOnlyBriefly(t *testing.T) {
+	l, addr := newLab(t, ""), ports.Free(t)
+	l.serveRemote(addr, nil, replication.DefaultOptions())
+	link, freeze := l.freezableLink()
+	l.load("@frozen not path /live;lock @frozen k {;servers " + link + ";};lock /live k {;wait 10s;servers " + addr + ";}")
+	_, finish := l.hold("/live")
+	frozen := l.queue("k", 1, 12)
+	live := l.get("/live")
+	l.awaitKey("k", 1, 13)
+
+	thaw := freeze()
+	defer thaw()
+	finish()
+	l.next("/live").finish()
+	live.want(200)
+
+	thaw()
+	for range frozen {
+		l.nextAny().finish()
+	}
+	wantAll(frozen, 200)
+}
+
+func TestFrozenServerCutsNothingAndLeavesTheFallbackLimit(t *testing.T) {
+	l := newLab(t, "")
+	l.serveRemote(ports.Free(t), nil, replication.DefaultOptions())
+	link, freeze := l.freezableLink()
+	l.load("lock k {;lease 2s;fallback_limit 2;servers " + link + ";}")
+	stream, finishStream := l.hold("/stream")
+	l.must(stream.stream("first"))
+	calls := l.queue("k", 1, 3)
+
+	thaw, began := freeze(), time.Now()
+	defer thaw()
+	passed := l.nextAny()
+	if took := time.Since(began); took > 10*time.Second {
+		t.Errorf("the first request passed after %s", took)
+	}
+	passed.finish()
+	passed = l.nextAny()
+	l.awaitMetric("in_use", 2)
+	l.awaitMetric("waiting", 1)
+
+	t.Log("the server knows of neither running request, and yet the last one must wait for both")
+	thaw()
+	poll.Until(t, "the last request renews a lock", func() bool {
+		lock, _, _ := l.node().Lock("k")
+		return lock.Holders == 1 && lock.Age > 500*time.Millisecond
+	})
+	finishStream()
+	l.awaitMetric("in_use", 1)
+	passed.finish()
+	l.nextAny().finish()
+	wantAll(calls, 200)
+	l.awaitMetric("requests_total", 2, "passed")
+}

@@ -1,0 +1,72 @@
+package httplock
+
+import (
+	"bufio"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
+)
+
+func TestOneUserCannotFillTheCommonQueue(t *testing.T) {
+	const user, common = "lock user/{query.id} {;max_queue 1;};", "lock /v1/* gpu {;max_queue 2;};"
+	for name, directives := range map[string]string{"sorted by matcher": user + common, "in a block": common + "handle {;" + user + "}"} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, directives)
+			_, finish := l.hold("/v1/?id=greedy")
+			calls := []*call{l.get("/v1/?id=greedy")}
+			l.awaitKey("user/greedy", 1, 1)
+			l.get("/v1/?id=greedy").want(429)
+
+			calls = append(calls, l.get("/v1/other?id=other"))
+			l.awaitKey("gpu", 1, 1)
+			finish()
+			l.next("/v1/other").finish()
+			l.next("/v1/").finish()
+			wantAll(calls, 200)
+		})
+	}
+}
+
+func TestOneUserLeavesAShareOfTheLimitsToOthers(t *testing.T) {
+	for option, places := range map[string]int{"max_buffered 4000": 3, "max_requests 7": 4} {
+		t.Run(option, func(t *testing.T) {
+			l, body := newLab(t, "lock user/{query.id} {;"+option+";}"), strings.Repeat("x", 1000)
+			_, finishGreedy := l.hold("/?id=greedy")
+			_, finishOther := l.hold("/?id=other")
+			var calls []*call
+			for i := range places {
+				calls = append(calls, l.post("/?id=greedy", body))
+				l.awaitKey("user/greedy", 1, i+1)
+			}
+			l.post("/?id=greedy", body).want(429)
+			calls = append(calls, l.post("/?id=other", body))
+			l.awaitKey("user/other", 1, 1)
+
+			finishGreedy()
+			finishOther()
+			for range calls {
+				l.next("/").finish()
+			}
+			wantAll(calls, 200)
+		})
+	}
+}
+
+func TestWaitingRequestsAndBodiesCountInTheMemoryBudget(t *testing.T) {
+	l := newLab(t, "lock k")
+	_, finish := l.hold("/")
+	taken := requestmemory.Room() - 200<<10
+	l.must(requestmemory.Take(taken))
+	defer requestmemory.Return(taken)
+
+	conn := l.dial("POST / HTTP/1.1\nHOST\nContent-Length: 1000000\n\n" + strings.Repeat("x", 200<<10))
+	l.wantStatus(bufio.NewReader(conn), 429)
+	l.get("/", "X-Large", strings.Repeat("x", 200<<10)).want(429)
+	l.awaitMetric("requests_total", 2, "memory")
+
+	calls := l.queue("k", 1, 1)
+	finish()
+	l.next("/0").finish()
+	wantAll(calls, 200)
+}

@@ -1,0 +1,94 @@
+package httplock
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
+)
+
+func init() {
+	caddy.RegisterModule(new(Policy))
+}
+
+const (
+	// minRetries is the least default of lb_retries, which is otherwise the number of upstreams.
+	minRetries = 2
+	// defaultTryInterval is Caddy's own default of lb_try_interval.
+	defaultTryInterval = caddy.Duration(250 * time.Millisecond)
+)
+
+// Policy sends each request to an upstream that has a free slot, across any number of proxies. It
+// works with a `lock` directive that has `per_upstream`:
+//
+//	lock gpu {
+//		per_upstream
+//	}
+//	reverse_proxy llm-a:8000 llm-b:8000 {
+//		lb_policy lock
+//	}
+//
+// A request that the directive does not match takes no slot, and is placed as by `least_conn`.
+type Policy struct{}
+
+// CaddyModule returns the Caddy module information.
+func (*Policy) CaddyModule() caddy.ModuleInfo {
+	return caddy.ModuleInfo{
+		ID:  "http.reverse_proxy.selection_policies.lock",
+		New: func() caddy.Module { return new(Policy) },
+	}
+}
+
+// Provision checks that there is a directive, and turns on the retries of the reverse_proxy.
+func (*Policy) Provision(ctx caddy.Context) error {
+	var proxy *reverseproxy.Handler
+	if modules := ctx.Modules(); len(modules) > 1 {
+		proxy, _ = modules[len(modules)-2].(*reverseproxy.Handler)
+	}
+	if proxy == nil {
+		return errors.New("lock cannot be the fallback of another policy, which would bypass its limit; write 'lb_policy lock'")
+	}
+	if !requestlock.HasPerUpstream(ctx) {
+		return errors.New("lb_policy lock needs a lock directive with per_upstream before it; add one to the site")
+	}
+
+	// The wait for a slot would use up lb_try_duration, so count the attempts that fit into it instead.
+	lb := proxy.LoadBalancing
+	if lb.TryDuration > 0 {
+		lb.TryInterval = cmp.Or(lb.TryInterval, defaultTryInterval)
+		lb.Retries = cmp.Or(lb.Retries, max(1, int(lb.TryDuration/lb.TryInterval)))
+		lb.TryDuration = 0
+	}
+	lb.Retries = cmp.Or(lb.Retries, max(minRetries, len(proxy.Upstreams)))
+	return nil
+}
+
+// Select implements [reverseproxy.Selector].
+func (*Policy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
+	if upstream := requestlock.SelectUpstream(pool, r); upstream != nil {
+		return upstream
+	}
+	return reverseproxy.LeastConnSelection{}.Select(pool, r, w)
+}
+
+// UnmarshalCaddyfile implements [caddyfile.Unmarshaler]. Syntax:
+//
+//	lb_policy lock
+func (p *Policy) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
+	d.Next() // consume the policy's name
+	return option.ParseBlock(d, p, nil)
+}
+
+// Interface guards
+var (
+	_ caddy.Provisioner     = (*Policy)(nil)
+	_ caddyfile.Unmarshaler = (*Policy)(nil)
+	_ reverseproxy.Selector = (*Policy)(nil)
+)

@@ -1,0 +1,111 @@
+package requestlock
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
+	"github.com/caddylock/caddylock/caddymodule/internal/routing"
+	"github.com/caddylock/caddylock/client"
+)
+
+// ownStreamPatience is how long even a try waits for a stream to its own caller. A caller knows from the
+// content when a stream is over, and may send its next request before the proxy has seen the end.
+const ownStreamPatience = 100 * time.Millisecond
+
+// take acquires h, and waits if it may. It tries first, because waiting has costs and limits.
+func (v *visit) take(h *hold, r *http.Request) error {
+	if h.limiter.Wait == 0 && h.followsOwnStream() {
+		return h.acquire(v.ctx, ownStreamPatience)
+	}
+
+	err := h.acquire(v.ctx, 0)
+	if h.mayWait() && (errors.Is(err, client.ErrHeld) || errors.Is(err, errNoUpstream)) {
+		return v.wait(h, r)
+	}
+	return err
+}
+
+// followsOwnStream reports whether another request for the key is streaming to the same address.
+func (h *hold) followsOwnStream() bool {
+	h.usage.mu.Lock()
+	defer h.usage.mu.Unlock()
+	for other := range h.line.holds {
+		if other.request.ClientIP == h.request.ClientIP && other.visit.response.hasStream() {
+			return true
+		}
+	}
+	return false
+}
+
+// wait queues for the key of h, until the rest of its wait is over.
+func (v *visit) wait(h *hold, r *http.Request) error {
+	size, err := h.takeMemory(r)
+	if err != nil {
+		return err
+	}
+	defer requestmemory.Return(size)
+
+	ctx := v.ctx
+	if body := v.body(); body != nil {
+		body.start(r)
+		ctx = body.ctx
+	}
+	ctx, interrupt := context.WithCancelCause(ctx)
+	defer interrupt(nil)
+	h.change(func() { h.interrupt = interrupt })
+	defer h.change(func() { h.interrupt = nil })
+	if h.limiter.isOutdated() { // From here on, a reload finds the request.
+		return errReloaded
+	}
+
+	resume := pauseWriteTimeouts(v.response.ResponseWriter, r)
+	defer resume()
+	v.queued = true
+	err = h.acquire(ctx, h.mayWaitFor-h.waited)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+// takeMemory charges a waiting request to the memory of the process, and returns what to give back.
+// The waiters for one key from requests get at most half of that memory.
+func (h *hold) takeMemory(r *http.Request) (size int64, err error) {
+	size = requestmemory.Of(r)
+	if h.limiter.Key.Varies() {
+		var others int64
+		h.change(func() { others = h.line.waiting() - 1 })
+		if others*size > requestmemory.Room()/2 {
+			return 0, requestmemory.ErrFull
+		}
+	}
+	return size, requestmemory.Take(size)
+}
+
+// pauseWriteTimeouts keeps a wait from using up the time that the server allows for an answer. The
+// back end would otherwise work for a caller to whom nothing can be written any more.
+func pauseWriteTimeouts(w http.ResponseWriter, r *http.Request) (resume func()) {
+	began := time.Now()
+	timeout := time.Duration(routing.ServerOf(r).WriteTimeout)
+	connection := http.NewResponseController(innermost(w))
+	if timeout > 0 {
+		_ = connection.SetWriteDeadline(time.Time{}) // If this is not supported, there is no deadline.
+	}
+
+	return func() {
+		var deadline time.Time
+		if timeout > 0 {
+			deadline = time.Now().Add(timeout)
+			_ = connection.SetWriteDeadline(deadline)
+		}
+		if _, writer := caddyhttp.IdleTimeoutsFromContext(r.Context()); writer != nil {
+			writer.Deadline.Start = writer.Deadline.Start.Add(time.Since(began))
+			writer.Deadline.HardDeadline = deadline
+		}
+	}
+}

@@ -1,0 +1,108 @@
+package routing
+
+import (
+	"encoding/json"
+	"iter"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+)
+
+// Place is the position of a handler in its block of routes. The zero Place has no routes around it.
+type Place struct {
+	handler caddyhttp.MiddlewareHandler
+	// before has the earlier routes of the block. from begins with the handler's own route.
+	before, from caddyhttp.RouteList
+	// InResponse reports whether the handler runs on behalf of another one, as in handle_response.
+	InResponse bool
+}
+
+// PlaceOf returns the place of the handler that is being provisioned.
+func PlaceOf(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) Place {
+	p := Place{handler: handler}
+	var block caddyhttp.RouteList
+	ancestors := ctx.Modules()
+	for _, module := range ancestors[:max(0, len(ancestors)-1)] {
+		switch module := module.(type) {
+		case *caddyhttp.App:
+			block = Routes(ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server))
+		case *caddyhttp.Subroute:
+			block = module.Routes
+		case caddyhttp.MiddlewareHandler:
+			block = nil
+			p.InResponse = true
+		}
+	}
+
+	// Caddy drops the JSON of each route when it has provisioned the route's handlers.
+	if i := slices.IndexFunc(block, func(route caddyhttp.Route) bool { return route.HandlersRaw != nil }); i >= 0 {
+		p.before, p.from = block[:i], block[i:]
+	}
+	return p
+}
+
+// Following yields the later handlers of the block that r will reach, provided that none of them
+// changes or answers it.
+func (p *Place) Following(r *http.Request) iter.Seq[caddyhttp.MiddlewareHandler] {
+	return func(yield func(caddyhttp.MiddlewareHandler) bool) {
+		if len(p.from) == 0 {
+			return
+		}
+
+		own := p.from[0]
+		own.Handlers = own.Handlers[slices.Index(own.Handlers, p.handler)+1:]
+		if walkRoute(&own, r, yield) {
+			walk(p.from[1:], r, yield)
+		}
+	}
+}
+
+// walk yields the handlers of the routes that match r, and reports whether the walk may go on.
+func walk(routes caddyhttp.RouteList, r *http.Request, yield func(caddyhttp.MiddlewareHandler) bool) bool {
+	for i := range routes {
+		matches, err := routes[i].MatcherSets.AnyMatchWithError(r)
+		if err != nil || matches && !walkRoute(&routes[i], r, yield) {
+			return false
+		}
+	}
+	return true
+}
+
+// walkRoute ends the walk after a route that excludes later ones.
+func walkRoute(route *caddyhttp.Route, r *http.Request, yield func(caddyhttp.MiddlewareHandler) bool) bool {
+	for _, handler := range route.Handlers {
+		sub, nested := handler.(*caddyhttp.Subroute)
+		if nested && !walk(sub.Routes, r, yield) || !nested && !yield(handler) {
+			return false
+		}
+	}
+	return !route.Terminal && route.Group == ""
+}
+
+// LeadsToPolicy reports whether the rest of the block has a reverse_proxy with the named lb_policy.
+// Call it only in Provision.
+func (p *Place) LeadsToPolicy(name string) bool {
+	for _, route := range p.from {
+		for _, raw := range route.HandlersRaw {
+			var handler any
+			if json.Unmarshal(raw, &handler) == nil && hasPolicy(handler, name) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func hasPolicy(value any, name string) bool {
+	switch value := value.(type) {
+	case []any:
+		return slices.ContainsFunc(value, func(element any) bool { return hasPolicy(element, name) })
+	case map[string]any:
+		selection, _ := value["selection_policy"].(map[string]any)
+		return selection["policy"] == name || hasPolicy(slices.Collect(maps.Values(value)), name)
+	}
+	return false
+}

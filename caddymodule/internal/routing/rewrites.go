@@ -1,0 +1,120 @@
+package routing
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/rewrite"
+)
+
+// MatchBeforeRewrites makes the handler's route also match the paths that a request had before the
+// rewrites of the block. A Caddyfile runs those first, wherever they are written. It returns false if
+// a rewrite can still hide a request from the handler. Call it only in Provision.
+func (p *Place) MatchBeforeRewrites() bool {
+	if !slices.ContainsFunc(p.before, rewrites) || has[*earlierPaths](slices.Concat(p.from[0].MatcherSets...)) {
+		return true
+	}
+
+	own := &p.from[0]
+	earlier := new(earlierPaths)
+	complete := true
+	for _, set := range own.MatcherSets {
+		switch {
+		case has[*caddyhttp.MatchPath](set), has[*caddyhttp.MatchPathRE](set):
+			earlier.sets = append(earlier.sets, set)
+		case has[*caddyhttp.MatchExpression](set), has[*caddyhttp.MatchQuery](set):
+			complete = false // It may describe the requests to leave out.
+		}
+	}
+
+	// A Caddyfile joins neighbours with equal matchers into one route. They must not match more.
+	switch {
+	case p.isOther(own.HandlersRaw[len(own.HandlersRaw)-1]):
+		return true // A request that skips the handler also skips the one that it guards.
+	case len(earlier.sets) == 0:
+		return complete
+	case slices.ContainsFunc(own.HandlersRaw, p.isOther):
+		return false
+	}
+
+	own.MatcherSets = append(own.MatcherSets, caddyhttp.MatcherSet{earlier})
+	for i := range p.before {
+		if rewrites(p.before[i]) {
+			earlier.watch(&p.before[i])
+		}
+	}
+	return complete
+}
+
+// isOther reports whether raw configures another module than the handler's.
+func (p *Place) isOther(raw json.RawMessage) bool {
+	var config struct{ Handler string }
+	return json.Unmarshal(raw, &config) != nil || config.Handler != caddy.GetModuleName(p.handler)
+}
+
+func rewrites(route caddyhttp.Route) bool {
+	return slices.ContainsFunc(route.Handlers, func(handler caddyhttp.MiddlewareHandler) bool {
+		_, direct := handler.(*rewrite.Rewrite)
+		sub, nested := handler.(*caddyhttp.Subroute)
+		return direct || nested && slices.ContainsFunc(sub.Routes, rewrites)
+	})
+}
+
+func has[Matcher any](set caddyhttp.MatcherSet) bool {
+	return slices.ContainsFunc(set, func(matcher any) bool {
+		_, ok := matcher.(Matcher)
+		return ok
+	})
+}
+
+// earlierPaths is a matcher that applies its sets to the URLs that its recorders have seen.
+type earlierPaths struct{ sets caddyhttp.MatcherSets }
+
+// recordsVar names the variable of a request that has its records.
+const recordsVar = "lock.earlier_urls"
+
+type record struct {
+	owner *earlierPaths
+	url   url.URL
+}
+
+// watch records the URL of each request that the route matches.
+func (e *earlierPaths) watch(route *caddyhttp.Route) {
+	if len(route.MatcherSets) == 0 {
+		route.MatcherSets = caddyhttp.MatcherSets{nil}
+	}
+	for i := range route.MatcherSets {
+		route.MatcherSets[i] = append(route.MatcherSets[i], recorder{e})
+	}
+}
+
+// MatchWithError implements [caddyhttp.RequestMatcherWithError].
+func (e *earlierPaths) MatchWithError(r *http.Request) (bool, error) {
+	records, _ := caddyhttp.GetVar(r.Context(), recordsVar).([]record)
+	for _, seen := range records {
+		if seen.owner != e {
+			continue
+		}
+
+		earlier := *r
+		earlier.URL = &seen.url
+		if matches, err := e.sets.AnyMatchWithError(&earlier); matches || err != nil {
+			return matches, err
+		}
+	}
+	return false, nil
+}
+
+// recorder is a matcher that matches every request, and records its URL.
+type recorder struct{ owner *earlierPaths }
+
+// MatchWithError implements [caddyhttp.RequestMatcherWithError].
+func (m recorder) MatchWithError(r *http.Request) (bool, error) {
+	records, _ := caddyhttp.GetVar(r.Context(), recordsVar).([]record)
+	caddyhttp.SetVar(r.Context(), recordsVar, append(records, record{m.owner, *r.URL}))
+	return true, nil
+}
