@@ -26,6 +26,9 @@ func (d *Directive) track(w http.ResponseWriter, r *http.Request) (_ http.Respon
 // awaitRequestsAtExit makes the directive's server wait for all tracked requests, within its grace
 // period. Caddy itself waits only for open connections, and a request can outlive its caller's.
 func awaitRequestsAtExit(ctx caddy.Context) {
+	if ctx.Context == nil {
+		return
+	}
 	server, ok := ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)
 	if !ok {
 		return
