@@ -93,7 +93,7 @@ func TestLimitHoldsBesideARewrite(t *testing.T) {
 	for _, directives := range []string{
 		lock + "uri strip_prefix /v1",
 		lock + "rewrite /v1/work /work",
-		lock + "try_files {path} /work {;policy first_exist_fallback;}",
+		lock + "root " + t.TempDir() + ";try_files {path} /work {;policy first_exist_fallback;}",
 		"handle_path /v1/* {;" + lock + "}",
 		"@v1 path_regexp ^/v1/;lock @v1 k {;wait try;};uri strip_prefix /v1",
 		"lock /work k {;wait try;};uri strip_prefix /v1",

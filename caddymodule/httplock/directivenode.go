@@ -60,7 +60,7 @@ func (d *Directive) room(node *replication.Options, identity string, key *reques
 	}
 	room := max(d.Limit, 1) + lower(node.MaxWaiters, shared.MaxWaiters)/2
 	if key.Varies() {
-		room = min(room, max(1, lower(node.MaxKeys, shared.MaxKeys)/4)) // A request can use two keys.
+		room = min(room, max(1, lower(node.MaxKeys, shared.MaxKeys)/4)) // With an old active node, a request can use two keys.
 	}
 	return room
 }

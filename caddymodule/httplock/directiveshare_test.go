@@ -62,7 +62,9 @@ func TestWaitingRequestsAndBodiesCountInTheMemoryBudget(t *testing.T) {
 
 	conn := l.dial("POST / HTTP/1.1\nHOST\nContent-Length: 1000000\n\n" + strings.Repeat("x", 200<<10))
 	l.wantStatus(bufio.NewReader(conn), 429)
-	l.get("/", "X-Large", strings.Repeat("x", 200<<10)).want(429)
+	l.must(requestmemory.Take(199 << 10))
+	l.get("/").want(429)
+	requestmemory.Return(199 << 10)
 	l.awaitMetric("requests_total", 2, "memory")
 
 	calls := l.queue("k", 1, 1)

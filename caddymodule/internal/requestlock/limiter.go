@@ -17,7 +17,7 @@ import (
 // Settings are the checked options of a directive, with their defaults applied.
 type Settings struct {
 	Key *requestkey.Template
-	// Limit is the argument of [client.Limit].
+	// Limit is the argument of client.Limit.
 	Limit int
 	// PerUpstream leaves the acquire to [SelectUpstream], which takes the key of one upstream.
 	PerUpstream bool
