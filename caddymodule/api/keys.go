@@ -83,7 +83,18 @@ func serveContended(v *view, w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	longest, crowded := v.contended(limit)
-	return writeJSON(w, adminapi.Contended{Source: source(v.node), Longest: locksOf(longest), Crowded: locksOf(crowded)})
+	return writeJSON(w, adminapi.Contended{Source: source(v.node), Longest: v.withFirstWaiters(longest), Crowded: v.withFirstWaiters(crowded)})
+}
+
+// withFirstWaiters converts locks, and names the first waiter of each that still has one.
+func (v *view) withFirstWaiters(list []replication.Lock) []adminapi.Lock {
+	locks := locksOf(list)
+	for i := range list {
+		if _, queue, err := v.lock(list[i].Key); err == nil && len(queue) > 0 {
+			locks[i].FirstWaiter = new(ownerOf(queue[0].Owner))
+		}
+	}
+	return locks
 }
 
 func serveKey(v *view, w http.ResponseWriter, r *http.Request) error {

@@ -146,7 +146,13 @@ func TestKeyFilters(t *testing.T) {
 	}
 	var wanted adminapi.Contended
 	if s.request(http.MethodGet, "/lock/contended", &wanted); len(wanted.Longest) != 1 || len(wanted.Crowded) != 1 || wanted.Longest[0].Text != "a/2" {
-		t.Errorf("got contended keys %+v, want only a/2", wanted)
+		t.Fatalf("got contended keys %+v, want only a/2", wanted)
+	}
+
+	var detail adminapi.Detail
+	s.request(http.MethodGet, "/lock/keys/a%2F2", &detail)
+	if first := wanted.Longest[0].FirstWaiter; first == nil || *first != detail.Queue[0].Owner {
+		t.Errorf("got the first waiter %+v, want the first of %+v", first, detail.Queue)
 	}
 }
 

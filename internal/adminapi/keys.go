@@ -41,6 +41,8 @@ type Lock struct {
 	Waiters int `json:"waiters"`
 	// LongestWait is the age of the oldest current waiter.
 	LongestWait Seconds `json:"longest_wait"`
+	// FirstWaiter is the client at the front of the queue. It is set only in [Contended].
+	FirstWaiter *Owner `json:"first_waiter,omitempty"`
 	// Holders is the number of holders. Earlier releases do not send it.
 	Holders int `json:"holders,omitempty"`
 	// HoldList is set in a [Page] or a [Detail] if the key has several holders.
