@@ -1,6 +1,6 @@
 // Package statuspage serves a web page for the lock server in this process. It shows the cluster's
-// health, the most contended keys, their holders and waiters, and the node's history. The Caddyfile
-// directive is lock_status.
+// health, who waits for whom, and the keys, pools, jobs and history. The page judges nothing itself:
+// problems and their severities come from the server. The Caddyfile directive is lock_status.
 //
 // The page is embedded from the directory page. It is plain HTML, CSS and JavaScript modules, with
 // no build step. Its data comes from package api, which is mounted beside it:

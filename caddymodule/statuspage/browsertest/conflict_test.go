@@ -31,6 +31,7 @@ func TestPageShowsConflict(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.do(chromedp.Navigate(url))
+	p.show("cluster")
 	p.await("#events", "orders/7 had two holders", "The lock of 10.0.0.1:5", "lost-client is void; the lock of 10.0.0.2:5 was kept")
 	p.wantCleanConsole()
 }

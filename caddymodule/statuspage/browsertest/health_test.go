@@ -1,83 +1,91 @@
 package browsertest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/clustertest"
 )
+
+// problem selects the banner's row for a code.
+func problem(code string) string { return fmt.Sprintf(`#verdict li[data-id$=" %s"]`, code) }
 
 func TestPageShowsHandoffAndOutage(t *testing.T) {
 	cluster := startPages(t)
 	browser := startBrowser(t)
 	survivor := cluster.Active()
 	p := open(t, browser, cluster.urls[survivor], desktop)
-	p.await("#verdict", "Both standbys are in sync.")
+	p.await("#verdict", "Healthy")
 
 	survivor.HandOff()
+	p.show("cluster")
 	p.await("#events", "This node is handing off", "This node is stepping down")
 
 	others := cluster.Others(survivor)
 	for _, node := range others {
 		node.Kill()
 	}
-	p.await("#verdict strong", "2 of 3 nodes are unreachable")
-	p.await("#verdict", "✕", survivor.Addr+" is active.", "locks can be lost if the active node crashes",
-		others[0].Addr+" is unreachable.", others[1].Addr+" is unreachable.")
-	p.await("#cluster .bad", "unreachable")
-	p.awaitTrue(`new Set([".bad", ".good"].map((state) => getComputedStyle(document.querySelector("#cluster " + state)).color)).size === 2`)
+	p.show("overview")
+	unreachable := problem("peer-unreachable")
+	p.await(problem("no-standby"), "standby")
+	p.await(unreachable, others[0].Addr+" is unreachable", "1\u00a0similar")
+	p.await("#nodes .light:not(.good)", "unreachable")
+	p.await("#nodes .good", "serving clients")
+	p.awaitTrue(`new Set([...document.querySelectorAll("#nodes .light")].map((state) => getComputedStyle(state).color)).size === 2`)
 
 	const rawError = "connection refused"
-	p.await("#verdict details + details", others[1].Addr) // Both dials have failed.
-	p.click("#verdict summary")
-	p.await("#verdict details", rawError)
+	p.click(unreachable + " summary")
+	p.await(unreachable, rawError, others[1].Addr+" is unreachable", "What to do:", "peer-unreachable")
 	p.screenshot("outage")
-	p.click("#verdict summary")
+	p.click(unreachable + " summary")
 	if text := p.text("body"); strings.Contains(text, rawError) {
 		t.Errorf("the raw error is visible while its details are closed:\n%s", text)
 	}
 	p.wantCleanConsole()
 }
 
-// The test edits the node's responses, because it has no binary of an older release.
-func TestPageNamesOlderPeer(t *testing.T) {
-	cluster := startPages(t)
-	p := open(t, startBrowser(t), cluster.urls[cluster.Active()], desktop)
-	p.run(`const parse = Response.prototype.json;
-		Response.prototype.json = async function () {
-			const body = await parse.call(this);
-			Object.assign(body.peers?.[2] ?? {}, { blocks_shared: true, copy_withheld: true });
-			return body;
-		}`)
-	p.await("#verdict", "!", "Shared locks are refused until "+cluster.Nodes[2].Addr)
-	p.await("#cluster", "no copy, needs an upgrade")
+func TestBannerShowsServersProblemsAndNoOthers(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+
+	p.editResponses("status", `body.journal.error = "disk full";
+		body.problems = [{ code: "note", severity: "info", summary: "Worth knowing." }]`)
+	p.await("#verdict[data-level=good]", "Healthy", "Worth knowing.")
+
+	p.editResponses("status", `body.problems.unshift(
+		{ code: "markup", severity: "warning", summary: "<b>a\u202eb</b>", advice: "<i>Act.</i>", keys: [{ key: "<img>" }] },
+		{ code: "many", severity: "warning", summary: "One of many.", more: 6 })`)
+	p.await("#verdict[data-level=warning]", "8 warnings", "<b>aU+202Eb</b>", "<img>", "6\u00a0similar")
+	p.click(problem("markup") + " summary")
+
+	// The row stays open when a worse problem arrives.
+	p.editResponses("status", `body.problems.unshift({ code: "worst", severity: "critical", summary: "Down." })`)
+	p.await("#verdict[data-level=bad]", "1 critical problem, 8 warnings", "<i>Act.</i>", "Show 1 more")
+	p.click("#verdict button")
+	p.await("#verdict", "Worth knowing.")
+	p.awaitTrue(`new Set([...document.querySelectorAll(".severity")].map((label) => getComputedStyle(label).color)).size === 3`)
+
+	p.show("keys")
+	p.await("#light", "1 critical problem")
+	p.wantCleanConsole()
 }
 
-// The test edits the node's responses, to show each state without waiting for it.
-func TestPageShowsJournalAndQuorum(t *testing.T) {
+func TestClusterViewShowsVersionsAndTimeLeft(t *testing.T) {
 	cluster := startPages(t)
-	p := open(t, startBrowser(t), cluster.urls[cluster.Active()], desktop)
+	p := open(t, startBrowser(t), cluster.urls[cluster.Active()]+"#cluster", desktop)
 	p.await("#source", "journal on · replication ")
-	p.run(`const parse = Response.prototype.json;
-		window.edit = { journal: { mode: "on", error: "disk full" }, replication: "sync", switching: "a peer is down" };
-		Response.prototype.json = async function () {
-			const body = await parse.call(this);
-			body.peers?.forEach((peer, index) => peer.voter = index < 2);
-			return body.peers ? Object.assign(body, window.edit) : body;
-		}`)
-	p.await("#verdict", "!", "a crash would lose this node's locks", "Replication is still sync: a peer is down.")
+	p.await("#cluster tr:nth-child(3) td:last-child", "on")
 
-	p.run(`window.edit = { doubt: { cause: "a lost journal", wait: 60 } }`)
+	p.editResponses("status", `
+		Object.assign(body.peers[2], { version: "v0.1.0", journal: "off", state: "grants nothing", severity: "critical" });
+		body.expiries = [
+			{ kind: "certificate", name: "lock-a", until: body.started, left: -7200, severity: "critical" },
+			{ kind: "ca", name: "root", until: body.started, left: 90 * 86400 },
+		]`)
+	p.await("#cluster tr:nth-child(3)", "v0.1.0", "off")
 	p.await("#cluster .bad", "grants nothing")
-
-	p.run(`window.edit = { replication: "quorum", quorum: { voters: 2, reachable: 2, needed: 2, majority: true } }`)
-	p.await("#verdict", "One more failure stops the service.", cluster.Nodes[2].Addr+" is not a voter yet.")
-	p.await("#cluster", "in sync, not a voter yet")
-
-	p.run(`Object.assign(window.edit.quorum, { reachable: 1, majority: false, error: "a voter is down" })`)
-	p.await("#verdict", "✕", "No majority", "1 of 2 voters and needs 2", "Quorum: a voter is down.", "caddylock recover")
-	p.screenshot("no-majority")
-
-	p.run(`window.edit = { active: "", quorum: { voters: 0, reachable: 0, needed: 3, majority: false, error: "the first start needs all nodes" } }`)
-	p.await("#verdict", "Not in a quorum yet", "the first start needs all nodes")
-	p.await("#cluster", "waiting for the quorum")
+	p.await("#expiries .bad", "expired 2 h ago")
+	p.await("#expiries .good", "90 d left")
 	p.wantCleanConsole()
 }

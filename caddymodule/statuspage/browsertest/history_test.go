@@ -1,6 +1,7 @@
 package browsertest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -54,6 +55,7 @@ func TestOperatorFindsCauseOfStuckJob(t *testing.T) {
 
 	for name, s := range map[string]screen{"desktop": desktop, "phone": phone} {
 		p := open(t, browser, url, s)
+		p.show("history")
 		p.await("#contended tbody", key)
 		p.await("#history", key, "timed out", "“invoice", "held by “migrate", "until its lease expired", "Known since")
 		p.click("#history tbody a")
@@ -75,6 +77,7 @@ func TestOperatorFindsCauseOfStuckJob(t *testing.T) {
 	}
 
 	p := open(t, browser, url, desktop)
+	p.show("history")
 	p.click("#history input[value=expired]")
 	p.awaitTrue(`[...document.querySelectorAll("#history .badge")].map((badge) => badge.textContent).join() === "expired"`)
 	p.do(chromedp.SendKeys(chromedp.CSS("input[name=prefix]"), "db/"))
@@ -91,13 +94,15 @@ func TestOperatorFindsDeadlock(t *testing.T) {
 	go func() { _, _ = refund.Acquire(t.Context(), "accounts/a") }()
 
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
-	p.await("#verdict[data-level=warning]", "Possible deadlock", "accounts/a", "accounts/b")
+	p.await(problem("deadlock"), "accounts/a", "accounts/b")
 	p.await("#deadlocks", "waits for accounts/a, held by “pay", "waits for accounts/b, held by “refund")
 	p.screenshot("deadlock")
 	p.click("#deadlocks a")
 	p.click("button[name=release]")
 	p.click("button[name=confirm]")
 	p.await("#verdict[data-level=good]", "is active")
+	p.click("button[name=close]")
+	p.show("history")
 	p.await("#history tbody", "possible deadlock", "waited in a circle for this key, held by “pay")
 	p.wantCleanConsole()
 }
@@ -106,17 +111,20 @@ func TestOperatorFindsCauseOfSkippedRun(t *testing.T) {
 	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "long_wait 100ms\nmonitor sync 1s\nmonitor never 1s"})
 	hold(t, newClient(t, cluster, client.WithName("yesterday")), "sync")
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
-	p.await("#verdict[data-level=warning]", "2 jobs did not run", "sync", "never")
+	p.await(problem("job-overdue"), "1\u00a0similar", "sync", "never")
+	p.show("jobs")
 	p.await("#jobs", "overdue", "none since")
 	if _, err := newClient(t, cluster, client.WithName("tonight")).TryAcquire(t.Context(), "sync"); err == nil {
 		t.Fatal("a held key was granted")
 	}
 
+	p.show("overview")
 	p.click(`#verdict a[href="#key=sync"]`)
 	p.await("#key", "The last holder still has the key")
 	p.await("#timeline tbody", "skipped", "“tonight", "held by “yesterday")
 	p.screenshot("skipped")
 	p.click("button[name=close]")
+	p.show("jobs")
 	p.click(`#jobs a[href="#key=never"]`)
 	p.await("#key", "check the job's scheduler")
 }
@@ -132,19 +140,59 @@ func TestBannerNamesReachedLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
-	p.await("#verdict[data-level=warning]", "Limit reached", "max_keys")
+	p.await(problem("limit-reached"), "max_keys")
+	p.show("cluster")
 	p.await("#reached tbody", "max_keys")
 	p.wantCleanConsole()
 }
 
-func TestHistoryNamesNodeToAsk(t *testing.T) {
-	cluster := startPages(t)
-	browser, first := startBrowser(t), cluster.Active()
-	open(t, browser, cluster.urls[cluster.Nodes[2]], desktop).await("#history .coverage", "has no history", "Ask "+first.Addr)
+func TestStandbyShowsHistoryOfClusterAndWhatItLacks(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Options: "monitor never 1s"})
+	first := cluster.Active()
+	runJob(t, newClient(t, cluster), "backup", time.Minute)
+
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[2]]+"#history", desktop)
+	p.await("#history", "backup", "Known since")
+	p.show("jobs")
+	p.await("#jobs", "overdue")
+
 	first.Kill()
-	p := open(t, browser, cluster.urls[cluster.Active()], desktop)
-	p.await("#history .coverage", "Known since", "For earlier times, ask "+first.Addr, "For what it decided before, see its log.")
-	p.await("#history .coverage a", first.Addr)
+	p.show("history")
+	p.await("#history .coverage", "Not known", first.Addr)
+
+	p.show("jobs")
+	p.click(`#jobs a[href="#key=never"]`)
+	p.await("#key .job", "it cannot tell why")
+}
+
+func TestFailedRunStaysInViewAmongRoutineRuns(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "monitor backup 1h"})
+	c := newClient(t, cluster)
+	run := func(key string, outcome error) {
+		work := func(context.Context) error { return outcome }
+		if err := c.Do(t.Context(), key, work, client.WithAtLeast(time.Minute)); !errors.Is(err, outcome) {
+			t.Fatalf("running %s: got %v, want %v", key, err, outcome)
+		}
+	}
+	run("backup", errors.New("the disk is full"))
+	for i := range 40 {
+		run(fmt.Sprintf("routine/%d", i), nil)
+	}
+
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await(problem("job-failing"), "backup")
+	p.show("history")
+	p.await("#history tbody", "succeeded", "times since", "other keys", "backup", "failed")
+	p.screenshot("folded")
+
+	p.click("#history input[value=incidents]")
+	p.await("#history tbody tr:only-child", "backup", "failed")
+
+	p.show("jobs")
+	p.await("#jobs tbody", "backup", "failing")
+	p.click("#jobs tbody a")
+	p.await("#key", "last run failed", "No success is known.", "a run that failed")
+	p.wantCleanConsole()
 }
 
 // yesterday gives the node a day of load, with a wait of 45 minutes ten hours ago.
@@ -160,17 +208,21 @@ Response.prototype.json = async function () {
 	return body;
 }`
 
-func TestPlotsOpenWithLastDay(t *testing.T) {
+func TestPlotsOpenWithSpanThatFitsHistory(t *testing.T) {
 	cluster := startPagesOf(t, clustertest.Config{Size: 1})
 	runJob(t, newClient(t, cluster), "today", time.Minute)
 	url := cluster.urls[cluster.Nodes[0]]
 	p := open(t, startBrowser(t), url, desktop)
+	p.await("#plots label:has(:checked)", "5 min")
+	p.await("#plots .legend", "not known")
+
 	if _, err := chromedp.Call(p.ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: yesterday}); err != nil {
 		t.Fatal(err)
 	}
 	p.do(chromedp.Navigate(url))
-	p.await("figure:last-child", "24 h ago", "peak 45 min")
-	p.await("#history tbody", "today")
+	p.await("figure:last-child", "peak 45 min")
+	p.await("figure:last-child .scale", "1 h", "30 min", "0")
+	p.await("#plots label:has(:checked)", "24 h")
 
 	p.click("figure:last-child .peak")
 	p.await("#history .empty", "No such records.")
@@ -178,8 +230,9 @@ func TestPlotsOpenWithLastDay(t *testing.T) {
 	p.click("button[name=newest]")
 	p.await("#history tbody", "today")
 
+	p.show("overview")
 	p.click(`#plots input[value="3600"]`)
-	p.await("figure:last-child", "1 h ago")
+	p.await("figure:last-child .scale", "10 ms")
 	if text := p.text("figure:last-child"); strings.Contains(text, "45 min") {
 		t.Errorf("the last hour has a peak of ten hours ago: %q", text)
 	}
@@ -189,15 +242,15 @@ func TestPlotsOpenWithLastDay(t *testing.T) {
 func TestHistoryTurnsPages(t *testing.T) {
 	cluster := startPagesOf(t, clustertest.Config{Size: 1})
 	c := newClient(t, cluster)
-	for i := range 10 {
+	for i := range 25 {
 		runJob(t, c, fmt.Sprintf("job/%d", i), time.Minute)
 	}
-	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
-	p.await("#history tbody tr:first-child", "job/9")
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]]+"#history&fold=false", desktop)
+	p.await("#history tbody tr:first-child", "job/24")
 	p.click("button[name=earlier]")
 	p.await("#history tbody tr:last-child", "job/0")
 	p.click("button[name=later]")
-	p.await("#history tbody tr:first-child", "job/9")
+	p.await("#history tbody tr:first-child", "job/24")
 	p.wantCleanConsole()
 }
 
@@ -218,6 +271,7 @@ func TestHistoryBlamesNeitherAFinishedRunNorAReader(t *testing.T) {
 			t.Fatalf("%s was granted", key)
 		}
 	}
+	p.show("history")
 	p.await("#history tbody", "run ended", "already ran on", "queued behind “writer")
 	p.awaitTrue(`document.querySelectorAll("#history .badge:is(.good, .bad)").length === 1`)
 	p.wantCleanConsole()

@@ -50,6 +50,7 @@ func TestOperatorFindsKeyOnEveryScreen(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := open(t, browser, cluster.urls[cluster.Active()], s)
 			p.await("#longest", "deployer “worker", "billing “worker", "checkout “worker")
+			p.show("keys")
 			p.awaitKeys("backup/db", "backup/uploads", "cron:cleanup", "cron:sitemap", "deploy/prod", "deploy/staging")
 			p.await("#keys .moment", "130 keys")
 			p.awaitTrue("document.documentElement.scrollWidth <= innerWidth")
@@ -104,6 +105,7 @@ func browseGroups(p *tab, name string) {
 }
 
 func searchFromAnywhere(p *tab, name string) {
+	p.show("overview")
 	p.run("scrollTo(0, document.body.scrollHeight)")
 	p.awaitInView("input[name=prefix]")
 	p.run("scrollTo(0, 0)")
@@ -136,6 +138,7 @@ func TestSearchFindsKeysOfHolder(t *testing.T) {
 	hold(t, newClient(t, cluster), "a", "b")
 	hold(t, newClient(t, cluster, client.WithName("mailer")), "outbox")
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.show("keys")
 	p.do(chromedp.SendKeys(chromedp.CSS("input[name=holder]"), "mail"))
 	p.await("#keys .moment", "1 key ")
 	p.awaitKeys("outbox")

@@ -53,6 +53,7 @@ func TestLinksBehindProxy(t *testing.T) {
 	}
 
 	p.click("button[name=close]")
+	p.show("cluster")
 	p.click("#cluster tr:nth-child(3) a")
 	p.await(".wrong-node", "The link was for "+addrs[2]+", but this page shows "+addrs[1])
 	p.screenshot("wrong-link")
@@ -62,6 +63,7 @@ func TestLinksBehindProxy(t *testing.T) {
 func TestGuessedLinks(t *testing.T) {
 	cluster := startPages(t)
 	p := open(t, startBrowser(t), cluster.urls[cluster.Active()], desktop)
+	p.show("cluster")
 	p.await("#cluster", "The links are guessed")
 	p.run(`import("./links.js").then((links) => window.guessPage = links.guessPage)`)
 	p.awaitTrue(`"guessPage" in window`)

@@ -46,6 +46,7 @@ func TestPageRespectsOperatorRights(t *testing.T) {
 	t.Run("unrestricted operator sees denials and limits", func(t *testing.T) {
 		for name, s := range map[string]screen{"all": desktop, "all-dark": {1400, 900, "dark"}, "all-phone": phone} {
 			p := open(t, browser, all, s)
+			p.show("cluster")
 			p.await("#denials tbody", "payroll/U+202E24", "not allowed")
 			p.await("#near tbody", "anonymous clients", "5 of 5 keys", "quota")
 			p.screenshot("operator-" + name)
@@ -54,6 +55,7 @@ func TestPageRespectsOperatorRights(t *testing.T) {
 	})
 	t.Run("right-to-left text does not reorder a key", func(t *testing.T) {
 		p := open(t, browser, all, desktop)
+		p.show("keys")
 		p.await("#keys tbody", "team-b/x")
 		// Compare the horizontal positions of the key's three parts.
 		const places = `(() => {
@@ -70,9 +72,13 @@ func TestPageRespectsOperatorRights(t *testing.T) {
 		for name, s := range map[string]screen{"some": desktop, "some-phone": phone} {
 			p := open(t, browser, some, s)
 			p.await("#operator", "Signed in as anna · can see team-a/* · can force-release team-a/jobs/*")
+			p.show("keys")
 			p.await("#keys tbody", "team-a/ledger", "team-a/jobs/nightly")
-			if text := p.text("body"); strings.Contains(text, "team-b") || strings.Contains(text, "Recent denials") || strings.Contains(text, "Near a limit") {
-				t.Errorf("the page shows restricted data:\n%s", text)
+			for _, view := range []string{"overview", "jobs", "history", "cluster", "keys"} {
+				p.show(view)
+				if text := p.text("body"); strings.Contains(text, "team-b") || strings.Contains(text, "Recent denials") || strings.Contains(text, "Near a limit") {
+					t.Errorf("the page shows restricted data:\n%s", text)
+				}
 			}
 			p.screenshot("operator-" + name)
 			p.click(linkTo("team-a/ledger"))

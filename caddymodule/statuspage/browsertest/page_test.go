@@ -86,9 +86,12 @@ func TestStatusPage(t *testing.T) {
 
 	t.Run("empty cluster", func(t *testing.T) {
 		p := open(t, browser, cluster.urls[active], desktop)
-		p.await("#verdict", "✓", active.Addr+" is active", "Both standbys are in sync.")
-		p.await("#cluster", standby.Addr, "standby", "serving clients", "in sync")
+		p.await("#verdict", "✓", "Healthy", active.Addr+" is active")
+		p.await("#nodes", standby.Addr, "serving clients", "in sync")
 		p.await("#longest", "No clients are waiting.")
+		p.show("cluster")
+		p.await("#cluster", standby.Addr, "standby", "serving clients", "in sync")
+		p.show("keys")
 		p.await("#keys", "No keys are held or waited for.")
 		p.screenshot("empty")
 		p.wantCleanConsole()
@@ -109,6 +112,7 @@ func TestStatusPage(t *testing.T) {
 	t.Run("key opens while another closes", func(t *testing.T) {
 		hold(t, newClient(t, cluster), "one/key", "another/key")
 		p := open(t, browser, cluster.urls[active], desktop)
+		p.show("keys")
 		p.await(linkTo("another/key"), "another/key")
 		p.click(linkTo("one/key"))
 		for _, next := range []string{"another/key", "one/key", "one/key"} {
@@ -129,9 +133,12 @@ func TestStatusPage(t *testing.T) {
 		standby.Run("stop") // The open page must not delay this.
 		standby.AwaitExit()
 		p.await("#verdict", "✕", "No connection since", "The data below is out of date.")
+		p.show("cluster")
 		p.await("#events", "Event stream disconnected since")
+		p.await("#light", "No connection since")
+		p.show("overview")
 		p.screenshot("lost")
-		open(t, browser, cluster.urls[active], desktop).await("#verdict", "!", "1 of 3 nodes is unreachable", standby.Addr+" is unreachable")
+		open(t, browser, cluster.urls[active], desktop).await("#verdict", "!", "warning", standby.Addr+" is unreachable")
 		standby.Start()
 		p.await("#live", "live, ")
 		p.await("#verdict", active.Addr+" is active")
@@ -151,6 +158,10 @@ func openStandby(t *testing.T, browser context.Context, cluster pages, active, s
 	p := open(t, browser, cluster.urls[standby]+"#key=reports%2Fdaily", desktop)
 	p.await("#key", "Held by", "open the page of the active node, "+active.Addr)
 	p.do(chromedp.WaitNotVisible(chromedp.CSS("button[name=release]")))
+	p.await("#longest", "No clients are waiting.")
+
+	// The standby answers from its own copy while the active node is silent.
+	p.editResponses("contended", "body.waiters_incomplete = true")
 	p.await("#longest", "This standby knows of no waiters.", "only on the active node, "+active.Addr)
 	p.screenshot("standby")
 	p.wantCleanConsole()
@@ -188,6 +199,7 @@ func forceRelease(t *testing.T, browser context.Context, cluster pages, active *
 		t.Errorf("the waiter gets no lock: %v", err)
 	}
 	p.do(chromedp.KeyEvent(kb.Escape), chromedp.WaitNotVisible(chromedp.CSS("#key")))
+	p.show("cluster")
 	p.await("#events", "deploy/prod was force-released from “worker")
 	p.wantCleanConsole()
 }
@@ -210,6 +222,7 @@ func openHostileKeys(t *testing.T, browser context.Context, cluster pages, activ
 		hold(t, c, key)
 	}
 	p := open(t, browser, cluster.urls[active], phone)
+	p.show("keys")
 	p.await("#keys tbody", "orders/")
 	p.screenshot("hostile")
 	if wide, err := chromedp.Run(p.ctx, chromedp.Evaluate[int64]("document.documentElement.scrollWidth")); err != nil || wide > phone.width {
@@ -245,6 +258,7 @@ func turnPages(t *testing.T, browser context.Context, cluster pages, active *clu
 		hold(t, c, fmt.Sprintf("orders/%d", i))
 	}
 	p := open(t, browser, cluster.urls[active], desktop)
+	p.show("keys")
 	p.await("#keys nav", "page 1")
 	p.screenshot("many")
 	p.click("button[name=next]")

@@ -116,6 +116,30 @@ func (p *tab) click(selector string) {
 	p.run(fmt.Sprintf("document.querySelector(%q).click()", selector))
 }
 
+// show selects a view by its tab.
+func (p *tab) show(view string) {
+	p.t.Helper()
+	link := fmt.Sprintf(`#tabs a[href="#%s"]`, view)
+	p.click(link)
+	p.do(chromedp.WaitVisible(chromedp.CSS(link + "[aria-current]")))
+}
+
+// editResponses runs a script on each later response of a route, which it finds in the variable
+// body. Use it for states that a real cluster reaches only slowly.
+func (p *tab) editResponses(route, script string) {
+	p.t.Helper()
+	p.run(fmt.Sprintf(`{
+		const parse = Response.prototype.json;
+		Response.prototype.json = async function () {
+			const body = await parse.call(this);
+			if (new URL(this.url).pathname === %q) {
+				%s
+			}
+			return body;
+		};
+	}`, "/"+route, script))
+}
+
 // run runs a script.
 func (p *tab) run(script string) {
 	p.t.Helper()
@@ -124,9 +148,10 @@ func (p *tab) run(script string) {
 	}
 }
 
-// text returns an element's visible text, or "" if it does not exist.
+// text returns an element's visible text, or "" if it does not exist or its view is hidden.
 func (p *tab) text(selector string) string {
-	text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string](fmt.Sprintf("document.querySelector(%q)?.innerText ?? ''", selector)))
+	const script = `{ const node = document.querySelector(%q); node && !node.closest(".view[hidden]") ? node.innerText : "" }`
+	text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string](fmt.Sprintf(script, selector)))
 	return text
 }
 

@@ -55,9 +55,9 @@ func TestUpdatesKeepFocusAndSelection(t *testing.T) {
 	go func() { _, _ = early.Acquire(first, "a") }()
 	p.await("#longest tbody", "worker")
 	queue("b", "b", "b")
-	p.await("#longest tr:nth-child(2) td:nth-child(3)", "3")
+	p.await("#longest tr:nth-child(2) td", "and 2 more")
 	queue("a")
-	p.await("#longest tr:nth-child(1) td:nth-child(3)", "2")
+	p.await("#longest tr:nth-child(1) td", "and 1 more")
 	p.focus(`#longest tr:nth-child(2) a[href="#key=b"]`)
 	leave()
 	p.awaitFocus(`#longest tr:nth-child(1) a[href="#key=b"]`)
@@ -78,6 +78,7 @@ func TestUpdatesKeepFocusAndSelection(t *testing.T) {
 	p.awaitFocus(`#longest a[href="#key=b"]`)
 
 	// The link that opened the dialog disappears.
+	p.show("keys")
 	p.focus(linkTo("c"))
 	p.pressEnter()
 	p.click("button[name=release]")
@@ -90,6 +91,7 @@ func TestUpdatesKeepFocusAndSelection(t *testing.T) {
 func TestEventsGetDatesAfterMidnight(t *testing.T) {
 	cluster := startPages(t)
 	p := open(t, startBrowser(t), cluster.urls[cluster.Active()], desktop)
+	p.show("cluster")
 	p.await("#events", "This node is active")
 	p.run(`window.Date = class extends Date {
 		constructor(moment = Date.now() + 25 * 3600 * 1000) { super(moment); }

@@ -14,9 +14,9 @@ export function holdBars(records, lock, now) {
 		}
 	};
 	for (const record of records.filter((other) => !isAcquire(other))) {
-		const bar = { who: record.who, ...timesOf(record), kind: record.event };
+		const bar = { who: record.who, ...timesOf(record), kind: kindOf(record) };
 		// An expiry or a force-release says more about a hold than the record of its run.
-		bars.set(record.token, bar.kind === "run" && bars.get(record.token) || bar);
+		bars.set(record.token, record.event === "run" && bars.get(record.token) || bar);
 		if (record.kept_for) {
 			bars.set(`${record.token} kept`, { who: record.who, from: bar.until, until: Math.min(bar.until + record.kept_for * 1000, now), kind: "kept" });
 		}

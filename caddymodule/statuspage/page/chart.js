@@ -1,21 +1,22 @@
 import { lanesOf, rowsOf } from "./bars.js";
 import { client } from "./clients.js";
-import { clock, count, duration, element, minuteClock } from "./format.js";
+import { clock, count, duration, element } from "./format.js";
+import { timeTicks } from "./scales.js";
 
 // The drawing of a timeline: a lane for each client, with the holders above the waiters.
 
 const maxLanes = 8, maxRows = 3;
 // The room for one label of the axis, in pixels.
 const tickWidth = 80;
-// The distances between ticks, in seconds.
-const tickSteps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200, 86400];
 
 // labels explains each kind of bar, in the order of the legend.
 const labels = {
 	"holding": "holds now",
 	"released": "held",
 	"held": "held at least this long",
-	"run": "a run, successful or not",
+	"succeeded": "a run that succeeded",
+	"failed": "a run that failed",
+	"run": "a run that reported no result",
 	"kept": "finished, kept for its at-least time",
 	"expired": "held, then expired",
 	"forced": "held, then force-released",
@@ -26,10 +27,10 @@ const labels = {
 	"deadlock": "in a possible deadlock",
 	"skipped": "skipped",
 	"already-ran": "skipped, already ran",
-	"unknown": "not known to this node",
+	"unknown": "not known",
 };
 
-// drawChart returns the nodes of a chart from start to end. unknown lists the spans that the node
+// drawChart returns the nodes of a chart from start to end. unknown lists the spans that the history
 // knows nothing of. width is the room for the bars in pixels.
 export function drawChart({ holds, waits, unknown, start, end, width }) {
 	const inView = (bars) => bars.filter((bar) => bar.until >= start && bar.from <= end);
@@ -43,7 +44,7 @@ export function drawChart({ holds, waits, unknown, start, end, width }) {
 	const kinds = new Set([...inView(holds), ...inView(waits), ...blind].map((bar) => bar.kind));
 	const backdrop = element("div", { className: "backdrop" },
 		...blind.map(({ from, until }) => place(element("span", { className: "unknown" }), from, until)),
-		...ticks(start, end, width).map(({ time, text }) => place(element("span", { className: "tick" }, element("span", {}, text)), time)));
+		...timeTicks(start, end, width / tickWidth).map(({ time, text }) => place(element("span", { className: "tick" }, element("span", {}, text)), time)));
 	return [
 		element("div", { className: "lanes" }, backdrop, ...group("Holders", inView(holds), place), ...group("Waiters", inView(waits), place)),
 		element("p", { className: "legend" }, ...Object.keys(labels).filter((kind) => kinds.has(kind))
@@ -64,18 +65,4 @@ function barOf({ who, from, until, kind }) {
 	const bar = element("span", { className: `bar ${kind}`, title: `${element("span", {}, ...client(who, { inFull: true })).textContent}\n${labels[kind]}: ${when}` }, element("span", {}, length));
 	bar.dataset.span = `${from} ${until}`;
 	return bar;
-}
-
-// ticks returns round local times for the axis. A tick at midnight shows the date.
-function ticks(start, end, width) {
-	const least = (end - start) / 1000 * tickWidth / width;
-	const step = 1000 * (tickSteps.find((seconds) => seconds >= least) ?? Math.ceil(least / 86400) * 86400);
-	const offset = new Date(start).getTimezoneOffset() * 60000, margin = (end - start) * tickWidth / width / 3;
-	const list = [];
-	for (let time = Math.ceil((start + margin - offset) / step) * step + offset; time <= end - margin; time += step) {
-		const moment = new Date(time), isMidnight = step >= 86400000 || moment.getHours() + moment.getMinutes() + moment.getSeconds() === 0;
-		const text = isMidnight ? moment.toLocaleDateString("en-GB", { day: "numeric", month: "short" }) : step < 60000 ? moment.toLocaleTimeString("en-GB") : minuteClock(moment);
-		list.push({ time, text });
-	}
-	return list;
 }

@@ -1,7 +1,7 @@
 import { badge, element, visible } from "./format.js";
 
 // nameText quotes the name that a client chose, so that it cannot pass for an identity.
-export const nameText = (name) => `“${name.replace("@", " on ")}”`;
+const nameText = (name) => `“${name.replace("@", " on ")}”`;
 
 // client renders a holder, a waiter or a denied client: its identity in bold, and its own name or
 // else its address. inFull adds the address to a name, or the client's ID to an address.

@@ -1,10 +1,9 @@
-import { timestamp, viewer } from "./format.js";
-import { nodeLink } from "./links.js";
+import { element, timestamp, viewer, visible } from "./format.js";
 import { request } from "./server.js";
 
-// Which times a node knows about. It remembers only what it decided itself, since its start.
+// Which times the cluster's history knows. The server lists the others, each with its reason.
 
-// How many periods of other nodes are named.
+// How many unknown times are named, from the latest back.
 const maxGaps = 3;
 
 // requestHistory fetches one of the history's routes, and notes how far the node's clock is ahead.
@@ -15,26 +14,21 @@ export async function requestHistory(path) {
 }
 
 const time = (text) => timestamp(new Date(text));
+const gapLine = (...children) => element("span", { className: "missing" }, ...children, ".");
 
-// coverageNote says from when on the node knows, and whom to ask about other times. hash selects the
-// same view on another node's page.
-export function coverageNote({ started, known_since: since, ask_before: before, periods, active, thinned_until: thinned }, hash) {
-	// Another node may send the operator here for a time that this process never saw.
-	const restart = [" This node started or restarted at ", time(started), ". For what it decided before, see its log."];
-	if (!since) {
-		return ["This node has not been active since its start, so it has no history.", ...active ? [" Ask ", nodeLink(active, hash), "."] : [], ...restart];
-	}
-	const gaps = periods.filter((period) => !period.this && period.node && Date.parse(period.from) >= Date.parse(since)).slice(-maxGaps);
+// coverageNote says from when on the history knows, and what it lacks since then.
+export function coverageNote({ known_since: since, unknown, unanswered, thinned_until: thinned }) {
+	const gaps = unknown.filter(({ reason }) => reason !== "before");
+	const named = gaps.slice(-maxGaps);
+	const silent = (unanswered ?? []).filter(({ node }) => !named.some((gap) => gap.node === node));
 	return [
-		"Known since ", time(since), ". ", ...before ? ["For earlier times, ask ", nodeLink(before, hash), ".", ...restart] : ["For earlier times, see the log."],
-		...gaps.flatMap(({ from, until, node }) => [" From ", time(from), ...until ? [" to ", time(until)] : [" on"], ", ask ", nodeLink(node, hash), until ? ", or see its log if it has restarted since." : "."]),
-		...thinned ? [" Some records up to ", time(thinned), " were dropped to save memory."] : [],
+		...since ? ["Known since ", time(since), ". For earlier times, see the logs."] : ["No history is known yet."],
+		...thinned ? [" Some records up to ", time(thinned), " were dropped to save space."] : [],
+		...gaps.length > named.length ? [gapLine(`The history has ${gaps.length} gaps. The latest follow`)] : [],
+		...named.map(({ from, until, text }) => gapLine("Not known", ...from ? [" from ", time(from)] : [], " until ", until ? time(until) : "now", ": ", ...visible(text))),
+		...silent.map(({ text }) => gapLine("Records may be missing: ", ...visible(text))),
 	];
 }
 
-// unknownSpans returns the spans in which the node was not active, in milliseconds.
-export function unknownSpans({ periods }) {
-	const edges = periods.filter((period) => period.this).flatMap(({ from, until }) => [Date.parse(from), until ? Date.parse(until) : Infinity]);
-	const all = [0, ...edges, Infinity];
-	return all.flatMap((from, index) => index % 2 === 0 && from < all[index + 1] ? [[from, all[index + 1]]] : []);
-}
+// unknownSpans returns the spans that the history does not know, in milliseconds.
+export const unknownSpans = ({ unknown }) => unknown.map(({ from, until }) => [from ? Date.parse(from) : 0, until ? Date.parse(until) : Infinity]);

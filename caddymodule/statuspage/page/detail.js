@@ -3,10 +3,12 @@ import { count, duration, element, noWaitersText, visible, visibleKey } from "./
 import { holdersQuery, resetHolders, showHolders, watchHolders } from "./holders.js";
 import { nodeLink } from "./links.js";
 import { poll } from "./poll.js";
+import { poolOf, showMembers } from "./pools.js";
 import { showRows } from "./rows.js";
 import { decodeKey, fetchKey, forceRelease } from "./server.js";
 import { showPresent, showTimeline } from "./timeline.js";
 import { keepFocus, rememberFocus, setChildren } from "./update.js";
+import { viewFragment } from "./views.js";
 
 // The dialog with one key's holders, queue and timeline. The key is in the URL (#key=…), so that
 // operators can share a link to it.
@@ -63,6 +65,7 @@ function show(response) {
 		? ["To force-release it, open the page of the active node", ...lock.active ? [", ", nodeLink(lock.active, `key=${shown}`)] : [], "."]
 		: []);
 	showFacts();
+	showMembers(poolOf(lock));
 	showHolders(lock, lock.may_force_release && isActive());
 	showReleaseButton();
 	if (pending && !confirm.disabled && !isStillHeld(pending)) {
@@ -82,6 +85,9 @@ function show(response) {
 }
 
 function stateText() {
+	if (poolOf(lock)) {
+		return "";
+	}
 	if (!lock.holder) {
 		return lock.waiters ? "Not held: all waiters are disconnected." : "This key is free.";
 	}
@@ -192,6 +198,7 @@ function resetDialog() {
 	at(".queue tbody").replaceChildren();
 	at("#queue").hidden = true;
 	resetHolders();
+	showMembers();
 	at(".confirm").hidden = true;
 	for (const text of [".state", ".elsewhere", ".outcome", ".empty"]) {
 		at(text).textContent = "";
@@ -228,7 +235,7 @@ function syncWithURL() {
 // open.
 function clearURL() {
 	if (shown && inURL().key === shown && !dialog.open) {
-		history.pushState(null, "", location.pathname + location.search);
+		history.pushState(null, "", location.pathname + location.search + viewFragment());
 		shown = "";
 		showTimeline("", null);
 	}

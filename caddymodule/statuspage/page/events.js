@@ -1,6 +1,5 @@
 import { client, heldBy } from "./clients.js";
-import { clock, count, duration, element, timestamp, visible } from "./format.js";
-import { roleText } from "./health.js";
+import { clock, count, duration, element, roleText, timestamp, visible } from "./format.js";
 import { keyLink } from "./links.js";
 import { addressOf } from "./server.js";
 import { keepFocus, setChildren } from "./update.js";

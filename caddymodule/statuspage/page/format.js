@@ -11,6 +11,22 @@ export function element(name, properties, ...children) {
 // badge renders a short label, after a space. level is good, warning, bad or empty.
 export const badge = (text, level = "") => [" ", element("span", { className: `badge ${level}` }, text)];
 
+const levels = { critical: "bad", warning: "warning", info: "info" };
+
+// levelOf returns the level that colours one of the server's severities. No severity is good.
+export const levelOf = (severity) => levels[severity] ?? "good";
+
+const roleNames = {
+	"": "unknown",
+	candidate: "taking over",
+	handing: "handing off",
+	fenced: "stepping down",
+	checking: "resuming after a pause",
+};
+
+// roleText returns the display name of a role from the API.
+export const roleText = (role) => roleNames[role] ?? role;
+
 // duration formats seconds with at most two units.
 export function duration(seconds) {
 	if (seconds < 0.0005) {
@@ -21,6 +37,9 @@ export function duration(seconds) {
 	}
 	if (seconds < 10) {
 		return `${seconds.toFixed(1)} s`;
+	}
+	if (seconds >= 10 * 86400) {
+		return `${number(Math.floor(seconds / 86400))} d`;
 	}
 	const whole = Math.round(seconds);
 	for (const [size, unit, smaller, part] of [[86400, "d", 3600, "h"], [3600, "h", 60, "min"], [60, "min", 1, "s"]]) {

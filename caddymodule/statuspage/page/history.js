@@ -1,35 +1,38 @@
-import { watchChoice } from "./choice.js";
 import { coverageNote, requestHistory } from "./coverage.js";
-import { duration, viewer } from "./format.js";
+import { count, duration, element, timestamp, viewer } from "./format.js";
 import { keyLink } from "./links.js";
 import { poll } from "./poll.js";
 import { recordID, spanOf, whatCell, whenCell, whoCell, whyCell } from "./records.js";
 import { showRows } from "./rows.js";
 import { queryOf } from "./search.js";
 import { keepFocus, setChildren } from "./update.js";
+import { replaceFragment, viewFragment } from "./views.js";
 
-// The front page's list of the records of all keys, newest first.
+// The records of all keys, newest first. The server folds repeats, so that routine runs do not hide
+// an incident. The filters are in the URL: #history&event=…&until=…&fold=false.
 
 const interval = 4000;
-const pageLength = 8;
+const pageLength = 20;
 
 const section = document.querySelector("#history");
 const at = (selector) => section.querySelector(selector);
-const [until, newest, newer, older] = ["until", "newest", "later", "earlier"].map((name) => at(`[name=${name}]`));
+const [until, fold, newest, newer, older] = ["until", "fold", "newest", "later", "earlier"].map((name) => at(`[name=${name}]`));
 
 // cursors has the cursor of each page after the first, up to the current one. before is the cursor
 // of the next page.
 let cursors = [];
 let before = "";
-// shown is the latest response, or null.
-let shown = null;
+// filtered is the fragment that the filters were last read from.
+let filtered = "";
 
-const events = watchChoice(at(".choice"), () => turnTo([]));
+const events = () => at(".choice :checked").value;
 
 // The field has no seconds, so the list includes the whole of its minute.
 const untilTime = () => until.value && new Date(new Date(until.value).getTime() + 60000).toISOString();
 
-const currentQuery = () => queryOf({ event: events(), until: untilTime(), limit: pageLength, before: cursors.at(-1) });
+const kindFilter = () => events() === "incidents" ? { routine: "false" } : { event: events() };
+
+const currentQuery = () => queryOf({ ...kindFilter(), until: untilTime(), fold: fold.checked, limit: pageLength, before: cursors.at(-1) });
 
 async function refresh() {
 	const query = currentQuery();
@@ -47,10 +50,16 @@ async function refresh() {
 function show(response) {
 	const { records, more } = response;
 	before = more ? response.before : "";
-	showRows(at("tbody"), records, recordID, (record) => [whenCell(record), keyLink(record, spanOf(record)), whatCell(record), whoCell(record), whyCell(record)]);
+	showRows(at("tbody"), records, recordID, (record) => [
+		whenCell(record),
+		[keyLink(record, spanOf(record)), record.other_keys ? element("small", {}, `and ${count(record.other_keys, "other key")}`) : ""],
+		[...whatCell(record), " ", repeatsNote(record)],
+		whoCell(record),
+		whyCell(record),
+	]);
 	at(".empty").textContent = records.length || !response.known_since ? "" : emptyText(response);
-	shown = response;
-	showCoverage();
+	setChildren(at(".coverage"), ...coverageNote(response));
+
 	newest.ariaDisabled = cursors.length === 0 && !until.value;
 	newer.ariaDisabled = cursors.length === 0;
 	older.ariaDisabled = !more;
@@ -60,9 +69,8 @@ function show(response) {
 	section.ariaBusy = "false";
 }
 
-// showCoverage says which node to ask. Call it again when the links to the nodes are known.
-export function showCoverage() {
-	setChildren(at(".coverage"), ...shown ? coverageNote(shown, "history") : []);
+function repeatsNote({ repeats, repeats_since: since }) {
+	return repeats ? element("small", {}, `${count(repeats + 1, "time")} since `, timestamp(new Date(since))) : "";
 }
 
 function emptyText({ long_wait: longWait }) {
@@ -72,7 +80,7 @@ function emptyText({ long_wait: longWait }) {
 		: `No records yet${scope}. This list shows waits of ${duration(longWait)} or more, scheduled and skipped runs, deadlocks, expiries and force-releases.`;
 }
 
-const refreshNow = poll(refresh, interval);
+const refreshNow = poll(refresh, interval, section);
 
 function turnTo(pages) {
 	cursors = pages;
@@ -83,16 +91,41 @@ function turnTo(pages) {
 
 // showHistoryUntil moves to the records that had ended by a time, in milliseconds.
 export function showHistoryUntil(time) {
-	until.value = new Date(time - new Date(time).getTimezoneOffset() * 60000).toISOString().slice(0, 16);
-	turnTo([]);
-	section.focus();
-	section.scrollIntoView();
+	location.hash = `history&until=${Math.round(time)}`;
 }
 
-until.addEventListener("change", () => turnTo([]));
+// localMinute formats a time for the field "until".
+const localMinute = (time) => new Date(time - new Date(time).getTimezoneOffset() * 60000).toISOString().slice(0, 16);
+
+function readFilters() {
+	if (!viewFragment().startsWith("#history") || viewFragment() === filtered) {
+		return;
+	}
+	filtered = viewFragment();
+
+	const filters = new URLSearchParams(filtered);
+	const choices = Array.from(section.querySelectorAll(".choice input"));
+	const chosen = choices.find(({ value }) => value === filters.get("event")) ?? choices[0];
+	chosen.checked = true;
+	fold.checked = filters.get("fold") !== "false";
+	until.value = /^\d{1,14}$/.test(filters.get("until")) ? localMinute(Number(filters.get("until"))) : "";
+	turnTo([]);
+}
+
+function writeFilters() {
+	const query = queryOf({ event: events(), until: new Date(until.value).getTime(), fold: fold.checked ? "" : "false" });
+	filtered = query ? `#history&${query}` : "#history";
+	replaceFragment(filtered);
+	turnTo([]);
+}
+
+addEventListener("hashchange", readFilters);
+readFilters();
+
+section.addEventListener("change", writeFilters);
 newest.addEventListener("click", () => {
 	until.value = "";
-	turnTo([]);
+	writeFilters();
 });
 newer.addEventListener("click", () => turnTo(cursors.slice(0, -1)));
 older.addEventListener("click", () => {

@@ -1,46 +1,80 @@
-import { badge, duration, serverNow, timestamp } from "./format.js";
+import { unknownSpans } from "./coverage.js";
+import { badge, duration, element, levelOf, serverNow, timestamp } from "./format.js";
 import { keyLink } from "./links.js";
 import { isAcquire } from "./records.js";
 import { showRows } from "./rows.js";
 import { encodeKey } from "./server.js";
+import { setChildren } from "./update.js";
 
-// The keys that the option "monitor" names, with their last grants.
+// The keys that the option "monitor" names, with their last runs.
+
+// A node starts to monitor a key shortly before its history begins. This is the allowance for that,
+// in milliseconds.
+const startTime = 1000;
 
 const section = document.querySelector("#jobs");
+const tally = document.querySelector("#tabs [href='#jobs'] span");
 
 let jobs = [];
 
-const age = (time) => duration(Math.max(serverNow() - Date.parse(time), 0) / 1000);
-
-// showJobs renders the monitored keys of a status, the overdue ones first.
-export function showJobs(monitored) {
-	jobs = monitored.toSorted((a, b) => Boolean(b.overdue) - Boolean(a.overdue));
-	section.hidden = jobs.length === 0;
-	showRows(section.querySelector("tbody"), jobs, encodeKey, (job) => [
-		keyLink(job),
-		job.overdue ? badge("overdue", "bad") : !job.last_grant ? badge("no run yet") : job.interval ? badge("on time", "good") : badge("ran"),
-		job.last_grant ? [timestamp(new Date(job.last_grant)), `, ${age(job.last_grant)} ago`] : ["none since ", timestamp(new Date(job.since))],
-		job.interval ? `within ${duration(job.interval)}` : "no interval set",
-	]);
+function ago(time) {
+	const age = duration(Math.max(serverNow() - Date.parse(time), 0) / 1000);
+	return [`${age} ago `, element("small", {}, timestamp(new Date(time)))];
 }
 
-// overdueNote tells why a key's job is overdue, as far as its present state and its history show.
-// It is empty for any other key.
-export function overdueNote(encodedKey, lock, past) {
-	const job = jobs.find((other) => other.overdue && encodeKey(other) === encodedKey);
+// showJobs renders the monitored keys of a status, those with a problem first.
+export function showJobs(monitored) {
+	const troubled = monitored.filter((job) => job.severity);
+	jobs = [...troubled, ...monitored.filter((job) => !job.severity)];
+	showRows(section.querySelector("tbody"), jobs, encodeKey, (job) => [
+		keyLink(job),
+		[...badge(job.state, job.severity || job.state === "on time" ? levelOf(job.severity) : ""), job.failing && job.exit_code ? ` exit code ${job.exit_code}` : ""],
+		job.last_grant ? ago(job.last_grant) : ["none since ", timestamp(new Date(job.since))],
+		lastSuccess(job),
+		job.interval ? `within ${duration(job.interval)}` : "no interval set",
+	]);
+	section.querySelector(".empty").hidden = jobs.length > 0;
+
+	tally.dataset.level = troubled.some((job) => job.severity === "critical") ? "bad" : "warning";
+	setChildren(tally, ...troubled.length ? [String(troubled.length), element("span", { className: "spoken" }, " with problems")] : []);
+}
+
+function lastSuccess(job) {
+	if (job.last_success) {
+		return ago(job.last_success);
+	}
+	return element("span", { className: "size" }, job.failing || !job.last_grant ? "none" : "not reported");
+}
+
+// jobNote says that a key's job fails or is overdue. It is empty for any other key.
+export function jobNote(encodedKey, lock, past) {
+	const job = jobs.find((other) => encodeKey(other) === encodedKey);
 	if (!job || !lock) {
 		return [];
 	}
+	return [...job.failing ? failureNote(job) : [], ...job.overdue ? overdueNote(job, lock, past) : []];
+}
+
+const failureNote = (job) => [
+	"This job's last run failed at ", timestamp(new Date(job.last_failure)), job.exit_code ? `, with exit code ${job.exit_code}. ` : ". ",
+	...job.last_success ? ["It last succeeded at ", timestamp(new Date(job.last_success)), ". "] : ["No success is known. "],
+];
+
+function overdueNote(job, lock, past) {
 	const last = new Date(job.last_grant ?? job.since);
 	return [`This job is overdue. It should run within ${duration(job.interval)}, and has not started since `, timestamp(last), ". ", cause(last, lock, past)];
 }
 
-function cause(last, lock, { records, known_since: knownSince }) {
+// cause tells why a job is overdue, as far as its key's present state and its history show.
+function cause(last, lock, past) {
 	if (lock.holder) {
 		return lock.finished ? "The last run's at-least time still keeps the key." : "The last holder still has the key, so no new run can start.";
 	}
-	if (records.some((record) => isAcquire(record) && Date.parse(record.until) > last)) {
+	if (past.records.some((record) => isAcquire(record) && Date.parse(record.until) > last)) {
 		return "Clients have tried since then, but the key was held.";
 	}
-	return knownSince ? "The key is free and this node has recorded no attempt since then, so check the job's scheduler and machines." : "";
+	if (unknownSpans(past).some(([, until]) => until - last > startTime)) {
+		return "The history lacks part of that time, so it cannot tell why.";
+	}
+	return "The key is free and no attempt is recorded since then, so check the job's scheduler and machines.";
 }

@@ -1,7 +1,7 @@
-import { heldBy } from "./clients.js";
 import { clock, count, duration, element, noWaitersText, number, viewer, visibleKey } from "./format.js";
 import { keyLink } from "./links.js";
 import { poll } from "./poll.js";
+import { holderOrPool } from "./pools.js";
 import { showRows } from "./rows.js";
 import { prefixLink, queryOf, revealKeys, selection, watchSelection } from "./search.js";
 import { request, encodeKey } from "./server.js";
@@ -45,7 +45,7 @@ async function refresh() {
 
 const lockCells = (lock) => [
 	keyLink(lock),
-	heldBy(lock),
+	holderOrPool(lock),
 	lock.holder ? duration(lock.held_for) : "–",
 	lock.holder ? duration(lock.lease_left) : "–",
 	number(lock.waiters),
@@ -90,7 +90,7 @@ function emptyText(response) {
 	return viewer.seesAll ? "No keys are held or waited for." : "None of the keys that you can see is held or waited for.";
 }
 
-const refreshNow = poll(refresh, interval);
+const refreshNow = poll(refresh, interval, section);
 
 function turnTo(pages) {
 	cursors = pages;

@@ -24,7 +24,7 @@ export function updateLinks(status, configured) {
 	const missing = [...pages.keys()].filter((node) => !pages.get(node));
 	setChildren(document.querySelector("#cluster .hint"), missing.length
 		? `No page is known for ${missing.join(", ")}. Add “link” to lock_status.`
-		: isConfigured ? "" : "The links are guessed from this page's address.");
+		: isConfigured || !pages.size ? "" : "The links are guessed from this page's address.");
 	checkArrival(status.node);
 }
 
@@ -74,7 +74,7 @@ function checkArrival(thisNode) {
 	document.querySelectorAll(".wrong-node").forEach((warning) => setChildren(warning, ...visible(text)));
 }
 
-// nodeLink renders a node's address, as a link if its page is known. hash can select a key there.
+// nodeLink renders a node's address, as a link if its page is known. hash can select a view or a key there.
 export function nodeLink(node, hash = "") {
 	if (!pages.get(node)) {
 		return element("span", { className: "address" }, node);

@@ -1,14 +1,20 @@
+import "./contended.js";
 import "./detail.js";
 import "./keys.js";
+import { showCluster } from "./cluster.js";
+import { showDeadlocks } from "./deadlocks.js";
 import { showDenials } from "./denials.js";
 import { updateDates, watchEvents } from "./events.js";
-import { clock } from "./format.js";
-import { showCoverage } from "./history.js";
+import { clock, viewer } from "./format.js";
+import { showJobs } from "./jobs.js";
+import { showNearLimits, showReachedLimits } from "./limits.js";
 import { updateLinks } from "./links.js";
-import { showStatus, showVerdict } from "./overview.js";
+import { showOperator } from "./operator.js";
+import { addStatus } from "./plots.js";
 import { poll } from "./poll.js";
 import { request } from "./server.js";
-import { rankingLength, showWaits } from "./waits.js";
+import { showHealth, showVerdict } from "./verdict.js";
+import { showWaits } from "./waits.js";
 
 const interval = 2000;
 
@@ -19,35 +25,47 @@ let lastUpdate = null;
 
 async function refresh() {
 	updateDates();
-	let status, contended, links;
+	let status, links;
 	try {
-		[status, contended, links] = await Promise.all([request("status"), request(`contended?limit=${rankingLength}`), request("links")]);
+		[status, links] = await Promise.all([request("status"), request("links")]);
 	} catch (error) {
 		showFailure(error);
 		return;
 	}
+
 	lastUpdate = new Date();
 	showLive(true, `live, ${clock(lastUpdate)}`);
 	updateLinks(status, links);
-	showCoverage();
 	showStatus(status);
-	showWaits(contended, status.contended);
+
+	// A standby asks the active node for the waits. That must not delay the news that it is down.
+	await showWaits(status);
 	await showDenials().catch(() => {}); // The next refresh reports a lost connection.
+}
+
+function showStatus(status) {
+	viewer.seesAll = !status.operator || status.operator.sees_all;
+	showHealth(status);
+	showCluster(status);
+	showDeadlocks(status.deadlocks ?? []);
+	showJobs(status.monitored ?? []);
+	showOperator(status.operator);
+	showReachedLimits(status.limits_reached ?? []);
+	showNearLimits(status.near_limits);
+	addStatus(status);
 }
 
 // showFailure explains why the page is out of date.
 function showFailure(error) {
 	if (error.status === 403) {
 		showLive(false, "access denied");
-		showVerdict({ level: "bad", headline: "Access denied", notes: [{ text: `Reason: ${error.message}.` }] });
+		showVerdict({ level: "bad", headline: "Access denied", note: `Reason: ${error.message}.` });
 		return;
 	}
 	const headline = `${error.status ? "No status" : "No connection"} ${lastUpdate ? `since ${clock(lastUpdate)}` : "yet"}`;
-	const cause = error.status
-		? { text: "The server returned an error.", detail: error.message }
-		: { text: "The server or the network is down." };
-	showLive(false, headline);
-	showVerdict({ level: "bad", headline, notes: [cause, ...lastUpdate ? [{ text: "The data below is out of date." }] : []] });
+	const cause = error.status ? `The server returned an error: ${error.message}.` : "The server or the network is down.";
+	showLive(false, "not live");
+	showVerdict({ level: "bad", headline, note: lastUpdate ? `${cause} The data below is out of date.` : cause });
 }
 
 function showLive(isLive, text) {

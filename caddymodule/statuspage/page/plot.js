@@ -1,67 +1,80 @@
-import { duration, element, minuteClock } from "./format.js";
+import { element, minuteClock } from "./format.js";
+import { timeTicks } from "./scales.js";
 import { setChildren } from "./update.js";
 
-const width = 300, height = 48;
+// The room for one label of the time axis, in pixels.
+const tickWidth = 44;
 
-// Plot is a sparkline, labelled with its latest and peak values. Under the pointer it shows the value
-// of that time.
+// Plot is a line over a scale of values and one of times, labelled with its latest and peak values.
+// Under the pointer it shows the value of that time. Its coordinates are percentages.
 export class Plot {
 	#points = [];
 	#start = 0;
 	#span = 1;
 	#pointer = null;
-	#format;
+	#unit;
 	#value = element("span", { className: "value" });
 	#peak = element("button", { type: "button", className: "peak", title: "Show the history up to this time" });
-	#axis = element("span", { className: "axis" });
-	#svg = svg("svg", { viewBox: `0 0 ${width} ${height}`, preserveAspectRatio: "none", "aria-hidden": "true" });
+	#scale = element("div", { className: "scale", ariaHidden: "true" });
+	#axis = element("div", { className: "axis", ariaHidden: "true" });
+	#svg = svg("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none", "aria-hidden": "true" });
+	#area = svg("path", { class: "area" });
 	#line = svg("path", { class: "line" });
 	#cursor = svg("path", { class: "cursor" });
-	#figure;
 
-	// format converts a value to text. onPick gets the time that the operator clicks.
-	constructor(parent, title, format, onPick) {
-		this.#format = format;
-		this.#svg.append(svg("path", { class: "baseline", d: `M0 ${height - 1}H${width}` }), this.#cursor, this.#line);
-		this.#figure = element("figure", {}, element("figcaption", {}, title), this.#value, this.#svg, this.#axis, this.#peak);
-		parent.append(this.#figure);
+	// unit is one of those in scales.js. onPick gets the time that the operator clicks.
+	constructor(parent, title, unit, onPick) {
+		this.#unit = unit;
+		this.#svg.append(svg("path", { class: "grid", d: "M0 0H100M0 50H100M0 100H100" }), this.#area, this.#cursor, this.#line);
+		parent.append(element("figure", {}, element("figcaption", {}, title), this.#value, this.#peak,
+			element("div", { className: "frame" }, this.#scale, this.#axis, this.#svg)));
+
 		this.#svg.addEventListener("pointermove", (event) => this.#point(event));
 		this.#svg.addEventListener("pointerleave", () => this.#point(null));
 		this.#svg.addEventListener("click", (event) => onPick(this.#pointAt(event)?.time ?? this.#timeAt(event)));
 		this.#peak.addEventListener("click", () => onPick(highest(this.#points).time));
 	}
 
-	// show shows or hides the plot.
-	show(visible) {
-		this.#figure.hidden = !visible;
-	}
+	// draw plots the time from start to end, in milliseconds, and hatches the unknown spans. Each point
+	// has a time, a value, and the step since its predecessor. A null value or a missing step leaves a gap.
+	draw({ points, unknown, start, end }) {
+		this.#start = start;
+		this.#span = end - start;
+		this.#points = points.filter(({ time }) => time >= start);
 
-	// draw plots the span of milliseconds that ends with the last point. Each point has a time, a
-	// value, and the step since its predecessor. A null value or a missing step leaves a gap.
-	draw(points, span) {
-		this.#span = span;
-		this.#start = points.at(-1).time - span;
-		this.#points = points.filter(({ time }) => time >= this.#start);
 		const peak = highest(this.#points);
 		this.#peak.hidden = !peak?.value;
-		setChildren(this.#peak, peak ? `peak ${this.#format(peak.value)} at ${minuteClock(new Date(peak.time))}` : "");
-		this.#axis.textContent = `${duration(span < 60000 ? span / 1000 : Math.round(span / 60000) * 60)} ago`.replace("1 d ago", "24 h ago");
-		this.#line.setAttribute("d", this.#path(peak?.value || 1));
+		setChildren(this.#peak, peak ? `peak ${this.#unit.format(peak.value)} at ${minuteClock(new Date(peak.time))}` : "");
+
+		const top = this.#unit.top(peak?.value ?? 0);
+		setChildren(this.#scale, ...[this.#unit.label(top), this.#unit.label(top / 2), "0"].map((text) => element("span", {}, text)));
+		this.#drawAxis(unknown, start, end);
+		this.#drawLine(top);
 		this.#point(this.#pointer);
 	}
 
-	#x = (time) => (width * (time - this.#start) / this.#span).toFixed(1);
+	#x = (time) => Math.min(Math.max(100 * (time - this.#start) / this.#span, 0), 100).toFixed(2);
 
-	#path(peak) {
-		let path = "", before = -Infinity;
-		for (const { time, value, step } of this.#points) {
-			if (value !== null) {
-				const place = `${this.#x(time)} ${(height - 2 - (height - 4) * value / peak).toFixed(1)}`;
-				path += time - before > 1.5 * step ? `M${place}h0` : `L${place}`; // h0 draws a lone point.
-			}
-			before = value === null ? -Infinity : time;
+	#drawAxis(unknown, start, end) {
+		const place = (node, from, until = from) => {
+			node.style.left = `${this.#x(from)}%`;
+			node.style.right = `${100 - this.#x(until)}%`;
+			return node;
+		};
+		setChildren(this.#axis,
+			...unknown.filter(([, until]) => until > start).map((span) => place(element("span", { className: "unknown" }), ...span)),
+			...timeTicks(start, end, this.#axis.clientWidth / tickWidth).map(({ time, text }) => place(element("span", { className: "tick" }, element("span", {}, text)), time)));
+	}
+
+	#drawLine(top) {
+		let line = "", area = "";
+		for (const stretch of stretchesOf(this.#points)) {
+			const path = stretch.map(({ time, value }) => `${this.#x(time)} ${(100 - 100 * value / top).toFixed(1)}`).join("L");
+			line += `M${path}h0`; // h0 draws a lone point.
+			area += `M${path}V100H${this.#x(stretch[0].time)}Z`;
 		}
-		return path;
+		this.#line.setAttribute("d", line);
+		this.#area.setAttribute("d", area);
 	}
 
 	#timeAt({ clientX }) {
@@ -75,13 +88,37 @@ export class Plot {
 		return highest(this.#points.filter((point) => Math.abs(point.time - time) <= Math.max(this.#span / 80, point.step / 2)));
 	}
 
+	// current returns the last point, unless the next one is long overdue.
+	#current() {
+		const last = this.#points.at(-1);
+		return last && this.#start + this.#span - last.time <= 2 * last.step ? last : null;
+	}
+
 	#point(event) {
 		this.#pointer = event;
-		const point = event ? this.#pointAt(event) : this.#points.at(-1);
+		const point = event ? this.#pointAt(event) : this.#current();
 		const when = event ? `at ${minuteClock(new Date(point?.time ?? this.#timeAt(event)))}` : "now";
-		setChildren(this.#value, element("strong", {}, (point?.value ?? null) === null ? "–" : this.#format(point.value)), ` ${when}`);
-		this.#cursor.setAttribute("d", event && point ? `M${this.#x(point.time)} 0V${height}` : "");
+		setChildren(this.#value, element("strong", {}, (point?.value ?? null) === null ? "–" : this.#unit.format(point.value)), ` ${when}`);
+		this.#cursor.setAttribute("d", event && point ? `M${this.#x(point.time)} 0V100` : "");
 	}
+}
+
+// stretchesOf splits points at their gaps.
+function stretchesOf(points) {
+	const stretches = [];
+	let before = null;
+	for (const point of points) {
+		if (point.value === null) {
+			before = null;
+			continue;
+		}
+		if (!before || point.time - before.time > 1.5 * Math.max(point.step, before.step)) {
+			stretches.push([]);
+		}
+		stretches.at(-1).push(point);
+		before = point;
+	}
+	return stretches;
 }
 
 // highest returns the last of the points with the greatest value, or null.

@@ -1,37 +1,45 @@
 import { watchChoice } from "./choice.js";
-import { requestHistory } from "./coverage.js";
-import { duration, number, serverNow } from "./format.js";
+import { requestHistory, unknownSpans } from "./coverage.js";
+import { serverNow } from "./format.js";
 import { showHistoryUntil } from "./history.js";
 import { Plot } from "./plot.js";
 import { poll } from "./poll.js";
+import { amounts, seconds } from "./scales.js";
 
-// The four plots. The node has a point for each minute of the last day, and the page adds one from
+// The four plots. The history has a point for each minute of the last day, and the page adds one from
 // each status of the last minutes.
 
 // Times in milliseconds. A pause of the page that is longer than liveStep breaks the line.
 const interval = 60000;
-const shortestSpan = 30000;
 const liveSpan = 5 * 60000;
 const liveStep = 10000;
 
 const section = document.querySelector("#plots");
 
 // A wait is recorded when it ends, which can be in the minute after the one in which it peaked.
-const plot = (title, format) => new Plot(section.querySelector(".figures"), title, format, (time) => showHistoryUntil(time + 60000));
+const plot = (title, unit) => new Plot(section.querySelector(".figures"), title, unit, (time) => showHistoryUntil(time + 60000));
 
 const plots = {
-	granted: plot("Grants per second", number),
-	waited: plot("Mean wait", duration),
-	waiting: plot("Waiters", number),
-	longest: plot("Longest wait", duration),
+	granted: plot("Grants per second", amounts),
+	waited: plot("Mean wait", seconds),
+	waiting: plot("Waiters", amounts),
+	longest: plot("Longest wait", seconds),
 };
 
-// stored has the node's points and live the page's. latest is the latest status.
+// stored has the history's points and live the page's. latest is the latest status.
 let stored = [];
 let live = [];
 let latest = null;
 
-const chosenSpan = watchChoice(section.querySelector(".choice"), draw);
+// unknown has the spans that the history lacks.
+let unknown = [];
+// hasChosen is set once the operator has picked a span.
+let hasChosen = false;
+
+const chosenSpan = watchChoice(section.querySelector(".choice"), () => {
+	hasChosen = true;
+	draw();
+});
 
 // addStatus adds a point to each plot. Rates come from the difference to the previous status. Only
 // the active node grants, and a restart resets its counters.
@@ -45,42 +53,70 @@ export function addStatus(status) {
 		time,
 		step: liveStep,
 		isFirst: !latest,
+		isActive: status.role === "active",
 		granted: granted === null ? null : granted / since,
 		waited: granted ? (status.totals.waited - previous.totals.waited) / granted : null,
 		waiting: status.waiting,
-		longest: status.waiters_incomplete ? null : status.longest_wait,
+		longest: status.longest_wait,
 	});
 	latest = status;
 	draw();
 }
 
 function draw() {
-	if (!latest) {
+	if (!latest || section.closest(".view").hidden) {
 		return;
 	}
-	// The node's points also fill the times in which the page was hidden.
-	const skew = serverNow() - Date.now(), recent = live.map((point) => ({ ...point, time: point.time + skew }));
+
+	const end = serverNow();
+	const recent = recentPoints();
+	if (!hasChosen) {
+		fitSpan(end - (stored[0] ?? recent[0]).time);
+	}
+
+	const start = end - chosenSpan() * 1000;
+	for (const [name, figure] of Object.entries(plots)) {
+		// Of the cluster's load, a standby's status has only the number of waiters.
+		const own = recent.filter((point) => point.isActive || name === "waiting");
+		const points = withStored(own).map((point) => ({ time: point.time, step: point.step, value: point[name] }));
+		figure.draw({ points, unknown, start, end });
+	}
+	section.querySelector(".legend").hidden = !unknown.some(([, until]) => until > start);
+}
+
+// recentPoints returns the page's own points, on the node's clock.
+function recentPoints() {
+	const skew = serverNow() - Date.now();
+	const recent = live.map((point) => ({ ...point, time: point.time + skew }));
+
 	// The first status has only the means since the node's start. Those of its last minute are closer.
 	if (recent[0].isFirst && recent[0].granted !== null && stored.length) {
 		const { granted, waited } = stored.findLast(({ time }) => time <= recent[0].time) ?? stored[0];
 		Object.assign(recent[0], { granted, waited });
 	}
-	const isMissed = ({ time }) => time < recent.at(-1).time && !recent.some((point) => point.time <= time && time - point.time < liveStep);
-	const points = [...stored.filter(isMissed), ...recent].sort((a, b) => a.time - b.time);
-	points.forEach((point, index) => point.reach = Math.max(point.step, points[index - 1]?.step ?? 0));
-	const span = Math.min(chosenSpan() * 1000, Math.max(points.at(-1).time - points[0].time, shortestSpan));
-	for (const [name, figure] of Object.entries(plots)) {
-		figure.draw(points.map((point) => ({ time: point.time, step: point.reach, value: point[name] })), span);
-		figure.show(latest.role === "active" || points.some((point) => point[name] !== null));
-	}
+	return recent;
+}
+
+// withStored adds the history's points for the times that the page's own do not cover.
+function withStored(own) {
+	const isMissed = ({ time }) => !own.some((point) => point.time <= time && time - point.time < liveStep);
+	return [...stored.filter(isMissed), ...own].sort((a, b) => a.time - b.time);
+}
+
+// fitSpan picks the longest span of which the points fill a quarter. age is that of the oldest point.
+function fitSpan(age) {
+	const choices = Array.from(section.querySelectorAll(".choice input"));
+	const fitting = choices.find((choice) => age >= choice.value * 1000 / 4) ?? choices.at(-1);
+	fitting.checked = true;
 }
 
 poll(async () => {
 	try {
-		const { points, step } = await requestHistory("history/series");
-		stored = points.map((point) => ({
+		const series = await requestHistory("history/series");
+		unknown = unknownSpans(series);
+		stored = series.points.map((point) => ({
 			time: Date.parse(point.time),
-			step: step * 1000,
+			step: series.step * 1000,
 			granted: point.active ? point.grants_per_second : null,
 			waited: point.mean_wait,
 			waiting: point.waiting,
@@ -90,4 +126,4 @@ poll(async () => {
 	} catch {
 		// The verdict reports a lost connection, and the plots go on with the page's own points.
 	}
-}, interval);
+}, interval, section);

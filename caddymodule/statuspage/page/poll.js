@@ -1,10 +1,11 @@
-// poll calls refresh every interval milliseconds while the page is visible. refresh may return a
-// longer pause, and must handle its own errors. poll returns a function that refreshes immediately.
-export function poll(refresh, interval) {
+// poll calls refresh every interval milliseconds while the page is visible. If a section is given,
+// its view must be shown too. refresh may return a longer pause, and must handle its own errors. poll
+// returns a function that refreshes immediately.
+export function poll(refresh, interval, section = null) {
 	let timer, busy = false, again = false;
 	async function run() {
 		clearTimeout(timer);
-		if (document.hidden) {
+		if (document.hidden || section?.closest(".view").hidden) {
 			return;
 		}
 		if (busy) {
@@ -18,6 +19,9 @@ export function poll(refresh, interval) {
 		again = false;
 	}
 	document.addEventListener("visibilitychange", run);
+	if (section) {
+		document.addEventListener("viewchange", run);
+	}
 	run();
 	return run;
 }

@@ -2,7 +2,7 @@ import { client, isShared, kindBadge } from "./clients.js";
 import { badge, count, duration, element, timestamp, visible } from "./format.js";
 import { encodeKey } from "./server.js";
 
-// The wording of the history's records, for the front page and for a key's dialog.
+// The wording of the history's records, for its view and for a key's dialog.
 
 // kinds has the label and the level of each event, and of each outcome of a wait.
 const kinds = {
@@ -12,15 +12,19 @@ const kinds = {
 	"skipped": ["skipped", "bad"],
 	"already-ran": ["skipped", ""],
 	"deadlock": ["possible deadlock", "bad"],
-	// The node cannot know whether a job succeeded.
+	"succeeded": ["succeeded", "good"],
+	"failed": ["failed", "bad"],
+	// The client did not report how this run ended.
 	"run": ["run ended", ""],
 	"expired": ["expired", "warning"],
 	"forced": ["force-released", "warning"],
 };
 
-export const kindOf = (record) => record.outcome ?? record.event;
+const results = { ok: "succeeded", failed: "failed" };
+
+export const kindOf = (record) => results[record.result] ?? record.outcome ?? record.event;
 export const isAcquire = ({ event }) => event === "wait" || event === "skipped" || event === "deadlock";
-export const recordID = (record) => [kindOf(record), record.from, record.until, record.who.address, record.token, encodeKey(record)].join(" ");
+export const recordID = (record) => record.id;
 
 // spanOf returns the start and the end of a record in milliseconds. A skipped acquire takes no time,
 // so its span begins with the hold that caused it.
@@ -49,7 +53,9 @@ export function whyCell(record) {
 	case "deadlock":
 		return ["waited in a circle for this key, held by ", ...client(record.holders[0].holder)];
 	case "run":
-		return ["on ", ...visible(record.machine)];
+	case "succeeded":
+	case "failed":
+		return [record.exit_code ? `exit code ${record.exit_code} on ` : "on ", ...visible(record.machine)];
 	case "expired":
 		return [...record.shortened_by ? ["lease shortened by ", ...client(record.shortened_by)] : ["not renewed"], record.waiters ? `, while ${count(record.waiters, "client")} waited` : ""];
 	case "forced":

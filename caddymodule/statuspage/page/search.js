@@ -1,6 +1,7 @@
 import { element, visible } from "./format.js";
 import { decodeKey } from "./server.js";
 import { setChildren } from "./update.js";
+import { openView } from "./views.js";
 
 // The controls that select keys. The selection is in the URL's query, so it survives a reload, and
 // Back leaves a group. Values stay percent-encoded, because a prefix need not be valid UTF-8.
@@ -23,10 +24,10 @@ export const queryOf = (parameters) => Object.entries(parameters).filter(([, val
 const urlWith = (changes) => `?${queryOf({ node: parameter("node"), ...selection(), ...changes })}`;
 
 // prefixLink returns a link that selects the keys with a prefix.
-export const prefixLink = (encodedPrefix, ...children) => element("a", { className: "key prefix", href: urlWith({ prefix: encodedPrefix }) }, ...children);
+export const prefixLink = (encodedPrefix, ...children) => element("a", { className: "key prefix", href: `${urlWith({ prefix: encodedPrefix })}#keys` }, ...children);
 
 // holderLink returns a link that selects the keys of a holder.
-export const holderLink = (encodedHolder, ...children) => element("a", { className: "prefix", href: urlWith({ prefix: "", holder: encodedHolder }) }, ...children);
+export const holderLink = (encodedHolder, ...children) => element("a", { className: "prefix", href: `${urlWith({ prefix: "", holder: encodedHolder })}#keys` }, ...children);
 
 // showPath renders the prefix, with a link for each group around it.
 function showPath() {
@@ -52,10 +53,10 @@ function fillForm() {
 	showPath();
 }
 
-// revealKeys scrolls to the top of the list.
+// revealKeys shows the top of the list.
 export function revealKeys() {
-	section.classList.add("searched");
-	section.scrollIntoView();
+	openView("keys");
+	scrollTo(0, 0);
 }
 
 // watchSelection calls onChange whenever the operator selects other keys.
@@ -69,7 +70,7 @@ export function watchSelection(onChange) {
 		}
 	}
 	function select(changes) {
-		history.replaceState(null, "", urlWith(changes) + location.hash);
+		history.replaceState(null, "", urlWith(changes) + (location.hash || "#keys"));
 		sync();
 	}
 	const typed = new Map();
@@ -102,8 +103,8 @@ export function watchSelection(onChange) {
 // Enter moves on to the results, which also closes a phone's keyboard.
 form.addEventListener("submit", (event) => {
 	event.preventDefault();
-	section.focus();
 	revealKeys();
+	section.focus();
 });
 
 addEventListener("keydown", (event) => {

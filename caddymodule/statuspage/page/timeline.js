@@ -2,7 +2,7 @@ import { holdBars, waitBars } from "./bars.js";
 import { drawChart } from "./chart.js";
 import { coverageNote, requestHistory, unknownSpans } from "./coverage.js";
 import { count, duration, serverNow, timestamp } from "./format.js";
-import { overdueNote } from "./jobs.js";
+import { jobNote } from "./jobs.js";
 import { poll } from "./poll.js";
 import { recordID, spanOf, timelineURL, whatCell, whenCell, whoCell, whyCell } from "./records.js";
 import { showRows } from "./rows.js";
@@ -19,7 +19,7 @@ const shortestSpan = 4000;
 const area = document.querySelector("#timeline");
 const at = (selector) => area.querySelector(selector);
 const chart = at(".chart");
-const overdue = document.querySelector("#key .overdue");
+const job = document.querySelector("#key .job");
 
 // shown is the percent-encoded key, lock its present state and past its history. focus is the span
 // that the operator chose, or null for everything.
@@ -81,8 +81,8 @@ function draw() {
 	setChildren(at(".span"), timestamp(new Date(start)), " to ", ...end < now ? [timestamp(new Date(end))] : ["now"]);
 	at("[name=all]").ariaDisabled = !focus;
 	showRecords(past.records.filter((record) => Date.parse(record.until) >= start && Date.parse(record.from) <= end), start);
-	setChildren(at(".coverage"), ...coverageNote(past, `key=${shown}`));
-	setChildren(overdue, ...overdueNote(shown, lock, past));
+	setChildren(at(".coverage"), ...coverageNote(past));
+	setChildren(job, ...jobNote(shown, lock, past));
 	if (isNew && focus) {
 		chart.scrollIntoView({ block: "nearest" });
 	}
@@ -91,7 +91,7 @@ function draw() {
 // wholeSpan returns the span of all bars. For a scheduled job it goes on until now, so that a missing
 // run shows as a gap.
 function wholeSpan(bars, now) {
-	const end = bars.length && !bars.some(({ kind }) => kind === "run") ? Math.max(...bars.map((bar) => bar.until)) : now;
+	const end = bars.length && !past.records.some(({ event }) => event === "run") ? Math.max(...bars.map((bar) => bar.until)) : now;
 	return [Math.min(end, ...bars.map((bar) => bar.from)), end];
 }
 
@@ -121,7 +121,7 @@ export function showTimeline(encodedKey, span) {
 	if (encodedKey !== shown) {
 		lock = past = null;
 		area.hidden = true;
-		overdue.replaceChildren();
+		job.replaceChildren();
 	}
 	shown = encodedKey;
 	focus = span;

@@ -1,58 +1,50 @@
-import { watchChoice } from "./choice.js";
-import { heldBy } from "./clients.js";
-import { requestHistory } from "./coverage.js";
+import { client } from "./clients.js";
 import { count, duration, element, noWaitersText, number, viewer } from "./format.js";
 import { keyLink } from "./links.js";
-import { poll } from "./poll.js";
+import { holderOrPool, showPools } from "./pools.js";
 import { showRows } from "./rows.js";
-import { encodeKey } from "./server.js";
+import { encodeKey, request } from "./server.js";
 import { setChildren } from "./update.js";
 
-// The keys that clients wait for now, and those that they waited for most in the last hour or day.
+// Who waits for whom now, one key to a row.
 
-export const rankingLength = 6;
-const interval = 10000;
+const rankingLength = 5;
 
-const at = (selector) => document.querySelector(selector);
+const at = (selector) => document.querySelector(`#longest ${selector}`);
 
-// showWaits renders a response from /contended. Its two rankings share one table, so that neither
-// a long wait nor a long queue is missed. total is the number of all keys with waiters.
-export function showWaits(response, total) {
+// showWaits fetches and renders the pools and the keys with waiters.
+export async function showWaits(status) {
+	try {
+		const [pools, contended] = await Promise.all([request("pools"), request(`contended?limit=${rankingLength}`)]);
+		showPools(pools);
+		showKeys(contended, status);
+	} catch (error) {
+		setChildren(at(".empty"), `Could not refresh the list: ${error.message}.`);
+	}
+}
+
+// showKeys renders a response from /contended. Its two rankings share one table, so that neither
+// a long wait nor a long queue is missed.
+function showKeys(response, status) {
 	const locks = [...new Map([...response.crowded, ...response.longest].map((lock) => [encodeKey(lock), lock])).values()];
 	locks.sort((a, b) => b.longest_wait - a.longest_wait);
-	showRows(at("#longest tbody"), locks, encodeKey, (lock) => [keyLink(lock), duration(lock.longest_wait), number(lock.waiters), heldBy(lock)]);
-	const all = viewer.seesAll && total > locks.length ? element("a", { href: "?waiting=true#keys" }, `All ${count(total, "key")} with waiters`) : "";
-	setChildren(at("#longest .empty"), locks.length ? all : noWaitersText(response));
-}
-
-// rankings is the latest response from /history/contended.
-let rankings = null;
-
-const period = watchChoice(at("#contended .choice"), showRanking);
-
-function showRanking() {
-	const keys = rankings?.[period()] ?? [];
-	showRows(at("#contended tbody"), keys, encodeKey, (key) => [
-		keyLink(key),
-		duration(key.total_wait),
-		duration(key.longest_wait),
-		number(key.waits),
-		element("span", { className: key.timed_out ? "bad" : "" }, number(key.timed_out)),
+	showRows(at("tbody"), locks, encodeKey, (lock) => [
+		waiters(lock.first_waiter, lock.waiters),
+		keyLink(lock),
+		[...holderOrPool(lock), " ", lock.holders === 1 ? element("small", {}, `for ${duration(lock.held_for)}`) : ""],
+		element("b", {}, duration(lock.longest_wait)),
 	]);
-	at("#contended .empty").textContent = keys.length || !rankings ? "" : emptyText();
+
+	const hasMore = viewer.seesAll && status.contended > locks.length;
+	const all = hasMore ? element("a", { href: "?waiting=true#keys" }, `All ${count(status.contended, "key")} with waiters`) : "";
+	setChildren(at(".empty"), locks.length ? all : noWaitersText(response));
+	setChildren(at(".heading .size"), `${count(status.waiting, "waiter")} · ${count(status.holders, "lock")} held`);
 }
 
-function emptyText() {
-	return rankings.known_since
-		? `No wait${viewer.seesAll ? "" : " for a key that you can see"} has ended on this node in the last ${period()}.`
-		: "This node has not been active since its start.";
-}
-
-poll(async () => {
-	try {
-		rankings = await requestHistory(`history/contended?limit=${rankingLength}`);
-		showRanking();
-	} catch (error) {
-		at("#contended .empty").textContent = error.status ? `Could not refresh the list: ${error.message}.` : "";
+// waiters names the first of a queue, and counts the others.
+function waiters(first, total) {
+	if (!first) {
+		return count(total, "client");
 	}
-}, interval);
+	return [...client(first), " ", total > 1 ? element("small", {}, `and ${number(total - 1)} more`) : ""];
+}

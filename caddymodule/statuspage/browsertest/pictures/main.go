@@ -1,5 +1,5 @@
 // Pictures takes the README's two screenshots of the status page, status.png and timeline.png. It
-// starts three-nodes.sh, lets sample jobs compete for two minutes, and photographs the page of the
+// starts three-nodes.sh, lets sample jobs compete for five minutes, and photographs the page of the
 // active node. It needs Chromium. Run it from the repository's root:
 //
 //	go run -C caddymodule/statuspage/browsertest ./pictures
@@ -24,9 +24,9 @@ import (
 const (
 	page = "http://127.0.0.1:7311/"
 	// The page draws fine plots only of the time in which it was open, so it watches the whole load.
-	loadTime = 2 * time.Minute
+	loadTime = 5 * time.Minute
 	width    = 1300
-	height   = 572
+	height   = 660
 )
 
 func main() {
@@ -89,7 +89,7 @@ func photograph(ctx context.Context) error {
 		chromedp.EmulateViewport(width, height),
 		chromedp.Navigate(page),
 		chromedp.Sleep(loadTime),
-		chromedp.WaitVisible(chromedp.CSS("#longest tbody tr:nth-child(2)")))
+		chromedp.WaitVisible(chromedp.CSS("#longest tbody tr:nth-child(4)")))
 	if err != nil {
 		return fmt.Errorf("watching the page: %w", err)
 	}
@@ -99,6 +99,7 @@ func photograph(ctx context.Context) error {
 
 	err = chromedp.Do(ctx,
 		chromedp.EmulateViewport(width, 2*height),
+		chromedp.Click(chromedp.CSS(`#tabs a[href="#history"]`)),
 		chromedp.Click(chromedp.CSS(`#contended a[href*="ledger"]`)),
 		chromedp.WaitVisible(chromedp.CSS("#timeline .holders")))
 	if err != nil {

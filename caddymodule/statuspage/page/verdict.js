@@ -1,0 +1,116 @@
+import { count, element, levelOf, visible } from "./format.js";
+import { keyLink } from "./links.js";
+import { showItems } from "./rows.js";
+import { encodeKey } from "./server.js";
+import { setChildren } from "./update.js";
+
+// The answer to "is it healthy?". The server finds the problems, and the page only arranges them.
+
+/**
+ * @typedef {object} Problem
+ * @property {string} code
+ * @property {"critical" | "warning" | "info"} severity
+ * @property {string} summary
+ * @property {string} [advice]
+ * @property {string} [detail] a raw error, or figures that change
+ * @property {{key: string}[]} [keys]
+ * @property {number} [more] how many more of this code the server left out
+ */
+
+// Further rows would push the waiters off a phone's first screen. Critical ones are shown anyway.
+const maxRows = 3;
+
+const marks = { good: "✓", warning: "!", bad: "✕" };
+
+const section = document.querySelector("#verdict");
+const at = (selector) => section.querySelector(selector);
+const toggle = at("button");
+const light = document.querySelector("#light");
+
+/**
+ * showHealth renders the problems of a status.
+ * @param {{problems: Problem[], active: string, peers: object[]}} status
+ */
+export function showHealth({ problems, active, peers }) {
+	const critical = total(problems.filter(({ severity }) => severity === "critical"));
+	const warnings = total(problems.filter(({ severity }) => severity === "warning"));
+	if (critical + warnings === 0) {
+		const note = peers.length ? active && `${active} is active.` : "This node is active. It has no peers, so there is no failover.";
+		showVerdict({ level: "good", headline: "Healthy", note, problems });
+		return;
+	}
+
+	const counts = [critical && count(critical, "critical problem"), warnings && count(warnings, "warning")];
+	showVerdict({ level: critical ? "bad" : "warning", headline: counts.filter(Boolean).join(", "), problems });
+}
+
+/** @param {Problem[]} problems */
+const total = (problems) => problems.reduce((sum, { more = 0 }) => sum + 1 + more, 0);
+
+/**
+ * showVerdict renders the banner, and repeats its headline in the page's header and title.
+ * @param {{level: "good" | "warning" | "bad", headline: string, note?: string, problems?: Problem[]}} verdict
+ */
+export function showVerdict({ level, headline, note = "", problems = [] }) {
+	section.dataset.level = level;
+	setChildren(at(".mark"), marks[level]);
+	setChildren(at("h2"), headline);
+	setChildren(at(".headline p"), ...visible(note));
+	showProblems(problems);
+
+	light.dataset.level = level;
+	setChildren(light, headline);
+	document.title = `${marks[level]} ${headline} · Locks`;
+}
+
+/** @param {Problem} problem */
+const kindOf = ({ severity, code }) => `${severity} ${code}`;
+
+/**
+ * showProblems gives each kind of problem one row.
+ * @param {Problem[]} problems
+ */
+function showProblems(problems) {
+	const kinds = [...new Set(problems.map(kindOf))];
+	showItems(at("ul"), kinds, String, newRow, (row, kind) => {
+		fillRow(row, problems.filter((problem) => kindOf(problem) === kind));
+		row.classList.toggle("extra", kinds.indexOf(kind) >= maxRows && row.dataset.level !== "bad");
+	});
+
+	const extra = section.querySelectorAll(".extra").length;
+	toggle.hidden = extra === 0;
+	setChildren(toggle.firstElementChild, `Show ${extra} more`);
+}
+
+const newRow = () => element("li", {},
+	element("details", {}, element("summary", {}), element("div", {})),
+	element("p", { className: "concerned" }));
+
+/**
+ * @param {HTMLElement} row
+ * @param {Problem[]} alike
+ */
+function fillRow(row, alike) {
+	const [first] = alike;
+	const repeats = total(alike) - 1;
+	row.dataset.level = levelOf(first.severity);
+	setChildren(row.querySelector("summary"),
+		element("span", { className: "severity" }, first.severity), " ",
+		element("span", {}, ...visible(first.summary), repeats ? element("span", { className: "size" }, ` +\u00a0${repeats}\u00a0similar`) : null));
+
+	const advice = new Set(alike.map((problem) => problem.advice).filter(Boolean));
+	setChildren(row.querySelector("div"),
+		...alike.flatMap(({ summary, detail }, index) => [
+			index ? element("p", {}, ...visible(summary)) : null,
+			...detail ? detail.split("\n").map((line) => element("samp", {}, ...visible(line.trim()))) : [],
+		]),
+		...Array.from(advice, (text) => element("p", {}, element("b", {}, "What to do: "), ...visible(text))),
+		element("p", { className: "size" }, "The manual's troubleshooting page has this as ", element("code", {}, first.code), "."));
+
+	const keys = new Map(alike.flatMap((problem) => problem.keys ?? []).map((key) => [encodeKey(key), key]));
+	setChildren(row.querySelector(".concerned"), ...Array.from(keys.values(), (key) => keyLink(key)));
+}
+
+toggle.addEventListener("click", () => {
+	toggle.ariaExpanded = toggle.ariaExpanded !== "true";
+});
