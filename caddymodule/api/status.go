@@ -59,10 +59,15 @@ func (v *view) status(status *replication.Status, stats *replication.Stats) *adm
 	return s
 }
 
+// incidentCounter is optional for a [Node], like [extendedNode].
+type incidentCounter interface {
+	RecentIncidents(*replication.Stats, *replication.Status) replication.Incidents
+}
+
+var _ incidentCounter = (*replication.Node)(nil)
+
 func (v *view) incidents(status *replication.Status, stats *replication.Stats) adminapi.Incidents {
-	node, ok := v.node.(interface {
-		RecentIncidents(*replication.Stats, *replication.Status) replication.Incidents
-	})
+	node, ok := v.node.(incidentCounter)
 	if !ok {
 		return adminapi.Incidents{}
 	}
