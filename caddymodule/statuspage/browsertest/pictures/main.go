@@ -100,6 +100,7 @@ func photograph(ctx context.Context) error {
 	err = chromedp.Do(ctx,
 		chromedp.EmulateViewport(width, 2*height),
 		chromedp.Click(chromedp.CSS(`#tabs a[href="#history"]`)),
+		chromedp.WaitVisible(chromedp.CSS("#history tbody")), // The records push the next link down.
 		chromedp.Click(chromedp.CSS(`#contended a[href*="ledger"]`)),
 		chromedp.WaitVisible(chromedp.CSS("#timeline .holders")))
 	if err != nil {
