@@ -89,7 +89,7 @@ func TestTLSWithCertificateFiles(t *testing.T) {
 	ca := newAuthority(t)
 	cert, key := ca.files(ca.issue(serverName))
 	addr := ports.Free(t)
-	runFile(t, "../packaging/caddyfiles/tls-files.caddyfile", ":7301", addr, ":7443", portOf(ports.Free(t)),
+	runFile(t, "../packaging/caddyfiles/tls-files.caddyfile", ":7301", addr,
 		"/etc/caddy/lock.pem", cert, "/etc/caddy/lock-key.pem", key)
 	config := &tls.Config{RootCAs: ca.pool(), ServerName: serverName}
 	wantLocks(nodetest.DialTLS(t, addr, config))
@@ -103,7 +103,7 @@ func TestClusterNodeWithTLS(t *testing.T) {
 	addr := ports.Free(t)
 	t.Setenv("LOCK_SECRET", secretText)
 	runFile(t, "../packaging/caddyfiles/cluster-tls.caddyfile", ":7301 {", addr+" {", "lock-a.example.com:7301", "localhost"+portOf(addr),
-		"lock-b.example.com:7301", "localhost"+portOf(ports.Free(t)), "lock-a.example.com", "localhost", ":7443", portOf(ports.Free(t)),
+		"lock-b.example.com:7301", "localhost"+portOf(ports.Free(t)),
 		"/etc/caddy/ca.pem", ca.certFile(), "/etc/caddy/lock-a.pem", cert, "/etc/caddy/lock-a-key.pem", key)
 	config := &tls.Config{RootCAs: ca.pool(), ServerName: "localhost"}
 	dial := func() *nodetest.Caller { return nodetest.DialTLS(t, addr, config) }

@@ -137,6 +137,7 @@ pack() {
 	add_program caddylock "$server"
 	add_program caddylock-server "$server"
 	cp caddyfile.example "$server/Caddyfile"
+	cp packaging/{prometheus-alerts.yml,grafana-dashboard.json} "$server"
 	packaging/licenses.sh "$server/licenses"
 	write_sbom caddylock-server "$server"
 	write_tarball "$server"

@@ -6,6 +6,9 @@
   - {src: man/man8/*, dst: /usr/share/man/man8/}
   - {src: caddylock.service, dst: /usr/lib/systemd/system/caddylock.service}
   - {src: Caddyfile, dst: /usr/share/doc/caddylock/caddyfile.example}
+  - {dst: /usr/share/caddylock, type: dir}
+  - {src: prometheus-alerts.yml, dst: /usr/share/caddylock/prometheus-alerts.yml}
+  - {src: grafana-dashboard.json, dst: /usr/share/caddylock/grafana-dashboard.json}
   # The configuration may contain secrets.
   - {dst: /etc/caddylock, type: dir, file_info: {group: caddylock, mode: 0o750}}
   - src: service.caddyfile

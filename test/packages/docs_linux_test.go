@@ -32,7 +32,12 @@ func (m *machine) addUser() {
 // follow runs a section of docs/start/install.md as that user.
 func (m *machine) follow(heading string, want ...string) {
 	m.t.Helper()
-	m.run("cat >/tmp/script <<'END'\n"+commands(m.t, "start/install.md", heading)+"END\nrunuser --login user -c 'sh -e /tmp/script'", want...)
+	m.run(asUser(commands(m.t, "start/install.md", heading)), want...)
+}
+
+// asUser returns a script that runs another as that user.
+func asUser(script string) string {
+	return "cat >/tmp/script <<'END'\n" + script + "\nEND\nrunuser --login user -c 'sh -e /tmp/script'"
 }
 
 func TestInstallationGuide(t *testing.T) {

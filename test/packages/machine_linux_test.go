@@ -45,6 +45,12 @@ func start(t *testing.T, args ...string) *machine {
 		t.Skip("needs -root, -new and -old; run .ci/release packages")
 	}
 	t.Parallel()
+	return startAnother(t, args...)
+}
+
+// startAnother is like start, for a test that already has a machine.
+func startAnother(t *testing.T, args ...string) *machine {
+	t.Helper()
 	source, err := filepath.Abs("../..")
 	must(t, err)
 	cmd := exec.Command("./debian.sh", "boot", *root, t.TempDir(),

@@ -46,6 +46,19 @@ func Free(tb testing.TB) string {
 	return ""
 }
 
+// FreeWithOffset is like [Free], and also reserves the port that is offset above.
+func FreeWithOffset(tb testing.TB, offset uint32) string {
+	tb.Helper()
+	for range count {
+		port := first + next.Add(1)%(count-fixed-offset)
+		if reserve(tb, port) == nil && reserve(tb, port+offset) == nil {
+			return address(port)
+		}
+	}
+	tb.Fatal("no two ports are free")
+	return ""
+}
+
 // Fixed returns the same three addresses in every run, for stored data that names its nodes. It
 // waits until no other test has them.
 func Fixed(tb testing.TB) (addrs []string) {

@@ -36,7 +36,7 @@ notable selects the last three, and leases that expired while clients were waiti
 On a busy server the command may miss events, and then prints a warning. Narrow the
 stream with PREFIX or --kinds.
 
-It uses one node's admin endpoint, and reconnects when that node restarts.
+It asks one node, and reconnects when that node restarts.
 
 ` + adminExitHelp
 

@@ -32,7 +32,7 @@ If KEY has several holders, choose one with --token, or all of them with --all.
 --exact is set. Give the client's identity, ID or address, or its own name as
 NAME@HOST, or as NAME@ for any host.
 
-It uses the admin endpoint of the active node.
+It must reach the active node.
 
 ` + adminExitHelp
 

@@ -13,8 +13,7 @@ import (
 )
 
 const handoffHelp = `Makes another node of the cluster active, and prints its address. Clients move to
-that node and keep their locks and queue positions. It uses the admin endpoint of
-the active node.
+that node and keep their locks and queue positions. It must reach the active node.
 
 The role later fails back to the first node in peers. --for suspends failback to the
 node that handed off.

@@ -20,14 +20,14 @@ keep, release or query.
 acquire refers to an exclusive lock, unless you add --shared or --limit.
 keep and release refer to the client's own lock, unless --holder names another client.
 
-It uses the admin endpoint of a running node. With --config it reads the rules from a
+It asks a running node. With --config it reads the rules from a
 file instead, and ignores the access tokens in it.
 
 Exit codes:
   0   yes
   1   no
   64  usage error, or invalid file
-  69  the admin endpoint is unreachable, or Caddy runs no lock server
+  69  the node is unreachable, or Caddy runs no lock server
   70  other error
   77  rejected: only operators with 'allow look *' may ask
   128+n  ended by signal n`

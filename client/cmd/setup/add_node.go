@@ -68,7 +68,7 @@ func prepareNodes(f *folder, args []string, validity time.Duration) (string, err
 
 Next steps, in this order:
 1. Tell the running nodes:
-%s2. Start the new nodes:
+%s2. Install caddylock on the new nodes, and start them:
 %s3. Give the teams their new client.env, and Prometheus the new %s.
 `, join(added, node.address, " and "), c.sizeText(), c.applyCommands("reload", old), c.applyCommands("start", added), c.path(targetsFile)), nil
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"crypto"
 	"encoding/pem"
 	"fmt"
 	"slices"
@@ -13,7 +14,9 @@ import (
 
 const renewCertsHelp = `Issues a new certificate for every node in the folder that "caddylock init" wrote.
 The keys and the CA stay, so only node.pem changes, and clients need nothing new.
-A node serves the new file as soon as it has it, without a reload.`
+A node serves the new file as soon as it has it, without a reload.
+
+To replace a node's key too, delete its node-key.pem first.`
 
 const renewCertsExample = `
   caddylock renew-certs --dir cluster
@@ -46,11 +49,11 @@ func prepareRenewal(f *folder, validity time.Duration) (string, error) {
 		if err := c.checkTrusts(n, ca); err != nil {
 			return "", err
 		}
-		old, err := readPair(f, n.file(certFile), n.file(keyFile))
+		key, err := c.keyOf(n)
 		if err != nil {
 			return "", err
 		}
-		if err := ca.issue(f, n, old.Leaf.PublicKey, validity); err != nil {
+		if err := ca.issue(f, n, key, validity); err != nil {
 			return "", err
 		}
 	}
@@ -59,7 +62,28 @@ func prepareRenewal(f *folder, validity time.Duration) (string, error) {
 	if c.inPlace {
 		return report + "Running nodes serve them from now on.\n", nil
 	}
-	return report + "\nNext, give each node its " + certFile + ":\n" + c.applyCommands("reload", c.nodes), nil
+	return report + "\nNext, give each node its files:\n" + c.applyCommands("reload", c.nodes), nil
+}
+
+// keyOf returns the key for a node's next certificate. It keeps the key unless the operator has deleted
+// it, so that a renewal is one file and cannot arrive in part.
+func (c *cluster) keyOf(n node) (crypto.PublicKey, error) {
+	if _, err := c.read(n.file(certFile)); err != nil {
+		return nil, err
+	}
+	if !c.has(n.file(keyFile)) {
+		key, err := createKey(c.folder, n.file(keyFile))
+		if err != nil {
+			return nil, err
+		}
+		return key.Public(), nil
+	}
+
+	old, err := readPair(c.folder, n.file(certFile), n.file(keyFile))
+	if err != nil {
+		return nil, err
+	}
+	return old.Leaf.PublicKey, nil
 }
 
 // checkTrusts fails if a node would reject the CA's certificates, because the operator has moved it to

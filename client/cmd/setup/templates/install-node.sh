@@ -16,6 +16,10 @@ if [ -n "$installed" ] && [ "$installed" != "$(address_in .)" ]; then
 	fail "this machine is the node $installed, and the folder is for another; to change its address, delete $target/node.caddyfile first"
 fi
 
+# The package starts a single node. After a mere reload, that would go on granting beside the cluster.
+action=reload-or-restart
+[ -e $target/node.caddyfile ] && [ "$installed" = "$(address_in .)" ] || action=restart
+
 # A configuration that does not load must not stay, because it would stop the next start.
 previous=$(mktemp -d)
 trap 'rm -rf "$previous"' EXIT
@@ -39,5 +43,13 @@ output=$("$server" validate "$@" 2>&1) || valid=false
 printf '%s\n' "$output" | grep -v -e '"level":"info"' -e '^Valid configuration' >&2 || true
 $valid || undo 'the configuration is invalid'
 
-systemctl reload-or-restart caddylock || undo 'the service did not load the configuration (see: journalctl -u caddylock)'
+# systemctl can report a start although the server exits right afterwards.
+stays_up() {
+	pid=$(systemctl show --property MainPID --value caddylock)
+	sleep 1
+	[ -e "/proc/$pid" ]
+}
+if ! systemctl "$action" caddylock || ! stays_up; then
+	undo 'the service did not load the configuration (see: journalctl -u caddylock)'
+fi
 echo "$(uname -n) runs the new configuration."
