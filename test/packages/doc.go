@@ -1,6 +1,6 @@
 // Package packages tests the files that packaging/release.sh builds. Each test boots its own Debian
 // system with systemd and without a network, and uses the packages as an administrator would.
-// TestProductionPage boots several, and connects them only to each other.
+// The tests of the production page boot several, and connect them only to each other.
 //
 // The tests need root and are skipped without their flags. ".ci/release packages production" runs
 // them. To repeat a test without building everything again, with OLD as an earlier dist/:

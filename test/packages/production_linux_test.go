@@ -118,6 +118,29 @@ func TestProductionPage(t *testing.T) {
 	}
 }
 
+// The new machines come first, and each has run the package's single node more recently than the old one
+// has started.
+func TestProductionSingleNodeKeepsLocksWhenItGetsPeers(t *testing.T) {
+	s := newSite(t)
+	for range 3 {
+		s.addMachine()
+	}
+	s.desk.run(installClient)
+	s.desk.run(asUser("caddylock init lock-c.example.com"))
+	s.follow("Install the package")
+
+	s.nodes[2].hold()
+	s.follow("Deploy", "a lock server is in use")
+	s.nodes[2].run("caddylock force-release held --yes")
+	s.follow("Deploy", "runs the new configuration")
+	token := s.desk.run(asTeam("default", "caddylock acquire held --lease 1h"))
+
+	s.desk.run(asUser("caddylock add-team billing; caddylock add-node lock-a.example.com lock-b.example.com"))
+	s.follow("Install the package")
+	s.deploy()
+	s.desk.run(asTeam("default", "caddylock keep held --unavailable-after 30s "+token))
+}
+
 func (s *site) checkNode() {
 	m := s.nodes[0]
 	m.run("! find /etc/caddylock -perm /027 | grep .")

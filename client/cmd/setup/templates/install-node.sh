@@ -4,6 +4,7 @@
 set -eu
 cd "$(dirname "$0")"
 target=/etc/caddylock
+data=/var/lib/caddylock/caddy/lock
 
 fail() { echo "install.sh: $*" >&2 && exit 1; }
 address_in() { sed -n 's/^advertise //p' "$1/node.caddyfile" 2>/dev/null || true; }
@@ -13,12 +14,17 @@ getent group caddylock >/dev/null || fail 'install the package caddylock first'
 server=$(command -v caddylock-server || command -v caddy) || fail 'install the package caddylock first'
 installed=$(address_in $target)
 if [ -n "$installed" ] && [ "$installed" != "$(address_in .)" ]; then
-	fail "this machine is the node $installed, and the folder is for another; to change its address, delete $target/node.caddyfile first"
+	fail "this machine is the node $installed, and the folder is for another; to change its address, stop it and delete $target/node.caddyfile first"
 fi
 
-# The package starts a single node. After a mere reload, that would go on granting beside the cluster.
-action=reload-or-restart
-[ -e $target/node.caddyfile ] && [ "$installed" = "$(address_in .)" ] || action=restart
+# The first time, the single node that the package has started must go. After a mere reload it would
+# grant beside the cluster, and its empty table could pass for the newest.
+replaces_single=false
+if [ ! -e $target/node.caddyfile ] && systemctl --quiet is-active caddylock; then
+	"$server" lock status --json --address unix//run/caddylock/admin.sock | grep '"peers":\[\]' | grep -q '"held":0,' ||
+		fail 'a lock server is in use on this machine; to replace it, stop its clients and all its nodes (systemctl stop caddylock), and run this again'
+	replaces_single=true
+fi
 
 # A configuration that does not load must not stay, because it would stop the next start.
 previous=$(mktemp -d)
@@ -43,13 +49,18 @@ output=$("$server" validate "$@" 2>&1) || valid=false
 printf '%s\n' "$output" | grep -v -e '"level":"info"' -e '^Valid configuration' >&2 || true
 $valid || undo 'the configuration is invalid'
 
+if $replaces_single; then
+	systemctl stop caddylock
+	[ ! -d $data ] || mv --no-target-directory --backup=numbered $data $data.single
+fi
+
 # systemctl can report a start although the server exits right afterwards.
 stays_up() {
 	pid=$(systemctl show --property MainPID --value caddylock)
 	sleep 1
 	[ -e "/proc/$pid" ]
 }
-if ! systemctl "$action" caddylock || ! stays_up; then
+if ! systemctl reload-or-restart caddylock || ! stays_up; then
 	undo 'the service did not load the configuration (see: journalctl -u caddylock)'
 fi
 echo "$(uname -n) runs the new configuration."

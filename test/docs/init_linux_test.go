@@ -1,0 +1,110 @@
+package docs
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/caddytest"
+	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+// pageOffset is the distance from a node's port to the port that init gives its status page.
+const pageOffset = 10
+
+var serverCommand = regexp.MustCompile(`XDG_DATA_HOME=.*\n`)
+
+// newTrial returns a reader whose variable DIR names a folder that is short enough for sockets.
+func newTrial(t *testing.T) *reader {
+	t.Helper()
+	dir := caddytest.NewHome(t).Path("a b")
+	r := newReader(t)
+	r.env = append(r.env, "DIR="+dir)
+	return r
+}
+
+// setUp runs a setup command, and then the commands for the servers that it prints.
+func (r *reader) setUp(args ...string) string {
+	r.t.Helper()
+	printed := r.run("caddylock " + strings.Join(args, " ") + ` --dir "$DIR"`)
+	return r.run(strings.Join(serverCommand.FindAllString(printed, -1), ""))
+}
+
+// as returns a script that runs with the variables of a team and of the operator.
+func as(team, script string) string {
+	return fmt.Sprintf(`set -a; . "$DIR/operator/operator.env"; . "$DIR/teams/%s/client.env"; %s`, team, script)
+}
+
+// repeat runs a script until it succeeds.
+func (r *reader) repeat(script string) {
+	r.t.Helper()
+	poll.UntilNil(r.t, func() error { return r.start(script).wait() })
+}
+
+func TestClusterOfInitIsClosedAndServesItsOperator(t *testing.T) {
+	t.Parallel()
+	r := newTrial(t)
+	log := r.setUp("init --team billing", ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset))
+	if warning := regexp.MustCompile(`not formatted|certificate-rejected|"open-|clear-access|on-demand`).FindString(log); warning != "" {
+		t.Errorf("the nodes warn of %s:\n%s", warning, log)
+	}
+	r.run(as("billing", "caddylock acquire billing/held --lease 10m --wait 1m"))
+
+	r.setUp("add-team search")
+	r.setUp("renew-certs")
+	for _, refused := range []string{
+		"caddylock acquire billing/other",
+		"LOCK_ACCESS_TOKEN= caddylock acquire search/x",
+		"LOCK_STATUS_USER= LOCK_STATUS_PASSWORD_FILE= caddylock ls",
+		`LOCK_STATUS_USER=prometheus LOCK_STATUS_PASSWORD_FILE="$DIR/prometheus/caddylock/password" caddylock ls`,
+	} {
+		r.expect(as("search", refused+" || echo exit $?"), "^exit 77$")
+	}
+	for _, command := range []string{"drain", "recover"} {
+		r.expect(as("search", "caddylock "+command+" || echo exit $?"), "(?s)acts on one node.*^exit 64$")
+	}
+
+	events := r.start(as("search", "caddylock events search/"))
+	awaitEvent := func(key string) {
+		poll.Until(t, "the event of "+key, func() bool {
+			r.run(as("search", "caddylock run "+key+" --wait 1m -- true"))
+			return strings.Contains(events.printed(), key)
+		})
+	}
+	awaitEvent("search/before")
+	r.run(as("search", "caddylock drain --address ${LOCK_STATUS_URL%%,*}"))
+	awaitEvent("search/after")
+
+	r.run(as("search", `caddy stop --config "$DIR/nodes/$(echo ${LOCK_ADDR%%,*} | tr : _)/Caddyfile"`))
+	r.expect(as("search", "caddylock status; caddylock history; caddylock ls; caddylock force-release billing/held --yes"), "billing/held")
+}
+
+func TestSingleNodeOfInitKeepsItsLocksWhenNodesAreAdded(t *testing.T) {
+	t.Parallel()
+	r := newTrial(t)
+	r.setUp("init", ports.FreeWithOffset(t, pageOffset))
+	token := r.run(as("default", "caddylock acquire held --lease 10m"))
+
+	r.setUp("add-node", ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset))
+	r.repeat(as("default", "caddylock status | grep '3 of 3 voters'"))
+	r.run(as("default", "caddylock keep held --unavailable-after 1m "+token))
+}
+
+func TestValidateAsRootCreatesNoFile(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
+	r := newReader(t)
+	config := strings.Replace(r.block("docs/operate/audit.md", "log audit"), "/var/log/caddy", "service/logs", 1)
+	r.save("Caddyfile", merge(config, "{\nstorage file_system service/data\n}\n")+"localhost {\ntls internal\n}\n")
+	r.expect("caddy validate", "^Valid configuration$")
+	r.expect("caddy adapt | caddy validate --config -", "^Valid configuration$")
+
+	r.save("Caddyfile", strings.Replace(config, "\taudit\n", "\treplication quorum\n", 1))
+	r.expect("caddy validate || echo exit $?", "(?s)at least three nodes.*^exit 1$")
+	r.run("test ! -e service")
+}
