@@ -38,6 +38,9 @@ type Trust struct {
 // called only during provisioning.
 func (s Server) Policies(ctx caddy.Context) (policies []Policy, err error) {
 	configs := policiesIn([]json.RawMessage{s.tls})
+	for i := range configs {
+		configs[i].ClientAuth = nil // The web server's own TLS passes no client certificate to the node.
+	}
 	for _, route := range s.Routes {
 		configs = append(configs, policiesIn(route.HandlersRaw)...)
 	}

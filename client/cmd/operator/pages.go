@@ -175,14 +175,12 @@ func (p *statusPages) choose(ctx context.Context) (string, error) {
 		}()
 	}
 
-	grace := time.AfterFunc(2*searchTimeout, cancel)
-	defer grace.Stop()
 	for range p.urls {
 		switch answers[<-done] {
 		case activeAnswer:
 			cancel()
 		case standbyAnswer:
-			grace.Reset(activeGrace)
+			time.AfterFunc(activeGrace, cancel)
 		}
 	}
 
