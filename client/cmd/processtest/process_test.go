@@ -95,7 +95,7 @@ func TestProcessUsageErrors(t *testing.T) {
 		{"query k --timeout 1s", "did you mean --unavailable-after (how long to look for a server)?"},
 		{"ping --address a:1", "did you mean --addr"},
 		{"status --addr a:1", "did you mean --address (address of Caddy's admin endpoint"},
-		{"status --address https://a:1", "use host:port"},
+		{"status --address https://", "write the URL of a status page"},
 		{"run k --wait 10 -- true", "--wait is \"10\": it needs a unit: write 10s"},
 		{"run k --try=maybe -- true", "expected true or false"},
 		{"ls --limit few", "--limit is \"few\": expected a whole number"},
