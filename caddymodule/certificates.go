@@ -36,8 +36,6 @@ type nodeCertificate struct {
 	Chain []*x509.Certificate
 	// Source is the certificate's file, or "" if Caddy has loaded or obtained it.
 	Source string
-	// Managed reports whether Caddy renews the certificate.
-	Managed bool
 }
 
 // certificateSources says where a node's certificates come from. It does not change after
@@ -176,8 +174,7 @@ func cachedCertificate(use certificateUse, name string) (_ nodeCertificate, ok b
 		return nodeCertificate{}, false
 	}
 	last := slices.MaxFunc(all, func(a, b certmagic.Certificate) int { return a.Leaf.NotAfter.Compare(b.Leaf.NotAfter) })
-	// Caddy does not say whether it manages a certificate, but a Caddyfile tags those from files.
-	return nodeCertificate{Use: use, Chain: chainOf(&last.Certificate), Managed: len(last.Tags) == 0}, true
+	return nodeCertificate{Use: use, Chain: chainOf(&last.Certificate)}, true
 }
 
 func (c *certificateFiles) describe(use certificateUse) nodeCertificate {

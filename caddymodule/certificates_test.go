@@ -40,7 +40,7 @@ func wantCertificates(t *testing.T, want ...[]byte) {
 	app, err := caddy.ActiveContext().AppIfConfigured("lock")
 	must(t, err)
 	got := app.(*App).certificates()
-	if !slices.EqualFunc(got, want, func(c nodeCertificate, der []byte) bool { return slices.Equal(c.Chain[0].Raw, der) && !c.Managed }) {
+	if !slices.EqualFunc(got, want, func(c nodeCertificate, der []byte) bool { return slices.Equal(c.Chain[0].Raw, der) }) {
 		t.Errorf("got the certificates %+v, want %d others", got, len(want))
 	}
 }
