@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/keypattern"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
@@ -45,7 +46,7 @@ func readMembers(array []byte, set setter) error {
 }
 
 func (q *request) addMembers(pattern string) error {
-	keys, err := input.Keys(pattern)
+	keys, err := keypattern.Keys(pattern)
 	q.members = append(q.members, keys...)
 	if len(q.members) > wire.MaxMembers {
 		return fmt.Errorf("a pool has at most %d members", wire.MaxMembers)

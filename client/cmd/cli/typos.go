@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/caddylock/caddylock/internal/keypattern"
 	"github.com/caddylock/caddylock/internal/typo"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
@@ -58,7 +59,7 @@ func withoutPatterns(cmd *cobra.Command, args []string) (keys []string) {
 		return args
 	}
 	for _, arg := range args {
-		expanded, _ := input.Keys(arg)
+		expanded, _ := keypattern.Keys(arg)
 		keys = append(keys, append(expanded, "")[0])
 	}
 	return keys

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/keypattern"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const poolHelp = `With --or or --any the keys form a pool, and it takes any free one, or --take of them.
@@ -35,7 +35,7 @@ func (f *acquireFlags) members(args []string) (keys []string, err error) {
 	for _, arg := range slices.Concat(args, f.or) {
 		words := []string{arg}
 		if f.anyOf {
-			words, err = input.Keys(arg)
+			words, err = keypattern.Keys(arg)
 		}
 		if err != nil {
 			return nil, cli.UsageErrorf("invalid pattern %.80q: %w", arg, err)

@@ -1,4 +1,5 @@
-package input
+// Package keypattern expands the patterns with which users name the members of a pool.
+package keypattern
 
 import (
 	"fmt"
