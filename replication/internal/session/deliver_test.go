@@ -108,3 +108,15 @@ func TestDelayedRepliesApplyBackpressure(t *testing.T) {
 		}
 	}
 }
+
+func TestGrantOfAPoolWaitsForTheStandbys(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	socket, c := h.open()
+	h.State.Gate.Advance(0)
+	socket.Input = []byte("H client-0123456789 1\nL 1 a\nL 1 b\nA#1+take=2 30 0 -\n")
+	c.Step()
+
+	h.expectReplies(socket, c, 0, 1)
+	h.expectReplies(socket, c, service.GateOpen, 2)
+}
