@@ -108,7 +108,7 @@ func (c *Client) checkAbandoned(found *leftovers, held []*Lock) {
 	found.addIf(len(c.abandoned.list) > maxAbandoned, "%d abandoned acquires exceed the limit", len(c.abandoned.list))
 	listed := make(map[uint64]bool)
 	for _, a := range c.abandoned.list {
-		found.addIf(listed[a.tag], "the abandoned acquire of %q is listed twice", a.key)
+		found.addIf(listed[a.tag], "the abandoned acquire of %q is listed twice", a.keys)
 		listed[a.tag] = true
 	}
 	for _, l := range held {
