@@ -87,7 +87,7 @@ func TestExampleCaddyfilesAreFormatted(t *testing.T) {
 func TestCaddyfileErrors(t *testing.T) {
 	t.Parallel()
 	const (
-		options      = "write one of max_lease, max_keys, max_waiters_per_key, max_waiters, max_connections, max_key_bytes, max_outbox, reconnect_grace, client_timeout, max_connection_age, long_wait, max_history, monitor, access, crl_file, audit, journal, event_loop, shutdown_timeout, advertise, peers, secret, peer_tls, insecure_peers, replication, heartbeat, failure_timeout, failback_delay"
+		options      = "write one of max_lease, max_keys, max_waiters_per_key, max_waiters, max_connections, max_key_bytes, max_outbox, reconnect_grace, client_timeout, max_connection_age, long_wait, max_history, monitor, access, certificate, crl_file, audit, journal, event_loop, shutdown_timeout, advertise, peers, secret, peer_tls, insecure_peers, replication, heartbeat, failure_timeout, failback_delay"
 		guardOptions = "write one of handshake_timeout, max_connections"
 	)
 	for _, c := range []struct{ config, want string }{
