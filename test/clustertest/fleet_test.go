@@ -370,9 +370,8 @@ func TestProcessSingleNodeServesItsRequestsToTheEnd(t *testing.T) {
 			close(v.end)
 		}
 		if !exits {
-			close(f.backEnd.await("waiter").end)
-			if status := <-waiter; status != http.StatusOK {
-				t.Errorf("the waiter got %d after the reload, want 200", status)
+			if status := <-waiter; status != http.StatusServiceUnavailable {
+				t.Errorf("the waiter got %d after a reload removed its site, want 503", status)
 			}
 			requests.Wait()
 			AwaitNoLeaks(t, n.CheckLeaks)

@@ -75,7 +75,7 @@ func TestProcessOperatorInspectsAndForceReleases(t *testing.T) {
 	for _, n := range cluster.Nodes {
 		n.wantPrinted([]string{"status"}, n.Addr+" is ", "deploy ", cluster.Nodes[0].Addr+" ", cluster.Nodes[1].Addr+" ", cluster.Nodes[2].Addr+" ")
 	}
-	standby.wantPrinted([]string{"show", "deploy"}, token, "waiters   at least 3", standby.Addr+" is standby; "+active.Addr+" is active")
+	standby.wantPrinted([]string{"show", "deploy"}, token, "waiters   3", standby.Addr+" is standby; "+active.Addr+" is active")
 	if printed, err := standby.lock("force-release", "deploy", "--token", token); err == nil || !strings.Contains(printed, active.Addr+" is") {
 		t.Errorf("force-release on a standby: got %v, %q, want an error that names the active node", err, printed)
 	}
