@@ -19,15 +19,26 @@ const ownStreamPatience = 100 * time.Millisecond
 
 // take acquires h, and waits if it may. It tries first, because waiting has costs and limits.
 func (v *visit) take(h *hold, r *http.Request) error {
-	if h.limiter.Wait == 0 && h.followsOwnStream() {
-		return h.acquire(v.ctx, ownStreamPatience)
-	}
-
-	err := h.acquire(v.ctx, 0)
+	err := v.try(h, r)
 	if h.mayWait() && (errors.Is(err, client.ErrHeld) || errors.Is(err, errNoUpstream)) {
 		return v.wait(h, r)
 	}
 	return err
+}
+
+// try acquires h if it is free. The request counts in the memory budget meanwhile, because tries pile
+// up in a burst, and while no server answers.
+func (v *visit) try(h *hold, r *http.Request) error {
+	size := requestmemory.Of(r)
+	if err := requestmemory.TakeBriefly(size); err != nil {
+		return err
+	}
+	defer requestmemory.Return(size)
+
+	if h.limiter.Wait == 0 && h.followsOwnStream() {
+		return h.acquire(v.ctx, ownStreamPatience)
+	}
+	return h.acquire(v.ctx, 0)
 }
 
 // followsOwnStream reports whether another request for the key is streaming to the same address.

@@ -12,6 +12,9 @@ var Process = sync.OnceValue(func() *Budget { return NewBudget(limits.ReadMemory
 // Take calls [Budget.Take] on the budget of the process.
 func Take(n int64) error { return Process().Take(n) }
 
+// TakeBriefly calls [Budget.TakeBriefly] on the budget of the process.
+func TakeBriefly(n int64) error { return Process().TakeBriefly(n) }
+
 // Return calls [Budget.Return] on the budget of the process.
 func Return(n int64) { Process().Return(n) }
 
