@@ -1,6 +1,7 @@
 package statuspage
 
 import (
+	"encoding/base64"
 	"net/http"
 	"testing"
 )
@@ -24,7 +25,8 @@ func TestRoleChangesNeedOptionRightAndSameOrigin(t *testing.T) {
 			}
 		}
 
-		resp, body := request(t, http.MethodPost, "http://ops:night@"+address[len("http://"):]+route, "Sec-Fetch-Site", "cross-site")
+		login := "Basic " + base64.StdEncoding.EncodeToString([]byte("ops:night"))
+		resp, body := request(t, http.MethodPost, address+route, "Authorization", login, "Sec-Fetch-Site", "cross-site")
 		if resp.StatusCode != http.StatusForbidden {
 			t.Errorf("%s from another site: got %s %s, want 403", route, resp.Status, body)
 		}

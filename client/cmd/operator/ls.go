@@ -27,7 +27,7 @@ A key with several holders has a row for each of the first ten, or for each that
 matches --holder. A name in quotes is the client's own choice, and is not verified.
 A lock marked "done" belongs to a job that has ended, and waits out its --at-least.
 
-It uses one node's admin endpoint. A standby asks the active node.
+It asks one node. A standby asks the active node.
 
 ` + adminExitHelp
 

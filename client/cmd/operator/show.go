@@ -20,7 +20,7 @@ key has neither, the exit code is 79.
 
 A name in quotes is the client's own choice, and is not verified.
 
-It uses one node's admin endpoint. A standby asks the active node.
+It asks one node. A standby asks the active node.
 
 ` + adminExitHelp
 

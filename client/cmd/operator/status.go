@@ -24,7 +24,7 @@ const (
 const statusHelp = `Shows the problems of the cluster and what to do about them, the numbers of locks and
 waiters, and the keys with the longest waits.
 
-It uses one node's admin endpoint, and shows the peers as that node sees them. Only
+It asks one node, and shows the peers as that node sees them. Only
 the active node knows the lag of every standby.
 
 The exit code is 0 whenever the node responds, even if it reports a problem. For a
