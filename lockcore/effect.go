@@ -53,8 +53,8 @@ const (
 	// Offered tells a waiter to resend its acquire, because its turn has come. It changes nothing that
 	// another node needs to know.
 	Offered
-	// Raised follows Kept if [Table.Raise] has changed the holder's limit. It has the fields of Granted, and
-	// no reply.
+	// Raised says that [Table.Raise] or [Table.MergeRenewal] has changed a holder's limit. It has the fields of
+	// Granted, and no reply.
 	Raised
 )
 

@@ -31,6 +31,10 @@ func (t *Table) FollowGrant(now Instant, h *Held) error {
 
 // restoreHolder makes h a holder of a lock that has room, with its existing token.
 func (t *Table) restoreHolder(now Instant, l *lock, h *Held) *lock {
+	if h.Limit.Shared() && l.past().barrier == h.Token {
+		l.setBarrier(h.Token - 1) // h was exclusive before it raised its limit, and must not lose a merge to itself.
+	}
+
 	t.forceKey(l, h)
 	holder := t.addHolder(l, h.Owner, h.Tag, h.Token, h.Limit, now.Add(h.Left))
 	holder.lease, holder.granted = newFullLease(h.Lease, h.Final), t.ageTime(now)-Instant(h.Age)

@@ -43,8 +43,8 @@ func (t *Table) Merge(now Instant, h *Held) ([]Effect, error) {
 const renewalSlack = 100 * time.Millisecond
 
 // MergeRenewal takes over the lease of a holder that this table has had too, and that another node may have
-// renewed. The later end counts, unless the lease is final here. A holder that has expired here lately gets
-// its key back, or loses as in [Table.Merge]. Any other holder has no effects.
+// renewed. The greater limit counts, and so does the later end, unless the lease is final here. A holder that
+// has expired here lately gets its key back, or loses as in [Table.Merge]. Any other holder has no effects.
 //
 // It does not lose to a later grant that has expired too. That grant may never have reached its client,
 // and the key would be free while its holder still works.
@@ -59,12 +59,13 @@ func (t *Table) MergeRenewal(now Instant, h *Held) []Effect {
 	switch {
 	case holder != nil:
 		t.extendLease(now, holder, h)
+		t.mergeLimit(now, l, holder, h.Limit)
 	case t.outlivedSuccessor(l, h):
 		lost := &Held{Key: h.Key, Token: t.pastOf(h.Key).lastExcluding(h.Limit), Owner: &Owner{}}
 		t.emit(Effect{Kind: Conflicted, Key: h.Key, Token: h.Token, Owner: h.Owner, Limit: h.Limit.normal(), Lost: lost})
 		t.adopt(now, t.useKey(h.Key), h)
 	case !t.expired.has(t.locks.sum(h.Key), h.Token):
-	case !h.Limit.Shared() && t.pastOf(h.Key).last == h.Token && (l == nil || !l.held()):
+	case t.pastOf(h.Key).last == h.Token && (l == nil || !l.held()):
 		t.adopt(now, t.useKey(h.Key), h)
 	default:
 		_, _ = t.Merge(now, h) // It fails only for an invalid holder.

@@ -16,16 +16,29 @@ func (t *Table) Raise(now Instant, k *Keep, limit Limit) []Effect {
 		return t.effects
 	}
 
-	// A copy does the same when it replays the effect as a grant of a token that it knows.
+	t.raiseLimit(now, l, holder, limit)
+	t.grantWaiters(now, l)
+	return t.effects
+}
+
+// raiseLimit replaces a holder with one that has a greater limit. A copy does the same when it replays the
+// effect as a grant of a token that it knows.
+func (t *Table) raiseLimit(now Instant, l, holder *lock, limit Limit) {
 	h := t.describeHolder(now, holder)
 	h.Limit = limit
 	t.free(l, holder, byEviction)
 	e := t.emitAbout(Raised, t.restoreHolder(now, l, &h))
 	e.Lease, e.Term = h.Left, h.Lease
 	e.Final = h.Final
+}
 
-	t.grantWaiters(now, l)
-	return t.effects
+// mergeLimit takes over a limit that the holder has raised at another node. The holders that were admitted
+// there would otherwise evict it.
+func (t *Table) mergeLimit(now Instant, l, holder *lock, limit Limit) {
+	if limit.normal() > t.limitOf(holder) {
+		t.raiseLimit(now, l, holder, limit)
+		t.noteUnblocked(l)
+	}
 }
 
 type ownLocksOnly struct{}
