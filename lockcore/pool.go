@@ -135,8 +135,7 @@ func (t *Table) AwaitPool(now Instant, a *Acquire, d *Demand) []Effect {
 	t.begin(now)
 	l := t.useKey(a.Key) // The limits on waiters bound the number of such keys.
 	if w := t.findWaiter(l, a.Owner, a.Tag); w != nil {
-		t.setDemand(now, w, d)
-		t.resumeWaiter(now, w, a)
+		t.resumePoolWaiter(now, w, a, d)
 		return t.effects
 	}
 
@@ -148,6 +147,22 @@ func (t *Table) AwaitPool(now Instant, a *Acquire, d *Demand) []Effect {
 	t.acquireHeld(now, l, a, d)
 	t.forgetIfUnused(l)
 	return t.effects
+}
+
+// resumePoolWaiter handles the resend of a pool's acquire. A waiter that was replicated, or was queued as a
+// plain acquire, has no demand yet. It is refused if there is no memory for one.
+func (t *Table) resumePoolWaiter(now Instant, w *waiter, a *Acquire, d *Demand) {
+	if t.waitsForPool(w) || t.waiterFits(d.Bytes()) {
+		t.setDemand(now, w, d)
+		t.resumeWaiter(now, w, a)
+		return
+	}
+
+	l := t.lockOf(w)
+	t.shortages().NoMemory(false)
+	t.addTarget(w, a.Conn)
+	t.refuseWaiter(w, TooManyWaiters)
+	t.noteUnblocked(l)
 }
 
 // Offer answers a pool's waiter with Offered, if it is connected and still has the demand of turn. The

@@ -14,7 +14,7 @@ import (
 
 // memberList collects the members of a pool until the request that they belong to.
 type memberList struct {
-	// lines counts the members, including those for which there was no memory.
+	// lines counts the members, including those that were not kept.
 	lines   int
 	members []wire.Member
 	size    int
@@ -39,7 +39,7 @@ func (c *Conn) addMember(r *wire.Request) bool {
 
 	list.lines++
 	memory := &c.server.Ledger.Memory
-	if list.charge > 0 && !memory.Fits(quota.ForRequests) {
+	if list.charge > 0 && (!memory.Fits(quota.ForRequests) || !c.mayKeepLongList()) {
 		return true
 	}
 
@@ -48,6 +48,13 @@ func (c *Conn) addMember(r *wire.Request) bool {
 	list.size += sizeOfMembers(m)
 	list.charge.Update(memory, quota.ForRequests, list.size)
 	return true
+}
+
+// mayKeepLongList reports whether the client has any right. Strangers could otherwise fill the node's memory
+// with lists that they never finish.
+func (c *Conn) mayKeepLongList() bool {
+	_, ok := c.principal.hasAnyRight(c.options())
+	return ok
 }
 
 func (c *Conn) dropList() {
@@ -67,6 +74,9 @@ func (c *Conn) attachList(r *wire.Request, parsed error) error {
 	switch {
 	case r.Op != wire.OpCancel && (r.Op != wire.OpAcquire || r.Tag == 0):
 		return errListUnused
+	case len(c.list.members) < c.list.lines && !c.mayKeepLongList():
+		c.reportDenial(&c.principal, &wire.Request{Op: r.Op, Key: c.list.members[0].Key}, audit.DeniedRight, "")
+		return wire.CodeDenied
 	case len(c.list.members) < c.list.lines:
 		return wire.CodeNotReady
 	}

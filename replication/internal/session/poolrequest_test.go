@@ -94,3 +94,19 @@ func TestNumberOfPoolsIsBounded(t *testing.T) {
 		t.Errorf("got %d pools, more = %t; want those with waiters, and at most 2 MiB of others", len(pools), more)
 	}
 }
+
+func TestUnfinishedListOfAClientWithoutRightsTakesLittleMemory(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.HostWithRules(t, access.NewRules(nil, nil))
+		c := h.ConnectAs("")
+		for n := range 256 {
+			c.Send(fmt.Sprintf("L 1 %01000d", n))
+		}
+		synctest.Wait()
+
+		if used := h.Node.Stats().Memory.Requests; used > 10<<10 {
+			t.Fatalf("the list takes %d bytes, want at most 10 KiB", used)
+		}
+		c.Expect("A#1 30 0 -", "E#1 A denied -")
+	})
+}
