@@ -6,6 +6,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/replication/access"
 )
 
 func TestOperatorSeesOnlyPoolsOfVisibleKeysWithTheirPlaces(t *testing.T) {
@@ -25,5 +26,20 @@ func TestOperatorSeesOnlyPoolsOfVisibleKeysWithTheirPlaces(t *testing.T) {
 	}
 	if p := got.Pools[0]; p.Name != "own/{0..2}" || p.InUse != 3 || p.Places != 6 || len(p.Members[1].Holders) != 1 {
 		t.Errorf("got %+v, want 3 of 6 places in use", p)
+	}
+}
+
+func TestNameOfAPoolDoesNotRevealADeniedMember(t *testing.T) {
+	v := view{operator: &access.Operator{Client: access.Client{
+		Grants:  []access.Grant{{Right: access.Look, Prefix: true}},
+		Denials: []access.Grant{{Right: access.Look, Key: "db/hr", Prefix: true}, {Right: access.Look, Key: "gpu/2"}},
+	}}}
+	for key, want := range map[string]bool{
+		"db/{web,hr-pay}": false, "{web,db/hr}": false, "db/{hr}": false, "gpu/{0..3}": false,
+		"db/{web,shop}": true, "gpu/{0..1}": true, "gpu/{3..0}": true, "gpu/{0..99999}": true, "{}": true, "}": true,
+	} {
+		if got := v.Includes([]byte(key)); got != want {
+			t.Errorf("%s is visible: got %t, want %t", key, got, want)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 )
@@ -83,7 +84,19 @@ func (v *view) restrict(l replication.Listing) replication.Listing {
 }
 
 // Includes reports whether the operator may see key. It implements [replication.KeyFilter].
-func (v *view) Includes(key []byte) bool { return v.operator.May(access.Look, key) }
+func (v *view) Includes(key []byte) bool {
+	return v.operator.May(access.Look, key) && !v.namesDeniedKey(key)
+}
+
+// namesDeniedKey reports whether key is the name of a pool, and reveals a member that a rule hides.
+func (v *view) namesDeniedKey(key []byte) bool {
+	if len(v.operator.Denials) == 0 {
+		return false
+	}
+
+	denied := access.Client{Grants: v.operator.Denials}
+	return slices.ContainsFunc(wire.MembersNamedBy(key), func(m wire.Member) bool { return denied.May(access.Look, m.Key) })
+}
 
 func (v *view) contended(limit int) (longest, crowded []replication.Lock) {
 	var filter func(key []byte) bool

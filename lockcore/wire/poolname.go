@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 const (
@@ -42,6 +43,41 @@ func PoolName(members []Member) string {
 	}
 	sum := sha256.Sum256(bytes.Join(keys, []byte("\n")))
 	return fmt.Sprintf("%s{%d keys #%x}", prefix, len(keys), sum[:10])
+}
+
+// MembersNamedBy returns the members that a result of [PoolName] reveals. It returns nil for a name with a
+// digest, and for any other key.
+func MembersNamedBy(name []byte) (members []Member) {
+	if !bytes.HasSuffix(name, []byte("}")) {
+		return nil
+	}
+	open := bytes.LastIndexByte(name, '{')
+	if open < 0 {
+		return nil
+	}
+
+	for _, rest := range expandList(string(name[open+1 : len(name)-1])) {
+		members = append(members, Member{Key: append(bytes.Clone(name[:open]), rest...)})
+	}
+	if members == nil || PoolName(members) != string(name) {
+		return nil
+	}
+	return members
+}
+
+// expandList returns the elements of a list, or the numbers of a range.
+func expandList(list string) (rests []string) {
+	from, to, ranged := strings.Cut(list, "..")
+	if !ranged {
+		return strings.Split(list, ",")
+	}
+
+	first, _ := strconv.ParseUint(from, 10, 64) // The caller verifies the result.
+	last, _ := strconv.ParseUint(to, 10, 64)
+	for n := first; n <= last && len(rests) < MaxMembers; n++ {
+		rests = append(rests, strconv.FormatUint(n, 10))
+	}
+	return rests
 }
 
 // sortedKeys sorts shorter keys first, so that numbers are in their natural order.
