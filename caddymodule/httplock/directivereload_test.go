@@ -131,6 +131,23 @@ func TestLoweredLimitAppliesToRequestsThatWaitAlready(t *testing.T) {
 	wantAll(calls, 200)
 }
 
+func TestBodyOfARequestThatStartsOverCountsOnce(t *testing.T) {
+	l := newLab(t, "lock k {;limit 2;max_buffered 6;}")
+	_, finishFirst := l.hold("/first")
+	_, finishSecond := l.hold("/second")
+	calls := l.queue("k", 2, 1)
+
+	l.load("lock k {;max_buffered 6;}")
+	finishFirst()
+	poll.Until(t, "the request waits with the new limit", func() bool {
+		_, queue, _ := l.node().Lock("k")
+		return len(queue) == 1 && queue[0].Limit != 2
+	})
+	finishSecond()
+	l.next("/0").finish()
+	wantAll(calls, 200)
+}
+
 func TestRaisedLimitAppliesWhileRequestsRun(t *testing.T) {
 	for _, limit := range []int{1, 2} {
 		t.Run(fmt.Sprint(limit), func(t *testing.T) {

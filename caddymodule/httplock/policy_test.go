@@ -127,11 +127,12 @@ func TestBackEndThatFailsItsHealthCheckGetsNoRequests(t *testing.T) {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})
-	l.loadPool("", "health_uri /health;health_interval 20ms", addr)
+	l.loadPool("max_queue 1", "health_uri /health;health_interval 20ms", addr)
 	poll.Until(t, "Caddy knows that the back end is down", func() bool { return checks.Load() > 2 })
 
 	c := l.post("/", "prompt")
 	l.awaitMetric("waiting", 1)
+	l.get("/").want(429)
 	healthy.Store(true)
 	l.wantUnderLock(l.next("/"), addr).finish()
 	c.want(200)

@@ -116,8 +116,8 @@ func (v *visit) inherit(l *Limiter, key string) *hold {
 	return nil
 }
 
-// resumeWait lets a new hold continue the wait of the previous visit. It ends that visit's remaining
-// holds, because the request could otherwise wait for itself.
+// resumeWait lets a new hold continue the wait of the previous visit. It releases what that visit still
+// has, because the request could otherwise wait for itself, and its body would count twice.
 func (v *visit) resumeWait(h *hold) {
 	previous := v.previous()
 	if previous == nil {
@@ -129,7 +129,7 @@ func (v *visit) resumeWait(h *hold) {
 		if old.usage == h.usage {
 			h.waited, h.arrived = old.waited, old.arrived
 		}
-		old.exit()
 	}
+	previous.release()
 	previous.holds = nil
 }

@@ -23,7 +23,18 @@ type line struct {
 	stopped []*hold
 }
 
+// waiting counts the requests without a slot.
 func (l *line) waiting() int64 { return int64(len(l.holds)) - l.running }
+
+// queued counts those of them whose try has failed.
+func (l *line) queued() (count int) {
+	for h := range l.holds {
+		if h.interrupt != nil {
+			count++
+		}
+	}
+	return count
+}
 
 var errOutageOver = errors.New("a lock server answers again")
 

@@ -3,7 +3,9 @@ package requestlock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -68,7 +70,9 @@ func (v *visit) wait(h *hold, r *http.Request) error {
 	}
 	ctx, interrupt := context.WithCancelCause(ctx)
 	defer interrupt(nil)
-	h.change(func() { h.interrupt = interrupt })
+	if err := h.beginWait(interrupt); err != nil {
+		return err
+	}
 	defer h.change(func() { h.interrupt = nil })
 	if h.limiter.isOutdated() { // From here on, a reload finds the request.
 		return errReloaded
@@ -82,6 +86,20 @@ func (v *visit) wait(h *hold, r *http.Request) error {
 		return context.Cause(ctx)
 	}
 	return err
+}
+
+// beginWait marks the request as waiting. It enforces max_queue in this process if the request cannot
+// queue at a server, because none answers or all upstreams are down.
+func (h *hold) beginWait(interrupt context.CancelCauseFunc) error {
+	waitsHere := h.client.outage.Load() != nil || h.upstreams != nil && !slices.ContainsFunc(h.upstreams.keys, h.isUp)
+
+	h.usage.mu.Lock()
+	defer h.usage.mu.Unlock()
+	if waitsHere && h.limiter.MaxQueue > 0 && !h.hadPlace && h.line.queued() >= h.limiter.MaxQueue {
+		return fmt.Errorf("acquire %q: %w", h.key, client.CodeQueueFull)
+	}
+	h.interrupt = interrupt
+	return nil
 }
 
 // takeMemory charges a waiting request to the memory of the process, and returns what to give back.
