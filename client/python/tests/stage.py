@@ -54,7 +54,8 @@ class Stage:
 
     def reply(self, line, to=-1):
         connection, request = self.sent[to]
-        connection.receive(f"{line[0]}{request.split()[0][1:]}{line[1:]}\n".encode())
+        tag = request.split()[0][1:].partition("+")[0]
+        connection.receive(f"{line[0]}{tag}{line[1:]}\n".encode())
         self.advance(0)
 
     def lines(self):

@@ -158,3 +158,35 @@ async def test_close_leaves_nothing(locks, rival):
     for ended in (waiter, call(lock.release), call(locks.query, "k")):
         with pytest.raises(ClientClosed):
             await ended
+
+
+async def test_a_pool_prefers_the_least_used_member_and_then_the_earliest(locks):
+    taken = [await call(locks.acquire_any, ["b", "a"], limit=2) for _ in range(4)]
+    assert [lock.key for lock in taken] == ["b", "a", "b", "a"]
+
+    with pytest.raises(LockTimeout, match="too few members") as raised:
+        await call(locks.acquire_any, ["b", "a"], limit=2, wait=0)
+    assert raised.value.key == "{b,a}"
+
+
+async def test_a_caller_that_wants_two_members_holds_none_and_is_not_passed(locks, rival):
+    def is_reserved():
+        try:
+            rival.acquire_any(["a", "b"], wait=0).release()
+        except LockTimeout:
+            return True
+        return False
+
+    busy = rival.acquire("a")
+    both = asyncio.create_task(call(locks.acquire_some, ["b", "a"], 2))
+    await eventually(is_reserved)
+    assert not rival.query("b").token
+
+    busy.release()
+    assert (await both).keys == ["b", "a"]
+
+
+@pytest.mark.parametrize("options", [{}, {"shared": True}])
+async def test_the_largest_pool_is_granted(locks, options):
+    keys = [f"{n:01024}" for n in range(256)]
+    assert (await call(locks.acquire_some, keys, 128, **options)).keys == keys[:128]

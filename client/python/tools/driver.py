@@ -34,11 +34,11 @@ TIMES |= {"ping_interval", "ping_timeout", "dial_timeout", "unavailable_after"}
 def convert(name, value):
     if name in TIMES:
         return int(value) / 1000
-    if name in ("limit", "token"):
+    if name in ("limit", "token", "take"):
         return int(value)
     if name in ("renew", "shared", "fail", "stubborn", "elsewhere", "background"):
         return value == "true"
-    if name in ("addr", "keys"):
+    if name in ("addr", "keys", "any"):
         return value.split(",") if value else []
     return value
 
@@ -66,7 +66,10 @@ def answer_result(call, result, outcome="ok"):
     if isinstance(result, dict):
         fields = result
     elif hasattr(result, "tokens"):
-        fields = {"token": ",".join(map(str, result.tokens.values()))}
+        fields = {
+            "token": ",".join(map(str, result.tokens.values())),
+            "key": ",".join(result.tokens),
+        }
     elif isinstance(result, (caddylock.Status, caddylock.Holder)):
         fields = {
             k: round(v * 1000) if k in ("left", "age") else v for k, v in vars(result).items()
@@ -110,7 +113,10 @@ class Commands:
         return self.connect()
 
     def form(self, name, **fields):
-        """Call the client's method for one key or for several."""
+        """Call the client's method for one key, for several, or for a pool."""
+        if "any" in fields:
+            method = getattr(self.client, name + ("_some" if "take" in fields else "_any"))
+            return method(fields.pop("any"), **fields)
         return getattr(self.client, name + "_all" if "keys" in fields else name)(**fields)
 
     def new_election(self, kind, call, **fields):

@@ -25,7 +25,7 @@ from ._errors import (
 from ._hook import Event
 from ._settings import ClientOptions
 from ._state import Holder, Status
-from ._sync import Client, Lock, MultiLock, Scope, TryScope, current_lock
+from ._sync import Client, Lock, MultiLock, Scope, TryScope, current_lock, current_multi_lock
 from ._tls import TLS
 
 __version__ = "0.4.0"
@@ -55,6 +55,7 @@ __all__ = [
     "TryScope",
     "Unavailable",
     "current_lock",
+    "current_multi_lock",
 ]
 
 _logging.install()

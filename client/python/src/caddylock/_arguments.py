@@ -14,7 +14,7 @@ Duration: TypeAlias = float | timedelta
 
 
 class LockOptions(TypedDict, total=False):
-    """The keyword arguments of `lock`, `lock_all`, `acquire` and `acquire_all`."""
+    """The keyword arguments of `lock`, `acquire` and their forms for several keys."""
 
     lease: Duration
     """How long the server keeps the lock without a renewal. The default is 30 seconds."""
@@ -161,12 +161,38 @@ def encode_key(key: object) -> bytes:
 
 def encode_keys(keys: Iterable[str]) -> list[bytes]:
     """Return the keys sorted by their bytes, as the clients of all languages sort them."""
+    return sorted(_distinct(_listed(keys)))
+
+
+class Members:
+    """The validated keys of a pool in the caller's order, and how many of them to take."""
+
+    def __init__(self, keys: Iterable[str], take: int) -> None:
+        listed = _listed(keys)
+        count = len(listed)
+        if count > wire.MAX_MEMBERS:
+            raise ValueError(f"the pool has {count} members; list at most {wire.MAX_MEMBERS}")
+
+        self.keys = _distinct(listed)
+        self.take = _integer("take", take, 1, wire.MAX_TAKE)
+        if take > count:
+            raise ValueError(f"cannot take {take} members of a pool of {count}; list more keys")
+
+        shown = listed if count <= 3 else [listed[0], b"...", listed[-1]]
+        self.label = b"{%b}" % b",".join(shown)  # stands for the key in errors and events
+
+
+def _listed(keys: Iterable[str]) -> list[bytes]:
     if isinstance(keys, (str, bytes)):
         raise TypeError(f"keys is {keys!r}; write a list, or use lock or acquire for one key")
-    encoded = sorted(map(encode_key, keys))
+    encoded = list(map(encode_key, keys))
     if not encoded:
         raise ValueError("the list of keys is empty; pass at least one key")
-    for key, following in pairwise(encoded):
+    return encoded
+
+
+def _distinct(encoded: list[bytes]) -> list[bytes]:
+    for key, following in pairwise(sorted(encoded)):
         if key == following:
             raise ValueError(f"the key {wire.text(key)!r} is listed twice; list it once")
     return encoded

@@ -8,10 +8,11 @@ import weakref
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
-from ._arguments import Terms
+from ._arguments import Members, Terms
 from ._core import wire
 from ._core.acquire import Acquire, AcquireAll, Acquisition
 from ._core.caller import Block, Caller
+from ._core.members import AcquireMembers
 from ._core.operation import Operation
 from ._core.release import ReleaseAll, ReleaseHold
 from ._errors import CLOSED, ClientClosed, LockError, LockLost
@@ -95,11 +96,13 @@ class BaseClient:
             return list(self._runners.values())
 
     def _prepare(
-        self, keys: list[bytes], terms: Terms, place: object, flow: object
+        self, keys: list[bytes] | Members, terms: Terms, place: object, flow: object
     ) -> tuple[Runner, Acquisition]:
         """Return an acquisition that has not started. flow is the calling thread's ID, or task."""
         runner, hook = self._runner_at(place), self._settings.hook
         caller = Caller(self, place, flow, Trace(hook) if hook else None)
+        if isinstance(keys, Members):
+            return runner, AcquireMembers(runner.core.holds, caller, keys, terms)
         if len(keys) == 1:
             return runner, Acquire(runner.core.holds, caller, keys[0], terms)
         return runner, AcquireAll(runner.core.holds, caller, keys, terms)
@@ -142,13 +145,15 @@ class BaseLock:
         for hold in self._holds:
             if hold.ending_at(now):  # The caller may have been kept from running since the grant.
                 self.check()
+        if block and acquisition.terms.at_least:
+            self._begin_run()
 
     def __repr__(self) -> str:
         return f"<caddylock.{type(self).__name__} {self.tokens} {'held' if self.held else 'ended'}>"
 
     @property
     def tokens(self) -> dict[str, int]:
-        """The fencing token of each key, in the order of the sorted keys."""
+        """The fencing token of each key, in sorted order or in that of a pool's list."""
         return {wire.text(hold.key): hold.token for hold in self._holds}
 
     @property
@@ -199,10 +204,30 @@ class BaseLock:
         try:
             self._caller.blocks.append(block)
             self.check()
+            if self._acquisition.terms.at_least:
+                self._begin_run()
         except BaseException:
             block.leave()
             release_soon(self._runner, self._acquisition, block)
             raise
+
+    def _begin_run(self) -> None:
+        """Make the release tell the server how a scheduled block has ended."""
+        if self._caller.outcome is None:
+            self._caller.outcome = b""
+            self._runner.post(self._runner.core.ask_abilities)
+
+    def _end_run(self, error: BaseException | None) -> None:
+        """Record how a scheduled block has ended, unless the lock has an outcome."""
+        if self._caller.outcome != b"":
+            return
+        if isinstance(error, SystemExit) and error.code in (0, None):
+            return  # A finished job exits so, and so does the signal handler of an unfinished one.
+
+        if error is not None or self._taken_away():
+            self._caller.outcome = b"failed"
+        elif len(self._caller.blocks) == 1:
+            self._caller.outcome = b"ok"
 
     def _block_of(self, flow: object) -> Block | None:
         """Return the innermost block of a thread or task, or else any."""
@@ -243,3 +268,12 @@ class OneKey(BaseLock):
     def token(self) -> int:
         """The fencing token. It exceeds every earlier one. In JSON, send it as a string."""
         return self._holds[0].token
+
+
+class SeveralKeys(BaseLock):
+    """Several granted keys."""
+
+    @property
+    def keys(self) -> list[str]:
+        """The locked keys, in the order of `tokens`."""
+        return list(self.tokens)

@@ -1,61 +1,19 @@
 """The lock table of the fake server."""
 
 import itertools
-from dataclasses import dataclass, field
 from math import inf
-from typing import Protocol
 
 from ._core import wire
+from ._fake_claims import Claim, Entry, Peer
+from ._fake_pools import Demand, Pools
 
 _FIRST_TOKEN = 1 << 60  # Like a real token, it does not survive a conversion to float.
 _FIELDS = {b"A": 2, b"K": 2, b"R": 1, b"C": 1, b"Q": 0}  # between the op and the key
 
 
-class Peer(Protocol):
-    """The server's side of a connection."""
-
-    client_id: str
-
-    def is_connected(self) -> bool:
-        """Report whether a reply can arrive."""
-        ...
-
-    def keeps_waiters(self) -> bool:
-        """Report whether its acquires keep their places in the queues."""
-        ...
-
-    def send(self, line: bytes) -> None:
-        """Deliver a reply."""
-
-
 def _name_in(client_id: str) -> bytes:
     """Return name@host for an ID of the form name.host.random."""
     return "@".join(filter(None, client_id.rsplit(".", 2)[:-1])).encode() or b"-"
-
-
-@dataclass(eq=False)
-class _Claim:
-    """A waiter or a holder. `until` is the end of its wait or of its lease."""
-
-    peer: Peer
-    tag: bytes
-    lease: float
-    limit: float
-    until: float
-    since: float
-    token: int = 0
-
-
-@dataclass
-class _Entry:
-    holders: list[_Claim] = field(default_factory=list[_Claim])
-    waiters: list[_Claim] = field(default_factory=list[_Claim])
-
-    def find(self, peer: Peer, tag: bytes) -> _Claim | None:
-        claims = self.holders + self.waiters
-        return next(
-            (c for c in claims if tag and (c.peer.client_id, c.tag) == (peer.client_id, tag)), None
-        )
 
 
 class Table:
@@ -65,12 +23,14 @@ class Table:
         self.now = 0.0
         self.replies: list[tuple[Peer, bytes]] = []
         self._max_lease = max_lease
-        self._entries: dict[bytes, _Entry] = {}
+        self._entries: dict[bytes, Entry] = {}
         self._tokens = itertools.count(_FIRST_TOKEN + 1)
+        self._pools = Pools(self._entries, self._tokens)
 
     def execute(self, peer: Peer, line: bytes) -> None:
         """Execute one request. A malformed one raises ValueError."""
         head, _, rest = line.rstrip(b"\n").partition(b" ")
+        head, *facts = head.split(b"+")
         op, tag = head[:1], head[2:]
         if op == b"H":
             peer.client_id = rest.partition(b" ")[0].decode()
@@ -79,20 +39,55 @@ class Table:
             self.replies.append((peer, line))
         elif (op, rest) == (b"K", b"0 ready -"):
             self.replies.append((peer, b"P%b\n" % head[1:]))
+        elif op == b"K" and rest.startswith(b"0 can "):
+            self._reply(peer, tag, b"F", b"facts outcome pools")
+        elif op == b"L":
+            limit, key = rest.split(b" ", 1)
+            peer.members[key] = float(limit.replace(b"*", b"inf"))
+            return
+        elif peer.members:
+            take = next((int(fact[5:]) for fact in facts if fact.startswith(b"take=")), 1)
+            self._execute_on_pool(peer, op, tag, rest, take)
         else:
             self._execute_on_key(peer, op, tag, rest)
+        self.replies += self._pools.settle(self.now)
+
+    def _execute_on_pool(self, peer: Peer, op: bytes, tag: bytes, rest: bytes, take: int) -> None:
+        members, peer.members = peer.members, {}
+        if op == b"C":
+            target, _ = rest.split(b" ")
+            self._pools.leave(peer, target)
+            for key in members.keys() & self._entries.keys():
+                self._entries[key].cancel(peer, target)
+                self._settle(key)
+            self._reply(peer, tag, b"C " + target, b"-")
+            return
+        if op != b"A" or not tag or not 1 <= take <= len(members):
+            raise ValueError("expected C, or a tagged A that the members of the pool can satisfy")
+
+        lease, wait, _ = rest.split(b" ")
+        if float(lease) > self._max_lease:
+            self._reply(peer, tag, b"E A bad-lease", b"-")
+            return
+
+        demand = Demand(peer, tag, members, take, self._end_of(wait))
+        grants = self._pools.acquire(demand, float(lease), self.now)
+        if grants:
+            self._reply(peer, tag, b"G", grants)
+
+    def _end_of(self, wait: bytes) -> float:
+        return self.now + (0 if wait == b"try" else float(wait) or inf)
 
     def _execute_on_key(self, peer: Peer, op: bytes, tag: bytes, rest: bytes) -> None:
         *fields, key = rest.split(b" ", _FIELDS.get(op, 0))
         if len(fields) != _FIELDS.get(op):
             raise ValueError("unknown request or missing field")
 
-        entry = self._entries.setdefault(key, _Entry())
+        entry = self._entries.setdefault(key, Entry())
         if op == b"A":
             answer = self._acquire(entry, peer, tag, *fields)
         elif op == b"C":
-            if claim := entry.find(peer, fields[0]):
-                (entry.holders if claim.token else entry.waiters).remove(claim)
+            entry.cancel(peer, fields[0])
             answer = b"C " + fields[0]
         elif op == b"Q":
             answer = self._status(entry)
@@ -108,14 +103,14 @@ class Table:
         mark = b"#" + tag if tag else b""
         self.replies.append((peer, b"%b%b%b %b\n" % (answer[:1], mark, answer[1:], key)))
 
-    def _acquire(self, entry: _Entry, peer: Peer, tag: bytes, terms: bytes, wait: bytes) -> bytes:
+    def _acquire(self, entry: Entry, peer: Peer, tag: bytes, terms: bytes, wait: bytes) -> bytes:
         lease, _, limit = terms.replace(b"*", b"inf").partition(b"/")
         if float(lease) > self._max_lease:
             return b"E A bad-lease"
-        until = self.now + (0 if wait == b"try" else float(wait) or inf)
+        until = self._end_of(wait)
         claim = entry.find(peer, tag)
         if not claim:
-            claim = _Claim(peer, tag, float(lease), float(limit or 1), until, self.now)
+            claim = Claim(peer, tag, float(lease), float(limit or 1), until, self.now)
             entry.waiters.append(claim)
         elif claim.token:
             claim.until = max(claim.until, self.now + claim.lease)
@@ -124,7 +119,7 @@ class Table:
             claim.peer, claim.until = peer, until
         return b""
 
-    def _set_lease(self, entry: _Entry, op: bytes, token: bytes, lease: bytes = b"0") -> bytes:
+    def _set_lease(self, entry: Entry, op: bytes, token: bytes, lease: bytes = b"0") -> bytes:
         if float(lease) > self._max_lease:
             return b"E K bad-lease"
         for holder in entry.holders:
@@ -133,16 +128,15 @@ class Table:
                 return b"%b %b" % (op, token)
         return b"E %b %b" % (op, b"taken" if entry.holders else b"not-held")
 
-    def _status(self, entry: _Entry) -> bytes:
+    def _status(self, entry: Entry) -> bytes:
         token = max((holder.token for holder in entry.holders), default=0)
         until = max((holder.until for holder in entry.holders), default=self.now)
         return b"Q %d %.3f %d" % (token, until - self.now, len(entry.waiters))
 
-    def _blocker(self, entry: _Entry, limit: float) -> bytes:
+    def _blocker(self, entry: Entry, limit: float) -> bytes:
         if not entry.holders:
             return b"W 0 0 0 -"
-        has_room = len(entry.holders) < min(limit, *(holder.limit for holder in entry.holders))
-        claims = entry.waiters if has_room and entry.waiters else entry.holders
+        claims = entry.waiters if entry.has_room(limit) and entry.waiters else entry.holders
         first = claims[0]
         name, age = _name_in(first.peer.client_id), self.now - first.since
         return b"W %d %d %.3f %b" % (first.token, len(claims), age, name)
@@ -154,11 +148,7 @@ class Table:
         blocked = False
         for waiter in waiters:
             connected = waiter.peer.is_connected()
-            if (
-                connected
-                and not blocked
-                and all(len(holders) < c.limit for c in (waiter, *holders))
-            ):
+            if connected and not blocked and entry.has_room(waiter.limit):
                 waiter.token, waiter.since = next(self._tokens), self.now
                 waiter.until = self.now + waiter.lease
                 holders.append(waiter)
@@ -173,14 +163,16 @@ class Table:
 
     def due(self) -> float:
         """Return when the next lease or wait ends."""
-        entries = self._entries.values()
-        return min((claim.until for e in entries for claim in e.holders + e.waiters), default=inf)
+        ends = [claim.until for e in self._entries.values() for claim in e.holders + e.waiters]
+        ends += [demand.until for demand in self._pools.queue.values()]
+        return min(ends, default=inf)
 
     def move_to(self, now: float) -> None:
         """Set the clock, and end the leases and waits that are due."""
         self.now = now
         for key in list(self._entries):
             self._settle(key)
+        self.replies += self._pools.settle(now)
 
     def evict(self, key: bytes) -> None:
         """Remove all holders of a key."""
@@ -188,3 +180,4 @@ class Table:
             raise ValueError(f"the key {wire.text(key)!r} is not held; acquire it first")
         self._entries[key].holders = []
         self._settle(key)
+        self.replies += self._pools.settle(self.now)

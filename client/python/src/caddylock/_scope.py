@@ -18,7 +18,7 @@ from contextvars import ContextVar, Token
 from types import FrameType
 from typing import Any, Generic, TypeVar
 
-from ._arguments import DEFAULT_TERMS, LockOptions, terms_of
+from ._arguments import DEFAULT_TERMS, LockOptions, Members, terms_of
 from ._base import BaseClient, BaseLock, release_soon
 from ._cancellation import Cancellation, check_cancel
 from ._core.acquire import Acquisition
@@ -119,7 +119,7 @@ class BaseScope(Generic[L]):
         self,
         kind: type[L],
         client: BaseClient,
-        keys: list[bytes],
+        keys: list[bytes] | Members,
         options: LockOptions,
         cancel: Cancellation | None = None,
     ) -> None:

@@ -13,13 +13,14 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 from ._arguments import (
     Duration,
     LockOptions,
+    Members,
     check_token,
     encode_key,
     encode_keys,
     seconds,
     trying,
 )
-from ._base import ENDED_EARLY, BaseClient, BaseLock, OneKey, raise_failure
+from ._base import ENDED_EARLY, BaseClient, BaseLock, OneKey, SeveralKeys, raise_failure
 from ._cancellation import Cancellation
 from ._core.acquire import Acquisition
 from ._core.caller import Block
@@ -108,6 +109,7 @@ class _Handle(BaseLock):
         self._leave(self._block_of(threading.get_ident()), error)
 
     def _leave(self, block: Block | None, error: BaseException | None) -> None:
+        self._end_run(error)
         try:
             if self._caller.end_block(block):
                 self._release()
@@ -131,7 +133,7 @@ class Lock(_Handle, OneKey):
         _run(self._runner, Renewal(self._holds[0], wanted))
 
 
-class MultiLock(_Handle):
+class MultiLock(_Handle, SeveralKeys):
     """Several acquired keys. It is lost when one of them is. Release it even then."""
 
 
@@ -229,7 +231,7 @@ def _decorate(function: Callable[_P, Any], scope_for: Callable[..., Any]) -> Cal
         with scope_for(*args, **kwargs) as lock:
             if not lock:
                 return None
-            previous = _current.set(lock if isinstance(lock, Lock) else None)
+            previous = _current.set(lock)
             try:
                 result = function(*args, **kwargs)
             finally:
@@ -240,14 +242,23 @@ def _decorate(function: Callable[_P, Any], scope_for: Callable[..., Any]) -> Cal
     return locked
 
 
-_current: ContextVar[Lock | None] = ContextVar("caddylock.current_lock", default=None)
+_current: ContextVar[_Handle | None] = ContextVar("caddylock.current_lock", default=None)
 
 
 def current_lock() -> Lock:
     """Return the lock of the innermost running function that a client decorates."""
-    if lock := _current.get():
+    lock = _current.get()
+    if isinstance(lock, Lock):
         return lock
     raise RuntimeError("current_lock works only in a function decorated with @client.lock(...)")
+
+
+def current_multi_lock() -> MultiLock:
+    """Like `current_lock`, for a function that `lock_some` or `lock_all` decorates."""
+    lock = _current.get()
+    if isinstance(lock, MultiLock):
+        return lock
+    raise RuntimeError("current_multi_lock works only under @client.lock_some or @client.lock_all")
 
 
 class Client(BaseClient):
@@ -278,6 +289,27 @@ class Client(BaseClient):
     ) -> Scope[MultiLock]:
         """Like `lock`, for several keys. See `acquire_all`."""
         return Scope(MultiLock, self, encode_keys(keys), options, cancel)
+
+    def lock_any(
+        self,
+        keys: Iterable[str],
+        *,
+        cancel: Cancellation | None = None,
+        **options: Unpack[LockOptions],
+    ) -> Scope[Lock]:
+        """Like `lock`, for any free one of the keys. See `acquire_any`."""
+        return Scope(Lock, self, Members(keys, 1), options, cancel)
+
+    def lock_some(
+        self,
+        keys: Iterable[str],
+        take: int,
+        *,
+        cancel: Cancellation | None = None,
+        **options: Unpack[LockOptions],
+    ) -> Scope[MultiLock]:
+        """Like `lock`, for any `take` of the keys. See `acquire_some`."""
+        return Scope(MultiLock, self, Members(keys, take), options, cancel)
 
     def try_lock(
         self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]
@@ -338,6 +370,31 @@ class Client(BaseClient):
         """Acquire all keys or none within one wait. They are sorted, so calls cannot deadlock."""
         scope = Scope(MultiLock, self, encode_keys(keys), options, cancel)
         return scope._acquire()
+
+    def acquire_any(
+        self,
+        keys: Iterable[str],
+        *,
+        cancel: Cancellation | None = None,
+        **options: Unpack[LockOptions],
+    ) -> Lock:
+        """Wait for any one of up to 256 keys. The lock's `key` says which it is.
+
+        The keys form a pool, whose callers are served in order of arrival. The options apply to
+        each key. The server prefers those with the fewest holders, and then the earlier ones.
+        """
+        return Scope(Lock, self, Members(keys, 1), options, cancel)._acquire()
+
+    def acquire_some(
+        self,
+        keys: Iterable[str],
+        take: int,
+        *,
+        cancel: Cancellation | None = None,
+        **options: Unpack[LockOptions],
+    ) -> MultiLock:
+        """Like `acquire_any`, for up to 128 keys together. It holds none while it waits."""
+        return Scope(MultiLock, self, Members(keys, take), options, cancel)._acquire()
 
     def release(self, key: str, token: int) -> None:
         """Release a lock that another process may have acquired, or raise `NotHeld`."""

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar
 from ._arguments import (
     Duration,
     LockOptions,
+    Members,
     check_token,
     encode_key,
     encode_keys,
@@ -20,7 +21,15 @@ from ._arguments import (
     terms_of,
     trying,
 )
-from ._base import ENDED_EARLY, BaseClient, BaseLock, OneKey, raise_failure, release_soon
+from ._base import (
+    ENDED_EARLY,
+    BaseClient,
+    BaseLock,
+    OneKey,
+    SeveralKeys,
+    raise_failure,
+    release_soon,
+)
 from ._core.acquire import Acquisition
 from ._core.caller import Block
 from ._core.core import Close
@@ -39,7 +48,7 @@ from ._state import Holder, Status
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
-__all__ = ["Client", "Lock", "MultiLock", "Scope", "TryScope", "current_lock"]
+__all__ = ["Client", "Lock", "MultiLock", "Scope", "TryScope", "current_lock", "current_multi_lock"]
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
@@ -117,6 +126,7 @@ class _Handle(BaseLock):
         await self._leave(self._block_of(task), error)
 
     async def _leave(self, block: Block | None, error: BaseException | None) -> None:
+        self._end_run(error)
         work = block.work if isinstance(block, TaskBlock) else None
         if work:
             work.has_raised = error is not None
@@ -153,7 +163,7 @@ class Lock(_Handle, OneKey):
         await _run(self._runner, Renewal(self._holds[0], wanted))
 
 
-class MultiLock(_Handle):
+class MultiLock(_Handle, SeveralKeys):
     """Several acquired keys. It is lost when one of them is. Release it even then."""
 
 
@@ -238,7 +248,7 @@ def _decorate(
         async with scope_for(*args, **kwargs) as lock:
             if not lock:
                 return None
-            previous = _current.set(lock if isinstance(lock, Lock) else None)
+            previous = _current.set(lock)
             try:
                 return await function(*args, **kwargs)
             finally:
@@ -248,14 +258,23 @@ def _decorate(
     return locked
 
 
-_current: ContextVar[Lock | None] = ContextVar("caddylock.aio.current_lock", default=None)
+_current: ContextVar[_Handle | None] = ContextVar("caddylock.aio.current_lock", default=None)
 
 
 def current_lock() -> Lock:
     """Return the lock of the innermost running coroutine that a client decorates."""
-    if lock := _current.get():
+    lock = _current.get()
+    if isinstance(lock, Lock):
         return lock
     raise RuntimeError("current_lock works only in a coroutine decorated with @client.lock(...)")
+
+
+def current_multi_lock() -> MultiLock:
+    """Like `current_lock`, for a coroutine that `lock_some` or `lock_all` decorates."""
+    lock = _current.get()
+    if isinstance(lock, MultiLock):
+        return lock
+    raise RuntimeError("current_multi_lock works only under @client.lock_some or @client.lock_all")
 
 
 class Client(BaseClient):
@@ -271,7 +290,9 @@ class Client(BaseClient):
     def _new_runner(self) -> Runner:
         return new_engine(self._settings)
 
-    async def _acquire(self, kind: type[_L], keys: list[bytes], options: LockOptions) -> _L:
+    async def _acquire(
+        self, kind: type[_L], keys: list[bytes] | Members, options: LockOptions
+    ) -> _L:
         loop, terms = asyncio.get_running_loop(), terms_of(options)
         runner, acquisition = self._prepare(keys, terms, loop, asyncio.current_task(loop))
         try:
@@ -292,6 +313,16 @@ class Client(BaseClient):
     def lock_all(self, keys: Iterable[str], **options: Unpack[LockOptions]) -> Scope[MultiLock]:
         """Like `lock`, for several keys. See `acquire_all`."""
         return Scope(MultiLock, self, encode_keys(keys), options)
+
+    def lock_any(self, keys: Iterable[str], **options: Unpack[LockOptions]) -> Scope[Lock]:
+        """Like `lock`, for any free one of the keys. See `acquire_any`."""
+        return Scope(Lock, self, Members(keys, 1), options)
+
+    def lock_some(
+        self, keys: Iterable[str], take: int, **options: Unpack[LockOptions]
+    ) -> Scope[MultiLock]:
+        """Like `lock`, for any `take` of the keys. See `acquire_some`."""
+        return Scope(MultiLock, self, Members(keys, take), options)
 
     def try_lock(self, key: str, **options: Unpack[LockOptions]) -> TryScope:
         """Like `lock`, but the block gets None if the key is held, and must test for that.
@@ -331,6 +362,20 @@ class Client(BaseClient):
     async def acquire_all(self, keys: Iterable[str], **options: Unpack[LockOptions]) -> MultiLock:
         """Acquire all keys or none within one wait. They are sorted, so calls cannot deadlock."""
         return await self._acquire(MultiLock, encode_keys(keys), options)
+
+    async def acquire_any(self, keys: Iterable[str], **options: Unpack[LockOptions]) -> Lock:
+        """Wait for any one of up to 256 keys. The lock's `key` says which it is.
+
+        The keys form a pool, whose callers are served in order of arrival. The options apply to
+        each key. The server prefers those with the fewest holders, and then the earlier ones.
+        """
+        return await self._acquire(Lock, Members(keys, 1), options)
+
+    async def acquire_some(
+        self, keys: Iterable[str], take: int, **options: Unpack[LockOptions]
+    ) -> MultiLock:
+        """Like `acquire_any`, for up to 128 keys together. It holds none while it waits."""
+        return await self._acquire(MultiLock, Members(keys, take), options)
 
     async def release(self, key: str, token: int) -> None:
         """Release a lock that another process may have acquired, or raise `NotHeld`."""

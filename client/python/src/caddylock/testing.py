@@ -165,13 +165,15 @@ class FakeServer:
         if not connection.number:
             connection.hello()
         lines, connection.out = connection.out, []
+        peer = _MemoryPeer(connection)
         for line in lines:
-            self._table.execute(_MemoryPeer(connection), line)
+            self._table.execute(peer, line)
 
 
 class _MemoryPeer:
     def __init__(self, connection: Connection) -> None:
         self.client_id = connection.core.identity.id
+        self.members: dict[bytes, float] = {}
         self._connection = connection
 
     def is_connected(self) -> bool:

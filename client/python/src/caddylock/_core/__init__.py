@@ -4,9 +4,9 @@ A module imports only those after it in this picture, even for types. It reaches
 a callback, or through a small protocol that it declares.
 
     assembly     core > express
-    locks        acquire > renewal > release > hold > caller
+    locks        members > acquire > renewal > release > hold > caller
     requests     replay, queries > request > operation
-    routing      history, router > link > connection
+    routing      history, router > link > connection > abilities
     basics       context > identity > timers, wire
 
 The shared state grows with the layers. A `Context` has the time and the ID, a `Session` adds the

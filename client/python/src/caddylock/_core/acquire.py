@@ -113,10 +113,17 @@ class Acquire(Acquisition, Request):
                 _NOT_REENTRANT,
             )
 
-    def _emit(self, token: int, error: LockError | None) -> None:
+    def _emit(self, error: LockError | None) -> None:
         began, self._began = self._began, None
-        if began is not None:
-            self.caller.emit("acquire", self.key, token, self.core.now - began, error)
+        if began is None:
+            return
+
+        duration = self.core.now - began
+        if error:
+            self.caller.emit("acquire", self.key, 0, duration, error)
+        else:
+            for hold in self.holds:
+                self.caller.emit("acquire", hold.key, hold.token, duration, None)
 
     def _send(self, connection: Connection) -> None:
         self._last = connection
@@ -125,6 +132,9 @@ class Acquire(Acquisition, Request):
     def encode(self, tag: int) -> bytes:
         wait = max(0, (self.wait_until or 0) - self.core.now)
         self._expect(wait)
+        return self._line(tag, wait)
+
+    def _line(self, tag: int, wait: float) -> bytes:
         return b"A#%d %b %b\n" % (tag, wire.terms(self._lease, self.terms.limit, wait), self.key)
 
     def _expect(self, wait: float) -> None:
@@ -195,14 +205,18 @@ class Acquire(Acquisition, Request):
             message += f"; it is held by this client, and {_NOT_REENTRANT}"
         return self.rejection(reply, detail) or LockTimeout(message, wire.text(self.key), holder)
 
-    def _granted(self, token: int, earliest: float) -> None:
+    def _new_hold(self, key: bytes, token: int) -> Hold:
         terms = self.terms
-        hold = Hold(self._table, self.caller, self.key, token, terms)
+        hold = Hold(self._table, self.caller, key, token, terms)
         hold.renews |= self._provisional
         if self.give_up:
-            hold.abandoned = self._record()
+            hold.abandoned = self._record()._replace(key=key)
         if terms.at_least and not self._provisional:
             hold.keep_until = self.core.now + terms.at_least
+        return hold
+
+    def _granted(self, token: int, earliest: float) -> None:
+        hold = self._new_hold(self.key, token)
         self.holds = (hold,)
         self.give_up, self._last = (), None
         if hold.start_lease(self._lease, earliest, self._waits):
@@ -227,26 +241,28 @@ class Acquire(Acquisition, Request):
         self.begin()
 
     def _succeed(self) -> None:
-        self.holds[0].granted_at = self.core.now
-        self._emit(self.holds[0].token, None)
+        for hold in self.holds:
+            hold.granted_at = self.core.now
+        self._emit(None)
         if self._provisional:
             self.finish()
         else:
             super()._succeed()
 
     def fail(self, error: LockError) -> None:
-        self._emit(0, error)
+        self._emit(error)
         super().fail(error)
 
     def withdraw(self) -> list[Operation]:
-        self._emit(0, AcquireCancelled(f"{self.action()}: cancelled"))
-        cleanups = super().withdraw()
-        if self.give_up:
-            self.core.history.abandon(self._record())
-        if self.give_up or self._last:
-            cleanups.append(Cancel(self.core, self._record()))
+        self._emit(AcquireCancelled(f"{self.action()}: cancelled"))
+        cleanups = super().withdraw() + self._cancellations()
         self.give_up, self._last = (), None
         return cleanups
+
+    def _cancellations(self) -> list[Operation]:
+        if self.give_up:
+            self.core.history.abandon(self._record())
+        return [Cancel(self.core, self._record())] if self.give_up or self._last else []
 
 
 class AcquireAll(Acquisition):

@@ -26,7 +26,7 @@ class Block:
 class Caller:
     """The origin of one acquire. All its keys share it."""
 
-    __slots__ = ("blocks", "client", "flow", "interrupted_at", "place", "trace")
+    __slots__ = ("blocks", "client", "flow", "interrupted_at", "outcome", "place", "trace")
 
     def __init__(self, client: object, place: Any, flow: Any, trace: Trace | None) -> None:
         self.client = client  # This keeps it from being garbage collected.
@@ -35,6 +35,8 @@ class Caller:
         self.trace = trace
         self.blocks: list[Block] = []  # Any thread may change the list.
         self.interrupted_at = -inf  # when the client cancelled a block that has ended since
+        # How a scheduled block has ended: b"ok", b"failed", or b"" while that is unknown.
+        self.outcome: bytes | None = None
 
     def end_block(self, block: Block | None) -> bool:
         """Forget a block, and report whether no other remains."""

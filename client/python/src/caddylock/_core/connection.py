@@ -9,6 +9,7 @@ from typing import Protocol
 
 from .._errors import rejection
 from . import wire
+from .abilities import Abilities
 from .context import Context
 
 _MAX_HELLOS = 10
@@ -22,6 +23,7 @@ class Sender(Protocol):
     kind: bytes
     key: bytes
 
+    def is_answered_by(self, reply: wire.Reply) -> bool: ...
     def replied(self, attempt: Attempt, reply: wire.Reply) -> None: ...
     def unanswered(self, attempt: Attempt) -> None: ...
     def restart_search(self) -> None: ...
@@ -90,6 +92,7 @@ class Connection:
         self.out: list[bytes] = []
         self.error: Exception | str = ""
         self.pending: dict[int, Attempt] = {}
+        self.abilities = Abilities(core)
         self.number = 0
         self.greeted = False
         self.active = False
@@ -173,6 +176,8 @@ class Connection:
             self._handle_hello(reply)
         elif attempt := self.pending.get(reply.tag) if reply.tag else self._oldest_match(reply):
             self._deliver(attempt, reply)
+        elif self.abilities.is_answered_by(reply):
+            self.abilities.learn(reply)
         elif reply.kind == b"P" and self._ping and reply.tag == self._ping[0]:
             self.last_echo, self._ping = max(self.last_echo, self._ping[1]), None
         elif reply.kind == b"A" and reply.fields[0] not in self.grants:
@@ -205,7 +210,7 @@ class Connection:
 
     def _deliver(self, attempt: Attempt, reply: wire.Reply) -> None:
         request = attempt.request
-        if not reply.answers(request.kind, request.key):
+        if not request.is_answered_by(reply):
             raise wire.ProtocolError("a reply does not match the request with its tag")
         del self.pending[attempt.tag]
         if reply.kind == b"A":
@@ -282,6 +287,7 @@ class Connection:
         self.link.disconnected(self)
         self._pool.connections.pop(self, None)
         self.grants.clear()
+        self.abilities.wake_waiting()
         pending, self.pending = self.pending, {}
         for attempt in pending.values():
             attempt.request.unanswered(attempt)

@@ -9,7 +9,7 @@ from math import inf
 from .._arguments import DEFAULT_TERMS
 from .._errors import NOT_HELD, LockError
 from . import wire
-from .connection import Attempt
+from .connection import Attempt, Connection
 from .history import Abandoned
 from .hold import Hold, Holds
 from .operation import Group, Session
@@ -21,6 +21,7 @@ RELEASE_TIMEOUT = 5.0
 _KEPT_AFTER_INTERRUPT = RELEASE_TIMEOUT + 2.0
 # By default a server keeps a silent waiter for client_timeout plus reconnect_grace.
 _WAITER_EXPIRY = 20.0
+_OUTCOME_TIMEOUT = 0.5  # A release goes without its outcome if the abilities take longer.
 
 
 class _Cleanup(Request):
@@ -94,6 +95,7 @@ class ReleaseHold(Release):
     _mark: object = None  # stands for this release without making a reference cycle
     _began: float | None = None  # It stays None if there is nothing to send.
     _free_at = -inf
+    _outcome = _facts = b""
 
     def __init__(self, hold: Hold) -> None:
         # Calling the inherited constructors would slow every release.
@@ -120,12 +122,24 @@ class ReleaseHold(Release):
             self.finish()
             return
         self._began = now
+        self._note_outcome()
         self._set_deadlines(now, hold.deadline)
         if fate == "expired":  # An unanswered renewal may have extended the lease.
             self.report_by, self.end_by = now + self.attempt_timeout, now + hold.lease
         Request.begin(self)
         if fate:
             self.report()
+
+    def _note_outcome(self) -> None:
+        hold = self.hold
+        if hold.caller.outcome is not None:
+            self._outcome = b"failed" if hold.taken_away() else hold.caller.outcome
+        if self._outcome:
+            self.abilities_timeout = _OUTCOME_TIMEOUT
+
+    def prepare(self, connection: Connection) -> None:
+        reports = self._outcome and b"outcome" in connection.abilities.names
+        self._facts = b"+outcome=" + self._outcome if reports else b""
 
     def _end_of_unseen_work(self) -> float:
         """Return until when the key must cover work that an interrupted block has left behind."""
@@ -157,9 +171,9 @@ class ReleaseHold(Release):
 
     def encode(self, tag: int) -> bytes:
         if self.kind == b"R":
-            return super().encode(tag)
+            return b"R#%d%b %d %b\n" % (tag, self._facts, self.token, self.key)
         rest = wire.time(self._free_at - self.core.now)
-        return b"K#%d %d %b %b\n" % (tag, self.token, rest, self.key)
+        return b"K#%d%b %d %b %b\n" % (tag, self._facts, self.token, rest, self.key)
 
     def rejection(self, reply: wire.Reply, detail: str = "") -> LockError | None:
         if reply.code in NOT_HELD:

@@ -29,6 +29,8 @@ class Request(Operation):
     attempt_timeout = 1.0
     search_timeout: float | None = None  # None stands for the setting unavailable_after.
     outlasts_refusal = False  # It goes on although every server refuses the client.
+    abilities_timeout = 0.0  # An attempt waits this long after the question for the abilities.
+    needs_abilities = False  # Without their answer, the attempt fails.
     report_by = inf  # The caller then gets Unavailable, while the request continues.
     end_by = inf
     prefer: Connection | None = None  # for the first attempt
@@ -40,6 +42,7 @@ class Request(Operation):
     search_start = inf
     failures = 0
     _late: tuple[Attempt, ...] = ()
+    _asked: Connection | None = None  # The next attempt waits for its abilities.
     _avoid: Connection | None = None
     _pause_until = -inf
     _actives_seen = 0
@@ -51,6 +54,13 @@ class Request(Operation):
     def encode(self, tag: int) -> bytes:
         """Return the line of an attempt that is about to be sent."""
         raise NotImplementedError
+
+    def prepare(self, connection: Connection) -> None:
+        """Fit an attempt to its server, and write any lines that stand directly before it."""
+
+    def is_answered_by(self, reply: wire.Reply) -> bool:
+        """Report whether a reply with the tag of an attempt fits the request."""
+        return reply.answers(self.kind, self.key)
 
     def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
         """Handle the final reply."""
@@ -70,19 +80,50 @@ class Request(Operation):
 
     def begin(self) -> None:
         if self.prefer and not self.prefer.error:
-            self._send(self.prefer)
+            self._use(self.prefer)
         elif usable := self.core.router.usable:
-            self._send(usable[next(self.core.turns) % len(usable)])
+            self._use(usable[next(self.core.turns) % len(usable)])
         else:
             self._search()
+
+    def _use(self, connection: Connection) -> None:
+        """Send an attempt, or first wait for the server's abilities if they matter."""
+        abilities = connection.abilities
+        self._stop_asking()
+        if not self.abilities_timeout:
+            self._send(connection)
+            return
+        if connection.error:
+            self._move_on(connection)
+            return
+
+        self._actives_seen = self.core.router.actives_found
+        abilities.ask(connection.write)
+        answer_by = abilities.asked_at + self.abilities_timeout
+        if not abilities.answered and self.core.now < answer_by:
+            self._asked = connection
+            abilities.waiting[self] = None
+            self._sleep(answer_by)
+        elif not abilities.answered and self.needs_abilities:
+            connection.close(LATE)
+            self._move_on(connection)
+        else:
+            self._send(connection)
+
+    def _stop_asking(self) -> None:
+        if self._asked:
+            self._asked.abilities.waiting.pop(self, None)
+            self._asked = None
 
     def _send(self, connection: Connection) -> None:
         core, tag = self.core, self.new_tag()
         self.attempts += 1
-        line = self.encode(tag)
-        self._await(Attempt(self, connection, tag, core.now))
         if self.give_up:
             connection.give_up(self.give_up)
+        self.prepare(connection)
+
+        line = self.encode(tag)
+        self._await(Attempt(self, connection, tag, core.now))
         connection.write(line)
 
     def adopt(self, attempt: Attempt) -> None:
@@ -109,6 +150,8 @@ class Request(Operation):
             return
         if now >= self.end_by:
             self.fail(self.core.router.unavailable(self.action()))
+        elif self._asked:
+            self._use(self._asked)
         elif not attempt:
             self._search()
         elif attempt.connection.error:
@@ -139,7 +182,7 @@ class Request(Operation):
             self.fail(router.unavailable(self.action()))
         elif connection:
             del router.waiting[self]
-            self._send(connection)
+            self._use(connection)
         else:
             self._sleep(min(core.now + RETRY_INTERVAL, deadline if deadline > core.now else inf))
 
@@ -185,10 +228,13 @@ class Request(Operation):
 
     def _retry(self, failed: Attempt) -> None:
         self._late = tuple(other for other in self._late if other is not failed)
-        if failed is not self.current:
-            return
+        if failed is self.current:
+            self._move_on(failed.connection)
+
+    def _move_on(self, failed: Connection) -> None:
+        """Count a failed attempt, and arrange the next."""
         now = self.core.now
-        self.current, self._avoid = None, failed.connection
+        self.current, self._avoid = None, failed
         self.failures += 1
         if self.failures > _IMMEDIATE_RETRIES:
             self._pause_until = now + jitter(RETRY_INTERVAL)
@@ -203,6 +249,7 @@ class Request(Operation):
             for attempt in filter(None, (*self._late, self.current)):
                 self._forget(attempt)
             self.current, self._late = None, ()
+        self._stop_asking()
         self.core.router.waiting.pop(self, None)
         super().end()
 

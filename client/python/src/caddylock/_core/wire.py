@@ -7,6 +7,8 @@ from functools import lru_cache
 MAX_LINE = 4096
 MAX_KEY = 1024
 MAX_LIMIT = 1_000_000
+MAX_MEMBERS = 256
+MAX_TAKE = 128
 MIN_TIME = 0.001
 MAX_TIME = float(2**31)
 # A renewal with a tag from here on says that the holder leaves the lease to expire on purpose.
@@ -25,7 +27,8 @@ def _line(*fields: bytes) -> re.Pattern[bytes]:
 
 _REPLIES = {
     **dict.fromkeys((b"A", b"R", b"K", b"C"), _line(_INTEGER, _KEY)),
-    b"T": _line(_KEY),
+    **dict.fromkeys((b"T", b"O", b"F"), _line(_KEY)),
+    b"G": _line(rb"(\d{1,3}:\d{1,20}(?: \d{1,3}:\d{1,20})*)()"),
     b"Q": _line(_INTEGER, _TIME, _INTEGER, _KEY),
     b"W": _line(_INTEGER, _INTEGER, _TIME, _WORD, _KEY),
     b"E": _line(rb"([A-Z])", _WORD, _KEY),
@@ -62,13 +65,24 @@ class Reply:
         # The server did not execute the request, but another server or a later attempt may.
         self.retryable = kind == b"M" or self.code == "not-ready"
 
+    def op(self) -> bytes:
+        """Return the letter of a refused or redirected request, and else the reply's own."""
+        if self.kind in (b"E", b"M"):
+            return self.fields[0 if self.code else 1]
+        return self.kind
+
+    def grants(self) -> dict[int, int]:
+        """Return the tokens in the grant of a pool, by the indexes of their members."""
+        pairs = (pair.split(b":") for pair in self.fields[0].split())
+        return {int(index): int(token) for index, token in pairs}
+
     def answers(self, kind: bytes, key: bytes) -> bool:
         """Report whether this fits a request whose success has the given kind and key."""
         if self.kind == kind or (self.kind == b"T" and kind == b"A"):
             return self.key == key
         if self.kind not in (b"E", b"M"):
             return False
-        op = self.fields[0 if self.code else 1]
+        op = self.op()
         own_key = self.key.partition(b" ")[2] if op == b"C" else self.key
         return op == (b"K" if kind == b"W" else kind) and own_key == key
 
@@ -92,6 +106,11 @@ def limit(holders: float) -> bytes:
     if holders == math.inf:
         return b"/*"
     return b"/%d" % holders if holders > 1 else b""
+
+
+def member(key: bytes, holders: float) -> bytes:
+    """Format the line of one member of a pool."""
+    return b"L %b %b\n" % (limit(holders)[1:] or b"1", key)
 
 
 def terms(lease: float, holders: float, patience: float) -> bytes:

@@ -1,0 +1,131 @@
+"""Acquiring any few members of a pool. The server chooses them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .._arguments import Members, Terms
+from .._errors import TOO_LONG, LockError, LockTimeout, rejection
+from . import wire
+from .acquire import Acquire
+from .caller import Caller
+from .connection import Attempt, Connection
+from .history import Abandoned
+from .hold import Holds
+from .operation import Operation, Session
+from .release import Cancel
+
+_TOO_OLD = "the server is too old for pools; upgrade caddylock on every node"
+
+
+class AcquireMembers(Acquire):
+    """One acquire of a pool. Its key only describes the pool, and is never sent."""
+
+    needs_abilities = True
+    _interrupted = False  # A server may have stopped after it granted only some of the members.
+
+    def __init__(self, table: Holds, caller: Caller, members: Members, terms: Terms) -> None:
+        super().__init__(table, caller, members.label, terms)
+        self._members = members
+        self.abilities_timeout = self.core.settings.ping_timeout
+
+    def _send(self, connection: Connection) -> None:
+        if b"pools" in connection.abilities.names:
+            super()._send(connection)
+        elif connection.active:
+            self.fail(rejection(self.action(), "old-peer", _TOO_OLD))
+        else:
+            connection.link.error = f"not the active node, and {_TOO_OLD}"
+            self._move_on(connection)
+
+    def prepare(self, connection: Connection) -> None:
+        for key in self._members.keys:
+            connection.write(wire.member(key, self.terms.limit))
+
+    def _line(self, tag: int, wait: float) -> bytes:
+        take = b"+take=%d" % self._members.take if self._members.take > 1 else b""
+        return b"A#%d%b %b -\n" % (tag, take, wire.terms(self._lease, 1, wait))
+
+    def is_answered_by(self, reply: wire.Reply) -> bool:
+        if reply.kind == b"G":
+            indexes = reply.grants().keys()
+            return len(indexes) == self._members.take and max(indexes) < len(self._members.keys)
+        return reply.kind != b"A" and reply.op() in (b"A", b"O", b"T")
+
+    def discount_attempt(self) -> None:
+        super().discount_attempt()
+        self._interrupted = self._members.take > 1
+
+    def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
+        if reply.kind == b"O":  # The server takes silence on this connection for a dead client.
+            self.restart_search()
+            self._send(attempt.connection)
+            return
+
+        self._decided = True
+        if reply.kind == b"G":
+            self._take(reply.grants(), attempt.sent)
+        else:
+            self._last = None
+            self.fail(self._error(reply))
+
+    def _take(self, tokens: dict[int, int], sent: float) -> None:
+        keys = self._members.keys
+        self.holds = tuple(self._new_hold(keys[index], tokens[index]) for index in sorted(tokens))
+        self._abandon(key for index, key in enumerate(keys) if index not in tokens)
+        self.give_up, self._last = (), None
+        self._interrupted = False
+
+        for hold in self.holds:
+            hold.start_lease(self._lease, sent, waited=False)
+        self._succeed()
+
+    def _error(self, reply: wire.Reply) -> LockError:
+        action = self.action()
+        if reply.kind == b"T":
+            waited = f"not granted within {self.terms.wait:g} s: " if self.terms.wait else ""
+            cause = "too few members are free, or other callers are ahead"
+            return LockTimeout(f"{action}: {waited}{cause}", wire.text(self.key))
+
+        if reply.key in self._members.keys:
+            action += f": member {wire.text(reply.key)!r}"
+        too_long = reply.code == "bad-lease" and self._lease > self.terms.lease
+        return rejection(action, reply.code, f"at_least {TOO_LONG}" if too_long else "")
+
+    def _abandon(self, keys: Iterable[bytes]) -> None:
+        """Remember members that another node may have granted to an unanswered attempt."""
+        if self.give_up:
+            for key in keys:
+                self.core.history.abandon(self._record()._replace(key=key))
+
+    def _cancellations(self) -> list[Operation]:
+        if not (self.give_up or self._last or self._interrupted):
+            return []
+
+        self._interrupted = False
+        self._abandon(self._members.keys)
+        return [_CancelMembers(self.core, self._record(), self._members)]
+
+
+class _CancelMembers(Cancel):
+    """Cancels at every member. A node without pools, which may have taken over, gets no list."""
+
+    needs_abilities = True
+
+    def __init__(self, core: Session, acquire: Abandoned, members: Members) -> None:
+        super().__init__(core, acquire)
+        self._members = members
+        self.abilities_timeout = core.settings.ping_timeout
+
+    def prepare(self, connection: Connection) -> None:
+        for key in self._members.keys:
+            if b"pools" in connection.abilities.names:
+                connection.write(wire.member(key, 1))
+            else:
+                connection.write(b"C#%d %d %b\n" % (self.core.new_tag(), self._target, key))
+
+    def encode(self, tag: int) -> bytes:
+        return b"C#%d %d -\n" % (tag, self._target)
+
+    def is_answered_by(self, reply: wire.Reply) -> bool:
+        return reply.op() == b"C"
