@@ -9,6 +9,7 @@ import {
   type LockOptions,
   LockReleasedError,
   type MultiLock,
+  type Pool,
 } from "../src/index.js";
 import { FakeLockServer } from "../src/testing.js";
 
@@ -34,8 +35,7 @@ export class Commands {
     "open-env": () => {
       this.#opened = LockClient.fromEnv();
     },
-    acquire: async (f, id) =>
-      this.#keep(id, await this.#client.acquire(keys(f), lockOptions(f, this.#signal(id)))),
+    acquire: async (f, id) => this.#keep(id, await this.#acquire(f, id)),
     run: (f, id) => this.#request(f, id),
     campaign: (f, id) => this.#campaign(f, id),
     resign: (f) => this.#cancels.get(f.call)?.abort(),
@@ -93,7 +93,8 @@ export class Commands {
 
   #keep(id: string, lock: Lock | MultiLock): Answer {
     this.#locks.set(id, lock);
-    return { token: "locks" in lock ? lock.locks.map(({ token }) => token) : lock.token };
+    const locks = "locks" in lock ? lock.locks : [lock];
+    return { key: locks.map(({ key }) => key), token: locks.map(({ token }) => token) };
   }
 
   async #check(fields: Fields): Promise<void> {
@@ -124,15 +125,25 @@ export class Commands {
     if (signal.aborted) this.print(id, "told", {});
   }
 
+  #acquire(fields: Fields, id: string): Promise<Lock | MultiLock> {
+    const options = lockOptions(fields, this.#signal(id));
+    if (fields.any !== undefined) return this.#client.acquire(pool(fields), options);
+    return this.#client.acquire(keys(fields), options);
+  }
+
   #request(fields: Fields, id: string): Promise<void> {
     const signal = this.#signal(id);
     const left = new Promise<boolean>((resolve) => this.#leaves.set(id, resolve));
-    return this.#client.request(keys(fields), lockOptions(fields, signal), async (lock) => {
+    const body = async (lock: Lock | MultiLock) => {
       this.print(id, "entered", this.#keep(id, lock));
       const told = fields.stubborn === "true" ? [] : [signal, lock.signal].map(aborted);
       if ((await Promise.race([left, ...told])) === true) throw new BodyError();
       signal.throwIfAborted();
-    });
+    };
+
+    const options = lockOptions(fields, signal);
+    if (fields.any !== undefined) return this.#client.request(pool(fields), options, body);
+    return this.#client.request(keys(fields), options, body);
   }
 }
 
@@ -155,6 +166,10 @@ function list(text: string | undefined): string[] {
 
 function keys(fields: Fields): Keys {
   return fields.key ?? list(fields.keys);
+}
+
+function pool(fields: Fields): Pool {
+  return { any: list(fields.any), take: number(fields.take) };
 }
 
 function lockOptions(fields: Fields, signal: AbortSignal): LockOptions {

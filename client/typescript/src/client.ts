@@ -1,8 +1,9 @@
 import { acquire } from "./core/acquire.js";
 import { Core } from "./core/core.js";
 import type { HeldLock } from "./core/lock.js";
+import { acquireMembers } from "./core/members.js";
 import { acquireAll, type HeldLocks } from "./core/multilock.js";
-import { Release } from "./core/release.js";
+import { type Outcome, Release } from "./core/release.js";
 import { Repeatable, refusal } from "./core/repeatable.js";
 import type { Runtime } from "./core/runtime.js";
 import type { Session } from "./core/session.js";
@@ -10,6 +11,7 @@ import { codeOf, formatTime, type Reply, type Request } from "./core/wire.js";
 import { ClientClosedError, LockRefusedError, LockTimeoutError } from "./errors.js";
 import { checkCallback, settleResult } from "./input/callback.js";
 import { readEnvironment } from "./input/environment.js";
+import { isPool, parseMembers } from "./input/members.js";
 import { nameInId } from "./input/name.js";
 import { type OptionNames, parseSettings } from "./input/settings.js";
 import { acquireTerms, callSignal, requestTerms, type Terms, tryTerms } from "./input/terms.js";
@@ -22,9 +24,11 @@ import type {
   Holder,
   KeyStatus,
   Keys,
+  LockFrom,
   LockHandle,
   LockOf,
   LockOptions,
+  Pool,
   RequestOptions,
 } from "./types.js";
 
@@ -91,6 +95,20 @@ export class LockClient implements AsyncDisposable {
    * `TypeError`.
    */
   request<K extends Keys, T>(key: K, callback: (lock: LockOf<K>) => T): Promise<Awaited<T>>;
+  /** Runs the callback under any free key of a pool. The lock's `key` says which it is. */
+  request<P extends Pool, T>(pool: P, callback: (lock: LockFrom<P>) => T): Promise<Awaited<T>>;
+  /** Runs the callback under any free key of a pool, with the given options. */
+  request<P extends Pool, T>(
+    pool: P,
+    options: LockOptions & { ifAvailable?: false | undefined },
+    callback: (lock: LockFrom<P>) => T,
+  ): Promise<Awaited<T>>;
+  /** With `ifAvailable`, the callback gets `null` if too few keys of the pool are free. */
+  request<P extends Pool, T>(
+    pool: P,
+    options: RequestOptions,
+    callback: (lock: LockFrom<P> | null) => T,
+  ): Promise<Awaited<T>>;
   /** Runs the callback under a lock with the given options. */
   request<K extends Keys, T>(
     key: K,
@@ -103,19 +121,23 @@ export class LockClient implements AsyncDisposable {
     options: RequestOptions,
     callback: (lock: LockOf<K> | null) => T,
   ): Promise<Awaited<T>>;
-  async request(key: Keys, second: unknown, third?: unknown): Promise<unknown> {
+  async request(key: Keys | Pool, second: unknown, third?: unknown): Promise<unknown> {
     const callback = checkCallback(third === undefined ? second : third);
     const lock = await this.#acquire(key, requestTerms, third === undefined ? undefined : second);
     if (!lock) return settleResult(callback(null));
     let result: unknown;
+    let outcome: Outcome = "failed";
     this.#session.ref();
     lock.enter();
+    lock.beginRun();
     try {
       lock.check(); // other promise jobs have run since the grant
       result = await settleResult(callback(lock));
+      outcome = "ok";
     } catch (error) {
       throw lock.failure && isAbortBy(error, lock.failure) ? lock.failure : error;
     } finally {
+      lock.endRun(outcome);
       await lock.discard();
       this.#session.unref();
     }
@@ -123,6 +145,8 @@ export class LockClient implements AsyncDisposable {
     return result;
   }
 
+  /** Waits for any free key of a pool. The lock's `key` says which it is. */
+  acquire<P extends Pool>(pool: P, options?: LockOptions): Promise<LockFrom<P>>;
   /**
    * Waits for a key, and returns a lock that renews itself until it is released or lost. Locks are
    * not reentrant. An array acquires all its keys or none, in sorted order and within one wait.
@@ -131,16 +155,21 @@ export class LockClient implements AsyncDisposable {
    * ends before the call can return. A failed acquire holds nothing and leaves the queue.
    */
   acquire<K extends Keys>(key: K, options?: LockOptions): Promise<LockOf<K>>;
-  acquire(key: Keys, options?: LockOptions): Promise<LockHandle | null> {
+  acquire(key: Keys | Pool, options?: LockOptions): Promise<LockHandle | null> {
     return this.#acquire(key, acquireTerms, options);
   }
 
+  /** Returns `null` if too few keys of the pool are free, or if other callers are ahead. */
+  tryAcquire<P extends Pool>(
+    pool: P,
+    options?: Omit<LockOptions, "wait" | "holderLookup">,
+  ): Promise<LockFrom<P> | null>;
   /** Like {@link acquire}, but returns `null` instead of waiting for a held key. */
   tryAcquire<K extends Keys>(
     key: K,
     options?: Omit<LockOptions, "wait" | "holderLookup">,
   ): Promise<LockOf<K> | null>;
-  tryAcquire(key: Keys, options?: LockOptions): Promise<LockHandle | null> {
+  tryAcquire(key: Keys | Pool, options?: LockOptions): Promise<LockHandle | null> {
     return this.#acquire(key, tryTerms, options);
   }
 
@@ -214,7 +243,7 @@ export class LockClient implements AsyncDisposable {
   }
 
   async #acquire(
-    key: Keys,
+    key: Keys | Pool,
     parse: (options: unknown) => Terms,
     options: unknown,
   ): Promise<HeldLock | HeldLocks | null> {
@@ -227,9 +256,7 @@ export class LockClient implements AsyncDisposable {
     session.warnIfSeconds("atMost", terms.atMost);
     session.beginCall();
     try {
-      const lock = Array.isArray(key)
-        ? await acquireAll(this.#core.locks, sortedKeys(key), terms)
-        : await acquire(this.#core.locks, checkKey(key), terms);
+      const lock = await this.#startAcquire(key, terms);
       lock.handOut(terms.atMost);
       return lock;
     } catch (error) {
@@ -238,6 +265,13 @@ export class LockClient implements AsyncDisposable {
     } finally {
       session.endCall();
     }
+  }
+
+  #startAcquire(key: Keys | Pool, terms: Terms): Promise<HeldLock | HeldLocks> {
+    const { locks } = this.#core;
+    if (Array.isArray(key)) return acquireAll(locks, sortedKeys(key), terms);
+    if (isPool(key)) return acquireMembers(locks, parseMembers(key), terms);
+    return acquire(locks, checkKey(key), terms);
   }
 
   #ask(op: Request["op"], key: string, args: string, options?: CallOptions): Promise<Reply> {

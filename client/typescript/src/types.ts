@@ -177,7 +177,7 @@ export interface Lock extends LockHandle {
  * because the other locks stay held to protect the work while it stops.
  */
 export interface MultiLock extends LockHandle {
-  /** The locks, sorted by key. */
+  /** The locks, sorted by key or in the order of a pool's list. */
   readonly locks: readonly Lock[];
   /** Returns the fencing token of one of the keys. */
   tokenFor(key: string): bigint;
@@ -188,6 +188,24 @@ export type Keys = string | readonly string[];
 
 /** {@link Lock} for one key, and {@link MultiLock} for an array. */
 export type LockOf<K extends Keys> = K extends string ? Lock : MultiLock;
+
+/**
+ * Any free one of several keys, such as the GPUs of a machine. Callers are served in order of
+ * arrival, and hold nothing while they wait. The options of the call apply to each key.
+ */
+export interface Pool {
+  /** Up to 256 keys. The server prefers those with the fewest holders, and then the earlier ones. */
+  readonly any: readonly string[];
+  /** Takes this many keys together, up to 128, as a {@link MultiLock}. */
+  readonly take?: number | undefined;
+}
+
+/** {@link MultiLock} for a pool with `take`, and {@link Lock} for one without. */
+export type LockFrom<P extends Pool> = P extends { take: number }
+  ? MultiLock
+  : P extends { any: unknown; take?: undefined }
+    ? Lock
+    : Lock | MultiLock;
 
 /** The state of a key at the server. */
 export interface KeyStatus {

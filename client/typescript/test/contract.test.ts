@@ -120,3 +120,29 @@ contract("close releases locks and cancels waiters", async (a, b) => {
   assert.ok(await b.tryAcquire("k"));
   await assert.rejects(a.query("k"), ClientClosedError);
 });
+
+contract("a pool prefers the least used member, and then the earliest", async (a) => {
+  const pool = { any: ["y", "x"] };
+  for (const key of "yxyx") assert.equal((await a.acquire(pool, { limit: 2 })).key, key);
+
+  assert.equal(await a.tryAcquire(pool, { limit: 2 }), null);
+  await assert.rejects(a.acquire(pool, { wait: 0 }), { name: "LockTimeoutError", key: "{y,x}" });
+});
+
+contract("a caller that wants two members holds none and is not passed", async (a, b) => {
+  const any = ["y", "x"];
+  const busy = await b.acquire("x");
+  const both = a.request({ any, take: 2 }, ({ locks }) => locks.map(({ key }) => key));
+  await until(() => b.request({ any }, { ifAvailable: true }, (lock) => !lock));
+  assert.equal((await b.query("y")).token, null);
+
+  await busy.release();
+  assert.deepEqual(await both, any);
+});
+
+contract("close releases all members of the largest pool", async (a, b) => {
+  const any = Array.from({ length: 256 }, (_, i) => String(i).padStart(1024, "0"));
+  await a.acquire({ any, take: 128 }, { mode: "shared" });
+  await a.close();
+  assert.ok(await b.tryAcquire({ any: any.slice(0, 128), take: 128 }));
+});

@@ -1,5 +1,6 @@
 import { LockRefusedError } from "../errors.js";
 import { quote } from "../text.js";
+import { Abilities } from "./abilities.js";
 import { ChurnMap } from "./churnmap.js";
 import { Timer } from "./clock.js";
 import type { Context } from "./context.js";
@@ -10,6 +11,7 @@ import { Sleeper } from "./sleeper.js";
 import {
   answers,
   codeOf,
+  formatMember,
   formatRequest,
   isRetryable,
   MAX_LINE,
@@ -101,6 +103,7 @@ export class Connection implements Receiver, Greeter {
   readonly #givenUp = new Set<number>();
   readonly #tlsContext: unknown;
   #accessToken: string | undefined;
+  #abilities: Abilities | undefined;
   #id = "";
   #partialLine = "";
   #hellos = 0;
@@ -136,7 +139,24 @@ export class Connection implements Receiver, Greeter {
 
   /** Sends a request whose reply is ignored. */
   post(request: Request): void {
-    if (this.state === "open") this.#transport.write(formatRequest(request));
+    if (this.state !== "open") return;
+    const { list } = request;
+    if (list) for (const key of list.keys) this.#transport.write(formatMember(key, list.limit));
+    this.#transport.write(formatRequest(request));
+  }
+
+  /** Asks what the server can do, unless this connection has done so before. */
+  askAbilities(): Abilities {
+    if (!this.#abilities) {
+      this.#abilities = new Abilities(this.context.identity.nextTag(), this.context.clock.now());
+      this.post({ op: "K", tag: this.#abilities.tag, args: "0 can", key: "-" });
+    }
+    return this.#abilities;
+  }
+
+  /** Reports whether the server has named an ability. */
+  can(ability: "outcome" | "pools"): boolean {
+    return this.#abilities?.names?.includes(ability) ?? false;
   }
 
   /** Sends a request once, and returns its reply if that arrives in time. */
@@ -185,6 +205,7 @@ export class Connection implements Receiver, Greeter {
     if (wasOpen) this.context.identity.disconnected(this.#id);
     if (wasOpen) this.link.disconnected(this, error);
     else this.link.dialFailed(error);
+    this.#abilities?.wakeWatchers();
     for (const call of this.pending.values()) this.#finish(call);
   }
 
@@ -223,6 +244,8 @@ export class Connection implements Receiver, Greeter {
       this.close(new Error(`error from the server: ${quote(message.text)}`));
     } else if (this.state === "dialing") {
       this.#handleHello(message, now);
+    } else if ("tag" in message && message.tag === this.#abilities?.tag) {
+      this.#abilities.learn(message);
     } else if ("key" in message) {
       this.#handleReply(message, now);
     } else if (message.kind === "notice") {

@@ -4,9 +4,9 @@
 // a callback, or through a small interface that it declares.
 //
 //   assembly   core
-//   locks      multilock > acquire > lock > lease > reporter, heldkeys
+//   locks      members > multilock > acquire > acquisition > lock > lease > reporter, heldkeys
 //   requests   release, cancel > repeatable > operation > session
-//   routing    replay > router > link > connection
+//   routing    replay > router > link > connection > abilities
 //   basics     context > identity, runtime, sleeper > clock, abort, wire, ring, churnmap
 //
 // The shared state grows with the layers. A Context has the clock and the ID, a Session adds the
@@ -70,8 +70,9 @@ export class Core implements Hooks {
     // Cancel first, so that the released keys do not pass to this client's own waiters.
     for (const connection of this.#pool.connections) {
       for (const { request } of connection.pending.values()) {
-        const { op, tag, key } = request;
-        if (op === "A") connection.post({ op: "C", tag: identity.nextTag(), args: `${tag}`, key });
+        const { op, tag, key, list } = request;
+        if (op !== "A") continue;
+        connection.post({ op: "C", tag: identity.nextTag(), args: `${tag}`, key, list });
       }
     }
     // There is no time for a retry, so each release goes out on every usable connection.
@@ -79,7 +80,9 @@ export class Core implements Hooks {
       // A write or a child process that the block has started can outlive this process.
       if (lock.inBlock) continue;
       const release = lock.newRelease();
-      for (const connection of router.usable) connection.post(release.request(identity.nextTag()));
+      for (const connection of router.usable) {
+        connection.post(release.request(identity.nextTag(), connection));
+      }
     }
     this.session.state = "closed";
     this.session.router.close();

@@ -12,7 +12,7 @@ import type { CallOptions, Lock, LockMode } from "../types.js";
 import { ChurnMap } from "./churnmap.js";
 import { HeldKeys } from "./heldkeys.js";
 import { Lease, type Leased } from "./lease.js";
-import { logFailedRelease, Release } from "./release.js";
+import { logFailedRelease, type Outcome, Release } from "./release.js";
 import type { Attempts } from "./replay.js";
 import type { Reporter } from "./reporter.js";
 import type { Session } from "./session.js";
@@ -21,7 +21,7 @@ const NO_RENEWAL = "no renewal ran in time: the event loop was blocked, or the p
 
 /** The locks that a session holds. */
 export class LockTable {
-  /** The locks by the tags of their acquires. */
+  /** The locks by the tags of their acquires. Each member of a pool gets a tag of its own. */
   readonly byTag = new ChurnMap<number, HeldLock>();
   readonly keys = new HeldKeys();
 
@@ -47,6 +47,7 @@ export class HeldLock implements Lock, Leased {
   readonly #table: LockTable;
   readonly #lease: Lease;
   readonly #attempts: Attempts;
+  readonly #tag: number;
   /** The client ID that acquired the lock. */
   readonly #owner: string;
   #reporter: Reporter | undefined;
@@ -60,12 +61,16 @@ export class HeldLock implements Lock, Leased {
   /** Whether the holder was told that the lock has ended. */
   #told = false;
   #inBlock = false;
+  /** Whether the release reports how a scheduled job has ended, as far as that is known by then. */
+  #isRun = false;
+  #outcome: Outcome | undefined;
 
   constructor(
     table: LockTable,
     readonly wireToken: string,
     terms: Terms,
     attempts: Attempts,
+    tag = attempts.tag,
   ) {
     const { session } = table;
     this.key = attempts.key;
@@ -75,7 +80,8 @@ export class HeldLock implements Lock, Leased {
     this.#table = table;
     this.#attempts = attempts;
     this.#owner = session.identity.id;
-    table.byTag.set(attempts.tag, this);
+    this.#tag = tag;
+    table.byTag.set(tag, this);
     table.keys.add(this.key, terms.limit);
   }
 
@@ -162,7 +168,7 @@ export class HeldLock implements Lock, Leased {
 
   detach(): void {
     if (!this.live) return;
-    this.#table.byTag.delete(this.#attempts.tag); // an exit must not release it any more
+    this.#table.byTag.delete(this.#tag); // an exit must not release it any more
     this.#end();
   }
 
@@ -199,6 +205,17 @@ export class HeldLock implements Lock, Leased {
     this.#session.beginTask();
   }
 
+  /** Begins a callback. With atLeast it is a scheduled job, whose release needs the abilities. */
+  beginRun(): void {
+    if (this.lease.keepUntil === 0) return;
+    this.#isRun = true;
+    for (const connection of this.#session.router.usable) connection.askAbilities();
+  }
+
+  endRun(outcome: Outcome): void {
+    this.#outcome = outcome;
+  }
+
   /** Tells the holder that the lock has ended. By itself, it does not stop the renewals. */
   tell(failure?: Error): void {
     if (this.#told) return;
@@ -225,6 +242,7 @@ export class HeldLock implements Lock, Leased {
     const keepUntil = this.#isKept() ? this.lease.keepUntil : 0;
     const release = new Release(this.#session, this.key, this.wireToken, keepUntil, this.#owner);
     release.endsRun = this.#handedOut && this.lease.keepUntil !== 0;
+    if (this.#isRun) release.outcome = this.failure ? "failed" : this.#outcome;
     if (keepUntil !== 0) release.oldConnections = this.lease.unanswered;
     return release;
   }
@@ -299,6 +317,6 @@ export class HeldLock implements Lock, Leased {
     if (this.#inBlock) this.#session.endTask();
     this.tell(failure);
     // This comes last, so that the exit hook finds the lock if a listener calls process.exit.
-    this.#table.byTag.delete(this.#attempts.tag);
+    this.#table.byTag.delete(this.#tag);
   }
 }

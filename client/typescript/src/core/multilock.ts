@@ -4,6 +4,7 @@ import type { CallOptions, MultiLock } from "../types.js";
 import { unwatch, watch } from "./abort.js";
 import { acquire } from "./acquire.js";
 import type { HeldLock, LockTable } from "./lock.js";
+import type { Outcome } from "./release.js";
 
 /** Acquires all of the sorted keys within one wait, or none. */
 export async function acquireAll(
@@ -122,6 +123,16 @@ export class HeldLocks implements MultiLock {
 
   enter(): void {
     for (const lock of this.locks) lock.enter();
+  }
+
+  beginRun(): void {
+    for (const lock of this.locks) lock.beginRun();
+  }
+
+  /** A job that has lost one of its locks has failed on all keys. */
+  endRun(outcome: Outcome): void {
+    const lost = !this.held && this.failure !== undefined;
+    for (const lock of this.locks) lock.endRun(lost ? "failed" : outcome);
   }
 
   handOut(atMost: number): void {

@@ -1,16 +1,23 @@
 import { LockLostError, LockNotHeldError, LossReason } from "../errors.js";
 import { messageOf, quote } from "../text.js";
+import type { Connection } from "./connection.js";
 import { Repeatable, refusal } from "./repeatable.js";
 import type { Session } from "./session.js";
 import { formatTime, isNotHeld, type Reply, type Request } from "./wire.js";
 
 /** How long a caller waits for a release. */
 export const RELEASE_TIMEOUT = 5000;
+/** A release goes without its outcome if the server's abilities take longer than this. */
+const OUTCOME_TIMEOUT = 500;
+
+/** How a scheduled job has ended. */
+export type Outcome = "ok" | "failed";
 
 /** Releases the lock of a token, or makes its lease end at keepUntil if that is not 0. */
 export class Release extends Repeatable {
   /** Marks the release of a lock with atLeast, so that the server records a run. */
   endsRun = false;
+  outcome: Outcome | undefined;
 
   /** @param owner The client ID that acquired the lock, if this client did. */
   constructor(
@@ -49,10 +56,18 @@ export class Release extends Repeatable {
     }
   }
 
-  override request(tag: number): Request {
-    if (this.keepUntil === 0) return { ...super.request(tag), final: this.endsRun };
+  override request(tag: number, connection: Connection): Request {
+    const facts = this.outcome && connection.can("outcome") ? `+outcome=${this.outcome}` : "";
+    if (this.keepUntil === 0) {
+      return { ...super.request(tag, connection), final: this.endsRun, facts };
+    }
     const lease = formatTime(Math.max(1, this.keepUntil - this.clock.now()));
-    return { op: "K", tag, args: `${this.token} ${lease}`, key: this.key, final: true };
+    return { op: "K", tag, args: `${this.token} ${lease}`, key: this.key, final: true, facts };
+  }
+
+  protected override prepare(connection: Connection): Promise<boolean> | undefined {
+    if (!this.outcome || connection.can("outcome")) return undefined;
+    return this.awaitAbilities(connection, OUTCOME_TIMEOUT).then(() => true);
   }
 
   protected override throwIfStopped(): void {

@@ -47,6 +47,9 @@ export class Repeatable extends Operation {
         const connection = this.preferred ?? this.pick();
         this.preferred = undefined;
         if (connection) {
+          const preparing = this.prepare(connection);
+          if (preparing && !this.mayUse(connection, await preparing)) continue;
+
           const call = this.#send(connection);
           const due = Math.min(call.sent + this.attemptTimeout, this.deadline);
           while (!this.#calls.some(isDone) && this.#mayWait(call, due)) await this.sleep(due);
@@ -61,7 +64,7 @@ export class Repeatable extends Operation {
     }
   }
 
-  protected request(tag: number): Request {
+  protected request(tag: number, _connection: Connection): Request {
     return { op: this.op, tag, args: this.args, key: this.key };
   }
 
@@ -81,7 +84,10 @@ export class Repeatable extends Operation {
     if (this.#calls.length > MAX_LATE_ATTEMPTS) this.#dropOldest();
     this.countAttempt(1);
     connection.giveUp(this.oldConnections);
-    const call = connection.send(this.request(this.session.identity.nextTag()), this.wake);
+    const call = connection.send(
+      this.request(this.session.identity.nextTag(), connection),
+      this.wake,
+    );
     this.#calls.push(call);
     return call;
   }

@@ -7,8 +7,6 @@ import type { Clock } from "./clock.js";
 
 /** Passes the events of one acquire and its lock to the hook. */
 export class Reporter {
-  /** When the acquire began. */
-  readonly began: number;
   #token: bigint | null = null;
   #grantedAt = 0;
   /** The async context of the caller, in which a tracer finds the caller's span. */
@@ -18,9 +16,9 @@ export class Reporter {
     private readonly settings: Settings,
     private readonly clock: Clock,
     private readonly key: string,
-  ) {
-    this.began = clock.now();
-  }
+    /** When the acquire began. */
+    readonly began = clock.now(),
+  ) {}
 
   granted(token: bigint): void {
     this.#token = token;

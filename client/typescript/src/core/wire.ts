@@ -15,13 +15,27 @@ export interface Request {
   readonly key: string;
   /** Marks the renewal that takes the place of a release. */
   readonly final?: boolean;
+  /** Text such as `+take=2`, for a server that has named the ability. */
+  readonly facts?: string;
+  readonly list?: MemberList | undefined;
 }
+
+/** The members of a pool, the limit of each, and how many a grant must have. */
+interface MemberList {
+  readonly keys: readonly string[];
+  readonly limit: number;
+  readonly take: number;
+}
+
+/** The key of a request with a list. */
+export const POOL_KEY = "-";
 
 /** A line from the server. The tag is 0 if it has none. */
 export type Message =
   | Reply
   | { kind: "P"; tag: number }
   | { kind: "X" }
+  | { kind: "F"; tag: number; names: string[] }
   | { kind: "H"; active: boolean; address: string; generation: number }
   | { kind: "notice"; address: string; generation: number }
   | { kind: "malformed"; text: string };
@@ -29,7 +43,8 @@ export type Message =
 /** The reply to a Request. */
 export type Reply = { tag: number; key: string } & (
   | { kind: "A" | "R" | "K" | "C"; token: string }
-  | { kind: "T" }
+  | { kind: "T" | "O" }
+  | { kind: "G"; tokens: ReadonlyMap<number, string> }
   | { kind: "Q"; token: string; remaining: number; waiters: number }
   | { kind: "W"; holder: Holder | null }
   | { kind: "E"; op: string; code: string }
@@ -55,10 +70,14 @@ export function acquireArgs(lease: number, limit: number, wait: number): string 
   return `${formatTime(lease)}${holders} ${wait > 0 ? formatTime(wait) : "try"}`;
 }
 
-export function formatRequest({ op, tag, args, key, final }: Request): string {
+export function formatMember(key: string, limit: number): string {
+  return `L ${limit === Infinity ? "*" : limit} ${key}\n`;
+}
+
+export function formatRequest({ op, tag, args, key, final, facts = "" }: Request): string {
   if (op === "Q") return `Q#${tag} ${key}\n`;
   if (op === "W") return `K#${tag} 0 who${args} ${key}\n`;
-  return `${op}#${final ? 10n ** 19n + BigInt(tag) : tag} ${args} ${key}\n`;
+  return `${op}#${final ? 10n ** 19n + BigInt(tag) : tag}${facts} ${args} ${key}\n`;
 }
 
 // The optional prefix of the tag removes the 10^19 of a final renewal.
@@ -71,6 +90,9 @@ const SHAPES: Record<string, RegExp> = {
   K: TOKEN_AND_KEY,
   C: TOKEN_AND_KEY,
   T: shape(" (.+)"),
+  O: shape(" (.+)"),
+  G: shape(" (\\d+:\\d+(?: \\d+:\\d+)*)"),
+  F: shape(" (.*)"),
   Q: shape(` (\\d+) ${TIME} (\\d+) (.+)`),
   W: shape(` (\\d+) (\\d+) ${TIME} ([!-~]+) (.+)`),
   E: shape(" (?:([A-Z]) ([!-~]+) (.*)|malformed ?(.*))"),
@@ -91,6 +113,11 @@ export function parseMessage(line: string): Message | undefined {
   }
   const [, , a = "", b = "", c = "", d = "", e = ""] = match;
   switch (kind) {
+    case "F":
+      return { kind, tag, names: a.split(" ") };
+    case "G":
+      return { kind, tag, tokens: new Map(a.split(" ").map(parseGrant)), key: POOL_KEY };
+    case "O":
     case "T":
       return { kind, tag, key: a };
     case "Q":
@@ -112,16 +139,28 @@ export function parseMessage(line: string): Message | undefined {
   }
 }
 
+function parseGrant(field: string): [index: number, token: string] {
+  const [index, token = ""] = field.split(":");
+  return [Number(index), token];
+}
+
 /** Skips the tag that precedes the key in a refused or redirected cancel. */
 function keyOf(op: string, rest: string): string {
   return op === "C" ? rest.slice(rest.indexOf(" ") + 1) : rest;
 }
 
 /** Reports whether a reply fits the op and the key of a request. */
-export function answers(reply: Reply, { op, key }: Request): boolean {
-  if (reply.key !== key) return false;
+export function answers(reply: Reply, { op, key, list }: Request): boolean {
+  // The server chooses the key of its reply to a list, so only the tag can match it.
+  if (list ? reply.tag === 0 : reply.key !== key) return false;
   if (reply.kind === "E" || reply.kind === "M") return reply.op === (op === "W" ? "K" : op);
+  if (list && op === "A") return answersList(reply, list);
   return op === (reply.kind === "T" ? "A" : reply.kind);
+}
+
+function answersList(reply: Reply, { keys, take }: MemberList): boolean {
+  if (reply.kind !== "G") return reply.kind === "O" || reply.kind === "T";
+  return reply.tokens.size === take && Math.max(...reply.tokens.keys()) < keys.length;
 }
 
 /** Returns the error code of a reply, if it has one. */

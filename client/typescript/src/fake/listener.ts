@@ -11,14 +11,16 @@ const TICK = 5;
 
 const TIME = "\\d+(\\.\\d+)?";
 const LIMIT = "(/(\\d+|\\*))?";
+const FACTS = "(\\+[a-z0-9-]+(=\\w+)?)*";
 /** The requests of the official clients. The table trusts its input, so nothing else may reach it. */
 const REQUESTS = [
   "P(#\\d+)?",
   "[HX](#\\d+)? .+",
-  `A#\\d+ ${TIME}${LIMIT} (try|${TIME}) .+`,
-  `K#\\d+ \\d+ (${TIME}|who${LIMIT}) .+`,
+  `A#\\d+${FACTS} ${TIME}${LIMIT} (try|${TIME}) .+`,
+  `K#\\d+${FACTS} \\d+ (${TIME}|can|who${LIMIT}) .+`,
   "K(#\\d+)? 0 ready -",
-  "[RC]#\\d+ \\d+ .+",
+  `[RC]#\\d+${FACTS} \\d+ .+`,
+  "L (\\d+|\\*) .+",
   "Q(#\\d+)? .+",
 ];
 const REQUEST = new RegExp(`^(${REQUESTS.join("|")})$`, "s");

@@ -6,6 +6,9 @@ export class Peer {
   open = true;
   /** The client ID from the hello. */
   client = "";
+  /** The keys and limits of a pool, until its request arrives. */
+  members = new Map<string, string>();
+  onClose: (() => void) | undefined;
 
   constructor(
     readonly address: string,
@@ -47,6 +50,7 @@ export class VirtualNetwork implements Runtime {
       close: () => {
         peer.open = false;
         this.peers.delete(peer);
+        peer.onClose?.();
       },
     };
   }

@@ -2,6 +2,7 @@ import { type Clock, Timer } from "../core/clock.js";
 import { formatTime, parseTime } from "../core/wire.js";
 import { nameInId } from "../input/name.js";
 import type { Peer } from "./network.js";
+import { type Demand, Pools } from "./pools.js";
 
 /** One acquire. It waits while its token is empty. The timer ends its wait or its lease. */
 interface Claim {
@@ -16,7 +17,7 @@ interface Claim {
 }
 
 /** The number of fields between the op and the key. */
-const FIELDS: Record<string, number> = { H: 1, A: 2, K: 2, R: 1, C: 1 };
+const FIELDS: Record<string, number> = { H: 1, A: 2, K: 2, R: 1, C: 1, L: 1 };
 
 /** Returns the limit in a field such as `30/5`. */
 function limitIn(field: string): number {
@@ -30,17 +31,31 @@ export class Table {
   readonly #claims = new Map<string, Claim[]>();
   // Like real tokens, these lose digits in a number.
   #lastToken = 2n ** 60n;
+  readonly #pools: Pools;
 
-  constructor(private readonly clock: Clock) {}
+  constructor(private readonly clock: Clock) {
+    this.#pools = new Pools(clock, {
+      holds: ({ peer, tag }, key) => Boolean(this.#find(peer, tag, key)?.token),
+      load: ({ members }, key) => this.#load(key, limitIn(`/${members.get(key)}`)),
+      grant: (demand, key) => this.#grantMember(demand, key),
+    });
+  }
 
   serve(peer: Peer, line: string): void {
-    const [head = "", ...words] = line.split(" ");
+    const [start = "", ...words] = line.split(" ");
+    const [head = ""] = start.split("+");
     const [op = "", tag = ""] = head.split("#");
     const [first = "", second = ""] = words.splice(0, FIELDS[op] ?? 0);
     const key = words.join(" ");
     if (op === "H") {
       peer.client = first;
       peer.send(`${head} lock/1 active - 1`);
+    } else if (op === "L") {
+      peer.members.set(key, first);
+    } else if (peer.members.size > 0) {
+      this.#servePool(peer, tag, line);
+    } else if (second === "can") {
+      peer.send(`F#${tag} facts outcome pools`);
     } else if (op === "A") {
       this.#acquire(this.#find(peer, tag, key) ?? this.#add(peer, tag, key, first), peer, second);
     } else if (op === "Q") {
@@ -61,6 +76,36 @@ export class Table {
   /** Ends the leases of a key's holders. */
   expire(key: string): void {
     for (const holder of this.#holders(key)) this.#remove(holder);
+  }
+
+  #servePool(peer: Peer, tag: string, line: string): void {
+    const [start = "", first = "", wait = ""] = line.split(" ");
+    const { members } = peer;
+    peer.members = new Map();
+
+    if (start.startsWith("A")) {
+      const take = Number(/\+take=(\d+)/.exec(start)?.[1] ?? 1);
+      this.#pools.acquire({ peer, tag, members, take, lease: first }, wait);
+      return;
+    }
+
+    this.#pools.leave(peer, first);
+    for (const key of members.keys()) this.#remove(this.#find(peer, first, key));
+    peer.send(line);
+  }
+
+  #load(key: string, limit: number): number {
+    const holders = this.#holders(key);
+    const hasRoom = holders.length < Math.min(limit, ...holders.map((claim) => claim.limit));
+    return hasRoom && this.#waiters(key).length === 0 ? holders.length : Infinity;
+  }
+
+  #grantMember({ peer, tag, members, lease }: Demand, key: string): string {
+    const terms = `${lease}/${members.get(key)}`;
+    const claim = this.#find(peer, tag, key) ?? this.#add(peer, tag, key, terms);
+    claim.token ||= String(++this.#lastToken);
+    this.clock.set(claim.timer, this.clock.now() + claim.lease);
+    return claim.token;
   }
 
   #of(key: string): Claim[] {
@@ -125,6 +170,7 @@ export class Table {
     if (rest.length > 0) this.#claims.set(claim.key, rest);
     else this.#claims.delete(claim.key);
     this.#admit(claim.key);
+    this.#pools.offer();
   }
 
   /** Renews a lock, or releases it if the lease is 0. Returns an error code on failure. */
