@@ -116,6 +116,51 @@ public interface LockClient extends AutoCloseable {
       Collection<String> keys, LockOptions options, LockTask<MultiLock, T, E> task)
       throws E, InterruptedException;
 
+  /**
+   * Waits for any one of the keys. {@link Lock#key} says which it is.
+   *
+   * <p>The keys form a pool, whose callers are served in order of arrival. The options apply to
+   * each key, and a wait of zero only tries. The server prefers the keys with the fewest holders,
+   * and then the earlier ones.
+   *
+   * @throws IllegalArgumentException if there is no key, a duplicate, or more than 256
+   * @throws LockTimeoutException if no key was granted within the wait
+   * @throws InterruptedException if the thread is interrupted, which withdraws the acquire
+   */
+  default Lock acquireAny(Collection<String> keys, LockOptions options)
+      throws InterruptedException {
+    throw withoutPools();
+  }
+
+  /** Like {@link #acquireAsync} for any one of the keys. See {@link #acquireAny}. */
+  default CompletableFuture<Lock> acquireAnyAsync(Collection<String> keys, LockOptions options) {
+    throw withoutPools();
+  }
+
+  /**
+   * Like {@link #acquireAny}, for several keys together. It holds none while it waits.
+   *
+   * @throws IllegalArgumentException if take is below 1, or above 128 or the number of keys
+   */
+  default MultiLock acquireSome(Collection<String> keys, int take, LockOptions options)
+      throws InterruptedException {
+    throw withoutPools();
+  }
+
+  /** Like {@link #withLock} for any one of the keys. See {@link #acquireAny}. */
+  default <T, E extends Exception> T withAny(
+      Collection<String> keys, LockOptions options, LockTask<Lock, T, E> task)
+      throws E, InterruptedException {
+    throw withoutPools();
+  }
+
+  /** Like {@link #withLock} for any few of the keys. See {@link #acquireSome}. */
+  default <T, E extends Exception> T withSome(
+      Collection<String> keys, int take, LockOptions options, LockTask<MultiLock, T, E> task)
+      throws E, InterruptedException {
+    throw withoutPools();
+  }
+
   /** Like {@link #asLock(String, LockOptions)} with the default options. */
   default LockView asLock(String key) {
     return asLock(key, LockOptions.defaults());
@@ -178,4 +223,11 @@ public interface LockClient extends AutoCloseable {
    */
   @Override
   void close();
+
+  /**
+   * The methods for pools have defaults, so that a program's own implementation need not have them.
+   */
+  private UnsupportedOperationException withoutPools() {
+    return new UnsupportedOperationException(getClass().getName() + " does not implement pools");
+  }
 }

@@ -24,6 +24,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -75,6 +76,24 @@ abstract class ClientContract {
     assertThat(second.get().token()).isGreaterThan(first.token());
     assertThat(first.leaseLeft()).isZero();
     assertThrows(IllegalStateException.class, first::check);
+  }
+
+  @Test
+  void aPoolPrefersTheLeastUsedMemberAndThenTheEarliest() throws Exception {
+    List<String> pool = List.of("b", "a");
+    LockOptions two = LONG.withLimit(2).withWait(Duration.ZERO);
+    for (String key : List.of("b", "a", "b", "a")) {
+      assertThat(locks.acquireAny(pool, two).key()).isEqualTo(key);
+    }
+    assertThat(assertThrows(LockTimeoutException.class, () -> locks.acquireAny(pool, two)).key())
+        .isEqualTo("{b,a}");
+  }
+
+  @Test
+  void theLargestPoolIsGranted() throws Exception {
+    List<String> pool = IntStream.range(0, 256).mapToObj("%01024d"::formatted).toList();
+    MultiLock taken = locks.acquireSome(pool, 128, LONG.shared());
+    assertThat(taken.locks()).extracting(Lock::key).isEqualTo(pool.subList(0, 128));
   }
 
   @Test

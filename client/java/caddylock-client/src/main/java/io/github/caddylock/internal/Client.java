@@ -16,7 +16,9 @@ import io.github.caddylock.internal.core.Acquisition;
 import io.github.caddylock.internal.core.Cancellable;
 import io.github.caddylock.internal.core.Core;
 import io.github.caddylock.internal.core.Grant;
+import io.github.caddylock.internal.core.Members;
 import io.github.caddylock.internal.core.Outcome;
+import io.github.caddylock.internal.core.PoolAcquisition;
 import io.github.caddylock.internal.core.Reactor;
 import io.github.caddylock.internal.core.Requests;
 import io.github.caddylock.internal.core.Timer;
@@ -25,19 +27,23 @@ import io.github.caddylock.internal.core.Work;
 import io.github.caddylock.internal.net.NetworkReactor;
 import java.lang.System.Logger;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
-import java.util.TreeSet;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 
 /** Validates the callers' arguments and passes their calls to the core. */
 public final class Client implements LockClient {
+  /** The validated keys of a call. */
+  private interface Wanted {
+    Cancellable acquire(LockOptions options, Work work, Outcome<List<Grant>> outcome);
+  }
+
   /**
    * The order of the clients in all languages. The order of UTF-16 differs, and could deadlock with
    * them.
@@ -81,36 +87,25 @@ public final class Client implements LockClient {
 
   @Override
   public Lock acquire(String key, LockOptions options) throws InterruptedException {
-    return new Handle.Single(reactor, await(checked(key), options));
+    return new Handle.Single(reactor, await(one(key), options));
   }
 
   @Override
   public MultiLock acquireAll(Collection<String> keys, LockOptions options)
       throws InterruptedException {
-    return new Handle.Several(reactor, await(sorted(keys), options));
+    return new Handle.Several(reactor, await(all(keys), options));
   }
 
   @Override
   public CompletableFuture<Lock> acquireAsync(String key, LockOptions options) {
-    List<String> keys = checked(key);
-    check(options);
-    Work work = new Work(core, null);
-    LockFuture future = new LockFuture(work);
-    work.offerThrough(future);
-    Outcome<List<Grant>> outcome =
-        (grants, failure) ->
-            reactor.callBack(work.delivery(() -> complete(future, work, grants, failure)));
-    Cancellable running = reactor.get(() -> Acquisition.start(core, keys, options, work, outcome));
-    future.whenEndedWithoutLock(
-        () -> reactor.run(() -> running.cancel(new CancellationException())));
-    return future;
+    return start(one(key), options);
   }
 
   @Override
   public <T, E extends Exception> T withLock(
       String key, LockOptions options, LockTask<Lock, T, E> task) throws E, InterruptedException {
     Objects.requireNonNull(task, "task");
-    Handle.Single lock = new Handle.Single(reactor, await(checked(key), forBlock(options)));
+    Handle.Single lock = new Handle.Single(reactor, await(one(key), forBlock(options)));
     return Scope.run(lock, lock, task);
   }
 
@@ -119,7 +114,41 @@ public final class Client implements LockClient {
       Collection<String> keys, LockOptions options, LockTask<MultiLock, T, E> task)
       throws E, InterruptedException {
     Objects.requireNonNull(task, "task");
-    Handle.Several locks = new Handle.Several(reactor, await(sorted(keys), forBlock(options)));
+    Handle.Several locks = new Handle.Several(reactor, await(all(keys), forBlock(options)));
+    return Scope.run(locks, locks, task);
+  }
+
+  @Override
+  public Lock acquireAny(Collection<String> keys, LockOptions options) throws InterruptedException {
+    return new Handle.Single(reactor, await(some(keys, 1), options));
+  }
+
+  @Override
+  public CompletableFuture<Lock> acquireAnyAsync(Collection<String> keys, LockOptions options) {
+    return start(some(keys, 1), options);
+  }
+
+  @Override
+  public MultiLock acquireSome(Collection<String> keys, int take, LockOptions options)
+      throws InterruptedException {
+    return new Handle.Several(reactor, await(some(keys, take), options));
+  }
+
+  @Override
+  public <T, E extends Exception> T withAny(
+      Collection<String> keys, LockOptions options, LockTask<Lock, T, E> task)
+      throws E, InterruptedException {
+    Objects.requireNonNull(task, "task");
+    Handle.Single lock = new Handle.Single(reactor, await(some(keys, 1), forBlock(options)));
+    return Scope.run(lock, lock, task);
+  }
+
+  @Override
+  public <T, E extends Exception> T withSome(
+      Collection<String> keys, int take, LockOptions options, LockTask<MultiLock, T, E> task)
+      throws E, InterruptedException {
+    Objects.requireNonNull(task, "task");
+    Handle.Several locks = new Handle.Several(reactor, await(some(keys, take), forBlock(options)));
     return Scope.run(locks, locks, task);
   }
 
@@ -177,12 +206,26 @@ public final class Client implements LockClient {
     return "LockClient[" + name + "]";
   }
 
-  private List<Grant> await(List<String> keys, LockOptions options) throws InterruptedException {
+  private CompletableFuture<Lock> start(Wanted wanted, LockOptions options) {
+    check(options);
+    Work work = new Work(core, null);
+    LockFuture future = new LockFuture(work);
+    work.offerThrough(future);
+    Outcome<List<Grant>> outcome =
+        (grants, failure) ->
+            reactor.callBack(work.delivery(() -> complete(future, work, grants, failure)));
+    Cancellable running = reactor.get(() -> wanted.acquire(options, work, outcome));
+    future.whenEndedWithoutLock(
+        () -> reactor.run(() -> running.cancel(new CancellationException())));
+    return future;
+  }
+
+  private List<Grant> await(Wanted wanted, LockOptions options) throws InterruptedException {
     check(options);
     Work work = new Work(core, Thread.currentThread());
     try {
       return Pending.call(
-          reactor, outcome -> Acquisition.start(core, keys, options, work, outcome), this::discard);
+          reactor, outcome -> wanted.acquire(options, work, outcome), this::discard);
     } finally {
       work.trace.flush();
     }
@@ -206,24 +249,21 @@ public final class Client implements LockClient {
     reactor.run(() -> Grant.discardAll(grants, Core.IGNORE));
   }
 
-  private static List<String> checked(String key) {
+  private Wanted one(String key) {
     Wire.checkKey(key);
-    return List.of(key);
+    return (options, work, done) -> Acquisition.start(core, List.of(key), options, work, done);
   }
 
-  private static List<String> sorted(Collection<String> keys) {
-    Set<String> sorted = new TreeSet<>(BYTE_ORDER);
-    for (String key : keys) {
-      Wire.checkKey(key);
-      if (!sorted.add(key)) {
-        throw new IllegalArgumentException(
-            "the key \"" + key + "\" is listed twice; write it once");
-      }
-    }
-    if (sorted.isEmpty()) {
-      throw new IllegalArgumentException("the list of keys is empty; write at least one key");
-    }
-    return List.copyOf(sorted);
+  private Wanted all(Collection<String> keys) {
+    List<String> sorted = new ArrayList<>(keys);
+    Wire.checkKeys(sorted);
+    sorted.sort(BYTE_ORDER);
+    return (options, work, done) -> Acquisition.start(core, sorted, options, work, done);
+  }
+
+  private Wanted some(Collection<String> keys, int take) {
+    Members members = new Members(new ArrayList<>(keys), take);
+    return (options, work, done) -> PoolAcquisition.start(core, members, options, work, done);
   }
 
   private static void check(LockOptions options) {

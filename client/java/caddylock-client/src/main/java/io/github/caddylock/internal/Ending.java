@@ -6,11 +6,15 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.function.BooleanSupplier;
 
 /** Releases the lock of a task: at once, or when the future that it returned has completed. */
 final class Ending implements AutoCloseable {
   private final Handle handle;
-  private CompletableFuture<Void> rest;
+  private CompletableFuture<?> rest;
+
+  /** Reports, once the work has ended, whether it did so without an exception. */
+  private BooleanSupplier endedNormally = () -> false;
 
   Ending(Handle handle) {
     this.handle = handle;
@@ -19,11 +23,17 @@ final class Ending implements AutoCloseable {
   /** Notes the work that the task's result stands for, and returns the result. */
   <T> T after(T result) {
     if (result instanceof CompletionStage<?> stage) {
-      CompletableFuture<Void> ended = new CompletableFuture<>();
-      stage.whenComplete((value, failure) -> ended.complete(null));
+      CompletableFuture<Boolean> ended = new CompletableFuture<>();
+      stage.whenComplete((value, failure) -> ended.complete(failure == null));
       rest = ended;
-    } else if (result instanceof Future<?> future && !future.isDone()) {
-      rest = CompletableFuture.runAsync(() -> await(future), Ending::startDaemon);
+      endedNormally = ended::join;
+    } else if (result instanceof Future<?> future) {
+      endedNormally = () -> hasValue(future);
+      if (!future.isDone()) {
+        rest = CompletableFuture.runAsync(() -> await(future), Ending::startDaemon);
+      }
+    } else {
+      endedNormally = () -> true;
     }
     return result;
   }
@@ -31,6 +41,7 @@ final class Ending implements AutoCloseable {
   @Override
   public void close() {
     if (rest == null || rest.isDone()) {
+      handle.endRun(endedNormally);
       handle.close();
       return;
     }
@@ -40,14 +51,31 @@ final class Ending implements AutoCloseable {
       // The task has given up the lock itself.
     } finally {
       handle.work.handOver();
-      rest.whenComplete((none, failure) -> handle.releaseAsync().exceptionally(this::warn));
+      rest.whenComplete((none, failure) -> releaseAfterFuture());
     }
+  }
+
+  private void releaseAfterFuture() {
+    handle.endRun(endedNormally);
+    handle.releaseAsync().exceptionally(this::warn);
   }
 
   private Void warn(Throwable failure) {
     handle.reactor.log(
         Level.WARNING, "at the end of the future under " + handle + ": " + failure.getMessage());
     return null;
+  }
+
+  private static boolean hasValue(Future<?> done) {
+    try {
+      done.get();
+      return true;
+    } catch (ExecutionException | RuntimeException failed) {
+      return false;
+    } catch (InterruptedException interrupted) {
+      Thread.currentThread().interrupt();
+      return false;
+    }
   }
 
   private static void await(Future<?> future) {

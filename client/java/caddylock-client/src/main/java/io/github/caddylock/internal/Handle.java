@@ -22,6 +22,7 @@ import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
@@ -123,6 +124,27 @@ abstract class Handle implements Held {
           }
         };
     reactor.run(() -> grants.forEach(grant -> grant.onEnd(() -> ended.accept(grant))));
+  }
+
+  /** Begins a task. With an at-least time it is a scheduled job, which reports its outcome. */
+  void beginRun() {
+    if (grants.get(0).isScheduled()) {
+      reactor.run(() -> grants.forEach(Grant::beginRun));
+    }
+  }
+
+  /** Ends a task. A job that has lost one of its locks has failed on all keys. */
+  void endRun(BooleanSupplier endedNormally) {
+    if (!grants.get(0).isScheduled()) {
+      return;
+    }
+
+    boolean normally = endedNormally.getAsBoolean();
+    reactor.run(
+        () -> {
+          boolean succeeded = normally && grants.stream().noneMatch(Grant::isTakenAway);
+          grants.forEach(grant -> grant.endRun(succeeded));
+        });
   }
 
   private Consumer<Outcome<Void>> onAll(BiConsumer<Grant, Outcome<Void>> action) {

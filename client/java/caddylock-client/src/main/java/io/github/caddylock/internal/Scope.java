@@ -34,6 +34,7 @@ final class Scope {
     Scope scope = new Scope(handle);
     try (Ending ending = new Ending(handle)) {
       try {
+        handle.beginRun();
         handle.check();
         scope.enter();
         return ending.after(task.run(lock));
@@ -50,6 +51,7 @@ final class Scope {
 
   /** Reports the end of the lock in place of the exception that the interrupt probably caused. */
   private static void throwEnd(Handle handle, Exception failure) {
+    handle.endRun(() -> false);
     try {
       handle.close();
     } catch (LockException ended) {

@@ -22,12 +22,14 @@ final class FakeKey {
 
   private final Reactor reactor;
   private final LongSupplier tokens;
+  private final Runnable onChange;
   private final TreeMap<Long, Hold> holders = new TreeMap<>();
   private final List<Waiting> queue = new ArrayList<>();
 
-  FakeKey(Reactor reactor, LongSupplier tokens) {
+  FakeKey(Reactor reactor, LongSupplier tokens, Runnable onChange) {
     this.reactor = reactor;
     this.tokens = tokens;
+    this.onChange = onChange;
   }
 
   void acquire(Request request, long wait) {
@@ -54,6 +56,18 @@ final class FakeKey {
   void dropWaitersOf(Object session) {
     queue.removeIf(waiting -> waiting.request.session == session);
     grantWaiters();
+  }
+
+  boolean isHeldBy(String id) {
+    return holders.values().stream().anyMatch(hold -> hold.request.id.equals(id));
+  }
+
+  boolean isFreeFor(int limit) {
+    return queue.isEmpty() && admits(limit);
+  }
+
+  int holderCount() {
+    return holders.size();
   }
 
   /** Returns the error code for a token that does not hold the key. */
@@ -121,6 +135,7 @@ final class FakeKey {
       renew(token, request.lease);
       request.onEnd.accept(token);
     }
+    onChange.run();
   }
 
   private boolean admits(int limit) {

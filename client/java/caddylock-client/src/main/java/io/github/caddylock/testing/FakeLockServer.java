@@ -46,11 +46,13 @@ public final class FakeLockServer implements AutoCloseable {
       new VirtualReactor() {
         @Override
         protected Transport dial(String address, Transport.Listener listener) {
-          FakeSession session = new FakeSession(this, listener::received, FakeLockServer.this::key);
+          FakeSession session =
+              new FakeSession(this, listener::received, FakeLockServer.this::key, pools);
           session.soon(listener::opened);
           return session;
         }
       };
+  private final FakePools pools = new FakePools(reactor);
 
   /** As large as real tokens, so that tests notice a conversion to int or double. */
   private long lastToken = 1L << 60;
@@ -147,7 +149,7 @@ public final class FakeLockServer implements AutoCloseable {
 
   private void openPort(int number) {
     try {
-      port = new FakePort(number, reactor, this::key);
+      port = new FakePort(number, reactor, this::key, pools);
     } catch (IOException e) {
       throw new UncheckedIOException("the fake cannot listen on port " + number, e);
     }
@@ -163,6 +165,7 @@ public final class FakeLockServer implements AutoCloseable {
   }
 
   private FakeKey key(String name) {
-    return keys.computeIfAbsent(name, unused -> new FakeKey(reactor, () -> ++lastToken));
+    return keys.computeIfAbsent(
+        name, unused -> new FakeKey(reactor, () -> ++lastToken, pools::offerSoon));
   }
 }

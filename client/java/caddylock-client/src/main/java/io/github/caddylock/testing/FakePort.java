@@ -26,14 +26,17 @@ final class FakePort {
 
   private final VirtualReactor reactor;
   private final Function<String, FakeKey> keys;
+  private final FakePools pools;
   private final ServerSocket listener;
   private final Set<Socket> sockets = ConcurrentHashMap.newKeySet();
   private final AtomicLong caughtUpTo = new AtomicLong(System.nanoTime());
   private volatile boolean reachable;
 
-  FakePort(int number, VirtualReactor reactor, Function<String, FakeKey> keys) throws IOException {
+  FakePort(int number, VirtualReactor reactor, Function<String, FakeKey> keys, FakePools pools)
+      throws IOException {
     this.reactor = reactor;
     this.keys = keys;
+    this.pools = pools;
     listener = new ServerSocket(number, 0, InetAddress.getByName(HOST));
   }
 
@@ -78,7 +81,7 @@ final class FakePort {
   }
 
   private void serve(Socket socket) {
-    FakeSession session = new FakeSession(reactor, line -> send(socket, line), keys);
+    FakeSession session = new FakeSession(reactor, line -> send(socket, line), keys, pools);
     try {
       socket.setTcpNoDelay(true);
       var lines = new BufferedReader(new InputStreamReader(socket.getInputStream(), UTF_8));

@@ -5,7 +5,9 @@ import io.github.caddylock.internal.core.Reactor;
 import io.github.caddylock.internal.core.Timer;
 import io.github.caddylock.internal.core.Transport;
 import io.github.caddylock.internal.core.Wire;
+import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
@@ -18,18 +20,23 @@ import java.util.regex.Pattern;
 /** The fake's side of a connection. Its client is in memory, or behind the {@link FakePort}. */
 final class FakeSession implements Transport {
   private static final Pattern NAMED_ID = Pattern.compile("(.+)\\.([^.]*)\\.[^.]*");
+  private static final Pattern TAKE = Pattern.compile("\\+take=(\\d+)");
 
   private final Reactor reactor;
   private final Consumer<String> replies;
   private final Function<String, FakeKey> keys;
+  private final FakePools pools;
   private final Set<FakeKey> requested = new HashSet<>();
+  private final List<FakePools.Member> listed = new ArrayList<>();
   private String clientId = UUID.randomUUID().toString();
   private boolean closed;
 
-  FakeSession(Reactor reactor, Consumer<String> replies, Function<String, FakeKey> keys) {
+  FakeSession(
+      Reactor reactor, Consumer<String> replies, Function<String, FakeKey> keys, FakePools pools) {
     this.reactor = reactor;
     this.replies = replies;
     this.keys = keys;
+    this.pools = pools;
   }
 
   @Override
@@ -41,11 +48,21 @@ final class FakeSession implements Transport {
   public void close() {
     closed = true;
     requested.forEach(key -> key.dropWaitersOf(this));
+    pools.dropWaitersOf(this);
   }
 
   /** Executes a request now. A malformed one throws. */
   void serve(String line) {
+    if (!listed.isEmpty() && line.charAt(0) != 'L') {
+      servePool(line.split(" "));
+      return;
+    }
+
     switch (line.charAt(0)) {
+      case 'L' -> {
+        String[] fields = line.split(" ", 3);
+        listed.add(new FakePools.Member(keys.apply(fields[2]), limitIn("/" + fields[1])));
+      }
       case 'H' -> {
         clientId = line.split(" ")[1];
         reply(line.split(" ")[0], "lock/1 active - 1");
@@ -70,12 +87,7 @@ final class FakeSession implements Transport {
   private void acquire(String[] fields) {
     long lease = nanos(fields[1].split("/")[0]);
     int limit = limitIn(fields[1]);
-    long wait =
-        switch (fields[2]) {
-          case "try" -> 0;
-          case "0" -> Timer.NEVER;
-          default -> nanos(fields[2]);
-        };
+    long wait = waitIn(fields[2]);
     Consumer<Long> onEnd =
         token -> reply(token == 0 ? "T" + tag(fields) : fields[0] + " " + token, fields[3]);
     String id = clientId + (tag(fields).isEmpty() ? UUID.randomUUID() : tag(fields));
@@ -83,6 +95,38 @@ final class FakeSession implements Transport {
     FakeKey key = keys.apply(fields[3]);
     requested.add(key);
     key.acquire(new FakeKey.Request(this, id, clientName(), lease, limit, onEnd), wait);
+  }
+
+  private void servePool(String[] fields) {
+    List<FakePools.Member> members = List.copyOf(listed);
+    listed.clear();
+    if (fields[0].startsWith("C")) {
+      String target = clientId + "#" + fields[1];
+      pools.leave(target);
+      members.forEach(member -> member.key().cancel(target));
+      reply(fields);
+      return;
+    }
+
+    Matcher fact = TAKE.matcher(fields[0]);
+    int take = fact.find() ? Integer.parseInt(fact.group(1)) : 1;
+    if (!fields[0].startsWith("A#") || take < 1 || take > members.size()) {
+      throw new IllegalArgumentException("the request does not fit its list");
+    }
+
+    String id = clientId + tag(fields);
+    BiConsumer<String, String> answer = (letter, rest) -> reply(letter + tag(fields), rest);
+    pools.acquire(
+        new FakePools.Demand(this, id, clientName(), nanos(fields[1]), members, take, answer),
+        waitIn(fields[2]));
+  }
+
+  private static long waitIn(String field) {
+    return switch (field) {
+      case "try" -> 0;
+      case "0" -> Timer.NEVER;
+      default -> nanos(field);
+    };
   }
 
   /** Returns name@host for an ID of the form name.host.random. */
@@ -102,6 +146,8 @@ final class FakeSession implements Transport {
   private void keep(String[] fields) {
     if (fields[2].startsWith("who")) {
       reply("W" + tag(fields), keys.apply(fields[3]).blocker(limitIn(fields[2])), fields[3]);
+    } else if (fields[2].equals("can")) {
+      reply("F" + tag(fields), "facts outcome pools");
     } else if (fields[2].equals("ready")) {
       reply("P" + tag(fields));
     } else {
@@ -117,7 +163,7 @@ final class FakeSession implements Transport {
     if (refusal.isPresent()) {
       reply("E" + tag(fields), fields[0].substring(0, 1), refusal.get(), name);
     } else {
-      reply(fields[0], fields[1], name);
+      reply(fields[0].charAt(0) + tag(fields), fields[1], name);
       action.accept(keys.apply(name), token);
     }
   }
@@ -138,7 +184,7 @@ final class FakeSession implements Transport {
   }
 
   private static String tag(String[] fields) {
-    return fields[0].substring(1);
+    return fields[0].split("\\+")[0].substring(1);
   }
 
   private static long nanos(String time) {

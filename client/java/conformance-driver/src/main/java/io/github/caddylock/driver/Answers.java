@@ -28,7 +28,7 @@ final class Answers {
     List<Lock> locks = held instanceof MultiLock several ? several.locks() : List.of((Lock) held);
     StringJoiner tokens = new StringJoiner(",", " token=", "");
     locks.forEach(lock -> tokens.add(Long.toString(lock.token())));
-    return tokens.toString();
+    return tokens + field("key", String.join(",", locks.stream().map(Lock::key).toList()));
   }
 
   static String of(KeyStatus status) {

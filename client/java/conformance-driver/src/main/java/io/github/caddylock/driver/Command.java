@@ -36,6 +36,10 @@ record Command(String id, String verb, Map<String, String> fields) {
     return Long.parseLong(text(name));
   }
 
+  int take() {
+    return Integer.parseInt(text("take"));
+  }
+
   Duration time(String name) {
     return Duration.ofMillis(number(name));
   }

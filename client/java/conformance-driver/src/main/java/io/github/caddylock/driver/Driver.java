@@ -103,16 +103,28 @@ public final class Driver {
   }
 
   private String acquire(Command command) throws InterruptedException {
-    Held held =
-        command.has("keys")
-            ? client.acquireAll(command.list("keys"), command.options())
-            : client.acquire(command.text("key"), command.options());
+    Held held;
+    if (command.has("take")) {
+      held = client.acquireSome(command.list("any"), command.take(), command.options());
+    } else if (command.has("any")) {
+      held = client.acquireAny(command.list("any"), command.options());
+    } else if (command.has("keys")) {
+      held = client.acquireAll(command.list("keys"), command.options());
+    } else {
+      held = client.acquire(command.text("key"), command.options());
+    }
+
     locks.put(command.id(), held);
     return Answers.tokens(held);
   }
 
   private void run(Command command) throws Exception {
-    if (command.has("keys")) {
+    if (command.has("take")) {
+      client.withSome(
+          command.list("any"), command.take(), command.options(), held -> body(command, held));
+    } else if (command.has("any")) {
+      client.withAny(command.list("any"), command.options(), held -> body(command, held));
+    } else if (command.has("keys")) {
       client.withLocks(command.list("keys"), command.options(), held -> body(command, held));
     } else {
       client.withLock(command.text("key"), command.options(), held -> body(command, held));

@@ -16,7 +16,7 @@ public final class Acquisition implements Cancellable {
   private final long waitEnd;
   private final Outcome<List<Grant>> outcome;
   private final List<Grant> grants = new ArrayList<>(1);
-  private Waiter waiter;
+  private KeyWaiter waiter;
 
   /** The number of keys whose acquire has succeeded, and when the acquire of the next began. */
   private int acquired;
@@ -36,7 +36,7 @@ public final class Acquisition implements Cancellable {
     this.work = work;
     this.outcome = outcome;
     stepStart = work.trace.start();
-    waitEnd = options.maxWait().map(wait -> core.now() + wait.toNanos()).orElse(Timer.NEVER);
+    waitEnd = Waiter.endOfWait(core, options);
   }
 
   /** Starts to acquire valid, sorted and distinct keys. */
@@ -64,7 +64,7 @@ public final class Acquisition implements Cancellable {
     // The at-least time counts from the last grant.
     LockOptions step =
         grants.size() == keys.size() - 1 ? options : options.withAtLeast(Duration.ZERO);
-    waiter = new Waiter(core, keys.get(grants.size()), step, work, waitEnd, this::granted);
+    waiter = new KeyWaiter(core, keys.get(grants.size()), step, work, waitEnd, this::granted);
     waiter.start();
   }
 
@@ -130,7 +130,7 @@ public final class Acquisition implements Cancellable {
                   fail(failure);
                 }
               });
-      earlier.forEach(grant -> grant.lease.alignWith(latest.lease, aligned));
+      earlier.forEach(grant -> grant.alignWith(latest, aligned));
     }
   }
 

@@ -6,6 +6,7 @@ import java.util.function.BiConsumer;
  * One request on one connection.
  *
  * @param op the request's letter, or W for a holder lookup
+ * @param members the list before the request, or null
  * @param sequence its position among the calls of the connection
  * @param onEnd receives the reply, or null if none can arrive any more
  */
@@ -14,6 +15,7 @@ record Call(
     char op,
     long tag,
     String key,
+    Members members,
     long sent,
     long sequence,
     BiConsumer<Call, Reply> onEnd) {
@@ -22,6 +24,9 @@ record Call(
   }
 
   boolean isAnsweredBy(Reply reply) {
+    if (members != null) {
+      return reply.tag == tag && reply.op == op && members.fit(reply);
+    }
     return reply.op == letter()
         && key.equals(reply.key)
         && (reply.kind == op || "TME".indexOf(reply.kind) >= 0);

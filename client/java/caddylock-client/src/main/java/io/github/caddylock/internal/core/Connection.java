@@ -45,6 +45,7 @@ final class Connection implements Transport.Listener {
   /** The tokens delivered last, which tell a duplicate reply from a stray grant. */
   private final long[] grants = new long[MAX_GRANTS];
 
+  private Abilities abilities;
   private ClientId id;
   private String accessToken;
   private int nextGrant;
@@ -111,6 +112,9 @@ final class Connection implements Transport.Listener {
     silence.cancel();
     transport.close();
     core.identity.closed(this);
+    if (abilities != null) {
+      abilities.wakeWaiting();
+    }
     if (greeted) {
       core.identity.disconnected(id);
       // The router comes first, so that the failed calls do not pick this connection again.
@@ -127,10 +131,48 @@ final class Connection implements Transport.Listener {
 
   /** Sends a request. Its arguments are empty or end with a space. */
   Call send(char op, long tag, String arguments, String key, BiConsumer<Call, Reply> onEnd) {
-    Call call = new Call(this, op, tag, key, core.now(), ++sequence, onEnd);
-    pending.put(tag, call);
-    write(call.letter() + "#" + Long.toUnsignedString(tag) + " " + arguments + key);
+    return send(op, tag, "", arguments, key, onEnd);
+  }
+
+  /** Sends a request with facts, such as "+outcome=ok". */
+  Call send(
+      char op,
+      long tag,
+      String facts,
+      String arguments,
+      String key,
+      BiConsumer<Call, Reply> onEnd) {
+    return send(
+        new Call(this, op, tag, key, null, core.now(), ++sequence, onEnd), facts, arguments);
+  }
+
+  private Call send(Call call, String facts, String arguments) {
+    pending.put(call.tag(), call);
+    String head = call.letter() + "#" + Long.toUnsignedString(call.tag()) + facts;
+    write(head + " " + arguments + call.key());
     return call;
+  }
+
+  /** Sends the members of a pool, and then their acquire or cancellation. */
+  Call sendList(
+      char op,
+      long tag,
+      String arguments,
+      Members members,
+      int limit,
+      BiConsumer<Call, Reply> onEnd) {
+    members.keys().forEach(key -> write(Wire.member(key, limit)));
+    Call call = new Call(this, op, tag, Members.KEY, members, core.now(), ++sequence, onEnd);
+    return send(call, op == 'A' && members.take() > 1 ? "+take=" + members.take() : "", arguments);
+  }
+
+  /** Asks what the server can do, unless this connection has done so before. */
+  Abilities abilities() {
+    if (abilities == null) {
+      abilities = new Abilities(core.nextTag(), core.now());
+      write("K#" + abilities.tag + " 0 can -");
+    }
+    return abilities;
   }
 
   /** Makes the server ignore requests that are still in transit on other connections. */
@@ -214,6 +256,8 @@ final class Connection implements Transport.Listener {
         lastEcho = Math.max(lastEcho, pingSent);
         pingTag = 0;
       }
+    } else if (abilities != null && reply.tag == abilities.tag) {
+      abilities.learn(reply);
     } else if (reply.op == 0) {
       core.router.noticed(this, reply.address, reply.generation);
     } else {

@@ -19,6 +19,14 @@ public final class Grant {
     LOST
   }
 
+  /** The state of a task with an at-least time, which is a scheduled job. */
+  private enum Run {
+    NONE,
+    RUNNING,
+    SUCCEEDED,
+    FAILED
+  }
+
   final Lease lease;
 
   private final Core core;
@@ -30,6 +38,7 @@ public final class Grant {
   private final Replay.Abandoned toAbandon;
   private final List<Runnable> endListeners = new ArrayList<>();
   private State state = State.HELD;
+  private Run run = Run.NONE;
   private LockLostException.Reason lossReason;
   private RuntimeException lossCause;
   private Timer atMost;
@@ -45,6 +54,7 @@ public final class Grant {
   private boolean toldClosed;
 
   private boolean releaseCalled;
+  private volatile boolean scheduled;
 
   Grant(
       Core core,
@@ -59,6 +69,7 @@ public final class Grant {
     this.key = key;
     this.token = token;
     this.toAbandon = toAbandon;
+    scheduled = !options.atLeast().isZero();
     grantedTo = core.identity.id();
     lease = new Lease(core, this, options);
     core.grants.add(this);
@@ -121,6 +132,27 @@ public final class Grant {
     } else if (state == State.LOST || toldClosed) {
       listener.run();
     }
+  }
+
+  /** Reports whether the lock has an at-least time. It needs no mutex. */
+  public boolean isScheduled() {
+    return scheduled;
+  }
+
+  /** Makes the release report how the job has ended, as far as that is known by then. */
+  public void beginRun() {
+    run = Run.RUNNING;
+    core.router.askAbilities();
+  }
+
+  /** Records how the job has ended. */
+  public void endRun(boolean succeeded) {
+    run = succeeded ? Run.SUCCEEDED : Run.FAILED;
+  }
+
+  /** Reports whether a loss or the client's close has ended the lock. */
+  public boolean isTakenAway() {
+    return !isHeld() && (state == State.LOST || toldClosed);
   }
 
   /** Requests a new lease. */
@@ -201,6 +233,12 @@ public final class Grant {
     if (acquiredAt != Timer.NEVER) {
       work.trace.add(kind, key, token, start, error);
     }
+  }
+
+  /** Gives an earlier key of several the at-least time and the renewals of the last. */
+  void alignWith(Grant last, Outcome<Void> outcome) {
+    scheduled = last.scheduled;
+    lease.alignWith(last.lease, outcome);
   }
 
   void enforceBounds() {
@@ -304,7 +342,12 @@ public final class Grant {
         };
     Release release = new Release(core, key, token, until, traced);
     release.outlastsRefusal = true;
-    release.endsRun = delivered && !options.atLeast().isZero();
+    release.endsRun = delivered && isScheduled();
+    if (run != Run.NONE && isTakenAway()) {
+      release.report(false);
+    } else if (run == Run.SUCCEEDED || run == Run.FAILED) {
+      release.report(run == Run.SUCCEEDED);
+    }
     if (until != 0) {
       release.toGiveUp = lease.unansweredConnections; // A late renewal would extend the lease.
     }

@@ -24,7 +24,17 @@ abstract class Operation {
   /** Whether it keeps searching although every server refuses the client, which may pass. */
   boolean outlastsRefusal;
 
+  /** How long after the question an attempt waits for its server's abilities, or 0 not to ask. */
+  long abilitiesTimeout;
+
+  /** Whether an attempt fails without that answer. */
+  boolean needsAbilities;
+
   private final Timer timer;
+
+  /** The connection whose abilities the next attempt waits for, or null. */
+  private Connection asked;
+
   private boolean awaitsReply;
   private long searchStart = Timer.NEVER;
   private int failures;
@@ -106,6 +116,7 @@ abstract class Operation {
 
   /** Marks the operation as ended, and reports whether it was still running. */
   final boolean finish() {
+    stopAsking();
     timer.cancel();
     core.router.searching.remove(this);
     core.router.pausing.remove(this);
@@ -120,7 +131,41 @@ abstract class Operation {
     connections.add(number);
   }
 
+  /** Sends an attempt, or first waits for the server's abilities if they matter. */
   private void attempt(Connection connection) {
+    stopAsking();
+    if (abilitiesTimeout == 0) {
+      use(connection);
+      return;
+    }
+    if (connection.isClosed()) {
+      retry(connection);
+      return;
+    }
+
+    Abilities abilities = connection.abilities();
+    long answerBy = abilities.askedAt + abilitiesTimeout;
+    if (!abilities.areKnown() && core.now() < answerBy) {
+      asked = connection;
+      abilities.waiting.add(timer);
+      timer.at(answerBy);
+    } else if (!abilities.areKnown() && needsAbilities) {
+      connection.close(Connection.LATE);
+      retry(connection);
+    } else {
+      use(connection);
+    }
+  }
+
+  private void stopAsking() {
+    if (asked != null) {
+      asked.abilities().waiting.remove(timer);
+      asked = null;
+    }
+  }
+
+  /** Sends an attempt now. */
+  void use(Connection connection) {
     awaitsReply = true;
     timer.after(send(connection));
   }
@@ -131,7 +176,9 @@ abstract class Operation {
   }
 
   private void timerFired() {
-    if (awaitsReply) {
+    if (asked != null) {
+      attempt(asked);
+    } else if (awaitsReply) {
       late();
     } else {
       search();

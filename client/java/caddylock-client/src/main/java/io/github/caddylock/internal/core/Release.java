@@ -9,11 +9,15 @@ final class Release extends Repeatable {
   /** How long a caller waits for a release. */
   static final long TIMEOUT = 5 * Timer.SECOND;
 
+  /** A release goes without the job's outcome if the server's abilities take longer than this. */
+  private static final long OUTCOME_TIMEOUT = 500 * Timer.MILLISECOND;
+
   private final long token;
   private final long keepUntil;
   private final Timer patience;
   private Outcome<Void> outcome;
   private long replayUntil;
+  private String facts = "";
 
   /** Marks the release of a lock with an at-least time, so that the server records a run. */
   boolean endsRun;
@@ -26,6 +30,12 @@ final class Release extends Repeatable {
     this.outcome = outcome;
     isCleanup = true;
     patience = core.timer(this::dismissCaller);
+  }
+
+  /** Makes the release tell the server how a scheduled job has ended. */
+  void report(boolean succeeded) {
+    facts = succeeded ? "+outcome=ok" : "+outcome=failed";
+    abilitiesTimeout = OUTCOME_TIMEOUT;
   }
 
   /** Starts the release, which continues in the background while the lease lasts. */
@@ -50,6 +60,11 @@ final class Release extends Repeatable {
   @Override
   long nextTag() {
     return endsRun ? Wire.finalTag(core.nextTag()) : core.nextTag();
+  }
+
+  @Override
+  String factsFor(Connection connection) {
+    return !facts.isEmpty() && connection.abilities().include(Abilities.OUTCOME) ? facts : "";
   }
 
   @Override

@@ -3,6 +3,7 @@ package io.github.caddylock.internal.core;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.BiConsumer;
 
 /**
  * A request that is safe to repeat. After a late attempt it sends another, but still accepts a
@@ -47,6 +48,14 @@ abstract class Repeatable extends Operation {
     return core.nextTag();
   }
 
+  String factsFor(Connection connection) {
+    return "";
+  }
+
+  Call transmit(Connection connection, BiConsumer<Call, Reply> onEnd) {
+    return connection.send(op, nextTag(), factsFor(connection), arguments(), key, onEnd);
+  }
+
   void countAttempt(int delta) {
     attempts += delta;
   }
@@ -58,7 +67,7 @@ abstract class Repeatable extends Operation {
     }
     countAttempt(1);
     connection.giveUp(toGiveUp);
-    current = connection.send(op, nextTag(), arguments(), key, this::ended);
+    current = transmit(connection, this::ended);
     pending.add(current);
     return attemptTimeout;
   }

@@ -4,6 +4,8 @@ import io.github.caddylock.Holder;
 import io.github.caddylock.KeyStatus;
 import java.net.ProtocolException;
 import java.time.Duration;
+import java.util.SortedMap;
+import java.util.TreeMap;
 
 /** A parsed line from a server. Fields that its kind lacks are zero or empty. */
 final class Reply {
@@ -22,6 +24,9 @@ final class Reply {
   KeyStatus status;
   Holder holder;
 
+  /** The tokens in the grant of a pool, by the indexes of their members. */
+  SortedMap<Long, Long> tokens;
+
   /** The server decided the reply after this instant. The connection sets it. */
   long notBefore;
 
@@ -37,12 +42,12 @@ final class Reply {
     require(head.length() == 1 || head.charAt(1) == '#');
     kind = head.charAt(0);
     tag = head.length() == 1 ? 0 : Long.parseUnsignedLong(head.substring(2));
-    op = kind == 'T' ? 'A' : kind == 'W' ? 'K' : kind;
+    op = "TOG".indexOf(kind) >= 0 ? 'A' : kind == 'W' ? 'K' : kind;
     readFields();
     if (position < line.length()) {
       key = line.substring(position);
     }
-    require(!key.isEmpty() || "ARKCQ".indexOf(op) < 0);
+    require(!key.isEmpty() || kind == 'G' || "ARKCQ".indexOf(op) < 0);
   }
 
   static Reply parse(String line) throws ProtocolException {
@@ -83,11 +88,21 @@ final class Reply {
     switch (kind) {
       case 'A', 'R', 'K', 'C', 'X' -> token = number();
       case 'Q' -> status = new KeyStatus(number(), Wire.parseTime(word()), (int) number());
+      case 'G' -> readTokens();
       case 'W' -> readHolder();
       case 'H' -> readHello();
       case 'M' -> readMoved();
       case 'E' -> readError();
-      default -> require(kind == 'T' || kind == 'P');
+      default -> require("TOFP".indexOf(kind) >= 0);
+    }
+  }
+
+  private void readTokens() {
+    tokens = new TreeMap<>();
+    while (position < line.length()) {
+      String[] pair = word().split(":");
+      require(pair.length == 2);
+      tokens.put(number(pair[0]), number(pair[1]));
     }
   }
 
@@ -137,8 +152,11 @@ final class Reply {
   }
 
   private long number() {
-    String digits = word();
-    require(digits.charAt(0) >= '0');
+    return number(word());
+  }
+
+  private static long number(String digits) {
+    require(!digits.isEmpty() && digits.charAt(0) >= '0');
     return Long.parseLong(digits);
   }
 

@@ -64,6 +64,11 @@ final class Router {
     }
   }
 
+  /** Asks the usable connections now, so that a later request need not wait for the answer. */
+  void askAbilities() {
+    usable.forEach(Connection::abilities);
+  }
+
   boolean hasUsable() {
     return !usable.isEmpty();
   }

@@ -4,7 +4,10 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.github.caddylock.LockOptions;
 import java.time.Duration;
+import java.util.HashSet;
+import java.util.List;
 import java.util.Objects;
+import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -42,6 +45,22 @@ public final class Wire {
     }
   }
 
+  /** Rejects an empty list, an invalid key and a duplicate. */
+  public static void checkKeys(List<String> keys) {
+    if (keys.isEmpty()) {
+      throw new IllegalArgumentException("the list of keys is empty; write at least one key");
+    }
+
+    Set<String> seen = new HashSet<>();
+    for (String key : keys) {
+      checkKey(key);
+      if (!seen.add(key)) {
+        throw new IllegalArgumentException(
+            "the key \"" + key + "\" is listed twice; write it once");
+      }
+    }
+  }
+
   /** Formats nanoseconds as seconds, rounded up to the millisecond. */
   public static String time(long nanos) {
     long millis = (nanos + Timer.MILLISECOND - 1) / Timer.MILLISECOND;
@@ -71,6 +90,10 @@ public final class Wire {
       return "0";
     }
     return nanos <= 0 ? "try" : time(nanos);
+  }
+
+  static String member(String key, int limit) {
+    return "L " + (limit == LockOptions.UNLIMITED ? "*" : Integer.toString(limit)) + " " + key;
   }
 
   static String limitSuffix(int limit) {

@@ -4,7 +4,7 @@ import java.lang.System.Logger.Level;
 import java.util.List;
 
 /** Removes a failed acquire from the server, whether it waits there or was granted. */
-final class Withdrawal extends Repeatable {
+class Withdrawal extends Repeatable {
   /** How long a server keeps a silent waiter by default. */
   private static final long WAITER_EXPIRY = 20 * Timer.SECOND;
 

@@ -6,8 +6,9 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.UnaryOperator;
 
-/** A network in virtual time, on which the test plays the server. It answers only hellos. */
+/** A network in virtual time, on which the test plays the server. It answers hellos itself. */
 final class ScriptedNetwork extends VirtualReactor {
   /** The address and the millisecond of each dial, as "a:1@200". */
   final List<String> dials = new ArrayList<>();
@@ -29,6 +30,9 @@ final class ScriptedNetwork extends VirtualReactor {
 
   /** Added to the clock without firing timers, as in a pause of the JVM. */
   long pause;
+
+  /** Returns the reply to a request, as for {@link #reply}, or null to leave it to the test. */
+  UnaryOperator<String> server = request -> null;
 
   private Peer lastPeer;
   String lastTag;
@@ -105,8 +109,14 @@ final class ScriptedNetwork extends VirtualReactor {
         new Timer(ScriptedNetwork.this, () -> listener.received(reply)).after(0);
       } else if (!line.startsWith("P")) {
         lastPeer = this;
-        lastTag = line.substring(1, line.indexOf(' '));
+        lastTag = line.split("[ +]")[0].substring(1);
         requests.add(line.replaceFirst("#\\d+", ""));
+
+        String answer = server.apply(lastRequest());
+        if (answer != null) {
+          String tagged = answer.replace("#", lastTag);
+          new Timer(ScriptedNetwork.this, () -> listener.received(tagged)).after(0);
+        }
       }
     }
 

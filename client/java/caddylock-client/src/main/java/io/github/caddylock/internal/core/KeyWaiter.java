@@ -1,0 +1,83 @@
+package io.github.caddylock.internal.core;
+
+import io.github.caddylock.LockOptions;
+import io.github.caddylock.LockTimeoutException;
+import java.util.function.Consumer;
+
+/** The acquire of one key. */
+final class KeyWaiter extends Waiter<Grant> {
+  KeyWaiter(
+      Core core, String key, LockOptions options, Work work, long waitEnd, Outcome<Grant> outcome) {
+    super(core, key, options, work, waitEnd, outcome);
+  }
+
+  @Override
+  Call transmit(Connection connection, String wait) {
+    String arguments = Wire.time(lease) + Wire.limitSuffix(options.limit()) + " " + wait + " ";
+    return connection.send('A', tag, arguments, key, this::ended);
+  }
+
+  @Override
+  void decided(Call call, Reply reply) {
+    switch (reply.kind) {
+      case 'A' -> granted(call.connection(), reply);
+      case 'T' -> timedOut(call.connection());
+      default -> refused(call.connection(), reply);
+    }
+  }
+
+  @Override
+  void abandon(Connection last) {
+    core.replay.abandon(abandoned(key, last));
+  }
+
+  @Override
+  Withdrawal withdrawal(Outcome<Void> cleaned) {
+    return new Withdrawal(core, key, tag, lease, oldConnections, cleaned);
+  }
+
+  private void granted(Connection connection, Reply reply) {
+    Grant grant = new Grant(core, key, reply.token, options, work, abandoned(key, connection));
+    grant.lease.begin(lease, reply.notBefore, mayQueue);
+    outcome.accept(grant, null);
+  }
+
+  private void timedOut(Connection connection) {
+    abandon(connection);
+    Consumer<Reply> fail =
+        lookup ->
+            outcome.accept(
+                null,
+                new LockTimeoutException(
+                    key,
+                    lookup == null ? null : lookup.holder,
+                    core.grants.exclude(key, options.limit())));
+    if (options.looksUpHolder()) {
+      HolderLookup.start(core, connection, key, options.limit(), fail);
+    } else {
+      fail.accept(null);
+    }
+  }
+
+  /** Only this attempt was refused. An earlier one may still wait or hold the key. */
+  private void refused(Connection connection, Reply reply) {
+    String tooLong = leaseTooLong();
+    if (!reply.isBadLease()) {
+      withdraw(Refusals.of(reply));
+    } else if (options.limit() == 1) {
+      withdraw(Refusals.of(reply, tooLong));
+    } else {
+      // An older server reads the limit as part of the lease. It rejects the lookup too.
+      HolderLookup.start(
+          core,
+          connection,
+          key,
+          1,
+          lookup -> {
+            String reason =
+                lookup == null ? tooLong + ", or " + Refusals.TOO_OLD_FOR_LIMITS : tooLong;
+            withdraw(Refusals.of(reply, connection.tooOld ? Refusals.TOO_OLD_FOR_LIMITS : reason));
+          });
+    }
+  }
+}

@@ -1,0 +1,91 @@
+package io.github.caddylock.internal.core;
+
+import io.github.caddylock.LockOptions;
+import io.github.caddylock.LockRefusedException;
+import io.github.caddylock.LockTimeoutException;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+
+/** The acquire of a pool. Its key only describes the pool, and is never sent. */
+final class PoolWaiter extends Waiter<List<Grant>> {
+  private static final String TOO_OLD =
+      "the server is too old for pools; upgrade caddylock on every node";
+
+  private final Members members;
+
+  PoolWaiter(
+      Core core, Members members, LockOptions options, Work work, Outcome<List<Grant>> outcome) {
+    super(core, members.label(), options, work, endOfWait(core, options), outcome);
+    this.members = members;
+    abilitiesTimeout = core.settings.pingTimeout();
+    needsAbilities = true;
+  }
+
+  @Override
+  void use(Connection connection) {
+    if (connection.abilities().include(Abilities.POOLS)) {
+      super.use(connection);
+    } else if (connection.active) {
+      abort(new LockRefusedException("old-peer", "cannot acquire \"" + key + "\": " + TOO_OLD));
+    } else {
+      connection.link.failure = new IOException("not the active node, and " + TOO_OLD);
+      retry(connection);
+    }
+  }
+
+  @Override
+  Call transmit(Connection connection, String wait) {
+    String arguments = Wire.time(lease) + " " + wait + " ";
+    return connection.sendList('A', tag, arguments, members, options.limit(), this::ended);
+  }
+
+  @Override
+  void decided(Call call, Reply reply) {
+    switch (reply.kind) {
+      case 'G' -> granted(call, reply);
+      case 'T' -> withdraw(new LockTimeoutException(key, null));
+      default -> refused(reply);
+    }
+  }
+
+  @Override
+  void abandon(Connection last) {
+    members.keys().forEach(member -> core.replay.abandon(abandoned(member, last)));
+  }
+
+  /** A server that turned an attempt away may have granted some of several members. */
+  @Override
+  boolean needsWithdrawal() {
+    return super.needsWithdrawal() || (turnedAway && members.take() > 1);
+  }
+
+  @Override
+  Withdrawal withdrawal(Outcome<Void> cleaned) {
+    return new PoolWithdrawal(core, members, tag, lease, oldConnections, cleaned);
+  }
+
+  private void granted(Call call, Reply reply) {
+    List<Grant> grants = new ArrayList<>();
+    for (int index = 0; index < members.keys().size(); index++) {
+      String member = members.keys().get(index);
+      Long token = reply.tokens.get((long) index);
+      Replay.Abandoned unanswered = abandoned(member, call.connection());
+      if (token == null) {
+        core.replay.abandon(unanswered);
+      } else {
+        grants.add(new Grant(core, member, token, options, work, unanswered));
+      }
+    }
+
+    grants.forEach(grant -> grant.lease.begin(lease, call.sent(), false));
+    outcome.accept(grants, null);
+  }
+
+  private void refused(Reply reply) {
+    if (!members.keys().contains(reply.key)) {
+      reply.key = key;
+    }
+    withdraw(reply.isBadLease() ? Refusals.of(reply, leaseTooLong()) : Refusals.of(reply));
+  }
+}
