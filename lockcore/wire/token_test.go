@@ -16,7 +16,8 @@ import (
 
 // exactNumbers are the 64-bit fields that may be JSON numbers. They stay below 2^53, where jq and
 // browsers start to round. A generation has 33 bits, and the others count events.
-var exactNumbers = regexp.MustCompile(`^(its_|last_)?generation$|^(granted|released|forced|expired|timed_out|refused|lag|count|term)$`)
+var exactNumbers = regexp.MustCompile(`^(its_|last_)?generation$|^(granted|released|forced|expired|timed_out|refused|lag|count|term)$` +
+	`|^(conflicts|expired_waited|denied|failovers|failed_handoffs|lost_changes)$`)
 
 var (
 	logMethods = regexp.MustCompile(`^(Debug|Info|Warn|Error|DPanic|Panic|Fatal|Log|With|note)(Context|Attrs)?$`)
