@@ -59,18 +59,25 @@ func (t *Table) MergeRenewal(now Instant, h *Held) []Effect {
 	switch {
 	case holder != nil:
 		t.extendLease(now, holder, h)
-		t.mergeLimit(now, l, holder, h.Limit)
+		t.mergeLimit(now, h)
 	case t.outlivedSuccessor(l, h):
 		lost := &Held{Key: h.Key, Token: t.pastOf(h.Key).lastExcluding(h.Limit), Owner: &Owner{}}
 		t.emit(Effect{Kind: Conflicted, Key: h.Key, Token: h.Token, Owner: h.Owner, Limit: h.Limit.normal(), Lost: lost})
 		t.adopt(now, t.useKey(h.Key), h)
-	case !t.expired.has(t.locks.sum(h.Key), h.Token):
-	case t.pastOf(h.Key).last == h.Token && (l == nil || !l.held()):
+	case t.expiredLast(l, h):
 		t.adopt(now, t.useKey(h.Key), h)
-	default:
+	case t.expired.has(t.locks.sum(h.Key), h.Token):
 		_, _ = t.Merge(now, h) // It fails only for an invalid holder.
 	}
 	return t.effects
+}
+
+// expiredLast reports whether the key is free, and h was its last holder and has expired. l may be nil.
+func (t *Table) expiredLast(l *lock, h *Held) bool {
+	if t.pastOf(h.Key).last != h.Token || l != nil && l.held() {
+		return false
+	}
+	return t.hasExpired(h.Key, h.Token) && !t.shareWasReleased(h)
 }
 
 // outlivedSuccessor reports whether h has expired here, and only a later grant that has expired too stands

@@ -32,11 +32,21 @@ func (t *Table) raiseLimit(now Instant, l, holder *lock, limit Limit) {
 	e.Final = h.Final
 }
 
-// mergeLimit takes over a limit that the holder has raised at another node. The holders that were admitted
+// MergeLimit takes over a limit that the holder has raised at another node. The holders that were admitted
 // there would otherwise evict it.
-func (t *Table) mergeLimit(now Instant, l, holder *lock, limit Limit) {
-	if limit.normal() > t.limitOf(holder) {
-		t.raiseLimit(now, l, holder, limit)
+func (t *Table) MergeLimit(now Instant, h *Held) []Effect {
+	t.resetEffects()
+	if h.valid() {
+		t.mergeLimit(now, h)
+	}
+	return t.effects
+}
+
+func (t *Table) mergeLimit(now Instant, h *Held) {
+	l := t.locks.find(h.Key)
+	holder := t.holderByToken(l, h.Token)
+	if holder != nil && h.Limit.normal() > t.limitOf(holder) {
+		t.raiseLimit(now, l, holder, h.Limit)
 		t.noteUnblocked(l)
 	}
 }

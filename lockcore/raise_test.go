@@ -43,3 +43,30 @@ func TestMergeRestoresARaisedHolderThatExpiredOnlyHere(t *testing.T) {
 		}
 	}
 }
+
+func TestMergeOfASavedHolderTakesOverItsRaisedLimit(t *testing.T) {
+	t.Parallel()
+	table, _ := newTestTable(t)
+	mergeHolder(t, table, 0, remoteHolder(1, Exclusive))
+	table.MergeLimit(0, remoteHolder(1, 2))
+	mergeHolder(t, table, 0, remoteHolder(2, 2))
+
+	if got := tokensByKey(table.Table)["doc"]; !slices.Equal(got, []uint64{1, 2}) {
+		t.Errorf("the tokens are %v, want both", got)
+	}
+}
+
+func TestMergeRestoresAnExpiredHolderFromANodeThatMissedItsRaise(t *testing.T) {
+	t.Parallel()
+	table, _ := newTestTable(t)
+	mergeHolder(t, table, 0, remoteHolder(5, Exclusive))
+	table.Raise(0, &Keep{Key: []byte("doc"), Token: 5, Lease: time.Hour}, 2)
+
+	later := Instant(2 * time.Hour)
+	expect(t, table.Tick(later), Expired)
+	table.MergeRenewal(later, remoteHolder(5, Exclusive))
+
+	if got := tokensByKey(table.Table)["doc"]; !slices.Equal(got, []uint64{5}) {
+		t.Errorf("the tokens are %v, want the renewed holder", got)
+	}
+}

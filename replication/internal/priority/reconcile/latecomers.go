@@ -67,6 +67,11 @@ func (r *Reconciler) mergeSaved(saved *savedLocks, s *shards.Shard, now lockcore
 		r.history.add(s.Index(), key.endedToken(h.Token, privileged)) // Another latecomer may have it too.
 		return s.Table.Reject(now, h), nil
 	}
+
+	if raised := s.Table.MergeLimit(now, h); len(raised) > 0 {
+		return raised, nil
+	}
+
 	effects, err := s.Table.Merge(now, h)
 	for i := range effects {
 		switch e := &effects[i]; {
