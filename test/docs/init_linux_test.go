@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/caddytest"
+	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/languages"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -91,6 +93,33 @@ func TestSingleNodeOfInitKeepsItsLocksWhenNodesAreAdded(t *testing.T) {
 	r.setUp("add-node", ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset))
 	r.repeat(as("default", "caddylock status | grep '3 of 3 voters'"))
 	r.run(as("default", "caddylock keep held --unavailable-after 1m "+token))
+}
+
+// The programs are the conformance drivers, which make their clients from the environment.
+func TestClientEnvOfInitWorksInEveryLanguage(t *testing.T) {
+	t.Parallel()
+	effort.SkipUnlessFull(t, "builds the clients of three languages")
+	var drivers string
+	for _, language := range languages.All {
+		drivers += languages.Check(t, "../../client/"+language, "driver")
+	}
+
+	r := newTrial(t)
+	r.setUp("init --team billing", ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset))
+	r.run(as("billing", "caddylock acquire billing/held --lease 10m --wait 1m"))
+
+	for line := range strings.Lines(drivers) {
+		name, command, _ := strings.Cut(strings.TrimSpace(line), "\t")
+		driver := r.start(as("billing", "'"+strings.ReplaceAll(command, "\t", "' '")+"'"))
+		driver.enter("1 open-env")
+		driver.await("^1 ok")
+
+		driver.enter("2 acquire any=billing/held,billing/" + name)
+		driver.await("^2 ok.* key=billing(/|%2F)" + name)
+
+		driver.enter("3 acquire key=search/other")
+		driver.await("^3 refused.* code=denied")
+	}
 }
 
 func TestValidateAsRootCreatesNoFile(t *testing.T) {

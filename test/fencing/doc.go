@@ -17,4 +17,5 @@
 // The TypeScript and Java holders also take "ignore-error RESOURCE TOKEN", whose work ignores a failed statement.
 //
 // holders/ also has a Django site and a Spring site, with the code of docs/use/transactions.md.
+// Its pytest suite runs docs/examples/conftest.py, which takes PostgreSQL databases from a pool.
 package fencing
