@@ -95,6 +95,9 @@ func TestLimitHoldsBesideARewrite(t *testing.T) {
 		lock + "rewrite /v1/work /work",
 		lock + "root " + t.TempDir() + ";try_files {path} /work {;policy first_exist_fallback;}",
 		"handle_path /v1/* {;" + lock + "}",
+		"uri strip_prefix /v1;route {;" + lock + "}",
+		"rewrite /v1/work /work;handle {;route {;" + lock + "};}",
+		"handle_path /v1/* {;route {;" + lock + "};}",
 		"@v1 path_regexp ^/v1/;lock @v1 k {;wait try;};uri strip_prefix /v1",
 		"lock /work k {;wait try;};uri strip_prefix /v1",
 	} {
@@ -116,14 +119,16 @@ func TestLimitHoldsBesideARewrite(t *testing.T) {
 func TestLoadingWarnsOfHiddenRequestsAndExposedSecrets(t *testing.T) {
 	l := newLab(t, "")
 	for directives, want := range map[string]string{
-		"@v1 `path('/v1/*')`;lock @v1 k;uri strip_prefix /v1":        "inside a route block",
-		"lock /v1/* k;request_header /v1/* A b;uri strip_prefix /v1": "inside a route block",
-		"lock /v1/* k;uri strip_prefix /v1":                          "",
-		"lock k/{header.Authorization}":                              "add the option hash",
-		"lock k/{header.X-Api-Key}":                                  "add the option hash",
-		"lock k/{cookie.id}":                                         "add the option hash",
-		"lock k/{header.Authorization} {;hash;}":                     "",
-		"lock k/{http.auth.user.id}":                                 "",
+		"@v1 `path('/v1/*')`;lock @v1 k;uri strip_prefix /v1":             "inside a route block",
+		"lock /v1/* k;request_header /v1/* A b;uri strip_prefix /v1":      "inside a route block",
+		"lock /v1/* k;uri strip_prefix /v1":                               "",
+		"lock k/{header.Authorization}":                                   "add the option hash",
+		"lock k/{header.X-Api-Key}":                                       "add the option hash",
+		"uri query -a;route {;@a query a=1;lock @a k;}":                   "inside a route block",
+		"handle_path /b/* {;vars a b;};handle {;@a query a=1;lock @a k;}": "",
+		"lock k/{cookie.id}":                                              "add the option hash",
+		"lock k/{header.Authorization} {;hash;}":                          "",
+		"lock k/{http.auth.user.id}":                                      "",
 	} {
 		before := len(l.log())
 		l.load(directives)

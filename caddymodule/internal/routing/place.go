@@ -14,8 +14,10 @@ import (
 // Place is the position of a handler in its block of routes. The zero Place has no routes around it.
 type Place struct {
 	handler caddyhttp.MiddlewareHandler
-	// before has the earlier routes of the block. from begins with the handler's own route.
-	before, from caddyhttp.RouteList
+	// from has the rest of the block, beginning with the handler's own route.
+	from caddyhttp.RouteList
+	// rewriters are the routes of this block and the enclosing ones that may rewrite a request first.
+	rewriters []*caddyhttp.Route
 	// InResponse reports whether the handler runs on behalf of another one, as in handle_response.
 	InResponse bool
 }
@@ -23,25 +25,40 @@ type Place struct {
 // PlaceOf returns the place of the handler that is being provisioned.
 func PlaceOf(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) Place {
 	p := Place{handler: handler}
-	var block caddyhttp.RouteList
 	ancestors := ctx.Modules()
 	for _, module := range ancestors[:max(0, len(ancestors)-1)] {
 		switch module := module.(type) {
 		case *caddyhttp.App:
-			block = Routes(ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server))
+			p.enter(Routes(ctx.Value(caddyhttp.ServerCtxKey).(*caddyhttp.Server)))
 		case *caddyhttp.Subroute:
-			block = module.Routes
+			p.enter(module.Routes)
 		case caddyhttp.MiddlewareHandler:
-			block = nil
-			p.InResponse = true
+			p = Place{handler: handler, InResponse: true}
 		}
+	}
+	return p
+}
+
+// enter moves the place into a nested block, to the route that is being provisioned.
+func (p *Place) enter(block caddyhttp.RouteList) {
+	if len(p.from) > 0 && slices.ContainsFunc(p.from[0].HandlersRaw, isRewrite) {
+		p.rewriters = append(p.rewriters, &p.from[0])
 	}
 
 	// Caddy drops the JSON of each route when it has provisioned the route's handlers.
-	if i := slices.IndexFunc(block, func(route caddyhttp.Route) bool { return route.HandlersRaw != nil }); i >= 0 {
-		p.before, p.from = block[:i], block[i:]
+	own := slices.IndexFunc(block, func(route caddyhttp.Route) bool { return route.HandlersRaw != nil })
+	if own < 0 {
+		p.from, p.rewriters = nil, nil
+		return
 	}
-	return p
+
+	p.from = block[own:]
+	for i, route := range block[:own] {
+		excludesOwn := route.Terminal || route.Group != "" && route.Group == block[own].Group
+		if !excludesOwn && rewrites(route) {
+			p.rewriters = append(p.rewriters, &block[i])
+		}
+	}
 }
 
 // Following yields the later handlers of the block that r will reach, provided that none of them

@@ -12,10 +12,10 @@ import (
 )
 
 // MatchBeforeRewrites makes the handler's route also match the paths that a request had before the
-// rewrites of the block. A Caddyfile runs those first, wherever they are written. It returns false if
+// rewrites on its way. A Caddyfile runs those first, wherever they are written. It returns false if
 // a rewrite can still hide a request from the handler. Call it only in Provision.
 func (p *Place) MatchBeforeRewrites() bool {
-	if !slices.ContainsFunc(p.before, rewrites) || has[*earlierPaths](slices.Concat(p.from[0].MatcherSets...)) {
+	if len(p.rewriters) == 0 || has[*earlierPaths](slices.Concat(p.from[0].MatcherSets...)) {
 		return true
 	}
 
@@ -42,18 +42,22 @@ func (p *Place) MatchBeforeRewrites() bool {
 	}
 
 	own.MatcherSets = append(own.MatcherSets, caddyhttp.MatcherSet{earlier})
-	for i := range p.before {
-		if rewrites(p.before[i]) {
-			earlier.watch(&p.before[i])
-		}
+	for _, route := range p.rewriters {
+		earlier.watch(route)
 	}
 	return complete
 }
 
 // isOther reports whether raw configures another module than the handler's.
 func (p *Place) isOther(raw json.RawMessage) bool {
+	return !configures(raw, caddy.GetModuleName(p.handler))
+}
+
+func isRewrite(raw json.RawMessage) bool { return configures(raw, "rewrite") }
+
+func configures(raw json.RawMessage, handler string) bool {
 	var config struct{ Handler string }
-	return json.Unmarshal(raw, &config) != nil || config.Handler != caddy.GetModuleName(p.handler)
+	return json.Unmarshal(raw, &config) == nil && config.Handler == handler
 }
 
 func rewrites(route caddyhttp.Route) bool {
