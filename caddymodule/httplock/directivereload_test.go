@@ -88,6 +88,22 @@ func TestWaitersAreServedInOrderByTheCurrentConfiguration(t *testing.T) {
 	})
 }
 
+func TestWaiterKeepsAllItsSlotsIfAnotherReloadComesWhileItStartsOver(t *testing.T) {
+	const locks = "lock /0 a;lock b {;wait 1h;};"
+	l := newLab(t, locks)
+	_, finish := l.hold("/")
+	calls := l.queue("b", 1, 1)
+
+	l.load(locks + "forward_auth " + l.backend + " {;uri /login;}")
+	finish()
+	login := l.next("/login")
+	l.load(locks)
+	login.finish()
+
+	l.next("/0").finish()
+	wantAll(calls, 200)
+}
+
 func TestWaiterMustPassTheLoginThatAReloadAdds(t *testing.T) {
 	l := newLab(t, "lock k")
 	_, finish := l.hold("/")

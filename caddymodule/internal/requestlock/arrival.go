@@ -83,6 +83,13 @@ func (v *visit) askToStartOver(h *hold, r *http.Request) {
 		return
 	}
 
+	// The next visit sees only this one, so it must find here what this one has not inherited yet.
+	if previous := v.previous(); previous != nil {
+		v.holds = append(v.holds, previous.holds...)
+		v.queued = v.queued || previous.queued
+		previous.holds = nil
+	}
+
 	v.arrival.outdated = v
 	v.arrival.successor = server
 	v.arrival.request.Body = r.Body
