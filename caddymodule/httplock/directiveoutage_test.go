@@ -140,3 +140,29 @@ func TestFrozenServerCutsNothingAndLeavesTheFallbackLimit(t *testing.T) {
 	wantAll(calls, 200)
 	l.awaitMetric("requests_total", 2, "passed")
 }
+
+func TestSeveralLocksOfARequestDoNotDeadlockUnderTheFallbackLimit(t *testing.T) {
+	l, down := newLab(t, ""), ports.Free(t)
+	lock := func(key, limit string) string {
+		return "lock " + key + " {;wait 1h;fallback_limit " + limit + ";servers " + down + ";};"
+	}
+	login := "forward_auth " + l.backend + " {;uri /login;};"
+	l.load("route /twice {;" + lock("k", "2") + lock("k", "1") + lock("k", "1") + "};" +
+		"route /ab {;" + lock("a", "1") + login + lock("b", "1") + "};" +
+		"route /ba {;" + lock("b", "1") + lock("a", "1") + "}")
+
+	t.Log("a key that is named several times takes one slot")
+	_, finish := l.hold("/twice")
+	l.awaitMetric("in_use", 1)
+	finish()
+
+	t.Log("two requests name their keys in opposite orders")
+	first := l.get("/ab")
+	between := l.next("/login")
+	second := l.get("/ba")
+	l.awaitMetric("waiting", 1, "a")
+	between.finish()
+	l.next("/ab").finish()
+	l.next("/ba").finish()
+	wantAll([]*call{first, second}, 200)
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -69,11 +70,11 @@ func (h *hold) rank() int {
 func (v *visit) takeInOrder(h *hold, r *http.Request) error {
 	var later []*hold
 	for _, other := range v.holds {
-		if other.lock == nil {
+		if !other.running {
 			continue
 		}
 		switch order := compare(other, h); {
-		case order == 0 && other.limiter.Limit <= h.limiter.Limit:
+		case order == 0 && other.satisfies(h.limiter):
 			return nil
 		case order >= 0:
 			later = append(later, other)
@@ -93,22 +94,38 @@ func (v *visit) takeInOrder(h *hold, r *http.Request) error {
 	}
 
 	for _, other := range later {
-		if h.lock != nil && compare(other, h) == 0 {
+		if h.replaces(other) {
 			other.release() // h has the stricter limit, and one request takes one slot.
 		}
 	}
 	return err
 }
 
-// retake gives back the later keys, and takes h and them in order. If h has the key of one of them,
-// h has the stricter limit and replaces it, unless h passes without a lock.
+// satisfies reports whether the slot of h is within the limits of another limiter for the same key.
+func (h *hold) satisfies(l *Limiter) bool {
+	if h.lock != nil {
+		return h.limiter.Limit <= l.Limit
+	}
+	return l.Pass && cmp.Or(h.limiter.FallbackLimit, math.MaxInt) <= cmp.Or(l.FallbackLimit, math.MaxInt)
+}
+
+// replaces reports whether h makes an earlier hold needless, which did not satisfy the limiter of h.
+// A slot without a lock never replaces one with a lock.
+func (h *hold) replaces(earlier *hold) bool {
+	if !h.running || compare(earlier, h) != 0 {
+		return false
+	}
+	return h.lock != nil || earlier.lock == nil && h.satisfies(earlier.limiter)
+}
+
+// retake gives back the later keys, and takes h and them in order. It skips one that h replaces.
 func (v *visit) retake(h *hold, later []*hold, r *http.Request) error {
 	for _, other := range later {
 		other.release()
 	}
 	slices.SortFunc(later, compare)
 	for _, next := range append([]*hold{h}, later...) {
-		if next != h && h.lock != nil && compare(next, h) == 0 {
+		if next != h && h.replaces(next) {
 			continue
 		}
 		if err := v.take(next, r); err != nil {
