@@ -138,6 +138,42 @@ func TestBackEndThatFailsItsHealthCheckGetsNoRequests(t *testing.T) {
 	c.want(200)
 }
 
+func TestBackEndThatAnswers503DoesNotDrainTheQueue(t *testing.T) {
+	l := newLab(t, "")
+	l.loadPool("", "", l.backend, l.addBackend())
+	_, finish := l.hold("/")
+	for range 5 { // The third request waits, unless the machine is so slow that the pause is over.
+		c := l.get("/")
+		poll.Until(t, "the request runs or waits", func() bool { return len(l.arrivals)+l.node().Stats().Waiting > 0 })
+		if len(l.arrivals) == 0 {
+			finish()
+			l.next("/").finish()
+			c.want(200)
+			return
+		}
+
+		l.next("/").answerUnavailable()
+		c.want(503)
+	}
+	t.Error("no request waited for the back end that works")
+}
+
+func TestOnlyBackEndIsNotPausedForAnswering503(t *testing.T) {
+	l := newLab(t, "")
+	l.loadPool("wait try", "", l.backend)
+	for range 3 {
+		c := l.get("/")
+		l.next("/").answerUnavailable()
+		c.want(503)
+	}
+}
+
+func (a *arrival) answerUnavailable() {
+	a.w.Header().Set("Retry-After", "1")
+	a.w.WriteHeader(http.StatusServiceUnavailable)
+	a.finish()
+}
+
 func TestRequestGets503IfAllBackEndsStayDown(t *testing.T) {
 	l := newLab(t, "")
 	l.loadPool("wait 20ms", "", ports.Free(t), ports.Free(t))

@@ -29,6 +29,7 @@ type response struct {
 	aborted error
 	// started is set by the first byte or final status, and finished when the handler has returned.
 	started, finished bool
+	status            int
 	// isStream is set if the answer has started without a length. Otherwise unsent is its rest.
 	isStream bool
 	unsent   int64
@@ -57,6 +58,7 @@ func (w *response) send(status, bytes int) (complete bool, err error) {
 // start reads the length of the answer. The caller holds mu.
 func (w *response) start(status int) {
 	w.started = true
+	w.status = status
 	if w.isHead || status == http.StatusNoContent || status == http.StatusNotModified {
 		return
 	}
@@ -71,6 +73,12 @@ func (w *response) hasStream() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.isStream
+}
+
+func (w *response) hasStatus(status int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.status == status
 }
 
 func (w *response) WriteHeader(status int) {

@@ -67,6 +67,9 @@ func (v *visit) serveUpstreams(h *hold, w http.ResponseWriter, r *http.Request, 
 		h.outcome = "" // Another handler has answered.
 	case failure.StatusCode == http.StatusBadGateway, failure.StatusCode == http.StatusGatewayTimeout:
 		v.noteFailure(h)
+	case v.response.hasStatus(http.StatusServiceUnavailable) && h.hasAlternative():
+		v.connected.Store(true) // Not every transport reports its connections.
+		v.noteFailure(h)
 	case v.ctx.Err() == nil:
 		h.usage.failures.forget(h.upstream)
 	}
@@ -138,6 +141,12 @@ func (v *visit) noteFailure(h *hold) {
 
 func (h *hold) isUp(key string) bool {
 	return h.upstreams.byKey[key].Available() && !h.usage.failures.isPaused(key, strings.TrimPrefix(key, h.key+"/"))
+}
+
+// hasAlternative reports whether another upstream than the request's is up. An answer never pauses the
+// last one, because it may concern only that request.
+func (h *hold) hasAlternative() bool {
+	return slices.ContainsFunc(h.upstreams.keys, func(key string) bool { return key != h.upstream && h.isUp(key) })
 }
 
 // isUsable reports whether the request may go to an upstream now. It avoids one at which it has just
