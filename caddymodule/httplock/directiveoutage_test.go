@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -142,6 +143,7 @@ func TestFrozenServerCutsNothingAndLeavesTheFallbackLimit(t *testing.T) {
 }
 
 func TestSeveralLocksOfARequestDoNotDeadlockUnderTheFallbackLimit(t *testing.T) {
+	effort.SkipUnlessFull(t, "takes 7 seconds")
 	l, down := newLab(t, ""), ports.Free(t)
 	lock := func(key, limit string) string {
 		return "lock " + key + " {;wait 1h;fallback_limit " + limit + ";servers " + down + ";};"
