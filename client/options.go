@@ -149,8 +149,9 @@ type lockOptions struct {
 	// offer, bounded and maxQueue are as in wire.Request.
 	offer, bounded bool
 	maxQueue       uint32
-	// limitOf is the argument of WithMemberLimits, or nil. pool is nil unless the acquire is a pool's.
-	limitOf func(key string) int
+	// limitOf points to the argument of WithMemberLimits, so that the options stay comparable.
+	// pool is nil unless the acquire is a pool's.
+	limitOf *func(key string) int
 	pool    *poolAcquisition
 }
 

@@ -101,7 +101,7 @@ func WithMemberLimits(limitOf func(key string) int) LockOption {
 		if limitOf == nil {
 			return errors.New("WithMemberLimits needs a function")
 		}
-		o.limitOf = limitOf
+		o.limitOf = &limitOf
 		return nil
 	}
 }

@@ -27,7 +27,7 @@ func (p *poolAcquisition) prepare(req *wire.Request, o *lockOptions) error {
 	for i, key := range p.keys {
 		limit := maxHolders(o.limit)
 		if o.limitOf != nil {
-			limit = o.limitOf(key)
+			limit = (*o.limitOf)(key)
 		}
 
 		m := &p.members[i]
