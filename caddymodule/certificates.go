@@ -36,6 +36,8 @@ type nodeCertificate struct {
 	Chain []*x509.Certificate
 	// Source is the certificate's file, or "" if Caddy has loaded or obtained it.
 	Source string
+	// FileError says why Source can no longer be loaded. Chain is then what it had before.
+	FileError string
 }
 
 // certificateSources says where a node's certificates come from. It does not change after
@@ -178,7 +180,11 @@ func cachedCertificate(use certificateUse, name string) (_ nodeCertificate, ok b
 }
 
 func (c *certificateFiles) describe(use certificateUse) nodeCertificate {
-	return nodeCertificate{Use: use, Chain: chainOf(c.current()), Source: c.cert}
+	chain := chainOf(c.current())
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return nodeCertificate{Use: use, Chain: chain, Source: c.cert, FileError: c.warned}
 }
 
 func chainOf(cert *tls.Certificate) []*x509.Certificate {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/x509"
+	"fmt"
 	"slices"
 	"time"
 
@@ -12,6 +13,9 @@ import (
 
 // certificatesInterval is how soon the node learns of a renewed certificate.
 const certificatesInterval = time.Second
+
+// maxFileError limits the characters of an error that the peers get. It may list all names of a certificate.
+const maxFileError = 300
 
 // followCertificates keeps the node informed of a's certificates, until a's configuration ends.
 func (h *host) followCertificates(a *App) {
@@ -52,6 +56,9 @@ func describeCertificates(all []nodeCertificate) (list []replication.Certificate
 				Served: c.Use == useListener || c.Use == useCA && hasIssuedServed(cert, all),
 				From:   cert.NotBefore, Until: cert.NotAfter,
 			})
+			if i == 0 {
+				list[len(list)-1].FileError = fmt.Sprintf("%.*s", maxFileError, c.FileError)
+			}
 		}
 	}
 	return list

@@ -34,6 +34,12 @@ func TestExpiringCertificateIsAProblemUntilItIsRenewed(t *testing.T) {
 		t.Errorf("the status does not name the certificate: %s", body)
 	}
 
+	forOtherKey := ca.sign(certificateTemplate("lock.test"), ca.cert, newKey(t))
+	must(t, os.Rename(writePEM(t, "CERTIFICATE", forOtherKey.Raw), certFile))
+	poll.Until(t, "the failed renewal is a problem", func() bool {
+		return scrape(t, admin)[`caddy_lock_problems{code="certificate-unusable",severity="warning"}`] == "1"
+	})
+
 	renewed := ca.sign(certificateTemplate("lock.test"), ca.cert, key)
 	must(t, os.Rename(writePEM(t, "CERTIFICATE", renewed.Raw), certFile))
 	poll.Until(t, "the problem has ended", func() bool { return scrape(t, admin)[problem] == "0" })

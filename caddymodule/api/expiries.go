@@ -16,7 +16,7 @@ const maxTokenExpiries = 20
 var endOfTime = time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // expiries returns the ends of the nodes' certificates and of the access tokens, the earliest first. A
-// certificate that several nodes have is listed once.
+// certificate that several nodes have is listed once, and again for each node whose file is unusable.
 func (v *view) expiries(byNode map[string][]replication.Certificate) []adminapi.Expiry {
 	list := []adminapi.Expiry{}
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
@@ -25,7 +25,7 @@ func (v *view) expiries(byNode map[string][]replication.Certificate) []adminapi.
 			same := func(other adminapi.Expiry) bool {
 				return other.Kind == e.Kind && other.Name == e.Name && other.Until.Equal(e.Until)
 			}
-			if !slices.ContainsFunc(list, same) {
+			if e.FileError != "" || !slices.ContainsFunc(list, same) {
 				list = append(list, e)
 			}
 		}
@@ -46,5 +46,8 @@ func expiryOf(c *replication.Certificate, node string) adminapi.Expiry {
 	if c.CA {
 		kind = adminapi.ExpiryCA
 	}
-	return adminapi.Expiry{Kind: kind, Name: c.Name, Node: node, File: c.File, Served: c.Served, From: c.From.UTC(), Until: c.Until.UTC()}
+	return adminapi.Expiry{
+		Kind: kind, Name: c.Name, Node: node, File: c.File, FileError: c.FileError,
+		Served: c.Served, From: c.From.UTC(), Until: c.Until.UTC(),
+	}
 }

@@ -42,6 +42,8 @@ type Expiry struct {
 	// Node is the peer that has the certificate. It is empty for the responding node.
 	Node string `json:"node,omitempty"`
 	File string `json:"file,omitempty"`
+	// FileError says why the node rejects what File has now, and keeps this certificate.
+	FileError string `json:"file_error,omitempty"`
 	// Served reports whether clients must verify the certificate to connect.
 	Served bool `json:"served,omitempty"`
 	// From and Until are the bounds of the validity. A token has no From.

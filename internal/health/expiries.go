@@ -39,6 +39,11 @@ func (j *judge) expiries() {
 const longestLeft = 200 * 365 * 24 * time.Hour
 
 func (j *judge) certificate(e *adminapi.Expiry) {
+	if e.FileError != "" {
+		e.Severity = certificateUnusable.Severity
+		j.report(certificateUnusable, "The files of the "+e.Subject()+" have become unusable, so it lasts only until a restart.", e.File, e.FileError).Node = e.Node
+	}
+
 	left := time.Duration(e.Left)
 	switch {
 	case left <= 0 && e.Kind == adminapi.ExpiryCA && !e.Served:

@@ -137,6 +137,10 @@ var verdicts = map[string]struct {
 		s.certificate(adminapi.ExpiryCA, 7*day, day)
 		s.certificate(adminapi.ExpiryCA, 3650*day, 31*day)
 	}},
+	"failed renewal": {"certificate-unusable", "lock on b.*wrong key", func(s *scene) {
+		s.certificate(adminapi.ExpiryCertificate, 365*day, 300*day)
+		s.Expiries[0].FileError = "wrong key"
+	}},
 	"CA near its end":     {"certificate-expiring", "CA certificate lock on b.*29d left", func(s *scene) { s.certificate(adminapi.ExpiryCA, 3650*day, 29*day) }},
 	"expired certificate": {"certificate-expired", "lock on b expired at 2027-03-28.*/cert.pem", func(s *scene) { s.certificate(adminapi.ExpiryCertificate, 90*day, -day) }},
 	"expired clients' CA": {"ca-expired", "", func(s *scene) { s.certificate(adminapi.ExpiryCA, 90*day, -day) }},

@@ -64,6 +64,7 @@ var (
 	repeatedFailovers   = warning("repeated-failovers", "Find the node that crashes or is cut off. Meanwhile, keep the role from it with 'caddylock drain'.")
 	handoffsFail        = warning("handoffs-fail", "The log event 'handoff-failed' names the other node. Check that node's log.")
 	caExpired           = warning("ca-expired", "Replace it and the certificates that it has issued, or stop trusting it if none is in use.")
+	certificateUnusable = warning("certificate-unusable", "Give the node a current certificate for its name, and the matching key, before you restart it.")
 	certificateExpiring = warning("certificate-expiring", renew)
 	tokenExpired        = warning("token-expired", replaceToken)
 	tokenExpiring       = warning("token-expiring", replaceToken)

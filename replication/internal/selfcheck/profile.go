@@ -29,6 +29,8 @@ type Certificate struct {
 	// From and Until are the bounds of its validity.
 	From  time.Time `json:"From"`
 	Until time.Time `json:"Until"`
+	// FileError says why the node rejects what File has now, and keeps this certificate.
+	FileError string `json:"FileError,omitempty"`
 }
 
 // Profile returns this node's profile, which the caller must not change. The pointer changes when the
