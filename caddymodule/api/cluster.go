@@ -16,6 +16,8 @@ import (
 // clusterRoute returns the GET handler of a path that any node answers for its cluster, or nil.
 func clusterRoute(path string) serveFunc {
 	switch path {
+	case "/status":
+		return serveStatus
 	case "/keys":
 		return serveClusterKeys
 	case "/browse":

@@ -197,3 +197,26 @@ func TestQuestionsKeepTheirEncodingAndOnlyRead(t *testing.T) {
 		}
 	}
 }
+
+func TestStandbyShowsTheActiveNodesProblemsWithTheOperatorsRights(t *testing.T) {
+	inBothEngines(t, func(t *testing.T, a, b, _ *member) {
+		policy := access.Policy{Grants: []access.Grant{{Right: access.Acquire, Key: "own/", Prefix: true}}}
+		a.settings.Options.Access = policy.Rules()
+		a.Reconfigure(a.settings)
+		caller := nodetest.Dial(t, a.addr)
+		for range 100 {
+			caller.Send("A 60 0 other/1")
+		}
+
+		request := httptest.NewRequest(http.MethodGet, "/status?cluster=true", nil)
+		poll.Until(t, "an administrator sees the denied key on the standby", func() bool {
+			w := httptest.NewRecorder()
+			err := serveStatus(&view{node: b.Node, operator: access.Administrator}, w, request)
+			return err == nil && strings.Contains(w.Body.String(), "other/1")
+		})
+		poll.Until(t, "a limited operator sees only that requests were denied", func() bool {
+			got := string(get[json.RawMessage](b, "/status?cluster=true", http.StatusOK))
+			return strings.Contains(got, a.addr+" reports: The access rules") && !strings.Contains(got, "other/")
+		})
+	})
+}

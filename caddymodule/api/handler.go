@@ -163,8 +163,6 @@ type serveFunc = func(v *view, w http.ResponseWriter, r *http.Request) error
 // endpoint returns the handlers for path by method, or nil for an unknown path.
 func (h *Handler) endpoint(path string) map[string]serveFunc {
 	switch path {
-	case "/status":
-		return map[string]serveFunc{http.MethodGet: serveStatus}
 	case "/usages":
 		return map[string]serveFunc{http.MethodGet: serveUsages}
 	case "/may":

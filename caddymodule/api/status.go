@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"time"
 
@@ -15,11 +16,35 @@ import (
 var started = time.Now()
 
 func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
-	if _, err := parseParameters(r); err != nil {
+	p, err := parseParameters(r, "cluster")
+	if err != nil {
 		return err
 	}
+	cluster, err := p.optionalBool("cluster")
+	if err != nil {
+		return err
+	}
+
 	status, stats := v.node.Status(), v.node.Stats()
-	return writeJSON(w, v.status(&status, &stats))
+	own := v.status(&status, &stats)
+	if cluster != nil && *cluster {
+		v.includePeers(r, own)
+	}
+	return writeJSON(w, own)
+}
+
+// problemsTimeout is shorter than askTimeout, because the status is needed most when a peer hangs.
+const problemsTimeout = time.Second
+
+// includePeers adds the problems that only the other nodes can see.
+func (v *view) includePeers(r *http.Request, own *adminapi.Status) {
+	ctx, cancel := context.WithTimeout(r.Context(), problemsTimeout)
+	defer cancel()
+
+	all, _ := askAll(v, r.WithContext(ctx), own) // The status already reports an unreachable or older peer.
+	for _, peer := range all[1:] {
+		health.Include(own, peer)
+	}
 }
 
 // StatusOf returns an administrator's response to /status, from the node's current status and statistics.

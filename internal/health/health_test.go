@@ -274,3 +274,27 @@ func TestEachFaultHasOneAlert(t *testing.T) {
 		}
 	}
 }
+
+func TestPeerAddsOnlyWhatThisNodeCannotSee(t *testing.T) {
+	t.Parallel()
+	seenByBoth := func(s *scene) {
+		s.Held = 95
+		s.job(adminapi.MonitoredKey{Overdue: true})
+	}
+	own := judged(seenByBoth)
+	peer := judged(func(s *scene) {
+		seenByBoth(s)
+		s.Node = "b"
+		s.Journal.Error = "no space left"
+		s.Connections = 10
+	})
+	Include(&own.Status, &peer.Status)
+
+	var got []string
+	for _, p := range own.Problems {
+		got = append(got, p.Code+"@"+p.Node)
+	}
+	if want := []string{"journal-fails@b", "job-overdue@", "near-limit@", "near-limit@b"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

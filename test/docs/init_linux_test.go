@@ -65,6 +65,8 @@ func TestClusterOfInitIsClosedAndServesItsOperator(t *testing.T) {
 	} {
 		r.expect(as("search", refused+" || echo exit $?"), "^exit 77$")
 	}
+	r.repeat(as("search", "caddylock status --address ${LOCK_STATUS_URL##*,} | grep requests-denied"))
+	r.repeat(as("search", "caddylock denials --address ${LOCK_STATUS_URL##*,} 2>&1 | grep 'the active node is'"))
 	for _, command := range []string{"drain", "recover"} {
 		r.expect(as("search", "caddylock "+command+" || echo exit $?"), "(?s)acts on one node.*^exit 64$")
 	}

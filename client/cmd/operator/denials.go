@@ -56,6 +56,10 @@ func (d *denials) run(ctx context.Context, args []string) error {
 	if err := d.admin.get(ctx, "/lock/denials", nil, &all); err != nil {
 		return err
 	}
+	if all.Active != "" && all.Active != all.Node {
+		d.sys.PrintStderr("each node lists only its own denials, and the active node is " + printable(all.Active))
+	}
+
 	screen := newScreen(d.sys)
 	if d.json {
 		return screen.print(jsonLines(all.Denials))

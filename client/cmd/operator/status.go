@@ -88,15 +88,31 @@ func (s *status) redraw(ctx context.Context, screen *screen) error {
 	return nil
 }
 
-func (s *status) render(ctx context.Context, screen *screen) (string, error) {
+// fetch returns the node's status, with the problems of its whole cluster if its release knows them.
+func (s *status) fetch(ctx context.Context) (adminapi.Status, error) {
 	var state adminapi.Status
 	if err := s.admin.get(ctx, "/lock/status", nil, &state); err != nil {
-		return "", err
+		return state, err
 	}
 	if state.Problems == nil { // An earlier release does not judge its own health.
 		var denied adminapi.Denials
 		_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // It may lack this endpoint too.
 		health.Judge(&state, denied.Denials, time.Now())
+		return state, nil
+	}
+	if len(state.Peers) == 0 {
+		return state, nil
+	}
+
+	var whole adminapi.Status
+	err := s.admin.get(ctx, "/lock/status", url.Values{"cluster": {"true"}}, &whole)
+	return whole, err
+}
+
+func (s *status) render(ctx context.Context, screen *screen) (string, error) {
+	state, err := s.fetch(ctx)
+	if err != nil {
+		return "", err
 	}
 	if s.json {
 		return string(cli.JSONLine(state)), nil
