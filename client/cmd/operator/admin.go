@@ -181,6 +181,11 @@ const noSuchPath = "there is nothing at this path"
 var errUnknownPath = errors.New("does not offer this command, so it is a status page or an earlier release; " +
 	"set --address to the admin endpoint, or restart caddy with this release")
 
+// deniedError rejects the operator's login or rights, so another attempt is useless.
+type deniedError string
+
+func (e deniedError) Error() string { return string(e) }
+
 // unreachable explains why a request got no response.
 func (a *adminClient) unreachable(err error) error {
 	if a.pages != nil {
@@ -209,7 +214,9 @@ func (a *adminClient) explain(status int, response []byte) error {
 	}
 	code := cli.ExitOther
 	switch status {
-	case http.StatusConflict, http.StatusForbidden:
+	case http.StatusForbidden:
+		return cli.ExitErrorf(cli.ExitRefused, "caddy at %s: %w", a.address, deniedError(body.Error))
+	case http.StatusConflict:
 		code = cli.ExitRefused
 	case http.StatusBadRequest:
 		code = cli.ExitUsage

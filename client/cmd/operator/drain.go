@@ -68,7 +68,7 @@ func (d *drain) run(ctx context.Context, args []string) error {
 		if err == nil {
 			return newScreen(d.sys).print(message + "\n")
 		}
-		if cli.ExitCode(err) != cli.ExitRefused || time.Now().After(deadline) {
+		if cli.ExitCode(err) != cli.ExitRefused || cli.Wraps[deniedError](err) || time.Now().After(deadline) {
 			return err
 		}
 		if !sleep(ctx, pause) {

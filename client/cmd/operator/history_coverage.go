@@ -23,9 +23,13 @@ func coverageLines(c *adminapi.Coverage, since time.Duration) (lines []string) {
 		return singleNodeLines(c, asked)
 	}
 
-	if c.KnownSince.IsZero() {
+	missesStart := func(g adminapi.Gap) bool { return !g.From.IsZero() && g.From.Before(c.KnownSince) }
+	switch {
+	case c.KnownSince.IsZero():
 		lines = append(lines, "no node that answers has been active, so there is no history")
-	} else {
+	case len(c.Unanswered) > 0 && slices.ContainsFunc(c.Unknown, missesStart):
+		lines = append(lines, "the history of the nodes that answer begins at "+localTime(c.KnownSince))
+	default:
 		lines = append(lines, "the history begins at "+localTime(c.KnownSince))
 	}
 

@@ -90,3 +90,11 @@ func TestHistoryNamesTheUnknownTimesThatWereAskedFor(t *testing.T) {
 		}
 	}
 }
+
+func TestHistoryDoesNotClaimToBeginAfterTheTimeOfASilentNode(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	gaps := []adminapi.Gap{{From: now.Add(-time.Hour), Until: now, Node: "b"}}
+	coverage := adminapi.Coverage{Now: now, KnownSince: now, Unknown: gaps, Unanswered: gaps}
+	wantParts(t, coverageLines(&coverage, 0)[0], "of the nodes that answer")
+}

@@ -50,3 +50,10 @@ func TestDenialsNameTheRuleAndTellUnicodeFormsApart(t *testing.T) {
 		{Key: adminapi.KeyOf("caf\u00e9"), Reason: "wrong-limit", Rule: "limit 5 caf*"}, {Key: adminapi.KeyOf("cafe\u0301 2")},
 	})...), "\ncaf\u00e9 ", "wrong-limit (rule: limit 5 caf*)", `"cafe\u0301\x202"`)
 }
+
+func TestQueueOfAPoolIsNotListedAsAFreeKey(t *testing.T) {
+	t.Parallel()
+	for key, want := range map[string]string{"gpu/{0..3}": "a pool", "gpu/0": "none"} {
+		wantParts(t, keyRows(&adminapi.Lock{Key: adminapi.KeyOf(key), Waiters: 1})[0][1].text, want)
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 const (
@@ -180,6 +181,8 @@ func keyRows(l *adminapi.Lock) (rows [][]cell) {
 		rows = append(rows, cells(key, printable(holderName(&h.Holder)), formatDuration(h.HeldFor), leftText(&h), kindText(h.Sharing), "", ""))
 	}
 	switch others := l.Holders - len(holds); {
+	case len(holds) == 0 && wire.MembersNamedBy([]byte(l.Raw())) != nil:
+		rows = append(rows, cells(key, "a pool; see 'pools'", "", "", "", "", ""))
 	case len(holds) == 0:
 		rows = append(rows, cells(key, "none", "", "", "", "", ""))
 	case others > 0 && (l.HoldList == nil || l.MoreHolds):

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -75,8 +76,18 @@ func (a *adminClient) selectPages() ([]*url.URL, error) {
 		return pages, err
 	}
 	return slices.DeleteFunc(pages, func(page *url.URL) bool {
-		return !slices.Contains([]string{page.Hostname(), page.Host, page.String()}, a.address)
+		return !slices.Contains([]string{page.Hostname(), page.Host, page.String(), nodeOf(page)}, a.address)
 	}), nil
+}
+
+// nodeOf returns the address under which the status lists the node of a page, if the ports are those that
+// init chooses. It returns "" for a URL without a port.
+func nodeOf(page *url.URL) string {
+	port, err := strconv.Atoi(page.Port())
+	if err != nil {
+		return ""
+	}
+	return net.JoinHostPort(page.Hostname(), strconv.Itoa(port-adminapi.PageOffset))
 }
 
 // newStatusPages reads the login and the TLS settings from the environment.
@@ -195,7 +206,10 @@ func (p *statusPages) choose(ctx context.Context) (string, error) {
 // certificates name flags that these commands lack.
 func pageFailure(page string, err error) error {
 	reason := err.Error()
+	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
+	case invalid.Reason == x509.Expired:
+		reason += "; if this machine's clock is right, renew the certificate, with 'caddylock renew-certs' if init has issued it"
 	case cli.Wraps[x509.UnknownAuthorityError](err):
 		reason += "; set LOCK_TLS_CA to the certificate of the issuing CA"
 	case cli.Wraps[tls.RecordHeaderError](err):
@@ -211,7 +225,7 @@ func pageFailure(page string, err error) error {
 func explainPage(page string, status int, message string) error {
 	switch {
 	case status == http.StatusUnauthorized:
-		return cli.ExitErrorf(cli.ExitRefused, "the status page at %s needs a valid login; check %s and %s", page, userVariable, passwordFileVariable)
+		return cli.ExitErrorf(cli.ExitRefused, "the status page at %s %w; check %s and %s", page, deniedError("needs a valid login"), userVariable, passwordFileVariable)
 	case strings.HasPrefix(message, noSuchPath):
 		return cli.ExitErrorf(cli.ExitOther, "the status page at %s does not offer this command; handoff, drain and recover need the option handoff in its lock_status block", page)
 	case message == "":

@@ -1,6 +1,9 @@
 package operator
 
 import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -8,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
@@ -74,7 +78,7 @@ func TestFailuresOfPagesNameTheirCause(t *testing.T) {
 func TestAddressSelectsOnePageOrAnAdminEndpoint(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]string{
-		"": "[https://a:7311 https://b:7311]", "b": "[https://b:7311]", "b:7311": "[https://b:7311]",
+		"": "[https://a:7311 https://b:7311]", "b": "[https://b:7311]", "b:7311": "[https://b:7311]", "b:7301": "[https://b:7311]",
 		"https://c/locks/": "[https://c/locks]", "b:2019": "[]", "unix//run/admin.sock": "[]",
 	} {
 		a := clientOf("https://a:7311", "https://b:7311/")
@@ -95,4 +99,23 @@ func TestPasswordLeavesTheMachineOnlyEncrypted(t *testing.T) {
 	a := clientOf("http://lock-a.example.com")
 	a.sys.Environ = append(a.sys.Environ, "LOCK_STATUS_USER=admin", "LOCK_STATUS_PASSWORD_FILE="+file)
 	wantParts(t, fmt.Sprint(a.resolve()), "unencrypted")
+}
+
+func TestDrainDoesNotRetryWithoutLoginOrRight(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+
+	for _, status := range []int{http.StatusUnauthorized, http.StatusForbidden} {
+		d := drain{handoff: handoff{admin: clientOf(newPage(t, status, `{"error":"no"}`).URL)}, wait: time.Hour}
+		if err := d.run(ctx, nil); cli.ExitCode(err) != cli.ExitRefused {
+			t.Errorf("status %d: got %v, want the refusal", status, err)
+		}
+	}
+}
+
+func TestExpiredCertificateOfAPageNamesTheRemedy(t *testing.T) {
+	t.Parallel()
+	expired := &tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}}
+	wantParts(t, pageFailure("https://a:7311", expired).Error(), "renew-certs")
 }

@@ -9,12 +9,12 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const (
-	// pageOffset is the distance from a node's lock port to the port of its status page.
-	pageOffset = 10
+	pageOffset = adminapi.PageOffset
 	maxPort    = 65535 - pageOffset
 	// maxNodes is the server's limit on peers.
 	maxNodes = 16
