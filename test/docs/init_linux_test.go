@@ -124,6 +124,19 @@ func TestClientEnvOfInitWorksInEveryLanguage(t *testing.T) {
 	}
 }
 
+func TestFurtherLoginsOfInitGetNoMetrics(t *testing.T) {
+	t.Parallel()
+	r := newTrial(t)
+	printed := r.run(`caddylock init --dir "$DIR" ` + ports.FreeWithOffset(t, pageOffset))
+	r.run(`sed -i '/^\t\tadmin /{p;s/admin/anna/}' "$DIR"/nodes/*/Caddyfile`)
+	r.run(serverCommand.FindString(printed))
+
+	const scrape = `curl -s -o /dev/null -w '%%{http_code}\n' --cacert "$LOCK_TLS_CA" -u "%s:$(cat "$DIR/%s/password")" "$LOCK_STATUS_URL/metrics"`
+	r.expect(as("default", fmt.Sprintf(scrape, "prometheus", "prometheus/caddylock")), "^200$")
+	r.expect(as("default", fmt.Sprintf(scrape, "admin", "operator")), "^200$")
+	r.expect(as("default", fmt.Sprintf(scrape, "anna", "operator")), "^40[34]$")
+}
+
 func TestValidateAsRootCreatesNoFile(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {

@@ -42,12 +42,17 @@ func prepareTeam(f *folder, t team) (string, error) {
 	if err := c.addTeam(t); err != nil {
 		return "", err
 	}
-	return fmt.Sprintf(`Added the team %s, which may lock %s
 
+	var overlap string
+	if unlimitedDefault.MatchString(c.settings) && t.name != "default" {
+		overlap = "The team default may lock these keys too. To prevent that, narrow its rules in " + settingsFile + ".\n"
+	}
+	return fmt.Sprintf(`Added the team %s, which may lock %s
+%s
 Next steps:
 1. Apply the rules to each node:
 %s2. Give the team the folder %s. LOCK_TLS_CA in client.env must name its ca.pem.
-`, t.name, strings.Join(t.keys, " "), c.applyCommands("reload", c.nodes), c.path(t.dir())), nil
+`, t.name, strings.Join(t.keys, " "), overlap, c.applyCommands("reload", c.nodes), c.path(t.dir())), nil
 }
 
 // team is a client of the access rules.
@@ -72,6 +77,8 @@ var (
 	// keyPattern matches the patterns that need no quotes in a Caddyfile.
 	keyPattern  = regexp.MustCompile(`^([\pL\pN_./:@=+-]+\*?|\*)$`)
 	accessBlock = regexp.MustCompile(`(?m)^[ \t]*access[ \t]+\{.*\n`)
+	// unlimitedDefault matches the team that init adds without --team, while it may lock every key.
+	unlimitedDefault = regexp.MustCompile(`client default \{[^}]*allow acquire \*\s`)
 )
 
 func (t team) check() error {

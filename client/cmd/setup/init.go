@@ -168,7 +168,8 @@ func contentsText(c *cluster) string {
   prometheus/  the scrape configuration and the alert rules
   ca/          the CA, whose key belongs on no node
 
-`, c.dir)
+Nodes: %s
+`, c.dir, join(c.nodes, node.address, " "))
 }
 
 func nextSteps(c *cluster, first team) string {

@@ -35,7 +35,7 @@ func parseNodes(args []string) (nodes []node, err error) {
 		return nil, cli.UsageErrorf("expected the name or address of each node, such as lock-a.example.com or 10.0.0.1:7301")
 	}
 	for _, arg := range args {
-		addrs, err := input.Addresses(arg)
+		addrs, err := input.Addresses(strings.TrimSuffix(arg, ",")) // The shell splits "a, b" after the comma.
 		if err != nil {
 			return nil, cli.UsageErrorf("address %w", err)
 		}

@@ -297,3 +297,19 @@ func TestAnotherCASignsOnceTheNodesTrustIt(t *testing.T) {
 	moved.run("renew-certs", cli.ExitOK)
 	moved.certificate("a", "a")
 }
+
+func TestInitTakesCommasWithSpacesAndNamesItsNodes(t *testing.T) {
+	t.Parallel()
+	newDesk(t).run("init a, b, c", cli.ExitOK, "Nodes: a:7301 b:7301 c:7301")
+}
+
+func TestAddTeamSaysThatTheDefaultTeamSharesItsKeys(t *testing.T) {
+	t.Parallel()
+	newDesk(t, "init a").run("add-team x", cli.ExitOK, "The team default may lock these keys too")
+	newDesk(t, "init a --team y").run("add-team x", cli.ExitOK, "x/*\n\nNext steps")
+}
+
+func TestPrometheusOfATrialEvaluatesAsOftenAsItScrapes(t *testing.T) {
+	t.Parallel()
+	wantParts(t, newDesk(t, "init localhost").files()["prometheus/prometheus.yml"], "scrape_interval: 15s", "evaluation_interval: 15s")
+}

@@ -26,7 +26,7 @@ if ! grep -q caddylock/targets.yml $config; then
 		sed -n "/^$list:/,/^\$/{/^ /p}" prometheus.yml | sed -i "/^$list:/r /dev/stdin" $config.new
 	done
 	promtool check config $config.new >/dev/null ||
-		fail "cannot extend $config; copy the two entries of $PWD/prometheus.yml into it, and run this again"
+		fail "cannot extend $config; copy the rule file and the job of $PWD/prometheus.yml into it, and run this again"
 	mv --backup=simple $config.new $config
 fi
 

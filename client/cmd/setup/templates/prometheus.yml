@@ -1,3 +1,6 @@
+global:
+  evaluation_interval: 15s
+
 rule_files:
   - caddylock/alerts.yml
 
