@@ -13,6 +13,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 // runJob takes a key as a scheduled job does, and finishes at once.
@@ -275,4 +276,24 @@ func TestHistoryBlamesNeitherAFinishedRunNorAReader(t *testing.T) {
 	p.await("#history tbody", "run ended", "already ran on", "queued behind “writer")
 	p.awaitTrue(`document.querySelectorAll("#history .badge:is(.good, .bad)").length === 1`)
 	p.wantCleanConsole()
+}
+
+func TestStandbyShowsRejectionsAndDatesItsPlots(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 2, Options: "max_keys 1"})
+	caller := nodetest.Dial(t, cluster.Active().Addr)
+	caller.Acquire("600", "first")
+	caller.Send("A 60 0 second")
+
+	url := cluster.urls[cluster.Others(cluster.Active())[0]]
+	p := open(t, startBrowser(t), url, desktop)
+	p.await(problem("limit-reached"), cluster.Active().Addr+" reports", "max_keys")
+
+	if _, err := chromedp.Call(p.ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: yesterday}); err != nil {
+		t.Fatal(err)
+	}
+	p.do(chromedp.Navigate(url))
+	p.await("figure:last-child", "peak 45 min")
+	if text := p.text("figure:last-child"); strings.Contains(text, "now") {
+		t.Errorf("a value from a minute ago is shown as current: %s", text)
+	}
 }

@@ -27,7 +27,7 @@ async function refresh() {
 	updateDates();
 	let status, links;
 	try {
-		[status, links] = await Promise.all([request("status"), request("links")]);
+		[status, links] = await Promise.all([request("status?cluster=true"), request("links")]);
 	} catch (error) {
 		showFailure(error);
 		return;

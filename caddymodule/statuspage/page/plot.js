@@ -4,6 +4,8 @@ import { setChildren } from "./update.js";
 
 // The room for one label of the time axis, in pixels.
 const tickWidth = 44;
+// How long a value is labelled "now", in milliseconds. A standby gets only one for each minute.
+const freshFor = 10000;
 
 // Plot is a line over a scale of values and one of times, labelled with its latest and peak values.
 // Under the pointer it shows the value of that time. Its coordinates are percentages.
@@ -97,7 +99,8 @@ export class Plot {
 	#point(event) {
 		this.#pointer = event;
 		const point = event ? this.#pointAt(event) : this.#current();
-		const when = event ? `at ${minuteClock(new Date(point?.time ?? this.#timeAt(event)))}` : "now";
+		const isOld = point && this.#start + this.#span - point.time > freshFor;
+		const when = event || isOld ? `at ${minuteClock(new Date(point?.time ?? this.#timeAt(event)))}` : "now";
 		setChildren(this.#value, element("strong", {}, (point?.value ?? null) === null ? "–" : this.#unit.format(point.value)), ` ${when}`);
 		this.#cursor.setAttribute("d", event && point ? `M${this.#x(point.time)} 0V100` : "");
 	}
