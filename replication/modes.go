@@ -29,7 +29,7 @@ func (n *Node) runningQuorum() *quorum.Engine {
 }
 
 func (n *Node) newQuorum() *quorum.Engine {
-	q := quorum.New(n.parts, quorum.Parts{Budget: n.journalBudget, OnLeave: n.leaveQuorum})
+	q := quorum.New(n.parts, quorum.Parts{Budget: n.journalBudget, OnLeave: n.leaveQuorum, Merge: n.reconciler.MergeIntoCopy})
 	q.SetEndedQuorum(n.store.EndedQuorum())
 	return q
 }

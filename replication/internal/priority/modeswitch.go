@@ -49,7 +49,7 @@ func (c *Controller) describeDescent() store.Descent {
 	return d
 }
 
-// dropOwnCopy frees the saved locks, because a quorum merges nothing. Only the tables count there.
+// dropOwnCopy frees the saved locks, because only the tables count in a quorum.
 func (c *Controller) dropOwnCopy() {
 	for range c.own.Unmerged.Running(c.Env.Now()) {
 		c.Store.Doubts.ReportLoss("this node entered a quorum with the locks of an unfinished merge")
@@ -104,6 +104,9 @@ func (c *Controller) Detach() (s engine.Switch, ok bool) {
 		c.demote(false)
 	}
 	c.Receiver.Cancel()
+	if c.own.Lineage.Last().Single { // A part of another copy may have overwritten them.
+		c.Reconciler.MergeIntoCopy("", c.own.Saved.Running(c.Env.Now()))
+	}
 	descent := c.describeDescent()
 	c.dropOwnCopy()
 	s = engine.Switch{Position: c.position(), Generation: max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration()), Moves: c.transitions.counts}

@@ -74,6 +74,8 @@ func (c *Controller) beginGeneration(generation uint64, base oplog.Position) {
 	tokens.Start(generation, c.machine.Place(), c.Env.Wall(), name)
 	if c.hasPeers() {
 		c.Reconciler.KeepTombstones()
+	} else {
+		name = hashName(c.Env.Wall().UTC().String()) // Single nodes that start together have the same tokens.
 	}
 	// The log ID includes the name, because differing peers lists can give two nodes one place.
 	c.Sender.StartLog(generation, tokens.Last()^name, base, c.hasPeers())
@@ -94,7 +96,7 @@ func (c *Controller) continueLineage(base oplog.Position) {
 	}
 
 	log := c.Sender.Position()
-	c.lineage = lineage.Continue(seen, store.Ancestor{Generation: log.Generation, LogID: log.LogID})
+	c.lineage = lineage.Continue(seen, store.Ancestor{Generation: log.Generation, LogID: log.LogID, Single: !c.hasPeers()})
 	c.Store.SetLineage(c.lineage)
 }
 

@@ -16,7 +16,8 @@
 //
 //	disk.go      a failing journal, and doubt about lost locks
 //	peers.go     which peers are alive
-//	founding.go  the first start of a cluster; identity.go has the rules for Raft IDs
+//	founding.go  the first start of a cluster; gather.go merges the nodes' locks for it, and
+//	             identity.go has the rules for Raft IDs
 //	leader.go    when the tables begin and cease to decide
 //	election.go  which node campaigns, and when; majority.go counts the voters
 //	handoff.go   planned moves of the active role

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"cmp"
+	"iter"
 	"sync/atomic"
 	"time"
 
@@ -37,6 +38,8 @@ type Parts struct {
 	// OnLeave is called on a new goroutine when the node may leave the quorum. It should call
 	// [Engine.Detach].
 	OnLeave func()
+	// Merge adds another node's holders to the tables before a founding, and reports the conflicts.
+	Merge func(engine.GrantKind, iter.Seq[*lockcore.Held])
 }
 
 // Engine is the [engine.Engine] that connects Raft to the rest of the node. It cannot be started again

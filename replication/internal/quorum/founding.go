@@ -25,13 +25,21 @@ func (e *Engine) evaluateCluster() {
 		e.joinAsNew(p.status.Cluster, e.whyOutdatedBy(p))
 		return
 	}
+
+	e.evaluateGathering()
 	if !e.raftLog.Formed() && !e.stopping && e.Env.Options().Quorum && e.whyNotFounded() == "" && e.mustFound() {
+		complete := e.gatherLocks()
+		if !complete {
+			return
+		}
+
 		members, generation := []raftlog.Member{asVoter(e.raftLog.Identity())}, e.raftLog.State().Generation
 		for _, p := range e.listed() {
 			members = append(members, raftlog.Member{Node: p.status.Node, Address: p.addr, Voter: true})
 			generation = max(generation, p.status.Generation, p.status.Cluster>>founderBits)
 		}
 		e.doubtEmptyFounding()
+		e.mergeGathered()
 		e.found(e.raftLog.Identity(), members, generation+1)
 		e.Env.Log().Info("founded the quorum with this node's locks", zap.String("event", "quorum-founded"),
 			zap.Strings("voters", e.config.Peers), zap.Int("keys", e.Ledger.Keys.Used()))

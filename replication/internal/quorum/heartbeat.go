@@ -5,6 +5,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -13,6 +14,12 @@ import (
 type message struct {
 	engine.ControlMessage
 	Raft *raftStatus `json:"Raft,omitempty"`
+	// Offered goes with a heartbeat when it has changed. It describes the copy that a founder can ask for.
+	// Earlier releases offer none.
+	Offered *store.Descent `json:"Offered,omitempty"`
+	// WantsLocks asks for the copy that the receiver has offered. SentLocks follows it, and describes it.
+	WantsLocks bool           `json:"WantsLocks,omitempty"`
+	SentLocks  *store.Descent `json:"SentLocks,omitempty"`
 }
 
 // announced holds the facts that peers must learn without delay. A change to any of them sends a
@@ -78,7 +85,7 @@ func (e *Engine) sendHeartbeat(p *peerState, answers uint64) {
 	if current := e.handoffs.current; current != nil && current.chosen {
 		h.Chosen = current.to.addr
 	}
-	msg := &message{Raft: e.ownStatus()}
+	msg := &message{Raft: e.ownStatus(), Offered: e.unsentOffer(p.link)}
 	msg.Raft.Term, msg.Raft.Leader, msg.Raft.Memory = e.term, e.soft.Lead, e.Ledger.Memory.CopyLimit()
 	msg.Heartbeat = h
 	msg.ModeMessage, msg.Abilities = e.modeMessage(), engine.OwnAbilities()
@@ -92,6 +99,8 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 	if msg.Ask != 0 {
 		e.sendHeartbeat(p, msg.Ask)
 	}
+	p.link.noteGathering(msg)
+
 	h := msg.Heartbeat
 	if h == nil || msg.Raft != nil && msg.Raft.Generation > oplog.MaxGeneration {
 		return

@@ -13,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
+	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // link queues the frames for one peer's connection, and decodes the frames from it. The caller holds the
@@ -26,6 +27,12 @@ type link struct {
 	greeted bool
 	// skipsFacts reports whether that heartbeat has said that the peer skips unknown facts.
 	skipsFacts bool
+	// offered is the peer's last offer of its locks, and sentOffer this node's.
+	offered, sentOffer store.Descent
+	// gathered is nil unless this node has asked for the peer's locks. owesLocks reports whether the peer
+	// has asked for this node's, and still waits.
+	gathered  *gathered
+	owesLocks bool
 	// Only the connection's reader uses Decoder.
 	Decoder
 	// encoded is the buffer for an outgoing message.
@@ -52,6 +59,14 @@ func (l *link) queueControl(msg any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.queued, l.unsent = peer.EndFrame(oplog.AppendControl(peer.BeginFrame(l.queued), msg), len(l.queued)), true
+}
+
+// queueFrame adds a frame that begins with its kind.
+func (l *link) queueFrame(frame []byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.queued = peer.EndFrame(append(peer.BeginFrame(l.queued), frame...), len(l.queued))
+	l.unsent = true
 }
 
 // queueRaft adds a Raft message of the given cluster. Use beginSnapshot for a snapshot.

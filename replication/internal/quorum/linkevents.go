@@ -61,8 +61,8 @@ func (e linkEvents) Up(conn peer.Conn) {
 	}
 }
 
-// Frame handles a control message or a part of a Raft message. It ignores the frames of the replication
-// log, which a peer in another mode may send.
+// Frame handles a control message, locks for a founding, or a part of a Raft message. It ignores the frames
+// of the replication log, which a peer in another mode may send.
 func (e linkEvents) Frame(conn peer.Conn, frame []byte) error {
 	l := e.linkOf(conn)
 	if l == nil {
@@ -87,6 +87,8 @@ func (e linkEvents) Frame(conn peer.Conn, frame []byte) error {
 			if err = oplog.ReadControl(frame[1:], &msg); err == nil {
 				e.receiveControl(p, &msg)
 			}
+		case oplog.Kind(frame[0]) == oplog.Grants && l.gathered != nil:
+			err = l.gathered.add(frame[1:])
 		case r.Message == nil:
 		case r.Message.GetType() == pb.MsgSnap:
 			snapshot = e.admitSnapshot(p, r)

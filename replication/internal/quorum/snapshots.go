@@ -126,7 +126,7 @@ func (e *Engine) loadSnapshot(a *arrival, r Received) error {
 }
 
 // installSnapshot stores a snapshot that Raft has accepted. The first one replaces the copy that this node
-// has brought along. A quorum merges nothing, so the node reports the locks that only it had.
+// has brought along. Only a founding merges, so a node that comes later reports the locks that only it had.
 func (e *Engine) installSnapshot(m *pb.Message) {
 	own := e.raftLog.State().Descent
 	e.raftLog.Append(m)

@@ -16,7 +16,7 @@ func (w *world) mayHaveLostLocks() bool {
 		return w.lostDisks() > 0
 	}
 	if w.plan.class == quorumRoughSwitch {
-		return true // A quorum that is founded amid partitions and crashes merges nothing.
+		return true // Amid partitions and crashes, a founding cannot merge every copy.
 	}
 	return w.untraceable() || w.droppedSaved || slices.ContainsFunc(w.hosts, (*host).mayHaveForgotten)
 }

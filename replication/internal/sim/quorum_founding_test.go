@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestFoundingReportsLocksThatOnlyAnotherNodeHad(t *testing.T) {
+func TestFoundingMergesLocksThatOnlyAnotherNodeHad(t *testing.T) {
 	t.Parallel()
 	o := newOperated(t, 1, 3, 0)
 	a := o.hosts[0]
@@ -22,9 +22,9 @@ func TestFoundingReportsLocksThatOnlyAnotherNodeHad(t *testing.T) {
 	a.boot()
 	o.settle("after the founding")
 	for _, h := range o.hosts {
-		inDoubt := h.proc.node.Status().Doubt != nil
-		o.must(inDoubt == (h == a), "%s is in doubt: %t", h.name, inDoubt)
+		o.must(h.proc.node.Status().Doubt == nil, "%s is in doubt", h.name)
 	}
+	o.wantAllLocksAt(a)
 }
 
 func TestLocksOfEndedQuorumDoNotVanishSilently(t *testing.T) {

@@ -25,6 +25,8 @@ type Ancestor struct {
 	LogID uint64 `json:"LogID,omitempty"`
 	// Index is the last entry of this log that the copy has received.
 	Index uint64 `json:"Index,omitempty"`
+	// Single reports whether the log's node had no peers.
+	Single bool `json:"Single,omitempty"`
 	// Seen has the tokens that the copy had received when the next log began.
 	Seen
 }
@@ -59,6 +61,7 @@ func (l Lineage) At(p oplog.Position) Lineage {
 	}
 
 	last.LogID = cmp.Or(last.LogID, l[i].LogID)
+	last.Single = l[i].Single
 	return append(slices.Clone(l[:i]), last)
 }
 
@@ -71,7 +74,8 @@ func (l Lineage) Continue(seen Seen, next Ancestor) Lineage {
 }
 
 // KnownTo returns the tokens of this copy that the other copy has received too. If the other one lacks
-// such a lock, that lock has ended. related is false if the two have no common ancestor.
+// such a lock, that lock has ended. related is false if that is unknown, because the two have no common
+// ancestor. A single node needs none: its locks began apart from all others, so no token is known.
 func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
 	for i, own := range slices.Backward(l) {
 		j := slices.IndexFunc(other, own.IsSameLog)
@@ -85,7 +89,7 @@ func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
 			return Seen{Token: math.MaxUint64}, true
 		}
 	}
-	return Seen{}, false
+	return Seen{}, l.Last().Single || slices.ContainsFunc(other, func(a Ancestor) bool { return a.Single })
 }
 
 // UnknownTo yields those holders of this copy that a related copy may never have received. Besides the
@@ -138,22 +142,4 @@ func (l Lineage) BeginsAfter(generation uint64) bool {
 
 func (l Lineage) includes(generation uint64) bool {
 	return slices.ContainsFunc(l, func(a Ancestor) bool { return a.Generation == generation })
-}
-
-// Descent describes the copy that a node brings into a quorum. The JSON names are part of the quorum's log.
-type Descent struct {
-	Lineage Lineage `json:"Lineage,omitempty"`
-	// Own is the greatest token among the locks that the node has not passed on, or 0.
-	Own uint64 `json:"Own,omitempty"`
-}
-
-// LosesLocksTo reports whether the founder's copy may lack grants or renewals of this copy. A founder of an
-// earlier release has no lineage.
-func (d Descent) LosesLocksTo(founder Descent) bool {
-	if d.Own == 0 || len(founder.Lineage) == 0 {
-		return false
-	}
-
-	known, related := d.Lineage.KnownTo(founder.Lineage)
-	return !founder.Lineage.Reaches(d.Lineage.Last()) || related && d.Own > known.Token
 }

@@ -18,7 +18,7 @@ if [ -n "$installed" ] && [ "$installed" != "$(address_in .)" ]; then
 fi
 
 # The first time, the single node that the package has started must go. After a mere reload it would
-# grant beside the cluster, and its empty table could pass for the newest.
+# grant beside the cluster, and its empty table could pass for the newest while the others are down.
 replaces_single=false
 if [ ! -e $target/node.caddyfile ] && systemctl --quiet is-active caddylock; then
 	"$server" lock status --json --address unix//run/caddylock/admin.sock | grep '"peers":\[\]' | grep -q '"held":0,' ||

@@ -170,6 +170,15 @@ func (r *Reconciler) SendHolders(p *Peer, holders iter.Seq[*lockcore.Held]) (cou
 // MergeHolders merges such locks into this node's own shards, before they decide. The history stays
 // complete, because these grants are older than it. It returns their number.
 func (r *Reconciler) MergeHolders(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) (count int) {
+	return r.mergeOwn(kind, holders, true)
+}
+
+// MergeIntoCopy is like MergeHolders for shards that no log continues. It records only the conflicts.
+func (r *Reconciler) MergeIntoCopy(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) {
+	r.mergeOwn(kind, holders, false)
+}
+
+func (r *Reconciler) mergeOwn(kind engine.GrantKind, holders iter.Seq[*lockcore.Held], publish bool) (count int) {
 	self := Peer{Kind: kind}
 	defer r.ReportConflicts(&self)
 	for h := range holders {
@@ -179,7 +188,9 @@ func (r *Reconciler) MergeHolders(kind engine.GrantKind, holders iter.Seq[*lockc
 		at, _ := s.Lock(r.env.Now())
 		effects, _ := mergeHolder(s.Table, at, h, kind) // It fails only for an invalid holder, which it leaves out.
 		r.noteConflicts(&self, effects)
-		s.Publish(effects, shards.Cause{MergedToken: h.Token})
+		if publish {
+			s.Publish(effects, shards.Cause{MergedToken: h.Token})
+		}
 		s.Unlock()
 	}
 	return count

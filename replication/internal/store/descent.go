@@ -1,0 +1,53 @@
+package store
+
+import (
+	"iter"
+	"slices"
+
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// Descent describes the copy that a node brings into a quorum. The JSON names are part of the quorum's log,
+// and of the peer protocol.
+type Descent struct {
+	Lineage Lineage `json:"Lineage,omitempty"`
+	// Own is the greatest token among the locks that the node has not passed on, or 0.
+	Own uint64 `json:"Own,omitempty"`
+	// Merged has the last log of each copy that a founding has merged into this one.
+	Merged []Ancestor `json:"Merged,omitempty"`
+}
+
+// LosesLocksTo reports whether the founder's copy may lack grants or renewals of this copy. A founder of an
+// earlier release has no lineage.
+func (d Descent) LosesLocksTo(founder Descent) bool {
+	switch {
+	case d.Own == 0, len(founder.Lineage) == 0:
+		return false
+	case !founder.hasMerged(d.Merged...):
+		return true
+	case founder.hasMerged(d.Lineage.Last()):
+		return false
+	}
+
+	known, related := d.Lineage.KnownTo(founder.Lineage)
+	return !founder.Lineage.Reaches(d.Lineage.Last()) || related && d.Own > known.Token
+}
+
+// UnknownTo yields those holders of this copy that the founder may never have received.
+func (d Descent) UnknownTo(founder Descent, holders iter.Seq[*lockcore.Held]) iter.Seq[*lockcore.Held] {
+	if !founder.hasMerged(d.Merged...) {
+		return holders
+	}
+	return d.Lineage.UnknownTo(founder.Lineage, holders)
+}
+
+// With describes this copy after another one was merged into it.
+func (d Descent) With(other Descent) Descent {
+	d.Own = max(d.Own, other.Own)
+	d.Merged = slices.Concat(d.Merged, other.Merged, []Ancestor{other.Lineage.Last()})
+	return d
+}
+
+func (d Descent) hasMerged(copies ...Ancestor) bool {
+	return !slices.ContainsFunc(copies, func(a Ancestor) bool { return !slices.Contains(d.Merged, a) })
+}
