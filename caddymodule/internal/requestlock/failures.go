@@ -87,7 +87,7 @@ func (f *failures) probe(key, addr string) {
 	if err != nil {
 		return
 	}
-	conn, err := net.DialTimeout(target.Network, target.JoinHostPort(0), probeInterval)
+	conn, err := net.DialTimeout(target.Network, target.JoinHostPort(0), probeInterval) // #nosec G704 -- reverse_proxy has dialled the same upstream
 	if err != nil {
 		return
 	}

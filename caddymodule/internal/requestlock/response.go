@@ -109,7 +109,8 @@ func (w *response) Write(p []byte) (int, error) {
 // writeEnd writes what delaysEnd has kept back.
 func (w *response) writeEnd() {
 	if w.end != nil {
-		_, _ = w.ResponseWriter.Write(w.end) // Only a caller that has left can miss it.
+		// Only a caller that has left can miss it.
+		_, _ = w.ResponseWriter.Write(w.end) // #nosec G705 -- the next handler wrote this byte
 		w.end = nil
 	}
 }
