@@ -17,7 +17,8 @@ func (c *Controller) Status() engine.Status {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	if c.machine == nil {
-		return engine.Status{Moves: c.transitions.counts}
+		// A hanging disk can keep the node between two engines for long.
+		return engine.Status{Moves: c.transitions.counts, Journal: c.Store.Journal.Status()}
 	}
 	s := engine.Status{
 		Role: c.machine.Role(), Since: c.transitions.since, Generation: c.machine.Generation(),
