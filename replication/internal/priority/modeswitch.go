@@ -103,6 +103,7 @@ func (c *Controller) Detach() (s engine.Switch, ok bool) {
 	if c.isActive() {
 		c.demote(false)
 	}
+	c.setService(service.Status{Mode: service.Buffering}) // A hanging disk can delay the next engine.
 	c.Receiver.Cancel()
 	if c.own.Lineage.Last().Single { // A part of another copy may have overwritten them.
 		c.Reconciler.MergeIntoCopy("", c.own.Saved.Running(c.Env.Now()))
