@@ -154,6 +154,9 @@ func (d *Directive) Provision(ctx caddy.Context) error {
 	if name := settings.Key.ExposedSecret(); name != "" {
 		warn("{" + name + "} looks like a secret, and keys appear in the log, the history and the journal; add the option hash")
 	}
+	if settings.Place.FollowsProxy(d.Key) {
+		warn("a reverse_proxy answers every request first, so nothing is limited; write lock above the reverse_proxy")
+	}
 	if !settings.Place.MatchBeforeRewrites() {
 		warn("a rewrite runs first, so the matcher sees only the rewritten request; " +
 			"to limit the request as it was sent, write lock above the rewrite inside a route block")

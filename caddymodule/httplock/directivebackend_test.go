@@ -129,9 +129,29 @@ func TestLoadingWarnsOfHiddenRequestsAndExposedSecrets(t *testing.T) {
 		"lock k/{cookie.id}":                                              "add the option hash",
 		"lock k/{header.Authorization} {;hash;}":                          "",
 		"lock k/{http.auth.user.id}":                                      "",
+
+		"@a not path /free/*;lock @a k;uri strip_prefix /v1":           "inside a route block",
+		"@a not path /free/*;route {;lock @a k;uri strip_prefix /v1;}": "",
+		"@a not header A b;lock @a k;uri strip_prefix /v1":             "",
+		"@a method POST;lock @a k;method PUT":                          "inside a route block",
+		"@a not method GET;method GET;route {;lock @a k;}":             "inside a route block",
+		"@a {;method POST;path /v1/*;};lock @a k;method PUT":           "inside a route block",
+		"@a method POST;lock @a k;uri strip_prefix /v1":                "",
+
+		"route {;reverse_proxy BACKEND;lock k;}":                 "above the reverse_proxy",
+		"route {;reverse_proxy BACKEND;lock /v1/* k;}":           "above the reverse_proxy",
+		"route {;reverse_proxy /v1/* BACKEND;lock /v1/* k;}":     "above the reverse_proxy",
+		"route {;reverse_proxy BACKEND;route {;lock k;};}":       "above the reverse_proxy",
+		"route {;route {;reverse_proxy BACKEND;};lock /v1/* k;}": "above the reverse_proxy",
+		"route {;lock a;reverse_proxy BACKEND;lock k;}":          "above the reverse_proxy",
+		"route {;lock k;reverse_proxy BACKEND;}":                 "",
+		"route {;reverse_proxy /free BACKEND;lock k;}":           "",
+		"forward_auth BACKEND {;uri /login;};lock k":             "",
+		"forward_auth BACKEND {;uri /login;};lock /v1/* k":       "",
+		"handle_errors {;lock k;}":                               "",
 	} {
 		before := len(l.log())
-		l.load(directives)
+		l.load(strings.ReplaceAll(directives, "BACKEND", l.backend))
 		if log := l.log()[before:]; !strings.Contains(log, want) || strings.Contains(log, "option-unusual") != (want != "") {
 			t.Errorf("%s: got the log\n%s\nwant the warning %q", directives, log, want)
 		}

@@ -129,6 +129,28 @@ func TestWaiterThatCannotStartOverIsToldToRetry(t *testing.T) {
 	}
 }
 
+func TestWaiterInANamedRouteStartsOverOnlyIfNoBackEndHasAnswered(t *testing.T) {
+	l := newLab(t, "")
+	site := fmt.Sprintf(`&(locked) {;route {;lock k;respond 204;};}
+		http://%s {
+			lock /first k
+			invoke /direct locked
+			reverse_proxy /work %s {;handle_response {;invoke locked;};}
+			reverse_proxy %[2]s
+		}`, l.addr, l.backend)
+	l.must(l.loadSite(site))
+	_, finish := l.hold("/first")
+	direct := l.get("/direct")
+	worked := l.get("/work")
+	l.next("/work").finish()
+	l.awaitKey("k", 1, 2)
+
+	l.must(l.loadSite(strings.Replace(site, "lock /first k", "respond /work repeated", 1)))
+	finish()
+	direct.want(204)
+	worked.want(503)
+}
+
 func TestLoweredLimitAppliesToRequestsThatWaitAlready(t *testing.T) {
 	l := newLab(t, "lock k {;limit 2;max_queue 3;}")
 	_, finishFirst := l.hold("/first")

@@ -68,6 +68,9 @@ func (v *visit) successor(h *hold, r *http.Request) *caddyhttp.Server {
 	if v.arrival == nil || arrivalOf(r) == nil || h.limiter.Place.InResponse {
 		return nil
 	}
+	if h.limiter.Place.Detached && progressOf(r) != (progress{}) {
+		return nil // A handle_response may have invoked the named route.
+	}
 
 	sent := v.arrival.request
 	if v.body().wasRead() || r.ContentLength != sent.ContentLength || r.Header.Get("Content-Encoding") != sent.Header.Get("Content-Encoding") {

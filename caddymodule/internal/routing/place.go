@@ -20,6 +20,11 @@ type Place struct {
 	rewriters []*caddyhttp.Route
 	// InResponse reports whether the handler runs on behalf of another one, as in handle_response.
 	InResponse bool
+	// Detached reports whether the handler is in a named route or an error route, so that the handlers
+	// before it are unknown.
+	Detached bool
+	// proxied reports whether a reverse_proxy answers every request before the handler's route.
+	proxied bool
 }
 
 // PlaceOf returns the place of the handler that is being provisioned.
@@ -45,14 +50,19 @@ func (p *Place) enter(block caddyhttp.RouteList) {
 		p.rewriters = append(p.rewriters, &p.from[0])
 	}
 
+	if p.proxiesBefore(handlerConfig.isSubroute) {
+		p.proxied = true
+	}
+
 	// Caddy drops the JSON of each route when it has provisioned the route's handlers.
 	own := slices.IndexFunc(block, func(route caddyhttp.Route) bool { return route.HandlersRaw != nil })
 	if own < 0 {
-		p.from, p.rewriters = nil, nil
+		*p = Place{handler: p.handler, InResponse: p.InResponse, Detached: true}
 		return
 	}
 
 	p.from = block[own:]
+	p.proxied = p.proxied || slices.ContainsFunc(block[:own], alwaysProxies)
 	for i, route := range block[:own] {
 		excludesOwn := route.Terminal || route.Group != "" && route.Group == block[own].Group
 		if !excludesOwn && rewrites(route) {
@@ -60,6 +70,21 @@ func (p *Place) enter(block caddyhttp.RouteList) {
 		}
 	}
 }
+
+// handlerConfig has the fields that this package reads from the JSON of a handler.
+type handlerConfig struct {
+	Handler        string            `json:"handler"`
+	Key            string            `json:"key"`
+	Method         string            `json:"method"`
+	HandleResponse []json.RawMessage `json:"handle_response"`
+}
+
+func configOf(raw json.RawMessage) (config handlerConfig) {
+	_ = json.Unmarshal(raw, &config) // Other modules may use these names for other types.
+	return config
+}
+
+func (c handlerConfig) isSubroute() bool { return c.Handler == "subroute" }
 
 // Following yields the later handlers of the block that r will reach, provided that none of them
 // changes or answers it.

@@ -26,8 +26,12 @@ func (p *Place) MatchBeforeRewrites() bool {
 		switch {
 		case has[*caddyhttp.MatchPath](set), has[*caddyhttp.MatchPathRE](set):
 			earlier.sets = append(earlier.sets, set)
-		case has[*caddyhttp.MatchExpression](set), has[*caddyhttp.MatchQuery](set):
+		case uses[*caddyhttp.MatchExpression](set), uses[*caddyhttp.MatchQuery](set),
+			uses[*caddyhttp.MatchPath](set), uses[*caddyhttp.MatchPathRE](set):
 			complete = false // It may describe the requests to leave out.
+		}
+		if uses[*caddyhttp.MatchMethod](set) && slices.ContainsFunc(p.rewriters, changesMethod) {
+			complete = false
 		}
 	}
 
@@ -50,21 +54,43 @@ func (p *Place) MatchBeforeRewrites() bool {
 
 // isOther reports whether raw configures another module than the handler's.
 func (p *Place) isOther(raw json.RawMessage) bool {
-	return !configures(raw, caddy.GetModuleName(p.handler))
+	return configOf(raw).Handler != caddy.GetModuleName(p.handler)
 }
 
-func isRewrite(raw json.RawMessage) bool { return configures(raw, "rewrite") }
-
-func configures(raw json.RawMessage, handler string) bool {
-	var config struct{ Handler string }
-	return json.Unmarshal(raw, &config) == nil && config.Handler == handler
-}
+func isRewrite(raw json.RawMessage) bool { return configOf(raw).Handler == "rewrite" }
 
 func rewrites(route caddyhttp.Route) bool {
 	return slices.ContainsFunc(route.Handlers, func(handler caddyhttp.MiddlewareHandler) bool {
 		_, direct := handler.(*rewrite.Rewrite)
 		sub, nested := handler.(*caddyhttp.Subroute)
 		return direct || nested && slices.ContainsFunc(sub.Routes, rewrites)
+	})
+}
+
+// changesMethod reports whether a route rewrites the method. An enclosing route has only its JSON yet.
+func changesMethod(route *caddyhttp.Route) bool {
+	for _, raw := range route.HandlersRaw {
+		if isRewrite(raw) && configOf(raw).Method != "" {
+			return true
+		}
+	}
+
+	return slices.ContainsFunc(route.Handlers, func(handler caddyhttp.MiddlewareHandler) bool {
+		switch handler := handler.(type) {
+		case *rewrite.Rewrite:
+			return handler.Method != ""
+		case *caddyhttp.Subroute:
+			return slices.ContainsFunc(handler.Routes, func(inner caddyhttp.Route) bool { return changesMethod(&inner) })
+		}
+		return false
+	})
+}
+
+// uses is like has, but also looks inside the matcher "not".
+func uses[Matcher any](set caddyhttp.MatcherSet) bool {
+	return has[Matcher](set) || slices.ContainsFunc(set, func(matcher any) bool {
+		not, ok := matcher.(*caddyhttp.MatchNot)
+		return ok && slices.ContainsFunc(not.MatcherSets, uses[Matcher])
 	})
 }
 
