@@ -65,6 +65,20 @@ func withoutPatterns(cmd *cobra.Command, args []string) (keys []string) {
 	return keys
 }
 
+// keyCheck returns the check for the argument KEY. It suggests --any for a pattern, if cmd has that flag.
+func keyCheck(cmd *cobra.Command) func(string) string {
+	return func(key string) string {
+		advice := typo.InKey(key)
+		if advice == "" || cmd.Flags().Lookup("any") == nil {
+			return advice
+		}
+		if members, _ := keypattern.Keys(key); len(members) > 1 {
+			return fmt.Sprintf("to take any free one of the %d keys that it describes, add --any", len(members))
+		}
+		return advice
+	}
+}
+
 // warnOfTypos warns of arguments and flags that are valid, but probably not what the user meant.
 // The command's usage line tells which arguments are keys or prefixes.
 func (s *System) warnOfTypos(cmd *cobra.Command, args []string) {
@@ -76,7 +90,7 @@ func (s *System) warnOfTypos(cmd *cobra.Command, args []string) {
 		}
 		switch strings.Trim(name, "[]") {
 		case "KEY":
-			s.warnOfKeys("key", typo.InKey, args[i])
+			s.warnOfKeys("key", keyCheck(cmd), args[i])
 		case "KEY...":
 			s.warnOfKeys("key", typo.InKey, args[i:]...)
 		case "PREFIX":

@@ -22,6 +22,11 @@ func TestArgumentsThatLookLikeMistakesGetWarnings(t *testing.T) {
 		{"do [PREFIX] [flags]", "--all true", "true is an argument, and not the value of --all; write --all=true"},
 		{"do KEY [flags] -- COMMAND", "a,b --all -- true", ""},
 		{"do [flags]", "--to --and", "--to took --and as its value"},
+		{"do KEY [--any]", "g/{0..3}", "add --any"},
+		{"do KEY [--any]", "g/{0..3} --any", ""},
+		{"do KEY [--any]", "g/*", "write one exact key"},
+		{"do KEY [--any]", "a --and g/{0..3}", "write one exact key"},
+		{"do KEY [flags]", "g/{0..3}", "write one exact key"},
 		{"do [flags]", "--to=", "--to is empty, so it is ignored"},
 	} {
 		stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
@@ -34,6 +39,9 @@ func TestArgumentsThatLookLikeMistakesGetWarnings(t *testing.T) {
 		cmd.Flags().StringArray("and", nil, "another `KEY`")
 		cmd.Flags().String("to", "", "a node")
 		cmd.Flags().Bool("all", false, "")
+		if strings.Contains(c.use, "--any") {
+			cmd.Flags().Bool("any", false, "")
+		}
 		WarnIfEmpty(cmd, "to")
 		sys.SetUp(root, cmd)
 		sys.Args = strings.Fields("caddylock do " + c.args)
