@@ -97,6 +97,19 @@ func TestSingleNodeOfInitKeepsItsLocksWhenNodesAreAdded(t *testing.T) {
 	r.run(as("default", "caddylock keep held --unavailable-after 1m "+token))
 }
 
+func TestBackupLeavesOutTheDataOfNodesThatRunInPlace(t *testing.T) {
+	t.Parallel()
+	r := newTrial(t)
+	r.setUp("init", ports.FreeWithOffset(t, pageOffset))
+	r.run(`caddy stop --config "$DIR"/nodes/*/Caddyfile; mv "$DIR" cluster; test -d cluster/nodes/*/caddy/lock`)
+
+	r.run(r.block("docs/operate/production.md", "tar -czf"))
+	files := r.run("tar -tzf cluster.tar.gz")
+	if strings.Contains(files, "/caddy/") || !strings.Contains(files, "node-key.pem") {
+		t.Errorf("got the files\n%s\nwant the node's settings without its data", files)
+	}
+}
+
 // The programs are the conformance drivers, which make their clients from the environment.
 func TestClientEnvOfInitWorksInEveryLanguage(t *testing.T) {
 	t.Parallel()
