@@ -59,7 +59,7 @@ func checkServedToClients(c nodeCertificate) error {
 	return nil
 }
 
-// checkServedToPeers verifies the listener's certificate as peer_tls verifies that of a peer.
+// checkServedToPeers verifies the listener's certificate as peer_tls verifies a peer's.
 func (a *App) checkServedToPeers(served []nodeCertificate) error {
 	if len(served) == 0 {
 		return nil // Caddy may obtain it later.
@@ -71,7 +71,7 @@ func (a *App) checkServedToPeers(served []nodeCertificate) error {
 	return nil
 }
 
-// checkPresentedToPeers verifies the certificate of peer_tls as the listener verifies that of a peer.
+// checkPresentedToPeers verifies the certificate of peer_tls as the listener verifies a peer's.
 // One policy that accepts it is enough.
 func (a *App) checkPresentedToPeers(policies []listeners.Policy) (err error) {
 	for _, policy := range policies {

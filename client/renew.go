@@ -24,7 +24,7 @@ type renewals struct {
 	confirmed bool
 }
 
-// renewal is what a renewal asks for. A limit, as in wire.Request, raises that of the lock.
+// renewal is what a renewal asks for. A limit, as in wire.Request, raises the lock's limit.
 type renewal struct {
 	lease time.Duration
 	limit uint32

@@ -45,7 +45,7 @@ func (t *timeline) add(node string, c *adminapi.Coverage) {
 	}
 }
 
-// complete turns the coverage of the responding node into that of all nodes.
+// complete extends the responding node's coverage to all nodes.
 func (t *timeline) complete(c *adminapi.Coverage) {
 	if !t.knownSince.Equal(c.KnownSince) {
 		c.AskBefore = ""

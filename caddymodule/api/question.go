@@ -17,7 +17,7 @@ import (
 const askTimeout = 2 * time.Second
 
 // question is a GET request that one node passes to another. It carries the operator's rights, because
-// only the first node has seen the credentials. Its JSON, and that of answer, is part of the peer protocol.
+// only the first node has seen the credentials. Its JSON and the answer's are part of the peer protocol.
 type question struct {
 	Path     string         `json:"path"`
 	Query    string         `json:"query"`

@@ -7,7 +7,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// Pulse is a reading of both clocks. Each engine keeps that of its last tick, to detect a pause.
+// Pulse is a reading of both clocks. Each engine keeps the pulse of its last tick, to detect a pause.
 type Pulse struct {
 	Now  lockcore.Instant
 	Wall time.Time

@@ -163,7 +163,7 @@ func (t *Template) Pattern(key string) string {
 	return key
 }
 
-// Below returns a template that covers the keys which add a slash and any name to those of t.
+// Below returns a template that covers the keys which add a slash and any name to a key of t.
 func (t *Template) Below() *Template {
 	below := &Template{prefix: t.prefix, fields: slices.Clone(t.fields)}
 	below.addText("/")

@@ -26,7 +26,7 @@ type line struct {
 // waiting counts the requests without a slot.
 func (l *line) waiting() int64 { return int64(len(l.holds)) - l.running }
 
-// queued counts those of them whose try has failed.
+// queued counts the waiting requests whose try has failed.
 func (l *line) queued() (count int) {
 	for h := range l.holds {
 		if h.interrupt != nil {

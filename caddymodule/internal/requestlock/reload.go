@@ -19,7 +19,7 @@ const (
 )
 
 // retire removes a limiter, together with the others of its configuration. It applies the limits of the
-// current configuration to their requests, and to those of earlier ones.
+// current configuration to the requests of all earlier ones.
 func (u *usage) retire(retired *Limiter) {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -2,7 +2,7 @@
 // the next handler. It uses the exported fields of Caddy's servers and routes, and changes them only
 // while a configuration is being provisioned.
 //
-// Its tests are those of the directive in package httplock, which run a real Caddy.
+// Package httplock tests it through the directive, in a real Caddy.
 package routing
 
 import (
