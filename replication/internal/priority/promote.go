@@ -3,6 +3,7 @@ package priority
 import (
 	"hash/fnv"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/store"
@@ -96,7 +97,8 @@ func (c *Controller) continueLineage(base oplog.Position) {
 	}
 
 	log := c.Sender.Position()
-	c.lineage = lineage.Continue(seen, store.Ancestor{Generation: log.Generation, LogID: log.LogID, Single: !c.hasPeers()})
+	start := c.Shards.Tokens.Last() - lockcore.Token(log.Generation, 0, 0)
+	c.lineage = lineage.Continue(seen, store.Ancestor{Generation: log.Generation, LogID: log.LogID, Start: start, Single: !c.hasPeers()})
 	c.Store.SetLineage(c.lineage)
 }
 

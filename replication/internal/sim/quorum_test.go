@@ -194,6 +194,8 @@ var quorumCorpus = func() (seeds []uint64) {
 		1798271953149479274,
 		// Extra heartbeats filled slow links before the end of a quorum.
 		902805,
+		// A founder took the tokens of a rival of its own generation for ones that it had seen.
+		1798431749527618327,
 		// The status hid a disk that hung while the node entered the quorum.
 		1798430504121964948,
 		// A node took over from one that had just entered the quorum, and its grant was lost.

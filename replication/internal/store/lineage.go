@@ -23,6 +23,9 @@ type Ancestor struct {
 	Generation uint64 `json:"Generation"`
 	// LogID tells the logs of one generation apart. It is 0 if it is unknown.
 	LogID uint64 `json:"LogID,omitempty"`
+	// Start is the place and counter at which the log's tokens begin. Smaller tokens of its generation
+	// come from a rival's log. It is 0 if it is unknown.
+	Start uint64 `json:"Start,omitempty"`
 	// Index is the last entry of this log that the copy has received.
 	Index uint64 `json:"Index,omitempty"`
 	// Single reports whether the log's node had no peers.
@@ -61,6 +64,7 @@ func (l Lineage) At(p oplog.Position) Lineage {
 	}
 
 	last.LogID = cmp.Or(last.LogID, l[i].LogID)
+	last.Start = l[i].Start
 	last.Single = l[i].Single
 	return append(slices.Clone(l[:i]), last)
 }
@@ -125,7 +129,7 @@ func (l Lineage) ContinuesWhole(log Ancestor) bool {
 
 // skips reports whether a token lies between two logs of the lineage, so that only a merge can bring it.
 func (l Lineage) skips(token uint64) bool {
-	next := slices.IndexFunc(l, func(a Ancestor) bool { return a.Generation > lockcore.TokenGeneration(token) })
+	next := slices.IndexFunc(l, func(a Ancestor) bool { return token < lockcore.Token(a.Generation, 0, 0)+a.Start })
 	return next > 0 && !l[next-1].has(token)
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
@@ -29,6 +30,33 @@ func TestKnownTokensEndWhereTwoCopiesPart(t *testing.T) {
 	} {
 		if got, related := c.own.KnownTo(c.other); got.Token != c.want || related != (c.want != 0) {
 			t.Errorf("%s: got %d, related: %t; want %d", name, got.Token, related, c.want)
+		}
+	}
+}
+
+func TestMergedLockOfARivalOfTheSameGenerationIsUnknown(t *testing.T) {
+	t.Parallel()
+	common := Lineage{{Generation: 3, LogID: 1}}.
+		Continue(Seen{Token: lockcore.Token(3, 0, 9)}, Ancestor{Generation: 5, LogID: 2, Start: lockcore.Token(0, 1, 500)}).
+		At(oplog.Position{Generation: 5, LogID: 2, Index: 4})
+	seen := Seen{Token: lockcore.Token(5, 1, 504)}
+	own := common.Continue(seen, Ancestor{Generation: 7, LogID: 3})
+	other := common.Continue(seen, Ancestor{Generation: 8, LogID: 4})
+
+	for name, c := range map[string]struct {
+		token   uint64
+		unknown bool
+	}{
+		"an earlier log":                 {lockcore.Token(3, 0, 9), false},
+		"a rival in an earlier place":    {lockcore.Token(5, 0, 502), true},
+		"a rival with a smaller counter": {lockcore.Token(5, 1, 100), true},
+		"the common log":                 {lockcore.Token(5, 1, 501), false},
+		"a rival in a later place":       {lockcore.Token(5, 2, 100), true},
+	} {
+		holders := slices.Values([]*lockcore.Held{{Token: c.token}})
+		unknown := len(slices.Collect(own.UnknownTo(other, holders))) > 0
+		if unknown != c.unknown {
+			t.Errorf("a token of %s is unknown: %t, want %t", name, unknown, c.unknown)
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 func sampleManifest() manifest {
 	return manifest{
 		Floor: 9, Followed: 5, Locks: locksUnsynced, Boot: 77, Closed: true, Alone: true, StateFile: 8, LongestLease: time.Minute,
-		Lineage: Lineage{{5, 11, 12, false, Seen{13, 2}}, {Generation: 7}},
+		Lineage: Lineage{{5, 11, 0, 12, false, Seen{13, 2}}, {Generation: 7}},
 		Doubt:   &Doubt{time.Unix(2, 0).UTC(), "cause", time.Second}, Gap: Gap{Peers: []string{"b:7301"}, Missing: 4, Have: 3, Lost: true},
 		Accepted: time.Unix(1, 0).UTC(), Quorum: 21, EndedQuorum: 20,
 	}
@@ -55,7 +55,7 @@ func TestLargestManifestFitsIntoASlot(t *testing.T) {
 	const most = math.MaxUint64
 	m := sampleManifest()
 	for range 2 * maxAncestors {
-		m.Lineage = m.Lineage.Continue(Seen{most, most}, Ancestor{Generation: oplog.MaxGeneration, LogID: most, Index: most, Single: true})
+		m.Lineage = m.Lineage.Continue(Seen{most, most}, Ancestor{Generation: oplog.MaxGeneration, LogID: most, Start: lockcore.Token(1, 0, 0) - 1, Index: most, Single: true})
 	}
 	m.Doubt.Cause = strings.Repeat("<", maxCause)
 	m.Gap.Peers = slices.Repeat([]string{strings.Repeat("n", 260)}, lockcore.MaxPlaces)
