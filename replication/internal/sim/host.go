@@ -64,6 +64,8 @@ type process struct {
 	dead      bool
 	// stopping is set once a planned stop has begun.
 	stopping bool
+	// reloading is set during a reload.
+	reloading bool
 	// logged is set if the node has logged in this step, so its role may have changed.
 	logged  bool
 	serving bool

@@ -160,8 +160,13 @@ func (p *process) workUntilTorn(work func()) {
 	}
 }
 
-// reloadChecked reloads a node if it accepts the configuration, and otherwise tries again later.
+// reloadChecked reloads a node if it accepts the configuration, and otherwise tries again later. As in Caddy,
+// reloads do not overlap, so one that waits for a disk cannot undo a later one.
 func (p *process) reloadChecked() {
+	p.await(func() bool { return !p.reloading })
+	p.reloading = true
+	defer func() { p.reloading = false }()
+
 	h := p.host
 	settings := h.settings(p.log)
 	if err := p.node.CheckReload(settings); err != nil {

@@ -196,6 +196,8 @@ var quorumCorpus = func() (seeds []uint64) {
 		902805,
 		// A founder took the tokens of a rival of its own generation for ones that it had seen.
 		1798431749527618327,
+		// Several reloads waited for a hanging disk, and the simulator let an old one end last.
+		1798432583325002528,
 		// The status hid a disk that hung while the node entered the quorum.
 		1798430504121964948,
 		// A node took over from one that had just entered the quorum, and its grant was lost.
