@@ -35,7 +35,8 @@ func (n *Node) newQuorum() *quorum.Engine {
 }
 
 // restoreQuorum returns nil unless the journal is the whole log of a quorum. Of a damaged log it leaves
-// only the damage, because the node must not vote by a part of its log.
+// only the damage, because the node must not vote by a part of its log. A log that the node has left
+// gives way to a later state file.
 func (n *Node) restoreQuorum(found *store.Found) (q *quorum.Engine, formed bool) {
 	contents := found.Journal
 	if !raftlog.Owns(contents) {
@@ -54,6 +55,11 @@ func (n *Node) restoreQuorum(found *store.Found) (q *quorum.Engine, formed bool)
 		n.shards.StartClock()
 		return nil, false
 	}
+	if n.store.HasStateFileAfter(found, q.Generation()) {
+		n.shards.Clear()
+		n.shards.StartClock()
+		return nil, false
+	}
 	return q, formed
 }
 
@@ -61,9 +67,12 @@ func (n *Node) restoreQuorum(found *store.Found) (q *quorum.Engine, formed bool)
 // because the others may still count on it.
 func (n *Node) startEngine(ctx context.Context, found *store.Found, restored *quorum.Engine) {
 	cfg := n.clusterConfig
+	peers := slices.DeleteFunc(slices.Clone(cfg.Peers), func(addr string) bool { return addr == cfg.Advertise })
 	var memory store.Memory
 	if restored == nil {
-		memory = n.store.Load(found, slices.DeleteFunc(slices.Clone(cfg.Peers), func(addr string) bool { return addr == cfg.Advertise }))
+		memory = n.store.Load(found, peers)
+	} else {
+		n.store.JudgeQuorumLog(found, restored.Generation(), peers)
 	}
 	n.store.Start()
 

@@ -152,7 +152,9 @@ func (c *Controller) takeOverTables(s engine.Switch) {
 	c.followed = source{}
 	c.own.mergedAt = oplog.Position{}
 
-	if s.Descent.Own != 0 { // No quorum came about, so they are still this node's own.
+	// The locks are still this node's own if no quorum came about. If it has lost later ones, the active node
+	// must compare them too.
+	if s.Descent.Own != 0 || c.Store.Doubts.Gap().Reached.Generation > s.Position.Generation {
 		sole := c.own.Sole
 		c.captureTables()
 		c.own.Sole = sole

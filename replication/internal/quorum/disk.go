@@ -8,7 +8,8 @@ import (
 
 // evaluateDisk logs a hanging disk, and records a newly formed cluster. It also ends this node's
 // doubt about lost locks once the node has stored a formed log. That log must have come from the other
-// nodes, because a node that waits in doubt takes part in no founding.
+// nodes, because a node that waits in doubt takes part in no founding. The log of an ended quorum
+// does not count, because the lost locks may be later.
 func (e *Engine) evaluateDisk() {
 	if e.diskFailing() && e.raftLog.Err() == nil {
 		e.Env.RepeatLog().Error("the disk does not answer: this node grants no locks", zap.String("event", "disk-stalled"), zap.String("directory", e.Dir.Path("")))
@@ -20,7 +21,7 @@ func (e *Engine) evaluateDisk() {
 	doubt := e.Store.Doubts.Current()
 	e.hadDoubt = e.hadDoubt || doubt != nil
 	e.waitsInDoubt = doubt.Waits()
-	if e.waitsInDoubt && e.raftLog.Formed() && e.raftLog.Writable() {
+	if e.waitsInDoubt && e.raftLog.Formed() && e.raftLog.Writable() && !e.ended() {
 		e.Store.Doubts.Adopt(nil, store.Gap{})
 		e.waitsInDoubt = false
 	}

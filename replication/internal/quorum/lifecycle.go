@@ -28,6 +28,13 @@ func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, e
 	return e.raftLog.Formed(), nil
 }
 
+// Generation returns the generation that the log has reached.
+func (e *Engine) Generation() uint64 {
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
+	return e.raftLog.State().Generation
+}
+
 // Begin prepares a node that has no Raft log. The tables hold its copy of the locks, which becomes the
 // cluster's first snapshot if this node founds the cluster.
 func (e *Engine) Begin(cfg config.Cluster, from engine.Switch) {

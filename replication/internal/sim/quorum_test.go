@@ -198,6 +198,8 @@ var quorumCorpus = func() (seeds []uint64) {
 		1798431749527618327,
 		// Several reloads waited for a hanging disk, and the simulator let an old one end last.
 		1798432583325002528,
+		// A node left the quorum, served on a full disk, and took the quorum's log for its latest locks at a start.
+		1798432798682610818,
 		// The status hid a disk that hung while the node entered the quorum.
 		1798430504121964948,
 		// A node took over from one that had just entered the quorum, and its grant was lost.
