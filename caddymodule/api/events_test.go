@@ -201,7 +201,7 @@ func TestStalledEventReaderIsDisconnected(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	key := strings.Repeat("k", 1000)
+	key := strings.Repeat("\x1b", 1000) // Its JSON is six times as long, so few events fill the sockets.
 	poll.Until(s.t, "the reader is disconnected", func() bool {
 		for range 500 {
 			lock, err := s.locks.Acquire(t.Context(), key, client.WithoutRenewal())
