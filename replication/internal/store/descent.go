@@ -29,8 +29,9 @@ func (d Descent) LosesLocksTo(founder Descent) bool {
 		return false
 	}
 
-	known, related := d.Lineage.KnownTo(founder.Lineage)
-	return !founder.Lineage.Reaches(d.Lineage.Last()) || related && d.Own > known.Token
+	// Without a common log no token is known, even to a founder of a later generation.
+	known, _ := d.Lineage.KnownTo(founder.Lineage)
+	return !founder.Lineage.Reaches(d.Lineage.Last()) || d.Own > known.Token
 }
 
 // UnknownTo yields those holders of this copy that the founder may never have received.

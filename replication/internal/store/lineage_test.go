@@ -61,6 +61,15 @@ func TestMergedLockOfARivalOfTheSameGenerationIsUnknown(t *testing.T) {
 	}
 }
 
+func TestLaterFounderOfUnknownDescentMayLackLocks(t *testing.T) {
+	t.Parallel()
+	own := Descent{Lineage: Lineage{{}, {Generation: 5, LogID: 1, Index: 3}}, Own: lockcore.Token(5, 0, 3)}
+	founder := Descent{Lineage: Lineage{{Generation: 6}}}
+	if !own.LosesLocksTo(founder) {
+		t.Error("the founder counts as having the locks of a log that its lineage does not name")
+	}
+}
+
 func TestTokenThatAGreaterOneHasOvertakenIsNotSeen(t *testing.T) {
 	t.Parallel()
 	var tokens shards.Tokens
