@@ -55,9 +55,9 @@ var controlMessages = []struct {
 	{ModeMessage{WantsQuorum: true, InQuorum: true, QuorumFormed: true, Quorum: 2, EndedQuorum: 1},
 		`{"WantsQuorum":true,"InQuorum":true,"QuorumFormed":true,"Quorum":2,"EndedQuorum":1}`},
 	{ControlMessage{Secured: &oplog.Position{Generation: 1, Index: 2}, Copy: &store.Copy{
-		Lineage: store.Lineage{{Generation: 1, LogID: 2, Index: 3, Single: true, Seen: store.Seen{Token: 4, Skipped: 6}}},
+		Lineage: store.Lineage{{Generation: 1, LogID: 2, Start: 9, Index: 3, Single: true, Seen: store.Seen{Token: 4, Skipped: 6}}},
 		Gap:     store.Gap{Peers: []string{"a"}, Missing: 7, Have: 5, Lost: true}, Merges: true,
-	}}, `{"Copy":{"Lineage":[{"Generation":1,"LogID":2,"Index":3,"Single":true,"Token":4,"Skipped":6}],` +
+	}}, `{"Copy":{"Lineage":[{"Generation":1,"LogID":2,"Start":9,"Index":3,"Single":true,"Token":4,"Skipped":6}],` +
 		`"Gap":{"Peers":["a"],"Missing":7,"Have":5,"Lost":true},"Merges":true},"Secured":{"Generation":1,"Number":2}}`},
 	{ControlMessage{MergeMessage: MergeMessage{Grants: Renewals}}, `{"Grants":"renewals"}`},
 	{ControlMessage{Copy: &store.Copy{Gap: store.Gap{Reached: store.Ancestor{Generation: 1}}}}, `{"Copy":{"Gap":{"Reached":{"Generation":1}}}}`},
