@@ -20,7 +20,9 @@ const (
 	frameLast = 'R'
 
 	clusterSize = 8
-	partSize    = 128 << 10
+	// partSize is small, because only a whole frame shows that its sender is alive. A frame that needs
+	// longer than the failure timeout to cross a slow link would break that link at every attempt.
+	partSize = 4 << 10
 	// maxAssembled is the size of the largest message that the library can encode.
 	maxAssembled = 2 << 30
 	// maxIdleBuffer is the largest buffer that is kept for reuse.

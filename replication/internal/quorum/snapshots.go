@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -12,6 +13,9 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
+
+// pieceSize is how many bytes of a snapshot are read from the disk at once.
+const pieceSize = 128 << 10
 
 var errSnapshotStalled = errors.New("timed out waiting for the rest of the peer's snapshot")
 
@@ -44,7 +48,7 @@ func (e *Engine) sendPiece(d *departure) {
 	if e.departures[d.link.Conn] != d {
 		return
 	}
-	d.data.Read(d.link.partSize(), func(piece []byte, left int64, err error) {
+	d.data.Read(cmp.Or(e.Env.Sizes.Part, pieceSize), func(piece []byte, left int64, err error) {
 		if err == nil && !d.begun {
 			err = d.link.beginSnapshot(d.cluster, d.message, int64(len(piece))+left)
 			d.begun = err == nil

@@ -202,6 +202,8 @@ var quorumCorpus = func() (seeds []uint64) {
 		1798432798682610818,
 		// A founder had a state file without a lineage, and took its peers' copies for its ancestors.
 		1798433132610313330,
+		// One frame of a snapshot needed longer than the failure timeout to cross a slow link.
+		1798433307526056873,
 		// The status hid a disk that hung while the node entered the quorum.
 		1798430504121964948,
 		// A node took over from one that had just entered the quorum, and its grant was lost.
