@@ -19,7 +19,10 @@ import (
 func (c *Controller) describeCopy() store.Copy {
 	gap := c.Store.Doubts.Gap()
 	if !gap.IsOpen() {
-		gap.Have = c.lineage.Last().Generation
+		gap.Have = c.lineage.LastInCluster()
+		if c.own.Saved != nil { // They are merged into the copy that this node has fetched.
+			gap.Have = max(gap.Have, c.own.Lineage.LastInCluster())
+		}
 	}
 	return store.Copy{Lineage: c.lineage, Gap: gap, Merges: !c.startup.joined || c.own.isPending() || c.owesGrants || c.isActive()}
 }
@@ -169,9 +172,13 @@ func (c *Controller) unfinishedSource(base oplog.Position) source {
 func (c *Controller) compareJoiner(l *link) {
 	l.compared = true
 	before := c.Store.Doubts.Gap()
-	if l.copy.Merges && (before.IsOpen() || l.copy.Gap.Lost || !c.lineage.Reaches(l.copy.Gap.Reached)) {
+	bypassed := c.lineage.Bypasses(l.copy.Gap.Missing)
+	if l.copy.Merges && (before.IsOpen() || bypassed || l.copy.Gap.Lost || !c.lineage.Reaches(l.copy.Gap.Reached)) {
 		c.waiveWait(l)
 		c.takeIn(l)
+	}
+	if doubts := c.Store.Doubts; bypassed {
+		doubts.SetGap(doubts.Gap(), doubts.New("the cluster went on from the locks of a single node"))
 	}
 	c.dropComparedPeers()
 

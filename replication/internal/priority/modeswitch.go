@@ -11,6 +11,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/service"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -47,6 +48,23 @@ func (c *Controller) describeDescent() store.Descent {
 		c.Shards.Walk(note, func(*lockcore.Waiting) {})
 	}
 	return d
+}
+
+// putBackOwnCopy merges the saved locks into the tables, if another copy has overwritten any of them.
+func (c *Controller) putBackOwnCopy() {
+	own, at := &c.own, c.position()
+	if own.Saved == nil || c.Receiver.Replaced() == [shards.Count]bool{} {
+		return
+	}
+
+	var other store.Lineage // Only a complete copy shows which locks have ended.
+	if at.SyncedShards == 0 && own.Position().Before(oplog.Position{Generation: at.Generation, Index: at.Index}) {
+		other = c.lineage
+	}
+
+	running := own.Saved.Running(c.Env.Now())
+	c.Reconciler.MergeIntoCopy("", own.Lineage.UnknownTo(other, running))
+	c.Reconciler.MergeIntoCopy(engine.Renewals, running)
 }
 
 // dropOwnCopy frees the saved locks, because only the tables count in a quorum.
@@ -105,9 +123,7 @@ func (c *Controller) Detach() (s engine.Switch, ok bool) {
 	}
 	c.setService(service.Status{Mode: service.Buffering}) // A hanging disk can delay the next engine.
 	c.Receiver.Cancel()
-	if c.own.Lineage.Last().Single { // A part of another copy may have overwritten them.
-		c.Reconciler.MergeIntoCopy("", c.own.Saved.Running(c.Env.Now()))
-	}
+	c.putBackOwnCopy()
 	descent := c.describeDescent()
 	c.dropOwnCopy()
 	s = engine.Switch{Position: c.position(), Generation: max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration()), Moves: c.transitions.counts}
@@ -158,6 +174,9 @@ func (c *Controller) takeOverTables(s engine.Switch) {
 		sole := c.own.Sole
 		c.captureTables()
 		c.own.Sole = sole
+	}
+	if s.Descent.Own != 0 {
+		c.own.Lineage = s.Descent.Lineage // The position may be that of a fetched copy, which lacks them.
 	}
 	if gap := c.Store.Doubts.Gap(); s.Position.Generation == 0 && s.Generation > 1 && !gap.IsOpen() {
 		c.Store.Doubts.SetGap(store.Gap{Peers: c.otherPeers(), Missing: 1}, nil)

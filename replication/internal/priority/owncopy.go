@@ -40,10 +40,12 @@ type ownCopy struct {
 
 func (o *ownCopy) isPending() bool { return o.Saved != nil || o.Unmerged != nil }
 
-// isSupersededBy reports whether a standby has gone on from the saved locks, so long ago that the lineage
-// does not show it.
-func (o *ownCopy) isSupersededBy(l store.Lineage) bool {
-	return !o.Sole && l.BeginsAfter(o.Position().Generation)
+// mergesLikeRival reports whether the saved locks join another copy like a rival's grants. A later
+// generation does not show descent, so they also do if either lineage is incomplete. But a copy that began
+// empty may have the history of its decisions, which is more exact.
+func (o *ownCopy) mergesLikeRival(other store.Lineage, hasHistory bool) bool {
+	_, related := o.Lineage.KnownTo(other)
+	return related || !other.BeganEmpty() || !o.Lineage.BeganEmpty() && !hasHistory
 }
 
 // captureTables keeps the locks in the tables for step 1.
@@ -60,7 +62,7 @@ func (c *Controller) captureTables() {
 
 // captureIfLacking returns to step 1 if the peer's copy does not descend from the tables, while this node's
 // journal still waits for step 3. Its successor has then died, or has never taken over. It does the same
-// for the tables of a quorum, if the peer has served beside that quorum.
+// if the peer has served beside the cluster of these tables: as a single node, or outside their quorum.
 func (c *Controller) captureIfLacking(l *link) {
 	at := c.Receiver.Position()
 	if !l.describesCopy || c.own.Saved != nil || c.owesGrants || at.SyncedShards > 0 {
@@ -69,7 +71,8 @@ func (c *Controller) captureIfLacking(l *link) {
 
 	own := c.lineage.At(at)
 	fromQuorum := c.own.quorum != 0 && own.Last().LogID == c.own.quorum
-	if c.own.onDisk && !l.copy.Lineage.Reaches(own.Last()) || fromQuorum && own.DivergesFrom(l.copy.Lineage) {
+	servedBeside := l.copy.Lineage.Bypasses(at.Generation) || fromQuorum && own.DivergesFrom(l.copy.Lineage)
+	if c.own.onDisk && !l.copy.Lineage.Reaches(own.Last()) || servedBeside {
 		c.captureTables()
 		c.own.mergedAt = oplog.Position{}
 	}
@@ -83,18 +86,16 @@ func (c *Controller) sendOwnCopy(l *link) {
 		return
 	}
 
-	_, related := own.Lineage.KnownTo(l.copy.Lineage)
 	takesSaved := l.describesCopy || l.mergesJournals || l.mergesSaved && own.Sole
 	own.declined = false
 	switch {
-	case l.describesCopy && related:
+	case l.describesCopy && own.mergesLikeRival(l.copy.Lineage, l.mergesSaved):
 		c.passOnUnseen(l.copy.Lineage, func(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) int {
 			if kind != "" {
 				l.QueueControl(engine.MergeMessage{Grants: kind})
 			}
 			return c.Reconciler.SendHolders(&l.merge, holders)
 		})
-	case l.describesCopy && !l.copy.Gap.IsOpen() && own.isSupersededBy(l.copy.Lineage):
 	case takesSaved:
 		l.QueueControl(engine.MergeMessage{SavedGeneration: max(1, own.Position().Generation), Downtime: own.Saved.Downtime(now)})
 		c.Reconciler.SendHolders(&l.merge, own.Saved.Restored(now, c.Env.Options()))
@@ -110,18 +111,17 @@ func (c *Controller) mergeOwnCopy() {
 	own, now := &c.own, c.Env.Now()
 	c.logUnseen(c.Reconciler.MergeHolders("", own.Unmerged.Running(now)))
 
-	_, related := own.Lineage.KnownTo(c.lineage)
 	switch {
 	case own.Saved == nil:
-	case related:
+	case own.mergesLikeRival(c.lineage, false):
 		c.passOnUnseen(c.lineage, c.Reconciler.MergeHolders)
-	case !own.isSupersededBy(c.lineage) && c.logLostLocks() > 0:
+	case c.logLostLocks() > 0:
 		c.reportUnmerged(c.config.Advertise)
 	}
 	own.Saved, own.Unmerged = nil, nil
 }
 
-// passOnUnseen passes the grants and then the renewals that a related copy lacks to merge, which counts them.
+// passOnUnseen passes the grants and then the renewals that another copy lacks to merge, which counts them.
 func (c *Controller) passOnUnseen(other store.Lineage, merge func(engine.GrantKind, iter.Seq[*lockcore.Held]) int) {
 	own, running := &c.own, c.own.Saved.Running(c.Env.Now())
 

@@ -86,11 +86,11 @@ func (c *Controller) awaitedPeers() (peers []string, left time.Duration) {
 	}
 
 	all := c.describeCopy()
-	latest := all.Lineage.Last().Generation
+	latest := all.Lineage.LastInCluster()
 	for _, l := range c.sortedLinks() {
 		if l.gotHeartbeat {
 			all.Gap = all.GapWith(l.copy)
-			latest = max(latest, l.copy.Lineage.Last().Generation)
+			latest = max(latest, l.copy.Lineage.LastInCluster())
 		}
 	}
 

@@ -116,6 +116,7 @@ func New(node *engine.Parts, p Parts) *Engine {
 	e.alarm.Func, e.roundAlarm.Func = e.tick, e.Flush
 	e.raftLog = raftlog.New(raftlog.Parts{
 		Env: node.Env, Shards: node.Shards, Batcher: &e.batcher, Dir: node.Dir, Budget: p.Budget, Mutex: &e.Mu, Listener: logListener{e},
+		BeforeRewrite: node.Store.AwaitManifest,
 	})
 	return e
 }

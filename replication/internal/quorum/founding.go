@@ -38,7 +38,7 @@ func (e *Engine) evaluateCluster() {
 			members = append(members, raftlog.Member{Node: p.status.Node, Address: p.addr, Voter: true})
 			generation = max(generation, p.status.Generation, p.status.Cluster>>founderBits)
 		}
-		e.doubtEmptyFounding()
+		e.doubtIncompleteFounding()
 		e.mergeGathered()
 		e.found(e.raftLog.Identity(), members, generation+1)
 		e.Env.Log().Info("founded the quorum with this node's locks", zap.String("event", "quorum-founded"),
@@ -82,7 +82,7 @@ func (e *Engine) whyNotFounded() string {
 			reasons = append(reasons, p.addr+" does not run replication quorum")
 		case !slices.Equal(p.Heartbeat().Peers, e.config.Peers):
 			reasons = append(reasons, p.addr+" has another peers list")
-		case p.waitsInDoubt:
+		case p.doubt.Waits():
 			reasons = append(reasons, p.addr+mayLackLocks)
 		}
 	}
@@ -132,10 +132,14 @@ func (e *Engine) mustFound() bool {
 	return !sameNodes(latest.Founded) && len(slices.Compact(nodes)) == len(e.config.Peers)
 }
 
-// doubtEmptyFounding raises a doubt if the nodes have served before, but this node has no copy of the
-// locks. Only the founder calls it. The founder has the best copy, so no other node has one either.
-func (e *Engine) doubtEmptyFounding() {
-	if s := e.raftLog.State(); s.Generation != 0 && s.Origin.Generation == 0 && s.Members == nil && !e.hadDoubt {
+// doubtIncompleteFounding raises a doubt if the nodes have served before, but this node has no complete copy
+// of the locks. Only the founder calls it. The founder has the best copy, so no other node has the rest.
+func (e *Engine) doubtIncompleteFounding() {
+	switch s := e.raftLog.State(); {
+	case s.Members != nil:
+	case s.Origin.SyncedShards > 0:
+		e.Store.Doubts.ReportLoss("this node founded the quorum before it had a complete copy of the locks")
+	case s.Generation != 0 && s.Origin.Generation == 0 && !e.hadDoubt:
 		e.Store.Doubts.ReportLoss("the nodes have served before, but none had any locks to found the quorum with")
 	}
 }

@@ -41,14 +41,11 @@ func (l *link) noteGathering(msg *message) {
 	}
 }
 
-// offeredCopy describes the locks that this node has brought along. It returns the zero value if the tables
-// have lost some of them, so that the node reports that after the founding. A single node's locks are put
-// back before it enters the quorum.
+// offeredCopy describes the locks that this node has brought along. It returns the zero value if the node
+// has discarded them, so that it reports that after the founding.
 func (e *Engine) offeredCopy() store.Descent {
 	s := e.raftLog.State()
-	last := s.Descent.Lineage.Last()
-	overwritten := s.Origin.SyncedShards > 0 || s.Origin.Generation != last.Generation
-	if s.Origin.Generation == 0 || overwritten && !last.Single {
+	if s.Origin.Generation == 0 {
 		return store.Descent{}
 	}
 	return s.Descent

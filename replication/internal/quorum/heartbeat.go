@@ -112,7 +112,7 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 
 	p.link.greeted = true
 	p.mode, p.status = msg.ModeMessage, raftStatus{}
-	p.waitsInDoubt = msg.Doubt.Waits()
+	p.doubt = msg.Doubt
 	p.mode.InQuorum = msg.Raft != nil
 	if p.mode.InQuorum {
 		p.status = *msg.Raft

@@ -6,6 +6,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -23,9 +24,9 @@ type peerState struct {
 
 	// These fields come from the peer's last heartbeat. status is zero unless the peer runs quorum
 	// replication.
-	mode         engine.ModeMessage
-	status       raftStatus
-	waitsInDoubt bool
+	mode   engine.ModeMessage
+	status raftStatus
+	doubt  *store.Doubt
 
 	// lastSynced is when the peer was last seen in sync with this leader.
 	lastSynced lockcore.Instant

@@ -135,6 +135,8 @@ func (e *Engine) trouble(p *peerState) string {
 		return "its log belongs to another address, so it does not vote"
 	case p.status.Failing:
 		return "it cannot write its journal, so it does not count for the majority"
+	case p.doubt != nil && !p.doubt.Waits() && p.Trouble() == "":
+		return "it is in doubt, so held keys may be granted again; run 'caddylock status' there"
 	}
 	return p.Trouble()
 }

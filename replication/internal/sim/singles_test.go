@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/test/effort"
 )
@@ -20,6 +21,8 @@ type union struct {
 	pause string
 	// othersAreNew reports whether the nodes without a lock have never run.
 	othersAreNew bool
+	// imported reports whether the nodes' files have no lineage, like those of an earlier release.
+	imported bool
 }
 
 func TestSingleNodesKeepTheirLocksWhenTheyBecomeCluster(t *testing.T) {
@@ -29,19 +32,30 @@ func TestSingleNodesKeepTheirLocksWhenTheyBecomeCluster(t *testing.T) {
 		for _, order := range []string{"abc", "acb", "bac", "bca", "cab", "cba"} {
 			for _, how := range []string{"is stopped", "dies", "reloads"} {
 				for _, pause := range []string{"20ms", "5s"} {
-					unions = append(unions, union{"", holders, order, how, pause, false}, union{"", holders, order, how, pause, true})
+					unions = append(unions, union{holders: holders, order: order, how: how, pause: pause}.variants()...)
 				}
 			}
 		}
 	}
 
 	for _, mode := range []string{"async", "sync", "quorum"} {
-		for i := 0; i < len(unions); i += effort.Of(13, 1) {
+		for i := 0; i < len(unions); i += effort.Of(19, 1) {
 			u := unions[i]
 			u.mode = mode
 			t.Run(fmt.Sprint(u), func(t *testing.T) { u.play(newStory(t, uint64(i+1))) })
 		}
 	}
+}
+
+func (u union) variants() (all []union) {
+	for _, u.othersAreNew = range []bool{false, true} {
+		for _, u.imported = range []bool{false, true} {
+			if !u.imported || u.how != "reloads" {
+				all = append(all, u)
+			}
+		}
+	}
+	return all
 }
 
 func (u union) play(s *story) {
@@ -57,9 +71,14 @@ func (u union) play(s *story) {
 		s.do("+ " + u.pause)
 	}
 
+	// Such a journal could be that of a cluster whose standbys have taken over, and then lost their disks.
+	mayDoubt := u.imported && u.how == "dies" && u.othersAreNew
+
 	u.unite(s)
 	for name := range strings.SplitSeq("abc", "") {
-		s.do(name + " is not in doubt")
+		if !mayDoubt {
+			s.do(name + " is not in doubt")
+		}
 		for holder := range strings.SplitSeq(u.holders, "") {
 			s.do(fmt.Sprintf("user%s holds %s at %s", holder, keyOfSingle(holder), name))
 		}
@@ -88,6 +107,9 @@ func (u union) unite(s *story) {
 		h := s.node(name)
 		if h.proc != nil && u.how != "reloads" {
 			s.do(name + " " + u.how)
+		}
+		if u.imported {
+			s.do("the manifest of " + name + " is removed")
 		}
 
 		h.options.Sync = u.mode == "sync"
@@ -121,24 +143,125 @@ func TestKeyOfTwoSingleNodesStaysWithTheGreaterToken(t *testing.T) {
 	}
 }
 
-func TestSingleNodeThatJoinsFormedQuorumIsInDoubtOnlyIfItHadLocks(t *testing.T) {
-	t.Parallel()
-	s := newStory(t, 1)
+// besideQuorum forms a quorum of a, b and c. The single nodes d and e have died, and d has a lock.
+func besideQuorum(t *testing.T, seed uint64) *story {
+	s := newStory(t, seed)
 	for name := range strings.SplitSeq("abcde", "") {
 		s.do(name + " has no peers")
 		s.do(name + " starts")
 	}
 	s.holdAtSingle("d", "orders/1")
-	s.do("d is stopped")
-	s.do("e is stopped")
+	s.do("d dies, then e dies")
 	union{mode: "quorum", order: "abc", how: "is stopped", pause: "20ms"}.unite(s)
+	return s
+}
 
+func (s *story) growQuorum() {
 	for _, h := range s.w.hosts {
 		h.options.Quorum = true
 		s.do(h.name + " has the peers a, b, c, d, e")
 		h.boot()
 	}
 	s.do("+ 5s")
+}
+
+func TestSingleNodeThatJoinsFormedQuorumIsInDoubtOnlyIfItHadLocks(t *testing.T) {
+	t.Parallel()
+	s := besideQuorum(t, 1)
+	s.growQuorum()
 	s.expectDoubt([]string{"d", "follows"})
+	s.do("d logs locks-in-doubt")
+	s.do("a reports trouble with d: in doubt")
 	s.do("e is not in doubt")
+
+	s.do("an operator recovers d")
+	s.do("+ 1s")
+	s.do("a reports no trouble with d")
+}
+
+func TestQuorumDoesNotMakeUpForTheLossOfASingleNode(t *testing.T) {
+	t.Parallel()
+	s := besideQuorum(t, 1)
+	s.do("the journal of d is emptied")
+	s.growQuorum()
+	s.expectDoubt([]string{"d", "follows"})
+}
+
+func TestDoubtIsOnTheDiskBeforeAQuorumReplacesTheLocks(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(4) {
+		s := besideQuorum(t, seed)
+		d := s.node("d")
+		s.w.onLog = func(h *host, event string) {
+			if event == "locks-in-doubt" && h.proc != nil {
+				h.proc.nextDelay = time.Minute // That goroutine saves the manifest.
+			}
+		}
+		s.growQuorum()
+
+		d.crash(false)
+		s.w.onLog = s.eventLogged
+		s.do("d starts")
+		s.do("+ 5s")
+		s.expectDoubt([]string{"d", "follows"})
+	}
+}
+
+// dieApart leaves b active. a has died with a lock that b lacks, and c has died before that.
+func dieApart(t *testing.T) *story {
+	s := newStory(t, 1)
+	s.do("the cluster is a, b, c")
+	s.do("c dies")
+	s.do("a and b cannot reach each other")
+	s.holdAtSingle("a", "orders/1")
+	s.do("a dies")
+	s.do("+ 5s")
+	s.do("the network heals")
+	return s
+}
+
+func (s *story) wantQuorum() {
+	s.w.quorum = newQuorumModel(quorumRoughSwitch)
+	s.w.quorum.unsafe = true
+	for _, h := range s.w.hosts {
+		h.options.Quorum = true
+		h.reconfigure()
+	}
+}
+
+func TestFounderWithOnlyAPartOfTheLatestCopyIsInDoubt(t *testing.T) {
+	t.Parallel()
+	s := dieApart(t)
+	s.do("before a gets the 60th snapshot from b: b cannot reach a")
+	s.do("a starts")
+	s.do("time passes until then")
+	s.do("b loses power, then the disk of b is lost")
+	s.do("the network heals")
+
+	s.wantQuorum()
+	s.do("c starts")
+	s.do("b starts")
+	s.do("+ 10s")
+	s.do("a logs quorum-founded")
+	s.do("a serves in doubt")
+}
+
+func TestFoundingMergesLocksThatAFetchHadOverwritten(t *testing.T) {
+	t.Parallel()
+	s := dieApart(t)
+	s.do("b is stopped")
+	s.do("before a gets the end of a copy from b: b cannot reach a")
+	s.node("a").boot()
+	s.node("b").boot()
+	s.wantQuorum()
+	s.do("time passes until then")
+
+	s.do("c starts")
+	s.do("+ 200ms")
+	s.do("a logs quorum-entered")
+	s.do("the network heals")
+	s.do("+ 10s")
+	s.do("b logs quorum-founded")
+	s.do("usera holds orders/1")
+	s.do("a is not in doubt")
 }

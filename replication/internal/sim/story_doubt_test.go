@@ -9,6 +9,13 @@ func (s *story) journalIsEmptied(args []string) {
 	s.w.diskFailed = true
 }
 
+// manifestIsRemoved leaves the files that the releases before the manifest have written too.
+func (s *story) manifestIsRemoved(args []string) {
+	dir := s.node(args[0]).disk.journal
+	dir.Before(func(_, _ string) {})
+	_ = dir.Remove("manifest") // A new node has none.
+}
+
 func (s *story) expectDoubt(args []string) {
 	node := s.running(args[0]).node
 	got := "is not"

@@ -57,7 +57,7 @@ func (c Copy) has(generation uint64) bool {
 // ServesDespite reports whether a node that serves on this copy goes on when it learns of another copy's
 // gap. This copy must be older than that gap, and be complete or already have a loss that no peer can end.
 func (c Copy) ServesDespite(other Gap) bool {
-	beganEmptySince := len(c.Lineage) > 0 && c.Lineage[0].Generation == 0 && c.Lineage[1:].BeginsAfter(other.Missing)
+	beganEmptySince := c.Lineage.BeganEmpty() && c.Lineage[1:].BeginsAfter(other.Missing)
 	return !beganEmptySince && (!c.Gap.IsOpen() || c.Gap.Lost)
 }
 
@@ -86,5 +86,14 @@ func (c Copy) GapWith(other Copy) Gap {
 	default:
 		merged.Peers = own.Without(func(addr string) bool { return !slices.Contains(theirs.Peers, addr) }).Peers
 	}
-	return merged
+	return merged.With(c.unawareOf(other.Gap)...).With(other.unawareOf(c.Gap)...)
+}
+
+// unawareOf returns the peers of another copy's gap if this copy has bypassed the missing generation, and
+// has gone on in a cluster. Its Have then hides that generation, so those peers must still be compared.
+func (c Copy) unawareOf(other Gap) []string {
+	if !c.Lineage.Bypasses(other.Missing) || c.Lineage.Last().Single {
+		return nil
+	}
+	return other.Peers
 }

@@ -97,15 +97,18 @@ func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
 }
 
 // UnknownTo yields those holders of this copy that a related copy may never have received. Besides the
-// later tokens, those are the older ones that this copy has got by a merge.
+// later tokens, those are the older ones that this copy has got by a merge. A token from before the other
+// lineage may be one of them, unless the other copy has all entries of this one.
 func (l Lineage) UnknownTo(other Lineage, holders iter.Seq[*lockcore.Held]) iter.Seq[*lockcore.Held] {
 	known, _ := l.KnownTo(other)
+	lacksEntries := !other.Reaches(l.Last())
 	return func(yield func(*lockcore.Held) bool) {
 		if known.Token == math.MaxUint64 {
 			return
 		}
 		for h := range holders {
-			if (!known.has(h.Token) || other.skips(h.Token)) && !yield(h) {
+			mayBeMerged := other.skips(h.Token) || lacksEntries && other.logAfter(h.Token) == 0
+			if (!known.has(h.Token) || mayBeMerged) && !yield(h) {
 				return
 			}
 		}
@@ -129,8 +132,33 @@ func (l Lineage) ContinuesWhole(log Ancestor) bool {
 
 // skips reports whether a token lies between two logs of the lineage, so that only a merge can bring it.
 func (l Lineage) skips(token uint64) bool {
-	next := slices.IndexFunc(l, func(a Ancestor) bool { return token < lockcore.Token(a.Generation, 0, 0)+a.Start })
+	next := l.logAfter(token)
 	return next > 0 && !l[next-1].has(token)
+}
+
+// logAfter returns the index of the first log whose tokens begin above the token, or -1.
+func (l Lineage) logAfter(token uint64) int {
+	return slices.IndexFunc(l, func(a Ancestor) bool { return token < lockcore.Token(a.Generation, 0, 0)+a.Start })
+}
+
+// BeganEmpty reports whether the lineage reaches back to a start without any locks.
+func (l Lineage) BeganEmpty() bool { return len(l) > 0 && l[0].Generation == 0 }
+
+// LastInCluster returns the generation of the last log that is not a single node's, or 0. A single node's
+// generations say nothing about the decisions of a cluster.
+func (l Lineage) LastInCluster() uint64 {
+	for _, a := range slices.Backward(l) {
+		if !a.Single {
+			return a.Generation
+		}
+	}
+	return 0
+}
+
+// Bypasses reports whether the copy has passed a generation as a single node's, and so without its locks.
+func (l Lineage) Bypasses(generation uint64) bool {
+	next := slices.IndexFunc(l, func(a Ancestor) bool { return a.Generation > generation })
+	return next > 0 && !l.includes(generation) && (l[next].Single || l[next-1].Single)
 }
 
 // DivergesFrom reports whether this copy belongs to a log from which the other is known not to descend.

@@ -61,6 +61,29 @@ func TestMergedLockOfARivalOfTheSameGenerationIsUnknown(t *testing.T) {
 	}
 }
 
+func TestTokenFromBeforeTheLineageIsUnknownToACopyThatLacksEntries(t *testing.T) {
+	t.Parallel()
+	at := func(index uint64) Lineage { return Lineage{{Generation: 5, LogID: 1, Index: index}} }
+	other := at(4).Continue(Seen{Token: lockcore.Token(5, 0, 4)}, Ancestor{Generation: 7, LogID: 2})
+	merged := slices.Values([]*lockcore.Held{{Token: lockcore.Token(2, 0, 1)}})
+
+	for index, want := range map[uint64]int{3: 0, 4: 0, 5: 1} {
+		if got := len(slices.Collect(at(index).UnknownTo(other, merged))); got != want {
+			t.Errorf("the copy at entry %d passes on %d locks, want %d", index, got, want)
+		}
+	}
+}
+
+func TestStateFileWithoutALineageIsNotTheLogOfAPeer(t *testing.T) {
+	t.Parallel()
+	saved := &State{Generation: 6, Held: []lockcore.Held{{Key: []byte("k"), Token: lockcore.Token(5, 0, 1)}}}
+	own := Descent{Lineage: new(manifest).lineageOf(saved), Own: saved.Held[0].Token}
+	peer := Descent{Lineage: Lineage{{}, {Generation: 6, LogID: 1, Index: 3}}}
+	if !own.LosesLocksTo(peer) {
+		t.Error("a log counts as having the file's locks, because its generation is the file's bound")
+	}
+}
+
 func TestLaterFounderOfUnknownDescentMayLackLocks(t *testing.T) {
 	t.Parallel()
 	own := Descent{Lineage: Lineage{{}, {Generation: 5, LogID: 1, Index: 3}}, Own: lockcore.Token(5, 0, 3)}

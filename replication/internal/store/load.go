@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/crc32"
 
 	"go.uber.org/zap"
 
@@ -160,7 +161,8 @@ func (s *Store) setAsideDamage(damage *journal.Damage, keptLocks bool) {
 }
 
 // lineageOf returns the lineage of the node's saved locks. A state file has only a bound, so its log is the
-// last one up to that.
+// last one up to that. Locks that the manifest does not describe count as a log of their own, because a peer
+// may have used the same generation.
 func (m *manifest) lineageOf(saved *State) Lineage {
 	position := oplog.Position{Generation: saved.Generation, Index: saved.Index}
 	for _, a := range m.Lineage {
@@ -168,7 +170,20 @@ func (m *manifest) lineageOf(saved *State) Lineage {
 			position = oplog.Position{Generation: a.Generation, Index: a.Index}
 		}
 	}
+
+	if !m.Lineage.includes(position.Generation) {
+		position.LogID = saved.fingerprint()
+	}
 	return m.Lineage.At(position)
+}
+
+// fingerprint tells saved states apart, whatever the order of their locks. It is never 0.
+func (s *State) fingerprint() uint64 {
+	sum := uint64(max(0, s.Written.UnixMilli()))
+	for i := range s.Held {
+		sum += s.Held[i].Token ^ uint64(crc32.ChecksumIEEE(s.Held[i].Key))
+	}
+	return max(sum, 1)
 }
 
 // gapAfter adds the verdict to the gap of the previous process.
@@ -178,9 +193,9 @@ func (m *manifest) gapAfter(e evidence, v verdict, memory *Memory, peers []strin
 		gap = Gap{} // The earlier gap has gone with the locks.
 	}
 	if m.Doubt == nil && v.loss == noLoss {
-		gap.Have = memory.Position().Generation
+		gap.Have = memory.Lineage.LastInCluster()
 		if m.Locks.isOwn() && !e.granted {
-			gap.Have = m.Lineage.Last().Generation // That generation had no locks, whatever is left of its journal.
+			gap.Have = m.Lineage.LastInCluster() // That generation had no locks, whatever is left of its journal.
 		}
 	}
 

@@ -25,6 +25,9 @@ type Parts struct {
 	// Mutex guards the log. Background work locks it before it reports its result.
 	Mutex    sync.Locker
 	Listener Listener
+	// BeforeRewrite is called without the mutex before a new journal replaces the locks on the disk. It may
+	// block, so that a doubt about those locks is saved first.
+	BeforeRewrite func()
 }
 
 // Listener receives the results of the log's disk work. The log calls it with the mutex held.
