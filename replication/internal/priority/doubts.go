@@ -172,13 +172,13 @@ func (c *Controller) unfinishedSource(base oplog.Position) source {
 func (c *Controller) compareJoiner(l *link) {
 	l.compared = true
 	before := c.Store.Doubts.Gap()
-	bypassed := c.lineage.Bypasses(l.copy.Gap.Missing)
+	bypassed := c.lineage.Bypasses(l.copy.Gap.Missing) && !c.Store.Doubts.AcceptedSince(l.copy.Gap.Missing)
 	if l.copy.Merges && (before.IsOpen() || bypassed || l.copy.Gap.Lost || !c.lineage.Reaches(l.copy.Gap.Reached)) {
 		c.waiveWait(l)
 		c.takeIn(l)
 	}
 	if doubts := c.Store.Doubts; bypassed {
-		doubts.SetGap(doubts.Gap(), doubts.New("the cluster went on from the locks of a single node"))
+		doubts.SetGap(doubts.Gap(), doubts.New("the cluster went on without the locks that it had before"))
 	}
 	c.dropComparedPeers()
 

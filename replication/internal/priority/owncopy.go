@@ -71,7 +71,8 @@ func (c *Controller) captureIfLacking(l *link) {
 
 	own := c.lineage.At(at)
 	fromQuorum := c.own.quorum != 0 && own.Last().LogID == c.own.quorum
-	servedBeside := l.copy.Lineage.Bypasses(at.Generation) || fromQuorum && own.DivergesFrom(l.copy.Lineage)
+	_, related := own.KnownTo(l.copy.Lineage)
+	servedBeside := related && l.copy.Lineage.Bypasses(at.Generation) || fromQuorum && own.DivergesFrom(l.copy.Lineage)
 	if c.own.onDisk && !l.copy.Lineage.Reaches(own.Last()) || servedBeside {
 		c.captureTables()
 		c.own.mergedAt = oplog.Position{}

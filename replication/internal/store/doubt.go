@@ -8,6 +8,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
 // Doubt says that a node may lack locks that clients still hold. The JSON names are part of the peer
@@ -136,6 +137,12 @@ func (d *Doubts) Accept(reason string) {
 // WasAccepted reports whether a peer's doubt, which may be nil, has been accepted here.
 func (d *Doubts) WasAccepted(theirs *Doubt) bool {
 	return theirs != nil && theirs.Since.Equal(d.manifest.get().Accepted)
+}
+
+// AcceptedSince reports whether a doubt that began in or after the generation has been accepted here.
+func (d *Doubts) AcceptedSince(generation uint64) bool {
+	accepted := d.manifest.get().Accepted
+	return !accepted.IsZero() && oplog.ClockGeneration(accepted) >= generation
 }
 
 func (d *Doubts) accept(reason string) {

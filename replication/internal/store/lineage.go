@@ -155,10 +155,14 @@ func (l Lineage) LastInCluster() uint64 {
 	return 0
 }
 
-// Bypasses reports whether the copy has passed a generation as a single node's, and so without its locks.
+// Bypasses reports whether the copy has passed a generation without its locks: as a single node's, or by
+// beginning empty after it. Generation 1 stands for an unknown one, and does not count.
 func (l Lineage) Bypasses(generation uint64) bool {
 	next := slices.IndexFunc(l, func(a Ancestor) bool { return a.Generation > generation })
-	return next > 0 && !l.includes(generation) && (l[next].Single || l[next-1].Single)
+	if next <= 0 || generation <= 1 || l.includes(generation) {
+		return false
+	}
+	return l[next].Single || l[next-1].Single || l[next-1].Generation == 0
 }
 
 // DivergesFrom reports whether this copy belongs to a log from which the other is known not to descend.
