@@ -67,6 +67,27 @@ func TestReloadAppliesOptionsToOpenConnections(t *testing.T) {
 	s.Acquire("3600", "key")
 }
 
+func TestReloadKeepsHolderAndOrderOfWaiters(t *testing.T) {
+	addr := ports.Free(t)
+	run(t, plainConfig(addr, "max_lease 1h"))
+	holder := nodetest.Dial(t, addr)
+	token := holder.Acquire("3600", "k")
+
+	var waiters []*nodetest.Caller
+	for range 3 {
+		waiter := nodetest.Dial(t, addr)
+		waiter.Send("A 3600 0 k")
+		waiter.Expect("P", "P") // Now it is in the queue.
+		waiters = append(waiters, waiter)
+	}
+
+	mustLoad(t, plainConfig(addr, "max_lease 2h"))
+	for _, waiter := range waiters {
+		holder.Expect("R "+token+" k", "R "+token+" k")
+		token = nodetest.TokenOf(t, waiter.Receive())
+	}
+}
+
 // lockApp is the JSON of a configuration without listeners.
 func lockApp(options string, more ...string) string {
 	apps := append([]string{fmt.Sprintf(`"lock": {%s}`, options)}, more...)

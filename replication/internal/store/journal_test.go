@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -208,6 +209,13 @@ func TestOnlyFsyncWaitsForTheDiskOncePerBatch(t *testing.T) {
 		c := h.Connect()
 		churnKey(c, "first of its lease", 1)
 		before := h.disk.Syncs()
+		var writes atomic.Int64
+		h.disk.Before(func(op, name string) {
+			if op == "write" && strings.HasPrefix(name, "segment") {
+				writes.Add(1)
+			}
+		})
+
 		c.Send("A 600 try a", "A 600 try b", "A 600 try c")
 		for range 3 {
 			c.Receive()
@@ -215,6 +223,9 @@ func TestOnlyFsyncWaitsForTheDiskOncePerBatch(t *testing.T) {
 		c.Call("A 600 try a")
 		if got := h.disk.Syncs() - before; got != want {
 			t.Errorf("journal %s: got %d syncs, want %d", mode, got, want)
+		}
+		if got := writes.Load(); mode == replication.JournalOn && got != 1 {
+			t.Errorf("got %d writes for one batch, want 1", got)
 		}
 		h.image().withoutPower().expect(t, []string{"a", "b", "c"}[:3*want]...)
 	}
@@ -356,7 +367,7 @@ func TestFullDiskCostsNoGrantAndACrashThenIsReported(t *testing.T) {
 					t.Errorf("got the status %+v and the warnings %q, want the disk's error", got, h.Warnings())
 				}
 				h.freeDisk()
-				time.Sleep(store.RetryInterval + 2*time.Second)
+				time.Sleep(12 * time.Second) // The manual promises an attempt every 10 seconds.
 				if got := h.Node.Status().Journal; got.Error != "" || h.Logged("journal-resumed") != round+1 {
 					t.Errorf("after the repair: got the status %+v", got)
 				}

@@ -206,7 +206,12 @@ func TestLockWhoseReleaseAPowerLossTookIsHeldAgain(t *testing.T) {
 		token := h.Connect().Acquire("600", "k")
 		h.restart()
 		h.Connect().Call("R " + token + " k")
-		expectKeys(t, h.image().withoutPower().host(t).start().Node, "k")
+		next := h.image().withoutPower().host(t).start()
+
+		time.Sleep(599 * time.Second)
+		expectKeys(t, next.Node, "k")
+		time.Sleep(2 * time.Second)
+		expectKeys(t, next.Node)
 	})
 }
 
