@@ -81,15 +81,20 @@ func (s *suite) start(u setup) (*service, error) {
 	if u.useTLS {
 		v.certificate = s.certificate
 	}
-	var err error
-	if v.dir, err = os.MkdirTemp(s.dir, "bench"); err != nil {
+
+	dir, err := os.MkdirTemp(s.dir, "bench")
+	if err != nil {
 		return nil, err
 	}
+	v.dir = dir
 	s.running = append(s.running, v)
-	if v.addrs, err = freeAddrs(u.nodes() + len(u.sites) + 1); err != nil {
+
+	addrs, err := freeAddrs(u.nodes() + len(u.sites) + 1)
+	if err != nil {
 		return nil, err
 	}
-	v.addrs, v.siteAddrs = v.addrs[:u.nodes()], v.addrs[u.nodes():]
+	v.addrs, v.siteAddrs = addrs[:u.nodes()], addrs[u.nodes():]
+
 	err = u.start(s.ctx, v)
 	if err != nil && u.before && strings.Contains(err.Error(), "adapting config") {
 		err = fmt.Errorf("%w, because that server rejects the configuration", errMissing)
