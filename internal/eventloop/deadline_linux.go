@@ -4,11 +4,15 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // deadline bounds the reads or the writes of a socket. It may change while they block.
 type deadline struct {
+	// isSet reports whether there is a deadline. Most calls have none, and need not look further.
+	isSet atomic.Bool
+
 	mu sync.Mutex
 	// ctx expires with the deadline. It is canceled when the deadline is replaced.
 	ctx    context.Context
@@ -19,6 +23,7 @@ type deadline struct {
 func (d *deadline) set(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	d.isSet.Store(!t.IsZero())
 	if d.cancel != nil {
 		d.cancel()
 	}
@@ -34,5 +39,7 @@ func (d *deadline) current() context.Context {
 	defer d.mu.Unlock()
 	return d.ctx
 }
+
+func (d *deadline) hasPassed() bool { return d.isSet.Load() && passed(d.current()) }
 
 func passed(ctx context.Context) bool { return errors.Is(ctx.Err(), context.DeadlineExceeded) }

@@ -10,6 +10,10 @@ import (
 func (s *fdConn) watch(on, off uint32) error {
 	s.watchMu.Lock()
 	defer s.watchMu.Unlock()
+	if s.watched&^off|on == s.watched {
+		return nil // Nearly every turn ends here.
+	}
+
 	select {
 	case <-s.closing:
 		on = 0 // The descriptor may soon be reused.

@@ -171,7 +171,7 @@ func (s *fdConn) blockingRead(tryRead func(p []byte) (int, error), p []byte) (n 
 }
 
 func (s *fdConn) TryRead(p []byte) (n int, err error) {
-	n, err = s.transfer(&s.in, unix.SYS_READ, p)
+	n, err = s.transfer(&s.in, unix.SYS_RECVFROM, p)
 	switch {
 	case err == unix.EAGAIN:
 		return 0, nil
@@ -209,11 +209,13 @@ func (s *fdConn) TryWrite(p []byte) (n int) {
 }
 
 // write writes without blocking. It returns EAGAIN if the socket is full.
-func (s *fdConn) write(p []byte) (n int, err error) { return s.transfer(&s.out, unix.SYS_WRITE, p) }
+func (s *fdConn) write(p []byte) (n int, err error) { return s.transfer(&s.out, unix.SYS_SENDTO, p) }
 
-// transfer makes one read or write system call. Package net has made the socket non-blocking, so the
-// call can bypass the runtime. Otherwise the runtime would give the goroutine's core away whenever the
-// kernel runs the woken client first.
+// transfer makes one call of recvfrom or sendto. Unlike read and write, they skip the kernel's checks for
+// files.
+//
+// Package net has made the socket non-blocking, so the call can bypass the runtime. Otherwise the runtime
+// would give the goroutine's core away whenever the kernel runs the woken client first.
 //
 //nolint:gosec // the kernel uses p only during the call, and descriptors are small
 func (s *fdConn) transfer(d *direction, call uintptr, p []byte) (int, error) {
@@ -222,7 +224,7 @@ func (s *fdConn) transfer(d *direction, call uintptr, p []byte) (int, error) {
 	}
 	defer s.releaseFD()
 	for {
-		n, _, errno := unix.RawSyscall(call, uintptr(s.fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)))
+		n, _, errno := unix.RawSyscall6(call, uintptr(s.fd), uintptr(unsafe.Pointer(unsafe.SliceData(p))), uintptr(len(p)), 0, 0, 0)
 		if errno == 0 {
 			return int(n), nil
 		} else if errno != unix.EINTR {
@@ -237,7 +239,7 @@ func (s *fdConn) acquireFD(d *direction) (err error) {
 	switch {
 	case s.closed:
 		err = net.ErrClosed
-	case passed(d.deadline.current()):
+	case d.deadline.hasPassed():
 		err = os.ErrDeadlineExceeded
 	default:
 		return nil

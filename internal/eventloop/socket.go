@@ -23,6 +23,7 @@ type Socket struct {
 	polled      Conn
 	triedAttach bool
 
+	// tryWrite serves TryWrite without an event loop.
 	tryWrite    func(p []byte) int
 	canTryWrite atomic.Bool
 }
@@ -67,10 +68,11 @@ func (s *Socket) Attach() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.triedAttach = true
-	if s.polled = Move(s.conn); s.polled == nil {
+	s.polled = Move(s.conn)
+	if s.polled == nil {
 		return
 	}
-	s.conn, s.tryWrite = s.polled, s.polled.TryWrite
+	s.conn, s.tryWrite = s.polled, nil
 	s.canTryWrite.Store(true)
 	s.applyInterrupt(s.state) // Deadlines do not move with the connection.
 }
@@ -134,7 +136,12 @@ func (s *Socket) CanTryWrite() bool { return s.canTryWrite.Load() }
 
 // TryWrite writes as much as the system takes at once, and returns the number of bytes. The next
 // write must begin with the rest, and reports any error. CanTryWrite must be true.
-func (s *Socket) TryWrite(p []byte) int { return s.tryWrite(p) }
+func (s *Socket) TryWrite(p []byte) int {
+	if s.polled == nil {
+		return s.tryWrite(p)
+	}
+	return s.polled.TryWrite(p)
+}
 
 // CloseWrite shuts down the writing side. It must not overlap with a write.
 func (s *Socket) CloseWrite() error {
