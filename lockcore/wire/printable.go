@@ -60,6 +60,9 @@ func escape(text string, backslashes bool) string {
 
 // hasEscape reports whether text contains a Go escape sequence.
 func hasEscape(text string) bool {
+	if !strings.Contains(text, `\`) {
+		return false // This search is much faster than the loop.
+	}
 	for i := range len(text) {
 		if text[i] == '\\' {
 			if _, _, _, err := strconv.UnquoteChar(text[i:], 0); err == nil {

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"go.uber.org/zap"
@@ -55,14 +56,15 @@ type namedTime struct {
 }
 
 func (l *line) appendFields(fields []zap.Field) []zap.Field {
-	fields = append(fields, zap.String("event", l.event), zap.String("number", wire.FormatToken(l.number)))
+	number, token := l.formatNumbers()
+	fields = append(fields, zap.String("event", l.event), zap.String("number", number))
 	if l.aboutKey {
-		token := zap.Skip()
+		fields = append(fields, zap.String("key", l.key))
 		if l.token != 0 {
-			token = zap.String("token", wire.FormatToken(l.token))
+			fields = append(fields, zap.String("token", token))
 		}
-		fields = append(fields, zap.String("key", l.key), token, zap.String("identity", l.owner.Identity),
-			zap.String("client", l.owner.Client), logline.ClientName(l.owner.Client), zap.String("client_addr", l.owner.Addr))
+		fields = append(fields, zap.String("identity", l.owner.Identity), zap.String("client", l.owner.Client),
+			logline.ClientName(l.owner.Client), zap.String("client_addr", l.owner.Addr))
 	}
 	for _, t := range l.times {
 		if t.name != "" {
@@ -70,6 +72,14 @@ func (l *line) appendFields(fields []zap.Field) []zap.Field {
 		}
 	}
 	return append(fields, l.extra...)
+}
+
+// formatNumbers is like [wire.FormatToken] for the line's number and token, but allocates only once.
+func (l *line) formatNumbers() (number, token string) {
+	const maxDigits = 20
+	digits := strconv.AppendUint(make([]byte, 0, 2*maxDigits), l.number, 10)
+	both := string(strconv.AppendUint(digits, l.token, 10))
+	return both[:len(digits)], both[len(digits):]
 }
 
 // Observe implements [shards.Observer].
