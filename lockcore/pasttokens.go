@@ -36,7 +36,13 @@ const (
 // release adds one and few calls look for one. So the latest are in a ring, which is written in order
 // and has to be searched.
 type forgottenKeys struct {
-	next  int
+	next int
+	*pastEntries
+}
+
+// pastEntries is allocated apart from its table. Otherwise each table would begin a memory page of its
+// own, and the busiest fields of all tables would compete for the same few places in the CPU cache.
+type pastEntries struct {
 	sums  [pastRing]uint64
 	pasts [pastRing]keyPast
 	// cache has the keys that left the ring, so that a few busy keys cannot displace all others. It

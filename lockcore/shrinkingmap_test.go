@@ -7,7 +7,7 @@ import (
 
 func TestMapShrinksAtAnEighthOfItsPeak(t *testing.T) {
 	t.Parallel()
-	s := newShrinkingMap[int, int]()
+	var s shrinkingMap[int, int]
 	for range 2 {
 		for i := range minShrinking {
 			s.set(i, i+1)

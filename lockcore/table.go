@@ -74,6 +74,7 @@ type Table struct {
 	monitored                []monitoredKey
 	// shortened has the holders whose leases another identity has shortened.
 	shortened shrinkingMap[*lock, shortening]
+	pasts     forgottenKeys
 
 	tokens Tokens
 	quota  Quota
@@ -110,9 +111,6 @@ type Table struct {
 	freeWaiters freeList[waiter]
 	freeQueues  freeList[queue]
 	freeShares  freeList[share]
-
-	// pasts is large and has no pointers. It comes last, so that the garbage collector skips it.
-	pasts forgottenKeys
 }
 
 // waiterBatch is the most waiters that one call of Disconnect or Deny handles.
@@ -128,19 +126,13 @@ const fewEffects = 8
 // NewTable returns an empty table.
 func NewTable(tokens Tokens, quota Quota, limits Limits) *Table {
 	return &Table{
-		tokens:   tokens,
-		quota:    quota,
-		limits:   limits,
-		locks:    newIndex(),
-		leases:   deadlines[*page]{moved: (*page).setLeasePlace},
-		waits:    deadlines[*waiter]{moved: (*waiter).setPlace},
-		acquires: newShrinkingMap[acquireID, *waiter](),
-		targets:  newShrinkingMap[Conn, *replyTarget](),
-		demands:  newShrinkingMap[*waiter, sentDemand](),
-
-		groups:         newShrinkingMap[*lock, *share](),
-		sharedAcquires: newShrinkingMap[acquireID, *lock](),
-		shortened:      newShrinkingMap[*lock, shortening](),
+		tokens: tokens,
+		quota:  quota,
+		limits: limits,
+		locks:  newIndex(),
+		leases: deadlines[*page]{moved: (*page).setLeasePlace},
+		waits:  deadlines[*waiter]{moved: (*waiter).setPlace},
+		pasts:  forgottenKeys{pastEntries: new(pastEntries)},
 	}
 }
 
