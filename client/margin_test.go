@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -65,5 +66,30 @@ func TestMarginOutsideAQuarterOfTheLeaseIsRejected(t *testing.T) {
 
 		_, err = c.Acquire(t.Context(), "k", client.WithMargin(2*time.Second), client.WithLease(7*time.Second))
 		checkSays(t, err, "the margin of 2s exceeds a quarter of the lease of 7s")
+	})
+}
+
+func TestLocksAcquiredAtDifferentTimesAreRenewedTogetherAndNeverLate(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		const interval = client.DefaultLease / 3
+		dueAt := make(map[*client.Lock]time.Time)
+		for i := range 50 {
+			lock := fx.acquire(c, strconv.Itoa(i))
+			dueAt[lock] = time.Now().Add(interval)
+			time.Sleep(time.Millisecond)
+		}
+		time.Sleep(interval)
+
+		instants := make(map[int64]bool)
+		for lock, due := range dueAt {
+			renewed := lock.Deadline().Add(-client.DefaultLease)
+			instants[renewed.UnixNano()] = true
+			if early := due.Sub(renewed); early < 0 || early >= 10*time.Millisecond {
+				t.Errorf("key %s was renewed %s early, want from 0 to 10ms", lock.Key(), early)
+			}
+		}
+		if len(instants) > 6 {
+			t.Errorf("got renewals at %d instants, want at most 6", len(instants))
+		}
 	})
 }
