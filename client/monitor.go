@@ -14,8 +14,10 @@ func (cn *conn) monitor() {
 	c := cn.link.client
 	p := pinger{conn: cn, interval: int64(c.opts.pingInterval), timeout: int64(c.opts.pingTimeout), sent: never}
 	p.next = c.now() + p.interval
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+
+	// Each pause gets a new timer. Resetting one makes the runtime sort all its timers again, and every
+	// held lock has one.
+	var pause time.Duration
 	for {
 		select {
 		case <-cn.closed:
@@ -24,7 +26,7 @@ func (cn *conn) monitor() {
 			cn.close(ErrClosed)
 			return
 		case <-cn.wakeMonitor:
-		case <-timer.C:
+		case <-time.After(pause):
 		}
 		if cn.drained() {
 			cn.close(errActiveChanged)
@@ -35,7 +37,7 @@ func (cn *conn) monitor() {
 			cn.close(fmt.Errorf("the server was silent for %s after a ping", c.opts.pingTimeout))
 			return
 		}
-		timer.Reset(time.Duration(min(p.due(), cn.scanPending(now)) - now))
+		pause = time.Duration(min(p.due(), cn.scanPending(now)) - now)
 	}
 }
 
