@@ -61,6 +61,12 @@ compile() {
 	mv caddy "$bin/caddylock-server$(go env GOEXE)"
 }
 
+# keep_words_whole PAGE… stops man from splitting commands and flags across lines. The register HY
+# keeps hyphenation off after an example, and man does not break a line at an escaped hyphen.
+keep_words_whole() {
+	sed -i -e '1i .nr HY 0' -e '/^\.TH /a .ad l' -e '/^\./!s/\\\?-/\\-/g' "$@"
+}
+
 # document writes each program's man pages and shell completion to $work/share/PROGRAM. The programs
 # generate them, so this needs a build for this machine.
 document() {
@@ -73,6 +79,7 @@ document() {
 	sed -i 's/^caddylock-server - *$/caddylock-server - Caddy with the lock server/' "$work"/share/*/man/man8/caddylock-server.8
 	for program in caddylock caddylock-server; do
 		share=$work/share/$program
+		keep_words_whole "$share"/man/*/*
 		gzip -9nr "$share/man"
 		mkdir -p "$share"/completion/{bash,zsh,fish}
 		"$work/bin/$host/$program" completion bash >"$share/completion/bash/$program"

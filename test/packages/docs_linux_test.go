@@ -93,6 +93,8 @@ func TestManPagesAndCompletion(t *testing.T) {
 	m := boot(t)
 	m.run(installNew)
 	m.run("man caddylock", "caddylock-run(1)")
+	m.run("! for width in 60 70 80; do MANWIDTH=$width man caddylock; done | grep -E '[a-z](-|‐)$'")
+	m.run("lexgrog $(man -w caddylock-run)", "caddylock-run - Runs a command")
 	m.run("man caddylock run", "--lease", "LOCK_TOKEN", "* * * *")
 	m.run("man caddylock status", "--watch")
 	m.run("man caddylock-server run", "--config")
