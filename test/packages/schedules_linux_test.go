@@ -34,7 +34,10 @@ func TestTimerRunsJobOnce(t *testing.T) {
 	m.run(commands(t, "use/schedules.md", "systemd timers"))
 	m.run("systemd-analyze verify /etc/systemd/system/nightly-sync.* 2>&1 | diff /dev/null -")
 	m.run("TZ=UTC systemctl list-timers nightly-sync.timer", "03:00:00 UTC")
+
+	// Unlike a nightly timer, this one can reach systemd's limit of five starts in ten seconds.
 	m.run(`sed -i 's|03:00|*:*:0/3|' /etc/systemd/system/nightly-sync.timer
+		sed -i '/^\[Unit]/a StartLimitIntervalSec=0' /etc/systemd/system/nightly-sync.service
 		systemctl daemon-reload; systemctl restart nightly-sync.timer`)
 	m.await("journalctl -u nightly-sync | grep 'held by nightly-sync on lock1'")
 	m.run("systemctl stop nightly-sync.timer; systemctl start nightly-sync; " + ranOnce)
