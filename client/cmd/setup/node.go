@@ -78,7 +78,9 @@ func checkNodes(nodes []node) error {
 			switch {
 			case n.dir() == other.dir():
 				return cli.UsageErrorf("the cluster would have the node %s twice", n.address())
-			case n.address() == other.page() || n.page() == other.address():
+			case n.sharesHost(other) && n.port == other.port:
+				return cli.UsageErrorf("%s and %s are the same address; give each node its own port", other.address(), n.address())
+			case n.sharesHost(other) && (n.port == other.port+pageOffset || other.port == n.port+pageOffset):
 				return cli.UsageErrorf("%s and %s collide, because a status page takes the port %d above its node's; choose another port", other.address(), n.address(), pageOffset)
 			case n.isLoopback() != other.isLoopback():
 				return cli.UsageErrorf("%s and %s cannot reach each other, because one is a loopback address; write the address that other machines dial", other.address(), n.address())
@@ -86,6 +88,12 @@ func checkNodes(nodes []node) error {
 		}
 	}
 	return nil
+}
+
+// sharesHost reports whether two hosts are known to have the same IP address, without asking DNS.
+func (n node) sharesHost(other node) bool {
+	isAlias := func(name, ip string) bool { return name == "localhost" && (ip == "127.0.0.1" || ip == "::1") }
+	return n.host == other.host || isAlias(n.host, other.host) || isAlias(other.host, n.host)
 }
 
 func (n node) address() string { return net.JoinHostPort(n.host, strconv.Itoa(n.port)) }
