@@ -64,6 +64,9 @@ upgrade() {
 		say "correct the file, then run: systemctl restart caddylock"
 		return
 	fi
+	# The old version has the same certificates, so a bad one is no reason to keep it running.
+	printf '%s\n' "$output" | sed -nE 's/.*"certificate-rejected".*"error": ?"(([^"\\]|\\.)*)".*/caddylock: warning: \1/p'
+
 	# A stopping node hands off too, but only drain waits for a standby that is catching up. Without
 	# a standby, drain fails and the restart saves the locks.
 	if output=$(caddylock drain --address "unix/$SOCKET" 2>/dev/null); then

@@ -104,6 +104,23 @@ func TestUpgradeWithBrokenConfigurationKeepsServing(t *testing.T) {
 	m.run(stillHeld)
 }
 
+func TestExpiredCertificateStopsItsDeploymentButNoUpgrade(t *testing.T) {
+	const folder = "/root/cluster/nodes/lock1/"
+	m := boot(t)
+	m.run(installOld)
+	m.run("caddylock init --dir /root/cluster lock1; sh " + folder + "install.sh; cp " + folder + "node.pem /root/good.pem")
+
+	m.run("caddylock renew-certs --dir /root/cluster --valid-for 1s")
+	m.run("cp -r " + folder + " /root/copy; sed -i s,/etc/caddylock,/root/copy,g /root/copy/node.caddyfile")
+	m.await("caddylock-server validate --config /root/copy/Caddyfile 2>&1 | grep 'has expired'")
+	m.run("! sh "+folder+"install.sh", "has expired", "would reject the new node.pem")
+	m.run("cmp /root/good.pem /etc/caddylock/node.pem")
+
+	m.run("cp " + folder + "node.pem /etc/caddylock")
+	m.run(installNew, "caddylock: warning: clients reject", "has expired", "the service is running")
+	m.run("sh "+folder+"install.sh", "runs the new configuration")
+}
+
 func TestInstallationReportsTakenPort(t *testing.T) {
 	m := boot(t)
 	m.run("systemd-run --unit other --socket-property ListenStream=127.0.0.1:7301 true")

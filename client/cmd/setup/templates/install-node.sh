@@ -49,6 +49,11 @@ output=$("$server" validate "$@" 2>&1) || valid=false
 printf '%s\n' "$output" | grep -v -e '"level":"info"' -e '^Valid configuration' >&2 || true
 $valid || undo 'the configuration is invalid'
 
+# validate only warns of a bad certificate, because a node must be able to restart with the one that it has.
+if [ -e node.pem ] && ! cmp -s node.pem "$previous/files/node.pem"; then
+	case $output in *certificate-rejected*) undo 'clients or peers would reject the new node.pem' ;; esac
+fi
+
 if $replaces_single; then
 	systemctl stop caddylock
 	[ ! -d $data ] || mv --no-target-directory --backup=numbered $data $data.single
