@@ -1,9 +1,16 @@
 package docs
 
 import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
+	"net"
+	"net/netip"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -95,6 +102,37 @@ func TestSingleNodeOfInitKeepsItsLocksWhenNodesAreAdded(t *testing.T) {
 	r.setUp("add-node", ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset))
 	r.repeat(as("default", "caddylock status | grep '3 of 3 voters'"))
 	r.run(as("default", "caddylock keep held --unavailable-after 1m "+token))
+}
+
+func TestEveryPortOfInitServesRenewedCertificateWithoutReload(t *testing.T) {
+	t.Parallel()
+	for _, host := range []string{"127.0.0.1", "localhost"} { // A client sends no server name for an IP address.
+		r := newTrial(t)
+		port := int(netip.MustParseAddrPort(ports.FreeWithOffset(t, pageOffset)).Port())
+		r.setUp("init", net.JoinHostPort(host, strconv.Itoa(port)))
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM([]byte(r.run(`cat "$DIR/ca/ca.pem"`)))
+
+		for range 2 {
+			r.run(`caddylock renew-certs --dir "$DIR"`)
+			renewed, _ := pem.Decode([]byte(r.run(`cat "$DIR"/nodes/*/node.pem`)))
+			wantServed(t, net.JoinHostPort(host, strconv.Itoa(port)), roots, renewed.Bytes)
+			wantServed(t, net.JoinHostPort(host, strconv.Itoa(port+pageOffset)), roots, renewed.Bytes)
+		}
+	}
+}
+
+func wantServed(t *testing.T, addr string, roots *x509.CertPool, certificate []byte) {
+	t.Helper()
+	conn, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: roots})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+
+	if !bytes.Equal(conn.ConnectionState().PeerCertificates[0].Raw, certificate) {
+		t.Errorf("%s serves an earlier certificate", addr)
+	}
 }
 
 func TestBackupLeavesOutTheDataOfNodesThatRunInPlace(t *testing.T) {
