@@ -338,8 +338,9 @@ groups:
         annotations:
           problem: requests-denied
           summary: >-
-            The access rules are denying requests. The log names the clients and keys. Change the
-            rules, or stop the clients.
+            The access rules have denied a request in the last 15 minutes. That is no fault of the
+            cluster. `caddylock denials` names the clients and keys. If the denial was not intended,
+            change the rules or the client.
 
       - alert: CaddyLockClientsDoNotRead
         expr: round(increase(caddy_lock_unread_disconnects_total[15m])) > 3

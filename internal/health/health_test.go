@@ -275,6 +275,28 @@ func TestEachFaultHasOneAlert(t *testing.T) {
 	}
 }
 
+func TestAlertsHaveTheSeverityOfTheirProblems(t *testing.T) {
+	t.Parallel()
+	want := make(map[string]adminapi.Severity)
+	for _, kind := range Kinds() {
+		want[kind.Code] = kind.Severity
+	}
+	// Long waits are normal in leader elections. Operators can remove an alert, but not a problem.
+	want[longWait.Code] = adminapi.Warning
+
+	rules := readFile(t, "packaging/prometheus-alerts.yml")
+	alerts := regexp.MustCompile(`severity: (\w+)\s+annotations:\s+problem: (\S+)`).FindAllStringSubmatch(rules, -1)
+	if all := strings.Count(rules, "problem: "); len(alerts) != all {
+		t.Fatalf("found the severities of %d alerts, want %d", len(alerts), all)
+	}
+	for _, alert := range alerts {
+		severity, code := adminapi.Severity(alert[1]), alert[2]
+		if severity != want[code] {
+			t.Errorf("the alert for %s has the severity %s, want %q", code, severity, want[code])
+		}
+	}
+}
+
 func TestPeerAddsOnlyWhatThisNodeCannotSee(t *testing.T) {
 	t.Parallel()
 	seenByBoth := func(s *scene) {

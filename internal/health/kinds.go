@@ -33,7 +33,6 @@ const (
 	checkResources = "Check the resources that the locks protect, unless these reject old fencing tokens."
 	renew          = "Renew it, with 'caddylock renew-certs' if init has issued it. If Caddy manages it, the log says why that fails."
 	replaceToken   = "Give the client a new token, and remove this one from the access rules."
-	seeDenials     = "See 'caddylock denials'. Change the access rules, or stop the client."
 )
 
 // A status lists its problems in this order, so a cause comes before its effects.
@@ -75,11 +74,11 @@ var (
 	limitReached        = warning("limit-reached", "")
 	nearLimit           = warning("near-limit", "Find the clients responsible before you raise the limit.")
 	clientNearLimit     = warning("client-near-limit", "Look for unreleased locks with 'caddylock ls', or raise the quota in the access rules.")
-	denialLoop          = warning("denial-loop", seeDenials)
+	denialLoop          = warning("denial-loop", "See 'caddylock denials'. Change the access rules, or stop the client.")
 	tokenGuessing       = warning("token-guessing", "See 'caddylock denials', and repair or stop that client.")
 
 	versionsDiffer   = info("versions-differ", "Finish the upgrade, one node at a time.")
 	longWait         = info("long-wait", "That is normal in a leader election. Otherwise 'caddylock ls --waiting' lists the keys and their holders.")
 	requestsRejected = info("requests-rejected", "")
-	requestsDenied   = info("requests-denied", seeDenials)
+	requestsDenied   = info("requests-denied", "See 'caddylock denials'. If the denial was not intended, change the rules or the client.")
 )
