@@ -33,8 +33,8 @@ type Settings struct {
 	// on only with HoldUntilAnswered.
 	Linger            time.Duration
 	HoldUntilAnswered bool
-	// Pass lets requests pass without a lock if no server answers. FallbackLimit then limits those of
-	// one key in this process, unless it is 0.
+	// Pass lets requests pass without a lock if no server answers. FallbackLimit then limits the
+	// requests for each key in this process, unless it is 0.
 	Pass          bool
 	FallbackLimit int
 

@@ -82,7 +82,7 @@ func isName(name string) bool {
 	})
 }
 
-// keys returns the keys of the arguments, followed by those of --and or --or.
+// keys returns the keys from the arguments first, and then the keys from --and or --or.
 func (f *acquireFlags) keys(args []string) ([]string, error) {
 	first, err := cli.OneKey(args)
 	switch {

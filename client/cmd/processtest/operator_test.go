@@ -344,7 +344,7 @@ func TestProcessDenialsListsDeniedRequests(t *testing.T) {
 	o.wantAdmin(cli.ExitUsage, "denials", "payroll")
 }
 
-// The response has no problems, like that of an earlier release.
+// The response lacks the field "problems", which earlier releases do not send.
 func TestProcessStatusLeadsWithUnreachableNodes(t *testing.T) {
 	s := newShell(t)
 	admin, _ := adminEndpoint(t, http.StatusOK, `{"node": "a:1", "role": "active", "active": "a:1", "peers": [

@@ -12,8 +12,7 @@ import (
 )
 
 const (
-	// levels is the number of levels. Each has records that are four times as frequent as those of
-	// the one before.
+	// levels is the number of levels. From one level to the next, records are four times as frequent.
 	levels = 7
 	// crowded is the count in one hour from which records are of the last level.
 	crowded = 1 << (2 * (levels - 1))
@@ -68,7 +67,7 @@ type shelf struct {
 }
 
 // nextNumber returns the number of a record that is made now. Numbers grow unless the clock is set back
-// by over a minute. They follow it then, or they would stay ahead of those of the other nodes.
+// by over a minute. Then they follow the clock, so that they do not stay ahead of the other nodes' numbers.
 func (a *archive) nextNumber(now time.Time) uint64 {
 	number := uint64(max(1, now.UnixNano())) //nolint:gosec // it is positive
 	if number <= a.lastNumber && a.lastNumber-number < uint64(time.Minute) {

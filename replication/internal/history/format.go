@@ -32,7 +32,7 @@ type entry struct {
 	Similar map[uint64]int `json:"similar,omitempty"`
 	Point   *storedPoint   `json:"point,omitempty"`
 	Waits   *storedWaits   `json:"waits,omitempty"`
-	// Periods and Mark replace those of earlier entries.
+	// Periods and Mark replace the values from earlier entries.
 	Periods []storedPeriod `json:"periods,omitempty"`
 	Mark    *mark          `json:"mark,omitempty"`
 }

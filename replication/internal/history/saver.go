@@ -18,7 +18,7 @@ const (
 	saveInterval = 2 * time.Second
 	// retryInterval is the pause after a failure. It is long, because each attempt writes a whole file.
 	retryInterval = time.Minute
-	// patience is how long a load or a save may have lasted before nobody waits for it any more.
+	// patience is how long callers wait for a load or a save, counted from its start.
 	patience = time.Second
 )
 

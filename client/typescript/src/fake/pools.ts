@@ -2,7 +2,7 @@ import { type Clock, Timer } from "../core/clock.js";
 import { parseTime } from "../core/wire.js";
 import type { Peer } from "./network.js";
 
-/** An acquire of a pool. Its fields are those of the request. */
+/** An acquire of a pool. It has the same fields as the request. */
 export interface Demand {
   readonly peer: Peer;
   readonly tag: string;
