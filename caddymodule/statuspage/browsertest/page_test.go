@@ -84,73 +84,81 @@ func TestStatusPage(t *testing.T) {
 	browser := startBrowser(t)
 	active, standby := cluster.Active(), cluster.Nodes[2]
 
-	t.Run("empty cluster", func(t *testing.T) {
-		p := open(t, browser, cluster.urls[active], desktop)
-		p.await("#verdict", "✓", "Healthy", active.Addr+" is active")
-		p.await("#nodes", standby.Addr, "serving clients", "in sync")
-		p.await("#longest", "No clients are waiting.")
-		p.show("cluster")
-		p.await("#cluster", standby.Addr, "standby", "serving clients", "in sync")
-		p.show("keys")
-		p.await("#keys", "No keys are held or waited for.")
-		p.screenshot("empty")
-		p.wantCleanConsole()
-	})
-	t.Run("plot captions do not overlap", func(t *testing.T) {
-		p := open(t, browser, cluster.urls[active], laptop)
-		p.await("#plots", "Mean wait")
-		const cut = `[...document.querySelectorAll("figcaption")].filter(c => c.scrollWidth > c.clientWidth).length`
-		if n, err := chromedp.Run(p.ctx, chromedp.Evaluate[int64](cut)); err != nil || n != 0 {
-			t.Errorf("%d captions are wider than their plots, %v", n, err)
-		}
-	})
-	t.Run("force-release of the most contended key", func(t *testing.T) {
-		forceRelease(t, browser, cluster, active)
-	})
+	t.Run("empty cluster", func(t *testing.T) { openEmptyCluster(t, browser, cluster, active, standby) })
+	t.Run("plot captions do not overlap", func(t *testing.T) { measureCaptions(t, browser, cluster, active) })
+	t.Run("force-release of the most contended key", func(t *testing.T) { forceRelease(t, browser, cluster, active) })
 	t.Run("standby shows locks and points to the active node", func(t *testing.T) { openStandby(t, browser, cluster, active, standby) })
 	t.Run("hostile keys are rendered as text", func(t *testing.T) { openHostileKeys(t, browser, cluster, active) })
-	t.Run("key opens while another closes", func(t *testing.T) {
-		hold(t, newClient(t, cluster), "one/key", "another/key")
-		p := open(t, browser, cluster.urls[active], desktop)
-		p.show("keys")
-		p.await(linkTo("another/key"), "another/key")
-		p.click(linkTo("one/key"))
-		for _, next := range []string{"another/key", "one/key", "one/key"} {
-			p.await("#key", "Held by")
-			// The browser may deliver a dialog's close event late.
-			p.run(fmt.Sprintf(`document.querySelector("button[name=close]").click();
-				document.querySelector(%q).click();
-				document.querySelector("#key").dispatchEvent(new Event("close"))`, linkTo(next)))
-			p.await("#key-name", next)
-			p.do(chromedp.WaitVisible(chromedp.CSS("#key")))
-		}
-		p.wantCleanConsole()
-	})
+	t.Run("key opens while another closes", func(t *testing.T) { switchKeys(t, browser, cluster, active) })
 	t.Run("search and pagination", func(t *testing.T) { turnPages(t, browser, cluster, active) })
-	t.Run("lost connection", func(t *testing.T) {
-		p := open(t, browser, cluster.urls[standby], phone)
-		p.await("#live", "live, ")
-		standby.Run("stop") // The open page must not delay this.
-		standby.AwaitExit()
-		p.await("#verdict", "✕", "No connection since", "The data below is out of date.")
-		p.show("cluster")
-		p.await("#events", "Event stream disconnected since")
-		p.await("#light", "No connection since")
-		p.show("overview")
-		p.screenshot("lost")
-		open(t, browser, cluster.urls[active], desktop).await("#verdict", "!", "warning", standby.Addr+" is unreachable")
-		standby.Start()
-		p.await("#live", "live, ")
-		p.await("#verdict", active.Addr+" is active")
-	})
-	t.Run("hidden tab pauses", func(t *testing.T) {
-		p := open(t, browser, cluster.urls[active], desktop)
-		p.await("#live", "live, ")
-		p.setHidden(true)
-		p.await("#live", "paused since ")
-		p.setHidden(false)
-		p.await("#live", "live, ")
-	})
+	t.Run("lost connection", func(t *testing.T) { loseConnection(t, browser, cluster, active, standby) })
+	t.Run("hidden tab pauses", func(t *testing.T) { hideTab(t, browser, cluster, active) })
+}
+
+func openEmptyCluster(t *testing.T, browser context.Context, cluster pages, active, standby *clustertest.Node) {
+	p := open(t, browser, cluster.urls[active], desktop)
+	p.await("#verdict", "✓", "Healthy", active.Addr+" is active")
+	p.await("#nodes", standby.Addr, "serving clients", "in sync")
+	p.await("#longest", "No clients are waiting.")
+	p.show("cluster")
+	p.await("#cluster", standby.Addr, "standby", "serving clients", "in sync")
+	p.show("keys")
+	p.await("#keys", "No keys are held or waited for.")
+	p.screenshot("empty")
+	p.wantCleanConsole()
+}
+
+func measureCaptions(t *testing.T, browser context.Context, cluster pages, active *clustertest.Node) {
+	p := open(t, browser, cluster.urls[active], laptop)
+	p.await("#plots", "Mean wait")
+	const cut = `[...document.querySelectorAll("figcaption")].filter(c => c.scrollWidth > c.clientWidth).length`
+	if n, err := chromedp.Run(p.ctx, chromedp.Evaluate[int64](cut)); err != nil || n != 0 {
+		t.Errorf("%d captions are wider than their plots, %v", n, err)
+	}
+}
+
+func switchKeys(t *testing.T, browser context.Context, cluster pages, active *clustertest.Node) {
+	hold(t, newClient(t, cluster), "one/key", "another/key")
+	p := open(t, browser, cluster.urls[active], desktop)
+	p.show("keys")
+	p.await(linkTo("another/key"), "another/key")
+	p.click(linkTo("one/key"))
+	for _, next := range []string{"another/key", "one/key", "one/key"} {
+		p.await("#key", "Held by")
+		// The browser may deliver a dialog's close event late.
+		p.run(fmt.Sprintf(`document.querySelector("button[name=close]").click();
+			document.querySelector(%q).click();
+			document.querySelector("#key").dispatchEvent(new Event("close"))`, linkTo(next)))
+		p.await("#key-name", next)
+		p.do(chromedp.WaitVisible(chromedp.CSS("#key")))
+	}
+	p.wantCleanConsole()
+}
+
+func loseConnection(t *testing.T, browser context.Context, cluster pages, active, standby *clustertest.Node) {
+	p := open(t, browser, cluster.urls[standby], phone)
+	p.await("#live", "live, ")
+	standby.Run("stop") // The open page must not delay this.
+	standby.AwaitExit()
+	p.await("#verdict", "✕", "No connection since", "The data below is out of date.")
+	p.show("cluster")
+	p.await("#events", "Event stream disconnected since")
+	p.await("#light", "No connection since")
+	p.show("overview")
+	p.screenshot("lost")
+	open(t, browser, cluster.urls[active], desktop).await("#verdict", "!", "warning", standby.Addr+" is unreachable")
+	standby.Start()
+	p.await("#live", "live, ")
+	p.await("#verdict", active.Addr+" is active")
+}
+
+func hideTab(t *testing.T, browser context.Context, cluster pages, active *clustertest.Node) {
+	p := open(t, browser, cluster.urls[active], desktop)
+	p.await("#live", "live, ")
+	p.setHidden(true)
+	p.await("#live", "paused since ")
+	p.setHidden(false)
+	p.await("#live", "live, ")
 }
 
 func openStandby(t *testing.T, browser context.Context, cluster pages, active, standby *clustertest.Node) {
