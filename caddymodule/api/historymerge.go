@@ -15,18 +15,34 @@ import (
 // sum without leading on any node.
 const minRanked = 100
 
+// report is a pointer to a response about the past.
+type report[T any] interface {
+	*T
+	Responder() string
+	Covered() *adminapi.Coverage
+}
+
+// gather returns own with the peers' responses to r. It extends the coverage in own to all these nodes.
+func gather[T any, R report[T]](v *view, r *http.Request, own R) []*T {
+	all, unanswered := askAll[T](v, r, own)
+
+	times := timeline{unanswered: unanswered}
+	for _, response := range all {
+		times.add(R(response).Responder(), R(response).Covered())
+	}
+	times.complete(own.Covered())
+	return all
+}
+
 // addPeersRecords merges the pages of all nodes into own, and keeps the newest records.
 func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, limit int) {
-	pages, unanswered := askAll(v, r, own)
-	times := timeline{unanswered: unanswered}
+	pages := gather(v, r, own)
 	records := []adminapi.Record{}
 	for _, page := range pages {
-		times.add(page.Node, &page.Coverage)
 		records = append(records, page.Records...)
 		own.More = own.More || page.More
 		own.ThinnedUntil = later(own.ThinnedUntil, page.ThinnedUntil)
 	}
-	times.complete(&own.Coverage)
 
 	// Two nodes have the same records if one was restored from the other's backup.
 	slices.SortStableFunc(records, func(a, b adminapi.Record) int { return cmp.Compare(b.ID, a.ID) })
@@ -38,15 +54,12 @@ func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, limit int
 
 // addPeersContention adds up the rankings of all nodes in own.
 func (v *view) addPeersContention(r *http.Request, own *adminapi.MostContended, limit int) {
-	rankings, unanswered := askAll(v, withParameter(r, "limit", strconv.Itoa(max(limit, minRanked))), own)
-	times := timeline{unanswered: unanswered}
+	rankings := gather(v, withParameter(r, "limit", strconv.Itoa(max(limit, minRanked))), own)
 	var hour, day []adminapi.Contention
 	for _, ranking := range rankings {
-		times.add(ranking.Node, &ranking.Coverage)
 		hour = append(hour, ranking.Hour...)
 		day = append(day, ranking.Day...)
 	}
-	times.complete(&own.Coverage)
 
 	own.Hour = rank(hour, limit)
 	own.Day = rank(day, limit)
@@ -77,14 +90,11 @@ func rank(entries []adminapi.Contention, limit int) []adminapi.Contention {
 
 // addPeersPoints merges the charts of all nodes into own.
 func (v *view) addPeersPoints(r *http.Request, own *adminapi.Series) {
-	all, unanswered := askAll(v, r, own)
-	times := timeline{unanswered: unanswered}
+	all := gather(v, r, own)
 	points := []adminapi.Point{}
 	for _, series := range all {
-		times.add(series.Node, &series.Coverage)
 		points = append(points, series.Points...)
 	}
-	times.complete(&own.Coverage)
 
 	own.Points = mergePoints(own.Points, points)
 }

@@ -23,6 +23,9 @@ type Coverage struct {
 	Unanswered []Gap `json:"unanswered,omitempty"`
 }
 
+// Covered returns the coverage of a response that embeds c.
+func (c *Coverage) Covered() *Coverage { return c }
+
 // Gap is a part of the history that a response lacks.
 type Gap struct {
 	// From is absent if the gap has no start, and Until if it goes on.

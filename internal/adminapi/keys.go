@@ -19,6 +19,9 @@ type Source struct {
 	WaitersIncomplete bool `json:"waiters_incomplete"`
 }
 
+// Responder returns the node of a response that embeds s.
+func (s *Source) Responder() string { return s.Node }
+
 // Owner identifies a holder or a waiter.
 type Owner struct {
 	// Client is the ID that the client chose, if any.
