@@ -28,6 +28,19 @@ func (c *Client) ReleaseWithOutcome(ctx context.Context, key string, token uint6
 	return c.releaseByToken(ctx, key, token, outcomeOf(outcome))
 }
 
+// RecordsOutcomes reports whether a server answers in time and says that it records outcomes. Any other
+// server takes every grant of a monitored key for a successful run.
+func (c *Client) RecordsOutcomes(ctx context.Context) bool {
+	if c.beginOp() != nil {
+		return false
+	}
+	defer c.endOp()
+
+	var picker serverPicker
+	cn, err := picker.pick(ctx, c)
+	return err == nil && cn.can(ctx, wire.AbilityOutcome)
+}
+
 func outcomeOf(err error) wire.Outcome {
 	if err == nil {
 		return wire.OutcomeOK

@@ -15,7 +15,7 @@ import (
 	"github.com/caddylock/caddylock/test/ports"
 )
 
-// addBackend starts another back end. The lab receives the requests of all back ends in the same way.
+// addBackend starts another back end, with the same handler as the first.
 func (l *lab) addBackend() (addr string) {
 	addr = ports.Free(l.t)
 	l.serveAt(addr, l.serveBackend)

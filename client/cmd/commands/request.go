@@ -45,16 +45,21 @@ func newRequest(f *acquireFlags, c *connection, args []string) (*request, error)
 	}, nil
 }
 
-// withClient calls fn with a client for this request. An unusable LOCK_NAME or defaultName is
-// skipped, because a job should not fail over the name of its file.
+// withClient calls fn with a client for this request.
 func (r *request) withClient(defaultName string, fn func(*client.Client) error) error {
 	c := r.connection
-	c.options = []client.Option{client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait))}
-	names := []string{c.source().Name(), defaultName}
-	if i := slices.IndexFunc(names, isName); i >= 0 {
-		c.options = append(c.options, client.WithName(names[i]))
-	}
+	c.options = append(r.naming(defaultName), client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait)))
 	return c.withClient(fn)
+}
+
+// naming returns the option for the client's name, if it has one. An unusable LOCK_NAME or defaultName
+// is skipped, because a job should not fail over the name of its file.
+func (r *request) naming(defaultName string) []client.Option {
+	names := []string{r.connection.source().Name(), defaultName}
+	if i := slices.IndexFunc(names, isName); i >= 0 {
+		return []client.Option{client.WithName(names[i])}
+	}
+	return nil
 }
 
 // observe counts and logs the grants.

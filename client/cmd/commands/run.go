@@ -121,8 +121,10 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	}
 	path, err := supervisor.LookUp(argv[0])
 	if err != nil {
+		r.reportUnusable(req, filepath.Base(argv[0]), err)
 		return err
 	}
+
 	supervisor.KeepIgnoredSignals()
 	r.signals = make(chan os.Signal, maxPending)
 	r.sys.Notify(r.signals, cli.TerminatingSignals()...)
@@ -198,10 +200,7 @@ func (r *run) runLocked(locks *client.Client, lock *client.MultiLock, keys []str
 	}
 	started, err := command.Run(lock)
 	if !started {
-		releaseAsFailed := func(ctx context.Context, key string, token uint64) error {
-			return locks.ReleaseWithOutcome(ctx, key, token, &cli.QuietExit{Code: cli.ExitCode(err)})
-		}
-		giveBack(r.sys, releaseAsFailed, lock)
+		r.releaseAsFailed(locks, lock, err)
 	}
 	return err
 }

@@ -3,10 +3,15 @@
 package processtest
 
 import (
+	"encoding/json"
+	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 func TestProcessFailedRunsOutlastRoutineOnesAndARestart(t *testing.T) {
@@ -31,5 +36,34 @@ func TestProcessFailedRunsOutlastRoutineOnesAndARestart(t *testing.T) {
 	}
 	if out := o.expectAdmin(0, "history --limit 120", "there are older records"); strings.Count(out, "routine") != 120 {
 		t.Errorf("with a limit: got\n%swant 120 records", out)
+	}
+}
+
+func TestProcessCommandThatCannotStartIsAFailingJob(t *testing.T) {
+	o := &adminShell{shell: newShell(t)}
+	o.admin = ports.Free(t)
+	o.server = o.serveWith(`"monitor":[{"key":"missing"},{"key":"script"},{"key":"folder"},{"key":"elsewhere"},{"key":"unheard"}]`)
+
+	o.match(127, "run missing --at-least 1h"+skipQuietly+"-- ./missing", ".*was not found")
+	o.want(127, "run", "script", "--", o.writeExecutable("job", "#!/usr/bin/env no-such-thing\n"))
+	o.want(126, "run", "folder", "--", o.Dir)
+	o.match(0, "query missing script folder", `(\w+ free\n){3}`)
+
+	// Another machine has run this job, so run neither waits nor reports.
+	o.match(0, "run elsewhere --at-least 1h -- true", "")
+	o.match(127, "run elsewhere -- ./missing", ".*was not found")
+	o.want(127, "run", "unheard", "--addr", o.serveWithoutAbilities(), "--", "./missing")
+
+	var status adminapi.Status
+	if err := json.Unmarshal([]byte(o.expectAdmin(0, "status --json")), &status); err != nil {
+		t.Fatal(err)
+	}
+	got := make(map[string]string)
+	for _, job := range status.Monitored {
+		got[job.Raw()] = fmt.Sprintf("%s %d", job.State, job.ExitCode)
+	}
+	want := map[string]string{"missing": "failing 127", "script": "failing 127", "folder": "failing 126", "elsewhere": "ran 0", "unheard": "no run yet 0"}
+	if !maps.Equal(got, want) {
+		t.Errorf("got the jobs %v, want %v", got, want)
 	}
 }
