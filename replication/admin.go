@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
@@ -22,11 +23,12 @@ type HandoffRequest struct {
 	By Requester
 }
 
-// Handoff makes another node active and returns its address. It waits for at most twice the failure
-// timeout. Besides the errors of RequestHandoff it returns [ErrHandoffFailed], [ErrHandoffUnsure]
-// and [ErrStopped].
+// Handoff makes another node active and returns its address. Once the handoff has begun, it waits
+// for at most twice the failure timeout. Besides the errors of RequestHandoff it returns
+// [ErrHandoffFailed], [ErrHandoffUnsure] and [ErrStopped].
 func (n *Node) Handoff(ctx context.Context, h HandoffRequest) (to string, err error) {
-	if err = n.RequestHandoff(h); err == nil {
+	err = n.retryWhileFrozen(ctx, func() error { return n.RequestHandoff(h) })
+	if err == nil {
 		to, err = n.engine().AwaitHandoff(ctx)
 	}
 	n.trail.RecordHandoff(h.By, h.To, to, h.Keep, err)
@@ -59,10 +61,15 @@ func (n *Node) ForceRelease(key string, token uint64) (Lock, error) {
 
 // ForceReleaseFor is like ForceRelease, and names the operator in the audit trail.
 func (n *Node) ForceReleaseFor(key string, token uint64, by Requester) (Lock, error) {
-	lock, err := n.shards.ForceRelease(key, token, by)
-	if errors.Is(err, shards.ErrNotDeciding) {
-		err = engine.NotActiveError(n.engine().Following())
-	}
+	var lock Lock
+	err := n.retryWhileFrozen(n.env.Context, func() (err error) {
+		lock, err = n.shards.ForceRelease(key, token, by)
+		if errors.Is(err, shards.ErrNotDeciding) {
+			return engine.NotActiveError(n.engine().Following())
+		}
+		return err
+	})
+
 	if err == nil && !n.store.Journal.Commit() {
 		return Lock{}, fmt.Errorf("%w: the journal has not recorded the result; look at the key again", ErrNotActive)
 	}
@@ -70,6 +77,26 @@ func (n *Node) ForceReleaseFor(key string, token uint64, by Requester) (Lock, er
 		return Lock{}, fmt.Errorf("%w: no majority has confirmed the result; look at the key again", ErrNotActive)
 	}
 	return lock, err
+}
+
+// frozenRetryDelay is the time between two tries of an operator's request.
+const frozenRetryDelay = 5 * time.Millisecond
+
+// retryWhileFrozen repeats a request that fails with [ErrNotActive] although the node has the active
+// role, as it does for a moment after a pause. It gives up after the failure timeout. It adds up its
+// own delays instead of reading the clock, because another pause must not use that time up.
+func (n *Node) retryWhileFrozen(ctx context.Context, request func() error) error {
+	for left := n.Options().FailureTimeout; ; left -= frozenRetryDelay {
+		err := request()
+		mode := n.state.Mode()
+		hasRole := mode == service.Deciding || mode == service.Frozen
+		mayWait := left > 0 && ctx.Err() == nil && !n.env.Simulated
+		if !errors.Is(err, ErrNotActive) || !hasRole || !mayWait {
+			return err
+		}
+
+		time.Sleep(frozenRetryDelay)
+	}
 }
 
 // RecoveryRequest asks a node to go on without locks that it has lost, or without the majority of

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
@@ -39,6 +40,22 @@ func TestForceRelease(t *testing.T) {
 	if _, err := replication.NewNode().ForceRelease("k", 1); !errors.Is(err, replication.ErrNotActive) {
 		t.Errorf("unstarted node: got %v, want ErrNotActive", err)
 	}
+}
+
+func TestForceReleaseWaitsUntilTheNodeHasCheckedAPause(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		h.ConnectAsync().Acquire(t, "60", "k")
+		lock, _, _ := h.Node.Lock("k")
+
+		state := h.Node.Parts().State
+		state.RecheckClock = func() {} // The next tick renews the clock lease.
+		state.CheckWallClock(time.Now().Add(time.Hour))
+		if _, err := h.Node.ForceRelease("k", lock.Token); err != nil {
+			t.Errorf("got %v, want a release", err)
+		}
+	})
 }
 
 func TestImpossibleHandoffReportsReason(t *testing.T) {
