@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // FuzzAccess runs checkAccess on arbitrary access blocks.
@@ -28,7 +29,7 @@ func TestRandomAccessBlocks(t *testing.T) {
 	words := strings.Fields(`allow allow deny acquire release query * a a/* a/b {identity}/* x{identity}/* client client quota { { } } a b a/b a* anonymous
 		token_sha256 ` + hashOf(nil) + " " + hashOf([]byte("a")) + ` until 2099-01-01 2020-01-01 certificate subject.common_name issuer.common_name serial fingerprint 17
 		max_keys max_lease max_waiters 5 1h 0 "" "a b"`)
-	for seed := range uint64(4000) {
+	for seed := range effort.Of[uint64](400, 4000) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		lines := "allow query b\n"
 		for range r.IntN(12) {
@@ -40,7 +41,7 @@ func TestRandomAccessBlocks(t *testing.T) {
 		checkAccess(t, lines, words[r.IntN(12)])
 	}
 	// Nearly valid blocks get past the parser more often.
-	for seed := range uint64(1000) {
+	for seed := range effort.Of[uint64](100, 1000) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		word := func(some ...string) string { return some[r.IntN(len(some))] }
 		rule := func() string {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -57,15 +58,8 @@ func limitFiles(cmd *exec.Cmd) {
 	cmd.Args = append([]string{"sh", "-c", script}, cmd.Args...)
 }
 
-func skipInShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("a flood takes seconds")
-	}
-}
-
 func TestProcessSurvivesFloodBeyondFileLimit(t *testing.T) {
-	skipInShort(t)
+	effort.SkipUnlessFull(t, "opens thousands of connections")
 	for name, route := range map[string]string{"guarded": "lock_guard\nlock", "lock alone": "lock"} {
 		t.Run(name, func(t *testing.T) {
 			h := newHome(t)
@@ -89,7 +83,7 @@ func TestProcessSurvivesFloodBeyondFileLimit(t *testing.T) {
 }
 
 func TestProcessAdmitsClientsDuringSilentFlood(t *testing.T) {
-	skipInShort(t)
+	effort.SkipUnlessFull(t, "opens thousands of connections")
 	h := newHome(t)
 	config := configFile(t, "../packaging/caddyfiles/tls-internal.caddyfile", ":7301", h.addr, ":7443", portOf(ports.Free(t)))
 	h.start(strings.Replace(config, "{\n", "{\n\tadmin off\n", 1), limitFiles)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 )
@@ -115,7 +116,8 @@ func TestProcessFakePeersDoNotFloodLog(t *testing.T) {
 	token := s.Acquire("3600", "held")
 	before := strings.Count(node.Log(), "\n")
 	random := strings.Repeat("0f", 16)
-	for i := range 300 {
+	rounds := effort.Of(60, 300)
+	for i := range rounds {
 		for _, hello := range []string{
 			"PEER",
 			"PEER \x1b[31m garbage",
@@ -135,7 +137,7 @@ func TestProcessFakePeersDoNotFloodLog(t *testing.T) {
 	}
 	s.ExpectHolder(token, "held")
 	if lines := strings.Count(node.Log(), "\n") - before; lines == 0 || lines > 20 {
-		t.Errorf("1500 fake peers caused %d log lines, want 1 to 20", lines)
+		t.Errorf("%d rounds of fake peers caused %d log lines, want 1 to 20", rounds, lines)
 	}
 	if strings.Contains(node.Log(), "\x1b") {
 		t.Error("the log contains a terminal escape sequence")

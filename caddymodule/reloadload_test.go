@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/leaks"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
@@ -93,11 +94,7 @@ func reloadUnderLoad(t *testing.T, addr string, times int) {
 func TestReloadsUnderLoadLoseNothing(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, plainConfig(addr, ""))
-	times := 100
-	if testing.Short() {
-		times = 20
-	}
-	reloadUnderLoad(t, addr, times)
+	reloadUnderLoad(t, addr, effort.Of(20, 100))
 }
 
 func TestUnixSocketSurvivesReloads(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
 
@@ -239,13 +240,13 @@ func checkIs(t *testing.T, err error, targets ...error) {
 	}
 }
 
-// scaled returns the size of a test's load: full, or short under -short. Mutation testing
-// runs the short tests once for each mutant.
+// scaled returns the size of a test's load: full in a full run, short under -short, and in between
+// otherwise. Mutation testing runs the short tests once for each mutant.
 func scaled(full, short int) int {
 	if testing.Short() {
 		return short
 	}
-	return full
+	return effort.Of(max(short, full/4), full)
 }
 
 func mustRenew(t *testing.T, lock *client.Lock, lease time.Duration) {

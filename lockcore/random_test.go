@@ -56,7 +56,7 @@ func replayAll(t *testing.T, histories uint64, run func(*history) error) {
 	case raceEnabled:
 		histories /= 16
 	default:
-		histories /= effort.Of[uint64](8, 1)
+		histories /= effort.Of[uint64](32, 1)
 	}
 	const shards = 8
 	name := t.Name()

@@ -283,9 +283,7 @@ func TestLocalNodeAppliesItsRulesToTheAccessToken(t *testing.T) {
 
 // The first request looks for a server for 5 seconds.
 func TestOutageRefusesOrPassesUntilServerReturns(t *testing.T) {
-	if effort.Of(0, 1) == 0 {
-		t.Skip("takes 6 seconds; set CADDYLOCK_FULL_TESTS=1")
-	}
+	effort.SkipUnlessFull(t, "takes 6 seconds")
 	addr := ports.Free(t)
 	l := newLab(t, "lock /refuse k {;servers "+addr+";};lock /pass k {;servers "+addr+";unavailable pass;}")
 	left := l.dial("POST /pass HTTP/1.1\nHOST\nContent-Length: 2\n\nhi")

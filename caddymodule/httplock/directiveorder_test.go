@@ -110,9 +110,7 @@ func TestAuthenticationBeforeBothLocksIsNoWorkUnderThem(t *testing.T) {
 }
 
 func TestStricterLockThatPassesDoesNotReplaceOneThatRefuses(t *testing.T) {
-	if effort.Of(0, 1) == 0 {
-		t.Skip("takes 6 seconds; set CADDYLOCK_FULL_TESTS=1")
-	}
+	effort.SkipUnlessFull(t, "takes 6 seconds")
 	l, addr := newLab(t, ""), ports.Free(t)
 	stop := l.serveRemote(addr, nil, replication.DefaultOptions())
 	l.load(strings.ReplaceAll("route {;lock k {;limit 2;SERVERS;};lock /both k {;wait 2s;unavailable pass;SERVERS;};}", "SERVERS", "lease 8s;servers "+addr))

@@ -86,6 +86,7 @@ func TestOldServerStillLimitsTheQueue(t *testing.T) {
 }
 
 func TestWaitersOfAFrozenProxyDelayOthersOnlyBriefly(t *testing.T) {
+	effort.SkipUnlessFull(t, "runs alone, and waits for seconds")
 	l, addr := newLab(t, ""), ports.Free(t)
 	l.serveRemote(addr, nil, replication.DefaultOptions())
 	link, freeze := l.freezableLink()
@@ -109,6 +110,7 @@ func TestWaitersOfAFrozenProxyDelayOthersOnlyBriefly(t *testing.T) {
 }
 
 func TestFrozenServerCutsNothingAndLeavesTheFallbackLimit(t *testing.T) {
+	effort.SkipUnlessFull(t, "runs alone, and waits for seconds")
 	l := newLab(t, "")
 	l.serveRemote(ports.Free(t), nil, replication.DefaultOptions())
 	link, freeze := l.freezableLink()

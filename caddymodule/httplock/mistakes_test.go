@@ -35,9 +35,7 @@ func TestAPIExampleRefusesOtherPaths(t *testing.T) {
 }
 
 func TestTLSMismatchLetsNoRequestPass(t *testing.T) {
-	if effort.Of(0, 1) == 0 {
-		t.Skip("takes 5 seconds; set CADDYLOCK_FULL_TESTS=1")
-	}
+	effort.SkipUnlessFull(t, "takes 5 seconds")
 	l, plain := newLab(t, ""), ports.Free(t)
 	l.serveRemote(plain, nil, replication.DefaultOptions())
 	untrusted := httptest.NewTLSServer(nil)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client/fence"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -96,6 +97,7 @@ func TestEachBackEndHasTheLimitAndAllShareOneQueue(t *testing.T) {
 }
 
 func TestBackEndThatIsDownCausesNoErrorsAndIsUsedWhenItReturns(t *testing.T) {
+	effort.SkipUnlessFull(t, "runs alone, and waits for seconds")
 	l, down := newLab(t, ""), ports.Free(t)
 	l.loadPool("", "header_up X-Attempt {upstream_hostport}", down, l.backend)
 	var calls []*call

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -45,7 +46,7 @@ func TestSimultaneousStartLeavesOneLinkPerPair(t *testing.T) {
 	for _, names := range [][]string{{"a", "b"}, {"a", "b", "c"}} {
 		t.Run(fmt.Sprint(len(names)), func(t *testing.T) {
 			t.Parallel()
-			for round := range 200 {
+			for round := range effort.Of(40, 200) {
 				startTogether(t, round, names)
 			}
 		})

@@ -6,18 +6,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // seeds is the number of random messages per test. A failure names its seed.
 const seeds = 20_000
 
-// rounds returns n, or a twentieth of it with -short: mutation testing runs the tests for every mutant.
-func rounds(n uint64) uint64 {
-	if testing.Short() {
-		return n / 20
-	}
-	return n
-}
+// rounds returns n in a full run, and a twentieth of it otherwise.
+func rounds(n uint64) uint64 { return effort.Of(n/20, n) }
 
 func newRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 1)) }
 

@@ -15,6 +15,7 @@ import (
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/leaks"
 	"github.com/caddylock/caddylock/test/mutants"
 )
@@ -39,13 +40,21 @@ func TestMain(m *testing.M) {
 	leaks.Main(m)
 }
 
+// skipUnlessRequested skips a test in a quick run that has no -chaos flag.
+func skipUnlessRequested(t *testing.T) {
+	t.Helper()
+	requested := false
+	flag.Visit(func(f *flag.Flag) { requested = requested || strings.HasPrefix(f.Name, "chaos.") })
+	if !requested {
+		effort.SkipUnlessFull(t, "keeps many processes busy for seconds")
+	}
+}
+
 // summaryEvery is the number of rounds between two printed summaries.
 const summaryEvery = 25
 
 func TestChaos(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a quarter of a minute")
-	}
+	skipUnlessRequested(t)
 	var network *clustertest.Network
 	if !*flagLoopback {
 		defer func() {

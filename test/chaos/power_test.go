@@ -19,9 +19,7 @@ import (
 )
 
 func TestChaosPowerCuts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts many processes")
-	}
+	skipUnlessRequested(t)
 	realdisk.Require(t)
 	usePatches(t)
 	clusterCuts := effort.Of(2, len(moments))

@@ -14,6 +14,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestClients(t *testing.T) {
+	effort.SkipUnlessFull(t, "downloads and runs the test tools of three languages")
 	for _, server := range []string{"../lockserver", "../../lockcore", "../../replication"} {
 		sources.DependOn(t, server)
 	}

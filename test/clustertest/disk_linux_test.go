@@ -61,6 +61,7 @@ func (n *Node) send(requests string) net.Conn {
 }
 
 func TestProcessFrozenDiskIsReported(t *testing.T) {
+	effort.SkipUnlessFull(t, "mounts file systems for real processes")
 	for _, journal := range effort.Of([]string{"on"}, []string{"on", "fsync"}) {
 		t.Run(journal, func(t *testing.T) {
 			t.Parallel()
@@ -94,6 +95,7 @@ func TestProcessFrozenDiskIsReported(t *testing.T) {
 }
 
 func TestProcessFrozenDiskLeadsToHandoffAndOneHolder(t *testing.T) {
+	effort.SkipUnlessFull(t, "mounts file systems for real processes")
 	t.Parallel()
 	c := New(t, Config{Size: 2, Options: "replication sync\nfailure_timeout 2s"})
 	frozen, successor := c.Nodes[0], c.Nodes[1]
@@ -130,6 +132,7 @@ func TestProcessFrozenDiskLeadsToHandoffAndOneHolder(t *testing.T) {
 }
 
 func TestProcessStopOnFrozenDiskKeepsItsTimeout(t *testing.T) {
+	effort.SkipUnlessFull(t, "mounts file systems for real processes")
 	const shutdownTimeout, slack = time.Second, 3 * time.Second
 	for _, journal := range effort.Of([]string{"off"}, []string{"off", "on", "fsync"}) {
 		t.Run(journal, func(t *testing.T) {
@@ -163,6 +166,7 @@ func (n *Node) checkEnded() error {
 var deadOrBlocked = regexp.MustCompile(`\) [DXZ] `)
 
 func TestProcessReleasedLockDoesNotReturnFromReadOnlyDisk(t *testing.T) {
+	effort.SkipUnlessFull(t, "mounts file systems for real processes")
 	for _, journal := range effort.Of([]string{"on"}, []string{"on", "fsync"}) {
 		t.Run(journal, func(t *testing.T) {
 			t.Parallel()
@@ -189,6 +193,7 @@ func TestProcessReleasedLockDoesNotReturnFromReadOnlyDisk(t *testing.T) {
 }
 
 func TestProcessStopsOnAFullDiskKeepAllLocks(t *testing.T) {
+	effort.SkipUnlessFull(t, "mounts file systems for real processes")
 	for _, journal := range effort.Of([]string{"on"}, []string{"on", "fsync"}) {
 		t.Run(journal, func(t *testing.T) {
 			t.Parallel()

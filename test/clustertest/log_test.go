@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -47,6 +48,7 @@ func (p *fullPipe) fill(t *testing.T) {
 func (p *fullPipe) drain() { _, _ = syscall.Read(p.fd, make([]byte, 1<<20)) }
 
 func TestProcessServesWhileItsLogIsBlocked(t *testing.T) {
+	effort.SkipUnlessFull(t, "runs alone, and waits for the timeouts of real processes")
 	pipes := make(map[*Node]*fullPipe)
 	cluster := Start(t, Config{Options: "failure_timeout 2s", Configure: func(n *Node, base string) string {
 		pipes[n] = newPipe(t, n.Path("pipe"))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -16,6 +17,7 @@ func isolated(t *testing.T) *Network {
 }
 
 func TestProcessRejoinsAfterBeingUnplugged(t *testing.T) {
+	effort.SkipUnlessFull(t, "runs alone, and waits for the timeouts of real processes")
 	network := isolated(t)
 	if network == nil {
 		return
@@ -32,6 +34,7 @@ func TestProcessRejoinsAfterBeingUnplugged(t *testing.T) {
 }
 
 func TestProcessesConvergeAfterAPartition(t *testing.T) {
+	effort.SkipUnlessFull(t, "runs alone, and waits for the timeouts of real processes")
 	network := isolated(t)
 	if network == nil {
 		return

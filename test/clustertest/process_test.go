@@ -4,6 +4,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // wantNoFailure checks that no call failed. Locks may have been lost.
@@ -47,6 +49,7 @@ func TestProcessSyncFailoverLosesNoGrant(t *testing.T) {
 }
 
 func TestProcessRejoinsAfterAPause(t *testing.T) {
+	effort.SkipUnlessFull(t, "runs alone, and waits for the timeouts of real processes")
 	cluster := Start(t, Config{Options: "failure_timeout 1s"})
 	callers := Call(t, cluster.Addrs()...)
 	active := cluster.Active()
@@ -99,6 +102,7 @@ func TestProcessHandsOffWhenAReloadRemovesTheLocks(t *testing.T) {
 }
 
 func TestProcessesRemoveAndAddAPeer(t *testing.T) {
+	effort.SkipUnlessFull(t, "restarts or reloads many processes")
 	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)

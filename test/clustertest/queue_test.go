@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/workload"
 )
@@ -90,6 +91,7 @@ func TestProcessHandoffKeepsQueueOrder(t *testing.T) {
 }
 
 func TestFullRestartKeepsLocksAndQueues(t *testing.T) {
+	effort.SkipUnlessFull(t, "runs alone, and waits for the timeouts of real processes")
 	// The last node to stop must run before the others give up waiting for it, so it starts first.
 	for name, alone := range map[string]bool{"last stopped becomes active alone": true, "all at once": false} {
 		t.Run(name, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -16,6 +17,7 @@ func (c *Cluster) writeMode(n *Node, mode string) {
 }
 
 func TestProcessesSwitchToQuorumAndBack(t *testing.T) {
+	effort.SkipUnlessFull(t, "restarts or reloads many processes")
 	t.Parallel()
 	for name, apply := range map[string]func(c *Cluster, n *Node){
 		"by reloads": func(_ *Cluster, n *Node) { n.Reload() },
@@ -43,6 +45,7 @@ func TestProcessesSwitchToQuorumAndBack(t *testing.T) {
 }
 
 func TestProcessesWithDifferentModesAreNamedAndServe(t *testing.T) {
+	effort.SkipUnlessFull(t, "restarts or reloads many processes")
 	t.Parallel()
 	for _, c := range []struct{ cluster, odd string }{{"quorum", "async"}, {"async", "quorum"}} {
 		t.Run(c.odd+" among "+c.cluster, func(t *testing.T) {
@@ -79,6 +82,7 @@ func (c *Cluster) wantPeersRefused(n *Node, reason string, peers ...string) {
 }
 
 func TestProcessesReplaceANodeOfAQuorum(t *testing.T) {
+	effort.SkipUnlessFull(t, "restarts or reloads many processes")
 	t.Parallel()
 	cluster := Start(t, Config{Options: quorumOptions})
 	old, added := cluster.Nodes[0], newNode(t, ports.Free(t))

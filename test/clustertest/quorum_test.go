@@ -13,6 +13,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -137,6 +138,7 @@ func TestProcessQuorumMinorityGrantsNothing(t *testing.T) {
 }
 
 func TestProcessQuorumIsRecoveredAndItsOldNodesReturn(t *testing.T) {
+	effort.SkipUnlessFull(t, "restarts or reloads many processes")
 	t.Parallel()
 	cluster := Start(t, Config{Options: quorumOptions})
 	before := mustHold(t, "before", cluster.Addrs()...)

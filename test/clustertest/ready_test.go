@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestProcessEmptyNodeIsReadyOnlyInSync(t *testing.T) {
+	effort.SkipUnlessFull(t, "runs alone, and waits for the timeouts of real processes")
 	for _, mode := range []string{"sync", "quorum"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()

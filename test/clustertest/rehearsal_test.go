@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -107,6 +108,7 @@ func wantNoBenchLocks(t *testing.T, active *Node) {
 }
 
 func TestProcessBenchFollowsActiveNode(t *testing.T) {
+	effort.SkipUnlessFull(t, "keeps a cluster busy for seconds")
 	t.Parallel()
 	for _, workload := range []string{"2x8", "contended3x2"} {
 		t.Run(workload, func(t *testing.T) {
@@ -137,6 +139,7 @@ func TestProcessBenchFollowsActiveNode(t *testing.T) {
 }
 
 func TestProcessBenchLeavesFrozenNode(t *testing.T) {
+	effort.SkipUnlessFull(t, "keeps a cluster busy for seconds")
 	t.Parallel()
 	cluster := Start(t, Config{Size: 2, Options: "failure_timeout 3s\nfailback_delay 100ms"})
 	a, b := cluster.Nodes[0], cluster.Nodes[1]

@@ -35,7 +35,10 @@ func TestRecordedDataIsRestored(t *testing.T) {
 			continue
 		}
 		for _, dir := range recorded(t, s.dir) {
-			t.Run(dir, func(t *testing.T) { s.restore(t, filepath.Dir(dir)) })
+			t.Run(dir, func(t *testing.T) {
+				t.Parallel()
+				s.restore(t, filepath.Dir(dir))
+			})
 		}
 	}
 }

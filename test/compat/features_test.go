@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -126,6 +127,7 @@ func (f features) addMetrics(text string) {
 var record = flag.String("compat.record", "", "record into this directory of testdata instead of checking")
 
 func TestProcessKeepsRecordedFeatures(t *testing.T) {
+	effort.SkipUnlessFull(t, "uses every command and route, one after the other")
 	t.Parallel()
 	p := probe(t)
 	p.events()

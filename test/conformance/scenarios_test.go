@@ -89,7 +89,11 @@ func (s *suite) playAll(t *testing.T, client string, command []string) {
 		t.Fatalf("%q does not start and exit: %v\n\n%s", command, err, transcript)
 	}
 	var plays sync.WaitGroup
-	slots := make(chan struct{}, max(*overlap, 1))
+	atOnce := *overlap
+	if client != "go" && drivers.Reuse {
+		atOnce = effort.Of(1, atOnce) // The basics take less time than the start of further drivers.
+	}
+	slots := make(chan struct{}, max(atOnce, 1))
 	for _, scenario := range s.scenarios {
 		slots <- struct{}{}
 		plays.Go(func() {

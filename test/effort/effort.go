@@ -20,10 +20,11 @@ func Of[T any](quick, full T) T {
 }
 
 // SkipUnlessFull leaves a test to the scripts in .ci. why names its cost, such as "compiles an
-// earlier release".
+// earlier release". With CADDYLOCK_FULL_TESTS=small the test runs too, while [Of] returns the quick
+// sizes. That suits the race detector.
 func SkipUnlessFull(tb testing.TB, why string) {
 	tb.Helper()
-	if isQuick := Of(true, false); isQuick {
+	if level := os.Getenv("CADDYLOCK_FULL_TESTS"); level != "1" && level != "small" {
 		tb.Skipf("this test %s; set CADDYLOCK_FULL_TESTS=1 to run it", why)
 	}
 }

@@ -62,9 +62,18 @@ func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {
 	t.Parallel()
 	// The sources are read by "go list", which Go's test cache does not see.
 	sources.DependOn(t, repository)
+	listed := make(map[string]goPackage)
+	for _, p := range listPackages(t, "-deps", "./...") {
+		listed[p.ImportPath] = p
+	}
+
 	for name, allowed := range dependencies {
-		for _, dep := range listPackages(t, "-deps", "./"+name) {
-			if dep.name() != name && !slices.ContainsFunc(allowed, dep.isUnder) {
+		p, exists := listed[module+"/"+name]
+		if !exists {
+			t.Errorf("there is no package %s", name)
+		}
+		for _, path := range p.Deps {
+			if dep, ok := listed[path]; ok && !slices.ContainsFunc(allowed, dep.isUnder) {
 				t.Errorf("%s depends on %s, want only %q and the standard library", name, dep.name(), allowed)
 			}
 		}

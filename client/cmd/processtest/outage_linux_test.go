@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -107,6 +108,7 @@ func TestProcessStatedWaitCoversLossOfEarlierKey(t *testing.T) {
 }
 
 func TestProcessReleasesOutlastOutage(t *testing.T) {
+	effort.SkipUnlessFull(t, "waits for 10 seconds")
 	s := newShell(t)
 	s.serve()
 	token, _ := s.want(0, "acquire", "other", "--lease", "1h")

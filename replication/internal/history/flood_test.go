@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // rig feeds effects to a history, on a clock of its own.
@@ -51,6 +52,7 @@ func heapBytes() int {
 
 // This test runs alone, because it measures the heap.
 func TestMillionKeysTimeOutInFixedMemoryAndRareRecordsStay(t *testing.T) {
+	effort.SkipUnlessFull(t, "records a million waits")
 	const maxHistory, others = 1 << 20, 7 << 20
 	r, flood, job := newRig(maxHistory), &lockcore.Owner{Client: "flood"}, &lockcore.Owner{Client: "job"}
 	before := heapBytes()

@@ -2,16 +2,12 @@ package hosttest
 
 import (
 	"slices"
-	"testing"
+
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // RaceRounds returns how often to repeat a race.
-func RaceRounds() int {
-	if testing.Short() {
-		return 50
-	}
-	return 400
-}
+func RaceRounds() int { return effort.Of(50, 400) }
 
 // ManyAcquires is more than a table removes from its queues in one call.
 const ManyAcquires = 1100

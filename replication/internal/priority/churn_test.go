@@ -13,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -60,11 +61,7 @@ func TestClusterChangesUnderLoadLoseNoLock(t *testing.T) {
 		working.Go(func() { w.work(c, i) })
 		working.Go(func() { w.work(c, i+1) })
 	}
-	cycles := 3
-	if testing.Short() {
-		cycles = 1
-	}
-	for range cycles {
+	for range effort.Of(1, 3) {
 		for _, step := range churnSteps {
 			step.do(w)
 			before := w.grants.Load()

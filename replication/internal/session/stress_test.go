@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 )
@@ -29,25 +30,26 @@ func TestMutualExclusionUnderStress(t *testing.T) {
 	h := hosttest.NewHost(t)
 	h.Options.ReconnectGrace = 100 * time.Millisecond
 	h.Start()
-	s := &stress{tb: t, addr: h.Listen(), end: time.Now().Add(stressTime())}
+	s := &stress{tb: t, addr: h.Listen()}
 	for i := range s.resources {
 		s.resources[i].key = fmt.Sprintf("key/%d", i)
 	}
-	var running sync.WaitGroup
-	for i := range stressClients {
-		running.Go(func() { newStressClient(s, i).run() })
-	}
-	running.Wait()
-	s.report()
+	defer s.report()
+
+	clients := 0
+	poll.Until(t, "100 locks were held", func() bool {
+		s.end = time.Now().Add(effort.Of(time.Second, 4*time.Second))
+		var running sync.WaitGroup
+		for range stressClients {
+			running.Go(newStressClient(s, clients).run)
+			clients++
+		}
+		running.Wait()
+		return s.grants() >= 100
+	})
+
 	poll.Until(t, "the node is empty", h.IsEmpty)
 	h.Check()
-}
-
-func stressTime() time.Duration {
-	if testing.Short() {
-		return 500 * time.Millisecond
-	}
-	return 4 * time.Second
 }
 
 // stress is the state that the stress clients share.
@@ -60,18 +62,19 @@ type stress struct {
 }
 
 func (s *stress) report() {
-	entered := 0
 	for i := range s.resources {
-		r := &s.resources[i]
-		entered += r.entered
-		for _, err := range r.errs {
+		for _, err := range s.resources[i].errs {
 			s.tb.Error(err)
 		}
 	}
-	s.tb.Logf("%d locks were held", entered)
-	if entered < 100 {
-		s.tb.Errorf("got %d grants, want at least 100", entered)
+	s.tb.Logf("%d locks were held", s.grants())
+}
+
+func (s *stress) grants() (count int) {
+	for i := range s.resources {
+		count += s.resources[i].entered
 	}
+	return count
 }
 
 // stressClient is one client with one connection at a time.

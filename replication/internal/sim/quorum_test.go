@@ -74,7 +74,7 @@ func linearizable(history []Operation) error {
 func TestQuorumCorpus(t *testing.T) {
 	t.Parallel()
 	var sum Result
-	for _, seed := range quorumCorpus {
+	for _, seed := range effort.Of(quorumCorpus[:3], quorumCorpus) {
 		result, err := Run(seed, quorumRun)
 		if f := new(Failure); errors.As(err, &f) {
 			t.Fatalf("%v\n%s", f, tail(f.Trace))
@@ -172,7 +172,7 @@ func TestQuorumChecksCanFail(t *testing.T) {
 
 // quorumCorpus holds the seeds of TestQuorumCorpus.
 var quorumCorpus = func() (seeds []uint64) {
-	for seed := range effort.Of[uint64](3, 30) {
+	for seed := range uint64(30) {
 		seeds = append(seeds, seed+1)
 	}
 	return append(seeds,

@@ -96,11 +96,12 @@ func tail(trace []string) string {
 	return strings.Join(trace, "\n")
 }
 
-// TestCorpus runs a fixed set of seeds, including those that have found bugs. A quick run gives each
-// seed both workloads, one with a journal and one without. A full run has all four combinations.
+// TestCorpus runs a fixed set of seeds, including those that have found bugs. A quick run gives the
+// first few both workloads, one with a journal and one without. A full run has all four combinations.
 func TestCorpus(t *testing.T) {
 	t.Parallel()
-	for _, seed := range corpus {
+	seeds := effort.Of(corpus[:6], corpus)
+	for _, seed := range seeds {
 		for _, shared := range effort.Of([]bool{false}, []bool{false, true}) {
 			var f *Failure
 			if _, err := Run(seed, Options{Shared: shared, NoJournal: true}); errors.As(err, &f) {
@@ -108,7 +109,6 @@ func TestCorpus(t *testing.T) {
 			}
 		}
 	}
-	seeds := corpus
 	runs := effort.Of([]Options{{Shared: true}}, []Options{{}, {Shared: true}})
 	runSeeds(t, runs, func() (uint64, bool) {
 		if len(seeds) == 0 {
@@ -183,7 +183,7 @@ func TestSameSeedSameTrace(t *testing.T) {
 
 // corpus holds the seeds of TestCorpus.
 var corpus = func() (seeds []uint64) {
-	for seed := range effort.Of[uint64](6, 60) {
+	for seed := range uint64(60) {
 		seeds = append(seeds, seed+1)
 	}
 	return append(seeds,

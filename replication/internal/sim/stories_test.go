@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // TestStories plays the stories in testdata/stories, each as a subtest named after its title.
@@ -32,13 +34,8 @@ func playFile(t *testing.T, file string) {
 		t.Fatal(err)
 	}
 	seeds := *storySeeds
-	if testing.Short() {
-		seeds = 1
-	}
 	if filepath.Base(file) == largeStories {
-		if testing.Short() {
-			t.Skip("these stories make hundreds of thousands of requests")
-		}
+		effort.SkipUnlessFull(t, "makes hundreds of thousands of requests")
 		seeds = 1
 	}
 	title, lines := "", []storyLine(nil)

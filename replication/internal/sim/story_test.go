@@ -46,7 +46,7 @@ type storyLine struct{ at, text string }
 
 // storySeeds is how many seeds each story must pass with. The seed varies packet delays and the
 // order of simultaneous events.
-var storySeeds = flag.Uint64("sim.plays", effort.Of[uint64](2, 5), "number of seeds to play each story with")
+var storySeeds = flag.Uint64("sim.plays", effort.Of[uint64](1, 5), "number of seeds to play each story with")
 
 // stepTime is the virtual time that a step takes, enough for all its immediate effects. A node
 // replies within a tenth of it.

@@ -13,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
@@ -148,7 +149,7 @@ func TestStoringNextGenerationIsRetried(t *testing.T) {
 
 func TestStopAfterCarryLosesNoLock(t *testing.T) {
 	t.Parallel()
-	for range 50 {
+	for range effort.Of(10, 50) {
 		h := hosttest.StartedHost(t)
 		c := h.Connect()
 		// Skipping tokens is slow. Delay the announcement, so that it still races with the stop.

@@ -16,6 +16,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/memstorage"
 )
@@ -270,9 +271,9 @@ func TestPowerLossDuringAMigrationChangesNothing(t *testing.T) {
 	for _, pattern := range []string{"state", "journal", "notes/doubt-*/1", "notes/served/1", "notes/max-lease/1", "notes/unmerged/2"} {
 		dirs, _ := filepath.Glob(records + "*/" + pattern)
 		if len(dirs) == 0 {
-			t.Errorf("no release has recorded %s", pattern)
+			t.Fatalf("no release has recorded %s", pattern)
 		}
-		for _, dir := range dirs {
+		for _, dir := range effort.Of(dirs[:1], dirs) {
 			hosttest.BubbleRun(t, strings.TrimPrefix(dir, records), func(t *testing.T) {
 				recorded := recordedImage(t, dir)
 				want := recorded.outcome(t)

@@ -19,6 +19,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/poll"
 )
@@ -28,13 +29,10 @@ func TestDamagedStateFileIsSetAside(t *testing.T) {
 	storage := hosttest.SavedStorage(t)
 	whole := []byte(storage.Get("state"))
 	damaged := [][]byte{{}, []byte("{}"), []byte("caddylock state 2\n"), bytes.Repeat([]byte{0xff}, 100)}
-	for length := range whole {
-		damaged = append(damaged, whole[:length])
-	}
-	for i := range whole { // The decoder's own test flips every bit.
+	for i := 0; i < len(whole); i += effort.Of(7, 1) { // The decoder's own test flips every bit.
 		flipped := bytes.Clone(whole)
 		flipped[i] ^= 1 << (i % 8)
-		damaged = append(damaged, flipped)
+		damaged = append(damaged, whole[:i], flipped)
 	}
 	for _, file := range damaged {
 		startsEmpty(t, storage, file)
@@ -150,7 +148,7 @@ func TestOnlyALaterGenerationOutdatesTheStateFile(t *testing.T) {
 // The generation must reach the new storage before the state file does.
 func TestStorageChangeRightBeforeStopLosesNothing(t *testing.T) {
 	t.Parallel()
-	for range 50 {
+	for range effort.Of(10, 50) {
 		h := hosttest.StartedHost(t)
 		c := h.Connect()
 		c.Acquire("30", "k")
@@ -183,6 +181,7 @@ func TestPrefixSeparatesNodesInStorage(t *testing.T) {
 }
 
 func TestHundredThousandLocksSurviveRestart(t *testing.T) {
+	effort.SkipUnlessFull(t, "takes a hundred thousand locks")
 	t.Parallel()
 	const locks = 100_000
 	hosttest.Bubble(t, func(t *testing.T) {
