@@ -45,7 +45,7 @@ func TestMutualExclusionUnderStress(t *testing.T) {
 			clients++
 		}
 		running.Wait()
-		return s.grants() >= 100
+		return s.entered() >= 100
 	})
 
 	poll.Until(t, "the node is empty", h.IsEmpty)
@@ -67,10 +67,10 @@ func (s *stress) report() {
 			s.tb.Error(err)
 		}
 	}
-	s.tb.Logf("%d locks were held", s.grants())
+	s.tb.Logf("%d locks were held", s.entered())
 }
 
-func (s *stress) grants() (count int) {
+func (s *stress) entered() (count int) {
 	for i := range s.resources {
 		count += s.resources[i].entered
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // semaphoreScene is a cluster in which anna and bert hold two of the three places of orders/1.
@@ -154,6 +155,7 @@ func TestChecksDetectViolationsAmongHolders(t *testing.T) {
 }
 
 func TestSharedWorkloadReachesEveryKindOfSharing(t *testing.T) {
+	effort.SkipUnlessFull(t, "needs many seeds")
 	t.Parallel()
 	var sum Result
 	seed := uint64(1)

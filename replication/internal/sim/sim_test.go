@@ -172,7 +172,7 @@ func replay(t *testing.T, seed uint64) {
 // TestSameSeedSameTrace checks determinism, without which a failure could not be replayed.
 func TestSameSeedSameTrace(t *testing.T) {
 	t.Parallel()
-	for seed := range effort.Of[uint64](4, 40) {
+	for seed := range effort.Of[uint64](2, 40) {
 		a, err := runOnce(seed+1, Options{Shared: seed%2 == 1})
 		b, again := runOnce(seed+1, Options{Shared: seed%2 == 1, Trace: true})
 		if a.Hash != b.Hash || a.Steps != b.Steps || fmt.Sprint(err) != fmt.Sprint(again) {

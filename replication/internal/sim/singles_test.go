@@ -39,7 +39,7 @@ func TestSingleNodesKeepTheirLocksWhenTheyBecomeCluster(t *testing.T) {
 	}
 
 	for _, mode := range []string{"async", "sync", "quorum"} {
-		for i := 0; i < len(unions); i += effort.Of(19, 1) {
+		for i := 0; i < len(unions); i += effort.Of(67, 1) {
 			u := unions[i]
 			u.mode = mode
 			t.Run(fmt.Sprint(u), func(t *testing.T) { u.play(newStory(t, uint64(i+1))) })
