@@ -61,6 +61,10 @@ func (w *writer) name(object types.Object) string {
 
 var markedName = regexp.MustCompile(`«(.*?)»\.(\w+)`)
 
+// generatedName matches what the compiler calls an unnamed result of a function that returns from a
+// loop over an iterator.
+var generatedName = regexp.MustCompile(`#rv\d+`)
+
 // text returns how the record spells a type.
 func (w *writer) text(t types.Type) string {
 	packages := map[string]*types.Package{}
@@ -68,6 +72,7 @@ func (w *writer) text(t types.Type) string {
 		packages[pkg.Path()] = pkg
 		return "«" + pkg.Path() + "»"
 	})
+	text = generatedName.ReplaceAllString(text, "_")
 	return markedName.ReplaceAllStringFunc(text, func(marked string) string {
 		parts := markedName.FindStringSubmatch(marked)
 		return w.name(packages[parts[1]].Scope().Lookup(parts[2]))

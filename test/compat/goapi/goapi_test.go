@@ -64,6 +64,7 @@ func TestOnlyBreakingChangesAreReported(t *testing.T) {
 		suffix, want string
 	}{
 		"additions":             {edits: []string{"Keys int", "Keys, More int", "var ErrLost", "var ErrNew, ErrLost"}},
+		"return in a loop":      {edits: []string{`return ""`, `for range func(func() bool) {} { return "a" }; return ""`}},
 		"omitted method goes":   {edits: []string{"func (*Node) Hook() {}", ""}},
 		"rename with an alias":  {edits: []string{"type Node struct", "type Node = Server; type Server struct"}},
 		"move behind an alias":  {edits: []string{"m/part", "m/internal/engine", "-- part", "-- internal/engine", "Config", "Settings"}, suffix: keepRules},
