@@ -43,8 +43,9 @@ func TestExpiringCertificateIsAProblemUntilItIsRenewed(t *testing.T) {
 	renewed := ca.sign(certificateTemplate("lock.test"), ca.cert, key)
 	must(t, os.Rename(writePEM(t, "CERTIFICATE", renewed.Raw), certFile))
 	poll.Until(t, "the problem has ended", func() bool { return scrape(t, admin)[problem] == "0" })
-	if _, body := request(t, http.MethodGet, "http://"+admin+"/lock/status"); !strings.Contains(body, `"problems":[]`) {
-		t.Errorf("got %s, want no problems", body)
+	// Connections that earlier tests had rejected are a problem of the whole process.
+	if _, body := request(t, http.MethodGet, "http://"+admin+"/lock/status"); strings.Contains(body, `"code":"certificate-`) {
+		t.Errorf("got %s, want no problem with a certificate", body)
 	}
 }
 
