@@ -11,6 +11,7 @@ import (
 	_ "github.com/caddylock/caddylock"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/commands"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 const module = "github.com/caddylock/caddylock"
@@ -24,6 +25,7 @@ func TestMain(m *testing.M) {
 	case "caddylock":
 		os.Exit(cli.ExitCode(commands.NewProgram(cli.NewSystem(name), "").Execute()))
 	default:
+		effort.RaiseParallelism()
 		m.Run()
 	}
 }
