@@ -13,6 +13,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/claim"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -36,6 +37,7 @@ func (p *process) wantAddressTaken(listen string, owner *process, ownerAddr stri
 }
 
 func TestProcessCannotUseClaimedAddress(t *testing.T) {
+	effort.SkipUnlessFull(t, "starts many processes")
 	t.Parallel()
 	one, two := newHome(t), newHome(t)
 	_, port, _ := net.SplitHostPort(one.addr)

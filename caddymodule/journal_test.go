@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
@@ -89,6 +90,7 @@ func TestProcessJournalOffTakesUpAnOldJournalOnce(t *testing.T) {
 }
 
 func TestProcessReloadChangesTheJournal(t *testing.T) {
+	effort.SkipUnlessFull(t, "starts many processes")
 	t.Parallel()
 	for _, change := range []string{"on fsync", "on off", "fsync on", "fsync off", "off on", "off fsync"} {
 		t.Run(change, func(t *testing.T) {

@@ -62,6 +62,7 @@ func TestProcessRejoinsAfterAPause(t *testing.T) {
 }
 
 func TestProcessesRestartOneAfterTheOther(t *testing.T) {
+	effort.SkipUnlessFull(t, "keeps a cluster busy for seconds")
 	t.Parallel()
 	cluster := Start(t, Config{Options: "failback_delay 500ms"})
 	callers := Call(t, cluster.Addrs()...)

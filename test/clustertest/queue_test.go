@@ -73,6 +73,7 @@ func (q *queue) wantOrder(ctx context.Context) {
 }
 
 func TestProcessHandoffKeepsQueueOrder(t *testing.T) {
+	effort.SkipUnlessFull(t, "keeps a cluster busy for seconds")
 	t.Parallel()
 	cluster := Start(t, Config{})
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)

@@ -154,6 +154,7 @@ func TestProcessBenchLeavesFrozenNode(t *testing.T) {
 }
 
 func TestProcessBenchWaitsForLoneNode(t *testing.T) {
+	effort.SkipUnlessFull(t, "keeps a node busy for seconds")
 	t.Parallel()
 	cluster := Start(t, Config{Size: 1})
 	n := cluster.Nodes[0]
@@ -180,6 +181,7 @@ func TestProcessBenchReportsLockKeptByJournal(t *testing.T) {
 }
 
 func TestProcessBenchReportsCrashesOfLoneNode(t *testing.T) {
+	effort.SkipUnlessFull(t, "keeps a node busy for seconds")
 	t.Parallel()
 	cluster := Start(t, Config{Size: 1, Options: "journal off"})
 	n := cluster.Nodes[0]

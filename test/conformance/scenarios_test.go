@@ -90,7 +90,7 @@ func (s *suite) playAll(t *testing.T, client string, command []string) {
 	}
 	var plays sync.WaitGroup
 	atOnce := *overlap
-	if client != "go" && drivers.Reuse {
+	if drivers.Reuse {
 		atOnce = effort.Of(1, atOnce) // The basics take less time than the start of further drivers.
 	}
 	slots := make(chan struct{}, max(atOnce, 1))
@@ -108,8 +108,8 @@ func (s *suite) playAll(t *testing.T, client string, command []string) {
 }
 
 func (s *suite) play(t *testing.T, client string, drivers *Drivers, scenario script.Scenario) {
-	if client != "go" && drivers.Reuse && topic(scenario) != "basics" {
-		effort.SkipUnlessFull(t, "repeats a scenario in another language")
+	if drivers.Reuse && topic(scenario) != "basics" {
+		effort.SkipUnlessFull(t, "is one of hundreds of scenarios that run in real time")
 	}
 	transcript, err := Play(t, scenario, drivers, *patience)
 	if lacks, ok := errors.AsType[LacksError](err); ok && mayLack(client, lacks) {

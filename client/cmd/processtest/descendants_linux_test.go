@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -49,6 +50,7 @@ func TestProcessSignalledRunEndsEveryDescendantWithOneTERM(t *testing.T) {
 }
 
 func TestProcessRunTerminatesOtherSessions(t *testing.T) {
+	effort.SkipUnlessFull(t, "starts many processes")
 	t.Parallel()
 	const started = " & until [ -s pid ]; do sleep 0.05; done; "
 	for name, c := range map[string]struct {

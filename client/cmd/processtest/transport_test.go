@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/testca"
 )
 
@@ -132,6 +133,7 @@ func TestProcessSpeaksOverAUnixSocket(t *testing.T) {
 }
 
 func TestProcessFailedReleaseIsWarning(t *testing.T) {
+	effort.SkipUnlessFull(t, "waits for 10 seconds")
 	s := newShell(t)
 	server := s.serve()
 	cmd := s.startRun("k", []string{"--lease", "10m", "--unavailable-after", "5s"}, `trap 'exit 4' USR1; echo begun; while :; do sleep 0.05; done`)
