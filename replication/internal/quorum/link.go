@@ -37,6 +37,8 @@ type link struct {
 	Decoder
 	// encoded is the buffer for an outgoing message.
 	encoded []byte
+	// snapshots counts the snapshots that were queued whole.
+	snapshots uint64
 	// unsent reports whether frames were queued since the last flush.
 	unsent bool
 

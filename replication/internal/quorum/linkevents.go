@@ -17,7 +17,7 @@ func (e *Engine) sendOutgoing() {
 		case m.GetType() == pb.MsgSnap:
 			e.sendSnapshot(p, m)
 		case e.onlyAnnouncesCommit(m):
-		case p == nil || !p.greeted() || p.link.queueRaft(e.raftLog.Identity().Cluster, m) != nil:
+		case p == nil || !p.greeted() || p.link.queueRaft(e.raftLog.Identity().Cluster, e.addMark(p.link, m)) != nil:
 			e.raft.ReportUnreachable(m.GetTo())
 		}
 	}
@@ -168,6 +168,7 @@ func (e *Engine) receiveRaft(p *peerState, r Received) {
 		e.endArrival()
 		e.joinAsNew(e.raftLog.Identity().Cluster, "its log lacks entries that it had confirmed, as after restoring a backup")
 	default:
+		e.takeMark(p.link, m)
 		e.probing = m.GetType() == pb.MsgHeartbeatResp
 		_ = e.raft.Step(m) // It fails only if the sender is not a member.
 	}

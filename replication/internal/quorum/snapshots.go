@@ -1,7 +1,9 @@
 package quorum
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -28,12 +30,19 @@ type departure struct {
 	data    *raftlog.Outgoing
 	// begun reports whether the start of the message is queued on the link.
 	begun bool
+	// mark is nil until the whole message is queued. The Raft heartbeats behind it then carry the mark, and
+	// the peer's answers repeat it. Only such an answer ends the transfer. If it ended sooner, each answer to
+	// an earlier append would make Raft send the snapshot again, and those copies can fill a slow link.
+	mark []byte
 }
+
+// isReading reports whether pieces are still to be queued. d may be nil.
+func (d *departure) isReading() bool { return d != nil && d.mark == nil }
 
 // sendSnapshot begins to send the snapshot for a [pb.MsgSnap]. Raft learns the result when the transfer
 // ends.
 func (e *Engine) sendSnapshot(p *peerState, m *pb.Message) {
-	if p == nil || !p.greeted() || e.departures[p.link.Conn] != nil {
+	if p == nil || !p.greeted() || e.departures[p.link.Conn].isReading() {
 		e.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)
 		return
 	}
@@ -63,15 +72,39 @@ func (e *Engine) sendPiece(d *departure) {
 		default:
 			d.link.queueSnapshot(piece, nil)
 			d.link.endSnapshot()
-			e.endDeparture(d.link.Conn, raft.SnapshotFinish) // The link keeps the next append behind the snapshot.
+			d.data.Close()
+			d.link.snapshots++
+			d.mark = binary.AppendUvarint(nil, d.link.snapshots)
 		}
 	})
+}
+
+// addMark returns m, with the departure's mark if m is a Raft heartbeat behind a snapshot.
+func (e *Engine) addMark(l *link, m *pb.Message) *pb.Message {
+	if d := e.departures[l.Conn]; d != nil && m.GetType() == pb.MsgHeartbeat {
+		m.Context = d.mark
+	}
+	return m
+}
+
+// takeMark removes the mark from an answer to a Raft heartbeat, and ends the departure that has it.
+func (e *Engine) takeMark(l *link, m *pb.Message) {
+	if m.GetType() != pb.MsgHeartbeatResp || len(m.GetContext()) == 0 {
+		return
+	}
+
+	if d := e.departures[l.Conn]; d != nil && bytes.Equal(d.mark, m.GetContext()) {
+		e.endDeparture(l.Conn, raft.SnapshotFinish)
+	}
+	m.Context = nil
 }
 
 func (e *Engine) endDeparture(conn peer.Conn, status raft.SnapshotStatus) {
 	if d := e.departures[conn]; d != nil {
 		delete(e.departures, conn)
-		d.data.Close()
+		if d.isReading() {
+			d.data.Close()
+		}
 		e.raft.ReportSnapshot(d.message.GetTo(), status)
 	}
 }

@@ -204,6 +204,8 @@ var quorumCorpus = func() (seeds []uint64) {
 		1798433132610313330,
 		// One frame of a snapshot needed longer than the failure timeout to cross a slow link.
 		1798433307526056873,
+		// Late answers made the leader send each snapshot several times, and the follower never caught up.
+		1798442238187337715,
 		// The status hid a disk that hung while the node entered the quorum.
 		1798430504121964948,
 		// A node took over from one that had just entered the quorum, and its grant was lost.
