@@ -42,6 +42,18 @@ type Seen struct {
 
 func (s Seen) has(token uint64) bool { return token <= s.Token && s.Skipped>>(s.Token-token)&1 == 0 }
 
+// seenOf returns the tokens that a is sure to share with a copy that has at least its entries of the log.
+// A merged token above the log's own hides how far a has got, so only those before the log count then. A
+// counter that has overflowed looks the same, which at worst keeps a key held. A quorum's log has no Start.
+func (a Ancestor) seenOf(longer Ancestor) Seen {
+	start := lockcore.Token(a.Generation, 0, 0) + a.Start
+	aboveLog := a.Start != 0 && a.Token>>lockcore.CounterBits > start>>lockcore.CounterBits
+	if aboveLog && a.Index < longer.Index {
+		return Seen{Token: start}
+	}
+	return a.Seen
+}
+
 // IsSameLog reports whether both name one log.
 func (a Ancestor) IsSameLog(b Ancestor) bool {
 	return a.Generation != 0 && a.Generation == b.Generation && (a.LogID == b.LogID || a.LogID == 0 || b.LogID == 0)
@@ -88,7 +100,7 @@ func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
 		case i < len(l)-1 && (j == len(other)-1 || other[j].Index >= own.Index): // This copy has left the common log first.
 			return own.Seen, true
 		case j < len(other)-1 && other[j].Index <= own.Index: // The other copy has left it first.
-			return other[j].Seen, true
+			return other[j].seenOf(own), true
 		default: // The other copy descends from this one.
 			return Seen{Token: math.MaxUint64}, true
 		}

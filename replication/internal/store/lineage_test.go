@@ -131,3 +131,24 @@ func TestGapOfMergedCopies(t *testing.T) {
 		}
 	}
 }
+
+func TestMergedTokenDoesNotHideTheGrantsThatACopyHasMissed(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		start, seen, index uint64
+		unknown            int
+	}{
+		"a token of the log":        {100, lockcore.Token(5, 0, 200), 9, 0},
+		"a rival in a later place":  {100, lockcore.Token(5, 1, 200), 9, 1},
+		"a later generation":        {100, lockcore.Token(6, 0, 200), 9, 1},
+		"no missed entry":           {100, lockcore.Token(6, 0, 200), 4, 0},
+		"a log of an unknown start": {0, lockcore.Token(6, 0, 200), 9, 0},
+	} {
+		own := Lineage{{Generation: 5, LogID: 1, Start: c.start, Index: c.index}}
+		other := own.At(oplog.Position{Generation: 5, LogID: 1, Index: 4}).Continue(Seen{Token: c.seen}, Ancestor{Generation: 8, LogID: 2})
+		holders := slices.Values([]*lockcore.Held{{Token: lockcore.Token(5, 0, 105)}})
+		if got := len(slices.Collect(own.UnknownTo(other, holders))); got != c.unknown {
+			t.Errorf("%s: %d locks are unknown, want %d", name, got, c.unknown)
+		}
+	}
+}
