@@ -141,5 +141,7 @@ func (e *Engine) doubtIncompleteFounding() {
 		e.Store.Doubts.ReportLoss("this node founded the quorum before it had a complete copy of the locks")
 	case s.Generation != 0 && s.Origin.Generation == 0 && !e.hadDoubt:
 		e.Store.Doubts.ReportLoss("the nodes have served before, but none had any locks to found the quorum with")
+	case s.Origin.Generation != 0 && e.Store.Doubts.Gap().Missing > s.Origin.Generation && e.Store.Doubts.Current() == nil:
+		e.Store.Doubts.ReportLoss("this node founded the quorum with an older copy, because no node had the latest locks")
 	}
 }

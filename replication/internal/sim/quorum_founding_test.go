@@ -3,6 +3,7 @@ package sim
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestFoundingMergesLocksThatOnlyAnotherNodeHad(t *testing.T) {
@@ -79,4 +80,33 @@ func TestDoubtAboutAbsentPeerEndsWhenAllPeersFoundQuorum(t *testing.T) {
 		o.must(status.Doubt == nil, "%s is still in doubt: %+v", h.name, status.Doubt)
 	}
 	o.finish()
+}
+
+func TestFounderThatKnowsOfLaterLocksReportsTheirLoss(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 3, 0)
+	a, b := o.hosts[0], o.hosts[1]
+	o.setMode(false, o.hosts...)
+	o.settle("after the switch")
+	o.hold(a)
+	o.runFor(5 * o.ft)
+
+	o.quorum.unsafe = true
+	a.crash(false)
+	o.runFor(5 * o.ft)
+	o.hold(b)
+	a.boot()
+	o.runFor(2 * time.Millisecond) // a has noted the generation of b, and still has its own journal.
+	for _, h := range o.hosts {
+		h.crash(false)
+	}
+	b.disk.wipe()
+
+	o.setMode(true, o.hosts...)
+	for _, h := range o.hosts {
+		h.boot()
+	}
+	o.runFor(10 * o.ft)
+	doubt := a.proc.node.Status().Doubt
+	o.must(doubt != nil && strings.Contains(doubt.Cause, "with an older copy"), "the doubt is %+v", doubt)
 }
