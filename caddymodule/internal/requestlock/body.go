@@ -15,6 +15,8 @@ import (
 const (
 	// slowTry is how long a try may take, as in a failover, before the body is buffered anyway.
 	slowTry = 50 * time.Millisecond
+	// stalledRead is how long a refusal may wait for a caller that has stopped sending its body.
+	stalledRead = time.Second
 	// A body is kept in chunks that double in size, so a slow sender ties up little memory.
 	minChunk, maxChunk = 512, 64 << 10
 	// smallBody is how much of a body must arrive before its request asks for a slot.
@@ -39,6 +41,8 @@ type bodyBuffer struct {
 	limiter *Limiter
 	// caller is whose share of max_buffered the body counts against.
 	caller string
+	// expectsContinue reports whether the caller has asked for 100 Continue.
+	expectsContinue bool
 	// The last read of source writes to arriving. That may happen in fill while a handler runs, so
 	// handlers get trailer, which only their own read writes to.
 	arriving, trailer http.Header
@@ -67,6 +71,7 @@ func newBodyBuffer(v *visit, l *Limiter, caller string, r *http.Request) *bodyBu
 		source: r.Body, length: r.ContentLength, visit: v, limiter: l, caller: caller,
 		arriving: r.Trailer, trailer: r.Trailer.Clone(), arrived: make(chan struct{}), filled: make(chan struct{}),
 	}
+	b.expectsContinue = r.Header.Get("Expect") != "" || v.body() != nil && v.body().expectsContinue
 	b.ctx, b.fail = context.WithCancelCause(v.ctx)
 	if b.length > l.MaxBody {
 		b.fail(errBodyTooLarge)
@@ -159,6 +164,22 @@ func (b *bodyBuffer) stop() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.stopped = true
+}
+
+// interruptIfStalled ends the filling, by force if a caller that has got 100 Continue sends nothing for
+// stalledRead. Go 1.27 sends that caller no response while a read waits. Call it only for an HTTP/1
+// connection that closes after the response.
+func (b *bodyBuffer) interruptIfStalled(w http.ResponseWriter) {
+	if !b.expectsContinue {
+		return
+	}
+
+	b.stop()
+	select {
+	case <-b.filled:
+	case <-time.After(stalledRead):
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // Otherwise the server's timeouts apply.
+	}
 }
 
 // is evaluates a condition on a buffer that exists, under mu.

@@ -116,6 +116,9 @@ func (v *visit) refuse(h *hold, w http.ResponseWriter, r *http.Request, err erro
 	}
 	if r.ProtoMajor == 1 && v.body().isIncomplete() {
 		w.Header().Set("Connection", "close") // or net/http would wait for the rest of the body
+		if !errors.Is(err, errReloaded) {
+			v.body().interruptIfStalled(w)
+		}
 	}
 	return refuse(w, err, h)
 }
