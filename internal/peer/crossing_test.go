@@ -83,14 +83,28 @@ func TestSmallerAddressKeepsItsLink(t *testing.T) {
 	c.expectLink(t, false, 1)
 }
 
-func TestSmallerAddressReplacesEarlierLink(t *testing.T) {
+func TestDialThatConnectsLateLeavesTheLinkUp(t *testing.T) {
 	t.Parallel()
 	c := cross(t, "z")
 	c.dial()
 	c.dialled.expect(c.wantProof)
 	poll.Until(t, "z's link is up", func() bool { return c.m.link("z") != nil })
 	close(c.connect)
-	c.answer(c.accepted.readLine())
+	c.accepted.expectClosed()
+	c.expectLink(t, false, 1)
+}
+
+func TestSmallerAddressReplacesEarlierLink(t *testing.T) {
+	t.Parallel()
+	c := cross(t, "z")
+	c.m.cfg.Redial = 100 * time.Millisecond
+	c.m.start()
+	close(c.connect)
+	helloLine := c.accepted.readLine()
+	c.dial()
+	c.dialled.expect(c.wantProof)
+	poll.Until(t, "z's link is up", func() bool { return c.m.link("z") != nil })
+	c.answer(helloLine)
 	c.dialled.expectClosed()
 	c.expectLink(t, true, 2)
 	if !c.m.endedBy("z", errReplaced) {

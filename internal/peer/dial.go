@@ -192,6 +192,10 @@ func (d *dialler) authenticate(ctx context.Context, conn net.Conn, cfg *Config) 
 	defer close(done)
 	d.setHandshake(done)
 	defer d.setHandshake(nil)
+	if d.hasLink() {
+		return nil, errDuplicate // The peer's dial was faster, and its link may already carry a handoff.
+	}
+
 	tune(conn)
 	release := interrupt(ctx, conn)
 	hs := newHandshake(conn, nil, cfg, d.links.incarnation)
@@ -207,6 +211,13 @@ func (d *dialler) authenticate(ctx context.Context, conn net.Conn, cfg *Config) 
 		return nil, err
 	}
 	return l, nil
+}
+
+// hasLink reports whether a link to the peer is up.
+func (d *dialler) hasLink() bool {
+	d.links.mu.Lock()
+	defer d.links.mu.Unlock()
+	return d.slot.link != nil && !d.slot.link.ended()
 }
 
 // handshakeFailed logs and reports a failed handshake, unless the link was not wanted anyway.

@@ -56,7 +56,7 @@
 // Both nodes dial while they have no link, so two links may come up at once. Both sides apply the
 // same rule. The second link replaces the first if the first has ended, if it has received no
 // frame for twice [Config.Redial], or if the same node dialled both. Otherwise the link dialled by
-// the node with the smaller address stays.
+// the node with the smaller address stays. A node begins no handshake while it has a link.
 //
 // If the first link is live and the second has another incarnation, two nodes share one address.
 // The second link is rejected and logged, so the working node keeps its link.
