@@ -176,7 +176,7 @@ func (c *Controller) takeOverTables(s engine.Switch) {
 		c.own.Sole = sole
 	}
 	if s.Descent.Own != 0 {
-		c.own.Lineage = s.Descent.Lineage // The position may be that of a fetched copy, which lacks them.
+		c.own.Lineage = s.Descent.Lineage // The position may belong to a fetched copy, which lacks the saved locks.
 	}
 	if gap := c.Store.Doubts.Gap(); s.Position.Generation == 0 && s.Generation > 1 && !gap.IsOpen() {
 		c.Store.Doubts.SetGap(store.Gap{Peers: c.otherPeers(), Missing: 1}, nil)

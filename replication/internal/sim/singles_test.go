@@ -21,7 +21,7 @@ type union struct {
 	pause string
 	// othersAreNew reports whether the nodes without a lock have never run.
 	othersAreNew bool
-	// imported reports whether the nodes' files have no lineage, like those of an earlier release.
+	// imported reports whether the nodes' files have no lineage, as in an earlier release.
 	imported bool
 }
 
@@ -71,7 +71,7 @@ func (u union) play(s *story) {
 		s.do("+ " + u.pause)
 	}
 
-	// Such a journal could be that of a cluster whose standbys have taken over, and then lost their disks.
+	// Such a journal could belong to a cluster whose standbys have taken over, and then lost their disks.
 	mayDoubt := u.imported && u.how == "dies" && u.othersAreNew
 
 	u.unite(s)
