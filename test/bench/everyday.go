@@ -17,6 +17,7 @@ func (s *suite) steady() {
 	contenders := []contender{
 		{lockServer("caddylock"), caddylockClient},
 		{redisWith("Redis"), pooledRedislock},
+		{persistentRedis, pooledRedislock},
 		{lockServer("`event_loop off`", "event_loop off"), caddylockClient},
 	}
 	columns := []string{"µs of CPU for a pair (µs of an acquire: median / p99)"}

@@ -21,6 +21,9 @@ func redisWith(name string, args ...string) setup {
 	return setup{name: name, product: redisServer, options: args}
 }
 
+// persistentRedis writes each change to a file before it replies, as caddylock does by default.
+var persistentRedis = redisWith("Redis, `appendonly yes`", "--appendonly", "yes")
+
 // releaseScript deletes a key if its value is still the client's, as Redis's manual recommends.
 const releaseScript = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
 

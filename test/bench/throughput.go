@@ -20,6 +20,7 @@ func (s *suite) node() {
 	redis := &row{setup: redisWith("Redis"), steady: all}
 	rows := []*row{
 		ours, redis,
+		{setup: persistentRedis, steady: all},
 		{setup: lockServer("`event_loop off`", "event_loop off")},
 		{setup: lockServer("`journal off`", "journal off")},
 		{setup: lockServer("`audit`", "audit")},
