@@ -11,7 +11,7 @@ type timeline struct {
 }
 
 // heapEntry is an event with its sort key. The heap does not use container/heap, which would
-// allocate forevery entry.
+// allocate for every entry.
 type heapEntry struct {
 	at    time.Duration
 	seq   uint64
