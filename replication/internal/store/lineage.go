@@ -30,7 +30,8 @@ type Ancestor struct {
 	Index uint64 `json:"Index,omitempty"`
 	// Single reports whether the log's node had no peers.
 	Single bool `json:"Single,omitempty"`
-	// Seen has the tokens that the copy had received when the next log began.
+	// Seen has the tokens that the copy had received when the next log began. After a merge it can have
+	// further ones: see [Lineage.withoutMerged].
 	Seen
 }
 
@@ -42,17 +43,8 @@ type Seen struct {
 
 func (s Seen) has(token uint64) bool { return token <= s.Token && s.Skipped>>(s.Token-token)&1 == 0 }
 
-// seenOf returns the tokens that a is sure to share with a copy that has at least its entries of the log.
-// A merged token above the log's own hides how far a has got, so only those before the log count then. A
-// counter that has overflowed looks the same, which at worst keeps a key held. A quorum's log has no Start.
-func (a Ancestor) seenOf(longer Ancestor) Seen {
-	start := lockcore.Token(a.Generation, 0, 0) + a.Start
-	aboveLog := a.Start != 0 && a.Token>>lockcore.CounterBits > start>>lockcore.CounterBits
-	if aboveLog && a.Index < longer.Index {
-		return Seen{Token: start}
-	}
-	return a.Seen
-}
+// startToken returns the token above which the log's own tokens lie.
+func (a Ancestor) startToken() uint64 { return lockcore.Token(a.Generation, 0, 0) + a.Start }
 
 // IsSameLog reports whether both name one log.
 func (a Ancestor) IsSameLog(b Ancestor) bool {
@@ -89,9 +81,9 @@ func (l Lineage) Continue(seen Seen, next Ancestor) Lineage {
 	return continued[max(0, len(continued)-maxAncestors):]
 }
 
-// KnownTo returns the tokens of this copy that the other copy has received too. If the other one lacks
-// such a lock, that lock has ended. related is false if that is unknown, because the two have no common
-// ancestor. A single node needs none: its locks began apart from all others, so no token is known.
+// KnownTo returns the tokens that both copies had seen when they parted. Merges can make that set too
+// large, so only [Lineage.UnknownTo] can tell whether a lock has ended. related is false if the two have no
+// common ancestor. A single node needs none: its locks began apart from all others, so no token is known.
 func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
 	for i, own := range slices.Backward(l) {
 		j := slices.IndexFunc(other, own.IsSameLog)
@@ -100,7 +92,7 @@ func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
 		case i < len(l)-1 && (j == len(other)-1 || other[j].Index >= own.Index): // This copy has left the common log first.
 			return own.Seen, true
 		case j < len(other)-1 && other[j].Index <= own.Index: // The other copy has left it first.
-			return other[j].seenOf(own), true
+			return other[j].Seen, true
 		default: // The other copy descends from this one.
 			return Seen{Token: math.MaxUint64}, true
 		}
@@ -112,8 +104,12 @@ func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
 // later tokens, those are the older ones that this copy has got by a merge. A token from before the other
 // lineage may be one of them, unless the other copy has all entries of this one.
 func (l Lineage) UnknownTo(other Lineage, holders iter.Seq[*lockcore.Held]) iter.Seq[*lockcore.Held] {
-	known, _ := l.KnownTo(other)
 	lacksEntries := !other.Reaches(l.Last())
+	if lacksEntries {
+		l, other = l.withoutMerged(), other.withoutMerged()
+	}
+
+	known, _ := l.KnownTo(other)
 	return func(yield func(*lockcore.Held) bool) {
 		if known.Token == math.MaxUint64 {
 			return
@@ -125,6 +121,24 @@ func (l Lineage) UnknownTo(other Lineage, holders iter.Seq[*lockcore.Held]) iter
 			}
 		}
 	}
+}
+
+// withoutMerged returns the lineage without the tokens that a merge may have added to each Seen.
+//
+// For example, a copy receives the tokens 101 to 104 of a log, and a rival's token 900 by a merge. Its Seen
+// then has all tokens up to 900, although the log went on to 105 and the rival also issued 899. So a Seen
+// that ends above the log's own tokens counts only up to the log's start. The same applies if the counter
+// has overflowed, or if the start is unknown, as in a quorum's log. At worst that keeps a key held.
+func (l Lineage) withoutMerged() Lineage {
+	narrowed := slices.Clone(l)
+	for i, a := range l {
+		start := a.startToken()
+		endsInLog := a.Start != 0 && a.Token>>lockcore.CounterBits == start>>lockcore.CounterBits
+		if a.Token > start && !endsInLog {
+			narrowed[i].Seen = Seen{Token: start}
+		}
+	}
+	return narrowed
 }
 
 // Reaches reports whether the copy may have received a log up to the given place. That may be zero.
@@ -150,7 +164,7 @@ func (l Lineage) skips(token uint64) bool {
 
 // logAfter returns the index of the first log whose tokens begin above the token, or -1.
 func (l Lineage) logAfter(token uint64) int {
-	return slices.IndexFunc(l, func(a Ancestor) bool { return token < lockcore.Token(a.Generation, 0, 0)+a.Start })
+	return slices.IndexFunc(l, func(a Ancestor) bool { return token < a.startToken() })
 }
 
 // BeganEmpty reports whether the lineage reaches back to a start without any locks.

@@ -36,7 +36,7 @@ func TestKnownTokensEndWhereTwoCopiesPart(t *testing.T) {
 
 func TestMergedLockOfARivalOfTheSameGenerationIsUnknown(t *testing.T) {
 	t.Parallel()
-	common := Lineage{{Generation: 3, LogID: 1}}.
+	common := Lineage{{Generation: 3, LogID: 1, Start: 1}}.
 		Continue(Seen{Token: lockcore.Token(3, 0, 9)}, Ancestor{Generation: 5, LogID: 2, Start: lockcore.Token(0, 1, 500)}).
 		At(oplog.Position{Generation: 5, LogID: 2, Index: 4})
 	seen := Seen{Token: lockcore.Token(5, 1, 504)}
@@ -142,13 +142,46 @@ func TestMergedTokenDoesNotHideTheGrantsThatACopyHasMissed(t *testing.T) {
 		"a rival in a later place":  {100, lockcore.Token(5, 1, 200), 9, 1},
 		"a later generation":        {100, lockcore.Token(6, 0, 200), 9, 1},
 		"no missed entry":           {100, lockcore.Token(6, 0, 200), 4, 0},
-		"a log of an unknown start": {0, lockcore.Token(6, 0, 200), 9, 0},
+		"a log of an unknown start": {0, lockcore.Token(6, 0, 200), 9, 1},
 	} {
 		own := Lineage{{Generation: 5, LogID: 1, Start: c.start, Index: c.index}}
 		other := own.At(oplog.Position{Generation: 5, LogID: 1, Index: 4}).Continue(Seen{Token: c.seen}, Ancestor{Generation: 8, LogID: 2})
 		holders := slices.Values([]*lockcore.Held{{Token: lockcore.Token(5, 0, 105)}})
 		if got := len(slices.Collect(own.UnknownTo(other, holders))); got != c.unknown {
 			t.Errorf("%s: %d locks are unknown, want %d", name, got, c.unknown)
+		}
+	}
+}
+
+func TestMergedTokenHidesNoLockFromACopyThatLacksEntries(t *testing.T) {
+	t.Parallel()
+	merged, missed := Seen{Token: lockcore.Token(6, 1, 200)}, lockcore.Token(5, 0, 105)
+	first := Lineage{{}, {Generation: 5, LogID: 1, Start: 100, Index: 4}}
+	second := func(index uint64) Lineage {
+		return first.Continue(merged, Ancestor{Generation: 8, LogID: 2, Start: 100, Index: index})
+	}
+	quorum := func(index uint64) Lineage { return Lineage{{Generation: 5, LogID: 1, Index: index}} }
+	last := Ancestor{Generation: 10, LogID: 3, Start: 100}
+	third := second(2).Continue(Seen{Token: lockcore.Token(8, 0, 102)}, last)
+
+	for name, c := range map[string]struct {
+		own, other Lineage
+		token      uint64
+		unknown    bool
+	}{
+		"both have left the log":        {second(3), first.Continue(merged, last), missed, true},
+		"the other still has the log":   {second(3), first, lockcore.Token(6, 1, 150), true},
+		"a log before the common one":   {second(3), third, missed, true},
+		"a quorum's log":                {quorum(9), quorum(4).Continue(merged, last), missed, true},
+		"a rival of a quorum's leader":  {quorum(9), quorum(4).Continue(Seen{Token: lockcore.Token(5, 1, 200)}, last), missed, true},
+		"a token of the following log":  {second(3), third, lockcore.Token(8, 0, 101), false},
+		"all entries":                   {second(2), third, missed, false},
+		"all entries of a quorum's log": {quorum(4), quorum(4).Continue(merged, last), missed, false},
+	} {
+		holders := slices.Values([]*lockcore.Held{{Token: c.token}})
+		unknown := len(slices.Collect(c.own.UnknownTo(c.other, holders))) > 0
+		if unknown != c.unknown {
+			t.Errorf("%s: the lock is unknown: %t, want %t", name, unknown, c.unknown)
 		}
 	}
 }
