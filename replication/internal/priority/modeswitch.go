@@ -37,6 +37,10 @@ func (c *Controller) SkipToQuorum(memory store.Memory) engine.Switch {
 // describeDescent lets a quorum find out whether its founder has this node's locks.
 func (c *Controller) describeDescent() store.Descent {
 	d := store.Descent{Lineage: c.lineage.At(c.position())}
+	if c.Store.Doubts.Current() == nil {
+		d.Missing = c.Store.Doubts.Gap().Missing
+	}
+
 	note := func(h *lockcore.Held) { d.Own = max(d.Own, h.Token) }
 	switch {
 	case c.own.Saved != nil:
@@ -178,8 +182,14 @@ func (c *Controller) takeOverTables(s engine.Switch) {
 	if s.Descent.Own != 0 {
 		c.own.Lineage = s.Descent.Lineage // The position may belong to a fetched copy, which lacks the saved locks.
 	}
-	if gap := c.Store.Doubts.Gap(); s.Position.Generation == 0 && s.Generation > 1 && !gap.IsOpen() {
-		c.Store.Doubts.SetGap(store.Gap{Peers: c.otherPeers(), Missing: 1}, nil)
+
+	// After a restart, only the quorum's log knows what the copy lacks.
+	missing := s.Descent.Missing
+	if s.Generation > 1 {
+		missing = max(missing, 1)
+	}
+	if missing > s.Position.Generation && !c.Store.Doubts.Gap().IsOpen() {
+		c.Store.Doubts.SetGap(store.Gap{Peers: c.otherPeers(), Missing: missing}, nil)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
+	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // A cluster's ID consists of the generation of its founding, followed by the low founderBits bits of the
@@ -141,7 +142,30 @@ func (e *Engine) doubtIncompleteFounding() {
 		e.Store.Doubts.ReportLoss("this node founded the quorum before it had a complete copy of the locks")
 	case s.Generation != 0 && s.Origin.Generation == 0 && !e.hadDoubt:
 		e.Store.Doubts.ReportLoss("the nodes have served before, but none had any locks to found the quorum with")
-	case s.Origin.Generation != 0 && e.Store.Doubts.Gap().Missing > s.Origin.Generation && e.Store.Doubts.Current() == nil:
+	case e.allLackGeneration() && !e.hasReportedLoss():
 		e.Store.Doubts.ReportLoss("this node founded the quorum with an older copy, because no node had the latest locks")
 	}
+}
+
+// allLackGeneration reports whether any listed node knows of a generation whose locks no copy has.
+func (e *Engine) allLackGeneration() bool {
+	isLost := func(generation uint64) bool {
+		has := func(origin oplog.Position, offered store.Descent) bool {
+			return origin.Generation >= generation && !offered.Lineage.Bypasses(generation)
+		}
+		peerHas := func(p *peerState) bool { return has(p.status.Origin, p.link.offered) }
+		return !has(e.raftLog.State().Origin, e.offeredCopy()) && !slices.ContainsFunc(e.listed(), peerHas)
+	}
+
+	return isLost(e.offeredCopy().Missing) ||
+		slices.ContainsFunc(e.listed(), func(p *peerState) bool { return isLost(p.link.offered.Missing) })
+}
+
+// hasReportedLoss reports whether this node has a doubt about a missing generation, or has had one that a
+// recovery or a wait has ended. A doubt about absent peers does not count, because the founding ends it.
+func (e *Engine) hasReportedLoss() bool {
+	if e.Store.Doubts.Current() == nil {
+		return e.hadDoubt
+	}
+	return e.Store.Doubts.Gap().Missing != 0
 }

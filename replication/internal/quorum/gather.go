@@ -41,12 +41,12 @@ func (l *link) noteGathering(msg *message) {
 	}
 }
 
-// offeredCopy describes the locks that this node has brought along. It returns the zero value if the node
+// offeredCopy describes the locks that this node has brought along. It offers no locks if the node
 // has discarded them, so that it reports that after the founding.
 func (e *Engine) offeredCopy() store.Descent {
 	s := e.raftLog.State()
 	if s.Origin.Generation == 0 {
-		return store.Descent{}
+		return store.Descent{Missing: s.Descent.Missing}
 	}
 	return s.Descent
 }

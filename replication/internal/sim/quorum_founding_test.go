@@ -110,3 +110,68 @@ func TestFounderThatKnowsOfLaterLocksReportsTheirLoss(t *testing.T) {
 	doubt := a.proc.node.Status().Doubt
 	o.must(doubt != nil && strings.Contains(doubt.Cause, "with an older copy"), "the doubt is %+v", doubt)
 }
+
+func TestFounderReportsLossThatOnlyItsPeerKnowsOf(t *testing.T) {
+	t.Parallel()
+	for name, fault := range map[string]func(o *operated, a, c *host){
+		"an older copy": func(*operated, *host, *host) {},
+		"no copy":       func(_ *operated, a, _ *host) { a.disk.wipe() },
+		"the peer restarts before the founding": func(o *operated, _, c *host) {
+			c.boot()
+			o.runFor(5 * o.ft)
+			c.crash(false)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOperated(t, 1, 3, 0)
+			a, c := o.hosts[0], o.hosts[2]
+			o.loseLocksThatOnlyLastNodeKnowsOf()
+
+			o.setMode(true, o.hosts...)
+			fault(o, a, c)
+			for _, h := range o.hosts {
+				h.boot()
+			}
+			o.runFor(10 * o.ft)
+			o.must(a.proc.serving, "a does not serve")
+			o.must(a.proc.node.Status().Doubt != nil, "the founder reports no loss")
+		})
+	}
+}
+
+func TestKnownLossOutlastsRestartAndAbandonedFounding(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 3, 0)
+	a, b, c := o.hosts[0], o.hosts[1], o.hosts[2]
+	o.loseLocksThatOnlyLastNodeKnowsOf()
+
+	o.setMode(true, o.hosts...)
+	c.boot()
+	o.runFor(5 * o.ft)
+	c.crash(false)
+
+	o.setMode(false, o.hosts...)
+	c.boot()
+	a.boot()
+	b.boot()
+	o.runFor(40 * o.ft)
+	o.must(a.proc.node.Status().Doubt != nil, "the cluster reports no loss")
+}
+
+// loseLocksThatOnlyLastNodeKnowsOf ends all three nodes. The first has an older copy, the second has taken
+// over and lost its disk, and the third has followed it.
+func (o *operated) loseLocksThatOnlyLastNodeKnowsOf() {
+	a, b, c := o.hosts[0], o.hosts[1], o.hosts[2]
+	o.setMode(false, o.hosts...)
+	o.settle("after the switch")
+	o.hold(a)
+	o.runFor(5 * o.ft)
+
+	o.quorum.unsafe = true
+	a.crash(false)
+	o.runFor(5 * o.ft)
+	o.hold(b)
+	b.crash(false)
+	c.crash(false)
+	b.disk.wipe()
+}

@@ -15,6 +15,9 @@ type Descent struct {
 	Own uint64 `json:"Own,omitempty"`
 	// Merged has the last log of each copy that a founding has merged into this one.
 	Merged []Ancestor `json:"Merged,omitempty"`
+	// Missing is the latest generation that the copy is known to lack, or 0. It is also 0 if a doubt reports
+	// that gap already.
+	Missing uint64 `json:"Missing,omitempty"`
 }
 
 // LosesLocksTo reports whether the founder's copy may lack grants or renewals of this copy. A founder of an
