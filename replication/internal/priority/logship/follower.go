@@ -107,6 +107,12 @@ func (s *Sender) appendFrame(f *follower, buf []byte, limit int) (out []byte, er
 
 // appendEntries appends the new entries.
 func (s *Sender) appendEntries(f *follower, buf []byte, limit int) (out []byte, err error) {
+	// A round is one frame, so a small one would limit the throughput of synchronous replication.
+	isRound := f.ackEachFrame && !f.is(snapshotting)
+	if !isRound {
+		limit = min(limit, ChunkSize)
+	}
+
 	out = oplog.AppendEntriesHead(peer.BeginFrame(buf), f.start.Generation, f.reader.Index+1)
 	head := len(out)
 	out, count, kept := s.log.Read(&f.reader, out, limit)
@@ -124,7 +130,7 @@ func (s *Sender) appendEntries(f *follower, buf []byte, limit int) (out []byte, 
 		}
 		out = append(out[:head], plain...)
 	}
-	if f.ackEachFrame && !f.is(snapshotting) {
+	if isRound {
 		f.inFlight = f.reader.Index
 		s.batching.roundInFlight.Store(true)
 	}

@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	// ChunkSize is the size at which a frame of lock records is complete.
-	ChunkSize = 128 << 10
+	// ChunkSize is the size at which a frame of records or entries is complete. It is small, because only a
+	// whole frame shows that its sender is alive, so each must cross a slow link within the failure timeout.
+	ChunkSize = 4 << 10
 	// maxRecordSize exceeds the size of any record.
 	maxRecordSize = 4 << 10
 )
