@@ -7,8 +7,8 @@ import (
 	"github.com/caddylock/caddylock/internal/peer"
 )
 
-// batching is group commit for synchronous replication. In a round, each standby receives one
-// frame and acknowledges it, while new entries collect for the next round. Wake-ups cost more than
+// batching is group commit for synchronous replication. In a round, each standby receives the
+// entries so far and acknowledges them, while new ones collect for the next round. Wake-ups cost more than
 // entries, so one acknowledgement should release many replies. It gains nothing to leave those replies
 // to one goroutine, or to send the next round before them.
 type batching struct {
@@ -43,7 +43,7 @@ func (s *Sender) notify(sendNow func(peer.Conn)) {
 	}
 }
 
-// finishRound allows the next round once every standby in sync has acknowledged its frame.
+// finishRound allows the next round once every standby in sync has acknowledged this one.
 func (s *Sender) finishRound() {
 	b, listed := &s.batching, *s.listed.Load()
 	committed := uint64(math.MaxUint64)

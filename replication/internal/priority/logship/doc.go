@@ -9,7 +9,7 @@
 //   - join: a standby asks for the entries that it lacks, and for all later ones.
 //   - fetch: a node about to become active copies a more complete standby, once.
 //   - follower: the sender's record of a peer that has joined or fetches.
-//   - round: with synchronous replication, one frame to each standby and its acknowledgements.
+//   - round: with synchronous replication, one batch of entries to each standby, and its acknowledgements.
 //
 // A follower goes from snapshotting through streaming to in sync. A receiver goes from joining
 // through loading to following.

@@ -105,17 +105,32 @@ func (s *Sender) appendFrame(f *follower, buf []byte, limit int) (out []byte, er
 	return buf, nil
 }
 
-// appendEntries appends the new entries.
+// appendEntries appends about limit bytes of new entries. With synchronous replication they are one round.
 func (s *Sender) appendEntries(f *follower, buf []byte, limit int) (out []byte, err error) {
-	// A round is one frame, so a small one would limit the throughput of synchronous replication.
-	isRound := f.ackEachFrame && !f.is(snapshotting)
-	if !isRound {
-		limit = min(limit, ChunkSize)
+	out = buf
+	for end := len(buf) + limit; len(out) < end; {
+		before := len(out)
+		out, err = s.appendEntriesFrame(f, out, min(end-before, ChunkSize))
+		if err != nil {
+			return out, err
+		}
+		if len(out)-before < ChunkSize {
+			break // The entries or the limit are used up.
+		}
 	}
 
+	if len(out) > len(buf) && f.ackEachFrame && !f.is(snapshotting) {
+		f.inFlight = f.reader.Index
+		s.batching.roundInFlight.Store(true)
+	}
+	return out, nil
+}
+
+// appendEntriesFrame appends one frame of about size bytes, if there are new entries.
+func (s *Sender) appendEntriesFrame(f *follower, buf []byte, size int) (out []byte, err error) {
 	out = oplog.AppendEntriesHead(peer.BeginFrame(buf), f.start.Generation, f.reader.Index+1)
 	head := len(out)
-	out, count, kept := s.log.Read(&f.reader, out, limit)
+	out, count, kept := s.log.Read(&f.reader, out, size)
 	switch {
 	case !kept:
 		return out[:len(buf)], errBehind
@@ -129,10 +144,6 @@ func (s *Sender) appendEntries(f *follower, buf []byte, limit int) (out []byte, 
 			return out[:len(buf)], err
 		}
 		out = append(out[:head], plain...)
-	}
-	if isRound {
-		f.inFlight = f.reader.Index
-		s.batching.roundInFlight.Store(true)
 	}
 	return peer.EndFrame(out, len(buf)), nil
 }
