@@ -152,7 +152,7 @@ func (l *Link) readAll() error {
 	return err
 }
 
-// deliver passes all complete frames to the handler.
+// deliver passes all complete frames to the handler, and then answers them in one write.
 func (l *Link) deliver() error {
 	for {
 		frame, err := l.in.next()
@@ -164,17 +164,12 @@ func (l *Link) deliver() error {
 			return net.ErrClosed // Close has recorded the reason.
 		}
 		if frame == nil {
-			return nil
+			return l.answer()
 		}
 		l.lastFrame.Store(int64(l.age()))
 		if err := l.links.handler.Frame(l, frame); err != nil {
 			l.links.logBadFrame(l, err)
 			return err
-		}
-		if l.answerDue {
-			if err := l.answer(); err != nil {
-				return fmt.Errorf("answering the peer: %w", err)
-			}
 		}
 	}
 }

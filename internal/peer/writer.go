@@ -69,10 +69,14 @@ func (l *Link) endDelay() {
 // a link, because two readers that both write could deadlock.
 func (l *Link) Answer() { l.answerDue = true }
 
-// answer writes the reply that Answer announced. It blocks only if the socket has no TryWrite, as
-// with TLS outside an event loop. The reader then runs in its own goroutine.
+// answer writes the reply that Answer announced, if any. It blocks only if the socket has no TryWrite,
+// as with TLS outside an event loop. The reader then runs in its own goroutine.
 func (l *Link) answer() (err error) {
+	if !l.answerDue {
+		return nil
+	}
 	l.answerDue = false
+
 	if l.sock.CanTryWrite() {
 		l.Send()
 		return nil
@@ -83,7 +87,10 @@ func (l *Link) answer() (err error) {
 		}
 		return len(frames)
 	})
-	return err
+	if err != nil {
+		return fmt.Errorf("answering the peer: %w", err)
+	}
+	return nil
 }
 
 // Send is like Wake, but writes in the calling goroutine as far as that does not block. It must

@@ -106,6 +106,42 @@ func checkAnswers(t *testing.T, a, b *node) {
 	}
 }
 
+func TestFramesOfOneReadShareAnAnswer(t *testing.T) {
+	t.Parallel()
+	eachLink(t, func(t *testing.T, a, b *node) {
+		const frames = 100
+		received, writes := 0, 0
+		b.recorder.mu.Lock()
+		b.onFrame = func(l *Link, frame []byte) error {
+			received++
+			if len(b.out["a"]) == 0 {
+				writes++
+			}
+			b.out["a"] = AppendFrame(b.out["a"], frame)
+			l.Answer()
+			return nil
+		}
+		b.recorder.mu.Unlock()
+
+		a.recorder.mu.Lock()
+		for range frames {
+			a.out["b"] = AppendFrame(a.out["b"], []byte("entries"))
+		}
+		a.recorder.mu.Unlock()
+		a.link("b").Wake()
+
+		poll.Until(t, "all frames are answered", func() bool {
+			b.recorder.mu.Lock()
+			defer b.recorder.mu.Unlock()
+			return received == frames && len(b.out["a"]) == 0
+		})
+		// The writer's first pulls may come between two frames.
+		if writes > frames/10 {
+			t.Errorf("%d frames were answered in %d writes", frames, writes)
+		}
+	})
+}
+
 // Concurrent calls of Send alternate with the writer while the peer reads slowly. No frame may be
 // lost or repeated.
 func TestSendKeepsOrder(t *testing.T) {
