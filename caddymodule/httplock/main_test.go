@@ -99,7 +99,11 @@ func (l *lab) useProtocol(name string) {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(name == "HTTP/1.1")
 	protocols.SetUnencryptedHTTP2(name == "HTTP/2")
-	l.client = &http.Client{Transport: &http.Transport{Protocols: protocols}, Timeout: labPatience}
+	l.client = newClient(protocols)
+}
+
+func newClient(protocols *http.Protocols) *http.Client {
+	return &http.Client{Transport: &http.Transport{Protocols: protocols}, Timeout: labPatience}
 }
 
 // inEachProtocol runs test with a new lab for HTTP/1.1 and for HTTP/2.
@@ -155,7 +159,10 @@ func (l *lab) loadSite(site string) error {
 func (l *lab) loadJSON(json []byte) error {
 	err := caddy.Load(json, true)
 	poll.Until(l.t, "the old listener is closed", func() bool { return caddy.ListenerUsage("tcp", l.addr) < 2 && l.listeners() < 2 })
+
+	// The old client could reuse a connection that is not idle yet.
 	l.client.CloseIdleConnections()
+	l.client = newClient(l.client.Transport.(*http.Transport).Protocols)
 	return err
 }
 
@@ -245,9 +252,10 @@ func (l *lab) send(method, path string, body io.Reader, headers ...string) *call
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Add(headers[i], headers[i+1])
 	}
+	client := l.client
 	go func() {
 		defer close(c.done)
-		if c.Response, c.err = l.client.Do(r); c.err == nil {
+		if c.Response, c.err = client.Do(r); c.err == nil {
 			defer c.Body.Close()
 			text, err := io.ReadAll(c.Body)
 			c.body, c.err = string(text), err
