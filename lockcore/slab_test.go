@@ -122,7 +122,8 @@ func TestEffectKeysSurviveMassExpiry(t *testing.T) {
 		for i := range many {
 			table.Acquire(now, &Acquire{Conn: l, Owner: l.owner, Lease: time.Duration(5), Key: numbered(i)})
 		}
-		effects := table.Acquire(now+5, l.acquire("another", 0, 1, 0))
+		another := string(numbered(many)) // Only a key of about the same length can reuse a cell.
+		effects := table.Acquire(now+5, l.acquire(another, 0, 1, 0))
 		if len(effects) != many+1 {
 			t.Fatalf("%d effects, want %d", len(effects), many+1)
 		}
@@ -131,7 +132,7 @@ func TestEffectKeysSurviveMassExpiry(t *testing.T) {
 				t.Fatalf("effect %d is about %s", i, e.Key)
 			}
 		}
-		if string(effects[many].Key) != "another" {
+		if string(effects[many].Key) != another {
 			t.Errorf("%s was granted", effects[many].Key)
 		}
 		check(t, table)
