@@ -7,6 +7,7 @@ type (
 	AccessDecision    = adminapi.AccessDecision
 	Allowance         = adminapi.Allowance
 	BlockedWait       = adminapi.BlockedWait
+	Blocker           = adminapi.Blocker
 	ConnectionSummary = adminapi.ConnectionSummary
 	Contended         = adminapi.Contended
 	Deadlock          = adminapi.Deadlock
@@ -19,6 +20,7 @@ type (
 	Guesser           = adminapi.Guesser
 	Hold              = adminapi.Hold
 	HoldList          = adminapi.HoldList
+	IdlePool          = adminapi.IdlePool
 	Incidents         = adminapi.Incidents
 	Journal           = adminapi.Journal
 	Key               = adminapi.Key
@@ -47,7 +49,9 @@ type (
 	TokenExpiry       = adminapi.TokenExpiry
 	Totals            = adminapi.Totals
 	Usage             = adminapi.Usage
+	Wait              = adminapi.Wait
 	Waiter            = adminapi.Waiter
+	Wants             = adminapi.Wants
 )
 
 // Special values in the responses.

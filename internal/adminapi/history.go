@@ -106,6 +106,8 @@ type Record struct {
 	From  time.Time `json:"from"`
 	Until time.Time `json:"until"`
 	For   Seconds   `json:"for"`
+	// Wait describes a wait just before its end.
+	Wait
 	// Holders lists up to eight holds that delayed an acquire most, oldest first. At least
 	// HolderCount holds overlapped it.
 	Holders     []PastHold `json:"holders,omitempty"`
@@ -124,7 +126,7 @@ type Record struct {
 	Waiters int `json:"waiters,omitempty"`
 	// KeptFor is how long a run's key stays held after its end, to fill its at-least time.
 	KeptFor Seconds `json:"kept_for,omitempty"`
-	// By names the operator who forced a release.
+	// By names the operator who forced a release, or who cancelled a wait by removing the waiter.
 	By string `json:"by,omitempty"`
 	// ShortenedBy is the client of another identity that made a lease expire early.
 	ShortenedBy *Owner `json:"shortened_by,omitempty"`

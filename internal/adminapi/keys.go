@@ -44,8 +44,9 @@ type Lock struct {
 	Waiters int `json:"waiters"`
 	// LongestWait is the age of the oldest current waiter.
 	LongestWait Seconds `json:"longest_wait"`
-	// FirstWaiter is the client at the front of the queue. It is set only in [Contended].
-	FirstWaiter *Owner `json:"first_waiter,omitempty"`
+	// First is the waiter at the front of the queue, and FirstWaiter its client. They are set only in [Contended].
+	First       *Waiter `json:"first,omitempty"`
+	FirstWaiter *Owner  `json:"first_waiter,omitempty"`
 	// Holders is the number of holders. Earlier releases do not send it.
 	Holders int `json:"holders,omitempty"`
 	// HoldList is set in a [Page] or a [Detail] if the key has several holders.
@@ -67,20 +68,6 @@ type Hold struct {
 	Sharing
 }
 
-// Waiter is a queued acquire.
-type Waiter struct {
-	Owner
-	Waited Seconds `json:"waited"`
-	// WaitLeft is nil if it waits without limit.
-	WaitLeft *Seconds `json:"wait_left,omitempty"`
-	// Lease is the requested lease.
-	Lease Seconds `json:"lease"`
-	// Away reports whether the waiter is disconnected, and so is skipped until it reconnects. It is
-	// always false on a standby.
-	Away bool `json:"away"`
-	Sharing
-}
-
 // Detail is a key with its queue.
 type Detail struct {
 	Source
@@ -89,6 +76,8 @@ type Detail struct {
 	Queue []Waiter `json:"queue"`
 	// MayForceRelease reports whether the requester may force-release the lock on the active node.
 	MayForceRelease bool `json:"may_force_release"`
+	// MayRemoveWaiters reports the same for the removal of a waiter.
+	MayRemoveWaiters bool `json:"may_remove_waiters"`
 }
 
 // Page is one page of the keys that are held or waited for. The node chooses the order.

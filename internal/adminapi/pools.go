@@ -1,5 +1,7 @@
 package adminapi
 
+import "time"
+
 // Pools lists the pools that the active node has recently served, those with waiters first.
 type Pools struct {
 	Source
@@ -22,6 +24,8 @@ type Pool struct {
 	Members     []PoolMember `json:"members"`
 	// Queue lists the first 20 waiters.
 	Queue []Waiter `json:"queue"`
+	// MayRemoveWaiters reports whether the requester may remove a waiter on the active node.
+	MayRemoveWaiters bool `json:"may_remove_waiters"`
 }
 
 // PoolMember is one key of a [Pool].
@@ -32,4 +36,27 @@ type PoolMember struct {
 	HolderCount int `json:"holder_count"`
 	// Holders lists the 8 oldest holders.
 	Holders []Hold `json:"holders"`
+	// Failures is nil unless a job has recently failed on this member.
+	Failures *Failures `json:"failures,omitempty"`
+}
+
+// Failures says how many of the latest jobs on a [PoolMember] have failed.
+type Failures struct {
+	Failed int `json:"failed"`
+	Runs   int `json:"runs"`
+	// Last is the time of the latest failure. ExitCode is its code, if it has one.
+	Last     time.Time `json:"last"`
+	ExitCode int       `json:"exit_code,omitempty"`
+}
+
+// IdlePool is a pool whose free members would serve a waiter, if an earlier one did not need more.
+type IdlePool struct {
+	// Key is the pool's name.
+	Key
+	// Free counts the members that have room.
+	Free    int     `json:"free"`
+	Waiters int     `json:"waiters"`
+	Lasted  Seconds `json:"lasted"`
+	// First is the waiter that the others may not pass.
+	First Waiter `json:"first"`
 }

@@ -43,6 +43,8 @@ type Status struct {
 	// Deadlocks lists up to 20 possible deadlocks, the oldest first. Only the active node finds them.
 	// One is listed only if the operator may see all its keys.
 	Deadlocks []Deadlock `json:"deadlocks"`
+	// IdlePools lists up to 20 pools that idle behind a waiter. Only the active node knows them.
+	IdlePools []IdlePool `json:"idle_pools,omitempty"`
 	// Monitored lists the keys of the option monitor that the operator may see.
 	Monitored []MonitoredKey `json:"monitored"`
 	// TokenEnds lists the access tokens that have expired or expire within two weeks.
