@@ -109,7 +109,7 @@ func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, beg
 		defer c.inflight.Add(1)
 	}
 	a := acquisition{client: c, key: key, opts: o, began: began}
-	a.searchTimeout = c.opts.unavailableAfter
+	a.setPatience()
 	a.call = c.newCall(wire.OpAcquire, c.newAcquireTag(began), key)
 	defer c.freeCall(a.call)
 	a.setCancelAt(ctx)
@@ -242,6 +242,9 @@ func (a *acquisition) await(ctx context.Context) error {
 // must be resent.
 func (a *acquisition) handleResult(ctx context.Context) (l *Lock, done bool, err error) {
 	res := &a.call.result
+	if res.kind != wire.KindError && res.kind != wire.KindMoved {
+		a.noteQueued()
+	}
 	switch {
 	case res.err != nil && a.client.closing.Load():
 		return nil, true, ErrClosed

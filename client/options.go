@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/caddylock/caddylock/client/internal/harness"
@@ -43,6 +44,7 @@ type options struct {
 	pingTimeout      time.Duration
 	dialTimeout      time.Duration
 	unavailableAfter time.Duration
+	queued           *atomic.Bool // nil without settings.PatientOnceQueued
 }
 
 func defaultOptions() *options {

@@ -43,10 +43,15 @@ func addConnectionFlags(cmd *cobra.Command, sys *cli.System) *connection {
 // patienceFor returns how long to look for a server during a task that may last for d. An explicit
 // --unavailable-after takes precedence.
 func (c *connection) patienceFor(d time.Duration) time.Duration {
-	if c.flags != nil && c.flags.Changed("unavailable-after") {
+	if c.limitsPatience() {
 		return c.unavailableAfter
 	}
 	return max(c.unavailableAfter, d)
+}
+
+// limitsPatience reports whether the user has passed --unavailable-after.
+func (c *connection) limitsPatience() bool {
+	return c.flags != nil && c.flags.Changed("unavailable-after")
 }
 
 // addTLSFlags declares the TLS flags, which package settings reads by name.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -49,7 +50,15 @@ func newRequest(f *acquireFlags, c *connection, args []string) (*request, error)
 func (r *request) withClient(defaultName string, fn func(*client.Client) error) error {
 	c := r.connection
 	c.options = append(r.naming(defaultName), client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait)))
+	if r.outlastsOutages() {
+		c.options = append(c.options, settings.PatientOnceQueued.(client.Option))
+	}
 	return c.withClient(fn)
+}
+
+// outlastsOutages reports whether no flag limits how long the request waits once it is queued.
+func (r *request) outlastsOutages() bool {
+	return !r.flags.try && r.flags.wait == 0 && !r.connection.limitsPatience()
 }
 
 // naming returns the option for the client's name, if it has one. An unusable LOCK_NAME or defaultName
@@ -100,7 +109,7 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 	return nil, fmt.Errorf("waiting for the lock: %w", err)
 }
 
-// acquireWithinWait is like AcquireAll, but does not give up in an outage before --wait is over.
+// acquireWithinWait is like AcquireAll, but does not give up in an outage before the wait is over.
 func (r *request) acquireWithinWait(ctx context.Context, locks *client.Client, opts []client.LockOption) (*client.MultiLock, error) {
 	end := time.Now().Add(r.flags.wait)
 	if c := r.connection; c.patienceFor(r.flags.wait) > c.unavailableAfter {
@@ -117,8 +126,11 @@ func (r *request) acquireWithinWait(ctx context.Context, locks *client.Client, o
 		r.granted.Store(0)
 		all, err := r.acquireOnce(ctx, locks, opts)
 		left := time.Until(end)
+		lostEarlierKey := errors.Is(err, client.ErrLeaseOver) // An outage has outlasted its lease.
 		switch {
-		case errors.Is(err, client.ErrLeaseOver) && left > 0: // The outage outlasted the lease of an earlier key.
+		case lostEarlierKey && r.outlastsOutages():
+			continue
+		case lostEarlierKey && left > 0:
 			opts = append(opts, client.WithWait(left))
 		case errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, client.ErrUnavailable):
 			return nil, cli.ExitErrorf(cli.ExitUnavailable, "no lock server answered in time: %w", err)

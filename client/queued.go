@@ -1,0 +1,31 @@
+package client
+
+import (
+	"sync/atomic"
+
+	"github.com/caddylock/caddylock/client/internal/settings"
+)
+
+func init() {
+	settings.PatientOnceQueued = Option(func(o *options) error {
+		o.queued = new(atomic.Bool)
+		return nil
+	})
+}
+
+// noteQueued records that a server has taken the acquire, or may have.
+func (a *acquisition) noteQueued() {
+	if queued := a.client.opts.queued; queued != nil {
+		queued.Store(true)
+		a.setPatience()
+	}
+}
+
+// setPatience sets how long the acquire looks for a server. See [settings.PatientOnceQueued].
+func (a *acquisition) setPatience() {
+	o := &a.client.opts
+	a.searchTimeout = o.unavailableAfter
+	if o.queued != nil && o.queued.Load() {
+		a.searchTimeout = noLimit
+	}
+}
