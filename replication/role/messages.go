@@ -83,6 +83,9 @@ type Heartbeat struct {
 	SecretMark string `json:"SecretMark,omitempty"`
 	// Answers is the Ask that this heartbeat answers, or 0.
 	Answers uint64 `json:"Answers,omitempty"`
+	// OtherRules reports whether the sender's access rules differ from the receiver's. It is not sent:
+	// the receiving caller fills it in.
+	OtherRules bool `json:"-"`
 }
 
 // Offer asks a standby to take over once its copy has reached Index.

@@ -24,7 +24,7 @@ type Succession struct {
 }
 
 // Best returns the successor for a stop or an operator's handoff. It prefers standbys that clients can
-// reach, then standbys that are not held off, then priority.
+// reach, then standbys that are not held off, then those with the same access rules, then priority.
 func (s *Succession) Best() string {
 	return cmp.Or(s.bestReachable(), s.first(func(*Contact) bool { return true }))
 }
@@ -40,9 +40,16 @@ func (s *Succession) Due() string {
 
 func (s *Succession) bestReachable() string {
 	return cmp.Or(
+		s.first(s.isFit),
 		s.first(func(c *Contact) bool { return !c.last.Unreachable && !s.heldOff(c.addr) }),
 		s.first(func(c *Contact) bool { return !c.last.Unreachable }),
 	)
+}
+
+// isFit reports whether nothing speaks against a standby. One with other access rules may have been down
+// during a change, and would let a removed client in again.
+func (s *Succession) isFit(c *Contact) bool {
+	return !c.last.Unreachable && !s.heldOff(c.addr) && !c.last.OtherRules
 }
 
 // failsBackTo reports whether a standby ranks before the active node, and has been in sync for its
@@ -51,7 +58,7 @@ func (s *Succession) failsBackTo(c *Contact) bool {
 	if !slices.Equal(c.last.Peers, s.Peers) {
 		return false // It might hand the role straight back.
 	}
-	if c.last.Unreachable || s.heldOff(c.addr) {
+	if !s.isFit(c) {
 		return false
 	}
 

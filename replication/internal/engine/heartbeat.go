@@ -13,9 +13,11 @@ func (b *Base) CompleteHeartbeat(msg *ControlMessage, p *PeerAgreement) {
 	}
 }
 
-// HeardHeartbeat takes what the peer's CompleteHeartbeat has added. The caller holds Mu.
+// HeardHeartbeat takes what the peer's CompleteHeartbeat has added, and notes in the heartbeat whether
+// the access rules differ. The caller holds Mu.
 func (b *Base) HeardHeartbeat(msg *ControlMessage, p *PeerAgreement) {
 	b.Agreement.Heard(p, msg.Heartbeat.SecretMark, msg.Settings)
+	msg.Heartbeat.OtherRules = b.Agreement.rulesDiffer(p)
 	b.Shards.LastGrants.Merge(msg.LastGrants)
 	p.unreachable = msg.Heartbeat.Unreachable && !msg.Stalled
 

@@ -118,6 +118,12 @@ func (a *Agreement) lastingDifferences(p *PeerAgreement, m *mismatch) string {
 	return strings.Join(lasting, ", ")
 }
 
+// rulesDiffer reports whether the peer is known to have other access rules. It has no tolerance, because
+// a failback is due before the warning.
+func (a *Agreement) rulesDiffer(p *PeerAgreement) bool {
+	return a.difference(p, setting{accessSetting, a.env.Options().Access.Digest()}) != ""
+}
+
 // difference describes the peer's value of a setting. It returns "" if that is equal or unknown.
 func (a *Agreement) difference(p *PeerAgreement, own setting) string {
 	theirs, noRules := p.settings[own.name], (*access.Rules)(nil).Digest

@@ -83,6 +83,25 @@ var operatorStories = map[string]func(a, b, c *member){
 		b.Reload()
 		a.logs("settings-agree")
 	},
+	"the first node misses a change of the access rules": func(a, b, c *member) {
+		a.stop()
+		b.becomesActive()
+		for _, m := range []*member{b, c} {
+			m.Options.Access = hosttest.OfficeRules()
+			m.Reload()
+		}
+
+		a.start()
+		b.sees(a, func(p replication.Peer) bool { return p.Synced })
+		b.staysActive()
+		b.stop()
+		c.becomesActive()
+		c.staysActive()
+
+		a.Options.Access = hosttest.OfficeRules()
+		a.Reload()
+		a.becomesActive()
+	},
 	"a standby has another secret": func(a, b, _ *member) {
 		b.Cluster.Secrets = []string{"another secret of this test"}
 		b.Reload()
