@@ -87,7 +87,12 @@ func WithAccessTokenFile(path string) Option {
 }
 
 func init() {
-	settings.Option = func(c settings.Credentials) any { return withCredentials(c) }
+	settings.Option = func(c settings.Credentials) any {
+		return Option(func(o *options) error {
+			o.unavailableAfterName = "--unavailable-after"
+			return withCredentials(c)(o)
+		})
+	}
 }
 
 func withCredentials(c settings.Credentials) Option {

@@ -302,7 +302,8 @@ func (ic *idempotentCall) runAsOp(ctx context.Context) (result, error) {
 		return result{}, err
 	}
 	defer ic.client.endOp()
-	ic.attemptTimeout, ic.searchTimeout = firstAttemptTimeout, ic.client.opts.unavailableAfter
+	ic.attemptTimeout = firstAttemptTimeout
+	ic.limitSearch(&ic.client.opts)
 	res, err := ic.run(ctx)
 	if err == nil && res.kind == wire.KindError {
 		err = ic.refusal(&res)

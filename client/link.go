@@ -17,6 +17,9 @@ const (
 	redialInterval = 3 * time.Second
 	// minRedialInterval replaces redialInterval when an operation needs a connection.
 	minRedialInterval = 200 * time.Millisecond
+	// spareDialTime is how long a dial may be silent before a spare one begins beside it, and how
+	// long the spare one may take.
+	spareDialTime = time.Second
 	// maxExtraDials is the number of consecutive failed dials after which the extra link is
 	// dropped.
 	maxExtraDials = 5
@@ -138,7 +141,7 @@ func jitter(d time.Duration) time.Duration {
 	return d*4/5 + rand.N(d*2/5+1)
 }
 
-// connect dials and completes the handshake within the dial timeout.
+// connect returns the first connection that is ready within the dial timeout.
 func (l *link) connect() (*conn, error) {
 	o := &l.client.opts
 	ctx, cancel := context.WithTimeoutCause(l.ctx, o.dialTimeout, fmt.Errorf("no connection within %s", o.dialTimeout))
@@ -147,8 +150,64 @@ func (l *link) connect() (*conn, error) {
 	case <-l.dialRequest: // this dial satisfies the request
 	default:
 	}
+
+	spares := make(chan *conn)
+	go func() {
+		spare := l.dialSpares(ctx)
+		if spare != nil {
+			cancel()
+		}
+		spares <- spare
+	}()
+	cn, err := l.dial(ctx)
+	cancel()
+
+	spare := <-spares
+	if spare == nil {
+		return cn, err
+	}
+	l.client.count.dialFailures.Add(1) // The first dial has lost.
+	if cn != nil {
+		cn.raw.Close()
+	}
+	return spare, nil
+}
+
+// dialSpares dials again and again while an operation needs a connection, and returns nil when ctx
+// ends. An address may lead to several nodes, and a silent one must not use up the operation's time.
+// The first dial goes on meanwhile, because the network may only be slow.
+func (l *link) dialSpares(ctx context.Context) *conn {
+	if l.client.harnessed() {
+		return nil // Its dialer waits for the end of an outage.
+	}
+	due := time.After(spareDialTime)
+	for {
+		select {
+		case <-due:
+		case <-ctx.Done():
+			return nil
+		}
+		select {
+		case <-l.dialRequest:
+		case <-ctx.Done():
+			return nil
+		}
+
+		due = time.After(spareDialTime)
+		limited, cancel := context.WithTimeout(ctx, spareDialTime)
+		cn, err := l.dial(limited)
+		cancel()
+		if err == nil {
+			return cn
+		}
+		l.client.count.dialFailures.Add(1)
+	}
+}
+
+// dial opens one connection and completes its handshake.
+func (l *link) dial(ctx context.Context) (*conn, error) {
 	l.client.count.dials.Add(1)
-	raw, err := o.dial(ctx, l.network, l.target)
+	raw, err := l.client.opts.dial(ctx, l.network, l.target)
 	if err != nil {
 		return nil, l.dialError(ctx, err)
 	}

@@ -45,6 +45,9 @@ type options struct {
 	dialTimeout      time.Duration
 	unavailableAfter time.Duration
 	queued           *atomic.Bool // nil without settings.PatientOnceQueued
+
+	// unavailableAfterName is what errors call the option that sets unavailableAfter.
+	unavailableAfterName string
 }
 
 func defaultOptions() *options {
@@ -56,6 +59,8 @@ func defaultOptions() *options {
 		pingTimeout:      DefaultPingTimeout,
 		dialTimeout:      DefaultDialTimeout,
 		unavailableAfter: DefaultUnavailableAfter,
+
+		unavailableAfterName: "client.WithUnavailableAfter",
 	}
 }
 
@@ -106,7 +111,8 @@ func WithPing(interval, timeout time.Duration) Option {
 }
 
 // WithDialTimeout limits the total time for the dial, the TLS handshake and the server's first
-// reply. The default is 5 seconds.
+// reply. The default is 5 seconds. While an operation waits for a silent dial, the client makes another
+// one each second, in case the address leads to several nodes.
 func WithDialTimeout(d time.Duration) Option {
 	return func(o *options) error {
 		if d <= 0 {
@@ -119,8 +125,8 @@ func WithDialTimeout(d time.Duration) Option {
 
 // WithUnavailableAfter sets how long an operation looks for a usable server before it returns
 // [ErrUnavailable]. Even if d is 0, an operation makes as many attempts as there are addresses, and
-// at least two. The default of 5 seconds covers a planned restart, and matches the time for which a
-// server keeps the place of a disconnected waiter. An operation fails sooner, with [ErrRefused],
+// at least two. The default is 5 seconds. It also ends a queued acquire, so raise it if waiters must
+// outlast a slow restart. Each outage gets the whole time. An operation fails sooner, with [ErrRefused],
 // once every address has refused the client's access token or certificate.
 //
 // If the only reachable node is an active one that a newer one has superseded, an operation may

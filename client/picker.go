@@ -17,6 +17,8 @@ const retryInterval = 200 * time.Millisecond
 type serverPicker struct {
 	// searchTimeout limits the search for a server. With noLimit, only the context does.
 	searchTimeout time.Duration
+	// timeoutOption names the option that has set searchTimeout, if one has.
+	timeoutOption string
 	// searchStart is when the operation first failed or found no connection. It is zero until then.
 	searchStart time.Time
 	// failures counts the failed attempts.
@@ -35,6 +37,12 @@ type serverPicker struct {
 }
 
 var errLateResult = errors.New("an earlier attempt has finished")
+
+// limitSearch applies the time of WithUnavailableAfter to an operation whose caller sees its error.
+func (p *serverPicker) limitSearch(o *options) {
+	p.searchTimeout = o.unavailableAfter
+	p.timeoutOption = o.unavailableAfterName
+}
 
 // pick returns the connection for the next attempt, and waits for one if necessary. It fails if ctx
 // ends, the timeout passes or the client closes.
@@ -55,7 +63,7 @@ func (p *serverPicker) pick(ctx context.Context, c *Client) (*conn, error) {
 		case outage != nil:
 			return nil, outage
 		case exhausted:
-			return nil, c.giveUp()
+			return nil, p.giveUp(c)
 		case cn != nil:
 			return cn, nil
 		}
@@ -77,11 +85,13 @@ func (c *Client) nextTurn() uint64 {
 }
 
 // giveUp counts an operation that found no server, and returns its error.
-func (c *Client) giveUp() error {
+func (p *serverPicker) giveUp(c *Client) error {
 	err := c.router.unavailable()
 	c.count.unavailable.Add(1)
 	if err.refused() {
 		c.count.refused.Add(1)
+	} else if p.timeoutOption != "" {
+		return fmt.Errorf("%w; to wait longer for a server, raise %s", err, p.timeoutOption)
 	}
 	return err
 }

@@ -24,7 +24,7 @@ func (a *acquisition) noteQueued() {
 // setPatience sets how long the acquire looks for a server. See [settings.PatientOnceQueued].
 func (a *acquisition) setPatience() {
 	o := &a.client.opts
-	a.searchTimeout = o.unavailableAfter
+	a.limitSearch(o)
 	if o.queued != nil && o.queued.Load() {
 		a.searchTimeout = noLimit
 	}

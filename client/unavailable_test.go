@@ -210,3 +210,29 @@ func TestServerThatResetsEveryAcquireIsUnavailable(t *testing.T) {
 		checkEqual(t, "ended by the context", errors.Is(err, context.DeadlineExceeded), false)
 	})
 }
+
+func TestOnlyErrorsThatTheOptionDelaysNameIt(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.stop(nodeA)
+		c := fx.client([]string{nodeA})
+		_, err := c.Acquire(t.Context(), "k")
+		checkEqual(t, "advice in "+err.Error(), strings.Contains(err.Error(), "WithUnavailableAfter"), true)
+		err = c.Release(t.Context(), "k", 1)
+		checkEqual(t, "advice in "+err.Error(), strings.Contains(err.Error(), "WithUnavailableAfter"), false)
+	})
+}
+
+func TestSilentNodeBehindOneAddressDoesNotFailACall(t *testing.T) {
+	t.Parallel()
+	for silentDials := range 10 {
+		simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+			fx.onConnect(func(l *fakeLink) {
+				if l.index < silentDials {
+					l.blackhole()
+				}
+			})
+			fx.release(fx.acquire(fx.client([]string{nodeA}), "k"))
+		})
+	}
+}

@@ -44,7 +44,8 @@ type Credentials struct {
 	AccessToken *Renewable[string]
 }
 
-// Option returns the client.Option that installs the credentials. Package client sets it.
+// Option returns the client.Option of the command. It installs the credentials, and makes errors name
+// flags instead of Go's options. Package client sets it.
 var Option func(Credentials) any
 
 // Follow returns credentials that start with the results of [Source.TLS] and [Source.AccessToken],
