@@ -17,12 +17,15 @@ type MonitoredKey struct {
 	LastGrant, Since time.Time
 	// LastSuccess is the end of the last run that reported a success, or zero.
 	LastSuccess time.Time
-	// LastFailure is zero unless the last run with a known outcome failed. ExitCode is that run's, or 0.
+	// LastFailure is zero unless the job is failing. ExitCode is that run's, or 0.
 	LastFailure time.Time
 	ExitCode    int
+	// Result says how the last run ended: "ok", "failed", "expired", or "" if that is unknown. A run
+	// with an unknown outcome does not replace "failed".
+	Result string
 }
 
-// Failing reports whether the last run with a known outcome failed.
+// Failing reports whether Result is "failed" or "expired".
 func (k *MonitoredKey) Failing() bool { return !k.LastFailure.IsZero() }
 
 // monitoredKeys returns the keys in byte order, or none before the node has read the stored grants.
@@ -34,7 +37,7 @@ func (n *Node) monitoredKeys() (keys []MonitoredKey) {
 	intervals := n.env.Options().Monitor.Intervals()
 	for _, key := range slices.Sorted(maps.Keys(intervals)) {
 		last := n.shards.LastGrants.Of(key)
-		k := MonitoredKey{Key: key, Interval: intervals[key], Since: time.UnixMilli(last.Since).UTC()}
+		k := MonitoredKey{Key: key, Interval: intervals[key], Since: time.UnixMilli(last.Since).UTC(), Result: last.End.Result()}
 		if last.Token != 0 {
 			k.LastGrant = time.UnixMilli(last.Time).UTC()
 		}

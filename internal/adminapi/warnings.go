@@ -34,7 +34,8 @@ type ReachedLimit struct {
 // MonitoredKey is a key whose last grant the node remembers.
 type MonitoredKey struct {
 	Key
-	// State is "no run yet", "ran", "on time", "overdue" or "failing". Severity says how bad that is.
+	// State is "no run yet", "outcome unknown", "ran", "on time", "overdue" or "failing".
+	// Severity says how bad that is.
 	State    string   `json:"state"`
 	Severity Severity `json:"severity"`
 	// LastGrant is nil if the node knows of no grant since the time Since.
@@ -46,8 +47,10 @@ type MonitoredKey struct {
 	Overdue  bool    `json:"overdue"`
 	// LastSuccess is the end of the last run that reported a success.
 	LastSuccess time.Time `json:"last_success,omitzero"`
-	// Failing reports whether the last run with a known outcome failed. LastFailure and ExitCode then
-	// describe that run.
+	// Result says how the last run ended: "ok", "failed" or "expired". It is empty if that is unknown.
+	// A run with an unknown outcome does not replace "failed".
+	Result string `json:"result,omitempty"`
+	// Failing reports whether that run failed or expired. LastFailure and ExitCode then describe it.
 	Failing     bool      `json:"failing"`
 	LastFailure time.Time `json:"last_failure,omitzero"`
 	ExitCode    int       `json:"exit_code,omitempty"`

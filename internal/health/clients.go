@@ -20,6 +20,8 @@ func (j *judge) jobs() {
 			k.State = "failing"
 		case k.LastGrant == nil:
 			k.State = "no run yet"
+		case k.Result != "ok":
+			k.State = "outcome unknown"
 		case k.Interval == 0:
 			k.State = "ran"
 		default:
@@ -48,6 +50,9 @@ func (j *judge) failingJob(k *adminapi.MonitoredKey) {
 	if k.ExitCode != 0 {
 		how += fmt.Sprintf(" with exit code %d", k.ExitCode)
 	}
+	if k.Result == "expired" {
+		how += ", when its lease expired"
+	}
 
 	success := "no success since monitoring began at " + timeText(k.Since)
 	if !k.LastSuccess.IsZero() {
@@ -58,7 +63,9 @@ func (j *judge) failingJob(k *adminapi.MonitoredKey) {
 
 func (j *judge) reportJob(k *adminapi.MonitoredKey, kind *Kind, rest, detail string) {
 	k.Severity = kind.Severity
-	j.report(kind, "The job "+adminapi.QuoteKey(k.Raw())+" "+rest, detail).Keys = []adminapi.Key{k.Key}
+	problem := j.report(kind, "The job "+adminapi.QuoteKey(k.Raw())+" "+rest, detail)
+	problem.Keys = []adminapi.Key{k.Key}
+	problem.Job = true
 }
 
 const (

@@ -148,7 +148,11 @@ var verdicts = map[string]struct {
 		s.TokenEnds = []adminapi.TokenExpiry{{Identity: "team-a", Until: now.Add(-time.Hour), Ended: true}, {Identity: "team-b", Until: now.Add(3 * day)}}
 	}},
 
-	"job on time":        {"", "job: on time", func(s *scene) { s.job(adminapi.MonitoredKey{LastGrant: &now}) }},
+	"job on time":                {"", "job: on time", func(s *scene) { s.job(adminapi.MonitoredKey{LastGrant: &now, Result: "ok"}) }},
+	"job that no longer reports": {"", "job: outcome unknown", func(s *scene) { s.job(adminapi.MonitoredKey{LastGrant: &now, LastSuccess: now}) }},
+	"job that is killed": {"job-failing", "when its lease expired.*job: failing", func(s *scene) {
+		s.job(adminapi.MonitoredKey{LastGrant: &now, Failing: true, Result: "expired"})
+	}},
 	"job not yet due":    {"", "job: no run yet", func(s *scene) { s.job(adminapi.MonitoredKey{}) }},
 	"job that never ran": {"job-overdue", "has not been granted.*job: overdue", func(s *scene) { s.job(adminapi.MonitoredKey{Overdue: true}) }},
 	"job that fails": {"job-failing", "exit code 127. no success.*job: failing", func(s *scene) {

@@ -40,6 +40,7 @@ func (o *observer) takeGrant(grant lockcore.Held, held bool) bool {
 	}
 	if o.isNewRun(grant.Key, grant.Token) {
 		e := lockcore.Effect{Key: grant.Key, Owner: grant.Owner, Token: grant.Token, Limit: grant.Limit}
+		o.noteEnd(&e, 0)
 		o.recordHold(Run, &e, func(r *Record) { r.Until = r.Until.Add(-grant.Age) })
 	}
 	return true
@@ -64,12 +65,10 @@ func (h *History) NoteOutcome(shard int, r *wire.Request, effects []lockcore.Eff
 	}
 }
 
-// noteExpiry counts an expired lease as a failed run, because the job's process has died or was cut
-// off. It leaves out a key whose clients report no outcomes, because no success would clear the failure.
-func (o *observer) noteExpiry(e *lockcore.Effect) {
-	h := o.history
-	if h.monitors(e.Key) && h.shards.LastGrants.Of(string(e.Key)).End.Outcome != 0 {
-		h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), wire.OutcomeFailed)
+// noteEnd gives the end of a run to the monitor. The outcome is 0 if it is unknown.
+func (o *observer) noteEnd(e *lockcore.Effect, outcome wire.Outcome) {
+	if h := o.history; h.monitors(e.Key) {
+		h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), outcome)
 	}
 }
 

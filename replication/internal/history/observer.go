@@ -96,9 +96,10 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 	}
 	switch isRun := o.isNewRun(e.Key, e.Token); {
 	case end == EndForced:
+		o.noteEnd(e, 0)
 		o.recordHold(Forced, e, func(r *Record) { r.By = cause.ForcedBy.Name() })
 	case end == EndExpired:
-		o.noteExpiry(e)
+		o.noteEnd(e, shards.OutcomeExpired)
 		o.recordHold(Expired, e, func(r *Record) {
 			if r.Waiters = e.Waiters; e.By() != nil {
 				r.ShortenedBy = new(e.By().Named())
@@ -134,9 +135,7 @@ func (o *observer) renewed(e *lockcore.Effect, outcome wire.Outcome) {
 }
 
 func (o *observer) recordRun(e *lockcore.Effect, keptFor time.Duration, outcome wire.Outcome) {
-	if h := o.history; outcome != 0 && h.monitors(e.Key) {
-		h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), outcome)
-	}
+	o.noteEnd(e, outcome)
 	if e.Token == o.lastRun {
 		return
 	}

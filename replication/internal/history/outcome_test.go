@@ -69,16 +69,46 @@ func TestRefusedReleaseReportsNoOutcome(t *testing.T) {
 	})
 }
 
-func TestExpiryIsAFailureOnceTheJobHasReported(t *testing.T) {
+func TestJobHasTheResultOfItsLastRun(t *testing.T) {
+	const expire, release, succeed, fail = "K %d 1 job", "R %d job", "R+outcome=ok %d job", "R+outcome=3 %d job"
 	onStage(t, func(s stage) {
 		s.monitorJob()
 		ann := s.client("ann")
-		for _, want := range []bool{false, true} {
-			s.run(ann, 0, "K %d 1 job")
-			if got := s.job().Failing(); got != want {
-				s.t.Errorf("after an expiry: got failing = %t, want %t", got, want)
+		for _, length := range []time.Duration{0, time.Second} {
+			for i, c := range []struct{ end, want string }{
+				{expire, "expired"},
+				{release, ""},
+				{succeed, "ok"},
+				{release, ""},
+				{"K+final+outcome=ok %d 1 job", "ok"},
+				{"K+final %d 1 job", ""},
+				{fail, "failed"},
+				{release, "failed"}, // Only a success ends a reported failure.
+				{succeed, "ok"},
+				{expire, "expired"},
+			} {
+				s.run(ann, length, c.end)
+				failing := c.want == "failed" || c.want == "expired"
+				if job := s.job(); job.Result != c.want || job.Failing() != failing {
+					s.t.Errorf("run %d of %s, %q: got %+v, want the result %q", i, length, c.end, job, c.want)
+				}
 			}
-			s.run(ann, 0, "R+outcome=ok %d job")
+		}
+	})
+}
+
+func TestForceReleaseLeavesOnlyAFinishedRunItsResult(t *testing.T) {
+	onStage(t, func(s stage) {
+		s.monitorJob()
+		ann := s.client("ann")
+		for _, c := range []struct{ renewal, want string }{{"K+final+outcome=ok %d 60 job", "ok"}, {"K %d 60 job", ""}} {
+			s.run(ann, 0, c.renewal)
+			if _, err := s.Node.ForceRelease("job", s.token("job")); err != nil {
+				s.t.Fatal(err)
+			}
+			if got := s.job().Result; got != c.want {
+				s.t.Errorf("after %q: got the result %q, want %q", c.renewal, got, c.want)
+			}
 		}
 	})
 }

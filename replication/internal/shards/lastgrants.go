@@ -24,7 +24,7 @@ type LastGrant struct {
 	Time  int64  `json:"G"`
 	// Since is when the first node began to monitor the key.
 	Since int64 `json:"S"`
-	// End is the last run whose outcome is known, and Success the end of the last one that succeeded.
+	// End is the run that gives the job its state, and Success the end of the last one that succeeded.
 	End     RunEnd `json:"E,omitzero"`
 	Success int64  `json:"K,omitempty"`
 }
@@ -34,6 +34,18 @@ type RunEnd struct {
 	Token   uint64       `json:"T"`
 	Time    int64        `json:"G"`
 	Outcome wire.Outcome `json:"O"`
+}
+
+// OutcomeExpired is the outcome of a run whose lease expired. No client sends it. Earlier releases read
+// it as a failure without an exit code.
+const OutcomeExpired = wire.OutcomeFailed + 1
+
+// Result returns "ok", "failed", "expired", or "" if the outcome is unknown.
+func (e RunEnd) Result() string {
+	if e.Outcome == OutcomeExpired {
+		return "expired"
+	}
+	return e.Outcome.Result()
 }
 
 // laterEnd returns the end of the later run. Two nodes can each see an end of the same run, as when a
@@ -114,9 +126,15 @@ func (g *LastGrants) News(version *uint64) GrantList {
 }
 
 // NoteEnd notes how the job under a token ended. It ignores a key that is not monitored.
+//
+// An unknown outcome does not replace a reported failure, which lasts until a success. It does replace
+// an expiry, because a client that never reports could not end that failure otherwise.
 func (g *LastGrants) NoteEnd(key string, token uint64, at time.Time, outcome wire.Outcome) {
 	entry := g.Of(key)
 	if entry.Since == 0 {
+		return
+	}
+	if outcome == 0 && (token == entry.End.Token || entry.End.Result() == "failed") {
 		return
 	}
 
