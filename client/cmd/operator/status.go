@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -27,14 +28,16 @@ waiters, and the keys with the longest waits.
 It asks one node, and shows the peers as that node sees them. Only
 the active node knows the lag of every standby.
 
-The exit code is 0 whenever the node responds, even if it reports a problem. For a
-health check, use "caddylock ping --ready".
+The exit code is 0 whenever the node responds, even if it reports a problem. With
+--check, it is 69 if no locks are granted, as without a majority, and 1 if the cluster
+grants them but has a critical problem or a warning. A job's problems do not count.
 
 ` + adminExitHelp
 
 const statusExample = `
   caddylock status
   caddylock status --watch
+  caddylock status --check >/dev/null
   caddylock status --json --address 10.0.0.1:2019`
 
 func newStatus(sys *cli.System, caddy *Caddy) *cobra.Command {
@@ -42,24 +45,32 @@ func newStatus(sys *cli.System, caddy *Caddy) *cobra.Command {
 	cmd := sys.Subcommand("status [flags]", "Shows the cluster's health and the most contended keys", statusHelp, statusExample, s.run)
 	cmd.Flags().BoolVar(&s.json, "json", false, "print a JSON object, without the keys")
 	cmd.Flags().BoolVarP(&s.watch, "watch", "w", false, "refresh every second, until Ctrl+C")
+	cmd.Flags().BoolVar(&s.check, "check", false, "exit with 69 if no locks are granted, and with 1 if the cluster has another fault")
 	s.admin = addAdminFlags(cmd, sys, caddy)
 	return cmd
 }
 
 type status struct {
-	sys         *cli.System
-	admin       *adminClient
-	json, watch bool
+	sys                *cli.System
+	admin              *adminClient
+	json, watch, check bool
 }
 
 func (s *status) run(ctx context.Context, args []string) error {
 	if len(args) > 0 {
 		return cli.UsageErrorf("unexpected argument %q; select the node with --address", args[0])
 	}
+	if s.check && s.watch {
+		return cli.UsageErrorf("--check gives one answer, so it cannot be combined with --watch")
+	}
+
 	screen := newScreen(s.sys)
-	text, err := s.render(ctx, screen)
+	state, text, err := s.render(ctx, screen)
 	if err != nil {
 		return err
+	}
+	if s.check {
+		return cmp.Or(screen.print(text), checkHealth(state))
 	}
 	if !s.watch {
 		return screen.print(text)
@@ -75,7 +86,7 @@ func (s *status) run(ctx context.Context, args []string) error {
 // redraw refreshes the screen. It shows a failed request and carries on, because Caddy may be
 // restarting.
 func (s *status) redraw(ctx context.Context, screen *screen) error {
-	text, err := s.render(ctx, screen)
+	_, text, err := s.render(ctx, screen)
 	switch {
 	case err == nil:
 		return screen.repaint(text)
@@ -109,17 +120,17 @@ func (s *status) fetch(ctx context.Context) (adminapi.Status, error) {
 	return whole, err
 }
 
-func (s *status) render(ctx context.Context, screen *screen) (string, error) {
+func (s *status) render(ctx context.Context, screen *screen) (*adminapi.Status, string, error) {
 	state, err := s.fetch(ctx)
 	if err != nil {
-		return "", err
+		return nil, "", err
 	}
 	if s.json {
-		return string(cli.JSONLine(state)), nil
+		return &state, string(cli.JSONLine(state)), nil
 	}
 	var contended adminapi.Contended
 	if err := s.admin.get(ctx, "/lock/contended", url.Values{"limit": {contendedLimit}}, &contended); err != nil {
-		return "", err
+		return nil, "", err
 	}
 
 	text := screen.problems(state.Problems) + screen.wrap(overview(&state)+semaphoreLines(contended.Longest))
@@ -129,7 +140,7 @@ func (s *status) render(ctx context.Context, screen *screen) (string, error) {
 	if len(contended.Longest) > 0 {
 		text += "\n" + screen.table(lockRows(contended.Longest)...)
 	}
-	return text, nil
+	return &state, text, nil
 }
 
 func overview(s *adminapi.Status) string {

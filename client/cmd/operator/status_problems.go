@@ -4,17 +4,35 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/health"
 )
 
 var severityColours = map[adminapi.Severity]colour{adminapi.Critical: red, adminapi.Warning: yellow}
+
+// checkHealth returns the error for --check, or nil if the cluster is healthy.
+func checkHealth(s *adminapi.Status) error {
+	faults := printable(strings.Join(health.Faults(s), ", "))
+	switch {
+	case !health.Serves(s):
+		return cli.ExitErrorf(cli.ExitUnavailable, "no locks are granted, as far as this node knows: %s", faults)
+	case faults != "":
+		return cli.ExitErrorf(cli.ExitNo, "locks are granted, but the cluster needs attention: %s", faults)
+	}
+	return nil
+}
 
 // problems returns a heading for each problem, with its details and advice below. The lines are wrapped
 // and never shortened. Consecutive problems with the same advice share it.
 func (s *screen) problems(all []adminapi.Problem) string {
 	var text strings.Builder
 	for i, p := range all {
-		heading := printable(fmt.Sprintf("%s: %s [%s]", p.Severity, p.Summary, p.Code))
+		label := string(p.Severity)
+		if p.Job {
+			label = "job " + label
+		}
+		heading := printable(fmt.Sprintf("%s: %s [%s]", label, p.Summary, p.Code))
 		for line := range strings.SplitSeq(s.wrap(heading), "\n") {
 			text.WriteString(s.paint(severityColours[p.Severity], line) + "\n")
 		}

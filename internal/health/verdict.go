@@ -1,0 +1,34 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+// Faults returns the codes of the problems that make a cluster unhealthy, the worst first.
+func Faults(s *adminapi.Status) (codes []string) {
+	for _, p := range s.Problems {
+		// Earlier releases do not mark a job's problems, so the code decides.
+		ofJob := p.Code == jobFailing.Code || p.Code == jobOverdue.Code
+		if p.Severity != adminapi.Info && !ofJob {
+			codes = append(codes, p.Code)
+		}
+	}
+	return slices.Compact(codes)
+}
+
+// Serves reports whether the node of a judged status grants locks, or reaches a node that does.
+func Serves(s *adminapi.Status) bool {
+	faults := Faults(s)
+	if slices.Contains(faults, noMajority.Code) || slices.Contains(faults, noActiveNode.Code) {
+		return false
+	}
+	if len(s.Peers) == 0 {
+		j := judge{Status: s}
+		return !j.grantsNothing(&adminapi.Peer{This: true})
+	}
+	return slices.ContainsFunc(s.Peers, func(p adminapi.Peer) bool {
+		return p.Address == s.Active && p.Severity != adminapi.Critical
+	})
+}
