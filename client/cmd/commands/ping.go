@@ -89,7 +89,7 @@ func (p *ping) run(ctx context.Context, args []string) error {
 			failures[i] = states[i].checkReady(addr)
 		}
 	}
-	p.warnIfSeveralActive(addrs, states)
+	p.warnIfSeveralActive(ctx, addrs, states, config)
 	if err := errors.Join(failures...); err != nil {
 		return cli.WithCode(cli.ExitUnavailable, err)
 	}
@@ -97,18 +97,43 @@ func (p *ping) run(ctx context.Context, args []string) error {
 }
 
 // warnIfSeveralActive warns if more than one server is active, because each grants all keys.
-func (p *ping) warnIfSeveralActive(addrs []string, states []serverState) {
-	remotes := make(map[string]bool)
+func (p *ping) warnIfSeveralActive(ctx context.Context, addrs []string, states []serverState, config *tls.Config) {
 	var active []string
 	for i, s := range states {
-		if s.role == wire.RoleActive && !remotes[s.remote] {
-			remotes[s.remote] = true
+		if s.role == wire.RoleActive {
 			active = append(active, addrs[i])
 		}
 	}
 	if len(active) > 1 {
+		active = p.distinctServers(ctx, active, config)
+	}
+	if len(active) > 1 {
 		p.sys.PrintStderr(fmt.Sprintf("warning: %s are all active, so one key can have a holder at each; list all nodes in peers, and check that they can reach each other", strings.Join(active, " and ")))
 	}
+}
+
+// distinctServers returns one of the addresses for each server that answers. A proxy or a Kubernetes
+// service hides which server is behind it, so all addresses get the same hello. A server accepts
+// that only once.
+func (p *ping) distinctServers(ctx context.Context, addrs []string, config *tls.Config) (distinct []string) {
+	ctx, closeAll := context.WithTimeout(ctx, cmp.Or(p.connection.unavailableAfter, dialTimeout))
+	defer closeAll()
+
+	requests := "H " + rand.Text() + " 1\nP\n"
+	for _, addr := range addrs {
+		conn, err := dialOne(ctx, addr, config)
+		if err != nil {
+			continue
+		}
+		context.AfterFunc(ctx, func() { _ = conn.Close() })
+
+		_, _ = io.WriteString(conn, requests) // The read then fails too.
+		state, err := readState(bufio.NewReaderSize(conn, wire.MaxLine))
+		if err == nil && state.role == wire.RoleActive {
+			distinct = append(distinct, addr)
+		}
+	}
+	return distinct
 }
 
 // serverState is a server's reply to a ping. The zero value means alive but not ready.
@@ -118,8 +143,6 @@ type serverState struct {
 	active string
 	// behind reports whether the server said that it is not in sync.
 	behind bool
-	// remote is the resolved address. It detects two names for the same server.
-	remote string
 }
 
 func (s serverState) checkReady(addr string) error {
@@ -173,7 +196,6 @@ func (p *ping) exchange(ctx context.Context, addr string, config *tls.Config) (s
 	if err != nil {
 		return serverState{}, fmt.Errorf("waiting for an answer: %w", err)
 	}
-	state.remote = conn.RemoteAddr().String()
 	return state, nil
 }
 

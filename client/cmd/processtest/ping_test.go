@@ -26,6 +26,17 @@ func TestProcessPingPrintsRole(t *testing.T) {
 // fixedServer starts a TCP server that sends the same reply on every connection.
 func fixedServer(t *testing.T, reply string) (addr string) {
 	t.Helper()
+	return serveEach(t, func(conn net.Conn) {
+		// Wait for the request, because an HTTP client rejects an unsolicited response.
+		_, _ = conn.Read(make([]byte, 1))
+		_, _ = io.WriteString(conn, reply)
+		_, _ = io.Copy(io.Discard, conn)
+	})
+}
+
+// serveEach starts a TCP server that calls serve for every connection.
+func serveEach(t *testing.T, serve func(net.Conn)) (addr string) {
+	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -40,10 +51,7 @@ func fixedServer(t *testing.T, reply string) (addr string) {
 			go func() {
 				defer func() { _ = conn.Close() }()
 				defer context.AfterFunc(t.Context(), func() { _ = conn.Close() })()
-				// Wait for the request, because an HTTP client rejects an unsolicited response.
-				_, _ = conn.Read(make([]byte, 1))
-				_, _ = io.WriteString(conn, reply)
-				_, _ = io.Copy(io.Discard, conn)
+				serve(conn)
 			}()
 		}
 	}()
@@ -90,14 +98,31 @@ func TestProcessPingNamesUnreachableServers(t *testing.T) {
 	s.want(cli.ExitUsage, "ping", s.addr)
 }
 
+// forwardTo gives a server a second address, as a Kubernetes service does.
+func forwardTo(t *testing.T, server string) (addr string) {
+	t.Helper()
+	return serveEach(t, func(conn net.Conn) {
+		upstream, err := net.Dial("tcp", server)
+		if err != nil {
+			return
+		}
+		defer func() { _ = upstream.Close() }()
+		go func() { _, _ = io.Copy(conn, upstream) }()
+		_, _ = io.Copy(upstream, conn)
+	})
+}
+
 func TestProcessPingWarnsOfSeveralActiveServers(t *testing.T) {
 	s := newShell(t)
-	active := fixedServer(t, "H lock/1 active - 7\nP\n")
+	s.serve()
+	active, proxy := s.addr, forwardTo(t, s.addr)
 	other := fixedServer(t, "H lock/1 active - 7\nP\n")
 	standby := fixedServer(t, "H lock/1 standby lock-a:7301 7\nP\n")
 	for addrs, want := range map[string]string{
 		active + "," + other + "," + standby: "warning: " + active + " and " + other + " are all active",
 		active + "," + standby:               "",
+		proxy + "," + active:                 "",
+		proxy + "," + active + "," + other:   "warning: " + proxy + " and " + other + " are all active",
 		active + "," + active:                "",
 	} {
 		if _, stderr := s.want(0, "ping", "--addr", addrs); !strings.Contains(stderr, want) || want == "" && stderr != "" {
