@@ -29,7 +29,8 @@ func WithMaxQueue(n int) LockOption {
 
 // WithOffer makes the server check that a waiter is alive before it grants the key, at the cost of a round
 // trip. A process that freezes while it waits then delays the others for seconds, and not for its lease.
-// Pools always work that way. The option has no effect if the server is too old for it.
+// A release of the key just before the waiter's turn saves that round trip. Pools always check.
+// The option has no effect if the server is too old for it.
 func WithOffer() LockOption {
 	return func(o *lockOptions) error {
 		o.offer = true

@@ -73,7 +73,8 @@ type Acquire struct {
 	// WrongLimit rejects the acquire unless it already holds the key. If it waits, it leaves the queue.
 	WrongLimit bool
 	// Offer makes a resendable acquire that has to wait get Offered in place of its grant. It is granted when
-	// it is resent within [OfferTime], which shows that its client is alive.
+	// it is resent within [OfferTime], which shows that its client is alive. So does a [Release] of the key
+	// just before its turn, and then it is granted at once.
 	Offer bool
 	// Bounded rejects a new acquire that would have to wait behind MaxQueue or more others.
 	Bounded  bool
@@ -107,6 +108,8 @@ type Release struct {
 	Key    []byte
 	// Final says that the release ends a scheduled run. Only the holder's identity can say so.
 	Final bool
+	// Client has sent the release, and so is alive. It may be nil. See [Acquire.Offer].
+	Client *Owner
 }
 
 // Keep renews a lease, so that it ends Lease from now. That may also shorten it. Token, Identity

@@ -21,7 +21,8 @@
 //     disconnected. It keeps its place for a grace period, but is skipped until it is resent.
 //   - A disconnected waiter is awaited instead of skipped if maintenance has taken its connection. No
 //     later acquire passes it, so it can block its key for the grace period.
-//   - An offer tells a waiter to resend its acquire, and makes it awaited. See [Acquire.Offer].
+//   - An offer tells a waiter to resend its acquire, and promises it a place. Later acquires count it as a
+//     holder, and may take the other places. See [Acquire.Offer].
 //   - A pool is a set of keys of which an acquire wants any few. See [Table.AwaitPool].
 //
 // # The life of a key

@@ -120,6 +120,11 @@ func (c *checker) queue(key string, l *lock) {
 		inLine++
 		c.waiter(l, w)
 	}
+	for _, offered := range q.offers.heap {
+		w := offered.item.waiter
+		c.assert(q.hasOffer(w) && w.disconnected(), "no-leak: an offer for %q will not end", key)
+		c.waiter(l, w)
+	}
 	skipped := 0
 	for w := q.firstSkipped; w != nil; w = w.next {
 		c.assert(w.skipped() && w.disconnected(), "fifo: a connected waiter for %q is skipped", key)

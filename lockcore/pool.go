@@ -8,13 +8,9 @@ import "time"
 //   - [Table.Vacancy] says whether a member has room, and [Table.Acquire] takes it.
 //   - [Table.AwaitPool] queues the acquire under the pool's name. It is replicated, counted and timed out
 //     like any waiter, but is never granted that key.
-//   - [Table.Offer] tells the first waiter to resend its acquire, and [Table.LeavePool] ends its wait.
+//   - [Table.OfferMembers] tells the first waiter to resend, and [Table.LeavePool] ends its wait.
 //
 // A demand is not replicated. A waiter has to be resent to a new active node anyway, and brings it along.
-
-// OfferTime is how long a waiter keeps its place after an offer. A waiter that has died
-// unnoticed delays the others for that long.
-const OfferTime = 3 * time.Second
 
 // Demand is what an acquire wants of a pool. It must not change after it is passed to a table.
 type Demand struct {
@@ -65,18 +61,24 @@ type Vacancy struct {
 	// Free reports whether a new acquire would be granted at once.
 	Free    bool
 	Holders int
+	// strictest is the smallest limit among the holders and the acquire.
+	strictest Limit
 }
+
+// FreeBeside reports whether the key would still be free if the promised places were taken.
+func (v Vacancy) FreeBeside(p Promise) bool { return v.Free && p.leavesRoom(v.Holders, v.strictest) }
 
 // Vacancy describes a member for the acquire with this owner and tag. It fires no deadlines.
 func (t *Table) Vacancy(m *Member, owner *Owner, tag uint64) Vacancy {
 	l := t.locks.find(m.Key)
 	if l == nil {
-		return Vacancy{Free: !m.Excluded}
+		return Vacancy{Free: !m.Excluded, strictest: m.Limit}
 	}
 	if holder := t.holderByAcquire(l, owner, tag); holder != nil {
 		return Vacancy{Own: true, OwnLimit: t.limitOf(holder)}
 	}
-	return Vacancy{Free: !m.Excluded && t.hasRoom(l, m.Limit) && t.waitersInLine(l) == 0, Holders: t.holderCount(l)}
+	free := !m.Excluded && t.hasFreePlace(l, m.Limit) && t.waitersInLine(l) == 0
+	return Vacancy{Free: free, Holders: t.holderCount(l), strictest: t.strictestWith(l, m.Limit)}
 }
 
 // Turn describes an acquire's place in the queue of a pool.
@@ -93,6 +95,8 @@ type Turn struct {
 	Demand *Demand
 	// Connected reports whether it can get an offer.
 	Connected bool
+	// Offers is the number of the pool's waiters to which members are promised.
+	Offers int
 }
 
 // TurnOf returns the place of an acquire, which need not wait yet.
@@ -126,6 +130,7 @@ func (t *Table) turnOf(now Instant, w *waiter) Turn {
 		Owner: w.owner, Tag: w.tag, First: front == nil || w.arrival <= front.arrival,
 		Queued: w.queued - t.outages, Waited: t.ageTime(now).Since(w.queued),
 		Demand: demand.Demand, DemandAge: now.Since(demand.sent), Connected: !w.disconnected(),
+		Offers: t.offersFor(t.lockOf(w)),
 	}
 }
 
@@ -165,23 +170,67 @@ func (t *Table) resumePoolWaiter(now Instant, w *waiter, a *Acquire, d *Demand) 
 	t.noteUnblocked(l)
 }
 
+// maxPoolOffers bounds the offers of one pool that promise members, because each decision reads them all.
+const maxPoolOffers = 1024
+
 // Offer answers a pool's waiter with Offered, if it is connected and still has the demand of turn. The
 // waiter is then awaited for [OfferTime].
 func (t *Table) Offer(now Instant, pool []byte, turn *Turn) []Effect {
+	return t.OfferMembers(now, pool, turn, nil)
+}
+
+// OfferMembers is like [Table.Offer], but promises members of its demand to the waiter. If there are any, the
+// next waiter becomes the first in line.
+func (t *Table) OfferMembers(now Instant, pool []byte, turn *Turn, members []*Member) []Effect {
 	t.begin(now)
 	w := t.poolWaiter(pool, turn.Owner, turn.Tag)
 	if w == nil || w.disconnected() || t.demands.m[w].Demand != turn.Demand {
 		return t.effects
 	}
 
-	t.offerTurn(now, w)
+	if l := t.lockOf(w); len(members) > 0 && t.offersFor(l) < maxPoolOffers {
+		t.queue(l).promise(w, members)
+	}
+	t.awaitResend(now, w)
 	return t.effects
 }
 
-func (t *Table) offerTurn(now Instant, w *waiter) {
-	t.offer(w)
-	w.graceEnd = now.Add(OfferTime)
-	t.setWaitDeadline(w)
+// AddPromises adds what a pool's offers have promised to a turn and to earlier waiters, and reports whether
+// there is an earlier one. The turn may belong to another pool. Promises to later waiters do not bind it, so
+// it keeps its rank if it can no longer use its own member.
+func (t *Table) AddPromises(byMember map[string]Promise, pool []byte, turn *Turn) (found bool) {
+	l := t.locks.find(pool)
+	if l == nil || t.offersFor(l) == 0 {
+		return false
+	}
+
+	own := t.findWaiter(l, turn.Owner, turn.Tag)
+	for _, entry := range t.queue(l).offers.heap {
+		o := entry.item
+		later := o.queued-t.outages > turn.Queued
+		if own != nil {
+			later = o.arrival > own.arrival
+		}
+		if later {
+			continue
+		}
+
+		for _, m := range o.members {
+			promise, known := byMember[string(m.Key)]
+			if !known {
+				promise.Strictest = Unlimited
+			}
+			if o.waiter == own {
+				promise.Own = true
+			} else {
+				found = true
+				promise.Places++
+				promise.Strictest = min(promise.Strictest, m.Limit)
+			}
+			byMember[string(m.Key)] = promise
+		}
+	}
+	return found
 }
 
 // LeavePool removes the waiter of an acquire that its caller has decided, if there is one. Other connections
@@ -200,7 +249,7 @@ func (t *Table) LeavePool(now Instant, a *Acquire) []Effect {
 		}
 	}
 	if w.targets != nil {
-		t.offer(w)
+		t.replyOffered(w)
 	}
 
 	l := t.lockOf(w)
@@ -215,13 +264,6 @@ func (t *Table) poolWaiter(pool []byte, owner *Owner, tag uint64) *waiter {
 		return t.findWaiter(l, owner, tag)
 	}
 	return nil
-}
-
-func (t *Table) offer(w *waiter) {
-	t.reply(w, Effect{Kind: Offered, Tag: w.tag, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w))})
-	for w.targets != nil {
-		t.dropTarget(w.targets)
-	}
 }
 
 // ownKey is the demand of a waiter with [Acquire.Offer], which wants the key that it waits for.

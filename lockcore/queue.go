@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// queue holds the waiters for one key, in three groups.
+// queue holds the waiters for one key, in four groups.
 type queue struct {
 	// Waiters that were never skipped form a list in order of arrival, so that adding one and
 	// granting to the first take O(1).
@@ -20,6 +20,9 @@ type queue struct {
 	firstSkipped *waiter
 	skipped      int
 
+	// Waiters to which a place is promised stand beside the line. Their heap has the strictest limit on top.
+	offers deadlines[offer]
+
 	// places counts the waiters by identity. It is nil until the queue is nearly full.
 	places map[string]int
 
@@ -29,7 +32,7 @@ type queue struct {
 // inLine returns the number of waiters that no later acquire may pass. They are connected or awaited.
 func (q *queue) inLine() int { return q.linked + len(q.reconnected.heap) }
 
-func (q *queue) size() int { return q.inLine() + q.skipped }
+func (q *queue) size() int { return q.inLine() + q.skipped + len(q.offers.heap) }
 
 // front returns the first waiter in line, or nil.
 func (q *queue) front() *waiter {
@@ -67,18 +70,33 @@ func (q *queue) addSkipped(w *waiter) {
 	q.skipped++
 }
 
-// putInLine returns a waiter to its original place in the line, if it is skipped.
+// promise moves a waiter from the line to the offers.
+func (q *queue) promise(w *waiter, members []*Member) {
+	q.remove(w)
+	q.offers.set(offer{w, members}, unplaced, Instant(w.limit), w.arrival)
+}
+
+// hasOffer reports whether a place is promised to the waiter.
+func (q *queue) hasOffer(w *waiter) bool {
+	place := int(w.reconnectedPlace)
+	return place >= 0 && place < len(q.offers.heap) && q.offers.heap[place].item.waiter == w
+}
+
+// putInLine returns a waiter to its original place in the line, if it is skipped or has an offer.
 func (q *queue) putInLine(w *waiter) {
-	if w.skipped() {
-		q.removeSkipped(w)
+	if w.skipped() || q.hasOffer(w) {
+		q.remove(w)
 		q.reconnected.set(w, unplaced, 0, w.arrival)
 	}
 }
 
 func (q *queue) remove(w *waiter) {
-	if w.skipped() {
+	switch {
+	case w.skipped():
 		q.removeSkipped(w)
-	} else {
+	case q.hasOffer(w):
+		q.offers.remove(w.reconnectedPlace)
+	default:
 		q.removeFromLine(w)
 	}
 }
@@ -124,6 +142,9 @@ func (q *queue) head(n int) []*waiter {
 	for _, resumed := range q.reconnected.heap {
 		all = append(all, resumed.item)
 	}
+	for _, offered := range q.offers.heap {
+		all = append(all, offered.item.waiter)
+	}
 	for w := q.firstSkipped; w != nil; w = w.next {
 		all = append(all, w)
 	}
@@ -142,6 +163,9 @@ func (q *queue) since() Instant {
 	for w := q.firstSkipped; w != nil; w = w.next {
 		first = min(first, w.queued)
 	}
+	for _, offered := range q.offers.heap {
+		first = min(first, offered.item.queued)
+	}
 	return first
 }
 
@@ -149,6 +173,7 @@ func (q *queue) since() Instant {
 func (t *Table) addQueue(l *lock) {
 	q := t.freeQueues.get()
 	q.lock, q.reconnected.moved = l, (*waiter).setReconnectedPlace
+	q.offers.moved = offer.setReconnectedPlace
 	l.queue = int32(len(t.queues)) //nolint:gosec // the number of keys fits an int32
 	t.queues = append(t.queues, q)
 }

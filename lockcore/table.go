@@ -104,6 +104,8 @@ type Table struct {
 	// demands has the waiters that get offers, and demandBytes is their memory.
 	demands     shrinkingMap[*waiter, sentDemand]
 	demandBytes int
+	// signs are the recent releases that can spare a waiter its offer, the oldest first.
+	signs []signOfLife
 
 	expired, handedOver tokenRing
 	pastShares          pastShares
@@ -185,7 +187,7 @@ func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 		t.resumeWaiter(now, w, a)
 	} else if holder := t.holderByAcquire(l, a.Owner, a.Tag); holder != nil {
 		t.regrant(now, holder, a)
-	} else if t.hasRoom(l, a.Limit) && t.waitersInLine(l) == 0 {
+	} else if t.hasFreePlace(l, a.Limit) && t.waitersInLine(l) == 0 {
 		t.acquireNow(now, l, a)
 	} else {
 		t.acquireHeld(now, l, a, nil)
@@ -205,6 +207,10 @@ func (t *Table) Release(now Instant, r *Release) []Effect {
 	var by *Owner
 	if r.Rights != nil {
 		by = t.stranger(holder, r.Identity, r.Rights)
+	}
+
+	if t.demandBytes > 0 {
+		t.noteSignOfLife(now, l, holder, r.Client)
 	}
 
 	released := len(t.effects)

@@ -10,18 +10,18 @@ func (t *Table) nextInTurn(l *lock) *waiter {
 	if !l.hasWaiters() {
 		return nil
 	}
-	if w := t.queue(l).front(); w != nil && !w.disconnected() && t.hasRoom(l, w.limit) && !t.waitsForPool(w) {
+	if w := t.queue(l).front(); w != nil && !w.disconnected() && t.hasFreePlace(l, w.limit) && !t.waitsForPool(w) {
 		return w
 	}
 	return nil
 }
 
-// grantWaiters grants the lock to connected waiters, in order, until one has no room or is awaited.
+// grantWaiters grants or offers the lock to connected waiters, in order, until one has no room or is awaited.
 // Waiters that would exceed a quota are rejected on the way.
 func (t *Table) grantWaiters(now Instant, l *lock) {
 	for w := t.nextInTurn(l); w != nil; w = t.nextInTurn(l) {
 		if t.demandOf(w) == ownKey {
-			t.offerTurn(now, w)
+			t.offerOrGrant(now, w)
 		} else {
 			t.grantWaiter(now, w)
 		}

@@ -24,7 +24,7 @@ type waiter struct {
 	inlineTarget replyTarget
 	// prev and next link the waiter into one of its queue's two lists.
 	prev, next *waiter
-	// place is the index in Table.waits, and reconnectedPlace the index in queue.reconnected.
+	// place is the index in Table.waits, and reconnectedPlace the index in queue.reconnected or queue.offers.
 	place, reconnectedPlace int32
 }
 
@@ -129,6 +129,7 @@ func (t *Table) resumeWaiter(now Instant, w *waiter, a *Acquire) {
 		t.timeOut(now, w)
 	default:
 		t.startWait(now, w, a)
+		t.noteUnblocked(l) // A place that was promised to it goes to an earlier waiter that has returned.
 	}
 }
 

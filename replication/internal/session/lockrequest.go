@@ -190,7 +190,7 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 		return effects
 	case wire.OpRelease:
 		return t.Release(now, &lockcore.Release{
-			Conn: c, Tag: r.Tag, Token: r.Token, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.IsFinal(),
+			Conn: c, Tag: r.Tag, Token: r.Token, Identity: owner.Identity, Rights: rights, Key: r.Key, Final: r.IsFinal(), Client: owner,
 		})
 	case wire.OpKeep:
 		keep := lockcore.Keep{

@@ -15,7 +15,7 @@ const recheckAfter = 500 * time.Millisecond
 func (s *Shard) touchPools(effects []lockcore.Effect) {
 	for i := range effects {
 		switch e := &effects[i]; e.Kind {
-		case lockcore.Kept, lockcore.Queried, lockcore.Identified, lockcore.Offered:
+		case lockcore.Kept, lockcore.Queried, lockcore.Identified:
 		default:
 			s.touch(s.watchers[string(e.Key)])
 		}
@@ -39,7 +39,8 @@ func (s *Shard) touch(pools []*pool) {
 	}
 }
 
-// wake makes an offer to a pool's first waiter if it could have its members. The caller holds no shard's mutex.
+// wake makes an offer to a pool's first waiter if it could have its members. That offer wakes the pool again,
+// for the next waiter. The caller holds no shard's mutex.
 func (ps *Pools) wake(p *pool) {
 	var first lockcore.Turn
 	now := ps.set.env.Now()
@@ -48,8 +49,16 @@ func (ps *Pools) wake(p *pool) {
 		return
 	}
 
-	stale := first.Demand.Recheck && first.DemandAge >= recheckAfter
-	if !stale && len(ps.candidates(p, &first)) < first.Demand.Take {
+	var members []*lockcore.Member
+	if found := ps.candidates(p, &first); len(found) >= first.Demand.Take {
+		for _, c := range found[:first.Demand.Take] {
+			members = append(members, &first.Demand.Members[c.index])
+		}
+	}
+
+	// A recheck stops the line for a round trip, so it waits until the line stands still anyway.
+	recheck := first.Demand.Recheck && first.DemandAge >= recheckAfter && first.Offers == 0
+	if members == nil && !recheck {
 		return
 	}
 
@@ -58,19 +67,39 @@ func (ps *Pools) wake(p *pool) {
 		p.shard.Unlock()
 		return
 	}
-	p.shard.Commit(p.shard.Table.Offer(at, p.name, &first), Cause{})
+	p.shard.Commit(p.shard.Table.OfferMembers(at, p.name, &first, members), Cause{})
 }
 
 // candidate is a member that an acquire holds or may take.
 type candidate struct {
 	// index is the member's place in the demand.
 	index int
-	// rank is the number of the member's holders, or -1 if the acquire is one of them.
+	// rank is the number of the member's holders and promised places, or -1 if the acquire is a holder.
 	rank int
+	// promised reports whether the acquire's offer was for this member. It wins a tie, because the others
+	// may be promised to later waiters.
+	promised bool
+}
+
+// compare puts the better candidate first.
+func (a candidate) compare(b candidate) int {
+	switch {
+	case a.rank != b.rank:
+		return a.rank - b.rank
+	case a.promised == b.promised:
+		return 0
+	case a.promised:
+		return -1
+	}
+	return 1
 }
 
 // candidates returns the members that an acquire could have now, the best first.
 func (ps *Pools) candidates(p *pool, turn *lockcore.Turn) []candidate {
+	promises := make(map[string]lockcore.Promise)
+	p.addPromises(promises, p, turn)
+	asked := map[*pool]bool{p: true}
+
 	found := make([]candidate, 0, len(turn.Demand.Members))
 	for i := range turn.Demand.Members {
 		m := &turn.Demand.Members[i]
@@ -80,16 +109,24 @@ func (ps *Pools) candidates(p *pool, turn *lockcore.Turn) []candidate {
 		overlapping := s.watchers[string(m.Key)]
 		s.mu.Unlock()
 
+		for _, other := range overlapping {
+			if vacancy.Free && !asked[other] {
+				asked[other] = true
+				other.addPromises(promises, p, turn)
+			}
+		}
+		promise := promises[string(m.Key)]
+
 		goesFirst := func(other *pool) bool { return other != p && other.goesBefore(p, turn, m.Key) }
 		switch {
 		case vacancy.Own:
 			found = append(found, candidate{index: i, rank: -1})
-		case vacancy.Free && turn.First && !slices.ContainsFunc(overlapping, goesFirst):
-			found = append(found, candidate{index: i, rank: vacancy.Holders})
+		case vacancy.FreeBeside(promise) && turn.First && !slices.ContainsFunc(overlapping, goesFirst):
+			found = append(found, candidate{index: i, rank: vacancy.Holders + promise.Places, promised: promise.Own})
 		}
 	}
 
-	slices.SortStableFunc(found, func(a, b candidate) int { return a.rank - b.rank })
+	slices.SortStableFunc(found, candidate.compare)
 	return found
 }
 
@@ -107,8 +144,23 @@ func (p *pool) goesBefore(other *pool, turn *lockcore.Turn, key []byte) bool {
 		return false
 	}
 
+	p.wakeLater(other, turn)
+	return true
+}
+
+// addPromises adds the members that p has promised to waiters before a turn, which belongs to the pool other.
+func (p *pool) addPromises(byMember map[string]lockcore.Promise, other *pool, turn *lockcore.Turn) {
+	p.shard.mu.Lock()
+	defer p.shard.mu.Unlock()
+	found := p.shard.Table.AddPromises(byMember, p.name, turn)
+	if found && other != p {
+		p.wakeLater(other, turn)
+	}
+}
+
+// wakeLater wakes the pool of a waiting turn when the queue of p changes. The caller holds the mutex of p's shard.
+func (p *pool) wakeLater(other *pool, turn *lockcore.Turn) {
 	if turn.Queued != lockcore.Never && !slices.Contains(p.yielding, other) && len(p.yielding) < maxOverlaps {
 		p.yielding = append(p.yielding, other) // Housekeep wakes those that do not fit.
 	}
-	return true
 }
