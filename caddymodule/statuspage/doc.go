@@ -3,12 +3,15 @@
 // problems and their severities come from the server. The Caddyfile directive is lock_status.
 //
 // The page is embedded from the directory page. It is plain HTML, CSS and JavaScript modules, with
-// no build step. Its data comes from package api, which is mounted beside it:
+// no build step. typecheck/check.sh checks the scripts against the API's Go types.
+//
+// The page's data comes from package api, which is mounted beside it:
 //
 //	GET    ./                    the page
 //	GET    ./status, ./keys, …   the API
 //	GET    ./links               the configured URLs of the nodes' pages
 //	DELETE ./keys/{key}?token=   only with force_release
+//	DELETE ./keys/{key}?waiter=  the same
 //	POST   ./handoff, ./drain, … only with handoff
 //
 // # Security

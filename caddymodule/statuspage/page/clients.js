@@ -1,10 +1,16 @@
 import { badge, element, visible } from "./format.js";
 
-// nameText quotes the name that a client chose, so that it cannot pass for an identity.
+/**
+ * nameText quotes the name that a client chose, so that it cannot pass for an identity.
+ * @param {string} name
+ */
 const nameText = (name) => `“${name.replace("@", " on ")}”`;
 
-// client renders a holder, a waiter or a denied client: its identity in bold, and its own name or
-// else its address. inFull adds the address to a name, or the client's ID to an address.
+/**
+ * client renders a holder, a waiter or a denied client: its identity in bold, and its own name or
+ * else its address. inFull adds the address to a name, or the client's ID to an address.
+ * @param {api.Owner} owner
+ */
 export function client({ identity, address, client: id, client_name: name }, { inFull = false } = {}) {
 	const extra = inFull && (name ? address : id);
 	return [
@@ -16,28 +22,40 @@ export function client({ identity, address, client: id, client_name: name }, { i
 	];
 }
 
+/** @param {api.Sharing} sharing */
 export const isShared = ({ kind = "exclusive" }) => kind !== "exclusive";
 
-// kindBadge renders the kind of a lock or a waiter, after a space. Only a whole key has a number
-// of holders.
-export function kindBadge({ kind, max_holders: limit, holders }) {
+/** @param {api.Lock | null} lock */
+export const hasSeveralHolders = (lock) => (lock?.holders ?? 0) > 1;
+
+/**
+ * kindBadge renders the kind of a lock or a waiter, after a space. For a whole key, inUse is the
+ * number of its holders.
+ * @param {api.Sharing} sharing
+ */
+export function kindBadge({ kind = "exclusive", max_holders: limit }, inUse = 0) {
 	if (!limit) {
 		return badge(kind);
 	}
 	const places = limit.toLocaleString("en");
-	return holders ? badge(`${holders.toLocaleString("en")} of ${places} in use`, holders >= limit ? "warning" : "") : badge(`limit ${places}`);
+	return inUse ? badge(`${inUse.toLocaleString("en")} of ${places} in use`, inUse >= limit ? "warning" : "") : badge(`limit ${places}`);
 }
 
-// heldBy renders the holder of a lock, or of the lock in an event. Of several holders it names the
-// newest. It takes the options of client.
+/**
+ * heldBy renders the holder of a lock, or of the lock in an event. Of several holders it names the
+ * newest. It takes the options of client.
+ * @param {Partial<api.Hold> & Pick<api.Lock, "holders">} lock
+ * @param {{inFull?: boolean}} [options]
+ */
 export function heldBy(lock, options) {
 	if (!lock.holder) {
 		return ["none"];
 	}
+	const others = (lock.holders ?? 1) - 1;
 	return [
 		...client(lock.holder, options),
-		lock.holders > 1 ? ` and ${(lock.holders - 1).toLocaleString("en")}\u00a0more` : "",
-		...isShared(lock) ? kindBadge(lock) : [],
-		...lock.finished ? badge(lock.holders > 1 ? "newest finished" : "finished", "good") : [],
+		others ? ` and ${others.toLocaleString("en")}\u00a0more` : "",
+		...isShared(lock) ? kindBadge(lock, lock.holders) : [],
+		...lock.finished ? badge(others ? "newest finished" : "finished") : [],
 	];
 }

@@ -1,42 +1,44 @@
 import { watchChoice } from "./choice.js";
 import { requestHistory } from "./coverage.js";
+import { find } from "./dom.js";
 import { duration, element, number, viewer } from "./format.js";
 import { keyLink } from "./links.js";
 import { poll } from "./poll.js";
 import { showRows } from "./rows.js";
-import { encodeKey } from "./server.js";
+import { encodeKey, refreshFailure } from "./server.js";
 
 // The keys that clients waited for most in the last hour or day.
 
 const rankingLength = 6;
 const interval = 10000;
 
-const at = (selector) => document.querySelector(selector);
-
-// rankings is the latest response from /history/contended.
+/**
+ * rankings is the latest response from /history/contended.
+ * @type {api.MostContended | null}
+ */
 let rankings = null;
 
-const period = watchChoice(at("#contended .choice"), showRanking);
+const period = watchChoice(find("#contended .choice"), showRanking);
 
 function showRanking() {
-	const keys = rankings?.[period()] ?? [];
-	showRows(at("#contended tbody"), keys, encodeKey, (key) => [
+	const keys = (period() === "hour" ? rankings?.hour : rankings?.day) ?? [];
+	showRows(find("#contended tbody"), keys, encodeKey, (key) => [
 		keyLink(key),
 		duration(key.total_wait),
 		duration(key.longest_wait),
 		number(key.waits),
 		element("span", { className: key.timed_out ? "bad" : "" }, number(key.timed_out)),
 	]);
-	at("#contended .empty").textContent = keys.length || !rankings ? "" : emptyText();
+	find("#contended .empty").textContent = keys.length || !rankings ? "" : emptyText();
 }
 
 const emptyText = () => `No wait${viewer.seesAll ? "" : " for a key that you can see"} is recorded in the last ${period()}.`;
 
 poll(async () => {
 	try {
-		rankings = await requestHistory(`history/contended?limit=${rankingLength}`);
+		rankings = await requestHistory("history/contended", `limit=${rankingLength}`);
 		showRanking();
 	} catch (error) {
-		at("#contended .empty").textContent = error.status ? `Could not refresh the list: ${error.message}.` : "";
+		find("#contended .empty").textContent = refreshFailure("list", error);
 	}
-}, interval, at("#contended"));
+}, interval, find("#contended"));

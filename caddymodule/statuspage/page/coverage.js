@@ -6,17 +6,27 @@ import { request } from "./server.js";
 // How many unknown times are named, from the latest back.
 const maxGaps = 3;
 
-// requestHistory fetches one of the history's routes, and notes how far the node's clock is ahead.
-export async function requestHistory(path) {
-	const response = await request(path);
+/**
+ * requestHistory fetches one of the history's routes, and notes how far the node's clock is ahead.
+ * @template {"history" | "history/contended" | "history/series"} Route
+ * @param {Route} route
+ * @param {string} [query]
+ */
+export async function requestHistory(route, query) {
+	const response = await request(route, query);
 	viewer.skew = Date.parse(response.now) - Date.now();
 	return response;
 }
 
+/** @param {string} text */
 const time = (text) => timestamp(new Date(text));
+/** @param {Child[]} children */
 const gapLine = (...children) => element("span", { className: "missing" }, ...children, ".");
 
-// coverageNote says from when on the history knows, and what it lacks since then.
+/**
+ * coverageNote says from when on the history knows, and what it lacks since then.
+ * @param {api.History} history
+ */
 export function coverageNote({ known_since: since, unknown, unanswered, thinned_until: thinned }) {
 	const gaps = unknown.filter(({ reason }) => reason !== "before");
 	const named = gaps.slice(-maxGaps);
@@ -30,5 +40,9 @@ export function coverageNote({ known_since: since, unknown, unanswered, thinned_
 	];
 }
 
-// unknownSpans returns the spans that the history does not know, in milliseconds.
+/**
+ * unknownSpans returns the spans that the history does not know, in milliseconds.
+ * @param {api.Coverage} coverage
+ * @returns {Span[]}
+ */
 export const unknownSpans = ({ unknown }) => unknown.map(({ from, until }) => [from ? Date.parse(from) : 0, until ? Date.parse(until) : Infinity]);

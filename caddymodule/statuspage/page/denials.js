@@ -1,4 +1,5 @@
 import { client } from "./clients.js";
+import { find } from "./dom.js";
 import { number, timestamp, viewer } from "./format.js";
 import { keyLink } from "./links.js";
 import { showRows } from "./rows.js";
@@ -8,8 +9,9 @@ import { request, encodeKey } from "./server.js";
 
 const maxDenials = 8;
 
-const section = document.querySelector("#denials");
+const section = find("#denials");
 
+/** @type {Lookup} */
 const reasons = {
 	"no-right": "not allowed",
 	"unknown-access-token": "unknown access token",
@@ -23,9 +25,9 @@ const reasons = {
 
 // showDenials fetches and renders the denials.
 export async function showDenials() {
-	const denials = viewer.seesAll ? (await request(`denials?limit=${maxDenials}`)).denials : [];
+	const denials = viewer.seesAll ? (await request("denials", `limit=${maxDenials}`)).denials : [];
 	section.hidden = denials.length === 0;
-	showRows(section.querySelector("tbody"), denials, nameOf, (denial) => [
+	showRows(find("tbody", section), denials, nameOf, (denial) => [
 		client(denial),
 		denial.key ? [`${denial.op} `, keyLink(denial)] : "connect",
 		[reasons[denial.reason] ?? denial.reason, denial.limit].filter(Boolean).join(" "),
@@ -34,4 +36,5 @@ export async function showDenials() {
 	]);
 }
 
+/** @param {api.Denial} denial */
 const nameOf = (denial) => [denial.op, denial.reason, denial.limit, denial.identity || denial.address, encodeKey(denial)].join(" ");

@@ -1,4 +1,5 @@
 import { client, heldBy } from "./clients.js";
+import { find, findAll } from "./dom.js";
 import { clock, count, duration, element, roleText, timestamp, visible } from "./format.js";
 import { keyLink } from "./links.js";
 import { addressOf } from "./server.js";
@@ -11,20 +12,35 @@ const maxEvents = 50;
 // The delay before reconnecting, in milliseconds.
 const pause = 3000;
 
-const section = document.querySelector("#events");
-const list = section.querySelector("ol");
-const gap = section.querySelector(".gap");
+const section = find("#events");
+const list = find("ol", section);
+const gap = find(".gap", section);
 
+/** @type {Record<string, (event: api.LockEvent) => Child[]>} */
 const sentences = {
 	expired: (event) => ["The lease of ", keyLink(event), ` expired while ${count(event.waiters, "client")} waited. It was held for ${duration(event.for)} by `, ...heldBy(event),
 		...event.by ? [". Its lease was shortened by ", ...client(event.by)] : []],
 	forced: (event) => [keyLink(event), " was force-released from ", ...heldBy(event), ` after ${duration(event.for)}`, ...event.forced_by ? [" by ", ...visible(event.forced_by)] : []],
-	conflict: (event) => [keyLink(event), " had two holders, because two nodes could not reach each other. The lock of ", ...heldBy(event.lost, { inFull: true }), " is void",
+	conflict: (event) => [keyLink(event), " had two holders, because two nodes could not reach each other. The lock of ", ...heldBy(event.lost ?? {}, { inFull: true }), " is void",
 		...event.holder.address ? ["; the lock of ", ...heldBy(event, { inFull: true }), " was kept"] : []],
-	role: (event) => [`This node is ${roleText(event.role)}`, event.role !== "standby" ? "" : event.active ? `; ${event.active} is active` : "; no active node is known"],
 };
 
-let stream = null, timer, interrupted;
+/**
+ * @param {string} kind
+ * @param {api.Event} event
+ */
+function sentenceOf(kind, event) {
+	if (event.holder) {
+		return sentences[kind](event);
+	}
+	const active = event.active ? `; ${event.active} is active` : "; no active node is known";
+	return [`This node is ${roleText(event.role ?? "")}`, event.role === "standby" ? active : ""];
+}
+
+/** @type {EventSource | null} */
+let stream = null;
+let timer = 0;
+let interrupted = () => {};
 
 function open() {
 	clearTimeout(timer);
@@ -44,7 +60,7 @@ function open() {
 		timer = setTimeout(open, pause);
 		interrupted();
 	});
-	for (const kind of Object.keys(sentences)) {
+	for (const kind of [...Object.keys(sentences), "role"]) {
 		stream.addEventListener(kind, (message) => add(kind, message.lastEventId, JSON.parse(message.data)));
 	}
 }
@@ -54,33 +70,43 @@ function close() {
 	stream = null;
 }
 
-// add prepends an event. It skips duplicates, because every stream replays the recent events.
+/**
+ * add prepends an event. It skips duplicates, because every stream replays the recent events.
+ * @param {string} kind
+ * @param {string} id
+ * @param {api.Event} event
+ */
 function add(kind, id, event) {
 	const name = `${id} ${event.time}`;
-	if (Array.from(list.children).some((item) => item.dataset.name === name)) {
+	if (findAll(HTMLElement, "li", list).some((item) => item.dataset.name === name)) {
 		return;
 	}
-	const item = element("li", { className: kind }, timestamp(new Date(event.time)), " ", element("span", {}, ...sentences[kind](event)));
+	const item = element("li", { className: kind }, timestamp(new Date(event.time)), " ", element("span", {}, ...sentenceOf(kind, event)));
 	item.dataset.name = name;
 	list.prepend(item);
 	while (list.children.length > maxEvents) {
-		keepFocus(() => list.lastChild.remove());
+		keepFocus(() => list.lastChild?.remove());
 	}
 	showEmpty();
 }
 
 // updateDates adds the date to the times that were rendered before midnight.
 export function updateDates() {
-	document.querySelectorAll("time").forEach((time) => setChildren(time, clock(new Date(time.dateTime))));
+	for (const time of document.querySelectorAll("time")) {
+		setChildren(time, clock(new Date(time.dateTime)));
+	}
 }
 
 function showEmpty() {
-	section.querySelector(".empty").textContent = list.children.length ? "" :
+	find(".empty", section).textContent = list.children.length ? "" :
 		"No events yet. This list shows leases that expire while clients wait, force-releases, keys that had two holders, and role changes.";
 }
 
-// watchEvents keeps a stream open while the page is visible. It calls onInterrupted when the stream
-// breaks, which is the earliest sign that the server is down.
+/**
+ * watchEvents keeps a stream open while the page is visible. It calls onInterrupted when the stream
+ * breaks, which is the earliest sign that the server is down.
+ * @param {() => void} onInterrupted
+ */
 export function watchEvents(onInterrupted) {
 	interrupted = onInterrupted;
 	document.addEventListener("visibilitychange", () => document.hidden ? close() : open());

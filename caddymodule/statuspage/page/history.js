@@ -1,10 +1,12 @@
 import { coverageNote, requestHistory } from "./coverage.js";
+import { find, findAll, findAs, within } from "./dom.js";
 import { count, duration, element, timestamp, viewer } from "./format.js";
 import { keyLink } from "./links.js";
 import { poll } from "./poll.js";
 import { recordID, spanOf, whatCell, whenCell, whoCell, whyCell } from "./records.js";
 import { showRows } from "./rows.js";
 import { queryOf } from "./search.js";
+import { refreshFailure } from "./server.js";
 import { keepFocus, setChildren } from "./update.js";
 import { replaceFragment, viewFragment } from "./views.js";
 
@@ -14,18 +16,22 @@ import { replaceFragment, viewFragment } from "./views.js";
 const interval = 4000;
 const pageLength = 20;
 
-const section = document.querySelector("#history");
-const at = (selector) => section.querySelector(selector);
-const [until, fold, newest, newer, older] = ["until", "fold", "newest", "later", "earlier"].map((name) => at(`[name=${name}]`));
+const section = find("#history");
+const at = within(section);
+const [until, fold] = ["until", "fold"].map((name) => findAs(HTMLInputElement, `[name=${name}]`, section));
+const [newest, newer, older] = ["newest", "later", "earlier"].map((name) => at(`[name=${name}]`));
 
-// cursors has the cursor of each page after the first, up to the current one. before is the cursor
-// of the next page.
+/**
+ * cursors has the cursor of each page after the first, up to the current one. before is the cursor
+ * of the next page.
+ * @type {string[]}
+ */
 let cursors = [];
 let before = "";
 // filtered is the fragment that the filters were last read from.
 let filtered = "";
 
-const events = () => at(".choice :checked").value;
+const events = () => findAs(HTMLInputElement, ".choice :checked", section).value;
 
 // The field has no seconds, so the list includes the whole of its minute.
 const untilTime = () => until.value && new Date(new Date(until.value).getTime() + 60000).toISOString();
@@ -37,19 +43,19 @@ const currentQuery = () => queryOf({ ...kindFilter(), until: untilTime(), fold: 
 async function refresh() {
 	const query = currentQuery();
 	try {
-		const response = await requestHistory(`history?${query}`);
+		const response = await requestHistory("history", query);
 		if (query === currentQuery()) {
 			show(response);
 		}
 	} catch (error) {
-		// The verdict reports a lost connection. Show only errors from the server here.
-		at(".empty").textContent = error.status ? `Could not refresh the history: ${error.message}.` : "";
+		at(".empty").textContent = refreshFailure("history", error);
 	}
 }
 
+/** @param {api.History} response */
 function show(response) {
 	const { records, more } = response;
-	before = more ? response.before : "";
+	before = response.before ?? "";
 	showRows(at("tbody"), records, recordID, (record) => [
 		whenCell(record),
 		[keyLink(record, spanOf(record)), record.other_keys ? element("small", {}, `and ${count(record.other_keys, "other key")}`) : ""],
@@ -60,19 +66,21 @@ function show(response) {
 	at(".empty").textContent = records.length || !response.known_since ? "" : emptyText(response);
 	setChildren(at(".coverage"), ...coverageNote(response));
 
-	newest.ariaDisabled = cursors.length === 0 && !until.value;
-	newer.ariaDisabled = cursors.length === 0;
-	older.ariaDisabled = !more;
+	newest.ariaDisabled = String(cursors.length === 0 && !until.value);
+	newer.ariaDisabled = String(cursors.length === 0);
+	older.ariaDisabled = String(!more);
 	keepFocus(() => {
 		at("nav").hidden = newest.ariaDisabled === "true" && !more;
 	});
 	section.ariaBusy = "false";
 }
 
+/** @param {api.Record} record */
 function repeatsNote({ repeats, repeats_since: since }) {
-	return repeats ? element("small", {}, `${count(repeats + 1, "time")} since `, timestamp(new Date(since))) : "";
+	return repeats && since ? element("small", {}, `${count(repeats + 1, "time")} since `, timestamp(new Date(since))) : "";
 }
 
+/** @param {api.History} history */
 function emptyText({ long_wait: longWait }) {
 	const scope = viewer.seesAll ? "" : " for the keys that you can see";
 	return events() || until.value
@@ -82,6 +90,7 @@ function emptyText({ long_wait: longWait }) {
 
 const refreshNow = poll(refresh, interval, section);
 
+/** @param {string[]} pages */
 function turnTo(pages) {
 	cursors = pages;
 	before = "";
@@ -89,12 +98,18 @@ function turnTo(pages) {
 	refreshNow();
 }
 
-// showHistoryUntil moves to the records that had ended by a time, in milliseconds.
+/**
+ * showHistoryUntil moves to the records that had ended by a time, in milliseconds.
+ * @param {number} time
+ */
 export function showHistoryUntil(time) {
 	location.hash = `history&until=${Math.round(time)}`;
 }
 
-// localMinute formats a time for the field "until".
+/**
+ * localMinute formats a time for the field "until".
+ * @param {number} time
+ */
 const localMinute = (time) => new Date(time - new Date(time).getTimezoneOffset() * 60000).toISOString().slice(0, 16);
 
 function readFilters() {
@@ -104,11 +119,11 @@ function readFilters() {
 	filtered = viewFragment();
 
 	const filters = new URLSearchParams(filtered);
-	const choices = Array.from(section.querySelectorAll(".choice input"));
+	const choices = findAll(HTMLInputElement, ".choice input", section);
 	const chosen = choices.find(({ value }) => value === filters.get("event")) ?? choices[0];
 	chosen.checked = true;
 	fold.checked = filters.get("fold") !== "false";
-	until.value = /^\d{1,14}$/.test(filters.get("until")) ? localMinute(Number(filters.get("until"))) : "";
+	until.value = /^\d{1,14}$/.test(filters.get("until") ?? "") ? localMinute(Number(filters.get("until"))) : "";
 	turnTo([]);
 }
 

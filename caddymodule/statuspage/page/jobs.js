@@ -1,4 +1,5 @@
 import { unknownSpans } from "./coverage.js";
+import { find } from "./dom.js";
 import { badge, duration, element, levelOf, serverNow, timestamp } from "./format.js";
 import { keyLink } from "./links.js";
 import { isAcquire } from "./records.js";
@@ -12,33 +13,53 @@ import { setChildren } from "./update.js";
 // in milliseconds.
 const startTime = 1000;
 
-const section = document.querySelector("#jobs");
-const tally = document.querySelector("#tabs [href='#jobs'] span");
+const section = find("#jobs");
+const tally = find("#tabs [href='#jobs'] span");
 
+/** @type {api.MonitoredKey[]} */
 let jobs = [];
 
+/** @param {string} time */
 function ago(time) {
 	const age = duration(Math.max(serverNow() - Date.parse(time), 0) / 1000);
 	return [`${age} ago `, element("small", {}, timestamp(new Date(time)))];
 }
 
-// showJobs renders the monitored keys of a status, those with a problem first.
+/**
+ * showJobs renders the monitored keys of a status, those with a problem first.
+ * @param {api.MonitoredKey[]} monitored
+ */
 export function showJobs(monitored) {
 	const troubled = monitored.filter((job) => job.severity);
 	jobs = [...troubled, ...monitored.filter((job) => !job.severity)];
-	showRows(section.querySelector("tbody"), jobs, encodeKey, (job) => [
+	showRows(find("tbody", section), jobs, encodeKey, (job) => [
 		keyLink(job),
-		[...badge(job.state, job.severity || job.state === "on time" ? levelOf(job.severity) : ""), job.failing && job.exit_code ? ` exit code ${job.exit_code}` : ""],
+		[...badge(job.state, job.severity || job.result === "ok" ? levelOf(job.severity) : ""), " ", element("small", {}, outcomeText(job))],
 		job.last_grant ? ago(job.last_grant) : ["none since ", timestamp(new Date(job.since))],
 		lastSuccess(job),
 		job.interval ? `within ${duration(job.interval)}` : "no interval set",
 	]);
-	section.querySelector(".empty").hidden = jobs.length > 0;
+	find(".empty", section).hidden = jobs.length > 0;
 
 	tally.dataset.level = troubled.some((job) => job.severity === "critical") ? "bad" : "warning";
 	setChildren(tally, ...troubled.length ? [String(troubled.length), element("span", { className: "spoken" }, " with problems")] : []);
 }
 
+/**
+ * outcomeText says what the state of a job leaves out.
+ * @param {api.MonitoredKey} job
+ */
+function outcomeText(job) {
+	if (job.exit_code) {
+		return `exit code ${job.exit_code}`;
+	}
+	if (job.result === "expired") {
+		return "its lease expired";
+	}
+	return job.last_grant && !job.result ? "its last run has reported no result" : "";
+}
+
+/** @param {api.MonitoredKey} job */
 function lastSuccess(job) {
 	if (job.last_success) {
 		return ago(job.last_success);
@@ -46,28 +67,47 @@ function lastSuccess(job) {
 	return element("span", { className: "size" }, job.failing || !job.last_grant ? "none" : "not reported");
 }
 
-// jobNote says that a key's job fails or is overdue. It is empty for any other key.
+/**
+ * jobNote says that a key's job fails or is overdue. It is empty for any other key.
+ * @param {string} encodedKey
+ * @param {api.Detail | null | undefined} lock
+ * @param {api.History} past
+ */
 export function jobNote(encodedKey, lock, past) {
 	const job = jobs.find((other) => encodeKey(other) === encodedKey);
-	if (!job || !lock) {
+	if (!job || lock === undefined) {
 		return [];
 	}
-	return [...job.failing ? failureNote(job) : [], ...job.overdue ? overdueNote(job, lock, past) : []];
+	return [...job.last_failure ? failureNote(job, job.last_failure) : [], ...job.overdue ? overdueNote(job, lock, past) : []];
 }
 
-const failureNote = (job) => [
-	"This job's last run failed at ", timestamp(new Date(job.last_failure)), job.exit_code ? `, with exit code ${job.exit_code}. ` : ". ",
+/**
+ * @param {api.MonitoredKey} job
+ * @param {string} time
+ */
+const failureNote = (job, time) => [
+	"This job's last run failed at ", timestamp(new Date(time)), outcomeText(job) ? `: ${outcomeText(job)}. ` : ". ",
 	...job.last_success ? ["It last succeeded at ", timestamp(new Date(job.last_success)), ". "] : ["No success is known. "],
 ];
 
+/**
+ * @param {api.MonitoredKey} job
+ * @param {api.Detail | null} lock
+ * @param {api.History} past
+ */
 function overdueNote(job, lock, past) {
 	const last = new Date(job.last_grant ?? job.since);
-	return [`This job is overdue. It should run within ${duration(job.interval)}, and has not started since `, timestamp(last), ". ", cause(last, lock, past)];
+	return [`This job is overdue. It should run within ${duration(job.interval ?? 0)}, and has not started since `, timestamp(last), ". ", cause(last.getTime(), lock, past)];
 }
 
-// cause tells why a job is overdue, as far as its key's present state and its history show.
+/**
+ * cause tells why a job is overdue, as far as its key's present state and its history show.
+ * @param {number} last
+ * @param {api.Detail | null} lock
+ * @param {api.History} past
+ */
 function cause(last, lock, past) {
-	if (lock.holder) {
+	if (lock?.holder) {
 		return lock.finished ? "The last run's at-least time still keeps the key." : "The last holder still has the key, so no new run can start.";
 	}
 	if (past.records.some((record) => isAcquire(record) && Date.parse(record.until) > last)) {

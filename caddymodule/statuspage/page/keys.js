@@ -1,10 +1,11 @@
+import { find } from "./dom.js";
 import { clock, count, duration, element, noWaitersText, number, viewer, visibleKey } from "./format.js";
 import { keyLink } from "./links.js";
 import { poll } from "./poll.js";
 import { holderOrPool } from "./pools.js";
 import { showRows } from "./rows.js";
 import { prefixLink, queryOf, revealKeys, selection, watchSelection } from "./search.js";
-import { request, encodeKey } from "./server.js";
+import { encodeKey, refreshFailure, request } from "./server.js";
 import { showSuggestions } from "./suggestions.js";
 import { keepFocus } from "./update.js";
 
@@ -15,12 +16,15 @@ const pageLength = 50;
 // How long a search may take, in milliseconds.
 const searchTimeout = 60000;
 
-const section = document.querySelector("#keys");
-const empty = section.querySelector(".empty");
-const { first, previous, next } = Object.fromEntries(Array.from(section.querySelectorAll("nav button"), (button) => [button.name, button]));
+const section = find("#keys");
+const empty = find(".empty", section);
+const [first, previous, next] = ["first", "previous", "next"].map((name) => find(`button[name=${name}]`, section));
 
-// cursors has the cursor of each page after the first, up to the current one. after is the cursor
-// of the next page.
+/**
+ * cursors has the cursor of each page after the first, up to the current one. after is the cursor
+ * of the next page.
+ * @type {string[]}
+ */
 let cursors = [];
 let after = "";
 
@@ -32,17 +36,17 @@ const currentQuery = () => queryOf({ ...selection(), limit: pageLength, after: c
 async function refresh() {
 	const query = currentQuery(), start = performance.now();
 	try {
-		const response = await request(`browse?${query}`, { timeout: searchTimeout });
+		const response = await request("browse", query, searchTimeout);
 		if (query === currentQuery()) {
 			show(response);
 		}
 	} catch (error) {
-		// The verdict reports a lost connection. Show only errors from the server here.
-		empty.textContent = error.status ? `Could not refresh the list: ${error.message}.` : "";
+		empty.textContent = refreshFailure("list", error);
 	}
 	return Math.min(maxPause, 19 * (performance.now() - start));
 }
 
+/** @param {api.Lock} lock */
 const lockCells = (lock) => [
 	keyLink(lock),
 	holderOrPool(lock),
@@ -51,29 +55,34 @@ const lockCells = (lock) => [
 	number(lock.waiters),
 ];
 
+/** @param {api.Group} group */
 const groupCells = (group) => [
 	prefixLink(encodeKey(group), element("b", {}, ...visibleKey(group)), " ", element("span", { className: "size" }, `${count(group.keys, "key")} ›`)),
 	[], [], [],
 	number(group.waiters),
 ];
 
+/** @param {api.Directory} response */
 function show(response) {
-	const { entries, total, more } = response;
+	const { total, more } = response;
+	const entries = response.entries.flatMap(({ lock, group }) => lock ?? group ?? []);
 	after = response.after ?? "";
-	showRows(section.querySelector("tbody"), entries, ({ lock, group }) => encodeKey(lock ?? group), ({ lock, group }) => lock ? lockCells(lock) : groupCells(group));
+	showRows(find("tbody", section), entries, encodeKey, (entry) => "keys" in entry ? groupCells(entry) : lockCells(entry));
 	empty.textContent = entries.length ? "" : emptyText(response);
 	showSuggestions(entries);
 	// A disabled button would lose the focus.
-	first.ariaDisabled = previous.ariaDisabled = cursors.length === 0;
-	next.ariaDisabled = !more;
+	first.ariaDisabled = String(cursors.length === 0);
+	previous.ariaDisabled = String(cursors.length === 0);
+	next.ariaDisabled = String(!more);
 	keepFocus(() => {
-		section.querySelector("nav").hidden = cursors.length === 0 && !more;
+		find("nav", section).hidden = cursors.length === 0 && !more;
 	});
-	section.querySelector(".page").textContent = `page ${cursors.length + 1}`;
+	find(".page", section).textContent = `page ${cursors.length + 1}`;
 	section.ariaBusy = "false";
-	section.querySelector(".moment").textContent = `${count(total, "key")} as of ${clock(new Date())}`;
+	find(".moment", section).textContent = `${count(total, "key")} as of ${clock(new Date())}`;
 }
 
+/** @param {api.Directory} response */
 function emptyText(response) {
 	if (cursors.length) {
 		return "Nothing is left on this page.";
@@ -92,6 +101,7 @@ function emptyText(response) {
 
 const refreshNow = poll(refresh, interval, section);
 
+/** @param {string[]} pages */
 function turnTo(pages) {
 	cursors = pages;
 	after = "";
@@ -106,5 +116,7 @@ next.addEventListener("click", () => {
 		turnTo([...cursors, after]);
 	}
 });
-[first, previous, next].forEach((button) => button.addEventListener("click", revealKeys));
+for (const button of [first, previous, next]) {
+	button.addEventListener("click", revealKeys);
+}
 watchSelection(() => turnTo([]));

@@ -4,6 +4,7 @@ import "./keys.js";
 import { showCluster } from "./cluster.js";
 import { showDeadlocks } from "./deadlocks.js";
 import { showDenials } from "./denials.js";
+import { find } from "./dom.js";
 import { updateDates, watchEvents } from "./events.js";
 import { clock, viewer } from "./format.js";
 import { showJobs } from "./jobs.js";
@@ -12,24 +13,27 @@ import { updateLinks } from "./links.js";
 import { showOperator } from "./operator.js";
 import { addStatus } from "./plots.js";
 import { poll } from "./poll.js";
-import { request } from "./server.js";
+import { failureOf, request, requestLinks } from "./server.js";
 import { showHealth, showVerdict } from "./verdict.js";
 import { showWaits } from "./waits.js";
 
 const interval = 2000;
 
-const live = document.querySelector("#live");
+const live = find("#live");
 
-// lastUpdate is the time of the last successful refresh, or null.
+/**
+ * lastUpdate is the time of the last successful refresh, or null.
+ * @type {Date | null}
+ */
 let lastUpdate = null;
 
 async function refresh() {
 	updateDates();
 	let status, links;
 	try {
-		[status, links] = await Promise.all([request("status?cluster=true"), request("links")]);
+		[status, links] = await Promise.all([request("status", "cluster=true"), requestLinks()]);
 	} catch (error) {
-		showFailure(error);
+		showFailure(failureOf(error));
 		return;
 	}
 
@@ -43,6 +47,7 @@ async function refresh() {
 	await showDenials().catch(() => {}); // The next refresh reports a lost connection.
 }
 
+/** @param {api.Status} status */
 function showStatus(status) {
 	viewer.seesAll = !status.operator || status.operator.sees_all;
 	showHealth(status);
@@ -55,7 +60,10 @@ function showStatus(status) {
 	addStatus(status);
 }
 
-// showFailure explains why the page is out of date.
+/**
+ * showFailure explains why the page is out of date.
+ * @param {{status: number, message: string}} error
+ */
 function showFailure(error) {
 	if (error.status === 403) {
 		showLive(false, "access denied");
@@ -68,8 +76,12 @@ function showFailure(error) {
 	showVerdict({ level: "bad", headline, note: lastUpdate ? `${cause} The data below is out of date.` : cause });
 }
 
+/**
+ * @param {boolean} isLive
+ * @param {string} text
+ */
 function showLive(isLive, text) {
-	document.body.dataset.live = isLive;
+	document.body.dataset.live = String(isLive);
 	live.textContent = text;
 }
 

@@ -1,9 +1,13 @@
+import { find } from "./dom.js";
 import { element, visible } from "./format.js";
 import { setChildren } from "./update.js";
 
-const line = document.querySelector("#operator");
+const line = find("#operator");
 
-// showOperator shows the operator's rights. An administrator has no operator entry.
+/**
+ * showOperator shows the operator's rights. An administrator has no operator entry.
+ * @param {api.Operator} [operator]
+ */
 export function showOperator(operator) {
 	if (!operator) {
 		line.replaceChildren();
@@ -14,13 +18,22 @@ export function showOperator(operator) {
 	setChildren(line, "Signed in as ", element("b", {}, name), " · can see ", ...keyList(seen, deny.look), " · can force-release ", ...keyList(allow.force_release, deny.force_release));
 }
 
-// includes reports whether one key pattern covers another.
-const includes = (rule, other) => rule === other || rule.endsWith("*") && other.startsWith(rule.slice(0, -1));
+/**
+ * includes reports whether one key pattern covers another.
+ * @param {string} rule
+ * @param {string} other
+ */
+const includes = (rule, other) => rule === other || (rule.endsWith("*") && other.startsWith(rule.slice(0, -1)));
 
+/**
+ * @param {string[]} allowed
+ * @param {string[]} denied
+ */
 function keyList(allowed, denied) {
 	if (!allowed.length) {
 		return ["nothing"];
 	}
+	/** @param {string[]} keys */
 	const list = (keys) => keys.flatMap((key, index) => [index ? ", " : "", element("span", { className: "key" }, ...visible(key))]);
 	return [...allowed.includes("*") ? ["everything"] : list(allowed), ...denied.length ? [" but not ", ...list(denied)] : []];
 }

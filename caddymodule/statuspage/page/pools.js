@@ -1,5 +1,6 @@
 import { client, heldBy, isShared } from "./clients.js";
-import { badge, duration, element, number, visibleKey } from "./format.js";
+import { find } from "./dom.js";
+import { badge, count, duration, element, number, timestamp, visibleKey } from "./format.js";
 import { keyLink } from "./links.js";
 import { showItems, showRows } from "./rows.js";
 import { encodeKey } from "./server.js";
@@ -8,33 +9,31 @@ import { setChildren } from "./update.js";
 // A pool as one thing. Its callers wait under a key with the pool's name, which never has a holder.
 // So that key's rows and its dialog show the pool.
 
-/**
- * @typedef {{key: string, limit: number, holder_count: number, holders: object[]}} Member
- * @typedef {{name: string, places: number, in_use: number, waiters: number, members: Member[]}} Pool
- */
+// How many members with failures the overview names for each pool.
+const maxFailing = 2;
 
-const section = document.querySelector("#pools");
-const membersArea = document.querySelector("#members");
+const section = find("#pools");
+const membersArea = find("#members");
 
-/** @type {Pool[]} */
+/** @type {api.Pool[]} */
 let pools = [];
 
 /**
  * poolOf returns the pool whose name is a key, if there is one.
- * @param {{key: string}} lock
- * @returns {Pool | undefined}
+ * @param {api.Key} lock
+ * @returns {api.Pool | undefined}
  */
 export const poolOf = ({ key }) => pools.find(({ name }) => name === key);
 
-/** @param {Pool} pool */
+/** @param {api.Pool} pool */
 const inUse = ({ in_use: used, places }) => `${number(used)}${places ? ` of ${number(places)}` : ""} in use`;
 
-/** @param {Pool} pool */
+/** @param {api.Pool} pool */
 const usage = (pool) => inUse(pool) + (pool.waiters ? `, ${number(pool.waiters)} waiting` : "");
 
 /**
  * holderOrPool renders what a key's waiters wait behind.
- * @param {{key: string, holder?: object}} lock
+ * @param {api.Lock} lock
  */
 export function holderOrPool(lock) {
 	const pool = !lock.holder && poolOf(lock);
@@ -46,46 +45,73 @@ export function holderOrPool(lock) {
 
 /**
  * showPools renders a response from /pools.
- * @param {{pools: Pool[], more: boolean}} response
+ * @param {api.Pools} response
  */
 export function showPools(response) {
 	pools = response.pools;
 	section.hidden = pools.length === 0;
-	setChildren(section.querySelector("h2"), response.more ? `The first ${pools.length} pools` : "Pools");
-	showItems(section.querySelector("ul"), pools, ({ name }) => name, () => element("li", {}), (item, pool) => setChildren(item,
+	setChildren(find("h2", section), response.more ? `The first ${pools.length} pools` : "Pools");
+	showItems(find("ul", section), pools, ({ name }) => name, () => element("li", {}), (item, pool) => setChildren(item,
 		keyLink({ key: pool.name }),
 		element("span", {}, usage(pool)),
-		element("div", { className: "places", ariaHidden: "true" }, ...pool.members.map(gauge))));
+		element("div", { className: "places", ariaHidden: "true" }, ...pool.members.map(gauge)),
+		...worstMembers(pool)));
+}
+
+/** @param {api.Failures} failures */
+const failedText = ({ failed, runs }) => `${number(failed)} of ${count(runs, "recent job")} failed`;
+
+/**
+ * worstMembers names the members with the most failures.
+ * @param {api.Pool} pool
+ */
+function worstMembers({ members }) {
+	const failing = members.flatMap((member) => member.failures ? [{ member, failures: member.failures }] : []);
+	failing.sort((a, b) => b.failures.failed - a.failures.failed);
+	const lines = failing.slice(0, maxFailing).map(({ member, failures }) => [keyLink(member), `: ${failedText(failures)}`]);
+	if (failing.length > maxFailing) {
+		lines.push([`and failures on ${count(failing.length - maxFailing, "other member")}`]);
+	}
+	return lines.map((line) => element("small", { className: "aside warning" }, ...line));
 }
 
 /**
  * gauge draws how full a member is.
- * @param {Member} member
+ * @param {api.PoolMember} member
  */
 function gauge(member) {
 	const holders = member.holders.length ? member.holders.flatMap(({ holder }) => ["\n", ...client(holder)]) : [" is free"];
 	const node = element("span", { title: element("span", {}, ...visibleKey(member), ...holders).textContent });
 
 	// An exclusive holder leaves no room, whatever the pool's limit.
-	const places = member.holders.every(isShared) && member.limit || 1;
+	const places = member.holders.every(isShared) ? Math.max(member.limit, 1) : 1;
 	node.style.setProperty("--used", `${Math.min(100 * member.holder_count / places, 100)}%`);
 	return node;
 }
 
 /**
  * showMembers says in the dialog who has which member of a pool. Without a pool it hides that table.
- * @param {Pool} [pool]
+ * @param {api.Pool} [pool]
  */
 export function showMembers(pool) {
 	membersArea.hidden = !pool;
-	setChildren(membersArea.querySelector("h3"), pool ? `Pool: ${usage(pool)}` : "");
-	showRows(membersArea.querySelector("tbody"), pool?.members ?? [], encodeKey, (member) => [keyLink(member), holdersOf(member)]);
+	setChildren(find("h3", membersArea), pool ? `Pool: ${usage(pool)}` : "");
+	showRows(find("tbody", membersArea), pool?.members ?? [], encodeKey, (member) => [keyLink(member), holdersOf(member), failuresOf(member)]);
 }
 
-/** @param {Member} member */
+/** @param {api.PoolMember} member */
+function failuresOf({ failures }) {
+	if (!failures) {
+		return [];
+	}
+	const code = failures.exit_code ? `, with exit code ${failures.exit_code}` : "";
+	return [...badge(failedText(failures), "warning"), " ", element("small", {}, "last at ", timestamp(new Date(failures.last)), code)];
+}
+
+/** @param {api.PoolMember} member */
 function holdersOf({ holders, holder_count: total }) {
 	if (!total) {
-		return badge("free", "good");
+		return badge("free");
 	}
 	return [
 		...holders.map((hold) => element("div", {}, ...client(hold.holder), " ", element("small", {}, `for ${duration(hold.held_for)}`))),

@@ -4,11 +4,15 @@ import { encodeKey } from "./server.js";
 
 // The wording of the history's records, for its view and for a key's dialog.
 
-// kinds has the label and the level of each event, and of each outcome of a wait.
+/**
+ * kinds has the label and the level of each event, and of each outcome of a wait.
+ * @type {Lookup<[label: string, level: string]>}
+ */
 const kinds = {
 	"granted": ["waited", ""],
 	"timed-out": ["timed out", "bad"],
 	"cancelled": ["gave up", "warning"],
+	"removed": ["removed", "warning"],
 	"skipped": ["skipped", "bad"],
 	"already-ran": ["skipped", ""],
 	"deadlock": ["possible deadlock", "bad"],
@@ -20,39 +24,65 @@ const kinds = {
 	"forced": ["force-released", "warning"],
 };
 
+/** @type {Lookup} */
 const results = { ok: "succeeded", failed: "failed" };
 
-export const kindOf = (record) => results[record.result] ?? record.outcome ?? record.event;
-export const isAcquire = ({ event }) => event === "wait" || event === "skipped" || event === "deadlock";
-export const recordID = (record) => record.id;
+/** @param {api.Record} record */
+export function kindOf({ event, outcome, result = "", by }) {
+	if (outcome === "cancelled" && by) {
+		return "removed";
+	}
+	return results[result] ?? outcome ?? event;
+}
 
-// spanOf returns the start and the end of a record in milliseconds. A skipped acquire takes no time,
-// so its span begins with the hold that caused it.
+/** @param {api.Record} record */
+export const isAcquire = ({ event }) => event === "wait" || event === "skipped" || event === "deadlock";
+
+/** @param {api.Record} record */
+export const recordID = (record) => record.id ?? "";
+
+/**
+ * spanOf returns the start and the end of a record in milliseconds. A skipped acquire takes no time,
+ * so its span begins with the hold that caused it.
+ * @param {api.Record} record
+ * @returns {Span}
+ */
 export function spanOf({ event, from, until, holders }) {
 	return [Date.parse(event === "skipped" && holders?.length ? holders[0].from : from), Date.parse(until)];
 }
 
-// timelineURL returns the link that opens a key's timeline at a span of time.
+/**
+ * timelineURL returns the link that opens a key's timeline at a span of time.
+ * @param {string} encodedKey
+ * @param {Span} span
+ */
 export const timelineURL = (encodedKey, span) => `#key=${encodedKey}&at=${span.map(Math.round).join("-")}`;
 
+/** @param {api.Record} record */
 export const whenCell = (record) => element("a", { href: timelineURL(encodeKey(record), spanOf(record)) }, timestamp(new Date(record.until)));
 
+/** @param {api.Record} record */
 export function whatCell(record) {
 	const kind = kindOf(record), [label, level] = kinds[kind] ?? [kind, ""];
 	const length = record.event === "skipped" ? "" : ` ${kind === "granted" ? "for" : "after"} ${duration(record.for)}`;
 	return [...badge(label, level), length, record.similar ? element("span", { className: "size" }, ` +\u00a0${record.similar.toLocaleString("en")}\u00a0similar`) : ""];
 }
 
+/** @param {api.Record} record */
 export const whoCell = (record) => [...client(record.who), ...isShared(record) ? kindBadge(record) : []];
 
-// whyCell names who held the key during an acquire, or tells how a hold ended.
+/**
+ * whyCell names who held the key during an acquire, or tells how a hold ended.
+ * @param {api.Record} record
+ */
 export function whyCell(record) {
 	switch (kindOf(record)) {
 	case "already-ran":
 		return ["already ran", ...record.holders?.length ? [" on ", ...visible(record.holders[0].machine)] : []];
 	case "deadlock":
-		return ["waited in a circle for this key, held by ", ...client(record.holders[0].holder)];
+		return ["waited in a circle for this key", ...record.holders?.length ? [", held by ", ...client(record.holders[0].holder)] : []];
 	case "run":
+		return ["outcome unknown, on ", ...visible(record.machine)];
 	case "succeeded":
 	case "failed":
 		return [record.exit_code ? `exit code ${record.exit_code} on ` : "on ", ...visible(record.machine)];
@@ -61,17 +91,45 @@ export function whyCell(record) {
 	case "forced":
 		return record.by ? ["by ", element("b", {}, ...visible(record.by))] : [];
 	default:
-		return record.behind ? ["queued behind ", ...client(record.behind), ", an earlier waiter"] : blockers(record);
+		return [...record.by ? ["by ", element("b", {}, ...visible(record.by)), "; "] : [], ...cause(record), ...wish(record)];
 	}
 }
 
+/**
+ * cause says what delayed an acquire. The holds of a key cover the whole wait, so they say more than
+ * the holder at its end.
+ * @param {api.Record} record
+ */
+function cause(record) {
+	const blocker = record.blocked_by;
+	const holdsExplain = blocker?.reason === "holder" && record.holders?.length && !record.wants?.take;
+	if (blocker && !holdsExplain) {
+		return visible(blocker.text);
+	}
+	return record.behind ? ["queued behind ", ...client(record.behind), ", an earlier waiter"] : blockers(record);
+}
+
+/**
+ * wish says what a waiter wanted, and its last place in the queue. It leaves out what the row shows anyway.
+ * @param {api.Wait} wait
+ */
+function wish({ wants, place = 1 }) {
+	const parts = [wants?.take && `wanted ${wants.text}`, place > 1 && `place ${place} in the queue`].filter(Boolean);
+	return parts.length ? [element("small", { className: "aside" }, ...visible(parts.join(", ")))] : [];
+}
+
+/** @type {Lookup} */
 const endings = { held: " at that point", kept: ", kept after its run", expired: ", until its lease expired", forced: ", until it was force-released" };
 
-// blockers names the hold that overlapped an acquire longest, and counts the others.
+/**
+ * blockers names the hold that overlapped an acquire longest, and counts the others.
+ * @param {api.Record} record
+ */
 function blockers({ from, holders = [], holder_count: total = holders.length }) {
 	if (!holders.length) {
 		return [];
 	}
+	/** @param {api.PastHold} hold */
 	const overlap = (hold) => Date.parse(hold.until) - Math.max(Date.parse(hold.from), Date.parse(from));
 	const hold = holders.reduce((longest, other) => overlap(other) > overlap(longest) ? other : longest);
 	const length = duration((Date.parse(hold.until) - Date.parse(hold.from)) / 1000);

@@ -18,7 +18,7 @@ const timeStep = (least) => timeSteps.find((step) => step >= least) ?? Math.ceil
 /** @param {number} least */
 function decimalStep(least) {
 	const power = 10 ** Math.floor(Math.log10(least));
-	return [1, 2, 3, 5, 10].map((factor) => factor * power).find((step) => step >= least);
+	return [1, 2, 3, 5].map((factor) => factor * power).find((step) => step >= least) ?? 10 * power;
 }
 
 /** @type {Unit} */

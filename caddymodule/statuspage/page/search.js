@@ -1,3 +1,4 @@
+import { closest, find, findAs } from "./dom.js";
 import { element, visible } from "./format.js";
 import { decodeKey } from "./server.js";
 import { setChildren } from "./update.js";
@@ -9,36 +10,52 @@ import { openView } from "./views.js";
 // How long to wait for the next keystroke, in milliseconds.
 const typingPause = 200;
 
-const form = document.querySelector("#search");
-const section = document.querySelector("#keys");
-const { prefix, holder, delimiter, waiting } = form.elements;
+const form = find("#search");
+const section = find("#keys");
+const [prefix, holder, waiting] = ["prefix", "holder", "waiting"].map((name) => findAs(HTMLInputElement, `input[name=${name}]`));
+const delimiter = findAs(HTMLSelectElement, "select[name=delimiter]");
 
+/** @param {string} name */
 const parameter = (name) => location.search.match(`[?&]${name}=([^&]*)`)?.[1] ?? "";
 
 // selection returns the parameters for /browse.
 export const selection = () => ({ prefix: parameter("prefix"), holder: parameter("holder"), delimiter: parameter("delimiter"), waiting: parameter("waiting") });
 
-// queryOf joins percent-encoded parameters and omits the empty ones.
+/**
+ * queryOf joins percent-encoded parameters and omits the empty ones.
+ * @param {Lookup<string | number | boolean>} parameters
+ */
 export const queryOf = (parameters) => Object.entries(parameters).filter(([, value]) => value).map((pair) => pair.join("=")).join("&");
 
+/** @param {Lookup<string | boolean>} changes */
 const urlWith = (changes) => `?${queryOf({ node: parameter("node"), ...selection(), ...changes })}`;
 
-// prefixLink returns a link that selects the keys with a prefix.
+/**
+ * prefixLink returns a link that selects the keys with a prefix.
+ * @param {string} encodedPrefix
+ * @param {Child[]} children
+ */
 export const prefixLink = (encodedPrefix, ...children) => element("a", { className: "key prefix", href: `${urlWith({ prefix: encodedPrefix })}#keys` }, ...children);
 
-// holderLink returns a link that selects the keys of a holder.
+/**
+ * holderLink returns a link that selects the keys of a holder.
+ * @param {string} encodedHolder
+ * @param {Child[]} children
+ */
 export const holderLink = (encodedHolder, ...children) => element("a", { className: "prefix", href: `${urlWith({ prefix: "", holder: encodedHolder })}#keys` }, ...children);
 
 // showPath renders the prefix, with a link for each group around it.
 function showPath() {
-	const text = prefix.value, links = [prefixLink("", "All keys")];
-	for (let start = 0, end; start < text.length; start = end) {
+	const text = prefix.value;
+	/** @type {Child[]} */
+	const links = [prefixLink("", "All keys")];
+	for (let start = 0, end = 0; start < text.length; start = end) {
 		const found = delimiter.value ? text.indexOf(delimiter.value, start) : -1;
 		end = found < 0 ? text.length : found + delimiter.value.length;
 		const part = visible(text.slice(start, end));
 		links.push(" › ", end < text.length ? prefixLink(encodeURIComponent(text.slice(0, end)), ...part) : element("span", { className: "key" }, ...part));
 	}
-	setChildren(section.querySelector(".path"), ...text ? links : []);
+	setChildren(find(".path", section), ...text ? links : []);
 }
 
 function fillForm() {
@@ -59,9 +76,12 @@ export function revealKeys() {
 	scrollTo(0, 0);
 }
 
-// watchSelection calls onChange whenever the operator selects other keys.
+/**
+ * watchSelection calls onChange whenever the operator selects other keys.
+ * @param {() => void} onChange
+ */
 export function watchSelection(onChange) {
-	let shown = queryOf(selection()), typing;
+	let shown = queryOf(selection()), typing = 0;
 	function sync() {
 		if (shown !== queryOf(selection())) { // Opening a key also adds to the history.
 			shown = queryOf(selection());
@@ -69,10 +89,12 @@ export function watchSelection(onChange) {
 			onChange();
 		}
 	}
+	/** @param {Lookup<string | boolean>} changes */
 	function select(changes) {
 		history.replaceState(null, "", urlWith(changes) + (location.hash || "#keys"));
 		sync();
 	}
+	/** @type {Map<string, string>} */
 	const typed = new Map();
 	for (const field of [prefix, holder]) {
 		field.addEventListener("input", () => {
@@ -88,7 +110,7 @@ export function watchSelection(onChange) {
 	delimiter.addEventListener("change", () => select({ delimiter: encodeURIComponent(delimiter.value) }));
 	waiting.addEventListener("change", () => select({ waiting: waiting.checked }));
 	section.addEventListener("click", (event) => {
-		const link = event.target.closest("a.prefix");
+		const link = closest(event.target, "a.prefix");
 		if (link && !event.ctrlKey && !event.metaKey && !event.shiftKey) {
 			event.preventDefault();
 			history.pushState(null, "", link.getAttribute("href"));
@@ -108,7 +130,7 @@ form.addEventListener("submit", (event) => {
 });
 
 addEventListener("keydown", (event) => {
-	if (event.key === "/" && !event.ctrlKey && !event.metaKey && !event.target.closest("input[type=search], select, dialog[open]")) {
+	if (event.key === "/" && !event.ctrlKey && !event.metaKey && !closest(event.target, "input[type=search], select, dialog[open]")) {
 		event.preventDefault();
 		prefix.focus();
 		prefix.select();

@@ -1,4 +1,5 @@
 import { requestHistory } from "./coverage.js";
+import { find } from "./dom.js";
 import { element, visible } from "./format.js";
 import { keyLink } from "./links.js";
 import { holderLink, selection } from "./search.js";
@@ -10,20 +11,25 @@ import { setChildren } from "./update.js";
 
 const maxRecords = 200, maxKeys = 8;
 
-const suggestions = document.querySelector("#keys .suggestions");
-const past = document.querySelector("#keys .past");
+const suggestions = find("#keys .suggestions");
+const past = find("#keys .past");
 
-// showSuggestions takes the entries that the search has found.
+/**
+ * showSuggestions takes the entries that the search has found.
+ * @param {api.Key[]} entries
+ */
 export async function showSuggestions(entries) {
 	const { prefix, holder } = selection(), text = () => element("span", { className: "key" }, ...visible(decodeKey(prefix)));
 	setChildren(suggestions, ...prefix && !holder && !entries.length
 		? [element("a", { href: `#key=${prefix}` }, "Open the timeline of ", text()), " · ", holderLink(prefix, "Search the holders for ", text())]
 		: []);
-	const response = prefix && !holder ? await requestHistory(`history?prefix=${prefix}&limit=${maxRecords}`).catch(() => null) : null;
+	const response = prefix && !holder ? await requestHistory("history", `prefix=${prefix}&limit=${maxRecords}`).catch(() => null) : null;
 	if (prefix !== selection().prefix) {
 		return;
 	}
 	const keys = new Map(response?.records.map((record) => [encodeKey(record), record]));
-	entries.forEach(({ lock, group }) => keys.delete(encodeKey(lock ?? group)));
+	for (const entry of entries) {
+		keys.delete(encodeKey(entry));
+	}
 	setChildren(past, ...[...keys.values()].slice(0, maxKeys).flatMap((key, index) => [index ? ", " : "In the history: ", keyLink(key)]));
 }

@@ -1,11 +1,13 @@
 import { holdBars, waitBars } from "./bars.js";
 import { drawChart } from "./chart.js";
 import { coverageNote, requestHistory, unknownSpans } from "./coverage.js";
+import { closest, find, within } from "./dom.js";
 import { count, duration, serverNow, timestamp } from "./format.js";
 import { jobNote } from "./jobs.js";
 import { poll } from "./poll.js";
 import { recordID, spanOf, timelineURL, whatCell, whenCell, whoCell, whyCell } from "./records.js";
 import { showRows } from "./rows.js";
+import { failureOf, refreshFailure } from "./server.js";
 import { setChildren } from "./update.js";
 
 // The past of the key in the dialog: a chart, and below it the same records as text. The span in view
@@ -16,16 +18,24 @@ const maxRecords = 200, maxRows = 20;
 // The shortest span in view, in milliseconds.
 const shortestSpan = 4000;
 
-const area = document.querySelector("#timeline");
-const at = (selector) => area.querySelector(selector);
+const area = find("#timeline");
+const at = within(area);
 const chart = at(".chart");
-const job = document.querySelector("#key .job");
+const job = find("#key .job");
 
-// shown is the percent-encoded key, lock its present state and past its history. focus is the span
-// that the operator chose, or null for everything.
+// shown is the percent-encoded key.
 let shown = "";
-let lock = null;
+/**
+ * lock is the key's present state. It is null for a free key, and undefined until it is known.
+ * @type {api.Detail | null | undefined}
+ */
+let lock;
+/** @type {api.History | null} */
 let past = null;
+/**
+ * focus is the span that the operator chose, or null for everything.
+ * @type {Span | null}
+ */
 let focus = null;
 
 async function refresh() {
@@ -41,21 +51,28 @@ async function refresh() {
 		}
 	} catch (error) {
 		// The dialog reports a lost connection and a denial.
-		if (encodedKey === shown && error.status && error.status !== 403) {
+		const { status } = failureOf(error);
+		if (encodedKey === shown && status && status !== 403) {
 			area.hidden = false;
-			setChildren(at(".note"), `Could not refresh the history: ${error.message}.`);
+			setChildren(at(".note"), refreshFailure("history", error));
 		}
 	}
 }
 
-// fetchPast returns the newest records, and those of the chosen span if they are older.
+/** @param {api.History} page */
+const oldestEnd = ({ records }) => Date.parse(records[records.length - 1].until);
+
+/**
+ * fetchPast returns the newest records, and those of the chosen span if they are older.
+ * @param {string} encodedKey
+ */
 async function fetchPast(encodedKey) {
-	const path = `history?key=${encodedKey}&limit=${maxRecords}`;
-	const newest = await requestHistory(path);
-	if (!newest.more || !focus || focus[1] >= Date.parse(newest.records.at(-1).until)) {
+	const query = `key=${encodedKey}&limit=${maxRecords}`;
+	const newest = await requestHistory("history", query);
+	if (!newest.more || !focus || focus[1] >= oldestEnd(newest)) {
 		return newest;
 	}
-	const older = await requestHistory(`${path}&until=${new Date(focus[1] + 1).toISOString()}`);
+	const older = await requestHistory("history", `${query}&until=${new Date(focus[1] + 1).toISOString()}`);
 	return { ...older, records: [...newest.records, ...older.records] };
 }
 
@@ -71,7 +88,7 @@ function draw() {
 		return;
 	}
 	const now = serverNow(), holds = holdBars(past.records, lock, now), waits = waitBars(past.records, lock, now);
-	const [start, end] = padded(focus ?? wholeSpan([...holds, ...waits], now), now);
+	const [start, end] = padded(focus ?? wholeSpan(past, [...holds, ...waits], now), now);
 	const isEmpty = holds.length + waits.length === 0, isNew = area.hidden;
 	area.hidden = false;
 	chart.hidden = at(".controls").hidden = isEmpty;
@@ -79,8 +96,8 @@ function draw() {
 	setChildren(chart, ...drawChart({ holds, waits, unknown: unknownSpans(past), start, end, width }));
 	chart.dataset.span = `${start} ${end}`;
 	setChildren(at(".span"), timestamp(new Date(start)), " to ", ...end < now ? [timestamp(new Date(end))] : ["now"]);
-	at("[name=all]").ariaDisabled = !focus;
-	showRecords(past.records.filter((record) => Date.parse(record.until) >= start && Date.parse(record.from) <= end), start);
+	at("[name=all]").ariaDisabled = String(!focus);
+	showRecords(past, start, end);
 	setChildren(at(".coverage"), ...coverageNote(past));
 	setChildren(job, ...jobNote(shown, lock, past));
 	if (isNew && focus) {
@@ -88,38 +105,62 @@ function draw() {
 	}
 }
 
-// wholeSpan returns the span of all bars. For a scheduled job it goes on until now, so that a missing
-// run shows as a gap.
-function wholeSpan(bars, now) {
-	const end = bars.length && !past.records.some(({ event }) => event === "run") ? Math.max(...bars.map((bar) => bar.until)) : now;
+/**
+ * wholeSpan returns the span of all bars. For a scheduled job it goes on until now, so that a missing
+ * run shows as a gap.
+ * @param {api.History} history
+ * @param {Bar[]} bars
+ * @param {number} now
+ * @returns {Span}
+ */
+function wholeSpan({ records }, bars, now) {
+	const end = bars.length && !records.some(({ event }) => event === "run") ? Math.max(...bars.map((bar) => bar.until)) : now;
 	return [Math.min(end, ...bars.map((bar) => bar.from)), end];
 }
 
-// padded returns a span with some room around it, but none in the future.
+/**
+ * padded returns a span with some room around it, but none in the future.
+ * @param {Span} span
+ * @param {number} now
+ */
 function padded([from, until], now) {
 	const room = Math.max((until - from) / 25, (shortestSpan - (until - from)) / 2);
 	const end = Math.min(until + room, now);
 	return [Math.min(from - room, end - shortestSpan), end];
 }
 
-function showRecords(records, start) {
+/**
+ * @param {api.History} past
+ * @param {number} start
+ * @param {number} end
+ */
+function showRecords(past, start, end) {
+	const records = past.records.filter((record) => Date.parse(record.until) >= start && Date.parse(record.from) <= end);
+	/** @param {api.Record} record */
 	const isChosen = (record) => String(spanOf(record)) === String(focus);
 	const listed = records.filter((record, index) => index < maxRows || isChosen(record));
 	showRows(at("tbody"), listed, recordID, (record) => [whenCell(record), whatCell(record), whoCell(record), whyCell(record)]);
-	listed.forEach((record, index) => at("tbody").rows[index].classList.toggle("chosen", isChosen(record)));
-	const oldest = past.more && new Date(past.records.at(-1).until);
+	for (const [index, record] of listed.entries()) {
+		at("tbody").children[index].classList.toggle("chosen", isChosen(record));
+	}
+	const oldest = past.more && oldestEnd(past);
 	setChildren(at(".note"),
 		records.length > listed.length ? `And ${count(records.length - listed.length, "earlier record")}. Select a bar to see its time. ` : "",
-		...oldest && (!focus || oldest > start) ? ["Records before ", timestamp(oldest), " are not drawn. Press Earlier to see them. "] : [],
+		...oldest && (!focus || oldest > start) ? ["Records before ", timestamp(new Date(oldest)), " are not drawn. Press Earlier to see them. "] : [],
 		past.known_since ? `Past holds appear only if they were scheduled runs, expired, were force-released, or delayed a wait of ${duration(past.long_wait)} or more.` : "");
 }
 
 const refreshNow = poll(refresh, interval);
 
-// showTimeline starts to show a key, or moves to another span of it. An empty key stops it.
+/**
+ * showTimeline starts to show a key, or moves to another span of it. An empty key stops it.
+ * @param {string} encodedKey
+ * @param {Span | null} span
+ */
 export function showTimeline(encodedKey, span) {
 	if (encodedKey !== shown) {
-		lock = past = null;
+		lock = undefined;
+		past = null;
 		area.hidden = true;
 		job.replaceChildren();
 	}
@@ -130,21 +171,38 @@ export function showTimeline(encodedKey, span) {
 	refreshNow();
 }
 
-// showPresent adds the key's holders and queue to the timeline.
+/**
+ * showPresent adds the key's holders and queue to the timeline.
+ * @param {api.Detail | null} response
+ */
 export function showPresent(response) {
 	lock = response;
 	drawUnlessRead();
 }
 
-// Moving within a timeline adds no entry to the browser's history, so Back leaves the key.
+/**
+ * Moving within a timeline adds no entry to the browser's history, so Back leaves the key.
+ * @param {Span | null} span
+ */
 const moveTo = (span) => location.replace(span ? timelineURL(shown, span) : `#key=${shown}`);
-const spanIn = (node) => node.dataset.span.split(" ").map(Number);
 
-// moves has the new start and end for each button, as shares of the span in view.
+/**
+ * @param {HTMLElement} node
+ * @returns {Span}
+ */
+function spanIn({ dataset: { span = "" } }) {
+	const [from, until] = span.split(" ").map(Number);
+	return [from, until];
+}
+
+/**
+ * moves has the new start and end for each button, as shares of the span in view.
+ * @type {Record<string, number[]>}
+ */
 const moves = { backward: [-0.75, 0.25], forward: [0.75, 1.75], in: [0.3, 0.7], out: [-1, 2] };
 
 area.addEventListener("click", ({ target }) => {
-	const bar = target.closest(".track .bar"), name = target.closest("button")?.name;
+	const bar = closest(target, ".track .bar"), name = closest(target, "button")?.getAttribute("name");
 	if (bar) {
 		moveTo(spanIn(bar));
 	} else if (name === "all") {

@@ -1,8 +1,13 @@
+import { closest, findAll } from "./dom.js";
 import { element } from "./format.js";
 
 // Updates that leave the operator's focus and text selection in place.
 
-// setChildren replaces an element's children, unless they would look the same.
+/**
+ * setChildren replaces an element's children, unless they would look the same.
+ * @param {Element} parent
+ * @param {(Child | null)[]} children
+ */
 export function setChildren(parent, ...children) {
 	const next = element("div", {}, ...children);
 	if (next.innerHTML !== parent.innerHTML) {
@@ -10,7 +15,10 @@ export function setChildren(parent, ...children) {
 	}
 }
 
-// keepFocus calls update, which may move, replace, hide or remove the focused element.
+/**
+ * keepFocus calls update, which may move, replace, hide or remove the focused element.
+ * @param {() => void} update
+ */
 export function keepFocus(update) {
 	const restore = rememberFocus();
 	update();
@@ -22,15 +30,16 @@ export function keepFocus(update) {
 // because Enter would then open the wrong key.
 export function rememberFocus() {
 	const focused = document.activeElement;
-	const area = focused?.closest("section, dialog");
+	const area = closest(focused, "section, dialog");
 	return () => {
-		if (!area || focused === document.activeElement && isShown(focused)) {
+		if (!area || !(focused instanceof HTMLElement) || (focused === document.activeElement && isShown(focused))) {
 			return;
 		}
-		const twins = Array.from(area.querySelectorAll(focused.localName)).filter((other) => other.textContent === focused.textContent);
+		const twins = findAll(HTMLElement, focused.localName, area).filter((other) => other.textContent === focused.textContent);
 		area.tabIndex = -1;
 		([focused, ...twins].find(isShown) ?? area).focus({ preventScroll: true });
 	};
 }
 
+/** @param {Element} node */
 const isShown = (node) => node.isConnected && !node.closest("[hidden]");

@@ -1,3 +1,4 @@
+import { find, within } from "./dom.js";
 import { count, element, levelOf, visible } from "./format.js";
 import { keyLink } from "./links.js";
 import { showItems } from "./rows.js";
@@ -6,34 +7,25 @@ import { setChildren } from "./update.js";
 
 // The answer to "is it healthy?". The server finds the problems, and the page only arranges them.
 
-/**
- * @typedef {object} Problem
- * @property {string} code
- * @property {"critical" | "warning" | "info"} severity
- * @property {string} summary
- * @property {string} [advice]
- * @property {string} [detail] a raw error, or figures that change
- * @property {{key: string}[]} [keys]
- * @property {number} [more] how many more of this code the server left out
- */
-
 // Further rows would push the waiters off a phone's first screen. Critical ones are shown anyway.
 const maxRows = 3;
 
 const marks = { good: "✓", warning: "!", bad: "✕" };
 
-const section = document.querySelector("#verdict");
-const at = (selector) => section.querySelector(selector);
+const section = find("#verdict");
+const at = within(section);
 const toggle = at("button");
-const light = document.querySelector("#light");
+const light = find("#light");
 
 /**
- * showHealth renders the problems of a status.
- * @param {{problems: Problem[], active: string, peers: object[]}} status
+ * showHealth renders the problems of a status. Those of jobs come last, and do not count against the cluster.
+ * @param {api.Status} status
  */
-export function showHealth({ problems, active, peers }) {
-	const critical = total(problems.filter(({ severity }) => severity === "critical"));
-	const warnings = total(problems.filter(({ severity }) => severity === "warning"));
+export function showHealth({ problems: all, active, peers }) {
+	const ofCluster = all.filter(({ job }) => !job);
+	const problems = [...ofCluster, ...all.filter(({ job }) => job)];
+	const critical = total(ofCluster.filter(({ severity }) => severity === "critical"));
+	const warnings = total(ofCluster.filter(({ severity }) => severity === "warning"));
 	if (critical + warnings === 0) {
 		const note = peers.length ? active && `${active} is active.` : "This node is active. It has no peers, so there is no failover.";
 		showVerdict({ level: "good", headline: "Healthy", note, problems });
@@ -44,12 +36,12 @@ export function showHealth({ problems, active, peers }) {
 	showVerdict({ level: critical ? "bad" : "warning", headline: counts.filter(Boolean).join(", "), problems });
 }
 
-/** @param {Problem[]} problems */
+/** @param {api.Problem[]} problems */
 const total = (problems) => problems.reduce((sum, { more = 0 }) => sum + 1 + more, 0);
 
 /**
  * showVerdict renders the banner, and repeats its headline in the page's header and title.
- * @param {{level: "good" | "warning" | "bad", headline: string, note?: string, problems?: Problem[]}} verdict
+ * @param {{level: "good" | "warning" | "bad", headline: string, note?: string, problems?: api.Problem[]}} verdict
  */
 export function showVerdict({ level, headline, note = "", problems = [] }) {
 	section.dataset.level = level;
@@ -63,12 +55,12 @@ export function showVerdict({ level, headline, note = "", problems = [] }) {
 	document.title = `${marks[level]} ${headline} · Locks`;
 }
 
-/** @param {Problem} problem */
+/** @param {api.Problem} problem */
 const kindOf = ({ severity, code }) => `${severity} ${code}`;
 
 /**
  * showProblems gives each kind of problem one row.
- * @param {Problem[]} problems
+ * @param {api.Problem[]} problems
  */
 function showProblems(problems) {
 	const kinds = [...new Set(problems.map(kindOf))];
@@ -79,7 +71,7 @@ function showProblems(problems) {
 
 	const extra = section.querySelectorAll(".extra").length;
 	toggle.hidden = extra === 0;
-	setChildren(toggle.firstElementChild, `Show ${extra} more`);
+	setChildren(find("span", toggle), `Show ${extra} more`);
 }
 
 const newRow = () => element("li", {},
@@ -88,18 +80,18 @@ const newRow = () => element("li", {},
 
 /**
  * @param {HTMLElement} row
- * @param {Problem[]} alike
+ * @param {api.Problem[]} alike
  */
 function fillRow(row, alike) {
 	const [first] = alike;
 	const repeats = total(alike) - 1;
 	row.dataset.level = levelOf(first.severity);
-	setChildren(row.querySelector("summary"),
-		element("span", { className: "severity" }, first.severity), " ",
+	setChildren(find("summary", row),
+		element("span", { className: "severity" }, first.job ? "job" : first.severity), " ",
 		element("span", {}, ...visible(first.summary), repeats ? element("span", { className: "size" }, ` +\u00a0${repeats}\u00a0similar`) : null));
 
 	const advice = new Set(alike.map((problem) => problem.advice).filter(Boolean));
-	setChildren(row.querySelector("div"),
+	setChildren(find("div", row),
 		...alike.flatMap(({ summary, detail }, index) => [
 			index ? element("p", {}, ...visible(summary)) : null,
 			...detail ? detail.split("\n").map((line) => element("samp", {}, ...visible(line.trim()))) : [],
@@ -108,9 +100,9 @@ function fillRow(row, alike) {
 		element("p", { className: "size" }, "The manual's troubleshooting page has this as ", element("code", {}, first.code), "."));
 
 	const keys = new Map(alike.flatMap((problem) => problem.keys ?? []).map((key) => [encodeKey(key), key]));
-	setChildren(row.querySelector(".concerned"), ...Array.from(keys.values(), (key) => keyLink(key)));
+	setChildren(find(".concerned", row), ...Array.from(keys.values(), (key) => keyLink(key)));
 }
 
 toggle.addEventListener("click", () => {
-	toggle.ariaExpanded = toggle.ariaExpanded !== "true";
+	toggle.ariaExpanded = String(toggle.ariaExpanded !== "true");
 });

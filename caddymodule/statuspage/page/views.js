@@ -1,8 +1,10 @@
+import { closest, find, findAll } from "./dom.js";
+
 // The page shows one view at a time. The URL's fragment names a view, or a section in it. A key's
 // dialog (#key=…) opens over the view that was shown before.
 
-const views = Array.from(document.querySelectorAll(".view"));
-const tabs = Array.from(document.querySelectorAll("#tabs a"));
+const views = findAll(HTMLElement, ".view");
+const tabs = findAll(HTMLAnchorElement, "#tabs a");
 
 let fragment = "";
 
@@ -16,8 +18,8 @@ export const viewFragment = () => fragment;
 function chosenView() {
 	const name = fragment.slice(1).split("&")[0];
 	const selectsKeys = /[?&](prefix|holder|delimiter|waiting)=/.test(location.search);
-	const named = name && document.getElementById(name)?.closest(".view");
-	return named || document.querySelector(selectsKeys ? "#keys" : "#overview").closest(".view");
+	const named = name && closest(document.getElementById(name), ".view");
+	return named || find(selectsKeys ? ".view:has(#keys)" : "#overview");
 }
 
 // showView matches the page to the URL, and sends the event "viewchange" if that changes the view.
@@ -35,7 +37,7 @@ function showView() {
 		view.hidden = view !== chosen;
 	}
 	for (const tab of tabs) {
-		tab.ariaCurrent = chosen.contains(document.querySelector(tab.hash)) ? "page" : null;
+		tab.ariaCurrent = chosen.contains(find(tab.hash)) ? "page" : null;
 	}
 	scrollTo(0, 0);
 	document.dispatchEvent(new Event("viewchange"));

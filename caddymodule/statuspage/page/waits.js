@@ -1,37 +1,46 @@
 import { client } from "./clients.js";
-import { count, duration, element, noWaitersText, number, viewer } from "./format.js";
+import { find, within } from "./dom.js";
+import { count, duration, element, noWaitersText, number, viewer, visible } from "./format.js";
 import { keyLink } from "./links.js";
 import { holderOrPool, showPools } from "./pools.js";
+import { obstacle } from "./queue.js";
 import { showRows } from "./rows.js";
-import { encodeKey, request } from "./server.js";
+import { encodeKey, failureOf, request } from "./server.js";
 import { setChildren } from "./update.js";
 
 // Who waits for whom now, one key to a row.
 
 const rankingLength = 5;
 
-const at = (selector) => document.querySelector(`#longest ${selector}`);
+const at = within(find("#longest"));
 
-// showWaits fetches and renders the pools and the keys with waiters.
+/**
+ * showWaits fetches and renders the pools and the keys with waiters.
+ * @param {api.Status} status
+ */
 export async function showWaits(status) {
 	try {
-		const [pools, contended] = await Promise.all([request("pools"), request(`contended?limit=${rankingLength}`)]);
+		const [pools, contended] = await Promise.all([request("pools"), request("contended", `limit=${rankingLength}`)]);
 		showPools(pools);
 		showKeys(contended, status);
 	} catch (error) {
-		setChildren(at(".empty"), `Could not refresh the list: ${error.message}.`);
+		setChildren(at(".empty"), `Could not refresh the list: ${failureOf(error).message}.`);
 	}
 }
 
-// showKeys renders a response from /contended. Its two rankings share one table, so that neither
-// a long wait nor a long queue is missed.
+/**
+ * showKeys renders a response from /contended. Its two rankings share one table, so that neither
+ * a long wait nor a long queue is missed.
+ * @param {api.Contended} response
+ * @param {api.Status} status
+ */
 function showKeys(response, status) {
 	const locks = [...new Map([...response.crowded, ...response.longest].map((lock) => [encodeKey(lock), lock])).values()];
 	locks.sort((a, b) => b.longest_wait - a.longest_wait);
 	showRows(at("tbody"), locks, encodeKey, (lock) => [
 		waiters(lock.first_waiter, lock.waiters),
-		keyLink(lock),
-		[...holderOrPool(lock), " ", lock.holders === 1 ? element("small", {}, `for ${duration(lock.held_for)}`) : ""],
+		[keyLink(lock), lock.first?.wants?.take ? element("small", {}, "wants ", ...visible(lock.first.wants.text)) : ""],
+		holderCell(lock),
 		element("b", {}, duration(lock.longest_wait)),
 	]);
 
@@ -41,7 +50,24 @@ function showKeys(response, status) {
 	setChildren(at(".heading .size"), `${count(status.waiting, "waiter")} · ${count(status.holders, "lock")} held`);
 }
 
-// waiters names the first of a queue, and counts the others.
+/**
+ * holderCell names a key's holder. Where that does not explain the wait, it adds the server's reason.
+ * @param {api.Lock} lock
+ */
+function holderCell(lock) {
+	const isExplained = lock.holder && lock.first?.blocked_by?.reason === "holder";
+	return [
+		...holderOrPool(lock), " ",
+		lock.holder && lock.holders === 1 ? element("small", {}, `for ${duration(lock.held_for)}`) : "",
+		...lock.first && !isExplained ? obstacle(lock.first) : [],
+	];
+}
+
+/**
+ * waiters names the first of a queue, and counts the others.
+ * @param {api.Owner | undefined} first
+ * @param {number} total
+ */
 function waiters(first, total) {
 	if (!first) {
 		return count(total, "client");
