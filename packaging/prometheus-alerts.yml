@@ -5,12 +5,13 @@ groups:
   - name: caddy-lock-cluster
     rules:
       - alert: CaddyLockNobodyActive
-        # The second clause fires if no node of a cluster answers any more. The third fires if
-        # Prometheus has seen no node at all for a day.
+        # If only the scrape of the active node fails, its standbys still know that it serves.
         expr: >-
           sum by (job) (caddy_lock_role{role="active"}) == 0
-          or (count by (job) (last_over_time(caddy_lock_role[1d])) unless count by (job) (caddy_lock_role))
-          or (absent(caddy_lock_role) unless on () last_over_time(caddy_lock_role[1d]))
+          unless on (job) (
+          sum by (job, instance) (caddy_lock_problems{code=~"no-active-node|no-majority"}) == 0
+          and on (job, instance) caddy_lock_peer_up == 1
+          )
         for: 30s
         labels:
           severity: critical
@@ -19,6 +20,20 @@ groups:
           summary: >-
             No lock server is active, so no locks are granted. Start any node that is down. If all
             are running, the log of the first node in the peers list says what it is waiting for.
+
+      - alert: CaddyLockNobodyAnswers
+        # The second clause fires if Prometheus has seen no node at all for a day. "for" outlasts
+        # one failed scrape at Prometheus's default interval of a minute.
+        expr: >-
+          (count by (job) (last_over_time(caddy_lock_role[1d])) unless count by (job) (caddy_lock_role))
+          or (absent(caddy_lock_role) unless on () last_over_time(caddy_lock_role[1d]))
+        for: 90s
+        labels:
+          severity: critical
+        annotations:
+          summary: >-
+            Prometheus gets metrics from no lock server, so all may be down. If `caddylock ping`
+            finds an active one, see the error in Prometheus's list of targets.
 
       - alert: CaddyLockSeveralActive
         expr: sum by (job) (caddy_lock_role{role="active"}) > 1
@@ -235,7 +250,7 @@ groups:
             that node's log.
 
   # These cover every problem in the status that no other alert names in its annotations, such as a
-  # certificate near its end or a failing job.
+  # certificate near its end.
   - name: caddy-lock-problems
     rules:
       - alert: CaddyLockCriticalProblem
@@ -254,7 +269,7 @@ groups:
       - alert: CaddyLockProblem
         expr: >-
           max by (job, code) (
-          caddy_lock_problems{severity="warning",code!~"peer-unreachable|no-spare-voter|journal-fails|storage-fails|decisions-lost|nodes-differ|switch-pending|shared-locks-blocked|copy-withheld|standby-behind|repeated-failovers|handoffs-fail|job-overdue|holders-die|client-near-limit"}
+          caddy_lock_problems{severity="warning",code!~"peer-unreachable|no-spare-voter|journal-fails|storage-fails|decisions-lost|nodes-differ|switch-pending|shared-locks-blocked|copy-withheld|standby-behind|repeated-failovers|handoffs-fail|job-failing|job-overdue|holders-die|client-near-limit"}
           ) > 0
         for: 5m
         labels:
@@ -278,6 +293,17 @@ groups:
           summary: >-
             A client has been waiting for a lock for {{ $value | humanizeDuration }}.
             `caddylock ls --waiting` lists the keys, and `caddylock show KEY` shows the holders.
+
+      - alert: CaddyLockJobFailing
+        expr: max by (job, key) (caddy_lock_job_failing) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          problem: job-failing
+          summary: >-
+            The last run of the job with the key {{ $labels.key }} failed, or its lease expired.
+            `caddylock history KEY` shows where it ran.
 
       - alert: CaddyLockJobDidNotRun
         expr: >-

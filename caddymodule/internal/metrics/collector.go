@@ -140,6 +140,7 @@ func (s sink) load(stats *replication.Stats) {
 
 func (s sink) monitored(keys []replication.MonitoredKey) {
 	for _, k := range keys {
+		s.flag(metricJobFailing, k.Failing(), k.Key)
 		s.gauge(metricLastGrant, float64(max(0, k.LastGrant.UnixMilli()))/1000, k.Key)
 		s.gauge(metricLastSuccess, float64(max(0, k.LastSuccess.UnixMilli()))/1000, k.Key)
 		s.gauge(metricMonitoredSince, float64(k.Since.UnixMilli())/1000, k.Key)

@@ -1,7 +1,9 @@
 package metrics
 
 import (
+	"maps"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -27,5 +29,28 @@ func TestQuorumGauges(t *testing.T) {
 				t.Errorf("%+v: %s is %v, want %v", q, name, got, want[name])
 			}
 		}
+	}
+}
+
+func TestEachJobHasItsOwnFailingGauge(t *testing.T) {
+	t.Parallel()
+	jobs := []replication.MonitoredKey{{Key: "a/sync", LastFailure: time.Unix(1, 0)}, {Key: "b/sync"}}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) { sink(out).monitored(jobs) }))
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	got := make(map[string]float64)
+	for _, family := range families {
+		if family.GetName() == "caddy_lock_job_failing" {
+			for _, m := range family.GetMetric() {
+				got[m.GetLabel()[0].GetValue()] = m.GetGauge().GetValue()
+			}
+		}
+	}
+	if want := map[string]float64{"a/sync": 1, "b/sync": 0}; !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

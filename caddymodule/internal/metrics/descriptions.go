@@ -26,6 +26,7 @@ var (
 	metricDeadlocks   = describe("possible_deadlocks", "Circles of clients that have waited for each other for some seconds. Only the active node finds them.")
 	metricLimits      = describe("limit_refusals_total", "Requests and connections rejected at a limit, by limit.", "limit")
 
+	metricJobFailing     = describe("job_failing", "Whether the job of a monitored key has failed, or lost its lease, in its last run.", "key")
 	metricLastSuccess    = describe("last_success_timestamp_seconds", "Unix time at which the job of a monitored key last reported a success, or 0 if it never has.", "key")
 	metricLastGrant      = describe("last_grant_timestamp_seconds", "Unix time of the last grant of a monitored key by any node, or 0 if it was never granted.", "key")
 	metricMonitoredSince = describe("monitored_since_timestamp_seconds", "Unix time at which the monitoring of a key began.", "key")

@@ -41,6 +41,9 @@ func alerts(t *testing.T) (rules []rulefmt.Rule) {
 
 // healthy is a two-node cluster for which no alert should fire.
 const healthy = `
+	caddy_lock_problems{job="lock", instance="b", code="no-active-node", severity="critical"} 0x40
+	caddy_lock_problems{job="lock", instance="b", code="no-majority", severity="critical"} 0x40
+	caddy_lock_job_failing{job="lock", instance="a", key="k"} 0x40
 	caddy_lock_problems{job="lock", instance="a", code="job-failing", severity="warning"} 0x40
 	caddy_lock_role{job="lock", instance="a", role="active"}  1x40
 	caddy_lock_role{job="lock", instance="a", role="standby"} 0x40
@@ -84,14 +87,26 @@ var scenarios = map[string]struct {
 		`caddy_lock_problems{job="lock", instance="a", code="certificate-expired", severity="critical"} 1x40
 		caddy_lock_problems{job="lock", instance="b", code="certificate-expired", severity="critical"} 1x40`, []string{"CaddyLockCriticalProblem"},
 	},
-	"a job fails":                       {`caddy_lock_problems{job="lock", instance="a", code="job-failing", severity="warning"} 1x40`, []string{"CaddyLockProblem"}},
+	"a certificate is near its end": {
+		`caddy_lock_problems{job="lock", instance="a", code="certificate-expiring", severity="warning"} 1x40`, []string{"CaddyLockProblem"},
+	},
+	"a job fails": {
+		`caddy_lock_problems{job="lock", instance="a", code="job-failing", severity="warning"} 1x40
+		caddy_lock_job_failing{job="lock", instance="a", key="k"} 1x40`, []string{"CaddyLockJobFailing"},
+	},
+	"the active node is not scraped, but its standby reaches it": {`caddy_lock_role{job="lock", instance="a", role="active"} 1x20 stale`, nil},
+	"the active node is gone, and its standby still waits for it": {
+		`caddy_lock_role{job="lock", instance="a", role="active"} 1x20 stale
+		caddy_lock_peer_up{job="lock", instance="b", peer="a:7301"} 0x40`, []string{"CaddyLockNobodyActive", "CaddyLockPeerDown"},
+	},
 	"a problem has an alert of its own": {`caddy_lock_problems{job="lock", instance="a", code="peer-unreachable", severity="warning"} 1x40`, nil},
 	"an upgrade is under way":           {`caddy_lock_problems{job="lock", instance="a", code="versions-differ", severity="info"} 1x40`, nil},
 	"no node is active": {
-		`caddy_lock_role{job="lock", instance="a", role="active"} 0x40`, []string{"CaddyLockNobodyActive"},
+		`caddy_lock_role{job="lock", instance="a", role="active"} 0x40
+		caddy_lock_problems{job="lock", instance="b", code="no-active-node", severity="critical"} 1x40`, []string{"CaddyLockNobodyActive"},
 	},
 	"another cluster does not answer any more": {
-		`caddy_lock_role{job="other", instance="a", role="active"} 1x20 _x20`, []string{"CaddyLockNobodyActive"},
+		`caddy_lock_role{job="other", instance="a", role="active"} 1x20 _x20`, []string{"CaddyLockNobodyAnswers"},
 	},
 	"both are active": {
 		`caddy_lock_role{job="lock", instance="b", role="active"} 1x40`, []string{"CaddyLockSeveralActive"},
@@ -164,6 +179,7 @@ var scenarios = map[string]struct {
 	"a standby is cut off from the majority": {`caddy_lock_quorum_majority_lost{job="lock", instance="b"} 1x40`, nil},
 	"the majority is lost": {
 		`caddy_lock_role{job="lock", instance="a", role="active"} 0x40
+		caddy_lock_problems{job="lock", instance="b", code="no-majority", severity="critical"} 1x40
 		caddy_lock_quorum_majority_lost{job="lock", instance="a"} 1x40
 		caddy_lock_quorum_majority_lost{job="lock", instance="b"} 1x40`, []string{"CaddyLockNobodyActive", "CaddyLockMajorityLost"},
 	},
@@ -223,17 +239,47 @@ func TestAlertsFireWhenTheyShould(t *testing.T) {
 			}
 		})
 	}
-	t.Run("nothing is scraped", func(t *testing.T) {
-		if !isFiring(t, &rules[0], nil) {
-			t.Errorf("%s did not fire", rules[0].Alert)
+}
+
+func TestOnlyLastingSilenceOfASingleNodeFires(t *testing.T) {
+	for values, want := range map[string][]string{
+		"1x20 stale 1x20":   nil,
+		"_ 1x40":            nil,
+		"1x20 stale _ 1x20": {"CaddyLockNobodyAnswers"},
+		"_x40":              {"CaddyLockNobodyAnswers"},
+	} {
+		data := scraped(t, `caddy_lock_role{job="lock", instance="a", role="active"} `+values)
+		var fired []string
+		for _, rule := range alerts(t) {
+			if everFires(t, &rule, data) {
+				fired = append(fired, rule.Alert)
+			}
 		}
-	})
-	t.Run("no cluster answers any more", func(t *testing.T) {
-		gone := scraped(t, `caddy_lock_role{job="lock", instance="a", role="active"} 1x20 _x20`)
-		if !isFiring(t, &rules[0], gone) {
-			t.Errorf("%s did not fire", rules[0].Alert)
+		if !slices.Equal(fired, want) {
+			t.Errorf("scrapes %q: got the alerts %q, want %q", values, fired, want)
 		}
-	})
+	}
+}
+
+func TestEachFailingJobHasOneAlertWithItsKey(t *testing.T) {
+	want := []string{"a/1", "a/2", "a/3", "b/1", "b/2", "b/3"}
+	data := scraped(t, healthy)
+	for _, key := range want {
+		for _, node := range []string{"a", "b"} {
+			data = append(data, scraped(t, `caddy_lock_job_failing{job="lock", instance="`+node+`", key="`+key+`"} 1x40`)...)
+		}
+	}
+
+	var got []string
+	for _, rule := range alerts(t) {
+		for _, sample := range evaluate(t, &rule, data, endOfData) {
+			got = append(got, sample.Metric.Get("key"))
+		}
+	}
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
+		t.Errorf("got alerts for the keys %q, want %q", got, want)
+	}
 }
 
 func TestEveryAlertHasScenario(t *testing.T) {
@@ -256,15 +302,13 @@ func replace(all, overrides series) series {
 	return all
 }
 
-var labelUsed = regexp.MustCompile(`\$labels\.(\w+)`)
+const endOfData = 40 * time.Minute
 
-// isFiring reports whether the rule fires at the end of the data. It also checks that the rule
-// fires only once, that the labels in its summary exist, and that a displayed increase, which
-// Prometheus extrapolates, is a whole number.
-func isFiring(t *testing.T, rule *rulefmt.Rule, data series) bool {
+// evaluate returns the result of a rule's expression at a time since the first sample.
+func evaluate(t *testing.T, rule *rulefmt.Rule, data series, at time.Duration) promql.Vector {
 	t.Helper()
 	engine := promql.NewEngine(promql.EngineOpts{MaxSamples: 100000, Timeout: time.Minute, Parser: promParser})
-	query, err := engine.NewInstantQuery(t.Context(), data, nil, rule.Expr, time.Unix(0, 0).Add(40*time.Minute))
+	query, err := engine.NewInstantQuery(t.Context(), data, nil, rule.Expr, time.Unix(0, 0).Add(at))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -273,6 +317,32 @@ func isFiring(t *testing.T, rule *rulefmt.Rule, data series) bool {
 	if err != nil {
 		t.Fatalf("%s: %v", rule.Alert, err)
 	}
+	return found
+}
+
+// everFires reports whether a rule's expression ever holds for as long as the rule demands.
+func everFires(t *testing.T, rule *rulefmt.Rule, data series) bool {
+	t.Helper()
+	const step = 15 * time.Second
+	var pendingSince time.Duration
+	for at := time.Duration(0); at <= endOfData; at += step {
+		if len(evaluate(t, rule, data, at)) == 0 {
+			pendingSince = at + step
+		} else if at-pendingSince >= time.Duration(rule.For) {
+			return true
+		}
+	}
+	return false
+}
+
+var labelUsed = regexp.MustCompile(`\$labels\.(\w+)`)
+
+// isFiring reports whether the rule fires at the end of the data. It also checks that the rule
+// fires only once, that the labels in its summary exist, and that a displayed increase, which
+// Prometheus extrapolates, is a whole number.
+func isFiring(t *testing.T, rule *rulefmt.Rule, data series) bool {
+	t.Helper()
+	found := evaluate(t, rule, data, endOfData)
 	if len(found) > 1 {
 		t.Errorf("%s fires %d times: %s", rule.Alert, len(found), found)
 	}
