@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs one check of the TypeScript client: tools, test, lint, api, record, driver, example, package or bench.
+# Runs one check of the TypeScript client: tools, install, test, lint, api, record, driver, example, package or bench.
 set -eu
 cd "$(dirname "$0")"
 PATH=$PWD/node_modules/.bin:$PATH
@@ -63,6 +63,9 @@ case ${1-} in
 tools)
 	tools
 	;;
+install)
+	prepare .
+	;;
 test)
 	prepare . examples
 	find_server
@@ -113,7 +116,7 @@ bench)
 	node bench/main.js
 	;;
 *)
-	echo "usage: check.sh tools|test|lint|api|record SOURCE DEST|driver|example|package|bench" >&2
+	echo "usage: check.sh tools|install|test|lint|api|record SOURCE DEST|driver|example|package|bench" >&2
 	exit 2
 	;;
 esac
