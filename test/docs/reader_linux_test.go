@@ -76,7 +76,9 @@ func (r *reader) install(name, text string) {
 // startServer starts the server of the quick start, with any further sites.
 func (r *reader) startServer(sites ...string) {
 	r.t.Helper()
-	r.save("Caddyfile", readFile(r.t, repository, "caddyfile.example")+strings.Join(sites, "\n"))
+	pagePort := strings.TrimPrefix(ports.Free(r.t), "127.0.0.1")
+	example := strings.ReplaceAll(readFile(r.t, repository, "caddyfile.example"), ":7311", pagePort)
+	r.save("Caddyfile", example+strings.Join(sites, "\n"))
 	r.run("caddy start")
 }
 
