@@ -9,7 +9,7 @@
 #                              unless they name another configuration
 #
 # Needs only Go and git. If Go is older than the release below, the script fetches that release,
-# unless GOTOOLCHAIN is set.
+# unless GOTOOLCHAIN is set. On Windows, run it in Git Bash; the programs end in .exe there.
 set -eu
 
 # The server is built with this Go release or a newer one. .ci/vulnerabilities checks that it has no
@@ -22,7 +22,12 @@ OLDEST_GO=1.26
 MODULE=github.com/caddylock/caddylock
 UNSET="Unset it in the environment or with 'go env -u GOTOOLCHAIN'"
 
-here=$(cd "$(dirname "$0")" && pwd)
+# In Git Bash, only "pwd -W" prints a path that Go and git understand. Other shells reject the option.
+here=$(cd "$(dirname "$0")" && { pwd -W 2>/dev/null || pwd; })
+# Programs that are up to date run without Go.
+suffix=$(GOTOOLCHAIN=local go env GOEXE 2>/dev/null || true)
+caddy=$here/caddy$suffix
+caddylock=$here/caddylock$suffix
 
 fail() {
 	echo "xcaddy.sh: $*" >&2
@@ -74,8 +79,8 @@ warn_of_old_go() {
 # up_to_date succeeds if both programs exist and ./caddy, which is built last, is newer than all
 # sources.
 up_to_date() {
-	[ -x "$here/caddy" ] && { [ -x "$here/caddylock" ] || [ -x "$here/caddylock.exe" ]; } &&
-		[ -z "$(find "$here" -newer "$here/caddy" \
+	[ -x "$caddy" ] && [ -x "$caddylock" ] &&
+		[ -z "$(find "$here" -newer "$caddy" \
 			\( -name '*.go' ! -name '*_test.go' -o -name go.mod -o -name go.sum -o -name xcaddy.sh \
 			-o -path '*/statuspage/page/*' \) \
 			-print | head -n 1)" ]
@@ -132,13 +137,13 @@ build() {
 	GOOS=$(go env GOHOSTOS) GOARCH=$(go env GOHOSTARCH) GOBIN="$tools" \
 		go install "github.com/caddyserver/xcaddy/cmd/xcaddy@$XCADDY" ||
 		fail "could not install xcaddy $XCADDY; see the message above"
-	(get_module_from_here && cd "$here" && "$tools/xcaddy" build "$CADDY" --output "$here/caddy" \
+	(get_module_from_here && cd "$here" && "$tools/xcaddy" build "$CADDY" --output "$caddy" \
 		--with "github.com/mholt/caddy-l4@$CADDY_L4" \
 		--with "$(plugin_module)") ||
 		fail "the build failed; see the message above"
 	rm -rf "$tools"
 	trap - EXIT INT TERM
-	echo "Built the server $here/caddy and the command $here/caddylock$(go env GOEXE)" >&2
+	echo "Built the server $caddy and the command $caddylock" >&2
 	warn_of_old_go
 }
 
@@ -150,7 +155,7 @@ run)
 	shift
 	up_to_date || build
 	names_config "$@" || set -- --config "$here/caddyfile.example" --adapter caddyfile "$@"
-	exec "$here/caddy" run "$@"
+	exec "$caddy" run "$@"
 	;;
 *)
 	fail "unknown argument '$1'; use './xcaddy.sh' to build or './xcaddy.sh run [args]' to build and run"

@@ -58,7 +58,7 @@ compile() {
 	XCADDY_GO_BUILD_FLAGS="-ldflags '-w -s -X $name'" quietly ./xcaddy.sh
 	mkdir -p "$bin"
 	mv "caddylock$(go env GOEXE)" "$bin"
-	mv caddy "$bin/caddylock-server$(go env GOEXE)"
+	mv "caddy$(go env GOEXE)" "$bin/caddylock-server$(go env GOEXE)"
 }
 
 # keep_words_whole PAGE… stops man from splitting commands and flags across lines. The register HY

@@ -23,7 +23,8 @@ esac
 case "$*" in
 "env GOVERSION") echo "go$release" ;;
 "env GOTOOLCHAIN") echo "$chosen" ;;
-build*) echo "$release" >caddylock ;;
+"env GOEXE") echo "$SUFFIX" ;;
+build*) echo "$release" >"caddylock$SUFFIX" ;;
 install*) printf '#!/bin/sh\necho "%s" >"$4"\n' "$release" >"$GOBIN/xcaddy"; chmod +x "$GOBIN/xcaddy" ;;
 esac
 `
@@ -78,6 +79,24 @@ func TestBuildUsesPinnedOrNewerGo(t *testing.T) {
 		release, output := build(t, dir, c.environ)
 		if release != c.release || !strings.Contains(output, c.wantOutput) || c.wantOutput == "" && strings.Contains(output, "warning") {
 			t.Errorf("%s: built with %q, want %q and %q in\n%s", c.name, release, c.release, c.wantOutput, output)
+		}
+	}
+}
+
+func TestProgramsForWindowsEndInExe(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	install(t, filepath.Join(dir, "xcaddy.sh"), source(t, "xcaddy.sh"))
+	install(t, filepath.Join(dir, "bin", "go"), fakeGo)
+	cmd := exec.Command(filepath.Join(dir, "xcaddy.sh"))
+	cmd.Env = []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "INSTALLED=1.99.0", "SUFFIX=.exe"}
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	for _, program := range []string{"caddy.exe", "caddylock.exe"} {
+		if _, err := os.Stat(filepath.Join(dir, program)); err != nil {
+			t.Error(err)
 		}
 	}
 }
