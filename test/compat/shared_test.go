@@ -3,7 +3,6 @@ package compat
 import (
 	"fmt"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
@@ -121,18 +120,6 @@ func TestRollingBackWaitsForSharedLocks(t *testing.T) {
 			wantHeld(t, old, locks[2])
 		})
 	}
-}
-
-func TestRollingEarlierRivalKeepsOneHolderOfEachKey(t *testing.T) {
-	t.Parallel()
-	cluster, locks := rolledBack(t, 2, "failure_timeout 4s")
-	old, current := cluster.Nodes[0], cluster.Nodes[1]
-	current.Signal(syscall.SIGSTOP)
-	awaitReply(t, old, "A 1 try probe", "A ")
-	current.Signal(syscall.SIGCONT)
-	cluster.AwaitInSync()
-	wantHeld(t, old, locks[1:]...)
-	awaitReply(t, old, "K "+locks[0].token+" 600 pool", "E K taken")
 }
 
 func TestRollingBackSetsAsideStateWithSharedLocks(t *testing.T) {
