@@ -37,6 +37,9 @@ func (p *process) wantAddressTaken(listen string, owner *process, ownerAddr stri
 }
 
 func TestProcessCannotUseClaimedAddress(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("this needs the address 127.0.0.2, and claims that notice overlapping addresses")
+	}
 	effort.SkipUnlessFull(t, "starts many processes")
 	t.Parallel()
 	one, two := newHome(t), newHome(t)

@@ -16,7 +16,8 @@ caddylock=$root/caddylock
 [[ -z ${CADDY:-} ]] || caddylock=caddylock
 folder=
 temporary=
-declare -A pids=()
+# The index is the number of a node. This script must run under the bash 3.2 of macOS.
+pids=()
 
 fail() {
 	echo "three-nodes.sh: $*" >&2
@@ -85,7 +86,7 @@ start() {
 	# env execs caddy, so $! is caddy's PID.
 	env XDG_DATA_HOME="$folder/$node/data" XDG_CONFIG_HOME="$folder/$node/config" \
 		"$caddy" run --config "$folder/$node/Caddyfile" --adapter caddyfile >>"$folder/$node/log" 2>&1 &
-	pids[$node]=$!
+	pids[node]=$!
 }
 
 # wait_for waits until the lock server of a node listens.
@@ -117,7 +118,7 @@ check_ports() {
 stop_all() {
 	trap - EXIT INT TERM
 	local pid
-	for pid in "${pids[@]}"; do
+	for pid in "${pids[@]-}"; do
 		kill "$pid" 2>/dev/null || true
 	done
 	wait || true

@@ -120,7 +120,7 @@ func TestAddressBelongsToOneProcess(t *testing.T) {
 		if runtime.GOOS != "linux" && c.refused && strings.Contains(c.theirs, "tcp") {
 			continue
 		}
-		dir := t.TempDir()
+		dir := ports.SocketDir(t)
 		fill := strings.NewReplacer("PORT", newPort(t), "OTHER", newPort(t), "DIR", dir, "NAME", filepath.Base(dir)).Replace
 		if strings.Contains(fill(c.ours), "localhost") && !resolves(t, "localhost", "127.0.0.1") {
 			continue
@@ -149,7 +149,7 @@ func resolves(t *testing.T, name, want string) bool {
 
 func TestConcurrentClaimsHaveOneWinner(t *testing.T) {
 	t.Parallel()
-	port, next, dir := newPort(t), newPort(t), t.TempDir()
+	port, next, dir := newPort(t), newPort(t), ports.SocketDir(t)
 	var others []*claimer
 	for i := range 12 {
 		words := []string{"tcp", "127.0.0.1:" + port, "tcp", ":" + next, "unix", dir + "/lock.sock"}
@@ -173,7 +173,7 @@ func TestConcurrentClaimsHaveOneWinner(t *testing.T) {
 
 func TestClaimEndsWithProcess(t *testing.T) {
 	t.Parallel()
-	port, dir := newPort(t), t.TempDir()
+	port, dir := newPort(t), ports.SocketDir(t)
 	words := []string{"tcp", ":" + port, "unix", dir + "/lock.sock"}
 	o := startClaimer(t, words...)
 	if got := o.result(t); got != "<nil>" {
@@ -227,7 +227,7 @@ func TestFailedTakeReleasesOnlyNewClaims(t *testing.T) {
 			t.Cleanup(func() { _ = listener.Close() })
 		},
 	} {
-		dir := t.TempDir()
+		dir := ports.SocketDir(t)
 		sockets := func(names string) (words []string) {
 			for _, name := range names {
 				words = append(words, "unix", dir+"/"+string(name))
@@ -265,7 +265,7 @@ func TestErrorNamesInvalidAddress(t *testing.T) {
 // Other programs, and releases of this one that make no claims, can share an address.
 func TestListenerWithoutClaimIsDetected(t *testing.T) {
 	t.Parallel()
-	for network, listen := range map[string]string{"tcp": "127.0.0.1:0", "unix": t.TempDir() + "/lock.sock"} {
+	for network, listen := range map[string]string{"tcp": "127.0.0.1:0", "unix": ports.SocketDir(t) + "/lock.sock"} {
 		listener, err := net.Listen(network, listen)
 		if err != nil {
 			t.Fatal(err)
