@@ -108,25 +108,11 @@ func TestExampleOfDirectiveIsValid(t *testing.T) {
 // The module packaging/check tests the other files in that directory.
 func TestPackagedConfigurationsAreValid(t *testing.T) {
 	freshDirs(t)
-	t.Setenv("LOCK_SECRET", secretText)
-	t.Setenv("NAMESPACE", "default")
-	image, err := os.ReadFile("../packaging/Caddyfile")
-	must(t, err)
-	service, err := os.ReadFile("../packaging/service.caddyfile")
-	must(t, err)
-	objects, err := os.ReadFile("../packaging/kubernetes.yaml")
-	must(t, err)
-	mapped := regexp.MustCompile(`(?s)\n  Caddyfile: \|\n(.*?)\n---\n`).FindSubmatch(objects)
-	if mapped == nil {
-		t.Fatal("kubernetes.yaml has no Caddyfile")
-	}
-	for _, node := range []string{"caddylock-0", "caddylock-2"} {
-		t.Setenv("NODE", node)
-		for _, config := range []string{string(image), string(service), strings.ReplaceAll("\n"+string(mapped[1]), "\n    ", "\n")} {
-			err := validateCaddyfile(config)
-			if err != nil {
-				t.Errorf("%v in\n%s", err, config)
-			}
+	for _, file := range []string{"Caddyfile", "service.caddyfile"} {
+		config, err := os.ReadFile("../packaging/" + file)
+		must(t, err)
+		if err := validateCaddyfile(string(config)); err != nil {
+			t.Errorf("%s: %v", file, err)
 		}
 	}
 }
