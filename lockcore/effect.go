@@ -17,8 +17,8 @@ const (
 	Queued
 	// TimedOut answers an acquire whose wait ended without a grant.
 	TimedOut
-	// Withdrawn records that a waiter was cancelled or refused. It has no reply. For a cancel, Age is
-	// how long it waited.
+	// Withdrawn records that a waiter was cancelled or refused. It has no reply. For a cancel or a
+	// removal, Age is how long it waited.
 	Withdrawn
 	// Abandoned records that a waiter ended because it had no connection. It has no reply. Age is
 	// how long it had waited when it lost the connection, and Wait how long ago that was.
@@ -100,6 +100,8 @@ const (
 	WrongLimit
 	// QueueFull means that the acquire would have to wait behind its own [Acquire.MaxQueue].
 	QueueFull
+	// Removed means that [Table.Remove] has ended the acquire.
+	Removed
 )
 
 // Effect is one decision of a table. It is valid until the next call to the table.
@@ -141,6 +143,8 @@ type Effect struct {
 	// Final reports whether the holder has said that it is done, with [Keep.Final] (Granted, Regranted,
 	// Kept) or with [Release.Final] (Released).
 	Final bool
+	// Take is the number of members that the acquire of a pool needs, in an effect that ends its wait.
+	Take uint8
 	// Holders is the number of holders, or of waiters in line if it describes one of them (Identified).
 	Holders int32
 	// Age is how long the acquire was queued (Granted, TimedOut) or the key was held (Released,

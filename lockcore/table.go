@@ -72,6 +72,8 @@ type Table struct {
 	// lockMemory and waiterMemory are the amounts reported to Limits.Memory.
 	lockMemory, waiterMemory reservation
 	monitored                []monitoredKey
+	// removals is nil unless a waiter was recently removed.
+	removals []removal
 	// shortened has the holders whose leases another identity has shortened.
 	shortened shrinkingMap[*lock, shortening]
 	pasts     forgottenKeys
@@ -177,7 +179,9 @@ func (t *Table) Acquire(now Instant, a *Acquire) []Effect {
 	t.begin(now)
 	sum := t.locks.sum(a.Key)
 	l := t.locks.lookUp(a.Key, sum)
-	if a.WrongLimit && (l == nil || t.holderByAcquire(l, a.Owner, a.Tag) == nil) {
+	if t.removals != nil && t.WasRemoved(now, a) {
+		t.emit(refuse(a, Removed))
+	} else if a.WrongLimit && (l == nil || t.holderByAcquire(l, a.Owner, a.Tag) == nil) {
 		t.refuseLimit(l, a)
 	} else if a.ResendOnly && !t.knows(l, a.Owner, a.Tag) {
 		t.emit(refuse(a, NotResent))
@@ -252,7 +256,7 @@ func (t *Table) Cancel(now Instant, c *Cancel) []Effect {
 	t.begin(now)
 	if l := t.locks.find(c.Key); l != nil {
 		if w := t.findWaiter(l, c.Owner, c.Target); w != nil {
-			t.emit(Effect{Kind: Withdrawn, Owner: w.owner, Acquire: w.tag, Key: t.key(l), Limit: w.limit, Age: t.ageTime(now).Since(w.queued)})
+			t.emit(t.withdrawal(now, w))
 			t.dequeue(w)
 			t.grantWaiters(now, l)
 		} else if holder := t.holderByAcquire(l, c.Owner, c.Target); holder != nil {

@@ -170,7 +170,7 @@ func (t *Table) timeOut(now Instant, w *waiter) {
 	l := t.lockOf(w)
 	t.reply(w, Effect{
 		Kind: TimedOut, Tag: w.tag, Owner: w.owner, Acquire: w.tag, Key: t.key(l), Limit: w.limit,
-		Waited: true, Age: t.ageTime(now).Since(w.queued),
+		Waited: true, Age: t.ageTime(now).Since(w.queued), Take: t.takeOf(w),
 	})
 	t.dequeue(w)
 	t.noteUnblocked(l)
@@ -184,7 +184,7 @@ func (t *Table) abandon(now Instant, w *waiter) {
 	left = max(t.ageTime(left), w.queued)
 	t.emit(Effect{
 		Kind: Abandoned, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Limit: w.limit,
-		Age: left.Since(w.queued), Wait: t.ageTime(now).Since(left),
+		Age: left.Since(w.queued), Wait: t.ageTime(now).Since(left), Take: t.takeOf(w),
 	})
 	t.dequeue(w)
 }

@@ -61,9 +61,20 @@ func (n *Node) ForceRelease(key string, token uint64) (Lock, error) {
 
 // ForceReleaseFor is like ForceRelease, and names the operator in the audit trail.
 func (n *Node) ForceReleaseFor(key string, token uint64, by Requester) (Lock, error) {
-	var lock Lock
+	return decideForOperator(n, func() (Lock, error) { return n.shards.ForceRelease(key, token, by) })
+}
+
+// RemoveWaiter ends the wait of the acquire that has this ID in the queue of a key or a pool, and returns it
+// as it was. Its client gets the refusal "denied". The errors match [ErrNotActive] or [ErrNotWaiting].
+func (n *Node) RemoveWaiter(key, id string, by Requester) (Waiter, error) {
+	return decideForOperator(n, func() (Waiter, error) { return n.shards.RemoveWaiter(key, id, by, n.trail.RecordRemoval) })
+}
+
+// decideForOperator returns the result of a shard's decision, once the journal and any quorum have it.
+func decideForOperator[T any](n *Node, decide func() (T, error)) (T, error) {
+	var result, none T
 	err := n.retryWhileFrozen(n.env.Context, func() (err error) {
-		lock, err = n.shards.ForceRelease(key, token, by)
+		result, err = decide()
 		if errors.Is(err, shards.ErrNotDeciding) {
 			return engine.NotActiveError(n.engine().Following())
 		}
@@ -71,12 +82,12 @@ func (n *Node) ForceReleaseFor(key string, token uint64, by Requester) (Lock, er
 	})
 
 	if err == nil && !n.store.Journal.Commit() {
-		return Lock{}, fmt.Errorf("%w: the journal has not recorded the result; look at the key again", ErrNotActive)
+		return none, fmt.Errorf("%w: the journal has not recorded the result; look at the key again", ErrNotActive)
 	}
 	if !errors.Is(err, ErrNotActive) && !n.engine().AwaitCommit() {
-		return Lock{}, fmt.Errorf("%w: no majority has confirmed the result; look at the key again", ErrNotActive)
+		return none, fmt.Errorf("%w: no majority has confirmed the result; look at the key again", ErrNotActive)
 	}
-	return lock, err
+	return result, err
 }
 
 // frozenRetryDelay is the time between two tries of an operator's request.

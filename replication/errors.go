@@ -40,4 +40,6 @@ var (
 	ErrNotHeld = shards.ErrNotHeld
 	// ErrTaken means that the key is held with another token.
 	ErrTaken = shards.ErrTaken
+	// ErrNotWaiting means that a queue has no waiter with the given ID.
+	ErrNotWaiting = shards.ErrNotWaiting
 )

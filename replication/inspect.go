@@ -21,6 +21,9 @@ func (n *Node) Status() Status { return n.engine().Status() }
 // for.
 func (n *Node) Lock(key string) (lock Lock, queue []Waiter, ok bool) { return n.shards.Inspect(key) }
 
+// Queue is like Lock for up to limit waiters. The lock is zero if the key is not in use.
+func (n *Node) Queue(key string, limit int) (Lock, []Waiter) { return n.shards.Queue(key, limit) }
+
 // Holders returns up to limit holders of a key whose tokens are greater than after.
 func (n *Node) Holders(key string, after uint64, limit int) HolderPage {
 	return n.shards.Holders(key, after, limit)
@@ -54,6 +57,12 @@ func (n *Node) ContendedAmong(limit int, filter func(key []byte) bool) (byWait, 
 func (n *Node) Pools(may KeyFilter, limit int) (pools []Pool, more bool) {
 	return n.shards.Pools.List(may, limit)
 }
+
+// PoolMembers returns the keys of the pool with this name, or nil if the node has not recently served it.
+func (n *Node) PoolMembers(name string) []string { return n.shards.Pools.Members(name) }
+
+// IdlePools returns the pools whose free members have idled behind a waiter for some seconds. may is as for Pools.
+func (n *Node) IdlePools(may KeyFilter) []IdlePool { return n.shards.Pools.Idle(may) }
 
 // Watch returns a watcher that receives the recent notable events, and then new events.
 func (n *Node) Watch(w Watch) *Watcher { return n.hub.Watch(w) }

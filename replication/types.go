@@ -74,7 +74,12 @@ type (
 	HolderPage     = shards.HolderPage
 	Pool           = shards.Pool
 	PoolMember     = shards.PoolMember
+	Failures       = shards.Failures
+	IdlePool       = shards.IdlePool
 	Waiter         = shards.Waiter
+	Wait           = shards.Wait
+	Wants          = shards.Wants
+	Blocker        = shards.Blocker
 	Listing        = shards.Listing
 	KeyFilter      = shards.KeyFilter
 	OwnerFilter    = shards.OwnerFilter

@@ -15,6 +15,7 @@
 //	GET    /events?prefix=&kinds=    lock and role changes, as server-sent events
 //	DELETE /keys/{key}?token=        force-releases the lock that has this token
 //	DELETE /keys/{key}?through=      force-releases the key's locks up to this token
+//	DELETE /keys/{key}?waiter=       removes a waiter from the queue of a key or a pool
 //
 // With holder=, /keys selects the keys of a client by its identity, ID, name or address. /browse is for
 // people, and so takes any part of these, in any case.

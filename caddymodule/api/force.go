@@ -13,15 +13,22 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// serveForceRelease ends the lock with one token, or all locks of a key up to a token.
+// serveForceRelease ends the lock with one token, all locks of a key up to a token, or one wait.
 func (h *Handler) serveForceRelease(v *view, w http.ResponseWriter, r *http.Request) error {
 	if h.config.ReadOnly {
 		return errorf(http.StatusForbidden, "force-release is disabled on this endpoint")
 	}
-	key, p, err := parseKey(r, "token", "through")
+	key, p, err := parseKey(r, "token", "through", "waiter")
 	if err != nil {
 		return err
 	}
+	if p.Has("waiter") {
+		if p.Has("token") || p.Has("through") {
+			return errorf(http.StatusBadRequest, "waiter cannot be combined with token or through; use only one")
+		}
+		return h.removeWaiter(v, w, key, p.Get("waiter"), h.RequesterOf(v.operator, r))
+	}
+
 	name, release := "token", h.releaseOne
 	if p.Has("through") {
 		if p.Has("token") {

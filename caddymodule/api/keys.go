@@ -90,8 +90,9 @@ func serveContended(v *view, w http.ResponseWriter, r *http.Request) error {
 func (v *view) withFirstWaiters(list []replication.Lock) []adminapi.Lock {
 	locks := locksOf(list)
 	for i := range list {
-		if _, queue, err := v.lock(list[i].Key); err == nil && len(queue) > 0 {
-			locks[i].FirstWaiter = new(ownerOf(queue[0].Owner))
+		if first := v.firstWaiter(list[i].Key); first != nil {
+			locks[i].First = first
+			locks[i].FirstWaiter = &first.Owner
 		}
 	}
 	return locks
@@ -114,7 +115,10 @@ func serveKey(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	detail := adminapi.Detail{Source: source(v.node), Lock: lockOf(&lock), Queue: waitersOf(queue), MayForceRelease: v.mayForceRelease(key)}
+	detail := adminapi.Detail{
+		Source: source(v.node), Lock: lockOf(&lock), Queue: v.waitersOf(queue),
+		MayForceRelease: v.mayForceRelease(key), MayRemoveWaiters: v.mayRemoveWaiters(key),
+	}
 	v.addHolds(&detail.Lock, after, limit)
 	if detail.Role == string(role.Standby) {
 		for i := range detail.Queue {

@@ -35,7 +35,7 @@ func servePools(v *view, w http.ResponseWriter, r *http.Request) error {
 	pools, more := v.pools(limit)
 	response := adminapi.Pools{Source: source(v.node), Pools: make([]adminapi.Pool, len(pools)), More: more}
 	for i := range pools {
-		response.Pools[i] = poolOf(&pools[i])
+		response.Pools[i] = v.poolOf(&pools[i])
 	}
 	return writeJSON(w, response)
 }
@@ -48,12 +48,45 @@ func (v *view) pools(limit int) (pools []replication.Pool, more bool) {
 	return nil, false
 }
 
-func poolOf(p *replication.Pool) adminapi.Pool {
-	pool := adminapi.Pool{Name: adminapi.KeyOf(p.Name).Text, Waiters: p.Waiters, LongestWait: adminapi.Seconds(p.Waited), Queue: waitersOf(p.Queue)}
+// maxIdlePools is the most idle pools in the status.
+const maxIdlePools = 20
+
+// idlePoolNode is a [Node] that finds idle pools.
+type idlePoolNode interface {
+	IdlePools(may replication.KeyFilter) []replication.IdlePool
+}
+
+var _ idlePoolNode = (*replication.Node)(nil)
+
+// idlePools returns the idle pools of which the operator may see the members and the first waiter.
+func (v *view) idlePools() (idle []adminapi.IdlePool) {
+	node, ok := v.node.(idlePoolNode)
+	if !ok {
+		return nil
+	}
+	for _, p := range node.IdlePools(v) {
+		seesFirst := p.First.Wants.Key == p.Name || v.Includes([]byte(p.First.Wants.Key))
+		if seesFirst && len(idle) < maxIdlePools {
+			idle = append(idle, adminapi.IdlePool{
+				Key: adminapi.KeyOf(p.Name), Free: p.Free, Waiters: p.Waiters, Lasted: adminapi.Seconds(p.Lasted), First: v.waiterOf(&p.First),
+			})
+		}
+	}
+	return idle
+}
+
+func (v *view) poolOf(p *replication.Pool) adminapi.Pool {
+	pool := adminapi.Pool{
+		Name: adminapi.KeyOf(p.Name).Text, Waiters: p.Waiters, LongestWait: adminapi.Seconds(p.Waited),
+		Queue: v.waitersOf(p.Queue), MayRemoveWaiters: v.mayRemoveWaiters(p.Name),
+	}
 	for _, m := range p.Members {
 		member := adminapi.PoolMember{Key: adminapi.KeyOf(m.Key), HolderCount: m.Holders, Holders: []adminapi.Hold{}}
 		if m.Limit != lockcore.Unlimited {
 			member.Limit = max(1, int(m.Limit))
+		}
+		if f := m.Failures; f.Failed > 0 {
+			member.Failures = &adminapi.Failures{Failed: f.Failed, Runs: f.Runs, Last: timeOf(f.Last), ExitCode: f.Outcome.ExitCode()}
 		}
 		for i := range m.Oldest {
 			member.Holders = append(member.Holders, *lockOf(&m.Oldest[i]).Hold)

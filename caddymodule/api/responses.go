@@ -48,17 +48,6 @@ func locksOf(list []replication.Lock) []adminapi.Lock {
 	return locks
 }
 
-func waitersOf(list []replication.Waiter) []adminapi.Waiter {
-	waiters := make([]adminapi.Waiter, len(list))
-	for i, w := range list {
-		waiters[i] = adminapi.Waiter{Owner: ownerOf(w.Owner), Waited: adminapi.Seconds(w.Age), Lease: adminapi.Seconds(w.Lease), Away: w.Away, Sharing: sharingOf(w.Limit)}
-		if w.Left != lockcore.Forever {
-			waiters[i].WaitLeft = new(adminapi.Seconds(w.Left))
-		}
-	}
-	return waiters
-}
-
 // DoubtOf converts a node's doubt, which may be nil.
 func DoubtOf(d *replication.Doubt) *adminapi.Doubt {
 	if d == nil {

@@ -75,7 +75,7 @@ func (v *view) status(status *replication.Status, stats *replication.Stats) *adm
 		},
 		NearLimits: v.nearLimits(), TokenEnds: v.tokenExpiries(time.Now()), Operator: v.describeOperator(),
 		LimitsReached: limitsReached(stats.Limits, time.Now()), Deadlocks: v.deadlocks(stats.Deadlocks), Monitored: v.monitored(stats.Monitored, time.Now()),
-		Guesser:      v.guesser(stats),
+		Guesser: v.guesser(stats), IdlePools: v.idlePools(),
 		StorageError: status.StorageError, Journal: journalOf(status.Journal), Doubt: DoubtOf(status.Doubt),
 		Replication: status.Replication, Switching: status.Switching, Quorum: quorumOf(status.Quorum),
 		Expiries: v.expiries(status.Certificates), Recent: v.incidents(status, stats),

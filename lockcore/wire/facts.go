@@ -26,10 +26,12 @@ const (
 	AbilityPools = "pools"
 	// AbilityRaise says that a server acts on the fact of the same name. See [Request.Limit].
 	AbilityRaise = "raise"
+	// AbilityWhy says that a server acts on the fact of the same name. See [Request.Why].
+	AbilityWhy = "why"
 
 	// ServerAbilities is the text of this release's answer to OpCan.
 	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend + " " + AbilityOutcome +
-		" " + AbilityQueue + " " + AbilityOffer + " " + AbilityPools + " " + AbilityRaise
+		" " + AbilityQueue + " " + AbilityOffer + " " + AbilityPools + " " + AbilityRaise + " " + AbilityWhy
 )
 
 const factMark = '+'
@@ -47,8 +49,8 @@ func (r *Reply) Can(ability string) bool {
 type facts struct {
 	acquireFacts
 
-	final, extend bool
-	outcome       Outcome
+	final, extend, why bool
+	outcome            Outcome
 	// raise is the text of a limit, or nil.
 	raise []byte
 }
@@ -93,6 +95,8 @@ func parseFacts(list []byte) (known facts, malformed Malformed) {
 			known.final = true
 		case AbilityExtend:
 			known.extend = true
+		case AbilityWhy:
+			known.why = true
 		}
 	}
 	return known, ""
@@ -115,6 +119,7 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 	r.Tag = tag
 	r.Final = known.final && (r.Op == OpRelease || r.Op == OpKeep)
 	r.Extend = known.extend && r.Op == OpKeep
+	r.Why = known.why && r.Op == OpQuery
 	if r.Op == OpRelease || r.Op == OpKeep && r.IsFinal() {
 		r.Outcome = known.outcome
 	}

@@ -24,6 +24,8 @@ const (
 	KindOffered Kind = 'O'
 	// KindMembers grants members of a pool. See [Reply.Grants].
 	KindMembers Kind = 'G'
+	// KindWhy describes the client's own waiter. See [Request.Why].
+	KindWhy Kind = 'B'
 )
 
 // Role is a node's role as reported to clients.
@@ -53,11 +55,15 @@ type Reply struct {
 	// Op is the op of the request that M or E answers. It is 0 in the notice M and in "E
 	// malformed".
 	Op Op
+	// Removed in B reports whether an operator has recently removed a waiter that the client had for the key.
+	Removed bool
+	// Place in B counts from 1. It is 0 if the client does not wait for the key.
+	Place uint32
 	// Token is set in A, R, K, Q and W. In Q and W it is 0 if the key is free.
 	Token uint64
 	// Left is the remaining lease in Q. It is rounded up to the millisecond when written.
 	Left time.Duration
-	// Waiters is the number of waiters in Q.
+	// Waiters is the number of waiters in Q and B.
 	Waiters int
 	// Holders is the number of holders in W. If it is positive and Token is 0, W is about waiters instead.
 	Holders int
@@ -80,7 +86,8 @@ type Reply struct {
 	Generation uint64
 	// Code is the reason in an E that answers a request.
 	Code Code
-	// Text is the reason in "E malformed", the grants in G, or the server's abilities in F. See [Reply.Can].
+	// Text is the reason in "E malformed", the grants in G, the description in B, or the server's abilities in F.
+	// See [Reply.Can].
 	Text []byte
 	// Key is the request's key. H, X and P have none, so an M or E that answers them has "-" in its
 	// place, which is parsed as an empty key.
@@ -114,7 +121,7 @@ func AppendGranted(dst []byte, tag, token uint64, key []byte) []byte {
 	return appendLast(appendNumber(appendHead(dst, byte(KindGranted), tag), token), key)
 }
 
-// appendOther appends the fields of H, X, W, F, G, P, M and E.
+// appendOther appends the fields of H, X, W, B, F, G, P, M and E.
 func appendOther(dst []byte, r *Reply) []byte {
 	switch r.Kind {
 	case KindGaveUp:
@@ -126,6 +133,8 @@ func appendOther(dst []byte, r *Reply) []byte {
 		dst = appendNumber(dst, r.Generation)
 	case KindWho:
 		return appendWho(dst, r)
+	case KindWhy:
+		return appendWhy(dst, r)
 	case KindCan, KindMembers:
 		return appendLast(dst, r.Text)
 	case KindMoved:
@@ -145,6 +154,17 @@ func appendWho(dst []byte, r *Reply) []byte {
 		dst = append(dst, '-')
 	}
 	return appendLast(dst, r.Key)
+}
+
+func appendWhy(dst []byte, r *Reply) []byte {
+	removed := uint64(0)
+	if r.Removed {
+		removed = 1
+	}
+	dst = appendNumber(dst, uint64(r.Place))
+	dst = appendNumber(dst, uint64(max(0, r.Waiters)))
+	dst = appendNumber(dst, removed)
+	return appendLast(dst, r.Text)
 }
 
 func appendMoved(dst []byte, r *Reply) []byte {

@@ -11,7 +11,7 @@ type badReply string
 func (b badReply) Error() string { return "not a reply of the lock protocol: " + string(b) }
 
 const (
-	wantKind       badReply = "expected one of H X A G O T R K C Q W F P M E, then # and a tag, or a space"
+	wantKind       badReply = "expected one of H X A G O T R K C Q W B F P M E, then # and a tag, or a space"
 	speaksHTTP     badReply = "the server speaks HTTP, and this may not be the port of a lock server"
 	speaksTLS      badReply = "the server speaks TLS, and the client does not"
 	wantReplyTag   badReply = "expected a tag from 1 to 2^64-1 after #, without leading zeros"
@@ -25,6 +25,7 @@ const (
 	wantCancelled  badReply = "expected C <tag> <key>"
 	wantQueried    badReply = "expected Q <token> <lease-left> <waiters> <key>"
 	wantWho        badReply = "expected W <token> <holders> <age> <name> <key>"
+	wantWhy        badReply = "expected B <place> <waiters> <removed> <description>"
 	wantCan        badReply = "expected F <abilities>"
 	wantPong       badReply = "expected P and nothing more"
 	wantMoved      badReply = "expected M <addr> <op> <key> or M <addr> <generation>"
@@ -81,6 +82,8 @@ func (s *scanner) replyFields(r *Reply) error {
 		return s.queried(r)
 	case KindWho:
 		return s.who(r)
+	case KindWhy:
+		return s.why(r)
 	case KindCan:
 		return s.text(r, wantCan)
 	case KindMembers:
@@ -181,6 +184,17 @@ func (s *scanner) who(r *Reply) error {
 		r.Name = name
 	}
 	return s.replyKey(r, wantWho)
+}
+
+func (s *scanner) why(r *Reply) error {
+	place, ok1 := s.spacedNumber()
+	waiters, ok2 := s.spacedNumber()
+	removed, ok3 := s.spacedNumber()
+	if !ok1 || !ok2 || !ok3 || place > math.MaxInt32 || waiters > math.MaxInt32 || removed > 1 {
+		return wantWhy
+	}
+	r.Place, r.Waiters, r.Removed = uint32(place), int(waiters), removed == 1
+	return s.text(r, wantWhy)
 }
 
 func (s *scanner) text(r *Reply, want badReply) error {

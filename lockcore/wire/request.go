@@ -14,6 +14,8 @@ type Request struct {
 	Final bool
 	// Extend is the fact "extend" of K, which needs [AbilityExtend]. Such a renewal never shortens the lease.
 	Extend bool
+	// Why is the fact "why" of Q, which needs [AbilityWhy]. It asks about the client's own waiter, and gets [KindWhy].
+	Why bool
 	// Outcome is the fact "outcome" of R and of a final K, which needs [AbilityOutcome].
 	Outcome Outcome
 	// Limit in A is the most holders that the acquire tolerates, itself included: up to MaxLimit, or
@@ -333,6 +335,10 @@ func AppendRequest(dst []byte, r *Request) []byte {
 		dst = appendTime(append(dst, ' '), r.Lease)
 	case OpCancel:
 		dst = appendNumber(dst, r.Target)
+	case OpQuery:
+		if r.Why {
+			dst = append(append(dst, factMark), AbilityWhy...)
+		}
 	case OpWho:
 		dst = appendLimit(append(dst, " 0 "+whoWord...), r.Limit)
 	case OpReady:

@@ -27,6 +27,7 @@ const (
 	eventTimedOut    = "timed-out"
 	eventExpired     = "expired"
 	eventForced      = "forced"
+	eventRemoved     = "waiter-removed"
 	eventConflict    = "conflict"
 	eventDenied      = "denied"
 	eventHandoff     = "handoff"
@@ -95,6 +96,9 @@ func (t *Trail) Observe(_ int, effects []lockcore.Effect, cause shards.Cause) {
 		l.key = string(e.Key)
 		l.owner = *e.Owner
 		l.extra = appendKind(l.extra, e.Limit)
+		if e.Take > 0 {
+			l.extra = append(l.extra, zap.Uint8("take", e.Take))
+		}
 		t.add(l)
 	}
 }
@@ -166,6 +170,14 @@ func (t *Trail) RecordConflict(e events.Event) {
 		zap.String("lost_client", e.LostOwner.Client), logline.ClientNameAs("lost_client_name", e.LostOwner.Client),
 		zap.String("lost_client_addr", e.LostOwner.Addr),
 	}})
+}
+
+// RecordRemoval records that an operator has removed a waiter.
+func (t *Trail) RecordRemoval(w *shards.Waiter, by shards.Operator) {
+	t.add(line{
+		event: eventRemoved, aboutKey: true, key: w.Wants.Key, owner: w.Owner,
+		times: [2]namedTime{{"waited", w.Age}}, extra: appendKind(operatorFields(by, w.Fields()...), w.Limit),
+	})
 }
 
 // RecordRefusal records that an operator's request was rejected.

@@ -53,6 +53,10 @@ func (c *Conn) tryAnswer(now lockcore.Instant, r *wire.Request) bool {
 			s.Unlock()
 			return c.decidePool(now, r)
 		}
+		if r.Why {
+			c.answerWhy(s, at, r)
+			return true
+		}
 		c.decide(s, at, r)
 		return true
 	}
@@ -118,6 +122,7 @@ func (c *Conn) commit(s *shards.Shard, at lockcore.Instant, r *wire.Request, eff
 		return
 	}
 	if r.Outcome != 0 {
+		s.NoteOutcome(r.Key, r.Token, r.Outcome)
 		c.server.NoteOutcome(s.Index(), new(*r), effects) // Passing r would move every request to the heap.
 	}
 

@@ -40,33 +40,6 @@ func lockOf(s *lockcore.Seen) Lock {
 	return l
 }
 
-// Waiter describes a queued acquire.
-type Waiter struct {
-	Owner lockcore.Owner
-	// Lease is the requested lease. Left is the remaining wait, or [lockcore.Forever]. Age is how
-	// long the acquire has waited, or how long a standby has known of it.
-	Lease, Left, Age time.Duration
-	// Away reports whether the waiter is disconnected. It is not granted until its client returns.
-	Away bool
-	// Limit is how many holders the acquire tolerates.
-	Limit lockcore.Limit
-}
-
-// maxListedWaiters bounds the time for which Inspect blocks a shard.
-const maxListedWaiters = 1000
-
-// Inspect returns a key's lock and the head of its queue. It reports whether the key is in use.
-func (set *Set) Inspect(key string) (lock Lock, queue []Waiter, ok bool) {
-	set.Of([]byte(key)).read(func(t *lockcore.Table, at lockcore.Instant) {
-		seen, waiting, found := t.Look(at, []byte(key), maxListedWaiters)
-		for _, w := range waiting {
-			queue = append(queue, Waiter{Owner: w.Owner.Named(), Lease: w.Lease, Left: w.Left, Age: w.Age, Away: w.Away, Limit: w.Limit})
-		}
-		lock, ok = lockOf(&seen), found
-	})
-	return lock, queue, ok
-}
-
 // MaxListedHolders bounds the time for which Holders blocks a shard.
 const MaxListedHolders = 1000
 

@@ -126,6 +126,8 @@ func (ps *Pools) takeMember(r *PoolRequest, m *lockcore.Member, waited time.Dura
 		last := &effects[len(effects)-1]
 		if last.Kind == lockcore.Granted {
 			last.Age = waited
+			last.Take = uint8(r.Demand.Take) //nolint:gosec // the protocol allows 128
+			ps.set.Of(m.Key).noteGrant(m.Key, r.Acquire.Key)
 		}
 		answer = *last
 		return effects

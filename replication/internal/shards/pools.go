@@ -5,13 +5,14 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 )
 
 const (
-	// poolMemory is how long operators still see a pool that has no holder or waiter.
+	// poolMemory is how long operators still see a pool that has no holder, waiter or recent failure.
 	poolMemory = 10 * time.Minute
 	// idlePoolBytes bounds the pools without waiters. The memory of the others is charged to their waiters.
 	idlePoolBytes = 1 << 20
@@ -31,6 +32,8 @@ const (
 // follows from the requests, so it is neither replicated nor saved.
 type Pools struct {
 	set *Set
+	// uses counts the grants and failures of all members.
+	uses atomic.Uint64
 
 	// mu makes each request atomic among the requests for pools, and guards the fields below. It is taken
 	// before a shard's mutex. Offers do not need it.
@@ -46,6 +49,8 @@ type pool struct {
 	shard *Shard
 	keys  []string
 	bytes int
+	// survey is nil unless the pool has waiters.
+	survey atomic.Pointer[survey]
 
 	// limits has the limit that each key was last given. It is guarded by Pools.mu, like used and watched.
 	limits map[string]lockcore.Limit
@@ -85,7 +90,13 @@ func (ps *Pools) add(name []byte, d *lockcore.Demand) *pool {
 	}
 	ps.byName[string(name)] = p
 	ps.addedBytes += p.bytes
+	ps.countMembers(p, 1)
 	return p
+}
+
+func (ps *Pools) forget(p *pool) {
+	delete(ps.byName, string(p.name))
+	ps.countMembers(p, -1)
 }
 
 // trim forgets the pools without waiters that were used longest ago, until the rest fit idlePoolBytes.
@@ -99,14 +110,16 @@ func (ps *Pools) trim() {
 		}
 		kept += p.bytes
 		if kept > idlePoolBytes {
-			delete(ps.byName, string(p.name))
+			ps.forget(p)
 		}
 	}
 }
 
-// Housekeep forgets unused pools, and makes the offers that no decision has caused. Call it once a second.
+// Housekeep forgets unused pools, surveys those with waiters, and makes the offers that no decision has caused.
+// Call it once a second.
 func (ps *Pools) Housekeep() {
 	for _, p := range ps.forgetUnused(ps.set.env.Now()) {
+		ps.survey(p)
 		ps.wake(p)
 	}
 }
@@ -114,17 +127,17 @@ func (ps *Pools) Housekeep() {
 func (ps *Pools) forgetUnused(now lockcore.Instant) (watched []*pool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	for name, p := range ps.byName {
+	for _, p := range ps.byName {
 		ps.unwatchIfIdle(p)
 		switch {
 		case p.watched:
 			p.used = now
 			watched = append(watched, p)
 		case now.Since(p.used) < poolMemory:
-		case slices.ContainsFunc(p.keys, ps.isHeld):
+		case slices.ContainsFunc(p.keys, ps.isHeld), slices.ContainsFunc(p.keys, ps.hasFailures):
 			p.used = now
 		default:
-			delete(ps.byName, name)
+			ps.forget(p)
 		}
 	}
 	return watched
@@ -151,19 +164,19 @@ func (ps *Pools) watch(p *pool) bool {
 }
 
 func (ps *Pools) unwatchIfIdle(p *pool) {
-	if !p.watched {
-		return
-	}
-
-	waiters := 0
-	p.shard.Replay(func(t *lockcore.Table) { _, _, waiters = t.Glance(p.shard.latest, p.name) })
-	if waiters == 0 {
+	if p.watched && p.waiters() == 0 {
 		ps.unwatch(p)
 	}
 }
 
+func (p *pool) waiters() (count int) {
+	p.shard.Replay(func(t *lockcore.Table) { _, _, count = t.Glance(p.shard.latest, p.name) })
+	return count
+}
+
 func (ps *Pools) unwatch(p *pool) {
 	p.watched = false
+	p.survey.Store(nil)
 	ps.changeWatchers(p, func(pools []*pool) []*pool {
 		return slices.DeleteFunc(pools, func(other *pool) bool { return other == p })
 	})

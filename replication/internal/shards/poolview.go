@@ -33,6 +33,8 @@ type PoolMember struct {
 	// Holders counts the key's holders, however they acquired it. Oldest describes the first of them.
 	Holders int
 	Oldest  []Lock
+	// Failures counts the recent jobs whose clients have reported an outcome.
+	Failures Failures
 }
 
 // List describes up to limit pools, those with waiters first and then by name, and reports whether there
@@ -41,16 +43,17 @@ func (ps *Pools) List(may KeyFilter, limit int) (pools []Pool, more bool) {
 	pools, more = ps.outlines(may, limit)
 	for i := range pools {
 		p := &pools[i]
-		lock, queue, _ := ps.set.Inspect(p.Name)
+		lock, queue := ps.set.Queue(p.Name, maxPoolWaiters)
 		p.Waiters = lock.Waiters
 		p.Waited = lock.Waited
-		p.Queue = slices.Clone(queue[:min(len(queue), maxPoolWaiters)])
+		p.Queue = queue
 
 		for j := range p.Members {
 			m := &p.Members[j]
 			page := ps.set.Holders(m.Key, 0, maxPoolHolders)
 			m.Holders = page.Newest.Holders
 			m.Oldest = page.Locks
+			m.Failures = ps.failuresOf(m.Key)
 		}
 	}
 	return pools, more
@@ -63,7 +66,7 @@ func (ps *Pools) outlines(may KeyFilter, limit int) (pools []Pool, more bool) {
 	var waited, others []*pool
 	for _, p := range ps.byName {
 		switch {
-		case may != nil && slices.ContainsFunc(p.keys, func(key string) bool { return !may.Includes([]byte(key)) }):
+		case !p.isWithin(may):
 		case p.watched:
 			waited = append(waited, p)
 		default:
@@ -84,4 +87,19 @@ func (ps *Pools) outlines(may KeyFilter, limit int) (pools []Pool, more bool) {
 		pools = append(pools, outline)
 	}
 	return pools, len(all) > limit
+}
+
+// isWithin reports whether may is nil, or includes every member.
+func (p *pool) isWithin(may KeyFilter) bool {
+	return may == nil || !slices.ContainsFunc(p.keys, func(key string) bool { return !may.Includes([]byte(key)) })
+}
+
+// Members returns the keys of the pool with this name, or nil if there is none.
+func (ps *Pools) Members(name string) []string {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if p := ps.byName[name]; p != nil {
+		return slices.Clone(p.keys)
+	}
+	return nil
 }

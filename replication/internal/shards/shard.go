@@ -43,7 +43,7 @@ type Observer interface {
 type Cause struct {
 	// Requester is the connection whose request is being processed.
 	Requester Receiver
-	// ForcedBy is the operator who released the lock by force.
+	// ForcedBy is the operator who released the lock by force, or removed the waiter.
 	ForcedBy *Operator
 	// MergedToken is the token of another node's lock that is being merged.
 	MergedToken uint64
@@ -73,6 +73,8 @@ type Shard struct {
 	// watchers has the pools with waiters, under their names and members. The next Commit wakes those in touched.
 	watchers map[string][]*pool
 	touched  []*pool
+	// members has the keys that belong to a pool, with or without waiters.
+	members map[string]*member
 
 	tally Tally
 	alarm env.Alarm

@@ -89,7 +89,7 @@ func (t *Tally) count(e *lockcore.Effect, forced bool) {
 			t.ExpiredWaited++
 		}
 	case lockcore.Refused:
-		if e.Refusal != lockcore.QueueFull {
+		if e.Refusal != lockcore.QueueFull && e.Refusal != lockcore.Removed {
 			t.refused[e.Refusal]++
 		}
 	}

@@ -57,6 +57,8 @@ var (
 		lockcore.OwnPlaces:      wire.CodeTooManyWaiters,
 		lockcore.QueueFull:      wire.CodeQueueFull,
 		lockcore.WrongLimit:     wire.CodeBadLimit,
+		// Every client knows this code, and an election would campaign again after a new one.
+		lockcore.Removed: wire.CodeDenied,
 	}
 	ops = map[lockcore.Op]wire.Op{
 		lockcore.OpAcquire: wire.OpAcquire,
