@@ -50,6 +50,7 @@ const (
 type result struct {
 	kind      wire.Kind
 	canExtend bool // in the answer to OpCan
+	removed   bool // in KindWhy
 	token     uint64
 	// received is when the reply arrived. The server acted between notBefore and received.
 	received, notBefore int64
@@ -60,6 +61,7 @@ type result struct {
 	waiters int
 	addr    string
 	holder  *Holder
+	waiting *Waiting
 	// pool is set in the answer to a request with members.
 	pool *poolResult
 }
@@ -98,6 +100,8 @@ func (cl *call) setReply(r *wire.Reply, received, notBefore int64) {
 		cl.result.addr = string(r.Addr)
 	case wire.KindCan:
 		cl.result.canExtend = r.Can(wire.AbilityExtend)
+	case wire.KindWhy:
+		cl.result.waiting, cl.result.removed = waitingOf(r), r.Removed
 	case wire.KindWho:
 		cl.result.holder = &Holder{Name: string(r.Name), Token: r.Token, Holders: r.Holders, Age: r.Age, Waiting: r.Token == 0 && r.Holders > 0}
 	}

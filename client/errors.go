@@ -157,10 +157,13 @@ func (e *RefusedError) Error() string {
 
 func (e *RefusedError) explanation() string { return cmp.Or(e.detail, refusalTexts[e.Code]) }
 
-// Is reports whether target is ErrRefused, or errors.ErrUnsupported if a server is too old.
+// Is reports whether target is ErrRefused, ErrRemoved after a removal, or errors.ErrUnsupported if a server is too old.
 func (e *RefusedError) Is(target error) bool {
 	if target == errors.ErrUnsupported {
 		return e.Code == CodeOldPeer || e.detail == tooOldForShared || e.detail == tooOldForWho
+	}
+	if target == ErrRemoved {
+		return e.detail == removedByOperator
 	}
 	return target == ErrRefused
 }

@@ -37,6 +37,8 @@ type idempotentCall struct {
 	endsRun bool
 	// extends marks a renewal that must not shorten the lease.
 	extends bool
+	// why marks a query about the client's own waiter.
+	why bool
 	// outcome goes with each attempt whose server can take it.
 	outcome wire.Outcome
 	// members is the list of the pool whose acquire is to be cancelled, or nil.
@@ -150,6 +152,11 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 			return attempt{conn: cn}, err
 		}
 	}
+	if ic.why {
+		if confirmed, err := ic.client.confirmWhy(ctx, cn); !confirmed {
+			return attempt{conn: cn}, err
+		}
+	}
 	if ic.extends {
 		if confirmed, err := ic.client.confirmExtend(ctx, cn); !confirmed {
 			return attempt{conn: cn}, err
@@ -162,6 +169,7 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 	}
 
 	att := attempt{cn, ic.newCall(tag)}
+	att.call.req.Why = ic.why
 	if members != nil {
 		att.call.req.Members = members
 		att.call.req.Key = []byte(wire.PoolKey)

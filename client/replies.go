@@ -172,7 +172,7 @@ func showsActive(r *wire.Reply) bool {
 // answers reports whether r fits the op and the key of req. A list of abilities has no key, and a
 // reply about a pool has its name or a member.
 func answers(r *wire.Reply, req *wire.Request) bool {
-	if !bytes.Equal(req.Key, r.Key) && r.Kind != wire.KindCan && (req.Members == nil || r.Tag == 0) {
+	if !bytes.Equal(req.Key, r.Key) && r.Kind != wire.KindCan && r.Kind != wire.KindWhy && (req.Members == nil || r.Tag == 0) {
 		return false
 	}
 	switch r.Kind {
@@ -186,8 +186,10 @@ func answers(r *wire.Reply, req *wire.Request) bool {
 		return req.Op == wire.OpAcquire
 	case wire.KindMoved, wire.KindError:
 		return req.Op.Letter() == r.Op.Letter()
+	case wire.KindWhy:
+		return req.Why
 	default:
-		return req.Op == wire.Op(r.Kind)
+		return req.Op == wire.Op(r.Kind) && !req.Why
 	}
 }
 

@@ -1,0 +1,75 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// ErrRemoved means that an operator has removed the acquire from its queue. Such an error is a [RefusedError]
+// with [CodeDenied].
+var ErrRemoved = errors.New(removedByOperator)
+
+const removedByOperator = "an operator has removed the acquire from the queue"
+
+// Waiting describes an acquire of this client that is in a queue. It is zero if there is none.
+type Waiting struct {
+	// Place counts from 1, and Waiters is the length of the queue.
+	Place, Waiters int
+	// Description says what the acquire wants, its place, and what blocks it. Its wording may change.
+	Description string
+}
+
+// Waiting describes the first acquire of this client that waits for key, which may be the name of a pool.
+// It needs no right, but names a blocker only with the "query" right.
+//
+// The error matches [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error, or
+// [errors.ErrUnsupported] if the server is too old for the question.
+func (c *Client) Waiting(ctx context.Context, key string) (Waiting, error) {
+	ic := idempotentCall{op: wire.OpQuery, why: true, key: key, client: c}
+	res, err := ic.runAsOp(ctx)
+	if err != nil {
+		return Waiting{}, fmt.Errorf("query the wait for %q: %w", key, err)
+	}
+	return *res.waiting, nil
+}
+
+func waitingOf(r *wire.Reply) *Waiting {
+	if r.Place == 0 {
+		return new(Waiting)
+	}
+	return &Waiting{Place: int(r.Place), Waiters: r.Waiters, Description: wire.Printable(string(r.Text))}
+}
+
+// confirmWhy reports whether the server behind cn describes waiters. If it reports false without an error,
+// the caller tries another connection.
+func (c *Client) confirmWhy(ctx context.Context, cn *conn) (bool, error) {
+	abilities, err := cn.awaitAbilities(ctx)
+	switch {
+	case slices.Contains(abilities, wire.AbilityWhy):
+		return true, nil
+	case err != nil, !c.router.isActive(cn):
+		return false, ctx.Err()
+	}
+	return false, fmt.Errorf("%w: the server is too old to describe a waiter", errors.ErrUnsupported)
+}
+
+// wasRemoved reports whether an operator, and no access rule, has caused a denial on cn. The answer only
+// improves the error, so there is one short attempt.
+func (a *acquisition) wasRemoved(ctx context.Context, cn *conn) bool {
+	c := a.client
+	ctx, cancel := c.withTimeout(ctx, min(lookupTimeout, time.Duration(a.cancelAt-c.now())))
+	defer cancel()
+	if a.opts.wait == wire.Try || !cn.can(ctx, wire.AbilityWhy) {
+		return false
+	}
+
+	cl := c.newCall(wire.OpQuery, c.newTag(), a.key)
+	defer c.freeCall(cl)
+	cl.req.Why, cl.sent, cl.deadline = true, c.now(), noLimit
+	return cn.roundTrip(ctx, cl) && cl.result.removed
+}
