@@ -63,6 +63,9 @@ func serveHistory(v *view, w http.ResponseWriter, r *http.Request) error {
 	for i, record := range page.Records {
 		row, repeats := recordOf(record), page.Repeats[record]
 		row.Node = response.Node
+		if wait := record.Wait(); v.Includes([]byte(wait.Wants.Key)) { // The record of a member names its pool.
+			row.Wait = v.waitOf(wait)
+		}
 		row.Repeats, row.OtherKeys = repeats.Count, repeats.OtherKeys
 		row.RepeatsSince = timeOf(repeats.Since)
 		response.Records[i] = row

@@ -144,7 +144,7 @@ type Query struct {
 
 func (q *Query) selects(r *Record) bool {
 	switch {
-	case q.Key != "" && q.Key != r.Key, !strings.HasPrefix(r.Key, q.Prefix):
+	case q.Key != "" && !r.isAbout(q.Key), !strings.HasPrefix(r.Key, q.Prefix):
 	case len(q.Events) > 0 && !slices.Contains(q.Events, r.Kind.Event()):
 	case r.Until.Before(q.Since), !q.Until.IsZero() && r.Until.After(q.Until):
 	case q.Routine != nil && *q.Routine != r.Kind.isRoutine():

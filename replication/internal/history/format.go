@@ -172,16 +172,18 @@ type storedRecord struct {
 	Level  int    `json:"level,omitempty"`
 	Key    []byte `json:"key"`
 	storedSpan
-	Holders     []storedSpan  `json:"holders,omitempty"`
-	HolderCount int           `json:"holder_count,omitempty"`
-	Behind      *storedOwner  `json:"behind,omitempty"`
-	Waiters     int           `json:"waiters,omitempty"`
-	KeptFor     time.Duration `json:"kept_for,omitempty"`
-	Outcome     wire.Outcome  `json:"outcome,omitempty"`
-	By          string        `json:"by,omitempty"`
-	ShortenedBy *storedOwner  `json:"shortened_by,omitempty"`
-	Similar     int           `json:"similar,omitempty"`
-	Circle      [][]byte      `json:"circle,omitempty"`
+	Holders     []storedSpan    `json:"holders,omitempty"`
+	HolderCount int             `json:"holder_count,omitempty"`
+	Behind      *storedOwner    `json:"behind,omitempty"`
+	Waiters     int             `json:"waiters,omitempty"`
+	KeptFor     time.Duration   `json:"kept_for,omitempty"`
+	Outcome     wire.Outcome    `json:"outcome,omitempty"`
+	By          string          `json:"by,omitempty"`
+	ShortenedBy *storedOwner    `json:"shortened_by,omitempty"`
+	Similar     int             `json:"similar,omitempty"`
+	Circle      [][]byte        `json:"circle,omitempty"`
+	Place       int             `json:"place,omitempty"`
+	Pool        *storedPoolWait `json:"pool,omitempty"`
 }
 
 func storeRecord(r *Record, level int) *storedRecord {
@@ -189,6 +191,7 @@ func storeRecord(r *Record, level int) *storedRecord {
 		Number: r.Number, Kind: r.Kind, Level: level, Key: []byte(r.Key), storedSpan: storeSpan(&r.Span, ""),
 		HolderCount: r.HolderCount, Behind: storeOwner(r.Behind), Waiters: r.Waiters, KeptFor: r.KeptFor,
 		Outcome: r.Outcome, By: r.By, ShortenedBy: storeOwner(r.ShortenedBy), Similar: r.Similar(),
+		Place: r.place, Pool: storePoolWait(r.pool),
 	}
 	for _, hold := range r.Holders {
 		stored.Holders = append(stored.Holders, storeSpan(&hold.Span, hold.End))
@@ -206,7 +209,7 @@ func (s *storedRecord) record() *Record {
 	r := &Record{
 		Number: s.Number, Kind: s.Kind, Key: string(s.Key), Span: s.span(), Holders: make([]Hold, len(s.Holders)),
 		HolderCount: s.HolderCount, Behind: s.Behind.owner(), Waiters: s.Waiters, KeptFor: s.KeptFor,
-		Outcome: s.Outcome, By: s.By, ShortenedBy: s.ShortenedBy.owner(),
+		Outcome: s.Outcome, By: s.By, ShortenedBy: s.ShortenedBy.owner(), place: s.Place, pool: s.Pool.wait(),
 	}
 	r.restoreSimilar(s.Similar)
 	for i, hold := range s.Holders {

@@ -45,7 +45,7 @@ func (o *observer) examine(effects []lockcore.Effect, cause *shards.Cause) {
 		case lockcore.Kept:
 			o.renewed(e, 0)
 		case lockcore.Granted, lockcore.TimedOut, lockcore.Withdrawn, lockcore.Abandoned:
-			if kind, ok := o.kindOfAcquire(e, long); ok && endsWait(e, cause) {
+			if kind, ok := o.kindOfAcquire(e, long); (ok || isRemoval(e, cause)) && endsWait(e, cause) {
 				o.acquireEnded(kind, effects, i, cause)
 			}
 		}
@@ -158,7 +158,7 @@ func (o *observer) recordHold(kind Kind, e *lockcore.Effect, complete func(*Reco
 func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cause *shards.Cause) {
 	e, now := &effects[i], o.shard.Time()
 	w := o.watches.find(e.Key)
-	if w != nil && w.bursts[kind].absorb(now, e.Age) {
+	if w != nil && !isRemoval(e, cause) && w.bursts[kind].absorb(now, e.Age) {
 		w.noteEnd(kind, e.Owner, now)
 		return
 	}
@@ -167,6 +167,7 @@ func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cau
 		return
 	}
 	o.addHolders(r, w, effects, i, cause)
+	o.addWait(r, e, cause)
 	if w == nil {
 		w = o.watches.add(e.Key)
 	}

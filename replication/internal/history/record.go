@@ -124,10 +124,14 @@ type Record struct {
 	KeptFor time.Duration
 	// Outcome is how a run ended, if its client has said so.
 	Outcome wire.Outcome
-	// By is the operator who forced a release.
+	// By is the operator who forced a release or removed a waiter.
 	By string
 	// ShortenedBy is the client of another identity that made a lease expire early, or nil.
 	ShortenedBy *lockcore.Owner
+
+	// place is where a waiter stood when it left without a grant. pool is nil unless it waited for a pool.
+	place int
+	pool  *shards.Wait
 
 	similar *atomic.Int64
 	// circle has the keys of a deadlock. It is nil if they are more than maxCircle.
@@ -166,13 +170,17 @@ func (r *Record) bytes() int {
 			size += int(unsafe.Sizeof(*other)) + textBytes(other)
 		}
 	}
+	if r.pool != nil {
+		size += poolWaitBytes(r.pool)
+	}
 	return size + size/4
 }
 
-// log writes the record's line. The admin API logs a forced release, the shard an expiry with
-// waiters, and the search a deadlock.
+// log writes the record's line. The admin API logs what an operator does, the shard an expiry
+// with waiters, and the search a deadlock.
 func (r *Record) log(log *zap.Logger) {
 	switch {
+	case r.By != "":
 	case r.Kind == TimedOut:
 		log.Info("a long wait timed out", r.acquireFields("wait-timed-out", zap.Duration("waited", r.For))...)
 	case r.Kind == Granted, r.Kind == Cancelled:
@@ -219,6 +227,7 @@ func (r *Record) acquireFields(event string, first ...zap.Field) []zap.Field {
 		h := &r.Holders[i]
 		holders[i] = describe(&h.Who) + " for " + h.For.Round(time.Millisecond).String() + ", " + string(h.End)
 	}
+	first = append(first, r.Wait().Fields()...)
 	if r.Behind != nil {
 		first = append(first, zap.String("behind", describe(r.Behind)))
 	}
