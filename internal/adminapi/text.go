@@ -76,3 +76,15 @@ func OwnerText(o *Owner) string {
 	}
 	return names + " at " + o.Address
 }
+
+// WaiterText describes a waiter in one line. It escapes nothing.
+func WaiterText(w *Waiter) string {
+	text := OwnerText(&w.Owner)
+	if w.Wants != nil {
+		text = fmt.Sprintf("waiter %s, %s, in place %d for %s", w.ID, text, w.Place, w.Wants.Text)
+	}
+	if w.BlockedBy != nil {
+		text += ": " + w.BlockedBy.Text
+	}
+	return text
+}

@@ -26,6 +26,9 @@ type Wait struct {
 	BlockedBy *Blocker `json:"blocked_by,omitempty"`
 }
 
+// IsForPool reports whether the wait is known to be for members of a pool.
+func (w Wait) IsForPool() bool { return w.Wants != nil && w.Wants.Take > 0 }
+
 // Wants is what a waiter asks for.
 type Wants struct {
 	// Key is the key, or the name of the pool.

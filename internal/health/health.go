@@ -32,6 +32,7 @@ func Judge(s *adminapi.Status, denials []adminapi.Denial, now time.Time) {
 	j.expiries()
 	j.jobs()
 	j.waits()
+	j.pools()
 	j.limits()
 	j.clientLimits()
 	j.access(denials)

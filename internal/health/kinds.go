@@ -68,6 +68,7 @@ var (
 	tokenExpired        = warning("token-expired", replaceToken)
 	tokenExpiring       = warning("token-expiring", replaceToken)
 	deadlock            = warning("deadlock", "Stop one of these clients to end it.")
+	poolIdle            = warning("pool-idle", "That ends when enough holders finish. If one will not, see 'caddylock pools' and 'caddylock remove-waiter'.")
 	jobFailing          = warning("job-failing", "Read the job's own output. 'caddylock history KEY' shows where it ran.")
 	jobOverdue          = warning("job-overdue", "Check the job's scheduler. 'caddylock history KEY' shows its last runs, and who held the key.")
 	holdersDie          = warning("holders-die", "Holders crash or forget to release. The log event 'lease-expired' names them.")

@@ -9,7 +9,7 @@ import (
 
 // seenByOneNode has the kinds of problems that a node's peers cannot find in their own status.
 var seenByOneNode = []*Kind{
-	twoHolders, journalFails, storageFails, decisionsLost, repeatedFailovers, handoffsFail, holdersDie,
+	twoHolders, journalFails, storageFails, decisionsLost, repeatedFailovers, handoffsFail, holdersDie, poolIdle,
 	limitReached, nearLimit, clientNearLimit, denialLoop, tokenGuessing, requestsRejected, requestsDenied,
 }
 

@@ -19,7 +19,8 @@ type Caddy struct {
 func Commands(sys *cli.System, caddy *Caddy) []*cobra.Command {
 	list := []*cobra.Command{
 		newAccessToken(sys), newStatus(sys, caddy), newList(sys, caddy), cli.AcceptPoolNames(newShow(sys, caddy)), newPools(sys, caddy),
-		newForceRelease(sys, caddy), newEvents(sys, caddy), cli.AcceptPoolNames(newHistory(sys, caddy)), newDenials(sys, caddy), newMay(sys, caddy),
+		cli.AcceptPoolNames(newForceRelease(sys, caddy)), newRemoveWaiter(sys, caddy),
+		newEvents(sys, caddy), cli.AcceptPoolNames(newHistory(sys, caddy)), newDenials(sys, caddy), newMay(sys, caddy),
 		newHandoff(sys, caddy), newDrain(sys, caddy), newRecover(sys, caddy),
 	}
 	if caddy == nil {

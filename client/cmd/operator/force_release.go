@@ -108,17 +108,35 @@ func (f *forceRelease) releaseThrough(ctx context.Context, key, token string) er
 }
 
 func (f *forceRelease) releaseOne(ctx context.Context, key, token string) error {
+	pool := f.admin.poolWaitingFor(ctx, key) // The release may empty its queue.
 	released, err := f.admin.forceRelease(ctx, key, token)
 	if err != nil {
-		return err
+		return f.explainPool(ctx, key, err)
 	}
 	next := "no waiters"
 	if released.Holders > 1 {
 		next = cli.Count(released.Holders-1, "other holder keeps", "other holders keep") + " the key"
 	} else if released.Waiters > 0 {
 		next = cli.Count(released.Waiters, "waiter", "waiters") + ", and the first connected one gets the lock"
+	} else if pool != nil {
+		next = cli.Count(pool.Waiters, "waiter", "waiters") + " for the pool " + printable(pool.Name)
 	}
 	return newScreen(f.sys).print(fmt.Sprintf("force-released %s, held by %s; %s\n", cli.QuoteKey(key), ownerText(&released.Holder), next))
+}
+
+// explainPool replaces the error for a key that is not held, if it is the name of a pool.
+func (f *forceRelease) explainPool(ctx context.Context, key string, err error) error {
+	if cli.ExitCode(err) != cli.ExitNotHeld {
+		return err
+	}
+	pool := f.admin.poolNamed(ctx, key)
+	if pool == nil {
+		return err
+	}
+
+	screen := newScreen(f.sys)
+	_, _ = f.sys.Stderr.WriteString(screen.describePool(pool))
+	return cli.ExitErrorf(cli.ExitNotHeld, "%q is a pool, so nothing was changed; force-release one of its members, or see '%s remove-waiter'", key, screen.program)
 }
 
 // canConfirm reports whether --yes is set or there is a terminal to prompt on.
@@ -127,13 +145,14 @@ func (f *forceRelease) canConfirm() bool { return f.yes || term.IsTerminal(int(f
 // confirmHolders returns the key's current state, once the user has confirmed the release.
 func (f *forceRelease) confirmHolders(ctx context.Context, key string) (*adminapi.Detail, error) {
 	lock, err := f.admin.lock(ctx, key)
-	if err != nil {
-		return nil, err
+	if err == nil && lock.Hold == nil {
+		err = cli.ExitErrorf(cli.ExitNotHeld, "%q is not held, and has %s; see '%s show'", key, cli.Count(lock.Waiters, "waiter", "waiters"), newScreen(f.sys).program)
 	}
-	if lock.Hold == nil {
-		return nil, cli.ExitErrorf(cli.ExitNotHeld, "%q is not held; all its waiters are disconnected", key)
+	if err != nil {
+		return nil, f.explainPool(ctx, key, err)
 	}
 	preview, question := describe(&lock.Lock, lock.WaitersIncomplete), "Force-release this lock?"
+	preview += poolLine(f.admin.poolWaitingFor(ctx, key))
 	if lock.Holders > 1 {
 		preview += "\n" + newScreen(f.sys).holderTable(&lock.Lock, maxPreviewLocks)
 		question = fmt.Sprintf("Force-release all %d locks?", lock.Holders)

@@ -175,6 +175,9 @@ func recordRows(records []adminapi.Record) [][]cell {
 		if r.Result == "failed" {
 			event = r.Result
 		}
+		if r.Event == "wait" && r.By != "" {
+			event = "removed"
+		}
 		if r.Event == "skipped" {
 			length = ""
 		}
@@ -184,6 +187,8 @@ func recordRows(records []adminapi.Record) [][]cell {
 		}
 		if r.Behind != nil {
 			rows = append(rows, clientRow(cells("", "", "  behind", ""), r.Behind, "an earlier waiter; the holders left room"))
+		} else if b := r.BlockedBy; b != nil && b.Who != nil && r.IsForPool() {
+			rows = append(rows, clientRow(cells("", "", "  blocked by", ""), b.Who, printable(b.Text)))
 		}
 		for _, hold := range r.Holders {
 			rows = append(rows, clientRow(cells("", "", "  held by", formatDuration(hold.Until.Sub(hold.From))), &hold.Holder, holdNote(&hold)))
@@ -216,6 +221,10 @@ func recordNote(r *adminapi.Record) string {
 	note(r.Event == "deadlock", "possibly; waited in a circle")
 	note(r.KeptFor > 0, "key kept for "+formatDuration(r.KeptFor))
 	note(r.By != "", "by "+printable(r.By))
+	if r.IsForPool() {
+		notes = append(notes, "wanted "+printable(r.Wants.Text))
+	}
+	note(r.Place > 1, fmt.Sprint("in place ", r.Place))
 	note(r.Waiters > 0, cli.Count(r.Waiters, "waiter", "waiters"))
 	note(r.Similar > 0, fmt.Sprintf("and %d similar", r.Similar))
 	if r.ShortenedBy != nil {

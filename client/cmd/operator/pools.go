@@ -13,11 +13,12 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-const poolsHelp = `Shows how full each pool is, who has which member and for how long, and who waits.
-With PREFIX, it shows the pools that have a member with that prefix.
+const poolsHelp = `Shows how full each pool is, who has which member and for how long, on which members
+jobs have failed, and who waits and why. With PREFIX, it shows the pools that have a
+member with that prefix.
 
 The server stores no pools. The active node knows one from its first caller until it
-has been unused for ten minutes.
+has been unused for ten minutes, or for a day after a job has failed.
 
 ` + adminExitHelp
 
@@ -93,6 +94,26 @@ func (a *adminClient) poolNamed(ctx context.Context, key string) *adminapi.Pool 
 	return nil
 }
 
+// poolWaitingFor returns a pool that has waiters and this member, or nil if there is none or the server
+// cannot tell.
+func (a *adminClient) poolWaitingFor(ctx context.Context, member string) *adminapi.Pool {
+	all, _ := a.pools(ctx)
+	for i, p := range all.Pools {
+		if p.Waiters > 0 && slices.ContainsFunc(p.Members, func(m adminapi.PoolMember) bool { return m.Raw() == member }) {
+			return &all.Pools[i]
+		}
+	}
+	return nil
+}
+
+// poolLine adds the waiters of a pool to the description of its member. p may be nil.
+func poolLine(p *adminapi.Pool) string {
+	if p == nil {
+		return ""
+	}
+	return fmt.Sprintf("pool      %s, with %s\n", printable(p.Name), cli.Count(p.Waiters, "waiter", "waiters"))
+}
+
 // describePool formats a pool's summary, its members and its queue.
 func (s *screen) describePool(p *adminapi.Pool) string {
 	use := fmt.Sprintf("%d of %d in use", p.InUse, p.Places)
@@ -101,13 +122,30 @@ func (s *screen) describePool(p *adminapi.Pool) string {
 	}
 	text := fmt.Sprintf("%s: %s, %d waiting\n", printable(p.Name), use, p.Waiters) + s.table(memberRows(p.Members)...)
 
+	text += failureLines(p.Members)
 	if len(p.Queue) > 0 {
-		text += "\n" + s.table(withoutColumn(waiterRows(p.Queue), "KIND")...)
-	}
-	if more := p.Waiters - len(p.Queue); more > 0 {
-		text += fmt.Sprintf("and %d more\n", more)
+		text += "\n" + s.queueTable(p.Queue, p.Waiters, false)
 	}
 	return text
+}
+
+// failureLines has a line for each member on which jobs have recently failed.
+func failureLines(members []adminapi.PoolMember) (text string) {
+	for _, m := range members {
+		f := m.Failures
+		if f == nil {
+			continue
+		}
+		text += fmt.Sprintf("%s: %d of %s failed, the last at %s", cli.QuoteKey(m.Raw()), f.Failed, cli.Count(f.Runs, "recent job", "recent jobs"), localTime(f.Last))
+		if f.ExitCode != 0 {
+			text += fmt.Sprint(" with exit code ", f.ExitCode)
+		}
+		text += "\n"
+	}
+	if text == "" {
+		return ""
+	}
+	return "\n" + text
 }
 
 func memberRows(members []adminapi.PoolMember) [][]cell {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,8 +13,8 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-const showHelp = `Shows the holders of KEY and its waiters in queue order, up to 1000 of each. If the
-key has neither, the exit code is 79.
+const showHelp = `Shows the holders of KEY and its waiters in queue order, up to 1000 of each, and what
+blocks them. KEY may be the name of a pool. If it is not in use, the exit code is 79.
 
 A name in quotes is the client's own choice, and is not verified.
 
@@ -54,6 +52,9 @@ func (s *show) run(ctx context.Context, args []string) error {
 	lock, err := s.admin.lock(ctx, key)
 	if !s.json && (err == nil && lock.Hold == nil || cli.ExitCode(err) == cli.ExitNotHeld) {
 		if pool := s.admin.poolNamed(ctx, key); pool != nil {
+			if err == nil { // The key lists more of the queue.
+				pool.Queue, pool.Waiters = lock.Queue, lock.Waiters
+			}
 			return screen.print(screen.describePool(pool))
 		}
 	}
@@ -67,7 +68,7 @@ func (s *show) run(ctx context.Context, args []string) error {
 	if s.json {
 		return screen.print(string(cli.JSONLine(lock)))
 	}
-	text := describe(&lock.Lock, lock.WaitersIncomplete)
+	text := describe(&lock.Lock, lock.WaitersIncomplete) + poolLine(s.admin.poolWaitingFor(ctx, key))
 	if lock.Role != "active" {
 		text += "source    " + sourceText(&lock.Source) + "\n"
 	}
@@ -75,10 +76,7 @@ func (s *show) run(ctx context.Context, args []string) error {
 		text += "\n" + screen.holderTable(&lock.Lock, math.MaxInt)
 	}
 	if len(lock.Queue) > 0 {
-		text += "\n" + screen.waiterTable(lock)
-	}
-	if more := lock.Waiters - len(lock.Queue); more > 0 {
-		text += fmt.Sprintf("and %d more\n", more)
+		text += "\n" + screen.queueTable(lock.Queue, lock.Waiters, lock.Hold != nil && isShared(lock.Sharing))
 	}
 	return screen.print(text)
 }
@@ -89,7 +87,7 @@ func describe(l *adminapi.Lock, incomplete bool) string {
 	fmt.Fprintf(&text, "key       %s\n", cli.QuoteKey(l.Raw()))
 	switch {
 	case l.Hold == nil:
-		text.WriteString("held by   none (all waiters are disconnected)\n")
+		text.WriteString("held by   none\n")
 	case l.Holders > 1:
 		fmt.Fprintf(&text, "holders   %d\n", l.Holders)
 	default:
@@ -114,29 +112,4 @@ func describe(l *adminapi.Lock, incomplete bool) string {
 		fmt.Fprintf(&text, "waiters   %s%d\n", atLeast(incomplete), l.Waiters)
 	}
 	return text.String()
-}
-
-// waiterTable lists the queue. It shows the kinds unless all acquires are exclusive.
-func (s *screen) waiterTable(l *adminapi.Detail) string {
-	rows := waiterRows(l.Queue)
-	if (l.Hold == nil || !isShared(l.Sharing)) && !slices.ContainsFunc(l.Queue, func(w adminapi.Waiter) bool { return isShared(w.Sharing) }) {
-		rows = withoutColumn(rows, "KIND")
-	}
-	return s.table(rows...)
-}
-
-func waiterRows(queue []adminapi.Waiter) [][]cell {
-	rows := [][]cell{cells("TURN", "WAITER", "WAITED", "TIMES OUT IN", "LEASE", "KIND")}
-	for i, w := range queue {
-		row := clientRow(cells(strconv.Itoa(i+1)), &w.Owner, formatDuration(w.Waited), "never", formatDuration(w.Lease), kindText(w.Sharing))
-		if w.WaitLeft != nil {
-			row[3].text = formatDuration(*w.WaitLeft)
-		}
-		if w.Away {
-			row[0].text += " disconnected"
-			row[0].colour = yellow
-		}
-		rows = append(rows, row)
-	}
-	return rows
 }

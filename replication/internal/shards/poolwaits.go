@@ -54,7 +54,7 @@ func (set *Set) supplyFor(name string, d *lockcore.Demand, age time.Duration) *s
 // blockerAt returns what keeps a newcomer from a key, or nil, and the pools that wait for the key.
 func (set *Set) blockerAt(key []byte, limit lockcore.Limit) (b *Blocker, pools []*pool) {
 	s := set.Of(key)
-	s.With(set.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
+	s.read(func(t *lockcore.Table, at lockcore.Instant) {
 		if o, ok := t.Obstacle(at, key, limit); ok {
 			b = blockerOf(key, &o)
 		}
@@ -109,7 +109,7 @@ const (
 func (ps *Pools) survey(p *pool) {
 	var turn lockcore.Turn
 	now, name := ps.set.env.Now(), string(p.name)
-	p.shard.With(now, func(t *lockcore.Table, at lockcore.Instant) { turn, _ = t.FirstTurn(at, p.name) })
+	p.shard.read(func(t *lockcore.Table, at lockcore.Instant) { turn, _ = t.FirstTurn(at, p.name) })
 	if turn.Demand == nil {
 		p.survey.Store(nil)
 		return

@@ -129,5 +129,9 @@ func (w Wait) Describe(waiters int) string {
 
 // Fields returns the description as the fields of a log line.
 func (w Wait) Fields() []zap.Field {
-	return []zap.Field{zap.String("wants", w.Wants.String()), zap.Int("place", w.Place), zap.String("blocked_by", w.Why())}
+	fields := []zap.Field{zap.String("wants", w.Wants.String()), zap.String("blocked_by", w.Why())}
+	if w.Place > 0 {
+		fields = append(fields, zap.Int("place", w.Place))
+	}
+	return fields
 }
