@@ -162,6 +162,11 @@ var verdicts = map[string]struct {
 		wait := adminapi.BlockedWait{Key: adminapi.KeyOf("a\x1b"), Waiter: adminapi.Owner{Address: "w:1"}, Holder: adminapi.Owner{Identity: "te\nam", Address: "h:1"}}
 		s.Deadlocks = []adminapi.Deadlock{{Lasted: hour, Waits: []adminapi.BlockedWait{wait}}}
 	}},
+	"idle pool": {"pool-idle", `3 members free and 26 waiting, for 1h\nwaiter 5c, w:1, in place 1 for 4 of g: in use`, func(s *scene) {
+		wait := adminapi.Wait{Place: 1, Wants: &adminapi.Wants{Text: "4 of g"}, BlockedBy: &adminapi.Blocker{Text: "in use"}}
+		first := adminapi.Waiter{ID: "5c", Owner: adminapi.Owner{Address: "w:1"}, Wait: wait}
+		s.IdlePools = []adminapi.IdlePool{{Key: adminapi.KeyOf("g"), Free: 3, Waiters: 26, Lasted: hour, First: first}}
+	}},
 	"long wait": {"long-wait", "", func(s *scene) { s.LongestWait = hour }},
 
 	"79 of 100 keys": {"", "", func(s *scene) { s.Holders = 79 }},

@@ -29,10 +29,13 @@ const (
 	// AbilityWhy says that a server acts on the fact of the same name. See [Request.Why].
 	AbilityWhy = "why"
 
-	// ServerAbilities is the text of this release's answer to OpCan.
+	// ServerAbilities is the beginning of [Abilities], which every server with pools sends.
 	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend + " " + AbilityOutcome +
-		" " + AbilityQueue + " " + AbilityOffer + " " + AbilityPools + " " + AbilityRaise + " " + AbilityWhy
+		" " + AbilityQueue + " " + AbilityOffer + " " + AbilityPools + " " + AbilityRaise
 )
+
+// Abilities returns the text of this release's answer to OpCan.
+func Abilities() string { return ServerAbilities + " " + AbilityWhy }
 
 const factMark = '+'
 

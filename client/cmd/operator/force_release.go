@@ -108,7 +108,6 @@ func (f *forceRelease) releaseThrough(ctx context.Context, key, token string) er
 }
 
 func (f *forceRelease) releaseOne(ctx context.Context, key, token string) error {
-	pool := f.admin.poolWaitingFor(ctx, key) // The release may empty its queue.
 	released, err := f.admin.forceRelease(ctx, key, token)
 	if err != nil {
 		return f.explainPool(ctx, key, err)
@@ -118,8 +117,8 @@ func (f *forceRelease) releaseOne(ctx context.Context, key, token string) error 
 		next = cli.Count(released.Holders-1, "other holder keeps", "other holders keep") + " the key"
 	} else if released.Waiters > 0 {
 		next = cli.Count(released.Waiters, "waiter", "waiters") + ", and the first connected one gets the lock"
-	} else if pool != nil {
-		next = cli.Count(pool.Waiters, "waiter", "waiters") + " for the pool " + printable(pool.Name)
+	} else if pool := f.admin.poolOf(ctx, key); pool != nil {
+		next = "it returns to the pool " + printable(pool.Name)
 	}
 	return newScreen(f.sys).print(fmt.Sprintf("force-released %s, held by %s; %s\n", cli.QuoteKey(key), ownerText(&released.Holder), next))
 }
@@ -152,7 +151,7 @@ func (f *forceRelease) confirmHolders(ctx context.Context, key string) (*adminap
 		return nil, f.explainPool(ctx, key, err)
 	}
 	preview, question := describe(&lock.Lock, lock.WaitersIncomplete), "Force-release this lock?"
-	preview += poolLine(f.admin.poolWaitingFor(ctx, key))
+	preview += poolLine(f.admin.poolOf(ctx, key))
 	if lock.Holders > 1 {
 		preview += "\n" + newScreen(f.sys).holderTable(&lock.Lock, maxPreviewLocks)
 		question = fmt.Sprintf("Force-release all %d locks?", lock.Holders)

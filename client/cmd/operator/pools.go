@@ -94,12 +94,12 @@ func (a *adminClient) poolNamed(ctx context.Context, key string) *adminapi.Pool 
 	return nil
 }
 
-// poolWaitingFor returns a pool that has waiters and this member, or nil if there is none or the server
-// cannot tell.
-func (a *adminClient) poolWaitingFor(ctx context.Context, member string) *adminapi.Pool {
+// poolOf returns a pool that has this member, and prefers one with waiters. It returns nil if there is none or
+// the server cannot tell.
+func (a *adminClient) poolOf(ctx context.Context, member string) *adminapi.Pool {
 	all, _ := a.pools(ctx)
 	for i, p := range all.Pools {
-		if p.Waiters > 0 && slices.ContainsFunc(p.Members, func(m adminapi.PoolMember) bool { return m.Raw() == member }) {
+		if slices.ContainsFunc(p.Members, func(m adminapi.PoolMember) bool { return m.Raw() == member }) {
 			return &all.Pools[i]
 		}
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
+// usualWidth is the width of a terminal in which all columns of a queue fit.
+const usualWidth = 80
+
 // queueTable lists the head of the queue of a key or a pool, and then what blocks it. It shows the kinds if
 // the key is held shared or any waiter would share it.
 func (s *screen) queueTable(queue []adminapi.Waiter, waiters int, heldShared bool) string {
@@ -40,6 +43,8 @@ func (s *screen) queueTable(queue []adminapi.Waiter, waiters int, heldShared boo
 	}
 	if queue[0].ID == "" { // The server is of an earlier release.
 		rows = withoutColumn(rows, "ID")
+	} else if s.width < usualWidth && !s.fits(rows) { // A shortened ID would be useless.
+		rows = withoutColumn(withoutColumn(rows, "LEASE"), "TIMES OUT IN")
 	}
 
 	text := s.table(rows...)

@@ -68,7 +68,7 @@ func (s *show) run(ctx context.Context, args []string) error {
 	if s.json {
 		return screen.print(string(cli.JSONLine(lock)))
 	}
-	text := describe(&lock.Lock, lock.WaitersIncomplete) + poolLine(s.admin.poolWaitingFor(ctx, key))
+	text := describe(&lock.Lock, lock.WaitersIncomplete) + poolLine(s.admin.poolOf(ctx, key))
 	if lock.Role != "active" {
 		text += "source    " + sourceText(&lock.Source) + "\n"
 	}

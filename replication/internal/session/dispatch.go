@@ -110,7 +110,7 @@ func (c *Conn) answerReady(r *wire.Request, ready bool) {
 
 // answerCan names this node's abilities. It ignores the client's, because no reply depends on them.
 func (c *Conn) answerCan(r *wire.Request) {
-	c.out.Add(&wire.Reply{Kind: wire.KindCan, Tag: r.Tag, Text: []byte(wire.ServerAbilities)})
+	c.out.Add(&wire.Reply{Kind: wire.KindCan, Tag: r.Tag, Text: []byte(wire.Abilities())})
 }
 
 // register attaches the connection to a named client. It reports false for a used number.

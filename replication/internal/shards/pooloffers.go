@@ -2,6 +2,7 @@ package shards
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
@@ -79,6 +80,8 @@ type candidate struct {
 	// promised reports whether the acquire's offer was for this member. It wins a tie, because the others
 	// may be promised to later waiters.
 	promised bool
+	// lastUse makes the remaining ties rotate.
+	lastUse uint64
 }
 
 // compare puts the better candidate first.
@@ -87,7 +90,7 @@ func (a candidate) compare(b candidate) int {
 	case a.rank != b.rank:
 		return a.rank - b.rank
 	case a.promised == b.promised:
-		return 0
+		return cmp.Compare(a.lastUse, b.lastUse)
 	case a.promised:
 		return -1
 	}
@@ -107,6 +110,7 @@ func (ps *Pools) candidates(p *pool, turn *lockcore.Turn) []candidate {
 		s.mu.Lock()
 		vacancy := s.Table.Vacancy(m, turn.Owner, turn.Tag)
 		overlapping := s.watchers[string(m.Key)]
+		lastUse := s.lastUse(m.Key)
 		s.mu.Unlock()
 
 		for _, other := range overlapping {
@@ -122,7 +126,7 @@ func (ps *Pools) candidates(p *pool, turn *lockcore.Turn) []candidate {
 		case vacancy.Own:
 			found = append(found, candidate{index: i, rank: -1})
 		case vacancy.FreeBeside(promise) && turn.First && !slices.ContainsFunc(overlapping, goesFirst):
-			found = append(found, candidate{index: i, rank: vacancy.Holders + promise.Places, promised: promise.Own})
+			found = append(found, candidate{index: i, rank: vacancy.Holders + promise.Places, promised: promise.Own, lastUse: lastUse})
 		}
 	}
 

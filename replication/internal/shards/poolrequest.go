@@ -62,7 +62,14 @@ func (ps *Pools) Acquire(r *PoolRequest) PoolResult {
 	p := ps.use(r.Now, a.Key, r.Demand)
 
 	var turn lockcore.Turn
-	p.shard.With(r.Now, func(t *lockcore.Table, at lockcore.Instant) { turn = t.TurnOf(at, a.Key, a.Owner, a.Tag) })
+	var removed bool
+	p.shard.With(r.Now, func(t *lockcore.Table, at lockcore.Instant) {
+		turn = t.TurnOf(at, a.Key, a.Owner, a.Tag)
+		removed = t.WasRemoved(at, a)
+	})
+	if removed {
+		return ps.refuse(r, lockcore.Removed)
+	}
 	turn.Demand = r.Demand
 
 	result := ps.take(r, ps.candidates(p, &turn), turn.Waited)
@@ -143,19 +150,26 @@ func (ps *Pools) await(r *PoolRequest, p *pool) (result PoolResult) {
 		a.Bounded = false
 	}
 
-	tooManyOverlaps := a.Wait > 0 && !ps.watch(p)
-	ps.step(r, a.Key, func(t *lockcore.Table, at lockcore.Instant) []lockcore.Effect {
-		if tooManyOverlaps {
-			result.Refusal = lockcore.TooManyWaiters
-			return []lockcore.Effect{{Kind: lockcore.Refused, Op: lockcore.OpAcquire, Refusal: result.Refusal, Conn: a.Conn, Tag: a.Tag, Key: a.Key}}
-		}
+	if a.Wait > 0 && !ps.watch(p) {
+		return ps.refuse(r, lockcore.TooManyWaiters)
+	}
 
+	ps.step(r, a.Key, func(t *lockcore.Table, at lockcore.Instant) []lockcore.Effect {
 		effects := t.AwaitPool(at, &a, r.Demand)
 		last := &effects[len(effects)-1]
 		result = PoolResult{Queued: last.Kind == lockcore.Queued, Refusal: last.Refusal}
 		return effects
 	})
 	return result
+}
+
+// refuse answers an acquire with a refusal that no table has made.
+func (ps *Pools) refuse(r *PoolRequest, reason lockcore.Refusal) PoolResult {
+	a := &r.Acquire
+	ps.step(r, a.Key, func(*lockcore.Table, lockcore.Instant) []lockcore.Effect {
+		return []lockcore.Effect{{Kind: lockcore.Refused, Op: lockcore.OpAcquire, Refusal: reason, Conn: a.Conn, Tag: a.Tag, Key: a.Key}}
+	})
+	return PoolResult{Refusal: reason}
 }
 
 func isSatisfiable(d *lockcore.Demand) bool {
