@@ -74,7 +74,7 @@ func TestPoolThatIdlesBehindItsFirstWaiterIsExplainedUntilThatIsRemoved(t *testi
 		if idle := h.Node.IdlePools(nil); idle != nil {
 			t.Errorf("got %+v, want no idle pool after a moment", idle)
 		}
-		letPass(7 * time.Second)
+		letPass(7500 * time.Millisecond)
 		if idle := h.Node.IdlePools(nil); len(idle) != 2 || idle[0].First.Wants.Take != 3 || idle[1].Free != 2 {
 			t.Errorf("got %+v, want both pools behind the big waiter", idle)
 		}
@@ -83,6 +83,7 @@ func TestPoolThatIdlesBehindItsFirstWaiterIsExplainedUntilThatIsRemoved(t *testi
 		big.ExpectLines("E#1 A denied " + gpuPool)
 		big.Expect("Q+why "+gpuPool, "B 0 0 1 -")
 		small.ExpectLines("O#1")
+		letPass(time.Second) // The record must name the cause although it has ended.
 		small.Send(gpus + "A#1 30 0 -")
 		small.ExpectLines("G#1")
 		letPass(time.Second)
@@ -94,7 +95,7 @@ func TestPoolThatIdlesBehindItsFirstWaiterIsExplainedUntilThatIsRemoved(t *testi
 		for _, r := range h.Node.History(replication.HistoryQuery{Key: gpuPool, Limit: 10}).Records {
 			got += fmt.Sprintf("%s|%d|%s|%s\n", r.By, r.Wait().Place, r.Wait().Wants, r.Wait().Why())
 		}
-		want := `|0|1 of g/{0..2}|behind "big", which wants 3 of g/{0..2}` + "\n" + `olga|1|3 of g/{0..2}|2 free; g/2 is held by "repair" for 20s` + "\n"
+		want := `|0|1 of g/{0..2}|behind "big", which wants 3 of g/{0..2}` + "\n" + `olga|1|3 of g/{0..2}|2 free; g/2 is held by "repair" for 20.5s` + "\n"
 		if got != want {
 			t.Errorf("got the records\n%swant\n%s", got, want)
 		}
@@ -184,7 +185,7 @@ func TestRemovalEndsTheAcquireAndReachesTheStandbysInEveryMode(t *testing.T) {
 	} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			nodes := hosttest.StartCluster(t, 3, change)
+			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, change))
 			hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
 			nodes[0].Caller().Acquire("600", "g/0")
 			locks, standby := hosttest.NewLockClient(t, nodes), nodes[1].Node

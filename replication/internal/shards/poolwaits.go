@@ -86,10 +86,11 @@ func (s *supply) blocker(take int, ahead *Blocker) *Blocker {
 	return &b
 }
 
-// survey is the state of a pool with waiters, at most a second ago. It serves the observers, which cannot
+// survey is the state of a pool with waiters, a moment ago. It serves the observers, which cannot
 // read the members because they run under one shard's mutex. It does not change.
 type survey struct {
 	*supply
+	at lockcore.Instant
 	// first is the first waiter in line, and tag is the tag of its acquire.
 	first *Blocker
 	tag   uint64
@@ -110,19 +111,28 @@ func (ps *Pools) survey(p *pool) {
 	var turn lockcore.Turn
 	now, name := ps.set.env.Now(), string(p.name)
 	p.shard.read(func(t *lockcore.Table, at lockcore.Instant) { turn, _ = t.FirstTurn(at, p.name) })
+
+	// Waiters that are just being served were delayed by what the last survey found, so that stays for a while.
+	last := p.survey.Load()
+	if last != nil && (turn.Demand == nil || turn.Offers > 0) && now.Since(last.at) < lockcore.OfferTime {
+		kept := *last
+		kept.idleBehind = nil
+		p.survey.Store(&kept)
+		return
+	}
 	if turn.Demand == nil {
 		p.survey.Store(nil)
 		return
 	}
 
 	s := &survey{
-		supply: ps.set.supplyFor(name, turn.Demand, turn.Waited), tag: turn.Tag, idleSince: now,
+		supply: ps.set.supplyFor(name, turn.Demand, turn.Waited), at: now, tag: turn.Tag, idleSince: now,
 		first: &Blocker{Who: turn.Owner.Named(), Claim: Wants{Key: name, Take: turn.Demand.Take}, Age: turn.Waited},
 	}
 	if s.free > 0 {
 		s.idleBehind = ps.idleBehind(name)
 	}
-	if last := p.survey.Load(); last.idles() && s.idles() && last.idleBehind.ID == s.idleBehind.ID {
+	if last.idles() && s.idles() && last.idleBehind.ID == s.idleBehind.ID {
 		s.idleSince = last.idleSince
 	}
 	p.survey.Store(s)
