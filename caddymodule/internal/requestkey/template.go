@@ -150,6 +150,13 @@ func (t *Template) Example() string {
 // Varies reports whether the key depends on the request.
 func (t *Template) Varies() bool { return len(t.fields) > 0 }
 
+// UsesPath reports whether the key depends on the request's path, as rewrites leave it.
+func (t *Template) UsesPath() bool {
+	return slices.ContainsFunc(t.fields, func(f field) bool {
+		return f.name == "http.request.uri" || strings.HasPrefix(f.name, "http.request.uri.path")
+	})
+}
+
 // Covers reports whether the template varies and key has its prefix.
 func (t *Template) Covers(key string) bool {
 	return t.Varies() && len(key) > len(t.prefix) && strings.HasPrefix(key, t.prefix)

@@ -76,6 +76,7 @@ type handlerConfig struct {
 	Handler        string            `json:"handler"`
 	Key            string            `json:"key"`
 	Method         string            `json:"method"`
+	URI            string            `json:"uri"`
 	HandleResponse []json.RawMessage `json:"handle_response"`
 }
 

@@ -20,7 +20,7 @@ func (p *Place) MatchBeforeRewrites() bool {
 	}
 
 	own := &p.from[0]
-	earlier := new(earlierPaths)
+	earlier := &earlierPaths{route: own}
 	complete := true
 	for _, set := range own.MatcherSets {
 		switch {
@@ -52,6 +52,28 @@ func (p *Place) MatchBeforeRewrites() bool {
 	return complete
 }
 
+// MatchedURL returns the URL from before a rewrite by which the handler's route has matched r. It returns nil
+// if the route has matched r as it is.
+func (p *Place) MatchedURL(r *http.Request) *url.URL {
+	if len(p.rewriters) == 0 {
+		return nil
+	}
+
+	records, _ := caddyhttp.GetVar(r.Context(), recordsVar).([]record)
+	for i, seen := range records {
+		if seen.matched && seen.owner.route == &p.from[0] {
+			return &records[i].url
+		}
+	}
+	return nil
+}
+
+// SeesReplacedPath reports whether a rewrite may replace the whole path before the handler, which has no
+// matcher for the earlier one. Call it after MatchBeforeRewrites.
+func (p *Place) SeesReplacedPath() bool {
+	return slices.ContainsFunc(p.rewriters, replacesPath) && !has[*earlierPaths](slices.Concat(p.from[0].MatcherSets...))
+}
+
 // isOther reports whether raw configures another module than the handler's.
 func (p *Place) isOther(raw json.RawMessage) bool {
 	return configOf(raw).Handler != caddy.GetModuleName(p.handler)
@@ -67,10 +89,18 @@ func rewrites(route caddyhttp.Route) bool {
 	})
 }
 
-// changesMethod reports whether a route rewrites the method. An enclosing route has only its JSON yet.
 func changesMethod(route *caddyhttp.Route) bool {
+	return hasRewrite(route, func(c handlerConfig) bool { return c.Method != "" })
+}
+
+func replacesPath(route *caddyhttp.Route) bool {
+	return hasRewrite(route, func(c handlerConfig) bool { return c.URI != "" && c.URI[0] != '?' })
+}
+
+// hasRewrite reports whether a route has a wanted rewrite. An enclosing route has only its JSON yet.
+func hasRewrite(route *caddyhttp.Route, wanted func(handlerConfig) bool) bool {
 	for _, raw := range route.HandlersRaw {
-		if isRewrite(raw) && configOf(raw).Method != "" {
+		if isRewrite(raw) && wanted(configOf(raw)) {
 			return true
 		}
 	}
@@ -78,9 +108,9 @@ func changesMethod(route *caddyhttp.Route) bool {
 	return slices.ContainsFunc(route.Handlers, func(handler caddyhttp.MiddlewareHandler) bool {
 		switch handler := handler.(type) {
 		case *rewrite.Rewrite:
-			return handler.Method != ""
+			return wanted(handlerConfig{Method: handler.Method, URI: handler.URI})
 		case *caddyhttp.Subroute:
-			return slices.ContainsFunc(handler.Routes, func(inner caddyhttp.Route) bool { return changesMethod(&inner) })
+			return slices.ContainsFunc(handler.Routes, func(inner caddyhttp.Route) bool { return hasRewrite(&inner, wanted) })
 		}
 		return false
 	})
@@ -102,7 +132,10 @@ func has[Matcher any](set caddyhttp.MatcherSet) bool {
 }
 
 // earlierPaths is a matcher that applies its sets to the URLs that its recorders have seen.
-type earlierPaths struct{ sets caddyhttp.MatcherSets }
+type earlierPaths struct {
+	route *caddyhttp.Route
+	sets  caddyhttp.MatcherSets
+}
 
 // recordsVar names the variable of a request that has its records.
 const recordsVar = "lock.earlier_urls"
@@ -110,6 +143,8 @@ const recordsVar = "lock.earlier_urls"
 type record struct {
 	owner *earlierPaths
 	url   url.URL
+	// matched reports whether the owner has accepted the request because of this URL.
+	matched bool
 }
 
 // watch records the URL of each request that the route matches.
@@ -125,7 +160,7 @@ func (e *earlierPaths) watch(route *caddyhttp.Route) {
 // MatchWithError implements [caddyhttp.RequestMatcherWithError].
 func (e *earlierPaths) MatchWithError(r *http.Request) (bool, error) {
 	records, _ := caddyhttp.GetVar(r.Context(), recordsVar).([]record)
-	for _, seen := range records {
+	for i, seen := range records {
 		if seen.owner != e {
 			continue
 		}
@@ -133,6 +168,7 @@ func (e *earlierPaths) MatchWithError(r *http.Request) (bool, error) {
 		earlier := *r
 		earlier.URL = &seen.url
 		if matches, err := e.sets.AnyMatchWithError(&earlier); matches || err != nil {
+			records[i].matched = matches
 			return matches, err
 		}
 	}
@@ -145,6 +181,6 @@ type recorder struct{ owner *earlierPaths }
 // MatchWithError implements [caddyhttp.RequestMatcherWithError].
 func (m recorder) MatchWithError(r *http.Request) (bool, error) {
 	records, _ := caddyhttp.GetVar(r.Context(), recordsVar).([]record)
-	caddyhttp.SetVar(r.Context(), recordsVar, append(records, record{m.owner, *r.URL}))
+	caddyhttp.SetVar(r.Context(), recordsVar, append(records, record{owner: m.owner, url: *r.URL}))
 	return true, nil
 }
