@@ -116,6 +116,30 @@ func TestLimitHoldsBesideARewrite(t *testing.T) {
 	}
 }
 
+func TestKeyHasThePathThatItsMatcherAccepted(t *testing.T) {
+	const lock = "lock /orders/* order/{path.1} {;wait try;};"
+	l := newLab(t, "")
+	for directives, rewritten := range map[string]string{
+		lock + "uri strip_prefix /orders":                                      "/7/pay",
+		lock + "rewrite * /index.php":                                          "/index.php",
+		lock + "lock /orders/7/* all {;limit 9;};rewrite * /index.php":         "/index.php",
+		"lock /orders/* step/{path.2};" + lock + "rewrite * /index.php":        "/index.php",
+		"handle_path /orders/* {;" + lock + "}":                                "/7/pay",
+		"handle_path /orders/* {;lock order/{path.0} {;wait try;};}":           "/7/pay",
+		"lock /7/* order/{path.0} {;wait try;};uri strip_prefix /orders":       "/7/pay",
+		"lock /orders/* order/{query.id} {;wait try;};rewrite * /?id={path.1}": "/",
+	} {
+		t.Log(directives)
+		l.load(directives)
+		first := l.get("/orders/7/pay")
+		a := l.next(rewritten)
+		l.awaitKey("order/7", 1, 0)
+		l.get("/orders/7/cancel").want(429)
+		a.finish()
+		first.want(200)
+	}
+}
+
 func TestLoadingWarnsOfHiddenRequestsAndExposedSecrets(t *testing.T) {
 	l := newLab(t, "")
 	for directives, want := range map[string]string{
@@ -137,6 +161,10 @@ func TestLoadingWarnsOfHiddenRequestsAndExposedSecrets(t *testing.T) {
 		"@a not method GET;method GET;route {;lock @a k;}":             "inside a route block",
 		"@a {;method POST;path /v1/*;};lock @a k;method PUT":           "inside a route block",
 		"@a method POST;lock @a k;uri strip_prefix /v1":                "",
+
+		"lock k/{path.1};rewrite * /index.php":      "made of the rewritten path",
+		"lock /a/* k/{path.1};rewrite * /index.php": "",
+		"handle_path /a/* {;lock k/{path.0};}":      "",
 
 		"route {;reverse_proxy BACKEND;lock k;}":                 "above the reverse_proxy",
 		"route {;reverse_proxy BACKEND;lock /v1/* k;}":           "above the reverse_proxy",

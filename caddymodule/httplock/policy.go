@@ -1,10 +1,8 @@
 package httplock
 
 import (
-	"cmp"
 	"errors"
 	"net/http"
-	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
@@ -18,13 +16,6 @@ func init() {
 	caddy.RegisterModule(new(Policy))
 }
 
-const (
-	// minRetries is the least default of lb_retries, which is otherwise the number of upstreams.
-	minRetries = 2
-	// defaultTryInterval is Caddy's own default of lb_try_interval.
-	defaultTryInterval = caddy.Duration(250 * time.Millisecond)
-)
-
 // Policy sends each request to an upstream that has a free slot, across any number of proxies. It
 // works with a `lock` directive that has `per_upstream`:
 //
@@ -36,7 +27,7 @@ const (
 //	}
 //
 // A request that the directive does not match takes no slot, and is placed as by `least_conn`.
-type Policy struct{}
+type Policy struct{ proxy *requestlock.Proxy }
 
 // CaddyModule returns the Caddy module information.
 func (*Policy) CaddyModule() caddy.ModuleInfo {
@@ -46,8 +37,8 @@ func (*Policy) CaddyModule() caddy.ModuleInfo {
 	}
 }
 
-// Provision checks that there is a directive, and turns on the retries of the reverse_proxy.
-func (*Policy) Provision(ctx caddy.Context) error {
+// Provision checks that there is a directive, and turns on the retries and passive health checks of the reverse_proxy.
+func (p *Policy) Provision(ctx caddy.Context) error {
 	var proxy *reverseproxy.Handler
 	if modules := ctx.Modules(); len(modules) > 1 {
 		proxy, _ = modules[len(modules)-2].(*reverseproxy.Handler)
@@ -59,23 +50,21 @@ func (*Policy) Provision(ctx caddy.Context) error {
 		return errors.New("lb_policy lock needs a lock directive with per_upstream before it; add one to the site")
 	}
 
-	// The wait for a slot would use up lb_try_duration, so count the attempts that fit into it instead.
-	lb := proxy.LoadBalancing
-	if lb.TryDuration > 0 {
-		lb.TryInterval = cmp.Or(lb.TryInterval, defaultTryInterval)
-		lb.Retries = cmp.Or(lb.Retries, max(1, int(lb.TryDuration/lb.TryInterval)))
-		lb.TryDuration = 0
+	p.proxy = requestlock.NewProxy(ctx, proxy)
+	return nil
+}
+
+// Cleanup implements [caddy.CleanerUpper].
+func (p *Policy) Cleanup() error {
+	if p.proxy != nil {
+		p.proxy.Close()
 	}
-	lb.Retries = cmp.Or(lb.Retries, max(minRetries, len(proxy.Upstreams)))
 	return nil
 }
 
 // Select implements [reverseproxy.Selector].
-func (*Policy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
-	if upstream := requestlock.SelectUpstream(pool, r); upstream != nil {
-		return upstream
-	}
-	return reverseproxy.LeastConnSelection{}.Select(pool, r, w)
+func (p *Policy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
+	return p.proxy.Select(pool, r, w)
 }
 
 // UnmarshalCaddyfile implements [caddyfile.Unmarshaler]. Syntax:
@@ -89,6 +78,7 @@ func (p *Policy) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 // Interface guards
 var (
 	_ caddy.Provisioner     = (*Policy)(nil)
+	_ caddy.CleanerUpper    = (*Policy)(nil)
 	_ caddyfile.Unmarshaler = (*Policy)(nil)
 	_ reverseproxy.Selector = (*Policy)(nil)
 )

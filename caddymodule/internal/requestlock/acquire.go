@@ -75,6 +75,9 @@ func (h *hold) askServer(ctx context.Context, deadline time.Time) (lock *client.
 	if isOutage(err) && ctx.Err() == nil {
 		h.client.beginOutage(err)
 	}
+	if unavailable, ok := errors.AsType[*client.UnavailableError](err); ok {
+		err = fmt.Errorf("acquire %q: %w", h.key, unavailable) // The client's advice names an option of Go programs.
+	}
 	return lock, err
 }
 
@@ -133,9 +136,14 @@ func (h *hold) takePlace(ctx context.Context) (*client.Lock, error) {
 
 // send sends one acquire, for the key or for any upstream.
 func (h *hold) send(ctx context.Context, options ...client.LockOption) (*client.Lock, error) {
-	options = append(options, client.Limit(h.limiter.Limit), client.WithLease(h.limiter.Lease), client.WithoutHolderLookup())
+	options = h.lockOptions(options...)
 	if h.upstreams != nil {
-		return h.acquireUpstream(ctx, options)
+		return h.client.acquireUpstream(context.WithValue(ctx, holdKey{}, h.ticket), h.upstreams.keys, h.upstreamLimits, options)
 	}
 	return h.client.client.Acquire(ctx, h.key, options...)
+}
+
+// lockOptions adds the options that every acquire of the hold has.
+func (h *hold) lockOptions(options ...client.LockOption) []client.LockOption {
+	return append(options, client.Limit(h.limiter.Limit), client.WithLease(h.limiter.Lease), client.WithoutHolderLookup())
 }

@@ -126,8 +126,7 @@ func (v *visit) inherit(l *Limiter, key string) *hold {
 	return nil
 }
 
-// resumeWait lets a new hold continue the wait of the previous visit. It releases what that visit still
-// has, because the request could otherwise wait for itself, and its body would count twice.
+// resumeWait lets a new hold continue the wait of the previous visit, and its place in the queue for upstreams.
 func (v *visit) resumeWait(h *hold) {
 	previous := v.previous()
 	if previous == nil {
@@ -135,11 +134,30 @@ func (v *visit) resumeWait(h *hold) {
 	}
 
 	h.hadPlace = previous.queued
-	for _, old := range previous.holds {
-		if old.usage == h.usage {
-			h.waited, h.arrived = old.waited, old.arrived
+	for i, old := range previous.holds {
+		if old.usage != h.usage {
+			continue
+		}
+		h.waited, h.arrived = old.waited, old.arrived
+
+		sameQueue := old.ticket != nil && old.key == h.key && old.limiter.servers == h.limiter.servers
+		if sameQueue && previous.queued && h.mayWait() {
+			h.takeTicket(old)
+			old.exit()
+			previous.holds = slices.Delete(previous.holds, i, i+1)
+			previous.settleBodies()
+			v.queued = true
+			return // Later directives can still inherit their slots, because the wait comes after them.
 		}
 	}
-	previous.release()
-	previous.holds = nil
+	v.releasePrevious()
+}
+
+// releasePrevious releases what the previous visit still has, because the request could otherwise wait for
+// itself, and its body would count twice.
+func (v *visit) releasePrevious() {
+	if previous := v.previous(); previous != nil {
+		previous.release()
+		previous.holds = nil
+	}
 }

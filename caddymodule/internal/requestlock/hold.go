@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -27,8 +28,11 @@ type hold struct {
 	// hadPlace exempts the request from max_queue, because it queues again through no fault of its own.
 	hadPlace bool
 	outcome  string
-	// upstreams is set with [Settings.PerUpstream].
+	// url is the one from which placeholders read the path.
+	url *url.URL
+	// upstreams and ticket are set with [Settings.PerUpstream].
 	upstreams *upstreams
+	ticket    *ticket
 
 	// The request's goroutine changes these fields under usage.mu, under which others read them.
 	limiter *Limiter
@@ -42,13 +46,13 @@ type hold struct {
 	upstream string
 	// interrupt is set while the request waits, and ends the wait.
 	interrupt context.CancelCauseFunc
-	// turn wakes the request while it is stopped in its line.
-	turn chan struct{}
+	// proxy is the reverse_proxy that has asked for an upstream, or nil.
+	proxy *Proxy
 }
 
 // newHold adds a hold to the visit, which calls exit in the end.
 func (v *visit) newHold(l *Limiter, key string, r *http.Request) *hold {
-	h := &hold{usage: l.usage, limiter: l, visit: v, key: key, request: describe(r), arrived: time.Now(), mayWaitFor: l.Wait}
+	h := &hold{usage: l.usage, limiter: l, visit: v, key: key, url: r.URL, request: describe(r), arrived: time.Now(), mayWaitFor: l.Wait}
 	v.holds = append(v.holds, h)
 	v.resumeWait(h)
 	return h
@@ -76,6 +80,7 @@ func (h *hold) enter() error {
 // exit counts the outcome, releases the key and undoes enter.
 func (h *hold) exit() {
 	h.countOutcome()
+	h.leaveQueue()
 	if h.line == nil {
 		return
 	}
@@ -111,22 +116,25 @@ func (h *hold) shortenKey(r *http.Request, err error) bool {
 		return false
 	}
 
-	key, err := h.limiter.Key.Key(r, replacerOf(r), true)
+	key, err := h.limiter.keyOf(r, h.url, true)
 	if err == nil {
 		h.key = key
 	}
 	return err == nil
 }
 
-// holdKey is the context key of the hold that an acquire belongs to.
+// holdKey is the context key of the lossListener that an acquire belongs to.
 type holdKey struct{}
+
+// lossListener is a hold, or the ticket that passes from one hold to the next.
+type lossListener interface{ noteLoss(token uint64, err error) }
 
 // reportLoss is the hook of every client. It costs much less than watching each lock's context.
 func reportLoss(ctx context.Context, event client.Event) {
 	if event.Kind != client.EventHold || !errors.Is(event.Err, client.ErrLost) {
 		return
 	}
-	if h, ok := ctx.Value(holdKey{}).(*hold); ok {
+	if h, ok := ctx.Value(holdKey{}).(lossListener); ok {
 		h.noteLoss(event.Token, event.Err)
 	}
 }

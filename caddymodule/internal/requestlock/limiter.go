@@ -3,6 +3,7 @@ package requestlock
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"time"
 	"unique"
 
@@ -19,7 +20,7 @@ type Settings struct {
 	Key *requestkey.Template
 	// Limit is the argument of client.Limit.
 	Limit int
-	// PerUpstream leaves the acquire to [SelectUpstream], which takes the key of one upstream.
+	// PerUpstream leaves the acquire to [Proxy.Select], which takes the key of one upstream.
 	PerUpstream bool
 	// Wait is 0 for a try.
 	Wait, Lease time.Duration
@@ -91,6 +92,17 @@ func (l *Limiter) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 		return v.pass(l, w, r, next)
 	}
 	return serveVisit(l, w, r, next)
+}
+
+// keyOf returns the key of a request, from the path that the directive's matcher has accepted. Placeholders
+// read the path from u, so it has that value meanwhile.
+func (l *Limiter) keyOf(r *http.Request, u *url.URL, shorten bool) (string, error) {
+	if matched := l.Place.MatchedURL(r); matched != nil {
+		rewritten := *u
+		defer func() { u.Path, u.RawPath = rewritten.Path, rewritten.RawPath }()
+		u.Path, u.RawPath = matched.Path, matched.RawPath
+	}
+	return l.Key.Key(r, replacerOf(r), shorten)
 }
 
 // isOutdated reports whether Caddy has shut down the handlers around the limiter.

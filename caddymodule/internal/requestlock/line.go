@@ -19,8 +19,8 @@ type line struct {
 	runningAt map[string]int
 	// changed is when a request last began to run, or else when the line was made.
 	changed time.Time
-	// stopped has the requests that wait for running ones to end, in order of arrival.
-	stopped []*hold
+	// stopped has the requests that wait for running ones to end, and outside those whose upstreams are all down.
+	stopped, outside lobby
 }
 
 // waiting counts the requests without a slot.
@@ -45,8 +45,9 @@ func (h *hold) run(ctx context.Context, deadline time.Time, outageOver <-chan st
 		return nil
 	}
 
-	h.change(func() { h.line.stop(h) })
-	defer h.change(func() { h.line.resume(h) })
+	var turn chan struct{}
+	h.change(func() { turn = h.line.stopped.add(h) })
+	defer h.change(func() { h.line.stopped.remove(turn) })
 	timeout := time.NewTimer(time.Until(deadline))
 	defer timeout.Stop()
 	for !h.tryToRun() {
@@ -56,7 +57,7 @@ func (h *hold) run(ctx context.Context, deadline time.Time, outageOver <-chan st
 		}
 
 		select {
-		case <-h.turn:
+		case <-turn:
 		case <-recheck:
 		case <-outageOver:
 			return errOutageOver
@@ -80,7 +81,7 @@ func (h *hold) tryToRun() bool {
 	defer h.usage.mu.Unlock()
 	l := h.line
 	upstream := slices.MinFunc(choices, func(a, b string) int { return l.runningAt[a] - l.runningAt[b] })
-	overtakes := h.lock == nil && h.limiter.FallbackLimit > 0 && len(l.stopped) > 0 && l.stopped[0] != h
+	overtakes := h.lock == nil && h.limiter.FallbackLimit > 0 && len(l.stopped) > 0 && l.stopped[0].hold != h
 	if overtakes || l.runningAt[upstream] >= h.localLimit() {
 		return false
 	}
@@ -116,26 +117,36 @@ func (l *line) stopRunning(h *hold) {
 	if l.runningAt[h.upstream] == 0 {
 		delete(l.runningAt, h.upstream)
 	}
+	l.stopped.wakeFirst()
+}
+
+// lobby has requests that wait in this process, in order of arrival.
+type lobby []guest
+
+type guest struct {
+	hold *hold
+	// turn wakes the request when it is first, and may be able to go on.
+	turn chan struct{}
+}
+
+func (l *lobby) add(h *hold) (turn chan struct{}) {
+	turn = make(chan struct{}, 1)
+	i, _ := slices.BinarySearchFunc(*l, h.arrived, func(g guest, arrived time.Time) int { return g.hold.arrived.Compare(arrived) })
+	*l = slices.Insert(*l, i, guest{h, turn})
+	return turn
+}
+
+func (l *lobby) remove(turn chan struct{}) {
+	*l = slices.DeleteFunc(*l, func(g guest) bool { return g.turn == turn })
 	l.wakeFirst()
 }
 
-func (l *line) stop(h *hold) {
-	h.turn = make(chan struct{}, 1)
-	i, _ := slices.BinarySearchFunc(l.stopped, h, func(a, b *hold) int { return a.arrived.Compare(b.arrived) })
-	l.stopped = slices.Insert(l.stopped, i, h)
-}
-
-func (l *line) resume(h *hold) {
-	l.stopped = slices.DeleteFunc(l.stopped, func(other *hold) bool { return other == h })
-	l.wakeFirst()
-}
-
-func (l *line) wakeFirst() {
-	if len(l.stopped) == 0 {
+func (l *lobby) wakeFirst() {
+	if len(*l) == 0 {
 		return
 	}
 	select {
-	case l.stopped[0].turn <- struct{}{}:
+	case (*l)[0].turn <- struct{}{}:
 	default:
 	}
 }

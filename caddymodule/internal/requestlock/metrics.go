@@ -58,7 +58,7 @@ func (h *hold) countOutcome() {
 	if h.visit.startsOver() || h.outcome == "" {
 		return
 	}
-	if _, aborted := h.visit.response.finish(); aborted != nil {
+	if _, aborted := h.visit.response.finish(); aborted != nil && !errors.Is(aborted, errNoAnswer) {
 		h.outcome = causeOf(aborted).name
 	}
 

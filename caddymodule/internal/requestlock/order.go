@@ -28,7 +28,7 @@ func (l *Limiter) takenFirst(r *http.Request) (first []*Limiter) {
 		if !other.Key.Varies() || other.PerUpstream {
 			continue
 		}
-		if _, err := other.Key.Key(r, replacerOf(r), false); err == nil {
+		if _, err := other.keyOf(r, r.URL, false); err == nil {
 			first = append(first, other)
 		}
 	}

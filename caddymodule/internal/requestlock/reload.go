@@ -18,6 +18,10 @@ const (
 	requeueTime = time.Second
 )
 
+func requeueStepFor(waiters int) time.Duration {
+	return min(requeueStep, requeueTime/time.Duration(waiters))
+}
+
 // retire removes a limiter, together with the others of its configuration. It applies the limits of the
 // current configuration to the requests of all earlier ones.
 func (u *usage) retire(retired *Limiter) {
@@ -47,7 +51,7 @@ func (u *usage) retire(retired *Limiter) {
 }
 
 // requeueWaiters makes the waiters start over whose limit is not among the current ones. So do those for
-// upstreams, because they no longer learn which upstreams exist and are healthy.
+// upstreams, because they no longer learn which upstreams exist and are healthy. Their tickets keep their places.
 func (u *usage) requeueWaiters(limits []int) {
 	var interrupts []context.CancelCauseFunc
 	for h := range u.allHolds {
@@ -57,8 +61,7 @@ func (u *usage) requeueWaiters(limits []int) {
 	}
 
 	for i, interrupt := range interrupts {
-		step := min(requeueStep, requeueTime/time.Duration(len(interrupts)))
-		time.AfterFunc(time.Duration(i)*step, func() { interrupt(errReloaded) })
+		time.AfterFunc(time.Duration(i)*requeueStepFor(len(interrupts)), func() { interrupt(errReloaded) })
 	}
 }
 

@@ -2,6 +2,7 @@ package requestlock
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strconv"
 	"sync"
@@ -29,7 +30,6 @@ type response struct {
 	aborted error
 	// started is set by the first byte or final status, and finished when the handler has returned.
 	started, finished bool
-	status            int
 	// isStream is set if the answer has started without a length. Otherwise unsent is its rest.
 	isStream bool
 	unsent   int64
@@ -58,7 +58,6 @@ func (w *response) send(status, bytes int) (complete bool, err error) {
 // start reads the length of the answer. The caller holds mu.
 func (w *response) start(status int) {
 	w.started = true
-	w.status = status
 	if w.isHead || status == http.StatusNoContent || status == http.StatusNotModified {
 		return
 	}
@@ -75,10 +74,10 @@ func (w *response) hasStream() bool {
 	return w.isStream
 }
 
-func (w *response) hasStatus(status int) bool {
+func (w *response) isAbortedBy(cause error) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.status == status
+	return errors.Is(w.aborted, cause)
 }
 
 func (w *response) WriteHeader(status int) {

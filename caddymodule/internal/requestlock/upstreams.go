@@ -1,12 +1,15 @@
 package requestlock
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -16,8 +19,12 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// healthInterval is how often a request looks for an upstream while all are down.
-const healthInterval = 250 * time.Millisecond
+const (
+	// healthInterval is how often a request looks for an upstream while all are down.
+	healthInterval = 250 * time.Millisecond
+	// avoidTime is how long a retry avoids the upstream at which its request has failed.
+	avoidTime = time.Second
+)
 
 var (
 	errNoUpstream = errors.New("all upstreams are down")
@@ -27,8 +34,10 @@ var (
 // upstreams is the state of a hold whose slot belongs to one upstream of a reverse_proxy. The keys of
 // the upstreams form a pool, of which the request takes any free member.
 type upstreams struct {
-	keys  []string
-	byKey map[string]*reverseproxy.Upstream
+	// request is the one that reverse_proxy has passed to its policy.
+	request *http.Request
+	keys    []string
+	byKey   map[string]*reverseproxy.Upstream
 	// failed has the time at which this request failed at an upstream.
 	failed map[string]time.Time
 	// first is the request of the first attempt. reverse_proxy may copy its header for every attempt.
@@ -56,7 +65,7 @@ func (v *visit) upstreamHold() *hold {
 	return nil
 }
 
-// serveUpstreams calls next, in which a reverse_proxy calls SelectUpstream for each attempt.
+// serveUpstreams calls next, in which a reverse_proxy calls [Proxy.Select] for each attempt.
 func (v *visit) serveUpstreams(h *hold, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	err := next.ServeHTTP(w, r)
 	failure, _ := errors.AsType[caddyhttp.HandlerError](err)
@@ -67,25 +76,27 @@ func (v *visit) serveUpstreams(h *hold, w http.ResponseWriter, r *http.Request, 
 		h.outcome = "" // Another handler has answered.
 	case failure.StatusCode == http.StatusBadGateway, failure.StatusCode == http.StatusGatewayTimeout:
 		v.noteFailure(h)
-	case v.response.hasStatus(http.StatusServiceUnavailable) && h.hasAlternative():
-		v.connected.Store(true) // Not every transport reports its connections.
-		v.noteFailure(h)
-	case v.ctx.Err() == nil:
-		h.usage.failures.forget(h.upstream)
 	}
 	return err
 }
 
-// SelectUpstream waits for a free upstream of the pool, and locks it for the request. It returns nil if
-// the request has passed no limiter with [Settings.PerUpstream].
-func SelectUpstream(pool reverseproxy.UpstreamPool, r *http.Request) *reverseproxy.Upstream {
+// Select waits for a free upstream of the pool, and locks it for the request. A request that has passed
+// no limiter with [Settings.PerUpstream] gets the least busy one. p is nil in a policy that was not provisioned.
+func (p *Proxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
+	if p == nil {
+		return reverseproxy.LeastConnSelection{}.Select(pool, r, w)
+	}
 	v := visitOf(r)
 	if v == nil || v.upstreamHold() == nil {
-		return nil
+		return p.selectWithoutLock(pool, r, w)
 	}
 
 	h := v.upstreamHold()
 	u := h.upstreams
+	if h.running && v.attempt.mustNotRepeat() { // The back end has died, so the transport's own retry could not dial.
+		v.response.abort(errNoAnswer)
+		return noUpstream()
+	}
 	if h.running { // This is a retry, which may wait as long as the first attempt.
 		v.noteFailure(h)
 		h.release()
@@ -95,69 +106,146 @@ func SelectUpstream(pool reverseproxy.UpstreamPool, r *http.Request) *reversepro
 		u.first.Header = r.Header
 	}
 
+	v.releasePrevious()
+	h.change(func() { h.proxy = p })
+	u.request = r
 	err := v.takeUpstream(h, pool, r)
 	if h.shortenKey(r, err) {
 		err = v.takeUpstream(h, pool, r)
 	}
 	u.err = v.decide(h, r, err)
+	if !errors.Is(u.err, errReloaded) {
+		h.leaveQueue()
+	}
 	if u.err != nil {
-		// A policy cannot return an error, and reverse_proxy retries after nil. An invalid address ends it.
-		return &reverseproxy.Upstream{Dial: "refused:by-lock"}
+		return noUpstream()
 	}
 
-	v.connected.Store(false)
+	v.attempt.begin(p.defaultRetries)
 	setFencing(&u.first, h.lock)
 	setFencing(r, h.lock)
 	return u.byKey[h.upstream]
 }
 
-func (v *visit) takeUpstream(h *hold, pool reverseproxy.UpstreamPool, r *http.Request) error {
-	u := h.upstreams
-	u.keys = nil
-	u.byKey = make(map[string]*reverseproxy.Upstream, len(pool))
+// connectedKey is the context key of whether a request without a slot has had a connection to a back end.
+type connectedKey struct{}
 
-	// Of equally free members the server takes the first, so a random order spreads the requests.
-	for _, i := range rand.Perm(len(pool)) { //nolint:gosec // The order is no secret.
-		key := h.key + "/" + replacerOf(r).ReplaceAll(pool[i].Dial, "")
-		if u.byKey[key] == nil {
-			u.keys = append(u.keys, key)
-			u.byKey[key] = pool[i]
-		}
+// selectWithoutLock places a request that takes no slot. r is reverse_proxy's own copy, which all attempts share.
+func (p *Proxy) selectWithoutLock(pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
+	connected, isRetry := r.Context().Value(connectedKey{}).(*atomic.Bool)
+	switch {
+	case !p.defaultRetries:
+	case !isRetry:
+		connected = new(atomic.Bool)
+		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+		setContext(r, httptrace.WithClientTrace(context.WithValue(r.Context(), connectedKey{}, connected), trace))
+	case connected.Load():
+		return noUpstream()
 	}
+	return reverseproxy.LeastConnSelection{}.Select(p.well(pool), r, w)
+}
 
-	if len(u.keys) == 0 {
+// noUpstream returns an invalid address, which ends the request. A policy cannot return an error, and
+// reverse_proxy retries after nil.
+func noUpstream() *reverseproxy.Upstream { return &reverseproxy.Upstream{Dial: "refused:by-lock"} }
+
+func (v *visit) takeUpstream(h *hold, pool reverseproxy.UpstreamPool, r *http.Request) error {
+	h.setUpstreams(pool)
+	switch {
+	case len(pool) == 0:
 		return errNoUpstream
+	case len(h.ticket.pending) > 0:
+		return v.wait(h, r)
 	}
 	return v.take(h, r)
 }
 
-// noteFailure records that the request has failed at its upstream, unless the caller is to blame.
-func (v *visit) noteFailure(h *hold) {
-	if v.ctx.Err() == nil && !v.body().isBroken() {
-		h.upstreams.failed[h.upstream] = time.Now()
-		h.usage.failures.add(h.upstream, v.connected.Load())
+func (h *hold) keyOf(upstream *reverseproxy.Upstream) string {
+	return h.key + "/" + replacerOf(h.upstreams.request).ReplaceAll(upstream.Dial, "")
+}
+
+func (h *hold) addressOf(key string) string { return strings.TrimPrefix(key, h.key+"/") }
+
+func (h *hold) setUpstreams(pool reverseproxy.UpstreamPool) {
+	u := h.upstreams
+	u.keys = nil
+	u.byKey = make(map[string]*reverseproxy.Upstream, len(pool))
+
+	// A random order spreads the requests wherever the first of equally free members is taken.
+	for _, i := range rand.Perm(len(pool)) { //nolint:gosec // The order is no secret.
+		if key := h.keyOf(pool[i]); u.byKey[key] == nil {
+			u.keys = append(u.keys, key)
+			u.byKey[key] = pool[i]
+		}
 	}
 }
 
-func (h *hold) isUp(key string) bool {
-	return h.upstreams.byKey[key].Available() && !h.usage.failures.isPaused(key, strings.TrimPrefix(key, h.key+"/"))
+// refreshUpstreams asks a source of dynamic upstreams again. The list stays if that fails.
+func (h *hold) refreshUpstreams() {
+	source := h.proxy.handler.DynamicUpstreams
+	if source == nil {
+		return
+	}
+	found, err := source.GetUpstreams(h.upstreams.request)
+	if err != nil {
+		return
+	}
+
+	pool := make(reverseproxy.UpstreamPool, len(found))
+	for i, upstream := range found {
+		// Only reverse_proxy can attach its counts to an upstream, so a new one has none for this request.
+		pool[i] = cmp.Or(h.upstreams.byKey[h.keyOf(upstream)], &reverseproxy.Upstream{Dial: upstream.Dial, Host: new(reverseproxy.Host)})
+	}
+	h.setUpstreams(pool)
 }
 
-// hasAlternative reports whether another upstream than the request's is up. An answer never pauses the
-// last one, because it may concern only that request.
-func (h *hold) hasAlternative() bool {
-	return slices.ContainsFunc(h.upstreams.keys, func(key string) bool { return key != h.upstream && h.isUp(key) })
+// noteFailure records that the request has failed at its upstream, unless the caller is to blame.
+func (v *visit) noteFailure(h *hold) {
+	if v.ctx.Err() != nil || v.body().isBroken() {
+		return
+	}
+	h.upstreams.failed[h.upstream] = time.Now()
+	if !v.attempt.hasConnected() {
+		h.usage.unreachable.add(h.addressOf(h.upstream))
+	}
 }
 
-// isUsable reports whether the request may go to an upstream now. It avoids one at which it has just
-// failed if another is up, but not for long, because those behind it in the queue could use it.
-func (h *hold) isUsable(key string) bool {
-	isFresh := func(key string) bool { return time.Since(h.upstreams.failed[key]) >= minPause && h.isUp(key) }
-	return isFresh(key) || h.isUp(key) && !slices.ContainsFunc(h.upstreams.keys, isFresh)
-}
-
+// usableUpstreams returns the keys of the upstreams to which the request may go now. It avoids one at which it
+// has just failed if another is up, but not for long, because those behind it in the queue could use it.
 func (h *hold) usableUpstreams() []string {
-	return slices.DeleteFunc(slices.Clone(h.upstreams.keys), func(key string) bool { return !h.isUsable(key) })
+	u := h.upstreams
+	var reachable reverseproxy.UpstreamPool
+	keys := make(map[*reverseproxy.Upstream]string, len(u.keys))
+	for _, key := range u.keys {
+		if !h.usage.unreachable.has(h.addressOf(key)) {
+			reachable = append(reachable, u.byKey[key])
+			keys[u.byKey[key]] = key
+		}
+	}
+
+	var fresh, avoided []string
+	for _, upstream := range h.proxy.well(reachable) {
+		switch key := keys[upstream]; {
+		case upstream.Full():
+		case time.Since(u.failed[key]) < avoidTime:
+			avoided = append(avoided, key)
+		default:
+			fresh = append(fresh, key)
+		}
+	}
+	if len(fresh) == 0 {
+		return avoided
+	}
+	return fresh
+}
+
+// upstreamLimits returns the limit of each usable upstream.
+func (h *hold) upstreamLimits() map[string]int {
+	limits := make(map[string]int)
+	for _, key := range h.usableUpstreams() {
+		limits[key] = h.limiter.Limit
+	}
+	return limits
 }
 
 // upstreamChoices returns the values that hold.upstream may get.
@@ -171,36 +259,20 @@ func (h *hold) upstreamChoices() []string {
 	return h.usableUpstreams()
 }
 
-// acquireUpstream sends one acquire. It names the upstreams that are down too, so that proxies which
-// disagree about their health still share one queue.
-func (h *hold) acquireUpstream(ctx context.Context, options []client.LockOption) (*client.Lock, error) {
-	limits := client.WithMemberLimits(func(key string) int {
-		if h.isUsable(key) {
-			return h.limiter.Limit
+// acquireUpstream sends one acquire, and calls current before each attempt. It names the upstreams that are
+// down too, so that proxies which disagree about their health still share one queue.
+func (c *sharedClient) acquireUpstream(ctx context.Context, keys []string, current func() map[string]int, options []client.LockOption) (*client.Lock, error) {
+	var limits map[string]int
+	limitOf := func(key string) int {
+		if key == keys[0] {
+			limits = current()
 		}
-		return 0
-	})
+		return limits[key]
+	}
 
-	lock, err := h.client.client.AcquireAny(ctx, h.upstreams.keys, append(options, limits)...)
+	lock, err := c.client.AcquireAny(ctx, keys, append(options, client.WithMemberLimits(limitOf))...)
 	if errors.Is(err, client.ErrTooFewMembers) {
 		return nil, errNoUpstream
 	}
 	return lock, err
-}
-
-// queueForUpstream waits for a free upstream. While all are down it waits outside the queue, because
-// other proxies may still reach them.
-func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*client.Lock, error) {
-	for {
-		lock, err := h.queue(ctx, deadline)
-		if !errors.Is(err, errNoUpstream) || time.Until(deadline) <= 0 {
-			return lock, err
-		}
-
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(min(healthInterval, time.Until(deadline))):
-		}
-	}
 }

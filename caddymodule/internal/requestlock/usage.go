@@ -19,10 +19,10 @@ type usageID struct{ key, servers string }
 
 // usage is the state of one key template. Limiters share it, so a reload does not reset it.
 type usage struct {
-	id       usageID
-	key      *requestkey.Template
-	counters counters
-	failures failures
+	id          usageID
+	key         *requestkey.Template
+	counters    counters
+	unreachable unreachable
 
 	// mu guards the fields below, the lines, and parts of the holds.
 	mu       sync.Mutex

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -20,13 +19,12 @@ import (
 type visitKey struct{}
 
 // visit is one request on its way through its limiters. Other goroutines than the request's use only
-// caller, response and connected.
+// caller, response and attempt.
 type visit struct {
 	// caller ends when the caller leaves. ctx also ends when the visit is aborted.
 	caller, ctx context.Context
 	response    response
-	// connected is set when a reverse_proxy has a connection for the request.
-	connected atomic.Bool
+	attempt     attempt
 
 	// arrival is nil if the request cannot start over.
 	arrival *arrival
@@ -64,10 +62,7 @@ func beginVisit(w http.ResponseWriter, r *http.Request) *visit {
 	}}
 	context.AfterFunc(v.caller, v.response.noteCallerLeft)
 
-	work = httptrace.WithClientTrace(work, &httptrace.ClientTrace{
-		GetConn: func(string) { v.cancelIfCallerLeft() }, // A retry would begin new work.
-		GotConn: func(httptrace.GotConnInfo) { v.connected.Store(true) },
-	})
+	work = httptrace.WithClientTrace(work, v.trace())
 	setContext(r, context.WithValue(work, visitKey{}, v))
 	removeFencing(r)
 	return v
@@ -88,7 +83,7 @@ func serveVisit(l *Limiter, w http.ResponseWriter, r *http.Request, next caddyht
 	}
 	if aborted != nil {
 		v.response.reset(r)
-		err = refuse(w, aborted, v.holds[len(v.holds)-1])
+		err = v.abortError(w, aborted)
 	}
 	if err == nil {
 		return nil
@@ -99,6 +94,14 @@ func serveVisit(l *Limiter, w http.ResponseWriter, r *http.Request, next caddyht
 		explainRefusal(w, r, err)
 	}
 	return err
+}
+
+// abortError returns the Caddy error for the cause of an abort.
+func (v *visit) abortError(w http.ResponseWriter, cause error) error {
+	if errors.Is(cause, errNoAnswer) {
+		return caddyhttp.Error(http.StatusBadGateway, cause)
+	}
+	return refuse(w, cause, v.holds[len(v.holds)-1])
 }
 
 // end releases all that the visit has taken, unless the request is about to start over with it.
@@ -113,10 +116,14 @@ func (v *visit) end(r *http.Request) {
 	}
 }
 
-func (v *visit) release() {
+func (v *visit) settleBodies() {
 	for _, body := range v.bodies {
 		body.settle()
 	}
+}
+
+func (v *visit) release() {
+	v.settleBodies()
 	for _, h := range slices.Backward(v.holds) {
 		h.exit()
 	}
@@ -144,7 +151,7 @@ func (v *visit) pass(l *Limiter, w http.ResponseWriter, r *http.Request, next ca
 
 // lock acquires the limiter's key. It always returns a hold.
 func (v *visit) lock(l *Limiter, r *http.Request) (*hold, error) {
-	key, err := l.Key.Key(r, replacerOf(r), false)
+	key, err := l.keyOf(r, r.URL, false)
 	if h := v.existingHold(l, key); h != nil {
 		return h, nil
 	}
@@ -166,6 +173,9 @@ func (v *visit) lock(l *Limiter, r *http.Request) (*hold, error) {
 	err = v.awaitBody(h, body, r)
 	if err == nil && l.PerUpstream {
 		h.upstreams = &upstreams{failed: make(map[string]time.Time)}
+		if h.ticket == nil {
+			h.ticket = newTicket(h)
+		}
 		body.start(r)
 		return h, nil
 	}

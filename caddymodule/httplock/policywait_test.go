@@ -1,0 +1,155 @@
+package httplock
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+func TestReloadKeepsTheOrderAmongTheWaitersOfSeveralProxies(t *testing.T) {
+	// The other back ends are held for repair, so that one request runs at a time.
+	for name, others := range map[string][]int{"same back ends": {0}, "one more": {0, 1}, "one fewer": {}} {
+		t.Run(name, func(t *testing.T) {
+			l, server := newLab(t, ""), ports.Free(t)
+			l.serveRemote(server, nil, replication.DefaultOptions())
+			rival, err := client.New([]string{server}, client.WithIndependentCallers())
+			l.must(err)
+			defer rival.Close(context.Background())
+			spare := []string{l.addBackend(), l.addBackend()}
+			_, err = rival.AcquireSome(t.Context(), []string{"gpu/" + spare[0], "gpu/" + spare[1]}, 2)
+			l.must(err)
+
+			l.loadPool("servers "+server, "", l.backend, spare[0])
+			_, finish := l.hold("/")
+			var calls []*call
+			rivals := make(chan *client.Lock, 3)
+			for i := range 3 {
+				calls = append(calls, l.post(fmt.Sprint("/", i), "prompt"))
+				l.awaitWaiters(2*i + 1)
+				go func() {
+					lock, _ := rival.AcquireAny(t.Context(), []string{"gpu/" + l.backend, "gpu/" + spare[0]})
+					rivals <- lock
+				}()
+				l.awaitWaiters(2*i + 2)
+			}
+
+			after := []string{l.backend}
+			for _, i := range others {
+				after = append(after, spare[i])
+			}
+			l.loadPool("servers "+server, "header_up X-Colour red", after...)
+			l.loadPool("servers "+server, "header_up X-Colour green", after...)
+			finish()
+			for i := range 3 {
+				a := l.wantUnderLock(l.next(fmt.Sprint("/", i)), l.backend)
+				if got := a.Header.Get("X-Colour"); got != "green" {
+					t.Errorf("the request has the colour %q, want that of the last configuration", got)
+				}
+				a.finish()
+				poll.Until(t, "the other proxy has its turn", func() bool { return len(rivals) > 0 })
+				l.must((<-rivals).Release(t.Context()))
+			}
+			wantAll(calls, 200)
+			l.awaitWaiters(0)
+		})
+	}
+}
+
+func TestLostLockCancelsARequestThatHasWaitedThroughAReload(t *testing.T) {
+	l := newLab(t, "")
+	l.loadPool("lease 2s", "", l.backend)
+	_, finish := l.hold("/")
+	c := l.get("/")
+	l.awaitWaiters(1)
+	l.loadPool("lease 2s", "", l.backend)
+	finish()
+	l.next("/")
+
+	lock, _, _ := l.node().Lock("gpu/" + l.backend)
+	_, err := l.node().ForceRelease("gpu/"+l.backend, lock.Token)
+	l.must(err)
+	c.want(503)
+}
+
+func TestSickBackEndStaysOutThroughReloads(t *testing.T) {
+	l := newLab(t, "")
+	var checks atomic.Int32
+	var reloaded atomic.Bool
+	sick := l.backendsWith(1, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/health" && reloaded.Load() {
+			<-t.Context().Done() // The new configuration gets no verdict.
+		}
+		checks.Add(1)
+		w.WriteHeader(http.StatusInternalServerError)
+	})[0]
+	well := l.backendsWith(1, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/health" {
+			l.serveBackend(w, r)
+		}
+	})[0]
+	const checking = "health_uri /health;health_timeout 1m;health_interval 50ms"
+	l.loadPool("", checking, sick, well)
+	poll.Until(t, "Caddy knows that the back end is sick", func() bool { return checks.Load() > 2 })
+	_, finish := l.hold("/")
+	calls := []*call{l.post("/", "prompt")}
+	l.awaitWaiters(1)
+
+	reloaded.Store(true)
+	for range 2 {
+		l.loadPool("", checking, sick, well)
+		calls = append(calls, l.post("/", "prompt"))
+		l.awaitWaiters(len(calls))
+	}
+	finish()
+	for range calls {
+		l.wantUnderLock(l.next("/"), well).finish()
+	}
+	wantAll(calls, 200)
+}
+
+// listedUpstreams is a source of dynamic upstreams, which returns the addresses in dynamicList.
+type listedUpstreams struct{}
+
+var dynamicList atomic.Value
+
+func init() { caddy.RegisterModule(listedUpstreams{}) }
+
+func (listedUpstreams) CaddyModule() caddy.ModuleInfo {
+	return caddy.ModuleInfo{ID: "http.reverse_proxy.upstreams.listed", New: func() caddy.Module { return new(listedUpstreams) }}
+}
+
+func (listedUpstreams) UnmarshalCaddyfile(*caddyfile.Dispenser) error { return nil }
+
+func (listedUpstreams) GetUpstreams(*http.Request) (pool []*reverseproxy.Upstream, _ error) {
+	for addr := range strings.FieldsSeq(dynamicList.Load().(string)) {
+		pool = append(pool, &reverseproxy.Upstream{Dial: addr})
+	}
+	return pool, nil
+}
+
+func TestWaiterGoesToADynamicBackEndThatExistsAtItsTurn(t *testing.T) {
+	l := newLab(t, "")
+	dynamicList.Store(l.backend)
+	l.loadPool("", "dynamic listed")
+	_, finish := l.hold("/")
+	c := l.post("/", "prompt")
+	l.awaitWaiters(1)
+
+	replacement := l.addBackend()
+	dynamicList.Store(replacement)
+	finish()
+	l.wantUnderLock(l.next("/"), replacement).finish()
+	c.want(200)
+}
