@@ -63,7 +63,23 @@ func TestFleetExampleSendsNoRequestToABusyModelServer(t *testing.T) {
 	}
 	for left := int32(requests); left > 0; left-- {
 		poll.Until(t, "no model server idles while requests wait", func() bool { return working.Load() == min(models, left) })
+		if left == requests {
+			wantHealthy(t, sites[0])
+		}
 		working.Add(-1)
 		answer <- struct{}{}
+	}
+}
+
+// wantHealthy checks that a site answers a health check, although all its slots are in use.
+func wantHealthy(t *testing.T, site string) {
+	t.Helper()
+	response, err := http.Get(site + "/health")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusOK {
+		t.Errorf("the health check got %s, want 200", response.Status)
 	}
 }
