@@ -55,6 +55,10 @@ type Allowed struct {
 	Query []string `json:"query,omitempty"`
 }
 
+func (a *Allowed) isEmpty() bool {
+	return len(a.Acquire)+len(a.AcquireShared)+len(a.Release)+len(a.Query) == 0
+}
+
 // AccessClient is an identity that authenticates with a certificate or an access token. It may have
 // several of each.
 type AccessClient struct {
@@ -131,7 +135,6 @@ func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 	if p.Limits, err = resolveLimits(repl, a.Limits); err != nil {
 		return nil, err
 	}
-	allowed := len(p.Grants)
 	seen := make(map[string]bool)
 	for i, c := range a.Clients {
 		if p.Clients[i], err = c.client(repl); err != nil {
@@ -141,10 +144,6 @@ func (a *Access) policy(repl *caddy.Replacer) (p *access.Policy, err error) {
 			return nil, fmt.Errorf("has the client '%s' twice; merge the two blocks", c.Name)
 		}
 		seen[c.Name] = true
-		allowed += len(p.Clients[i].Grants)
-	}
-	if allowed == 0 {
-		return nil, errors.New("allows nothing to any client; add a rule such as 'allow acquire *', or remove the access block")
 	}
 	if overlap, ok := p.FindOverlap(); ok {
 		return nil, fmt.Errorf("lets the client '%s' use all keys that start with '%s' through a rule with %s, including the keys of the client '%s'; rename one of them, so that their key prefixes do not overlap",
@@ -168,11 +167,9 @@ func (c *AccessClient) client(repl *caddy.Replacer) (client access.Client, err e
 	if client.Tokens, client.Ends, err = c.tokens(repl); err != nil {
 		return client, err
 	}
-	if len(c.Certificates)+len(client.Tokens) == 0 {
-		if c.Name == anonymous || strings.HasSuffix(c.Name, "*") {
-			return client, fmt.Errorf("has no credential, and a client block cannot cover several clients; use 'quota %s { … }' to limit them, and 'allow' outside the client blocks for rules that apply to all", c.Name)
-		}
-		return client, errors.New("has no credential; add certificate or token_sha256")
+	namesSeveral := c.Name == anonymous || strings.HasSuffix(c.Name, "*")
+	if namesSeveral && !c.hasCredential() {
+		return client, fmt.Errorf("has no credential, and a client block cannot cover several clients; use 'quota %s { … }' to limit them, and 'allow' outside the client blocks for rules that apply to all", c.Name)
 	}
 	if client.Quota, err = c.quota(); err != nil {
 		return client, err
@@ -183,6 +180,8 @@ func (c *AccessClient) client(repl *caddy.Replacer) (client access.Client, err e
 	client.Grants, client.Denials, err = resolveRules(repl, &c.Allow, &c.Deny)
 	return client, err
 }
+
+func (c *AccessClient) hasCredential() bool { return len(c.Certificates)+len(c.TokenSHA256) > 0 }
 
 // validName matches the names of clients and operators. Client names are replicated to peers.
 var validName = regexp.MustCompile(`^[!-~]{1,64}$`)

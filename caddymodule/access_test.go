@@ -176,8 +176,6 @@ func TestAccessBlockErrors(t *testing.T) {
 	client := func(options string) string { return "access {\nclient backup {\n" + options + "\n}\n}" }
 	known := "token_sha256 " + hashOf(nil) + "\n"
 	for _, c := range []struct{ options, want string }{
-		{"access", "access allows nothing to any client; add a rule such as 'allow acquire *', or remove the access block"},
-		{client(known), "access allows nothing to any client"},
 		{"access {\nallow\n}", "option access option allow is incomplete; write acquire, acquire_shared, release or query and the keys, such as 'allow acquire backup/*'"},
 		{"access {\nallow acquire\n}", "option allow is incomplete"},
 		{"access {\nallow read *\n}", "option allow cannot be 'read'; write acquire, acquire_shared, release or query and the keys"},
@@ -199,10 +197,8 @@ func TestAccessBlockErrors(t *testing.T) {
 		{client("certificate subject \"C = FI, CN = backup\""), "match one attribute instead, such as 'subject.common_name backup'"},
 		{"access {\nallow acquire */x\n}", "access allows '*/x'; use * only at the end, to match a prefix"},
 		{"access {\nallow acquire \"\"\n}", "access allows a key of 0 bytes; the length must be 1 to 1024"},
-		{"access {\ndeny acquire *\n}", "access allows nothing to any client"},
 		{"access {\nforbid acquire *\n}", "option access has no option 'forbid'; write one of allow, deny, limit, client, quota, operator"},
 		{"access {\nclient {\nallow acquire *\n}\n}", "option client has no name; add one, such as 'client backup { … }'"},
-		{client("allow acquire *"), "access client 'backup' has no credential; add certificate or token_sha256"},
 		{client("name x"), "option client 'backup' has no option 'name'; write one of certificate, token_sha256, allow, deny, limit, max_keys, max_waiters, max_connections, max_lease"},
 		{client("certificate backup.example.com"), "option certificate has 1 values; write a field and its value, such as 'certificate san.dns_names backup.example.com'"},
 		{client("certificate common_name x"), "access client 'backup' has the unknown certificate field 'common_name'; use one such as subject.common_name"},

@@ -89,14 +89,8 @@ func (a *Access) operator(repl *caddy.Replacer, o *Operator) (operator access.Op
 	if operator.Certificates, operator.Combinations, err = resolveCertificates(o.Certificates); err != nil {
 		return operator, err
 	}
-	if len(o.Users)+len(o.Certificates) == 0 {
-		return operator, errors.New("has no credential; add user or certificate")
-	}
 	if operator.Grants, err = operatorGrants(repl, o.Allow.Look, o.Allow.ForceRelease); err != nil {
 		return operator, fmt.Errorf("allows %w", err)
-	}
-	if len(operator.Grants) == 0 && !o.Allow.Handoff {
-		return operator, errors.New("has no rights; add a rule such as 'allow look team-a/*'")
 	}
 	if operator.Denials, err = operatorGrants(repl, o.Deny.Look, o.Deny.ForceRelease); err != nil {
 		return operator, fmt.Errorf("denies %w", err)

@@ -153,13 +153,17 @@ func (a *Access) pattern(text string) (p access.Pattern, err error) {
 		return p, errors.New("is empty; write the name of a client, such as team-a, or a pattern, such as team-*")
 	case strings.Contains(p.Name, "*") && !isClient(func(name string) bool { return name == text }):
 		return p, errors.New("has * before its end; use * only at the end, to match a prefix")
-	case !isClient(p.Matches):
-		return p, fmt.Errorf("matches no client; %s", a.suggestNames())
 	}
 	return p, nil
 }
 
-// maxSuggestedNames limits the client names that an error lists.
+// coversNoOne reports whether a quota's valid pattern matches no client.
+func (a *Access) coversNoOne(text string) bool {
+	p, _ := a.pattern(text)
+	return text != anonymous && !slices.ContainsFunc(a.Clients, func(c AccessClient) bool { return p.Matches(c.Name) })
+}
+
+// maxSuggestedNames limits the client names that a warning lists.
 const maxSuggestedNames = 8
 
 // suggestNames returns advice for a pattern that matches no client.

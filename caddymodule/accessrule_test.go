@@ -70,10 +70,8 @@ func TestRuleCredentialAndQuotaErrors(t *testing.T) {
 		{twoTeams("quota team-* {\nmax_locks 1\n}"), "option quota 'team-*' has no option 'max_locks'; write one of max_keys, max_waiters, max_connections, max_lease"},
 		{twoTeams("quota team-a, team-b {\nmax_keys 1\n}"), "option quota has 'team-a,' with the character , in it; separate names or patterns with spaces"},
 		{twoTeams("quota *-a {\nmax_keys 1\n}"), "access quota '*-a' has * before its end; use * only at the end"},
-		{twoTeams("quota tema-* {\nmax_keys 1\n}"), "access quota 'tema-*' matches no client; write one of team-a, team-b, a pattern such as team-*, or the word anonymous"},
 		{twoTeams("quota team-* {\nmax_keys 1\n}\nquota team-a team-* {\nmax_keys 1\n}"), "access quota 'team-*' appears twice; merge the two blocks"},
 		{twoTeams("quota * {\nmax_connections 100001\n}"), "access quota '*' has the quota max_connections 100001, more than"},
-		{"access {\nallow query *\nquota * {\nmax_keys 1\n}\n}", "access quota '*' matches no client; access defines no clients; add client blocks"},
 		{"access {\nallow query *\nclient anonymous {\n" + token + "\n}\nquota anonymous {\nmax_keys 1\n}\n}", "access quota 'anonymous' could mean the client of that name or all anonymous clients"},
 	} {
 		err := validateCaddyfile(appConfig(c.options))

@@ -46,6 +46,52 @@ func warnOfIneffectiveRules(rules *access.Rules, now time.Time, log *zap.Logger)
 	}
 }
 
+// warnOfUnusedBlocks logs the blocks that apply to no one. They may be mistakes, but they are also what
+// remains when access is taken away, and an error would keep the old rules in force. a may be nil.
+func (a *Access) warnOfUnusedBlocks(log *zap.Logger) {
+	if a == nil {
+		return
+	}
+	unused := a.unusedBlocks()
+	for _, detail := range unused[:min(len(unused), maxLoggedRules)] {
+		log.Warn("a part of the access rules applies to no one", zap.String("event", "access-for-no-one"), zap.String("detail", detail))
+	}
+}
+
+func (a *Access) unusedBlocks() (details []string) {
+	allowsNothing := a.Allow.isEmpty()
+	for _, c := range a.Clients {
+		allowsNothing = allowsNothing && c.Allow.isEmpty()
+		if !c.hasCredential() {
+			details = append(details, fmt.Sprintf("client '%s' has no certificate or token_sha256", c.Name))
+		}
+	}
+	if allowsNothing {
+		details = append(details, "no rule allows anything, so every client is denied")
+	}
+
+	// An operator with neither credentials nor rights is the way to write that there is none.
+	for _, o := range a.Operators {
+		hasCredential := len(o.Users)+len(o.Certificates) > 0
+		hasRights := len(o.Allow.Look)+len(o.Allow.ForceRelease) > 0 || o.Allow.Handoff
+		switch {
+		case hasRights && !hasCredential:
+			details = append(details, fmt.Sprintf("operator '%s' has no user or certificate", o.Name))
+		case hasCredential && !hasRights:
+			details = append(details, fmt.Sprintf("operator '%s' has no rights", o.Name))
+		}
+	}
+
+	for _, q := range a.Quotas {
+		for _, pattern := range q.Clients {
+			if a.coversNoOne(pattern) {
+				details = append(details, fmt.Sprintf("quota '%s' matches no client; %s", pattern, a.suggestNames()))
+			}
+		}
+	}
+	return details
+}
+
 func ruleText(d *access.Decision) string {
 	text := "allow " + d.Rule.Text()
 	if d.Owner != "" {

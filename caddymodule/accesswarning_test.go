@@ -2,10 +2,13 @@ package caddymodule
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/caddylock/caddylock/replication/access"
 )
 
 func TestIneffectiveRulesLogWarnings(t *testing.T) {
@@ -16,6 +19,7 @@ func TestIneffectiveRulesLogWarnings(t *testing.T) {
 	}{
 		{twoTeams("allow acquire {identity}/* {user1000}.x"), nil},
 		{twoTeams("deny query a"), nil},
+		{twoTeams("operator nobody"), nil},
 		{twoTeams("allow acquire_shared pool\nlimit 5 pool"), nil},
 		{twoTeams("allow acquire *\nallow acquire_shared doc"), []string{"access-rule-loose"}},
 		{twoTeams("allow acquire *\nlimit 5 pool?"), []string{"access-key-unusual"}},
@@ -35,6 +39,31 @@ func TestIneffectiveRulesLogWarnings(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s\ngot warnings %q, want %q", c.config, got, c.want)
+		}
+	}
+}
+
+func TestRulesLoadWithAWarningAfterAccessIsTakenAway(t *testing.T) {
+	t.Parallel()
+	for config, want := range map[string]string{
+		"access":                      "every client is denied",
+		"access {\n}":                 "every client is denied",
+		"access {\ndeny acquire *\n}": "every client is denied",
+		"access {\nclient a {\nallow acquire *\n}\n}": "client 'a' has no certificate or token_sha256",
+		twoTeams("operator anna {\nallow look *\n}"):  "operator 'anna' has no user or certificate",
+		twoTeams("operator anna {\nuser anna\n}"):     "operator 'anna' has no rights",
+		twoTeams("quota team-c {\nmax_keys 1\n}"):     "quota 'team-c' matches no client; write one of team-a, team-b",
+	} {
+		core, logs := observer.New(zap.WarnLevel)
+		s, err := adaptApp(t, config).resolve(1e6, zap.New(core))
+		must(t, err)
+
+		warnings := logs.FilterField(zap.String("event", "access-for-no-one")).All()
+		if len(warnings) != 1 || !strings.Contains(warnings[0].ContextMap()["detail"].(string), want) {
+			t.Errorf("%s\ngot warnings %v, want %q", config, warnings, want)
+		}
+		if rules := s.options.Access; rules == nil || rules.Identify(new(access.Credentials)).May(access.Acquire, []byte("x")) {
+			t.Errorf("%s\nlets an anonymous client acquire", config)
 		}
 	}
 }

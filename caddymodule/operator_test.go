@@ -34,8 +34,6 @@ func TestOperatorBlockErrors(t *testing.T) {
 		{anna("allow look team-a/*, team-b/*"), "with the character , in it"},
 		{anna("allow handoff *"), "option allow has '*' after handoff, which takes no keys; write 'allow handoff' alone"},
 		{anna("deny handoff"), "option deny cannot be 'handoff'; write look or force_release and the keys"},
-		{anna("allow look *"), "access operator 'anna' has no credential; add user or certificate"},
-		{anna("user anna"), "access operator 'anna' has no rights; add a rule such as 'allow look team-a/*'"},
 		{anna("user {env.LOCK_TEST_EMPTY}\nallow look *"), "access operator 'anna' user has {env.LOCK_TEST_EMPTY}, which is empty"},
 		{anna("user anna\nallow look */x"), "access operator 'anna' allows '*/x'; use * only at the end"},
 		{anna("user anna\nallow look *\ndeny look */x"), "access operator 'anna' denies '*/x'; use * only at the end"},

@@ -50,6 +50,7 @@ func (a *App) resolve(maxClients int, log *zap.Logger) (settings, error) {
 		return settings{}, err
 	}
 	warnOfIneffectiveRules(o.Access, time.Now(), log)
+	a.Access.warnOfUnusedBlocks(log)
 	a.warnOfTypos(caddy.NewReplacer(), log)
 	if err := a.Access.checkQuotas(o); err != nil {
 		return settings{}, err
