@@ -61,9 +61,11 @@ type Config struct {
 	// certificate.
 	User func(r *http.Request) string
 	// Operator returns the operator that sent r, or [access.Administrator]. It is called only if
-	// the access rules define operators. An error results in status 403. Default: every request is
-	// denied.
+	// the access rules define operators, or Admit names them. An error results in status 403.
+	// Default: every request is denied.
 	Operator func(operators access.Operators, r *http.Request) (*access.Operator, error)
+	// Admit says who may use the API. Default: the operators, or everyone if the rules define none.
+	Admit Admit
 }
 
 // Handler serves the paths listed in the package documentation. Mount it with [http.StripPrefix].

@@ -177,7 +177,7 @@ func (v *view) describeOperator() *adminapi.Operator {
 	if o == access.Administrator {
 		return nil
 	}
-	info := &adminapi.Operator{Name: o.Name, SeesAll: o.MayOnAllKeys(access.Look)}
+	info := &adminapi.Operator{Name: o.Name, SeesAll: v.seesAll()}
 	info.Allow.ForceRelease, info.Allow.Look = splitByRight(o.Grants, access.ForceRelease)
 	info.Allow.Handoff = o.Handoff
 	if v.readOnly {

@@ -33,17 +33,13 @@ func (h *Handler) view(r *http.Request) (*view, error) {
 	return &view{node: n, operator: operator, readOnly: h.config.ReadOnly}, nil
 }
 
-// OperatorOf returns the operator that sent r, or [access.Administrator] if the access rules in o
-// define no operators. It returns an [*Error] if the sender has no access.
+// OperatorOf returns the operator that sent r, or [access.Administrator] if the API is open to
+// everyone. It returns an [*Error] if the sender has no access.
 func (h *Handler) OperatorOf(o replication.Options, r *http.Request) (*access.Operator, error) {
 	if r.TLS != nil && o.Revoked.Revoked(r.TLS.VerifiedChains) != nil {
 		return nil, errorf(http.StatusForbidden, "the client certificate was revoked; get a new one")
 	}
-	operators := o.Access.Operators()
-	if len(operators) == 0 {
-		return access.Administrator, nil
-	}
-	operator, err := h.config.Operator(operators, r)
+	operator, err := h.identify(o.Access, r)
 	if err != nil {
 		return nil, &Error{http.StatusForbidden, err}
 	}
@@ -73,7 +69,8 @@ func noOperator(access.Operators, *http.Request) (*access.Operator, error) {
 	return nil, errors.New("the access rules require an operator, but this endpoint cannot authenticate operators")
 }
 
-func (v *view) seesAll() bool { return v.operator.MayOnAllKeys(access.Look) }
+// seesAll reports whether the view has all keys, and also the denials, usage and tokens of all clients.
+func (v *view) seesAll() bool { return !v.operator.IsClient && v.operator.MayOnAllKeys(access.Look) }
 
 // restrict narrows a listing to the keys that the operator may see.
 func (v *view) restrict(l replication.Listing) replication.Listing {
@@ -83,19 +80,20 @@ func (v *view) restrict(l replication.Listing) replication.Listing {
 	return l
 }
 
-// Includes reports whether the operator may see key. It implements [replication.KeyFilter].
+// Includes reports whether the operator may see key. It implements [replication.KeyFilter]. The name of a
+// pool spells out its members, so it is visible if they all are, and hidden if a rule hides one.
 func (v *view) Includes(key []byte) bool {
-	return v.operator.May(access.Look, key) && !v.namesDeniedKey(key)
-}
-
-// namesDeniedKey reports whether key is the name of a pool, and reveals a member that a rule hides.
-func (v *view) namesDeniedKey(key []byte) bool {
-	if len(v.operator.Denials) == 0 {
-		return false
+	members := wire.MembersNamedBy(key)
+	if members == nil {
+		return v.operator.May(access.Look, key)
 	}
 
 	denied := access.Client{Grants: v.operator.Denials}
-	return slices.ContainsFunc(wire.MembersNamedBy(key), func(m wire.Member) bool { return denied.May(access.Look, m.Key) })
+	if v.operator.May(access.Look, key) {
+		return !slices.ContainsFunc(members, func(m wire.Member) bool { return denied.May(access.Look, m.Key) })
+	}
+	hasHidden := slices.ContainsFunc(members, func(m wire.Member) bool { return !v.operator.May(access.Look, m.Key) })
+	return !hasHidden && !denied.May(access.Look, key)
 }
 
 func (v *view) contended(limit int) (longest, crowded []replication.Lock) {
@@ -157,6 +155,9 @@ func (v *view) forceRelease(key string, token uint64, by replication.Requester) 
 }
 
 func (v *view) forbidden(action, right, key string) error {
+	if v.operator.IsClient {
+		return errorf(http.StatusForbidden, "client '%s' may not %s the key %q; a client can only look at the keys that it may query", v.operator.Name, action, key)
+	}
 	return errorf(http.StatusForbidden, "operator '%s' may not %s the key %q; to allow it, add 'allow %s' for this key to the operator's block in access",
 		v.operator.Name, action, key, right)
 }
@@ -175,6 +176,9 @@ func (v *view) watch(watch replication.Watch) *replication.Watcher {
 func (v *view) requireAllKeys(action string) error {
 	if v.seesAll() {
 		return nil
+	}
+	if v.operator.IsClient {
+		return errorf(http.StatusForbidden, "client '%s' may not %s: this requires an operator's login", v.operator.Name, action)
 	}
 	return errorf(http.StatusForbidden, "operator '%s' may not %s: this requires 'allow look *'", v.operator.Name, action)
 }

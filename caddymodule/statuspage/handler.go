@@ -28,9 +28,12 @@ func init() {
 // Handler serves the status page and its API. It is the last handler of its route and expects the
 // page at /. To mount it elsewhere, strip the prefix with `handle_path`.
 //
-// Unless the access rules define operators, every visitor sees all keys, holders and tokens, so
-// protect the route.
+// Unless `admit` is set or the access rules define operators, every visitor sees all keys, holders and
+// tokens, so protect the route.
 type Handler struct {
+	// Who has access. Default: the operators, or every visitor if the access rules define none.
+	Admit api.Admit `json:"admit,omitzero"`
+
 	// Allow visitors to force-release locks. Operators are limited to the keys that the access
 	// rules allow them. Default: false.
 	ForceRelease bool `json:"force_release,omitempty"`
@@ -68,6 +71,7 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 		ReadOnly: !h.ForceRelease,
 		User:     user,
 		Operator: operator,
+		Admit:    h.Admit,
 	})
 	events, err := ctx.App("events")
 	if err != nil {
@@ -76,7 +80,7 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 	if err := events.(*caddyevents.App).On("stopping", stoppingHandler{h.api}); err != nil {
 		return fmt.Errorf("subscribing to the event stopping: %w", err)
 	}
-	if h.ForceRelease || h.Handoff {
+	if (h.ForceRelease || h.Handoff) && h.Admit == (api.Admit{}) {
 		warnIfUnprotected(ctx)
 	}
 	return nil
@@ -115,6 +119,7 @@ func operator(operators access.Operators, r *http.Request) (*access.Operator, er
 // parseDirective sets up the Handler from Caddyfile tokens. Syntax:
 //
 //	lock_status [<matcher>] {
+//		admit operators|clients...
 //		force_release
 //		handoff
 //		link <node> <url>
@@ -132,6 +137,10 @@ func (h *Handler) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 	}
 	for d.NextBlock(0) {
 		switch d.Val() {
+		case "admit":
+			if err := h.readAdmit(d); err != nil {
+				return err
+			}
 		case "force_release":
 			if d.NextArg() {
 				return d.Errf("lock_status: force_release takes no value, got '%s'", d.Val())
@@ -150,7 +159,25 @@ func (h *Handler) UnmarshalCaddyfile(d *caddyfile.Dispenser) error {
 			h.Links = cmp.Or(h.Links, new(Links))
 			h.Links.Pages = append(h.Links.Pages, link)
 		default:
-			return d.Errf("lock_status: unknown option '%s'; use force_release, handoff or link", d.Val())
+			return d.Errf("lock_status: unknown option '%s'; use force_release, handoff, link or admit", d.Val())
+		}
+	}
+	return nil
+}
+
+func (h *Handler) readAdmit(d *caddyfile.Dispenser) error {
+	groups := d.RemainingArgs()
+	if len(groups) == 0 {
+		return d.Err("lock_status: admit has no value; write operators, clients or both")
+	}
+	for _, group := range groups {
+		switch group {
+		case "operators":
+			h.Admit.Operators = true
+		case "clients":
+			h.Admit.Clients = true
+		default:
+			return d.Errf("lock_status: admit cannot be '%s'; write operators, clients or both", group)
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@
 //   - grant: a right on a key or on a key prefix.
 //   - denial: a rule of the same form that takes a right away.
 //   - shared rule: a grant or denial that applies to all clients.
+//   - viewer: a client in the role of an operator, who sees the keys that the client may query.
 //   - fixed limit: a rule that sets the limit of holders for acquires of a key.
 //   - quota: the configured limits of one identity.
 //   - fair share: the part of a server-wide limit that one identity may use.

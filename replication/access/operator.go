@@ -22,6 +22,8 @@ type Operator struct {
 	Users []string
 	// Handoff is the right to make another node active.
 	Handoff bool
+	// IsClient reports whether the operator stands for a client. See [Rules.Viewer].
+	IsClient bool
 }
 
 // Administrator has all operator rights. It represents the machine's owner, and every user if no
@@ -54,6 +56,33 @@ func resolveOperators(configured []Operator) Operators {
 		}
 	}
 	return operators
+}
+
+// Viewer returns an operator who may look at the keys that the client with these credentials may query,
+// and do nothing else. It returns nil for an anonymous or unknown client. r may be nil.
+func (r *Rules) Viewer(credentials *Credentials) *Operator {
+	if r == nil {
+		return nil
+	}
+	client := r.Identify(credentials)
+	if client == nil || client.Name == "" {
+		return nil
+	}
+	return &r.viewers[r.byName[client.Name]]
+}
+
+// viewerOf converts a client that includes the shared rules.
+func viewerOf(c *Client) Operator {
+	toLook := func(rules []Grant) (looks []Grant) {
+		for _, rule := range rules {
+			if rule.Right&Query != 0 {
+				rule.Right = Look
+				looks = append(looks, rule)
+			}
+		}
+		return looks
+	}
+	return Operator{Client: Client{Name: c.Name, Grants: toLook(c.Grants), Denials: toLook(c.Denials)}, IsClient: true}
 }
 
 // Operators lists the configured operators. If it is empty, every user is an administrator.

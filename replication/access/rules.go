@@ -27,6 +27,8 @@ type Rules struct {
 	// clients parallels policy.Clients. Each has its own grants and denials, followed by the shared
 	// ones.
 	clients []Client
+	// viewers parallels clients.
+	viewers []Operator
 	// byName maps a name to its index in clients.
 	byName map[string]int
 	// anonymous is the client for credentials that match no other.
@@ -52,6 +54,7 @@ func (p *Policy) Rules() *Rules {
 	}
 	for i, c := range r.clients {
 		r.clients[i] = p.withShared(c)
+		r.viewers = append(r.viewers, viewerOf(&r.clients[i]))
 		if _, duplicate := r.byName[c.Name]; !duplicate {
 			r.byName[c.Name] = i
 		}

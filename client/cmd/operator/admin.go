@@ -23,6 +23,7 @@ import (
 
 const adminExitHelp = `From another machine, set the variables in the operator.env that "caddylock init"
 wrote. The command then finds the active node among the pages in LOCK_STATUS_URL.
+A team's client.env is enough to look at the keys that the team may query.
 
 Exit codes:
   0   success

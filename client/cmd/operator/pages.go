@@ -42,6 +42,8 @@ type statusPages struct {
 	// urls have no final slash.
 	urls           []string
 	user, password string
+	// token is a client's access token. It is empty if there is a login.
+	token string
 	// tls is nil for the system's CAs.
 	tls *tls.Config
 }
@@ -90,7 +92,7 @@ func nodeOf(page *url.URL) string {
 	return net.JoinHostPort(page.Hostname(), strconv.Itoa(port-adminapi.PageOffset))
 }
 
-// newStatusPages reads the login and the TLS settings from the environment.
+// newStatusPages reads the credentials and the TLS settings from the environment.
 func newStatusPages(sys *cli.System, pages []*url.URL) (_ *statusPages, err error) {
 	source := settings.Source{Getenv: sys.Getenv, Warn: func(message string) { sys.PrintStderr("warning: " + message) }}
 	p := &statusPages{user: input.Value(userVariable, sys.Getenv(userVariable))}
@@ -108,15 +110,25 @@ func newStatusPages(sys *cli.System, pages []*url.URL) (_ *statusPages, err erro
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", passwordFileVariable, err)
 		}
+	} else if !slices.ContainsFunc(pages, isUnencrypted) {
+		p.token, err = source.AccessToken()
+		if err != nil {
+			source.Warn(err.Error()) // The page may need no token.
+		}
 	}
 
 	for _, page := range pages {
-		if page.Scheme == "http" && p.user != "" && input.IsElsewhere(net.JoinHostPort(page.Hostname(), "80")) {
+		if p.user != "" && isUnencrypted(page) {
 			return nil, fmt.Errorf("the password would reach %s unencrypted; use https", page)
 		}
 		p.urls = append(p.urls, page.String())
 	}
 	return p, nil
+}
+
+// isUnencrypted reports whether a request to the page crosses the network in plain text.
+func isUnencrypted(page *url.URL) bool {
+	return page.Scheme == "http" && input.IsElsewhere(net.JoinHostPort(page.Hostname(), "80"))
 }
 
 // send makes one request on a new connection. path is the route of the admin endpoint. It follows no
@@ -128,6 +140,9 @@ func (p *statusPages) send(ctx context.Context, page, method, path string) (*htt
 	}
 	if p.user != "" {
 		req.SetBasicAuth(p.user, p.password)
+	}
+	if p.token != "" {
+		req.Header.Set("Authorization", "Bearer "+p.token)
 	}
 	transport := &http.Transport{
 		DisableKeepAlives:   true,
@@ -225,7 +240,8 @@ func pageFailure(page string, err error) error {
 func explainPage(page string, status int, message string) error {
 	switch {
 	case status == http.StatusUnauthorized:
-		return cli.ExitErrorf(cli.ExitRefused, "the status page at %s %w; check %s and %s", page, deniedError("needs a valid login"), userVariable, passwordFileVariable)
+		return cli.ExitErrorf(cli.ExitRefused, "the status page at %s %w; check %s and %s. A team needs its access token, and a page with 'admit clients'",
+			page, deniedError("needs a valid login"), userVariable, passwordFileVariable)
 	case strings.HasPrefix(message, noSuchPath):
 		return cli.ExitErrorf(cli.ExitOther, "the status page at %s does not offer this command; handoff, drain and recover need the option handoff in its lock_status block", page)
 	case message == "":

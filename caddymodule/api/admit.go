@@ -1,0 +1,65 @@
+package api
+
+import (
+	"crypto/sha256"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/clientcert"
+	"github.com/caddylock/caddylock/replication/access"
+)
+
+// Admit names the groups that have access. If it names any, all other visitors are denied.
+type Admit struct {
+	// The operators of the access rules. If the rules define none, that is no one.
+	Operators bool `json:"operators,omitempty"`
+
+	// The clients of the access rules, identified by an access token in the header `Authorization:
+	// Bearer`, or by a certificate. Each sees the keys that it may query, and can change nothing.
+	Clients bool `json:"clients,omitempty"`
+}
+
+// identify returns the rights of the sender of r. rules may be nil.
+func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operator, error) {
+	admit := h.config.Admit
+	if admit == (Admit{}) {
+		if len(rules.Operators()) == 0 {
+			return access.Administrator, nil
+		}
+		admit.Operators = true
+	}
+
+	var failures []error
+	if admit.Operators {
+		operator, err := h.config.Operator(rules.Operators(), r)
+		if err == nil {
+			return operator, nil
+		}
+		failures = append(failures, err)
+	}
+	if admit.Clients {
+		if viewer := rules.At(time.Now()).Viewer(credentialsOf(r)); viewer != nil {
+			return viewer, nil
+		}
+		failures = append(failures, errors.New("the request has no valid access token or certificate of a client; ask the operator for a current one"))
+	}
+	return nil, errors.Join(failures...)
+}
+
+func credentialsOf(r *http.Request) *access.Credentials {
+	credentials := new(access.Credentials)
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if strings.EqualFold(scheme, "Bearer") {
+		credentials.Token = new(sha256.Sum256([]byte(strings.TrimSpace(token))))
+	}
+
+	// A connection can outlast its certificate.
+	if certificate := clientcert.FromTLS(r.TLS); certificate != nil {
+		if end := certificate.Expires(); end.IsZero() || time.Now().Before(end) {
+			credentials.Certificate = certificate
+		}
+	}
+	return credentials
+}

@@ -1,0 +1,85 @@
+package statuspage
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+// teamRules has clients whose access tokens are their names, and no operator.
+var teamRules = fmt.Sprintf(`access {
+	allow acquire *
+	allow query {identity}/* public
+	client a {
+		token_sha256 %x
+		token_sha256 %x until 2020-01-01
+		allow query gpu/0 gpu/1
+		deny query a/concealed
+	}
+	client all {
+		token_sha256 %x
+		allow query *
+	}
+}`, sha256.Sum256([]byte("a")), sha256.Sum256([]byte("expired")), sha256.Sum256([]byte("all")))
+
+func TestClientSeesTheKeysThatItMayQueryAndChangesNothing(t *testing.T) {
+	locks, address := siteWith(t, teamRules, "lock_status {\nadmit operators clients\nforce_release\nhandoff\n}")
+	own := hold(t, locks, "a/own")
+	hold(t, locks, "a/concealed")
+	hold(t, locks, "b/concealed")
+
+	for _, c := range []struct {
+		token, method, path string
+		status              int
+		want                string
+	}{
+		{"a", "GET", "/keys", 200, "a/own"},
+		{"a", "GET", "/browse?prefix=a/", 200, "a/own"},
+		{"a", "GET", "/keys/a/own", 200, "holder"},
+		{"a", "GET", "/status", 200, `"sees_all":false`},
+		{"a", "GET", "/history?key=gpu/{0..1}", 200, "records"},
+		{"a", "GET", "/history?key=gpu/{0..2}", 403, "may query"},
+		{"a", "GET", "/keys/b/free", 403, "may query"},
+		{"a", "DELETE", forceReleasePath("a/own", own), 403, "may not force-release"},
+		{"a", "POST", "/handoff", 403, "may not"},
+		{"all", "GET", "/denials", 403, "operator's login"},
+		{"all", "GET", "/usages", 403, "operator's login"},
+		{"expired", "GET", "/keys", 403, "no valid access token"},
+		{"unknown", "GET", "/keys", 403, "no valid access token"},
+	} {
+		resp, body := request(t, c.method, address+c.path, "Authorization", "Bearer "+c.token)
+		reveals := strings.Contains(body, "b/concealed") || strings.Contains(body, `"key":"a/concealed"`)
+		if resp.StatusCode != c.status || !strings.Contains(body, c.want) || reveals {
+			t.Errorf("got %d %s, want %+v", resp.StatusCode, body, c)
+		}
+	}
+	if resp, body := request(t, http.MethodGet, address+"/keys/public"); resp.StatusCode != http.StatusForbidden {
+		t.Errorf("an anonymous client got %d %s, want 403", resp.StatusCode, body)
+	}
+}
+
+func TestLoginHasNoRightsIfNoOneIsAdmitted(t *testing.T) {
+	for name, c := range map[string]struct{ rules, options string }{
+		"no operator":       {teamRules, "admit operators"},
+		"no rules":          {"", "admit operators clients"},
+		"only clients":      {operatorRules, "admit clients"},
+		"an empty operator": {"access {\noperator nobody\n}", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, address := siteWith(t, c.rules, logins+"lock_status {\n"+c.options+"\n}")
+			if status, body := (session{t, address, "ops"}).request(http.MethodGet, "/keys"); status != http.StatusForbidden {
+				t.Errorf("got %d %s, want 403", status, body)
+			}
+		})
+	}
+}
+
+func TestAdmitWithoutAKnownGroupIsAnError(t *testing.T) {
+	for _, line := range []string{"admit", "admit teams"} {
+		if _, err := adapt(":80 {\nlock_status {\n" + line + "\n}\n}"); err == nil || !strings.Contains(err.Error(), "operators, clients or both") {
+			t.Errorf("%s: got %v", line, err)
+		}
+	}
+}
