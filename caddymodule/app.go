@@ -257,6 +257,9 @@ func (a *App) Provision(ctx caddy.Context) error {
 	a.host = acquireHost()
 	a.warnOfNoServer(ctx)
 	a.warnOfNoPeers(log)
+	if a.tls.files != nil {
+		return a.tls.files.serve(ctx, a.ownName()) // This comes last, because the sites' handlers use this app.
+	}
 	return nil
 }
 

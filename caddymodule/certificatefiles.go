@@ -19,6 +19,7 @@ import (
 	"github.com/caddyserver/certmagic"
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/internal/logline"
 )
@@ -43,9 +44,8 @@ func readCertificateFiles(d *caddyfile.Dispenser, a *App) error {
 	return option.NoBlock(d, example)
 }
 
-// serve makes Caddy's TLS listeners ask the files for the certificate of each handshake. Caddy's own
-// loader reads files only at a reload. host is the name under which peers dial this node, or "".
-func (c *Certificate) serve(ctx caddy.Context, host string) (*certificateFiles, error) {
+// open loads the files. host is the name under which peers dial this node, or "".
+func (c *Certificate) open(ctx caddy.Context, host string) (*certificateFiles, error) {
 	files, err := c.load(ctx)
 	if err != nil {
 		return nil, err
@@ -63,17 +63,37 @@ func (c *Certificate) serve(ctx caddy.Context, host string) (*certificateFiles, 
 	files.check = func(leaf *x509.Certificate) error {
 		return errors.Join(checkServerUsage(leaf), leaf.VerifyHostname(required))
 	}
-
-	app, err := ctx.App("tls")
-	if err != nil {
-		return nil, fmt.Errorf("getting the tls app: %w", err)
-	}
-	// The empty name stands for clients that send none, because they have dialled an IP address.
-	policy := &caddytls.AutomationPolicy{SubjectsRaw: append(names, ""), Managers: []certmagic.Manager{files}}
-	if err := app.(*caddytls.TLS).AddAutomationPolicy(policy); err != nil {
-		return nil, fmt.Errorf("serving the certificate %s: %w", files.cert, err)
-	}
 	return files, nil
+}
+
+// serve makes Caddy's TLS listeners ask the files for the certificate of each handshake. Caddy's own
+// loader reads files only at a reload. serve provisions the http app, whose sites keep their names.
+func (c *certificateFiles) serve(ctx caddy.Context, host string) error {
+	managed, err := listeners.ManagedNames(ctx)
+	if err != nil {
+		return err
+	}
+	module, err := ctx.App("tls")
+	if err != nil {
+		return fmt.Errorf("getting the tls app: %w", err)
+	}
+
+	// The empty name stands for clients that send none, because they have dialled an IP address.
+	names := []string{""}
+	for _, name := range namesOf(c.last.Leaf, host) {
+		if !slices.Contains(managed, strings.ToLower(name)) {
+			names = append(names, name)
+			continue
+		}
+		c.log.Warn("a site has a name of the option certificate, so all listeners serve the site's certificate for it; to prevent that, take the name out of the site's address",
+			zap.String("event", "certificate-of-site"), zap.String("name", name), zap.String("file", c.cert))
+	}
+
+	policy := &caddytls.AutomationPolicy{SubjectsRaw: names, Managers: []certmagic.Manager{c}}
+	if err := module.(*caddytls.TLS).AddAutomationPolicy(policy); err != nil {
+		return fmt.Errorf("serving the certificate %s: %w", c.cert, err)
+	}
+	return nil
 }
 
 func (c *Certificate) load(ctx caddy.Context) (*certificateFiles, error) {

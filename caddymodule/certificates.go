@@ -62,7 +62,7 @@ func (a *App) provisionCertificates(ctx caddy.Context) (err error) {
 		}
 	}
 	if a.Certificate != nil {
-		a.tls.files, err = a.Certificate.serve(ctx, a.ownName())
+		a.tls.files, err = a.Certificate.open(ctx, a.ownName())
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -79,6 +80,37 @@ func TestRenewedCertificateIsServedWithoutReload(t *testing.T) {
 		nextCert, nextKey = ca.files(unusable)
 		must(t, errors.Join(os.Rename(nextCert, cert), os.Rename(nextKey, key)))
 		wantServed(second)
+	}
+}
+
+func TestSiteWithTheNameOfTheCertificateOptionKeepsItsOwn(t *testing.T) {
+	for name, c := range map[string]struct {
+		autoHTTPS, directive string
+		wantOwn              bool
+	}{
+		"automatic":          {"disable_redirects", "", true},
+		"tls internal":       {"disable_redirects", "tls internal", true},
+		"without automation": {"off", "", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ca := newAuthority(t)
+			site := ports.Free(t)
+			config := securedConfig(ports.Free(t), "certificate "+ca.pair(ca.issue(serverName)), "")
+			config = strings.Replace(config, "auto_https off", "local_certs\nskip_install_trust\nauto_https "+c.autoHTTPS, 1)
+			run(t, config+fmt.Sprintf("https://%s%s {\nbind 127.0.0.1\n%s\n}", serverName, portOf(site), c.directive))
+
+			poll.UntilNil(t, func() error {
+				conn, err := tls.Dial("tcp", site, &tls.Config{ServerName: serverName, InsecureSkipVerify: true})
+				if err != nil {
+					return err
+				}
+				issuer := conn.ConnectionState().PeerCertificates[0].Issuer.CommonName
+				if strings.HasPrefix(issuer, "Caddy") != c.wantOwn {
+					t.Errorf("the site's certificate is from %q", issuer)
+				}
+				return conn.Close()
+			})
+		})
 	}
 }
 

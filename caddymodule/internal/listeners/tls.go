@@ -3,11 +3,15 @@ package listeners
 import (
 	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"slices"
+	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"github.com/caddyserver/caddy/v2/modules/caddytls"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/routing"
 )
 
 // policyConfig mirrors one of Caddy's TLS connection policies.
@@ -113,4 +117,33 @@ func SiteNames(ctx caddy.Context) (names []string) {
 		}
 	}
 	return names
+}
+
+// ManagedNames returns the host names, in lower case, of the HTTP sites that bring their own certificates.
+// It provisions the http app.
+func ManagedNames(ctx caddy.Context) (names []string, err error) {
+	app, err := ctx.AppIfConfigured("http")
+	if errors.Is(err, caddy.ErrNotConfigured) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	replacer := caddy.NewReplacer()
+	for _, server := range app.(*caddyhttp.App).Servers {
+		auto := server.AutoHTTPS
+		if auto == nil || auto.Disabled || auto.DisableCerts {
+			continue
+		}
+		for _, route := range routing.Routes(server) {
+			for _, host := range patternsOf[caddyhttp.MatchHost](route.MatcherSets) {
+				name := replacer.ReplaceKnown(host, "")
+				if !slices.Contains(auto.Skip, name) && !slices.Contains(auto.SkipCerts, name) {
+					names = append(names, strings.ToLower(name))
+				}
+			}
+		}
+	}
+	return names, nil
 }
