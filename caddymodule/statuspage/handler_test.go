@@ -30,7 +30,7 @@ func TestDirectiveErrors(t *testing.T) {
 	t.Parallel()
 	for config, want := range map[string]string{
 		"lock_status on":                         "lock_status: unexpected argument 'on'; put options in a block, { … }",
-		"lock_status {\nforce\n}":                "lock_status: unknown option 'force'; use force_release, handoff or link",
+		"lock_status {\nforce\n}":                "lock_status: unknown option 'force'; use force_release, handoff, link or admit",
 		"lock_status {\nlink /b/\n}":             "lock_status: link takes a node and a URL",
 		"lock_status {\nforce_release always\n}": "lock_status: force_release takes no value, got 'always'",
 	} {
