@@ -94,7 +94,8 @@ func TestRoleNamesAreStable(t *testing.T) {
 	}
 }
 
-// Without an explicit JSON name, renaming a Go field would change the peer protocol.
+// Without an explicit JSON name, renaming a Go field would change the peer protocol. A field with the
+// name "-" is not sent.
 func TestEveryControlFieldHasJSONNameAndTest(t *testing.T) {
 	t.Parallel()
 	var tested strings.Builder
@@ -103,9 +104,9 @@ func TestEveryControlFieldHasJSONNameAndTest(t *testing.T) {
 	}
 	eachField(reflect.TypeFor[ControlMessage](), func(owner reflect.Type, f reflect.StructField) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name == "" || name == "-" {
+		if name == "" {
 			t.Errorf("%s.%s has no explicit JSON name", owner, f.Name)
-		} else if !strings.Contains(tested.String(), `"`+name+`":`) {
+		} else if name != "-" && !strings.Contains(tested.String(), `"`+name+`":`) {
 			t.Errorf("%s.%s: controlMessages has no message with %q", owner, f.Name, name)
 		}
 	})
