@@ -101,11 +101,11 @@ func startInitialized(ctx context.Context, v *service) (err error) {
 		return err
 	}
 
+	if err := appendLines(filepath.Join(dir, "cluster.caddyfile"), v.options); err != nil {
+		return err
+	}
 	for _, addr := range v.addrs {
 		home := filepath.Join(dir, "nodes", strings.Replace(addr, ":", "_", 1))
-		if err := appendLines(filepath.Join(home, "cluster.caddyfile"), v.options); err != nil {
-			return err
-		}
 		if err := v.run(caddytest.RunCommand(v.executable, home, filepath.Join(home, "Caddyfile"))); err != nil {
 			return err
 		}

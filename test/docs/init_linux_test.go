@@ -67,7 +67,7 @@ func TestClusterOfInitIsClosedAndServesItsOperator(t *testing.T) {
 	for _, refused := range []string{
 		"caddylock acquire billing/other",
 		"LOCK_ACCESS_TOKEN= caddylock acquire search/x",
-		"LOCK_STATUS_USER= LOCK_STATUS_PASSWORD_FILE= caddylock ls",
+		"LOCK_ACCESS_TOKEN= LOCK_STATUS_USER= LOCK_STATUS_PASSWORD_FILE= caddylock ls",
 		`LOCK_STATUS_USER=prometheus LOCK_STATUS_PASSWORD_FILE="$DIR/prometheus/caddylock/password" caddylock ls`,
 	} {
 		r.expect(as("search", refused+" || echo exit $?"), "^exit 77$")
@@ -179,7 +179,7 @@ func TestFurtherLoginsOfInitGetNoMetrics(t *testing.T) {
 	t.Parallel()
 	r := newTrial(t)
 	printed := r.run(`caddylock init --dir "$DIR" ` + ports.FreeWithOffset(t, pageOffset))
-	r.run(`sed -i '/^\t\tadmin /{p;s/admin/anna/}' "$DIR"/nodes/*/Caddyfile`)
+	r.run(`sed -i '/^\t\t\tadmin /{p;s/admin/anna/}' "$DIR"/nodes/*/Caddyfile`)
 	r.run(serverCommand.FindString(printed))
 
 	const scrape = `curl -s -o /dev/null -w '%%{http_code}\n' --cacert "$LOCK_TLS_CA" -u "%s:$(cat "$DIR/%s/password")" "$LOCK_STATUS_URL/metrics"`

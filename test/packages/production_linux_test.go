@@ -3,6 +3,7 @@ package packages
 import (
 	"fmt"
 	"os/exec"
+	"strings"
 	"testing"
 	"time"
 )
@@ -66,12 +67,19 @@ func (s *site) follow(heading string, want ...string) {
 	s.desk.run(asUser(commands(s.t, "operate/production.md", heading)), want...)
 }
 
+// fail is like follow for a section whose last command must fail.
+func (s *site) fail(heading string, want ...string) {
+	s.t.Helper()
+	script := strings.TrimSpace(commands(s.t, "operate/production.md", heading))
+	s.desk.run(asUser(script+" || echo 'it has failed'"), append(want, "it has failed")...)
+}
+
 // deploy follows that section, and waits until all nodes vote.
 func (s *site) deploy() {
 	s.t.Helper()
 	s.follow("Deploy", "runs the new configuration")
 	for _, m := range s.nodes {
-		m.run("! ls -d ~user/lock-*") // The folder stays after a failure.
+		m.run("! ls -d ~user/caddylock-????????/")
 	}
 	s.desk.await(asTeam("billing", fmt.Sprintf("caddylock status | grep '%d of %[1]d voters'", len(s.nodes))))
 }
@@ -102,7 +110,7 @@ func TestProductionPage(t *testing.T) {
 	token := s.desk.run(asTeam("billing", "caddylock acquire billing/held --lease 1h"))
 	stillHeld := asTeam("billing", "caddylock keep billing/held --lease 1h --unavailable-after 30s "+token)
 
-	s.follow("Add the alerts")
+	s.addAlerts()
 	s.awaitSeries(`sum(up{job="caddylock"}) == 3`)
 	s.follow("See one fire")
 	s.desk.run(asTeam("billing", "caddylock status; caddylock history"), "lock-c.example.com")
@@ -112,7 +120,7 @@ func TestProductionPage(t *testing.T) {
 	s.desk.run(`exec 3<>/dev/tcp/localhost/9090; printf 'GET /classic/alerts HTTP/1.0\r\n\r\n' >&3; cat <&3`, "CaddyLockMajorityLost")
 	s.deploy()
 
-	for _, step := range []func(){s.checkNode, s.loseAndRestore, s.change, s.makeMistakes} {
+	for _, step := range []func(){s.checkNode, s.loseAndRestore, s.change, s.takeAccessAway, s.makeMistakes} {
 		step()
 		s.desk.run(stillHeld)
 	}
@@ -130,7 +138,7 @@ func TestProductionSingleNodeKeepsLocksWhenItGetsPeers(t *testing.T) {
 	s.follow("Install the package")
 
 	s.nodes[2].hold()
-	s.follow("Deploy", "a lock server is in use")
+	s.fail("Deploy", "a lock server is in use")
 	s.nodes[2].run("caddylock force-release held --yes")
 	s.follow("Deploy", "runs the new configuration")
 	token := s.desk.run(asTeam("default", "caddylock acquire held --lease 1h"))
@@ -141,8 +149,47 @@ func TestProductionSingleNodeKeepsLocksWhenItGetsPeers(t *testing.T) {
 	s.desk.run(asTeam("default", "caddylock keep held --unavailable-after 30s "+token))
 }
 
+// addAlerts adds the printed lines, first with an indentation that hides the rules from Prometheus.
+func (s *site) addAlerts() {
+	const config = " /etc/prometheus/prometheus.yml"
+	s.fail("Add the alerts", "- caddylock/alerts.yml", "- job_name: caddylock")
+	s.desk.run("! grep caddylock" + config)
+
+	s.desk.run(`sed '1,/^scrape_configs:/d' ~user/cluster/prometheus/prometheus.yml >>` + config)
+	s.desk.run(`sed -i 's|^rule_files:|&\n  - caddylock/alerts.yml\n    - "rules/*.yml"|'` + config)
+	s.fail("Add the alerts", "indented like its other entries")
+
+	s.desk.run(`sed -i 's|^    - "rules|  - "rules|'` + config)
+	s.follow("Add the alerts", "Prometheus watches the cluster")
+}
+
+// takeAccessAway removes a team and replaces a token while the first node is cut off.
+func (s *site) takeAccessAway() {
+	s.desk.run(asUser("cp -r cluster/teams old"))
+	denied := asTeam("billing", `for team in search billing; do
+		export $(grep TOKEN old/$team/client.env)
+		caddylock query $team/x --unavailable-after 30s || echo "$team got $?"
+	done`)
+
+	s.nodes[0].ip("link set lan down")
+	s.follow("Removing a team")
+	s.follow("Replacing a leaked token")
+	s.fail("Deploy", "3 of 4 nodes", "lock-a.example.com (scp: unreachable)")
+
+	s.nodes[0].ip("link set lan up")
+	s.desk.await(asTeam("billing", "caddylock status | grep 'lock-a.example.com:7301 is configured differently'"))
+	s.desk.run(denied, "search got 77", "billing got 77")
+	s.deploy()
+	s.nodes[0].run("grep 'client search' /etc/caddylock/cluster.caddyfile~")
+}
+
 func (s *site) checkNode() {
+	s.follow("Open the status page", "Fingerprint=")
+	s.desk.await(asTeam("billing", "caddylock ping --ready"))
+	s.follow("What a team can do", `"token"`, "held by")
+
 	m := s.nodes[0]
+	m.await(asUser("caddylock ping --ready"))
 	m.run("! find /etc/caddylock -perm /027 | grep .")
 	m.run("! find /etc/caddylock /home -name ca-key.pem | grep .")
 	m.run("cd /usr/share/caddylock; cat prometheus-alerts.yml grafana-dashboard.json", "CaddyLockMajorityLost", `"panels"`)
@@ -193,8 +240,8 @@ func (s *site) makeMistakes() {
 	s.desk.run(`sed -i 's|^\tauto_https.*|&\n\tlog audit {\n\t\toutput file /var/lib/caddylock/logs/audit\n\t}|' ~user/cluster/nodes/*/Caddyfile`)
 	s.deploy()
 
-	s.desk.run(asUser("echo 'max_lese 1h' | tee -a cluster/nodes/*/cluster.caddyfile"))
-	s.follow("Deploy", "max_lese", "the previous files are back")
+	s.desk.run(asUser("echo 'max_lese 1h' >>cluster/cluster.caddyfile"))
+	s.fail("Deploy", "max_lese", "the previous files are back")
 	first.run("systemctl restart caddylock")
 	first.await("caddylock status")
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
+	"os"
 	"regexp"
 	"strings"
 
@@ -69,8 +70,12 @@ func newTeam(name string, keys []string) team {
 	return team{name, keys}
 }
 
-func (t team) dir() string     { return "teams/" + t.name }
-func (t team) envFile() string { return t.dir() + "/client.env" }
+func (t team) dir() string       { return "teams/" + t.name }
+func (t team) envFile() string   { return t.dir() + "/client.env" }
+func (t team) trustFile() string { return t.dir() + "/" + trustFile }
+
+// tokenStart begins the line of client.env that has the access token.
+const tokenStart = "LOCK_ACCESS_TOKEN=" // #nosec G101 -- it names a variable
 
 var (
 	teamName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
@@ -109,20 +114,26 @@ func (c *cluster) addTeam(t team) error {
 	if block == nil {
 		return fmt.Errorf("%s has no access block to add the team to", c.path(c.nodes[0].file(settingsFile)))
 	}
-	trusted, err := c.read(c.nodes[0].file(trustFile))
-	if err != nil {
-		return err
-	}
 
 	token := rand.Text()
 	rules := fmt.Sprintf("\tclient %s {\n\t\ttoken_sha256 %x\n\t\tallow acquire %s\n\t\tallow query %[3]s\n\t}\n",
 		t.name, sha256.Sum256([]byte(token)), strings.Join(t.keys, " "))
 	c.settings = c.settings[:block[1]] + rules + c.settings[block[1]:]
 	c.writeSettings()
+	return c.writeTeamFolder(t, token)
+}
+
+func (c *cluster) writeTeamFolder(t team, token string) error {
+	trusted, err := c.read(c.nodes[0].file(trustFile))
+	if err != nil {
+		return err
+	}
+	if present, _ := os.ReadFile(c.path(t.trustFile())); string(present) != trusted {
+		c.write(t.trustFile(), trusted)
+	}
 
 	// The file has neither comments nor "export", so that shells, systemd and Docker all read it.
-	ca := t.dir() + "/" + trustFile
-	c.write(ca, trusted)
-	c.write(t.envFile(), fmt.Sprintf("%s\nLOCK_ACCESS_TOKEN=%s\nLOCK_TLS_CA=%s\n", c.addressesLine(), token, quote(c.absolute(ca))))
+	lines := []string{c.addressesLine(), tokenStart + token, "LOCK_TLS_CA=" + quote(c.absolute(t.trustFile())), c.pagesLine()}
+	c.write(t.envFile(), strings.Join(lines, "\n")+"\n")
 	return nil
 }

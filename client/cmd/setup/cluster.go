@@ -31,8 +31,11 @@ const maxSocketPath = 103
 type cluster struct {
 	*folder
 	nodes []node
-	// settings is the text of every node's cluster.caddyfile.
+	// settings is the text of cluster.caddyfile.
 	settings string
+	// sharesSettings reports whether the nodes' folders link to one such file. Release 0.4 gave each a
+	// copy. Its folders stay so until upgrade-folder, because their owners' scripts edit every copy.
+	sharesSettings bool
 	// inPlace reports whether the nodes run from their folders, and not as the packaged service.
 	inPlace bool
 }
@@ -62,14 +65,17 @@ func readCluster(f *folder) (*cluster, error) {
 		return nil, cli.UsageErrorf("%s has no cluster; set --dir to the folder that 'caddylock init' wrote", f.dir)
 	}
 
-	c := &cluster{folder: f}
+	c := &cluster{folder: f, sharesSettings: f.has(settingsFile)}
+	if c.sharesSettings {
+		copies = append([]string{settingsFile}, copies...)
+	}
 	for i, name := range copies {
 		text, err := f.read(name)
 		if err != nil {
 			return nil, err
 		}
 		if i > 0 && text != c.settings {
-			return nil, fmt.Errorf("%s and %s differ; copy the right one to every node's folder, and delete the folders of removed nodes", f.path(copies[0]), f.path(name))
+			return nil, fmt.Errorf("%s and %s differ; give both the right text, and delete the folders of removed nodes", f.path(copies[0]), f.path(name))
 		}
 		c.settings = text
 	}
@@ -102,8 +108,16 @@ func (c *cluster) findNodes() (err error) {
 
 // writeSettings gives every node the current settings.
 func (c *cluster) writeSettings() {
+	if !c.sharesSettings {
+		for _, n := range c.nodes {
+			c.write(n.file(settingsFile), c.settings)
+		}
+		return
+	}
+
+	c.write(settingsFile, c.settings)
 	for _, n := range c.nodes {
-		c.write(n.file(settingsFile), c.settings)
+		c.link(n.file(settingsFile), "../../"+settingsFile, c.settings)
 	}
 }
 
@@ -137,6 +151,9 @@ func (c *cluster) listenersOf(n node) listeners {
 
 // writeIdentity writes the files that belong to a new node alone.
 func (c *cluster) writeIdentity(n node, ca *authority, validity time.Duration) error {
+	if err := n.checkServerName(); err != nil {
+		return err
+	}
 	if socket := c.installed(n, "admin"); len(socket) > maxSocketPath {
 		return cli.UsageErrorf("the path %s is too long for the node's socket; choose a --dir that is %d bytes shorter", socket, len(socket)-maxSocketPath)
 	}
@@ -164,14 +181,17 @@ func (c *cluster) peerOptions(n node) string {
 // applyCommands returns the commands that make nodes use their folders. verb is Caddy's command for a
 // node that runs in place: start or reload.
 func (c *cluster) applyCommands(verb string, nodes []node) string {
-	return join(nodes, func(n node) string {
-		if c.inPlace {
-			return fmt.Sprintf("     XDG_DATA_HOME=%s caddy %s --config %s\n", quote(c.absolute(n.dir())), verb, c.word(n.file(mainFile)))
-		}
-		target := n.host + ":"
-		if strings.Contains(n.host, ":") {
-			target = quote("[" + n.host + "]:")
-		}
-		return fmt.Sprintf("     scp -r %s %s\n     ssh -t %s 'sudo sh %s/%s && rm -r %[4]s'\n", c.word(n.dir()), target, n.host, path.Base(n.dir()), installFile)
-	}, "")
+	if c.inPlace {
+		return join(nodes, func(n node) string { return "     " + c.serverCommand(verb, n) + "\n" }, "")
+	}
+	command := "     caddylock deploy --dir " + quote(c.dir)
+	if len(nodes) < len(c.nodes) {
+		command += " " + join(nodes, func(n node) string { return n.host }, " ")
+	}
+	return command + "\n"
+}
+
+// serverCommand returns Caddy's command for a node that runs in place.
+func (c *cluster) serverCommand(verb string, n node) string {
+	return fmt.Sprintf("XDG_DATA_HOME=%s caddy %s --config %s", quote(c.absolute(n.dir())), verb, c.word(n.file(mainFile)))
 }

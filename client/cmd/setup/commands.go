@@ -13,7 +13,10 @@ import (
 
 // Commands returns the setup commands.
 func Commands(sys *cli.System) []*cobra.Command {
-	return []*cobra.Command{newInit(sys), newAddTeam(sys), newAddNode(sys), newRenewCerts(sys)}
+	return []*cobra.Command{
+		newInit(sys), newDeploy(sys), newAddTeam(sys), newRemoveTeam(sys), newReplaceToken(sys),
+		newAddNode(sys), newRenewCerts(sys), newUpgradeFolder(sys),
+	}
 }
 
 // change prepares the changes of one command in f, and returns the text to print once they are saved.
@@ -36,8 +39,12 @@ func newCommand(sys *cli.System, use, short, long, example string, prepare chang
 		}
 		return sys.Print(report)
 	})
-	cmd.Flags().StringVar(&dir, "dir", "cluster", "the cluster's `folder`")
+	addDirFlag(cmd, &dir)
 	return cmd
+}
+
+func addDirFlag(cmd *cobra.Command, dir *string) {
+	cmd.Flags().StringVar(dir, "dir", "cluster", "the cluster's `folder`")
 }
 
 // addValidityFlag declares --valid-for. Its value is 0 unless the user sets it.

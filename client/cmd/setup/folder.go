@@ -29,6 +29,10 @@ type folder struct {
 	seen map[string]string
 	// changed has the files to save.
 	changed map[string]string
+	// links has the targets of those changed files that are symbolic links.
+	links map[string]string
+	// removed has the files to delete.
+	removed []string
 }
 
 func openFolder(dir string) (*folder, error) {
@@ -43,7 +47,7 @@ func openFolder(dir string) (*folder, error) {
 	if strings.ContainsAny(abs, "\"`$\\{}|") || strings.ContainsFunc(abs, unicode.IsControl) {
 		return nil, cli.UsageErrorf("the path %q has a character that is special in configuration files; choose another --dir", abs)
 	}
-	return &folder{dir: dir, abs: abs, seen: make(map[string]string), changed: make(map[string]string)}, nil
+	return &folder{dir: dir, abs: abs, seen: make(map[string]string), changed: make(map[string]string), links: make(map[string]string)}, nil
 }
 
 // path returns a file's path for messages and for the file system.
@@ -95,6 +99,15 @@ func (f *folder) read(name string) (string, error) {
 // write adds a file, or replaces one that was read.
 func (f *folder) write(name, text string) { f.changed[name] = text }
 
+// link is like write, but makes the file a link to another one with that text.
+func (f *folder) link(name, target, text string) {
+	f.write(name, text)
+	f.links[name] = target
+}
+
+// remove deletes files if they exist, and their directories if those become empty.
+func (f *folder) remove(names ...string) { f.removed = append(f.removed, names...) }
+
 // save writes the changes. It writes all files before it moves any into place, so that a full disk
 // changes nothing.
 func (f *folder) save() error {
@@ -116,7 +129,7 @@ func (f *folder) save() error {
 		if err := f.checkUnchanged(name); err != nil {
 			return err
 		}
-		if err := os.WriteFile(filepath.Join(staging, strconv.Itoa(i)), []byte(f.changed[name]), 0o600); err != nil {
+		if err := f.stage(name, filepath.Join(staging, strconv.Itoa(i))); err != nil {
 			return fmt.Errorf("writing %s: %w", f.path(name), err)
 		}
 	}
@@ -129,7 +142,26 @@ func (f *folder) save() error {
 			return fmt.Errorf("writing %s: %w", f.path(name), err)
 		}
 	}
+
+	for _, name := range f.removed {
+		if err := os.Remove(f.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("the changes are saved, but a file remains: %w", err)
+		}
+		_ = os.Remove(filepath.Dir(f.path(name))) // It fails while the directory has other files.
+	}
 	return nil
+}
+
+// stage writes a changed file to a temporary path. A link becomes a copy where the system allows no
+// links, as Windows does by default.
+func (f *folder) stage(name, temporary string) error {
+	if target, ok := f.links[name]; ok {
+		err := os.Symlink(filepath.FromSlash(target), temporary)
+		if err == nil {
+			return nil
+		}
+	}
+	return os.WriteFile(temporary, []byte(f.changed[name]), 0o600)
 }
 
 // checkUnchanged fails if saving a file would overwrite text that this command has not read.

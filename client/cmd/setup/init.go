@@ -38,6 +38,7 @@ const (
 	// scrapeDir has the files that prometheus.yml names.
 	scrapeDir   = "prometheus/caddylock/"
 	targetsFile = scrapeDir + "targets.yml"
+	alertsFile  = scrapeDir + "alerts.yml"
 )
 
 type initCommand struct {
@@ -76,10 +77,11 @@ func (i *initCommand) prepare(f *folder, args []string) (string, error) {
 	}
 
 	c := &cluster{
-		folder:   f,
-		nodes:    nodes,
-		settings: template("cluster.caddyfile.in", "<peers>", membership(nodes, cmp.Or(i.mode, defaultMode(len(nodes))))),
-		inPlace:  i.inPlace || nodes[0].isLoopback(),
+		folder:         f,
+		nodes:          nodes,
+		settings:       template("cluster.caddyfile.in", "<peers>", membership(nodes, cmp.Or(i.mode, defaultMode(len(nodes))))),
+		sharesSettings: true,
+		inPlace:        i.inPlace || nodes[0].isLoopback(),
 	}
 	if err := i.writeNodes(c, ca); err != nil {
 		return "", err
@@ -115,12 +117,13 @@ func (i *initCommand) writeNodes(c *cluster, ca *authority) error {
 	if err != nil {
 		return err
 	}
+	directives := siteDirectives("admin "+adminHash, "prometheus "+prometheusHash)
 	secret := rand.Text()
 
 	for _, n := range c.nodes {
 		l := c.listenersOf(n)
 		c.write(n.file(mainFile), template("Caddyfile.in",
-			"<admin>", l.admin, "<listener>", l.lock, "<site>", l.site, "<admin hash>", adminHash, "<prometheus hash>", prometheusHash))
+			"<admin>", l.admin, "<listener>", l.lock, "<site>", l.site, "<directives>", directives))
 		c.write(n.file(trustFile), ca.text)
 		c.write(n.file(secretFile), secret+"\n")
 		if !c.inPlace {
@@ -131,6 +134,11 @@ func (i *initCommand) writeNodes(c *cluster, ca *authority) error {
 		}
 	}
 	return nil
+}
+
+// siteDirectives returns the body of a node's site. Each login is a line of basic_auth.
+func siteDirectives(logins ...string) string {
+	return template("site.caddyfile.in", "<logins>", strings.Join(logins, "\n\t\t\t"))
 }
 
 // createPassword writes a new password, and returns its hash for basic_auth. The password has 130
@@ -148,33 +156,34 @@ func createPassword(f *folder, name string) (string, error) {
 func writeOperator(c *cluster, ca *authority) {
 	const trusted = "operator/" + trustFile
 	c.write(trusted, ca.text)
-	c.write(operatorEnvFile, fmt.Sprintf("%s\nLOCK_STATUS_USER=admin\nLOCK_STATUS_PASSWORD_FILE=%s\nLOCK_TLS_CA=%s\n",
-		c.pagesLine(), quote(c.absolute(operatorPasswordFile)), quote(c.absolute(trusted))))
+	c.write(operatorEnvFile, fmt.Sprintf("%s\nLOCK_STATUS_USER=admin\nLOCK_STATUS_PASSWORD_FILE=%s\nLOCK_TLS_CA=%s\n%s\n",
+		c.pagesLine(), quote(c.absolute(operatorPasswordFile)), quote(c.absolute(trusted)), c.addressesLine()))
 }
 
 func writePrometheus(c *cluster, ca *authority) {
 	c.write("prometheus/prometheus.yml", template("prometheus.yml"))
 	c.write("prometheus/"+installFile, template("install-prometheus.sh"))
-	c.write(scrapeDir+"alerts.yml", packaging.PrometheusAlerts)
+	c.write(alertsFile, packaging.PrometheusAlerts)
 	c.write(scrapeDir+trustFile, ca.text)
 	c.write(targetsFile, c.targetsLine()+"\n")
 }
 
 func contentsText(c *cluster) string {
 	return fmt.Sprintf(`Wrote the folder %s. Back it up, and keep it secret.
-  nodes/       each node's Caddyfile, certificate and secret
-  teams/       each team's environment file for its clients
-  operator/    your login for the status page and the operator commands
-  prometheus/  the scrape configuration and the alert rules
-  ca/          the CA, whose key belongs on no node
+  cluster.caddyfile  the options and the access rules
+  nodes/             each node's Caddyfile, certificate and secret
+  teams/             each team's environment file for its clients
+  operator/          your login for the status page and the operator commands
+  prometheus/        the scrape configuration and the alert rules
+  ca/                the CA, whose key belongs on no node
 
 Nodes: %s
 `, c.dir, join(c.nodes, node.address, " "))
 }
 
 func nextSteps(c *cluster, first team) string {
-	start := "Install the package caddylock on each node, and then its folder:"
-	watch := "On the machine with Prometheus, add the job and the alerts:\n     sudo sh " + c.word("prometheus/"+installFile)
+	start := "Install the package caddylock on each node, and then deploy:"
+	watch := "On the machine with Prometheus, install the alerts, and add the lines that this prints:\n     sudo sh " + c.word("prometheus/"+installFile)
 	if c.inPlace {
 		start = "Start the nodes (the packages call the program caddylock-server):"
 		watch = "Watch it with Prometheus:\n     prometheus --config.file " + c.word("prometheus/prometheus.yml")

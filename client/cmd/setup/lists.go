@@ -22,10 +22,16 @@ func (c *cluster) targetsLine() string {
 
 // updateLists rewrites those lines in the files that are still in the folder.
 func (c *cluster) updateLists() error {
-	for _, list := range []struct{ files, start, line string }{
-		{team{name: "*"}.envFile(), addressesStart, c.addressesLine()},
-		{operatorEnvFile, pagesStart, c.pagesLine()},
-		{targetsFile, targetsStart, c.targetsLine()},
+	for _, list := range []struct {
+		files, start, line string
+		// optional is set for the lines that release 0.4 did not write.
+		optional bool
+	}{
+		{team{name: "*"}.envFile(), addressesStart, c.addressesLine(), false},
+		{team{name: "*"}.envFile(), pagesStart, c.pagesLine(), true},
+		{operatorEnvFile, addressesStart, c.addressesLine(), true},
+		{operatorEnvFile, pagesStart, c.pagesLine(), false},
+		{targetsFile, targetsStart, c.targetsLine(), false},
 	} {
 		old := regexp.MustCompile(regexp.QuoteMeta(list.start) + `[^\r\n]*`)
 		for _, name := range c.glob(list.files) {
@@ -33,7 +39,7 @@ func (c *cluster) updateLists() error {
 			if err != nil {
 				return err
 			}
-			if !old.MatchString(text) {
+			if !list.optional && !old.MatchString(text) {
 				return fmt.Errorf("%s has no line with %q that lists the nodes; restore that line, or move the file away", c.path(name), list.start)
 			}
 			c.write(name, old.ReplaceAllLiteralString(text, list.line))

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"golang.org/x/net/idna"
+
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
@@ -66,6 +68,17 @@ func parseNode(addr string) (node, error) {
 		return node{}, cli.UsageErrorf("the port of %s must be from 1 to %d, because the status page takes the port %d above it", addr, maxPort, pageOffset)
 	}
 	return node{host, port}, nil
+}
+
+// checkServerName rejects a name for which Caddy ends every TLS handshake.
+func (n node) checkServerName() error {
+	if net.ParseIP(n.host) != nil {
+		return nil
+	}
+	if _, err := idna.Lookup.ToASCII(n.host); err != nil {
+		return cli.UsageErrorf("TLS does not work with the name %q; use the node's IP address, or a name of letters, digits, dots and single inner hyphens", n.host)
+	}
+	return nil
 }
 
 // checkNodes rejects nodes that cannot form a cluster.

@@ -89,7 +89,7 @@ func (d desk) files() map[string]string {
 			return nil
 		}
 		must(d.t, err)
-		info, err := entry.Info()
+		info, err := fs.Stat(root, name)
 		must(d.t, err)
 		if runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 {
 			d.t.Errorf("%s has the mode %s", name, info.Mode())
@@ -180,6 +180,11 @@ func TestBadArgumentsWriteNothing(t *testing.T) {
 		"init a localhost":              "loopback",
 		"init 0.0.0.0":                  "cannot dial",
 		"init 10.0.0.256":               "10.0.0.256",
+		"init lock_a lock_b":            "TLS does not work",
+		"init a-.example.com":           "TLS does not work",
+		"init db--1":                    "TLS does not work",
+		"remove-team":                   "expected the team's name",
+		"remove-team ../ca":             "no name for a team",
 		"init ../a":                     "/a",
 		"init a:65530":                  "from 1 to 65525",
 		"init a b --replication quorum": "survives no failure",
@@ -213,14 +218,19 @@ func TestCommandsOverwriteNothing(t *testing.T) {
 		"add-team default":       "already has the team",
 		"add-team x":             "already exists",
 		"add-team y --keys a*/b": "--keys",
+		"add-node lock_c":        "TLS does not work",
+		"remove-team x":          "no team x; it has default",
+		"replace-token Default":  "no team Default",
 		"add-node b":             "twice",
 		"add-node c":             "already exists",
 	} {
 		d.run(line, cli.ExitUsage, want)
 	}
 
-	d.write("nodes/b/cluster.caddyfile", d.files()["nodes/b/cluster.caddyfile"]+"max_lease 1h\n")
+	must(t, os.Remove(filepath.Join(d.dir, "nodes/b", settingsFile))) // Some editors replace a link with a file.
+	d.write("nodes/b/cluster.caddyfile", d.files()[settingsFile]+"max_lease 1h\n")
 	d.run("add-team y", cli.ExitOther, "differ")
+	d.run("deploy", cli.ExitOther, "differ")
 }
 
 func TestSecondOfTwoConcurrentChangesIsRefused(t *testing.T) {
@@ -254,7 +264,7 @@ func TestAddedNodeIsListedEverywhereAndHasTheEdits(t *testing.T) {
 		"nodes/c_7400/cluster.caddyfile": {files["nodes/a/cluster.caddyfile"]},
 		"nodes/c_7400/secret":            {files["nodes/a/secret"]},
 		"nodes/c_7400/Caddyfile":         {"\t:7400 {", "https://:7410 {", "# edited"},
-		"teams/default/client.env":       {"LOCK_ADDR=a:7301,b:7301,c:7400\n", "# edited"},
+		"teams/default/client.env":       {"LOCK_ADDR=a:7301,b:7301,c:7400\n", ",https://c:7410\n", "# edited"},
 		operatorEnvFile:                  {"https://b:7311,https://c:7410\n"},
 		targetsFile:                      {`"b:7311", "c:7410"]`},
 	} {

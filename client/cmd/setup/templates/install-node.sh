@@ -12,6 +12,7 @@ address_in() { sed -n 's/^advertise //p' "$1/node.caddyfile" 2>/dev/null || true
 [ "$(id -u)" = 0 ] || fail 'run this as root'
 getent group caddylock >/dev/null || fail 'install the package caddylock first'
 server=$(command -v caddylock-server || command -v caddy) || fail 'install the package caddylock first'
+[ -f cluster.caddyfile ] || fail 'cluster.caddyfile is missing; copy the folder with a command that follows links, such as scp -r'
 installed=$(address_in $target)
 if [ -n "$installed" ] && [ "$installed" != "$(address_in .)" ]; then
 	fail "this machine is the node $installed, and the folder is for another; to change its address, stop it and delete $target/node.caddyfile first"
@@ -38,7 +39,8 @@ undo() {
 
 for file in *; do
 	if [ -f "$file" ] && [ "$file" != install.sh ]; then
-		install --compare --backup=simple --mode 0640 --group caddylock -- "$file" $target
+		[ ! -e "$target/$file" ] || cmp -s -- "$file" "$target/$file" || cp -p "$target/$file" "$target/$file~"
+		install --compare --mode 0640 --group caddylock -- "$file" $target
 	fi
 done
 

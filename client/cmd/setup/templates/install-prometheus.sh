@@ -1,6 +1,7 @@
 #!/bin/sh
-# Adds this cluster's job and alert rules to the Prometheus in /etc/prometheus, and reloads it. Run it
-# as root, and again when the nodes change. A file that it replaces is kept with the suffix ~.
+# Copies this cluster's files to /etc/prometheus/caddylock, and reloads Prometheus. It does not edit
+# Prometheus's configuration: until that names the files, it prints the lines to add, and fails.
+# Run it as root, and again when the nodes change. A file that it replaces is kept with the suffix ~.
 set -eu
 cd "$(dirname "$0")"
 target=/etc/prometheus
@@ -15,20 +16,26 @@ if [ -d $target/caddylock ] && ! cmp -s caddylock/password $target/caddylock/pas
 	fail "$target/caddylock belongs to another cluster; delete it, or copy the job in $PWD/prometheus.yml with another name and folder"
 fi
 
+report=$(promtool check config prometheus.yml 2>&1) || fail "promtool rejects the files in $PWD: $report"
 install -d --mode 0750 --group prometheus $target/caddylock
-install --compare --backup=simple --mode 0640 --group prometheus caddylock/* $target/caddylock
+for file in caddylock/*; do
+	[ ! -e "$target/$file" ] || cmp -s "$file" "$target/$file" || cp -p "$target/$file" "$target/$file~"
+	install --compare --mode 0640 --group prometheus "$file" $target/caddylock
+done
 
-if ! grep -q caddylock/targets.yml $config; then
-	trap 'rm -f $config.new' EXIT
-	cp -p $config $config.new
-	for list in rule_files scrape_configs; do
-		grep -q "^$list:" $config.new || printf '\n%s:\n' $list >>$config.new
-		sed -n "/^$list:/,/^\$/{/^ /p}" prometheus.yml | sed -i "/^$list:/r /dev/stdin" $config.new
-	done
-	promtool check config $config.new >/dev/null ||
-		fail "cannot extend $config; copy the rule file and the job of $PWD/prometheus.yml into it, and run this again"
-	mv --backup=simple $config.new $config
-fi
+complete=true
+ask_for() {
+	printf 'Add this to the list %s in %s, indented like its other entries:\n\n' "$1" $config
+	sed -n "/^$1:/,/^\$/{/^ /p}" prometheus.yml
+	echo
+	complete=false
+}
+
+# promtool names the rule files that Prometheus would load. A wrongly indented entry is not among them.
+report=$(promtool check config $config 2>&1) || fail "promtool rejects $config: $report"
+printf '%s\n' "$report" | grep -qxF "Checking $target/caddylock/alerts.yml" || ask_for rule_files
+grep -q '^[^#]*caddylock/targets.yml' $config || ask_for scrape_configs
+$complete || fail 'Prometheus does not watch the cluster yet; add the lines above, and run this again'
 
 systemctl reload-or-restart prometheus
 echo 'Prometheus watches the cluster.'

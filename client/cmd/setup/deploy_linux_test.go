@@ -1,0 +1,47 @@
+package setup
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/executable"
+)
+
+// fakeMachines replaces scp, ssh and sudo. Each host is a subfolder of the result, and any other is unreachable.
+func fakeMachines(t *testing.T, hosts ...string) string {
+	t.Helper()
+	dir := t.TempDir()
+	for _, host := range hosts {
+		must(t, os.Mkdir(filepath.Join(dir, host), 0o700))
+	}
+	for name, script := range map[string]string{
+		"scp":  `shift $(($# - 2)); cd "${0%/*}/${2%:*}" || exit 255; cp -rL "$1" "${2#*:}"`,
+		"ssh":  `shift $(($# - 2)); cd "${0%/*}/$1" || exit 255; sh -c "$2"`,
+		"sudo": `"$@"`,
+	} {
+		must(t, executable.Write(filepath.Join(dir, name), "#!/bin/sh\n"+script))
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	return dir
+}
+
+func TestDeployPassesNodesThatFailAndNamesThem(t *testing.T) {
+	machines := fakeMachines(t, "b", "c")
+	d := newDesk(t, "init a b c:7400")
+	for _, name := range []string{"b", "c_7400"} {
+		d.write("nodes/"+name+"/install.sh", `echo "${PWD##*/} has $(grep max_lease "${0%/*}/cluster.caddyfile")"`)
+	}
+	d.write(settingsFile, d.files()[settingsFile]+"max_lease 1h\n")
+
+	d.run("deploy", cli.ExitUnavailable, "b has max_lease 1h\nc has max_lease 1h\n", "2 of 3 nodes", "stay on a (scp: unreachable);")
+	d.run("deploy b c:7400", cli.ExitOK, "Deployed to 2 of 2 nodes")
+	d.run("deploy d", cli.ExitUsage, "no node \"d\"")
+
+	d.write("nodes/b/install.sh", "exit 1")
+	d.run("deploy", cli.ExitOther, "c has max_lease", "a (scp: unreachable) and b (install.sh: exit status 1)")
+	if left, _ := filepath.Glob(machines + "/*/*"); left != nil {
+		t.Errorf("the secrets remain in %s", left)
+	}
+}
