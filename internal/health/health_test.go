@@ -114,6 +114,7 @@ var verdicts = map[string]struct {
 		s.Quorum.Error, s.c.Voter = "they differ in c", false
 	}},
 	"other journal":        {"nodes-differ", "journal off", func(s *scene) { s.b.Error, s.b.Differences = "journal off", "journal off" }},
+	"own rules stand out":  {"nodes-differ", "differently from all other nodes", func(s *scene) { s.b.Differences, s.c.Differences = "rules", "rules" }},
 	"other list and rules": {"peer-trouble nodes-differ", "attention. list See", func(s *scene) { s.b.Error, s.b.Differences = "list; rules", "rules" }},
 	"half upgraded":        {"versions-differ", "a runs v1\nb runs v2", func(s *scene) { s.b.Version = "v2" }},
 	"old peer":             {"shared-locks-blocked copy-withheld", "b runs.*shared locks are refused.*b: no copy", func(s *scene) { s.b.BlocksShared, s.b.CopyWithheld = true, true }},

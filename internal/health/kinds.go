@@ -53,7 +53,7 @@ var (
 	storageFails        = warning("storage-fails", "Repair Caddy's data directory before you restart this node.")
 	decisionsLost       = warning("decisions-lost", checkResources+" With 'replication sync', one crash loses no answered request.")
 	peerTrouble         = warning("peer-trouble", "See the status and the log of that node.")
-	nodesDiffer         = warning("nodes-differ", "Give all nodes the same options, and reload them.")
+	nodesDiffer         = warning("nodes-differ", "Give all nodes the same options, and reload them. There is no failback to a node with other access rules.")
 	votersDiffer        = warning("voters-differ", "Give all nodes the same peers, and start them. A new node votes once it has caught up.")
 	switchPending       = warning("switch-pending", "Give all nodes the same replication, and start them.")
 	sharedLocksBlocked  = warning("shared-locks-blocked", "Finish the upgrade.")

@@ -32,6 +32,36 @@ func (j *judge) peers() {
 			p.Severity = cmp.Or(p.Severity, adminapi.Warning)
 		}
 	}
+	j.differences()
+}
+
+// differences names the nodes whose configuration stands out. That is this node if several peers differ
+// from it, and none that it reaches agrees.
+func (j *judge) differences() {
+	var differing []*adminapi.Peer
+	hasAlly := false
+	for i := range j.Peers {
+		switch p := &j.Peers[i]; {
+		case p.Differences != "":
+			differing = append(differing, p)
+		case !p.This && !isUnreachable(p):
+			hasAlly = true
+		}
+	}
+	detail := func(p *adminapi.Peer) string { return strings.TrimSuffix(p.Differences, "; configure all nodes alike") }
+
+	if hasAlly || len(differing) < 2 {
+		for _, p := range differing {
+			j.reportOf(p, nodesDiffer, "is configured differently from this node.", detail(p))
+		}
+		return
+	}
+
+	var details []string
+	for _, p := range differing {
+		details = append(details, p.Address+": "+detail(p))
+	}
+	j.report(nodesDiffer, j.Node+" is configured differently from all other nodes.", details...).Node = j.Node
 }
 
 // stateOf says in a few words what a node does. It leaves out what the responding node cannot know.
@@ -101,9 +131,6 @@ func (j *judge) peerFault(p *adminapi.Peer) {
 		j.reportOf(p, peerTrouble, "needs attention.", trouble)
 	}
 
-	if p.Differences != "" {
-		j.reportOf(p, nodesDiffer, "is configured differently from this node.", strings.TrimSuffix(p.Differences, "; configure all nodes alike"))
-	}
 	if p.BlocksShared {
 		j.reportOf(p, sharedLocksBlocked, "runs an older release, so shared locks are refused until it is upgraded or stopped.")
 	}
