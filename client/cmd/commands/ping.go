@@ -23,7 +23,8 @@ import (
 
 const pingHelp = `Prints the role of each lock server in --addr: "ADDR active", "ADDR standby
 active=…", or "ADDR not-ready" if it knows no active node. It needs neither an admin
-endpoint nor an access token.
+endpoint nor an access token. Without an address and TLS settings, it asks this
+machine's node, with or without TLS, and does not verify its certificate.
 
 It also serves as a health check:
 
@@ -43,7 +44,7 @@ Exit codes:
 const pingExample = `
   caddylock ping
   caddylock ping --addr lock-a:7301,lock-b:7301,lock-c:7301
-  caddylock ping --ready --addr 127.0.0.1:7301 --unavailable-after 2s`
+  caddylock ping --ready --unavailable-after 2s`
 
 func newPing(sys *cli.System) *cobra.Command {
 	p := &ping{sys: sys}
@@ -171,10 +172,20 @@ func (p *ping) probe(ctx context.Context, addr string, config *tls.Config) (serv
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %s", timeout))
 	defer cancel()
 	state, err := p.exchange(ctx, addr, config)
+	if config == nil && isDisconnect(err) && p.asksOwnNode() {
+		// A ping carries no secret, and the attempt in plain text has not verified the server either.
+		config = &tls.Config{InsecureSkipVerify: true} // #nosec G402
+		state, err = p.exchange(ctx, addr, config)
+	}
 	if err != nil && ctx.Err() != nil {
 		return serverState{}, context.Cause(ctx)
 	}
 	return state, explainTLS(err, config)
+}
+
+// asksOwnNode reports whether the user has said neither where nor how to connect.
+func (p *ping) asksOwnNode() bool {
+	return len(p.connection.addrs) == 0 && p.sys.Getenv("LOCK_ADDR") == "" && !p.connection.source().TLSChosen()
 }
 
 func (p *ping) exchange(ctx context.Context, addr string, config *tls.Config) (serverState, error) {
@@ -238,9 +249,13 @@ func readState(lines *bufio.Reader) (state serverState, err error) {
 	}
 }
 
+func isDisconnect(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
+}
+
 // explainTLS adds a hint to errors that suggest that only one side uses TLS.
 func explainTLS(err error, config *tls.Config) error {
-	disconnected := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET)
+	disconnected := isDisconnect(err)
 	switch {
 	case cli.Wraps[tls.RecordHeaderError](err):
 		return fmt.Errorf("%w; the server does not speak TLS: use --tls=false", err)
