@@ -19,7 +19,7 @@ func Example() {
 	ctx := context.Background()
 	writeReport := func(context.Context, uint64) error { return nil }
 
-	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // such as "lock1:7301,lock2:7301"
+	locks, err := client.NewFromEnv() // reads LOCK_ADDR, and the variables for TLS and the access token
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func Example() {
 
 // The error of Do shows whether the work ran, and whether it held the lock throughout.
 func ExampleClient_Do() {
-	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // one address, or several with commas
+	locks, err := client.NewFromEnv()
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func ExampleClient_Do() {
 
 // One of many machines does the work, and the others skip it.
 func ExampleClient_TryAcquire() {
-	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // one address, or several with commas
+	locks, err := client.NewFromEnv()
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func ExampleClient_TryAcquire() {
 // During long work the client renews the lock in the background. The lock's context ends if the
 // lock is lost anyway.
 func ExampleLock_Context() {
-	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // one address, or several with commas
+	locks, err := client.NewFromEnv()
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func ExampleLock_Context() {
 // Done reports a lost lock. Here the lock is released by its token, as an operator might do, and
 // the next renewal detects the loss.
 func ExampleLock_Done() {
-	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // one address, or several with commas
+	locks, err := client.NewFromEnv()
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -154,7 +154,7 @@ func ExampleLock_Done() {
 // A holder is paused and loses its lock, and the next holder writes. The resource then rejects the
 // late write of the first holder.
 func Example_fencedWrite() {
-	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // one address, or several with commas
+	locks, err := client.NewFromEnv()
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -195,7 +195,7 @@ func Example_fencedWrite() {
 // A leader steps down when it gets a signal or loses the lock. After a signal it releases the lock,
 // so the next leader takes over at once.
 func Example_leader() {
-	locks, err := client.New([]string{os.Getenv("LOCK_ADDR")}) // one address, or several with commas
+	locks, err := client.NewFromEnv()
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -110,8 +110,9 @@ func TestExampleSharesLimitThroughServers(t *testing.T) {
 	ca, roots, addr := testca.New(), filepath.Join(t.TempDir(), "ca.pem"), ports.Free(t)
 	l.must(testca.WriteRoots(roots, ca))
 	l.serveRemote(addr, &tls.Config{Certificates: []tls.Certificate{ca.Issue("locks.test")}}, replication.DefaultOptions())
-	l.loadExample(2, "lock-a.example.com:7302", ports.Free(t), "lock-b.example.com:7302", addr,
-		"tls\n", "tls {;ca "+roots+";server_name locks.test;};")
+	t.Setenv("LOCK_ADDR", ports.Free(t)+","+addr)
+	t.Setenv("LOCK_TLS_CA", roots)
+	l.loadExample(2, "tls {\n", "tls {;server_name locks.test;")
 	_, finish := l.hold("/")
 	l.awaitKey("gpu", 1, 0)
 	finish()

@@ -111,7 +111,7 @@ func TestExpiredCertificateStopsItsDeploymentButNoUpgrade(t *testing.T) {
 	m.run("caddylock init --dir /root/cluster lock1; sh " + folder + "install.sh; cp " + folder + "node.pem /root/good.pem")
 
 	m.run("caddylock renew-certs --dir /root/cluster --valid-for 1s")
-	m.run("cp -r " + folder + " /root/copy; sed -i s,/etc/caddylock,/root/copy,g /root/copy/node.caddyfile")
+	m.run("cp -rL " + folder + " /root/copy; sed -i s,/etc/caddylock,/root/copy,g /root/copy/node.caddyfile")
 	m.await("caddylock-server validate --config /root/copy/Caddyfile 2>&1 | grep 'has expired'")
 	m.run("! sh "+folder+"install.sh", "has expired", "would reject the new node.pem")
 	m.run("cmp /root/good.pem /etc/caddylock/node.pem")

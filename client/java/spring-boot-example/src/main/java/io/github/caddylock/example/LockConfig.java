@@ -15,7 +15,7 @@ import org.springframework.scheduling.annotation.EnableScheduling;
 class LockConfig {
   @Bean
   LockClient lockClient(@Value("${lock.addr}") String addresses) {
-    return LockClient.connect(addresses);
+    return LockClient.builder().environment(System.getenv()).addresses(addresses).build();
   }
 
   @Bean
