@@ -141,9 +141,10 @@ export class LockUnavailableError extends LockError {
   constructor(
     /** The last failure of each address. */
     readonly failures: ReadonlyMap<string, Error>,
+    advice = "",
   ) {
     const lines = [...failures].map(([address, error]) => `${address}: ${error.message}`);
-    super(`no lock server available: ${lines.join("; ")}`);
+    super(`no lock server available: ${lines.join("; ")}${advice}`);
   }
 }
 

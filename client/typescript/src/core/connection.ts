@@ -34,7 +34,7 @@ export interface Dialer {
   error: Error | undefined;
   connected(connection: Connection, activeAddress: string): void;
   disconnected(connection: Connection, error: Error): void;
-  dialFailed(error: Error): void;
+  dialFailed(connection: Connection, error: Error): void;
   replace(connection: Connection): void;
   replaceNow(connection: Connection): void;
 }
@@ -204,7 +204,7 @@ export class Connection implements Receiver, Greeter {
     this.context.identity.endHello(this);
     if (wasOpen) this.context.identity.disconnected(this.#id);
     if (wasOpen) this.link.disconnected(this, error);
-    else this.link.dialFailed(error);
+    else this.link.dialFailed(this, error);
     this.#abilities?.wakeWatchers();
     for (const call of this.pending.values()) this.#finish(call);
   }

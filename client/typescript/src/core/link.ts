@@ -5,6 +5,8 @@ import type { Context } from "./context.js";
 const REDIAL_INTERVAL = 3000;
 /** Replaces REDIAL_INTERVAL while an operation needs a connection. */
 export const MIN_REDIAL_INTERVAL = 200;
+/** A dial that is silent for this long gets a spare one beside it. */
+const SPARE_DIAL_TIME = 1000;
 
 /** Is also told when a link gains, loses or fails to get a connection. */
 export interface LinkObserver extends ServerObserver {
@@ -26,6 +28,8 @@ export class Link implements Dialer {
   readonly #timer = new Timer(() => this.#dial());
   /** The newest connection, unless it has ended or its replacement is scheduled. */
   #newest: Connection | undefined;
+  #spare: Connection | undefined;
+  #spareDue = Infinity;
   #earliestDial = 0;
   #lastImmediateRedial = -Infinity;
   #lastReplacement = -Infinity;
@@ -45,10 +49,18 @@ export class Link implements Dialer {
     else if (!this.#stopped) this.context.clock.set(this.#timer, instant);
   }
 
-  /** Asks a link that has failed to dial as soon as it may. */
+  /** Asks a link that is down to dial as soon as it may. */
   requestDial(): void {
-    if (this.error && !this.connection && !this.#newest) {
+    if (this.connection) return;
+    const now = this.context.clock.now();
+    if (this.error && !this.#newest) {
       this.dialAt(Math.min(this.#timer.due, this.#earliestDial));
+    } else if (this.#newest?.state === "dialing" && now >= this.#spareDue) {
+      // An address may lead to several nodes, and a silent one must not use up an operation's time.
+      // The first dial goes on, because the network may only be slow.
+      this.#closeSpare();
+      this.#spareDue = now + SPARE_DIAL_TIME;
+      this.#spare = new Connection(this.context, this.pool, this, this.observer);
     }
   }
 
@@ -72,9 +84,16 @@ export class Link implements Dialer {
     this.context.clock.clear(this.#timer);
     if (this.connection) this.connection.draining = true;
     this.#newest?.close(reason);
+    this.#closeSpare();
   }
 
   connected(connection: Connection, activeAddress: string): void {
+    if (connection === this.#spare) {
+      this.#spare = this.#newest;
+      this.#newest = connection;
+    }
+    this.#closeSpare();
+
     if (this.connection) this.connection.draining = true;
     this.connection = connection;
     this.error = undefined;
@@ -99,14 +118,20 @@ export class Link implements Dialer {
     }
   }
 
-  dialFailed(error: Error): void {
-    if (this.#stopped) return;
+  dialFailed(connection: Connection, error: Error): void {
+    if (this.#stopped || connection === this.#spare) return;
+    this.#closeSpare();
     this.failedDials++;
     // The pause counts from the failure. Node cannot exit during a dial, so dials that time out
     // must not follow each other directly.
     this.dialAt(this.context.clock.now() + jitter(REDIAL_INTERVAL));
     this.#noteFailure("cannot connect", error);
     this.observer.dialFailed(this);
+  }
+
+  #closeSpare(): void {
+    this.#spare?.close(new Error("the dial was given up"));
+    this.#spare = undefined;
   }
 
   #noteFailure(event: string, error: Error): void {
@@ -121,6 +146,7 @@ export class Link implements Dialer {
     if (this.#stopped) return;
     this.context.clock.clear(this.#timer);
     this.#earliestDial = this.context.clock.now() + jitter(MIN_REDIAL_INTERVAL);
+    this.#spareDue = this.context.clock.now() + SPARE_DIAL_TIME;
     this.#newest = new Connection(this.context, this.pool, this, this.observer);
   }
 }

@@ -11,6 +11,7 @@ const IMMEDIATE_RETRIES = 2;
 const STALL = 500;
 /** Limits the connections that an acquire or a lock remembers to give up. */
 export const MAX_OLD_CONNECTIONS = 256;
+const ADVICE = "; to wait longer for a server, raise the client's unavailableAfter";
 
 /** Picks the connection for each attempt of one request, paces the attempts, and gives up. */
 export abstract class Operation extends Sleeper {
@@ -65,7 +66,7 @@ export abstract class Operation extends Sleeper {
     if (now < this.#retryAt && router.activations === this.#activations) return undefined;
     const connection = router.pickOrDial(this.turn + this.#failures, this.#avoid);
     const refused = !connection && !this.duringRefusal && router.refusedSince(this.#searchStart);
-    if (refused || this.#isExhausted(now, connection)) throw router.unavailable();
+    if (refused || this.#isExhausted(now, connection)) throw router.unavailable(ADVICE);
     return connection;
   }
 

@@ -81,13 +81,13 @@ export class Router implements LinkObserver {
   }
 
   /** Explains why no server is usable. */
-  unavailable(): LockUnavailableError | LockRefusedError {
+  unavailable(advice = ""): LockUnavailableError | LockRefusedError {
     const failures = new Map<string, Error>();
     for (const { address, error } of this.links) {
       if (error instanceof LockRefusedError && error.code !== "not-ready") return error;
       failures.set(address, error ?? failures.get(address) ?? new Error(NO_REPLY));
     }
-    return new LockUnavailableError(failures);
+    return new LockUnavailableError(failures, advice);
   }
 
   /** Reports whether every address has refused the client's credentials since an instant. */

@@ -12,6 +12,7 @@ from .timers import jitter
 
 REDIAL_INTERVAL = 3.0
 MIN_REDIAL_INTERVAL = 0.2  # applies while a request needs a connection
+_SPARE_DIAL_TIME = 1.0  # A dial that is silent for this long gets a spare one beside it.
 
 _log = logging.getLogger("caddylock")
 
@@ -39,6 +40,8 @@ class Link:
         self.failed_at = -inf
         self.failed_dials = 0
         self._dialling: Connection | None = None
+        self._spare: Connection | None = None
+        self._spare_due = inf
         self._stopped = self._replacing = False
         self._last_quick_redial = self._last_replacement = -inf
         self._dial_at = self._earliest_dial = first_dial
@@ -54,6 +57,7 @@ class Link:
             return
         self._dial_at = now + jitter(REDIAL_INTERVAL)
         self._earliest_dial = now + jitter(MIN_REDIAL_INTERVAL)
+        self._spare_due = now + _SPARE_DIAL_TIME
         self._dialling = Connection(self.core, self._pool, self, self._observer)
 
     def _schedule(self, at: float) -> None:
@@ -62,8 +66,22 @@ class Link:
 
     def request_dial(self) -> None:
         """Dial as soon as allowed, if the link is down."""
-        if not self.connection and self._earliest_dial < self._dial_at:
+        if self.connection or self._stopped:
+            return
+        if self._earliest_dial < self._dial_at:
             self._schedule(self._earliest_dial)
+
+        # An address may lead to several nodes, and a silent one must not use up a request's time.
+        # The first dial goes on, because the network may only be slow.
+        if self._dialling and self.core.now >= self._spare_due:
+            self._close_spare()
+            self._spare_due = self.core.now + _SPARE_DIAL_TIME
+            self._spare = Connection(self.core, self._pool, self, self._observer)
+
+    def _close_spare(self) -> None:
+        if self._spare:
+            self._spare.close("the dial was given up")
+        self._spare = None
 
     def replace(self, connection: Connection, *, keep_using: bool) -> None:
         """Open a new connection in place of one."""
@@ -80,6 +98,10 @@ class Link:
 
     def connected(self, connection: Connection, active_address: str) -> None:
         """Adopt a connection whose hello has succeeded."""
+        if connection is self._spare:
+            self._dialling, self._spare = self._spare, self._dialling
+        self._close_spare()
+
         if self.connection:
             self.connection.drain()
         self.connection, self._dialling, self._replacing = connection, None, False
@@ -96,6 +118,7 @@ class Link:
         self.error, self.failed_at = connection.error, now
         if connection is self._dialling:
             self._dialling = None
+            self._close_spare()
             self.failed_dials += 1
             if not repeated:
                 _log.info("cannot connect to %s: %s", self.address, self.error)
@@ -111,7 +134,7 @@ class Link:
     def stop(self, reason: str) -> None:
         """Close the link's connections and stop dialling."""
         self._stopped = True
-        for connection in (self._dialling, self.connection):
+        for connection in (self._dialling, self._spare, self.connection):
             if connection:
                 connection.close(reason)
         self.connection = None

@@ -179,7 +179,8 @@ class Request(Operation):
         deadline = self.search_start + (self.search_timeout or core.settings.unavailable_after)
         hopeless = not self.outlasts_refusal and router.all_refused_since(self.search_start)
         if hopeless or (core.now >= deadline and self._tried_all(count_dials=not connection)):
-            self.fail(router.unavailable(self.action()))
+            advice = "; to wait longer for a server, raise the client's unavailable_after"
+            self.fail(router.unavailable(self.action(), advice))
         elif connection:
             del router.waiting[self]
             self._use(connection)

@@ -225,7 +225,7 @@ class Router:
         }
         return all(link.address in refused for link in self.links())
 
-    def unavailable(self, action: str) -> Unavailable:
+    def unavailable(self, action: str, advice: str = "") -> Unavailable:
         """Return an error with the last failure of each address."""
         errors: dict[str, Exception | str] = {}
         for link in self.links():
@@ -235,4 +235,4 @@ class Router:
         for link in self.links():
             if isinstance(error := link.error, Refused):
                 return ClientRefused(message, error.code)
-        return Unavailable(message)
+        return Unavailable(message + advice)

@@ -121,7 +121,7 @@ final class Connection implements Transport.Listener {
       core.router.disconnected(this, cause);
       failCalls(call -> true);
     } else {
-      link.dialFailed(cause);
+      link.dialFailed(this, cause);
     }
   }
 

@@ -10,6 +10,9 @@ final class Link {
 
   private static final long REDIAL = 3 * Timer.SECOND;
 
+  /** A dial that is silent for this long gets a spare one beside it. */
+  private static final long SPARE_DIAL_TIME = Timer.SECOND;
+
   final String address;
 
   /** The connection for new requests, or null while the link is down. */
@@ -27,6 +30,8 @@ final class Link {
   /** The connection whose end causes the next dial. It is null between dials. */
   private Connection watched;
 
+  private Connection spare;
+  private long spareDue = Timer.NEVER;
   private long dialedAt;
   private long urgentDialAt;
   private long lastImmediateRedial = Timer.LONG_AGO;
@@ -45,10 +50,22 @@ final class Link {
   void hurry() {
     if (connection == null && watched == null && urgentDialAt < redial.due()) {
       dialAt(urgentDialAt);
+    } else if (connection == null && core.now() >= spareDue) {
+      // An address may lead to several nodes, and a silent one must not use up an operation's time.
+      // The first dial goes on, because the network may only be slow.
+      endSpare();
+      spareDue = core.now() + SPARE_DIAL_TIME;
+      spare = new Connection(core, this);
     }
   }
 
   void connected(Connection fresh) {
+    if (fresh == spare) {
+      spare = watched;
+      watched = fresh;
+    }
+    endSpare();
+
     if (connection != null) {
       connection.drain();
     }
@@ -78,10 +95,12 @@ final class Link {
     }
   }
 
-  void dialFailed(Exception cause) {
-    if (stopped) {
+  void dialFailed(Connection dial, Exception cause) {
+    if (stopped || dial == spare) {
       return;
     }
+    endSpare();
+
     if (failure == null || !describe(failure).equals(describe(cause))) {
       core.reactor.log(
           Level.INFO, "cannot connect to the lock server " + address + ": " + describe(cause));
@@ -97,6 +116,7 @@ final class Link {
   void stop() {
     stopped = true;
     redial.cancel();
+    endSpare();
     Connection last = watched;
     if (last != null && last == connection) {
       core.timer(() -> last.close(Connection.SUPERSEDED)).after(0);
@@ -113,6 +133,14 @@ final class Link {
     return Objects.toString(cause.getMessage(), cause.toString());
   }
 
+  private void endSpare() {
+    if (spare != null) {
+      spare.close("the dial was given up");
+    }
+    spare = null;
+    spareDue = Timer.NEVER;
+  }
+
   private void backOff() {
     dialAt(dialedAt + core.reactor.jitter(REDIAL));
   }
@@ -127,6 +155,7 @@ final class Link {
   private void dial() {
     dialedAt = core.now();
     urgentDialAt = dialedAt + core.reactor.jitter(URGENT_REDIAL);
+    spareDue = dialedAt + SPARE_DIAL_TIME;
     watched = new Connection(core, this);
   }
 }

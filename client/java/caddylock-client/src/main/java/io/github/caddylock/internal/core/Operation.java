@@ -18,6 +18,9 @@ abstract class Operation {
   /** How long to look for a server before failing as unavailable. */
   long searchTimeout;
 
+  /** Tells the caller how to raise searchTimeout. It is empty if no option does that. */
+  String advice = "; to wait longer for a server, raise the client's unavailableAfter";
+
   /** Whether closing the client waits for this operation instead of aborting it. */
   boolean isCleanup;
 
@@ -99,7 +102,7 @@ abstract class Operation {
     long failed = failures + (connection == null ? router.linksFailedSince(searchStart) : 0);
     if ((left <= 0 && failed >= router.configuredLinks)
         || (connection == null && !outlastsRefusal && router.refusedEverywhereSince(searchStart))) {
-      abort(router.unavailable());
+      abort(router.unavailable(advice));
     } else if (connection != null) {
       router.searching.remove(this);
       attempt(connection);

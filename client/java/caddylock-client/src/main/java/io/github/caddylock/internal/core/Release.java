@@ -41,6 +41,7 @@ final class Release extends Repeatable {
   /** Starts the release, which continues in the background while the lease lasts. */
   void start(long leaseLeft) {
     searchTimeout = Math.max(TIMEOUT, leaseLeft);
+    advice = "";
     replayUntil = Math.max(replayUntil, core.now() + searchTimeout);
     patience.after(TIMEOUT);
     start();

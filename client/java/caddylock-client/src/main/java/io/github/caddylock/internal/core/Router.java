@@ -208,6 +208,11 @@ final class Router {
 
   /** Returns why no server is usable. A refusal of the client explains more than an outage. */
   LockException unavailable() {
+    return unavailable("");
+  }
+
+  /** Like {@link #unavailable()}, and ends the message of an outage with the advice. */
+  LockException unavailable(String advice) {
     Map<String, String> texts = new LinkedHashMap<>();
     Exception cause = null;
     for (Link link : links) {
@@ -227,7 +232,7 @@ final class Router {
       return new LockRefusedException(
           refused.code(), "no lock server accepts the client: " + reasons);
     }
-    return new LockUnavailableException(failures.toString(), cause);
+    return new LockUnavailableException(failures + advice, cause);
   }
 
   private static int rank(Exception failure) {

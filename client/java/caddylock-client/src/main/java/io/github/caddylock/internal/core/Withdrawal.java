@@ -23,6 +23,7 @@ class Withdrawal extends Repeatable {
     this.outcome = outcome;
     toGiveUp = connections;
     searchTimeout = WAITER_EXPIRY + lease;
+    advice = "";
     isCleanup = true;
     outlastsRefusal = true;
   }
