@@ -33,7 +33,8 @@ def run_program(address, *parts):
     """Run source code in a new interpreter, which must end without an error or a warning."""
     source = "\n".join(map(textwrap.dedent, parts))
     # Python 3.12 warns about every fork of a process with threads.
-    command = [sys.executable, "-Werror", "-Wignore:This process", "-c", source]
+    filters = ["-Werror", "-Wignore:This process", "-Wignore:unreleased lock"]
+    command = [sys.executable, *filters, "-c", source]
     done = subprocess.run(
         command, env=environment(address), capture_output=True, text=True, timeout=2 * PATIENCE
     )

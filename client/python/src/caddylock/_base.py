@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import threading
+import warnings
 import weakref
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
@@ -130,6 +131,7 @@ class BaseLock:
     """One or more granted keys."""
 
     _released = False  # A release has had its outcome.
+    _owes_release = False  # No block will release the lock, and no release has begun.
 
     def __init__(self, runner: Runner, acquisition: Acquisition, block: Block | None) -> None:
         """Only a client creates locks."""
@@ -147,6 +149,13 @@ class BaseLock:
                 self.check()
         if block and acquisition.terms.at_least:
             self._begin_run()
+        self._owes_release = block is None
+
+    def __del__(self) -> None:
+        # Work may go on with only the token, so the lock stays held.
+        if self._owes_release and self._acquisition.terms.renew and self.held:
+            message = f"unreleased lock {self.tokens}: it is renewed until its client closes"
+            warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
 
     def __repr__(self) -> str:
         return f"<caddylock.{type(self).__name__} {self.tokens} {'held' if self.held else 'ended'}>"
@@ -201,6 +210,7 @@ class BaseLock:
             raise problem
 
     def _begin_block(self, block: Block) -> None:
+        self._owes_release = False
         try:
             self._caller.blocks.append(block)
             self.check()
@@ -236,6 +246,7 @@ class BaseLock:
 
     def _prepare_release(self) -> ReleaseHold | ReleaseAll | None:
         """Return the operation that releases all keys, unless the client has ended."""
+        self._owes_release = False
         if self._runner.forked() or self._runner.core.closed:
             return None
         return ReleaseHold(self._holds[0]) if len(self._holds) == 1 else ReleaseAll(self._holds)
