@@ -8,6 +8,8 @@ import itertools
 import multiprocessing
 import sys
 import threading
+import warnings
+from asyncio import wrap_future
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 
 import pytest
@@ -15,7 +17,7 @@ from starlette.concurrency import run_in_threadpool
 
 from caddylock import Client, ClientClosed, LockLost, aio
 from caddylock.testing import FakeServer
-from support import LONG, PATIENCE, eventually, until
+from support import LONG, PATIENCE, eventually, run_program, until
 
 
 @pytest.fixture
@@ -96,12 +98,15 @@ async def test_close_waits_for_the_cleanup_of_a_cancelled_body(server):
         await task
 
 
-async def test_a_cancelled_block_keeps_its_lock_while_its_thread_works(server):
+@pytest.mark.parametrize(
+    "way", [asyncio.to_thread, lambda work: wrap_future(ThreadPoolExecutor(1).submit(work))]
+)
+async def test_a_cancelled_block_keeps_its_lock_while_its_thread_works(server, way):
     locks, started, finish = server.aio_client(), threading.Event(), threading.Event()
 
     @locks.lock("k")
     async def work():
-        await asyncio.to_thread(lambda: (started.set(), finish.wait(PATIENCE)))
+        await way(lambda: (started.set(), finish.wait(PATIENCE)))
 
     task = asyncio.create_task(work())
     await eventually(started.is_set)
@@ -137,6 +142,7 @@ WAYS_TO_A_THREAD = [
     in_executor,
     asyncio.to_thread,
     in_own_pool,
+    lambda work: wrap_future(ThreadPoolExecutor(1).submit(work)),
     run_in_threadpool,
     lambda work: asyncio.gather(asyncio.sleep(LONG), asyncio.to_thread(work)),
     lambda work: asyncio.wait_for(asyncio.to_thread(work), LONG),
@@ -185,26 +191,107 @@ async def test_a_key_is_renewed_until_the_thread_of_its_cancelled_block_ends(ser
     await eventually(lambda: not holders(server))
 
 
+@contextlib.contextmanager
+def endless_job():
+    """Yield a function that returns the future of a running job."""
+    finish, started = threading.Event(), threading.Event()
+
+    def start():
+        loop = asyncio.get_running_loop()
+        job = loop.run_in_executor(None, lambda: (started.set(), finish.wait()))
+        assert started.wait(PATIENCE)
+        return job
+
+    try:
+        yield start
+    finally:
+        finish.set()
+
+
+async def catch_timeout(job):
+    with contextlib.suppress(asyncio.TimeoutError):
+        await asyncio.wait_for(job, 0.001)
+
+
+async def raise_beside(_):
+    raise OSError
+
+
+async def be_cancelled_beside(_):
+    await asyncio.sleep(0.001)
+    asyncio.current_task().cancel()
+    await asyncio.sleep(LONG)
+
+
+async def be_cancelled_after_timeout(job):
+    await catch_timeout(job)
+    await be_cancelled_beside(job)
+
+
+@pytest.mark.parametrize("body", [catch_timeout, raise_beside, lambda _: asyncio.sleep(0)])
+async def test_a_block_that_ends_by_itself_frees_its_key_and_warns_of_jobs(server, caplog, body):
+    with endless_job() as start:
+        with contextlib.suppress(OSError):
+            async with server.aio_client().lock("k"):
+                await body(start())
+        assert not holders(server)
+    assert "'k' has left jobs running" in caplog.text
+
+
+@pytest.mark.parametrize("job_ends_first", [False, True])
 @pytest.mark.parametrize(
-    "wait",
+    "body",
     [
-        lambda job, failure: asyncio.gather(job, failure),
-        lambda job, _: asyncio.wait_for(asyncio.shield(job), 0),
+        lambda job: asyncio.wait_for(job, 0.001),
+        lambda job: asyncio.wait_for(asyncio.shield(job), 0.001),
+        be_cancelled_beside,
+        *([be_cancelled_after_timeout] if sys.version_info >= (3, 11) else []),
     ],
 )
-async def test_an_error_keeps_the_key_for_a_job_that_it_has_not_cancelled(server, wait):
-    loop, finish = asyncio.get_running_loop(), threading.Event()
-    failure = loop.create_future()
-    failure.set_exception(asyncio.TimeoutError())
+async def test_a_job_that_nobody_awaits_keeps_the_key_for_one_lease(server, body, job_ends_first):
+    @server.aio_client().lock("k")
+    async def work():
+        await body(start())
 
-    with pytest.raises(type(failure.exception())):
-        async with server.aio_client().lock("k"):
-            await wait(loop.run_in_executor(None, finish.wait, PATIENCE), failure)
-    server.advance(3600)
-    held = holders(server)
-    finish.set()
-    assert held
+    with endless_job() as start:
+        await asyncio.gather(work(), return_exceptions=True)
+        server.advance(29)
+        assert holders(server)
+        if not job_ends_first:
+            server.advance(2)
+            assert not holders(server)
     await eventually(lambda: not holders(server))
+
+
+def test_unprotected_work_is_printed_without_any_logging_setup():
+    program = """
+        import asyncio, concurrent.futures, sys
+        from caddylock.testing import FakeServer
+        sys.stderr = sys.stdout
+
+        @FakeServer().aio_client().lock("k")
+        async def work():
+            asyncio.wrap_future(concurrent.futures.Future())
+        asyncio.run(work())
+    """
+    assert "without the lock" in run_program("", program)
+
+
+async def test_only_a_lock_that_nothing_will_end_warns_when_it_is_collected(server):
+    locks = server.client()
+    gc.collect()
+    with warnings.catch_warnings(record=True) as seen:
+        warnings.simplefilter("always")
+        locks.acquire("forgotten")
+        await server.aio_client().acquire_all(["async", "other"])
+        locks.acquire("released").release()
+        locks.acquire("detached").detach()
+        locks.acquire("expiring", renew=False)
+        with locks.acquire("entered"), locks.lock("block"):
+            pass
+        gc.collect()
+    assert sorted(str(each.message).split("'")[1] for each in seen) == ["async", "forgotten"]
+    assert holders(server, "forgotten")
 
 
 async def test_a_job_that_is_cancelled_in_the_queue_does_not_keep_the_key(server):

@@ -11,7 +11,7 @@ from types import FrameType
 from typing import Any
 
 from ._core.caller import Block
-from ._work import Work
+from ._work import Work, cancellations
 
 _RECHECK = 0.02  # A generator gives no sign when it resumes.
 _AWAITING = inspect.CO_ASYNC_GENERATOR | inspect.CO_COROUTINE
@@ -36,9 +36,9 @@ class TaskBlock(Block):
         self.task = task
         self._loop = loop
         self._generator = _enclosing_generator(frame)
-        self._earlier_cancellations = _cancellations(task)
+        self._earlier_cancellations = cancellations(task)
         self._interrupted = self._left = False
-        self.work = Work(loop, clock)
+        self.work = Work(task, clock)
 
     def lock_ended(self) -> None:
         """Interrupt the body soon. Any thread may call this."""
@@ -51,7 +51,7 @@ class TaskBlock(Block):
             return
         if frame := self._generator:
             self._task = next((t for t in asyncio.all_tasks() if frame in _frames(t)), None)
-            self._earlier_cancellations = _cancellations(self._task)
+            self._earlier_cancellations = cancellations(self._task)
         if self._task:
             self.work.interrupt(self._task)
             self._interrupted = self._task.cancel()
@@ -69,12 +69,6 @@ class TaskBlock(Block):
             if sys.version_info >= (3, 11):
                 return self._task.uncancel() <= self._earlier_cancellations
         return interrupted
-
-
-def _cancellations(task: "asyncio.Task[Any] | None") -> int:
-    if sys.version_info >= (3, 11) and task:
-        return task.cancelling()
-    return 0
 
 
 def _enclosing_generator(frame: FrameType) -> FrameType | None:

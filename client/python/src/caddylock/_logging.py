@@ -3,6 +3,7 @@
 import logging
 
 _log = logging.getLogger("caddylock")
+unprotected = _log.getChild("unprotected")  # warns of work that outlives its lock
 
 
 class _Fallback(logging.Handler):
@@ -10,10 +11,11 @@ class _Fallback(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         configured = _log.handlers != [self] or not _log.propagate or logging.root.handlers
-        if logging.lastResort and not configured:
+        unseen = record.levelno >= logging.ERROR or record.name == unprotected.name
+        if logging.lastResort and unseen and not configured:
             logging.lastResort.handle(record)
 
 
 def install() -> None:
-    """Keep warnings silent, and print errors, because no caller learns of those."""
-    _log.addHandler(_Fallback(logging.ERROR))
+    """Print only errors and unprotected work, because no caller learns of those."""
+    _log.addHandler(_Fallback(logging.WARNING))

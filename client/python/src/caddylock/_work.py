@@ -1,10 +1,7 @@
-"""The work of an `async with` block, which can outlive the block.
+"""The jobs that an `async with` block has given to threads or process pools.
 
-A cancellation ends an await, and not the thread, process or query that was awaited. The client
-knows two facts about such work: whether the client itself cancelled the block, and which jobs the
-block gave to a thread or process pool. No event marks the end of a job whose await was cancelled,
-so the client wraps the two public ways to a pool: the loop's `run_in_executor`, which
-`asyncio.to_thread` uses, and anyio's `to_thread.run_sync`, which Starlette uses.
+A cancellation ends an await, and not the job that was awaited. No event marks the end of such a
+job, so the client wraps two functions. docs/internals/reliances.md lists them.
 """
 
 from __future__ import annotations
@@ -12,36 +9,29 @@ from __future__ import annotations
 import asyncio
 import sys
 from collections.abc import Callable
-from concurrent.futures import Executor, Future
-from contextlib import suppress
-from contextvars import Context, ContextVar
-from functools import cache, partial, wraps
+from concurrent.futures import Future
+from contextvars import ContextVar
+from functools import cache, wraps
 from math import inf
-from typing import Any, NamedTuple
+from typing import Any
 
 # The work of the blocks around the running code. A task inherits it from its creator.
 _enclosing: ContextVar[tuple[Work, ...]] = ContextVar("caddylock.work", default=())
 
 
-class _Job(NamedTuple):
-    """One function that was given to a pool."""
-
-    awaited: asyncio.Future[Any]
-    to_thread_of: object  # the task that awaits nothing but this job, if that is certain
-    resumed: asyncio.Event  # It is set just before that task runs again.
-
-
 class Work:
-    """The work of one block. Create it in the block's context."""
+    """The jobs of one block. Create it in the block's context."""
 
-    __slots__ = ("_clock", "_jobs", "_nested", "has_raised", "interrupted_at", "is_open")
-
-    def __init__(self, loop: asyncio.AbstractEventLoop, clock: Callable[[], float]) -> None:
+    def __init__(self, task: Any, clock: Callable[[], float]) -> None:
         self.is_open = True
-        self.has_raised = False
         self.interrupted_at = -inf
+        self._interrupted = False
+        self._task = task
+        self._earlier_cancellations = cancellations(task)
         self._clock = clock
-        self._jobs: dict[Future[Any], _Job] = {}  # by the future that ends when the job does
+        # The future that ends when a job does, and the one that was awaited in its place.
+        self._jobs: dict[Future[Any], asyncio.Future[Any]] = {}
+        self._given_up: set[Future[Any]] = set()  # by the block's own code, as in a timeout
 
         outer = _open_work()
         self._nested = set(outer)  # the open blocks around this one and inside it
@@ -49,85 +39,105 @@ class Work:
             other._nested.add(self)
         _enclosing.set((*outer, self))
 
-        _Watcher.install(loop)
+        _watch_asyncio()
         _watch_anyio(sys.modules.get("anyio.to_thread"))
 
-    def add(self, ended: Future[Any], job: _Job) -> None:
+    def add(self, job: Future[Any], awaited: asyncio.Future[Any]) -> None:
         """Count a job as part of the work until it has ended."""
-        self._jobs[ended] = job
-        ended.add_done_callback(self._jobs.pop)
+        self._jobs[job] = awaited
+        job.add_done_callback(lambda _: self._jobs.pop(job, None))
+        if sys.version_info >= (3, 11):
+            # A timeout withdraws its cancellation in the task's next step, so look after that.
+            loop = awaited.get_loop()
+            awaited.add_done_callback(lambda _: loop.call_soon(self._note_if_given_up, job))
+
+    def _note_if_given_up(self, job: Future[Any]) -> None:
+        if not job.done() and not self._is_cancelled():
+            self._given_up.add(job)
+            job.add_done_callback(self._given_up.discard)
+
+    def _is_cancelled(self) -> bool:
+        return self._interrupted or cancellations(self._task) > self._earlier_cancellations
 
     def interrupt(self, task: object) -> None:
         """Record that the client cancels a task, which cuts all its nested blocks short."""
-        jobs = self._jobs.copy().values()
-        if any(job.to_thread_of is task and not job.resumed.is_set() for job in jobs):
-            return  # The end of that job is the end of the work.
-
+        awaits_only_a_job = getattr(task, "_fut_waiter", None) in self._jobs.copy().values()
         for work in (self, *self._nested):
-            work.interrupted_at = work._clock()
+            work._interrupted = True
+            if not awaits_only_a_job:  # Otherwise the end of that job is the end of the work.
+                work.interrupted_at = work._clock()
 
     def close(self) -> None:
         """Record the end of the block."""
         self.is_open = False
+        self._task = None
         while self._nested:
             self._nested.pop()._nested.discard(self)
 
-    def abandoned_job(self) -> Future[Any] | None:
-        """Return the end of a job that a cancellation or an error has left running, if any."""
-        cut_short = self.has_raised or self.interrupted_at > -inf
-        for ended, job in self._jobs.copy().items():
-            if not ended.done() and (job.awaited.cancelled() or cut_short):
-                return ended
-        return None
+    def running(self) -> list[Future[Any]]:
+        """Return the jobs that have not ended."""
+        if not self._jobs:
+            return []
+        for job in self._cancelled():
+            job.cancel()  # It spares a running job.
+        return [job for job in self._jobs.copy() if not job.done()]
 
-    def after_jobs(self, callback: Callable[[], object]) -> None:
-        """Call back, in any thread, when no abandoned job runs any more."""
-        ended = self.abandoned_job()
-        if ended:
-            ended.add_done_callback(lambda _: self.after_jobs(callback))
-        else:
-            callback()
+    def _cancelled(self) -> list[Future[Any]]:
+        return [job for job, awaited in self._jobs.copy().items() if awaited.cancelled()]
+
+    def was_cut_short(self, error: BaseException | None) -> bool:
+        """Report whether a cancellation or a timeout may have kept the block from waiting."""
+        if self._is_cancelled():
+            return True
+        if error is None:
+            return False
+        if any(isinstance(each, asyncio.CancelledError) for each in (error, error.__cause__)):
+            return True
+        return bool(self._cancelled())  # A task group cancels the siblings of a failed task.
+
+    def awaited_at_cancellation(self, error: BaseException | None) -> list[Future[Any]]:
+        """Return the jobs that the block was waiting for, if its caller or the client ended it."""
+        if self._interrupted or isinstance(error, asyncio.CancelledError):
+            return [job for job in self._cancelled() if job not in self._given_up]
+        return []
+
+
+def cancellations(task: asyncio.Task[Any] | None) -> int:
+    """Return the number of a task's pending cancellations, which Python 3.10 does not count."""
+    if sys.version_info >= (3, 11) and task:
+        return task.cancelling()
+    return 0
+
+
+def after(jobs: list[Future[Any]], callback: Callable[[], object]) -> None:
+    """Call back, in any thread, when all jobs have ended."""
+    running = [job for job in jobs if not job.done()]
+    if running:
+        running[-1].add_done_callback(lambda _: after(running, callback))
+    else:
+        callback()
 
 
 def _open_work() -> list[Work]:
     return [work for work in _enclosing.get() if work.is_open]
 
 
-class _Watcher:
-    """A loop's `run_in_executor`, which also tells the enclosing blocks of each job."""
+@cache
+def _watch_asyncio() -> None:
+    """Wrap the function through which `to_thread`, `run_in_executor` and `wrap_future` pass."""
+    futures: Any = asyncio.futures
+    chain = getattr(futures, "_chain_future", None)
+    if not chain:
+        return
 
-    def __init__(self, run: Callable[..., asyncio.Future[Any]]) -> None:
-        self._run = run
+    @wraps(chain)
+    def watched(source: Any, destination: Any) -> None:
+        chain(source, destination)
+        if isinstance(source, Future) and asyncio.isfuture(destination):
+            for work in _open_work():
+                work.add(source, destination)
 
-    @classmethod
-    def install(cls, loop: Any) -> None:
-        if not isinstance(loop.run_in_executor, cls):
-            with suppress(AttributeError):  # A loop that is written in C may be immutable.
-                loop.run_in_executor = cls(loop.run_in_executor)
-
-    def __call__(
-        self, executor: Executor | None, func: Callable[..., object], *args: object
-    ) -> asyncio.Future[Any]:
-        enclosing = _open_work()
-        if not enclosing:
-            return self._run(executor, func, *args)
-
-        ended: Future[Any]
-        if executor is None:  # Only the loop knows its default executor, which has threads.
-            ended = Future()
-            awaited = self._run(None, _run_job, ended, func, *args)
-            awaited.add_done_callback(lambda _: ended.cancel())  # It spares a running job.
-        else:  # A process pool could not pickle a wrapped function.
-            recorder = _Recorder(executor)
-            awaited = self._run(recorder, func, *args)
-            ended = recorder.submitted
-
-        task = asyncio.current_task(awaited.get_loop()) if _is_from_to_thread(func) else None
-        job = _Job(awaited, task, asyncio.Event())
-        awaited.add_done_callback(lambda _: job.resumed.set())
-        for work in enclosing:
-            work.add(ended, job)
-        return awaited
+    futures._chain_future = watched
 
 
 @cache
@@ -144,13 +154,13 @@ def _watch_anyio(to_thread: Any) -> None:
             return await run_sync(func, *args, **options)
 
         ended: Future[None] = Future()
-        job = _Job(asyncio.Future(), None, asyncio.Event())
+        awaited: asyncio.Future[None] = asyncio.Future()
         for work in enclosing:
-            work.add(ended, job)
+            work.add(ended, awaited)
         try:
             return await run_sync(_run_job, ended, func, *args, **options)
         finally:
-            job.awaited.cancel()
+            awaited.cancel()
             ended.cancel()  # It spares a running job.
 
     to_thread.run_sync = watched
@@ -163,22 +173,3 @@ def _run_job(ended: Future[None], function: Callable[..., object], *args: object
         return function(*args)
     finally:
         ended.set_result(None)
-
-
-def _is_from_to_thread(function: Any) -> bool:
-    """Report whether a job has the form `partial(context.run, ...)`, which `to_thread` gives it."""
-    method = getattr(function, "func", None)
-    return isinstance(function, partial) and isinstance(getattr(method, "__self__", None), Context)
-
-
-class _Recorder:
-    """An executor for one job, which keeps the job's own future."""
-
-    submitted: Future[Any]
-
-    def __init__(self, executor: Executor) -> None:
-        self._executor = executor
-
-    def submit(self, function: Callable[..., object], *args: object) -> Future[Any]:
-        self.submitted = self._executor.submit(function, *args)
-        return self.submitted

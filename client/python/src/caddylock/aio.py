@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import functools
+import logging
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
+from math import inf
 from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar
 
 from ._arguments import (
@@ -42,8 +44,10 @@ from ._errors import LockError, LockTimeout
 from ._interrupt import TaskBlock
 from ._io.looped import new_engine, start
 from ._io.runner import Runner
+from ._logging import unprotected
 from ._scope import BaseScope, PairedExit, Visit, claim_visit
 from ._state import Holder, Status
+from ._work import after
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -125,17 +129,48 @@ class _Handle(BaseLock):
             task = asyncio.current_task()
         await self._leave(self._block_of(task), error)
 
+    def _cover_jobs(self, block: TaskBlock, error: BaseException | None) -> bool:
+        """Report whether the key stays locked for jobs of an ending block, and arrange that."""
+        jobs = block.work.running()
+        if not jobs:
+            return False
+
+        if not block.work.was_cut_short(error):
+            self._warn_of_jobs(unprotected, "they go on without the lock, so await them inside it")
+            return False
+
+        # Any job but an awaited one may be meant to run for ever, so the lease limits its cover.
+        awaited = block.work.awaited_at_cancellation(error)
+        if len(awaited) < len(jobs):
+            self._warn_of_jobs(unprotected, "the key stays locked until they or the lease end")
+            after(awaited, lambda: self._runner.post(lambda: self._stop_renewing(block)))
+        else:
+            self._warn_of_jobs(logging.getLogger("caddylock"), "the key is renewed until they end")
+        after(jobs, lambda: release_soon(self._runner, self._acquisition, block))
+        return True
+
+    def _warn_of_jobs(self, log: logging.Logger, consequence: str) -> None:
+        if self.held:
+            keys = ", ".join(map(repr, self.tokens))
+            log.warning("the block of %s has left jobs running in threads; %s", keys, consequence)
+
+    def _stop_renewing(self, block: Block) -> None:
+        for hold in self._holds:
+            if self._caller.blocks == [block] and not hold.dismissed:
+                hold.renews = False
+                hold.renew_at = inf
+
     async def _leave(self, block: Block | None, error: BaseException | None) -> None:
         self._end_run(error)
-        work = block.work if isinstance(block, TaskBlock) else None
-        if work:
-            work.has_raised = error is not None
-            self._caller.interrupted_at = max(self._caller.interrupted_at, work.interrupted_at)
+        keeps_key = False
+        if isinstance(block, TaskBlock):
+            caller = self._caller
+            caller.interrupted_at = max(caller.interrupted_at, block.work.interrupted_at)
+            keeps_key = self._cover_jobs(block, error)
         if block and block.leave() and isinstance(error, asyncio.CancelledError):
             error = None
         try:
-            if work and work.abandoned_job():  # The work goes on, and so does the block.
-                work.after_jobs(lambda: release_soon(self._runner, self._acquisition, block))
+            if keeps_key:
                 self.check()
             elif isinstance(error, GeneratorExit):  # A coroutine that is being closed cannot wait.
                 release_soon(self._runner, self._acquisition, block)
