@@ -90,9 +90,8 @@ export class LockClient implements AsyncDisposable {
    * lock was lost meanwhile, unless the callback threw an unrelated error. If the acquire fails,
    * the callback does not run. See {@link acquire}.
    *
-   * The lock also covers the promises in a returned array, set or map. Other results whose work
-   * would run after the release, such as a generator, an Observable or a stream, are refused with a
-   * `TypeError`.
+   * The callback must await what it starts, or return a collection of nothing but promises. A
+   * returned stream or Observable runs without the lock. A generator is refused with a `TypeError`.
    */
   request<K extends Keys, T>(key: K, callback: (lock: LockOf<K>) => T): Promise<Awaited<T>>;
   /** Runs the callback under any free key of a pool. The lock's `key` says which it is. */

@@ -1,47 +1,31 @@
 // Results of a block that stand for later work.
 
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { Socket } from "node:net";
 import { Readable, Writable } from "node:stream";
 import { test } from "node:test";
 import { FakeLockServer } from "../src/testing.js";
 
-test("a result whose work would run after the release is refused", async () => {
+test("values and open resources are returned as they are", async () => {
   const locks = new FakeLockServer().client();
-  const results: [RegExp, () => unknown][] = [
-    [/an Observable.*lastValueFrom/, () => ({ subscribe() {}, pipe() {} })],
-    [/subscription/, () => ({ unsubscribe() {}, closed: false })],
-    [/lazy iterator/, () => ({ [Symbol.toStringTag]: "Iterator Helper" })],
-    [/stream/, () => Readable.from([1])],
-    [/stream/, () => new Writable()],
-    [/stream/, () => new ReadableStream()],
-    [/async iterable/, () => ({ [Symbol.asyncIterator]() {} })],
-    [/running process/, () => spawn(process.execPath, ["--version"])],
-    [/timer/, () => setTimeout(() => {})],
-    // biome-ignore lint/suspicious/noThenProperty: this stands for a lazy query
-    [/Promise.all/, () => [{ then: assert.fail }]],
-  ];
+  const cycle: unknown[] = [];
+  cycle.push(cycle);
+  const later = new Promise(() => {});
+  const page = { data: [], async *[Symbol.asyncIterator]() {} };
+  const open = [new Socket(), Readable.from([1]), new Writable(), setTimeout(() => {})];
 
-  for (const [message, result] of results) {
-    for (const callback of [result, async () => [result()], () => [Promise.resolve(result())]]) {
-      await assert.rejects(locks.request("k", callback), { name: "TypeError", message });
-      assert.equal(await locks.holder("k"), null);
-    }
+  for (const value of [page, ...open, open, cycle, { later }, [later, "id"], () => {}]) {
+    assert.equal(await locks.request("k", () => value), value);
+    assert.equal(await locks.holder("k"), null);
   }
 });
 
-test("values, finished work and wrapped work are returned as they are", async () => {
+test("no returned row is read after the first", async () => {
   const locks = new FakeLockServer().client();
-  const finished = Readable.from([]).resume();
-  await once(finished, "close");
-  const cycle: unknown[] = [];
-  cycle.push(cycle);
-  const messageBus = { subscribe() {}, unsubscribe() {} };
-  const wrapped = { stream: Readable.from([1]), later: new Promise(() => {}) };
-
-  for (const value of [finished, cycle, messageBus, wrapped, Buffer.from("x"), () => {}]) {
-    assert.equal(await locks.request("k", () => value), value);
+  for (const row of [{ id: 1 }, [1, "name"]]) {
+    const rows = Object.defineProperty([row], 1, { get: assert.fail });
+    assert.ok((await locks.request("k", () => rows)) === rows);
   }
 });
 

@@ -72,13 +72,10 @@ test("a leader that throws leads again", async (t) => {
   await app.close();
 });
 
-test("an Observable is refused, and runs under the lock with lastValueFrom", async () => {
+test("an Observable runs under the lock only with lastValueFrom", async () => {
   const locks = new FakeLockServer().client();
   const work = defer(() => locks.holder("k"));
 
-  await assert.rejects(
-    locks.request("k", () => work),
-    /must not return an Observable/,
-  );
+  assert.equal(await lastValueFrom(await locks.request("k", () => work)), null);
   assert.ok(await locks.request("k", () => lastValueFrom(work)));
 });
