@@ -25,7 +25,8 @@ def database_of(lock: Lock) -> str:
 @pytest.fixture(scope="session")
 def database_lock() -> Iterator[Lock]:
     """Hold an empty database until this worker ends. If it is killed, the lease frees it."""
-    with Client.from_env(name="pytest") as locks, locks.lock_any(POOL, wait=600) as lock:
+    locks = Client.from_env(name="pytest", unavailable_after=600)  # Waiters outlast a restart.
+    with locks, locks.lock_any(POOL, wait=600) as lock:
         name = sql.Identifier(database_of(lock))
         with psycopg.connect(dbname="postgres", autocommit=True) as admin:
             lock.check()

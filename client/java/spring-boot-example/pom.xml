@@ -50,6 +50,11 @@
       <artifactId>shedlock-spring</artifactId>
       <version>7.10.1</version>
     </dependency>
+    <dependency>
+      <groupId>io.projectreactor</groupId>
+      <artifactId>reactor-core</artifactId>
+      <scope>test</scope>
+    </dependency>
   </dependencies>
 
   <build>

@@ -46,7 +46,11 @@ async def export_until(stopping: asyncio.Event, locks: Client) -> None:
 
 async def lead(term: AsyncTerm) -> None:
     while term.held:
-        await write_rows("leader", term.token, lambda: term.held)
+        work = asyncio.create_task(write_rows("leader", term.token, lambda: term.held))
+        try:
+            await asyncio.shield(work)
+        finally:  # stop cancels lead, which would not end the work's threads or processes.
+            await asyncio.wait([work])
 
 
 @asynccontextmanager

@@ -4,6 +4,7 @@ import io.github.caddylock.LockClient;
 import io.github.caddylock.election.Election;
 import io.github.caddylock.election.Term;
 import jakarta.annotation.PreDestroy;
+import java.util.concurrent.CompletableFuture;
 import org.springframework.boot.context.event.ApplicationReadyEvent;
 import org.springframework.context.event.EventListener;
 import org.springframework.stereotype.Component;
@@ -30,7 +31,8 @@ class Leader {
 
   private void lead(Term term) {
     while (term.isHeld()) {
-      rows.write("leader", term.token(), term::isHeld);
+      // stop interrupts this thread. Unlike get, join goes on waiting for the work.
+      CompletableFuture.runAsync(() -> rows.write("leader", term.token(), term::isHeld)).join();
     }
   }
 }

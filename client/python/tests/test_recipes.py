@@ -1,0 +1,103 @@
+"""The code of docs/use/blocks.md, with work that records whether it holds its key."""
+
+import asyncio
+import re
+import threading
+
+import pytest
+
+from support import PATIENCE, PROJECT, eventually, until
+
+# FastAPI imports a deprecated module.
+pytestmark = pytest.mark.filterwarnings("ignore:The opentelemetry:DeprecationWarning")
+
+
+@pytest.fixture
+def page(address, monkeypatch):
+    monkeypatch.setenv("LOCK_ADDR", address)
+    text = (PROJECT / "../../docs/use/blocks.md").read_text(encoding="utf-8")
+    names = {}
+    exec("\n".join(re.findall(r"```python\n(.*?)```", text, re.DOTALL)), names)
+    return names
+
+
+async def get(app, path, leaves=False):
+    """Return the body of an answer. A caller that leaves does so after the first chunk."""
+    chunks, left = [], asyncio.Event()
+
+    async def receive():
+        await left.wait()
+        return {"type": "http.disconnect"}
+
+    async def send(message):
+        chunks.append(message.get("body", b""))
+        if leaves and chunks[-1]:
+            left.set()
+
+    scope = {"type": "http", "method": "GET", "path": path, "query_string": b"", "headers": []}
+    await app(scope, receive, send)
+    return b"".join(chunks)
+
+
+async def test_six_streams_take_turns_although_one_caller_leaves(page):
+    streams = []
+
+    async def generate():
+        tokens = set()
+        streams.append(tokens)
+        for word in "abc":
+            tokens.add((await page["locks"].query("gpu")).token)
+            yield word
+
+    page["generate"] = generate
+    async with page["locks"]:
+        answers = await asyncio.gather(*(get(page["app"], "/chat", n == 0) for n in range(6)))
+    assert answers[1:] == [b"abc"] * 5
+    assert [len(tokens) for tokens in streams] == [1] * 6
+    assert len(set.union(*streams)) == 6
+
+
+async def test_the_dependency_serves_more_waiters_than_there_are_threads(page, rival):
+    page["draw"] = lambda: rival.query("gpu").token
+    async with page["locks"]:
+        with rival.lock("gpu"):
+            answers = asyncio.gather(*(get(page["app"], "/render") for _ in range(60)))
+            await eventually(lambda: rival.query("gpu").waiters == 60)
+        assert len(set(await answers)) == 60
+
+
+async def test_a_cancelled_block_ends_after_its_thread(page, rival):
+    started, seen = threading.Event(), []
+
+    def write_rows(stop):
+        started.set()
+        seen.append((stop.wait(PATIENCE), bool(rival.holder("export")), task.done()))
+
+    page["write_rows"] = write_rows
+    async with page["locks"]:
+        task = asyncio.create_task(page["export"]())
+        await eventually(started.is_set)
+        task.cancel()
+        await asyncio.wait([task])
+        assert seen == [(True, True, False)]
+    until(lambda: not rival.holder("export"))
+
+
+async def test_a_cancelled_block_ends_after_its_child(page, rival, tmp_path):
+    script = """
+        cd "$0"
+        trap ': >stopping' TERM
+        : >started
+        until [ -e finish ]; do sleep 0.05; done
+    """
+    async with page["locks"]:
+        task = asyncio.create_task(page["back_up"]("sh", "-c", script, tmp_path))
+        try:
+            await eventually((tmp_path / "started").exists)
+            task.cancel()
+            await eventually((tmp_path / "stopping").exists)
+            assert rival.holder("backup")
+        finally:
+            (tmp_path / "finish").touch()
+        await asyncio.wait([task])
+    until(lambda: not rival.holder("backup"))
