@@ -66,7 +66,8 @@ suite_go() {
 		[ ! -d "$package" ] || packages+=("./$package")
 	done
 	# export_test.go is how the tests reach private fields, so it must match the current client.
-	find client -name '*_test.go' ! -name export_test.go -o -name testdata | tar -T - -cf tests.tar
+	# The examples must match the release's manual.
+	find client -name '*_test.go' ! -name export_test.go -o -name testdata -o -path '*example*' -type f | tar -T - -cf tests.tar
 	use_current go.mod go.sum client internal lockcore replication
 	find client -name '*_test.go' ! -name export_test.go -delete
 	tar -xf tests.tar
@@ -81,6 +82,9 @@ suite_python() {
 	use_current client/python/src
 	run "$root/client/python/check.sh" example # installs the requirements of the tests
 	cd client/python
+	# The tests turn warnings into errors, and their rivals take keys without releasing them.
+	sed -i 's/"-Werror", /&"-Wignore:unreleased lock", /' tests/support.py
+	export PYTEST_ADDOPTS="-W 'ignore:unreleased lock'"
 	run "$root/client/python/.venv-test/bin/python" -m pytest -q -rfE --continue-on-collection-errors ||
 		failures '^[A-Z]{5,6} tests/([^ []+(\[[^]]*\])?).*'
 	require_passes '[0-9]+ passed'
