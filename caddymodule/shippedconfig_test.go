@@ -51,7 +51,7 @@ func TestUncommentedExampleIsValid(t *testing.T) {
 	file, err := os.ReadFile("../caddyfile.example")
 	must(t, err)
 	config := uncomment(t, string(file),
-		"journal ", "advertise ", "replication ", ":7302 ", "http://127.0.0.1:7311 ", "lock-a.example.com ")
+		"journal ", "advertise ", "replication ", ":7302 ", "lock-a.example.com ")
 	wantValidWith(t, config, `"journal":"fsync"`, `"advertise":"lock-a.example.com:7302"`,
 		`"secret":["{env.LOCK_SECRET}"]`, `"peer_tls":{`, `"replication":"quorum"`, `":7302"`, `"lock_status"`)
 }

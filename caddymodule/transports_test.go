@@ -29,9 +29,23 @@ func runFile(t *testing.T, path string, oldnew ...string) {
 
 func TestExampleServesLocks(t *testing.T) {
 	addr := ports.Free(t)
-	runFile(t, "../caddyfile.example", "127.0.0.1:7301", addr)
+	runFile(t, "../caddyfile.example", "127.0.0.1:7301", addr, ":7311", strings.TrimPrefix(ports.Free(t), "127.0.0.1"))
 	wantLocks(nodetest.Dial(t, addr))
 	wantLocksSplit(t, addr, nil)
+}
+
+// A web site can point its own name at 127.0.0.1, and the browser then lets it read the answers.
+func TestExampleServesStatusOnlyUnderLoopbackNames(t *testing.T) {
+	port := strings.TrimPrefix(ports.Free(t), "127.0.0.1")
+	runFile(t, "../caddyfile.example", "127.0.0.1:7301", ports.Free(t), ":7311", port)
+	for host, want := range map[string]bool{"127.0.0.1": true, "localhost": true, "other.example": false} {
+		browser := nodetest.Dial(t, "127.0.0.1"+port)
+		browser.Send("GET /status HTTP/1.0", "Host: "+host+port, "")
+		response := strings.Join(browser.ReadToEnd(), "\n")
+		if got := strings.Contains(response, `"role"`); got != want {
+			t.Errorf("%s: got %q, want a status = %t", host, response, want)
+		}
+	}
 }
 
 func TestLocksOverPlainTCP(t *testing.T) {
