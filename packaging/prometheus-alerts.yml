@@ -269,7 +269,7 @@ groups:
       - alert: CaddyLockProblem
         expr: >-
           max by (job, code) (
-          caddy_lock_problems{severity="warning",code!~"peer-unreachable|no-spare-voter|journal-fails|storage-fails|decisions-lost|nodes-differ|switch-pending|shared-locks-blocked|copy-withheld|standby-behind|repeated-failovers|handoffs-fail|job-failing|job-overdue|holders-die|client-near-limit"}
+          caddy_lock_problems{severity="warning",code!~"peer-unreachable|no-spare-voter|journal-fails|storage-fails|decisions-lost|nodes-differ|switch-pending|shared-locks-blocked|copy-withheld|standby-behind|repeated-failovers|handoffs-fail|pool-idle|job-failing|job-overdue|holders-die|client-near-limit"}
           ) > 0
         for: 5m
         labels:
@@ -293,6 +293,18 @@ groups:
           summary: >-
             A client has been waiting for a lock for {{ $value | humanizeDuration }}.
             `caddylock ls --waiting` lists the keys, and `caddylock show KEY` shows the holders.
+
+      - alert: CaddyLockPoolIdle
+        # Members also idle while a large job waits for smaller ones to end, so "for" must outlast those.
+        expr: max by (job) (caddy_lock_problems{code="pool-idle"}) > 0
+        for: 4h
+        labels:
+          severity: warning
+        annotations:
+          problem: pool-idle
+          summary: >-
+            Members of a pool have been idle for hours, because its first waiter needs more than are
+            free. `caddylock status` names that waiter, and what blocks it.
 
       - alert: CaddyLockJobFailing
         expr: max by (job, key) (caddy_lock_job_failing) == 1

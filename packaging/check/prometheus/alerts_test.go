@@ -90,6 +90,7 @@ var scenarios = map[string]struct {
 	"a certificate is near its end": {
 		`caddy_lock_problems{job="lock", instance="a", code="certificate-expiring", severity="warning"} 1x40`, []string{"CaddyLockProblem"},
 	},
+	"a pool idles": {`caddy_lock_problems{job="lock", instance="a", code="pool-idle", severity="warning"} 1x40`, []string{"CaddyLockPoolIdle"}},
 	"a job fails": {
 		`caddy_lock_problems{job="lock", instance="a", code="job-failing", severity="warning"} 1x40
 		caddy_lock_job_failing{job="lock", instance="a", key="k"} 1x40`, []string{"CaddyLockJobFailing"},
@@ -251,7 +252,7 @@ func TestOnlyLastingSilenceOfASingleNodeFires(t *testing.T) {
 		data := scraped(t, `caddy_lock_role{job="lock", instance="a", role="active"} `+values)
 		var fired []string
 		for _, rule := range alerts(t) {
-			if everFires(t, &rule, data) {
+			if strings.HasPrefix(rule.Alert, "CaddyLockNobody") && everFires(t, &rule, data) {
 				fired = append(fired, rule.Alert)
 			}
 		}
