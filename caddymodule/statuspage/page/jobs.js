@@ -56,7 +56,7 @@ function outcomeText(job) {
 	if (job.result === "expired") {
 		return "its lease expired";
 	}
-	return job.last_grant && !job.result ? "its last run has reported no result" : "";
+	return job.last_grant && !job.result ? "no result reported" : "";
 }
 
 /** @param {api.MonitoredKey} job */
