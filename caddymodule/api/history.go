@@ -17,7 +17,7 @@ import (
 // defaultRecords is the number of records in a response without the parameter limit.
 const defaultRecords = 200
 
-var historyEvents = []string{"wait", "skipped", "run", "expired", "forced", "deadlock"}
+var historyEvents = []string{"wait", "skipped", "run", "expired", "forced", "deadlock", "doubt"}
 
 // historyNode is a [Node] that has a history.
 type historyNode interface {
@@ -185,7 +185,7 @@ func coverageOf(node historyNode) adminapi.Coverage {
 func recordOf(r *replication.Record) adminapi.Record {
 	record := adminapi.Record{
 		ID: r.Number, Event: r.Kind.Event(), Outcome: r.Kind.Outcome(), Key: adminapi.KeyOf(r.Key),
-		Result: r.Outcome.Result(), ExitCode: r.Outcome.ExitCode(),
+		Result: r.Outcome.Result(), ExitCode: r.Outcome.ExitCode(), Cause: r.Cause,
 		Who: ownerOf(r.Who), Machine: r.Machine(), Token: r.Token, Sharing: sharingOf(r.Limit),
 		From: timeOf(r.From()), Until: timeOf(r.Until), For: adminapi.Seconds(r.For),
 		HolderCount: r.HolderCount, Similar: r.Similar(), Waiters: r.Waiters, KeptFor: adminapi.Seconds(r.KeptFor), By: r.By,

@@ -90,7 +90,9 @@ type Record struct {
 	// Event is "wait" or "skipped" for an acquire, and "run", "expired" or "forced" for a hold. An
 	// acquire is skipped if it does not wait, and finds a holder that has had the key for long.
 	// "deadlock" is one wait of a possible deadlock, at the time when that was found.
+	// "doubt" says that locks may have been lost. It has a Cause, and no key or client.
 	Event string `json:"event"`
+	Cause string `json:"cause,omitempty"`
 	// Outcome is "granted", "timed-out" or "cancelled" for a wait. It is "already-ran" for a skip
 	// that found the key kept after a finished run.
 	Outcome string `json:"outcome,omitempty"`

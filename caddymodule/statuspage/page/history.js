@@ -3,7 +3,7 @@ import { find, findAll, findAs, within } from "./dom.js";
 import { count, duration, element, timestamp, viewer } from "./format.js";
 import { keyLink } from "./links.js";
 import { poll } from "./poll.js";
-import { recordID, spanOf, whatCell, whenCell, whoCell, whyCell } from "./records.js";
+import { doubtCells, recordID, spanOf, whatCell, whenCell, whoCell, whyCell } from "./records.js";
 import { showRows } from "./rows.js";
 import { queryOf } from "./search.js";
 import { refreshFailure } from "./server.js";
@@ -56,7 +56,7 @@ async function refresh() {
 function show(response) {
 	const { records, more } = response;
 	before = response.before ?? "";
-	showRows(at("tbody"), records, recordID, (record) => [
+	showRows(at("tbody"), records, recordID, (record) => record.event === "doubt" ? doubtCells(record) : [
 		whenCell(record),
 		[keyLink(record, spanOf(record)), record.other_keys ? element("small", {}, `and ${count(record.other_keys, "other key")}`) : ""],
 		[...whatCell(record), " ", repeatsNote(record)],

@@ -72,6 +72,12 @@ export function whatCell(record) {
 export const whoCell = (record) => [...client(record.who), ...isShared(record) ? kindBadge(record) : []];
 
 /**
+ * doubtCells returns the row of a doubt, which has no key or client.
+ * @param {api.Record} record
+ */
+export const doubtCells = ({ until, cause = "" }) => [timestamp(new Date(until)), "any key", badge("locks in doubt", "bad"), [], visible(cause)];
+
+/**
  * whyCell names who held the key during an acquire, or tells how a hold ended.
  * @param {api.Record} record
  */

@@ -25,6 +25,7 @@ const historyHelp = `Lists what happened to KEY, or to all keys, oldest first:
   run, failed                    a job with --at-least or a monitored key ended
   deadlock                       this wait was part of a possible deadlock
   expired, forced                a lease ran out, or an operator released the lock
+  doubt                          a node noticed that it may have lost locks
 
 Any node answers for the whole cluster. The last lines say when the history begins,
 and which times are unknown. If there are over 100 records, repeats are folded into
@@ -171,6 +172,11 @@ func recordRows(records []adminapi.Record) [][]cell {
 	rows := [][]cell{cells("ENDED", "KEY", "EVENT", "FOR", "CLIENT", "NOTE")}
 	for i := range records {
 		r := &records[i]
+		if r.Event == "doubt" {
+			rows = append(rows, cells(localTime(r.Until), "-", r.Event, "", "", printable(r.Cause)))
+			continue
+		}
+
 		event, length := cmp.Or(r.Outcome, r.Event), formatDuration(r.For)
 		if r.Result == "failed" {
 			event = r.Result

@@ -184,6 +184,7 @@ func (h *History) Records(q Query) Page {
 	}
 	all = slices.DeleteFunc(all, func(r *Record) bool { return !q.selects(r) })
 	slices.SortFunc(all, func(a, b *Record) int { return cmp.Compare(b.Number, a.Number) })
+	all = slices.CompactFunc(all, isSameDoubt)
 	if q.Fold { // Before paging, or a later page would repeat what an earlier one has counted.
 		all, page.Repeats = fold(all)
 	}

@@ -44,7 +44,7 @@ func roughly(length time.Duration) int {
 }
 
 // fold keeps the newest of the records that are alike. records are sorted, newest first. A forced
-// release, a removal or a deadlock is never a repeat.
+// release, a removal, a deadlock or a doubt is never a repeat.
 func fold(records []*Record) (rows []*Record, repeats map[*Record]Repeats) {
 	repeats = make(map[*Record]Repeats)
 	rowOf := make(map[likeness]*Record)
@@ -62,7 +62,7 @@ func fold(records []*Record) (rows []*Record, repeats map[*Record]Repeats) {
 			rowOf[like] = row
 		}
 
-		if row == nil || r.Kind == Forced || r.By != "" || r.Kind == Deadlock {
+		if row == nil || r.Kind == Forced || r.By != "" || r.Kind == Deadlock || r.Kind == Doubt {
 			rowOf[like] = r
 			rowsOfSort[sort] = append(rowsOfSort[sort], r)
 			rows = append(rows, r)

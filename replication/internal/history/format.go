@@ -184,6 +184,7 @@ type storedRecord struct {
 	Circle      [][]byte        `json:"circle,omitempty"`
 	Place       int             `json:"place,omitempty"`
 	Pool        *storedPoolWait `json:"pool,omitempty"`
+	Cause       string          `json:"cause,omitempty"`
 }
 
 func storeRecord(r *Record, level int) *storedRecord {
@@ -191,7 +192,7 @@ func storeRecord(r *Record, level int) *storedRecord {
 		Number: r.Number, Kind: r.Kind, Level: level, Key: []byte(r.Key), storedSpan: storeSpan(&r.Span, ""),
 		HolderCount: r.HolderCount, Behind: storeOwner(r.Behind), Waiters: r.Waiters, KeptFor: r.KeptFor,
 		Outcome: r.Outcome, By: r.By, ShortenedBy: storeOwner(r.ShortenedBy), Similar: r.Similar(),
-		Place: r.place, Pool: storePoolWait(r.pool),
+		Cause: r.Cause, Place: r.place, Pool: storePoolWait(r.pool),
 	}
 	for _, hold := range r.Holders {
 		stored.Holders = append(stored.Holders, storeSpan(&hold.Span, hold.End))
@@ -209,7 +210,7 @@ func (s *storedRecord) record() *Record {
 	r := &Record{
 		Number: s.Number, Kind: s.Kind, Key: string(s.Key), Span: s.span(), Holders: make([]Hold, len(s.Holders)),
 		HolderCount: s.HolderCount, Behind: s.Behind.owner(), Waiters: s.Waiters, KeptFor: s.KeptFor,
-		Outcome: s.Outcome, By: s.By, ShortenedBy: s.ShortenedBy.owner(), place: s.Place, pool: s.Pool.wait(),
+		Outcome: s.Outcome, By: s.By, Cause: s.Cause, ShortenedBy: s.ShortenedBy.owner(), place: s.Place, pool: s.Pool.wait(),
 	}
 	r.restoreSimilar(s.Similar)
 	for i, hold := range s.Holders {

@@ -40,19 +40,22 @@ const (
 	Deadlock
 	// FailedRun is a Run that failed. It is a kind of its own, so that many good runs do not displace it.
 	FailedRun
+	// Doubt is the moment at which a node noticed that it may have lost locks. It has no key or client.
+	Doubt
 
 	kinds
 )
 
 // Outcome returns how a wait ended or why a skip was harmless, or else "".
 func (k Kind) Outcome() string {
-	return [...]string{Granted: "granted", TimedOut: "timed-out", Cancelled: "cancelled", AlreadyRan: "already-ran", FailedRun: ""}[k]
+	return [...]string{Granted: "granted", TimedOut: "timed-out", Cancelled: "cancelled", AlreadyRan: "already-ran", Doubt: ""}[k]
 }
 
 // Event returns the kind's name, which is the same for all waits.
 func (k Kind) Event() string {
 	return cmp.Or([...]string{
 		Skipped: "skipped", AlreadyRan: "skipped", Run: "run", FailedRun: "run", Expired: "expired", Forced: "forced", Deadlock: "deadlock",
+		Doubt: "doubt",
 	}[k], "wait")
 }
 
@@ -126,6 +129,8 @@ type Record struct {
 	Outcome wire.Outcome
 	// By is the operator who forced a release or removed a waiter.
 	By string
+	// Cause is the reason for a doubt.
+	Cause string
 	// ShortenedBy is the client of another identity that made a lease expire early, or nil.
 	ShortenedBy *lockcore.Owner
 
@@ -142,7 +147,7 @@ type Record struct {
 // of all its keys.
 func (r *Record) visible(may func(key []byte) bool) bool {
 	if r.Kind != Deadlock {
-		return may([]byte(r.Key))
+		return r.Kind == Doubt || may([]byte(r.Key))
 	}
 	return r.circle != nil && !slices.ContainsFunc(r.circle, func(key string) bool { return !may([]byte(key)) })
 }
@@ -158,7 +163,7 @@ func (r *Record) Similar() int {
 // bytes estimates the record's memory. The added quarter covers the allocator's rounding and the
 // archive's lists.
 func (r *Record) bytes() int {
-	size := int(unsafe.Sizeof(*r)) + len(r.Key) + len(r.By) + textBytes(&r.Who) + cap(r.Holders)*int(unsafe.Sizeof(Hold{}))
+	size := int(unsafe.Sizeof(*r)) + len(r.Key) + len(r.By) + len(r.Cause) + textBytes(&r.Who) + cap(r.Holders)*int(unsafe.Sizeof(Hold{}))
 	for i := range r.Holders {
 		size += textBytes(&r.Holders[i].Who)
 	}
