@@ -110,6 +110,9 @@ func (c *dialogueChecker) reply(line string) error {
 		op = Op(r.Kind)
 	}
 	i := slices.IndexFunc(c.open, func(open string) bool {
+		if r.Kind == KindWhy { // It does not repeat the key.
+			return strings.HasPrefix(open, fmt.Sprintf("Q#%d ", r.Tag))
+		}
 		return open == line+"\n" || open == requestID(op, r.Tag, r.Target, r.Key)
 	})
 	if i < 0 {

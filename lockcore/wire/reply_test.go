@@ -32,6 +32,7 @@ var replies = []struct {
 	{"Q 1928545113132236801 24.318 2 orders/42", Reply{Kind: KindQueried, Token: token, Left: 24318 * time.Millisecond, Waiters: 2, Key: []byte("orders/42")}},
 	{"Q#7 0 0 0 k", Reply{Kind: KindQueried, Tag: 7, Key: []byte("k")}},
 	{"Q 1 9223372036.854 9223372036854775807 k", Reply{Kind: KindQueried, Token: 1, Left: maxTime, Waiters: math.MaxInt, Key: []byte("k")}},
+	{"B#8 2 26 1 a b", Reply{Kind: KindWhy, Tag: 8, Place: 2, Waiters: 26, Removed: true, Text: []byte("a b")}},
 	{"W 0 0 0 - k", Reply{Kind: KindWho, Key: []byte("k")}},
 	{"W#8 7 3 1.5 sync@web3 a b", Reply{Kind: KindWho, Tag: 8, Token: 7, Holders: 3, Age: 1500 * time.Millisecond, Name: []byte("sync@web3"), Key: []byte("a b")}},
 	{"W 1 9223372036854775807 0 n k", Reply{Kind: KindWho, Token: 1, Holders: math.MaxInt, Name: []byte("n"), Key: []byte("k")}},
@@ -148,8 +149,9 @@ func TestInvalidReplies(t *testing.T) {
 	t.Parallel()
 	wrong := map[badReply][]string{
 		wantKind: {
-			"", "\r", " ", "a 1 k", "B", "B 1 k", "X1", "PP", "A1 k", "A\t1 k", "SSH-2.0-x", "D#1 k",
+			"", "\r", " ", "a 1 k", "Z", "Z 1 k", "X1", "PP", "A1 k", "A\t1 k", "SSH-2.0-x", "D#1 k",
 		},
+		wantWhy: {"B", "B 1 k", "B 1 1 0", "B 1 1 0 ", "B 1 1 2 k", "B 4294967296 1 0 k"},
 		wantWho: {
 			"W", "W 1", "W 1 1", "W 1 1 0", "W 1 1 0 n", "W 1 1 0 n ", "W 1 1 0  k", "W 1 1  n k", "W x 1 0 n k", "W 01 1 0 n k", "W 1 01 0 n k",
 			"W 1 1 x n k", "W 1 9223372036854775808 0 n k",
