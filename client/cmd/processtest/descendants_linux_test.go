@@ -57,11 +57,10 @@ func TestProcessRunTerminatesOtherSessions(t *testing.T) {
 		flags, script string
 		code          int
 	}{
-		"at the time limit":    {"--at-most 3s", "setsid sh -c 'sh work | cat'; :", cli.ExitTooLong},
-		"under a relay":        {"--at-most 3s", "./su", cli.ExitTooLong},
-		"after a loss":         {"--lease 9s", "setsid sh work" + started + "$caddylock release k $LOCK_TOKEN; wait", cli.ExitNotHeld},
-		"under a leftover":     {"", "(setsid sh work; :)" + started, 0},
-		"after its own signal": {"", "setsid sh work" + started + "kill -INT $$", cli.ExitSignal + int(syscall.SIGINT)},
+		"at the time limit": {"--at-most 3s", "setsid sh -c 'sh work | cat'; :", cli.ExitTooLong},
+		"under a relay":     {"--at-most 3s", "./su", cli.ExitTooLong},
+		"after a loss":      {"--lease 9s", "setsid sh work" + started + "$caddylock release k $LOCK_TOKEN; wait", cli.ExitNotHeld},
+		"under a leftover":  {"", "(setsid sh work; :)" + started, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newShell(t)
@@ -86,14 +85,16 @@ func TestProcessRepeatedTERMIsForwarded(t *testing.T) {
 	}
 }
 
-func TestProcessDaemonOutlivesTerminatedLeftovers(t *testing.T) {
+func TestProcessDaemonOutlivesCommandThatEndsByItself(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	s.writeExecutable("work", countTERMs)
-	run := s.startRun("k", []string{"--grace", "10ms"}, "setsid sh work & sleep 60 & until [ -s pid ]; do sleep 0.05; done")
+	for end, code := range map[string]int{"sleep 60 &": 0, "exit 129": 129, "exit 143": 143, "kill -KILL $$": 137} {
+		run := s.startRun("k", []string{"--grace", "10ms"}, "rm -f pid; setsid sh work & until [ -s pid ]; do sleep 0.05; done; "+end)
 
-	s.wantExit(run, 0)
-	if syscall.Kill(s.pid(), syscall.SIGKILL) != nil || s.read("out") != "" {
-		t.Error("the daemon was terminated")
+		s.wantExit(run, code)
+		if syscall.Kill(s.pid(), syscall.SIGKILL) != nil || s.read("out") != "" {
+			t.Errorf("after %q, the daemon was terminated", end)
+		}
 	}
 }

@@ -9,8 +9,9 @@
 //   - strays: descendants in other groups or sessions, such as the children of "timeout" and "su".
 //     The wrapper finds them on Linux.
 //   - daemons: strays that have left both the session and their parents. They outlive a command that
-//     ends by itself.
-//   - work: the group and the strays. It includes the daemons only if the command is told to stop.
+//     ends by itself, whatever its exit code.
+//   - work: the group and the strays. It includes the daemons only after a stop that the wrapper
+//     has ordered or forwarded.
 //   - leftovers: the work that remains after the command has exited.
 //
 // # The life of a run

@@ -220,11 +220,6 @@ func (j *job) kill() {
 // onExit takes over the processes that the command has left, and gives the terminal back.
 func (j *job) onExit() {
 	j.returnTerminal()
-
-	// Only the exit code tells of a signal that bypassed the wrapper, as Ctrl+C does.
-	if asksToStop(syscall.Signal(j.code() - cli.ExitSignal)) {
-		j.family.stopping = true
-	}
 	if j.cancelled {
 		j.terminateStrays(j.family.work())
 	}
