@@ -8,14 +8,16 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/internal/supervisor"
 )
 
 const (
 	// enclosingVariable lists the locks of all runs around a process. LOCK_KEY and LOCK_TOKEN would
 	// not do, because they describe only the nearest run, and not whether it shares its key.
 	enclosingVariable = "LOCK_ENCLOSING"
-	// enclosingFormat is one entry: the token, the limit on holders, and the key. Commas separate them.
-	enclosingFormat = "%d:%d:%x"
+	// enclosingFormat is one entry: the token, the limit on holders, the key, and the run's session.
+	// Commas separate the entries.
+	enclosingFormat = "%d:%d:%x:%d"
 )
 
 var errEnclosed = errors.New("held by an enclosing run, which waits for this command; locks are not reentrant, so take the key only once")
@@ -30,19 +32,28 @@ type enclosingLock struct {
 
 // withEnclosing sets LOCK_ENCLOSING to its outer value, followed by locks.
 func withEnclosing(environ []string, outer string, locks []*client.Lock, maxHolders int) []string {
+	session, _ := supervisor.Session()
 	list := outer
 	for _, lock := range locks {
-		list += "," + fmt.Sprintf(enclosingFormat, lock.Token(), maxHolders, lock.Key())
+		list += "," + fmt.Sprintf(enclosingFormat, lock.Token(), maxHolders, lock.Key(), session)
 	}
 	environ = slices.DeleteFunc(slices.Clone(environ), sets(enclosingVariable))
 	return append(environ, enclosingVariable+"="+strings.TrimPrefix(list, ","))
 }
 
-// parseEnclosing reads the value of LOCK_ENCLOSING. It skips entries that it does not understand.
+// parseEnclosing returns the locks in LOCK_ENCLOSING whose runs wait for this process. A daemon inherits
+// the variable too, so only the runs in this process's session count.
 func parseEnclosing(list string) (locks []enclosingLock) {
+	own, known := supervisor.Session()
+	if !known {
+		return nil
+	}
+
 	for entry := range strings.SplitSeq(list, ",") {
 		var lock enclosingLock
-		if _, err := fmt.Sscanf(entry, enclosingFormat, &lock.token, &lock.maxHolders, &lock.key); err == nil {
+		var session int
+		_, err := fmt.Sscanf(entry, enclosingFormat, &lock.token, &lock.maxHolders, &lock.key, &session)
+		if err == nil && session == own {
 			locks = append(locks, lock)
 		}
 	}

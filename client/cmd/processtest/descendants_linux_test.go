@@ -98,3 +98,13 @@ func TestProcessDaemonOutlivesCommandThatEndsByItself(t *testing.T) {
 		}
 	}
 }
+
+func TestProcessDetachedRunQueuesBehindTheRunThatStartedIt(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	s.want(0, "run", "k", "--at-most", "20s", "--", "sh", "-c", `
+		setsid $caddylock run k --wait 30s --quiet -- echo second >>out 2>&1 &
+		until $caddylock query k | grep -q waiters=1; do sleep 0.05; done
+		echo first >>out`)
+	poll.Until(t, "the detached run has run", func() bool { return s.read("out") == "first\nsecond\n" })
+}
