@@ -32,6 +32,7 @@ type job struct {
 	pid      int
 	terminal terminal
 	family   *family
+	guard    *guard
 	// lent reports whether the command takes the foreground in place of the wrapper's group.
 	lent bool
 	// lender is the group that the command took the terminal from. It is the wrapper's group or
@@ -60,6 +61,9 @@ type job struct {
 // terminal.
 func startJob(path string, argv, environ []string, files []*os.File) (*job, error) {
 	j := &job{terminal: openTerminal(files[0]), stopped: make(chan struct{}, 1), ended: make(chan struct{})}
+	if needsGuard {
+		j.guard = startGuard()
+	}
 	j.family = watchFamily()
 	j.lent = term.IsTerminal(int(files[0].Fd())) && term.IsTerminal(int(files[1].Fd())) && j.terminal.isForeground(unix.Getpgrp())
 	attr := &os.ProcAttr{Env: j.withTerminalGroup(environ), Files: files, Sys: j.attributes()}
@@ -82,6 +86,9 @@ func startJob(path string, argv, environ []string, files []*os.File) (*job, erro
 		}
 	}()
 	err := <-started
+	if err == nil {
+		j.guard.watch(j.pid)
+	}
 	signal.Ignore(unix.SIGTTIN, unix.SIGTTOU) // Required to change the foreground group.
 	if err != nil && j.lent {
 		j.terminal.setForeground(unix.Getpgrp()) // The child took the terminal before its exec failed.
@@ -243,6 +250,9 @@ func (j *job) alive() bool {
 	}
 	return syscall.Kill(-j.pid, 0) != syscall.ESRCH || len(groups) > 0
 }
+
+// disown is called once the work has ended. The wrapper's exit then kills nothing.
+func (j *job) disown() { j.guard.dismiss() }
 
 // returnTerminal gives the terminal back after the command has exited. It continues the members of
 // the lender's group that were stopped for using the terminal.

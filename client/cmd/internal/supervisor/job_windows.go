@@ -48,6 +48,8 @@ func (j *job) onExit() {}
 
 func (j *job) spareDaemons() {}
 
+func (j *job) disown() {}
+
 func (j *job) propagateInterrupt() {}
 
 func (j *job) suspend(chan os.Signal) (suspended bool) { return false }

@@ -8,6 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// needsGuard reports whether the command would outlive a killed wrapper without a [guard].
+const needsGuard = false
+
 // spawn starts the command, and makes the kernel kill its group when the wrapper dies. The calling
 // goroutine must stay locked to its thread until the command has exited.
 func spawn(path string, argv []string, attr *os.ProcAttr) (pid int, err error) {

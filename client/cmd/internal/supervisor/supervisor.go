@@ -40,6 +40,7 @@ type processGroup interface {
 	code() int
 	onExit()
 	spareDaemons()
+	disown()
 	propagateInterrupt()
 	suspend(signals chan os.Signal) (suspended bool)
 	mayResume() bool
@@ -109,6 +110,7 @@ func (s *supervisor) supervise(stopped, ended <-chan struct{}) error {
 	gone = s.wait(stopped, ended)
 	switch {
 	case gone:
+		s.job.disown()
 		return s.finish()
 	case s.lost:
 		return cli.WithCode(cli.ExitOther, lossError(s.lock.Err(), "has a process that cannot be killed"))

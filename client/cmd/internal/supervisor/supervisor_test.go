@@ -57,6 +57,7 @@ func (f *fakeRun) alive() bool                 { return !f.empty.Load() }
 func (f *fakeRun) code() int                   { return 0 }
 func (f *fakeRun) onExit()                     {}
 func (f *fakeRun) spareDaemons()               {}
+func (f *fakeRun) disown()                     {}
 func (f *fakeRun) propagateInterrupt()         {}
 func (f *fakeRun) suspend(chan os.Signal) bool { return true }
 func (f *fakeRun) mayResume() bool             { return !f.terminalBusy.Load() }
