@@ -31,7 +31,7 @@ const acquireExample = `
 func newAcquire(sys *cli.System) *cobra.Command {
 	a := &acquire{sys: sys}
 	cmd := sys.Subcommand("acquire KEY [flags]", "Acquires a lock and prints its token", acquireHelp, acquireExample, a.run)
-	a.flags = addAcquireFlags(cmd, "this program's name")
+	a.flags = addAcquireFlags(cmd, "the names of the user and of this program")
 	cmd.Flags().BoolVar(&a.json, "json", false, "print a JSON object for each key")
 	a.connection = addConnectionFlags(cmd, sys)
 	return cmd

@@ -46,10 +46,10 @@ func newRequest(f *acquireFlags, c *connection, args []string) (*request, error)
 	}, nil
 }
 
-// withClient calls fn with a client for this request.
-func (r *request) withClient(defaultName string, fn func(*client.Client) error) error {
+// withClient calls fn with a client for this request. program is what will run under the lock, or "".
+func (r *request) withClient(program string, fn func(*client.Client) error) error {
 	c := r.connection
-	c.options = append(r.naming(defaultName), client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait)))
+	c.options = append(r.naming(program), client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait)))
 	if r.outlastsOutages() {
 		c.options = append(c.options, settings.PatientOnceQueued.(client.Option))
 	}
@@ -61,14 +61,16 @@ func (r *request) outlastsOutages() bool {
 	return !r.flags.try && r.flags.wait == 0 && !r.connection.limitsPatience()
 }
 
-// naming returns the option for the client's name, if it has one. An unusable LOCK_NAME or defaultName
-// is skipped, because a job should not fail over the name of its file.
-func (r *request) naming(defaultName string) []client.Option {
-	names := []string{r.connection.source().Name(), defaultName}
-	if i := slices.IndexFunc(names, isName); i >= 0 {
-		return []client.Option{client.WithName(names[i])}
+// naming returns the option for the client's name, if it has one. It skips an unusable LOCK_NAME.
+func (r *request) naming(program string) []client.Option {
+	name := r.connection.source().Name()
+	if !isName(name) {
+		name = defaultName(r.connection.sys.Getenv, program)
 	}
-	return nil
+	if !isName(name) {
+		return nil
+	}
+	return []client.Option{client.WithName(name)}
 }
 
 // observe counts and logs the grants.

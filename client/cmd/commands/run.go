@@ -3,7 +3,6 @@ package commands
 import (
 	"context"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -86,7 +85,7 @@ func newRun(sys *cli.System) *cobra.Command {
 		ValidArgsFunction:     filesAfterKey,
 		RunE:                  sys.WithExitCode(r.run),
 	}
-	r.flags = addAcquireFlags(cmd, "the command's file name")
+	r.flags = addAcquireFlags(cmd, "USER-COMMAND")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atLeast}, "at-least", "keep the key held this long after the grant, even if the command ends sooner")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atMost, Minimum: time.Millisecond, Zero: "omit --at-most to run without a time limit"},
 		"at-most", "terminate the command after this time, and exit with 124")
@@ -121,7 +120,7 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	}
 	path, err := supervisor.LookUp(argv[0])
 	if err != nil {
-		r.reportUnusable(req, filepath.Base(argv[0]), err)
+		r.reportUnusable(req, programOf(argv), err)
 		return err
 	}
 
@@ -129,7 +128,7 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	r.signals = make(chan os.Signal, maxPending)
 	r.sys.Notify(r.signals, cli.TerminatingSignals()...)
 	defer r.sys.StopNotify(r.signals)
-	return req.withClient(filepath.Base(argv[0]), func(locks *client.Client) error {
+	return req.withClient(programOf(argv), func(locks *client.Client) error {
 		lock, err := r.acquire(locks, req)
 		if err != nil {
 			return err

@@ -21,7 +21,7 @@ func TestProcessPoolNamesItsMembersToCommandsAndOperators(t *testing.T) {
 	poll.Until(t, "the caller waits", func() bool {
 		return strings.Contains(o.expectAdmin(0, "pools gpu/"), "gpu/{0..2}: 1 of 3 in use, 1 waiting\n")
 	})
-	o.expectAdmin(0, "show gpu/{0..2}", `gpu/0   "trainer@`, "gpu/1   free", `"true@`)
+	o.expectAdmin(0, "show gpu/{0..2}", `gpu/0   "trainer@`, "gpu/1   free", `true@`)
 
 	o.want(0, append([]string{"release"}, strings.Fields(held)...)...)
 	o.wantExit(waiter, 0)
