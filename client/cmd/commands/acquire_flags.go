@@ -2,6 +2,7 @@ package commands
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +30,8 @@ type acquireFlags struct {
 	limit, conflictCode int
 	and                 []string
 	name                string
+	// maxQueue counts only if the flag is set.
+	maxQueue int
 
 	// or, anyOf and take describe a pool.
 	or    []string
@@ -41,15 +44,16 @@ func addAcquireFlags(cmd *cobra.Command, defaultName string) *acquireFlags {
 	f := &acquireFlags{set: cmd.Flags(), lease: client.DefaultLease}
 	addLeaseFlag(cmd, &f.lease)
 	zero := "0 is ambiguous: omit --wait to wait forever, or use --try not to wait"
-	f.set.Var(&cli.DurationValue{Value: &f.wait, Minimum: time.Millisecond, Zero: zero}, "wait", "how long to wait for the lock (default forever); this time also covers an outage")
+	f.set.Var(&cli.DurationValue{Value: &f.wait, Minimum: time.Millisecond, Zero: zero}, "wait", "how long to wait for the lock (default forever); this time also covers a server that starts late")
 	f.set.BoolVar(&f.try, "try", false, "do not wait for the lock")
+	f.set.IntVar(&f.maxQueue, "max-queue", 0, "do not wait if `N` others wait already (default no limit)")
 	f.set.BoolVar(&f.shared, "shared", false, "share the key with other readers")
 	f.set.IntVar(&f.limit, "limit", 1, "share the key among at most `N` holders")
 	f.set.StringArrayVar(&f.and, "and", nil, "also acquire this `KEY`, all or none; may be repeated")
 	f.addPoolFlags()
 	f.set.StringVar(&f.name, "name", "", "the holder's `name` for other clients and operators (or LOCK_NAME; default "+defaultName+")")
 	f.set.BoolVarP(&f.quiet, "quiet", "q", false, "do not report a wait, or that the key is held; other errors are still printed")
-	f.set.IntVar(&f.conflictCode, "conflict-exit-code", cli.ExitTimeout, "the exit `code` if --try or --wait does not get the lock")
+	f.set.IntVar(&f.conflictCode, "conflict-exit-code", cli.ExitTimeout, "the exit `code` if --try, --wait or --max-queue does not get the lock")
 	return f
 }
 
@@ -61,19 +65,26 @@ func (f *acquireFlags) check() error {
 	switch {
 	case f.try && f.wait != 0:
 		return cli.UsageErrorf("--try and --wait contradict each other: --try does not wait")
+	case f.try && f.limitsQueue():
+		return cli.UsageErrorf("--try and --max-queue contradict each other: --try does not wait")
+	case f.maxQueue < 0 || f.maxQueue > math.MaxInt32:
+		return cli.UsageErrorf("--max-queue is %d: expected a number from 0 to %d", f.maxQueue, math.MaxInt32)
 	case f.shared && f.set.Changed("limit"):
 		return cli.UsageErrorf("--shared and --limit contradict each other: --shared allows any number of holders")
 	case f.limit < 1 || f.limit > wire.MaxLimit:
 		return cli.UsageErrorf("--limit is %d: expected a number from 1 to %d; use --shared for no limit", f.limit, wire.MaxLimit)
 	case f.conflictCode < 0 || f.conflictCode > maxExitCode:
 		return cli.UsageErrorf("--conflict-exit-code is %d: expected a number from 0 to %d", f.conflictCode, maxExitCode)
-	case f.set.Changed("conflict-exit-code") && !f.try && f.wait == 0:
-		return cli.UsageErrorf("--conflict-exit-code needs --try or --wait, because the default is to wait forever")
+	case f.set.Changed("conflict-exit-code") && !f.try && f.wait == 0 && !f.limitsQueue():
+		return cli.UsageErrorf("--conflict-exit-code needs --try or --wait, or --max-queue, because the default is to wait forever")
 	case f.set.Changed("name") && !isName(f.name):
 		return cli.UsageErrorf("--name is %q: it needs an ASCII letter or digit", f.name)
 	}
 	return f.checkPool()
 }
+
+// limitsQueue reports whether the user has passed --max-queue.
+func (f *acquireFlags) limitsQueue() bool { return f.set != nil && f.set.Changed("max-queue") }
 
 // isName reports whether [client.WithName] accepts name.
 func isName(name string) bool {
@@ -113,6 +124,9 @@ func (f *acquireFlags) options() []client.LockOption {
 		opts = append(opts, client.WithoutWait())
 	case f.wait != 0:
 		opts = append(opts, client.WithWait(f.wait))
+	}
+	if f.limitsQueue() {
+		opts = append(opts, client.WithMaxQueue(f.maxQueue))
 	}
 	if f.quiet {
 		opts = append(opts, client.WithoutHolderLookup())
@@ -156,6 +170,14 @@ func (f *acquireFlags) conflict(held *client.HeldError) error {
 		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s; it is %s", held.Key, f.wait, held.Holder)
 	}
 	return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s", held.Key, f.wait)
+}
+
+// queueFull returns the result for a key or pool whose queue has reached --max-queue.
+func (f *acquireFlags) queueFull(key string) error {
+	if f.quiet {
+		return &cli.QuietExit{Code: f.conflictCode}
+	}
+	return cli.ExitErrorf(f.conflictCode, "not waiting for %q, because its queue is full (--max-queue %d)", key, f.maxQueue)
 }
 
 // sharingHint explains a refusal that would otherwise puzzle a reader, because the named holder may

@@ -16,6 +16,8 @@ const (
 	noticeOnTerminal = time.Second
 	// noticeInLog is longer, so that a short wait under cron causes no mail.
 	noticeInLog = 5 * time.Second
+	// noticeInterval is how often a command then looks for a new reason to wait.
+	noticeInterval = time.Second
 	// noticeLookupTimeout is how long a notice waits for the name of the holder.
 	noticeLookupTimeout = 2 * time.Second
 )
@@ -31,32 +33,37 @@ func noticeDelay(f *acquireFlags, c *connection) time.Duration {
 	return noticeInLog
 }
 
-// printNotices says what keeps the request waiting, until ctx ends. It prints at most one line for
-// each key, and one for an outage.
+// printNotices says what keeps the request waiting, until ctx ends. It prints one line for each key, and
+// one for each outage. It asks a server only when it has something to say, because thousands may wait.
 func (r *request) printNotices(ctx context.Context, locks *client.Client) {
-	const outage = "" // No key is empty.
-	told := make(map[string]bool)
 	keys := r.awaitedKeys()
 	awaited := func() string { return keys[min(int(r.granted.Load()), len(keys)-1)] }
+	toldOfKey := make(map[string]bool)
+	toldOfOutage := false
 
-	for {
+	for pause := r.noticeAfter; ; pause = noticeInterval {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(r.noticeAfter):
+		case <-time.After(pause):
 		}
 		key := awaited()
-		if told[key] {
+		if toldOfKey[key] && !toldOfOutage && locks.Stats().Active > 0 {
 			continue
 		}
 
 		notice, answered := r.describeWait(ctx, locks, key)
-		subject := key
-		if !answered {
-			subject = outage
+		if notice == "" || ctx.Err() != nil || awaited() != key {
+			continue
 		}
-		if notice != "" && !told[subject] && ctx.Err() == nil && awaited() == key {
-			told[subject] = true
+
+		told := toldOfOutage
+		if answered {
+			told = toldOfKey[key]
+			toldOfKey[key] = true
+		}
+		toldOfOutage = !answered
+		if !told {
 			r.connection.sys.PrintStderr(notice)
 		}
 	}

@@ -102,6 +102,9 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 	if held, ok := errors.AsType[*client.HeldError](err); ok {
 		return nil, r.flags.conflict(held)
 	}
+	if refused, ok := errors.AsType[*client.RefusedError](err); ok && refused.Code == client.CodeQueueFull {
+		return nil, r.flags.queueFull(refused.Key)
+	}
 	if hint := r.flags.refusalHint(err, r.connection.sys.Name); hint != "" {
 		return nil, fmt.Errorf("%w; %s", err, hint)
 	}

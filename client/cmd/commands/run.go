@@ -52,7 +52,7 @@ const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended i
   64  usage error
   69  no lock server is reachable and ready
   70  other error
-  75  the lock was not acquired in time (--try, --wait); see --conflict-exit-code.
+  75  the lock was not acquired (--try, --wait, --max-queue); see --conflict-exit-code.
       Also if an enclosing run holds the key
   77  the lock server rejected the request
   79  the lock was lost; the command was terminated
@@ -64,6 +64,7 @@ const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended i
 const runExample = `
   caddylock run deploy/prod -- ./deploy.sh --fast
   caddylock run reports/daily --try -- sh -c 'make report && make send'
+  caddylock run site/build --max-queue 1 -- make site
   caddylock run database --shared -- ./backup.sh
   caddylock run encoders --limit 5 -- ./encode.sh
   caddylock run accounts/alice --and accounts/bob -- ./transfer.sh

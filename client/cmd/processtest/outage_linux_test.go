@@ -91,20 +91,25 @@ func TestProcessStatedWaitEndsWithoutServer(t *testing.T) {
 	newShell(t).match(cli.ExitUnavailable, "acquire k --wait 5100ms --quiet --conflict-exit-code 0", ".*no lock server available.*")
 }
 
-func TestProcessStatedWaitCoversLossOfEarlierKey(t *testing.T) {
-	s := newShell(t)
-	s.serve()
-	token, _ := s.want(0, "acquire", "b", "--lease", "1h")
-	route := ports.Free(t)
-	cut := s.openRoute(route)
-	run := s.start("run a --and b --lease 3s --wait 30m -v --addr " + route + " -- true")
-	s.awaitLog("lock acquired")
+func TestProcessWaitCoversLossOfEarlierKey(t *testing.T) {
+	t.Parallel()
+	for name, wait := range map[string]string{"stated": "--wait 30m", "forever": ""} {
+		t.Run(name, func(t *testing.T) {
+			s := newShell(t)
+			s.serve()
+			token, _ := s.want(0, "acquire", "b", "--lease", "1h")
+			route := ports.Free(t)
+			cut := s.openRoute(route)
+			run := s.start("run a --and b --lease 3s " + wait + " -v --addr " + route + " -- true")
+			s.awaitLog("lock acquired")
 
-	cut()
-	s.awaitLog("lock lost")
-	s.openRoute(route)
-	s.want(0, "release", "b", strings.TrimSpace(token))
-	s.wantExit(run, 0)
+			cut()
+			s.awaitLog("lock lost")
+			s.openRoute(route)
+			s.want(0, "release", "b", strings.TrimSpace(token))
+			s.wantExit(run, 0)
+		})
+	}
 }
 
 func TestProcessReleasesOutlastOutage(t *testing.T) {

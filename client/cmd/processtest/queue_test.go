@@ -1,0 +1,97 @@
+//go:build unix
+
+package processtest
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/poll"
+)
+
+// demands has the arguments that take all of a key and of a pool, by the name of their queue.
+var demands = map[string]string{"k": "k", "gpu/{0..2}": "--any gpu/{0..2} --take 3"}
+
+// enqueue starts a shell's command line, and waits until it has the given place in a queue.
+func (s *shell) enqueue(queue string, place int, line string) *exec.Cmd {
+	s.t.Helper()
+	cmd := s.inShell("sh", "exec $caddylock "+line)
+	if err := cmd.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	poll.Until(s.t, "the command waits", func() bool {
+		status, _ := s.want(0, "query", queue, "--json")
+		return strings.Contains(status, fmt.Sprintf(`"waiters":%d`, place))
+	})
+	return cmd
+}
+
+// block holds a key of each of the demands, until the result is called.
+func (s *shell) block() (release func()) {
+	s.t.Helper()
+	printed, _ := s.want(0, "acquire", "k", "--and", "gpu/1", "--lease", "1h", "--name", "repair")
+	tokens := strings.Fields(printed)
+	return func() {
+		s.want(0, "release", "k", tokens[0])
+		s.want(0, "release", "gpu/1", tokens[1])
+	}
+}
+
+func TestProcessMaxQueueLetsOneWaitAndSkipsTheRest(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	for queue, demand := range demands {
+		s.match(0, "run "+demand+" --max-queue 0 -- echo ran", "ran")
+		release := s.block()
+		s.match(cli.ExitTimeout, "acquire "+demand+" --max-queue 0", ".*its queue is full.*")
+
+		waiter := s.enqueue(queue, 1, "run "+demand+" --max-queue 1 -- true")
+		_, stderr := s.want(cli.ExitTimeout, strings.Fields("run "+demand+" --max-queue 1 -- true")...)
+		wantParts(t, stderr, fmt.Sprintf("%q", queue), "--max-queue 1")
+		s.match(0, "run "+demand+" --max-queue 1 --quiet --conflict-exit-code 0 -- echo ran", "")
+
+		release()
+		s.wantExit(waiter, 0)
+	}
+
+	s.match(cli.ExitUsage, "acquire k --max-queue -1", ".*expected a number from 0.*")
+	s.match(cli.ExitUsage, "acquire k --max-queue 1 --try", ".*contradict.*")
+}
+
+func TestProcessQueuedJobsRunInOrderAfterALongStop(t *testing.T) {
+	s := newShell(t)
+	server := s.serve()
+	release := s.block()
+	jobs := effort.Of(3, 40)
+
+	var runs []*exec.Cmd
+	var order string
+	for place := 1; place <= jobs; place++ {
+		for queue, demand := range demands {
+			runs = append(runs, s.enqueue(queue, place, fmt.Sprintf("run %s -- echo %d >>order-%.1s 2>>log", demand, place, queue)))
+		}
+		order += fmt.Sprintln(place)
+	}
+	impatient := s.enqueue("k", jobs+1, "acquire k --unavailable-after 7s") // That is longer than the default.
+
+	server.Stop()
+	s.wantExit(impatient, cli.ExitUnavailable)
+	notices := func() int { return strings.Count(s.read("log"), "no lock server available") }
+	poll.Until(t, "all jobs have reported the outage", func() bool { return notices() >= len(runs) })
+
+	s.serve()
+	release()
+	for _, run := range runs {
+		s.wantExit(run, 0)
+	}
+	if ofKey, ofPool := s.read("order-k"), s.read("order-g"); ofKey != order || ofPool != order {
+		t.Errorf("the key's jobs ran as %q and the pool's as %q, want %q", ofKey, ofPool, order)
+	}
+	if got := notices(); got != len(runs) {
+		t.Errorf("%d jobs reported the outage %d times", len(runs), got)
+	}
+}
