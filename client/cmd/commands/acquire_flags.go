@@ -94,13 +94,13 @@ func isName(name string) bool {
 }
 
 // keys returns the keys from the arguments first, and then the keys from --and or --or.
-func (f *acquireFlags) keys(args []string) ([]string, error) {
+func (f *acquireFlags) keys(args []string, warn func(string)) ([]string, error) {
 	first, err := cli.OneKey(args)
 	switch {
 	case err != nil && !f.anyOf:
 		return nil, err
 	case f.isPool():
-		return f.members(args)
+		return f.members(args, warn)
 	}
 
 	keys := []string{first}

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
@@ -31,7 +32,7 @@ func (f *acquireFlags) checkPool() error {
 }
 
 // members returns the keys of a pool, from the arguments and --or.
-func (f *acquireFlags) members(args []string) (keys []string, err error) {
+func (f *acquireFlags) members(args []string, warn func(string)) (keys []string, err error) {
 	for _, arg := range slices.Concat(args, f.or) {
 		words := []string{arg}
 		if f.anyOf {
@@ -50,11 +51,18 @@ func (f *acquireFlags) members(args []string) (keys []string, err error) {
 		}
 	}
 
+	if i := slices.IndexFunc(keys, nearRange.MatchString); f.anyOf && i >= 0 {
+		meant := nearRange.ReplaceAllString(keys[i], "{$1..$2}")
+		warn(fmt.Sprintf("warning: %q is one key; for a range, write %q", keys[i], meant))
+	}
 	if err := wire.CheckPool(wire.MembersOf(keys, 0), f.take); err != nil {
 		return nil, cli.UsageErrorf("%w", err)
 	}
 	return keys, nil
 }
+
+// nearRange matches what other tools take for a range, such as {0-3}, {0:3} or [0-3].
+var nearRange = regexp.MustCompile(`[{\[](\d+)(?:-|:|\.\.)(\d+)[}\]]`)
 
 // describeDemand returns a phrase such as `2 of "gpu/{0..3}"`.
 func (f *acquireFlags) describeDemand(pool string) string {

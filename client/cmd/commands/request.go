@@ -35,7 +35,7 @@ func newRequest(f *acquireFlags, c *connection, args []string) (*request, error)
 	if err := f.check(); err != nil {
 		return nil, err
 	}
-	keys, err := f.keys(args)
+	keys, err := f.keys(args, c.sys.PrintStderr)
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,7 @@ is released once the command and its processes have exited. Signals are forwarde
 
 The command gets the key in LOCK_KEY and the fencing token in LOCK_TOKEN. The keys
 of --and or --take follow in LOCK_KEY_2 and LOCK_TOKEN_2, LOCK_KEY_3 and so on.
+LOCK_KEYS lists all keys, with spaces between them.
 LOCK_ACCESS_TOKEN and LOCK_SECRET are removed from its environment, unless you pass
 --pass-secrets.
 

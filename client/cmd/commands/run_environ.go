@@ -6,13 +6,14 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 // withLocks sets LOCK_KEY and LOCK_TOKEN for the first lock, LOCK_KEY_2 and LOCK_TOKEN_2 for the
 // second, and so on. It removes all pairs of an enclosing wrapper, which may have had more keys.
 func withLocks(environ []string, locks []*client.Lock) []string {
-	environ = slices.Clone(environ)
+	environ = withKeyList(environ, locks)
 	for i := 0; ; i++ {
 		key, token := lockVariables(i)
 		if i >= len(locks) && !slices.ContainsFunc(environ, sets(token)) {
@@ -24,6 +25,17 @@ func withLocks(environ []string, locks []*client.Lock) []string {
 			environ = append(environ, key+"="+locks[i].Key(), token+"="+wire.FormatToken(locks[i].Token()))
 		}
 	}
+}
+
+// withKeyList returns a copy of environ in which LOCK_KEYS has one word for each key.
+func withKeyList(environ []string, locks []*client.Lock) []string {
+	const variable = "LOCK_KEYS"
+	var words []string
+	for _, lock := range locks {
+		words = append(words, cli.QuoteKey(lock.Key()))
+	}
+	environ = slices.DeleteFunc(slices.Clone(environ), sets(variable))
+	return append(environ, variable+"="+strings.Join(words, " "))
 }
 
 // lockVariables returns the names of the variables for the lock at index i.

@@ -49,3 +49,24 @@ func TestProcessBadPoolIsAUsageError(t *testing.T) {
 		wantParts(t, stderr, want)
 	}
 }
+
+func TestProcessOneVariableListsTheKeysOfTheNearestRun(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	stdout, _ := s.want(0, "run", "outer", "--", "sh", "-c", `$caddylock run --any 'gpu/{0..1}' 'a b' --take 3 -- printenv LOCK_KEYS`)
+	if want := `gpu/0 gpu/1 "a\x20b"` + "\n"; stdout != want {
+		t.Errorf("got %q, want %q", stdout, want)
+	}
+}
+
+func TestProcessMisspelledRangeCausesAWarning(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	for _, key := range []string{"gpu/{0-3}", "gpu/[0-3]", "gpu/{0:3}"} {
+		stdout, stderr := s.want(0, "run", "--any", key, "--", "printenv", "LOCK_KEY")
+		wantParts(t, stdout, key)
+		wantParts(t, stderr, "warning", `write "gpu/{0..3}"`)
+	}
+	s.match(0, "run gpu/{0-3} -- echo ran", "ran")
+	s.match(0, "run --any {tenant}/{0..3} -- echo ran", "ran")
+}
