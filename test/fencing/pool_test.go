@@ -17,6 +17,7 @@ import (
 )
 
 // Four workers of two runs share the three databases that are in service, so one has to wait.
+// The runs have different roles, which are no superusers, and a third role has left a database behind.
 func TestPytestExampleGivesEachWorkerOfTwoRunsItsOwnPostgresDatabase(t *testing.T) {
 	postgres, dir := startPostgres(t), t.TempDir()
 	copyInto(t, dir, "../../docs/examples/conftest.py")
@@ -31,10 +32,12 @@ func TestPytestExampleGivesEachWorkerOfTwoRunsItsOwnPostgresDatabase(t *testing.
 		must(t, err)
 	}
 
+	execute(t, postgres.db, "CREATE DATABASE test_0")
 	var runs sync.WaitGroup
 	t.Cleanup(runs.Wait)
-	for range 2 {
-		run := pytestCommand(t, dir, addr, postgres.addr)
+	for _, role := range []string{"alice", "bob"} {
+		execute(t, postgres.db, "CREATE ROLE "+role+" LOGIN CREATEDB")
+		run := pytestCommand(t, dir, addr, postgres.addr, role)
 		runs.Go(func() {
 			if output, err := run.CombinedOutput(); err != nil {
 				t.Errorf("pytest: %v\n%s", err, output)
@@ -43,7 +46,7 @@ func TestPytestExampleGivesEachWorkerOfTwoRunsItsOwnPostgresDatabase(t *testing.
 	}
 
 	uses := func() int {
-		files, err := filepath.Glob(filepath.Join(dir, "test_[012].*.used"))
+		files, err := filepath.Glob(filepath.Join(dir, "test_[012]_*.used"))
 		must(t, err)
 		return len(files)
 	}
@@ -62,7 +65,7 @@ func TestPytestExampleGivesEachWorkerOfTwoRunsItsOwnPostgresDatabase(t *testing.
 	}
 }
 
-func pytestCommand(t *testing.T, dir, locks, postgres string) *exec.Cmd {
+func pytestCommand(t *testing.T, dir, locks, postgres, role string) *exec.Cmd {
 	here, err := os.Getwd()
 	must(t, err)
 	host, port, err := net.SplitHostPort(postgres)
@@ -72,7 +75,7 @@ func pytestCommand(t *testing.T, dir, locks, postgres string) *exec.Cmd {
 	run.Dir = dir
 	run.Env = []string{
 		"PYTHONPATH=" + here + "/../../client/python/src", "TMPDIR=" + t.TempDir(),
-		"LOCK_ADDR=" + locks, "PGHOST=" + host, "PGPORT=" + port, "PGUSER=test",
+		"LOCK_ADDR=" + locks, "PGHOST=" + host, "PGPORT=" + port, "PGUSER=" + role,
 	}
 	return run
 }
