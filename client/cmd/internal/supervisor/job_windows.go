@@ -1,32 +1,97 @@
 package supervisor
 
 import (
+	"encoding/binary"
 	"os"
+	"syscall"
+
+	"golang.org/x/sys/windows"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
-// job is a running command. Windows has no Unix-style process groups, so child processes are not
-// tracked, Ctrl+C reaches the command through the console, and terminating means killing.
+// killedCode is the exit code of a killed process, as with [os.Process.Kill].
+const killedCode = 1
+
+// job is a running command and its descendants. Ctrl+C reaches them through the console, and terminating
+// means killing. Windows cannot tell a leftover from a daemon such as Gradle's, so both outlive a command
+// that ends by itself.
 type job struct {
-	process *os.Process
+	// object is the Job Object that contains the command and its descendants.
+	object  windows.Handle
 	stopped chan struct{} // never receives a value
 	ended   chan struct{}
 	state   *os.ProcessState
 }
 
+// startJob starts the command suspended, so that it is in the Job Object before it can start a child.
 func startJob(path string, argv, environ []string, files []*os.File) (*job, error) {
-	process, err := os.StartProcess(path, argv, &os.ProcAttr{Env: environ, Files: files})
+	object, err := windows.CreateJobObject(nil, nil)
 	if err != nil {
 		return nil, err
 	}
-	j := &job{process: process, ended: make(chan struct{})}
+	j := &job{object: object, ended: make(chan struct{})}
+
+	suspended := &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED}
+	process, err := os.StartProcess(path, argv, &os.ProcAttr{Env: environ, Files: files, Sys: suspended})
+	if err != nil {
+		j.disown()
+		return nil, err
+	}
+	if err := j.adopt(uint32(process.Pid)); err != nil {
+		_ = process.Kill()
+		j.disown()
+		return nil, err
+	}
+
 	go func() {
 		defer close(j.ended)
 		j.state, _ = process.Wait()
 	}()
 	return j, nil
 }
+
+// adopt puts a suspended process into the Job Object, and lets it run.
+func (j *job) adopt(pid uint32) error {
+	process, err := windows.OpenProcess(windows.PROCESS_SET_QUOTA|windows.PROCESS_TERMINATE, false, pid)
+	if err != nil {
+		return err
+	}
+	defer closeHandle(process)
+	if err := windows.AssignProcessToJobObject(j.object, process); err != nil {
+		return err
+	}
+
+	thread, err := openFirstThread(pid)
+	if err != nil {
+		return err
+	}
+	defer closeHandle(thread)
+	_, err = windows.ResumeThread(thread)
+	return err
+}
+
+// openFirstThread finds the thread of a new process, because [os.StartProcess] closes its handle.
+func openFirstThread(pid uint32) (windows.Handle, error) {
+	threads, err := windows.CreateToolhelp32Snapshot(windows.TH32CS_SNAPTHREAD, 0)
+	if err != nil {
+		return 0, err
+	}
+	defer closeHandle(threads)
+
+	var entry windows.ThreadEntry32
+	entry.Size = uint32(binary.Size(entry))
+	err = windows.Thread32First(threads, &entry)
+	for err == nil && entry.OwnerProcessID != pid {
+		err = windows.Thread32Next(threads, &entry)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return windows.OpenThread(windows.THREAD_SUSPEND_RESUME, false, entry.ThreadID)
+}
+
+func closeHandle(handle windows.Handle) { _ = windows.CloseHandle(handle) }
 
 func (j *job) code() int {
 	if j.state == nil {
@@ -40,7 +105,7 @@ func (j *job) signal(os.Signal) {}
 
 func (j *job) terminate() { j.kill() }
 
-func (j *job) kill() { _ = j.process.Kill() }
+func (j *job) kill() { _ = windows.TerminateJobObject(j.object, killedCode) }
 
 func (j *job) alive() bool { return false }
 
@@ -48,7 +113,7 @@ func (j *job) onExit() {}
 
 func (j *job) spareDaemons() {}
 
-func (j *job) disown() {}
+func (j *job) disown() { closeHandle(j.object) }
 
 func (j *job) propagateInterrupt() {}
 
