@@ -18,7 +18,7 @@ const (
 	noticeInLog = 5 * time.Second
 	// noticeInterval is how often a command then looks for a new reason to wait.
 	noticeInterval = time.Second
-	// noticeLookupTimeout is how long a notice waits for the name of the holder.
+	// noticeLookupTimeout is how long a notice waits for a server's answer.
 	noticeLookupTimeout = 2 * time.Second
 )
 
@@ -74,18 +74,28 @@ func (r *request) printNotices(ctx context.Context, locks *client.Client) {
 func (r *request) describeWait(ctx context.Context, locks *client.Client, key string) (notice string, answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, noticeLookupTimeout)
 	defer cancel()
-	holder, err := locks.Blocker(ctx, key, r.flags.options()...)
+	waiting, err := locks.Waiting(ctx, key)
 	unavailable, isOutage := errors.AsType[*client.UnavailableError](err)
 
 	switch {
-	case r.flags.isPool() && (err == nil || !isOutage && errors.Is(err, client.ErrRefused)):
-		return "waiting for " + r.flags.describeDemand(key), true
-	case holder.Holders > 0:
-		return fmt.Sprintf("waiting for %q, which is %s", key, holder), true
+	case waiting.Place > 0:
+		return "waiting for " + waiting.Description, true
 	case isOutage:
 		return fmt.Sprintf("waiting for %q; %v", key, unavailable), false
-	case errors.Is(err, client.ErrRefused):
-		return fmt.Sprintf("waiting for %q", key), true
+	case errors.Is(err, errors.ErrUnsupported):
+		return "waiting for " + r.describeWithoutPlace(ctx, locks, key), true
 	}
 	return "", false
+}
+
+// describeWithoutPlace is for a server that cannot describe a waiter.
+func (r *request) describeWithoutPlace(ctx context.Context, locks *client.Client, key string) string {
+	if r.flags.isPool() {
+		return r.flags.describeDemand(key)
+	}
+	holder, err := locks.Blocker(ctx, key, r.flags.options()...)
+	if err != nil || holder.Holders == 0 {
+		return fmt.Sprintf("%q", key)
+	}
+	return fmt.Sprintf("%q, which is %s", key, holder)
 }

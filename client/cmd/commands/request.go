@@ -105,6 +105,9 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 	if refused, ok := errors.AsType[*client.RefusedError](err); ok && refused.Code == client.CodeQueueFull {
 		return nil, r.flags.queueFull(refused.Key)
 	}
+	if errors.Is(err, client.ErrRemoved) {
+		return nil, cli.ExitErrorf(cli.ExitRefused, "%v", err) // As text, because no hint about denials applies.
+	}
 	if hint := r.flags.refusalHint(err, r.connection.sys.Name); hint != "" {
 		return nil, fmt.Errorf("%w; %s", err, hint)
 	}

@@ -19,7 +19,7 @@ func newShellWithHolder(t *testing.T) *shell {
 func TestProcessWaitingNoticeNamesHolderOnTerminal(t *testing.T) {
 	t.Parallel()
 	for flag, want := range map[string]string{
-		"--and=a": `^caddylock run: waiting for "b", which is held by backup on .*\n.*timed out.*\n$`,
+		"--and=a": `^caddylock run: waiting for b, place 1 of 1: held by "backup@.*\n.*timed out.*\n$`,
 		"--quiet": `^$`,
 	} {
 		t.Run(flag, func(t *testing.T) {
@@ -43,7 +43,7 @@ func TestProcessWaitingNoticeNamesHolderOnTerminal(t *testing.T) {
 func TestProcessLongWaitNamesHolderInLog(t *testing.T) {
 	s := newShellWithHolder(t)
 	run := s.start("run b -- true")
-	s.awaitLog(`waiting for "b", which is held by backup on `)
+	s.awaitLog(`waiting for b, place 1 of 1: held by "backup@`)
 	_ = run.Process.Signal(syscall.SIGTERM)
 	s.wantExit(run, 128+int(syscall.SIGTERM))
 }

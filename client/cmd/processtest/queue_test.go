@@ -5,9 +5,11 @@ package processtest
 import (
 	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
@@ -23,9 +25,15 @@ func (s *shell) enqueue(queue string, place int, line string) *exec.Cmd {
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}
+
+	locks, err := client.New([]string{s.addr})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer locks.Close(s.t.Context())
 	poll.Until(s.t, "the command waits", func() bool {
-		status, _ := s.want(0, "query", queue, "--json")
-		return strings.Contains(status, fmt.Sprintf(`"waiters":%d`, place))
+		status, err := locks.Query(s.t.Context(), queue)
+		return err == nil && status.Waiters == place
 	})
 	return cmd
 }
@@ -93,5 +101,23 @@ func TestProcessQueuedJobsRunInOrderAfterALongStop(t *testing.T) {
 	}
 	if got := notices(); got != len(runs) {
 		t.Errorf("%d jobs reported the outage %d times", len(runs), got)
+	}
+}
+
+func TestProcessRunNamesItsPlaceAndEndsWhenRemoved(t *testing.T) {
+	o := newOperator(t)
+	o.block()
+	const pool = "gpu/{0..2}"
+	big := o.enqueue(pool, 1, "run "+demands[pool]+" --name big --quiet --max-queue 9 --conflict-exit-code 0 -- true 2>big")
+	id := regexp.MustCompile(`\b[0-9a-f]{12}\b`).FindString(o.expectAdmin(0, "show "+pool))
+
+	small := o.enqueue(pool, 2, "run --any "+pool+" -v -- true 2>small")
+	poll.Until(t, "the job has named its place", func() bool { return strings.Contains(o.read("small"), `place 2 of 2: behind "big@`) })
+
+	o.expectAdmin(0, "remove-waiter "+pool+" "+id)
+	o.wantExit(big, cli.ExitRefused)
+	o.wantExit(small, 0)
+	if got := o.read("big"); !strings.Contains(got, "an operator has removed") || strings.Contains(got, "--shared") {
+		t.Errorf("got %q, want the removal without a hint about rights", got)
 	}
 }
