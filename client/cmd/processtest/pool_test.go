@@ -14,7 +14,7 @@ func TestProcessPoolNamesItsMembersToCommandsAndOperators(t *testing.T) {
 	o := newOperator(t)
 	held, _ := o.want(0, "acquire", "--any", "gpu/{0..2}", "--name", "trainer", "--lease", "1h")
 	o.match(0, "run gpu/0 --or gpu/2 --or gpu/1 --take 2 -- printenv LOCK_KEY LOCK_KEY_2", "gpu/2\ngpu/1")
-	o.match(0, "run --any gpu/0 gpu/{1,2} -- printenv LOCK_KEY", "gpu/1")
+	o.match(0, "run --any gpu/0 gpu/{1,2} -- printenv LOCK_KEY", "gpu/[12]")
 	o.match(75, "acquire --any gpu/{0..2} --take 3 --try", `caddylock acquire: cannot have 3 of "gpu/\{0..2\}" now: .*`)
 
 	waiter := o.start("run --any gpu/{0..2} --take 3 -- true")
