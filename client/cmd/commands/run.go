@@ -42,8 +42,8 @@ and are then terminated in the same way. Each process gets one TERM.
 The command survives an outage of two thirds of --lease. In a longer one it is
 terminated before the lease ends, with at most a quarter of the lease as its grace.
 
-If this process is killed, the lock expires with its lease, and the command's
-process group is killed too. A command that is paused for longer than the lease
+If this process is killed, the lock expires with its lease. Except on Windows, the
+command's group is killed too. A command that is paused for longer than the lease
 can still write briefly when it resumes. To prevent that, make the protected
 resource check LOCK_TOKEN and reject smaller tokens.
 
