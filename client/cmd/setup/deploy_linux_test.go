@@ -45,3 +45,13 @@ func TestDeployPassesNodesThatFailAndNamesThem(t *testing.T) {
 		t.Errorf("the secrets remain in %s", left)
 	}
 }
+
+func TestDeployDoesNotOpenAnEarlierSiteToEveryLogin(t *testing.T) {
+	fakeMachines(t)
+	d := newEarlierDesk(t)
+	d.edit("\toperator admin {\n\t\tuser admin\n\t\tallow force_release *\n\t\tallow handoff\n\t}\n", "")
+	d.run("deploy", cli.ExitOther, "would get all rights")
+
+	d.edit("access {\n", "access {\noperator nobody\n")
+	d.run("deploy", cli.ExitUnavailable, "0 of 2 nodes")
+}
