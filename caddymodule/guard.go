@@ -19,6 +19,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/internal/arrivals"
 	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/internal/neterr"
 )
 
 func init() {
@@ -149,12 +150,12 @@ func (g *Guard) logFailure(cx *layer4.Connection, s *admission.Slot, err error) 
 
 // isDisconnect reports whether err means that the client has disconnected.
 func isDisconnect(err error) bool {
-	for _, gone := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE} {
+	for _, gone := range []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.EPIPE} {
 		if errors.Is(err, gone) {
 			return true
 		}
 	}
-	return false
+	return neterr.IsReset(err)
 }
 
 // UnmarshalCaddyfile sets up the Guard from Caddyfile tokens. Syntax:

@@ -8,9 +8,9 @@ import (
 	"io"
 	"net"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/neterr"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -141,5 +141,5 @@ func explainExpiry(err error, config *tls.Config) error {
 }
 
 func closedByServer(err error) bool {
-	return errors.Is(err, errServerClosed) || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
+	return errors.Is(err, errServerClosed) || errors.Is(err, io.EOF) || neterr.IsReset(err)
 }

@@ -4,10 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
-	"syscall"
 	"time"
 
 	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/internal/neterr"
 )
 
 // dialler is the goroutine that dials one peer whenever there is no link to it. It also serves the
@@ -245,7 +246,7 @@ func (d *dialler) connectionFailed(cfg *Config, err error) {
 	case isTLSRejection(err):
 		d.links.log.peer(cfg.Log, d.slot.addr, unreachable, zap.Error(err))
 		d.failed(Rejected, err)
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case neterr.IsRefused(err):
 		d.logOutage(cfg, err)
 		d.failed(Refused, err)
 	default:

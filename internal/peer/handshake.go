@@ -9,6 +9,8 @@ import (
 	"net"
 	"slices"
 	"syscall"
+
+	"github.com/caddylock/caddylock/internal/neterr"
 )
 
 // Reasons why a new link cannot replace the registered one.
@@ -49,7 +51,7 @@ func (hs *handshake) dial(addr string, beginProof func() error) (incarnation str
 	}.String(), hs.relay)
 	// After a reset, the read can still find the TLS alert with which the peer closed the connection.
 	err = hs.send(helloLine)
-	if err != nil && !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {
+	if err != nil && !neterr.IsReset(err) && !errors.Is(err, syscall.EPIPE) {
 		return "", fmt.Errorf("greeting the peer: %w", err)
 	}
 	answerLine, err := readLine(hs.in)

@@ -9,8 +9,8 @@ import (
 	"io"
 	"net"
 	"strings"
-	"syscall"
 
+	"github.com/caddylock/caddylock/internal/neterr"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -95,4 +95,4 @@ func answersPing(conn net.Conn) bool {
 	return err == nil && wire.ParseReply([]byte(line), new(wire.Reply)) == nil
 }
 
-func hungUp(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) }
+func hungUp(err error) bool { return errors.Is(err, io.EOF) || neterr.IsReset(err) }

@@ -27,8 +27,8 @@ var dependencies = map[string][]string{
 	"lockcore":                     nil,
 	"lockcore/wire":                nil,
 	"lockcore/wire/input":          nil,
-	"client":                       {"client/internal", "lockcore/wire"},
-	"client/election":              {"client", "lockcore/wire"},
+	"client":                       {"client/internal", "internal/neterr", "lockcore/wire"},
+	"client/election":              {"client", "internal/neterr", "lockcore/wire"},
 	"client/locktest":              append([]string{"client"}, server...),
 	"client/fence":                 nil,
 	"replication":                  server,
@@ -36,6 +36,7 @@ var dependencies = map[string][]string{
 	"replication/access":           nil,
 	"internal/adminapi":            nil,
 	"internal/health":              {"internal/adminapi", "lockcore/wire"},
+	"internal/neterr":              nil,
 	"internal/arrivals":            nil,
 	"replication/journal":          nil,
 	"replication/revocation":       nil,
@@ -44,18 +45,18 @@ var dependencies = map[string][]string{
 	"replication/role":             {"lockcore", "replication/internal/oplog"},
 	"internal/eventloop":           {"golang.org/x/sys"},
 	"internal/peer": {
-		"lockcore/wire", "internal/arrivals", "internal/eventloop", "internal/logline",
+		"lockcore/wire", "internal/arrivals", "internal/eventloop", "internal/logline", "internal/neterr",
 		"go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
 	},
 	"client/cmd/caddylock": {
 		"client", "lockcore/wire", "internal/adminapi", "internal/health", "internal/keypattern", "internal/load", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
-		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/typo", "internal/version", "golang.org/x/text",
+		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/neterr", "internal/typo", "internal/version", "golang.org/x/text",
 		"packaging", "golang.org/x/crypto/bcrypt", "golang.org/x/crypto/blowfish",
 	},
 	"caddymodule/api":            append([]string{"internal/adminapi", "golang.org/x/text"}, server...),
 	"caddymodule/internal/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
-	"internal/load":              {"client", "lockcore/wire", "internal/eventloop", "golang.org/x/sys"},
+	"internal/load":              {"client", "internal/neterr", "lockcore/wire", "internal/eventloop", "golang.org/x/sys"},
 }
 
 func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {
