@@ -134,7 +134,7 @@ func (f *forceRelease) explainPool(ctx context.Context, key string, err error) e
 	}
 
 	screen := newScreen(f.sys)
-	_, _ = f.sys.Stderr.WriteString(screen.describePool(pool))
+	_ = screen.print(screen.describePool(pool)) // The refusal matters more than a failure to print.
 	return cli.ExitErrorf(cli.ExitNotHeld, "%q is a pool, so nothing was changed; force-release one of its members, or see '%s remove-waiter'", key, screen.program)
 }
 

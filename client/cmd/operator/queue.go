@@ -55,12 +55,12 @@ func (s *screen) queueTable(queue []adminapi.Waiter, waiters int, heldShared boo
 }
 
 // blockerLines has a line for each blocker, with the turns that it blocks. As a column it would repeat
-// itself, and not fit a terminal.
+// itself, and not fit a terminal. It leaves out the holders of a key, which stand above the queue.
 func blockerLines(queue []adminapi.Waiter) string {
 	var reasons []string
 	places := make(map[string][]int)
 	for _, w := range queue {
-		if w.BlockedBy == nil {
+		if w.BlockedBy == nil || (w.BlockedBy.Reason == adminapi.BlockedByHolder && !w.IsForPool()) {
 			continue
 		}
 		reason := w.BlockedBy.Text
