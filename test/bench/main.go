@@ -47,6 +47,7 @@ var sections = []section{
 	{"http", "all docs", (*suite).http},
 	{"overload", "all docs", (*suite).overload},
 	{"fleet", "all docs", (*suite).fleet},
+	{"distant", "all docs", (*suite).distant},
 	{"cores", "all", (*suite).cores},
 	{"growth", "all docs", (*suite).growth},
 	{"neighbours", "all", (*suite).neighbours},

@@ -3,77 +3,138 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/caddylock/caddylock/internal/load"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 const (
-	// overloadCallers is six times the slots, so that callers always wait.
-	overloadCallers = 24
+	// Callers are three times the slots and at least minCallers, so that some always wait.
+	callersPerSlot, minCallers = 3, 24
+	// distantRoundTrip is the round trip to a distant lock server.
+	distantRoundTrip = 20 * time.Millisecond
 	// overloadSlices is the length of a turn in slices, because one answer can take a whole slice.
 	overloadSlices = 15
 	overloadBody   = `{"model": "m", "messages": [{"role": "user", "content": "Hi"}]}`
 )
 
-// An overloadCase is one comparison of the directive lock with HAProxy.
-type overloadCase struct {
-	// heading describes the back ends, and name the proxies.
-	heading, name string
-	backEnds      func() *backEnds
-	proxies       int
-	// directives returns the body of each proxy's site.
-	directives func(upstreams string) string
+// An overloadRow is one way to put the directive lock before the back ends.
+type overloadRow struct {
+	name        string
+	proxies     int
+	perUpstream bool
+	// roundTrip is added to the way to the lock server. Without it, a single proxy is its own lock server.
+	roundTrip time.Duration
 }
 
 // overload measures how busy one proxy keeps a back end.
 func (s *suite) overload() {
 	const ms = time.Millisecond
-	s.compareWithHAProxy(overloadCase{
-		heading:    "one back end with four slots, answers of 50 to 150 ms",
-		name:       "one proxy, `limit 4`",
-		backEnds:   func() *backEnds { return startBackEnds(1, 4, 50*ms, 130*ms, 100*ms, 70*ms, 150*ms) },
-		proxies:    1,
-		directives: func(upstreams string) string { return "lock gpu {\nlimit 4\n}\nreverse_proxy " + upstreams },
-	})
+	s.compareWithHAProxy("one back end with four slots, answers of 50 to 150 ms",
+		startBackEnds(1, 4, 50*ms, 130*ms, 100*ms, 70*ms, 150*ms),
+		overloadRow{name: "one proxy, `limit 4`", proxies: 1})
 }
 
 // fleet measures how several proxies spread requests over the free back ends.
 func (s *suite) fleet() {
-	const (
-		ms         = time.Millisecond
-		directives = "lock gpu {\nper_upstream\nservers %s\n}\nreverse_proxy %s {\nlb_policy lock\n}"
-	)
-	locks, err := s.start(lockServer(""))
-	if err != nil {
-		s.fail("the lock server", "fleet", err)
-		return
-	}
-	s.compareWithHAProxy(overloadCase{
-		heading:    "four back ends with one slot, answers of 20 to 400 ms",
-		name:       "three proxies, `per_upstream`",
-		backEnds:   func() *backEnds { return startBackEnds(4, 1, 20*ms, 400*ms, 50*ms, 30*ms, 200*ms, 40*ms, 100*ms) },
-		proxies:    3,
-		directives: func(upstreams string) string { return fmt.Sprintf(directives, locks.addrs[0], upstreams) },
-	})
+	const ms = time.Millisecond
+	s.compareWithHAProxy("four back ends with one slot, answers of 20 to 400 ms",
+		startBackEnds(4, 1, 20*ms, 400*ms, 50*ms, 30*ms, 200*ms, 40*ms, 100*ms),
+		overloadRow{name: "three proxies, `per_upstream`", proxies: 3, perUpstream: true})
 }
 
-func (s *suite) compareWithHAProxy(c overloadCase) {
-	ourBackEnds, theirBackEnds := c.backEnds(), c.backEnds()
-	defer ourBackEnds.close()
-	defer theirBackEnds.close()
+// distant measures a large limit, whose handovers overlap, also with a distant lock server.
+func (s *suite) distant() {
+	s.compareWithHAProxy("one back end with 64 slots, answers of 0.5 s",
+		startBackEnds(1, 64, 500*time.Millisecond),
+		overloadRow{name: "one proxy, `limit 64`", proxies: 1},
+		overloadRow{name: "one proxy, distant server", proxies: 1, roundTrip: distantRoundTrip},
+		overloadRow{name: "three proxies, distant server", proxies: 3, roundTrip: distantRoundTrip},
+		overloadRow{name: "three proxies, distant server, `per_upstream`", proxies: 3, perUpstream: true, roundTrip: distantRoundTrip})
+}
 
-	ours := s.overloadEntrant(site(c.name, c.directives(strings.Join(ourBackEnds.addrs(), " "))), c.proxies, ourBackEnds)
-	theirs := s.overloadEntrant(haproxyBefore(theirBackEnds), 1, theirBackEnds)
-	s.alternate(c.heading, ours, theirs)
+// proxyFor returns the proxy of a row, and starts its lock server. before selects the program of -against for both.
+func (s *suite) proxyFor(row overloadRow, b *backEnds, before bool) (setup, error) {
+	options, policy := fmt.Sprint("limit ", b.limit), ""
+	if row.perUpstream {
+		options, policy = options+"\nper_upstream", "lb_policy lock"
+	}
 
+	if row.proxies > 1 || row.roundTrip > 0 {
+		locks, err := s.start(setup{product: caddylock, before: before})
+		if err != nil {
+			return setup{}, err
+		}
+		addr, err := locks.addrWithDelay(row.roundTrip)
+		if err != nil {
+			return setup{}, err
+		}
+		options += "\nservers " + addr
+	}
+
+	proxy := site(row.name, fmt.Sprintf("lock gpu {\n%s\n}\nreverse_proxy %s {\n%s\n}", options, strings.Join(b.addrs(), " "), policy))
+	proxy.before = before
+	return proxy, nil
+}
+
+// addrWithDelay returns an address at which the service is roundTrip away.
+func (v *service) addrWithDelay(roundTrip time.Duration) (string, error) {
+	if roundTrip == 0 {
+		return v.addrs[0], nil
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", err
+	}
+	v.closeLater(listener.Close)
+
+	go func() {
+		for {
+			near, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			far, err := net.Dial("tcp", v.addrs[0])
+			if err != nil {
+				_ = near.Close()
+				continue
+			}
+			go nodetest.Relay(near, far, roundTrip)
+		}
+	}()
+	return listener.Addr().String(), nil
+}
+
+// compareWithHAProxy lets the rows and HAProxy take turns before the same back ends.
+func (s *suite) compareWithHAProxy(heading string, b *backEnds, rows ...overloadRow) {
+	defer b.close()
+	var entrants []*entrant
+	for _, row := range rows {
+		e := s.overloadEntrant(row.name, row.proxies, b, func() (setup, error) { return s.proxyFor(row, b, false) })
+		if s.before != "" {
+			e.before = s.overloadEntrant(row.name+" of "+s.against, row.proxies, b, func() (setup, error) { return s.proxyFor(row, b, true) })
+		}
+		entrants = append(entrants, e)
+	}
+	peer := haproxyBefore(b)
+	ours, theirs := entrants[0], s.overloadEntrant(peer.name, 1, b, func() (setup, error) { return peer, nil })
+	entrants = slices.Insert(entrants, 1, theirs)
+	s.alternate(heading, entrants...)
+
+	var shown []*entrant
+	for _, e := range entrants {
+		shown = append(shown, e, e.before)
+	}
 	t := s.table("Back ends under overload", "", "requests per second", "ratio to HAProxy", string(busyPct), string(overLimit))
-	t.heading(c.heading)
-	for _, e := range []*entrant{ours, theirs} {
+	t.heading(heading)
+	for _, e := range shown {
 		if !e.measured() {
 			continue
 		}
@@ -81,24 +142,29 @@ func (s *suite) compareWithHAProxy(c overloadCase) {
 		for _, result := range e.samples {
 			excess += result[overLimit]
 		}
-		rate := boldIf(e.median(perSecond) > ours.median(perSecond), short(e.median(perSecond)))
+		rate := boldIf(e == theirs && e.median(perSecond) > ours.median(perSecond), short(e.median(perSecond)))
 		t.add(e.name, rate, short(ratio(e, theirs, perSecond)), short(e.median(busyPct)), short(excess))
-		if e == ours && excess > 0 {
-			s.fail(e.name, c.heading, fmt.Errorf("%.0f requests went to a back end at its limit", excess))
+		if e != theirs && excess > 0 {
+			s.fail(e.name, heading, fmt.Errorf("%.0f requests went to a back end at its limit", excess))
 		}
 	}
 }
 
 // overloadEntrant spreads the callers evenly over several copies of a proxy.
-func (s *suite) overloadEntrant(proxy setup, copies int, b *backEnds) *entrant {
-	return &entrant{name: proxy.name, rounds: s.fewRounds(), open: func() (turn, error) {
+func (s *suite) overloadEntrant(name string, copies int, b *backEnds, prepare func() (setup, error)) *entrant {
+	return &entrant{name: name, rounds: s.fewRounds(), open: func() (turn, error) {
+		proxy, err := prepare()
+		if err != nil {
+			return nil, err
+		}
+
 		var conns []*conn
 		for range copies {
 			v, err := s.start(proxy)
 			if err != nil {
 				return nil, err
 			}
-			for range overloadCallers / copies {
+			for range max(minCallers, callersPerSlot*b.slots()) / copies {
 				c, err := v.dial(v.httpAddr())
 				if err != nil {
 					return nil, err
