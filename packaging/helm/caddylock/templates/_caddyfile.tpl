@@ -20,6 +20,7 @@
 		import /etc/caddylock/live/peers
 		secret{{ range .Values.secret.keys }} {file./etc/caddylock/secret/{{ . }}}{{ end }}
 		{{- if $tls.enabled }}
+		certificate /etc/caddylock/tls/tls.crt /etc/caddylock/tls/tls.key
 		peer_tls {
 			trust_pool file /etc/caddylock/tls/ca.crt
 			{{- if ne $tls.clientAuth "none" }}
@@ -51,7 +52,6 @@
 				tls {
 					connection_policy {
 						default_sni {{ include "caddylock.host" . }}
-						fallback_sni {{ include "caddylock.host" . }}
 						{{- if ne $tls.clientAuth "none" }}
 						client_auth {
 							mode {{ $tls.clientAuth }}
@@ -66,14 +66,6 @@
 		}
 	}
 }
-{{- if $tls.enabled }}
-
-# This site makes Caddy load the certificate.
-https://{{ include "caddylock.host" . }}:7443 {
-	bind 127.0.0.1
-	tls /etc/caddylock/tls/tls.crt /etc/caddylock/tls/tls.key
-}
-{{- end }}
 {{- if .Values.metrics.enabled }}
 
 http://:{{ .Values.metrics.port }} {

@@ -63,8 +63,9 @@ spec:
             - name: LOCK_ADDR
               value: $(POD_NAME).{{ include "caddylock.domain" . }}:7301
             {{- if .Values.tls.enabled }}
+            # Every server answers to this name, so a command in a standby can follow a redirect.
             - name: LOCK_TLS_SERVER_NAME
-              value: $(POD_NAME).{{ include "caddylock.domain" . }}
+              value: {{ include "caddylock.host" . }}
             {{- include "caddylock.tlsEnv" . | nindent 12 }}
             {{- end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
@@ -92,7 +93,7 @@ spec:
               command: [caddylock, ping, --ready, --addr, "127.0.0.1:7301"]
             {{- $readiness := deepCopy .Values.probes.readiness }}
             {{- if semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version }}
-            # This Kubernetes ignores minReadySeconds when it updates parallel pods.
+            # Kubernetes up to 1.33 ignores minReadySeconds when it updates parallel pods.
             {{- $_ := set $readiness "initialDelaySeconds" (max .Values.minReadySeconds ($readiness.initialDelaySeconds | default 0)) }}
             {{- end }}
             {{- toYaml $readiness | nindent 12 }}

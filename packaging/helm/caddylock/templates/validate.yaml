@@ -87,7 +87,7 @@
 {{- end }}
 
 {{- with .Values.metrics }}
-  {{- if has (int .port) (list 7301 7443) }}
+  {{- if eq (int .port) 7301 }}
     {{- fail (printf "metrics.port is %v, which the server uses itself. Choose another port." .port) }}
   {{- else if and .podMonitor.enabled (not .enabled) }}
     {{- fail "The PodMonitor has no port to scrape. Set metrics.enabled=true." }}
