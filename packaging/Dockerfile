@@ -5,9 +5,11 @@
 #	docker build --file packaging/Dockerfile --tag caddylock:local .
 #	docker build --file packaging/Dockerfile --tag caddylock-client:local --target client .
 
-FROM golang:1 AS build-client
+# Go cross-compiles, and only these first two stages run programs. So --platform needs no emulator.
+FROM --platform=$BUILDPLATFORM golang:1 AS build-client
+ARG TARGETARCH
 # The base image sets GOTOOLCHAIN to "local", which would keep xcaddy.sh from fetching a newer Go.
-ENV GOTOOLCHAIN= CGO_ENABLED=0
+ENV GOTOOLCHAIN= CGO_ENABLED=0 GOARCH=$TARGETARCH
 WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
