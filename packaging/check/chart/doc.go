@@ -1,7 +1,5 @@
-// Package chart tests the Helm chart, the example CronJob and kubernetes.yaml. It needs no
-// Kubernetes cluster, and never contacts one.
+// Package chart tests what the Helm chart renders, the example CronJob and kubernetes.yaml. It needs
+// no Kubernetes cluster, and never contacts one. Package kubernetes runs these files.
 //
-// The tests run the helm that the variable HELM names, or else the one on the PATH. The tests named
-// TestProcess… run the rendered pods in Linux namespaces. They also need root, the program ip, and
-// the path of a built server in CADDYLOCK_BINARY.
+// The tests run the helm that the variable HELM names, or else the one on the PATH.
 package chart
