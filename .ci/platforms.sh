@@ -1,0 +1,124 @@
+# shellcheck shell=bash
+# The steps of .ci/release for other systems, for containers, and for publishing.
+
+sandbox=$PWD/packaging/check/sandbox
+images=${scratch:?}/images
+
+# compile_for TARGET selects the Go release and the flags of packaging/release.sh, so that all steps
+# share one compilation of each target.
+compile_for() {
+	GOTOOLCHAIN=go$(sed -n 's/^GO=//p' xcaddy.sh)
+	GOFLAGS="-trimpath -tags=$(sed -n 's/^TAGS=//p' packaging/release.sh)"
+	export GOTOOLCHAIN GOFLAGS CGO_ENABLED=0 GOOS=${1%/*} GOARCH=${1#*/}
+}
+
+# build_programs DIR builds both programs into DIR. It uses a copy, so ./caddy stays this machine's.
+build_programs() {
+	mkdir -p "$1"
+	git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$1"
+	"$1/xcaddy.sh"
+}
+
+# need_conda PACKAGE… puts programs from conda-forge on the step's PATH.
+need_conda() {
+	local prefix
+	prefix=$(mktemp -d -p "$scratch")/env
+	micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "$@"
+	PATH=$prefix/bin:$PATH
+}
+
+# can_isolate succeeds if this machine can run the scripts of packaging/check/sandbox.
+can_isolate() {
+	[ "$(id -u) $(uname -sm)" = '0 Linux x86_64' ] && command -v apt-get >/dev/null &&
+		unshare --net --mount --pid --cgroup --fork true
+}
+
+has_conda() { command -v micromamba >/dev/null; }
+
+# need_programs PROGRAM[:PACKAGE]… installs the missing programs, without what they recommend.
+need_programs() {
+	local pair missing=()
+	for pair; do command -v "${pair%:*}" >/dev/null || missing+=("${pair#*:}"); done
+	[ ${#missing[@]} = 0 ] || install_packages --no-install-recommends "${missing[@]}"
+}
+
+# build_images ARCH fills $images/ARCH, once for all steps of a run.
+build_images() {
+	[ ! -e "$images/$1/caddylock-client.tar" ] || return 0
+	need_programs buildah runc ip:iproute2 busybox:busybox-static
+	build_caddy
+	"$sandbox/images.sh" "$images/$1" "$1"
+}
+
+# test_in_sandbox SCRIPT PACKAGE FLAG… runs the tests of a package of packaging/check.
+test_in_sandbox() {
+	build_images amd64
+	go -C packaging/check test -count=1 -v -timeout 40m -exec "'$sandbox/$1' '$images/amd64'" "./$2" "${@:3}"
+}
+
+step_targets() {
+	local target targets
+	read -ra targets < <(sed -n 's/^TARGETS=(\(.*\))$/\1/p' packaging/release.sh)
+	for target in "${targets[@]}"; do
+		echo "-- $target"
+		compile_for "$target"
+		go vet ./...
+		go -C packaging/check vet ./system
+	done
+}
+
+step_windows() {
+	can_isolate || { not_checked 'Windows, because Wine needs root on Debian on amd64' && return; }
+	need_programs debootstrap ip:iproute2
+	timeout 20m "$sandbox/wine.sh" make "$scratch/wine" >"$scratch/wine.log" 2>&1 || { tail -n 20 "$scratch/wine.log" && return 1; }
+	compile_for windows/amd64
+	build_programs "$scratch/windows"
+	go -C packaging/check test -c -o "$scratch/windows" ./system
+	"$sandbox/wine.sh" run "$scratch/wine" "$scratch/windows" system.test.exe -test.v -test.timeout 15m -programs .
+}
+
+step_arm64() {
+	need_programs qemu-aarch64:qemu-user
+	command -v qemu-aarch64 >/dev/null || { not_checked 'arm64, because qemu-user is not installed' && return; }
+	(
+		compile_for linux/arm64
+		go test -count=1 -timeout 30m -exec qemu-aarch64 ./lockcore/... ./replication/{role,journal,internal/store}
+		build_programs "$scratch/arm64"
+	)
+	go -C packaging/check test -count=1 ./system -args -programs "$scratch/arm64" -emulator qemu-aarch64
+}
+
+step_images() {
+	can_isolate || { not_checked 'the images, which need root on Debian on amd64' && return; }
+	build_images amd64
+	build_images arm64
+}
+
+step_compose() {
+	{ can_isolate && has_conda; } || { not_checked 'compose.yaml, which needs micromamba, and root on Debian on amd64' && return; }
+	need_programs podman iptables /usr/lib/podman/netavark:netavark /usr/lib/podman/aardvark-dns:aardvark-dns
+	need_conda docker-compose=5.5.1
+	test_in_sandbox podman.sh compose
+}
+
+step_kubernetes() {
+	{ can_isolate && has_conda; } || { not_checked 'Kubernetes, which needs micromamba, and root on Debian on amd64' && return; }
+	need_programs containerd catatonit iptables conntrack openssl /usr/lib/cni/bridge:containernetworking-plugins
+	need_conda kubernetes-server=1.34.3 kubernetes-client=1.34.3 coredns=1.8.4 etcd=3.4.16
+	packaging/helm/install-helm.sh "$scratch/bin"
+	# The tests mostly wait for probes and for DNS.
+	PATH=$scratch/bin:$PATH test_in_sandbox kubernetes.sh kubernetes -parallel 4
+}
+
+step_publishing() {
+	if has_conda; then
+		need_conda actionlint=1.7.12
+		actionlint
+	else
+		not_checked 'the workflows, because actionlint needs micromamba'
+	fi
+	[ "$(uname)" = Linux ] || { not_checked 'the release, which is built on Linux' && return; }
+	need_languages
+	need xz xz-utils
+	packaging/publish.sh rehearse
+}
