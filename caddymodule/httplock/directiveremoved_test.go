@@ -7,7 +7,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-func TestRequestThatAnOperatorRemovesGets503AndDoesNotQueueAgain(t *testing.T) {
+func TestRequestThatAnOperatorRemovesGets403AndDoesNotQueueAgain(t *testing.T) {
 	l := newLab(t, "lock k")
 	_, finish := l.hold("/")
 	waiting := l.get("/waiting")
@@ -16,7 +16,7 @@ func TestRequestThatAnOperatorRemovesGets503AndDoesNotQueueAgain(t *testing.T) {
 	_, queue, _ := l.node().Lock("k")
 	_, err := l.node().RemoveWaiter("k", queue[0].ID, replication.Requester{})
 	l.must(err)
-	if got := waiting.want(503).body; !strings.Contains(got, "operator has removed") {
+	if got := waiting.want(403).body; !strings.Contains(got, "operator has removed") {
 		t.Errorf("got %q, want the cause", got)
 	}
 	l.awaitKey("k", 1, 0)

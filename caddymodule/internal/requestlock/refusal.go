@@ -50,7 +50,8 @@ var causes = []cause{
 	{"lost", is(client.ErrLost), http.StatusServiceUnavailable, "The request has lost its slot.", ""},
 	{"reloaded", is(errReloaded), http.StatusServiceUnavailable, "The server was reconfigured while the request waited.", ""},
 	{"stopping", is(errExiting), http.StatusServiceUnavailable, "The server is stopping.", ""},
-	{"removed", is(client.ErrRemoved), http.StatusServiceUnavailable, "An operator has removed the request from the queue.", ""},
+	// SDKs repeat a request after 429 or 503, and it would queue again.
+	{"removed", is(client.ErrRemoved), http.StatusForbidden, "An operator has removed the request from the queue.", ""},
 	{"unavailable", isOutage, http.StatusServiceUnavailable, "No lock server answers.", ""},
 	{"no_upstream", is(errNoUpstream), http.StatusServiceUnavailable, "No back end is up.", ""},
 	{
@@ -149,8 +150,6 @@ func (h *hold) retryAfter(c *cause, err error) int {
 	switch {
 	case errors.Is(err, errReloaded):
 		return 1
-	case errors.Is(err, client.ErrRemoved):
-		return 0
 	case c.status == http.StatusServiceUnavailable:
 		return retryAfterOutage
 	case c.status != http.StatusTooManyRequests:
