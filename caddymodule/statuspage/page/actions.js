@@ -1,5 +1,5 @@
 import { client, heldBy } from "./clients.js";
-import { count, duration, element, visible, visibleKey } from "./format.js";
+import { count, duration, element, textWithKeys, visibleKey } from "./format.js";
 import { forceRelease, forceReleaseThrough, removeWaiter } from "./server.js";
 
 // What an operator can do to a key. Each question names its target, because the key may have changed hands.
@@ -64,7 +64,7 @@ function consequenceOfRelease({ holders = 1, queue }, hold) {
  */
 export const removalOf = (key, waiter) => ({
 	label: "Remove",
-	question: ["Remove ", ...client(waiter, { inFull: true }), ", which waits for ", ...waiter.wants ? visible(waiter.wants.text) : [keyName(key)], "?"],
+	question: ["Remove ", ...client(waiter, { inFull: true }), ", which waits for ", ...waiter.wants ? textWithKeys(waiter.wants.text) : [keyName(key)], "?"],
 	consequence: ["Its acquire ends with an error, and the waiters behind it move up. No lock is released."],
 	applies: (now) => now?.queue.some(({ id }) => id === waiter.id) ?? false,
 	goneText: "That client no longer waits. Nothing was removed.",

@@ -173,8 +173,14 @@ function breakable(part) {
 	if (typeof part !== "string") {
 		return [part];
 	}
-	return part.split(/(?<=[/:._,])(?![/:._,])/).flatMap((word, index) => index ? [element("wbr", {}), word] : [word]);
+	return part.split(/(?<=[/_,])|(?<=[:.])(?=[a-z])/i).flatMap((word, index) => index ? [element("wbr", {}), word] : [word]);
 }
+
+/**
+ * textWithKeys is like visible for a key, or for a phrase of the server that names one.
+ * @param {string} text
+ */
+export const textWithKeys = (text) => visible(text).flatMap(breakable);
 
 /**
  * visibleKey renders a key as nodes. A key that is not valid UTF-8 is shown as bytes.
@@ -182,7 +188,7 @@ function breakable(part) {
  */
 export function visibleKey(lock) {
 	if (!lock.key_bytes) {
-		return visible(lock.key).flatMap(breakable);
+		return textWithKeys(lock.key);
 	}
 	const nodes = [];
 	for (const [, text, bytes] of atob(lock.key_bytes).matchAll(/([\x21-\x7e]+)|([^\x21-\x7e]+)/g)) {

@@ -137,6 +137,8 @@ function fitSpan(age) {
 	fitting.checked = true;
 }
 
+addEventListener("resize", draw);
+
 poll(async () => {
 	try {
 		const series = await requestHistory("history/series");

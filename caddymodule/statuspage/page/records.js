@@ -1,5 +1,5 @@
 import { client, isShared, kindBadge } from "./clients.js";
-import { badge, count, duration, element, timestamp, visible } from "./format.js";
+import { badge, count, duration, element, textWithKeys, timestamp, visible } from "./format.js";
 import { encodeKey } from "./server.js";
 
 // The wording of the history's records, for its view and for a key's dialog.
@@ -110,7 +110,7 @@ function cause(record) {
 	const blocker = record.blocked_by;
 	const holdsExplain = blocker?.reason === "holder" && record.holders?.length && !record.wants?.take;
 	if (blocker && !holdsExplain) {
-		return visible(blocker.text);
+		return textWithKeys(blocker.text);
 	}
 	return record.behind ? ["queued behind ", ...client(record.behind), ", an earlier waiter"] : blockers(record);
 }
@@ -121,7 +121,7 @@ function cause(record) {
  */
 function wish({ wants, place = 1 }) {
 	const parts = [wants?.take && `wanted ${wants.text}`, place > 1 && `place ${place} in the queue`].filter(Boolean);
-	return parts.length ? [element("small", { className: "aside" }, ...visible(parts.join(", ")))] : [];
+	return parts.length ? [element("small", { className: "aside" }, ...textWithKeys(parts.join(", ")))] : [];
 }
 
 /** @type {Lookup} */

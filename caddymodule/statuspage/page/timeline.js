@@ -151,6 +151,7 @@ function showRecords(past, start, end) {
 }
 
 const refreshNow = poll(refresh, interval);
+addEventListener("resize", draw);
 
 /**
  * showTimeline starts to show a key, or moves to another span of it. An empty key stops it.

@@ -1,5 +1,5 @@
 import { find, within } from "./dom.js";
-import { count, element, levelOf, visible } from "./format.js";
+import { count, element, levelOf, textWithKeys, visible } from "./format.js";
 import { keyLink } from "./links.js";
 import { showItems } from "./rows.js";
 import { encodeKey } from "./server.js";
@@ -88,12 +88,12 @@ function fillRow(row, alike) {
 	row.dataset.level = levelOf(first.severity);
 	setChildren(find("summary", row),
 		element("span", { className: "severity" }, first.job ? "job" : first.severity), " ",
-		element("span", {}, ...visible(first.summary), repeats ? element("span", { className: "size" }, ` +\u00a0${repeats}\u00a0similar`) : null));
+		element("span", {}, ...textWithKeys(first.summary), repeats ? element("span", { className: "size" }, ` +\u00a0${repeats}\u00a0similar`) : null));
 
 	const advice = new Set(alike.map((problem) => problem.advice).filter(Boolean));
 	setChildren(find("div", row),
 		...alike.flatMap(({ summary, detail }, index) => [
-			index ? element("p", {}, ...visible(summary)) : null,
+			index ? element("p", {}, ...textWithKeys(summary)) : null,
 			...detail ? detail.split("\n").map((line) => element("samp", {}, ...visible(line.trim()))) : [],
 		]),
 		...Array.from(advice, (text) => element("p", {}, element("b", {}, "What to do: "), ...visible(text))),

@@ -1,6 +1,6 @@
 import { client } from "./clients.js";
 import { find, within } from "./dom.js";
-import { count, duration, element, noWaitersText, number, viewer, visible } from "./format.js";
+import { count, duration, element, noWaitersText, number, viewer } from "./format.js";
 import { keyLink } from "./links.js";
 import { holderOrPool, showPools } from "./pools.js";
 import { obstacle } from "./queue.js";
@@ -39,7 +39,7 @@ function showKeys(response, status) {
 	locks.sort((a, b) => b.longest_wait - a.longest_wait);
 	showRows(at("tbody"), locks, encodeKey, (lock) => [
 		waiters(lock.first_waiter, lock.waiters),
-		[keyLink(lock), lock.first?.wants?.take ? element("small", {}, "wants ", ...visible(lock.first.wants.text)) : ""],
+		[keyLink(lock), wanted(lock) > 1 ? element("small", {}, `${wanted(lock)} members at once`) : ""],
 		holderCell(lock),
 		element("b", {}, duration(lock.longest_wait)),
 	]);
@@ -51,11 +51,17 @@ function showKeys(response, status) {
 }
 
 /**
+ * wanted returns how many keys the first waiter needs.
+ * @param {api.Lock} lock
+ */
+const wanted = ({ first }) => first?.wants?.take ?? 1;
+
+/**
  * holderCell names a key's holder. Where that does not explain the wait, it adds the server's reason.
  * @param {api.Lock} lock
  */
 function holderCell(lock) {
-	const isExplained = lock.holder && lock.first?.blocked_by?.reason === "holder";
+	const isExplained = wanted(lock) === 1 && lock.first?.blocked_by?.reason === "holder";
 	return [
 		...holderOrPool(lock), " ",
 		lock.holder && lock.holders === 1 ? element("small", {}, `for ${duration(lock.held_for)}`) : "",
