@@ -37,7 +37,7 @@ func TestPageShowsHandoffAndOutage(t *testing.T) {
 	const rawError = "connection refused"
 	p.click(unreachable + " summary")
 	p.await(unreachable, rawError, others[1].Addr+" is unreachable", "What to do:", "peer-unreachable")
-	p.screenshot("outage")
+	p.inspect("outage")
 	p.click(unreachable + " summary")
 	if text := p.text("body"); strings.Contains(text, rawError) {
 		t.Errorf("the raw error is visible while its details are closed:\n%s", text)

@@ -65,7 +65,7 @@ func TestOperatorFindsCauseOfStuckJob(t *testing.T) {
 		p.await("#timeline .waiters", "“invoice", "“export")
 		p.await("#timeline .chosen", "“")
 		p.awaitTrue(`document.querySelector("#key").scrollWidth <= document.querySelector("#key").clientWidth`)
-		p.screenshot("stuck-" + name)
+		p.inspect("stuck-" + name)
 
 		// The wait that timed out lies beneath the hold that caused it.
 		p.click("button[name=all]")
@@ -97,7 +97,7 @@ func TestOperatorFindsDeadlock(t *testing.T) {
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
 	p.await(problem("deadlock"), "accounts/a", "accounts/b")
 	p.await("#deadlocks", "waits for accounts/a, held by “pay", "waits for accounts/b, held by “refund")
-	p.screenshot("deadlock")
+	p.inspect("deadlock")
 	p.click("#deadlocks a")
 	p.click("button[name=release]")
 	p.click("button[name=confirm]")
@@ -105,6 +105,7 @@ func TestOperatorFindsDeadlock(t *testing.T) {
 	p.click("button[name=close]")
 	p.show("history")
 	p.await("#history tbody", "possible deadlock", "waited in a circle for this key, held by “pay")
+	p.inspectOnEveryScreen("deadlock-record")
 	p.wantCleanConsole()
 }
 
@@ -123,7 +124,7 @@ func TestOperatorFindsCauseOfSkippedRun(t *testing.T) {
 	p.click(`#verdict a[href="#key=sync"]`)
 	p.await("#key", "The last holder still has the key")
 	p.await("#timeline tbody", "skipped", "“tonight", "held by “yesterday")
-	p.screenshot("skipped")
+	p.inspect("skipped")
 	p.click("button[name=close]")
 	p.show("jobs")
 	p.click(`#jobs a[href="#key=never"]`)
@@ -184,7 +185,7 @@ func TestFailedRunStaysInViewAmongRoutineRuns(t *testing.T) {
 	p.await(problem("job-failing"), "backup")
 	p.show("history")
 	p.await("#history tbody", "succeeded", "times since", "other keys", "backup", "failed")
-	p.screenshot("folded")
+	p.inspect("folded")
 
 	p.click("#history input[value=incidents]")
 	p.await("#history tbody tr:only-child", "backup", "failed")
@@ -273,7 +274,8 @@ func TestHistoryBlamesNeitherAFinishedRunNorAReader(t *testing.T) {
 		}
 	}
 	p.show("history")
-	p.await("#history tbody", "run ended", "already ran on", "queued behind “writer")
+	p.await("#history tbody", "run ended", "already ran on", `behind "writer`)
+	p.inspectOnEveryScreen("behind")
 	p.awaitTrue(`document.querySelectorAll("#history .badge:is(.good, .bad)").length === 1`)
 	p.wantCleanConsole()
 }

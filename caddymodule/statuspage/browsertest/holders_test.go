@@ -38,7 +38,7 @@ func TestPageListsAndReleasesSeveralHolders(t *testing.T) {
 	p.click(linkTo("doc"))
 	p.await("#holders", "13 holders", "page 1")
 	p.awaitTrue(`document.querySelector("#key").scrollWidth <= document.querySelector("#key").clientWidth`)
-	p.screenshot("holders")
+	p.inspect("holders")
 
 	p.click("button[name=newer]")
 	p.click(buttonOf(stuck))
@@ -86,6 +86,6 @@ func TestFinishedJobDiffersFromRunningOne(t *testing.T) {
 	p.await("#key", "The job has finished.", "ends by itself in", "kept for its at-least time")
 	p.click("button[name=release]")
 	p.await(".confirm", "another machine can repeat the run")
-	p.screenshot("finished")
+	p.inspect("finished")
 	p.wantCleanConsole()
 }

@@ -54,7 +54,7 @@ func TestOperatorFindsKeyOnEveryScreen(t *testing.T) {
 			p.awaitKeys("backup/db", "backup/uploads", "cron:cleanup", "cron:sitemap", "deploy/prod", "deploy/staging")
 			p.await("#keys .moment", "130 keys")
 			p.awaitTrue("document.documentElement.scrollWidth <= innerWidth")
-			p.screenshot(name + "-top")
+			p.inspect(name + "-top")
 			browseGroups(p, name)
 			searchFromAnywhere(p, name)
 			doubleClickRelease(p, name)
@@ -84,12 +84,12 @@ func browseGroups(p *tab, name string) {
 	top := []string{"backup/ 2 keys", "cron:cleanup", "cron:sitemap", "deploy/ 2 keys", "invoices/ 2 keys", "migrations", "orders/ 120 keys", "reports/daily"}
 	p.awaitKeys(top...)
 	p.run(`document.querySelector("#keys").scrollIntoView()`)
-	p.screenshot(name + "-groups")
+	p.inspect(name + "-groups")
 	p.click(`#keys a[href*="prefix=orders"]`)
 	p.awaitKeys("orders/eu/ 60 keys", "orders/us/ 60 keys")
 	p.click("#keys tbody a")
 	p.awaitKeys("orders/eu/48000", "orders/eu/48002")
-	p.screenshot(name + "-group")
+	p.inspect(name + "-group")
 
 	p.focus("button[name=next]")
 	p.pressEnter()
@@ -117,7 +117,7 @@ func searchFromAnywhere(p *tab, name string) {
 	p.awaitKeys("deploy/prod", "deploy/staging")
 	p.awaitInView(linkTo("deploy/staging"))
 	p.awaitFocus("input[name=prefix]")
-	p.screenshot(name + "-search")
+	p.inspect(name + "-search")
 }
 
 // doubleClickRelease checks that a second click hits Cancel, and that no button is within a
@@ -125,12 +125,12 @@ func searchFromAnywhere(p *tab, name string) {
 func doubleClickRelease(p *tab, name string) {
 	p.click(linkTo("deploy/prod"))
 	p.await("#key", "deployer “worker", "billing “worker")
-	p.screenshot(name + "-key")
+	p.inspect(name + "-key")
 	p.run(`window.boxOf = (name) => document.getElementsByName(name)[0].getBoundingClientRect(); window.opened = boxOf("release")`)
 	p.click("button[name=release]")
 	p.awaitTrue(`document.elementFromPoint(opened.right - 5, opened.bottom - 5).name === "cancel"`)
 	p.awaitTrue(`["cancel", "close"].every((name) => boxOf("confirm").top - boxOf(name).bottom > 48)`)
-	p.screenshot(name + "-confirm")
+	p.inspect(name + "-confirm")
 }
 
 func TestSearchFindsKeysOfHolder(t *testing.T) {

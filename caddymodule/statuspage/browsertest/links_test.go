@@ -44,7 +44,7 @@ func TestLinksBehindProxy(t *testing.T) {
 
 	p := open(t, startBrowser(t), url+"/1/#key=deploy%2Fprod", phone)
 	p.await("#key .elsewhere a", addrs[0])
-	p.screenshot("link-to-active")
+	p.inspect("link-to-active")
 	p.click("#key .elsewhere a")
 	p.await("#source", "seen from "+addrs[0])
 	p.await("#key", "deploy/prod", "Force-release…")
@@ -56,7 +56,7 @@ func TestLinksBehindProxy(t *testing.T) {
 	p.show("cluster")
 	p.click("#cluster tr:nth-child(3) a")
 	p.await(".wrong-node", "The link was for "+addrs[2]+", but this page shows "+addrs[1])
-	p.screenshot("wrong-link")
+	p.inspect("wrong-link")
 }
 
 // The test only computes these URLs and opens none of them.

@@ -49,7 +49,7 @@ func TestPageRespectsOperatorRights(t *testing.T) {
 			p.show("cluster")
 			p.await("#denials tbody", "payroll/U+202E24", "not allowed")
 			p.await("#near tbody", "anonymous clients", "5 of 5 keys", "quota")
-			p.screenshot("operator-" + name)
+			p.inspect("operator-" + name)
 			p.wantCleanConsole()
 		}
 	})
@@ -80,7 +80,7 @@ func TestPageRespectsOperatorRights(t *testing.T) {
 					t.Errorf("the page shows restricted data:\n%s", text)
 				}
 			}
-			p.screenshot("operator-" + name)
+			p.inspect("operator-" + name)
 			p.click(linkTo("team-a/ledger"))
 			p.await("#key", "Held by")
 			p.do(chromedp.WaitNotVisible(chromedp.CSS("button[name=release]")))
@@ -97,6 +97,6 @@ func TestPageRespectsOperatorRights(t *testing.T) {
 		if text := p.text("#key"); strings.Contains(text, "Held by") || strings.Contains(text, "free") {
 			t.Errorf("the page reveals the key's state:\n%s", text)
 		}
-		p.screenshot("operator-refused")
+		p.inspect("operator-refused")
 	})
 }

@@ -104,7 +104,7 @@ func openEmptyCluster(t *testing.T, browser context.Context, cluster pages, acti
 	p.await("#cluster", standby.Addr, "standby", "serving clients", "in sync")
 	p.show("keys")
 	p.await("#keys", "No keys are held or waited for.")
-	p.screenshot("empty")
+	p.inspect("empty")
 	p.wantCleanConsole()
 }
 
@@ -145,7 +145,7 @@ func loseConnection(t *testing.T, browser context.Context, cluster pages, active
 	p.await("#events", "Event stream disconnected since")
 	p.await("#light", "No connection since")
 	p.show("overview")
-	p.screenshot("lost")
+	p.inspect("lost")
 	open(t, browser, cluster.urls[active], desktop).await("#verdict", "!", "warning", standby.Addr+" is unreachable")
 	standby.Start()
 	p.await("#live", "live, ")
@@ -171,7 +171,7 @@ func openStandby(t *testing.T, browser context.Context, cluster pages, active, s
 	// The standby answers from its own copy while the active node is silent.
 	p.editResponses("contended", "body.waiters_incomplete = true")
 	p.await("#longest", "This standby knows of no waiters.", "only on the active node, "+active.Addr)
-	p.screenshot("standby")
+	p.inspect("standby")
 	p.wantCleanConsole()
 }
 
@@ -186,12 +186,12 @@ func forceRelease(t *testing.T, browser context.Context, cluster pages, active *
 
 	p := open(t, browser, cluster.urls[active], desktop)
 	p.await("#longest tbody", "deploy/prod")
-	p.screenshot("wanted")
+	p.inspect("wanted")
 	p.click("#longest a")
 	p.await("#key", "Held by", "never")
 	p.click("button[name=release]")
 	p.await(".confirm", "Force-release deploy/prod, held by “worker", "the next waiter.")
-	p.screenshot("confirm")
+	p.inspect("confirm")
 	// Cancel has the focus, so Enter is safe.
 	p.pressEnter()
 	p.do(chromedp.WaitNotVisible(chromedp.CSS(".confirm")))
@@ -232,7 +232,7 @@ func openHostileKeys(t *testing.T, browser context.Context, cluster pages, activ
 	p := open(t, browser, cluster.urls[active], phone)
 	p.show("keys")
 	p.await("#keys tbody", "orders/")
-	p.screenshot("hostile")
+	p.inspect("hostile")
 	if wide, err := chromedp.Run(p.ctx, chromedp.Evaluate[int64]("document.documentElement.scrollWidth")); err != nil || wide > phone.width {
 		t.Errorf("the page is %d pixels wide on a phone of %d, %v", wide, phone.width, err)
 	}
@@ -268,7 +268,7 @@ func turnPages(t *testing.T, browser context.Context, cluster pages, active *clu
 	p := open(t, browser, cluster.urls[active], desktop)
 	p.show("keys")
 	p.await("#keys nav", "page 1")
-	p.screenshot("many")
+	p.inspect("many")
 	p.click("button[name=next]")
 	p.await("#keys nav", "page 2")
 	p.do(chromedp.SendKeys(chromedp.CSS("input[name=prefix]"), "orders/77"))

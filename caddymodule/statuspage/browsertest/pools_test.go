@@ -1,6 +1,8 @@
 package browsertest
 
 import (
+	"context"
+	"io"
 	"testing"
 
 	"github.com/caddylock/caddylock/client"
@@ -23,9 +25,96 @@ func TestPageShowsPoolAsOneThing(t *testing.T) {
 	p.await("#longest tbody tr:only-child", "“render", "and 1 more", "gpu/{0..3}", "3 of 4 in use")
 
 	p.click("#pools a")
-	p.await("#members tbody tr:first-child", "gpu/0", "“train", "for ")
-	p.await("#members tbody tr:last-child", "gpu/3", "free")
+	p.await("#members tbody", "gpu/0", "gpu/3", "“train", "for ", "free")
 	p.await("#queue", "“render")
-	p.screenshot("pool")
+	p.inspect("pool")
 	p.wantCleanConsole()
+}
+
+func TestOperatorLearnsWhyPoolIdlesAndRemovesTheWaiter(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	gpus := []string{"gpu/0", "gpu/1", "gpu/2", "gpu/3"}
+	hold(t, newClient(t, cluster, client.WithName("repair")), "gpu/3")
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	queue := func(name string, take int) <-chan error {
+		result := make(chan error, 1)
+		c := newClient(t, cluster, client.WithName(name))
+		go func() {
+			_, err := c.AcquireSome(t.Context(), gpus, take)
+			result <- err
+		}()
+		return result
+	}
+
+	big := queue("big", 4)
+	p.await("#longest tbody", "“big", "4 members at once", `gpu/3 is held by "repair`)
+	small := queue("small", 1)
+	p.await(problem("pool-idle"), "gpu/{0..3}")
+	p.inspectOnEveryScreen("idle-pool")
+
+	p.click("#pools a")
+	p.await("#queue tr:nth-child(2)", "“small", `behind "big`)
+	p.inspectOnEveryScreen("queue")
+	p.click("#queue tbody button")
+	p.await(".confirm", "Remove “big", "waits for 4 of gpu/{0..3}?")
+	p.inspectOnEveryScreen("removal")
+	p.click("button[name=confirm]")
+	p.await("#key .outcome", "Removed “big")
+	p.await("#members", "“small")
+	if removed, served := <-big, <-small; removed == nil || served != nil {
+		t.Errorf("got %v for the removed waiter and %v for the next, want an error and a grant", removed, served)
+	}
+
+	p.click("button[name=close]")
+	p.show("history")
+	p.await("#history tbody", "removed", "by ops", "wanted 4 of gpu/{0..3}")
+	p.inspectOnEveryScreen("removed")
+}
+
+func TestRemovalSparesTheWaiterThatMovesUp(t *testing.T) {
+	const key = "billing/reconciliation/europe_west/subscriptions:nightly"
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	hold(t, newClient(t, cluster), key)
+	first, second := newClient(t, cluster, client.WithName("first")), newClient(t, cluster, client.WithName("second"))
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	go func() { _, _ = first.Acquire(ctx, key) }()
+	awaitWaiters(t, second, key, 1)
+	go func() { _, _ = second.Acquire(t.Context(), key) }()
+
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]]+"#key="+reference(key), phone)
+	p.await("#queue", "“second", `held by "worker`)
+	p.click("#queue tbody button")
+	p.await(".confirm", "Remove “first")
+	p.inspectOnEveryScreen("queue-of-key")
+	leave()
+	p.await("#key .outcome", "Nothing was removed.")
+	p.await("#queue tbody tr:only-child", "“second")
+
+	p.editResponses("keys/", "body.may_remove_waiters = false")
+	p.awaitTrue(`!document.querySelector("#queue button")`)
+	p.wantCleanConsole()
+}
+
+func TestPageShowsFailuresOfAMember(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	c := newClient(t, cluster)
+	hold(t, c, "gpu/1")
+	for _, outcome := range []error{nil, io.EOF, io.EOF} {
+		lock, err := c.AcquireAny(t.Context(), []string{"gpu/0", "gpu/1"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		lock.SetOutcome(outcome)
+		if err := lock.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#pools", "gpu/0: 2 of 3 recent jobs failed")
+	p.inspectOnEveryScreen("failures")
+	p.click("#pools a")
+	p.await("#members tbody tr:first-child", "gpu/0", "2 of 3 recent jobs failed", "last at")
+	p.inspectOnEveryScreen("members")
 }

@@ -2,6 +2,7 @@ package browsertest
 
 import (
 	"context"
+	_ "embed"
 	"flag"
 	"fmt"
 	"os"
@@ -61,6 +62,7 @@ type screen struct {
 var (
 	desktop = screen{1400, 900, "light"}
 	laptop  = screen{1100, 700, "light"}
+	tablet  = screen{820, 1100, "light"}
 	phone   = screen{390, 844, "dark"}
 )
 
@@ -198,9 +200,34 @@ func (p *tab) wantCleanConsole() {
 	}
 }
 
-// screenshot saves a screenshot if -screenshots is set.
-func (p *tab) screenshot(name string) {
+//go:embed testdata/flaws.js
+var findFlaws string
+
+// flaws lists the raw values, overflowing elements and broken words on the page.
+func (p *tab) flaws() string {
 	p.t.Helper()
+	flaws, err := chromedp.Run(p.ctx, chromedp.Evaluate[string](findFlaws))
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return flaws
+}
+
+// inspectOnEveryScreen inspects the page at each size, and leaves it at the desktop's.
+func (p *tab) inspectOnEveryScreen(name string) {
+	p.t.Helper()
+	for _, s := range []screen{phone, tablet, laptop, desktop} {
+		p.do(chromedp.EmulateViewport(s.width, s.height))
+		p.inspect(fmt.Sprintf("%s-%d", name, s.width))
+	}
+}
+
+// inspect fails the test if the page has flaws. It saves a screenshot if -screenshots is set.
+func (p *tab) inspect(name string) {
+	p.t.Helper()
+	if flaws := p.flaws(); flaws != "" {
+		p.t.Errorf("%s has flaws:\n%s", name, flaws)
+	}
 	if *screenshots == "" {
 		return
 	}

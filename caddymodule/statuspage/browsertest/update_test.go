@@ -97,6 +97,6 @@ func TestEventsGetDatesAfterMidnight(t *testing.T) {
 		constructor(moment = Date.now() + 25 * 3600 * 1000) { super(moment); }
 	}`)
 	p.awaitTrue(`/^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/.test(document.querySelector("#events li time").textContent)`)
-	p.screenshot("dates")
+	p.inspect("dates")
 	p.wantCleanConsole()
 }
