@@ -115,7 +115,7 @@ var (
 // provide sets the variables that a snippet names, and replaces its files.
 func (f *snippetFixtures) provide(text string) string {
 	for _, variable := range variableName.FindAllStringSubmatch(text, -1) {
-		f.t.Setenv(variable[1], sampleValue(variable[1]))
+		f.t.Setenv(variable[1], f.sampleValue(variable[1]))
 	}
 	text = strings.ReplaceAll(text, "/var/log/caddy", f.logs)
 	return fileName.ReplaceAllStringFunc(text, func(name string) string {
@@ -133,8 +133,12 @@ func (f *snippetFixtures) provide(text string) string {
 }
 
 // sampleValue returns a value that suits the variable's name.
-func sampleValue(variable string) string {
+func (f *snippetFixtures) sampleValue(variable string) string {
 	switch {
+	case variable == "LOCK_ADDR":
+		return "127.0.0.1:7301"
+	case variable == "LOCK_TLS_CA":
+		return f.cert
 	case strings.HasSuffix(variable, "_TOKEN_SHA256"):
 		return hashOf(nil)
 	case strings.HasSuffix(variable, "_PASSWORD_HASH"):
