@@ -20,9 +20,9 @@ var (
 	killOfNode   = regexp.MustCompile(`kill -KILL \d+`)
 	fencingToken = regexp.MustCompile(`\d{19}`)
 	nodeAddress  = regexp.MustCompile(`[\d.]+:730([123])\b`)
-	// varying matches what differs between runs: hosts, versions, sizes, times and client ports.
+	// varying matches what differs between runs: hosts, versions, sizes, times, IDs and client ports.
 	varying = regexp.MustCompile(`@[\w.-]+| on \S+ for .*|version .*|capacity: .*|\d+ connections?|` +
-		`history begins at .*|\d+[-:.][\d:.-]+(m?s)?|\d+m?s\b|\d{5,}`)
+		`history begins at .*|\b[0-9a-f]{12}\b|\d+[-:.][\d:.-]+(m?s)?|\d+m?s\b|\d{5,}`)
 )
 
 // A step is a command of the tutorial, with the output that the page shows.
