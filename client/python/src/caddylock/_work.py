@@ -13,7 +13,7 @@ from concurrent.futures import Future
 from contextvars import ContextVar
 from functools import cache, wraps
 from math import inf
-from typing import Any
+from typing import Any, cast
 
 # The work of the blocks around the running code. A task inherits it from its creator.
 _enclosing: ContextVar[tuple[Work, ...]] = ContextVar("caddylock.work", default=())
@@ -135,7 +135,7 @@ def _watch_asyncio() -> None:
         chain(source, destination)
         if isinstance(source, Future) and asyncio.isfuture(destination):
             for work in _open_work():
-                work.add(source, destination)
+                work.add(cast("Future[object]", source), destination)
 
     futures._chain_future = watched
 
