@@ -29,6 +29,8 @@ type Lock struct {
 	// deadlineGuessed reports whether the lease may have expired before the grant arrived. See
 	// startLease.
 	deadlineGuessed bool
+	// ofPool reports whether the key was granted as a member of a pool.
+	ofPool bool
 
 	mu       sync.Mutex
 	lease    time.Duration

@@ -33,7 +33,7 @@ func (c *Client) AcquireAny(ctx context.Context, keys []string, opts ...LockOpti
 // the GPUs of a machine. Its callers are served in order of arrival, and hold nothing while they wait.
 //
 // The options apply to every key, so with [Limit] each takes that many holders. The server prefers the
-// keys with the fewest holders, and then the earlier ones in the list.
+// keys with the fewest holders, and equal ones take turns.
 //
 // AcquireSome fails like [Client.Acquire]. The Key of a [HeldError] is the name of the pool, such as
 // "gpu/{0..3}". It also fails if keys is empty, has a duplicate or more than [MaxMembers], or if take is below

@@ -64,6 +64,7 @@ func (a *acquisition) grantedMembers(ctx context.Context, res *result, oldConns 
 			continue
 		}
 		l.toAbandon = a.toAbandon(oldConns, last).only(func(key string) bool { return key == l.key })
+		l.ofPool = true
 		p.locks = append(p.locks, l)
 	}
 

@@ -194,7 +194,7 @@ export type LockOf<K extends Keys> = K extends string ? Lock : MultiLock;
  * arrival, and hold nothing while they wait. The options of the call apply to each key.
  */
 export interface Pool {
-  /** Up to 256 keys. The server prefers those with the fewest holders, and then the earlier ones. */
+  /** Up to 256 keys. The server prefers those with the fewest holders, and equal ones take turns. */
   readonly any: readonly string[];
   /** Takes this many keys together, up to 128, as a {@link MultiLock}. */
   readonly take?: number | undefined;

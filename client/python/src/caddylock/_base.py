@@ -147,7 +147,8 @@ class BaseLock:
         for hold in self._holds:
             if hold.ending_at(now):  # The caller may have been kept from running since the grant.
                 self.check()
-        if block and acquisition.terms.at_least:
+        self._is_job = acquisition.terms.at_least or isinstance(acquisition, AcquireMembers)
+        if block and self._is_job:
             self._begin_run()
         self._owes_release = block is None
 
@@ -214,7 +215,7 @@ class BaseLock:
         try:
             self._caller.blocks.append(block)
             self.check()
-            if self._acquisition.terms.at_least:
+            if self._is_job:
                 self._begin_run()
         except BaseException:
             block.leave()
@@ -222,13 +223,13 @@ class BaseLock:
             raise
 
     def _begin_run(self) -> None:
-        """Make the release tell the server how a scheduled block has ended."""
+        """Make the release tell the server how a scheduled or a pool's block has ended."""
         if self._caller.outcome is None:
             self._caller.outcome = b""
             self._runner.post(self._runner.core.ask_abilities)
 
     def _end_run(self, error: BaseException | None) -> None:
-        """Record how a scheduled block has ended, unless the lock has an outcome."""
+        """Record how such a block has ended, unless the lock has an outcome."""
         if self._caller.outcome != b"":
             return
         if isinstance(error, SystemExit) and error.code in (0, None):

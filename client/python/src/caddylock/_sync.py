@@ -381,7 +381,7 @@ class Client(BaseClient):
         """Wait for any one of up to 256 keys. The lock's `key` says which it is.
 
         The keys form a pool, whose callers are served in order of arrival. The options apply to
-        each key. The server prefers those with the fewest holders, and then the earlier ones.
+        each key. The server prefers those with the fewest holders, and equal ones take turns.
         """
         return Scope(Lock, self, Members(keys, 1), options, cancel)._acquire()
 

@@ -61,8 +61,9 @@ export class HeldLock implements Lock, Leased {
   /** Whether the holder was told that the lock has ended. */
   #told = false;
   #inBlock = false;
-  /** Whether the release reports how a scheduled job has ended, as far as that is known by then. */
+  /** Whether the release reports how a job has ended, as far as that is known by then. */
   #isRun = false;
+  readonly #ofPool: boolean;
   #outcome: Outcome | undefined;
 
   constructor(
@@ -71,6 +72,7 @@ export class HeldLock implements Lock, Leased {
     terms: Terms,
     attempts: Attempts,
     tag = attempts.tag,
+    ofPool = false,
   ) {
     const { session } = table;
     this.key = attempts.key;
@@ -81,6 +83,7 @@ export class HeldLock implements Lock, Leased {
     this.#attempts = attempts;
     this.#owner = session.identity.id;
     this.#tag = tag;
+    this.#ofPool = ofPool;
     table.byTag.set(tag, this);
     table.keys.add(this.key, terms.limit);
   }
@@ -205,9 +208,9 @@ export class HeldLock implements Lock, Leased {
     this.#session.beginTask();
   }
 
-  /** Begins a callback. With atLeast it is a scheduled job, whose release needs the abilities. */
+  /** Begins a callback. With atLeast or a pool it is a job, whose release needs the abilities. */
   beginRun(): void {
-    if (this.lease.keepUntil === 0) return;
+    if (this.lease.keepUntil === 0 && !this.#ofPool) return;
     this.#isRun = true;
     for (const connection of this.#session.router.usable) connection.askAbilities();
   }

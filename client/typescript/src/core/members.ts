@@ -95,7 +95,7 @@ class PoolAcquisition extends Acquisition<HeldLock[]> {
       const token = reply.tokens.get(index);
       if (token) {
         const tag = this.session.identity.nextTag();
-        locks.push(new HeldLock(this.table, token, this.terms, attempts, tag));
+        locks.push(new HeldLock(this.table, token, this.terms, attempts, tag, true));
       } else {
         // Another node may have granted this member to an unanswered attempt.
         this.session.replay.abandon(attempts);

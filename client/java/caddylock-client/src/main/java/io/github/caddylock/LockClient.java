@@ -121,7 +121,7 @@ public interface LockClient extends AutoCloseable {
    *
    * <p>The keys form a pool, whose callers are served in order of arrival. The options apply to
    * each key, and a wait of zero only tries. The server prefers the keys with the fewest holders,
-   * and then the earlier ones.
+   * and equal ones take turns.
    *
    * @throws IllegalArgumentException if there is no key, a duplicate, or more than 256
    * @throws LockTimeoutException if no key was granted within the wait

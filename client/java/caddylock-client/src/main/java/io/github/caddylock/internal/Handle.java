@@ -126,16 +126,16 @@ abstract class Handle implements Held {
     reactor.run(() -> grants.forEach(grant -> grant.onEnd(() -> ended.accept(grant))));
   }
 
-  /** Begins a task. With an at-least time it is a scheduled job, which reports its outcome. */
+  /** Begins a task. With an at-least time or a pool it is a job, which reports its outcome. */
   void beginRun() {
-    if (grants.get(0).isScheduled()) {
+    if (grants.get(0).reportsOutcome()) {
       reactor.run(() -> grants.forEach(Grant::beginRun));
     }
   }
 
   /** Ends a task. A job that has lost one of its locks has failed on all keys. */
   void endRun(BooleanSupplier endedNormally) {
-    if (!grants.get(0).isScheduled()) {
+    if (!grants.get(0).reportsOutcome()) {
       return;
     }
 

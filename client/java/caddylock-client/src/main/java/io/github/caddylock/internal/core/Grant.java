@@ -19,7 +19,7 @@ public final class Grant {
     LOST
   }
 
-  /** The state of a task with an at-least time, which is a scheduled job. */
+  /** The state of a task that reports its outcome. */
   private enum Run {
     NONE,
     RUNNING,
@@ -28,6 +28,7 @@ public final class Grant {
   }
 
   final Lease lease;
+  volatile boolean ofPool;
 
   private final Core core;
   private final String key;
@@ -134,9 +135,9 @@ public final class Grant {
     }
   }
 
-  /** Reports whether the lock has an at-least time. It needs no mutex. */
-  public boolean isScheduled() {
-    return scheduled;
+  /** Reports whether the lock has an at-least time or is from a pool. It needs no mutex. */
+  public boolean reportsOutcome() {
+    return scheduled || ofPool;
   }
 
   /** Makes the release report how the job has ended, as far as that is known by then. */
@@ -342,7 +343,7 @@ public final class Grant {
         };
     Release release = new Release(core, key, token, until, traced);
     release.outlastsRefusal = true;
-    release.endsRun = delivered && isScheduled();
+    release.endsRun = delivered && scheduled;
     if (run != Run.NONE && isTakenAway()) {
       release.report(false);
     } else if (run == Run.SUCCEEDED || run == Run.FAILED) {

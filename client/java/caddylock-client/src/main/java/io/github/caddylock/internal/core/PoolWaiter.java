@@ -74,7 +74,9 @@ final class PoolWaiter extends Waiter<List<Grant>> {
       if (token == null) {
         core.replay.abandon(unanswered);
       } else {
-        grants.add(new Grant(core, member, token, options, work, unanswered));
+        Grant grant = new Grant(core, member, token, options, work, unanswered);
+        grant.ofPool = true;
+        grants.add(grant);
       }
     }
 

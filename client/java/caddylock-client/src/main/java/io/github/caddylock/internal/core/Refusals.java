@@ -55,7 +55,7 @@ final class Refusals {
       case "denied" ->
           reply.op == 'H'
               ? "the access token is unknown or has expired"
-              : "its access rules do not allow it";
+              : "its access rules do not allow it, or an operator has removed it from a queue";
       default -> "see the error codes of the protocol";
     };
   }
