@@ -142,66 +142,70 @@ func jitter(d time.Duration) time.Duration {
 }
 
 // connect returns the first connection that is ready within the dial timeout.
+//
+// An address may lead to several nodes, and a silent one must not use up an operation's time. So while
+// an operation waits, spare dials run beside the first. That goes on, because it may only be slow.
 func (l *link) connect() (*conn, error) {
-	o := &l.client.opts
-	ctx, cancel := context.WithTimeoutCause(l.ctx, o.dialTimeout, fmt.Errorf("no connection within %s", o.dialTimeout))
+	ctx, cancel := context.WithCancel(l.ctx)
 	defer cancel()
+	decided := make(chan struct{})
+	defer close(decided)
 	select {
 	case <-l.dialRequest: // this dial satisfies the request
 	default:
 	}
 
-	spares := make(chan *conn)
-	go func() {
-		spare := l.dialSpares(ctx)
-		if spare != nil {
-			cancel()
-		}
-		spares <- spare
-	}()
-	cn, err := l.dial(ctx)
-	cancel()
+	first := l.startDial(ctx, l.client.opts.dialTimeout, decided)
+	var spare <-chan dialResult
+	var requests <-chan struct{} // nil until a spare dial is due
+	var due <-chan time.Time
+	if !l.client.harnessed() { // A harness's dialer waits for the end of an outage.
+		due = time.After(spareDialTime)
+	}
 
-	spare := <-spares
-	if spare == nil {
-		return cn, err
-	}
-	l.client.count.dialFailures.Add(1) // The first dial has lost.
-	if cn != nil {
-		cn.raw.Close()
-	}
-	return spare, nil
-}
-
-// dialSpares dials again and again while an operation needs a connection, and returns nil when ctx
-// ends. An address may lead to several nodes, and a silent one must not use up the operation's time.
-// The first dial goes on meanwhile, because the network may only be slow.
-func (l *link) dialSpares(ctx context.Context) *conn {
-	if l.client.harnessed() {
-		return nil // Its dialer waits for the end of an outage.
-	}
-	due := time.After(spareDialTime)
 	for {
 		select {
+		case res := <-first:
+			return res.conn, res.err
+		case res := <-spare:
+			if res.err == nil {
+				return res.conn, nil
+			}
+			l.client.count.dialFailures.Add(1)
 		case <-due:
-		case <-ctx.Done():
-			return nil
+			requests = l.dialRequest
+		case <-requests:
+			requests = nil
+			due = time.After(spareDialTime)
+			spare = l.startDial(ctx, spareDialTime, decided)
 		}
-		select {
-		case <-l.dialRequest:
-		case <-ctx.Done():
-			return nil
-		}
-
-		due = time.After(spareDialTime)
-		limited, cancel := context.WithTimeout(ctx, spareDialTime)
-		cn, err := l.dial(limited)
-		cancel()
-		if err == nil {
-			return cn
-		}
-		l.client.count.dialFailures.Add(1)
 	}
+}
+
+type dialResult struct {
+	conn *conn
+	err  error
+}
+
+// startDial dials in the background, so that a dialer that is slow to stop cannot delay the winner.
+// Once decided is closed, it discards its result and counts as failed.
+func (l *link) startDial(ctx context.Context, timeout time.Duration, decided <-chan struct{}) <-chan dialResult {
+	result := make(chan dialResult)
+	l.client.goroutines.Go(func() {
+		ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no connection within %s", timeout))
+		defer cancel()
+		cn, err := l.dial(ctx)
+
+		select {
+		case result <- dialResult{cn, err}:
+		case <-decided:
+			l.client.count.dialFailures.Add(1)
+			if cn != nil {
+				cn.raw.Close()
+			}
+		}
+	})
+	return result
 }
 
 // dial opens one connection and completes its handshake.
