@@ -4,6 +4,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/deadlock"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/events"
@@ -31,7 +32,7 @@ type (
 	JournalDir    = journal.Dir
 	JournalMode   = config.JournalMode
 	JournalStatus = store.JournalStatus
-	Doubt         = store.Doubt
+	Doubt         = copies.Doubt
 )
 
 // The modes of the journal.

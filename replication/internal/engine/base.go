@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/service"
-	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // Base is the state and the methods that both engines have. An engine embeds it.
@@ -102,9 +102,10 @@ func (b *Base) RefuseRequests() {
 var ErrCannotRecover = errors.New("cannot recover")
 
 // EndDoubt is the recovery of a node that is in doubt. The caller does not hold Mu.
-func (b *Base) EndDoubt(doubt *store.Doubt, dryRun bool, by string) Recovery {
+func (b *Base) EndDoubt(doubt *copies.Doubt, dryRun bool, by string) Recovery {
 	if !dryRun {
-		b.Store.Doubts.Accept(strings.TrimSuffix("an operator has accepted the loss: "+by, ": "))
+		reason := strings.TrimSuffix("an operator has accepted the loss: "+by, ": ")
+		b.Store.Doubts.Apply(func(s *copies.Standing) { s.Accept(reason) })
 		b.RecheckClock()
 	}
 	stats := b.Shards.Stats()

@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
@@ -107,7 +108,7 @@ type Switch struct {
 	Position   oplog.Position
 	Generation uint64
 	// Descent says from where the tables have come. It is zero after a formed quorum.
-	Descent store.Descent
+	Descent copies.Descent
 	// OwesGrants reports whether the node was active beside the active node of its next mode.
 	OwesGrants bool
 	// EndedQuorum is the ID of the quorum that the node leaves, or 0 if it belonged to none.

@@ -3,10 +3,10 @@ package engine
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 	"github.com/caddylock/caddylock/replication/internal/shards"
-	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -21,9 +21,9 @@ type ControlMessage struct {
 	Abilities
 	ModeMessage
 	// Doubt goes with every heartbeat of a node that may lack locks.
-	Doubt *store.Doubt `json:"Doubt,omitempty"`
+	Doubt *copies.Doubt `json:"Doubt,omitempty"`
 	// Copy goes with the first heartbeat on a link, and the first after each change.
-	Copy *store.Copy `json:"Copy,omitempty"`
+	Copy *copies.Copy `json:"Copy,omitempty"`
 	// Secured goes with every heartbeat of an active node that keeps a journal. It says how far that has got.
 	Secured *oplog.Position `json:"Secured,omitempty"`
 	// Stalled reports whether the sender's disk keeps it from granting.

@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 	"github.com/caddylock/caddylock/replication/internal/shards"
-	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -54,14 +54,14 @@ var controlMessages = []struct {
 			`"Peers":null,"Candidate":false},"Settings":{"access":"m","max_lease":"24h0m0s"}}`},
 	{ModeMessage{WantsQuorum: true, InQuorum: true, QuorumFormed: true, Quorum: 2, EndedQuorum: 1},
 		`{"WantsQuorum":true,"InQuorum":true,"QuorumFormed":true,"Quorum":2,"EndedQuorum":1}`},
-	{ControlMessage{Secured: &oplog.Position{Generation: 1, Index: 2}, Copy: &store.Copy{
-		Lineage: store.Lineage{{Generation: 1, LogID: 2, Start: 9, Index: 3, Single: true, Seen: store.Seen{Token: 4, Skipped: 6}}},
-		Gap:     store.Gap{Peers: []string{"a"}, Missing: 7, Have: 5, Lost: true}, Merges: true,
+	{ControlMessage{Secured: &oplog.Position{Generation: 1, Index: 2}, Copy: &copies.Copy{
+		Lineage: copies.Lineage{{Generation: 1, LogID: 2, Start: 9, Index: 3, Single: true, Seen: copies.Seen{Token: 4, Skipped: 6}}},
+		Gap:     copies.Gap{Peers: []string{"a"}, Missing: 7, Have: 5, Lost: true}, Merges: true,
 	}}, `{"Copy":{"Lineage":[{"Generation":1,"LogID":2,"Start":9,"Index":3,"Single":true,"Token":4,"Skipped":6}],` +
 		`"Gap":{"Peers":["a"],"Missing":7,"Have":5,"Lost":true},"Merges":true},"Secured":{"Generation":1,"Number":2}}`},
 	{ControlMessage{MergeMessage: MergeMessage{Grants: Renewals}}, `{"Grants":"renewals"}`},
-	{ControlMessage{Copy: &store.Copy{Gap: store.Gap{Reached: store.Ancestor{Generation: 1}}}}, `{"Copy":{"Gap":{"Reached":{"Generation":1}}}}`},
-	{ControlMessage{Doubt: &store.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
+	{ControlMessage{Copy: &copies.Copy{Gap: copies.Gap{Reached: copies.Ancestor{Generation: 1}}}}, `{"Copy":{"Gap":{"Reached":{"Generation":1}}}}`},
+	{ControlMessage{Doubt: &copies.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
 		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
 	{ControlMessage{LastGrants: shards.GrantList{"d": {Token: 1, Time: 2, Since: 3}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},
 	{shards.LastGrant{End: shards.RunEnd{Token: 1, Time: 2, Outcome: 3}, Success: 4}, `{"T":0,"G":0,"S":0,"E":{"T":1,"G":2,"O":3},"K":4}`},

@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
@@ -36,7 +37,7 @@ type Status struct {
 	StorageError string
 	Journal      store.JournalStatus
 	// Doubt is nil unless the node may lack locks that clients still hold.
-	Doubt *store.Doubt
+	Doubt *copies.Doubt
 	// Replication is the mode in force: "async", "sync" or "quorum". Switching says why that is not
 	// the configured one, or is empty.
 	Replication, Switching string
@@ -107,7 +108,7 @@ type QuorumStatus struct {
 // Recovery describes the result of going on without a majority.
 type Recovery struct {
 	// Doubt is the doubt that the recovery ends. If it is set, no voter is given up.
-	Doubt *store.Doubt
+	Doubt *copies.Doubt
 	// Gone lists the voters that are given up.
 	Gone []string
 	// Held and Waiting count the holders and waiters that this node has.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
@@ -12,7 +13,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/service"
-	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -55,9 +55,9 @@ type Controller struct {
 	startup    startup
 	own        ownCopy
 	// lineage describes the last complete copy in the tables.
-	lineage store.Lineage
+	lineage copies.Lineage
 	// followed is the last active node that this one has known since it started or was active itself.
-	followed source
+	followed copies.Source
 	// announcedSecured is the generation of the journal in the last heartbeats.
 	announcedSecured uint64
 	healing          healing

@@ -3,6 +3,7 @@ package priority
 import (
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/service"
@@ -10,15 +11,9 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// source is a node with the locks of a generation.
-type source struct {
-	addr       string
-	generation uint64
-}
-
 // redirect sends the clients to the active node.
 func (c *Controller) redirect(addr string, generation uint64) {
-	c.followed = source{addr, generation}
+	c.followed = copies.Source{Addr: addr, Generation: generation}
 	c.setService(service.Status{Mode: service.Redirecting, Active: addr, Generation: generation})
 	c.Clients.AnnounceActive(addr, generation)
 	c.Env.Go(func() { c.Store.Follow(generation) })
@@ -34,7 +29,7 @@ func (c *Controller) join(addr string, generation uint64) {
 	}
 
 	// The heartbeat says which locks the peer lacks, and whether it reads shared ones.
-	knowsCopy := l.gotHeartbeat && (!l.describesCopy || l.copy.Lineage.Last().Generation >= generation)
+	knowsCopy := l.peer.Heard && (!l.peer.Described || l.peer.Copy.Lineage.Last().Generation >= generation)
 	l.joinDue = !knowsCopy && (c.own.isPending() || c.own.onDisk && !c.owesGrants || c.owesGrants && c.Shards.HasShared())
 	if l.joinDue {
 		return
@@ -56,7 +51,8 @@ func (c *Controller) heardActive(l *link) {
 	if l.joinDue {
 		c.join(l.Addr(), c.machine.Generation())
 	}
-	c.followDoubt(l)
+	hasCopy := c.hasCopyOfActive()
+	c.judge(func(v *copies.View) { v.Follow(&l.peer, hasCopy) })
 	c.retireOwnCopy(l)
 }
 
@@ -100,13 +96,13 @@ func (c *Controller) copyCompleted() {
 	c.SignalChange()
 
 	// The node may have lost the active node while the last frames were on their way.
-	l := c.links[c.followed.addr]
+	l := c.links[c.followed.Addr]
 	if l == nil {
 		c.lineage = c.lineage.At(at)
 		return
 	}
-	c.lineage = l.copy.Lineage.At(at)
-	c.Store.Doubts.Adopt(l.doubt, l.copy.Gap)
+	c.lineage = l.peer.Copy.Lineage.At(at)
+	c.judge(func(v *copies.View) { v.Follow(&l.peer, true) })
 	c.retireOwnCopy(l)
 }
 
@@ -137,9 +133,9 @@ func (c copyListener) CopyDiscarded() {
 
 func (c copyListener) FetchEnded(addr string, complete bool) {
 	if l := c.links[addr]; complete && l != nil {
-		c.own.Sole = c.own.Sole || l.copy.Gap.IsOpen() && l.copy.Gap.Have < c.own.Position().Generation
-		c.takeIn(l)
-		c.lineage = l.copy.Lineage.At(c.Receiver.Position())
+		c.own.Sole = c.own.Sole || l.peer.Copy.Gap.IsOpen() && l.peer.Copy.Gap.Have < c.own.Position().Generation
+		c.judge(func(v *copies.View) { v.Compare(&l.peer) })
+		c.lineage = l.peer.Copy.Lineage.At(c.Receiver.Position())
 	}
 	c.step(role.FetchEnded{Peer: addr, OK: complete})
 }

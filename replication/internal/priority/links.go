@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
-	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -27,19 +27,13 @@ type link struct {
 	// joinDue reports whether this node's join waits for the peer's first heartbeat.
 	joinDue bool
 	// sentCopy is the last description of this node's copy that the peer was sent.
-	sentCopy *store.Copy
-	// compared reports whether this node's gap takes the peer's copy into account.
-	compared bool
+	sentCopy *copies.Copy
 
 	// These come from the peer's heartbeats.
-	gotHeartbeat, mergesSaved, mergesJournals, stalled bool
-	doubt                                              *store.Doubt
-	mode                                               engine.ModeMessage
-	agreement                                          engine.PeerAgreement
-	secured                                            *oplog.Position
-	// copy is a guess unless describesCopy is set.
-	copy          store.Copy
-	describesCopy bool
+	peer                                 copies.Peer
+	mergesSaved, mergesJournals, stalled bool
+	mode                                 engine.ModeMessage
+	agreement                            engine.PeerAgreement
 }
 
 // AcceptPeer implements [engine.Engine]. A single node tells the peer that it has no cluster.
@@ -75,7 +69,9 @@ func (c linkEvents) Up(conn peer.Conn) {
 		out.QueueControl(engine.ControlMessage{Message: final, Abilities: c.abilities()})
 		return
 	}
-	c.links[conn.Addr()] = &link{Link: out, merge: reconcile.Peer{Link: out}, agreement: engine.PeerAgreement{Addr: conn.Addr()}}
+	c.links[conn.Addr()] = &link{
+		Link: out, merge: reconcile.Peer{Link: out}, peer: copies.Peer{Addr: conn.Addr()}, agreement: engine.PeerAgreement{Addr: conn.Addr()},
+	}
 	delete(c.dialErrors, conn.Addr())
 	c.step(role.LinkUp{Peer: conn.Addr()})
 }

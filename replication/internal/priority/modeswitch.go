@@ -8,6 +8,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/service"
@@ -35,8 +36,8 @@ func (c *Controller) SkipToQuorum(memory store.Memory) engine.Switch {
 }
 
 // describeDescent lets a quorum find out whether its founder has this node's locks.
-func (c *Controller) describeDescent() store.Descent {
-	d := store.Descent{Lineage: c.lineage.At(c.position())}
+func (c *Controller) describeDescent() copies.Descent {
+	d := copies.Descent{Lineage: c.lineage.At(c.position())}
 	if c.Store.Doubts.Current() == nil {
 		d.Missing = c.Store.Doubts.Gap().Missing
 	}
@@ -61,7 +62,7 @@ func (c *Controller) putBackOwnCopy() {
 		return
 	}
 
-	var other store.Lineage // Only a complete copy shows which locks have ended.
+	var other copies.Lineage // Only a complete copy shows which locks have ended.
 	if at.SyncedShards == 0 && own.Position().Before(oplog.Position{Generation: at.Generation, Index: at.Index}) {
 		other = c.lineage
 	}
@@ -169,7 +170,7 @@ func (c *Controller) takeOverTables(s engine.Switch) {
 		c.lineage[0].LogID = s.EndedQuorum // A node outside the quorum may have used the same generation.
 	}
 	c.startup.joined = true
-	c.followed = source{}
+	c.followed = copies.Source{}
 	c.own.mergedAt = oplog.Position{}
 
 	// The locks are still this node's own if no quorum came about. If it has lost later ones, the active node
@@ -183,14 +184,9 @@ func (c *Controller) takeOverTables(s engine.Switch) {
 		c.own.Lineage = s.Descent.Lineage // The position may belong to a fetched copy, which lacks the saved locks.
 	}
 
-	// After a restart, only the quorum's log knows what the copy lacks.
-	missing := s.Descent.Missing
-	if s.Generation > 1 {
-		missing = max(missing, 1)
-	}
-	if missing > s.Position.Generation && !c.Store.Doubts.Gap().IsOpen() {
-		c.Store.Doubts.SetGap(store.Gap{Peers: c.otherPeers(), Missing: missing}, nil)
-	}
+	c.judge(func(v *copies.View) {
+		v.LeaveQuorum(copies.Offer{Origin: s.Position, Descent: s.Descent}, s.Generation > 1)
+	})
 }
 
 // describeMode returns the mode in force, and why that is not the configured one.

@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/store"
@@ -43,7 +44,7 @@ func (o *ownCopy) isPending() bool { return o.Saved != nil || o.Unmerged != nil 
 // mergesLikeRival reports whether the saved locks join another copy like a rival's grants. A later
 // generation does not show descent, so they also do if either lineage is incomplete. But a copy that began
 // empty may have the history of its decisions, which is more exact.
-func (o *ownCopy) mergesLikeRival(other store.Lineage, hasHistory bool) bool {
+func (o *ownCopy) mergesLikeRival(other copies.Lineage, hasHistory bool) bool {
 	_, related := o.Lineage.KnownTo(other)
 	return related || !other.BeganEmpty() || !o.Lineage.BeganEmpty() && !hasHistory
 }
@@ -60,20 +61,14 @@ func (c *Controller) captureTables() {
 	c.own.Sole = true
 }
 
-// captureIfLacking returns to step 1 if the peer's copy does not descend from the tables, while this node's
-// journal still waits for step 3. Its successor has then died, or has never taken over. It does the same
-// if the peer has served beside the cluster of these tables: as a single node, or outside their quorum.
+// captureIfLacking returns to step 1 if the peer needs the locks in this standby's tables.
 func (c *Controller) captureIfLacking(l *link) {
 	at := c.Receiver.Position()
-	if !l.describesCopy || c.own.Saved != nil || c.owesGrants || at.SyncedShards > 0 {
+	if c.own.Saved != nil || c.owesGrants || at.SyncedShards > 0 {
 		return
 	}
 
-	own := c.lineage.At(at)
-	fromQuorum := c.own.quorum != 0 && own.Last().LogID == c.own.quorum
-	_, related := own.KnownTo(l.copy.Lineage)
-	servedBeside := related && l.copy.Lineage.Bypasses(at.Generation) || fromQuorum && own.DivergesFrom(l.copy.Lineage)
-	if c.own.onDisk && !l.copy.Lineage.Reaches(own.Last()) || servedBeside {
+	if l.peer.NeedsStandbyCopy(c.lineage.At(at), c.own.onDisk, c.own.quorum) {
 		c.captureTables()
 		c.own.mergedAt = oplog.Position{}
 	}
@@ -87,11 +82,11 @@ func (c *Controller) sendOwnCopy(l *link) {
 		return
 	}
 
-	takesSaved := l.describesCopy || l.mergesJournals || l.mergesSaved && own.Sole
+	takesSaved := l.peer.Described || l.mergesJournals || l.mergesSaved && own.Sole
 	own.declined = false
 	switch {
-	case l.describesCopy && own.mergesLikeRival(l.copy.Lineage, l.mergesSaved):
-		c.passOnUnseen(l.copy.Lineage, func(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) int {
+	case l.peer.Described && own.mergesLikeRival(l.peer.Copy.Lineage, l.mergesSaved):
+		c.passOnUnseen(l.peer.Copy.Lineage, func(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) int {
 			if kind != "" {
 				l.QueueControl(engine.MergeMessage{Grants: kind})
 			}
@@ -123,7 +118,7 @@ func (c *Controller) mergeOwnCopy() {
 }
 
 // passOnUnseen passes the grants and then the renewals that another copy lacks to merge, which counts them.
-func (c *Controller) passOnUnseen(other store.Lineage, merge func(engine.GrantKind, iter.Seq[*lockcore.Held]) int) {
+func (c *Controller) passOnUnseen(other copies.Lineage, merge func(engine.GrantKind, iter.Seq[*lockcore.Held]) int) {
 	own, running := &c.own, c.own.Saved.Running(c.Env.Now())
 
 	// With sync, a client has heard only of what the standbys in sync have received.
@@ -157,17 +152,15 @@ func (c *Controller) ownCopyMerged(at oplog.Position) {
 	c.own.Saved, c.own.Unmerged = nil, nil
 	c.own.mergedAt = at
 	c.startup.joined = true
-	c.startup.needsWitness = false
 }
 
-// retireOwnCopy is step 3, if its time has come. l leads to the followed node. One that announces no
-// journal will never have more than its memory.
+// retireOwnCopy is step 3, if its time has come. l leads to the followed node.
 func (c *Controller) retireOwnCopy(l *link) {
 	own, generation := &c.own, c.machine.Generation()
-	if l.secured == nil || l.secured.Generation == generation {
+	if l.peer.Secured == nil || l.peer.Secured.Generation == generation {
 		c.Store.NoteFollowed(generation)
 	}
-	if own.mergedAt.Generation == 0 || l.secured != nil && l.secured.Before(own.mergedAt) {
+	if !l.peer.ReplacesJournal(own.mergedAt) {
 		return
 	}
 
@@ -186,7 +179,7 @@ func (c *Controller) retireOwnCopy(l *link) {
 
 // secureMerged writes the locks of a joining peer to the journal at once, and then tells the peers.
 func (c *Controller) secureMerged(l *link) {
-	if !l.copy.Merges || l.copy.Lineage.Last().Generation == 0 || c.fitness.Stalled || c.Store.Journal.Secured() == nil {
+	if !l.peer.BringsLocks() || c.fitness.Stalled || c.Store.Journal.Secured() == nil {
 		return
 	}
 

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // MaxHealing bounds the time for which clients wait for a rival's grants. The rival may have
@@ -36,10 +35,9 @@ func (c *Controller) awaitRivalGrants() {
 
 // awaitSavedGrants makes the clients of a new active node wait for the peers that have locks from
 // another log than the one that it continues.
-func (c *Controller) awaitSavedGrants(base store.Ancestor) {
+func (c *Controller) awaitSavedGrants() {
 	for _, l := range c.sortedLinks() {
-		theirs := l.copy.Lineage.Last()
-		if l.describesCopy && l.copy.Merges && theirs.Generation != 0 && !theirs.IsSameLog(base) {
+		if l.peer.BringsOtherLog(c.lineage) {
 			c.awaitGrants(l.Addr())
 		}
 	}

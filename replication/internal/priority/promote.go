@@ -4,9 +4,9 @@ import (
 	"hash/fnv"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/service"
-	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // tableState says whose locks the shards hold. Whether they may decide is in [service.State].
@@ -45,8 +45,8 @@ func (c *Controller) promote(generation uint64, planned bool) {
 
 	base := c.Receiver.Position()
 	if !planned {
-		c.judgeCopy(base)
-		c.awaitSavedGrants(c.lineage.Last())
+		c.judge(func(v *copies.View) { v.Promote(base) })
+		c.awaitSavedGrants()
 	}
 	c.beginGeneration(generation, base)
 
@@ -55,7 +55,7 @@ func (c *Controller) promote(generation uint64, planned bool) {
 	} else {
 		c.activateAfterStart(generation)
 	}
-	c.followed = source{}
+	c.followed = copies.Source{}
 }
 
 // takeOver opens the tables of a node whose stored bound covers the generation that it has followed.
@@ -86,19 +86,10 @@ func (c *Controller) beginGeneration(generation uint64, base oplog.Position) {
 
 // continueLineage adds the new log to the lineage of the copy at base.
 func (c *Controller) continueLineage(base oplog.Position) {
-	lineage := c.lineage.At(base)
-	seen := store.Seen{Token: c.Shards.Tokens.GreatestSeen(), Skipped: c.Shards.Tokens.Skipped()}
-	if base.SyncedShards > 0 {
-		seen = store.Seen{} // A part of a later copy says nothing about the tokens in its other shards.
-	}
-	if unfinished := c.unfinishedSource(base); unfinished.generation > base.Generation {
-		lineage = lineage.Continue(seen, store.Ancestor{Generation: unfinished.generation})
-		seen = store.Seen{}
-	}
-
+	seen := copies.Seen{Token: c.Shards.Tokens.GreatestSeen(), Skipped: c.Shards.Tokens.Skipped()}
 	log := c.Sender.Position()
 	start := c.Shards.Tokens.Last() - lockcore.Token(log.Generation, 0, 0)
-	c.lineage = lineage.Continue(seen, store.Ancestor{Generation: log.Generation, LogID: log.LogID, Start: start, Single: !c.hasPeers()})
+	c.lineage = c.view().Continue(base, seen, copies.Ancestor{Generation: log.Generation, LogID: log.LogID, Start: start, Single: !c.hasPeers()})
 	c.Store.SetLineage(c.lineage)
 }
 
@@ -185,7 +176,7 @@ func (c *Controller) demote(wasRival bool) {
 	c.keepOwnCopy(wasRival)
 	c.startup.fromFiles = false
 	for _, l := range c.links {
-		l.compared = false
+		l.peer.Compared = false
 	}
 	c.Receiver.Reset(c.Sender.EndLog())
 	c.tables, c.owesGrants = copied, wasRival

@@ -10,27 +10,16 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
-
-// PeerWaitTimeouts is the number of failure timeouts for which a starting node waits for absent peers, if
-// no running node has the latest locks. By default that is a minute, in which a machine boots or a pod
-// is scheduled. The node then serves in doubt, because one live node must be enough.
-const PeerWaitTimeouts = 30
-
-// successorWait is how long a node that has crashed with its locks waits for the standbys that may have
-// taken over. It covers processes that are started together.
-const successorWait = 4 * time.Second
 
 // startup tracks a node from its start until it is first active, or has the active node's copy.
 type startup struct {
 	// joined reports whether that has happened.
 	joined bool
-	// needsWitness reports whether a standby may have taken over from the saved locks, and no peer with a
-	// memory has been compared yet.
-	needsWitness bool
-	began        lockcore.Instant
+	began  lockcore.Instant
 	// waitUntil ends the wait for absent peers. loggedWait reports whether the log has named them.
 	waitUntil  lockcore.Instant
 	loggedWait bool
@@ -63,10 +52,9 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store
 	single, floor := !c.hasPeers(), memory.Floor
 	c.startup.ctx = ctx
 	c.startup.began = c.Env.Now()
-	c.startup.needsWitness = memory.Saved != nil && !memory.Sole && len(c.Store.Doubts.Gap().Peers) > 0
 	if !single {
 		c.startup.ctx = c.Env.Context // The node may become active much later.
-		c.startup.waitUntil = c.Env.Now().Add(PeerWaitTimeouts * c.Env.Options().FailureTimeout)
+		c.startup.waitUntil = c.Env.Now().Add(copies.LongestWait(c.Env.Options().FailureTimeout))
 	}
 	if !single && floor > 0 {
 		floor++ // This node's decisions must rank above what peers saved in the same generation.
@@ -81,33 +69,20 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store
 
 // awaitedPeers returns the absent peers for which this node still delays its start, and for how long.
 func (c *Controller) awaitedPeers() (peers []string, left time.Duration) {
-	if c.startup.joined || c.followed.addr != "" || c.startup.waitUntil <= c.Env.Now() {
+	if c.startup.joined || c.followed.Addr != "" || c.startup.waitUntil <= c.Env.Now() {
 		return nil, 0
 	}
 
-	all := c.describeCopy()
-	latest := all.Lineage.LastInCluster()
-	for _, l := range c.sortedLinks() {
-		if l.gotHeartbeat {
-			all.Gap = all.GapWith(l.copy)
-			latest = max(latest, l.copy.Lineage.LastInCluster())
-		}
+	var soleIn uint64
+	if c.own.Sole {
+		soleIn = c.own.Generation
 	}
-
-	// The cluster has gone on without a generation before the latest. And no peer has what a node has lost
-	// while it was alone.
-	lacksLatest := all.Gap.Missing != 0 && all.Gap.Missing >= latest
-	lostAlone := c.own.Sole && all.Gap.Lost && all.Gap.Missing == c.own.Generation
-	switch {
-	case lacksLatest && !lostAlone:
-		left = c.startup.waitUntil.Until(c.Env.Now())
-	case c.startup.needsWitness:
-		left = c.startup.began.Add(min(successorWait, 2*c.Env.Options().FailureTimeout)).Until(c.Env.Now())
-	}
+	peers, wait := c.view().Wait(soleIn, c.Env.Options().FailureTimeout)
+	left = c.startup.began.Add(wait).Until(c.Env.Now())
 	if left == 0 {
 		return nil, 0
 	}
-	return c.unheard(all.Gap, func(l *link) bool { return l.gotHeartbeat }).Peers, left
+	return peers, left
 }
 
 func (c *Controller) awaitsPeers() bool {
@@ -142,7 +117,7 @@ func (c *Controller) logWait() {
 // activateAfterStart stores the first generation in the background, and then opens the tables.
 func (c *Controller) activateAfterStart(generation uint64) {
 	s, base := &c.startup, c.Sender.Base()
-	isFirst := c.followed.addr == ""
+	isFirst := c.followed.Addr == ""
 	if c.hasPeers() && isFirst {
 		c.Reconciler.StartHistory(generation, max(1, c.own.Generation, base.Generation))
 	}

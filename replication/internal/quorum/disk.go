@@ -3,6 +3,7 @@ package quorum
 import (
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
@@ -22,17 +23,8 @@ func (e *Engine) evaluateDisk() {
 	e.hadDoubt = e.hadDoubt || doubt != nil
 	e.waitsInDoubt = doubt.Waits()
 	if e.waitsInDoubt && e.raftLog.Formed() && e.raftLog.Writable() && !e.ended() {
-		e.endWait(doubt)
-	}
-}
-
-// endWait ends a waiting doubt. A loss that no peer can make up for, such as a single node's, stays reported.
-func (e *Engine) endWait(doubt *store.Doubt) {
-	e.waitsInDoubt = false
-	if gap := e.Store.Doubts.Gap(); gap.Lost {
-		e.Store.Doubts.Adopt(doubt.WithoutWait(), gap)
-	} else {
-		e.Store.Doubts.Adopt(nil, store.Gap{})
+		e.waitsInDoubt = false
+		e.Store.Doubts.Apply((*copies.Standing).StoreQuorumLog)
 	}
 }
 

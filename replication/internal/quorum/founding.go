@@ -7,9 +7,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
-	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // A cluster's ID consists of the generation of its founding, followed by the low founderBits bits of the
@@ -133,39 +133,16 @@ func (e *Engine) mustFound() bool {
 	return !sameNodes(latest.Founded) && len(slices.Compact(nodes)) == len(e.config.Peers)
 }
 
-// doubtIncompleteFounding raises a doubt if the nodes have served before, but this node has no complete copy
-// of the locks. Only the founder calls it. The founder has the best copy, so no other node has the rest.
+// doubtIncompleteFounding raises a doubt at the founder if the copies of all nodes lack locks.
 func (e *Engine) doubtIncompleteFounding() {
-	switch s := e.raftLog.State(); {
-	case s.Members != nil:
-	case s.Origin.SyncedShards > 0:
-		e.Store.Doubts.ReportLoss("this node founded the quorum before it had a complete copy of the locks")
-	case s.Generation != 0 && s.Origin.Generation == 0 && !e.hadDoubt:
-		e.Store.Doubts.ReportLoss("the nodes have served before, but none had any locks to found the quorum with")
-	case e.allLackGeneration() && !e.hasReportedLoss():
-		e.Store.Doubts.ReportLoss("this node founded the quorum with an older copy, because no node had the latest locks")
-	}
-}
-
-// allLackGeneration reports whether any listed node knows of a generation whose locks no copy has.
-func (e *Engine) allLackGeneration() bool {
-	isLost := func(generation uint64) bool {
-		has := func(origin oplog.Position, offered store.Descent) bool {
-			return origin.Generation >= generation && !offered.Lineage.Bypasses(generation)
-		}
-		peerHas := func(p *peerState) bool { return has(p.status.Origin, p.link.offered) }
-		return !has(e.raftLog.State().Origin, e.offeredCopy()) && !slices.ContainsFunc(e.listed(), peerHas)
+	state := e.raftLog.State()
+	if state.Members != nil {
+		return // An earlier attempt has judged them.
 	}
 
-	return isLost(e.offeredCopy().Missing) ||
-		slices.ContainsFunc(e.listed(), func(p *peerState) bool { return isLost(p.link.offered.Missing) })
-}
-
-// hasReportedLoss reports whether this node has a doubt about a missing generation, or has had one that a
-// recovery or a wait has ended. A doubt about absent peers does not count, because the founding ends it.
-func (e *Engine) hasReportedLoss() bool {
-	if e.Store.Doubts.Current() == nil {
-		return e.hadDoubt
+	offers := []copies.Offer{{Origin: state.Origin, Descent: e.offeredCopy()}}
+	for _, p := range e.listed() {
+		offers = append(offers, copies.Offer{Origin: p.status.Origin, Descent: p.link.offered})
 	}
-	return e.Store.Doubts.Gap().Missing != 0
+	e.Store.Doubts.Apply(func(s *copies.Standing) { s.Found(offers, state.Generation != 0, e.hadDoubt) })
 }

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // The most recent copy need not have all locks, for example if each node has served by itself. So the
@@ -19,7 +19,7 @@ import (
 type gathered struct {
 	holders []*lockcore.Held
 	// descent is nil until all holders have arrived.
-	descent *store.Descent
+	descent *copies.Descent
 }
 
 func (g *gathered) add(records []byte) error {
@@ -43,17 +43,17 @@ func (l *link) noteGathering(msg *message) {
 
 // offeredCopy describes the locks that this node has brought along. It offers no locks if the node
 // has discarded them, so that it reports that after the founding.
-func (e *Engine) offeredCopy() store.Descent {
+func (e *Engine) offeredCopy() copies.Descent {
 	s := e.raftLog.State()
 	if s.Origin.Generation == 0 {
-		return store.Descent{Missing: s.Descent.Missing}
+		return copies.Descent{Missing: s.Descent.Missing}
 	}
 	return s.Descent
 }
 
 // unsentOffer returns the offer for a heartbeat, or nil if the peer needs none. A lineage in every heartbeat
 // would fill a slow link.
-func (e *Engine) unsentOffer(l *link) *store.Descent {
+func (e *Engine) unsentOffer(l *link) *copies.Descent {
 	if e.raftLog.Formed() || reflect.DeepEqual(e.offeredCopy(), l.sentOffer) {
 		return nil
 	}

@@ -3,9 +3,9 @@ package quorum
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -16,10 +16,10 @@ type message struct {
 	Raft *raftStatus `json:"Raft,omitempty"`
 	// Offered goes with a heartbeat when it has changed. It describes the copy that a founder can ask for.
 	// Earlier releases offer none.
-	Offered *store.Descent `json:"Offered,omitempty"`
+	Offered *copies.Descent `json:"Offered,omitempty"`
 	// WantsLocks asks for the copy that the receiver has offered. SentLocks follows it, and describes it.
-	WantsLocks bool           `json:"WantsLocks,omitempty"`
-	SentLocks  *store.Descent `json:"SentLocks,omitempty"`
+	WantsLocks bool            `json:"WantsLocks,omitempty"`
+	SentLocks  *copies.Descent `json:"SentLocks,omitempty"`
 }
 
 // announced holds the facts that peers must learn without delay. A change to any of them sends a

@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
-	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
 // link queues the frames for one peer's connection, and decodes the frames from it. The caller holds the
@@ -28,7 +28,7 @@ type link struct {
 	// skipsFacts reports whether that heartbeat has said that the peer skips unknown facts.
 	skipsFacts bool
 	// offered is the peer's last offer of its locks, and sentOffer this node's.
-	offered, sentOffer store.Descent
+	offered, sentOffer copies.Descent
 	// gathered is nil unless this node has asked for the peer's locks. owesLocks reports whether the peer
 	// has asked for this node's, and still waits.
 	gathered  *gathered

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
-	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
@@ -26,7 +26,7 @@ type peerState struct {
 	// replication.
 	mode   engine.ModeMessage
 	status raftStatus
-	doubt  *store.Doubt
+	doubt  *copies.Doubt
 
 	// lastSynced is when the peer was last seen in sync with this leader.
 	lastSynced lockcore.Instant

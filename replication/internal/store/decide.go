@@ -74,7 +74,7 @@ const (
 	lossPeers
 )
 
-// decide says how a node starts. In a cluster, a peer's copy can still make up for a loss: see [Gap].
+// decide says how a node starts. In a cluster, a peer's copy can still make up for a loss: see [copies.Gap].
 func decide(e evidence) verdict {
 	v := verdict{source: e.bestSource()}
 	v.loss = e.lossOf(v.source)

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -131,18 +132,18 @@ func (s *Store) importNotes(m *manifest, n notes) {
 		m.Quorum = max(n.number(quorumNote), UnknownQuorum)
 	}
 
-	m.Doubt, m.Gap = nil, Gap{}
+	m.Doubt, m.Gap = nil, copies.Gap{}
 	if !n.has(doubtNote) {
 		return
 	}
 	m.Gap.Missing = max(m.Floor, 1) // The note does not say what is unknown, so only a later copy helps.
-	m.Doubt = new(Doubt)
+	m.Doubt = new(copies.Doubt)
 	if json.Unmarshal(n[doubtNote], m.Doubt) != nil {
 		m.Doubt = s.damagedNote(doubtNote, m.LongestLease)
 	}
 }
 
-func (s *Store) damagedNote(name string, longest time.Duration) *Doubt {
+func (s *Store) damagedNote(name string, longest time.Duration) *copies.Doubt {
 	doubt := s.Doubts.New(s.Journal.dir.Path(name) + " is damaged")
 	if s.env.Options().Durable() {
 		doubt.Wait = longest
@@ -159,7 +160,8 @@ func (s *Store) importUnmerged(n notes) *State {
 
 	state, err := Decode(n[unmergedNote])
 	if err != nil {
-		s.Doubts.SetGap(Gap{Lost: true}, s.damagedNote(unmergedNote, s.manifest.get().LongestLease))
+		report := s.damagedNote(unmergedNote, s.manifest.get().LongestLease)
+		s.Doubts.Apply(func(standing *copies.Standing) { standing.Lose(report) })
 		return nil
 	}
 	state.noteDowntime(s.env)

@@ -5,6 +5,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
@@ -188,7 +189,7 @@ func (r *Recorder) finish(p *Parting, state *Encoder) error {
 const snapshotOverhead = 4 << 10
 
 // writeLastSnapshot needs no free space if the reserve suffices. The caller has called lockFiles.
-func (r *Recorder) writeLastSnapshot(end Ancestor, state *Encoder) error {
+func (r *Recorder) writeLastSnapshot(end copies.Ancestor, state *Encoder) error {
 	r.mu.Lock()
 	r.position = oplog.Position{Generation: end.Generation, Index: end.Index}
 	r.retired = false

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -16,11 +18,11 @@ import (
 type Memory struct {
 	// Saved has the locks that the shards were filled with, or is nil. Lineage describes them.
 	Saved   *State
-	Lineage Lineage
+	Lineage copies.Lineage
 	// Sole reports whether the node was the last to stop or had no standby, so that no peer may have them.
 	Sole bool
 	// Reached is a place in its log that its standbys in sync had received, or zero if all peers were in sync.
-	Reached Ancestor
+	Reached copies.Ancestor
 	// Unmerged has further holders that no other node may have received, or is nil.
 	Unmerged *State
 	// Generation is the last one in which the node decided or followed. No token has one above Floor.
@@ -62,7 +64,9 @@ func (s *Store) Load(f *Found, peers []string) Memory {
 		memory.Generation = max(memory.Generation, cmp.Or(m.Lineage.Last().Generation, own, m.Floor))
 	}
 
-	s.Doubts.SetGap(m.gapAfter(e, v, &memory, peers), s.doubtAbout(v, f, &m))
+	files := m.describeFiles(e, v, &memory, peers)
+	files.Loss = s.doubtAbout(v, f, &m)
+	s.Doubts.Apply(func(standing *copies.Standing) { standing.Start(files) })
 	memory.Unmerged = s.importUnmerged(f.notes)
 
 	// From now on a peer may go on from this copy, and by then the disk may have failed.
@@ -163,7 +167,7 @@ func (s *Store) setAsideDamage(damage *journal.Damage, keptLocks bool) {
 // lineageOf returns the lineage of the node's saved locks. A state file has only a bound, so its log is the
 // last one up to that. Locks that the manifest does not describe count as a log of their own, because a peer
 // may have used the same generation.
-func (m *manifest) lineageOf(saved *State) Lineage {
+func (m *manifest) lineageOf(saved *State) copies.Lineage {
 	position := oplog.Position{Generation: saved.Generation, Index: saved.Index}
 	for _, a := range m.Lineage {
 		if !saved.FromJournal && a.Generation <= saved.Generation {
@@ -171,7 +175,7 @@ func (m *manifest) lineageOf(saved *State) Lineage {
 		}
 	}
 
-	if !m.Lineage.includes(position.Generation) {
+	if !slices.ContainsFunc(m.Lineage, func(a copies.Ancestor) bool { return a.Generation == position.Generation }) {
 		position.LogID = saved.fingerprint()
 	}
 	return m.Lineage.At(position)
@@ -186,35 +190,24 @@ func (s *State) fingerprint() uint64 {
 	return max(sum, 1)
 }
 
-// gapAfter adds the verdict to the gap of the previous process.
-func (m *manifest) gapAfter(e evidence, v verdict, memory *Memory, peers []string) Gap {
-	gap := m.Gap
-	if m.Locks == locksElsewhere && v.source == fromNowhere {
-		gap = Gap{} // The earlier gap has gone with the locks.
+// describeFiles puts the verdict into the terms of package copies. The caller adds the loss.
+func (m *manifest) describeFiles(e evidence, v verdict, memory *Memory, peers []string) copies.Files {
+	files := copies.Files{
+		Complete: memory.Lineage, Generation: memory.Generation,
+		Behind: e.isBehind(v.source), GivenUp: m.Locks == locksElsewhere && v.source == fromNowhere,
+		HadStandby: memory.Saved != nil && !memory.Sole, Alone: m.Alone || !e.peers, Reached: m.Reached,
 	}
-	if m.Doubt == nil && v.loss == noLoss {
-		gap.Have = memory.Lineage.LastInCluster()
-		if m.Locks.isOwn() && !e.granted {
-			gap.Have = m.Lineage.LastInCluster() // That generation had no locks, whatever is left of its journal.
-		}
+	if m.Locks.isOwn() && !e.granted {
+		files.Complete = m.Lineage // That generation had no locks, whatever is left of its journal.
 	}
-
 	if v.action != serve {
-		gap.Peers = peers
+		files.Peers = peers
 	}
-	if v.loss != noLoss || e.isBehind(v.source) {
-		gap.Missing = max(gap.Missing, memory.Generation, 1)
-		gap.Have = min(gap.Have, gap.Missing-1)
-	}
-	if v.loss != noLoss {
-		gap.Lost = gap.Lost || m.Alone || !e.peers
-		gap.Reached = m.Reached
-	}
-	return gap
+	return files
 }
 
 // doubtAbout returns the doubt that reports the verdict's loss, or nil.
-func (s *Store) doubtAbout(v verdict, f *Found, m *manifest) *Doubt {
+func (s *Store) doubtAbout(v verdict, f *Found, m *manifest) *copies.Doubt {
 	if v.loss == noLoss {
 		return nil
 	}

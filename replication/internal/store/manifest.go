@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -61,17 +62,17 @@ type manifest struct {
 	// Alone reports whether the node was last active without a standby in sync.
 	Alone bool `json:"Alone,omitempty"`
 	// Reached is a place in the node's log that some standbys have received, but another peer has not.
-	Reached Ancestor `json:"Reached,omitzero"`
+	Reached copies.Ancestor `json:"Reached,omitzero"`
 	// StateFile is the generation of the state file that is at least as recent as the journal, or 0. Any
 	// other state file is outdated.
-	StateFile uint64  `json:"StateFile,omitempty"`
-	Lineage   Lineage `json:"Lineage,omitempty"`
+	StateFile uint64         `json:"StateFile,omitempty"`
+	Lineage   copies.Lineage `json:"Lineage,omitempty"`
 	// LongestLease is how long a lost lock can last.
 	LongestLease time.Duration `json:"LongestLease,omitempty"`
 
 	// Doubt is the node's doubt, and Gap what must become known to end it.
-	Doubt *Doubt `json:"Doubt,omitempty"`
-	Gap   Gap    `json:"Gap,omitzero"`
+	Doubt *copies.Doubt `json:"Doubt,omitempty"`
+	Gap   copies.Gap    `json:"Gap,omitzero"`
 	// Accepted is the start of the last doubt that a recovery or a wait has ended.
 	Accepted time.Time `json:"Accepted,omitzero"`
 
@@ -88,7 +89,7 @@ func (m *manifest) handOver() {
 	m.Boot = 0
 	m.Closed = false
 	m.Alone = false
-	m.Reached = Ancestor{}
+	m.Reached = copies.Ancestor{}
 	m.StateFile = 0
 }
 

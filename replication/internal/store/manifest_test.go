@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/memdisk"
@@ -18,8 +19,8 @@ import (
 func sampleManifest() manifest {
 	return manifest{
 		Floor: 9, Followed: 5, Locks: locksUnsynced, Boot: 77, Closed: true, Alone: true, StateFile: 8, LongestLease: time.Minute,
-		Lineage: Lineage{{5, 11, 0, 12, false, Seen{13, 2}}, {Generation: 7}},
-		Doubt:   &Doubt{time.Unix(2, 0).UTC(), "cause", time.Second}, Gap: Gap{Peers: []string{"b:7301"}, Missing: 4, Have: 3, Lost: true},
+		Lineage: copies.Lineage{{5, 11, 0, 12, false, copies.Seen{13, 2}}, {Generation: 7}},
+		Doubt:   &Doubt{time.Unix(2, 0).UTC(), "cause", time.Second}, Gap: copies.Gap{Peers: []string{"b:7301"}, Missing: 4, Have: 3, Lost: true},
 		Accepted: time.Unix(1, 0).UTC(), Quorum: 21, EndedQuorum: 20,
 	}
 }
@@ -55,11 +56,21 @@ func TestLargestManifestFitsIntoASlot(t *testing.T) {
 	const most = math.MaxUint64
 	m := sampleManifest()
 	for range 2 * maxAncestors {
-		m.Lineage = m.Lineage.Continue(Seen{most, most}, Ancestor{Generation: oplog.MaxGeneration, LogID: most, Start: lockcore.Token(1, 0, 0) - 1, Index: most, Single: true})
+		m.Lineage = m.Lineage.Continue(copies.Seen{most, most}, copies.Ancestor{Generation: oplog.MaxGeneration, LogID: most, Start: lockcore.Token(1, 0, 0) - 1, Index: most, Single: true})
 	}
 	m.Doubt.Cause = strings.Repeat("<", maxCause)
 	m.Gap.Peers = slices.Repeat([]string{strings.Repeat("n", 260)}, lockcore.MaxPlaces)
 
 	slots, _, err := journal.ReadSlots(new(memdisk.Dir), manifestName)
 	must(t, errors.Join(err, slots.Write(m.encode())))
+}
+
+func TestStateFileWithoutALineageIsNotTheLogOfAPeer(t *testing.T) {
+	t.Parallel()
+	saved := &State{Generation: 6, Held: []lockcore.Held{{Key: []byte("k"), Token: lockcore.Token(5, 0, 1)}}}
+	own := copies.Descent{Lineage: new(manifest).lineageOf(saved), Own: saved.Held[0].Token}
+	peer := copies.Descent{Lineage: copies.Lineage{{}, {Generation: 6, LogID: 1, Index: 3}}}
+	if !own.LosesLocksTo(peer) {
+		t.Error("a log counts as having the file's locks, because its generation is the file's bound")
+	}
 }

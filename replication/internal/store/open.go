@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -79,7 +80,7 @@ func (s *Store) Open(ctx context.Context, dir journal.Dir, budget journal.Budget
 	s.notes = f.notes
 	s.hasStateFile = f.stateGeneration != 0
 	s.storageHung = errors.Is(f.storageErr, context.DeadlineExceeded)
-	s.Doubts.Adopt(m.Doubt, m.Gap)
+	s.Doubts.Apply(func(standing *copies.Standing) { standing.Restore(m.Doubt, m.Gap, m.Accepted) })
 	return f, nil
 }
 

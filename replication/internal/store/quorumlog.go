@@ -1,6 +1,10 @@
 package store
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/caddylock/caddylock/replication/internal/copies"
+)
 
 // A quorum's log stays on the disk until the journal of the next mode replaces it. If that could not be
 // written, only the manifest tells a start that the node has decided since.
@@ -27,8 +31,9 @@ func (s *Store) JudgeQuorumLog(f *Found, generation uint64, peers []string) {
 	}
 
 	lost := m.Lineage.Last()
-	gap := m.gapAfter(e, v, &Memory{Generation: lost.Generation}, peers)
+	files := m.describeFiles(e, v, &Memory{Generation: lost.Generation}, peers)
 	// A peer that has started on the same log sees no gap of its own, so it must learn what it has not reached.
-	gap.Reached = cmp.Or(gap.Reached, Ancestor{Generation: lost.Generation, LogID: lost.LogID})
-	s.Doubts.SetGap(gap, s.doubtAbout(v, f, &m))
+	files.Reached = cmp.Or(files.Reached, copies.Ancestor{Generation: lost.Generation, LogID: lost.LogID})
+	files.Loss = s.doubtAbout(v, f, &m)
+	s.Doubts.Apply(func(standing *copies.Standing) { standing.Start(files) })
 }

@@ -9,13 +9,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
 // Parting describes the locks that a stopping node must save.
 type Parting struct {
 	// Lineage ends at their position.
-	Lineage Lineage
+	Lineage copies.Lineage
 	// Active reports whether the node was active until its stop, and Last whether no peer can take over.
 	Active, Last bool
 }

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -193,7 +194,7 @@ func (s *Store) AwaitManifest() {
 // The methods below do not block. The manifest gets their changes soon.
 
 // SetLineage describes the locks on which this node decides. It is saved with their generation.
-func (s *Store) SetLineage(l Lineage) { s.manifest.change(func(m *manifest) { m.Lineage = l }) }
+func (s *Store) SetLineage(l copies.Lineage) { s.manifest.change(func(m *manifest) { m.Lineage = l }) }
 
 // SetAlone notes whether this node decides without a standby in sync, and reports whether that is new.
 func (s *Store) SetAlone(alone bool) (changed bool) {
@@ -206,7 +207,7 @@ func (s *Store) SetAlone(alone bool) (changed bool) {
 }
 
 // SetReached notes how far the standbys in sync have got, while another peer is not in sync.
-func (s *Store) SetReached(a Ancestor) { s.manifest.update(func(m *manifest) { m.Reached = a }) }
+func (s *Store) SetReached(a copies.Ancestor) { s.manifest.update(func(m *manifest) { m.Reached = a }) }
 
 // NoteFollowed notes that another node keeps the locks of a generation.
 func (s *Store) NoteFollowed(generation uint64) {
@@ -225,7 +226,5 @@ func (s *Store) JoinQuorum(id uint64) {
 		m.Quorum = id
 	})
 	s.Journal.replaced.Store(true)
-	if gap := s.Doubts.Gap(); s.Doubts.Current() == nil || gap.Missing == 0 && !gap.Lost { // A founding compares all nodes.
-		s.Doubts.SetGap(Gap{}, nil)
-	}
+	s.Doubts.Apply((*copies.Standing).JoinQuorum)
 }

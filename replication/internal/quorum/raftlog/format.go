@@ -10,8 +10,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -73,7 +73,7 @@ type State struct {
 	// Origin is the position that the founder's copy of the locks had before the founding.
 	Origin oplog.Position `json:"origin"`
 	// Descent describes that copy. Until a snapshot arrives, both refer to the node's own.
-	Descent store.Descent `json:"descent,omitzero"`
+	Descent copies.Descent `json:"descent,omitzero"`
 	// Ended reports whether the entry that ends the quorum is applied. No leader decides after it.
 	Ended bool `json:"ended,omitempty"`
 }

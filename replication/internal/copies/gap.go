@@ -1,4 +1,4 @@
-package store
+package copies
 
 import (
 	"cmp"
@@ -28,16 +28,23 @@ type Gap struct {
 // IsOpen reports whether the copy may lack anything.
 func (g Gap) IsOpen() bool { return len(g.Peers) > 0 || g.Missing != 0 || g.Lost }
 
-// With returns the gap with further peers.
-func (g Gap) With(peers ...string) Gap {
-	g = g.Without(func(addr string) bool { return slices.Contains(peers, addr) })
+// with returns the gap with further peers.
+func (g Gap) with(peers ...string) Gap {
+	g = g.without(func(addr string) bool { return slices.Contains(peers, addr) })
 	g.Peers = append(g.Peers, peers...)
 	return g
 }
 
-// Without returns the gap without the peers that drop selects.
-func (g Gap) Without(drop func(addr string) bool) Gap {
+// without returns the gap without the peers that drop selects.
+func (g Gap) without(drop func(addr string) bool) Gap {
 	g.Peers = slices.DeleteFunc(slices.Clone(g.Peers), drop)
+	return g
+}
+
+// lacking returns the gap of a copy that lacks the decisions of a generation.
+func (g Gap) lacking(generation uint64) Gap {
+	g.Missing = max(g.Missing, generation)
+	g.Have = min(g.Have, g.Missing-1)
 	return g
 }
 
@@ -51,13 +58,13 @@ type Copy struct {
 
 // has reports whether the copy reflects the decisions of a generation.
 func (c Copy) has(generation uint64) bool {
-	return generation <= c.Gap.Have || generation > c.Gap.Missing && c.Lineage.includes(generation)
+	return generation <= c.Gap.Have || (generation > c.Gap.Missing && c.Lineage.includes(generation))
 }
 
-// ServesDespite reports whether a node that serves on this copy goes on when it learns of another copy's
+// servesDespite reports whether a node that serves on this copy goes on when it learns of another copy's
 // gap. This copy must be older than that gap, and be complete or already have a loss that no peer can end.
-func (c Copy) ServesDespite(other Gap) bool {
-	beganEmptySince := c.Lineage.BeganEmpty() && c.Lineage[1:].BeginsAfter(other.Missing)
+func (c Copy) servesDespite(other Gap) bool {
+	beganEmptySince := c.Lineage.BeganEmpty() && c.Lineage[1:].beginsAfter(other.Missing)
 	return !beganEmptySince && (!c.Gap.IsOpen() || c.Gap.Lost)
 }
 
@@ -70,9 +77,9 @@ func (c Copy) fill(g Gap) Gap {
 	return g
 }
 
-// GapWith returns what is still unknown once two copies are merged. The caller removes the other copy's
+// gapWith returns what is still unknown once two copies are merged. The caller removes the other copy's
 // node from the peers.
-func (c Copy) GapWith(other Copy) Gap {
+func (c Copy) gapWith(other Copy) Gap {
 	own, theirs := other.fill(c.Gap), c.fill(other.Gap)
 	merged := Gap{Missing: max(own.Missing, theirs.Missing), Have: max(own.Have, theirs.Have), Lost: own.Lost || theirs.Lost}
 	merged.Reached = cmp.Or(own.Reached, theirs.Reached)
@@ -84,15 +91,15 @@ func (c Copy) GapWith(other Copy) Gap {
 	case -1:
 		merged.Peers = theirs.Peers
 	default:
-		merged.Peers = own.Without(func(addr string) bool { return !slices.Contains(theirs.Peers, addr) }).Peers
+		merged.Peers = own.without(func(addr string) bool { return !slices.Contains(theirs.Peers, addr) }).Peers
 	}
-	return merged.With(c.unawareOf(other.Gap)...).With(other.unawareOf(c.Gap)...)
+	return merged.with(c.unawareOf(other.Gap)...).with(other.unawareOf(c.Gap)...)
 }
 
 // unawareOf returns the peers of another copy's gap if this copy has bypassed the missing generation, and
 // has gone on in a cluster. Its Have then hides that generation, so those peers must still be compared.
 func (c Copy) unawareOf(other Gap) []string {
-	if !c.Lineage.Bypasses(other.Missing) || c.Lineage.Last().Single {
+	if !c.Lineage.bypasses(other.Missing) || c.Lineage.Last().Single {
 		return nil
 	}
 	return other.Peers

@@ -1,4 +1,4 @@
-package store
+package copies
 
 import (
 	"cmp"
@@ -46,8 +46,8 @@ func (s Seen) has(token uint64) bool { return token <= s.Token && s.Skipped>>(s.
 // startToken returns the token above which the log's own tokens lie.
 func (a Ancestor) startToken() uint64 { return lockcore.Token(a.Generation, 0, 0) + a.Start }
 
-// IsSameLog reports whether both name one log.
-func (a Ancestor) IsSameLog(b Ancestor) bool {
+// isSameLog reports whether both name one log.
+func (a Ancestor) isSameLog(b Ancestor) bool {
 	return a.Generation != 0 && a.Generation == b.Generation && (a.LogID == b.LogID || a.LogID == 0 || b.LogID == 0)
 }
 
@@ -62,7 +62,7 @@ func (l Lineage) Last() Ancestor {
 // At returns the lineage of the copy at a position. If l lacks that log, nothing is known of its ancestors.
 func (l Lineage) At(p oplog.Position) Lineage {
 	last := Ancestor{Generation: p.Generation, LogID: p.LogID, Index: p.Index}
-	i := slices.IndexFunc(l, last.IsSameLog)
+	i := slices.IndexFunc(l, last.isSameLog)
 	if i < 0 {
 		return Lineage{last}
 	}
@@ -73,9 +73,9 @@ func (l Lineage) At(p oplog.Position) Lineage {
 	return append(slices.Clone(l[:i]), last)
 }
 
-// Continue returns the lineage after a new log has begun on a copy that had received the given
+// continued returns the lineage after a new log has begun on a copy that had received the given
 // tokens. l must not be empty.
-func (l Lineage) Continue(seen Seen, next Ancestor) Lineage {
+func (l Lineage) continued(seen Seen, next Ancestor) Lineage {
 	continued := append(slices.Clone(l), next)
 	continued[len(l)-1].Seen = seen
 	return continued[max(0, len(continued)-maxAncestors):]
@@ -86,7 +86,7 @@ func (l Lineage) Continue(seen Seen, next Ancestor) Lineage {
 // common ancestor. A single node needs none: its locks began apart from all others, so no token is known.
 func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
 	for i, own := range slices.Backward(l) {
-		j := slices.IndexFunc(other, own.IsSameLog)
+		j := slices.IndexFunc(other, own.isSameLog)
 		switch {
 		case j < 0:
 		case i < len(l)-1 && (j == len(other)-1 || other[j].Index >= own.Index): // This copy has left the common log first.
@@ -143,9 +143,9 @@ func (l Lineage) withoutMerged() Lineage {
 
 // Reaches reports whether the copy may have received a log up to the given place. That may be zero.
 func (l Lineage) Reaches(place Ancestor) bool {
-	i := slices.IndexFunc(l, place.IsSameLog)
+	i := slices.IndexFunc(l, place.isSameLog)
 	if i < 0 {
-		return place.Generation == 0 || l.BeginsAfter(place.Generation)
+		return place.Generation == 0 || l.beginsAfter(place.Generation)
 	}
 	return i == len(l)-1 || l[i].Index >= place.Index
 }
@@ -153,7 +153,7 @@ func (l Lineage) Reaches(place Ancestor) bool {
 // ContinuesWhole reports whether the copy descends from a complete copy of a log. An incomplete one leaves
 // no log ID or no tokens in the lineage.
 func (l Lineage) ContinuesWhole(log Ancestor) bool {
-	return slices.ContainsFunc(l, func(a Ancestor) bool { return a.IsSameLog(log) && a.LogID != 0 && (a.Token != 0 || a.Index == 0) })
+	return slices.ContainsFunc(l, func(a Ancestor) bool { return a.isSameLog(log) && a.LogID != 0 && (a.Token != 0 || a.Index == 0) })
 }
 
 // skips reports whether a token lies between two logs of the lineage, so that only a merge can bring it.
@@ -170,9 +170,9 @@ func (l Lineage) logAfter(token uint64) int {
 // BeganEmpty reports whether the lineage reaches back to a start without any locks.
 func (l Lineage) BeganEmpty() bool { return len(l) > 0 && l[0].Generation == 0 }
 
-// LastInCluster returns the generation of the last log that is not a single node's, or 0. A single node's
+// lastInCluster returns the generation of the last log that is not a single node's, or 0. A single node's
 // generations say nothing about the decisions of a cluster.
-func (l Lineage) LastInCluster() uint64 {
+func (l Lineage) lastInCluster() uint64 {
 	for _, a := range slices.Backward(l) {
 		if !a.Single {
 			return a.Generation
@@ -181,9 +181,9 @@ func (l Lineage) LastInCluster() uint64 {
 	return 0
 }
 
-// Bypasses reports whether the copy has passed a generation without its locks: as a single node's, or by
+// bypasses reports whether the copy has passed a generation without its locks: as a single node's, or by
 // beginning empty after it. Generation 1 stands for an unknown one, and does not count.
-func (l Lineage) Bypasses(generation uint64) bool {
+func (l Lineage) bypasses(generation uint64) bool {
 	next := slices.IndexFunc(l, func(a Ancestor) bool { return a.Generation > generation })
 	if next <= 0 || generation <= 1 || l.includes(generation) {
 		return false
@@ -191,17 +191,23 @@ func (l Lineage) Bypasses(generation uint64) bool {
 	return l[next].Single || l[next-1].Single || l[next-1].Generation == 0
 }
 
-// DivergesFrom reports whether this copy belongs to a log from which the other is known not to descend.
-func (l Lineage) DivergesFrom(other Lineage) bool {
+// divergesFrom reports whether this copy belongs to a log from which the other is known not to descend.
+func (l Lineage) divergesFrom(other Lineage) bool {
 	last := l.Last()
-	return last.Generation != 0 && !other.BeginsAfter(last.Generation) && !slices.ContainsFunc(other, last.IsSameLog)
+	return last.Generation != 0 && !other.beginsAfter(last.Generation) && !slices.ContainsFunc(other, last.isSameLog)
 }
 
-// BeginsAfter reports whether the lineage does not reach back to the generation.
-func (l Lineage) BeginsAfter(generation uint64) bool {
+// beginsAfter reports whether the lineage does not reach back to the generation.
+func (l Lineage) beginsAfter(generation uint64) bool {
 	return len(l) > 0 && l[0].Generation > generation
 }
 
 func (l Lineage) includes(generation uint64) bool {
 	return slices.ContainsFunc(l, func(a Ancestor) bool { return a.Generation == generation })
+}
+
+// isRelated reports whether the lineages show how two copies came apart: they share a log, or one of them
+// comes from a single node.
+func (l Lineage) isRelated(other Lineage) bool {
+	return l.Last().Single || slices.ContainsFunc(other, func(a Ancestor) bool { return a.Single || slices.ContainsFunc(l, a.isSameLog) })
 }

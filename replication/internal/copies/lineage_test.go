@@ -1,4 +1,4 @@
-package store
+package copies
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ func TestKnownTokensEndWhereTwoCopiesPart(t *testing.T) {
 	t.Parallel()
 	at := func(index uint64) Lineage { return Lineage{}.At(oplog.Position{Generation: 5, LogID: 1, Index: index}) }
 	fork := func(index, logID uint64) Lineage {
-		return at(index).Continue(Seen{Token: 100 + index}, Ancestor{Generation: 7, LogID: logID})
+		return at(index).continued(Seen{Token: 100 + index}, Ancestor{Generation: 7, LogID: logID})
 	}
 	for name, c := range map[string]struct {
 		own, other Lineage
@@ -37,11 +37,11 @@ func TestKnownTokensEndWhereTwoCopiesPart(t *testing.T) {
 func TestMergedLockOfARivalOfTheSameGenerationIsUnknown(t *testing.T) {
 	t.Parallel()
 	common := Lineage{{Generation: 3, LogID: 1, Start: 1}}.
-		Continue(Seen{Token: lockcore.Token(3, 0, 9)}, Ancestor{Generation: 5, LogID: 2, Start: lockcore.Token(0, 1, 500)}).
+		continued(Seen{Token: lockcore.Token(3, 0, 9)}, Ancestor{Generation: 5, LogID: 2, Start: lockcore.Token(0, 1, 500)}).
 		At(oplog.Position{Generation: 5, LogID: 2, Index: 4})
 	seen := Seen{Token: lockcore.Token(5, 1, 504)}
-	own := common.Continue(seen, Ancestor{Generation: 7, LogID: 3})
-	other := common.Continue(seen, Ancestor{Generation: 8, LogID: 4})
+	own := common.continued(seen, Ancestor{Generation: 7, LogID: 3})
+	other := common.continued(seen, Ancestor{Generation: 8, LogID: 4})
 
 	for name, c := range map[string]struct {
 		token   uint64
@@ -64,23 +64,13 @@ func TestMergedLockOfARivalOfTheSameGenerationIsUnknown(t *testing.T) {
 func TestTokenFromBeforeTheLineageIsUnknownToACopyThatLacksEntries(t *testing.T) {
 	t.Parallel()
 	at := func(index uint64) Lineage { return Lineage{{Generation: 5, LogID: 1, Index: index}} }
-	other := at(4).Continue(Seen{Token: lockcore.Token(5, 0, 4)}, Ancestor{Generation: 7, LogID: 2})
+	other := at(4).continued(Seen{Token: lockcore.Token(5, 0, 4)}, Ancestor{Generation: 7, LogID: 2})
 	merged := slices.Values([]*lockcore.Held{{Token: lockcore.Token(2, 0, 1)}})
 
 	for index, want := range map[uint64]int{3: 0, 4: 0, 5: 1} {
 		if got := len(slices.Collect(at(index).UnknownTo(other, merged))); got != want {
 			t.Errorf("the copy at entry %d passes on %d locks, want %d", index, got, want)
 		}
-	}
-}
-
-func TestStateFileWithoutALineageIsNotTheLogOfAPeer(t *testing.T) {
-	t.Parallel()
-	saved := &State{Generation: 6, Held: []lockcore.Held{{Key: []byte("k"), Token: lockcore.Token(5, 0, 1)}}}
-	own := Descent{Lineage: new(manifest).lineageOf(saved), Own: saved.Held[0].Token}
-	peer := Descent{Lineage: Lineage{{}, {Generation: 6, LogID: 1, Index: 3}}}
-	if !own.LosesLocksTo(peer) {
-		t.Error("a log counts as having the file's locks, because its generation is the file's bound")
 	}
 }
 
@@ -124,7 +114,7 @@ func TestGapOfMergedCopies(t *testing.T) {
 			Copy{Gap: Gap{Missing: 7}}, Copy{Lineage: Lineage{{Generation: 5}, {Generation: 7}}, Gap: Gap{Missing: 5}}, Gap{Missing: 5},
 		},
 	} {
-		for _, got := range []Gap{c.a.GapWith(c.b), c.b.GapWith(c.a)} {
+		for _, got := range []Gap{c.a.gapWith(c.b), c.b.gapWith(c.a)} {
 			if fmt.Sprint(got) != fmt.Sprint(c.want) {
 				t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 			}
@@ -145,7 +135,7 @@ func TestMergedTokenDoesNotHideTheGrantsThatACopyHasMissed(t *testing.T) {
 		"a log of an unknown start": {0, lockcore.Token(6, 0, 200), 9, 1},
 	} {
 		own := Lineage{{Generation: 5, LogID: 1, Start: c.start, Index: c.index}}
-		other := own.At(oplog.Position{Generation: 5, LogID: 1, Index: 4}).Continue(Seen{Token: c.seen}, Ancestor{Generation: 8, LogID: 2})
+		other := own.At(oplog.Position{Generation: 5, LogID: 1, Index: 4}).continued(Seen{Token: c.seen}, Ancestor{Generation: 8, LogID: 2})
 		holders := slices.Values([]*lockcore.Held{{Token: lockcore.Token(5, 0, 105)}})
 		if got := len(slices.Collect(own.UnknownTo(other, holders))); got != c.unknown {
 			t.Errorf("%s: %d locks are unknown, want %d", name, got, c.unknown)
@@ -158,25 +148,25 @@ func TestMergedTokenHidesNoLockFromACopyThatLacksEntries(t *testing.T) {
 	merged, missed := Seen{Token: lockcore.Token(6, 1, 200)}, lockcore.Token(5, 0, 105)
 	first := Lineage{{}, {Generation: 5, LogID: 1, Start: 100, Index: 4}}
 	second := func(index uint64) Lineage {
-		return first.Continue(merged, Ancestor{Generation: 8, LogID: 2, Start: 100, Index: index})
+		return first.continued(merged, Ancestor{Generation: 8, LogID: 2, Start: 100, Index: index})
 	}
 	quorum := func(index uint64) Lineage { return Lineage{{Generation: 5, LogID: 1, Index: index}} }
 	last := Ancestor{Generation: 10, LogID: 3, Start: 100}
-	third := second(2).Continue(Seen{Token: lockcore.Token(8, 0, 102)}, last)
+	third := second(2).continued(Seen{Token: lockcore.Token(8, 0, 102)}, last)
 
 	for name, c := range map[string]struct {
 		own, other Lineage
 		token      uint64
 		unknown    bool
 	}{
-		"both have left the log":        {second(3), first.Continue(merged, last), missed, true},
+		"both have left the log":        {second(3), first.continued(merged, last), missed, true},
 		"the other still has the log":   {second(3), first, lockcore.Token(6, 1, 150), true},
 		"a log before the common one":   {second(3), third, missed, true},
-		"a quorum's log":                {quorum(9), quorum(4).Continue(merged, last), missed, true},
-		"a rival of a quorum's leader":  {quorum(9), quorum(4).Continue(Seen{Token: lockcore.Token(5, 1, 200)}, last), missed, true},
+		"a quorum's log":                {quorum(9), quorum(4).continued(merged, last), missed, true},
+		"a rival of a quorum's leader":  {quorum(9), quorum(4).continued(Seen{Token: lockcore.Token(5, 1, 200)}, last), missed, true},
 		"a token of the following log":  {second(3), third, lockcore.Token(8, 0, 101), false},
 		"all entries":                   {second(2), third, missed, false},
-		"all entries of a quorum's log": {quorum(4), quorum(4).Continue(merged, last), missed, false},
+		"all entries of a quorum's log": {quorum(4), quorum(4).continued(merged, last), missed, false},
 	} {
 		holders := slices.Values([]*lockcore.Held{{Token: c.token}})
 		unknown := len(slices.Collect(c.own.UnknownTo(c.other, holders))) > 0

@@ -1,0 +1,82 @@
+package copies
+
+import "github.com/caddylock/caddylock/replication/internal/oplog"
+
+// Peer is what a node has learnt about the copy of a peer. It lasts as long as their link.
+type Peer struct {
+	Addr string
+	// Heard reports whether the peer has sent a heartbeat. The next fields come from the last one.
+	Heard    bool
+	Position oplog.Position
+	Doubt    *Doubt
+	// Copy is a guess unless Described is set.
+	Copy      Copy
+	Described bool
+	// Secured is how far the journal of an active peer has got. It is nil if that peer keeps none.
+	Secured *oplog.Position
+
+	// Compared reports whether this node's gap takes the peer's copy into account.
+	Compared bool
+}
+
+// Guess describes the copy of a peer whose release does not. stored is the generation that it knew before
+// its start, listed is its peers list, and merges is the value for [Copy.Merges].
+func (p *Peer) Guess(stored uint64, listed []string, merges bool) {
+	gap := Gap{Have: p.Position.Generation}
+	switch {
+	case p.Doubt != nil:
+		gap = Gap{Missing: max(1, p.Position.Generation, stored)}
+	case p.Position.Generation == 0:
+		gap.Missing = stored
+	}
+	if p.Position.LogID == 0 && stored != 0 {
+		gap.Peers = listed
+	}
+	p.Copy = Copy{Lineage: Lineage{}.At(p.Position), Gap: gap, Merges: merges}
+}
+
+// BringsLocks reports whether the peer passes any copy to the active node before it joins.
+func (p *Peer) BringsLocks() bool { return p.Copy.Merges && p.Copy.Lineage.Last().Generation != 0 }
+
+// BringsOtherLog reports whether it passes on a copy of another log than the one in which own ends.
+func (p *Peer) BringsOtherLog(own Lineage) bool {
+	return p.Described && p.BringsLocks() && !p.Copy.Lineage.Last().isSameLog(own.Last())
+}
+
+// ReplacesJournal reports whether a node that follows the peer may remove its journal. mergedAt is where
+// the peer's log had that node's locks, or zero. A peer without a journal will never have more than its memory.
+func (p *Peer) ReplacesJournal(mergedAt oplog.Position) bool {
+	if mergedAt.Generation == 0 {
+		return false
+	}
+	return p.Secured == nil || !p.Secured.Before(mergedAt)
+}
+
+// NeedsStandbyCopy reports whether a standby must pass on its copy, before the peer's copy overwrites it.
+// Usually it must not, because the node that decided those locks knows better which have ended.
+//
+// It must if it keeps a journal that the peer does not continue. Its successor has then died, or has never
+// taken over. It also must if the peer has served beside its cluster: as a single node, or outside the quorum
+// with the given ID.
+func (p *Peer) NeedsStandbyCopy(own Lineage, keepsJournal bool, quorum uint64) bool {
+	theirs, last := p.Copy.Lineage, own.Last()
+	switch {
+	case !p.Described:
+		return false
+	case keepsJournal && !theirs.Reaches(last):
+		return true
+	case quorum != 0 && last.LogID == quorum && own.divergesFrom(theirs):
+		return true
+	}
+	return own.isRelated(theirs) && theirs.bypasses(last.Generation)
+}
+
+// remembers reports whether the peer has ever had or followed any locks.
+func (p *Peer) remembers() bool {
+	return !p.Described || p.Copy.Lineage.Last().Generation != 0 || p.Copy.Gap.IsOpen()
+}
+
+// completeAt returns the last position at which the peer's copy was complete.
+func (p *Peer) completeAt() oplog.Position {
+	return oplog.Position{Generation: p.Position.Generation, Index: p.Position.Index}
+}

@@ -1,0 +1,121 @@
+package copies
+
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+)
+
+// Standing is the gap of a node's copy, and the doubt that reports it. A starting node can have an open gap
+// without a doubt, because it has yet to ask its peers. Each exported method takes one event.
+type Standing struct {
+	// Now and Wall are the time of the event.
+	Now  lockcore.Instant
+	Wall time.Time
+
+	Gap Gap
+	// Doubt is nil unless the node is in doubt. It has its full wait, and is never changed in place.
+	Doubt *Doubt
+	// Accepted is the start of the last doubt that has ended although its gap was open.
+	Accepted time.Time
+	// EndedBecause says why the last doubt ended.
+	EndedBecause string
+
+	waitEnd lockcore.Instant
+	// needsWitness reports whether a standby may have taken over from the saved locks, and no peer with a
+	// memory has been compared yet.
+	needsWitness bool
+}
+
+// NewDoubt returns a doubt that begins now, and does not wait.
+func (s *Standing) NewDoubt(cause string) *Doubt {
+	return &Doubt{Since: s.Wall.UTC().Round(0), Cause: cause}
+}
+
+// Current returns the doubt with the rest of its wait, or nil.
+func (s *Standing) Current() *Doubt {
+	if s.Doubt == nil {
+		return nil
+	}
+	doubt := *s.Doubt
+	doubt.Wait = s.waitEnd.Until(s.Now)
+	return &doubt
+}
+
+// Tick ends a doubt whose time has passed.
+func (s *Standing) Tick() {
+	if s.Doubt.Waits() && s.waitEnd <= s.Now {
+		s.Accept("the longest lease has passed")
+	}
+}
+
+// Lose raises a doubt about locks that no peer can have.
+func (s *Standing) Lose(report *Doubt) {
+	gap := s.Gap
+	gap.Lost = true
+	s.setGap(gap, report)
+}
+
+// Accept ends the doubt although its gap is open.
+func (s *Standing) Accept(reason string) {
+	if s.Doubt != nil {
+		s.Accepted = s.Doubt.Since
+		s.end(reason)
+	}
+}
+
+// setGap replaces the gap. A closed gap ends the doubt. For an open one, report becomes the doubt unless it
+// is nil, or the node has a doubt that is as grave.
+func (s *Standing) setGap(gap Gap, report *Doubt) {
+	if !gap.IsOpen() {
+		s.end("this node has the latest locks of all nodes")
+		return
+	}
+
+	if report != nil {
+		waitsLonger := report.Wait > s.waitEnd.Until(s.Now)
+		firstLoss := gap.Lost && !s.Gap.Lost && !s.Doubt.Waits()
+		if s.Doubt == nil || waitsLonger || firstLoss {
+			s.begin(*report)
+		}
+	}
+	s.Gap = gap
+}
+
+// adopt takes the doubt and the gap of the copy that has replaced this node's. theirs may be nil.
+func (s *Standing) adopt(theirs *Doubt, gap Gap) {
+	if theirs == nil || s.wasAccepted(theirs) {
+		s.end("another node's locks have replaced this node's")
+		return
+	}
+
+	s.begin(*theirs)
+	s.Gap = gap
+}
+
+// begin makes a doubt the current one, unless it is that already.
+func (s *Standing) begin(doubt Doubt) {
+	if s.Doubt.SameLoss(&doubt) && s.Doubt.Waits() == doubt.Waits() {
+		return
+	}
+	doubt.Cause = doubt.Cause[:min(len(doubt.Cause), maxCause)]
+	s.Doubt = &doubt
+	s.waitEnd = s.Now.Add(max(doubt.Wait, 0))
+}
+
+func (s *Standing) end(reason string) {
+	s.Gap = Gap{}
+	s.Doubt = nil
+	s.EndedBecause = reason
+}
+
+// wasAccepted reports whether a peer's doubt, which may be nil, has been accepted here.
+func (s *Standing) wasAccepted(theirs *Doubt) bool {
+	return theirs != nil && theirs.Since.Equal(s.Accepted)
+}
+
+// acceptedSince reports whether a doubt that began in or after the generation has been accepted here.
+func (s *Standing) acceptedSince(generation uint64) bool {
+	return !s.Accepted.IsZero() && oplog.ClockGeneration(s.Accepted) >= generation
+}

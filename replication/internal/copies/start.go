@@ -1,0 +1,95 @@
+package copies
+
+import "time"
+
+// Files is what a starting node has concluded from its files.
+type Files struct {
+	// Complete describes the last locks of which the files lack nothing.
+	Complete Lineage
+	// Generation is the last one in which the node decided or followed.
+	Generation uint64
+	// Peers may have later locks. It is empty for a new node, and for the last one to stop.
+	Peers []string
+	// Behind reports whether other nodes have gone on from the files, and GivenUp whether the node has
+	// removed its locks for that reason.
+	Behind, GivenUp bool
+	// HadStandby reports whether the files have locks from which a standby may have taken over.
+	HadStandby bool
+
+	// Loss is nil unless the files lack decisions of this node. Alone then reports whether no peer has
+	// received those, and Reached is the value for [Gap.Reached].
+	Loss    *Doubt
+	Alone   bool
+	Reached Ancestor
+}
+
+// Restore takes up the standing of the previous process. A wait begins again.
+func (s *Standing) Restore(doubt *Doubt, gap Gap, accepted time.Time) {
+	s.Accepted = accepted
+	s.adopt(doubt, gap)
+}
+
+// Start adds what the files lack to the gap of the previous process.
+func (s *Standing) Start(f Files) {
+	gap := s.Gap
+	if f.GivenUp {
+		gap = Gap{} // The earlier gap has gone with the locks.
+	}
+	if s.Doubt == nil && f.Loss == nil {
+		gap.Have = f.Complete.lastInCluster()
+	}
+
+	if len(f.Peers) > 0 || f.Loss != nil {
+		gap.Peers = f.Peers
+	}
+	if f.Loss != nil || f.Behind {
+		gap = gap.lacking(max(f.Generation, 1))
+	}
+	if f.Loss != nil {
+		gap.Lost = gap.Lost || f.Alone
+		gap.Reached = f.Reached
+	}
+
+	s.setGap(gap, f.Loss)
+	s.needsWitness = f.HadStandby && len(gap.Peers) > 0
+}
+
+// peerWaitTimeouts is the number of failure timeouts in [LongestWait]. By default that is a minute, in which
+// a machine boots or a pod is scheduled.
+const peerWaitTimeouts = 30
+
+// LongestWait returns how long a node that has served may wait for its peers at a start. It then serves
+// without them, because one live node must be enough.
+func LongestWait(failureTimeout time.Duration) time.Duration {
+	return peerWaitTimeouts * failureTimeout
+}
+
+// successorWait is how long a node that has crashed with its locks waits for the standbys that may have
+// taken over. It covers processes that are started together.
+const successorWait = 4 * time.Second
+
+// Wait returns the absent peers that may have later locks than all running nodes, and for how long after its
+// start the node waits for them. soleIn is the generation in which it last had no standby, or 0.
+func (v *View) Wait(soleIn uint64, failureTimeout time.Duration) (absent []string, wait time.Duration) {
+	all := v.Describe()
+	latest := all.Lineage.lastInCluster()
+	for _, p := range v.Linked {
+		if p.Heard {
+			all.Gap = all.gapWith(p.Copy)
+			latest = max(latest, p.Copy.Lineage.lastInCluster())
+		}
+	}
+	absent = v.unheard(all.Gap, func(p *Peer) bool { return p.Heard }).Peers
+
+	// The cluster has gone on without a generation before the latest. And no peer has what a node has lost
+	// while it was alone.
+	lacksLatest := all.Gap.Missing != 0 && all.Gap.Missing >= latest
+	lostAlone := all.Gap.Lost && all.Gap.Missing == soleIn
+	switch {
+	case lacksLatest && !lostAlone:
+		return absent, LongestWait(failureTimeout)
+	case v.needsWitness:
+		return absent, min(successorWait, 2*failureTimeout)
+	}
+	return nil, 0
+}

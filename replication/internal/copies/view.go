@@ -1,0 +1,188 @@
+package copies
+
+import (
+	"slices"
+
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+)
+
+// View is what a node with async or sync replication knows of all copies. The node is in doubt if it is
+// active on a copy with an open [Gap]. The gap narrows whenever a peer's copy is fetched or merged, and the
+// doubt ends with it. Standbys take over both with the locks.
+type View struct {
+	*Standing
+	// Lineage describes the last complete copy in the node's tables. Saved describes the locks that it has
+	// yet to merge into them or to pass on, or is nil.
+	Lineage, Saved Lineage
+	// Starting reports whether the node has neither been active nor had the active node's copy.
+	Starting bool
+	// WasRival reports whether it has stepped down, and the active node still lacks its locks.
+	WasRival bool
+	// Followed is the last active node that it has known since it started or was active itself.
+	Followed Source
+	// Listed are the other nodes of the peers list, and Linked the peers to which it has links.
+	Listed []string
+	Linked []*Peer
+}
+
+// Source is a node with the locks of a generation.
+type Source struct {
+	Addr       string
+	Generation uint64
+}
+
+// Describe describes the locks in the node's tables. The caller sets [Copy.Merges].
+func (v *View) Describe() Copy {
+	gap := v.Gap
+	if !gap.IsOpen() {
+		gap.Have = max(v.Lineage.lastInCluster(), v.Saved.lastInCluster())
+	}
+	return Copy{Lineage: v.Lineage, Gap: gap}
+}
+
+// Compare narrows the gap by the copies of peers, whose locks this node has or is about to merge. A peer's
+// doubt becomes this node's if its loss remains. Peers that are no longer listed leave the gap too.
+func (v *View) Compare(peers ...*Peer) {
+	own := v.Describe()
+	for _, p := range peers {
+		p.Compared = true
+		if !v.wasAccepted(p.Doubt) {
+			own.Gap = own.gapWith(p.Copy)
+		}
+	}
+
+	var report *Doubt
+	for _, p := range peers {
+		theirs := p.Copy.Gap
+		isLost := theirs.Lost || (own.Gap.Lost && theirs.Reached.Generation != 0)
+		isMissing := own.Gap.Missing != 0 && theirs.Missing == own.Gap.Missing
+		if p.Doubt != nil && (isLost || isMissing) && !report.Waits() && !v.wasAccepted(p.Doubt) {
+			report = p.Doubt
+		}
+	}
+
+	gap := v.unheard(own.Gap, func(p *Peer) bool { return p.Compared })
+	if slices.ContainsFunc(peers, (*Peer).remembers) {
+		v.needsWitness = false
+	}
+	if v.needsWitness && len(peers) > 0 && len(gap.Peers) == 0 {
+		v.needsWitness = false
+		gap.Lost = true
+		report = v.NewDoubt("a standby may have taken over from this node, and has lost its data")
+	}
+	v.setGap(gap, report)
+}
+
+// unheard returns the gap with only the listed peers that heard does not select.
+func (v *View) unheard(gap Gap, heard func(*Peer) bool) Gap {
+	return gap.without(func(addr string) bool {
+		wasHeard := slices.ContainsFunc(v.Linked, func(p *Peer) bool { return p.Addr == addr && heard(p) })
+		return wasHeard || !slices.Contains(v.Listed, addr)
+	})
+}
+
+// Promote raises a doubt for a node that becomes active without a handoff, unless its copy at base is known
+// to be the latest.
+func (v *View) Promote(base oplog.Position) {
+	var diverged []string
+	if v.Starting || v.Gap.IsOpen() {
+		var contained []*Peer
+		for _, p := range v.Linked {
+			switch {
+			case !p.Heard, base.Before(p.completeAt()):
+			case p.Described && p.Copy.Merges && p.Copy.Lineage.divergesFrom(v.Lineage):
+				diverged = append(diverged, p.Addr) // Its locks arrive only with its join.
+			default:
+				contained = append(contained, p)
+			}
+		}
+		v.Compare(contained...)
+	}
+
+	gap := v.Describe().Gap.with(diverged...)
+	cause := "this node became active without knowing that it has the latest locks"
+	if source := v.unfinishedSource(base); source.Addr != "" {
+		cause = "this node took over before it had a complete copy of the locks"
+		gap = gap.with(source.Addr).lacking(source.Generation)
+	}
+	v.setGap(gap, v.NewDoubt(cause))
+}
+
+// unfinishedSource returns the node whose later locks this one should have, but has not received in full.
+// It returns the zero value if there is none.
+func (v *View) unfinishedSource(base oplog.Position) Source {
+	if base.LogID != 0 && base.SyncingGeneration == 0 {
+		return Source{} // A failover goes on from any running copy.
+	}
+	if v.Followed.Generation > base.Generation || (v.Followed.Addr != "" && base.SyncedShards > 0) {
+		return v.Followed
+	}
+
+	for _, p := range v.Linked {
+		if p.Heard && base.Generation < p.Position.Generation {
+			return Source{p.Addr, p.Position.Generation}
+		}
+	}
+	return Source{}
+}
+
+// Continue returns the lineage after the next log has begun on the copy at base, which has seen those tokens.
+func (v *View) Continue(base oplog.Position, seen Seen, next Ancestor) Lineage {
+	lineage := v.Lineage.At(base)
+	if base.SyncedShards > 0 {
+		seen = Seen{} // A part of a later copy says nothing about the tokens in its other shards.
+	}
+	if unfinished := v.unfinishedSource(base); unfinished.Generation > base.Generation {
+		lineage = lineage.continued(seen, Ancestor{Generation: unfinished.Generation})
+		seen = Seen{}
+	}
+	return lineage.continued(seen, next)
+}
+
+// Join compares the copy of a peer that has sent all its locks to this active node.
+func (v *View) Join(p *Peer) {
+	p.Compared = true
+	theirs := p.Copy.Gap
+	bypassed := v.Lineage.bypasses(theirs.Missing) && !v.acceptedSince(theirs.Missing)
+	if p.Copy.Merges && (v.Gap.IsOpen() || bypassed || theirs.Lost || !v.Lineage.Reaches(theirs.Reached)) {
+		v.waiveWait(p)
+		v.Compare(p)
+	}
+	if bypassed {
+		v.setGap(v.Gap, v.NewDoubt("the cluster went on without the locks that it had before"))
+	}
+	if len(v.Gap.Peers) > 0 {
+		v.Compare()
+	}
+}
+
+// waiveWait turns the wait of the active node or of a joining peer into a mere report, if the other one has
+// served beside the lost locks. Their keys may have been granted already, and a wait would end every lease.
+func (v *View) waiveWait(p *Peer) {
+	own := v.Describe()
+	wasRival := p.Described && p.Position.LogID != 0
+
+	switch {
+	case p.Doubt.Waits() && !v.Doubt.Waits() && (own.servesDespite(p.Copy.Gap) || v.Doubt.SameLoss(p.Doubt)):
+		p.Doubt = p.Doubt.WithoutWait()
+	case v.Doubt.Waits() && !p.Doubt.Waits() && wasRival && p.Copy.servesDespite(own.Gap):
+		v.adopt(v.Doubt.WithoutWait(), own.Gap)
+	}
+}
+
+// Follow takes over the doubt of the active node once this node has its copy. A wait applies even before
+// that, because this node may have to take over. A rival's locks may end that wait instead.
+func (v *View) Follow(active *Peer, hasCopy bool) {
+	if hasCopy {
+		v.needsWitness = false
+		v.adopt(active.Doubt, active.Copy.Gap)
+		return
+	}
+
+	own := v.Describe()
+	waives := v.WasRival && own.servesDespite(active.Copy.Gap)
+	if active.Doubt.Waits() && !v.wasAccepted(active.Doubt) && !waives {
+		own.Gap.Missing = max(own.Gap.Missing, active.Copy.Gap.Missing, 1)
+		v.setGap(own.Gap, active.Doubt)
+	}
+}
