@@ -213,6 +213,10 @@ func (t *Table) expire(now Instant, holder *lock) {
 	if holder.isShare() {
 		l = t.lockOfShare(holder)
 	}
+	if t.postponeExpiry(now, l, holder) {
+		return
+	}
+
 	e := t.emitAbout(Expired, holder)
 	e.Waiters, e.Age = t.waitersInLine(l), t.ageTime(now).Since(holder.granted)
 	e.Planned = holder.lease.final()

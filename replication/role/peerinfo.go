@@ -52,7 +52,13 @@ func (m *Machine) Live(addr string) bool {
 	return p != nil && m.live(p)
 }
 
-// PeerMayRun reports whether a peer has been heard, and is not known to have stopped since.
+// MayRun reports whether the peer has been heard, and is not known to have stopped since.
+func (m *Machine) MayRun(addr string) bool {
+	p := m.peer(addr)
+	return p != nil && p.last != nil && !p.last.Stopping && !m.refused(p)
+}
+
+// PeerMayRun reports whether [Machine.MayRun] holds for any peer.
 func (m *Machine) PeerMayRun() bool {
-	return slices.ContainsFunc(m.peers, func(p *peer) bool { return p.last != nil && !p.last.Stopping && !m.refused(p) })
+	return slices.ContainsFunc(m.peers, func(p *peer) bool { return m.MayRun(p.addr) })
 }

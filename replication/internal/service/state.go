@@ -70,6 +70,7 @@ type State struct {
 	stalled       atomic.Bool
 	healing       atomic.Bool
 	sharedRefused atomic.Bool
+	cutOffAt      atomic.Int64
 	// The clock lease holds until the monotonic instant leaseUntil, while the wall clock stays
 	// within leaseLength of leaseWall. All are nanoseconds.
 	leaseUntil, leaseWall, leaseLength atomic.Int64
@@ -129,6 +130,12 @@ func (s *State) Healing() bool { return s.healing.Load() }
 
 // SetHealing changes the result of Healing.
 func (s *State) SetHealing(healing bool) { s.healing.Store(healing) }
+
+// CutOffAt returns when this active node last lost a standby that may have taken over, or 0 if there is none.
+func (s *State) CutOffAt() lockcore.Instant { return lockcore.Instant(s.cutOffAt.Load()) }
+
+// SetCutOffAt changes the result of CutOffAt.
+func (s *State) SetCutOffAt(at lockcore.Instant) { s.cutOffAt.Store(int64(at)) }
 
 // SharedAllowed reports whether a new acquire may be shared. It may not while a peer cannot read
 // shared locks. Call it under the shard's mutex.
