@@ -19,6 +19,12 @@ func (t *Table) FollowGrant(now Instant, h *Held) error {
 		return ErrBadSnapshot
 	}
 	l := t.useKey(h.Key)
+	if same := t.holderByToken(l, h.Token); same != nil && h.Age == 0 {
+		// The holder has raised its limit. It keeps its age, by which a merge tells that it has renewed.
+		h = new(*h)
+		h.Age = t.ageTime(now).Since(same.granted)
+	}
+
 	for old := t.obstacle(l, h); old != nil; old = t.obstacle(l, h) {
 		t.free(l, old, byEviction)
 	}

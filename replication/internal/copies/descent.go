@@ -32,17 +32,18 @@ func (d Descent) LosesLocksTo(founder Descent) bool {
 		return false
 	}
 
-	// Without a common log no token is known, even to a founder of a later generation.
-	known, _ := d.Lineage.KnownTo(founder.Lineage)
-	return !founder.Lineage.Reaches(d.Lineage.Last()) || d.Own > known.Token
+	last := d.Lineage.Last()
+	end, descends := founder.Lineage.withWholeLog().endOf(last)
+	return !descends || end.Index < last.Index || (end.Index == last.Index && d.Own > end.Token)
 }
 
-// UnknownTo yields those holders of this copy that the founder may never have received.
-func (d Descent) UnknownTo(founder Descent, holders iter.Seq[*lockcore.Held]) iter.Seq[*lockcore.Held] {
-	if !founder.hasMerged(d.Merged...) {
-		return holders
+// Into returns what this copy adds to the founder's.
+func (d Descent) Into(founder Descent, holders iter.Seq[*lockcore.Held]) Merge {
+	own := Returning{Holders: holders}
+	if founder.hasMerged(d.Merged...) { // The lineage does not describe what an earlier founding has merged.
+		own.Lineage = d.Lineage
 	}
-	return d.Lineage.UnknownTo(founder.Lineage, holders)
+	return own.Into(founder.Lineage)
 }
 
 // With describes this copy after another one was merged into it.
@@ -52,6 +53,6 @@ func (d Descent) With(other Descent) Descent {
 	return d
 }
 
-func (d Descent) hasMerged(copies ...Ancestor) bool {
-	return !slices.ContainsFunc(copies, func(a Ancestor) bool { return !slices.Contains(d.Merged, a) })
+func (d Descent) hasMerged(ends ...Ancestor) bool {
+	return !slices.ContainsFunc(ends, func(a Ancestor) bool { return !slices.Contains(d.Merged, a) })
 }

@@ -64,14 +64,14 @@ func (c Copy) has(generation uint64) bool {
 // servesDespite reports whether a node that serves on this copy goes on when it learns of another copy's
 // gap. This copy must be older than that gap, and be complete or already have a loss that no peer can end.
 func (c Copy) servesDespite(other Gap) bool {
-	beganEmptySince := c.Lineage.BeganEmpty() && c.Lineage[1:].beginsAfter(other.Missing)
+	beganEmptySince := c.Lineage.beganEmpty() && c.Lineage[1:].beginsAfter(other.Missing)
 	return !beganEmptySince && (!c.Gap.IsOpen() || c.Gap.Lost)
 }
 
 // fill returns another copy's gap without the generation that this one has.
 func (c Copy) fill(g Gap) Gap {
 	if c.has(g.Missing) {
-		g.Lost = g.Lost || !c.Lineage.Reaches(g.Reached)
+		g.Lost = g.Lost || !c.Lineage.reaches(g.Reached)
 		g.Missing, g.Reached = 0, Ancestor{}
 	}
 	return g

@@ -2,11 +2,9 @@ package copies
 
 import (
 	"cmp"
-	"iter"
 	"math"
 	"slices"
 
-	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
@@ -30,21 +28,12 @@ type Ancestor struct {
 	Index uint64 `json:"Index,omitempty"`
 	// Single reports whether the log's node had no peers.
 	Single bool `json:"Single,omitempty"`
+	// Partial reports whether some shards were overwritten after Index, by a copy that never became complete.
+	Partial bool `json:"Partial,omitempty"`
 	// Seen has the tokens that the copy had received when the next log began. After a merge it can have
-	// further ones: see [Lineage.withoutMerged].
+	// further ones: see [Ancestor.grants].
 	Seen
 }
-
-// Seen is a set of tokens: all up to Token, except that bit n of Skipped leaves out the one n below it.
-type Seen struct {
-	Token   uint64 `json:"Token,omitempty"`
-	Skipped uint64 `json:"Skipped,omitempty"`
-}
-
-func (s Seen) has(token uint64) bool { return token <= s.Token && s.Skipped>>(s.Token-token)&1 == 0 }
-
-// startToken returns the token above which the log's own tokens lie.
-func (a Ancestor) startToken() uint64 { return lockcore.Token(a.Generation, 0, 0) + a.Start }
 
 // isSameLog reports whether both name one log.
 func (a Ancestor) isSameLog(b Ancestor) bool {
@@ -61,7 +50,7 @@ func (l Lineage) Last() Ancestor {
 
 // At returns the lineage of the copy at a position. If l lacks that log, nothing is known of its ancestors.
 func (l Lineage) At(p oplog.Position) Lineage {
-	last := Ancestor{Generation: p.Generation, LogID: p.LogID, Index: p.Index}
+	last := Ancestor{Generation: p.Generation, LogID: p.LogID, Index: p.Index, Partial: p.SyncedShards > 0}
 	i := slices.IndexFunc(l, last.isSameLog)
 	if i < 0 {
 		return Lineage{last}
@@ -70,6 +59,7 @@ func (l Lineage) At(p oplog.Position) Lineage {
 	last.LogID = cmp.Or(last.LogID, l[i].LogID)
 	last.Start = l[i].Start
 	last.Single = l[i].Single
+	last.Partial = last.Partial || (l[i].Partial && l[i].Index == p.Index)
 	return append(slices.Clone(l[:i]), last)
 }
 
@@ -81,68 +71,17 @@ func (l Lineage) continued(seen Seen, next Ancestor) Lineage {
 	return continued[max(0, len(continued)-maxAncestors):]
 }
 
-// KnownTo returns the tokens that both copies had seen when they parted. Merges can make that set too
-// large, so only [Lineage.UnknownTo] can tell whether a lock has ended. related is false if the two have no
-// common ancestor. A single node needs none: its locks began apart from all others, so no token is known.
-func (l Lineage) KnownTo(other Lineage) (known Seen, related bool) {
-	for i, own := range slices.Backward(l) {
-		j := slices.IndexFunc(other, own.isSameLog)
-		switch {
-		case j < 0:
-		case i < len(l)-1 && (j == len(other)-1 || other[j].Index >= own.Index): // This copy has left the common log first.
-			return own.Seen, true
-		case j < len(other)-1 && other[j].Index <= own.Index: // The other copy has left it first.
-			return other[j].Seen, true
-		default: // The other copy descends from this one.
-			return Seen{Token: math.MaxUint64}, true
-		}
+// withWholeLog returns the lineage of a copy that has all entries of its last log. A heartbeat does not count those.
+func (l Lineage) withWholeLog() Lineage {
+	whole := slices.Clone(l)
+	if len(whole) > 0 {
+		whole[len(whole)-1].Index = math.MaxUint64
 	}
-	return Seen{}, l.Last().Single || slices.ContainsFunc(other, func(a Ancestor) bool { return a.Single })
+	return whole
 }
 
-// UnknownTo yields those holders of this copy that a related copy may never have received. Besides the
-// later tokens, those are the older ones that this copy has got by a merge. A token from before the other
-// lineage may be one of them, unless the other copy has all entries of this one.
-func (l Lineage) UnknownTo(other Lineage, holders iter.Seq[*lockcore.Held]) iter.Seq[*lockcore.Held] {
-	lacksEntries := !other.Reaches(l.Last())
-	if lacksEntries {
-		l, other = l.withoutMerged(), other.withoutMerged()
-	}
-
-	known, _ := l.KnownTo(other)
-	return func(yield func(*lockcore.Held) bool) {
-		if known.Token == math.MaxUint64 {
-			return
-		}
-		for h := range holders {
-			mayBeMerged := other.skips(h.Token) || lacksEntries && other.logAfter(h.Token) == 0
-			if (!known.has(h.Token) || mayBeMerged) && !yield(h) {
-				return
-			}
-		}
-	}
-}
-
-// withoutMerged returns the lineage without the tokens that a merge may have added to each Seen.
-//
-// For example, a copy receives the tokens 101 to 104 of a log, and a rival's token 900 by a merge. Its Seen
-// then has all tokens up to 900, although the log went on to 105 and the rival also issued 899. So a Seen
-// that ends above the log's own tokens counts only up to the log's start. The same applies if the counter
-// has overflowed, or if the start is unknown, as in a quorum's log. At worst that keeps a key held.
-func (l Lineage) withoutMerged() Lineage {
-	narrowed := slices.Clone(l)
-	for i, a := range l {
-		start := a.startToken()
-		endsInLog := a.Start != 0 && a.Token>>lockcore.CounterBits == start>>lockcore.CounterBits
-		if a.Token > start && !endsInLog {
-			narrowed[i].Seen = Seen{Token: start}
-		}
-	}
-	return narrowed
-}
-
-// Reaches reports whether the copy may have received a log up to the given place. That may be zero.
-func (l Lineage) Reaches(place Ancestor) bool {
+// reaches reports whether the copy may have received a log up to the given place. That may be zero.
+func (l Lineage) reaches(place Ancestor) bool {
 	i := slices.IndexFunc(l, place.isSameLog)
 	if i < 0 {
 		return place.Generation == 0 || l.beginsAfter(place.Generation)
@@ -150,25 +89,8 @@ func (l Lineage) Reaches(place Ancestor) bool {
 	return i == len(l)-1 || l[i].Index >= place.Index
 }
 
-// ContinuesWhole reports whether the copy descends from a complete copy of a log. An incomplete one leaves
-// no log ID or no tokens in the lineage.
-func (l Lineage) ContinuesWhole(log Ancestor) bool {
-	return slices.ContainsFunc(l, func(a Ancestor) bool { return a.isSameLog(log) && a.LogID != 0 && (a.Token != 0 || a.Index == 0) })
-}
-
-// skips reports whether a token lies between two logs of the lineage, so that only a merge can bring it.
-func (l Lineage) skips(token uint64) bool {
-	next := l.logAfter(token)
-	return next > 0 && !l[next-1].has(token)
-}
-
-// logAfter returns the index of the first log whose tokens begin above the token, or -1.
-func (l Lineage) logAfter(token uint64) int {
-	return slices.IndexFunc(l, func(a Ancestor) bool { return token < a.startToken() })
-}
-
-// BeganEmpty reports whether the lineage reaches back to a start without any locks.
-func (l Lineage) BeganEmpty() bool { return len(l) > 0 && l[0].Generation == 0 }
+// beganEmpty reports whether the lineage reaches back to a start without any locks.
+func (l Lineage) beganEmpty() bool { return len(l) > 0 && l[0].Generation == 0 }
 
 // lastInCluster returns the generation of the last log that is not a single node's, or 0. A single node's
 // generations say nothing about the decisions of a cluster.
@@ -189,12 +111,6 @@ func (l Lineage) bypasses(generation uint64) bool {
 		return false
 	}
 	return l[next].Single || l[next-1].Single || l[next-1].Generation == 0
-}
-
-// divergesFrom reports whether this copy belongs to a log from which the other is known not to descend.
-func (l Lineage) divergesFrom(other Lineage) bool {
-	last := l.Last()
-	return last.Generation != 0 && !other.beginsAfter(last.Generation) && !slices.ContainsFunc(other, last.isSameLog)
 }
 
 // beginsAfter reports whether the lineage does not reach back to the generation.

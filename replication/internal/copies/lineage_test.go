@@ -2,36 +2,22 @@ package copies
 
 import (
 	"fmt"
-	"math"
+	"iter"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
-func TestKnownTokensEndWhereTwoCopiesPart(t *testing.T) {
-	t.Parallel()
-	at := func(index uint64) Lineage { return Lineage{}.At(oplog.Position{Generation: 5, LogID: 1, Index: index}) }
-	fork := func(index, logID uint64) Lineage {
-		return at(index).continued(Seen{Token: 100 + index}, Ancestor{Generation: 7, LogID: logID})
+// unknownTo returns the holders that own passes on as grants, if they still have their first leases.
+func unknownTo(own, other Lineage, holders iter.Seq[*lockcore.Held]) []*lockcore.Held {
+	for h := range holders {
+		h.Lease, h.Left = time.Hour, time.Hour
 	}
-	for name, c := range map[string]struct {
-		own, other Lineage
-		want       uint64
-	}{
-		"the other took over early":    {at(9), fork(3, 2), 103},
-		"the other took over later":    {at(2), fork(3, 2), math.MaxUint64},
-		"the other still has that log": {fork(3, 2), at(0), 103},
-		"rivals of one generation":     {fork(6, 2), fork(3, 4), 103},
-		"the other began empty":        {at(9), Lineage{{}, {Generation: 7}}, 0},
-		"both began empty":             {Lineage{{}, {Generation: 5}}, Lineage{{}, {Generation: 7}}, 0},
-	} {
-		if got, related := c.own.KnownTo(c.other); got.Token != c.want || related != (c.want != 0) {
-			t.Errorf("%s: got %d, related: %t; want %d", name, got.Token, related, c.want)
-		}
-	}
+	return slices.Collect(Returning{Lineage: own, Holders: holders}.Into(other).Grants)
 }
 
 func TestMergedLockOfARivalOfTheSameGenerationIsUnknown(t *testing.T) {
@@ -54,7 +40,7 @@ func TestMergedLockOfARivalOfTheSameGenerationIsUnknown(t *testing.T) {
 		"a rival in a later place":       {lockcore.Token(5, 2, 100), true},
 	} {
 		holders := slices.Values([]*lockcore.Held{{Token: c.token}})
-		unknown := len(slices.Collect(own.UnknownTo(other, holders))) > 0
+		unknown := len(unknownTo(own, other, holders)) > 0
 		if unknown != c.unknown {
 			t.Errorf("a token of %s is unknown: %t, want %t", name, unknown, c.unknown)
 		}
@@ -68,7 +54,7 @@ func TestTokenFromBeforeTheLineageIsUnknownToACopyThatLacksEntries(t *testing.T)
 	merged := slices.Values([]*lockcore.Held{{Token: lockcore.Token(2, 0, 1)}})
 
 	for index, want := range map[uint64]int{3: 0, 4: 0, 5: 1} {
-		if got := len(slices.Collect(at(index).UnknownTo(other, merged))); got != want {
+		if got := len(unknownTo(at(index), other, merged)); got != want {
 			t.Errorf("the copy at entry %d passes on %d locks, want %d", index, got, want)
 		}
 	}
@@ -137,7 +123,7 @@ func TestMergedTokenDoesNotHideTheGrantsThatACopyHasMissed(t *testing.T) {
 		own := Lineage{{Generation: 5, LogID: 1, Start: c.start, Index: c.index}}
 		other := own.At(oplog.Position{Generation: 5, LogID: 1, Index: 4}).continued(Seen{Token: c.seen}, Ancestor{Generation: 8, LogID: 2})
 		holders := slices.Values([]*lockcore.Held{{Token: lockcore.Token(5, 0, 105)}})
-		if got := len(slices.Collect(own.UnknownTo(other, holders))); got != c.unknown {
+		if got := len(unknownTo(own, other, holders)); got != c.unknown {
 			t.Errorf("%s: %d locks are unknown, want %d", name, got, c.unknown)
 		}
 	}
@@ -169,9 +155,72 @@ func TestMergedTokenHidesNoLockFromACopyThatLacksEntries(t *testing.T) {
 		"all entries of a quorum's log": {quorum(4), quorum(4).continued(merged, last), missed, false},
 	} {
 		holders := slices.Values([]*lockcore.Held{{Token: c.token}})
-		unknown := len(slices.Collect(c.own.UnknownTo(c.other, holders))) > 0
+		unknown := len(unknownTo(c.own, c.other, holders)) > 0
 		if unknown != c.unknown {
 			t.Errorf("%s: the lock is unknown: %t, want %t", name, unknown, c.unknown)
+		}
+	}
+}
+
+func TestTokensAfterARolloverOfTheCounterAreKnown(t *testing.T) {
+	t.Parallel()
+	const start = 1<<lockcore.CounterBits - 100
+	log := Ancestor{Generation: 5, LogID: 1, Start: start, Index: 300, Seen: Seen{Token: lockcore.Token(6, 0, 50), Skipped: 0b100}}
+	for token, want := range map[uint64]bool{
+		lockcore.Token(5, 0, start): false, lockcore.Token(5, 0, start+1): true, lockcore.Token(5, 0, start+99): true,
+		lockcore.Token(5, 1, 0): false, lockcore.Token(6, 0, 0): true, lockcore.Token(6, 0, 48): false,
+		lockcore.Token(6, 0, 50): true, lockcore.Token(6, 0, 51): false,
+	} {
+		if got := log.grants().has(token); got != want {
+			t.Errorf("token %x is known: %t, want %t", token, got, want)
+		}
+	}
+}
+
+func TestGrantThatHundredsHaveOvertakenIsNotSeenUntilItArrives(t *testing.T) {
+	t.Parallel()
+	if maxConcurrentGrants < shards.Count {
+		t.Errorf("%d shards can grant at once, want at most %d", shards.Count, maxConcurrentGrants)
+	}
+
+	var o Overtaken
+	const late = 1005
+	for token := uint64(1000); token <= 1500; token++ {
+		if token != late {
+			o.Note(token)
+		}
+	}
+	all := Seen{Token: 1500}
+	if got := o.Narrow(all); got.Token != late-1 {
+		t.Errorf("got %+v, want the tokens below %d", got, late)
+	}
+	o.Note(late)
+	if got := o.Narrow(all); got != all {
+		t.Errorf("got %+v after the late grant, want %+v", got, all)
+	}
+}
+
+func TestPartlyOverwrittenCopyHasSeenNoLockEnd(t *testing.T) {
+	t.Parallel()
+	token := lockcore.Token(3, 0, 5)
+	common := Lineage{{Generation: 3, LogID: 1, Start: 1, Index: 9}}.continued(Seen{Token: token}, Ancestor{Generation: 5, LogID: 2})
+	whole := common.continued(Seen{}, Ancestor{Generation: 7, LogID: 3})
+
+	for synced, knows := range []bool{true, false} {
+		own := common.At(oplog.Position{Generation: 5, LogID: 2, SyncedShards: synced}).continued(Seen{}, Ancestor{Generation: 9, LogID: 4})
+		ends := Returning{Lineage: own, Holders: slices.Values([]*lockcore.Held{})}.Into(whole).Ended.Tokens.has(token)
+		drops := len(unknownTo(whole, own, slices.Values([]*lockcore.Held{{Token: token}}))) == 0
+		if ends != knows || drops != knows {
+			t.Errorf("with %d overwritten shards, the lock ends: %t, and is left out: %t; want %t", synced, ends, drops, knows)
+		}
+	}
+}
+
+func TestMalformedSpansAreRejected(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{`[1]`, `[0,1]`, `[1,1,0,1]`, `[2,18446744073709551615]`, `[-1,1]`, `"x"`} {
+		if err := new(Spans).UnmarshalJSON([]byte(text)); err == nil {
+			t.Errorf("%s was accepted", text)
 		}
 	}
 }

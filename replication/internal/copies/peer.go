@@ -63,9 +63,9 @@ func (p *Peer) NeedsStandbyCopy(own Lineage, keepsJournal bool, quorum uint64) b
 	switch {
 	case !p.Described:
 		return false
-	case keepsJournal && !theirs.Reaches(last):
+	case keepsJournal && !theirs.reaches(last):
 		return true
-	case quorum != 0 && last.LogID == quorum && own.divergesFrom(theirs):
+	case quorum != 0 && last.LogID == quorum && !theirs.reaches(Ancestor{Generation: last.Generation, LogID: quorum}):
 		return true
 	}
 	return own.isRelated(theirs) && theirs.bypasses(last.Generation)

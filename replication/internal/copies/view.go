@@ -90,7 +90,7 @@ func (v *View) Promote(base oplog.Position) {
 		for _, p := range v.Linked {
 			switch {
 			case !p.Heard, base.Before(p.completeAt()):
-			case p.Described && p.Copy.Merges && p.Copy.Lineage.divergesFrom(v.Lineage):
+			case p.Described && p.Copy.Merges && !v.Lineage.reaches(p.Copy.Lineage.At(p.Position).Last()):
 				diverged = append(diverged, p.Addr) // Its locks arrive only with its join.
 			default:
 				contained = append(contained, p)
@@ -144,7 +144,7 @@ func (v *View) Join(p *Peer) {
 	p.Compared = true
 	theirs := p.Copy.Gap
 	bypassed := v.Lineage.bypasses(theirs.Missing) && !v.acceptedSince(theirs.Missing)
-	if p.Copy.Merges && (v.Gap.IsOpen() || bypassed || theirs.Lost || !v.Lineage.Reaches(theirs.Reached)) {
+	if p.Copy.Merges && (v.Gap.IsOpen() || bypassed || theirs.Lost || !v.Lineage.reaches(theirs.Reached)) {
 		v.waiveWait(p)
 		v.Compare(p)
 	}

@@ -84,23 +84,25 @@ type MergeMessage struct {
 	// StartGeneration goes with a heartbeat. It is the generation that the sender had stored before
 	// it started.
 	StartGeneration uint64 `json:"Knew,omitempty"`
-	// MergesSaved goes with a heartbeat. It says that the sender is active and has a history.
+	// MergesSaved goes with a heartbeat. It says that the sender is active and takes saved locks.
 	MergesSaved bool `json:"TakesUp,omitempty"`
 	// MergesJournals goes with MergesSaved. It says that the sender has taken over from no node.
 	MergesJournals bool `json:"TakesUpJournals,omitempty"`
-	// SavedGeneration announces that the following grants are saved locks, Downtime old.
+	// SavedGeneration announces that the following grants are saved locks with the lease floor, Downtime old.
 	SavedGeneration uint64        `json:"Stored,omitempty"`
 	Downtime        time.Duration `json:"Stopped,omitempty"`
 	// Grants says what the following grants are, up to the join. Only a peer that sends Copy knows it.
 	Grants GrantKind `json:"Grants,omitempty"`
-	// History precedes a handoff.
-	History *HistoryPart `json:"Decisions,omitempty"`
+	// Ended precedes the grants. Only the first of several parts has the lineage.
+	Ended *copies.Ended `json:"EndedLocks,omitempty"`
 }
 
-// GrantKind qualifies the grants from a journal. It is empty for those that count like a rival's.
+// GrantKind qualifies the grants of a returning copy. An empty or unknown kind counts as Answered.
 type GrantKind string
 
 const (
+	// Answered grants may have reached their clients.
+	Answered GrantKind = "answered"
 	// Unanswered grants never reached a client, so one that loses is no conflict.
 	Unanswered GrantKind = "unanswered"
 	// Renewals are grants that the active node has had too. Only their leases are merged.
@@ -114,14 +116,4 @@ type Tombstone struct {
 	Key []byte `json:"Key"`
 	// By is the identity of the claimant.
 	By string `json:"By,omitempty"`
-}
-
-// HistoryPart is a piece of the history in a [MergeMessage].
-type HistoryPart struct {
-	FirstGeneration uint64        `json:"First"`
-	MinGeneration   uint64        `json:"Oldest"`
-	Shard           uint          `json:"Shard"`
-	Age             time.Duration `json:"For,omitempty"`
-	// Decisions has eight bytes per fingerprint.
-	Decisions []byte `json:"Decided,omitempty"`
 }

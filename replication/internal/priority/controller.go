@@ -61,6 +61,8 @@ type Controller struct {
 	// announcedSecured is the generation of the journal in the last heartbeats.
 	announcedSecured uint64
 	healing          healing
+	// lostStandbys says when this active node lost each standby that may have taken over since.
+	lostStandbys map[string]lockcore.Instant
 	// peerAbilities has the last announcement of each live peer.
 	peerAbilities map[string]engine.Abilities
 
@@ -73,7 +75,7 @@ type Controller struct {
 func New(node *engine.Parts, p Parts) *Controller {
 	c := &Controller{
 		Parts: p, peerAbilities: make(map[string]engine.Abilities), links: make(map[string]*link),
-		dialErrors: make(map[string]error),
+		dialErrors: make(map[string]error), lostStandbys: make(map[string]lockcore.Instant),
 	}
 	c.Base.Parts, c.Tick, c.alarm.Func = node, c.tick, c.tick
 	c.startup.activated = make(chan struct{})
@@ -117,6 +119,7 @@ func (c *Controller) step(event role.Event) {
 		}
 	}
 	c.Sender.SettleGate(c.machine.Role() == role.Verifying || c.own.savingAlone > 0)
+	c.checkCutOff()
 	c.State.SetInSync(c.Receiver.Follows(c.machine.Following()))
 	if c.machine.Role() != oldRole || c.machine.Following() != oldActive {
 		c.Hub.Publish(events.Event{Kind: events.RoleChanged, Role: c.machine.Role(), Active: c.activeAddr(), Generation: c.machine.Generation()})

@@ -14,9 +14,8 @@
 //
 //  1. All outputs of one event are applied before the next event.
 //  2. After a start, the node stores its generation before it decides anything.
-//  3. Its own locks reach the journal of the active node before it drops them, or their loss is reported
-//     (owncopy.go).
-//  3. A node that steps down sends no reply that its mode has not secured. While it verifies its role after
+//  3. Its own locks reach the journal of the active node before it drops them (owncopy.go).
+//  4. A node that steps down sends no reply that its mode has not secured. While it verifies its role after
 //     a pause, the loss of a standby releases no reply.
 //
 // # Locking

@@ -54,7 +54,7 @@ func (c *Controller) heardCopy(l *link, msg *engine.ControlMessage) {
 	}
 
 	if !p.Described {
-		sendsFiles := h.Position.LogID == 0 && (h.Position.Generation == 0 || c.Reconciler.HasHistory())
+		sendsFiles := h.Position.LogID == 0 && (h.Position.Generation == 0 || c.startup.fromFiles)
 		p.Guess(msg.StartGeneration, h.Peers, h.Role == role.Active || sendsFiles)
 	}
 }
@@ -73,11 +73,6 @@ func (c *Controller) dropComparedPeers() {
 	if c.isActive() && len(c.Store.Doubts.Gap().Peers) > 0 {
 		c.judge(func(v *copies.View) { v.Compare() })
 	}
-}
-
-// reportUnmerged raises a doubt about a node's saved locks that could not be merged.
-func (c *Controller) reportUnmerged(addr string) {
-	c.Store.Doubts.ReportLoss("the cluster went on without the locks of " + addr + ", and could not merge them later")
 }
 
 func (c *Controller) hasCopyOfActive() bool {

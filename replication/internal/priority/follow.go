@@ -30,17 +30,11 @@ func (c *Controller) join(addr string, generation uint64) {
 
 	// The heartbeat says which locks the peer lacks, and whether it reads shared ones.
 	knowsCopy := l.peer.Heard && (!l.peer.Described || l.peer.Copy.Lineage.Last().Generation >= generation)
-	l.joinDue = !knowsCopy && (c.own.isPending() || c.own.onDisk && !c.owesGrants || c.owesGrants && c.Shards.HasShared())
+	l.joinDue = !knowsCopy && (c.own.isPending() || c.own.onDisk || c.owesGrants)
 	if l.joinDue {
 		return
 	}
 
-	if c.owesGrants {
-		c.Reconciler.PreviewTombstones(&l.merge)
-		// The locks of a replaced shard were merged before that, and may have been released since.
-		c.Reconciler.SendGrants(&l.merge, c.Receiver.Replaced())
-		c.Reconciler.SendTombstones(&l.merge)
-	}
 	c.captureIfLacking(l)
 	c.sendOwnCopy(l)
 	c.Receiver.Join(l.Link, generation)
@@ -141,8 +135,8 @@ func (c copyListener) FetchEnded(addr string, complete bool) {
 }
 
 func (c copyListener) FollowerInSync(addr string) {
+	delete(c.lostStandbys, addr)
 	c.checkAlone()
-	c.Reconciler.PeerReturned(addr, c.otherPeers())
 	c.step(role.SyncChanged{Peer: addr, InSync: true})
 }
 
@@ -151,6 +145,7 @@ func (c copyListener) FollowerLost(addr string, wasInSync bool) {
 	c.own.partedAt = c.Sender.Position().Index
 	c.checkAlone()
 	if wasInSync {
+		c.lostStandbys[addr] = c.Env.Now()
 		c.step(role.SyncChanged{Peer: addr})
 	}
 }

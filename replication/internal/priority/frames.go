@@ -21,11 +21,10 @@ func (c *Controller) send(addr string, message role.Message) {
 	if msg.Offer != nil {
 		msg.Offer = new(*msg.Offer)
 		msg.Offer.Index = c.Sender.Position().Index
-		c.Reconciler.SendHistory(&l.merge)
 	}
 	if msg.Heartbeat != nil {
 		msg.Heartbeat = c.completeHeartbeat(*msg.Heartbeat, addr)
-		msg.StartGeneration, msg.MergesSaved = c.own.Generation, c.Reconciler.HasHistory()
+		msg.StartGeneration, msg.MergesSaved = c.own.Generation, c.isActive()
 		msg.MergesJournals = msg.MergesSaved && c.startup.fromFiles
 		msg.Doubt, msg.Stalled = c.Store.Doubts.Current(), c.fitness.Stalled
 		msg.Copy = c.unsentCopy(l)
@@ -113,14 +112,14 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 		c.Sender.SetCopyLimit(l.Link, *msg.Memory)
 	case len(msg.Released)+len(msg.Claimed) > 0:
 		return c.mergeIfActive(l, func() error { return c.Reconciler.MergeTombstones(&l.merge, &msg.MergeMessage) })
-	case (msg.SavedGeneration != 0 || msg.Grants != "") && len(l.postponed) > 0:
+	case (msg.SavedGeneration != 0 || msg.Grants != "" || msg.Ended != nil) && len(l.postponed) > 0:
 		return shards.ErrNotDeciding // A postponed join would end this merge before its grants.
 	case msg.SavedGeneration != 0:
-		l.merge.BeginSaved(&msg.MergeMessage)
+		l.merge.BeginSaved(msg.Downtime)
 	case msg.Grants != "":
 		l.merge.Kind = msg.Grants
-	case msg.History != nil:
-		l.merge.AddHistory(msg.History)
+	case msg.Ended != nil:
+		l.merge.AddEnded(msg.Ended)
 	default:
 		c.handleRoleMessage(l, &msg)
 	}
@@ -134,13 +133,11 @@ func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 		l.mode, l.stalled = msg.ModeMessage, msg.Stalled
 		c.checkQuorum()
 		c.heardAbilities(l, msg.Abilities)
-		c.Reconciler.NoteStartGeneration(msg.StartGeneration)
 		c.heardCopy(l, msg)
 		c.HeardHeartbeat(msg, &l.agreement)
 	}
 	if msg.Offer != nil {
 		c.transitions.offeredAt = c.Env.Now()
-		c.Reconciler.HandoffOffered(&l.merge)
 	}
 	c.step(role.Received{Peer: l.Addr(), Message: msg.Message})
 	if msg.Heartbeat != nil && c.following() == l.Addr() {
@@ -157,11 +154,13 @@ func (c *Controller) handleJoin(l *link, body []byte) error {
 		return err
 	}
 
-	l.merge.Kind = ""
-	// Locks from before a missing generation are part of what is missing.
-	if lost, generation := c.Reconciler.EndSaved(&l.merge); lost > 0 && generation >= c.Store.Doubts.Gap().Missing {
-		c.reportUnmerged(l.Addr())
+	if l.merge.SentSaved() {
+		l.peer.Copy.Merges = true // A release without lineages does not announce that.
 	}
+	if err := c.mergeIfActive(l, func() error { return c.Reconciler.Finish(&l.merge) }); err != nil {
+		return err
+	}
+	l.merge.Reset()
 	c.serveJoin(l, join)
 	return nil
 }

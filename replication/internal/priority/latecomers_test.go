@@ -4,18 +4,16 @@ import (
 	"bytes"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// A node of an earlier release would merge them without knowing which ones were released since.
-func TestSavedLocksAreSentOnlyToPeersThatRestoreThem(t *testing.T) {
+// The first release would take a lapsed lock with the floor for a running one.
+func TestSavedLocksHaveTheFloorOnlyForPeersThatKnowIt(t *testing.T) {
 	t.Parallel()
 	storage := hosttest.SavedStorage(t)
 	for _, restores := range []bool{false, true} {
@@ -39,37 +37,6 @@ func TestSavedLocksAreSentOnlyToPeersThatRestoreThem(t *testing.T) {
 			t.Errorf("peer restores = %t: the state file was deleted before the node had a copy", restores)
 		}
 	}
-}
-
-// The history may come from an earlier process and lack later decisions.
-func TestDecisionHistoryFromBrokenLinkIsDiscarded(t *testing.T) {
-	t.Parallel()
-	hosttest.Bubble(t, func(t *testing.T) {
-		h := hosttest.PatientHost(t)
-		other := hosttest.StartStandby(t, h, hosttest.NoLinks{})
-		adopted := func() bool {
-			synctest.Wait()
-			h.Node.Parts().Reconciler.DropHistory()
-			h.Node.Parts().Reconciler.InheritHistory()
-			return h.Node.Parts().Reconciler.HasHistory()
-		}
-		offer := oplog.AppendControl(nil, role.Message{Offer: &role.Offer{ID: 1, Generation: hosttest.LeaderGeneration}})
-		decisions := oplog.AppendControl(nil, engine.MergeMessage{History: &engine.HistoryPart{FirstGeneration: 1, MinGeneration: 1}})
-		other.SendFrame(t, decisions)
-		other.SendFrame(t, offer)
-		if !adopted() {
-			t.Error("the offer did not adopt the history")
-		}
-		other.SendFrame(t, decisions)
-		other.SendFrame(t, offer) // The next offer must replace this history too.
-		other.SendFrame(t, decisions)
-		other.Events.Down(other, nil)
-		other.Lead(t, h)
-		other.SendFrame(t, offer)
-		if adopted() {
-			t.Error("the offer adopted the history from an earlier link")
-		}
-	})
 }
 
 func TestSavedLocksAreRestoredIfTheyFitBesideLaterGrants(t *testing.T) {

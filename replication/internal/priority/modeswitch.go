@@ -67,9 +67,7 @@ func (c *Controller) putBackOwnCopy() {
 		other = c.lineage
 	}
 
-	running := own.Saved.Running(c.Env.Now())
-	c.Reconciler.MergeIntoCopy("", own.Lineage.UnknownTo(other, running))
-	c.Reconciler.MergeIntoCopy(engine.Renewals, running)
+	c.Reconciler.MergeIntoCopy(own.saved(c.Env.Now()).Into(other))
 }
 
 // dropOwnCopy frees the saved locks, because only the tables count in a quorum.
@@ -165,6 +163,7 @@ func (c *Controller) takeOverTables(s engine.Switch) {
 	c.Receiver.Reset(s.Position)
 	c.lineage = s.Descent.Lineage.At(s.Position)
 	c.own.quorum = 0
+	c.Reconciler.NoteTakeover(copies.Ancestor{})
 	if s.Descent.Lineage == nil && s.Position.Generation != 0 {
 		c.own.quorum = s.EndedQuorum
 		c.lineage[0].LogID = s.EndedQuorum // A node outside the quorum may have used the same generation.

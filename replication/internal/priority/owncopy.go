@@ -1,7 +1,7 @@
 package priority
 
 import (
-	"iter"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -9,6 +9,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -16,7 +17,7 @@ import (
 // A node gives up its own locks in three steps, so that a cluster never throws away its last copy:
 //
 //  1. It passes the locks that the active node has never seen to that node, or merges them into its own
-//     tables if it becomes active. Locks whose fate is unknown are reported as lost instead.
+//     tables if it becomes active.
 //  2. It receives the active node's copy, which now has them.
 //  3. It removes its journal once the active node's journal has reached that copy.
 
@@ -28,8 +29,6 @@ type ownCopy struct {
 	mergedAt oplog.Position
 	// onDisk reports whether step 3 is still to come.
 	onDisk bool
-	// declined reports whether the active node is of an earlier release, and could not take them in step 1.
-	declined bool
 	// partedAt is the end of the active node's log when it last lost a standby. reached is the place in
 	// that log that the manifest has.
 	partedAt, reached uint64
@@ -40,14 +39,6 @@ type ownCopy struct {
 }
 
 func (o *ownCopy) isPending() bool { return o.Saved != nil || o.Unmerged != nil }
-
-// mergesLikeRival reports whether the saved locks join another copy like a rival's grants. A later
-// generation does not show descent, so they also do if either lineage is incomplete. But a copy that began
-// empty may have the history of its decisions, which is more exact.
-func (o *ownCopy) mergesLikeRival(other copies.Lineage, hasHistory bool) bool {
-	_, related := o.Lineage.KnownTo(other)
-	return related || !other.BeganEmpty() || !o.Lineage.BeganEmpty() && !hasHistory
-}
 
 // captureTables keeps the locks in the tables for step 1.
 func (c *Controller) captureTables() {
@@ -74,63 +65,76 @@ func (c *Controller) captureIfLacking(l *link) {
 	}
 }
 
+// saved describes the saved locks for a merge.
+func (o *ownCopy) saved(now lockcore.Instant) copies.Returning {
+	return copies.Returning{Lineage: o.Lineage, Holders: o.Saved.Holders(now), HadStandby: !o.Sole, Reached: o.Reached}
+}
+
+// unmerged describes the locks of a merge that release 0.3 has left unfinished.
+func (o *ownCopy) unmerged(now lockcore.Instant) copies.Returning {
+	return copies.Returning{Holders: o.Unmerged.Holders(now)}
+}
+
 // sendOwnCopy is step 1 for a node that joins. It needs the peer's heartbeat.
 func (c *Controller) sendOwnCopy(l *link) {
 	own, now := &c.own, c.Env.Now()
-	c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Unmerged.Running(now)))
+	plan := func(r copies.Returning) copies.Merge {
+		r.Holders = l.merge.KeepAlive(r.Holders)
+		if !l.peer.Described {
+			return r.Into(nil)
+		}
+		return r.Into(l.peer.Copy.Lineage)
+	}
+
+	if c.owesGrants {
+		// The locks of a replaced shard were merged before that, and may have been released since.
+		at, replaced := c.Receiver.Position(), c.Receiver.Replaced()
+		if replaced != [shards.Count]bool{} {
+			at.SyncedShards = max(at.SyncedShards, 1)
+		}
+		tables := copies.Returning{Lineage: c.lineage.At(at), Holders: c.Reconciler.Holders(now, replaced), Takeover: c.Reconciler.Takeover(&l.merge)}
+		c.Reconciler.PreviewTombstones(&l.merge)
+		c.Reconciler.Send(&l.merge, plan(tables))
+		c.Reconciler.SendTombstones(&l.merge)
+	}
+	if own.Unmerged != nil {
+		c.logUnseen(c.Reconciler.Send(&l.merge, plan(own.unmerged(now))))
+	}
 	if own.Saved == nil {
 		return
 	}
 
-	takesSaved := l.peer.Described || l.mergesJournals || l.mergesSaved && own.Sole
-	own.declined = false
-	switch {
-	case l.peer.Described && own.mergesLikeRival(l.peer.Copy.Lineage, l.mergesSaved):
-		c.passOnUnseen(l.peer.Copy.Lineage, func(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) int {
-			if kind != "" {
-				l.QueueControl(engine.MergeMessage{Grants: kind})
-			}
-			return c.Reconciler.SendHolders(&l.merge, holders)
-		})
-	case takesSaved:
-		l.QueueControl(engine.MergeMessage{SavedGeneration: max(1, own.Position().Generation), Downtime: own.Saved.Downtime(now)})
-		c.Reconciler.SendHolders(&l.merge, own.Saved.Restored(now, c.Env.Options()))
-	case own.Sole && own.Saved.FromJournal: // Every release merges a rival's grants.
-		c.logUnseen(c.Reconciler.SendHolders(&l.merge, own.Saved.Running(now)))
-	default:
-		own.declined = own.Sole
+	merge := plan(own.saved(now))
+	if !l.peer.Described {
+		// A release without lineages only says whether it has started from files. If it has not, it goes on
+		// from this node's standby.
+		if !own.Sole && !l.mergesJournals {
+			return
+		}
+		merge.Outage = true
 	}
+	if merge.Outage && l.mergesSaved {
+		l.QueueControl(engine.MergeMessage{SavedGeneration: max(1, own.Position().Generation), Downtime: own.Saved.Downtime(now)})
+		merge.Grants = own.Saved.Restored(now, c.Env.Options())
+	}
+	c.logUnseen(c.Reconciler.Send(&l.merge, merge))
 }
 
 // mergeOwnCopy is step 1 for a node that becomes active. Its next journal replaces the other steps.
 func (c *Controller) mergeOwnCopy() {
 	own, now := &c.own, c.Env.Now()
-	c.logUnseen(c.Reconciler.MergeHolders("", own.Unmerged.Running(now)))
+	c.logUnseen(c.Reconciler.MergeOwn(own.unmerged(now).Into(c.lineage), 0))
 
-	switch {
-	case own.Saved == nil:
-	case own.mergesLikeRival(c.lineage, false):
-		c.passOnUnseen(c.lineage, c.Reconciler.MergeHolders)
-	case c.logLostLocks() > 0:
-		c.reportUnmerged(c.config.Advertise)
+	if own.Saved != nil {
+		merge := own.saved(now).Into(c.lineage)
+		var downtime time.Duration
+		if merge.Outage {
+			merge.Grants = own.Saved.Restored(now, c.Env.Options())
+			downtime = own.Saved.Downtime(now)
+		}
+		c.logUnseen(c.Reconciler.MergeOwn(merge, downtime))
 	}
 	own.Saved, own.Unmerged = nil, nil
-}
-
-// passOnUnseen passes the grants and then the renewals that another copy lacks to merge, which counts them.
-func (c *Controller) passOnUnseen(other copies.Lineage, merge func(engine.GrantKind, iter.Seq[*lockcore.Held]) int) {
-	own, running := &c.own, c.own.Saved.Running(c.Env.Now())
-
-	// With sync, a client has heard only of what the standbys in sync have received.
-	var kind engine.GrantKind
-	if c.Env.Options().Sync && !own.Sole && other.Reaches(own.Reached) && other.ContinuesWhole(own.Lineage.Last()) {
-		kind = engine.Unanswered
-	}
-	c.logUnseen(merge(kind, own.Lineage.UnknownTo(other, running)))
-
-	if !other.Reaches(own.Lineage.Last()) {
-		merge(engine.Renewals, running)
-	}
 }
 
 func (c *Controller) logUnseen(held int) {
@@ -139,16 +143,8 @@ func (c *Controller) logUnseen(held int) {
 	}
 }
 
-// logLostLocks logs the saved locks that the tables lack, and returns their number.
-func (c *Controller) logLostLocks() int {
-	return c.Reconciler.LogLostLocks(c.config.Advertise, c.own.Saved.Running(c.Env.Now()))
-}
-
 // ownCopyMerged is step 2.
 func (c *Controller) ownCopyMerged(at oplog.Position) {
-	if c.own.declined {
-		c.logLostLocks()
-	}
 	c.own.Saved, c.own.Unmerged = nil, nil
 	c.own.mergedAt = at
 	c.startup.joined = true

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/env"
 )
 
@@ -20,6 +21,20 @@ type healing struct {
 	alarm  env.Alarm
 }
 
+// checkCutOff tells the sessions whether this node may be cut off. That lasts until each lost standby is in
+// sync again, so that its renewals are merged, or is known to have stopped.
+func (c *Controller) checkCutOff() {
+	var latest lockcore.Instant
+	for addr, at := range c.lostStandbys {
+		if c.machine.MayRun(addr) {
+			latest = max(latest, at)
+		} else {
+			delete(c.lostStandbys, addr)
+		}
+	}
+	c.State.SetCutOffAt(latest)
+}
+
 // awaitRivalGrants makes the clients wait when the role machine has found a new rival. It must run
 // before the machine's outputs are applied.
 func (c *Controller) awaitRivalGrants() {
@@ -27,7 +42,6 @@ func (c *Controller) awaitRivalGrants() {
 	maps.DeleteFunc(h.rivals, func(addr string, awaited bool) bool { return !awaited && !slices.Contains(current, addr) })
 	for _, addr := range current {
 		if _, known := h.rivals[addr]; !known {
-			c.Reconciler.DropHistory()
 			c.awaitGrants(addr)
 		}
 	}

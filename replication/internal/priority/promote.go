@@ -48,6 +48,7 @@ func (c *Controller) promote(generation uint64, planned bool) {
 		c.judge(func(v *copies.View) { v.Promote(base) })
 		c.awaitSavedGrants()
 	}
+	c.Reconciler.NoteTakeover(c.lineage.At(base).Last())
 	c.beginGeneration(generation, base)
 
 	if c.startup.joined {
@@ -60,9 +61,6 @@ func (c *Controller) promote(generation uint64, planned bool) {
 
 // takeOver opens the tables of a node whose stored bound covers the generation that it has followed.
 func (c *Controller) takeOver(planned bool) {
-	if planned {
-		c.Reconciler.InheritHistory()
-	}
 	c.openTables(!planned)
 	c.logServing()
 	c.Store.RequestBound()
@@ -86,7 +84,7 @@ func (c *Controller) beginGeneration(generation uint64, base oplog.Position) {
 
 // continueLineage adds the new log to the lineage of the copy at base.
 func (c *Controller) continueLineage(base oplog.Position) {
-	seen := copies.Seen{Token: c.Shards.Tokens.GreatestSeen(), Skipped: c.Shards.Tokens.Skipped()}
+	seen := c.Receiver.Overtaken.Narrow(copies.Seen{Token: c.Shards.Tokens.GreatestSeen(), Skipped: c.Shards.Tokens.Skipped()})
 	log := c.Sender.Position()
 	start := c.Shards.Tokens.Last() - lockcore.Token(log.Generation, 0, 0)
 	c.lineage = c.view().Continue(base, seen, copies.Ancestor{Generation: log.Generation, LogID: log.LogID, Start: start, Single: !c.hasPeers()})
@@ -175,12 +173,14 @@ func (c *Controller) demote(wasRival bool) {
 	}
 	c.keepOwnCopy(wasRival)
 	c.startup.fromFiles = false
+	clear(c.lostStandbys)
+	c.State.SetCutOffAt(0)
 	for _, l := range c.links {
 		l.peer.Compared = false
+		l.merge.Reset()
 	}
 	c.Receiver.Reset(c.Sender.EndLog())
 	c.tables, c.owesGrants = copied, wasRival
-	c.Reconciler.DropHistory()
 	c.DemoteTables()
 }
 

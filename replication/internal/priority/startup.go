@@ -117,11 +117,7 @@ func (c *Controller) logWait() {
 // activateAfterStart stores the first generation in the background, and then opens the tables.
 func (c *Controller) activateAfterStart(generation uint64) {
 	s, base := &c.startup, c.Sender.Base()
-	isFirst := c.followed.Addr == ""
-	if c.hasPeers() && isFirst {
-		c.Reconciler.StartHistory(generation, max(1, c.own.Generation, base.Generation))
-	}
-	s.fromFiles = isFirst && base.LogID == 0
+	s.fromFiles = c.followed.Addr == "" && base.LogID == 0
 	s.joined = true
 
 	c.Env.Go(func() {

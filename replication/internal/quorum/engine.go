@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"cmp"
-	"iter"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
@@ -39,7 +39,7 @@ type Parts struct {
 	// [Engine.Detach].
 	OnLeave func()
 	// Merge adds another node's holders to the tables before a founding, and reports the conflicts.
-	Merge func(engine.GrantKind, iter.Seq[*lockcore.Held])
+	Merge func(copies.Merge)
 }
 
 // Engine is the [engine.Engine] that connects Raft to the rest of the node. It cannot be started again

@@ -7,7 +7,6 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/copies"
-	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
@@ -123,9 +122,7 @@ func (e *Engine) mergeCopy(g *gathered) {
 	e.Shards.StartClock()
 	e.Shards.StopClock(state.Time)
 
-	holders := slices.Values(g.holders)
-	e.Merge("", g.descent.UnknownTo(state.Descent, holders))
-	e.Merge(engine.Renewals, holders)
+	e.Merge(g.descent.Into(state.Descent, slices.Values(g.holders)))
 
 	state.Descent = state.Descent.With(*g.descent)
 	e.raftLog.Reset(e.raftLog.Identity(), state)

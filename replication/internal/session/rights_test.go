@@ -270,10 +270,9 @@ func TestEarlyReleaseOfSavedLockNeedsRight(t *testing.T) {
 		h := hosttest.PatientHost(t)
 		h.Options.Access = twoTeams()
 		h.Start()
-		h.Node.Parts().Reconciler.StartHistory(1, 1)
+		h.Node.Parts().Reconciler.KeepTombstones()
 		h.ConnectAs(identity).Expect("R 77 shared/db", "E R not-held shared/db")
 		var latecomer reconcile.Peer
-		latecomer.BeginSaved(&engine.MergeMessage{SavedGeneration: 1})
 		saved := lockcore.Held{Key: []byte("shared/db"), Token: 77, Owner: &lockcore.Owner{Identity: "team-a"}, Lease: time.Hour, Left: time.Hour}
 		if err := h.Node.Parts().Reconciler.MergeGrants(&latecomer, oplog.AppendHeld(nil, &saved)); err != nil {
 			t.Fatal(err)

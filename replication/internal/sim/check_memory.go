@@ -18,7 +18,7 @@ func (w *world) mayHaveLostLocks() bool {
 	if w.plan.class == quorumRoughSwitch {
 		return true // Amid partitions and crashes, a founding cannot merge every copy.
 	}
-	return w.untraceable() || w.droppedSaved || slices.ContainsFunc(w.hosts, (*host).mayHaveForgotten)
+	return w.untraceable() || slices.ContainsFunc(w.hosts, (*host).mayHaveForgotten)
 }
 
 func (h *host) mayHaveForgotten() bool { return h.disk.lossy }

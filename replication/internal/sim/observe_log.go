@@ -96,8 +96,6 @@ func (w *world) observeLog(p *process, event, addr string, fields []zapcore.Fiel
 		p.host.conflicts = append(p.host.conflicts, conflictOf(fields))
 	case "stored-locks-lost":
 		p.host.notRestored = keysOf(fields)
-		w.droppedSaved = true
-		w.after(0, w.noteLossReported) // The node may hold a mutex now.
 	case "locks-in-doubt":
 		w.acceptLossSoon(p)
 	case "paused":

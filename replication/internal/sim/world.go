@@ -50,8 +50,6 @@ type world struct {
 	diskFailed bool
 	// memberLeft is set once a node was taken off the peers list.
 	memberLeft bool
-	// droppedSaved is set once a node has named saved locks that it could not merge.
-	droppedSaved bool
 	// lagged is set once a standby was disconnected because it fell behind the log.
 	lagged bool
 	// oldWasActive is set once an old release was active. A merge there makes shared locks exclusive.

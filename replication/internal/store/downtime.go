@@ -56,6 +56,11 @@ func (s *State) Running(now lockcore.Instant) iter.Seq[*lockcore.Held] {
 	return s.aged(now, func(h *lockcore.Held) bool { return h.Left > 0 })
 }
 
+// Holders yields all holders with their times as of now, also those whose leases have ended. s may be nil.
+func (s *State) Holders(now lockcore.Instant) iter.Seq[*lockcore.Held] {
+	return s.aged(now, func(*lockcore.Held) bool { return true })
+}
+
 // aged subtracts the downtime from a copy of each holder, and yields those that keep accepts.
 func (s *State) aged(now lockcore.Instant, keep func(*lockcore.Held) bool) iter.Seq[*lockcore.Held] {
 	return func(yield func(*lockcore.Held) bool) {

@@ -178,7 +178,15 @@ func (m *manifest) lineageOf(saved *State) copies.Lineage {
 	if !slices.ContainsFunc(m.Lineage, func(a copies.Ancestor) bool { return a.Generation == position.Generation }) {
 		position.LogID = saved.fingerprint()
 	}
-	return m.Lineage.At(position)
+
+	// A journal names only its generation. If it goes beyond the place where the node's later copy left that
+	// generation, it may come from a rival's log. It then cannot tell which locks have ended.
+	lineage := m.Lineage.At(position)
+	last := len(lineage) - 1
+	if position.LogID == 0 && last < len(m.Lineage)-1 && position.Index > m.Lineage[last].Index {
+		lineage[last].Partial = true
+	}
+	return lineage
 }
 
 // fingerprint tells saved states apart, whatever the order of their locks. It is never 0.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
@@ -87,9 +88,11 @@ func (r *Receiver) applyBegin(f oplog.BeginFrame) {
 	r.lag.reset(r.env.Now(), f.Index)
 	if !f.Resume || f.LogID != r.position.LogID {
 		r.log.Reset(f.Generation, f.Index)
+		r.Overtaken = copies.Overtaken{}
 	}
 	if !f.Resume {
-		r.position.SyncingGeneration, r.position.SyncedShards = f.Generation, 0
+		r.position.SyncingGeneration = f.Generation
+		r.position.SyncedShards = min(r.position.SyncedShards, 1) // The shards of an interrupted copy stay overwritten.
 		return
 	}
 	for shard := range shards.Count {
@@ -109,6 +112,9 @@ func (r *Receiver) applyEntries(f oplog.EntriesFrame) error {
 			return err
 		}
 		r.index++
+		if e.Kind == oplog.Granted {
+			r.Overtaken.Note(e.Token)
+		}
 		encoded := raw[:len(raw)-len(rest)]
 		r.log.AppendRaw(encoded)
 		if p := r.partial; p != nil && r.index > p.Index && r.shards.Of(e.Key).Index() == p.Shard {

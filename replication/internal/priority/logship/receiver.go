@@ -8,6 +8,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
@@ -56,6 +57,8 @@ var ErrNoMemory = errors.New("not enough memory for a copy of the locks")
 type Receiver struct {
 	// Listener must be set before the first Join.
 	Listener ReceiverListener
+	// Overtaken has the grants of the followed log that are still on their way.
+	Overtaken copies.Overtaken
 
 	env    *env.Env
 	log    *oplog.Log

@@ -2,94 +2,28 @@ package reconcile
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"iter"
-	"math"
+	"slices"
+	"time"
 
-	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
-
-// The holders of a key travel in one frame, and are merged under one hold of the shard's mutex. A
-// waiter that was granted between them would displace the later ones with its greater token.
-
-// maxGrantsFrame is the size at which even the holders of one key are split.
-const maxGrantsFrame = peer.MaxFrame / 2
-
-// grantFrames packs locks into Grants frames.
-type grantFrames struct {
-	// chunkSize replaces [logship.ChunkSize], unless it is 0.
-	chunkSize        int
-	full             logship.Chunks
-	current, lastKey []byte
-}
-
-func (g *grantFrames) add(h *lockcore.Held) {
-	if size := len(g.current); size >= maxGrantsFrame || size >= cmp.Or(g.chunkSize, logship.ChunkSize) && !bytes.Equal(h.Key, g.lastKey) {
-		g.endFrame()
-	}
-	if g.current == nil {
-		g.current = append(g.full.Buffer(), byte(oplog.Grants))
-	}
-	g.current, g.lastKey = oplog.AppendHeld(g.current, h), append(g.lastKey[:0], h.Key...)
-}
-
-func (g *grantFrames) endFrame() {
-	if g.current != nil {
-		g.full.Push(g.current)
-		g.current = nil
-	}
-}
-
-func (g *grantFrames) sendFull(l *logship.Link) {
-	for !g.full.Empty() {
-		l.Queue(g.full.Pop())
-	}
-}
-
-// SendGrants sends this node's locks to the active node, except for the skipped shards. It sends
-// shard by shard, so that the peer keeps hearing from this node.
-func (r *Reconciler) SendGrants(p *Peer, skip [shards.Count]bool) {
-	frames := grantFrames{chunkSize: r.env.Sizes.Chunk}
-	add, sole := frames.add, soleHolders{send: frames.add}
-	if !p.Link.ReadsShared && r.shards.HasShared() {
-		add = sole.add
-	}
-	for i := range shards.Count {
-		if skip[i] {
-			continue
-		}
-		r.shards.At(i).With(r.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
-			t.Snapshot(at, add, func(*lockcore.Waiting) {})
-		})
-		frames.sendFull(p.Link)
-	}
-	sole.finish(r.env.Log(), p.Link.Addr())
-	frames.endFrame()
-	frames.sendFull(p.Link)
-}
 
 // MergeGrants merges one frame of a peer's locks. After [shards.ErrNotDeciding], pass the same
 // frame again later.
 func (r *Reconciler) MergeGrants(p *Peer, records []byte) error {
-	var owners oplog.Owners
-	var holders []lockcore.Held
-	err := oplog.ReadRecords(records, &owners, func(h *lockcore.Held) (err error) {
-		if len(holders) > 0 && !bytes.Equal(h.Key, holders[0].Key) {
-			err = r.mergeKey(p, holders)
-			holders = holders[:0]
-		}
-		r.shards.Tokens.Observe(h.Token)
-		holders = append(holders, *h)
-		return err
+	var holders []*lockcore.Held
+	err := oplog.ReadRecords(records, new(oplog.Owners), func(h *lockcore.Held) error {
+		holders = append(holders, new(*h))
+		return nil
 	}, func(*lockcore.Waiting) error { return oplog.ErrMalformed })
-	if err == nil && len(holders) > 0 {
-		err = r.mergeKey(p, holders)
+	if err == nil {
+		_, err = r.mergeHolders(p, slices.Values(holders))
 	}
 	if err != nil {
 		return fmt.Errorf("merging the grants of %s: %w", p.Link.Addr(), err)
@@ -97,101 +31,128 @@ func (r *Reconciler) MergeGrants(p *Peer, records []byte) error {
 	return nil
 }
 
-func (r *Reconciler) mergeKey(p *Peer, holders []lockcore.Held) error {
-	s := r.shards.Of(holders[0].Key)
-	at, ok := s.Lock(r.env.Now())
-	if !ok && !r.InDoubt {
+// Finish completes the merge of a peer that has sent all its locks. After [shards.ErrNotDeciding], call it
+// again later.
+func (r *Reconciler) Finish(p *Peer) error {
+	if err := r.releaseAllEnded(p); err != nil {
+		return err
+	}
+	if p.saved != nil {
+		p.saved.log(r.env.Log(), p.Link.Addr())
+	}
+	return nil
+}
+
+// Reset forgets what the peer has said about its grants. It says that again with its next join.
+func (p *Peer) Reset() {
+	p.Kind = ""
+	p.ended = copies.Ended{}
+	p.changes = 0
+	p.saved = nil
+}
+
+// MergeOwn merges this node's saved locks into its shards, before they decide. downtime is their age if they
+// have the lease floor, and otherwise 0. It returns the number of grants.
+func (r *Reconciler) MergeOwn(m copies.Merge, downtime time.Duration) (grants int) {
+	return r.mergeLocally(&Peer{target: openingTables, saved: &savedLocks{downtime: downtime}}, m)
+}
+
+// MergeIntoCopy is like MergeOwn for shards that no log continues. It records only the conflicts.
+func (r *Reconciler) MergeIntoCopy(m copies.Merge) {
+	r.takeover = takeover{}
+	r.mergeLocally(&Peer{target: copiedTables}, m)
+}
+
+// mergeLocally ignores errors, because these shards need not decide, and their holders were valid in a table.
+func (r *Reconciler) mergeLocally(p *Peer, m copies.Merge) (grants int) {
+	p.ended = m.Ended
+	p.Kind = r.kindOf(m)
+	grants, _ = r.mergeHolders(p, m.Grants)
+
+	if m.Renewals != nil {
+		p.Kind = engine.Renewals
+		_, _ = r.mergeHolders(p, m.Renewals)
+	}
+	_ = r.releaseAllEnded(p)
+	r.ReportConflicts(p)
+	return grants
+}
+
+// mergeHolders merges holders key by key, and returns their number. Their keys must stay valid meanwhile.
+func (r *Reconciler) mergeHolders(p *Peer, holders iter.Seq[*lockcore.Held]) (count int, err error) {
+	var ofKey []lockcore.Held
+	for h := range holders {
+		if len(ofKey) > 0 && !bytes.Equal(h.Key, ofKey[0].Key) {
+			if err := r.mergeKey(p, ofKey[0].Key, ofKey); err != nil {
+				return count, err
+			}
+			ofKey = ofKey[:0]
+		}
+		r.shards.Tokens.Observe(h.Token)
+		ofKey = append(ofKey, *h)
+		count++
+	}
+
+	if len(ofKey) == 0 {
+		return 0, nil
+	}
+	return count, r.mergeKey(p, ofKey[0].Key, ofKey)
+}
+
+// mergeKey releases the key's holders that have ended at the peer, and then merges the peer's holders.
+func (r *Reconciler) mergeKey(p *Peer, key []byte, holders []lockcore.Held) error {
+	s := r.shards.Of(key)
+	at, mayDecide := s.Lock(r.env.Now())
+	switch {
+	case p.target != activeTables:
+		defer s.Unlock()
+	case mayDecide, r.InDoubt:
+		defer s.Commit(nil, shards.Cause{})
+	default:
 		s.Unlock()
 		return shards.ErrNotDeciding
 	}
-	if p.previewed != nil && holders[0].Limit.Shared() {
-		r.releasePreviewed(p, s, at, holders[0].Key)
-	}
-	for i := 0; ; i++ {
-		effects, err := r.mergeLock(p, s, at, &holders[i])
-		cause := shards.Cause{MergedToken: holders[i].Token}
-		if err != nil || i == len(holders)-1 {
-			s.Commit(effects, cause)
+
+	r.releaseEnded(p, s, at, key)
+	for i := range holders {
+		h := &holders[i]
+		effects, err := r.mergeHolder(p, s.Table, at, h)
+		if err != nil {
 			return err
 		}
-		s.Publish(effects, cause)
-	}
-}
-
-// releasePreviewed frees the places of the key's holders that were released at the peer.
-func (r *Reconciler) releasePreviewed(p *Peer, s *shards.Shard, at lockcore.Instant, key []byte) {
-	for _, h := range s.Table.Holders(at, key, math.MaxInt) {
-		if p.previewed.has(h.Token, key, r.claimantsFor(h.Owner)...) {
-			s.Publish(s.Table.MergeRelease(at, key, h.Token), shards.Cause{})
+		if len(effects) == 0 {
+			continue
 		}
-	}
-}
 
-func (r *Reconciler) mergeLock(p *Peer, s *shards.Shard, at lockcore.Instant, h *lockcore.Held) (effects []lockcore.Effect, err error) {
-	switch {
-	case r.wasReleased(h.Token, h.Key, h.Owner):
-	case p.saved != nil:
-		effects, err = r.mergeSaved(p.saved, s, at, h)
-	default:
-		r.DropHistory()
-		effects, err = mergeHolder(s.Table, at, h, p.Kind)
+		p.changes++
+		r.takeover.changes++
+		p.saved.count(h, effects)
+		if !p.saved.hasLapsed(h) {
+			r.noteConflicts(p, effects)
+		}
+		p.publish(s, effects, shards.Cause{MergedToken: h.Token})
 	}
-	r.noteConflicts(p, effects)
-	return effects, err
+	return nil
 }
 
 // mergeHolder merges the lease of a holder that the table has had, or else the holder itself.
-func mergeHolder(t *lockcore.Table, at lockcore.Instant, h *lockcore.Held, kind engine.GrantKind) ([]lockcore.Effect, error) {
-	if effects := t.MergeRenewal(at, h); len(effects) > 0 || kind == engine.Renewals {
+func (r *Reconciler) mergeHolder(p *Peer, t *lockcore.Table, at lockcore.Instant, h *lockcore.Held) ([]lockcore.Effect, error) {
+	if r.wasReleased(h.Token, h.Key, h.Owner) {
+		return nil, nil
+	}
+	if p.saved.hasLapsed(h) && !t.Vacancy(&lockcore.Member{Key: h.Key, Limit: h.Limit}, h.Owner, h.Tag).Free {
+		return nil, nil // It displaces nobody, even if a clock that was set back has given it the greater token.
+	}
+
+	effects := t.MergeRenewal(at, h)
+	if len(effects) > 0 || p.Kind == engine.Renewals {
 		return effects, nil
 	}
 	return t.Merge(at, h)
 }
 
-// SendHolders sends locks that are not in this node's shards, like a rival's grants. The holders of
-// a key must be together. It returns their number.
-func (r *Reconciler) SendHolders(p *Peer, holders iter.Seq[*lockcore.Held]) (count int) {
-	frames := grantFrames{chunkSize: r.env.Sizes.Chunk}
-	add, sole := frames.add, soleHolders{send: frames.add}
-	if !p.Link.ReadsShared {
-		add = sole.add
+func (p *Peer) publish(s *shards.Shard, effects []lockcore.Effect, cause shards.Cause) {
+	if p.target != copiedTables {
+		s.Publish(effects, cause)
 	}
-	for h := range holders {
-		count++
-		add(h)
-		frames.sendFull(p.Link)
-	}
-	sole.finish(r.env.Log(), p.Link.Addr())
-	frames.endFrame()
-	frames.sendFull(p.Link)
-	return count
-}
-
-// MergeHolders merges such locks into this node's own shards, before they decide. The history stays
-// complete, because these grants are older than it. It returns their number.
-func (r *Reconciler) MergeHolders(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) (count int) {
-	return r.mergeOwn(kind, holders, true)
-}
-
-// MergeIntoCopy is like MergeHolders for shards that no log continues. It records only the conflicts.
-func (r *Reconciler) MergeIntoCopy(kind engine.GrantKind, holders iter.Seq[*lockcore.Held]) {
-	r.mergeOwn(kind, holders, false)
-}
-
-func (r *Reconciler) mergeOwn(kind engine.GrantKind, holders iter.Seq[*lockcore.Held], publish bool) (count int) {
-	self := Peer{Kind: kind}
-	defer r.ReportConflicts(&self)
-	for h := range holders {
-		count++
-		r.shards.Tokens.Observe(h.Token)
-		s := r.shards.Of(h.Key)
-		at, _ := s.Lock(r.env.Now())
-		effects, _ := mergeHolder(s.Table, at, h, kind) // It fails only for an invalid holder, which it leaves out.
-		r.noteConflicts(&self, effects)
-		if publish {
-			s.Publish(effects, shards.Cause{MergedToken: h.Token})
-		}
-		s.Unlock()
-	}
-	return count
 }

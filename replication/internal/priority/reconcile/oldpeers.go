@@ -2,6 +2,7 @@ package reconcile
 
 import (
 	"bytes"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -43,5 +44,20 @@ func (s *soleHolders) finish(log *zap.Logger, addr string) {
 	if s.flush(); s.lost.count > 0 {
 		log.Warn("dropped shared locks: the active node is of an older release, and keeps one holder of each key",
 			zap.String("event", "shared-locks-lost"), zap.String("peer", addr), zap.Int("held", s.lost.count), zap.Strings("keys", s.lost.keys))
+	}
+}
+
+// lostLocks counts the locks that could not be restored or merged.
+type lostLocks struct {
+	count int
+	keys  []string
+}
+
+const maxLoggedKeys = 20
+
+func (l *lostLocks) add(key []byte) {
+	l.count++
+	if len(l.keys) < maxLoggedKeys && !slices.Contains(l.keys, string(key)) {
+		l.keys = append(l.keys, string(key))
 	}
 }

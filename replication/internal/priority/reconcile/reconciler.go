@@ -6,6 +6,7 @@ import (
 	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
@@ -25,7 +26,7 @@ type Reconciler struct {
 	hub    *events.Hub
 
 	tombstones    tombstones
-	history       history
+	takeover      takeover
 	conflicts     atomic.Uint64
 	conflictLines logline.Limiter
 }
@@ -41,29 +42,38 @@ type Peer struct {
 	// Kind qualifies the grants that the peer is sending.
 	Kind engine.GrantKind
 
+	target target
 	// conflicts wait for the peer's tombstones, which may show that they are none.
 	conflicts []events.Event
 	// previewed has the tombstones that the peer sent before its grants, or is nil.
 	previewed *tombstones
-	// saved is nil unless the peer is sending its saved locks.
+	// ended has the locks that the peer's copy has seen end.
+	ended copies.Ended
+	// changes counts the peer's holders that have changed the tables since its last join.
+	changes int
+	// saved is nil unless the peer is sending locks with the lease floor.
 	saved *savedLocks
-	// history collects the parts that the peer sends before it offers a handoff.
-	history []engine.HistoryPart
 }
 
-// Tracks reports whether Observe needs a grant or release of the token. The caller holds the
-// shard's mutex.
-func (r *Reconciler) Tracks(shard int, token uint64) bool {
-	return token <= r.tombstones.mayBeMissed.Load() || r.history.complete.Load() || r.history.decisions[shard] != nil
+// target says into which tables a merge goes.
+type target uint8
+
+const (
+	// activeTables take a merge only while they may decide.
+	activeTables target = iota
+	// openingTables have begun their log, and are about to decide.
+	openingTables
+	// copiedTables have no log.
+	copiedTables
+)
+
+// Tracks reports whether Observe needs a grant or release of the token.
+func (r *Reconciler) Tracks(token uint64) bool {
+	return token <= r.tombstones.mayBeMissed.Load()
 }
 
 // Observe implements [shards.Observer].
-func (r *Reconciler) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
-	if r.history.complete.Load() {
-		r.history.record(shard, effects, cause.MergedToken, &r.shards.Tokens, r.env.Options().Access)
-	} else if r.history.decisions[shard] != nil {
-		r.history.decisions[shard] = nil
-	}
+func (r *Reconciler) Observe(_ int, effects []lockcore.Effect, _ shards.Cause) {
 	for i := range effects {
 		switch e := &effects[i]; {
 		case (e.Kind == lockcore.Released || e.Kind == lockcore.Expired && e.Planned) && e.Token <= r.tombstones.mayBeMissed.Load():

@@ -74,8 +74,8 @@ func TestGrantsAreSentWhileMoreAreCollected(t *testing.T) {
 		hold(key)
 	}
 	// This lock is included only if the first frame is sent before the last shard is read.
-	l := &logship.Link{Conn: &wakeHook{onWake: func() { hold(last) }}}
-	r.SendGrants(&Peer{Link: l}, [shards.Count]bool{})
+	l := &logship.Link{Conn: &wakeHook{onWake: func() { hold(last) }}, ReadsShared: true}
+	r.sendHolders(&Peer{Link: l}, r.Holders(0, [shards.Count]bool{}))
 	if held := countGrants(t, queued(l)); held != locks {
 		t.Errorf("got %d locks, want %d", held, locks)
 	}
@@ -93,7 +93,7 @@ func TestHoldersOfOneKeyShareAFrameIfTheyFit(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		r.SendGrants(&Peer{Link: l}, [shards.Count]bool{})
+		r.sendHolders(&Peer{Link: l}, r.Holders(0, [shards.Count]bool{}))
 		sent := queued(l)
 		if held, frames := countGrants(t, sent), len(slices.Collect(nodetest.Frames(sent))); held != holders || frames != want {
 			t.Errorf("got %d holders in %d frames, want %d in %d", held, frames, holders, want)
