@@ -107,7 +107,7 @@ type Handler interface {
 type Failure uint8
 
 const (
-	// Silent is any failure not listed below, such as a timeout, a reset, EOF, a DNS error,
+	// Silent is any failure not listed below, such as a timeout, a reset, EOF,
 	// or an answer in another protocol.
 	Silent Failure = iota + 1
 	// Refused means that the dial failed with ECONNREFUSED, so no process listens there.
@@ -117,4 +117,6 @@ const (
 	Rejected
 	// Unlisted means that the peer rejected this node because it is not in its peers list.
 	Unlisted
+	// Unresolved means that the lookup of the peer's name failed, which says nothing about the peer.
+	Unresolved
 )

@@ -246,6 +246,9 @@ func (d *dialler) connectionFailed(cfg *Config, err error) {
 	case isTLSRejection(err):
 		d.links.log.peer(cfg.Log, d.slot.addr, unreachable, zap.Error(err))
 		d.failed(Rejected, err)
+	case errors.As(err, new(*net.DNSError)):
+		d.logOutage(cfg, err)
+		d.failed(Unresolved, err)
 	case neterr.IsRefused(err):
 		d.logOutage(cfg, err)
 		d.failed(Refused, err)

@@ -53,7 +53,7 @@ func TestDialFailuresAreClassified(t *testing.T) {
 	}{
 		"no listener":           {nil, ports.Free(t), Refused, problem{}},
 		"refused, wrapped":      {failing(fmt.Errorf("dial: %w", &net.OpError{Err: syscall.ECONNREFUSED})), "b", Refused, problem{}},
-		"no such name":          {failing(&net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "b", IsNotFound: true}}), "b", Silent, problem{}},
+		"no such name":          {failing(&net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: "b", IsNotFound: true}}), "b", Unresolved, problem{}},
 		"reset":                 {failing(syscall.ECONNRESET), "b", Silent, problem{}},
 		"no route":              {failing(syscall.EHOSTUNREACH), "b", Silent, problem{}},
 		"no client certificate": {failing(fmt.Errorf("dial: %w", ErrNoCertificate)), "b", Rejected, unreachable},

@@ -62,3 +62,13 @@ func (m *Machine) MayRun(addr string) bool {
 func (m *Machine) PeerMayRun() bool {
 	return slices.ContainsFunc(m.peers, func(p *peer) bool { return m.MayRun(p.addr) })
 }
+
+// HeldBackBy returns the peers whose rejections keep this node from becoming active.
+func (m *Machine) HeldBackBy() (addrs []string) {
+	for _, p := range m.peers {
+		if m.rejected(p) && m.blocked() {
+			addrs = append(addrs, p.addr)
+		}
+	}
+	return addrs
+}

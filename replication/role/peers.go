@@ -105,7 +105,7 @@ func (m *Machine) reachedByOthers(addr string) bool {
 // settled reports whether the peer has announced its role or is known to be dead.
 func (m *Machine) settled(p *peer) bool {
 	if m.rejected(p) {
-		return false
+		return m.at.WaitIsOver
 	}
 	return m.reaches(p) || m.refused(p) || m.silent(p)
 }

@@ -48,6 +48,8 @@ func (m *Machine) candidate() bool {
 // applies only while the node is starting or delisted.
 func (m *Machine) blocked() bool {
 	switch {
+	case m.at.WaitIsOver:
+		return false
 	case m.delisted:
 		return slices.ContainsFunc(m.peers, func(p *peer) bool {
 			return m.rejected(p) || p.linked && !m.live(p) && !m.silent(p)

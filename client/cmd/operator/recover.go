@@ -20,7 +20,7 @@ const recoverHelp = `Lets a node go on after a loss.
 
 If "status" says that locks may have been lost, it accepts that loss. The warning ends,
 and a node that was waiting for those locks to expire grants their keys at once.
-A starting node that waits for the peers that have the locks goes on without them.
+A starting node that waits for its peers goes on without them.
 
 Otherwise it makes one node of a cluster with "replication quorum" go on without its
 lost majority. The node becomes the only voter and keeps the locks that it has. The

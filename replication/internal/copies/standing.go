@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -13,6 +14,8 @@ type Standing struct {
 	// Now and Wall are the time of the event.
 	Now  lockcore.Instant
 	Wall time.Time
+	// MaxLease is the longest lease that any node may have granted.
+	MaxLease time.Duration
 
 	Gap Gap
 	// Doubt is nil unless the node is in doubt. It has its full wait, and is never changed in place.
@@ -22,7 +25,8 @@ type Standing struct {
 	// EndedBecause says why the last doubt ended.
 	EndedBecause string
 
-	waitEnd lockcore.Instant
+	// A doubt that waits ends at waitEnd, and any other at leasesEnd.
+	waitEnd, leasesEnd lockcore.Instant
 	// needsWitness reports whether a standby may have taken over from the saved locks, and no peer with a
 	// memory has been compared yet.
 	needsWitness bool
@@ -30,7 +34,7 @@ type Standing struct {
 
 // NewDoubt returns a doubt that begins now, and does not wait.
 func (s *Standing) NewDoubt(cause string) *Doubt {
-	return &Doubt{Since: s.Wall.UTC().Round(0), Cause: cause}
+	return &Doubt{Since: s.Wall.UTC().Round(0), Cause: cause, Lasts: s.MaxLease}
 }
 
 // Current returns the doubt with the rest of its wait, or nil.
@@ -45,7 +49,11 @@ func (s *Standing) Current() *Doubt {
 
 // Tick ends a doubt whose time has passed.
 func (s *Standing) Tick() {
-	if s.Doubt.Waits() && s.waitEnd <= s.Now {
+	end := s.leasesEnd
+	if s.Doubt.Waits() {
+		end = s.waitEnd
+	}
+	if end <= s.Now {
 		s.Accept("the longest lease has passed")
 	}
 }
@@ -66,7 +74,7 @@ func (s *Standing) Accept(reason string) {
 }
 
 // setGap replaces the gap. A closed gap ends the doubt. For an open one, report becomes the doubt unless it
-// is nil, or the node has a doubt that is as grave.
+// is nil, or the node has a doubt that is as grave. Either way the doubt lasts as long as report.
 func (s *Standing) setGap(gap Gap, report *Doubt) {
 	if !gap.IsOpen() {
 		s.end("this node has the latest locks of all nodes")
@@ -79,6 +87,7 @@ func (s *Standing) setGap(gap Gap, report *Doubt) {
 		if s.Doubt == nil || waitsLonger || firstLoss {
 			s.begin(*report)
 		}
+		s.outlast(report)
 	}
 	s.Gap = gap
 }
@@ -91,6 +100,7 @@ func (s *Standing) adopt(theirs *Doubt, gap Gap) {
 	}
 
 	s.begin(*theirs)
+	s.outlast(theirs)
 	s.Gap = gap
 }
 
@@ -100,13 +110,30 @@ func (s *Standing) begin(doubt Doubt) {
 		return
 	}
 	doubt.Cause = doubt.Cause[:min(len(doubt.Cause), maxCause)]
+	doubt.Lasts = 0 // The caller goes on with outlast.
 	s.Doubt = &doubt
 	s.waitEnd = s.Now.Add(max(doubt.Wait, 0))
+}
+
+// outlast makes the doubt last until the locks of a report have expired too. The wall clock tells how old the
+// report is, because it may come from a peer or an earlier process. A clock that was set back adds no time.
+func (s *Standing) outlast(report *Doubt) {
+	lasts := cmp.Or(report.Lasts, s.MaxLease)
+	if s.Doubt.SameLoss(report) && s.Doubt.Lasts >= lasts {
+		return // Every heartbeat repeats it.
+	}
+
+	age := func(d *Doubt) time.Duration { return max(0, s.Wall.Sub(d.Since)) }
+	s.leasesEnd = max(s.leasesEnd, s.Now.Add(max(0, lasts-age(report))))
+	longer := *s.Doubt
+	longer.Lasts = age(s.Doubt) + s.leasesEnd.Until(s.Now)
+	s.Doubt = &longer
 }
 
 func (s *Standing) end(reason string) {
 	s.Gap = Gap{}
 	s.Doubt = nil
+	s.leasesEnd = 0
 	s.EndedBecause = reason
 }
 

@@ -105,7 +105,12 @@ func (v *View) Promote(base oplog.Position) {
 		cause = "this node took over before it had a complete copy of the locks"
 		gap = gap.with(source.Addr).lacking(source.Generation)
 	}
-	v.setGap(gap, v.NewDoubt(cause))
+
+	report := v.NewDoubt(cause)
+	if v.Doubt != nil && len(gap.Peers) == 0 {
+		report = nil // No absent peer can have granted further locks, so the doubt keeps its end.
+	}
+	v.setGap(gap, report)
 }
 
 // unfinishedSource returns the node whose later locks this one should have, but has not received in full.

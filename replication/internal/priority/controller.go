@@ -45,7 +45,7 @@ type Controller struct {
 	config config.Cluster
 	links  map[string]*link
 	// dialErrors explain the missing links.
-	dialErrors map[string]error
+	dialErrors map[string]dialFailure
 	// finalHeartbeat announces a planned stop on links that come up after Stop.
 	finalHeartbeat *role.Heartbeat
 
@@ -53,6 +53,7 @@ type Controller struct {
 	// owesGrants reports whether this node was a rival, and the active node still lacks its locks.
 	owesGrants bool
 	startup    startup
+	wait       peerWait
 	own        ownCopy
 	// lineage describes the last complete copy in the tables.
 	lineage copies.Lineage
@@ -75,7 +76,7 @@ type Controller struct {
 func New(node *engine.Parts, p Parts) *Controller {
 	c := &Controller{
 		Parts: p, peerAbilities: make(map[string]engine.Abilities), links: make(map[string]*link),
-		dialErrors: make(map[string]error), lostStandbys: make(map[string]lockcore.Instant),
+		dialErrors: make(map[string]dialFailure), lostStandbys: make(map[string]lockcore.Instant),
 	}
 	c.Base.Parts, c.Tick, c.alarm.Func = node, c.tick, c.tick
 	c.startup.activated = make(chan struct{})
@@ -132,7 +133,7 @@ func (c *Controller) observe() role.Observed {
 	mono, wall := c.Env.Clock()
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
-		Precedence: !c.isActive() && c.withholdsCopies(), AwaitsPeers: c.awaitsPeers(),
+		Precedence: !c.isActive() && c.withholdsCopies(), AwaitsPeers: c.awaitsPeers(), WaitIsOver: c.waitIsOver(),
 	}
 }
 

@@ -87,7 +87,7 @@ func (c *Controller) nameUnknown(doubt *copies.Doubt) {
 	}
 }
 
-// Recover implements [engine.Engine]. It ends the wait of a starting node for its peers, and the doubt
+// Recover implements [engine.Engine]. It ends the wait of a node for its peers, and the doubt
 // of a node whose locks are not a copy.
 func (c *Controller) Recover(dryRun bool, by string) (engine.Recovery, error) {
 	s := c.Status()
@@ -104,23 +104,4 @@ func (c *Controller) Recover(dryRun bool, by string) (engine.Recovery, error) {
 	default:
 		return c.EndDoubt(s.Doubt, dryRun, by), nil
 	}
-}
-
-// endWait lets a starting node go on without its absent peers. It describes the wait, or returns nil if
-// there is none.
-func (c *Controller) endWait(dryRun bool) *copies.Doubt {
-	c.Mu.Lock()
-	defer c.Mu.Unlock()
-	peers, left := c.awaitedPeers()
-	if c.machine == nil || len(peers) == 0 {
-		return nil
-	}
-
-	wait := c.Store.Doubts.New("the latest locks may be on a node that is absent: " + strings.Join(peers, ", "))
-	wait.Wait = left
-	if !dryRun {
-		c.startup.waitUntil = 0
-		c.step(role.Changed{})
-	}
-	return wait
 }

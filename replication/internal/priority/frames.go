@@ -129,6 +129,7 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 	if msg.Heartbeat != nil {
 		l.peer.Heard = true
+		c.wait.metPeer = true
 		l.mergesSaved, l.mergesJournals = msg.MergesSaved, msg.MergesJournals
 		l.mode, l.stalled = msg.ModeMessage, msg.Stalled
 		c.checkQuorum()

@@ -75,7 +75,7 @@ func (c *Controller) following() string {
 
 // obstacle says why a peer cannot take over.
 func (c *Controller) obstacle(addr string) string {
-	switch l, err := c.links[addr], c.dialErrors[addr]; {
+	switch l, err := c.links[addr], c.dialErrors[addr].err; {
 	case l == nil && err != nil:
 		return fmt.Sprintf("is unreachable (%v)", err)
 	case l == nil:

@@ -100,7 +100,7 @@ func (c linkEvents) Down(conn peer.Conn, _ error) {
 func (c linkEvents) DialFailed(addr string, why peer.Failure, err error) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	c.dialErrors[addr] = err
+	c.dialErrors[addr] = dialFailure{why, err}
 	if why == peer.Unlisted {
 		c.step(role.Delisted{Peer: addr})
 	} else {

@@ -12,6 +12,7 @@ import (
 // startMachine starts a new role machine under the current address.
 func (c *Controller) startMachine(lastGeneration uint64) {
 	c.machine, c.fitness = role.New(c.roleConfig()), role.SelfChecked{Reachable: true}
+	c.wait = peerWait{began: c.Env.Now(), isMember: c.wait.isMember}
 	c.transitions.since, c.transitions.predecessor = c.Env.Wall(), ""
 	c.extendClockLease(c.observe())
 	c.step(role.Started{Stored: lastGeneration})
@@ -44,7 +45,12 @@ func (c *Controller) Reconfigure(cfg config.Cluster) {
 	}
 	c.config = cfg
 	c.Agreement.Configure(cfg)
-	clear(c.dialErrors)
+	for addr, failure := range c.dialErrors {
+		c.dialErrors[addr] = dialFailure{why: failure.why} // The reload may have mended the error, but ends no wait.
+		if !slices.Contains(cfg.Peers, addr) {
+			delete(c.dialErrors, addr)
+		}
+	}
 	if mustRejoin {
 		c.rejoin()
 		return

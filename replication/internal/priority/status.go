@@ -77,8 +77,8 @@ func (c *Controller) peerStatus(addr string) (p engine.Peer, agreement *engine.P
 // trouble returns a node's most important problem, or "".
 func (c *Controller) trouble(addr, fromRole string) string {
 	switch l, memory := c.links[addr], &c.Ledger.Memory; {
-	case l == nil && c.dialErrors[addr] != nil:
-		return c.dialErrors[addr].Error()
+	case l == nil && c.dialErrors[addr].err != nil:
+		return c.dialErrors[addr].err.Error()
 	case l != nil && l.mode.InQuorum && !c.Env.Options().Quorum:
 		return "it runs replication quorum, so it is no standby of this node; configure all nodes alike"
 	case l != nil && l.stalled, addr == c.config.Advertise && c.fitness.Stalled:

@@ -14,6 +14,8 @@ type restartModel struct {
 	// that clients have withdrawn.
 	ended     map[uint64]bool
 	cancelled map[keyedAcquire]bool
+	// freed holds the tokens that a node has had, and has released or let expire.
+	freed map[uint64]bool
 	// saved holds the locks that the last node to stop has saved.
 	saved *inventory
 }
@@ -24,7 +26,7 @@ type keyedAcquire struct {
 }
 
 func newRestartModel() restartModel {
-	return restartModel{ended: map[uint64]bool{}, cancelled: map[keyedAcquire]bool{}}
+	return restartModel{freed: map[uint64]bool{}, ended: map[uint64]bool{}, cancelled: map[keyedAcquire]bool{}}
 }
 
 // noteCancel records a withdrawn acquire, whether or not it held the key.
@@ -37,17 +39,20 @@ func (r *restartModel) noteCancel(e *lockcore.Effect) {
 // noteEnd records the token of an effect that ends a lock.
 func (r *restartModel) noteEnd(e *lockcore.Effect) {
 	switch {
-	case e.Kind == lockcore.Released, e.Kind == lockcore.Expired, e.Kind == lockcore.Refused && e.Op != lockcore.OpAcquire:
+	case e.Kind == lockcore.Released, e.Kind == lockcore.Expired:
+		r.ended[e.Token], r.freed[e.Token] = true, true
+	case e.Kind == lockcore.Refused && e.Op != lockcore.OpAcquire:
 		r.ended[e.Token] = true
 	}
 }
 
-// checkNotRevived checks that a lock that p holds had not already ended.
+// checkNotRevived checks that a lock that p holds had not already ended. One that its client has given up
+// at a node that never had it may return, because no copy has seen it end.
 func (w *world) checkNotRevived(p *process, key string, token uint64, by acquire) {
 	if w.plan.class != restarts {
 		return
 	}
-	if w.restartModel.ended[token] || w.restartModel.cancelled[keyedAcquire{key, by}] {
+	if w.restartModel.freed[token] {
 		w.fail("no-return", "%s holds %s with token %d for %s again after the lock had ended", p.host.name, key, token, by.client)
 	}
 }

@@ -32,6 +32,8 @@ type host struct {
 	peers []string
 	// secret overrides the common secret. Simulated links come up regardless of it.
 	secret string
+	// dialFault is how every dial of the host fails, or 0. A rejected host's own dials fail too.
+	dialFault peer.Failure
 	// boots counts the processes started, and crashes those that ended without a planned stop.
 	boots, crashes int
 	powerLosses    uint64

@@ -83,6 +83,7 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) has the secret (\w+)$`), (*story).nodeHasSecret},
 	{regexp.MustCompile(`^(\w+) cannot reach (\w+)$`), (*story).cannotReach},
 	{regexp.MustCompile(`^(.+) and (.+) cannot reach each other$`), (*story).cannotReachEachOther},
+	{regexp.MustCompile(`^the (name|certificate) of (\w+) is (invalid|valid)$`), (*story).dialsFail},
 	{regexp.MustCompile(`^the network heals$`), (*story).networkHeals},
 	{regexp.MustCompile(`^(\w+) reaches (\w+) again$`), (*story).reachesAgain},
 	{regexp.MustCompile(`^(.+) and (.+) meet$`), (*story).nodesMeet},

@@ -1,5 +1,7 @@
 package sim
 
+import "github.com/caddylock/caddylock/internal/peer"
+
 // This file has the story steps that change the network.
 
 // machine returns the machine of the named node or caller.
@@ -75,4 +77,13 @@ func (s *story) acksAreLost(args []string) {
 		stalled = 1
 	}
 	s.w.net.stalled[s.node(args[0]).index] = stalled
+}
+
+func (s *story) dialsFail(args []string) {
+	s.w.plan.class = wild
+	h := s.node(args[1])
+	h.dialFault = 0
+	if args[2] == "invalid" {
+		h.dialFault = map[string]peer.Failure{"name": peer.Unresolved, "certificate": peer.Rejected}[args[0]]
+	}
 }

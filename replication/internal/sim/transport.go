@@ -37,12 +37,13 @@ type slot struct {
 
 // These errors end a link or a dial.
 var (
-	errReset    = errors.New("connection reset by peer")
-	errEOF      = errors.New("EOF")
-	errTimedOut = errors.New("dial timed out")
-	errRejected = errors.New("the peer rejected this node")
-	errReplaced = errors.New("replaced by a newer link")
-	errUnlisted = errors.New("no longer a peer")
+	errReset     = errors.New("connection reset by peer")
+	errEOF       = errors.New("EOF")
+	errTimedOut  = errors.New("dial timed out")
+	errRejected  = errors.New("the peer rejected this node")
+	errDialFault = errors.New("bad name or certificate")
+	errReplaced  = errors.New("replaced by a newer link")
+	errUnlisted  = errors.New("no longer a peer")
 )
 
 // Configure implements engine.Transport.
@@ -135,6 +136,10 @@ func (s *slot) dial() {
 		if w.partitioned(me, &target.machine) {
 			return
 		}
+		if why := t.p.host.dialFaultTo(target); why != 0 {
+			t.p.host.do(task{run: func() { s.failed(d, registered, why, errDialFault) }})
+			return
+		}
 		if target.proc == nil {
 			w.after(w.delay(&target.machine, me), func() {
 				t.p.host.do(task{run: func() { s.failed(d, registered, peer.Refused, syscall.ECONNREFUSED) }})
@@ -143,6 +148,13 @@ func (s *slot) dial() {
 		}
 		target.do(task{run: func() { s.handshake(d, registered, target) }})
 	})
+}
+
+func (h *host) dialFaultTo(target *host) peer.Failure {
+	if h.dialFault == peer.Rejected {
+		return peer.Rejected
+	}
+	return target.dialFault
 }
 
 // handshake runs on the target when the dialer's hello arrives. It accepts or rejects the link.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"sync"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -12,6 +13,9 @@ import (
 // Doubts holds the node's [copies.Standing]. It is the only code that begins or ends a doubt: it logs each
 // change, and keeps it in the manifest. The methods may be called concurrently, and do not block.
 type Doubts struct {
+	// OnBegin is told of each doubt, also of one that outlasts a restart. It must not block.
+	OnBegin func(since time.Time, cause string)
+
 	env      *env.Env
 	manifest *manifestFile
 
@@ -25,6 +29,7 @@ func (d *Doubts) Apply(event func(*copies.Standing)) {
 	defer d.mu.Unlock()
 	s := &d.standing
 	s.Now, s.Wall = d.env.Now(), d.env.Wall()
+	s.MaxLease = d.maxLease()
 	before := s.Doubt
 	event(s)
 
@@ -40,7 +45,13 @@ func (d *Doubts) Apply(event func(*copies.Standing)) {
 	}
 }
 
+// maxLease allows for a max_lease that was lowered while longer leases still run.
+func (d *Doubts) maxLease() time.Duration {
+	return max(d.env.Options().MaxLease, d.manifest.get().LongestLease)
+}
+
 func (d *Doubts) announce(doubt *copies.Doubt) {
+	d.OnBegin(doubt.Since, doubt.Cause)
 	message := "locks may have been lost: this node grants their keys anyway"
 	if doubt.Waits() {
 		message = "locks may have been lost: this node grants nothing until they have expired"
@@ -80,6 +91,6 @@ func (d *Doubts) Current() *copies.Doubt {
 
 // New returns a doubt that begins now, and does not wait.
 func (d *Doubts) New(cause string) *copies.Doubt {
-	now := copies.Standing{Wall: d.env.Wall()}
+	now := copies.Standing{Wall: d.env.Wall(), MaxLease: d.maxLease()}
 	return now.NewDoubt(cause)
 }

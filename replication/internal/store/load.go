@@ -38,6 +38,7 @@ func (m *Memory) Position() oplog.Position {
 // Load decides how the node starts. It fills the shards, and sets the gap and the doubt. peers are the
 // other nodes. Load uses up f, to save memory.
 func (s *Store) Load(f *Found, peers []string) Memory {
+	s.Doubts.Current() // A doubt may have ended while the node was down.
 	m := s.manifest.get()
 	member := f.Quorum != 0 && f.Journal.Snapshot == nil
 	e := evidence{
@@ -65,7 +66,7 @@ func (s *Store) Load(f *Found, peers []string) Memory {
 	}
 
 	files := m.describeFiles(e, v, &memory, peers)
-	files.Loss = s.doubtAbout(v, f, &m)
+	files.Loss = s.doubtAbout(v, f, &m, peers)
 	s.Doubts.Apply(func(standing *copies.Standing) { standing.Start(files) })
 	memory.Unmerged = s.importUnmerged(f.notes)
 
@@ -215,12 +216,15 @@ func (m *manifest) describeFiles(e evidence, v verdict, memory *Memory, peers []
 }
 
 // doubtAbout returns the doubt that reports the verdict's loss, or nil.
-func (s *Store) doubtAbout(v verdict, f *Found, m *manifest) *copies.Doubt {
+func (s *Store) doubtAbout(v verdict, f *Found, m *manifest, peers []string) *copies.Doubt {
 	if v.loss == noLoss {
 		return nil
 	}
 
 	doubt := s.Doubts.New(s.causeOf(v.loss, f))
+	if len(peers) == 0 && v.loss == lossPower && m.UsedLease > 0 { // Only this node's last decisions are lost.
+		doubt.Lasts = min(doubt.Lasts, m.UsedLease)
+	}
 	if v.action == wait {
 		doubt.Wait = m.LongestLease
 		if v.loss == lossPeers || !m.Locks.isOwn() { // Other nodes have granted the leases.

@@ -28,20 +28,31 @@ func (l *longestLease) note(lease time.Duration) {
 
 func (l *longestLease) isUnsaved() bool { return l.granted.Load() > l.saved.Load() }
 
+// used returns the value for the manifest's UsedLease. It is in whole minutes, so that usual leases cause no
+// write, and a doubt lasts long enough for a monitor to see it.
+func (l *longestLease) used() time.Duration {
+	return max(time.Minute, (time.Duration(l.granted.Load()) + time.Minute - 1).Truncate(time.Minute))
+}
+
 // NoteLeases takes every decision, under its shard's mutex and before its replies.
 func (r *Recorder) NoteLeases(effects []lockcore.Effect) {
-	if r.syncs.Load() {
-		r.noteLeases(effects)
+	for i := range effects {
+		if lease := effects[i].Term; int64(lease) > r.longest.granted.Load() {
+			r.noteLongerLease(lease)
+		}
+	}
+	if r.syncs.Load() && r.longest.isUnsaved() {
+		r.shards.MarkUnwritten() // The replies must wait even if the journal has failed.
 	}
 }
 
-func (r *Recorder) noteLeases(effects []lockcore.Effect) {
-	for i := range effects {
-		r.longest.note(effects[i].Term)
-	}
-	if r.longest.isUnsaved() {
-		r.shards.MarkUnwritten() // The replies must wait even if the journal has failed.
-	}
+func (r *Recorder) noteLongerLease(lease time.Duration) {
+	r.longest.note(lease)
+	r.manifest.update(func(m *manifest) {
+		if m.UsedLease != 0 {
+			m.UsedLease = max(m.UsedLease, r.longest.used())
+		}
+	})
 }
 
 // saveLongestLease makes the manifest cover the leases so far. The caller holds writeMu.

@@ -170,6 +170,7 @@ func (r *Recorder) setLocks(locks lockState) {
 		m.Locks = locks
 		m.Closed = false
 		m.Boot = r.unsyncedBoot()
+		m.UsedLease = r.longest.used()
 		m.LongestLease = max(m.LongestLease, r.env.Options().MaxLease)
 		if !r.files.Lazy {
 			m.LongestLease = time.Duration(r.longest.granted.Load())

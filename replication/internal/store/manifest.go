@@ -69,6 +69,9 @@ type manifest struct {
 	Lineage   copies.Lineage `json:"Lineage,omitempty"`
 	// LongestLease is how long a lost lock can last.
 	LongestLease time.Duration `json:"LongestLease,omitempty"`
+	// UsedLease covers the leases that the node has granted, or is 0 if they are unknown. No reply waits for it, so
+	// it only says how long a power loss is reported.
+	UsedLease time.Duration `json:"UsedLease,omitempty"`
 
 	// Doubt is the node's doubt, and Gap what must become known to end it.
 	Doubt *copies.Doubt `json:"Doubt,omitempty"`
@@ -87,6 +90,7 @@ type manifest struct {
 func (m *manifest) handOver() {
 	m.Locks = locksElsewhere
 	m.Boot = 0
+	m.UsedLease = 0
 	m.Closed = false
 	m.Alone = false
 	m.Reached = copies.Ancestor{}

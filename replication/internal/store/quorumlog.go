@@ -34,6 +34,6 @@ func (s *Store) JudgeQuorumLog(f *Found, generation uint64, peers []string) {
 	files := m.describeFiles(e, v, &Memory{Generation: lost.Generation}, peers)
 	// A peer that has started on the same log sees no gap of its own, so it must learn what it has not reached.
 	files.Reached = cmp.Or(files.Reached, copies.Ancestor{Generation: lost.Generation, LogID: lost.LogID})
-	files.Loss = s.doubtAbout(v, f, &m)
+	files.Loss = s.doubtAbout(v, f, &m, peers)
 	s.Doubts.Apply(func(standing *copies.Standing) { standing.Start(files) })
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -63,7 +64,7 @@ func New(e *env.Env, set *shards.Set, log *oplog.Log) *Store {
 	recorder := &Recorder{OnChange: func() {}, env: e, shards: set, log: log, manifest: file}
 	file.saveSoon = recorder.maintainSoon
 	return &Store{
-		Journal: recorder, Doubts: &Doubts{env: e, manifest: file},
+		Journal: recorder, Doubts: &Doubts{OnBegin: func(time.Time, string) {}, env: e, manifest: file},
 		env: e, shards: set, manifest: file, boundRequested: make(chan struct{}, 1),
 	}
 }

@@ -1,0 +1,169 @@
+package priority
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/copies"
+	"github.com/caddylock/caddylock/replication/role"
+)
+
+// A node that knows no active node waits for some peers before it becomes one. An operator can end each wait.
+//
+//	the peer                           a member waits        a new node waits
+//	may have later locks               see copies.View.Wait  the same
+//	rejects the handshake              copies.LongestWait    until it accepts
+//	has a name that does not resolve   no longer than usual  until it does; LongestWait once it has met a peer
+//	does not list this node            until it does         the same
+
+// peerWait is the state of those waits.
+type peerWait struct {
+	// began is when the role machine started.
+	began lockcore.Instant
+	// isMember reports whether the node has ever been active in a cluster, or followed another node.
+	isMember bool
+	// metPeer reports whether any peer has sent this process a heartbeat.
+	metPeer bool
+	// ended reports whether an operator has ended the wait, and logged whether the log has named its peers.
+	ended, logged bool
+}
+
+// dialFailure is the result of the last dial of a peer without a link.
+type dialFailure struct {
+	why peer.Failure
+	err error
+}
+
+// awaited describes a wait. It has no peers if there is none.
+type awaited struct {
+	peers  []string
+	reason string
+	// left is 0 if only the peers or an operator can end the wait.
+	left time.Duration
+}
+
+func (c *Controller) waitLeft(wait time.Duration) time.Duration {
+	return c.wait.began.Add(wait).Until(c.Env.Now())
+}
+
+func (c *Controller) longestWaitLeft() time.Duration {
+	return c.waitLeft(copies.LongestWait(c.Env.Options().FailureTimeout))
+}
+
+// awaitedAbsent returns the wait of a starting node for the peers that it cannot reach.
+func (c *Controller) awaitedAbsent() awaited {
+	if c.startup.joined || c.followed.Addr != "" || c.wait.ended {
+		return awaited{}
+	}
+
+	var soleIn uint64
+	if c.own.Sole {
+		soleIn = c.own.Generation
+	}
+	absent, wait := c.view().Wait(soleIn, c.Env.Options().FailureTimeout)
+	if left := c.waitLeft(wait); len(absent) > 0 && left > 0 {
+		return awaited{absent, "it may lack the latest locks", left}
+	}
+
+	unresolved := awaited{reason: "it is new and cannot resolve the names of its peers"}
+	if c.wait.metPeer {
+		unresolved.left = c.longestWaitLeft()
+	}
+	if c.own.Generation == 0 && (!c.wait.metPeer || unresolved.left > 0) {
+		unresolved.peers = slices.DeleteFunc(c.otherPeers(), func(addr string) bool { return c.dialErrors[addr].why != peer.Unresolved })
+	}
+	return unresolved
+}
+
+// awaitsPeers reports whether absent peers keep this node from becoming active. A lookup that gets no answer
+// fails just after its peer has been silent for the failure timeout, so a new node awaits its first dials too.
+func (c *Controller) awaitsPeers() bool {
+	isNew := !c.startup.joined && c.own.Generation == 0 && !c.wait.metPeer
+	if isNew && len(c.dialErrors) < len(c.config.Peers)-1 && c.waitLeft(c.Env.Options().FailureTimeout*5/4) > 0 {
+		return true
+	}
+	return len(c.awaitedAbsent().peers) > 0
+}
+
+// outwaitsRejections reports whether the wait for peers that reject this node has a bound. A node that was
+// taken off the list must not serve beside its former cluster.
+func (c *Controller) outwaitsRejections() bool {
+	for _, failure := range c.dialErrors {
+		if failure.why == peer.Unlisted {
+			return false
+		}
+	}
+	return c.wait.isMember && c.machine.Role() == role.Starting
+}
+
+func (c *Controller) waitIsOver() bool {
+	return c.wait.ended || (c.outwaitsRejections() && c.longestWaitLeft() == 0)
+}
+
+// awaitedPeers returns the wait that keeps this node from becoming active.
+func (c *Controller) awaitedPeers() awaited {
+	rejecting := awaited{peers: c.machine.HeldBackBy(), reason: "its handshake with a peer that may be active has failed"}
+	if len(rejecting.peers) == 0 || c.machine.Following() != "" {
+		return c.awaitedAbsent()
+	}
+
+	if c.outwaitsRejections() {
+		rejecting.left = c.longestWaitLeft()
+	}
+	return rejecting
+}
+
+// describeWait says why the node does not become active, or returns "".
+func (c *Controller) describeWait() string {
+	wait := c.awaitedPeers()
+	if len(wait.peers) == 0 {
+		return ""
+	}
+
+	var bound string
+	if wait.left > 0 {
+		bound = " up to " + wait.left.Round(time.Second).String()
+	}
+	return fmt.Sprintf("%s, and it waits%s for %s; to serve without their locks, run 'caddylock recover'", wait.reason, bound, strings.Join(wait.peers, ", "))
+}
+
+// logWait reports the wait for absent peers once it has lasted longer than an ordinary start.
+func (c *Controller) logWait() {
+	if c.wait.logged || c.waitLeft(c.Env.Options().FailureTimeout) > 0 {
+		return
+	}
+
+	if wait := c.awaitedAbsent(); len(wait.peers) > 0 {
+		c.wait.logged = true
+		c.Env.Log().Warn("not serving clients yet: waiting for the peers that may have the locks", zap.String("event", "awaiting-peers"),
+			zap.Strings("peers", wait.peers), zap.Duration("wait", wait.left), zap.String("detail", wait.reason))
+	}
+}
+
+// endWait lets the node go on without the peers that it waits for. It describes the wait, or returns nil if
+// there is none.
+func (c *Controller) endWait(dryRun bool) *copies.Doubt {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	if c.machine == nil {
+		return nil
+	}
+	wait := c.awaitedPeers()
+	if len(wait.peers) == 0 {
+		return nil
+	}
+
+	described := c.Store.Doubts.New("the latest locks may be on a node that is absent: " + strings.Join(wait.peers, ", "))
+	described.Wait = wait.left
+	if !dryRun {
+		c.wait.ended = true
+		c.step(role.Changed{})
+	}
+	return described
+}
