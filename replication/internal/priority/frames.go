@@ -1,6 +1,7 @@
 package priority
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -129,7 +130,7 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 	if msg.Heartbeat != nil {
 		l.peer.Heard = true
-		c.wait.metPeer = true
+		c.wait.metAt = cmp.Or(c.wait.metAt, c.Env.Now(), 1)
 		l.mergesSaved, l.mergesJournals = msg.MergesSaved, msg.MergesJournals
 		l.mode, l.stalled = msg.ModeMessage, msg.Stalled
 		c.checkQuorum()

@@ -28,8 +28,8 @@ type peerWait struct {
 	began lockcore.Instant
 	// isMember reports whether the node has ever been active in a cluster, or followed another node.
 	isMember bool
-	// metPeer reports whether any peer has sent this process a heartbeat.
-	metPeer bool
+	// metAt is when the first heartbeat of any peer arrived, or 0.
+	metAt lockcore.Instant
 	// ended reports whether an operator has ended the wait, and logged whether the log has named its peers.
 	ended, logged bool
 }
@@ -72,10 +72,10 @@ func (c *Controller) awaitedAbsent() awaited {
 	}
 
 	unresolved := awaited{reason: "it is new and cannot resolve the names of its peers"}
-	if c.wait.metPeer {
-		unresolved.left = c.longestWaitLeft()
+	if c.wait.metAt != 0 {
+		unresolved.left = c.wait.metAt.Add(copies.LongestWait(c.Env.Options().FailureTimeout)).Until(c.Env.Now())
 	}
-	if c.own.Generation == 0 && (!c.wait.metPeer || unresolved.left > 0) {
+	if c.own.Generation == 0 && (c.wait.metAt == 0 || unresolved.left > 0) {
 		unresolved.peers = slices.DeleteFunc(c.otherPeers(), func(addr string) bool { return c.dialErrors[addr].why != peer.Unresolved })
 	}
 	return unresolved
@@ -84,7 +84,7 @@ func (c *Controller) awaitedAbsent() awaited {
 // awaitsPeers reports whether absent peers keep this node from becoming active. A lookup that gets no answer
 // fails just after its peer has been silent for the failure timeout, so a new node awaits its first dials too.
 func (c *Controller) awaitsPeers() bool {
-	isNew := !c.startup.joined && c.own.Generation == 0 && !c.wait.metPeer
+	isNew := !c.startup.joined && c.own.Generation == 0 && c.wait.metAt == 0
 	if isNew && len(c.dialErrors) < len(c.config.Peers)-1 && c.waitLeft(c.Env.Options().FailureTimeout*5/4) > 0 {
 		return true
 	}

@@ -74,6 +74,8 @@ func (s *story) setOptions(o *replication.Options, text string) {
 			o.FailureTimeout = s.duration(value)
 		case "failback_delay":
 			o.FailbackDelay = s.duration(value)
+		case "max_lease":
+			o.MaxLease = s.duration(value)
 		case "reconnect_grace":
 			o.ReconnectGrace = s.duration(value)
 		case "max_keys":
