@@ -44,6 +44,7 @@
 //   - priority is the engine for async and sync replication. role decides which node is active,
 //     logship copies the locks to standbys, and reconcile merges the locks of two nodes.
 //   - quorum is the engine on Raft, and raftlog keeps its log.
+//   - copies decides for both engines what a returning copy of the locks adds, and what stays in doubt.
 //   - store keeps the locks over a restart, in the storage and in the journal on the node's disk.
 //
 // Shared: config (options), env (clocks and loggers) and oplog (the encoding of decisions). stream

@@ -42,6 +42,7 @@ var dependencies = map[string][]string{
 	"replication/revocation":       nil,
 	"replication/internal/service": {"lockcore"},
 	"replication/internal/oplog":   {"lockcore"},
+	"replication/internal/copies":  {"lockcore", "replication/internal/oplog"},
 	"replication/role":             {"lockcore", "replication/internal/oplog"},
 	"internal/eventloop":           {"golang.org/x/sys"},
 	"internal/peer": {

@@ -55,7 +55,7 @@ var (
 
 	metricJournalWritable = describe("journal_writable", "0 while the journal cannot be written, so that a crash would lose this node's locks. 1 otherwise, even if the node keeps no journal.")
 	metricDiskStalled     = describe("disk_stalled", "Whether this node takes no part in grants because its disk hangs or fails.")
-	metricInDoubt         = describe("locks_in_doubt", "Whether this node may have lost locks that clients still hold. It stays 1 until an operator runs recover, unless the node waits instead or gets the locks from a peer.")
+	metricInDoubt         = describe("locks_in_doubt", "Whether this node may have lost locks that clients still hold. It stays 1 until those locks have expired, a peer brings them, or an operator runs recover.")
 	metricDoubtWait       = describe("doubt_wait_seconds", "Time for which this node still grants nothing because it may have lost locks.")
 	metricJournalBytes    = describe("journal_bytes", "Size of the journal's files.")
 

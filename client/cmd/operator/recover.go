@@ -90,9 +90,9 @@ func doubtText(r *adminapi.Recovery) string {
 	case waits:
 		heading = "This node no longer waits for its missing locks."
 	case r.DryRun:
-		heading = "This node would stop reporting its loss."
+		heading = "This node would accept the loss of its missing locks."
 	default:
-		heading = "This node no longer reports its loss."
+		heading = "This node has accepted the loss of its missing locks."
 	}
 	return fmt.Sprintf(`%s
 cause: %s

@@ -9,9 +9,7 @@
 //   - The journal has the locks. The manifest says how far they can be trusted, and has everything else.
 //   - The state file and the bound are copies in Caddy's storage. Earlier releases start from them, and
 //     so does a node without a directory. No token has a generation above the bound.
-//   - A copy is a set of all locks as of some moment, in memory or on a disk. Its [copies.Lineage] lists the
-//     logs from which it descends, and its [copies.Gap] says what it may lack.
-//   - A node is in [copies.Doubt] if it may lack locks that clients still hold.
+//   - Package copies defines a copy, its lineage and gap, and a doubt.
 //
 // # Invariants
 //
