@@ -108,6 +108,7 @@ func NewNodeIn(w World) *Node {
 	})
 	n.setEngine(n.priority)
 	n.state.RecheckClock = func() { n.engine().RecheckClock() }
+	n.store.Doubts.OnBegin = n.history.NoteDoubt
 	n.store.Journal.OnChange = n.state.RecheckClock
 	n.journalBudget.SmallState = w.SmallJournal
 	n.shards.Observers = append([]shards.Observer{(*observers)(n)}, w.Observers...)

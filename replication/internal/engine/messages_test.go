@@ -61,8 +61,8 @@ var controlMessages = []struct {
 		`"Gap":{"Peers":["a"],"Missing":7,"Have":5,"Lost":true},"Merges":true},"Secured":{"Generation":1,"Number":2}}`},
 	{ControlMessage{MergeMessage: MergeMessage{Grants: Renewals}}, `{"Grants":"renewals"}`},
 	{ControlMessage{Copy: &copies.Copy{Gap: copies.Gap{Reached: copies.Ancestor{Generation: 1}}}}, `{"Copy":{"Gap":{"Reached":{"Generation":1}}}}`},
-	{ControlMessage{Doubt: &copies.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2}, Stalled: true},
-		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2},"Stalled":true}`},
+	{ControlMessage{Doubt: &copies.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2, Lasts: 3}, Stalled: true},
+		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2,"Lasts":3},"Stalled":true}`},
 	{ControlMessage{LastGrants: shards.GrantList{"d": {Token: 1, Time: 2, Since: 3}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},
 	{shards.LastGrant{End: shards.RunEnd{Token: 1, Time: 2, Outcome: 3}, Success: 4}, `{"T":0,"G":0,"S":0,"E":{"T":1,"G":2,"O":3},"K":4}`},
 	{ControlMessage{Profile: &selfcheck.Profile{Version: "v1", Certificates: []selfcheck.Certificate{{Name: "n", File: "f", CA: true, Served: true, From: time.Unix(1, 0).UTC(), Until: time.Unix(2, 0).UTC(), FileError: "e"}}}},
@@ -118,7 +118,7 @@ func eachField(of reflect.Type, do func(owner reflect.Type, f reflect.StructFiel
 	case reflect.Pointer, reflect.Slice, reflect.Map:
 		eachField(of.Elem(), do)
 	case reflect.Struct:
-		if of == reflect.TypeFor[time.Time]() {
+		if of == reflect.TypeFor[time.Time]() || of == reflect.TypeFor[copies.Span]() { // They are sent without field names.
 			return
 		}
 		for i := range of.NumField() {

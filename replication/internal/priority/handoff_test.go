@@ -117,6 +117,8 @@ func TestWaitersThatLeaveDuringFailedHandoffGetNoGrant(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 			standby.Disconnect()
+			staying.Send("P").Expect(t, "P") // The standby may have taken over, so the node needs a sign of life.
+			time.Sleep(time.Second)
 			staying.Expect(t, "A ")
 		})
 	}

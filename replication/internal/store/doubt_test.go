@@ -276,3 +276,26 @@ func TestNoReplyLeavesBeforeTheFirstSnapshot(t *testing.T) {
 		})
 	}
 }
+
+func TestDoubtEndsAfterMaxLeaseAndStaysInTheHistory(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOn)
+		h.Options.MaxLease = time.Minute
+		h.start().Connect().Acquire("60", "last")
+		h.Kill()
+		losses["an empty segment"](h.disk)
+		h.start()
+
+		time.Sleep(59 * time.Second)
+		doubt := h.Node.Status().Doubt
+		time.Sleep(2 * time.Second)
+		if later := h.Node.Status().Doubt; doubt == nil || later != nil {
+			t.Fatalf("got the doubt %+v before the lease ended, and %+v after it", doubt, later)
+		}
+		records := h.Node.History(replication.HistoryQuery{Limit: 10}).Records
+		if len(records) != 1 || records[0].Cause != doubt.Cause {
+			t.Errorf("got the records %+v, want the doubt", records)
+		}
+	})
+}

@@ -19,8 +19,9 @@ import (
 func sampleManifest() manifest {
 	return manifest{
 		Floor: 9, Followed: 5, Locks: locksUnsynced, Boot: 77, Closed: true, Alone: true, StateFile: 8, LongestLease: time.Minute,
-		Lineage: copies.Lineage{{5, 11, 0, 12, false, copies.Seen{13, 2}}, {Generation: 7}},
-		Doubt:   &Doubt{time.Unix(2, 0).UTC(), "cause", time.Second}, Gap: copies.Gap{Peers: []string{"b:7301"}, Missing: 4, Have: 3, Lost: true},
+		Lineage:  copies.Lineage{{Generation: 5, LogID: 11, Index: 12, Seen: copies.Seen{Token: 13, Skipped: 2}}, {Generation: 7}},
+		Doubt:    &copies.Doubt{Since: time.Unix(2, 0).UTC(), Cause: "cause", Wait: time.Second},
+		Gap:      copies.Gap{Peers: []string{"b:7301"}, Missing: 4, Have: 3, Lost: true},
 		Accepted: time.Unix(1, 0).UTC(), Quorum: 21, EndedQuorum: 20,
 	}
 }
@@ -55,10 +56,16 @@ func TestLargestManifestFitsIntoASlot(t *testing.T) {
 	t.Parallel()
 	const most = math.MaxUint64
 	m := sampleManifest()
-	for range 2 * maxAncestors {
-		m.Lineage = m.Lineage.Continue(copies.Seen{most, most}, copies.Ancestor{Generation: oplog.MaxGeneration, LogID: most, Start: lockcore.Token(1, 0, 0) - 1, Index: most, Single: true})
+	for i := range uint64(100) {
+		last := m.Lineage.Last()
+		base := oplog.Position{Generation: last.Generation, LogID: last.LogID, Index: most}
+		next := copies.Ancestor{Generation: oplog.MaxGeneration, LogID: most - i, Start: lockcore.Token(1, 0, 0) - 1, Index: most, Single: true, Partial: true}
+		m.Lineage = (&copies.View{Lineage: m.Lineage}).Continue(base, copies.Seen{Token: most, Skipped: most}, next)
 	}
-	m.Doubt.Cause = strings.Repeat("<", maxCause)
+	longest := copies.Standing{MaxLease: math.MaxInt64}
+	longest.Lose(longest.NewDoubt(strings.Repeat("<", 1<<20)))
+	m.Doubt = longest.Doubt
+	m.UsedLease = math.MaxInt64
 	m.Gap.Peers = slices.Repeat([]string{strings.Repeat("n", 260)}, lockcore.MaxPlaces)
 
 	slots, _, err := journal.ReadSlots(new(memdisk.Dir), manifestName)
