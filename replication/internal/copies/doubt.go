@@ -27,4 +27,4 @@ func (d *Doubt) WithoutWait() *Doubt {
 func (d *Doubt) SameLoss(other *Doubt) bool { return d != nil && d.Since.Equal(other.Since) }
 
 // maxCause bounds the bytes of a cause, so that it fits into the manifest.
-const maxCause = 1 << 10
+const maxCause = 896
