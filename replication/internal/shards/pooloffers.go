@@ -113,19 +113,21 @@ func (ps *Pools) candidates(p *pool, turn *lockcore.Turn) []candidate {
 		lastUse := s.lastUse(m.Key)
 		s.mu.Unlock()
 
+		// An older waiter can move from its line to the offers at any time, so look at the line first.
+		goesFirst := func(other *pool) bool { return other != p && other.goesBefore(p, turn, m.Key) }
+		open := vacancy.Free && turn.First && !slices.ContainsFunc(overlapping, goesFirst)
 		for _, other := range overlapping {
-			if vacancy.Free && !asked[other] {
+			if open && !asked[other] {
 				asked[other] = true
 				other.addPromises(promises, p, turn)
 			}
 		}
 		promise := promises[string(m.Key)]
 
-		goesFirst := func(other *pool) bool { return other != p && other.goesBefore(p, turn, m.Key) }
 		switch {
 		case vacancy.Own:
 			found = append(found, candidate{index: i, rank: -1})
-		case vacancy.FreeBeside(promise) && turn.First && !slices.ContainsFunc(overlapping, goesFirst):
+		case open && vacancy.FreeBeside(promise):
 			found = append(found, candidate{index: i, rank: vacancy.Holders + promise.Places, promised: promise.Own, lastUse: lastUse})
 		}
 	}
