@@ -198,6 +198,7 @@ func (w *world) heal() {
 		h.disk.setFull(false)
 		h.setHanging(false)
 		h.restartIfDamaged()
+		h.options.Access = w.hosts[0].options.Access // Differing rules would prevent the failback.
 		h.peers = w.peers
 		if h.proc != nil && !h.member {
 			h.stop(nil)
