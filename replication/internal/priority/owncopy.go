@@ -114,7 +114,8 @@ func (c *Controller) sendOwnCopy(l *link) {
 		merge.Outage = true
 	}
 	if merge.Outage && l.mergesSaved {
-		l.QueueControl(engine.MergeMessage{SavedGeneration: max(1, own.Position().Generation), Downtime: own.Saved.Downtime(now)})
+		// An earlier release drops saved locks from before its last start, so they go under its own generation.
+		l.QueueControl(engine.MergeMessage{SavedGeneration: c.machine.Generation(), Downtime: own.Saved.Downtime(now)})
 		merge.Grants = own.Saved.Restored(now, c.Env.Options())
 	}
 	c.logUnseen(c.Reconciler.Send(&l.merge, merge))
