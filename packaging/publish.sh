@@ -6,7 +6,7 @@
 set -euo pipefail
 
 PARTS=(files images chart python typescript java)
-TWINE=twine==6.2.0
+TWINE=twine==7.0.0
 MAVEN_SIGN=org.apache.maven.plugins:maven-gpg-plugin:3.2.8:sign
 MAVEN_PUBLISH=org.sonatype.central:central-publishing-maven-plugin:0.9.0:publish
 
