@@ -52,9 +52,10 @@ END
 # build_image NAME FLAG… builds an image, and checks the architecture of its programs.
 build_image() {
 	local name=localhost/$1:local root program
+	# Unlike Docker, the buildah of Debian 12 does not set BUILDPLATFORM for a FROM line.
 	build --layers --platform "linux/$arch" --network host --file "$repository/packaging/Dockerfile" --tag "$name" \
 		--volume /usr:/usr:ro --volume "$goroot:/host/go:ro" --volume "$modules:/host/modules" --volume "$cache:/host/cache" \
-		"${@:2}" "$repository"
+		--build-arg BUILDPLATFORM=linux/amd64 "${@:2}" "$repository"
 	root=$(buildah mount "$(buildah from --pull-never --platform "linux/$arch" "$name")")
 	for program in "$root"/usr/bin/*; do
 		if [[ $("$goroot/bin/go" version -m "$program") != *GOARCH=$arch* ]]; then
