@@ -2,8 +2,6 @@ package processtest
 
 import (
 	"net"
-	"os"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,23 +40,6 @@ func (s *shell) openRoute(addr string) (cut func()) {
 	}
 	s.forward(&cuttableListener{Listener: listener})
 	return func() { _ = listener.Close() }
-}
-
-// start starts a subcommand whose arguments have no spaces. Its standard error goes to the file "log".
-func (s *shell) start(args string) *exec.Cmd {
-	s.t.Helper()
-	log, err := os.Create(s.Path("log"))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer log.Close()
-
-	cmd := s.caddylock(strings.Fields(args)...)
-	cmd.Stderr = log
-	if err := cmd.Start(); err != nil {
-		s.t.Fatal(err)
-	}
-	return cmd
 }
 
 func (s *shell) awaitLog(part string) {

@@ -188,3 +188,20 @@ func isRunning(pid int) bool {
 	state, err := exec.Command("ps", "-o", "stat=", "-p", strconv.Itoa(pid)).Output()
 	return err == nil && !strings.HasPrefix(strings.TrimSpace(string(state)), "Z")
 }
+
+// start starts a subcommand whose arguments have no spaces. Its standard error goes to the file "log".
+func (s *shell) start(args string) *exec.Cmd {
+	s.t.Helper()
+	log, err := os.Create(s.Path("log"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer log.Close()
+
+	cmd := s.caddylock(strings.Fields(args)...)
+	cmd.Stderr = log
+	if err := cmd.Start(); err != nil {
+		s.t.Fatal(err)
+	}
+	return cmd
+}
