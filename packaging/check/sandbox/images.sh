@@ -49,13 +49,17 @@ stand_in distroless --platform "linux/$arch" <<-END
 	USER 65532
 END
 
+# Spell out the platform that Docker gives each base image. The buildah of Debian 12 does not know
+# BUILDPLATFORM in a FROM line, and keeps the platform of one stage for the next.
+sed -E "s|[$]BUILDPLATFORM|linux/amd64|; s|^FROM ([^ ]*:)|FROM --platform=linux/$arch \1|" \
+	"$repository/packaging/Dockerfile" >"$HOME/Dockerfile"
+
 # build_image NAME FLAG… builds an image, and checks the architecture of its programs.
 build_image() {
 	local name=localhost/$1:local root program
-	# Unlike Docker, the buildah of Debian 12 does not set BUILDPLATFORM for a FROM line.
-	build --layers --platform "linux/$arch" --network host --file "$repository/packaging/Dockerfile" --tag "$name" \
+	build --layers --platform "linux/$arch" --network host --file "$HOME/Dockerfile" --tag "$name" \
 		--volume /usr:/usr:ro --volume "$goroot:/host/go:ro" --volume "$modules:/host/modules" --volume "$cache:/host/cache" \
-		--build-arg BUILDPLATFORM=linux/amd64 "${@:2}" "$repository"
+		--ignorefile "$repository/packaging/Dockerfile.dockerignore" "${@:2}" "$repository"
 	root=$(buildah mount "$(buildah from --pull-never --platform "linux/$arch" "$name")")
 	for program in "$root"/usr/bin/*; do
 		if [[ $("$goroot/bin/go" version -m "$program") != *GOARCH=$arch* ]]; then
