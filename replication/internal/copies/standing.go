@@ -124,7 +124,11 @@ func (s *Standing) outlast(report *Doubt) {
 	}
 
 	age := func(d *Doubt) time.Duration { return max(0, s.Wall.Sub(d.Since)) }
-	s.leasesEnd = max(s.leasesEnd, s.Now.Add(max(0, lasts-age(report))))
+	left := max(0, lasts-age(report))
+	if report.Lasts == 0 {
+		left = lasts // An earlier release keeps the first date through further losses, so its doubt counts from now.
+	}
+	s.leasesEnd = max(s.leasesEnd, s.Now.Add(left))
 	longer := *s.Doubt
 	longer.Lasts = age(s.Doubt) + s.leasesEnd.Until(s.Now)
 	s.Doubt = &longer
