@@ -95,6 +95,8 @@ type MergeMessage struct {
 	Grants GrantKind `json:"Grants,omitempty"`
 	// Ended precedes the grants. Only the first of several parts has the lineage.
 	Ended *copies.Ended `json:"EndedLocks,omitempty"`
+	// History precedes a handoff from an earlier release, and is ignored. It is part of the released Go API.
+	History *HistoryPart `json:"Decisions,omitempty"`
 }
 
 // GrantKind qualifies the grants of a returning copy. An empty or unknown kind counts as Answered.
@@ -116,4 +118,14 @@ type Tombstone struct {
 	Key []byte `json:"Key"`
 	// By is the identity of the claimant.
 	By string `json:"By,omitempty"`
+}
+
+// HistoryPart is a piece of the history in a [MergeMessage].
+type HistoryPart struct {
+	FirstGeneration uint64        `json:"First"`
+	MinGeneration   uint64        `json:"Oldest"`
+	Shard           uint          `json:"Shard"`
+	Age             time.Duration `json:"For,omitempty"`
+	// Decisions has eight bytes per fingerprint.
+	Decisions []byte `json:"Decided,omitempty"`
 }

@@ -46,6 +46,8 @@ var controlMessages = []struct {
 	{MergeMessage{SavedGeneration: 1, Downtime: 2}, `{"Stored":1,"Stopped":2}`},
 	{MergeMessage{Ended: &copies.Ended{Lineage: copies.Lineage{{Generation: 1, Partial: true}}, Tokens: copies.Spans{{First: 5, Last: 7}, {First: 10, Last: 10}}}},
 		`{"EndedLocks":{"Lineage":[{"Generation":1,"Partial":true}],"Tokens":[5,2,3,0]}}`},
+	{MergeMessage{History: &HistoryPart{FirstGeneration: 1, MinGeneration: 2, Shard: 3, Age: 4, Decisions: []byte{1, 2}}},
+		`{"Decisions":{"First":1,"Oldest":2,"Shard":3,"For":4,"Decided":"AQI="}}`},
 	{MergeMessage{MergesJournals: true}, `{"TakesUpJournals":true}`},
 	{MergeMessage{Preview: true}, `{"Preview":true}`},
 	{MergeMessage{}, `{}`},
