@@ -26,6 +26,7 @@ var copies = []struct{ files, before string }{
 	{"Chart.yaml", `\nappVersion: `},
 	{"*.md", mavenVersion},
 	{"*.md", `target/caddylock-client-`},
+	{"README.md", `npm install \./caddylock-`},
 }
 
 func TestManifestsHaveTheNumber(t *testing.T) {
