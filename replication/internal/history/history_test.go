@@ -66,9 +66,11 @@ func describe(r *replication.Record) string {
 	return text
 }
 
+// records leaves out the doubts, because the node has no journal and reports one after every kill.
 func (s stage) records() []*replication.Record {
 	synctest.Wait()
 	records := s.Node.History(replication.HistoryQuery{Limit: 1000}).Records
+	records = slices.DeleteFunc(records, func(r *replication.Record) bool { return r.Kind.Event() == "doubt" })
 	slices.Reverse(records)
 	return records
 }

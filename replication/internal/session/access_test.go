@@ -189,7 +189,11 @@ func TestRulesChangedDuringFailedHandoffApplyBeforeNextGrant(t *testing.T) {
 
 			one.Expect(t, "E A denied backup/db")
 			many.Expect(t, hosttest.Times(hosttest.ManyAcquires, "E A denied backup/db")...)
-			allowed.Expect(t, "A ")
+			allowed.Send("P") // The standby may have taken over, so an expiry waits for a sign of life.
+			time.Sleep(time.Second)
+			if got := allowed.Take(); !slices.ContainsFunc(got, func(reply string) bool { return strings.HasPrefix(reply, "A ") }) {
+				t.Errorf("got %q, want a grant for the allowed waiter", got)
+			}
 			if got := h.Node.Denials(); len(got) != 1 || got[0].Count != 1+hosttest.ManyAcquires {
 				t.Errorf("got denials %+v, want %d of one kind", got, 1+hosttest.ManyAcquires)
 			}

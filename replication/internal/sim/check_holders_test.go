@@ -136,7 +136,7 @@ var holderViolations = []struct {
 		s.w.checkRestored()
 	}},
 	{"a restart revives the second holder", "no-return", func(s semaphoreScene) {
-		s.w.plan.class, s.w.restartModel.ended[s.model().held[1].token] = restarts, true
+		s.w.plan.class, s.w.restartModel.freed[s.model().held[1].token] = restarts, true
 		s.w.checkNoneRevived(s.a)
 	}},
 }
