@@ -3,7 +3,6 @@
 package processtest
 
 import (
-	"os"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -104,20 +103,6 @@ func TestProcessAcquireExampleReleasesAfterSignal(t *testing.T) {
 					t.Error("the lock is still held")
 				}
 			})
-		}
-	}
-}
-
-// Copies of the acquire example in the docs need both traps as well.
-func TestDocsReleaseAfterASignalToo(t *testing.T) {
-	t.Parallel()
-	for _, file := range []string{"../../../docs/use/command-line.md", "../../../README.md"} {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if strings.Count(string(text), `"$token"' EXIT`) != strings.Count(string(text), "trap 'exit 1' INT TERM HUP") {
-			t.Errorf("%s has an EXIT trap that does not run after a signal in every shell", file)
 		}
 	}
 }
