@@ -249,10 +249,10 @@ func TestAuditEventsAreDocumented(t *testing.T) {
 	if len(events) < 10 {
 		t.Errorf("found %d audit events, want at least 10", len(events))
 	}
-	page := readFile(t, "../docs/reference/audit-trail.md")
+	page := readFile(t, "../docs/operate/audit.md")
 	for _, event := range events {
 		if !strings.Contains(page, "`"+event+"`") {
-			t.Errorf("docs/reference/audit-trail.md does not explain the event %s", event)
+			t.Errorf("docs/operate/audit.md does not explain the event %s", event)
 		}
 	}
 }
