@@ -19,8 +19,7 @@ type Doubt struct {
 	// Since is when the loss was noticed.
 	Since time.Time `json:"since"`
 	Cause string    `json:"cause"`
-	// Wait is how much longer the node grants nothing. It is 0 if the node grants anyway, and the
-	// doubt then lasts until a recovery.
+	// Wait is how much longer the node grants nothing. It is 0 if the node grants anyway.
 	Wait Seconds `json:"wait"`
 }
 
