@@ -130,7 +130,7 @@ func (s *sdk) expect(times int, outcome string) {
 	}
 }
 
-// startREADMEExample runs the README's site before a model server. It changes only the two addresses.
+// startREADMEExample runs the README's site in front of a model server. It changes only the two addresses.
 func startREADMEExample(t *testing.T) (*Node, *modelServer) {
 	model := &modelServer{t: t, permits: make(chan struct{}, 100)}
 	server := httptest.NewServer(model)
