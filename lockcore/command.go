@@ -33,6 +33,8 @@ type Owner struct {
 // Named returns a copy of the owner without its account.
 func (o *Owner) Named() Owner { return Owner{Client: o.Client, Identity: o.Identity, Addr: o.Addr} }
 
+func (o *Owner) textBytes() int { return len(o.Client) + len(o.Identity) + len(o.Addr) }
+
 // Limit is the most holders of its key that an acquire tolerates, itself included.
 type Limit uint32
 

@@ -32,6 +32,8 @@ func (t *Table) Check() error {
 		kept, t.locks.count, len(t.forgotten))
 	taken := t.locks.recountBytes()
 	c.assert(taken == t.locks.bytes, "no-leak: the locks take %d bytes, and %d are counted", taken, t.locks.bytes)
+	text := t.locks.recountText() + c.waiterText
+	c.assert(text == t.TextBytes(), "no-leak: the keys and owners have %d bytes, and %d are counted", text, t.TextBytes())
 	c.assert(len(t.acquires.m) == c.resendable, "no-leak: %d acquires indexed, %d wait", len(t.acquires.m), c.resendable)
 	c.assert(c.waiting == t.waiters, "no-leak: %d waiters counted, %d wait", t.waiters, c.waiting)
 	c.assert(c.contended == len(t.queues), "no-leak: %d locks listed as waited for, %d are", len(t.queues), c.contended)
@@ -44,7 +46,7 @@ type checker struct {
 	err error
 	// Totals to compare with the table's own counters.
 	held, contended            int // locks
-	demandBytes                int
+	demandBytes, waiterText    int
 	leasedPages                int
 	waiting, timed, resendable int // waiters
 	byWaiter, byConn           int // reply targets
@@ -136,6 +138,7 @@ func (c *checker) queue(key string, l *lock) {
 
 func (c *checker) waiter(l *lock, w *waiter) {
 	c.waiting++
+	c.waiterText += c.t.textOf(w)
 	c.demandBytes += c.t.demandOf(w).Bytes()
 	c.assert(w.disconnected() == (w.targets == nil), "no-leak: a waiter for %q is wrong about its connections", c.t.key(l))
 	if w.limit.Shared() {
@@ -186,6 +189,23 @@ func (s *slab) recountBytes() (bytes int) {
 		for at := range p.taken.all {
 			if length := len(s.key(&p.locks[at])); length > maxShortKey {
 				bytes += longKeyBytes(length)
+			}
+		}
+	}
+	return bytes
+}
+
+// recountText computes slab.textBytes from scratch.
+func (s *slab) recountText() (bytes int) {
+	for _, p := range s.pages {
+		if p == nil {
+			continue
+		}
+		for at := range p.taken.all {
+			l := &p.locks[at]
+			bytes += len(s.key(l))
+			if l.exclusive() {
+				bytes += s.owner(l).textBytes()
 			}
 		}
 	}

@@ -89,13 +89,16 @@ func (s *slab) setOwner(l *lock, owner *Owner) {
 		p.owners[at] = owner
 	}
 	p.owned[at]++
+	s.textBytes += owner.textBytes()
 	l.owner = uint8(at) //nolint:gosec // below perPage
 }
 
 // clearOwner undoes setOwner. The page drops an owner along with its last lock.
 func (s *slab) clearOwner(l *lock) {
 	p := s.pageOf(l)
-	if p.owned[l.owner]--; p.owned[l.owner] == 0 {
+	s.textBytes -= p.owners[l.owner].textBytes()
+	p.owned[l.owner]--
+	if p.owned[l.owner] == 0 {
 		p.owners[l.owner] = nil
 	}
 }

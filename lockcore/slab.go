@@ -18,6 +18,8 @@ type slab struct {
 	keys keyStore
 	// keyRoom is the part of bytes that covers the key store.
 	keyRoom int
+	// textBytes is the total length of each lock's key and of its owner's strings.
+	textBytes int
 }
 
 func newSlab() slab { return slab{pages: make([]*page, 1)} }
@@ -46,6 +48,7 @@ func (s *slab) alloc(key []byte) *lock {
 	l := &p.locks[at]
 	l.id = p.number*perPage + uint32(at)
 	p.cells[at], l.padding = s.keys.add(key)
+	s.textBytes += len(key)
 	if len(key) > maxShortKey {
 		s.countLongKey(p, len(key))
 	}
@@ -60,7 +63,9 @@ func (s *slab) free(l *lock) {
 	}
 
 	cell := p.cells[l.slot()]
-	if length := len(s.keys.key(cell, l.padding)); length > maxShortKey {
+	length := len(s.keys.key(cell, l.padding))
+	s.textBytes -= length
+	if length > maxShortKey {
 		s.countKeyRoom(-longKeyBytes(length))
 	}
 	s.keys.remove(cell)

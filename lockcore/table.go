@@ -106,6 +106,8 @@ type Table struct {
 	// demands has the waiters that get offers, and demandBytes is their memory.
 	demands     shrinkingMap[*waiter, sentDemand]
 	demandBytes int
+	// waiterText is the sum of textOf for all waiters.
+	waiterText int
 	// signs are the recent releases that can spare a waiter its offer, the oldest first.
 	signs []signOfLife
 

@@ -83,6 +83,7 @@ func (t *Table) addWaiter(now Instant, l *lock, owner *Owner, tag uint64, limit 
 	}
 	t.queue(l).countPlace(owner, 1)
 	t.waiters++
+	t.waiterText += t.textOf(w)
 	if limit.Shared() {
 		t.sharedWaiters++
 	}
@@ -92,6 +93,9 @@ func (t *Table) addWaiter(now Instant, l *lock, owner *Owner, tag uint64, limit 
 	t.reportMemory()
 	return w
 }
+
+// textOf returns the length of a waiter's key and of its owner's strings.
+func (t *Table) textOf(w *waiter) int { return len(t.key(t.lockOf(w))) + w.owner.textBytes() }
 
 // startWait sets the waiter's requested lease and starts its wait from now.
 func (t *Table) startWait(now Instant, w *waiter, a *Acquire) {
@@ -117,6 +121,7 @@ func (t *Table) resumeWaiter(now Instant, w *waiter, a *Acquire) {
 	}
 	l := t.lockOf(w)
 	t.addTarget(w, a.Conn)
+	t.waiterText += a.Owner.textBytes() - w.owner.textBytes()
 	w.owner = a.Owner
 	w.graceEnd = Never
 	t.queue(l).putInLine(w)
@@ -230,6 +235,7 @@ func (t *Table) dequeue(w *waiter) {
 	if t.demandBytes > 0 {
 		t.dropDemand(w)
 	}
+	t.waiterText -= t.textOf(w)
 	t.freeWaiters.put(w)
 	t.waiters--
 	if t.queue(l).size() == 0 {

@@ -63,7 +63,7 @@ func (n *Node) Reconfigure(s Settings) {
 	if n.phase == running {
 		n.engine().Reconfigure(s.Cluster)
 	}
-	n.store.Journal.Housekeep(n.ledger.Memory.CopySize())
+	n.store.Journal.Housekeep()
 	n.store.RequestBound() // A new storage does not know the generation yet.
 }
 
@@ -121,7 +121,7 @@ func (n *Node) runHousekeeping() {
 
 func (n *Node) housekeep() {
 	n.ledger.Prune()
-	n.store.Journal.Housekeep(n.ledger.Memory.CopySize())
+	n.store.Journal.Housekeep()
 	n.trail.Housekeep()
 	n.history.Housekeep()
 	n.sessions.Housekeep()

@@ -12,6 +12,10 @@ const (
 	recordWaiting = 2
 )
 
+// RecordOverhead is the most bytes that a record has besides its key and its owner's strings: the kind,
+// three lengths, the separator in the origin, the tag, the token, three durations and the limit.
+const RecordOverhead = 1 + (2 + 1 + 2) + 1 + 10 + 9 + 3*9 + 5
+
 // AppendHeld appends the record of a held lock.
 func AppendHeld(buf []byte, h *lockcore.Held) []byte {
 	start := len(buf)

@@ -5,11 +5,28 @@ import (
 	"errors"
 	"math"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 )
+
+func TestLargestRecordHasRecordOverhead(t *testing.T) {
+	owner := &lockcore.Owner{Client: strings.Repeat("c", maxClientID), Addr: "a", Identity: strings.Repeat("i", maxOrigin-2)}
+	text := len(longKey) + len(owner.Client) + len(owner.Addr) + len(owner.Identity)
+	const longest = math.MaxInt64
+
+	held := AppendHeld(nil, &lockcore.Held{
+		Key: longKey, Owner: owner, Token: maxToken, Tag: math.MaxUint64, Lease: longest, Left: longest, Age: longest, Limit: lockcore.Unlimited,
+	})
+	waiting := AppendWaiting(nil, &lockcore.Waiting{
+		Key: longKey, Owner: owner, Tag: math.MaxUint64, Lease: longest, Left: longest, Age: longest, Limit: lockcore.Unlimited,
+	})
+	if got := max(len(held), len(waiting)) - text; got != RecordOverhead {
+		t.Errorf("got %d bytes besides the text, want %d", got, RecordOverhead)
+	}
+}
 
 func TestRecordsRoundTrip(t *testing.T) {
 	held := []lockcore.Held{

@@ -241,7 +241,7 @@ func TestNodeAnswersPingsAndStopsWhileItsDiskHangs(t *testing.T) {
 		t.Errorf("got %q, want a pong", reply)
 	}
 	poll.Until(t, "the node stops granting", func() bool {
-		h.Node.Parts().Store.Journal.Housekeep(0)
+		h.Node.Parts().Store.Journal.Housekeep()
 		return !h.Node.Serving()
 	})
 	h.expectNoGrant()

@@ -130,7 +130,7 @@ func TestNodeStallsOnceRepliesWaitForAHangingSnapshot(t *testing.T) {
 	h.Options.FailureTimeout, h.Options.Heartbeat = 100*time.Millisecond, 20*time.Millisecond
 	h.Reload()
 	poll.Until(t, "the node reports its disk", func() bool {
-		h.Node.Parts().Store.Journal.Housekeep(0)
+		h.Node.Parts().Store.Journal.Housekeep()
 		return h.Node.Status().Journal.Stalled && !h.Node.Serving()
 	})
 

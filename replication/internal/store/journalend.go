@@ -185,9 +185,6 @@ func (r *Recorder) finish(p *Parting, state *Encoder) error {
 	return r.saveManifest()
 }
 
-// snapshotOverhead exceeds the bytes of a snapshot without locks.
-const snapshotOverhead = 4 << 10
-
 // writeLastSnapshot needs no free space if the reserve suffices. The caller has called lockFiles.
 func (r *Recorder) writeLastSnapshot(end copies.Ancestor, state *Encoder) error {
 	r.mu.Lock()
@@ -200,7 +197,8 @@ func (r *Recorder) writeLastSnapshot(end copies.Ancestor, state *Encoder) error 
 	}
 
 	r.files.Lazy = false
-	snapshot := r.files.NewLastSnapshot(int64(len(state.buf))*17/16 + snapshotOverhead)
+	expected := int64(len(state.buf))*17/16 + snapshotOverhead // The ages have grown since.
+	snapshot := r.files.NewLastSnapshot(min(expected, r.snapshotAtMost()))
 	r.addHead(snapshot)
 	_, _ = r.finishSnapshot(snapshot) // Commit returns the error.
 	return snapshot.Commit()

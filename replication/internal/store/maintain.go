@@ -1,24 +1,19 @@
 package store
 
 import (
-	"math"
 	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/journal"
 )
-
-// minReserve is the disk space that a node without locks keeps for its stop. It has room for some
-// thousand locks that are granted after the disk has filled.
-const minReserve = 256 << 10
 
 // Housekeep writes the decisions that no reply has waited for, such as expiries. It also applies a
 // change of the mode, retries failed writes, compacts a journal whose state has shrunk, and notices a
-// disk that hangs. stateBytes estimates the size of all locks. It does not block.
-func (r *Recorder) Housekeep(stateBytes int64) {
+// disk that hangs. It does not block.
+func (r *Recorder) Housekeep() {
+	snapshotBytes := r.snapshotAtMost()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.dir == nil {
@@ -27,7 +22,7 @@ func (r *Recorder) Housekeep(stateBytes int64) {
 
 	r.watchDisk()
 	r.followMaxLease()
-	r.reserve.fit(stateBytes, r.phase == deciding)
+	r.reserve.fit(snapshotBytes, r.phase == deciding)
 
 	retries := r.lastErr.Load() != nil && !r.unopened.Load() && r.retryAt <= r.env.Now()
 	switch {
@@ -106,41 +101,6 @@ func (r *Recorder) Secured() *oplog.Position {
 		return new(oplog.Position) // A peer's files may be the only record of that loss.
 	}
 	return new(r.secured)
-}
-
-// reserve has the size of the space for a last snapshot, and the range in which that should be.
-type reserve struct{ size, least, most int64 }
-
-// fit sets the range. The reserve shrinks only if the node has all locks, because a disk may not give the
-// space back.
-func (r *reserve) fit(stateBytes int64, hasAllLocks bool) {
-	r.least = minReserve + stateBytes*3/2
-	r.most = math.MaxInt64
-	if hasAllLocks {
-		r.most = 4 * r.least
-	}
-}
-
-// isReserveDue reports whether the reserve needs another size. The caller holds mu.
-func (r *Recorder) isReserveDue() bool {
-	return r.dir != nil && r.phase != closed && (r.reserve.size < r.reserve.least*7/8 || r.reserve.size > r.reserve.most)
-}
-
-// resizeReserve leaves a failure to the next call, because the journal reports a full disk.
-func (r *Recorder) resizeReserve() {
-	r.mu.Lock()
-	wanted, due := r.reserve, r.isReserveDue()
-	r.mu.Unlock()
-	if !due {
-		return
-	}
-
-	size, err := journal.Reserve(r.dir, wanted.least, wanted.most)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if err == nil {
-		r.reserve.size = size
-	}
 }
 
 // flushManifest puts the changes of the manifest on the disk. The disk is watched meanwhile.

@@ -1,13 +1,11 @@
 package store_test
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -72,44 +70,6 @@ func TestMigrationOnAFullDiskKeepsTheStateFile(t *testing.T) {
 		h.Storage.BreakAt("store", memstorage.Any, memstorage.Fails)
 		h.start().expectNoGrant()
 		h.image().expect(t, "k")
-	})
-}
-
-// acquireLongKeys acquires more than the smallest reserve holds.
-func (h *journalHost) acquireLongKeys() (count int) {
-	c := h.Connect()
-	for ; count < 400; count++ {
-		c.Acquire("600", fmt.Sprint(count, strings.Repeat("k", 900)))
-	}
-	return count
-}
-
-func TestReserveGrowsWithTheLocks(t *testing.T) {
-	t.Parallel()
-	hosttest.Bubble(t, func(t *testing.T) {
-		h := newJournalHost(t, replication.JournalOn).start()
-		count := h.acquireLongKeys()
-		time.Sleep(2 * time.Second)
-		h.MustStop()
-
-		h.disk.Fill(true)
-		h.start().fillDisk()
-		h.restart()
-		h.ExpectHeld(count)
-	})
-}
-
-func TestStopFailsAndStartDoubtsIfTheLocksOutgrowTheReserve(t *testing.T) {
-	t.Parallel()
-	hosttest.Bubble(t, func(t *testing.T) {
-		h := newJournalHost(t, replication.JournalOn).start()
-		h.grantAndRelease()
-		h.fillDisk()
-		h.acquireLongKeys()
-		if err := h.Stop(); !errors.Is(err, syscall.ENOSPC) {
-			t.Errorf("got %v, want the disk's error", err)
-		}
-		h.image().expectLoss(t, "filler", "held")
 	})
 }
 

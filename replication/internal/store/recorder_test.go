@@ -73,7 +73,7 @@ func TestHangingDiskCollectsNoGoroutines(t *testing.T) {
 	s.Journal.Begin()
 	poll.Until(t, "the disk hangs", hangs.Load)
 	for range 1000 {
-		s.Journal.Housekeep(0)
+		s.Journal.Housekeep()
 		runtime.Gosched()
 	}
 	if got := goroutines.Load(); got > 2 {
