@@ -55,10 +55,7 @@ func replay(set *shards.Set, c *journal.Contents) (*replayed, error) {
 	if max(r.bounds.next, r.last.position.Generation) > oplog.MaxGeneration {
 		return nil, errBadRecord
 	}
-	state, err := StateOf(set, r.last.at, r.last.wall, r.last.position)
-	if err != nil {
-		return nil, err
-	}
+	state := drain(set, r.last)
 	state.writtenAt = bootTime{r.origin.boot, r.origin.uptime + time.Duration(r.last.at)}
 	return &replayed{state, r.bounds}, nil
 }
@@ -84,20 +81,42 @@ func (r *replayer) apply(record []byte) error {
 	return r.Apply(r.last.at, entries)
 }
 
-// StateOf returns the content of shards that do not decide, as if a journal had ended at the given
-// readings of the tables' clock and the wall clock. It empties the shards, to save memory.
-func StateOf(set *shards.Set, at lockcore.Instant, wall time.Time, position oplog.Position) (*State, error) {
-	e := NewEncoder(position.Generation, wall)
+// drain returns the content of shards that do not decide, as of a journal's last stamp. It empties the
+// shards, to save memory.
+func drain(set *shards.Set, last stamp) *State {
+	state := &State{
+		Generation: last.position.Generation, Index: last.position.Index, FromJournal: true,
+		Written: time.UnixMilli(writtenMillis(last.wall)),
+		Held:    make([]lockcore.Held, 0, set.Items()),
+	}
+
 	for i := range shards.Count {
 		set.At(i).Replay(func(t *lockcore.Table) {
-			t.Snapshot(at, e.AddHeld, e.AddWaiting)
-			set.LastGrants.Collect(t, at, wall)
+			state.addTable(t, last.at)
+			set.LastGrants.Collect(t, last.at, last.wall)
 			t.Clear()
 		})
 	}
-	state, err := Decode(e.Finish())
-	if err == nil {
-		state.FromJournal, state.Index = true, position.Index
+	return state
+}
+
+// addTable adds the holders of a table, and the waiters whose clients can resend their acquires.
+func (s *State) addTable(t *lockcore.Table, at lockcore.Instant) {
+	keys := make([]byte, 0, t.TextBytes())
+	clone := func(key []byte) []byte {
+		keys = append(keys, key...)
+		return slices.Clip(keys[len(keys)-len(key):])
 	}
-	return state, err
+
+	t.Snapshot(at, func(h *lockcore.Held) {
+		held := *h
+		held.Key = clone(h.Key)
+		s.Held = append(s.Held, held)
+	}, func(w *lockcore.Waiting) {
+		if w.Survives() {
+			waiting := *w
+			waiting.Key = clone(w.Key)
+			s.Waiting = append(s.Waiting, waiting)
+		}
+	})
 }

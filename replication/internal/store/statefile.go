@@ -63,10 +63,12 @@ type Encoder struct {
 
 // NewEncoder begins a file.
 func NewEncoder(generation uint64, now time.Time) *Encoder {
-	// Rounded up, so that no lease ends before its holder expects it.
-	written := uint64(max(0, now.Add(time.Millisecond-1).UnixMilli()))
+	written := uint64(max(0, writtenMillis(now)))
 	return &Encoder{generation: generation, buf: binary.AppendUvarint(binary.AppendUvarint([]byte(magic), generation), written)}
 }
+
+// writtenMillis rounds up, so that no lease ends before its holder expects it.
+func writtenMillis(now time.Time) int64 { return now.Add(time.Millisecond - 1).UnixMilli() }
 
 // AddHeld adds a lock.
 func (e *Encoder) AddHeld(h *lockcore.Held) {
