@@ -205,29 +205,32 @@ func TestRepeatedCrashesDuringStartLoseNothing(t *testing.T) {
 func TestOnlyFsyncWaitsForTheDiskOncePerBatch(t *testing.T) {
 	t.Parallel()
 	for mode, want := range map[replication.JournalMode]int{replication.JournalOn: 0, replication.JournalFsync: 1} {
-		h := newJournalHost(t, mode).start()
-		c := h.Connect()
-		churnKey(c, "first of its lease", 1)
-		before := h.disk.Syncs()
-		var writes atomic.Int64
-		h.disk.Before(func(op, name string) {
-			if op == "write" && strings.HasPrefix(name, "segment") {
-				writes.Add(1)
-			}
-		})
+		hosttest.BubbleRun(t, mode.String(), func(t *testing.T) {
+			h := newJournalHost(t, mode).start()
+			c := h.Connect()
+			churnKey(c, "first of its lease", 1)
+			synctest.Wait() // The manifest gets that lease in the background.
+			before := h.disk.Syncs()
+			var writes atomic.Int64
+			h.disk.Before(func(op, name string) {
+				if op == "write" && strings.HasPrefix(name, "segment") {
+					writes.Add(1)
+				}
+			})
 
-		c.Send("A 600 try a", "A 600 try b", "A 600 try c")
-		for range 3 {
-			c.Receive()
-		}
-		c.Call("A 600 try a")
-		if got := h.disk.Syncs() - before; got != want {
-			t.Errorf("journal %s: got %d syncs, want %d", mode, got, want)
-		}
-		if got := writes.Load(); mode == replication.JournalOn && got != 1 {
-			t.Errorf("got %d writes for one batch, want 1", got)
-		}
-		h.image().withoutPower().expect(t, []string{"a", "b", "c"}[:3*want]...)
+			c.Send("A 600 try a", "A 600 try b", "A 600 try c")
+			for range 3 {
+				c.Receive()
+			}
+			c.Call("A 600 try a")
+			if got := h.disk.Syncs() - before; got != want {
+				t.Errorf("journal %s: got %d syncs, want %d", mode, got, want)
+			}
+			if got := writes.Load(); mode == replication.JournalOn && got != 1 {
+				t.Errorf("got %d writes for one batch, want 1", got)
+			}
+			h.image().withoutPower().expect(t, []string{"a", "b", "c"}[:3*want]...)
+		})
 	}
 }
 
