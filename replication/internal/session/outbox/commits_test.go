@@ -5,6 +5,7 @@ package outbox
 import (
 	"io"
 	"net"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -180,5 +181,49 @@ func TestNoReplyLeavesAfterAFailedWriteOfTheJournal(t *testing.T) {
 	o.BetweenWrites(func() { _ = here.Close() })
 	if got, err := io.ReadAll(there); len(got) > 0 || err != nil {
 		t.Errorf("got %q, %v; want nothing", got, err)
+	}
+}
+
+// cachedDisk is a journal whose writes only reach the system's cache. It calls a function in each.
+type cachedDisk struct {
+	slowDisk
+	during func(write uint64)
+}
+
+func (d *cachedDisk) CommitWaits() bool { return false }
+
+func (d *cachedDisk) CommitUpTo(write uint64) bool {
+	if !d.Written(write) {
+		number := d.begun.Add(1)
+		d.during(number)
+		d.finished.Store(number)
+	}
+	return true
+}
+
+func TestRepliesThatAreQueuedDuringAWriteWaitForTheNextOne(t *testing.T) {
+	t.Parallel()
+	for name, flush := range map[string]func(*Outbox){"TryFlush": (*Outbox).TryFlush, "FlushAsync": (*Outbox).FlushAsync} {
+		c, disk := newDiskClients(), new(cachedDisk)
+		c.shared.Journal = disk
+		here, there := socketPair(t)
+		o := New(&c.shared, eventloop.NewSocket(here), new(fakeConn))
+
+		var sentBefore []uint64
+		disk.during = func(write uint64) {
+			sentBefore = append(sentBefore, c.shared.BytesWritten.Load())
+			if write < 3 {
+				o.AddLine([]byte("b"))
+			}
+		}
+		o.AddLine([]byte("a"))
+		flush(o)
+
+		expectInput(t, there, "a\n")
+		poll.Until(t, "the outbox is idle", func() bool { return !o.hasWriter() })
+		if want := []uint64{0, 2, 4}; !slices.Equal(sentBefore, want) {
+			t.Fatalf("%s: %v bytes had left before each write of the journal, want %v", name, sentBefore, want)
+		}
+		expectInput(t, there, "b\nb\n")
 	}
 }
