@@ -272,10 +272,10 @@ func (w *twin) neverHadSome(n *twinNode, other *twinCopy) bool {
 	return false
 }
 
-// isStranger reports whether the node has had none of the locks that the other copy has had.
-func isStranger(n *twinNode, other *twinCopy) bool {
+// isStranger reports whether a copy has had none of the locks that the other one has had.
+func isStranger(c, other *twinCopy) bool {
 	for i, e := range other.entries {
-		if e.had && n.entry(i).had {
+		if e.had && c.entry(i).had {
 			return false
 		}
 	}
@@ -290,14 +290,17 @@ func (w *twin) join(i, to int) {
 	}
 	w.view(to, joiner).Join(joiner)
 
+	// The locks of a mere standby are in another node's journal too, unless a single node has replaced that one.
+	isLaterSingle := func(a Ancestor) bool { return a.Single && a.Generation > n.position().Generation }
+	replaced := isStranger(&before, &n.twinCopy) && slices.ContainsFunc(into.lineage, isLaterSingle)
 	given := new(twinCopy)
-	if n.journal { // The locks of a mere standby are in another node's journal too.
+	if n.journal || replaced {
 		given = &n.twinCopy
 	}
 	w.checkMerge(&before, given, &into.twinCopy)
 
 	beganLater := into.lineage[1].Generation > n.forgotten.position().Generation
-	if beganLater && isStranger(into, &n.forgotten) && w.neverHadSome(into, &n.forgotten) && into.standing.Doubt == nil && !w.overtaken {
+	if beganLater && isStranger(&into.twinCopy, &n.forgotten) && w.neverHadSome(into, &n.forgotten) && into.standing.Doubt == nil && !w.overtaken {
 		w.fail("%s began without the locks that %s has followed, and is not in doubt", into.name, n.name)
 	}
 
