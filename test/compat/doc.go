@@ -10,7 +10,9 @@
 //   - adapt holds its Caddyfiles and the JSON that they adapt to.
 //   - state, journal and quorum are the data directories of a stopped node, of a killed node, and of
 //     a killed quorum. The files *locks.txt list their locks.
-//   - notes has data directories in which a small file beside the locks decides what a node does.
+//   - notes has data directories in which more than the list of locks decides what a node does: the
+//     manifest or another small file, the history, or the queue of a pool.
+//   - folders has what init wrote, for packaged nodes and for a trial on one machine.
 //
 // The TestRolling tests build each release from the Git history and run it with the current
 // program, as nodes of one cluster and as client and server. They need CADDYLOCK_FULL_TESTS=1.

@@ -9,7 +9,7 @@ import (
 
 func TestRollingEarlierServerNamesNoAbilitiesAndKeepsTheConnection(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, releases, func(t *testing.T, r *release) {
+	eachRelease(t, before("0.4"), func(t *testing.T, r *release) {
 		node := clustertest.Start(t, singleNode(r.program(t))).Nodes[0]
 		c := nodetest.Dial(t, node.Addr)
 		c.Expect("K#1 0 can facts", "E#1 K bad-lease facts")

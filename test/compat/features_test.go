@@ -104,7 +104,7 @@ var (
 	metricLabel  = regexp.MustCompile(`(\w+)="([^"]*)"`)
 )
 
-// addMetrics adds the metrics with their types and labels. It masks addresses, which vary.
+// addMetrics adds the metrics with their types and labels. It masks addresses and versions, which vary.
 func (f features) addMetrics(text string) {
 	for line := range strings.Lines(text) {
 		if kind := metricType.FindStringSubmatch(line); kind != nil {
@@ -117,6 +117,9 @@ func (f features) addMetrics(text string) {
 		for _, label := range metricLabel.FindAllStringSubmatch(sample[2], -1) {
 			if strings.Contains(label[2], ":") {
 				label[2] = "ADDRESS"
+			}
+			if label[1] == "version" {
+				label[2] = "VERSION"
 			}
 			f.add("metric %s{%s=%q}", sample[1], label[1], label[2])
 		}
@@ -134,6 +137,9 @@ func TestProcessKeepsRecordedFeatures(t *testing.T) {
 	p.quorum()
 	p.httpLocks()
 	p.insights()
+	p.pools()
+	p.fleet()
+	p.initFiles()
 	if *record != "" {
 		text := strings.Join(slices.Sorted(maps.Keys(p.found)), "\n") + "\n"
 		writeFile(t, filepath.Join("testdata", *record, "offered.txt"), text)

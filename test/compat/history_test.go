@@ -1,7 +1,9 @@
 package compat
 
 import (
+	"encoding/json"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
@@ -10,9 +12,86 @@ import (
 	"github.com/caddylock/caddylock/test/poll"
 )
 
+// pastRecords is the part of /lock/history that outlasts a restart.
+type pastRecords struct {
+	KnownSince string           `json:"known_since"`
+	Records    []map[string]any `json:"records"`
+}
+
+// stageHistory leaves a stopped node with a history, and returns what the same program restores from it.
+func stageHistory(t *testing.T, cluster *clustertest.Cluster) string {
+	node := cluster.Nodes[0]
+	p := &prober{t: t, found: make(features), active: node}
+	p.history()
+	node.Stop()
+	stopped := t.TempDir()
+	replaceDir(t, stopped, node.DataDir())
+
+	startAll(cluster)
+	var past pastRecords
+	poll.Until(t, "the node has read its history", func() bool {
+		getJSON(t, node, "/lock/history", &past)
+		return len(past.Records) > 0
+	})
+	node.Kill()
+	replaceDir(t, node.DataDir(), stopped)
+
+	text, err := json.MarshalIndent(past, "", "\t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text) + "\n"
+}
+
+func checkKnowsTheHistory(t *testing.T, cluster *clustertest.Cluster, staged string) {
+	var want pastRecords
+	if err := json.Unmarshal([]byte(staged), &want); err != nil {
+		t.Fatal(err)
+	}
+
+	startAll(cluster)
+	poll.UntilNil(t, func() error {
+		var got pastRecords
+		getJSON(t, cluster.Nodes[0], "/lock/history", &got)
+		if got.KnownSince != want.KnownSince {
+			return fmt.Errorf("the history begins at %s, want %s", got.KnownSince, want.KnownSince)
+		}
+		for _, record := range want.Records {
+			if !slices.ContainsFunc(got.Records, func(other map[string]any) bool { return difference(record, other) == "" }) {
+				return fmt.Errorf("the record %v is missing in %v", record, got.Records)
+			}
+		}
+		return nil
+	})
+	awaitInStatus(t, cluster.Nodes[0], `"last_success":"`)
+	awaitInStatus(t, cluster.Nodes[0], `"exit_code":3`)
+}
+
+func TestRollingBackKeepsTheHistory(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, since("0.4"), func(t *testing.T, r *release) {
+		program := r.program(t)
+		cluster := clustertest.New(t, clustertest.Config{Size: 1, Options: options + "\n" + recordEverything})
+		node := cluster.Nodes[0]
+		startAll(cluster)
+		loseJournal(t, node) // The record of a doubt is of a kind that 0.4 does not know.
+		startAll(cluster)
+		awaitDoubt(t, node)
+		stageHistory(t, cluster)
+
+		node.Binary = program
+		startAll(cluster)
+		poll.Until(t, "the earlier release shows the failed run", func() bool {
+			var past adminapi.History
+			getJSON(t, node, "/lock/history", &past)
+			return slices.ContainsFunc(past.Records, func(record adminapi.Record) bool { return record.ExitCode == 3 })
+		})
+	})
+}
+
 func TestRollingHistoryOutlastsARollbackAndNamesAnEarlierNodesTime(t *testing.T) {
 	t.Parallel()
-	eachMode(t, releases, func(t *testing.T, r *release, mode string) {
+	eachMode(t, before("0.4"), func(t *testing.T, r *release, mode string) {
 		cluster := clustertest.Start(t, clustertest.Config{Binaries: []string{r.program(t)}, Options: "failback_delay 1h\nreplication " + mode})
 		earlier, recorder, asked := cluster.Nodes[0], cluster.Nodes[1], cluster.Nodes[2]
 

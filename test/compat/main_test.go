@@ -4,8 +4,9 @@ import (
 	"testing"
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
-	_ "github.com/caddyserver/caddy/v2/modules/logging" // a log in a file
-	_ "github.com/caddyserver/caddy/v2/modules/metrics" // the admin endpoint's /metrics
+	_ "github.com/caddyserver/caddy/v2/modules/caddyhttp/caddyauth" // the logins of init
+	_ "github.com/caddyserver/caddy/v2/modules/logging"             // a log in a file
+	_ "github.com/caddyserver/caddy/v2/modules/metrics"             // the admin endpoint's /metrics
 
 	_ "github.com/caddylock/caddylock" // registers the lock plugin
 	"github.com/caddylock/caddylock/test/clustertest"

@@ -6,11 +6,12 @@ import (
 
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/nodetest"
-	"github.com/caddylock/caddylock/test/poll"
 )
 
-// stageUnfinishedMerge joins two active nodes. It leaves them as if they had crashed when the rival had
-// dropped its journal, and the first node did not have the rival's lock yet.
+// forYears is a lease that outlasts the record, in seconds. A merge drops a lock whose lease has ended.
+const forYears = "2000000000"
+
+// stageUnfinishedMerge makes two nodes of a cluster active, each by itself, and grants a lock at the second.
 func stageUnfinishedMerge(t *testing.T, cluster *clustertest.Cluster) string {
 	first, rival := cluster.Nodes[0], cluster.Nodes[1]
 	activate(t, cluster, first)
@@ -21,35 +22,54 @@ func stageUnfinishedMerge(t *testing.T, cluster *clustertest.Cluster) string {
 		node.Start()
 		awaitReply(t, node, "A 0.001 try probe", "A ")
 	}
-	token := nodetest.Dial(t, rival.Addr).Acquire("2000000000", "rival") // The lease must last for years.
-	beforeMerge := t.TempDir()
-	replaceDir(t, beforeMerge, first.DataDir())
-
-	// The note exists only for a moment. A second link to the file that the rival will write keeps it.
-	kept := rival.Path("unmerged")
-	writeFile(t, kept, "")
-	if err := os.Link(kept, journalFile(rival, "unmerged.new")); err != nil {
-		t.Fatal(err)
-	}
-	for _, node := range cluster.Nodes {
-		node.Write(cluster.Config(node, cluster.Addrs()...))
-		node.Reload()
-	}
-	poll.Until(t, "the rival has written its note and dropped its journal", func() bool {
-		_, err := os.Stat(journalFile(rival, "snapshot"))
-		return err != nil && readFile(t, kept) != ""
-	})
-
-	rival.Kill()
-	first.Kill()
-	writeFile(t, journalFile(rival, "unmerged"), readFile(t, kept))
-	replaceDir(t, first.DataDir(), beforeMerge)
-	return token
+	return nodetest.Dial(t, rival.Addr).Acquire(forYears, "rival")
 }
 
 func checkFinishesTheMerge(t *testing.T, cluster *clustertest.Cluster, token string) {
 	startAll(cluster)
 	wantHeld(t, cluster.Active(), heldLock{"rival", token})
+}
+
+// stageHandOver stops the active node, and then its successor, which has granted a lock meanwhile.
+func stageHandOver(t *testing.T, cluster *clustertest.Cluster) string {
+	first, successor := cluster.Nodes[0], cluster.Nodes[1]
+	activate(t, cluster, first)
+	first.Stop()
+	cluster.AwaitActive(successor)
+	token := nodetest.Dial(t, successor.Addr).Acquire("600", "held")
+	successor.Stop()
+	return token
+}
+
+func checkWaitsForTheSuccessor(t *testing.T, cluster *clustertest.Cluster, token string) {
+	first, successor := cluster.Nodes[0], cluster.Nodes[1]
+	first.Start()
+	awaitInStatus(t, first, "to serve without their locks")
+	wantNoGrant(t, first)
+
+	successor.Start()
+	cluster.AwaitInSync()
+	wantHeld(t, cluster.Active(), heldLock{"held", token})
+}
+
+// stageOutdatedJournal kills the active node, and releases one of its two locks at the successor.
+func stageOutdatedJournal(t *testing.T, cluster *clustertest.Cluster) string {
+	first, successor := cluster.Nodes[0], cluster.Nodes[1]
+	activate(t, cluster, first)
+	c := nodetest.Dial(t, first.Addr)
+	held := c.Acquire(forYears, "held")
+	released := c.Acquire(forYears, "released")
+	first.Kill()
+	cluster.AwaitActive(successor)
+	nodetest.Dial(t, successor.Addr).Release(released, "released")
+	successor.Stop()
+	return held
+}
+
+func checkKeepsTheRelease(t *testing.T, cluster *clustertest.Cluster, token string) {
+	startAll(cluster)
+	wantHeld(t, cluster.Active(), heldLock{"held", token})
+	nodetest.Dial(t, cluster.Active().Addr).ExpectHolder(nodetest.Free, "released")
 }
 
 // stageLostLog deletes the log of the first voter.

@@ -10,10 +10,12 @@ import (
 	"github.com/caddylock/caddylock/test/ports"
 )
 
-// situation is stored data in which one small file beside the locks decides what a node must do.
+// situation is stored data in which more than the list of locks decides what a node must do.
 type situation struct {
 	// name is its directory in the notes of a release.
-	name    string
+	name string
+	// since is the first release that has recorded it.
+	since   string
 	nodes   int
 	options string
 	// stage brings running nodes of the release into the situation. It returns the value that check
@@ -25,14 +27,18 @@ type situation struct {
 }
 
 var situations = []situation{
-	{"doubt-serving", 1, "", stageDoubt, checkServesInDoubt},
-	{"doubt-waiting", 1, "journal fsync", stageDoubt, checkWaitsInDoubt},
-	{"max-lease", 1, "journal fsync\nmax_lease 100h", stageLostJournal, checkWaitsForTheEarlierMaxLease},
-	{"served", 1, "journal off", stageRevivedStateFile, checkIgnoresTheStateFile},
-	{"last-grants", 1, "monitor job", stageLastGrant, checkKnowsTheLastGrant},
-	{"unmerged", 2, "max_lease 600000h\nfailback_delay 1h", stageUnfinishedMerge, checkFinishesTheMerge},
-	{"quorum", 3, "replication quorum\nfailback_delay 1h", stageLostLog, checkDoesNotServeAlone},
-	{"ended-quorum", 3, "replication quorum\nfailback_delay 1h", stageMissedEnd, checkLeavesTheEndedQuorum},
+	{"doubt-serving", "0.3", 1, "", stageDoubt, checkServesInDoubt},
+	{"doubt-waiting", "0.3", 1, "journal fsync", stageDoubt, checkWaitsInDoubt},
+	{"max-lease", "0.3", 1, "journal fsync\nmax_lease 100h", stageLostJournal, checkWaitsForTheEarlierMaxLease},
+	{"served", "0.3", 1, "journal off", stageRevivedStateFile, checkIgnoresTheStateFile},
+	{"last-grants", "0.3", 1, "monitor job", stageLastGrant, checkKnowsTheLastGrant},
+	{"unmerged", "0.3", 2, "max_lease 600000h\nfailback_delay 1h", stageUnfinishedMerge, checkFinishesTheMerge},
+	{"quorum", "0.3", 3, "replication quorum\nfailback_delay 1h", stageLostLog, checkDoesNotServeAlone},
+	{"ended-quorum", "0.3", 3, "replication quorum\nfailback_delay 1h", stageMissedEnd, checkLeavesTheEndedQuorum},
+	{"handed-over", "0.4", 2, "failback_delay 1h", stageHandOver, checkWaitsForTheSuccessor},
+	{"lineage", "0.4", 2, "replication sync\nmax_lease 600000h\nfailback_delay 1h", stageOutdatedJournal, checkKeepsTheRelease},
+	{"history", "0.4", 1, options + "\n" + recordEverything, stageHistory, checkKnowsTheHistory},
+	{"pool", "0.4", 1, "client_timeout 10m", stagePool, checkServesThePool},
 }
 
 func TestRecordedNotesKeepTheirEffect(t *testing.T) {
@@ -43,7 +49,7 @@ func TestRecordedNotesKeepTheirEffect(t *testing.T) {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
-			eachRelease(t, since("0.3"), func(t *testing.T, r *release) { s.restore(t, s.dirOf(r.commit)) })
+			eachRelease(t, since(s.since), func(t *testing.T, r *release) { s.restore(t, s.dirOf(r.commit)) })
 		})
 	}
 }

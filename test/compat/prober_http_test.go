@@ -121,6 +121,7 @@ func (p *prober) httpLocks() {
 	rival.Send("A 600 0 queued") // A release counts either the waiters, or the holders of queued#queue.
 	rival.Expect("P", "P")
 	p.directive(site, "held", "/exclusive", "/limited", "/queued", "/upload")
+	p.metrics(node)
 }
 
 // fixedField matches the fields of lock_api's answers whose values are the same in every run.
@@ -152,6 +153,7 @@ func (p *prober) lockAPI(site string) {
 		"POST known;Authorization: Bearer " + accessToken, "POST k;Authorization: Bearer not-known-not-known-not-known",
 		"POST k?lease=x", "POST k?wait=x", "POST k?limit=x", "POST k?nonsense=1", "POST a%0Ab", "PUT k",
 		"POST k;Content-Type: image/png;x", "POST k;Origin: http://example.com",
+		"POST ?any=db/%7B1..2%7D&take=2", "POST ?any=db/1&any=db/2", "POST ?any=db/1&take=2",
 	} {
 		request, rest, _ := strings.Cut(strings.Replace(line, "TOKEN", token, 1), ";")
 		method, path, _ := strings.Cut(request, " ")

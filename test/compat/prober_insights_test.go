@@ -8,11 +8,14 @@ import (
 	"github.com/caddylock/caddylock/test/poll"
 )
 
+// recordEverything has the options with which a node's history keeps all that [prober.history] causes.
+const recordEverything = "monitor job 1h\nlong_wait 1ms"
+
 // insights records what a node reports only after trouble: a doubt, a reached limit, a deadlock, a
 // monitored key, and the history.
 func (p *prober) insights() {
 	config := singleNode("")
-	config.Options += "\nmonitor job 1h\nlong_wait 1ms"
+	config.Options += "\n" + recordEverything
 	cluster := clustertest.Start(p.t, config)
 	node := cluster.Nodes[0]
 	loseJournal(p.t, node)
@@ -33,7 +36,7 @@ func (p *prober) insights() {
 	p.request(node, http.MethodPost, "/lock/recover", "")
 }
 
-// history causes a long wait, a forced release, a scheduled run and an expiry, and records their reports.
+// history causes a long wait, a forced release, scheduled runs and an expiry, and records their reports.
 func (p *prober) history() {
 	holder, waiter := p.dial(), p.dial()
 	holder.Call("H holder.host.aaaaaaaaaaaaaaaaaaaaaa 1 " + accessToken)
@@ -42,13 +45,15 @@ func (p *prober) history() {
 	waiter.Expect("A 600 0.02 slow", "T slow")
 	p.request(p.active, http.MethodDelete, "/lock/keys/slow?token=", token)
 	holder.Call("R#10000000000000000000 " + holder.Acquire("600", "job") + " job")
+	holder.Call("R+final+outcome=ok " + holder.Acquire("600", "job") + " job")
+	holder.Call("R+final+outcome=3 " + holder.Acquire("600", "job") + " job")
 	holder.Acquire("0.001", "brief")
 	poll.Until(p.t, "the history has the expiry", func() bool {
 		records, _ := p.active.AdminRequest(clustertest.Timeout, http.MethodGet, "/lock/history", "")
 		return strings.Contains(records, `"brief"`)
 	})
 
-	for _, route := range []string{"", "?limit=1", "?key=slow", "?prefix=jobs/*", "/contended", "/series"} {
+	for _, route := range []string{"", "?limit=1", "?key=slow", "?prefix=jobs/*", "?fold=true&routine=false&local=true", "/contended", "/series"} {
 		p.request(p.active, http.MethodGet, "/lock/history"+route, "")
 	}
 	p.command("history")

@@ -72,7 +72,7 @@ func (p *prober) addSite(n *clustertest.Node, base string) string {
 		return base
 	}
 	p.active = n
-	return fmt.Sprintf("%s\nhttp://%s {\n\tlock_status {\n\t\tforce_release\n\t}\n}\n", base, p.site)
+	return fmt.Sprintf("%s\nhttp://%s {\n\tlock_status {\n\t\tforce_release\n\t\thandoff\n\t}\n}\n", base, p.site)
 }
 
 func (p *prober) modules() {
@@ -90,7 +90,7 @@ func (p *prober) dial() *nodetest.Caller { return nodetest.Dial(p.t, p.active.Ad
 // varying matches tokens and durations, which differ between runs.
 var varying = regexp.MustCompile(`\b[0-9]{10,}\b|\b[0-9]+\.[0-9]+\b`)
 
-// protocol sends every operation and provokes most error codes. TOKEN stands for the latest token.
+// protocol sends every operation and provokes most error codes.
 func (p *prober) protocol() {
 	for _, conversation := range [][]string{
 		{
@@ -104,15 +104,7 @@ func (p *prober) protocol() {
 		{"A 30/2 0 two", "A 30/* try two", "A 30/* try two", "A 30 try two", "A 30/0 0 two", "A 30/x 0 two", "K 0 who nobody"},
 		{"K 0 ready -", "K 0 who/2 nobody", "A 30 0 final", "K#10000000000000000000 TOKEN 0.001 final"},
 	} {
-		c, token := p.dial(), ""
-		for _, line := range conversation {
-			reply := c.Call(strings.Replace(line, "TOKEN", token, 1))
-			if fields := strings.Fields(reply); strings.HasPrefix(reply, "A") {
-				token = fields[1]
-			}
-			reply = varying.ReplaceAllString(reply, "…")
-			p.found.add("protocol %s | %s", line, strings.Replace(reply, "Q … 30 ", "Q … … ", 1))
-		}
+		p.converse(conversation...)
 	}
 	named := p.dial()
 	named.Call("H who.host.aaaaaaaaaaaaaaaaaaaaaa 1")
@@ -123,6 +115,19 @@ func (p *prober) protocol() {
 	}
 	if reply := p.dial().Call("nonsense"); strings.HasPrefix(reply, "E malformed ") {
 		p.found.add("protocol nonsense | E malformed")
+	}
+}
+
+// converse sends requests on one connection, and records their replies. TOKEN stands for the latest token.
+func (p *prober) converse(requests ...string) {
+	c, token := p.dial(), ""
+	for _, request := range requests {
+		reply := c.Call(strings.Replace(request, "TOKEN", token, 1))
+		if fields := strings.Fields(reply); strings.HasPrefix(reply, "A") {
+			token = fields[1]
+		}
+		reply = varying.ReplaceAllString(reply, "…")
+		p.found.add("protocol %s | %s", strings.ReplaceAll(request, "\n", ", "), strings.Replace(reply, "Q … 30 ", "Q … … ", 1))
 	}
 }
 
@@ -161,7 +166,7 @@ func (p *prober) command(args string) {
 // lock returns a "caddy lock" command that talks to the active node.
 func (p *prober) lock(args string) *exec.Cmd {
 	fields := append([]string{"lock"}, strings.Fields(args)...)
-	if slices.Contains([]string{"status", "ls", "show", "force-release", "denials", "may", "history"}, fields[1]) {
+	if slices.Contains([]string{"status", "ls", "show", "force-release", "denials", "may", "history", "pools"}, fields[1]) {
 		fields = append(fields, "--address", p.active.Admin())
 	}
 	cmd := p.active.Command(fields...)
@@ -220,6 +225,7 @@ func (p *prober) readOnlyRoutes() {
 			"/lock/status", "/lock/keys", "/lock/keys?prefix=he&limit=1&held=true&waiting=true", "/lock/keys?limit=1",
 			"/lock/keys/held", "/lock/keys/?key=held", "/lock/contended", "/lock/contended?limit=1",
 			"/lock/keys/?key=pool/a&limit=1", "/lock/browse", "/lock/browse?delimiter=/&prefix=&limit=4", "/lock/browse?limit=1",
+			"/lock/status?cluster=true", "/lock/keys?local=true",
 			"/lock/usages", "/lock/denials", "/lock/denials?limit=1", "/lock/may?identity=known&op=release&key=held&holder=known",
 		} {
 			p.request(n, http.MethodGet, route, "")
@@ -258,13 +264,20 @@ func (p *prober) quorum() {
 
 // page records the responses of the status page.
 func (p *prober) page() {
-	for _, route := range []string{"/", "/status", "/keys", "/keys/held", "/contended", "/browse", "/usages", "/denials", "/links"} {
+	for _, route := range []string{"/", "/status", "/keys", "/keys/held", "/contended", "/browse", "/usages", "/denials", "/links", "/history", "/pools"} {
 		got := fetch(p.t, http.MethodGet, p.site+route, "")
 		got.want(p.t, http.StatusOK, "")
 		if route != "/" {
 			p.found.addJSON(p.t, "status page GET "+route, got.body)
 		}
 	}
+	for _, route := range []string{"/recover?dry_run=true", "/handoff?to=unknown:1"} {
+		p.found.addAnswer("status page POST "+route, fetch(p.t, http.MethodPost, p.site+route, ""))
+	}
+
+	remote := p.active.Command("lock", "ls")
+	remote.Env = append(remote.Env, "LOCK_STATUS_URL=http://"+p.site)
+	p.found.add("LOCK_STATUS_URL caddy lock ls: exit code %d", p.exitCode(remote))
 }
 
 // request records the fields of the response to route+value. It leaves value out of the record,

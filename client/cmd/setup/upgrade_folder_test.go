@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,24 +11,22 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
-// newEarlierDesk returns a folder with the layout and the site of release 0.4.
+// earlierFolder is what "init a b --team x --team y" of release 0.4 has written.
+const earlierFolder = "../../../test/compat/testdata/750581c4/folders/packaged"
+
+// newEarlierDesk returns a copy of that folder.
 func newEarlierDesk(t *testing.T) desk {
 	t.Helper()
-	site, err := os.ReadFile("testdata/site-0.4.txt")
-	must(t, err)
-	d := newDesk(t, "init a b --team x --team y")
-	files := d.files()
-
-	must(t, os.Remove(filepath.Join(d.dir, settingsFile)))
-	for _, dir := range []string{"nodes/a/", "nodes/b/"} {
-		must(t, os.Remove(filepath.Join(d.dir, dir, settingsFile)))
-		d.write(dir+settingsFile, files[settingsFile])
-		d.write(dir+mainFile, string(site))
-		d.write(dir+installFile, "the earlier script")
-	}
-	for name, start := range map[string]string{"teams/x/client.env": pagesStart, operatorEnvFile: addressesStart} {
-		d.write(name, regexp.MustCompile(start+".*\n").ReplaceAllString(files[name], ""))
-	}
+	d := newDesk(t)
+	recorded := os.DirFS(earlierFolder)
+	must(t, fs.WalkDir(recorded, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		text, err := fs.ReadFile(recorded, name)
+		d.write(name, string(text))
+		return err
+	}))
 	return d
 }
 
@@ -47,9 +46,12 @@ func TestCommandsKeepTheLayoutOfAnEarlierFolder(t *testing.T) {
 func TestUpgradeKeepsLoginsEditedSitesAndPreviousFiles(t *testing.T) {
 	t.Parallel()
 	d := newEarlierDesk(t)
-	edited := strings.Replace(d.files()["nodes/b/Caddyfile"], "\t}\n}", "\t}\n\trespond /private mine\n}", 1)
+	d.write("nodes/a/Caddyfile", strings.Replace(d.files()["nodes/a/Caddyfile"], "basic_auth {\n", "basic_auth {\n\t\tanna $2a$04$added\n", 1))
+	edited := strings.Replace(d.files()["nodes/b/Caddyfile"], "\tlock_status {", "\trespond /private mine\n\tlock_status {", 1)
 	d.write("nodes/b/Caddyfile", edited)
 	before := d.files()
+	listeners, site, _ := strings.Cut(before["nodes/a/Caddyfile"], "https://:7311 {\n")
+	login := func(name string) string { return regexp.MustCompile(name + ` \$\S+`).FindString(site) }
 
 	d.run("upgrade-folder", cli.ExitOK, "You have edited the site in "+filepath.Join(d.dir, "nodes/b/Caddyfile")+".")
 	d.run("upgrade-folder", cli.ExitOK, "Changed nothing")
@@ -59,7 +61,7 @@ func TestUpgradeKeepsLoginsEditedSitesAndPreviousFiles(t *testing.T) {
 	files := d.files()
 	for name, want := range map[string]string{
 		settingsFile:         before["nodes/a/cluster.caddyfile"],
-		"nodes/a/Caddyfile":  "https://:7311 {\n" + siteDirectives("admin $2a$04$first", "prometheus $2a$04$second", "anna $2a$04$third") + "}\n",
+		"nodes/a/Caddyfile":  listeners + "https://:7311 {\n" + siteDirectives(login("anna"), login("admin"), login("prometheus")) + "}\n",
 		"nodes/b/Caddyfile":  edited,
 		"nodes/b/install.sh": template("install-node.sh"),
 		"teams/x/client.env": before["teams/x/client.env"] + "LOCK_STATUS_URL=https://a:7311,https://b:7311\n",
