@@ -36,7 +36,7 @@ notable selects the last three, and leases that expired while clients were waiti
 On a busy server the command may miss events, and then prints a warning. Narrow the
 stream with PREFIX or --kinds.
 
-It asks one node, and reconnects when that node restarts.
+It asks one node, and reconnects when that node restarts. It ends if access is denied.
 
 ` + adminExitHelp
 
@@ -77,7 +77,7 @@ func (e *events) run(ctx context.Context, args []string) error {
 			if err := e.printStream(ctx, stream); err != nil {
 				return err
 			}
-		case !connected:
+		case !connected, cli.Wraps[deniedError](err):
 			return err
 		}
 		if !sleep(ctx, resumeAfter) {

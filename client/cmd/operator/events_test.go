@@ -1,12 +1,17 @@
 package operator
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
@@ -63,5 +68,23 @@ func TestEventsNameWhoEndedAnothersLock(t *testing.T) {
 		if got := eventText(&e); !strings.Contains(got, want) {
 			t.Errorf("got %q, want it to contain %q", got, want)
 		}
+	}
+}
+
+func TestEventsEndWhenAccessIsRevoked(t *testing.T) {
+	t.Parallel()
+	var revoked atomic.Bool
+	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if revoked.Swap(true) {
+			http.Error(w, `{"error":"no valid access token"}`, http.StatusForbidden)
+		}
+	}))
+	defer page.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+
+	e := &events{sys: cli.NewSystem("caddylock"), admin: clientOf(page.URL)}
+	if err := e.run(ctx, nil); cli.ExitCode(err) != cli.ExitRefused {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }
