@@ -43,3 +43,18 @@ func TestNameOfAPoolDoesNotRevealADeniedMember(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersOfAPoolAreSortedWhateverTheCallersOrder(t *testing.T) {
+	s := newServer(t)
+	if _, err := s.newClient().AcquireAny(t.Context(), []string{"b/0", "a/10", "a/9"}); err != nil {
+		t.Fatal(err)
+	}
+
+	var got adminapi.Pools
+	s.request(http.MethodGet, "/lock/pools", &got)
+	for i, want := range []string{"a/9", "a/10", "b/0"} {
+		if key := got.Pools[0].Members[i].Raw(); key != want {
+			t.Errorf("member %d: got %s, want %s", i, key, want)
+		}
+	}
+}

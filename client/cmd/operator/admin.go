@@ -31,7 +31,7 @@ Exit codes:
   69  the node is unreachable, or Caddy runs no lock server
   70  other error
   77  rejected, for example because the node is not active
-  79  the key is not held (only from show and force-release)
+  79  no such lock or waiter (only from show, force-release and remove-waiter)
   128+n  ended by signal n`
 
 const (
@@ -254,10 +254,17 @@ const keyPath = "/lock/keys/"
 func (a *adminClient) lock(ctx context.Context, key string) (lock *adminapi.Detail, err error) {
 	lock = new(adminapi.Detail)
 	err = a.get(ctx, keyPath, url.Values{"key": {key}}, lock)
-	if cli.ExitCode(err) == cli.ExitNotHeld && strings.Contains(key, ellipsis) {
+	if cli.ExitCode(err) != cli.ExitNotHeld {
+		return lock, err
+	}
+
+	if hint := a.poolHint(ctx, key); hint != "" { // The server's error counts only the key's own waiters.
+		return nil, cli.ExitErrorf(cli.ExitNotHeld, "the key is not held%s", hint)
+	}
+	if strings.Contains(key, ellipsis) {
 		return nil, cli.ExitErrorf(cli.ExitNotHeld, "%w; %s marks a key that was shortened for the terminal: '%s ls | cat' shows full keys", err, ellipsis, a.sys.Name)
 	}
-	return lock, err
+	return nil, err
 }
 
 const (

@@ -41,7 +41,7 @@ func TestHelpNamesDefaultAddressesAndSourcesOfExitCode79(t *testing.T) {
 	t.Parallel()
 	cmd := newStatus(new(cli.System), nil)
 	help := cmd.Long + cmd.Flags().FlagUsages()
-	for _, want := range []string{"$CADDY_ADMIN, then the service's socket, then localhost:2019", "only from show and force-release"} {
+	for _, want := range []string{"$CADDY_ADMIN, then the service's socket, then localhost:2019", "only from show, force-release and remove-waiter"} {
 		if !strings.Contains(help, want) {
 			t.Errorf("the help lacks %q:\n%s", want, help)
 		}

@@ -74,7 +74,7 @@ func (f *forceRelease) run(ctx context.Context, args []string) error {
 	case f.flags.Changed("holder"):
 		return f.runForHolder(ctx, args)
 	}
-	key, err := cli.OneKey(args)
+	key, err := f.admin.keyOrPool(ctx, args)
 	if err != nil {
 		return err
 	}
@@ -117,8 +117,8 @@ func (f *forceRelease) releaseOne(ctx context.Context, key, token string) error 
 		next = cli.Count(released.Holders-1, "other holder keeps", "other holders keep") + " the key"
 	} else if released.Waiters > 0 {
 		next = cli.Count(released.Waiters, "waiter", "waiters") + ", and the first connected one gets the lock"
-	} else if pool := f.admin.poolOf(ctx, key); pool != nil {
-		next = "it returns to the pool " + printable(pool.Name)
+	} else if pools := f.admin.poolsOf(ctx, key); pools != nil {
+		next = "it returns to the pool " + pools[0]
 	}
 	return newScreen(f.sys).print(fmt.Sprintf("force-released %s, held by %s; %s\n", cli.QuoteKey(key), ownerText(&released.Holder), next))
 }
@@ -151,7 +151,7 @@ func (f *forceRelease) confirmHolders(ctx context.Context, key string) (*adminap
 		return nil, f.explainPool(ctx, key, err)
 	}
 	preview, question := describe(&lock.Lock, lock.WaitersIncomplete), "Force-release this lock?"
-	preview += poolLine(f.admin.poolOf(ctx, key))
+	preview += f.admin.poolLines(ctx, key)
 	if lock.Holders > 1 {
 		preview += "\n" + newScreen(f.sys).holderTable(&lock.Lock, maxPreviewLocks)
 		question = fmt.Sprintf("Force-release all %d locks?", lock.Holders)

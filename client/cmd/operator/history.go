@@ -74,7 +74,7 @@ func (h *history) run(ctx context.Context, args []string) error {
 	}
 	query := url.Values{}
 	if len(args) > 0 {
-		key, err := cli.OneKey(args)
+		key, err := h.admin.keyOrPool(ctx, args)
 		if err != nil {
 			return err
 		}

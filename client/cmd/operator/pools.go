@@ -11,6 +11,8 @@ import (
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/keypattern"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 const poolsHelp = `Shows how full each pool is, who has which member and for how long, on which members
@@ -56,16 +58,20 @@ func (p *pools) run(ctx context.Context, args []string) error {
 	if all.More {
 		p.sys.PrintStderr("warning: the server lists only its first " + maxPools + " pools")
 	}
+	name := poolNameOf(prefix)
 	selected := slices.DeleteFunc(all.Pools, func(pool adminapi.Pool) bool {
 		hasPrefix := func(m adminapi.PoolMember) bool { return strings.HasPrefix(m.Raw(), prefix) }
-		return pool.Name != prefix && !slices.ContainsFunc(pool.Members, hasPrefix)
+		return pool.Name != name && !slices.ContainsFunc(pool.Members, hasPrefix)
 	})
 
 	screen := newScreen(p.sys)
 	if p.json {
 		return screen.print(jsonLines(selected))
 	}
-	if len(selected) == 0 {
+	switch {
+	case len(all.Pools) == 0:
+		p.sys.PrintStderr("no pool is known; the active node learns of a pool from its next caller")
+	case len(selected) == 0:
 		p.sys.PrintStderr("no such pool has had a caller lately")
 	}
 
@@ -94,24 +100,64 @@ func (a *adminClient) poolNamed(ctx context.Context, key string) *adminapi.Pool 
 	return nil
 }
 
-// poolOf returns a pool that has this member, and prefers one with waiters. It returns nil if there is none or
-// the server cannot tell.
-func (a *adminClient) poolOf(ctx context.Context, member string) *adminapi.Pool {
-	all, _ := a.pools(ctx)
-	for i, p := range all.Pools {
-		if slices.ContainsFunc(p.Members, func(m adminapi.PoolMember) bool { return m.Raw() == member }) {
-			return &all.Pools[i]
-		}
+// poolNameOf returns the name of the pool whose members a pattern lists, such as "gpu/{0..1}" for
+// "gpu/{1,0}". It returns any other text unchanged.
+func poolNameOf(pattern string) string {
+	keys, _ := keypattern.Keys(pattern) // An invalid pattern has no keys.
+	members := wire.MembersOf(keys, 0)
+	if len(members) < 2 || wire.CheckPool(members, 1) != nil {
+		return pattern
 	}
-	return nil
+	return wire.PoolName(members)
 }
 
-// poolLine adds the waiters of a pool to the description of its member. p may be nil.
-func poolLine(p *adminapi.Pool) string {
-	if p == nil {
+// keyOrPool parses the argument KEY. If it lists the members of a known pool, the result is that pool's
+// name, unless a key of this very spelling is in use.
+func (a *adminClient) keyOrPool(ctx context.Context, args []string) (string, error) {
+	key, err := cli.OneKey(args)
+	if err != nil {
+		return "", err
+	}
+	name := poolNameOf(key)
+	if name == key || a.poolNamed(ctx, name) == nil {
+		return key, nil
+	}
+	if _, err := a.lock(ctx, key); err == nil {
+		return key, nil
+	}
+	return name, nil
+}
+
+// poolsOf describes the pools that have this member, each as in "gpu/{0..3}, with 2 waiters". Only the first
+// may be one without waiters. It returns nil if there is none or the server cannot tell.
+func (a *adminClient) poolsOf(ctx context.Context, member string) (texts []string) {
+	all, _ := a.pools(ctx)
+	found := slices.DeleteFunc(all.Pools, func(p adminapi.Pool) bool {
+		return !slices.ContainsFunc(p.Members, func(m adminapi.PoolMember) bool { return m.Raw() == member })
+	})
+	for i, p := range found { // The server lists the pools with waiters first.
+		if i == 0 || p.Waiters > 0 {
+			texts = append(texts, printable(p.Name)+", with "+cli.Count(p.Waiters, "waiter", "waiters"))
+		}
+	}
+	return texts
+}
+
+// poolLines adds its pools to the description of a key.
+func (a *adminClient) poolLines(ctx context.Context, key string) (text string) {
+	for _, pool := range a.poolsOf(ctx, key) {
+		text += "pool      " + pool + "\n"
+	}
+	return text
+}
+
+// poolHint returns the end of an error that points from a key to its pools, or "" if it is in none.
+func (a *adminClient) poolHint(ctx context.Context, key string) string {
+	pools := a.poolsOf(ctx, key)
+	if pools == nil {
 		return ""
 	}
-	return fmt.Sprintf("pool      %s, with %s\n", printable(p.Name), cli.Count(p.Waiters, "waiter", "waiters"))
+	return fmt.Sprintf("; %s is a member of the pool %s", cli.QuoteKey(key), strings.Join(pools, ", and of "))
 }
 
 // describePool formats a pool's summary, its members and its queue.

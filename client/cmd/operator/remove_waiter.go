@@ -2,6 +2,7 @@ package operator
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -50,7 +51,7 @@ func (r *removeWaiter) run(ctx context.Context, args []string) error {
 	if len(args) != 2 || args[1] == "" {
 		return cli.UsageErrorf("expected a KEY and a WAITER; put the name of a pool in quotes")
 	}
-	key, err := cli.OneKey(args[:1])
+	key, err := r.admin.keyOrPool(ctx, args[:1])
 	if err != nil {
 		return err
 	}
@@ -64,7 +65,11 @@ func (r *removeWaiter) run(ctx context.Context, args []string) error {
 	}
 
 	var removed adminapi.Waiter
-	if err := r.admin.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "waiter": {id}}, &removed); err != nil {
+	err = r.admin.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "waiter": {id}}, &removed)
+	if cli.ExitCode(err) == cli.ExitNotHeld {
+		return fmt.Errorf("%w%s", err, r.admin.poolHint(ctx, key))
+	}
+	if err != nil {
 		return err
 	}
 	return newScreen(r.sys).print("removed " + printable(adminapi.WaiterText(&removed)) + "\n")
@@ -81,7 +86,8 @@ func (r *removeWaiter) confirmWaiter(ctx context.Context, key, client string) (i
 	found := slices.DeleteFunc(slices.Clone(lock.Queue), func(w adminapi.Waiter) bool { return !w.Is(client) && !w.HasName(client) })
 	switch {
 	case len(found) == 0:
-		return "", cli.ExitErrorf(cli.ExitNotHeld, "%q is not among the waiters that '%s show' lists for %q; pass an ID or a name from there", client, screen.program, key)
+		return "", cli.ExitErrorf(cli.ExitNotHeld, "%q is not among the waiters that '%s show' lists for %q; pass an ID or a name from there%s",
+			client, screen.program, key, r.admin.poolHint(ctx, key))
 	case found[0].ID == "":
 		return "", cli.ExitErrorf(cli.ExitRefused, "the server is too old to remove a waiter; upgrade caddylock on every node")
 	case len(found) > 1:

@@ -43,7 +43,7 @@ type show struct {
 }
 
 func (s *show) run(ctx context.Context, args []string) error {
-	key, err := cli.OneKey(args)
+	key, err := s.admin.keyOrPool(ctx, args)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (s *show) run(ctx context.Context, args []string) error {
 	if s.json {
 		return screen.print(string(cli.JSONLine(lock)))
 	}
-	text := describe(&lock.Lock, lock.WaitersIncomplete) + poolLine(s.admin.poolOf(ctx, key))
+	text := describe(&lock.Lock, lock.WaitersIncomplete) + s.admin.poolLines(ctx, key)
 	if lock.Role != "active" {
 		text += "source    " + sourceText(&lock.Source) + "\n"
 	}

@@ -3,6 +3,7 @@ package shards
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -81,12 +82,18 @@ func (ps *Pools) outlines(may KeyFilter, limit int) (pools []Pool, more bool) {
 
 	for _, p := range all[:min(len(all), limit)] {
 		outline := Pool{Name: string(p.name)}
-		for _, key := range p.keys {
+		for _, key := range slices.SortedFunc(slices.Values(p.keys), compareMembers) {
 			outline.Members = append(outline.Members, PoolMember{Key: key, Limit: p.limits[key]})
 		}
 		pools = append(pools, outline)
 	}
 	return pools, len(all) > limit
+}
+
+// compareMembers orders keys by their text, and then by the numbers at their ends.
+func compareMembers(a, b string) int {
+	const digits = "0123456789"
+	return cmp.Or(cmp.Compare(strings.TrimRight(a, digits), strings.TrimRight(b, digits)), len(a)-len(b), cmp.Compare(a, b))
 }
 
 // isWithin reports whether may is nil, or includes every member.
