@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -35,23 +36,72 @@ func accountName() string {
 	return account.Username
 }
 
-// programOf returns the file name of a command. For "sh -c SCRIPT", it is the program with which the script
-// begins. A word counts only if such a program exists, because the name is public and a script can hold secrets.
+var (
+	// shellName matches sh, bash, zsh and the like.
+	shellName = regexp.MustCompile(`^[a-z]{0,2}sh$`)
+	// scriptOption matches a shell's option -c, alone or as in -ec.
+	scriptOption = regexp.MustCompile(`^-[a-z]*c[a-z]*$`)
+	// scriptToken matches the next comment, end of a command, or word with its quoted parts. It matches no
+	// syntax in which an argument could pass for a command, such as a here-document or a nested substitution.
+	scriptToken = regexp.MustCompile(`^(?:[ \t]|\\\n)*(#.*|[;&|\n]|(?:` + quotedPart + `|[^\s;&|'"\\()<{\x60])+)`)
+	// plainPath matches a word that the shell does not expand.
+	plainPath = regexp.MustCompile(`^[\w.+/-]+$`)
+)
+
+const quotedPart = `\\.|'[^']*'|"(?:\$\([^()]*\)|\\.|[^"\\(\x60])*"|\$\([^()]*\)|\$\{[^{}]*\}`
+
+// programOf returns the file name of a command. For a shell, it is the name of the script's file, or of the
+// first program in the script after -c.
 func programOf(argv []string) string {
 	name := filepath.Base(argv[0])
-	if len(argv) < 3 || argv[1] != "-c" || !strings.HasSuffix(name, "sh") {
+	if !shellName.MatchString(name) || name == "ssh" {
 		return name
 	}
 
-	for word := range strings.FieldsSeq(argv[2]) {
-		if word == "exec" || strings.Contains(word, "=") {
-			continue
-		}
-		word = strings.TrimSuffix(word, ";")
-		if _, err := exec.LookPath(word); err != nil {
+	for i := 1; i < len(argv); i++ {
+		switch arg := argv[i]; {
+		case scriptOption.MatchString(arg) && i+1 < len(argv):
+			return cmp.Or(firstProgram(argv[i+1]), name)
+		case strings.HasPrefix(arg, "-"):
+		case strings.HasSuffix(filepath.Ext(arg), "sh"):
+			return filepath.Base(arg)
+		default:
 			return name
 		}
-		return filepath.Base(word)
 	}
 	return name
+}
+
+// firstProgram returns the file name of the first program that a script runs, or "". It reads only the first
+// word of each command, because the name is public and an argument can be a secret. It passes over the shell's
+// own commands, such as set and export, because they are not in PATH.
+func firstProgram(script string) string {
+	inArguments := false
+	for {
+		token := scriptToken.FindStringSubmatch(script)
+		if token == nil {
+			return ""
+		}
+		script = script[len(token[0]):]
+
+		switch word := token[1]; {
+		case strings.Contains(";&|\n", word):
+			inArguments = false
+		case inArguments, word == "exec", strings.Contains(word, "="):
+		case isProgram(word):
+			return filepath.Base(word)
+		default:
+			inArguments = true
+		}
+	}
+}
+
+// isProgram reports whether the first word of a command names a program. A path need not exist, because the
+// script may have changed its directory.
+func isProgram(word string) bool {
+	if word == "cd" || !plainPath.MatchString(word) { // Some systems have a program cd as well.
+		return false
+	}
+	_, err := exec.LookPath(word)
+	return err == nil || strings.Contains(word, "/")
 }

@@ -15,7 +15,17 @@ func TestDefaultNameHasThePersonAndTheProgram(t *testing.T) {
 		{"root", "", []string{"nightly-sync"}, "nightly-sync"},
 		{"root", "bob", []string{"deploy"}, "bob-deploy"},
 		{"alice", "", []string{"sh", "-c", "GPU=${LOCK_KEY#gpu/} exec /bin/ls -l"}, "alice-ls"},
-		{"alice", "", []string{"bash", "-c", "PASSWORD='my secret-word here' ls"}, "alice-bash"},
+		{"alice", "", []string{"bash", "-c", "PASSWORD='my cat here' ls"}, "alice-ls"},
+		{"root", "", []string{"sh", "-c", "cd /; ls"}, "ls"},
+		{"root", "", []string{"bash", "-ec", "set -u # no; cat\nexport A='b; cat' C=$(d cat e)\nls"}, "ls"},
+		{"root", "", []string{"sh", "-c", `cd "$(dirname "$0")" && ./train.py cat`}, "train.py"},
+		{"root", "", []string{"sh", "-e", "/opt/job.sh", "secret.sh"}, "job.sh"},
+		{"root", "", []string{"sh", "job", "secret.sh"}, "sh"},
+		{"root", "", []string{"publish", "secret.sh"}, "publish"},
+		{"root", "", []string{"sh", "-c", "no-such-program cat \\\n /secret"}, "sh"},
+		{"root", "", []string{"sh", "-c", "A=$(b $(c) cat d)"}, "sh"},
+		{"root", "", []string{"sh", "-c", "A=`b cat d`"}, "sh"},
+		{"root", "", []string{"sh", "-c", "read a <<END\n/secret\nEND"}, "sh"},
 		{"alice", "", []string{"sh", "-c", ""}, "alice-sh"},
 	} {
 		environ := map[string]string{"USER": c.user, "SUDO_USER": c.sudoUser}
