@@ -69,7 +69,7 @@ func TestPoolThatIdlesBehindItsFirstWaiterIsExplainedUntilThatIsRemoved(t *testi
 		other := newWaiter(h, "other", "L 1 g/0\nL 1 g/1\nA#1 30 0 -")
 		big.Expect("Q+why "+gpuPool, `B 1 2 0 3 of g/{0..2}, place 1 of 2: 2 free; g/2 is held by "repair" for 10s`)
 		small.Expect("Q+why "+gpuPool, `B 2 2 0 1 of g/{0..2}, place 2 of 2: behind "big", which wants 3 of g/{0..2}`)
-		other.Expect("Q+why g/{0..1}", `B 1 1 0 1 of g/{0..1}, place 1 of 1: behind "big", which wants 3 of g/{0..2}`)
+		other.Expect("Q+why g/{0..1}", `B 1 1 0 1 of g/{0..1}, place 1 of 1: behind "big", which wants 3 of g/{0..2}; all earlier waiters of that pool go first`)
 		letPass(3 * time.Second)
 		if idle := h.Node.IdlePools(nil); idle != nil {
 			t.Errorf("got %+v, want no idle pool after a moment", idle)

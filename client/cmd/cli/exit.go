@@ -34,8 +34,8 @@ const ExitHelp = `Exit codes:
   64  usage error
   69  no lock server is reachable and ready
   70  other error
-  75  the lock was not acquired in time (--try, --wait)
-  77  the lock server rejected the request
+  75  the lock was not acquired (--try, --wait, --max-queue)
+  77  the lock server rejected the request, or an operator removed it from the queue
   79  the lock is not held, or was lost
   128+n  ended by signal n while it waited`
 

@@ -153,13 +153,16 @@ func (f *acquireFlags) maxHolders() int {
 	return f.limit
 }
 
-// conflict returns the result for a key that was not granted in time.
-func (f *acquireFlags) conflict(held *client.HeldError) error {
+// conflict returns the result for a key that was not granted in time. poolWait is the server's description
+// of a wait for a pool, or "".
+func (f *acquireFlags) conflict(held *client.HeldError, poolWait string) error {
 	switch known := held.Holder.Holders > 0; {
 	case f.quiet:
 		return &cli.QuietExit{Code: f.conflictCode}
 	case f.isPool() && f.try:
 		return cli.ExitErrorf(f.conflictCode, "cannot have %s now: too few are free, or an earlier caller is next", f.describeDemand(held.Key))
+	case poolWait != "":
+		return cli.ExitErrorf(f.conflictCode, "timed out after %s waiting for %s", f.wait, poolWait)
 	case f.isPool():
 		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %s after %s", f.describeDemand(held.Key), f.wait)
 	case f.try && known:

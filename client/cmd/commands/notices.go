@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"golang.org/x/term"
@@ -20,6 +21,8 @@ const (
 	noticeInterval = time.Second
 	// noticeLookupTimeout is how long a notice waits for a server's answer.
 	noticeLookupTimeout = 2 * time.Second
+	// lastLookupLead is how long before the end of --wait a pool's waiter asks what blocks it.
+	lastLookupLead = time.Second
 )
 
 // noticeDelay returns how long a wait lasts before the user is told, or 0 for never.
@@ -86,6 +89,30 @@ func (r *request) describeWait(ctx context.Context, locks *client.Client, key st
 		return "waiting for " + r.describeWithoutPlace(ctx, locks, key), true
 	}
 	return "", false
+}
+
+// watchPoolWait asks the server to describe a wait for a pool shortly before it times out, because afterwards
+// the server has forgotten the waiter. stop returns the description, or "" if there is none.
+func (r *request) watchPoolWait(ctx context.Context, locks *client.Client) (stop func() string) {
+	if !r.flags.isPool() || r.flags.wait == 0 || r.flags.quiet {
+		return func() string { return "" }
+	}
+
+	ctx, cancel := context.WithCancel(ctx)
+	var waiting client.Waiting
+	var lookup sync.WaitGroup
+	lookup.Go(func() {
+		select {
+		case <-ctx.Done():
+		case <-time.After(r.flags.wait - min(lastLookupLead, r.flags.wait/2)):
+			waiting, _ = locks.Waiting(ctx, r.awaitedKeys()[0]) // The answer only improves an error.
+		}
+	})
+	return func() string {
+		cancel()
+		lookup.Wait()
+		return waiting.Description
+	}
 }
 
 // describeWithoutPlace is for a server that cannot describe a waiter.

@@ -94,13 +94,15 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 		defer stop()
 	}
 
+	stopWatch := r.watchPoolWait(ctx, locks)
 	all, err := r.acquireWithinWait(ctx, locks, append(r.flags.options(), more...))
+	poolWait := stopWatch()
 	if errors.Is(err, errEnclosed) {
 		// This is no skip that another machine makes up for, so it never counts as a success.
 		return nil, cli.WithCode(cmp.Or(r.flags.conflictCode, cli.ExitTimeout), err)
 	}
 	if held, ok := errors.AsType[*client.HeldError](err); ok {
-		return nil, r.flags.conflict(held)
+		return nil, r.flags.conflict(held, poolWait)
 	}
 	if refused, ok := errors.AsType[*client.RefusedError](err); ok && refused.Code == client.CodeQueueFull {
 		return nil, r.flags.queueFull(refused.Key)

@@ -55,7 +55,7 @@ const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended i
   70  other error
   75  the lock was not acquired (--try, --wait, --max-queue); see --conflict-exit-code.
       Also if an enclosing run holds the key
-  77  the lock server rejected the request
+  77  the lock server rejected the request, or an operator removed it from the queue
   79  the lock was lost; the command was terminated
   124 the command exceeded --at-most and was terminated
   126 the command cannot be executed

@@ -121,3 +121,11 @@ func TestProcessRunNamesItsPlaceAndEndsWhenRemoved(t *testing.T) {
 		t.Errorf("got %q, want the removal without a hint about rights", got)
 	}
 }
+
+func TestProcessTimeoutOfAPoolNamesTheBlocker(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	s.block()
+	s.match(cli.ExitTimeout, "run --any gpu/{0..2} --take 3 --wait 4s -- true",
+		`caddylock run: timed out after 4s waiting for 3 of gpu/\{0..2\}, place 1 of 1: 2 free; gpu/1 is held by "repair@.*`)
+}

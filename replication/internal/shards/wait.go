@@ -102,6 +102,8 @@ func (w Wait) Why() string {
 		return ""
 	case b.IsWaiter() && b.Claim.Key == "":
 		return "behind an earlier waiter"
+	case b.IsWaiter() && b.Claim.Take > 0 && b.Claim.Key != w.Wants.Key: // The place does not count that queue.
+		return fmt.Sprintf("behind %s, which wants %s; all earlier waiters of that pool go first", b.name(), b.Claim)
 	case b.IsWaiter():
 		return fmt.Sprintf("behind %s, which wants %s", b.name(), b.Claim)
 	case b.Claim.Key == "":
