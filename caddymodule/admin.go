@@ -164,7 +164,11 @@ func (a *Admin) authorize(r *http.Request, action string) (node adminNode, by re
 		return nil, by, apiError(http.StatusServiceUnavailable, err)
 	}
 	operator, err := a.api.OperatorOf(node.Options(), r)
-	if err == nil && !operator.Handoff {
+	switch {
+	case err != nil:
+	case operator.IsClient:
+		err = fmt.Errorf("client '%s' may not %s: this requires an operator's login", operator.Name, action)
+	case !operator.Handoff:
 		err = fmt.Errorf("operator '%s' may not %s; add 'allow handoff' to the operator's block in access", operator.Name, action)
 	}
 	if err != nil {

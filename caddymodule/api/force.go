@@ -15,6 +15,9 @@ import (
 
 // serveForceRelease ends the lock with one token, all locks of a key up to a token, or one wait.
 func (h *Handler) serveForceRelease(v *view, w http.ResponseWriter, r *http.Request) error {
+	if v.operator.IsClient {
+		return v.needsLogin("force-release a lock or remove a waiter")
+	}
 	if h.config.ReadOnly {
 		return errorf(http.StatusForbidden, "force-release is disabled on this endpoint")
 	}

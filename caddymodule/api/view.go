@@ -178,7 +178,12 @@ func (v *view) requireAllKeys(action string) error {
 		return nil
 	}
 	if v.operator.IsClient {
-		return errorf(http.StatusForbidden, "client '%s' may not %s: this requires an operator's login", v.operator.Name, action)
+		return v.needsLogin(action)
 	}
 	return errorf(http.StatusForbidden, "operator '%s' may not %s: this requires 'allow look *'", v.operator.Name, action)
+}
+
+// needsLogin denies action to a client.
+func (v *view) needsLogin(action string) error {
+	return errorf(http.StatusForbidden, "client '%s' may not %s: this requires an operator's login", v.operator.Name, action)
 }

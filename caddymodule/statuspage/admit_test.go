@@ -60,6 +60,22 @@ func TestClientSeesTheKeysThatItMayQueryAndChangesNothing(t *testing.T) {
 	}
 }
 
+func TestClientIsToldThatAChangeNeedsALoginWhateverTheOptions(t *testing.T) {
+	for name, options := range map[string]string{"read-only": "", "with changes": "force_release\nhandoff\n"} {
+		t.Run(name, func(t *testing.T) {
+			_, address := siteWith(t, teamRules, "lock_status {\nadmit clients\n"+options+"}")
+			for path, method := range map[string]string{
+				"/keys/a/own?token=1": "DELETE", "/keys/a/own?waiter=0123456789ab": "DELETE", "/handoff": "POST", "/drain": "POST", "/recover": "POST",
+			} {
+				resp, body := request(t, method, address+path, "Authorization", "Bearer a")
+				if resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "operator's login") {
+					t.Errorf("%s: got %d %s, want 403 for lack of a login", path, resp.StatusCode, body)
+				}
+			}
+		})
+	}
+}
+
 func TestLoginHasNoRightsIfNoOneIsAdmitted(t *testing.T) {
 	for name, c := range map[string]struct{ rules, options string }{
 		"no operator":       {teamRules, "admit operators"},

@@ -56,13 +56,24 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request, _ caddyhttp.
 			api.WriteError(w, http.StatusForbidden, "cross-origin request rejected: "+err.Error())
 			return nil
 		}
-		if h.Handoff && (name == "handoff" || name == "drain" || name == "recover") {
+		changesRole := name == "handoff" || name == "drain" || name == "recover"
+		if changesRole && (h.Handoff || h.isFromClient(r)) { // A client is always denied, and the option would not help it.
 			caddymodule.ServeRoleChange(h.api, w, r)
 			return nil
 		}
 		h.api.ServeHTTP(w, r)
 	}
 	return nil
+}
+
+// isFromClient reports whether a client of the access rules has sent r, and no operator.
+func (h *Handler) isFromClient(r *http.Request) bool {
+	node, err := caddymodule.RunningNode()
+	if err != nil {
+		return false
+	}
+	sender, err := h.api.OperatorOf(node.Options(), r)
+	return err == nil && sender.IsClient
 }
 
 // servePage serves index.html, unless the requester is denied access. If no lock server is running,
