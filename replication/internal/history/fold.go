@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -27,11 +28,12 @@ type likeness struct {
 	key     string
 	kind    Kind
 	outcome wire.Outcome
+	limit   lockcore.Limit
 	length  int
 }
 
 func sortOf(r *Record) likeness {
-	sort := likeness{kind: r.Kind, outcome: r.Outcome}
+	sort := likeness{kind: r.Kind, outcome: r.Outcome, limit: r.Limit}
 	if r.Kind <= Cancelled { // A wait of an hour must not hide among waits of seconds.
 		sort.length = roughly(r.For)
 	}

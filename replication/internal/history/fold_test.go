@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/replication"
 )
@@ -34,6 +35,20 @@ func TestRoutineRunsOfManyKeysDoNotHideAFailure(t *testing.T) {
 
 		if page := s.Node.History(replication.HistoryQuery{Routine: new(false), Limit: 9}); len(page.Records) != 1 || page.Records[0].Outcome != 1 {
 			s.t.Errorf("without the routine: got %+v, want only the failure", page)
+		}
+	})
+}
+
+func TestExclusiveAndSharedWaitsDoNotFoldTogether(t *testing.T) {
+	onStage(t, func(s stage) {
+		s.client("ann").Send("A 600 0 k").Take()
+		for i, lease := range []string{"60", "60/*", "60/*"} {
+			s.client(fmt.Sprint("waiter", i)).Send("A " + lease + " 10 k").Take()
+		}
+		pass(11 * time.Second)
+
+		if page := s.Node.History(replication.HistoryQuery{Fold: true, Limit: 9}); len(page.Records) != 2 {
+			s.t.Errorf("got %d rows, want one for the exclusive wait and one for both shared ones", len(page.Records))
 		}
 	})
 }
