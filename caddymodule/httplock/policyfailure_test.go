@@ -1,9 +1,12 @@
 package httplock
 
 import (
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -102,6 +105,100 @@ func crashOrHang(t *testing.T, listener net.Listener, sent *atomic.Int32) http.H
 			sent.Add(1)
 			<-t.Context().Done()
 		}
+	}
+}
+
+// warmUp leaves n idle connections to the back end, whose handler passes "/" on to the lab.
+func (l *lab) warmUp(n int) {
+	var finishes []func()
+	for range n {
+		_, finish := l.hold("/")
+		finishes = append(finishes, finish)
+	}
+	for _, finish := range finishes {
+		finish()
+	}
+}
+
+// letConnectionsIdle returns when connections have idled long enough for a keep-alive timeout. It takes the
+// time from a request that waits in vain.
+func (l *lab) letConnectionsIdle() {
+	l.get("/idle").want(429)
+}
+
+// loadIdlingSite loads a pool with four slots at one back end, and the route of letConnectionsIdle.
+func (l *lab) loadIdlingSite(backend string, proxyOptions ...string) {
+	l.t.Helper()
+	l.load(`handle /idle {;lock idle {;wait 600ms;};};handle /busy {;lock idle;reverse_proxy ` + l.backend + `;}
+		handle {;lock gpu {;per_upstream;limit 4;};reverse_proxy ` + backend + ` {;lb_policy lock;` + strings.Join(proxyOptions, ";") + `;};}`)
+	l.hold("/busy") // until the test ends
+}
+
+func TestGetThatCrashesAWorkerIsDeliveredOnce(t *testing.T) {
+	for _, connections := range []string{"just used", "idle"} {
+		t.Run(connections, func(t *testing.T) {
+			l := newLab(t, "")
+			var sent atomic.Int32
+			l.loadIdlingSite(l.backendsWith(1, func(w http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/crash" {
+					sent.Add(1)
+					panic(http.ErrAbortHandler)
+				}
+				l.serveBackend(w, r)
+			})[0])
+			l.warmUp(4)
+			if connections == "idle" {
+				l.letConnectionsIdle()
+			}
+
+			l.get("/crash").want(502)
+			if got := sent.Load(); got != 1 {
+				t.Errorf("the back end got the request %d times, want once", got)
+			}
+		})
+	}
+}
+
+func TestGetSucceedsWhileTheBackEndClosesItsIdleConnections(t *testing.T) {
+	l := newLab(t, "")
+	var closing sync.Map // by the address of the proxy's end
+	l.loadIdlingSite(l.backendsWith(1, func(w http.ResponseWriter, r *http.Request) {
+		if _, used := closing.LoadOrStore(r.RemoteAddr, nil); used {
+			panic(http.ErrAbortHandler) // To the proxy, this is a close that has crossed its request.
+		}
+		l.serveBackend(w, r)
+	})[0])
+	l.warmUp(4)
+	l.letConnectionsIdle()
+
+	_, finish := l.hold("/")
+	finish()
+}
+
+func TestIdleHTTP2ConnectionToABackEndIsUsedAgain(t *testing.T) {
+	for scheme, options := range map[string]string{"h2c": "", "https": "transport http {;tls_insecure_skip_verify;}"} {
+		t.Run(scheme, func(t *testing.T) {
+			l := newLab(t, "")
+			server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				_, _ = io.WriteString(w, r.Proto+" from "+r.RemoteAddr)
+			}))
+			if scheme == "https" {
+				server.EnableHTTP2 = true
+				server.StartTLS()
+			} else {
+				server.Config.Protocols = new(http.Protocols)
+				server.Config.Protocols.SetUnencryptedHTTP2(true)
+				server.Start()
+			}
+			t.Cleanup(server.Close)
+			l.loadIdlingSite(scheme+"://"+server.Listener.Addr().String(), options)
+
+			first := l.get("/").want(200).body
+			l.letConnectionsIdle()
+			if second := l.get("/").want(200).body; second != first || !strings.HasPrefix(first, "HTTP/2") {
+				t.Errorf("got %q and then %q, want one HTTP/2 connection", first, second)
+			}
+		})
 	}
 }
 

@@ -1,15 +1,17 @@
 package requestlock
 
 import (
+	"crypto/tls"
 	"errors"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"sync"
 	"time"
 )
 
-// staleTime is how soon a reused connection fails if the back end had closed it before the request.
-const staleTime = 100 * time.Millisecond
+// maxIdle is below the keep-alive timeouts of back ends, which begin at one second.
+const maxIdle = 500 * time.Millisecond
 
 var errNoAnswer = errors.New("the back end got the request and did not answer; it is not sent again")
 
@@ -18,9 +20,14 @@ type attempt struct {
 	mu sync.Mutex
 	// once reports whether the request must not be sent twice. It ends with the first byte of an answer.
 	once bool
-	// dialled is set when the transport looks for a connection. connected is when it last got one.
-	dialled   bool
-	connected time.Time
+	// hasBody reports whether the request has a body, so the transport cannot move it to another connection.
+	hasBody bool
+	// h2c reports whether the transport speaks HTTP/2 without TLS.
+	h2c bool
+	// dialled is set when the transport looks for a connection, and connected when it has one for the request.
+	dialled, connected bool
+	// http1 reports whether that connection speaks HTTP/1.
+	http1 bool
 }
 
 func (a *attempt) change(f func()) {
@@ -29,23 +36,29 @@ func (a *attempt) change(f func()) {
 	f()
 }
 
-func (a *attempt) begin(once bool) {
-	a.change(func() { a.once, a.dialled, a.connected = once, false, time.Time{} })
+func (a *attempt) begin(p *Proxy, r *http.Request) {
+	a.change(func() {
+		a.once, a.hasBody, a.h2c = p.defaultRetries, r.Body != nil && r.Body != http.NoBody, p.speaksH2C()
+		a.dialled, a.connected, a.http1 = false, false, false
+	})
 }
 
 func (a *attempt) hasConnected() (connected bool) {
-	a.change(func() { connected = !a.connected.IsZero() })
+	a.change(func() { connected = a.connected })
 	return connected
 }
 
 // mustNotRepeat reports whether a back end may have the request, which is to be sent only once.
 func (a *attempt) mustNotRepeat() (sent bool) {
-	a.change(func() { sent = a.once && !a.connected.IsZero() })
+	a.change(func() { sent = a.once && a.connected })
 	return sent
 }
 
 // trace follows the attempts of a visit. It also stops Go's transport, which by itself sends a GET again
-// whenever a reused connection fails, even by read_timeout while the back end still works.
+// whenever a reused HTTP/1 connection fails. With HTTP/2 it repeats only what the back end has declined.
+//
+// The transport does that because the back end's keep-alive timeout may just have closed the connection, which
+// looks the same as a crash. So a request that it could repeat avoids the connections that have idled that long.
 func (v *visit) trace() *httptrace.ClientTrace {
 	a := &v.attempt
 	return &httptrace.ClientTrace{
@@ -53,19 +66,31 @@ func (v *visit) trace() *httptrace.ClientTrace {
 			v.cancelIfCallerLeft() // A retry would begin new work.
 			a.change(func() {
 				a.dialled = true
-				if a.once && !a.connected.IsZero() && time.Since(a.connected) > staleTime {
+				if a.once && a.http1 {
 					v.response.abort(errNoAnswer)
 				}
 			})
 		},
 		GotConn: func(info httptrace.GotConnInfo) {
-			a.change(func() { a.connected = time.Now() })
-			if info.WasIdle && v.response.isAbortedBy(errNoAnswer) {
-				_ = info.Conn.Close() // The transport would write to it before it notices the abort.
-			}
+			a.change(func() {
+				http1 := !a.h2c && !hasNegotiatedHTTP2(info.Conn)
+				switch {
+				case http1 && v.response.isAbortedBy(errNoAnswer):
+					_ = info.Conn.Close() // The transport would write to it before it notices the abort.
+				case http1 && a.once && !a.hasBody && info.IdleTime > maxIdle:
+					_ = info.Conn.Close() // The transport takes another, because it can write nothing.
+				default:
+					a.connected, a.http1 = true, http1
+				}
+			})
 		},
 		GotFirstResponseByte: func() { a.change(func() { a.once = false }) },
 	}
+}
+
+func hasNegotiatedHTTP2(conn net.Conn) bool {
+	secure, ok := conn.(interface{ ConnectionState() tls.ConnectionState })
+	return ok && secure.ConnectionState().NegotiatedProtocol == "h2"
 }
 
 // neverSent is the default of lb_retry_match. Caddy retries a failed dial anyway, so this adds failed handshakes.
@@ -75,7 +100,7 @@ type neverSent struct{}
 func (neverSent) MatchWithError(r *http.Request) (matches bool, _ error) {
 	if v := visitOf(r); v != nil {
 		a := &v.attempt
-		a.change(func() { matches = a.dialled && a.connected.IsZero() })
+		a.change(func() { matches = a.dialled && !a.connected })
 	}
 	return matches, nil
 }

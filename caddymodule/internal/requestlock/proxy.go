@@ -96,6 +96,11 @@ func (p *Proxy) setPassiveChecks() {
 	}
 }
 
+func (p *Proxy) speaksH2C() bool {
+	transport, ok := p.handler.Transport.(*reverseproxy.HTTPTransport)
+	return ok && slices.Contains(transport.Versions, "h2c")
+}
+
 func (p *Proxy) activeChecks() *reverseproxy.ActiveHealthChecks {
 	return cmp.Or(p.handler.HealthChecks.Active, new(reverseproxy.ActiveHealthChecks))
 }

@@ -121,7 +121,7 @@ func (p *Proxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.R
 		return noUpstream()
 	}
 
-	v.attempt.begin(p.defaultRetries)
+	v.attempt.begin(p, r)
 	setFencing(&u.first, h.lock)
 	setFencing(r, h.lock)
 	return u.byKey[h.upstream]
