@@ -12,7 +12,9 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
@@ -65,6 +67,94 @@ func TestReloadKeepsTheOrderAmongTheWaitersOfSeveralProxies(t *testing.T) {
 			l.awaitWaiters(0)
 		})
 	}
+}
+
+// queueForPool sends n requests for /0, /1 and so on, which wait in that order.
+func (l *lab) queueForPool(n int) (calls []*call) {
+	l.t.Helper()
+	for i := range n {
+		calls = append(calls, l.post(fmt.Sprint("/", i), "prompt"))
+		l.awaitWaiters(i + 1)
+	}
+	return calls
+}
+
+func TestWaitersKeepTheirOrderAtABackEndThatAReloadAdds(t *testing.T) {
+	for _, change := range []string{"add", "replace"} {
+		t.Run(change, func(t *testing.T) {
+			l := newLab(t, "")
+			l.loadPool("", "", l.backend)
+			_, finish := l.hold("/")
+			calls := l.queueForPool(5)
+
+			// Another client has the new back end, until a login has let the waiters start over in reverse order.
+			added := l.addBackend()
+			upstreams := map[string]string{"add": l.backend + " " + added, "replace": added}[change]
+			l.load(fmt.Sprintf(`lock /repair gpu/%s;handle /repair {;reverse_proxy %s;}
+				handle {;forward_auth %[2]s {;uri /login;};lock gpu {;per_upstream;};reverse_proxy %s {;lb_policy lock;};}`,
+				added, l.backend, upstreams))
+			logins := make(map[string]*arrival)
+			for range calls {
+				login := l.next("/login")
+				logins[login.Header.Get("X-Forwarded-Uri")] = login
+			}
+			_, endRepair := l.hold("/repair")
+			pool := wire.PoolName(wire.MembersOf(strings.Fields("gpu/"+strings.ReplaceAll(upstreams, " ", " gpu/")), 0))
+			for i := range calls {
+				logins[fmt.Sprint("/", len(calls)-1-i)].finish()
+				l.awaitKey(pool, 0, i+1)
+			}
+
+			endRepair()
+			for i := range calls {
+				l.wantUnderLock(l.next(fmt.Sprint("/", i)), added).finish()
+			}
+			wantAll(calls, 200)
+			finish()
+			l.awaitWaiters(0)
+		})
+	}
+}
+
+func TestWaiterWhoseBackEndHasDiedKeepsItsTurn(t *testing.T) {
+	l := newLab(t, "")
+	calls, finish := l.queueBehindADeadBackEnd("", 4)
+	finish()
+	for i := range calls {
+		l.wantUnderLock(l.next(fmt.Sprint("/", i)), l.backend).finish()
+	}
+	wantAll(calls, 200)
+}
+
+func TestRequestThatHasTradedItsPlaceIsCancelledWithItsOwnLock(t *testing.T) {
+	l := newLab(t, "")
+	calls, finish := l.queueBehindADeadBackEnd("lease 2s", 2)
+	finish()
+	for i, c := range calls {
+		l.next(fmt.Sprint("/", i))
+		lock, _, _ := l.node().Lock("gpu/" + l.backend)
+		_, err := l.node().ForceRelease("gpu/"+l.backend, lock.Token)
+		l.must(err)
+		c.want(503)
+	}
+}
+
+// queueBehindADeadBackEnd makes n requests wait for two busy back ends. One of those turns out to be dead at
+// the turn of the first request. finish frees the other.
+func (l *lab) queueBehindADeadBackEnd(lockOptions string, n int) (calls []*call, finish func()) {
+	l.t.Helper()
+	dead := ports.Free(l.t)
+	l.load(fmt.Sprintf(`lock /repair gpu/%s;handle /repair {;reverse_proxy %s;}
+		handle {;lock gpu {;per_upstream;%s;};reverse_proxy %[2]s %[1]s {;lb_policy lock;};}`, dead, l.backend, lockOptions))
+	_, endRepair := l.hold("/repair")
+	_, finish = l.hold("/")
+	calls = l.queueForPool(n)
+
+	endRepair()
+	poll.Until(l.t, "the first request has failed to connect, and waits again", func() bool {
+		return l.node().Stats().Granted >= 3 && l.node().Stats().Waiting == n && len(requestlock.Running()) == 1
+	})
+	return calls, finish
 }
 
 func TestLostLockCancelsARequestThatHasWaitedThroughAReload(t *testing.T) {

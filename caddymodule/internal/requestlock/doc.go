@@ -7,6 +7,7 @@
 //   - A visit is one request on its way through all the limiters that it matches.
 //   - A hold is the visit's claim on the key of one limiter, or on one of its upstreams.
 //   - A [Proxy] is a reverse_proxy with lb_policy lock. A ticket is a place in the queue for its upstreams.
+//   - A claim lets a request that has queued again trade tickets with later requests, to keep its turn.
 //   - An arrival is a request as its caller sent it. If a reload outdates the visit while it waits,
 //     the arrival starts over in the current configuration.
 //

@@ -48,6 +48,9 @@ type hold struct {
 	interrupt context.CancelCauseFunc
 	// proxy is the reverse_proxy that has asked for an upstream, or nil.
 	proxy *Proxy
+
+	// claim is nil unless the request has had one. A reload sets it too, so every access needs usage.mu.
+	claim *claim
 }
 
 // newHold adds a hold to the visit, which calls exit in the end.

@@ -51,12 +51,16 @@ func (u *usage) retire(retired *Limiter) {
 }
 
 // requeueWaiters makes the waiters start over whose limit is not among the current ones. So do those for
-// upstreams, because they no longer learn which upstreams exist and are healthy. Their tickets keep their places.
+// upstreams, because they no longer learn which upstreams exist and are healthy. Their tickets keep their places,
+// and their claims keep their order in the queue of a new pool.
 func (u *usage) requeueWaiters(limits []int) {
 	var interrupts []context.CancelCauseFunc
 	for h := range u.allHolds {
 		if l := h.limiter; h.interrupt != nil && l.isOutdated() && (l.PerUpstream || !slices.Contains(limits, l.Limit)) {
 			interrupts = append(interrupts, h.interrupt)
+			if l.PerUpstream {
+				h.addClaim()
+			}
 		}
 	}
 

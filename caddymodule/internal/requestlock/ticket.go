@@ -28,8 +28,11 @@ type ticket struct {
 	// questions takes a channel for the current limits. The request closes that to be asked again.
 	questions chan chan map[string]int
 	results   chan *acquisition
-	// pending is used only by the request's goroutine.
+
+	// Only the request's goroutine uses these fields.
 	pending []*acquisition
+	// traded reports whether the acquires come from another request, and so time out at its deadline.
+	traded bool
 }
 
 // acquisition is one acquire of a ticket. lock and err are set when it is sent to results.
@@ -75,6 +78,7 @@ func (t *ticket) leave() {
 	t.cancel()
 	t.ctx = nil
 	t.pending = nil
+	t.traded = false
 	t.results = make(chan *acquisition) // A cancelled acquire may still try the old one.
 }
 
@@ -108,10 +112,17 @@ func (t *ticket) covers(keys []string) bool {
 
 func (t *ticket) noteLoss(token uint64, err error) { t.holder.Load().noteLoss(token, err) }
 
-// takeTicket moves the ticket of a hold from before a reload to h, with the lock that it may just have won.
+func (h *hold) setTicket(t *ticket) {
+	h.ticket = t
+	t.holder.Store(h)
+}
+
+// takeTicket moves the ticket of a hold from before a reload to h, with its claim and the lock that it may just
+// have won.
 func (h *hold) takeTicket(old *hold) {
-	h.ticket, old.ticket = old.ticket, nil
-	h.ticket.holder.Store(h)
+	h.setTicket(old.ticket)
+	old.ticket = nil
+	h.change(func() { h.claim, old.claim = old.claim, nil })
 	if lock := old.lock; lock != nil {
 		old.change(func() { old.lock = nil })
 		h.ticket.start(old.client, old.upstreams.keys, func(context.Context) (*client.Lock, error) { return lock, nil })
@@ -122,13 +133,14 @@ func (h *hold) takeTicket(old *hold) {
 func (h *hold) leaveQueue() {
 	if h != nil && h.ticket != nil {
 		h.ticket.leave()
+		h.change(func() { h.usage.endClaim(h.claim) })
 	}
 }
 
 // queueForUpstream waits for a free upstream. The request keeps its place only if it is interrupted.
 func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*client.Lock, error) {
-	t := h.ticket
 	for {
+		t := h.ticket
 		if len(t.pending) == 0 {
 			if err := h.awaitUsableUpstream(ctx, deadline); err != nil {
 				return nil, err
@@ -138,9 +150,28 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 			h.joinQueue(deadline)
 		}
 
+		var timeout <-chan time.Time
+		if t.traded {
+			timeout = time.After(time.Until(deadline))
+		}
+
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
+
+		case <-timeout:
+			h.leaveQueue()
+			return nil, h.heldError()
+
+		case offer := <-h.trades():
+			if h.limiter.isOutdated() {
+				close(offer.answer)
+				return nil, errReloaded
+			}
+			if h.accept(offer) {
+				h.leaveQueue()
+				return offer.lock, nil
+			}
 
 		case answer := <-t.questions:
 			if h.limiter.isOutdated() {
@@ -152,14 +183,19 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 
 		case a := <-t.results:
 			t.pending = slices.DeleteFunc(t.pending, func(other *acquisition) bool { return other == a })
-			switch {
-			case a.lock != nil && !slices.Contains(h.usableUpstreams(), a.lock.Key()):
+			if a.lock != nil && !slices.Contains(h.usableUpstreams(), a.lock.Key()) {
 				h.client.release(a.lock) // The upstream has gone since the question.
 				h.hadPlace = true
-			case !errors.Is(a.err, errNoUpstream):
-				t.leave()
-				return a.lock, a.err
+				continue
 			}
+			if errors.Is(a.err, errNoUpstream) || (t.traded && errors.Is(a.err, client.ErrHeld)) {
+				continue
+			}
+			if a.lock != nil && h.passOn(ctx, a.lock) {
+				continue
+			}
+			h.leaveQueue()
+			return a.lock, a.err
 		}
 	}
 }
@@ -184,6 +220,7 @@ func (h *hold) awaitUsableUpstream(ctx context.Context, deadline time.Time) erro
 		return nil
 	}
 
+	h.leaveQueue() // Nobody must wait for its answer to a trade.
 	outside := &h.line.outside
 	var turn chan struct{}
 	h.change(func() { turn = outside.add(h) })

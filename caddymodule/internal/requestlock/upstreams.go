@@ -99,6 +99,9 @@ func (p *Proxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.R
 	}
 	if h.running { // This is a retry, which may wait as long as the first attempt.
 		v.noteFailure(h)
+		if !v.attempt.hasConnected() {
+			h.change(h.addClaim) // It is still this request's turn.
+		}
 		h.release()
 		h.hadPlace = true
 		h.mayWaitFor = h.waited + h.limiter.Wait
@@ -114,7 +117,9 @@ func (p *Proxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.R
 		err = v.takeUpstream(h, pool, r)
 	}
 	u.err = v.decide(h, r, err)
-	if !errors.Is(u.err, errReloaded) {
+	if errors.Is(u.err, errReloaded) {
+		h.change(h.addClaim) // It may have noticed the reload before requeueWaiters ran.
+	} else {
 		h.leaveQueue()
 	}
 	if u.err != nil {
@@ -154,7 +159,7 @@ func (v *visit) takeUpstream(h *hold, pool reverseproxy.UpstreamPool, r *http.Re
 	switch {
 	case len(pool) == 0:
 		return errNoUpstream
-	case len(h.ticket.pending) > 0:
+	case len(h.ticket.pending) > 0, h.mayWait() && h.earlierClaim() != nil:
 		return v.wait(h, r)
 	}
 	return v.take(h, r)

@@ -30,6 +30,8 @@ type usage struct {
 	// holds is in order of arrival.
 	holds list.List
 	lines map[string]*line
+	// claims is in order of arrival too. It is empty unless requests have had to queue again.
+	claims []*claim
 	// buffered is the size of all body buffers, and bufferedBy the same for each caller.
 	buffered   int64
 	bufferedBy map[string]int64
