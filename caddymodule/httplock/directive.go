@@ -160,9 +160,9 @@ func (d *Directive) Provision(ctx caddy.Context) error {
 	if !settings.Place.MatchBeforeRewrites() {
 		warn("a rewrite runs first, so the matcher sees only the rewritten request; " +
 			"to limit the request as it was sent, write lock above the rewrite inside a route block")
-	} else if settings.Key.UsesPath() && settings.Place.SeesReplacedPath() {
+	} else if settings.Key.UsesPath() && settings.Place.SeesRewrittenPath(d.Key) {
 		warn("a rewrite runs first, so the key is made of the rewritten path; " +
-			"give lock a path matcher, or write it above the rewrite inside a route block")
+			"give lock a path matcher that accepts only the path you mean, or write it above the rewrite inside a route block")
 	}
 	return nil
 }

@@ -128,13 +128,34 @@ func TestKeyHasThePathThatItsMatcherAccepted(t *testing.T) {
 		"handle_path /orders/* {;lock order/{path.0} {;wait try;};}":           "/7/pay",
 		"lock /7/* order/{path.0} {;wait try;};uri strip_prefix /orders":       "/7/pay",
 		"lock /orders/* order/{query.id} {;wait try;};rewrite * /?id={path.1}": "/",
+		"lock /orders/* order/{query.o} {;wait try;};rewrite * /?p={path}":     "/",
+		"handle /orders/* {;uri strip_prefix /orders;" + lock + "}":            "/7/pay",
 	} {
 		t.Log(directives)
 		l.load(directives)
-		first := l.get("/orders/7/pay")
+		first := l.get("/orders/7/pay?o=7")
 		a := l.next(rewritten)
 		l.awaitKey("order/7", 1, 0)
-		l.get("/orders/7/cancel").want(429)
+		l.get("/orders/7/cancel?o=7").want(429)
+		a.finish()
+		first.want(200)
+	}
+}
+
+func TestEverySpellingOfAPathHasOneKey(t *testing.T) {
+	const lock = "lock /orders/* order/{path.1} {;wait try;};"
+	l := newLab(t, "")
+	for _, directives := range []string{lock, lock + "uri strip_prefix /orders", "lock order/{path.1} {;wait try;}"} {
+		t.Log(directives)
+		l.load(directives + ";respond /*/pay 204;respond /orders/*/pay 204")
+		first := l.get("/orders//7/hold")
+		a := l.nextAny()
+		if !strings.Contains(directives, "uri") && a.URL.Path != "/orders//7/hold" {
+			t.Errorf("the back end got %s, want the path as it was sent", a.URL.Path)
+		}
+		for _, path := range []string{"/orders/7/pay", "//orders/7/pay", "/orders//7/pay", "/orders/./7/pay", "/orders/8/../7/pay", "/x/../orders/7/pay"} {
+			l.get(path).want(429)
+		}
 		a.finish()
 		first.want(200)
 	}
@@ -165,6 +186,22 @@ func TestLoadingWarnsOfHiddenRequestsAndExposedSecrets(t *testing.T) {
 		"lock k/{path.1};rewrite * /index.php":      "made of the rewritten path",
 		"lock /a/* k/{path.1};rewrite * /index.php": "",
 		"handle_path /a/* {;lock k/{path.0};}":      "",
+
+		"handle /a/* {;uri strip_prefix /a;lock k/{path.1};}":         "made of the rewritten path",
+		"uri strip_prefix /a;handle {;lock k/{path.1};}":              "made of the rewritten path",
+		"uri /a/* strip_prefix /a;lock k/{path.1}":                    "made of the rewritten path",
+		"uri /a/* strip_prefix /a;lock /a/* k/{path.1}":               "made of the rewritten path",
+		"uri replace /a /b/c;lock k/{path.1}":                         "made of the rewritten path",
+		"lock /a/* k/{path.1};rewrite * /a/index.php":                 "made of the rewritten path",
+		"lock /a/* k/{path.1};uri replace /a /a/v2":                   "made of the rewritten path",
+		"handle /a/* {;uri strip_prefix /a;lock /a/* k/{path.1};}":    "",
+		"handle /a/* {;uri strip_prefix /a;lock k;}":                  "",
+		"handle_path /a/* {;lock /1/* j;handle {;lock k/{path.0};};}": "",
+		"route {;lock k/{path.1};uri strip_prefix /a;}":               "",
+		"route {;lock /a/* k/{path.1};rewrite * /a/index.php;}":       "",
+		"lock /a/* k/{path.1};rewrite /old/* /a/{path.1}":             "",
+		"lock /a/* k/{path.1};rewrite * {path}/":                      "",
+		"uri query -a;lock k/{path.1}":                                "",
 
 		"route {;reverse_proxy BACKEND;lock k;}":                 "above the reverse_proxy",
 		"route {;reverse_proxy BACKEND;lock /v1/* k;}":           "above the reverse_proxy",

@@ -94,15 +94,29 @@ func (l *Limiter) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyht
 	return serveVisit(l, w, r, next)
 }
 
-// keyOf returns the key of a request, from the path that the directive's matcher has accepted. Placeholders
-// read the path from u, so it has that value meanwhile.
+// keyOf returns the key of a request, from the path as the directive's matcher has seen it: cleaned, and perhaps
+// from before a rewrite. Placeholders read the path from u, so it has that value meanwhile.
 func (l *Limiter) keyOf(r *http.Request, u *url.URL, shorten bool) (string, error) {
-	if matched := l.Place.MatchedURL(r); matched != nil {
-		rewritten := *u
-		defer func() { u.Path, u.RawPath = rewritten.Path, rewritten.RawPath }()
+	if !l.Key.Varies() {
+		return l.Key.Key(r, replacerOf(r), shorten)
+	}
+
+	rewritten := *u
+	defer func() { u.Path, u.RawPath, u.RawQuery = rewritten.Path, rewritten.RawPath, rewritten.RawQuery }()
+	matched := l.Place.MatchedURL(r)
+	if matched != nil {
 		u.Path, u.RawPath = matched.Path, matched.RawPath
 	}
-	return l.Key.Key(r, replacerOf(r), shorten)
+	if u.Path != "" {
+		u.Path = caddyhttp.CleanPath(u.Path, true)
+	}
+
+	key, err := l.Key.Key(r, replacerOf(r), shorten)
+	if err != nil && matched != nil { // The rewrite may have replaced the query too.
+		u.RawQuery = matched.RawQuery
+		return l.Key.Key(r, replacerOf(r), shorten)
+	}
+	return key, err
 }
 
 // isOutdated reports whether Caddy has shut down the handlers around the limiter.

@@ -50,7 +50,7 @@ func (p *Place) enter(block caddyhttp.RouteList) {
 		p.rewriters = append(p.rewriters, &p.from[0])
 	}
 
-	if p.proxiesBefore(handlerConfig.isSubroute) {
+	if p.proxiesBefore(isSubroute) {
 		p.proxied = true
 	}
 
@@ -65,7 +65,7 @@ func (p *Place) enter(block caddyhttp.RouteList) {
 	p.proxied = p.proxied || slices.ContainsFunc(block[:own], alwaysProxies)
 	for i, route := range block[:own] {
 		excludesOwn := route.Terminal || route.Group != "" && route.Group == block[own].Group
-		if !excludesOwn && rewrites(route) {
+		if !excludesOwn && len(rewritesOf(&route)) > 0 {
 			p.rewriters = append(p.rewriters, &block[i])
 		}
 	}
@@ -75,8 +75,6 @@ func (p *Place) enter(block caddyhttp.RouteList) {
 type handlerConfig struct {
 	Handler        string            `json:"handler"`
 	Key            string            `json:"key"`
-	Method         string            `json:"method"`
-	URI            string            `json:"uri"`
 	HandleResponse []json.RawMessage `json:"handle_response"`
 }
 
@@ -85,7 +83,7 @@ func configOf(raw json.RawMessage) (config handlerConfig) {
 	return config
 }
 
-func (c handlerConfig) isSubroute() bool { return c.Handler == "subroute" }
+func isSubroute(raw json.RawMessage) bool { return configOf(raw).Handler == "subroute" }
 
 // Following yields the later handlers of the block that r will reach, provided that none of them
 // changes or answers it.

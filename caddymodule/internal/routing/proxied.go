@@ -1,9 +1,9 @@
 package routing
 
 import (
+	"encoding/json"
 	"slices"
 
-	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 )
@@ -12,22 +12,21 @@ import (
 // with handle_response, such as forward_auth, may pass requests on. The handler's key tells it from the
 // others in its route. Call it only in Provision.
 func (p *Place) FollowsProxy(key string) bool {
-	isOwn := func(c handlerConfig) bool { return c.Handler == caddy.GetModuleName(p.handler) && c.Key == key }
-	return p.proxied || p.proxiesBefore(isOwn)
+	return p.proxied || p.proxiesBefore(p.isOwn(key))
 }
 
 // proxiesBefore reports whether a reverse_proxy ends the current route before the first wanted handler.
-func (p *Place) proxiesBefore(wanted func(handlerConfig) bool) bool {
+func (p *Place) proxiesBefore(wanted func(json.RawMessage) bool) bool {
 	if len(p.from) == 0 {
 		return false
 	}
 
 	proxied := false
 	for _, raw := range p.from[0].HandlersRaw {
-		config := configOf(raw)
-		if wanted(config) {
+		if wanted(raw) {
 			return proxied
 		}
+		config := configOf(raw)
 		if config.Handler == "reverse_proxy" && len(config.HandleResponse) == 0 {
 			proxied = true
 		}

@@ -1,10 +1,13 @@
 package routing
 
 import (
+	"context"
 	"encoding/json"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -68,10 +71,79 @@ func (p *Place) MatchedURL(r *http.Request) *url.URL {
 	return nil
 }
 
-// SeesReplacedPath reports whether a rewrite may replace the whole path before the handler, which has no
-// matcher for the earlier one. Call it after MatchBeforeRewrites.
-func (p *Place) SeesReplacedPath() bool {
-	return slices.ContainsFunc(p.rewriters, replacesPath) && !has[*earlierPaths](slices.Concat(p.from[0].MatcherSets...))
+// SeesRewrittenPath reports whether the handler may see a rewritten path where its author means the one that was
+// sent. The handler's key tells it from the others in its route. Call it after MatchBeforeRewrites.
+func (p *Place) SeesRewrittenPath(key string) bool {
+	if len(p.from) == 0 {
+		return false
+	}
+
+	// A Caddyfile joins neighbours with equal matchers into one route, which matches before any of them runs.
+	own := &p.from[0]
+	before := own.HandlersRaw[:max(0, slices.IndexFunc(own.HandlersRaw, p.isOwn(key)))]
+	if slices.ContainsFunc(rewritesOf(&caddyhttp.Route{HandlersRaw: before}), changesPath) {
+		return true
+	}
+
+	matchers := slices.Concat(own.MatcherSets...)
+	hasPathMatcher := has[*caddyhttp.MatchPath](matchers) || has[*caddyhttp.MatchPathRE](matchers)
+	return slices.ContainsFunc(p.rewriters, func(route *caddyhttp.Route) bool {
+		if hasPathMatcher {
+			return acceptsBothPaths(matchers, route)
+		}
+		return !isHandlePath(route) && slices.ContainsFunc(rewritesOf(route), changesPath)
+	})
+}
+
+// isHandlePath reports whether a route looks like the one with which handle_path strips its prefix.
+func isHandlePath(route *caddyhttp.Route) bool {
+	if len(route.Handlers) != 1 || has[*caddyhttp.MatchPath](slices.Concat(route.MatcherSets...)) {
+		return false
+	}
+	handler, ok := route.Handlers[0].(*rewrite.Rewrite)
+	return ok && handler.StripPathPrefix != ""
+}
+
+// acceptsBothPaths reports whether a path matcher accepts a path both before and after the rewrites of a route.
+// It tries each pattern of the matcher as a path. A rewrite that only appends to it does not count.
+func acceptsBothPaths(matchers caddyhttp.MatcherSet, route *caddyhttp.Route) bool {
+	for _, own := range pathMatchers(matchers) {
+		for _, pattern := range *own {
+			repl := caddy.NewReplacer()
+			ctx := context.WithValue(context.Background(), http.LocalAddrContextKey, new(net.TCPAddr))
+			r := caddyhttp.PrepareRequest((&http.Request{URL: &url.URL{Path: pattern}}).WithContext(ctx), repl, nil, new(caddyhttp.Server))
+			accepts := func(m *caddyhttp.MatchPath) bool {
+				matches, _ := m.MatchWithError(r) // A path matcher never fails.
+				return matches
+			}
+
+			conditions := pathMatchers(slices.Concat(route.MatcherSets...))
+			if len(conditions) > 0 && !slices.ContainsFunc(conditions, accepts) {
+				continue
+			}
+			for _, handler := range rewritesOf(route) {
+				handler.Rewrite(r, repl)
+			}
+			if accepts(own) && !strings.HasPrefix(r.URL.Path, pattern) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func pathMatchers(set caddyhttp.MatcherSet) (found []*caddyhttp.MatchPath) {
+	for _, matcher := range set {
+		if path, ok := matcher.(*caddyhttp.MatchPath); ok {
+			found = append(found, path)
+		}
+	}
+	return found
+}
+
+// isOwn returns a function that reports whether JSON configures the handler, which has this key.
+func (p *Place) isOwn(key string) func(json.RawMessage) bool {
+	return func(raw json.RawMessage) bool { return !p.isOther(raw) && configOf(raw).Key == key }
 }
 
 // isOther reports whether raw configures another module than the handler's.
@@ -81,39 +153,36 @@ func (p *Place) isOther(raw json.RawMessage) bool {
 
 func isRewrite(raw json.RawMessage) bool { return configOf(raw).Handler == "rewrite" }
 
-func rewrites(route caddyhttp.Route) bool {
-	return slices.ContainsFunc(route.Handlers, func(handler caddyhttp.MiddlewareHandler) bool {
-		_, direct := handler.(*rewrite.Rewrite)
-		sub, nested := handler.(*caddyhttp.Subroute)
-		return direct || nested && slices.ContainsFunc(sub.Routes, rewrites)
-	})
-}
-
 func changesMethod(route *caddyhttp.Route) bool {
-	return hasRewrite(route, func(c handlerConfig) bool { return c.Method != "" })
+	return slices.ContainsFunc(rewritesOf(route), func(handler *rewrite.Rewrite) bool { return handler.Method != "" })
 }
 
-func replacesPath(route *caddyhttp.Route) bool {
-	return hasRewrite(route, func(c handlerConfig) bool { return c.URI != "" && c.URI[0] != '?' })
+// changesPath reports whether a rewrite may change more of a path than its end.
+func changesPath(handler *rewrite.Rewrite) bool {
+	replaces := handler.URI != "" && handler.URI[0] != '?'
+	return replaces || handler.StripPathPrefix != "" || len(handler.URISubstring) > 0 || len(handler.PathRegexp) > 0
 }
 
-// hasRewrite reports whether a route has a wanted rewrite. An enclosing route has only its JSON yet.
-func hasRewrite(route *caddyhttp.Route, wanted func(handlerConfig) bool) bool {
+// rewritesOf returns the rewrites in a route. An enclosing route has only its JSON yet.
+func rewritesOf(route *caddyhttp.Route) (found []*rewrite.Rewrite) {
 	for _, raw := range route.HandlersRaw {
-		if isRewrite(raw) && wanted(configOf(raw)) {
-			return true
+		handler := new(rewrite.Rewrite)
+		if isRewrite(raw) && json.Unmarshal(raw, handler) == nil {
+			found = append(found, handler)
 		}
 	}
 
-	return slices.ContainsFunc(route.Handlers, func(handler caddyhttp.MiddlewareHandler) bool {
+	for _, handler := range route.Handlers {
 		switch handler := handler.(type) {
 		case *rewrite.Rewrite:
-			return wanted(handlerConfig{Method: handler.Method, URI: handler.URI})
+			found = append(found, handler)
 		case *caddyhttp.Subroute:
-			return slices.ContainsFunc(handler.Routes, func(inner caddyhttp.Route) bool { return hasRewrite(&inner, wanted) })
+			for i := range handler.Routes {
+				found = append(found, rewritesOf(&handler.Routes[i])...)
+			}
 		}
-		return false
-	})
+	}
+	return found
 }
 
 // uses is like has, but also looks inside the matcher "not".
