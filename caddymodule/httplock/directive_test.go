@@ -114,9 +114,9 @@ func TestExampleSharesLimitThroughServers(t *testing.T) {
 	t.Setenv("LOCK_TLS_CA", roots)
 	l.loadExample(2, "tls {\n", "tls {;server_name locks.test;")
 	_, finish := l.hold("/")
-	l.awaitKey("gpu", 1, 0)
+	l.awaitKey("billing/gpu", 1, 0)
 	finish()
-	l.awaitKey("gpu", 0, 0)
+	l.awaitKey("billing/gpu", 0, 0)
 	if found, _ := filepath.Glob(filepath.Join(caddy.AppDataDir(), "caddylock*")); found != nil {
 		t.Errorf("a node has started, and written %s", found)
 	}

@@ -51,7 +51,8 @@ func TestExamplesRunOnTheClusterOfInit(t *testing.T) {
 	site := "http://" + ports.Free(t)
 	local := strings.NewReplacer("llm.example.com {", site+" {\n\tbind 127.0.0.1", "llm:8000", model.URL)
 	r.save("Caddyfile", local.Replace(r.block("docs/use/http-limits.md", "servers ")))
-	r.run(`unset LOCK_ADDR; caddy start --envfile "$DIR/teams/default/client.env"`)
+	r.setUp("add-team billing")
+	r.run(`unset LOCK_ADDR; caddy start --envfile "$DIR/teams/billing/client.env"`)
 	must(t, prompt(t.Context(), site))
 
 	if _, err := exec.LookPath("jq"); err != nil {
