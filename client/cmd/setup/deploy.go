@@ -39,6 +39,10 @@ var sshOptions = []string{"-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=
 // sshFailure is the exit code of ssh itself, as opposed to one of the remote command.
 const sshFailure = 255
 
+// mendBackup is the command for sed that corrects the install.sh of release 0.4. With --backup=simple,
+// coreutils 9.1 moves the replaced file to the working directory, which fails across file systems.
+const mendBackup = "s/--backup=simple/--backup=existing/"
+
 var errUnreachable = errors.New("unreachable")
 
 func newDeploy(sys *cli.System) *cobra.Command {
@@ -152,7 +156,7 @@ func (c *cluster) deployTo(ctx context.Context, sys *cli.System, n node) error {
 	}
 
 	// The copy has secrets, so it goes even after a failure. The login shell may not be a POSIX one.
-	script := fmt.Sprintf(`sh -c 'trap "rm -rf %s" EXIT; sudo sh %[1]s/%s'`, remote, installFile)
+	script := fmt.Sprintf(`sh -c 'trap "rm -rf %s" EXIT; sed -i %s %[1]s/%[3]s && sudo sh %[1]s/%[3]s'`, remote, mendBackup, installFile)
 	if err := run("ssh", "-t", n.host, script); err != nil {
 		return fmt.Errorf("%s: %w", installFile, err)
 	}

@@ -55,3 +55,18 @@ func TestDeployDoesNotOpenAnEarlierSiteToEveryLogin(t *testing.T) {
 	d.edit("access {\n", "access {\noperator nobody\n")
 	d.run("deploy", cli.ExitUnavailable, "0 of 2 nodes")
 }
+
+func TestDeployWithTheScriptOfAnEarlierFolderKeepsTheReplacedFile(t *testing.T) {
+	fakeMachines(t, "a")
+	d := newEarlierDesk(t)
+	target := t.TempDir()
+	t.Setenv("target", target)
+	d.write("nodes/a/install.sh", `cd "${0%/*}"; install --compare --backup=simple -- cluster.caddyfile "$target"`)
+
+	d.run("deploy a", cli.ExitOK)
+	d.run("remove-team y", cli.ExitOK)
+	d.run("deploy a", cli.ExitOK)
+	replaced, err := os.ReadFile(filepath.Join(target, settingsFile+"~"))
+	must(t, err)
+	wantParts(t, string(replaced), "client y")
+}
