@@ -32,7 +32,7 @@ func findClient(settings, name string) (*clientBlock, error) {
 		if len(words) < 2 || words[0] != "client" {
 			continue
 		}
-		found := strings.Trim(words[1], "\"`")
+		found := unquote(words[1])
 		names = append(names, found)
 		if found == name {
 			starts = append(starts, i)
@@ -65,6 +65,8 @@ func wordsOf(line string) []string {
 	return slices.DeleteFunc(wordOrComment.FindAllString(line, -1), func(word string) bool { return word[0] == '#' })
 }
 
+func unquote(word string) string { return strings.Trim(word, "\"`") }
+
 func hasBrace(line string) bool {
 	return slices.ContainsFunc(wordsOf(line), func(word string) bool { return word == "{" || word == "}" })
 }
@@ -73,6 +75,6 @@ func hasBrace(line string) bool {
 func isOption(name string) func(line string) bool {
 	return func(line string) bool {
 		words := wordsOf(line)
-		return len(words) > 0 && strings.EqualFold(strings.Trim(words[0], "\"`"), name)
+		return len(words) > 0 && strings.EqualFold(unquote(words[0]), name)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -62,6 +63,50 @@ func TestReplaceTokenLeavesOnlyTheNewToken(t *testing.T) {
 			t.Errorf("got\n%s\nwant a new hash in\n%s", got, before)
 		}
 	}
+}
+
+func TestNewTokenEndsWithTheLastOfTheOldOnes(t *testing.T) {
+	t.Parallel()
+	for ends, want := range map[string]string{
+		"until 2027-03-31 # agreed":                          "until 2027-03-31",
+		"until 2001-01-01":                                   "until 2001-01-01",
+		`UNTIL "2027-03-31"`:                                 `until "2027-03-31"`,
+		"until {env.END}|until {env.END}":                    "until {env.END}",
+		"until 2027-03-31|until 2027-03-31T12:00:00Z":        "until 2027-03-31",
+		"until 2027-03-31|until 2028-01-01|until 2001-01-01": "until 2028-01-01",
+	} {
+		d := newDeskWithTokens(t, ends)
+		d.run("replace-token x", cli.ExitOK, "is valid "+want+",")
+		wantParts(t, d.files()[settingsFile], " "+want+"\n\t\tallow")
+	}
+
+	newDeskWithTokens(t, "until 2027-03-31|until {env.END}").run("replace-token x", cli.ExitOther, "cannot tell", "{env.END}")
+}
+
+// newDeskWithTokens gives the team x one token for each of the ends, which are separated by "|".
+func newDeskWithTokens(t *testing.T, ends string) desk {
+	t.Helper()
+	d := newDesk(t, "init a --team x")
+	const start = "token_sha256 {env.HASH} "
+	line := regexp.MustCompile("token_sha256 .*").FindString(d.files()[settingsFile])
+	d.edit(line, start+strings.ReplaceAll(ends, "|", "\n"+start))
+	return d
+}
+
+func TestRemoveTeamNamesItsMonitorsAndQuotas(t *testing.T) {
+	t.Parallel()
+	d := newDesk(t, "init a --team x --team x1")
+	d.edit("access {\n", `monitor x/nightly 25h
+monitor x1/nightly 25h
+# monitor x/old
+monitor "x/a b"
+access {
+	quota x1 x {
+	}
+	quota x* {
+	}
+`)
+	d.run("remove-team x", cli.ExitOK, ":\n     4: monitor x/nightly 25h\n     7: monitor \"x/a b\"\n     9: quota x1 x {\n\n")
 }
 
 func TestUnclearBlockIsNotEdited(t *testing.T) {
