@@ -20,7 +20,7 @@ type Problem struct {
 	// Code names the kind of problem for programs. The texts may change in any release.
 	Code     string   `json:"code"`
 	Severity Severity `json:"severity"`
-	// Job reports whether the problem is a monitored job's. It then says nothing about the cluster's health.
+	// Job reports whether clients' jobs cause the problem. It then says nothing about the cluster's health.
 	Job bool `json:"job,omitempty"`
 	// Summary is a sentence that does not change as time passes.
 	Summary string `json:"summary"`

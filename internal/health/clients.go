@@ -65,7 +65,6 @@ func (j *judge) reportJob(k *adminapi.MonitoredKey, kind *Kind, rest, detail str
 	k.Severity = kind.Severity
 	problem := j.report(kind, "The job "+adminapi.QuoteKey(k.Raw())+" "+rest, detail)
 	problem.Keys = []adminapi.Key{k.Key}
-	problem.Job = true
 }
 
 const (

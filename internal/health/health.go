@@ -63,7 +63,7 @@ func (j *judge) report(kind *Kind, summary string, details ...string) *adminapi.
 	}
 
 	found := append(j.found[kind], adminapi.Problem{
-		Code: kind.Code, Severity: kind.Severity, Advice: kind.advice,
+		Code: kind.Code, Severity: kind.Severity, Advice: kind.advice, Job: slices.Contains(ofJobs, kind),
 		Summary: wire.Printable(summary), Detail: strings.Join(details, "\n"),
 	})
 	j.found[kind] = found

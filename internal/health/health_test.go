@@ -251,6 +251,23 @@ func TestProblemsBeyondFiveOfAKindAreOnlyCounted(t *testing.T) {
 	}
 }
 
+func TestProblemsOfJobsAreNoFaults(t *testing.T) {
+	t.Parallel()
+	s := judged(func(s *scene) {
+		s.job(adminapi.MonitoredKey{Failing: true, Overdue: true})
+		s.Deadlocks = make([]adminapi.Deadlock, 1)
+		s.Recent.ExpiredWaited = 13
+	})
+	if len(s.Problems) != 4 || Faults(&s.Status) != nil {
+		t.Errorf("got %d problems and the faults %q, want four and none", len(s.Problems), Faults(&s.Status))
+	}
+	for _, p := range s.Problems {
+		if !p.Job || p.Severity != adminapi.Warning {
+			t.Errorf("got %+v, want a job's warning", p)
+		}
+	}
+}
+
 func readFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile("../../" + path)

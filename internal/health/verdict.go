@@ -6,11 +6,15 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
+// ofJobs has the kinds of problems that a job causes and its owner must mend. They say nothing about the
+// cluster's health.
+var ofJobs = []*Kind{deadlock, jobFailing, jobOverdue, holdersDie}
+
 // Faults returns the codes of the problems that make a cluster unhealthy, the worst first.
 func Faults(s *adminapi.Status) (codes []string) {
 	for _, p := range s.Problems {
 		// Earlier releases do not mark a job's problems, so the code decides.
-		ofJob := p.Code == jobFailing.Code || p.Code == jobOverdue.Code
+		ofJob := indexOf(ofJobs, p.Code) >= 0
 		if p.Severity != adminapi.Info && !ofJob {
 			codes = append(codes, p.Code)
 		}

@@ -101,7 +101,7 @@ func TestOperatorFindsDeadlock(t *testing.T) {
 	p.click("#deadlocks a")
 	p.click("button[name=release]")
 	p.click("button[name=confirm]")
-	p.await("#verdict[data-level=good]", "is active")
+	p.awaitTrue(`!document.querySelector("#verdict li")`)
 	p.click("button[name=close]")
 	p.show("history")
 	p.await("#history tbody", "possible deadlock", "waited in a circle for this key, held by “pay")
