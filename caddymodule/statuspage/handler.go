@@ -80,8 +80,12 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 	if err := events.(*caddyevents.App).On("stopping", stoppingHandler{h.api}); err != nil {
 		return fmt.Errorf("subscribing to the event stopping: %w", err)
 	}
-	if (h.ForceRelease || h.Handoff) && h.Admit == (api.Admit{}) {
-		warnIfUnprotected(ctx)
+
+	if h.Admit == (api.Admit{}) {
+		caddymodule.WarnOfLostOperators(ctx)
+		if h.ForceRelease || h.Handoff {
+			warnIfUnprotected(ctx)
+		}
 	}
 	return nil
 }
