@@ -157,10 +157,10 @@ func (s *site) addAlerts() {
 
 	s.desk.run(`sed '1,/^scrape_configs:/d' ~user/cluster/prometheus/prometheus.yml >>` + config)
 	s.desk.run(`sed -i 's|^rule_files:|&\n  - caddylock/alerts.yml\n    - "rules/*.yml"|'` + config)
-	s.fail("Add the alerts", "indented like its other entries")
+	s.fail("Add the alerts", "has the entry caddylock/alerts.yml", "same indentation")
 
 	s.desk.run(`sed -i 's|^    - "rules|  - "rules|'` + config)
-	s.follow("Add the alerts", "Prometheus watches the cluster")
+	s.follow("Add the alerts", "Prometheus has the rules")
 }
 
 // takeAccessAway removes a team and replaces a token while the first node is cut off.

@@ -25,7 +25,7 @@ done
 
 complete=true
 ask_for() {
-	printf 'Add this to the list %s in %s, indented like its other entries:\n\n' "$1" $config
+	printf 'Add this to the list %s in %s. Change its indentation to that of the other entries:\n\n' "$1" $config
 	sed -n "/^$1:/,/^\$/{/^ /p}" prometheus.yml
 	echo
 	complete=false
@@ -33,9 +33,14 @@ ask_for() {
 
 # promtool names the rule files that Prometheus would load. A wrongly indented entry is not among them.
 report=$(promtool check config $config 2>&1) || fail "promtool rejects $config: $report"
-printf '%s\n' "$report" | grep -qxF "Checking $target/caddylock/alerts.yml" || ask_for rule_files
+if ! printf '%s\n' "$report" | grep -qxF "Checking $target/caddylock/alerts.yml"; then
+	if grep -q '^[^#]*caddylock/alerts.yml' $config; then
+		fail "$config has the entry caddylock/alerts.yml, but Prometheus would not load it, and may miss your own rules too; give all entries of rule_files the same indentation, and run this again"
+	fi
+	ask_for rule_files
+fi
 grep -q '^[^#]*caddylock/targets.yml' $config || ask_for scrape_configs
 $complete || fail 'Prometheus does not watch the cluster yet; add the lines above, and run this again'
 
 systemctl reload-or-restart prometheus
-echo 'Prometheus watches the cluster.'
+echo "Prometheus has the rules, and its configuration names the nodes' file. Check on its page /targets that they are up."
