@@ -79,15 +79,38 @@ func (e *Engine) compareLogs(p *peerState) int {
 
 // comparePriority returns a positive number if the peer has a higher priority than this node. If their
 // peers lists differ, it compares the addresses, because each node might come first in its own list.
-// A node that clients cannot reach ranks last.
+// A node that clients cannot reach ranks last, and before it one with other rules than the last leader.
 func (e *Engine) comparePriority(p *peerState) int {
+	rules := e.compareRules(p)
 	switch h := p.Heartbeat(); {
 	case h.Unreachable && !e.view.unreachable:
 		return -1
 	case !h.Unreachable && e.view.unreachable:
 		return 1
+	case rules != 0:
+		return rules
 	case !slices.Equal(h.Peers, e.config.Peers):
 		return cmp.Compare(e.config.Advertise, p.addr)
 	}
 	return e.priority(e.config.Advertise) - e.priority(p.addr)
+}
+
+// compareRules returns a positive number if the peer has the last leader's access rules and this node
+// has not. It uses only what the nodes announce, so that all voters find the same order, and one of them
+// campaigns at once. An earlier release knows nothing of this order, so it is off while one is present.
+func (e *Engine) compareRules(p *peerState) int {
+	isEarlier := func(other *peerState) bool { return e.present(other) && other.status.OtherRules == nil }
+	switch own := e.hasOtherRules(); {
+	case p.status.OtherRules == nil, slices.ContainsFunc(e.peers, isEarlier), *p.status.OtherRules == own:
+		return 0
+	case own:
+		return 1
+	}
+	return -1
+}
+
+// hasOtherRules reports whether this node's access rules differed from those of the leader that it
+// followed last. The node may then have missed a change, and would let a removed client in again.
+func (e *Engine) hasOtherRules() bool {
+	return e.view.predecessor != nil && e.view.predecessor.Heartbeat().OtherRules
 }

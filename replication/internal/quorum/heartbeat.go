@@ -31,7 +31,7 @@ type announced struct {
 	cluster, node            uint64
 	term, leader, generation uint64
 	stopping, failing        bool
-	unreachable              bool
+	unreachable, otherRules  bool
 	members                  int
 }
 
@@ -52,7 +52,7 @@ func (e *Engine) sendHeartbeats() {
 	v.failing = e.diskFailing()
 	current := announced{
 		v.role, v.active, e.modeMessage(), id.Cluster, id.Node, e.term, e.soft.Lead, v.generation,
-		e.stopping, v.failing, v.unreachable, len(e.raftLog.State().Members),
+		e.stopping, v.failing, v.unreachable, e.hasOtherRules(), len(e.raftLog.State().Members),
 	}
 	if current == v.announced && e.now < v.nextHeartbeat {
 		return
@@ -151,6 +151,8 @@ type raftStatus struct {
 	// Both are sent only once the cluster is formed, and never by earlier releases.
 	Members    []uint64 `json:"Members,omitempty"`
 	ListAgreed bool     `json:"ListAgreed,omitempty"`
+	// OtherRules is the result of the sender's hasOtherRules. It is nil from earlier releases.
+	OtherRules *bool `json:"OtherRules,omitempty"`
 }
 
 // ownStatus returns this node's status without Term, Leader and Memory, which the caller adds.
@@ -158,7 +160,7 @@ func (e *Engine) ownStatus() *raftStatus {
 	id, state := e.raftLog.Identity(), e.raftLog.State()
 	s := &raftStatus{
 		Cluster: id.Cluster, Node: id.Node, LastIndex: e.raftLog.Last(), LastTerm: e.raftLog.LastTerm(),
-		Generation: state.Generation, Failing: e.diskFailing(),
+		Generation: state.Generation, Failing: e.diskFailing(), OtherRules: new(e.hasOtherRules()),
 	}
 	var members []uint64
 	for _, m := range state.Members {
