@@ -16,6 +16,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quorum"
@@ -117,6 +118,10 @@ type host struct {
 	disk *memdisk.Dir
 	// diskTime is how long each piece of disk work takes.
 	diskTime time.Duration
+	// rules are the access rules for the next start. They may be nil.
+	rules *access.Rules
+	// ignoresRules makes the host neither send nor read OtherRules, like an earlier release.
+	ignoresRules bool
 	// node is nil while the host is down.
 	node   *replication.Node
 	events peer.Handler
@@ -149,6 +154,7 @@ func (h *host) start() {
 	h.node, h.logs = node, logs
 	o := replication.DefaultOptions()
 	o.Quorum, o.FailureTimeout, o.Heartbeat, o.FailbackDelay = true, timeout, timeout/4, timeout
+	o.Access = h.rules
 	err := node.Start(context.Background(), replication.Settings{
 		Options: o, Storage: new(memstorage.Storage), Journal: h.disk, Log: zap.New(core),
 		Cluster: replication.Cluster{Advertise: h.addr, Peers: addrs, Secrets: []string{"a secret of this test"}},
@@ -234,6 +240,9 @@ func (l *link) pump() {
 		for frame := range nodetest.Frames(pulled) {
 			if r, _ := l.decoder.Receive(frame); r.Message != nil && w.passes != nil && !w.passes(l.from, to, r) {
 				continue
+			}
+			if l.from.ignoresRules || to.ignoresRules {
+				frame = bytes.ReplaceAll(frame, []byte(`"OtherRules"`), []byte(`"NotKnownTo"`))
 			}
 			w.after(latency, func() { l.other.deliver(frame) })
 		}
