@@ -82,6 +82,7 @@ func (h *hold) trades() (trades <-chan trade) {
 // A request that is still starting over after ticketPatience loses its claim.
 func (h *hold) passOn(ctx context.Context, lock *client.Lock) bool {
 	for earlier := h.earlierClaim(); earlier != nil; earlier = h.earlierClaim() {
+		h.change(h.addClaim) // First, because the other request can end, and a third one win, before this one goes on.
 		offer := trade{limiter: h.limiter, ticket: h.ticket, lock: lock, answer: make(chan *ticket, 1)}
 		select {
 		case earlier.trades <- offer:
@@ -105,7 +106,6 @@ func (h *hold) passOn(ctx context.Context, lock *client.Lock) bool {
 		h.setTicket(theirs)
 		theirs.traded = true
 		h.hadPlace = true
-		h.change(h.addClaim)
 		return true
 	}
 	return false
