@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -12,7 +13,6 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
@@ -99,7 +99,7 @@ func TestWaitersKeepTheirOrderAtABackEndThatAReloadAdds(t *testing.T) {
 				logins[login.Header.Get("X-Forwarded-Uri")] = login
 			}
 			_, endRepair := l.hold("/repair")
-			pool := wire.PoolName(wire.MembersOf(strings.Fields("gpu/"+strings.ReplaceAll(upstreams, " ", " gpu/")), 0))
+			pool := poolOf(strings.Fields(upstreams)...)
 			for i := range calls {
 				logins[fmt.Sprint("/", len(calls)-1-i)].finish()
 				l.awaitKey(pool, 0, i+1)
@@ -118,17 +118,20 @@ func TestWaitersKeepTheirOrderAtABackEndThatAReloadAdds(t *testing.T) {
 
 func TestWaiterWhoseBackEndHasDiedKeepsItsTurn(t *testing.T) {
 	l := newLab(t, "")
-	calls, finish := l.queueBehindADeadBackEnd("", 4)
+	dead := ports.Free(t)
+	calls, finish := l.queueBehindADeadBackEnd(dead, "", 4)
 	finish()
 	for i := range calls {
-		l.wantUnderLock(l.next(fmt.Sprint("/", i)), l.backend).finish()
+		a := l.wantUnderLock(l.next(fmt.Sprint("/", i)), l.backend)
+		l.awaitAnswersToOffers(dead, l.backend)
+		a.finish()
 	}
 	wantAll(calls, 200)
 }
 
 func TestRequestThatHasTradedItsPlaceIsCancelledWithItsOwnLock(t *testing.T) {
 	l := newLab(t, "")
-	calls, finish := l.queueBehindADeadBackEnd("lease 2s", 2)
+	calls, finish := l.queueBehindADeadBackEnd(ports.Free(t), "lease 2s", 2)
 	finish()
 	for i, c := range calls {
 		l.next(fmt.Sprint("/", i))
@@ -141,9 +144,8 @@ func TestRequestThatHasTradedItsPlaceIsCancelledWithItsOwnLock(t *testing.T) {
 
 // queueBehindADeadBackEnd makes n requests wait for two busy back ends. One of those turns out to be dead at
 // the turn of the first request. finish frees the other.
-func (l *lab) queueBehindADeadBackEnd(lockOptions string, n int) (calls []*call, finish func()) {
+func (l *lab) queueBehindADeadBackEnd(dead, lockOptions string, n int) (calls []*call, finish func()) {
 	l.t.Helper()
-	dead := ports.Free(l.t)
 	l.load(fmt.Sprintf(`lock /repair gpu/%s;handle /repair {;reverse_proxy %s;}
 		handle {;lock gpu {;per_upstream;%s;};reverse_proxy %[2]s %[1]s {;lb_policy lock;};}`, dead, l.backend, lockOptions))
 	_, endRepair := l.hold("/repair")
@@ -152,9 +154,29 @@ func (l *lab) queueBehindADeadBackEnd(lockOptions string, n int) (calls []*call,
 
 	endRepair()
 	poll.Until(l.t, "the first request has failed to connect, and waits again", func() bool {
-		return l.node().Stats().Granted >= 3 && l.node().Stats().Waiting == n && len(requestlock.Running()) == 1
+		const repairAndAttempt = 2
+		return l.node().Stats().Released == repairAndAttempt && l.node().Stats().Waiting == n
 	})
+	l.awaitAnswersToOffers(dead, l.backend)
 	return calls, finish
+}
+
+func poolOf(upstreams ...string) string {
+	var keys []string
+	for _, upstream := range upstreams {
+		keys = append(keys, "gpu/"+upstream)
+	}
+	return wire.PoolName(wire.MembersOf(keys, 0))
+}
+
+// awaitAnswersToOffers waits until no offer is open. The server offers a dead back end too, because its key is
+// free, and the grants of several open offers follow the order of the answers.
+func (l *lab) awaitAnswersToOffers(upstreams ...string) {
+	l.t.Helper()
+	poll.Until(l.t, "all waiters have answered their offers", func() bool {
+		_, queue, _ := l.node().Lock(poolOf(upstreams...))
+		return !slices.ContainsFunc(queue, func(w replication.Waiter) bool { return w.Away })
+	})
 }
 
 func TestLostLockCancelsARequestThatHasWaitedThroughAReload(t *testing.T) {
