@@ -22,6 +22,8 @@ type PeerInfo struct {
 	HeldOff time.Duration
 	// Trouble describes a problem for the operator, or is empty.
 	Trouble string
+	// Stopping reports whether a peer last announced a planned stop, even if it is no longer live.
+	Stopping bool
 }
 
 // PeerInfo describes a peer or this node. It returns the zero value for any other address.
@@ -38,6 +40,7 @@ func (m *Machine) PeerInfo(addr string) PeerInfo {
 	info := PeerInfo{Heard: p.silentSince, HeldOff: m.holdOffs.Left(addr, m.at.Now)}
 	if p.last != nil {
 		info.Position = p.last.Position
+		info.Stopping = p.last.Stopping
 	}
 	if m.live(p) {
 		info.Role, info.Waiting = p.last.Role, p.last.Waiting

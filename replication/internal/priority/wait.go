@@ -58,7 +58,9 @@ func (c *Controller) longestWaitLeft() time.Duration {
 
 // awaitedAbsent returns the wait of a starting node for the peers that it cannot reach.
 func (c *Controller) awaitedAbsent() awaited {
-	if c.startup.joined || c.followed.Addr != "" || c.wait.ended {
+	// The crash of a followed node is a failover. But one that stops before it has sent its copy saves its locks.
+	failsOver := c.followed.Addr != "" && !c.machine.PeerInfo(c.followed.Addr).Stopping
+	if c.startup.joined || failsOver || c.wait.ended {
 		return awaited{}
 	}
 
