@@ -18,7 +18,7 @@ type dialler struct {
 	slot     *slot
 	ctx      context.Context // ends when the peer is removed
 	stop     context.CancelFunc
-	linkDown chan struct{} // signals that the slot's link has ended
+	linkDown chan struct{} // signals that the slot has no link, and is to be dialled at once
 
 	// Guarded by Links.mu:
 	abort         context.CancelFunc // cancels the connect in progress, or nil
@@ -74,9 +74,14 @@ func (d *dialler) pause() time.Duration {
 // linkEnded triggers an immediate dial. The caller holds Links.mu.
 func (d *dialler) linkEnded() {
 	d.backoff = firstPause
+	d.dialNow()
+}
+
+// dialNow ends the dialler's pause. The caller holds Links.mu.
+func (d *dialler) dialNow() {
 	signal(d.linkDown)
-	// A connect in progress predates the link and may be waiting for lost packets, so abort it. A
-	// handshake in progress continues, because it may have replaced the link at the peer.
+	// A connect in progress may be waiting for lost packets, so abort it. A handshake in progress
+	// continues, because it may have replaced the link at the peer.
 	if d.abort != nil {
 		d.abort()
 	}
@@ -243,6 +248,7 @@ func (d *dialler) handshakeFailed(cfg *Config, err error) {
 // about this node's certificate arrives only after Dial has succeeded.
 func (d *dialler) connectionFailed(cfg *Config, err error) {
 	switch {
+	case errors.Is(err, context.Canceled): // This node has aborted the dial, which says nothing about the peer.
 	case isTLSRejection(err):
 		d.links.log.peer(cfg.Log, d.slot.addr, unreachable, zap.Error(err))
 		d.failed(Rejected, err)

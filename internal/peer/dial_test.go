@@ -139,6 +139,34 @@ func TestUnansweredDialTimesOut(t *testing.T) {
 	}
 }
 
+func TestRedialReplacesAHangingDialAndReportsNoFailure(t *testing.T) {
+	t.Parallel()
+	w := newNetwork()
+	a, b := w.newNode(t, "a", "b"), w.newNode(t, "b", "a")
+	hang := func(ctx context.Context, _ string) (net.Conn, error) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	var dials atomic.Int64
+	a.cfg.Redial, a.cfg.Timeout = time.Hour, time.Hour
+	a.cfg.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+		if dials.Add(1) == 1 {
+			return hang(ctx, addr)
+		}
+		return w.dial(ctx, addr)
+	}
+	b.cfg.Dial = hang
+	b.start()
+	a.start()
+	poll.Until(t, "the first dial hangs", func() bool { return dials.Load() == 1 })
+
+	a.links.Redial("b")
+	awaitLink(t, a, b)
+	if failed := a.failed(); len(failed) > 0 {
+		t.Errorf("got the failures %v, want none", failed)
+	}
+}
+
 func TestRedialsUntilPeerStarts(t *testing.T) {
 	t.Parallel()
 	w := newNetwork()

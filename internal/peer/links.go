@@ -58,6 +58,15 @@ func (ls *Links) Configure(config Config) {
 	}
 }
 
+// Redial dials a peer without a link at once, in place of a dial that waits for lost packets. It does not block.
+func (ls *Links) Redial(addr string) {
+	ls.mu.Lock()
+	defer ls.mu.Unlock()
+	if s := ls.slots[addr]; s != nil && s.listed() && s.link == nil {
+		s.dialler.dialNow()
+	}
+}
+
 // Close writes the queued frames, closes all links, and waits for all goroutines and calls of
 // Accept, except those that serve a relay. It may be called more than once, but not from the Handler.
 func (ls *Links) Close() {

@@ -12,6 +12,8 @@ import (
 // Transport maintains a link to each peer. The simulator replaces the network with its own.
 type Transport interface {
 	Configure(cfg peer.Config)
+	// Redial dials a peer without a link at once.
+	Redial(addr string)
 	// Accept serves an incoming peer connection until it ends. first is its input so far.
 	Accept(conn net.Conn, first []byte) error
 	// Close ends all links.

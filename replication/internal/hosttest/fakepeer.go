@@ -57,6 +57,8 @@ type NoLinks struct{}
 
 func (NoLinks) Configure(peer.Config) {}
 
+func (NoLinks) Redial(string) {}
+
 func (NoLinks) Accept(net.Conn, []byte) error { return nil }
 
 func (NoLinks) Close() {}

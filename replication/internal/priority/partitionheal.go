@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/env"
 )
@@ -35,6 +36,29 @@ func (c *Controller) checkCutOff() {
 	c.State.SetCutOffAt(latest)
 }
 
+// LookForRivals makes the clients of an active node wait while it dials the silent peers that may be active too.
+// Call it when clients return after a silence in which a lease has expired.
+//
+// The node may have been cut off from everyone, and then the network has just healed. The holder may have
+// renewed that lease on the other side. Clients redial faster than peers, so a waiter would otherwise get the
+// key before the merge, and evict the holder.
+func (c *Controller) LookForRivals() {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	if c.machine == nil || c.tables != promoted {
+		return
+	}
+
+	uncompared := c.Store.Doubts.Standing().Gap.Peers
+	for _, addr := range c.otherPeers() {
+		mayRun := c.machine.MayRun(addr) || slices.Contains(uncompared, addr)
+		if mayRun && c.dialErrors[addr].why == peer.Silent {
+			c.Transport.Redial(addr)
+			c.beginHealing()
+		}
+	}
+}
+
 // awaitRivalGrants makes the clients wait when the role machine has found a new rival. It must run
 // before the machine's outputs are applied.
 func (c *Controller) awaitRivalGrants() {
@@ -59,6 +83,10 @@ func (c *Controller) awaitSavedGrants() {
 
 func (c *Controller) awaitGrants(addr string) {
 	c.healing.rivals[addr] = true
+	c.beginHealing()
+}
+
+func (c *Controller) beginHealing() {
 	c.State.SetHealing(true)
 	c.Env.SetAlarm(&c.healing.alarm, MaxHealing)
 }

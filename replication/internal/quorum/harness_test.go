@@ -195,6 +195,7 @@ func (h *host) acquire(first, last int) {
 type transport struct{}
 
 func (transport) Configure(peer.Config)         {}
+func (transport) Redial(string)                 {}
 func (transport) Accept(net.Conn, []byte) error { return nil }
 func (transport) Close()                        {}
 

@@ -22,6 +22,8 @@ type Conn struct {
 	entry  entry
 	// supervised reports whether the socket is [Supervised], so that silence is no sign of death.
 	supervised bool
+	// isRemoteClient is set by a hello that came over the network. The node's own probes send none.
+	isRemoteClient atomic.Bool
 	// wakeup makes a waiting handler check its condition again.
 	wakeup chan struct{}
 

@@ -94,6 +94,7 @@ func (c *Conn) hello(now lockcore.Instant, r *wire.Request) bool {
 		c.refuse(r, wire.CodeClientInUse)
 	default:
 		c.greeting = named
+		c.noteHello(now)
 		c.out.Add(c.server.helloReply(r.Tag))
 	}
 	return true

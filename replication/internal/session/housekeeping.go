@@ -24,6 +24,7 @@ func (s *Server) Housekeep() {
 	s.ApplyRules()
 	for _, c := range s.Conns.list() {
 		c.out.Housekeep(now)
+		c.noteHeard()
 		c.closeIfSilent(now)
 		c.closeIfOfferIgnored(now)
 		c.replaceIfOld(now, wall)

@@ -31,6 +31,9 @@ type Parts struct {
 	Denials *audit.Denials
 	// Flush sends the decisions of a batch of requests to the other nodes.
 	Flush func()
+	// ClientsReturned is called at the first hello after a silence in which a lease has expired, outside of
+	// any shard.
+	ClientsReturned func()
 	// NoteOutcome gets a request that says how a job ended, with its effects. It is called under the
 	// shard's mutex, before the observers.
 	NoteOutcome func(shard int, r *wire.Request, effects []lockcore.Effect)
@@ -57,6 +60,8 @@ type Server struct {
 	agesSince atomic.Int64
 	// oldTokensUntil ends the time in which tokens of earlier generations are not guesses.
 	oldTokensUntil atomic.Int64
+	// heardAt is when a named client was last heard over the network. It lags by a round of housekeeping.
+	heardAt atomic.Int64
 	// reviewMu serialises ApplyRules.
 	reviewMu sync.Mutex
 }

@@ -32,7 +32,12 @@ type Set struct {
 	Tokens     Tokens
 	LastGrants LastGrants
 	Pools      Pools
+
+	expiredAt atomic.Int64
 }
+
+// ExpiredAt returns when the last lease ran out that was not meant to, or 0.
+func (set *Set) ExpiredAt() lockcore.Instant { return lockcore.Instant(set.expiredAt.Load()) }
 
 // New returns empty shards.
 func New(e *env.Env, state *service.State, ledger *quota.Ledger) *Set {

@@ -133,7 +133,7 @@ func (s *Shard) Publish(effects []lockcore.Effect, cause Cause) (recorded bool) 
 		if e.Conn != nil {
 			e.Conn.(Receiver).Deliver(e, cause.Requester, index)
 		}
-		if e.Kind == lockcore.Expired && e.Waiters > 0 && !e.Planned {
+		if e.Kind == lockcore.Expired && !e.Planned {
 			s.noteExpiry(e)
 		} else if e.Kind == lockcore.Refused {
 			s.noteRefusal(e)
@@ -236,8 +236,12 @@ type expiry struct {
 	by *lockcore.Owner
 }
 
-// noteExpiry remembers a lease that expired while others waited. The caller holds the mutex.
+// noteExpiry records the time of an expiry, and keeps it for the log if others waited. The caller holds the mutex.
 func (s *Shard) noteExpiry(e *lockcore.Effect) {
+	s.set.expiredAt.Store(int64(s.set.env.Now()))
+	if e.Waiters == 0 {
+		return
+	}
 	s.expiries = append(s.expiries, expiry{Lock{Key: string(e.Key), Token: e.Token, Holder: e.Owner.Named(), Waiters: e.Waiters}, e.By()})
 }
 

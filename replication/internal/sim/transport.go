@@ -74,6 +74,14 @@ func (t *transport) Configure(cfg peer.Config) {
 	}
 }
 
+// Redial implements engine.Transport.
+func (t *transport) Redial(addr string) {
+	if s := t.slot(addr); s != nil && s.end == nil {
+		s.dialing = nil
+		t.p.host.soon(s.dial)
+	}
+}
+
 // Accept implements engine.Transport. Simulated links never arrive as client connections.
 func (t *transport) Accept(net.Conn, []byte) error { return errRejected }
 
