@@ -58,17 +58,20 @@ func (c *Controller) longestWaitLeft() time.Duration {
 
 // awaitedAbsent returns the wait of a starting node for the peers that it cannot reach.
 func (c *Controller) awaitedAbsent() awaited {
-	// The crash of a followed node is a failover. But one that stops before it has sent its copy saves its locks.
+	// The crash of a followed node is a failover. But a node that stops before it has sent its copy saves its
+	// locks, so it counts as absent.
 	failsOver := c.followed.Addr != "" && !c.machine.PeerInfo(c.followed.Addr).Stopping
 	if c.startup.joined || failsOver || c.wait.ended {
 		return awaited{}
 	}
+	view := c.view()
+	view.Linked = slices.DeleteFunc(view.Linked, func(p *copies.Peer) bool { return p.Addr == c.followed.Addr })
 
 	var soleIn uint64
 	if c.own.Sole {
 		soleIn = c.own.Generation
 	}
-	absent, wait := c.view().Wait(soleIn, c.Env.Options().FailureTimeout)
+	absent, wait := view.Wait(soleIn, c.Env.Options().FailureTimeout)
 	if left := c.waitLeft(wait); len(absent) > 0 && left > 0 {
 		return awaited{absent, "it may lack the latest locks", left}
 	}
