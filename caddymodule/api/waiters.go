@@ -74,6 +74,8 @@ func (v *view) waitOf(w replication.Wait) adminapi.Wait {
 	if key := w.Blocker.Claim.Key; key != "" {
 		wait.BlockedBy.Who = new(ownerOf(w.Blocker.Who))
 		wait.BlockedBy.Key = new(adminapi.KeyOf(key))
+		wait.BlockedBy.For = adminapi.Seconds(w.Blocker.Age)
+		wait.BlockedBy.Take = w.Blocker.Claim.Take
 	}
 	return wait
 }

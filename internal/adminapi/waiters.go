@@ -46,6 +46,9 @@ type Blocker struct {
 	// Who holds Key, or waits for it. Both are nil if the requester may not see that key.
 	Who *Owner `json:"who,omitempty"`
 	*Key
+	// For is how long Who has held Key or waited for it. Take is how many members it wants, if Key is a pool.
+	For  Seconds `json:"for,omitempty"`
+	Take int     `json:"take,omitempty"`
 	// Text is a clause such as `3 free; gpu/3 is held by "repair@ops1" for 2h`.
 	Text string `json:"text"`
 }

@@ -29,7 +29,7 @@ func TestPageShowsHandoffAndOutage(t *testing.T) {
 	p.show("overview")
 	unreachable := problem("peer-unreachable")
 	p.await(problem("no-standby"), "standby")
-	p.await(unreachable, others[0].Addr+" is unreachable", "1\u00a0similar")
+	p.await(unreachable, others[0].Addr+" is unreachable", "1 similar")
 	p.await("#nodes .light:not(.good)", "unreachable")
 	p.await("#nodes .good", "serving clients")
 	p.awaitTrue(`new Set([...document.querySelectorAll("#nodes .light")].map((state) => getComputedStyle(state).color)).size === 2`)
@@ -56,7 +56,7 @@ func TestBannerShowsServersProblemsAndNoOthers(t *testing.T) {
 	p.editResponses("status", `body.problems.unshift(
 		{ code: "markup", severity: "warning", summary: "<b>a\u202eb</b>", advice: "<i>Act.</i>", keys: [{ key: "<img>" }] },
 		{ code: "many", severity: "warning", summary: "One of many.", more: 6 })`)
-	p.await("#verdict[data-level=warning]", "8 warnings", "<b>aU+202Eb</b>", "<img>", "6\u00a0similar")
+	p.await("#verdict[data-level=warning]", "8 warnings", "<b>aU+202Eb</b>", "<img>", "6 similar")
 	p.click(problem("markup") + " summary")
 
 	// The row stays open when a worse problem arrives.
@@ -88,4 +88,15 @@ func TestClusterViewShowsVersionsAndTimeLeft(t *testing.T) {
 	p.await("#expiries .bad", "expired 2 h ago")
 	p.await("#expiries .good", "90 d left")
 	p.wantCleanConsole()
+}
+
+func TestLongProblemWrapsBesideItsLabel(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.editResponses("status", `body.problems = [{ code: "long", severity: "critical", summary: "It is long. ".repeat(30), more: 5 }]`)
+	p.await(problem("long"), "5 similar")
+	p.awaitTrue(`{
+		const label = document.querySelector(".severity");
+		label.nextElementSibling.getBoundingClientRect().left >= label.getBoundingClientRect().right
+	}`)
 }

@@ -113,7 +113,7 @@ func TestOperatorFindsCauseOfSkippedRun(t *testing.T) {
 	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "long_wait 100ms\nmonitor sync 1s\nmonitor never 1s"})
 	hold(t, newClient(t, cluster, client.WithName("yesterday")), "sync")
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
-	p.await(problem("job-overdue"), "1\u00a0similar", "sync", "never")
+	p.await(problem("job-overdue"), "1 similar", "sync", "never")
 	p.show("jobs")
 	p.await("#jobs", "overdue", "none since")
 	if _, err := newClient(t, cluster, client.WithName("tonight")).TryAcquire(t.Context(), "sync"); err == nil {
@@ -274,7 +274,7 @@ func TestHistoryBlamesNeitherAFinishedRunNorAReader(t *testing.T) {
 		}
 	}
 	p.show("history")
-	p.await("#history tbody", "run ended", "already ran on", `behind "writer`)
+	p.await("#history tbody", "run ended", "already ran on", `queued behind “writer`)
 	p.inspectOnEveryScreen("behind")
 	p.awaitTrue(`document.querySelectorAll("#history .badge:is(.good, .bad)").length === 1`)
 	p.wantCleanConsole()

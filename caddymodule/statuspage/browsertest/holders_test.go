@@ -34,7 +34,7 @@ func TestPageListsAndReleasesSeveralHolders(t *testing.T) {
 
 	p := open(t, browser, cluster.urls[cluster.Active()], phone)
 	p.show("keys")
-	p.await("#keys tbody", "“worker", "and 12\u00a0more shared")
+	p.await("#keys tbody", "“worker", "and 12 more shared")
 	p.click(linkTo("doc"))
 	p.await("#holders", "13 holders", "page 1")
 	p.awaitTrue(`document.querySelector("#key").scrollWidth <= document.querySelector("#key").clientWidth`)

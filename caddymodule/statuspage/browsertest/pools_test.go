@@ -22,7 +22,8 @@ func TestPageShowsPoolAsOneThing(t *testing.T) {
 
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
 	p.await("#pools", "gpu/{0..3}", "3 of 4 in use, 2 waiting")
-	p.await("#longest tbody tr:only-child", "“render", "and 1 more", "gpu/{0..3}", "3 of 4 in use")
+	p.await("#longest tbody tr:only-child", "“render", "and 1 more", "gpu/{0..3}")
+	p.await("#longest td:nth-child(3)", "“train", "and 2 more", "pool: 3 of 4 in use")
 
 	p.click("#pools a")
 	p.await("#members tbody", "gpu/0", "gpu/3", "“train", "for ", "free")
@@ -52,7 +53,10 @@ func TestOperatorLearnsWhyPoolIdlesAndRemovesTheWaiter(t *testing.T) {
 	p.await(problem("pool-idle"), "gpu/{0..3}")
 	p.inspectOnEveryScreen("idle-pool")
 
-	p.click("#pools a")
+	p.run(`location.hash = "key=gpu%2F0"`)
+	p.await("#key .state", "This key is free.", "a member of the pool gpu/{0..3}, with 2 waiters")
+	p.inspectOnEveryScreen("free-member")
+	p.click("#key .state a")
 	p.await("#queue tr:nth-child(2)", "“small", `behind "big`)
 	p.inspectOnEveryScreen("queue")
 	p.click("#queue tbody button")
@@ -67,7 +71,8 @@ func TestOperatorLearnsWhyPoolIdlesAndRemovesTheWaiter(t *testing.T) {
 
 	p.click("button[name=close]")
 	p.show("history")
-	p.await("#history tbody", "removed", "by ops", "wanted 4 of gpu/{0..3}")
+	p.await("#history tbody", "removed", "by ops", "gpu/3 held by “repair", "wanted 4 of gpu/{0..3}", "queued behind “big")
+	p.awaitTrue(`!/\d m?s\b/.test(document.querySelector("#history tbody").innerText)`) // A line could break there.
 	p.inspectOnEveryScreen("removed")
 }
 

@@ -154,7 +154,7 @@ func (p *tab) run(script string) {
 func (p *tab) text(selector string) string {
 	const script = `{ const node = document.querySelector(%q); node && !node.closest(".view[hidden]") ? node.innerText : "" }`
 	text, _ := chromedp.Run(p.ctx, chromedp.Evaluate[string](fmt.Sprintf(script, selector)))
-	return text
+	return strings.ReplaceAll(text, "\u00a0", " ") // A reader sees no difference.
 }
 
 // await waits until an element contains all of texts.

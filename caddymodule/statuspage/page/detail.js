@@ -5,7 +5,7 @@ import { duration, visible, visibleKey } from "./format.js";
 import { holdersQuery, resetHolders, showHolders, watchHolders } from "./holders.js";
 import { nodeLink } from "./links.js";
 import { poll } from "./poll.js";
-import { poolOf, showMembers } from "./pools.js";
+import { poolOf, poolsNote, showMembers } from "./pools.js";
 import { cancelPrompt, isPrompting, resetPrompt, reviewPrompt, startPrompt, watchPrompt } from "./prompt.js";
 import { showQueue, watchQueue } from "./queue.js";
 import { decodeKey, failureOf, request } from "./server.js";
@@ -66,8 +66,9 @@ function showFailure(error) {
 /** @param {api.Detail | null} response */
 function show(response) {
 	lock = response;
-	const pool = poolOf(lock ?? { key: decodeKey(shown) });
-	at(".state").textContent = pool ? "" : stateText();
+	const key = lock ?? { key: decodeKey(shown) };
+	const pool = poolOf(key);
+	setChildren(at(".state"), ...pool ? [] : [stateText(), ...poolsNote(key)]);
 	setChildren(at(".elsewhere"), ...elsewhere());
 	showFacts();
 	showMembers(pool);

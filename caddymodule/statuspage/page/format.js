@@ -49,30 +49,30 @@ export const roleText = (role) => roleNames[role] ?? role;
 const units = [[86400, "d", 3600, "h"], [3600, "h", 60, "min"], [60, "min", 1, "s"]];
 
 /**
- * duration formats seconds with at most two units.
+ * duration formats seconds with at most two units. A line cannot break between a number and its unit.
  * @param {number} seconds
  */
 export function duration(seconds) {
 	if (seconds < 0.0005) {
-		return "0 s";
+		return "0\u00a0s";
 	}
 	if (seconds < 1) {
-		return `${Math.round(seconds * 1000)} ms`;
+		return `${Math.round(seconds * 1000)}\u00a0ms`;
 	}
 	if (seconds < 10) {
-		return `${seconds.toFixed(1)} s`;
+		return `${seconds.toFixed(1)}\u00a0s`;
 	}
 	if (seconds >= 10 * 86400) {
-		return `${number(Math.floor(seconds / 86400))} d`;
+		return `${number(Math.floor(seconds / 86400))}\u00a0d`;
 	}
 	const whole = Math.round(seconds);
 	for (const [size, unit, smaller, part] of units) {
 		if (whole >= size) {
 			const rest = Math.floor((whole % size) / smaller);
-			return `${Math.floor(whole / size)} ${unit}${rest ? ` ${rest} ${part}` : ""}`;
+			return `${Math.floor(whole / size)}\u00a0${unit}${rest ? ` ${rest}\u00a0${part}` : ""}`;
 		}
 	}
-	return `${whole} s`;
+	return `${whole}\u00a0s`;
 }
 
 /**

@@ -40,7 +40,18 @@ export function holderOrPool(lock) {
 	if (!pool) {
 		return heldBy(lock);
 	}
-	return [inUse(pool), ...badge("pool")];
+	const [first] = pool.members.flatMap(({ holders }) => holders);
+	const holders = pool.members.reduce((sum, member) => sum + member.holder_count, 0);
+	return [...heldBy({ holder: first?.holder, holders }), ...badge(`pool: ${inUse(pool)}`)];
+}
+
+/**
+ * poolsNote links from a key to the pools that have it as a member. Their waiters are not in its own queue.
+ * @param {api.Key} lock
+ */
+export function poolsNote({ key }) {
+	const own = pools.filter(({ members }) => members.some((member) => member.key === key));
+	return own.flatMap((pool) => [" This key is a member of the pool ", keyLink({ key: pool.name }), `, with ${count(pool.waiters, "waiter")}.`]);
 }
 
 /**

@@ -1,5 +1,5 @@
 import { client, isShared, kindBadge } from "./clients.js";
-import { badge, count, duration, element, textWithKeys, timestamp, visible } from "./format.js";
+import { badge, count, duration, element, textWithKeys, timestamp, visible, visibleKey } from "./format.js";
 import { encodeKey } from "./server.js";
 
 // The wording of the history's records, for its view and for a key's dialog.
@@ -110,9 +110,23 @@ function cause(record) {
 	const blocker = record.blocked_by;
 	const holdsExplain = blocker?.reason === "holder" && record.holders?.length && !record.wants?.take;
 	if (blocker && !holdsExplain) {
-		return textWithKeys(blocker.text);
+		return lastBlocker(blocker);
 	}
 	return record.behind ? ["queued behind ", ...client(record.behind), ", an earlier waiter"] : blockers(record);
+}
+
+/**
+ * lastBlocker names what was in a waiter's way at its end, in the notation of the other records.
+ * @param {api.Blocker} blocker
+ */
+function lastBlocker({ reason, who, key = "", key_bytes: bytes, for: age = 0, take, text }) {
+	if (!who) {
+		return textWithKeys(text);
+	}
+	const claim = visibleKey({ key, key_bytes: bytes });
+	return reason === "holder"
+		? [...claim, " held by ", ...client(who), ` for ${duration(age)}`]
+		: ["queued behind ", ...client(who), `, which wanted ${take ? `${take} of ` : ""}`, ...claim];
 }
 
 /**
