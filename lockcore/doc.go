@@ -19,8 +19,8 @@
 //     same waiter or holder, and the client can cancel it.
 //   - A waiter is an acquire in a key's queue. A resendable waiter that loses its last connection is
 //     disconnected. It keeps its place for a grace period, but is skipped until it is resent.
-//   - A disconnected waiter is awaited instead of skipped if maintenance has taken its connection. No
-//     later acquire passes it, so it can block its key for the grace period.
+//   - A disconnected waiter is awaited instead of skipped if maintenance or a pause of the node has taken
+//     its connection. No later acquire passes it, so it can block its key for the grace period.
 //   - An offer tells a waiter to resend its acquire, and promises it a place. Later acquires count it as a
 //     holder, and may take the other places. See [Acquire.Offer].
 //   - A pool is a set of keys of which an acquire wants any few. See [Table.AwaitPool].

@@ -99,6 +99,7 @@ type Clients interface {
 	Requeue(dequeued []lockcore.Effect)
 	AnnounceActive(addr string, generation uint64)
 	ExpectOldTokens()
+	ExpectReconnects()
 	DropDelayed()
 }
 

@@ -146,6 +146,9 @@ func (c *Controller) freeze() {
 
 // thaw ends a freeze. Tables that still wait for the storage are opened by activateAfterStart.
 func (c *Controller) thaw(paused bool) {
+	if paused {
+		c.Clients.ExpectReconnects()
+	}
 	if c.tables == promoted {
 		c.resume(paused)
 	} else if c.startup.stored {

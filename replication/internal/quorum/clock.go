@@ -64,5 +64,6 @@ func (e *Engine) observeClocks() {
 	if e.lead != nil {
 		e.lead.round.doubted = true
 		e.Shards.ProlongLeases()
+		e.Clients.ExpectReconnects()
 	}
 }

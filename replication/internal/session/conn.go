@@ -111,7 +111,9 @@ func (c *Conn) expectMove() {
 }
 
 // Moving implements [lockcore.Mover].
-func (c *Conn) Moving() bool { return int64(c.server.Env.Now()) < c.movingUntil.Load() }
+func (c *Conn) Moving() bool {
+	return int64(c.server.Env.Now()) < max(c.movingUntil.Load(), c.server.movingUntil.Load())
+}
 
 // lastReadAt returns when the client last sent anything.
 func (c *Conn) lastReadAt() lockcore.Instant { return lockcore.Instant(c.lastRead.Load()) }

@@ -58,6 +58,8 @@ type Server struct {
 	rejecting atomic.Int32
 	// agesSince is when max_connection_age last changed.
 	agesSince atomic.Int64
+	// movingUntil ends the time in which a connection that closes was probably given up in a pause.
+	movingUntil atomic.Int64
 	// oldTokensUntil ends the time in which tokens of earlier generations are not guesses.
 	oldTokensUntil atomic.Int64
 	// heardAt is when a named client was last heard over the network. It lags by a round of housekeeping.
@@ -179,4 +181,10 @@ func (s *Server) Abort() {
 	for _, c := range s.Conns.list() {
 		c.Abort()
 	}
+}
+
+// ExpectReconnects keeps the order of the queues after a pause of this node. Clients have given up their
+// silent connections meanwhile, and resend their acquires on new ones. Call it before the next decision.
+func (s *Server) ExpectReconnects() {
+	s.movingUntil.Store(int64(s.Env.Now().Add(s.Env.Options().ReconnectGrace)))
 }

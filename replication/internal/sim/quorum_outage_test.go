@@ -100,3 +100,33 @@ func TestOutageOfAQuorumCountsOnlyForAgesAndFinalLeases(t *testing.T) {
 		})
 	}
 }
+
+func TestLeaderAwaitsAWaiterWhoseConnectionClosesAfterAPause(t *testing.T) {
+	t.Parallel()
+	for _, paused := range []bool{false, true} {
+		w := settledQuorum(1, 0)
+		h, ft := w.active(), w.plan.options.FailureTimeout
+		w.ask(t, "A 30 0 jobs/1")
+		conn, err := h.proc.node.Open(&nodetest.ScriptedConn{Input: []byte("H a-waiting-client 1\nA#1 30 0 jobs/1\n")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		h.proc.call(func() { conn.Step() })
+		w.runFor(ft)
+
+		if paused {
+			w.injectClockFault(&fault{kind: faultPause, duration: ft * 6 / 10}, h)
+		}
+		w.runFor(ft)
+		h.proc.call(func() {
+			conn.Abort()
+			conn.Close()
+		})
+
+		var awaited []bool
+		h.proc.node.Walk(func(*lockcore.Held) {}, func(a *lockcore.Waiting) { awaited = append(awaited, a.Awaited) })
+		if len(awaited) != 1 || awaited[0] != paused {
+			t.Errorf("paused is %v, and the waiters are awaited: %v", paused, awaited)
+		}
+	}
+}
