@@ -4,6 +4,7 @@ import asyncio
 import re
 import threading
 
+import anyio
 import pytest
 
 from support import PATIENCE, PROJECT, eventually, until
@@ -66,38 +67,72 @@ async def test_the_dependency_serves_more_waiters_than_there_are_threads(page, r
         assert len(set(await answers)) == 60
 
 
-async def test_a_cancelled_block_ends_after_its_thread(page, rival):
-    started, seen = threading.Event(), []
+class Caller:
+    """Runs a recipe, and cancels it again and again, as asyncio or as Starlette does."""
+
+    def __init__(self, kind, recipe):
+        self.scope = anyio.CancelScope()
+        self.task = asyncio.create_task(self._run(recipe))
+        self._cancel = {"asyncio": self.task.cancel, "anyio": self.scope.cancel}[kind]
+
+    async def _run(self, recipe):
+        with self.scope:
+            await recipe
+
+    async def cancel(self):
+        for _ in range(20):
+            self._cancel()
+            await asyncio.sleep(0)
+
+    async def ends_cancelled(self):
+        await asyncio.wait([self.task])
+        return self.task.cancelled() or self.scope.cancelled_caught
+
+
+@pytest.mark.parametrize("kind", ["asyncio", "anyio"])
+async def test_a_cancelled_block_ends_after_its_thread(page, rival, kind):
+    started, finish, seen = threading.Event(), threading.Event(), []
 
     def write_rows(stop):
         started.set()
-        seen.append((stop.wait(PATIENCE), bool(rival.holder("export")), task.done()))
+        finish.wait(PATIENCE)
+        seen.append((stop.is_set(), bool(rival.holder("export")), caller.task.done()))
 
     page["write_rows"] = write_rows
     async with page["locks"]:
-        task = asyncio.create_task(page["export"]())
+        caller = Caller(kind, page["export"]())
         await eventually(started.is_set)
-        task.cancel()
-        await asyncio.wait([task])
+        await caller.cancel()
+        finish.set()
+        assert await caller.ends_cancelled()
         assert seen == [(True, True, False)]
     until(lambda: not rival.holder("export"))
 
 
-async def test_a_cancelled_block_ends_after_its_child(page, rival, tmp_path):
-    script = """
-        cd "$0"
+@pytest.mark.parametrize("kind", ["asyncio", "anyio"])
+@pytest.mark.parametrize("script", ["{}", "({}) >log; true"])
+async def test_a_cancelled_block_ends_after_its_processes(page, rival, tmp_path, kind, script):
+    step = """
         trap ': >stopping' TERM
         : >started
         until [ -e finish ]; do sleep 0.05; done
     """
+    command = "sh", "-c", 'cd "$0"; ' + script.format(step), tmp_path
     async with page["locks"]:
-        task = asyncio.create_task(page["back_up"]("sh", "-c", script, tmp_path))
+        caller = Caller(kind, page["back_up"](*command))
         try:
             await eventually((tmp_path / "started").exists)
-            task.cancel()
+            await caller.cancel()
             await eventually((tmp_path / "stopping").exists)
+            await caller.cancel()
             assert rival.holder("backup")
+            assert not caller.task.done()
         finally:
             (tmp_path / "finish").touch()
-        await asyncio.wait([task])
+        assert await caller.ends_cancelled()
     until(lambda: not rival.holder("backup"))
+
+
+async def test_a_child_that_ends_by_itself_gives_its_result(page):
+    async with page["locks"]:
+        assert await page["back_up"]("sh", "-c", "echo done; exit 3") == (3, b"done\n", b"")
