@@ -20,7 +20,7 @@ const (
 	enclosingFormat = "%d:%d:%x:%d"
 )
 
-var errEnclosed = errors.New("held by an enclosing run, which waits for this command; locks are not reentrant, so take the key only once")
+var errEnclosed = errors.New("held by an enclosing run, which waits for this command; locks are not reentrant, so take the key only once, or start a job that is meant to run later with setsid")
 
 // enclosingLock is a lock that a run around this process has acquired. It may have ended since, or
 // belong to other servers.

@@ -83,6 +83,8 @@ func (r *request) describeWait(ctx context.Context, locks *client.Client, key st
 	switch {
 	case waiting.Place > 0:
 		return "waiting for " + waiting.Description, true
+	case isOutage && r.outlastsOutages():
+		return fmt.Sprintf("waiting for %q; %v; a queued command keeps waiting", key, unavailable), false
 	case isOutage:
 		return fmt.Sprintf("waiting for %q; %v", key, unavailable), false
 	case errors.Is(err, errors.ErrUnsupported):

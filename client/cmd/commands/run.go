@@ -39,6 +39,9 @@ If the lock is lost or --at-most has passed, the command and its descendants are
 TERM, and KILL after --grace. Processes that outlive the command get --grace to exit,
 and are then terminated in the same way. Each process gets one TERM.
 
+Once a server has queued it, run outlasts any outage, unless you pass --wait or
+--unavailable-after.
+
 The command survives an outage of two thirds of --lease. In a longer one it is
 terminated before the lease ends, with at most a quarter of the lease as its grace.
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-const heldByEnclosingRun = `caddylock \w+: "k" is held by an enclosing run, .*`
+const heldByEnclosingRun = `caddylock \w+: "k" is held by an enclosing run, .* setsid`
 
 // nest returns the arguments of a run whose command is the next run, and so on.
 func (s *shell) nest(runs ...string) string {
