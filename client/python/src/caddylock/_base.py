@@ -154,8 +154,11 @@ class BaseLock:
 
     def __del__(self) -> None:
         # Work may go on with only the token, so the lock stays held.
-        if self._owes_release and self._acquisition.terms.renew and self.held:
-            message = f"unreleased lock {self.tokens}: it is renewed until its client closes"
+        if not self._owes_release or all(hold.released_by_token for hold in self._holds):
+            return
+        if self._acquisition.terms.renew and self.held:
+            end = "its token is released or its client closes"
+            message = f"unreleased lock {self.tokens}: it is renewed until {end}"
             warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
 
     def __repr__(self) -> str:

@@ -36,6 +36,7 @@ class Hold:
     """A lock from its grant to its end. Any thread may call `fate_at`, `error` and `listen`."""
 
     releaser: object = None  # the mark of the only release that may send
+    released_by_token = False  # by the client's `release`, which does not end the lock itself
     granted_at: float | None = None  # the start of the hook's "hold" event
     failure: LockError | None = None  # of the renewals since the last successful one
     abandoned: Abandoned | None = None

@@ -56,6 +56,8 @@ class Release(_Cleanup):
         self._set_deadlines(now, own.deadline if own else now)
         if not own:
             self._replay_until = now + DEFAULT_TERMS.lease
+        elif own.key == self.key:
+            own.released_by_token = True
         super().begin()
 
     def _set_deadlines(self, began: float, lease_end: float) -> None:
