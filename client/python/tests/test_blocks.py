@@ -119,6 +119,10 @@ async def test_a_cancelled_block_keeps_its_lock_while_its_thread_works(server, w
     assert not holders(server)
 
 
+async def within_timeout(work):
+    await asyncio.wait_for(asyncio.to_thread(work), LONG)
+
+
 async def swallowing(work):
     with contextlib.suppress(asyncio.CancelledError):
         await in_executor(work)
@@ -145,14 +149,17 @@ WAYS_TO_A_THREAD = [
     lambda work: wrap_future(ThreadPoolExecutor(1).submit(work)),
     run_in_threadpool,
     lambda work: asyncio.gather(asyncio.sleep(LONG), asyncio.to_thread(work)),
-    lambda work: asyncio.wait_for(asyncio.to_thread(work), LONG),
+    lambda work: asyncio.wait_for(asyncio.to_thread(work), None),
     *([in_group] if hasattr(asyncio, "TaskGroup") else []),
 ]
 
 
 @pytest.mark.parametrize(
     ("way", "cause"),
-    [*itertools.product(WAYS_TO_A_THREAD, ["close", "loss", "caller"]), (swallowing, "close")],
+    [
+        *itertools.product([*WAYS_TO_A_THREAD, within_timeout], ["close", "loss", "caller"]),
+        (swallowing, "close"),
+    ],
 )
 async def test_no_cancellation_releases_a_key_under_a_thread(server, way, cause):
     locks, started, finish = server.aio_client(), threading.Event(), threading.Event()
@@ -263,18 +270,81 @@ async def test_a_job_that_nobody_awaits_keeps_the_key_for_one_lease(server, body
     await eventually(lambda: not holders(server))
 
 
-def test_unprotected_work_is_printed_without_any_logging_setup():
-    program = """
+async def poll_with_timeout(start):
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(0.001):
+            await start()
+    await asyncio.sleep(0.001)
+    async with asyncio.timeout(LONG):
+        await cancelled(start())
+
+
+def cancelled(job):
+    asyncio.get_running_loop().call_soon(asyncio.current_task().cancel)
+    return job
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        lambda start: asyncio.wait_for(cancelled(start()), LONG),
+        lambda start: asyncio.shield(cancelled(start())),
+        lambda start: asyncio.wait([cancelled(start())]),
+        *([poll_with_timeout] if sys.version_info >= (3, 11) else []),
+    ],
+)
+async def test_a_job_that_a_cancelled_block_might_leave_gets_one_lease(server, caplog, body):
+    @server.aio_client().lock("k")
+    async def work():
+        await body(start)
+
+    with endless_job() as start:
+        await asyncio.gather(work(), return_exceptions=True)
+        server.advance(29)
+        assert holders(server)
+        server.advance(2)
+        assert not holders(server)
+    assert "until they or the lease end" in caplog.text
+
+
+async def test_an_awaited_job_is_renewed_beside_a_background_job(server, caplog):
+    with endless_job() as start_background:
+        with endless_job() as start:
+
+            @server.aio_client().lock("k")
+            async def work():
+                start_background()
+                await cancelled(start())
+
+            await asyncio.gather(work(), return_exceptions=True)
+            server.advance(3600)
+            assert holders(server)
+        await eventually(lambda: server.advance(30) or not holders(server))
+    assert "renewed without a limit" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("step", "warning"),
+    [("pass", "without the lock"), ("asyncio.current_task().cancel(); await job", "renewed")],
+)
+def test_a_job_that_outlives_its_block_is_printed_without_any_logging_setup(step, warning):
+    program = f"""
         import asyncio, concurrent.futures, sys
         from caddylock.testing import FakeServer
         sys.stderr = sys.stdout
 
         @FakeServer().aio_client().lock("k")
         async def work():
-            asyncio.wrap_future(concurrent.futures.Future())
-        asyncio.run(work())
+            running = concurrent.futures.Future()
+            running.set_running_or_notify_cancel()
+            job = asyncio.wrap_future(running)
+            {step}
+
+        async def main():
+            await asyncio.gather(work(), return_exceptions=True)
+        asyncio.run(main())
     """
-    assert "without the lock" in run_program("", program)
+    assert warning in run_program("", program)
 
 
 async def test_only_a_lock_that_nothing_will_end_warns_when_it_is_collected(server):
@@ -285,6 +355,9 @@ async def test_only_a_lock_that_nothing_will_end_warns_when_it_is_collected(serv
         locks.acquire("forgotten")
         await server.aio_client().acquire_all(["async", "other"])
         locks.acquire("released").release()
+        lock = locks.acquire("by token")
+        locks.release(lock.key, lock.token)
+        del lock
         locks.acquire("detached").detach()
         locks.acquire("expiring", renew=False)
         with locks.acquire("entered"), locks.lock("block"):

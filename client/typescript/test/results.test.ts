@@ -29,11 +29,28 @@ test("no returned row is read after the first", async () => {
   }
 });
 
+test("the holes of a returned array are not read", async () => {
+  const locks = new FakeLockServer().client();
+  const byId: object[] = [];
+  byId[100_000] = { id: 100_000 };
+  let reads = 0;
+  const counted = new Proxy(byId, {
+    get(target, name) {
+      reads++;
+      return Reflect.get(target, name);
+    },
+  });
+  assert.ok((await locks.request("k", () => counted)) === counted);
+  assert.ok(reads < 20, `${reads} reads`);
+});
+
 test("the key is held until every promise of a returned collection has settled", async () => {
   const server = new FakeLockServer();
   const locks = server.client();
   const collections: ((work: Promise<unknown>[]) => unknown)[] = [
     (work) => work,
+    (work) => [null, ...work, undefined],
+    (work) => Object.assign([], { 7: work[0], 9: work[1] }),
     (work) => [new Set(work)],
     (work) => [Promise.resolve(work)],
     (work) => new Map(work.entries()),

@@ -3,7 +3,7 @@
 import logging
 
 _log = logging.getLogger("caddylock")
-unprotected = _log.getChild("unprotected")  # warns of work that outlives its lock
+unprotected = _log.getChild("unprotected")  # warns of work that outlives its block
 
 
 class _Fallback(logging.Handler):
@@ -17,5 +17,5 @@ class _Fallback(logging.Handler):
 
 
 def install() -> None:
-    """Print only errors and unprotected work, because no caller learns of those."""
+    """Print only errors and work that outlives its block, because no caller learns of those."""
     _log.addHandler(_Fallback(logging.WARNING))

@@ -13,6 +13,7 @@ from concurrent.futures import Future
 from contextvars import ContextVar
 from functools import cache, wraps
 from math import inf
+from traceback import walk_tb
 from typing import Any, cast
 
 # The work of the blocks around the running code. A task inherits it from its creator.
@@ -96,10 +97,21 @@ class Work:
         return bool(self._cancelled())  # A task group cancels the siblings of a failed task.
 
     def awaited_at_cancellation(self, error: BaseException | None) -> list[Future[Any]]:
-        """Return the jobs that the block was waiting for, if its caller or the client ended it."""
-        if self._interrupted or isinstance(error, asyncio.CancelledError):
-            return [job for job in self._cancelled() if job not in self._given_up]
-        return []
+        """Return the jobs that the block meant to wait for, if its caller or the client ended it.
+
+        A block that bounds its waits does not count on its jobs to end, so it has no such jobs.
+        """
+        cancelled = self._interrupted or isinstance(error, asyncio.CancelledError)
+        bounded = self._given_up or _came_through_timeout(error)
+        return self._cancelled() if cancelled and not bounded else []
+
+
+def _came_through_timeout(error: BaseException | None) -> bool:
+    """Report whether an error has reached the block through `wait_for` with a timeout."""
+    return any(
+        frame.f_code.co_name == "wait_for" and frame.f_locals.get("timeout") is not None
+        for frame, _ in walk_tb(error.__traceback__ if error else None)
+    )
 
 
 def cancellations(task: asyncio.Task[Any] | None) -> int:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import logging
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from contextlib import suppress
@@ -136,23 +135,25 @@ class _Handle(BaseLock):
             return False
 
         if not block.work.was_cut_short(error):
-            self._warn_of_jobs(unprotected, "they go on without the lock, so await them inside it")
+            self._warn_of_jobs("they go on without the lock, so await them inside it")
             return False
 
         # Any job but an awaited one may be meant to run for ever, so the lease limits its cover.
         awaited = block.work.awaited_at_cancellation(error)
-        if len(awaited) < len(jobs):
-            self._warn_of_jobs(unprotected, "the key stays locked until they or the lease end")
-            after(awaited, lambda: self._runner.post(lambda: self._stop_renewing(block)))
+        if awaited:
+            self._warn_of_jobs("the key is renewed without a limit until the awaited ones end")
         else:
-            self._warn_of_jobs(logging.getLogger("caddylock"), "the key is renewed until they end")
+            self._warn_of_jobs("the key stays locked until they or the lease end")
+        if len(awaited) < len(jobs):
+            after(awaited, lambda: self._runner.post(lambda: self._stop_renewing(block)))
         after(jobs, lambda: release_soon(self._runner, self._acquisition, block))
         return True
 
-    def _warn_of_jobs(self, log: logging.Logger, consequence: str) -> None:
+    def _warn_of_jobs(self, consequence: str) -> None:
         if self.held:
             keys = ", ".join(map(repr, self.tokens))
-            log.warning("the block of %s has left jobs running in threads; %s", keys, consequence)
+            message = "the block of %s has left jobs running in threads; %s"
+            unprotected.warning(message, keys, consequence)
 
     def _stop_renewing(self, block: Block) -> None:
         for hold in self._holds:

@@ -49,10 +49,15 @@ async function settleWithin(value: unknown, seen: Set<unknown>, errors: unknown[
 function promisesOf(result: unknown): Promise<unknown>[] {
   const found = new Set<unknown>();
   const hasOnlyPromises = (value: unknown): boolean => {
-    if (value === undefined || value === null || found.has(value)) return true;
+    if (found.has(value)) return true;
     found.add(value);
     if (!Array.isArray(value) && !isSet(value) && !isMap(value)) return isPromise(value);
-    for (const member of value.values()) if (!hasOnlyPromises(member)) return false;
+    // An array that is indexed by ID may have millions of holes, which Object.values leaves out.
+    const isSparse = Array.isArray(value) && !(0 in value);
+    for (const member of isSparse ? Object.values(value) : value.values()) {
+      const isSkipped = member === undefined || member === null; // map gives that for a skipped item.
+      if (!isSkipped && !hasOnlyPromises(member)) return false;
+    }
     return true;
   };
   return hasOnlyPromises(result) ? [...found].filter(isPromise) : [];
