@@ -56,10 +56,11 @@ func (l Lineage) At(p oplog.Position) Lineage {
 		return Lineage{last}
 	}
 
-	last.LogID = cmp.Or(last.LogID, l[i].LogID)
-	last.Start = l[i].Start
-	last.Single = l[i].Single
-	last.Partial = last.Partial || (l[i].Partial && l[i].Index == p.Index)
+	known := l[i] //nolint:gosec // IndexFunc has found it
+	last.LogID = cmp.Or(last.LogID, known.LogID)
+	last.Start = known.Start
+	last.Single = known.Single
+	last.Partial = last.Partial || (known.Partial && known.Index == p.Index)
 	return append(slices.Clone(l[:i]), last)
 }
 
