@@ -56,7 +56,7 @@ func (l Lineage) At(p oplog.Position) Lineage {
 		return Lineage{last}
 	}
 
-	known := l[i] //nolint:gosec // IndexFunc has found it
+	known := l[i] // #nosec G602 -- IndexFunc has found it
 	last.LogID = cmp.Or(last.LogID, known.LogID)
 	last.Start = known.Start
 	last.Single = known.Single
