@@ -67,12 +67,21 @@ func (r *removeWaiter) run(ctx context.Context, args []string) error {
 	var removed adminapi.Waiter
 	err = r.admin.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "waiter": {id}}, &removed)
 	if cli.ExitCode(err) == cli.ExitNotHeld {
-		return fmt.Errorf("%w%s", err, r.admin.poolHint(ctx, key))
+		return fmt.Errorf("%w%s", err, r.poolHint(ctx, key))
 	}
 	if err != nil {
 		return err
 	}
 	return newScreen(r.sys).print("removed " + printable(adminapi.WaiterText(&removed)) + "\n")
+}
+
+// poolHint returns the end of an error for a key that is a member of a pool, or else "".
+func (r *removeWaiter) poolHint(ctx context.Context, key string) string {
+	hint := r.admin.poolHint(ctx, key)
+	if hint == "" {
+		return ""
+	}
+	return hint + "; to remove a pool's waiter, pass the pool's name as KEY"
 }
 
 // confirmWaiter returns the ID of a client's only waiter, once the user has confirmed its removal.
@@ -87,7 +96,7 @@ func (r *removeWaiter) confirmWaiter(ctx context.Context, key, client string) (i
 	switch {
 	case len(found) == 0:
 		return "", cli.ExitErrorf(cli.ExitNotHeld, "%q is not among the waiters that '%s show' lists for %q; pass an ID or a name from there%s",
-			client, screen.program, key, r.admin.poolHint(ctx, key))
+			client, screen.program, key, r.poolHint(ctx, key))
 	case found[0].ID == "":
 		return "", cli.ExitErrorf(cli.ExitRefused, "the server is too old to remove a waiter; upgrade caddylock on every node")
 	case len(found) > 1:

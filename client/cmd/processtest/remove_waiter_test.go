@@ -57,7 +57,7 @@ func TestProcessMemberOrListOfMembersLeadsToThePool(t *testing.T) {
 			t.Errorf("%s: got %q, although two jobs wait for the key", command, out)
 		}
 	}
-	o.expectAdmin(cli.ExitNotHeld, "remove-waiter gpu/1 big --yes", "gpu/1 is a member of the pool gpu/{0..2}")
+	o.expectAdmin(cli.ExitNotHeld, "remove-waiter gpu/1 big --yes", "gpu/1 is a member of the pool gpu/{0..2}", "pass the pool's name as KEY")
 
 	o.expectAdmin(0, "pools gpu/{2,1,0}", "gpu/{0..2}: 1 of 3 in use")
 	o.expectAdmin(0, "show gpu/{2,1,0}", "gpu/{0..2}: 1 of 3 in use")

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -103,6 +104,9 @@ func replaceToken(c *cluster, t team, block *clientBlock) (string, error) {
 	if end != "" {
 		until = " until " + end
 		note = fmt.Sprintf("The new token is valid%s, as the old one was. You can change that in %s.\n", until, settingsFile)
+	}
+	if at, err := input.End(unquote(end)); err == nil && at.Before(time.Now()) {
+		note += "That date has passed, so the nodes deny the new token until you change it.\n"
 	}
 
 	token := rand.Text()

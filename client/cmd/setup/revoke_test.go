@@ -80,6 +80,7 @@ func TestNewTokenEndsWithTheLastOfTheOldOnes(t *testing.T) {
 		wantParts(t, d.files()[settingsFile], " "+want+"\n\t\tallow")
 	}
 
+	newDeskWithTokens(t, "until 2001-01-01").run("replace-token x", cli.ExitOK, "That date has passed")
 	newDeskWithTokens(t, "until 2027-03-31|until {env.END}").run("replace-token x", cli.ExitOther, "cannot tell", "{env.END}")
 }
 
