@@ -95,4 +95,6 @@ async def main(commands):
     commands.exiting = True
 
 
-asyncio.run(main(Commands()))
+# Some scenarios exit with held locks, which would warn if they were collected before the exit.
+COMMANDS = Commands()
+asyncio.run(main(COMMANDS))
