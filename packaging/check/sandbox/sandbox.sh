@@ -34,7 +34,9 @@ make_files_private() {
 	echo 'nameserver 127.0.0.1' >/etc/resolv.conf
 	echo '127.0.0.1 localhost sandbox' >/etc/hosts
 
-	# There is no systemd in here, and a container cannot raise the limits of this process.
+	# There is no systemd in here, and a container cannot raise the limits of this process. crun tries
+	# that for locked memory, and the tools prefer it to runc if podman's package has brought it along.
+	export BUILDAH_RUNTIME=runc
 	mkdir -p /etc/containers
 	cat >/etc/containers/containers.conf <<-END
 		[containers]
@@ -43,6 +45,7 @@ make_files_private() {
 		[engine]
 		cgroup_manager = "cgroupfs"
 		events_logger = "file"
+		runtime = "runc"
 		[network]
 		network_backend = "netavark"
 	END
