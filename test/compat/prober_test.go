@@ -225,7 +225,7 @@ func (p *prober) readOnlyRoutes() {
 			"/lock/status", "/lock/keys", "/lock/keys?prefix=he&limit=1&held=true&waiting=true", "/lock/keys?limit=1",
 			"/lock/keys/held", "/lock/keys/?key=held", "/lock/contended", "/lock/contended?limit=1",
 			"/lock/keys/?key=pool/a&limit=1", "/lock/browse", "/lock/browse?delimiter=/&prefix=&limit=4", "/lock/browse?limit=1",
-			"/lock/status?cluster=true", "/lock/keys?local=true",
+			"/lock/status?cluster=true", "/lock/keys?local=true", "/lock/browse?delimiter=/",
 			"/lock/usages", "/lock/denials", "/lock/denials?limit=1", "/lock/may?identity=known&op=release&key=held&holder=known",
 		} {
 			p.request(n, http.MethodGet, route, "")
