@@ -119,10 +119,6 @@ async def test_a_cancelled_block_keeps_its_lock_while_its_thread_works(server, w
     assert not holders(server)
 
 
-async def within_timeout(work):
-    await asyncio.wait_for(asyncio.to_thread(work), LONG)
-
-
 async def swallowing(work):
     with contextlib.suppress(asyncio.CancelledError):
         await in_executor(work)
@@ -149,17 +145,14 @@ WAYS_TO_A_THREAD = [
     lambda work: wrap_future(ThreadPoolExecutor(1).submit(work)),
     run_in_threadpool,
     lambda work: asyncio.gather(asyncio.sleep(LONG), asyncio.to_thread(work)),
-    lambda work: asyncio.wait_for(asyncio.to_thread(work), None),
+    lambda work: asyncio.wait_for(asyncio.to_thread(work), LONG),
     *([in_group] if hasattr(asyncio, "TaskGroup") else []),
 ]
 
 
 @pytest.mark.parametrize(
     ("way", "cause"),
-    [
-        *itertools.product([*WAYS_TO_A_THREAD, within_timeout], ["close", "loss", "caller"]),
-        (swallowing, "close"),
-    ],
+    [*itertools.product(WAYS_TO_A_THREAD, ["close", "loss", "caller"]), (swallowing, "close")],
 )
 async def test_no_cancellation_releases_a_key_under_a_thread(server, way, cause):
     locks, started, finish = server.aio_client(), threading.Event(), threading.Event()
@@ -279,6 +272,12 @@ async def poll_with_timeout(start):
         await cancelled(start())
 
 
+async def poll_with_wait_for(start):
+    with contextlib.suppress(TimeoutError):
+        await asyncio.wait_for(start(), 0.001)
+    await asyncio.wait_for(cancelled(start()), LONG)
+
+
 def cancelled(job):
     asyncio.get_running_loop().call_soon(asyncio.current_task().cancel)
     return job
@@ -287,10 +286,9 @@ def cancelled(job):
 @pytest.mark.parametrize(
     "body",
     [
-        lambda start: asyncio.wait_for(cancelled(start()), LONG),
         lambda start: asyncio.shield(cancelled(start())),
         lambda start: asyncio.wait([cancelled(start())]),
-        *([poll_with_timeout] if sys.version_info >= (3, 11) else []),
+        *([poll_with_timeout, poll_with_wait_for] if sys.version_info >= (3, 11) else []),
     ],
 )
 async def test_a_job_that_a_cancelled_block_might_leave_gets_one_lease(server, caplog, body):

@@ -13,7 +13,6 @@ from concurrent.futures import Future
 from contextvars import ContextVar
 from functools import cache, wraps
 from math import inf
-from traceback import walk_tb
 from typing import Any, cast
 
 # The work of the blocks around the running code. A task inherits it from its creator.
@@ -99,19 +98,10 @@ class Work:
     def awaited_at_cancellation(self, error: BaseException | None) -> list[Future[Any]]:
         """Return the jobs that the block meant to wait for, if its caller or the client ended it.
 
-        A block that bounds its waits does not count on its jobs to end, so it has no such jobs.
+        A block that has given up on a job does not count on its jobs to end, so it has none.
         """
         cancelled = self._interrupted or isinstance(error, asyncio.CancelledError)
-        bounded = self._given_up or _came_through_timeout(error)
-        return self._cancelled() if cancelled and not bounded else []
-
-
-def _came_through_timeout(error: BaseException | None) -> bool:
-    """Report whether an error has reached the block through `wait_for` with a timeout."""
-    return any(
-        frame.f_code.co_name == "wait_for" and frame.f_locals.get("timeout") is not None
-        for frame, _ in walk_tb(error.__traceback__ if error else None)
-    )
+        return self._cancelled() if cancelled and not self._given_up else []
 
 
 def cancellations(task: asyncio.Task[Any] | None) -> int:
