@@ -8,7 +8,7 @@
 set -eu
 
 make_root() {
-	debootstrap --variant=minbase --include=systemd-sysv,dbus,cron,sudo,man-db,bash-completion,rpm,openssh-server \
+	debootstrap --variant=minbase --include=systemd-sysv,dbus,cron,sudo,man-db,bash-completion,rpm,openssh-server,openssl,curl \
 		bookworm "$1" "${DEBIAN_MIRROR:-http://deb.debian.org/debian}"
 	cp /etc/hosts "$1/etc/hosts" # It may name the mirror.
 	chroot "$1" sh -c 'cd /opt && apt-get -qq update && apt-get -qq download caddy'
