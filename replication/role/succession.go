@@ -63,7 +63,16 @@ func (s *Succession) failsBackTo(c *Contact) bool {
 	}
 
 	precedes := ranksBefore(s.Peers, c.addr, s.Self) || s.heldOff(s.Self)
-	return precedes && c.syncedSince.Add(c.crashes.failbackDelay(s.Now, s.FailbackDelay)) <= s.Now
+	return precedes && !s.isDelayed(c)
+}
+
+// Delayed returns a standby that ranks before the active node, and whose failback delay still runs.
+func (s *Succession) Delayed() string {
+	return s.first(func(c *Contact) bool { return ranksBefore(s.Peers, c.addr, s.Self) && s.isDelayed(c) })
+}
+
+func (s *Succession) isDelayed(c *Contact) bool {
+	return c.syncedSince.Add(c.crashes.failbackDelay(s.Now, s.FailbackDelay)) > s.Now
 }
 
 func (s *Succession) first(fits func(*Contact) bool) string {

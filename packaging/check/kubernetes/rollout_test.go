@@ -18,12 +18,17 @@ func TestChartRollsUnderLoad(t *testing.T) {
 	n.helmTest()
 	wantHeld := n.hold()
 	n.underLoad(func() {
-		for _, change := range []string{"--set=config.lock=max_lease 2h", quorum, "--set=replication=sync"} {
+		for _, upgrade := range []struct{ change, mode string }{
+			{"--set=config.lock=max_lease 2h", "async"},
+			{quorum, "quorum"},
+			{"--set=replication=sync", "sync"},
+		} {
 			before := n.container(0)
-			n.install(change)
+			n.install(upgrade.change)
 			if n.container(0) == before {
-				t.Fatalf("%s did not replace the first pod", change)
+				t.Fatalf("%s did not replace the first pod", upgrade.change)
 			}
+			sandbox.AwaitOutput(t, `"replication":"`+upgrade.mode+`"`, n.inServer(0, "caddylock status --json"))
 			wantHeld()
 		}
 	})

@@ -15,7 +15,8 @@ import (
 // A node stays in its quorum, whatever its configuration says, until it knows that the quorum has ended. A
 // quorum ends in these steps:
 //
-//  1. All nodes are configured for another mode, and have the same peers list.
+//  1. All nodes are configured for another mode, and have the same peers list. The leader also waits for
+//     the failback delay of the nodes before it on that list, because the first is active afterwards.
 //  2. The leader stops deciding, and waits until every member has all entries.
 //  3. The leader commits an entry that marks the end. No later leader decides anything.
 //  4. Each node leaves when it applies that entry, or when a peer tells it of the end.
@@ -63,7 +64,10 @@ func (e *Engine) lagging() (addrs []string) {
 
 // ending reports whether this leader must stop deciding, because the quorum has ended or is about to end.
 func (e *Engine) ending() bool {
-	return e.ended() || e.view.endProposedBy == e.lead || e.allWantOut() && len(e.lagging()) == 0
+	if e.ended() || e.view.endProposedBy == e.lead {
+		return true
+	}
+	return e.allWantOut() && len(e.lagging()) == 0 && e.succession().Delayed() == ""
 }
 
 // proposeEnd proposes the end of the quorum (step 3) once every member has all entries (step 2).

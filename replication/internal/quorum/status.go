@@ -46,6 +46,8 @@ func (e *Engine) whyNotSwitched() string {
 		return fmt.Sprintf("replication %s begins once all nodes have it; waiting for %s", o.Replication(), strings.Join(waiting, ", "))
 	case e.lead != nil && e.lagging() != nil:
 		return fmt.Sprintf("replication %s begins once all nodes are in sync; waiting for %s", o.Replication(), strings.Join(e.lagging(), ", "))
+	case e.lead != nil && e.succession().Delayed() != "":
+		return fmt.Sprintf("replication %s begins after the failback delay of %s", o.Replication(), e.succession().Delayed())
 	}
 	return ""
 }

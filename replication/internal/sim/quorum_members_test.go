@@ -279,6 +279,31 @@ func TestInterruptedSwitchHealsWithAllLocks(t *testing.T) {
 	}
 }
 
+// A rolling restart on Kubernetes ends with the first node, whose new address the clients learn late.
+func TestEndOfQuorumWaitsForTheFailbackDelay(t *testing.T) {
+	t.Parallel()
+	o := newOperated(t, 1, 3, 0)
+	first, delay := o.hosts[0], 10*o.ft
+	for _, h := range o.hosts {
+		h.options.FailbackDelay = delay
+	}
+	o.setMode(false, o.hosts[1:]...)
+	o.stopAndWait(first)
+	o.setMode(false, first)
+	first.boot()
+
+	for began := o.now; o.now-began < delay; o.runFor(o.ft / 4) {
+		o.must(o.active() != first, "the restarted node is active after %v of its failback delay of %v", o.now-began, delay)
+	}
+	status := o.active().proc.node.Status()
+	o.must(strings.Contains(status.Switching, "failback delay of "+first.addr), "the status says %q", status.Switching)
+
+	o.await("the quorum has ended", func() bool { return o.active() == first && first.proc.node.Status().Quorum == nil })
+	o.wantAllLocksAt(first)
+	o.setMode(true, o.hosts...)
+	o.finish()
+}
+
 // The leader still believes that the others want to leave.
 func TestLeaderThatIsCutOffDoesNotLeaveQuorum(t *testing.T) {
 	t.Parallel()
