@@ -87,7 +87,7 @@ func New(node *engine.Parts, p Parts) *Controller {
 }
 
 // Record implements [engine.Engine]. It passes a decision to the replication log.
-func (c *Controller) Record(effects []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, added bool) {
+func (c *Controller) Record(effects []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, mustSend bool) {
 	return c.Sender.Record(effects, entries, batched)
 }
 

@@ -32,7 +32,7 @@ type round struct {
 // Record implements [shards.Recorder]. It adds the effects to the current round, and returns that round as
 // the index for which their replies must wait. If batched is set, the caller calls Flush afterwards.
 // Otherwise Record schedules the flush itself.
-func (e *Engine) Record(effects []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, added bool) {
+func (e *Engine) Record(effects []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, mustSend bool) {
 	round, waits := e.batcher.Record(effects, entries)
 	if waits && !batched && !e.roundInFlight.Load() && e.flushPending.CompareAndSwap(false, true) {
 		e.Env.Go(func() {

@@ -30,8 +30,8 @@ type Receiver interface {
 // Recorder takes the decisions that other nodes, or a restart, must know.
 type Recorder interface {
 	// Record copies the entries, which encode the effects that change a table. It returns the index of
-	// the last entry and whether it added any. If batched is set, the requester sends the entries later.
-	Record(effects []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, added bool)
+	// the last entry, and whether there is something to send. If batched is set, the requester sends it later.
+	Record(effects []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, mustSend bool)
 }
 
 // Observer sees every decision, under the shard's mutex. It must not keep the effects.

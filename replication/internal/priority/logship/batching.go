@@ -16,16 +16,34 @@ type batching struct {
 	// committed is the last entry of the last finished round. expectedBatch is how many entries
 	// were waiting then, which estimates the number of concurrent requests.
 	committed, expectedBatch atomic.Int64
+	// awaited is the greatest index for which a reply waits at the gate. Later entries, such as a new
+	// waiter's, start no round. The release that follows would have to wait for that round first.
+	awaited atomic.Uint64
+}
+
+// await raises awaited to index, and reports whether that is a change.
+func (b *batching) await(index uint64) (raised bool) {
+	for old := b.awaited.Load(); old < index; old = b.awaited.Load() {
+		if b.awaited.CompareAndSwap(old, index) {
+			return true
+		}
+	}
+	return false
 }
 
 // smallBatch is the number of concurrent requests up to which a round starts without delay.
 const smallBatch = 128
 
-// batchFull reports whether most of the expected entries have arrived. A smaller batch leaves
-// after the short delay of peer.Conn.WakeSoon.
+// batchFull reports whether most of the expected entries have arrived.
 func (b *batching) batchFull(last uint64) bool {
 	expected := b.expectedBatch.Load()
 	return expected <= smallBatch || int64(last)-b.committed.Load() >= expected/4*3
+}
+
+// roundDue reports whether the next round should start at once. Otherwise the entries leave after the
+// short delay of peer.Conn.WakeSoon.
+func (s *Sender) roundDue() bool {
+	return s.batching.awaited.Load() > s.gate.Acked() && s.batching.batchFull(s.log.Last())
 }
 
 // Flush sends the entries of a batch of requests. Sessions call it concurrently, outside of any
@@ -35,7 +53,7 @@ func (s *Sender) Flush() { s.notify(peer.Conn.Send) }
 // notify signals new entries to the followers. It uses sendNow if a round should start.
 func (s *Sender) notify(sendNow func(peer.Conn)) {
 	signal := peer.Conn.WakeSoon
-	if s.gate.Active() && !s.batching.roundInFlight.Load() && s.batching.batchFull(s.log.Last()) {
+	if !s.batching.roundInFlight.Load() && s.roundDue() {
 		signal = sendNow
 	}
 	for _, l := range *s.listed.Load() {
@@ -70,9 +88,9 @@ func (s *Sender) finishRound() {
 		l.follower.inFlight = 0
 		sent := l.follower.reader.Index
 		l.mu.Unlock()
-		switch last := s.log.Last(); {
-		case sent >= last:
-		case b.batchFull(last):
+		switch {
+		case sent >= s.log.Last():
+		case s.roundDue():
 			l.Send()
 		default:
 			l.WakeSoon()

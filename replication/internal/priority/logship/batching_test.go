@@ -1,6 +1,12 @@
 package logship
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
+	"github.com/caddylock/caddylock/test/nodetest"
+)
 
 // Entries appended during a round wait for the slowest standby.
 func TestEntriesAreSentInRounds(t *testing.T) {
@@ -64,4 +70,45 @@ func TestRoundWaitsForMostOfExpectedBatch(t *testing.T) {
 	if !p.batchFull(1202) {
 		t.Error("the only request waits for others")
 	}
+}
+
+// A handover would otherwise take two rounds: one for the last holder's new place, and one for the release.
+func TestOnlyAWaitingReplyStartsARoundAtOnce(t *testing.T) {
+	n := newActiveNode()
+	l := n.addStandby("a")
+	sends := &l.Conn.(*nodetest.Link).Sends
+	request := func(e lockcore.Effect) {
+		e.Key, e.Acquire, e.Owner = []byte("k"), 1, &lockcore.Owner{Client: "worker"}
+		effects := []lockcore.Effect{e}
+		entries, count := oplog.AppendEffects(nil, effects)
+		if _, mustSend := n.sender.Record(effects, oplog.Encoded{Bytes: entries, Count: count}, true); mustSend {
+			n.sender.Flush()
+		}
+	}
+	wantRound := func(after string, want bool) {
+		t.Helper()
+		if got := sends.Swap(0) > 0; got != want {
+			t.Errorf("after %s: got a round at once: %t, want %t", after, got, want)
+		}
+	}
+	waiter := lockcore.Effect{Kind: lockcore.Queued}
+	release := lockcore.Effect{Kind: lockcore.Released, Token: 1, Conn: "a client"}
+
+	request(waiter)
+	wantRound("a new waiter", false)
+	request(release)
+	wantRound("a release", true)
+
+	n.pull(l)
+	request(waiter)
+	n.acknowledge(l)
+	wantRound("a round during which a waiter came", false)
+	request(lockcore.Effect{Kind: lockcore.Queried, Conn: "a client"})
+	wantRound("a query that shows this waiter", true)
+
+	n.pull(l)
+	request(release)
+	wantRound("a release during a round", false)
+	n.acknowledge(l)
+	wantRound("the end of that round", true)
 }

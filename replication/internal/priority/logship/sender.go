@@ -2,6 +2,7 @@ package logship
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -108,15 +109,21 @@ func (s *Sender) Position() oplog.Position {
 func (s *Sender) Base() oplog.Position { return s.base }
 
 // Record implements [shards.Recorder]. Shards call it concurrently.
-func (s *Sender) Record(_ []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, added bool) {
+func (s *Sender) Record(effects []lockcore.Effect, entries oplog.Encoded, batched bool) (index uint64, mustSend bool) {
 	if !s.recording.Load() {
 		return 0, false
 	}
-	if index, added = s.log.AppendRaw(entries.Bytes), entries.Count > 0; added && !batched {
+
+	index = s.indexBase + s.log.AppendRaw(entries.Bytes)
+	newlyAwaited := s.gate.Active() && slices.ContainsFunc(effects, hasReply) && s.batching.await(index)
+	mustSend = entries.Count > 0 || newlyAwaited
+	if mustSend && !batched {
 		s.notify(peer.Conn.Wake)
 	}
-	return s.indexBase + index, added
+	return index, mustSend
 }
+
+func hasReply(e lockcore.Effect) bool { return e.Conn != nil }
 
 // StartSync answers a standby's request to join this active node.
 func (s *Sender) StartSync(l *Link, join oplog.JoinFrame) {
