@@ -109,8 +109,8 @@ func (e *Engine) compareRules(p *peerState) int {
 	return -1
 }
 
-// hasOtherRules reports whether this node's access rules differed from those of the leader that it
-// followed last. The node may then have missed a change, and would let a removed client in again.
+// hasOtherRules reports whether this node and the leader that it followed last had different access
+// rules. The node may then have missed a change, and would let a removed client in again.
 func (e *Engine) hasOtherRules() bool {
 	return e.view.predecessor != nil && e.view.predecessor.Heartbeat().OtherRules
 }
