@@ -26,10 +26,12 @@ func (c *caller) id() string { return c.name + strings.Repeat(".", max(0, 16-len
 // accessTokenOf returns the access token of a caller that has an identity.
 func accessTokenOf(name string) string { return "the-access-token-of-" + name + "..." }
 
-// rulesWith changes the story's access rules and returns them. Any client may acquire or query any key.
+// rulesWith changes the story's access rules and returns them. By default any client may acquire or query any key.
 func (s *story) rulesWith(option string, args []string) *access.Rules {
 	p := s.policy
-	p.Grants = []access.Grant{{Right: access.Acquire, Prefix: true}, {Right: access.Query, Prefix: true}}
+	if p.Grants == nil {
+		p.Grants = []access.Grant{{Right: access.Acquire, Prefix: true}, {Right: access.Query, Prefix: true}}
+	}
 	p.Clients = slices.Clone(p.Clients) // Running nodes have the old ones.
 	client := func(name string) *access.Client {
 		i := slices.IndexFunc(p.Clients, func(c access.Client) bool { return c.Name == name })
@@ -46,6 +48,8 @@ func (s *story) rulesWith(option string, args []string) *access.Rules {
 		}
 	case "release":
 		client(args[0]).Grants = []access.Grant{{Right: access.Release, Prefix: true}}
+	case "readers":
+		p.Grants = []access.Grant{{Right: access.AcquireShared, Prefix: true}, {Right: access.Query, Prefix: true}}
 	case "quota":
 		client(args[0]).Quota.MaxKeys = s.number(args[1])
 	case "limit":

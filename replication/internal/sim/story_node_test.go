@@ -86,7 +86,7 @@ func (s *story) setOptions(o *replication.Options, text string) {
 			o.Memory = int64(s.number(value))
 		case "max_waiters_per_key":
 			o.MaxWaitersPerKey = s.number(value)
-		case "identities", "release", "quota", "limit":
+		case "identities", "release", "readers", "quota", "limit":
 			o.Access = s.rulesWith(name, strings.Fields(value))
 		case "monitor":
 			monitor := config.Monitor{}
