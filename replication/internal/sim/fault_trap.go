@@ -37,6 +37,8 @@ const (
 	targetHeartbeat
 	targetReleases
 	targetClaims
+	// targetSignOfLife matches the empty message of a node that is reading its locks for a merge.
+	targetSignOfLife
 	// The remaining targets are Raft messages, in the order of raftTargets.
 	targetVoteRequest
 	targetVote
@@ -48,21 +50,22 @@ const (
 
 // framePrefixes holds the first bytes of each target's frames.
 var framePrefixes = [...][]byte{
-	targetOffer:     append([]byte{byte(oplog.Control)}, `{"Offer"`...),
-	targetReady:     append([]byte{byte(oplog.Control)}, `{"Ready"`...),
-	targetTakeOver:  append([]byte{byte(oplog.Control)}, `{"TakeOver"`...),
-	targetSnapshot:  {byte(oplog.Snapshot)},
-	targetEntries:   {byte(oplog.Entries)},
-	targetGrant:     {byte(oplog.Entries)},
-	targetJoin:      {byte(oplog.Join)},
-	targetFetch:     {byte(oplog.Join)},
-	targetGrants:    {byte(oplog.Grants)},
-	targetEnd:       {byte(oplog.End)},
-	targetAck:       {byte(oplog.Ack)},
-	targetBegin:     {byte(oplog.Begin)},
-	targetHeartbeat: append([]byte{byte(oplog.Control)}, `{"Heartbeat"`...),
-	targetReleases:  append([]byte{byte(oplog.Control)}, `{"Released"`...),
-	targetClaims:    append([]byte{byte(oplog.Control)}, `{"Claimed"`...),
+	targetOffer:      append([]byte{byte(oplog.Control)}, `{"Offer"`...),
+	targetReady:      append([]byte{byte(oplog.Control)}, `{"Ready"`...),
+	targetTakeOver:   append([]byte{byte(oplog.Control)}, `{"TakeOver"`...),
+	targetSnapshot:   {byte(oplog.Snapshot)},
+	targetEntries:    {byte(oplog.Entries)},
+	targetGrant:      {byte(oplog.Entries)},
+	targetJoin:       {byte(oplog.Join)},
+	targetFetch:      {byte(oplog.Join)},
+	targetGrants:     {byte(oplog.Grants)},
+	targetEnd:        {byte(oplog.End)},
+	targetAck:        {byte(oplog.Ack)},
+	targetBegin:      {byte(oplog.Begin)},
+	targetHeartbeat:  append([]byte{byte(oplog.Control)}, `{"Heartbeat"`...),
+	targetReleases:   append([]byte{byte(oplog.Control)}, `{"Released"`...),
+	targetClaims:     append([]byte{byte(oplog.Control)}, `{"Claimed"`...),
+	targetSignOfLife: append([]byte{byte(oplog.Control)}, `{}`...),
 }
 
 // matchesOn is like matches for the frame that a link is sending, which may be part of a Raft message.

@@ -24,7 +24,7 @@ var frameNames = map[string]target{
 	"offer": targetOffer, "ready": targetReady, "take-over": targetTakeOver, "heartbeat": targetHeartbeat,
 	"join": targetJoin, "fetch": targetFetch, "start of a copy": targetBegin, "snapshot": targetSnapshot,
 	"entries": targetEntries, "end of a copy": targetEnd, "acknowledgement": targetAck,
-	"grants": targetGrants, "releases": targetReleases, "claimed releases": targetClaims,
+	"grants": targetGrants, "releases": targetReleases, "claimed releases": targetClaims, "sign of life": targetSignOfLife,
 }
 
 func (s *story) beforeFrame(args []string) {
