@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -110,9 +111,9 @@ func TestEntrantsAlternateAndFailAlone(t *testing.T) {
 	if want := "abcx" + "ba" + "cab" + "ab"; order != want {
 		t.Errorf("got the turns %s, want %s", order, want)
 	}
-	if a.median(perSecond) != 13 || ratio(a, b, perSecond) != 2 || broken.measured() || s.failures != 1 {
+	if a.median(perSecond) != 13 || ratioOf(a, b, perSecond).median != 2 || broken.measured() || s.failures != 1 {
 		t.Errorf("got a median of %v, a ratio of %v and %d failures, want 13, 2 and 1",
-			a.median(perSecond), ratio(a, b, perSecond), s.failures)
+			a.median(perSecond), ratioOf(a, b, perSecond).median, s.failures)
 	}
 }
 
@@ -127,7 +128,7 @@ func TestShortKeepsThreeDigits(t *testing.T) {
 
 func TestReportNamesMissingPeers(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	s := &suite{ctx: t.Context(), options: options{rounds: 1}}
+	s := &suite{ctx: t.Context(), options: options{rounds: 1, only: regexp.MustCompile("")}}
 	redis, loads := &row{setup: redisWith("Redis")}, connections(1)
 	s.compare(loads, redis)
 	addRates(s.table("Rates", header("", loads)...), loads, redis)
@@ -152,7 +153,7 @@ Redis: skipped, because redis-server is not in PATH.
 func TestBadFlagsAreExplained(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
-		"-run nod": "write some of all, async", "-loads 8": "-loads: ", "-rounds 0": "above 0", "-locks 5": "at least 1000",
+		"-run nod": "write some of all, busy", "-only (": "-only: ", "-loads 8": "-loads: ", "-rounds 0": "above 0", "-locks 5": "at least 1000",
 		"node": "with -run", "-run go -skip libraries": "nothing to measure", "-server no-such-commit": "neither the file",
 	} {
 		if err := run(t.Context(), strings.Fields(args), os.Stdout); err == nil || !strings.Contains(err.Error(), want) {

@@ -42,33 +42,34 @@ func main() { caddycmd.Main() }
 `
 
 // buildServer returns the path of a server. source is a binary, a commit, or "" for the working tree.
-func (s *suite) buildServer(source string) (string, error) {
+// tree is the directory of its source, which a binary lacks.
+func (s *suite) buildServer(source string) (program, tree string, err error) {
 	path := source
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(s.root, path) // "go run -C" has left the user's directory.
 	}
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
-		return path, nil
+		return path, "", nil
 	}
 	dir, err := os.MkdirTemp(s.dir, "server")
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
 	tree, main, program := s.root, filepath.Join(dir, "main.go"), filepath.Join(dir, "caddy")
 	if source != "" {
 		tree = filepath.Join(dir, "tree")
 		if _, err := output(s.ctx, s.root, "git", "archive", "--prefix=tree/", "-o", tree+".tar", "--end-of-options", source); err != nil {
-			return "", fmt.Errorf("%q is neither the file %s nor a commit: %w", source, path, err)
+			return "", "", fmt.Errorf("%q is neither the file %s nor a commit: %w", source, path, err)
 		}
 		if _, err := output(s.ctx, dir, "tar", "-xf", tree+".tar"); err != nil {
-			return "", err
+			return "", "", err
 		}
 	}
 	if err := os.WriteFile(main, []byte(serverSource), 0o600); err != nil {
-		return "", err
+		return "", "", err
 	}
 	_, err = output(s.ctx, tree, "go", "build", "-ldflags=-w", "-o", program, main)
-	return program, err
+	return program, tree, err
 }
 
 func startCaddylock(ctx context.Context, v *service) error {

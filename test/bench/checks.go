@@ -79,7 +79,7 @@ func (s *suite) neighbours() {
 		rows = append(rows, &row{setup: lockServer(n.name), generator: n.beside})
 	}
 	loads := connections(1)
-	s.compare(loads, rows...)
+	s.compareOnAnyCores(loads, rows...)
 	addLatencies(s.table("Misbehaving neighbours", header(latencyHeader, loads)...), loads, rows...)
 }
 

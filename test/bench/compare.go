@@ -2,8 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/caddylock/caddylock/internal/load"
 )
@@ -13,45 +11,69 @@ type row struct {
 	setup
 	// generator is nil for the ordinary one.
 	generator generator
-	// steady lists the names of the workloads in which the row gets more turns. See steadyFactor.
-	steady string
 	// warmUps is the number of turns that do not count, beyond the first.
 	warmUps int
 	// service is nil until compare has started it. Rows may share one.
 	service *service
 	err     error
 	before  *row
-	results map[string]*entrant
+	results map[load.Workload]*entrant
 }
 
-// compare starts the services, and lets the rows take turns under each workload.
+// compare starts the services, and lets the rows take turns under each workload. Where one pair follows
+// another, the callers and the services run on separate cores.
 func (s *suite) compare(loads []load.Workload, rows ...*row) {
+	s.startRows(rows)
+	for _, w := range loads {
+		isSerial := w.Contended || w.Connections*w.InFlight == 1
+		if !isSerial {
+			s.takeTurns(w, rows)
+		} else if err := s.apart(func() { s.takeTurns(w, rows) }); err != nil {
+			s.fail("the placement on cores", label(w), err)
+		}
+	}
+}
+
+// compareOnAnyCores is like compare, but leaves the placement to the kernel.
+func (s *suite) compareOnAnyCores(loads []load.Workload, rows ...*row) {
+	s.startRows(rows)
+	for _, w := range loads {
+		s.takeTurns(w, rows)
+	}
+}
+
+func (s *suite) startRows(rows []*row) {
 	for _, r := range rows {
 		if before, ok := s.earlier(r.setup); ok && r.service == nil {
-			r.before = &row{setup: before, generator: r.generator, steady: r.steady, warmUps: r.warmUps}
+			r.before = &row{setup: before, generator: r.generator, warmUps: r.warmUps}
+		}
+		if r.before != nil {
 			s.startRow(r.before)
 		}
 		s.startRow(r)
 	}
-	for _, w := range loads {
-		var entrants []*entrant
-		for _, r := range rows {
-			entrants = append(entrants, s.enter(r, w))
-		}
-		s.alternate(label(w), entrants...)
-		for _, v := range s.running {
-			v.disconnect()
-		}
-	}
 }
 
 func (s *suite) startRow(r *row) {
-	r.results = map[string]*entrant{}
+	r.results = map[load.Workload]*entrant{}
 	if r.generator == nil {
 		r.generator = ordinary
 	}
-	if r.service == nil {
+	if !s.only.MatchString(r.name) {
+		r.err = errUnsupported
+	} else if r.service == nil {
 		r.service, r.err = s.start(r.setup)
+	}
+}
+
+func (s *suite) takeTurns(w load.Workload, rows []*row) {
+	var entrants []*entrant
+	for _, r := range rows {
+		entrants = append(entrants, s.enter(r, w))
+	}
+	s.alternate(label(w), entrants...)
+	for _, v := range s.running {
+		v.disconnect()
 	}
 }
 
@@ -62,54 +84,63 @@ func (s *suite) enter(r *row, w load.Workload) *entrant {
 		}
 		return r.generator(s, r.service, w)
 	}}
-	if slices.Contains(strings.Fields(r.steady), w.String()) {
-		e.rounds *= steadyFactor
-	}
 	if r.before != nil {
 		e.before = s.enter(r.before, w)
 	}
-	r.results[w.String()] = e
+	r.results[w] = e
 	return e
 }
 
-// addRates adds the rate and the CPU time of each row to a table. A peer's figure is bold if it is
-// faster than the nearest row of caddylock above it.
+// addCells adds a line with a cell for each workload.
+func addCells(t *table, name string, loads []load.Workload, cell func(load.Workload) string) {
+	var cells []string
+	for _, w := range loads {
+		cells = append(cells, cell(w))
+	}
+	t.add(name, cells...)
+}
+
+// addRatios adds a line that compares one figure of two rows.
+func addRatios(t *table, name string, loads []load.Workload, m metric, ours, other *row) {
+	addCells(t, "↳ "+name, loads, func(w load.Workload) string { return ratioOf(ours.results[w], other.results[w], m).String() })
+}
+
+// addRates adds the rate and the CPU time of each row to a table. It compares each peer with the nearest
+// row of caddylock above it.
 func addRates(t *table, loads []load.Workload, rows ...*row) {
 	ours := new(row)
 	for _, r := range rows {
-		if r.product == caddylock {
+		addCells(t, r.name, loads, func(w load.Workload) string { return rateAndCost(r.results[w]) })
+		if r.isPeer() {
+			addRatios(t, "ratio", loads, perSecond, ours, r)
+		} else {
 			ours = r
 		}
-		var cells []string
-		for _, w := range loads {
-			e, cell := r.results[w.String()], ""
-			if e.measured() {
-				wins := e.median(perSecond) > ours.results[w.String()].median(perSecond)
-				cell = fmt.Sprintf("%s (%s)", boldIf(wins, short(e.median(perSecond))), short(e.median(cpuMicros)))
-			}
-			cells = append(cells, cell)
-		}
-		t.add(r.name, cells...)
 	}
 }
 
-// addLatencies adds the median, p99 and p99.9 of each row to a table. A peer's figure is bold if it
-// is lower than in the first row.
+func rateAndCost(e *entrant) string {
+	if !e.measured() {
+		return ""
+	}
+	return fmt.Sprintf("%s (%s)", short(e.median(perSecond)), short(e.median(cpuMicros)))
+}
+
+// addLatencies adds the median and the p99 of each row to a table. It compares each peer with the first row.
 func addLatencies(t *table, loads []load.Workload, rows ...*row) {
 	for _, r := range rows {
-		var cells []string
-		for _, w := range loads {
-			var figures []string
-			for _, percent := range []float64{50, 99, 99.9} {
-				if e := r.results[w.String()]; e.measured() {
-					wins := r.product != caddylock && e.percentile(percent) < rows[0].results[w.String()].percentile(percent)
-					figures = append(figures, boldIf(wins, short(e.percentile(percent))))
-				}
-			}
-			cells = append(cells, strings.Join(figures, " / "))
+		addCells(t, r.name, loads, func(w load.Workload) string { return latencies(r.results[w]) })
+		if r.isPeer() {
+			addRatios(t, "ratio of the p99", loads, p99Micros, rows[0], r)
 		}
-		t.add(r.name, cells...)
 	}
+}
+
+func latencies(e *entrant) string {
+	if !e.measured() {
+		return ""
+	}
+	return short(e.median(p50Micros)) + " / " + short(e.median(p99Micros))
 }
 
 func label(w load.Workload) string {

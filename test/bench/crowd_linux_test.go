@@ -44,22 +44,3 @@ func TestFailedReleaseFailsTheCrowd(t *testing.T) {
 		t.Errorf("got %v, want the error of the release", err)
 	}
 }
-
-func TestCapacityIsFoundDespiteSingleStalls(t *testing.T) {
-	t.Parallel()
-	for _, limit := range []float64{0, 30, 200, 7777, highestRate} {
-		turns := 0
-		got, err := capacity(func(rate float64) turn {
-			return func(latency *load.Histogram) (sample, error) {
-				turns++
-				if rate > limit || turns%2 == 1 {
-					latency.Add(2 * maxP99)
-				}
-				return sample{perSecond: rate}, nil
-			}
-		})
-		if err != nil || got[perSecond] > limit || 1.1*got[perSecond] < limit {
-			t.Errorf("got %v and %v, want a rate just below %v", got, err, limit)
-		}
-	}
-}

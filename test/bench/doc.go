@@ -1,11 +1,11 @@
 // Command bench measures every figure of docs/reference/benchmarks.md, and prints its tables:
 //
 //	go run -C test/bench .
-//	go run -C test/bench . -run node,fsync -loads 8x64 -against HEAD
+//	go run -C test/bench . -run servers -only fsync -loads 8x64 -against HEAD
 //
-// It needs Linux, and looks for redis-server, etcd and haproxy in PATH. It skips a peer or a language that is
-// missing, and says so. It is a separate module, so that users of caddylock do not depend on the
-// peers' clients. That page describes the method, and -help lists the flags.
+// It needs Linux. It builds the etcd of its go.mod, and looks for redis-server and haproxy in PATH. It skips
+// a peer or a language that is missing, and says so. It is a separate module, so that users of caddylock
+// do not depend on the peers. That page describes the method, and -help lists the flags.
 //
 // # Vocabulary
 //
@@ -16,6 +16,7 @@
 //   - crowd: clients whose callers arrive at a given rate, however fast the service answers.
 //   - turn: one short measurement of one service, which gives a sample.
 //   - entrant: one side of a comparison. Entrants alternate, and a figure is the median of their turns.
+//   - ratio: the median of two entrants' quotients in each round. Its spread is a confidence interval.
 //   - section: a group of services that run at the same time, and that -run selects by its name.
 //
 // # Other sections

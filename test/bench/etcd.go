@@ -19,7 +19,7 @@ import (
 
 // etcd syncs every write to the disk before it replies, and in a cluster waits for a majority. With
 // TLS it also checks users.
-var etcd = &product{program: "etcd", start: startEtcd, connect: func(v *service, _ bool) (locker, error) {
+var etcd = &product{program: "etcd", tool: "go.etcd.io/etcd/server/v3", start: startEtcd, connect: func(v *service, _ bool) (locker, error) {
 	session, err := v.etcdSession(v.addrs[0])
 	return &etcdLocker{session: session}, err
 }}

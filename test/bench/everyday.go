@@ -22,6 +22,7 @@ func (s *suite) steady() {
 	}
 	columns := []string{"µs of CPU for a pair (µs of an acquire: median / p99)"}
 	cells := make([][]string, len(contenders))
+	var costs, tails []string
 	for _, rate := range []float64{200, 2000, 8000} {
 		what := short(rate) + " a second"
 		columns = append(columns, what)
@@ -39,11 +40,17 @@ func (s *suite) steady() {
 		for i, e := range entrants {
 			cells[i] = append(cells[i], costAndLatency(e))
 		}
+		costs = append(costs, ratioOf(entrants[0], entrants[1], cpuMicros).String())
+		tails = append(tails, ratioOf(entrants[0], entrants[1], p99Micros).String())
 	}
 
 	t := s.table("A steady rate", columns...)
 	for i, c := range contenders {
 		t.add(c.name, cells[i]...)
+		if i == 1 {
+			t.add("↳ ratio of the CPU time", costs...)
+			t.add("↳ ratio of the p99", tails...)
+		}
 	}
 }
 
@@ -51,7 +58,7 @@ func costAndLatency(e *entrant) string {
 	if !e.measured() {
 		return ""
 	}
-	return fmt.Sprintf("%s (%s / %s)", short(e.median(cpuMicros)), short(e.percentile(50)), short(e.percentile(99)))
+	return fmt.Sprintf("%s (%s)", short(e.median(cpuMicros)), latencies(e))
 }
 
 // busy measures the latency while other processes compute, one for each core.
@@ -71,6 +78,6 @@ func (s *suite) busy() {
 		{setup: lockServer("`event_loop off`", "event_loop off")},
 	}
 	loads := connections(1, manyCallers)
-	s.compare(loads, rows...)
+	s.compareOnAnyCores(loads, rows...)
 	addLatencies(s.table("A busy machine", header(latencyHeader, loads)...), loads, rows...)
 }

@@ -57,7 +57,7 @@ func (s *suite) failover() {
 			if column >= len(c.events) {
 				continue
 			}
-			rounds := s.rounds
+			rounds := s.fewRounds()
 			if c.product != caddylock || what == "frozen" {
 				rounds = 1 // These take seconds, and timeouts decide them.
 			}
@@ -65,9 +65,8 @@ func (s *suite) failover() {
 			entrants, rowOf[e] = append(entrants, e), i
 		}
 		s.alternate(what, entrants...)
-		for i, e := range entrants {
-			wins := clusters[rowOf[e]].product != caddylock && e.median(waitMillis) < entrants[i-1].median(waitMillis)
-			cells[rowOf[e]] = append(cells[rowOf[e]], boldIf(wins, short(e.median(waitMillis))))
+		for _, e := range entrants {
+			cells[rowOf[e]] = append(cells[rowOf[e]], short(e.median(waitMillis)))
 		}
 	}
 	t := s.table("Failover", append([]string{"longest wait of a caller, ms"}, columns...)...)

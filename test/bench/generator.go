@@ -62,8 +62,8 @@ type caller func(latency *load.Histogram) (units int, err error)
 // A generator prepares a workload on a service, and returns a function that runs it for a while.
 type generator func(*suite, *service, load.Workload) (turn, error)
 
-// errUnsupported means that a workload makes no sense for a service.
-var errUnsupported = errors.New("unsupported workload")
+// errUnsupported means that this run leaves a measurement out. Its cell stays empty.
+var errUnsupported = errors.New("not measured")
 
 // ordinary is the load generator with a goroutine and blocking calls for each connection.
 func ordinary(s *suite, v *service, w load.Workload) (turn, error) {

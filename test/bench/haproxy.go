@@ -27,8 +27,8 @@ timeout queue 1m
 %s
 `
 
-// haproxyBefore returns an HAProxy that keeps the limit of each back end.
-func haproxyBefore(b *backEnds) setup {
+// haproxyFor returns an HAProxy that keeps the limit of each back end.
+func haproxyFor(b *backEnds) setup {
 	u := setup{name: fmt.Sprintf("one HAProxy, `maxconn %d`", b.limit), product: haproxy}
 	for i, addr := range b.addrs() {
 		u.options = append(u.options, fmt.Sprintf("server s%d %s maxconn %d", i, addr, b.limit))

@@ -45,12 +45,13 @@ func (s *suite) libraryTable(language string) *table {
 
 func (s *suite) goLibraries() {
 	redislockName := "redislock " + versionOf("github.com/bsm/redislock")
-	ours := &row{setup: lockServer("caddylock"), generator: through(caddylockClient), steady: "1x1"}
-	pooled := &row{setup: redisWith(redislockName), generator: through(pooledRedislock), steady: "1x1"}
 	rows := []*row{
-		ours, pooled,
+		{setup: lockServer("caddylock"), generator: through(caddylockClient)},
+		{setup: redisWith(redislockName), generator: through(pooledRedislock)},
 		{setup: redisWith("redislock with `AutoPipeline`"), generator: through(pipelinedRedislock)},
 		{setup: setup{name: "etcd's `Mutex`", product: etcd}, generator: through(etcdMutexes)},
+		{setup: setup{name: "caddylock, TLS", product: caddylock, useTLS: true}, generator: through(caddylockClient)},
+		{setup: setup{name: "redislock, TLS", product: redisServer, useTLS: true}, generator: through(pooledRedislock)},
 	}
 	loads := connections(1, manyCallers)
 	s.compare(loads, rows...)
@@ -84,6 +85,21 @@ func through(open library) generator {
 	}
 }
 
+// eachThrough is like through, but each caller has its own client.
+func eachThrough(open library) generator {
+	return func(s *suite, v *service, w load.Workload) (turn, error) {
+		callers := make([]caller, w.Connections)
+		for i := range callers {
+			lock, err := open(v)
+			if err != nil {
+				return nil, err
+			}
+			callers[i] = func(*load.Histogram) (int, error) { return 1, lock.pair(s.ctx, orderKey(uuidKey)) }
+		}
+		return s.repeat(v, callers), nil
+	}
+}
+
 // caddylockClient has the default options, which include automatic renewal.
 func caddylockClient(v *service) (lockFunc, error) {
 	c, err := v.lockClient()
@@ -91,8 +107,14 @@ func caddylockClient(v *service) (lockFunc, error) {
 }
 
 // lockClient opens a Go client, which disconnect closes.
-func (v *service) lockClient() (*client.Client, error) {
-	c, err := client.New(v.addrs, v.clientOptions...)
+func (v *service) lockClient() (*client.Client, error) { return v.lockClientAt(v.addrs...) }
+
+func (v *service) lockClientAt(addrs ...string) (*client.Client, error) {
+	options := v.clientOptions
+	if config := v.clientTLS(); config != nil {
+		options = []client.Option{client.WithTLS(config)}
+	}
+	c, err := client.New(addrs, options...)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +139,7 @@ func pipelinedRedislock(v *service) (lockFunc, error) {
 // redisClient has a connection for every caller. With the default of ten for each core, callers would
 // wait for the pool.
 func (v *service) redisClient() *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: v.addrs[0], PoolSize: manyCallers})
+	c := redis.NewClient(&redis.Options{Addr: v.addrs[0], PoolSize: manyCallers, TLSConfig: v.clientTLS()})
 	v.closeLater(c.Close)
 	return c
 }

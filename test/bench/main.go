@@ -9,8 +9,10 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"regexp"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -31,11 +33,7 @@ var sections = []section{
 	{"production", "all docs", (*suite).production},
 	{"busy", "all docs", (*suite).busy},
 	{"renewals", "all docs", (*suite).renewals},
-	{"node", "all docs", (*suite).node},
-	{"tls", "all docs", (*suite).tls},
-	{"fsync", "all docs", (*suite).fsync},
-	{"async", "all docs", (*suite).async},
-	{"quorum", "all docs", (*suite).quorum},
+	{"servers", "all docs", (*suite).servers},
 	{"memory", "all docs", (*suite).memory},
 	{"idle", "all docs", (*suite).idle},
 	{"failover", "all docs", (*suite).failover},
@@ -44,6 +42,7 @@ var sections = []section{
 	{"typescript", "all docs libraries", func(s *suite) { s.librariesOf("typescript") }},
 	{"java", "all docs libraries", func(s *suite) { s.librariesOf("java") }},
 	{"pools", "all docs", (*suite).pools},
+	{"queues", "all docs", (*suite).queues},
 	{"http", "all docs", (*suite).http},
 	{"overload", "all docs", (*suite).overload},
 	{"fleet", "all docs", (*suite).fleet},
@@ -58,6 +57,7 @@ var sections = []section{
 type options struct {
 	sections        []section
 	loads           []load.Workload
+	only            *regexp.Regexp
 	rounds, locks   int
 	slice, soakTime time.Duration
 	server, against string
@@ -72,7 +72,9 @@ type suite struct {
 	root, dir string
 	// program is the server to measure. before is the server of -against, or "".
 	program, before string
-	certificate     *certificate
+	// beforeRoot has the files of -against if that is a commit, and is "" otherwise.
+	beforeRoot  string
+	certificate *certificate
 	// running holds the services of the current section.
 	running []*service
 }
@@ -80,6 +82,10 @@ type suite struct {
 func main() {
 	// Linux kills a child when the thread that started it ends, so all start from the main thread.
 	runtime.LockOSThread()
+	// Go would adapt to the cores that apart leaves a process, but only after up to a second.
+	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	_ = os.Setenv("GOMAXPROCS", strconv.Itoa(runtime.GOMAXPROCS(0))) // The name and the value are valid.
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Args[1:], os.Stdout)
 	stop()
@@ -96,12 +102,13 @@ func parseFlags(args []string) (o options, err error) {
 		"all adds cores (a model of larger machines), neighbours (misbehaving clients) and soak (a long run)")
 	skipped := flags.String("skip", "", "comma-separated `names` to leave out")
 	loads := flags.String("loads", "1x1,64x1,8x64,contended64", "comma-separated `workloads`, named as in \"caddylock bench\"")
-	flags.IntVar(&o.rounds, "rounds", 5, fmt.Sprintf("turns of each service; the main comparisons get %d times as many", steadyFactor))
+	only := flags.String("only", "", "in the tables of rates, measure only the rows whose names match this regular `expression`")
+	flags.IntVar(&o.rounds, "rounds", 11, fmt.Sprintf("turns of each service; a turn of seconds is repeated at most %d times", minTurns))
 	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "length of a turn")
 	flags.IntVar(&o.locks, "locks", 1_000_000, "held locks in memory and growth; renewals has a tenth as many, and idle a hundredth as many waiters")
 	flags.DurationVar(&o.soakTime, "soak", 20*time.Minute, "length of soak")
 	flags.StringVar(&o.server, "server", "", "measure this Caddy `binary or commit` instead of the working tree; a relative path begins at the repository")
-	flags.StringVar(&o.against, "against", "", "also measure this Caddy `binary or commit`, and show it beside the other")
+	flags.StringVar(&o.against, "against", "", "compare with this Caddy `binary or commit` in place of the peers, and fail if a load is clearly slower")
 	_ = flags.Parse(args) // It exits on an error.
 	switch {
 	case flags.NArg() > 0:
@@ -110,6 +117,9 @@ func parseFlags(args []string) (o options, err error) {
 		return o, errors.New("-rounds, -slice and -soak must be above 0")
 	case o.locks < 1000:
 		return o, fmt.Errorf("-locks is %d; write at least 1000", o.locks)
+	}
+	if o.only, err = regexp.Compile(*only); err != nil {
+		return o, fmt.Errorf("-only: %w", err)
 	}
 	for name := range strings.SplitSeq(*loads, ",") {
 		w, err := load.ParseWorkload(name)
@@ -178,6 +188,9 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 		s.stopServices()
 		fmt.Fprintf(os.Stderr, "%s took %.0f s\n", section.name, time.Since(began).Seconds())
 	}
+	if s.against != "" {
+		s.tables = slices.DeleteFunc(s.tables, func(t *table) bool { return t.title != changesTitle })
+	}
 	s.print(out, s.describeMachine())
 	if s.failures > 0 {
 		return fmt.Errorf("%d measurements failed", s.failures)
@@ -190,11 +203,11 @@ func (s *suite) prepare() (err error) {
 	if s.root, err = output(s.ctx, ".", "go", "list", "-m", "-f", "{{.Dir}}", rootModule); err != nil {
 		return fmt.Errorf("finding the repository; run \"go run -C test/bench .\" in it: %w", err)
 	}
-	if s.program, err = s.buildServer(s.server); err != nil {
+	if s.program, _, err = s.buildServer(s.server); err != nil {
 		return err
 	}
 	if s.against != "" {
-		if s.before, err = s.buildServer(s.against); err != nil {
+		if s.before, s.beforeRoot, err = s.buildServer(s.against); err != nil {
 			return err
 		}
 	}

@@ -64,9 +64,8 @@ func (s *suite) idle() {
 			s.cost(s.queueRequests("/k?lease=60s&wait=1h"), n/2, window)),
 	}
 	s.alternate("at rest", entrants...)
-	for i, e := range entrants {
-		wins := i == 1 && e.median(corePct) < entrants[0].median(corePct)
-		s.costTable().add(e.name, short(e.median(bytesEach)), boldIf(wins, short(e.median(corePct))))
+	for _, e := range entrants {
+		s.costTable().add(e.name, short(e.median(bytesEach)), short(e.median(corePct)))
 	}
 }
 

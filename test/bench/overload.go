@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -12,20 +11,17 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/load"
-	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 const (
 	// Callers are three times the slots and at least minCallers, so that some always wait.
 	callersPerSlot, minCallers = 3, 24
-	// distantRoundTrip is the round trip to a distant lock server.
-	distantRoundTrip = 20 * time.Millisecond
 	// overloadSlices is the length of a turn in slices, because one answer can take a whole slice.
 	overloadSlices = 15
 	overloadBody   = `{"model": "m", "messages": [{"role": "user", "content": "Hi"}]}`
 )
 
-// An overloadRow is one way to put the directive lock before the back ends.
+// An overloadRow is one way to put the directive lock in front of the back ends.
 type overloadRow struct {
 	name        string
 	proxies     int
@@ -84,35 +80,7 @@ func (s *suite) proxyFor(row overloadRow, b *backEnds, before bool) (setup, erro
 	return proxy, nil
 }
 
-// addrWithDelay returns an address at which the service is roundTrip away.
-func (v *service) addrWithDelay(roundTrip time.Duration) (string, error) {
-	if roundTrip == 0 {
-		return v.addrs[0], nil
-	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	v.closeLater(listener.Close)
-
-	go func() {
-		for {
-			near, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			far, err := net.Dial("tcp", v.addrs[0])
-			if err != nil {
-				_ = near.Close()
-				continue
-			}
-			go nodetest.Relay(near, far, roundTrip)
-		}
-	}()
-	return listener.Addr().String(), nil
-}
-
-// compareWithHAProxy lets the rows and HAProxy take turns before the same back ends.
+// compareWithHAProxy lets the rows and HAProxy take turns in front of the same back ends.
 func (s *suite) compareWithHAProxy(heading string, b *backEnds, rows ...overloadRow) {
 	defer b.close()
 	var entrants []*entrant
@@ -123,18 +91,14 @@ func (s *suite) compareWithHAProxy(heading string, b *backEnds, rows ...overload
 		}
 		entrants = append(entrants, e)
 	}
-	peer := haproxyBefore(b)
-	ours, theirs := entrants[0], s.overloadEntrant(peer.name, 1, b, func() (setup, error) { return peer, nil })
+	peer := haproxyFor(b)
+	theirs := s.overloadEntrant(peer.name, 1, b, func() (setup, error) { return peer, nil })
 	entrants = slices.Insert(entrants, 1, theirs)
 	s.alternate(heading, entrants...)
 
-	var shown []*entrant
-	for _, e := range entrants {
-		shown = append(shown, e, e.before)
-	}
 	t := s.table("Back ends under overload", "", "requests per second", "ratio to HAProxy", string(busyPct), string(overLimit))
 	t.heading(heading)
-	for _, e := range shown {
+	for _, e := range entrants {
 		if !e.measured() {
 			continue
 		}
@@ -142,8 +106,11 @@ func (s *suite) compareWithHAProxy(heading string, b *backEnds, rows ...overload
 		for _, result := range e.samples {
 			excess += result[overLimit]
 		}
-		rate := boldIf(e == theirs && e.median(perSecond) > ours.median(perSecond), short(e.median(perSecond)))
-		t.add(e.name, rate, short(ratio(e, theirs, perSecond)), short(e.median(busyPct)), short(excess))
+		toPeer := ""
+		if e != theirs {
+			toPeer = ratioOf(e, theirs, perSecond).String()
+		}
+		t.add(e.name, short(e.median(perSecond)), toPeer, short(e.median(busyPct)), short(excess))
 		if e != theirs && excess > 0 {
 			s.fail(e.name, heading, fmt.Errorf("%.0f requests went to a back end at its limit", excess))
 		}

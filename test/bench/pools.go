@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+
+	"github.com/caddylock/caddylock/internal/load"
 )
 
 // poolSize is the number of members in the pool.
@@ -15,14 +17,10 @@ func (s *suite) pools() {
 	loads := connections(1, poolSize)
 	s.compare(loads, plain, pooled)
 
-	t := s.table("Pools", ratesHeader, "1 caller", fmt.Sprintf("%d callers", poolSize))
-	addRates(t, loads, plain, pooled)
-
-	var costs []string
-	for _, w := range loads {
-		costs = append(costs, short(ratio(plain.results[w.String()], pooled.results[w.String()], perSecond)))
-	}
-	t.add("times as long", costs...)
+	t := s.table("Pools", "", "1 caller", fmt.Sprintf("%d callers", poolSize))
+	addCells(t, "rate, as a share of a plain lock's", loads, func(w load.Workload) string {
+		return ratioOf(pooled.results[w], plain.results[w], perSecond).plain()
+	})
 }
 
 // poolClient ignores the caller's key, and takes a member of one pool.

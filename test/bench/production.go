@@ -4,86 +4,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/internal/load"
 	"github.com/caddylock/caddylock/test/caddytest"
 )
 
-const (
-	// maxP99 is the latency of an acquire up to which a service counts as serving a rate.
-	maxP99 = 10 * time.Millisecond
-	// The search for the highest rate stays within these bounds.
-	lowestRate, highestRate = 25, 102_400
-)
-
-// production measures secured clusters of three nodes: the highest rate of a crowd that they serve.
+// production measures secured clusters of three nodes.
 func (s *suite) production() {
-	t := s.table("A secured cluster", "", fmt.Sprintf("pairs per second at a p99 of %d ms", maxP99.Milliseconds()), "µs of CPU for a pair")
-	for _, c := range []contender{
-		{setup{name: "as `caddylock init` writes it", product: initialized, replication: "quorum"}, caddylockClient},
-		{setup{name: "the same with `audit`", product: initialized, replication: "quorum", options: []string{"audit"}}, caddylockClient},
-		{setup{name: "etcd with TLS and users", product: etcd, replication: "quorum", useTLS: true}, etcdMutexes},
-	} {
-		e := s.freshEntrant(c.setup, 1, func(v *service) (sample, error) {
-			clients, err := s.newCrowd(v, c.library)
-			if err != nil {
-				return nil, err
-			}
-			return capacity(func(rate float64) turn { return s.atRate(v, clients, rate) })
-		})
-		s.alternate("the highest rate", e)
-
-		rate := short(e.median(perSecond))
-		if e.measured() && rate == "" {
-			rate = fmt.Sprint("below ", lowestRate)
-		}
-		t.add(c.name, rate, short(e.median(cpuMicros)))
+	rows := []*row{
+		{setup: setup{name: "as `caddylock init` writes it", product: initialized, replication: "quorum"}, generator: eachThrough(caddylockClient)},
+		{setup: setup{name: "etcd with TLS and users", product: etcd, replication: "quorum", useTLS: true}, generator: eachThrough(etcdMutexes)},
+		{setup: setup{name: "`init`'s cluster with `audit`", product: initialized, replication: "quorum", options: []string{"audit"}}, generator: eachThrough(caddylockClient)},
 	}
-}
-
-// capacity returns the sample of the highest rate that meets maxP99, to within a tenth. It is empty if
-// no rate does. The rate doubles until it fails, so that no service gets far more than it can serve.
-func capacity(at func(rate float64) turn) (best sample, err error) {
-	served, failed := 0.0, math.Inf(1)
-	for rate := 8.0 * lowestRate; rate >= lowestRate && rate <= highestRate && failed > 1.1*served; {
-		result, err := withinP99(at(rate))
-		if err != nil {
-			return nil, err
-		}
-		if result == nil {
-			failed = rate
-		} else {
-			served, best = rate, result
-		}
-
-		if served == 0 {
-			rate = failed / 2
-		} else {
-			rate = min(2*served, math.Sqrt(served*failed))
-		}
-	}
-	return best, nil
-}
-
-// withinP99 returns the sample of a turn that meets maxP99, or nil. It tries three times, because a
-// single stall of a shared machine spoils a turn.
-func withinP99(run turn) (sample, error) {
-	for range 3 {
-		var latency load.Histogram
-		result, err := run(&latency)
-		if err != nil || latency.Quantile(0.99) <= maxP99 {
-			return result, err
-		}
-	}
-	return nil, nil
+	loads := connections(1, crowdSize)
+	s.compare(loads, rows...)
+	addRates(s.table("A secured cluster", ratesHeader, "1 client", fmt.Sprintf("%d clients", crowdSize)), loads, rows...)
 }
 
 // initialized is caddylock with the files of "caddylock init": TLS for clients and peers, access rules,

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // report collects Markdown tables. It is printed at the end, because several sections add to one table.
@@ -48,6 +47,9 @@ func (t *table) add(name string, cells ...string) {
 
 // fail notes why a measurement has no figures.
 func (r *report) fail(name, what string, err error) {
+	if errors.Is(err, errUnsupported) {
+		return
+	}
 	note := fmt.Sprintf("%s: %v.", name, err)
 	if !errors.Is(err, errMissing) {
 		r.failures++
@@ -57,32 +59,6 @@ func (r *report) fail(name, what string, err error) {
 		r.notes = append(r.notes, note)
 		fmt.Fprintln(os.Stderr, note)
 	}
-}
-
-// addChange compares an entrant with the server of -against.
-func (s *suite) addChange(what string, e *entrant) {
-	if !e.measured() || !e.before.measured() {
-		return
-	}
-	t := s.table("Before and after", "", "figure", s.against, "now", "ratio")
-	add := func(figure string, before, now, ratio float64) {
-		t.add(e.name+", "+what, figure, short(before), short(now), fmt.Sprintf("%.2f", ratio))
-	}
-	for _, m := range []metric{perSecond, cpuMicros, bytesEach, corePct, waitMillis} {
-		if now := e.median(m); !math.IsNaN(now) {
-			add(string(m), e.before.median(m), now, ratio(e, e.before, m))
-		}
-	}
-	for _, percent := range []float64{50, 99, 99.9} {
-		if before, now := e.before.percentile(percent), e.percentile(percent); now > 0 {
-			add(fmt.Sprint("µs at p", percent), before, now, now/before)
-		}
-	}
-}
-
-// percentile returns a latency in microseconds, or 0 if none was recorded.
-func (e *entrant) percentile(percent float64) float64 {
-	return float64(e.latency.Quantile(percent/100)) / float64(time.Microsecond)
 }
 
 func (r *report) print(out io.Writer, machine string) {
@@ -119,9 +95,9 @@ func short(value float64) string {
 	return strconv.FormatFloat(value, 'f', -1, 64)
 }
 
-// boldIf marks a figure in which a peer wins.
-func boldIf(wins bool, cell string) string {
-	if wins {
+// boldIf marks a figure in which caddylock loses.
+func boldIf(loses bool, cell string) string {
+	if loses {
 		return "**" + cell + "**"
 	}
 	return cell
@@ -145,11 +121,10 @@ func (s *suite) describeMachine() string {
 		facts = append(facts, "data on "+files)
 	}
 	facts = append(facts, "Go "+strings.TrimPrefix(runtime.Version(), "go"))
-	for _, peer := range []setup{{name: "Redis", product: redisServer}, {name: "etcd", product: etcd}} {
-		if version, err := output(s.ctx, ".", peer.program, "--version"); err == nil {
-			facts = append(facts, peer.name+" "+versionNumber.FindString(version))
-		}
+	if version, err := output(s.ctx, ".", redisServer.program, "--version"); err == nil {
+		facts = append(facts, "Redis "+versionNumber.FindString(version))
 	}
+	facts = append(facts, "etcd "+versionOf("go.etcd.io/etcd/api/v3"))
 	if version, err := output(s.ctx, ".", haproxy.program, "-v"); err == nil {
 		facts = append(facts, "HAProxy "+versionNumber.FindString(version))
 	}

@@ -1,16 +1,12 @@
 package main
 
 import (
-	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/caddylock/caddylock/internal/load"
 )
-
-// steadyFactor is how many times more turns the rows of the main comparisons get. They are often so
-// close that noise would decide their order.
-const steadyFactor = 3
 
 // A metric is a kind of figure. Its value names it in the table "Before and after".
 type metric string
@@ -21,7 +17,11 @@ const (
 	bytesEach  metric = "bytes of RSS"
 	corePct    metric = "% of a core"
 	waitMillis metric = "ms of waiting"
+	p50Micros  metric = "µs at the median"
+	p99Micros  metric = "µs at p99"
 )
+
+func (m metric) moreIsBetter() bool { return m == perSecond }
 
 // A sample holds the figures of one turn.
 type sample map[metric]float64
@@ -43,7 +43,6 @@ type entrant struct {
 	turn    turn
 	err     error
 	samples []sample
-	latency load.Histogram // of all turns, so that a rare stall shows
 }
 
 // alternate lets the entrants take turns, so that the machine's drift affects all alike. A different
@@ -66,22 +65,31 @@ func (s *suite) alternate(what string, entrants ...*entrant) {
 			if e.err != nil || s.ctx.Err() != nil || len(e.samples)*rounds > round*e.rounds {
 				continue
 			}
-			var result sample
-			result, e.err = e.turn(&e.latency)
-			e.samples = append(e.samples, result)
+			e.takeTurn()
 		}
 	}
 	for _, e := range all {
 		if s.ctx.Err() != nil {
 			e.err = errUnsupported // An interrupted comparison leaves its cells empty.
 		}
-		if e.err != nil && !errors.Is(e.err, errUnsupported) {
+		if e.err != nil {
 			s.fail(e.name, what, e.err)
 		}
 	}
 	for _, e := range entrants {
 		s.addChange(what, e)
 	}
+}
+
+// takeTurn adds a sample, with the turn's latencies if it has recorded any.
+func (e *entrant) takeTurn() {
+	var latency load.Histogram
+	result, err := e.turn(&latency)
+	if err == nil && latency.Max() > 0 {
+		result[p50Micros] = float64(latency.Quantile(0.5)) / float64(time.Microsecond)
+		result[p99Micros] = float64(latency.Quantile(0.99)) / float64(time.Microsecond)
+	}
+	e.samples, e.err = append(e.samples, result), err
 }
 
 func (s *suite) warmUp(e *entrant) (err error) {
@@ -127,15 +135,8 @@ func (s *suite) lastingEntrant(u setup, rounds int, open func(*service) (turn, e
 	return e
 }
 
-// earlier returns u with the server of -against, if there is one and u is a lock server.
-func (s *suite) earlier(u setup) (before setup, ok bool) {
-	before = u
-	before.name, before.before = u.name+" of "+s.against, true
-	return before, s.before != "" && u.product == caddylock && !u.before
-}
-
 // fewRounds is the number of rounds for measurements that take seconds.
-func (s *suite) fewRounds() int { return (s.rounds + 1) / 2 }
+func (s *suite) fewRounds() int { return min(s.rounds, minTurns) }
 
 func (e *entrant) measured() bool { return e != nil && e.err == nil && len(e.samples) > 0 }
 
@@ -151,19 +152,6 @@ func (e *entrant) median(m metric) float64 {
 		}
 	}
 	return median(values)
-}
-
-// ratio returns the median of a over b within each round, which cancels the drift. Both must have the
-// same number of rounds. The result is NaN if one was not measured.
-func ratio(a, b *entrant, m metric) float64 {
-	if !a.measured() || !b.measured() {
-		return math.NaN()
-	}
-	ratios := make([]float64, len(a.samples))
-	for i := range ratios {
-		ratios[i] = a.samples[i][m] / b.samples[i][m]
-	}
-	return median(ratios)
 }
 
 // median sorts values.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -24,8 +23,10 @@ var errMissing = errors.New("skipped")
 
 // A product is a server program.
 type product struct {
-	// program is the name to look for in PATH, or "" for a program of this repository.
+	// program is the name of a peer's server, or "" for a program of this repository.
 	program string
+	// tool is the package from which go.mod builds the program. Without one, the program is in PATH.
+	tool string
 	// start starts the processes of a service, and waits until it serves.
 	start func(context.Context, *service) error
 	// connect opens a connection for the ordinary load generator.
@@ -46,6 +47,8 @@ type setup struct {
 	// before selects the server of -against.
 	before bool
 }
+
+func (u setup) isPeer() bool { return u.program != "" }
 
 func (u setup) nodes() int {
 	if u.replication != "" {
@@ -71,13 +74,11 @@ type service struct {
 
 // start starts a service. It runs until it is stopped, or the section ends.
 func (s *suite) start(u setup) (*service, error) {
-	v := &service{setup: u, executable: cmp.Or(u.program, s.program)}
-	if u.before {
-		v.executable = s.before
+	executable, err := s.executableOf(u)
+	if err != nil {
+		return nil, err
 	}
-	if _, err := exec.LookPath(v.executable); err != nil {
-		return nil, fmt.Errorf("%w, because %s is not in PATH", errMissing, v.executable)
-	}
+	v := &service{setup: u, executable: executable}
 	if u.useTLS {
 		v.certificate = s.certificate
 	}
@@ -100,6 +101,26 @@ func (s *suite) start(u setup) (*service, error) {
 		err = fmt.Errorf("%w, because that server rejects the configuration", errMissing)
 	}
 	return v, err
+}
+
+// executableOf returns the program of a setup. A run with -against leaves the peers out.
+func (s *suite) executableOf(u setup) (string, error) {
+	switch {
+	case u.before:
+		return s.before, nil
+	case !u.isPeer():
+		return s.program, nil
+	case s.against != "":
+		return "", errUnsupported
+	case u.tool != "":
+		return output(s.ctx, filepath.Join(s.root, "test", "bench"), "go", "tool", "-n", u.tool)
+	}
+
+	path, err := exec.LookPath(u.program)
+	if err != nil {
+		return "", fmt.Errorf("%w, because %s is not in PATH", errMissing, u.program)
+	}
+	return path, nil
 }
 
 func (s *suite) stopServices() {

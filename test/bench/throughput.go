@@ -1,69 +1,69 @@
 package main
 
+import "slices"
+
 const (
 	ratesHeader   = "pairs per second (µs of CPU)"
-	latencyHeader = "µs: median / p99 / p99.9"
+	latencyHeader = "µs: median / p99"
 )
 
-// rates returns one of the tables with a column for each workload of -loads, and begins a group of
-// rows in it.
-func (s *suite) rates(title, group string) *table {
-	t := s.table(title, header(ratesHeader, s.loads)...)
-	t.heading(group)
-	return t
+// A group is some rows of a table, under a heading.
+type group struct {
+	table, heading string
+	rows           []*row
 }
 
-// node measures a single node with its defaults, and with single options changed.
-func (s *suite) node() {
-	const all = "1x1 64x1 8x64 contended64"
-	ours := &row{setup: lockServer("caddylock"), steady: all}
-	redis := &row{setup: redisWith("Redis"), steady: all}
-	rows := []*row{
-		ours, redis,
-		{setup: persistentRedis, steady: all},
-		{setup: lockServer("`event_loop off`", "event_loop off")},
-		{setup: lockServer("`journal off`", "journal off")},
-		{setup: lockServer("`audit`", "audit")},
+// servers measures single nodes and clusters at full load. All take turns in one comparison, because
+// readers compare them all.
+func (s *suite) servers() {
+	const single, cluster = "A single node", "A cluster"
+	plain := rowsOf(lockServer("caddylock"), redisWith("Redis"), persistentRedis)
+	groups := []group{
+		{single, "plain TCP", plain},
+		{single, "one option changed", rowsOf(
+			lockServer("`event_loop off`", "event_loop off"),
+			lockServer("`journal off`", "journal off"),
+			lockServer("`audit`", "audit"),
+		)},
+		{single, "encrypted", rowsOf(
+			setup{name: "caddylock, TLS", product: caddylock, useTLS: true},
+			setup{name: "Redis, TLS", product: redisServer, useTLS: true},
+		)},
+		{single, "synced to disk", rowsOf(
+			lockServer("`journal fsync`", "journal fsync"),
+			redisWith("Redis, `appendfsync always`", "--appendonly", "yes", "--appendfsync", "always"),
+			setup{name: "etcd", product: etcd},
+		)},
+		{cluster, "replies leave at once", rowsOf(
+			setup{name: "`replication async`", product: caddylock, replication: "async"},
+			setup{name: "Redis, two replicas", product: redisServer, replication: "async"},
+		)},
+		{cluster, "replies wait for other nodes", rowsOf(
+			setup{name: "`replication sync`", product: caddylock, replication: "sync"},
+			setup{name: "Redis, `WAIT 2`", product: redisServer, replication: "sync"},
+			setup{name: "`replication quorum`", product: caddylock, replication: "quorum"},
+			setup{name: "etcd", product: etcd, replication: "quorum"},
+		)},
 	}
-	s.compare(s.loads, rows...)
-	addRates(s.rates("A single node", "plain TCP"), s.loads, rows...)
-	addLatencies(s.table("Latency", header(latencyHeader, s.loads)...), s.loads, ours, redis)
-}
 
-func (s *suite) tls() {
-	rows := []*row{
-		{setup: setup{name: "caddylock, TLS", product: caddylock, useTLS: true}},
-		{setup: setup{name: "Redis, TLS", product: redisServer, useTLS: true}},
+	var all []*row
+	for _, g := range groups {
+		all = slices.Concat(all, g.rows)
 	}
-	s.compare(s.loads, rows...)
-	addRates(s.rates("A single node", "encrypted"), s.loads, rows...)
-}
+	s.compare(s.loads, all...)
 
-func (s *suite) fsync() {
-	ours := &row{setup: lockServer("`journal fsync`", "journal fsync"), steady: "64x1"}
-	redis := &row{setup: redisWith("Redis, `appendfsync always`", "--appendonly", "yes", "--appendfsync", "always"), steady: "64x1"}
-	rows := []*row{ours, redis, {setup: setup{name: "etcd", product: etcd}}}
-	s.compare(s.loads, rows...)
-	addRates(s.rates("A single node", "synced to disk"), s.loads, rows...)
-}
-
-func (s *suite) async() {
-	rows := []*row{
-		{setup: setup{name: "`replication async`", product: caddylock, replication: "async"}},
-		{setup: setup{name: "Redis, two replicas", product: redisServer, replication: "async"}},
+	for _, g := range groups {
+		t := s.table(g.table, header(ratesHeader, s.loads)...)
+		t.heading(g.heading)
+		addRates(t, s.loads, g.rows...)
 	}
-	s.compare(s.loads, rows...)
-	addRates(s.rates("A cluster", "replies leave at once"), s.loads, rows...)
+	addLatencies(s.table("Latency", header(latencyHeader, s.loads)...), s.loads, plain[:2]...)
 }
 
-// quorum measures the clusters whose replies wait for other nodes.
-func (s *suite) quorum() {
-	rows := []*row{
-		{setup: setup{name: "`replication sync`", product: caddylock, replication: "sync"}},
-		{setup: setup{name: "Redis, `WAIT 2`", product: redisServer, replication: "sync"}},
-		{setup: setup{name: "`replication quorum`", product: caddylock, replication: "quorum"}},
-		{setup: setup{name: "etcd", product: etcd, replication: "quorum"}},
+// rowsOf returns a row with the ordinary generator for each setup.
+func rowsOf(setups ...setup) (rows []*row) {
+	for _, u := range setups {
+		rows = append(rows, &row{setup: u})
 	}
-	s.compare(s.loads, rows...)
-	addRates(s.rates("A cluster", "replies wait for other nodes"), s.loads, rows...)
+	return rows
 }

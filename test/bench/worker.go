@@ -35,14 +35,30 @@ type worker struct {
 // warmUps is the number of further turns that a language's compiler needs to reach its speed.
 var warmUps = map[string]int{"typescript": 8, "java": 20}
 
-// librariesOf compares the client in a folder of client/ with the Redis libraries of its language.
+// librariesOf compares the client in a folder of client/ with the Redis libraries of its language, or with
+// the client and the server of -against.
 func (s *suite) librariesOf(folder string) {
-	languages, rows, stop, err := s.startWorker(folder)
+	languages, rows, stop, err := s.startWorker(s.root, folder, lockServer("caddylock"))
 	if err != nil {
 		s.fail("client/"+folder, "check.sh bench", err)
 		return
 	}
 	defer stop()
+
+	if before, ok := s.earlier(lockServer("caddylock")); ok {
+		_, earlier, stop, err := s.startWorker(cmp.Or(s.beforeRoot, s.root), folder, before)
+		if err != nil {
+			s.fail("client/"+folder+" of "+s.against, "check.sh bench", err)
+			return
+		}
+		defer stop()
+		for language, r := range earlier {
+			if now := rows[language]; now != nil {
+				now[0].name, now[0].before = language, r[0]
+			}
+		}
+	}
+
 	loads := connections(1, manyCallers)
 	for _, language := range languages {
 		s.compare(loads, rows[language]...)
@@ -50,13 +66,14 @@ func (s *suite) librariesOf(folder string) {
 	}
 }
 
-// startWorker starts a worker with its servers, and returns its libraries by language.
-func (s *suite) startWorker(folder string) (languages []string, rows map[string][]*row, stop func(), err error) {
-	script := filepath.Join(s.root, "client", folder, "check.sh")
-	if _, err := output(s.ctx, s.root, script, "tools"); err != nil {
+// startWorker starts the worker of a source tree with its servers, and returns its libraries by language.
+// caddylock's is the first.
+func (s *suite) startWorker(root, folder string, server setup) (languages []string, rows map[string][]*row, stop func(), err error) {
+	script := filepath.Join(root, "client", folder, "check.sh")
+	if _, err := output(s.ctx, root, script, "tools"); err != nil {
 		return nil, nil, nil, fmt.Errorf("%w, because its tools are missing: %w", errMissing, err)
 	}
-	locks, err := s.start(lockServer("caddylock"))
+	locks, err := s.start(server)
 	if err != nil {
 		return nil, nil, nil, err
 	}
