@@ -19,8 +19,6 @@ const maxGivenUp = 1024
 // With more, the batches of writeLoop save more than it costs to wake it.
 const maxDirectOps = 4
 
-func (cn *conn) hasFewCallers() bool { return cn.link.client.inflight.Load() <= maxDirectOps }
-
 // send gives up the connections in oldConns, queues the request of cl and makes cl pending. If the
 // write buffer is full, it waits for space or for the end of ctx. The caller must set cl.sent.
 func (cn *conn) send(ctx context.Context, cl *call, oldConns []uint64) error {
@@ -81,7 +79,7 @@ func (cn *conn) enqueue(cl *call, oldConns []uint64) (wake bool, err error) {
 // full or broken socket to writeLoop. cn.mu must be held, and writeLoop must not be writing.
 func (cn *conn) writeDirectly() bool {
 	sock, ok := cn.sock.(socket.TryWriter)
-	if !ok || !cn.hasFewCallers() {
+	if !ok || cn.link.client.inflight.Load() > maxDirectOps {
 		return false
 	}
 	written, _ := sock.TryWrite(cn.out)
@@ -164,9 +162,8 @@ func (cn *conn) writeLoop() {
 		case <-cn.closed:
 			return
 		}
-		if !cn.hasFewCallers() {
-			runtime.Gosched() // Let other callers queue their requests first, for fewer and larger writes.
-		}
+		// Let other callers queue their requests first, for fewer and larger writes.
+		runtime.Gosched()
 		for lines := cn.swapBuffers(); len(lines) > 0; lines = cn.swapBuffers() {
 			if _, err := cn.sock.Write(lines); err != nil {
 				cn.close(err)
