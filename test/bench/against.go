@@ -31,9 +31,9 @@ func (s *suite) addChange(what string, e *entrant) {
 		if math.IsNaN(r.median) {
 			continue
 		}
-		t.add(e.name+", "+what, string(m), short(e.before.median(m)), short(e.median(m)), r.String())
+		t.add(s.section+": "+e.name+", "+what, string(m), short(e.before.median(m)), short(e.median(m)), r.String())
 		if m != p99Micros && r.losesBy(maxSlowdown) {
-			s.fail(e.name, what, fmt.Errorf("the figure %q is %s times that of %s", m, r.plain(), s.against))
+			s.fail(s.section+": "+e.name, what, fmt.Errorf("the figure %q is %s times that of %s", m, r.plain(), s.against))
 		}
 	}
 }

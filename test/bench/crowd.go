@@ -45,9 +45,11 @@ func (s *suite) atRate(v *service, c crowd, rate float64) turn {
 	length := 5 * s.slice
 	callers := max(int(rate*length.Seconds()), 1)
 	return func(latency *load.Histogram) (sample, error) {
-		return v.timed(func() (float64, time.Duration, error) {
+		result, err := v.timed(func() (float64, time.Duration, error) {
 			return float64(callers), length, c.arrive(s.ctx, callers, rate, latency)
 		})
+		delete(result, perSecond) // The rate is given, not measured.
+		return result, err
 	}
 }
 

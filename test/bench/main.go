@@ -75,7 +75,8 @@ type suite struct {
 	// beforeRoot has the files of -against if that is a commit, and is "" otherwise.
 	beforeRoot  string
 	certificate *certificate
-	// running holds the services of the current section.
+	// section is the name of the current section, and running holds its services.
+	section string
 	running []*service
 }
 
@@ -184,6 +185,7 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 			break
 		}
 		began := time.Now()
+		s.section = section.name
 		section.measure(s)
 		s.stopServices()
 		fmt.Fprintf(os.Stderr, "%s took %.0f s\n", section.name, time.Since(began).Seconds())

@@ -41,11 +41,15 @@ func startInitialized(ctx context.Context, v *service) (err error) {
 		return err
 	}
 
-	if err := appendLines(filepath.Join(dir, "cluster.caddyfile"), v.options); err != nil {
-		return err
-	}
 	for _, addr := range v.addrs {
 		home := filepath.Join(dir, "nodes", strings.Replace(addr, ":", "_", 1))
+		settings := filepath.Join(home, "cluster.caddyfile")
+		if _, err := os.Stat(settings); err != nil { // Up to release 0.4, each node has its own.
+			settings = filepath.Join(dir, "cluster.caddyfile")
+		}
+		if err := appendOnce(settings, v.options); err != nil {
+			return err
+		}
 		if err := v.run(caddytest.RunCommand(v.executable, home, filepath.Join(home, "Caddyfile"))); err != nil {
 			return err
 		}
@@ -83,12 +87,14 @@ func addrsWithPages(n int) ([]string, error) {
 	return nil, errors.New("found no free ports for the nodes and their status pages")
 }
 
-func appendLines(file string, lines []string) error {
+// appendOnce appends the lines to a file, unless it ends with them.
+func appendOnce(file string, lines []string) error {
+	added := "\n" + strings.Join(lines, "\n") + "\n"
 	text, err := os.ReadFile(file)
-	if err != nil {
+	if err != nil || strings.HasSuffix(string(text), added) {
 		return err
 	}
-	return os.WriteFile(file, fmt.Appendln(text, strings.Join(lines, "\n")), 0o600)
+	return os.WriteFile(file, append(text, added...), 0o600)
 }
 
 // teamOptions returns the credentials in a team's environment file.

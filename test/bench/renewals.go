@@ -63,6 +63,7 @@ func (s *suite) whileRenewing(v *service, keep keeper, n int, period time.Durati
 		return nil, err
 	}
 	result[corePct] = 100 * result[cpuMicros] * result[perSecond] / 1e6
+	delete(result, perSecond) // The rate is given, not measured.
 	return result, nil
 }
 

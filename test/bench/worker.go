@@ -33,7 +33,7 @@ type worker struct {
 }
 
 // warmUps is the number of further turns that a language's compiler needs to reach its speed.
-var warmUps = map[string]int{"typescript": 8, "java": 20}
+var warmUps = map[string]int{"typescript": 8, "java": 30}
 
 // librariesOf compares the client in a folder of client/ with the Redis libraries of its language, or with
 // the client and the server of -against.
@@ -59,10 +59,10 @@ func (s *suite) librariesOf(folder string) {
 		}
 	}
 
-	loads := connections(1, manyCallers)
 	for _, language := range languages {
-		s.compare(loads, rows[language]...)
-		addRates(s.libraryTable(language), loads, rows[language]...)
+		// The many callers go first, because the single one leaves a compiler only half of the cores.
+		s.compare(connections(manyCallers, 1), rows[language]...)
+		addRates(s.libraryTable(language), connections(1, manyCallers), rows[language]...)
 	}
 }
 
