@@ -45,7 +45,7 @@ need_programs() {
 # build_images ARCH fills $images/ARCH, once for all steps of a run.
 build_images() {
 	[ ! -e "$images/$1/caddylock-client.tar" ] || return 0
-	need_programs buildah runc ip:iproute2 busybox:busybox-static
+	need_programs buildah runc ip:iproute2 busybox:busybox-static /usr/lib/podman/netavark:netavark
 	build_caddy
 	"$sandbox/images.sh" "$images/$1" "$1"
 }
@@ -96,7 +96,7 @@ step_images() {
 
 step_compose() {
 	{ can_isolate && has_conda; } || { not_checked 'compose.yaml, which needs micromamba, and root on Debian on amd64' && return; }
-	need_programs podman iptables /usr/lib/podman/netavark:netavark /usr/lib/podman/aardvark-dns:aardvark-dns
+	need_programs podman iptables /usr/lib/podman/aardvark-dns:aardvark-dns
 	need_conda docker-compose=5.5.1
 	test_in_sandbox podman.sh compose
 }
