@@ -30,6 +30,19 @@ func TestRunningClusterSwitchesBetweenModes(t *testing.T) {
 }
 
 // A rolling update waits for each restarted node, and relies on it while the next one is down.
+func TestStandbyThatAwaitsAQuorumReportsTheModeOfTheActiveNode(t *testing.T) {
+	t.Parallel()
+	nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, nil))
+	active, standby := nodes[0], nodes[1]
+	standby.Options.Quorum = true
+	standby.MustReload()
+	for _, mode := range []string{"async", "sync"} {
+		active.Options.Sync = mode == "sync"
+		active.MustReload()
+		standby.AwaitStatus("runs "+mode, func(s replication.Status) bool { return s.Replication == mode && s.Switching != "" })
+	}
+}
+
 func TestNodeRestartedIntoQuorumKeepsACopyUntilTheSwitch(t *testing.T) {
 	t.Parallel()
 	nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, nil))

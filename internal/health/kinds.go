@@ -55,7 +55,7 @@ var (
 	peerTrouble         = warning("peer-trouble", "See the status and the log of that node.")
 	nodesDiffer         = warning("nodes-differ", "Give all nodes the same options, and reload them. There is no failback to a node with other access rules.")
 	votersDiffer        = warning("voters-differ", "Give all nodes the same peers, and start them. A new node votes once it has caught up.")
-	switchPending       = warning("switch-pending", "Give all nodes the same replication, and start them.")
+	switchPending       = warning("switch-pending", "Give all nodes the same replication, and start them. The cluster then switches by itself.")
 	sharedLocksBlocked  = warning("shared-locks-blocked", "Finish the upgrade.")
 	copyWithheld        = warning("copy-withheld", "Upgrade it.")
 	catchingUp          = warning("catching-up", "Wait before you restart another node. If it lasts, check that node's CPU, memory and network.")

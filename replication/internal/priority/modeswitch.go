@@ -194,5 +194,10 @@ func (c *Controller) describeMode() (replication, switching string) {
 	if o := c.Env.Options(); !o.Quorum {
 		return o.Replication(), ""
 	}
-	return "sync", strings.TrimSuffix("replication quorum begins once all nodes have it; waiting for "+strings.Join(c.notReadyForQuorum(), ", "), "; waiting for ")
+
+	replication = "sync"
+	if c.Receiver.FollowsAsync() { // The active node still has its old configuration.
+		replication = "async"
+	}
+	return replication, strings.TrimSuffix("replication quorum begins once all nodes have it; waiting for "+strings.Join(c.notReadyForQuorum(), ", "), "; waiting for ")
 }

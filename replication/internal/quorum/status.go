@@ -44,9 +44,11 @@ func (e *Engine) whyNotSwitched() string {
 	case o.Quorum || e.contradiction() != "":
 	case waiting != nil:
 		return fmt.Sprintf("replication %s begins once all nodes have it; waiting for %s", o.Replication(), strings.Join(waiting, ", "))
-	case e.lead != nil && e.lagging() != nil:
+	case e.lead == nil:
+		return fmt.Sprintf("replication %s begins once the active node ends the quorum; its status says what it waits for", o.Replication())
+	case e.lagging() != nil:
 		return fmt.Sprintf("replication %s begins once all nodes are in sync; waiting for %s", o.Replication(), strings.Join(e.lagging(), ", "))
-	case e.lead != nil && e.succession().Delayed() != "":
+	case e.succession().Delayed() != "":
 		return fmt.Sprintf("replication %s begins after the failback delay of %s", o.Replication(), e.succession().Delayed())
 	}
 	return ""

@@ -297,6 +297,7 @@ func TestEndOfQuorumWaitsForTheFailbackDelay(t *testing.T) {
 	}
 	status := o.active().proc.node.Status()
 	o.must(strings.Contains(status.Switching, "failback delay of "+first.addr), "the status says %q", status.Switching)
+	o.must(first.proc.node.Status().Switching != "", "the standby does not report the pending switch")
 
 	o.await("the quorum has ended", func() bool { return o.active() == first && first.proc.node.Status().Quorum == nil })
 	o.wantAllLocksAt(first)

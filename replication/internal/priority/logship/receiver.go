@@ -103,6 +103,11 @@ func (r *Receiver) Follows(addr string) bool {
 	return r.state == following && r.source == addr && r.Listener.LinkTo(addr) != nil
 }
 
+// FollowsAsync reports whether the source replies without waiting for this copy.
+func (r *Receiver) FollowsAsync() bool {
+	return r.state >= loading && !r.fetch && !r.begin.AckEachFrame
+}
+
 // Position returns how far the copy has got.
 func (r *Receiver) Position() oplog.Position { return r.position }
 
