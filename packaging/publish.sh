@@ -32,6 +32,7 @@ variables_of() {
 check_upload() {
 	local part variable
 	[[ $version =~ ^[0-9.]+$ ]] || fail "version $version is not a release; the commit needs the tag v and the number in internal/version"
+	! grep -q '^maintainer:.*[.]invalid>' packaging/nfpm/common.yaml || fail 'the line maintainer of packaging/nfpm/common.yaml needs a real address'
 	for part; do
 		for variable in $(variables_of "$part"); do
 			[ -n "${!variable-}" ] || fail "the part $part needs $variable; see 'Publishing' in docs/CONTRIBUTING.md"

@@ -143,7 +143,8 @@ pack() {
 
 	add_program caddylock "$server"
 	add_program caddylock-server "$server"
-	cp caddyfile.example "$server/Caddyfile"
+	sed -e 's|In a clone, "./xcaddy.sh run"|"caddylock-server run"|' \
+		-e 's|./caddy reload --config caddyfile.example|caddylock-server reload|' caddyfile.example >"$server/Caddyfile"
 	cp packaging/{prometheus-alerts.yml,grafana-dashboard.json} "$server"
 	packaging/licenses.sh "$server/licenses"
 	write_sbom caddylock-server "$server"

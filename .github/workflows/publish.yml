@@ -29,18 +29,18 @@ jobs:
       - run: packaging/publish.sh rehearse
 
   # Each part is a job, so that it sees only its own secrets, and can be repeated alone.
-  upload:
+  # The images go first, because the rehearsal cannot build them, and the chart names them.
+  images:
     needs: rehearse
     strategy:
-      fail-fast: false
       matrix:
-        part: [files, images, chart, python, typescript, java]
+        part: [images]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     environment: release
     permissions:
-      contents: write
-    steps:
+      contents: read
+    steps: &upload
       - *checkout
       - *go
       - run: packaging/publish.sh upload ${{ matrix.part }}
@@ -56,3 +56,16 @@ jobs:
           MAVEN_TOKEN: ${{ matrix.part == 'java' && secrets.MAVEN_TOKEN || '' }}
           MAVEN_GPG_KEY: ${{ matrix.part == 'java' && secrets.MAVEN_GPG_KEY || '' }}
           MAVEN_GPG_PASSPHRASE: ${{ matrix.part == 'java' && secrets.MAVEN_GPG_PASSPHRASE || '' }}
+
+  others:
+    needs: images
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [files, chart, python, typescript, java]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    environment: release
+    permissions:
+      contents: write
+    steps: *upload
