@@ -36,7 +36,8 @@ configs:
       	lock {
       		advertise {system.hostname}:7301
       		peers lock1:7301 lock2:7301 lock3:7301
-      		secret ${LOCK_SECRET:-only-for-trials-on-this-machine}
+      		replication quorum
+      		secret "${LOCK_SECRET:-only-for-trials-on-this-machine}"
       		insecure_peers
       	}
       	layer4 {

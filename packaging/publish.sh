@@ -32,7 +32,6 @@ variables_of() {
 check_upload() {
 	local part variable
 	[[ $version =~ ^[0-9.]+$ ]] || fail "version $version is not a release; the commit needs the tag v and the number in internal/version"
-	! grep -q '^maintainer:.*[.]invalid>' packaging/nfpm/common.yaml || fail 'the line maintainer of packaging/nfpm/common.yaml needs a real address'
 	for part; do
 		for variable in $(variables_of "$part"); do
 			[ -n "${!variable-}" ] || fail "the part $part needs $variable; see 'Publishing' in docs/CONTRIBUTING.md"
@@ -118,6 +117,9 @@ version=$(packaging/version.sh)
 number=${version%%[~+]*}
 registry=${REGISTRY:-registry.example.com/caddylock}
 [ "$mode" = rehearse ] || check_upload "$@"
+if [ "$version" = "$number" ] && grep -q '^maintainer:.*[.]invalid>' packaging/nfpm/common.yaml; then
+	fail 'a release needs a real address in the line maintainer of packaging/nfpm/common.yaml'
+fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

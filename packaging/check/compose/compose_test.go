@@ -50,7 +50,7 @@ func TestThreeNodesKeepALockThroughAKillAndARestart(t *testing.T) {
 		}
 	})
 	up(t)
-	token := sandbox.Run(t, onMachine("acquire", "hello", "--lease=1h"))
+	token := sandbox.Run(t, compose("exec", "lock2", "caddylock", "acquire", "hello", "--lease=1h"))
 	wantHeld := func() {
 		t.Helper()
 		for _, from := range []func(...string) *exec.Cmd{onMachine, asService} {
@@ -73,6 +73,8 @@ func TestThreeNodesKeepALockThroughAKillAndARestart(t *testing.T) {
 
 	sandbox.Run(t, compose("kill", "lock1"))
 	wantHeld()
+	sandbox.AwaitOutput(t, "replication quorum", compose("exec", "lock2", "caddylock", "status"))
+	sandbox.Run(t, compose("start", "lock1"))
 	sandbox.Run(t, compose("down"))
 	up(t)
 	wantHeld()
