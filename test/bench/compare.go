@@ -11,7 +11,7 @@ type row struct {
 	setup
 	// generator is nil for the ordinary one.
 	generator generator
-	// warmUps is the number of turns that do not count, beyond the first.
+	// warmUps is the number of further turns that do not count, under the first workload only.
 	warmUps int
 	// service is nil until compare has started it. Rows may share one.
 	service *service
@@ -87,7 +87,7 @@ func (s *suite) enter(r *row, w load.Workload) *entrant {
 	if r.before != nil {
 		e.before = s.enter(r.before, w)
 	}
-	r.results[w] = e
+	r.results[w], r.warmUps = e, 0
 	return e
 }
 

@@ -38,8 +38,11 @@ func ratioOf(a, b *entrant, m metric) ratio {
 	}
 
 	summary := benchmath.AssumeNothing.Summary(benchmath.NewSample(quotients, &benchmath.DefaultThresholds), confidence)
-	return ratio{m, summary.Center, summary.Lo, summary.Hi}
+	return ratio{m, summary.Center, toHundredths(summary.Lo), toHundredths(summary.Hi)}
 }
+
+// toHundredths rounds as the tables do, so that a spread of 1.00 to 1.00 is a tie.
+func toHundredths(value float64) float64 { return math.Round(100*value) / 100 }
 
 // losesBy reports whether the first entrant is worse by more than a fraction, throughout the spread.
 func (r ratio) losesBy(fraction float64) bool {

@@ -27,6 +27,7 @@ func TestRatioNamesItsSpreadAndTies(t *testing.T) {
 		{cpuMicros, []float64{9, 16, 21, 24, 25}, "0.70 (0.50–0.90)"},
 		{p99Micros, []float64{11, 24, 39, 56, 75}, "**1.30 (1.10–1.50)**"},
 		{perSecond, []float64{5, 10}, "0.50 (too few turns)"},
+		{perSecond, []float64{9.98, 19.98, 29.98, 39.98, 49.98}, "tie, 1.00 (1.00–1.00)"},
 		{perSecond, nil, ""},
 	} {
 		drifting := measuredAs(c.metric, 10, 20, 30, 40, 50)

@@ -33,7 +33,7 @@ type worker struct {
 }
 
 // warmUps is the number of further turns that a language's compiler needs to reach its speed.
-var warmUps = map[string]int{"typescript": 8, "java": 30}
+var warmUps = map[string]int{"typescript": 8, "java": 80}
 
 // librariesOf compares the client in a folder of client/ with the Redis libraries of its language, or with
 // the client and the server of -against.
