@@ -35,7 +35,11 @@ func heapNow() int64 {
 
 // peakDuring returns by how much the live heap exceeded before while f ran. It makes collections so
 // frequent that they miss little.
+//
+// A collection counts all that is allocated meanwhile as live. So f gets a single core, or else it would
+// go on allocating while a busy machine holds up the collector's thread.
 func peakDuring(before int64, f func()) (growth int64) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	runtime.GC()
 	done := make(chan struct{})
 	defer debug.SetGCPercent(debug.SetGCPercent(10))
