@@ -31,7 +31,7 @@ func (s *suite) newCrowd(v *service, open library) (crowd, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := lock.pair(ctx, orderKey(uuidKey)); err != nil {
+		if err := lock.pair(ctx, orderKey()); err != nil {
 			return nil, err
 		}
 		c = append(c, lock)
@@ -94,7 +94,7 @@ func (c crowd) arrive(ctx context.Context, callers int, rate float64, latency *l
 
 // call holds a new key through one of the clients.
 func (c crowd) call(ctx context.Context) (granted time.Time, err error) {
-	lock, err := c[rand.N(len(c))](ctx, orderKey(uuidKey))
+	lock, err := c[rand.N(len(c))](ctx, orderKey())
 	if err != nil {
 		return granted, err
 	}

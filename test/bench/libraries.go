@@ -79,7 +79,7 @@ func through(open library) generator {
 		}
 		callers := make([]caller, w.Connections)
 		for i := range callers {
-			callers[i] = func(*load.Histogram) (int, error) { return 1, lock.pair(s.ctx, orderKey(uuidKey)) }
+			callers[i] = func(*load.Histogram) (int, error) { return 1, lock.pair(s.ctx, orderKey()) }
 		}
 		return s.repeat(v, callers), nil
 	}
@@ -94,7 +94,7 @@ func eachThrough(open library) generator {
 			if err != nil {
 				return nil, err
 			}
-			callers[i] = func(*load.Histogram) (int, error) { return 1, lock.pair(s.ctx, orderKey(uuidKey)) }
+			callers[i] = func(*load.Histogram) (int, error) { return 1, lock.pair(s.ctx, orderKey()) }
 		}
 		return s.repeat(v, callers), nil
 	}

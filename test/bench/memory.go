@@ -117,7 +117,7 @@ func (s *suite) holdThroughClient(v *service, n, length int) error {
 	}
 
 	return holdOrders(n, length, func(key string) error {
-		lock, err := c.Acquire(s.ctx, key, client.WithLease(orderLease))
+		lock, err := c.TryAcquire(s.ctx, key, client.WithLease(orderLease))
 		if err != nil {
 			return err
 		}
@@ -139,14 +139,15 @@ func (s *suite) holdThroughRedislock(v *service, n, length int) error {
 	})
 }
 
-// holdOrders lets concurrent callers acquire n keys from orderKey.
+// holdOrders lets concurrent callers acquire n keys of the given length. They are numbered, so one that
+// is already held shows a fault.
 func holdOrders(n, length int, acquire func(key string) error) error {
 	var callers sync.WaitGroup
 	errs := make([]error, manyCallers)
 	for caller := range manyCallers {
 		callers.Go(func() {
 			for i := caller; i < n && errs[caller] == nil; i += manyCallers {
-				errs[caller] = acquire(orderKey(length))
+				errs[caller] = acquire(fmt.Sprintf("%s%0*d", orderPrefix, length-len(orderPrefix), i))
 			}
 		})
 	}
@@ -157,12 +158,11 @@ func holdOrders(n, length int, acquire func(key string) error) error {
 // uuidKey is the length of orderPrefix and a UUID.
 const orderPrefix, uuidKey = "orders/", 43
 
-// orderKey returns a new key of the given length, which must be at least 16. Among a million of the
-// shortest keys, two are equal once in 36,000 runs.
-func orderKey(length int) string {
+// orderKey returns a new key of uuidKey bytes.
+func orderKey() string {
 	const digits = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-_"
-	key := append(make([]byte, 0, length), orderPrefix...)
-	for len(key) < length {
+	key := append(make([]byte, 0, uuidKey), orderPrefix...)
+	for len(key) < uuidKey {
 		key = append(key, digits[rand.N(len(digits))])
 	}
 	return string(key)

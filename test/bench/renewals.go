@@ -48,7 +48,7 @@ func (s *suite) whileRenewing(v *service, keep keeper, n int, period time.Durati
 	for i := 0; i < n && ctx.Err() == nil; i++ {
 		time.Sleep(period/time.Duration(n)*time.Duration(i) - time.Since(began))
 		acquiring.Go(func() {
-			if err := keep(ctx, orderKey(uuidKey), 3*period, fail); err != nil {
+			if err := keep(ctx, orderKey(), 3*period, fail); err != nil {
 				fail(err)
 			}
 		})
