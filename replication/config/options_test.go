@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
 )
 
 func TestDefaultOptionsAreValid(t *testing.T) {
@@ -82,6 +84,16 @@ func TestLeaseFloorNeverExceedsLease(t *testing.T) {
 	} {
 		if got := o.LeaseFloor(lease); got != want {
 			t.Errorf("floor of %s: got %s, want %s", lease, got, want)
+		}
+	}
+}
+
+func TestOnlyALeaseThatIsNotFinalHasAFloor(t *testing.T) {
+	t.Parallel()
+	o := DefaultOptions()
+	for final, want := range map[bool]time.Duration{false: 2 * o.FailureTimeout, true: 0} {
+		if got := o.LeaseFloorOf(&lockcore.Held{Lease: time.Minute, Final: final}); got != want {
+			t.Errorf("final %t: got a floor of %s, want %s", final, got, want)
 		}
 	}
 }

@@ -124,6 +124,25 @@ func TestWaitersThatLeaveDuringFailedHandoffGetNoGrant(t *testing.T) {
 	}
 }
 
+// The release is applied after the client has left, and must not grant the key to that client's own waiter.
+func TestBufferedReleaseOfALeavingClientSkipsItsWaiter(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		standby := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
+		leaving := h.ConnectAsync()
+		release := leaving.Acquire(t, "30", "k")
+		leaving.Send("A 30 0 k")
+		staying := h.ConnectAsync().Send("A 30 0 k")
+		h.BeginHandoff()
+		leaving.Send(release).HangUp()
+		time.Sleep(2 * time.Second)
+		standby.Disconnect()
+		time.Sleep(2 * time.Second)
+		staying.Expect(t, "A ")
+	})
+}
+
 func TestHandoffRedirectsNonResendableAcquires(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {

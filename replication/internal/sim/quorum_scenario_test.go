@@ -62,11 +62,15 @@ func TestTwoEmptyNodesFoundNoQuorum(t *testing.T) {
 func TestRestartedNodesRememberNewVoter(t *testing.T) {
 	t.Parallel()
 	w := settledQuorum(1, 0)
+	lost := raftID(w.hosts[1])
 	w.hosts[1].crash(false)
 	w.hosts[1].disk.wipe()
 	w.hosts[1].boot()
 	w.settle("after the lost disk")
 	w.runFor(w.plan.options.FailureTimeout)
+	if raftID(w.hosts[1]) == lost {
+		t.Errorf("the node has the Raft ID %d again, although it has forgotten its votes", lost)
+	}
 	for _, h := range w.hosts {
 		h.crash(false)
 	}
