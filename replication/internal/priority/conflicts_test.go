@@ -3,11 +3,13 @@ package priority_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
@@ -89,6 +91,24 @@ func TestConflictIsReportedOnceIfLinkEndsAfterGrants(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The peer's releases follow its grants.
+func TestLockThatThePeerHadReleasedIsNoConflict(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		other := hosttest.WithStandbys(t, h, hosttest.PeerAddr)[0]
+		token := nodetest.ParseToken(t, strings.Fields(h.ConnectAsync().Acquire(t, "60", "k"))[1])
+		theirs := hosttest.GrantedElsewhere(h)
+		other.ClaimActive(t, h)
+		other.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &theirs))
+		other.SendControl(t, engine.MergeMessage{Released: []engine.Tombstone{{Token: token, Key: []byte("k")}}})
+		other.Disconnect()
+		if got := h.Node.Stats().Conflicts; got != 0 {
+			t.Errorf("got %d conflicts, want none", got)
+		}
+	})
 }
 
 func TestConflictLogLimitResetsEveryMinute(t *testing.T) {

@@ -163,6 +163,19 @@ func TestJournalWithInvalidRecordIsSetAside(t *testing.T) {
 	}
 }
 
+// The bound is ahead of the generations in use. Taken for one, it would show a gap that no peer can fill.
+func TestLoadedGenerationIsTheJournalsAndNotTheBound(t *testing.T) {
+	t.Parallel()
+	dir, s := new(memdisk.Dir), newStore(nil)
+	writeJournal(t, dir, sampleJournal(t))
+	found, err := s.Open(t.Context(), dir, journal.Budget{})
+	must(t, err)
+	memory := s.Load(found, nil)
+	if want := memory.Position().Generation; memory.Generation != want || memory.Floor == want {
+		t.Errorf("got generation %d and the bound %d, want %d and a greater bound", memory.Generation, memory.Floor, want)
+	}
+}
+
 // FuzzReplay replaces the head, a shard and a batch of a valid journal. If the result replays, it must
 // be restored completely or not at all.
 func FuzzReplay(f *testing.F) {
