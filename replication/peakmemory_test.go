@@ -131,7 +131,7 @@ func renewUntilCompacted(n *hosttest.ClusterNode, c *nodetest.Caller, grants []s
 // The budget for locks is half of a node's memory, so a node may need twice its budget at any moment.
 // The test measures the whole process, so it must not run in parallel.
 func TestPeakMemoryOfFullNode(t *testing.T) {
-	budget := effort.Of[int64](4<<20, 32<<20)
+	budget := effort.Of[int64](16<<20, 32<<20) // With less, a few megabytes at a start decide the result.
 	for _, mode := range []string{"async", "sync", "quorum"} {
 		t.Run(mode, func(t *testing.T) {
 			expect := func(what string, growth int64, most float64) {
