@@ -19,8 +19,8 @@ func (s *suite) earlier(u setup) (before setup, ok bool) {
 	return before, s.against != "" && !u.isPeer() && !u.before
 }
 
-// addChange compares an entrant with that of -against, and fails if it is clearly slower. Latencies
-// are only shown, because at full load they repeat the rate.
+// addChange compares an entrant's figures before and after the change. A clear slowdown fails the run.
+// A latency never does, because at full load it follows from the rate.
 func (s *suite) addChange(what string, e *entrant) {
 	if !e.measured() || !e.before.measured() {
 		return

@@ -119,7 +119,8 @@ func parseFlags(args []string) (o options, err error) {
 	case o.locks < 1000:
 		return o, fmt.Errorf("-locks is %d; write at least 1000", o.locks)
 	}
-	if o.only, err = regexp.Compile(*only); err != nil {
+	o.only, err = regexp.Compile(*only)
+	if err != nil {
 		return o, fmt.Errorf("-only: %w", err)
 	}
 	for name := range strings.SplitSeq(*loads, ",") {
@@ -205,11 +206,13 @@ func (s *suite) prepare() (err error) {
 	if s.root, err = output(s.ctx, ".", "go", "list", "-m", "-f", "{{.Dir}}", rootModule); err != nil {
 		return fmt.Errorf("finding the repository; run \"go run -C test/bench .\" in it: %w", err)
 	}
-	if s.program, _, err = s.buildServer(s.server); err != nil {
+	s.program, _, err = s.buildServer(s.server)
+	if err != nil {
 		return err
 	}
 	if s.against != "" {
-		if s.before, s.beforeRoot, err = s.buildServer(s.against); err != nil {
+		s.before, s.beforeRoot, err = s.buildServer(s.against)
+		if err != nil {
 			return err
 		}
 	}

@@ -31,7 +31,7 @@ func (s *suite) apart(measure func()) (err error) {
 	return err
 }
 
-// halve splits a set of cores. Both halves get a single core.
+// halve splits a set of cores. If it has only one core, both halves get that core.
 func halve(all unix.CPUSet) (lower, upper unix.CPUSet) {
 	upper = all
 	for core := 0; lower.Count() < all.Count()/2; core++ {
