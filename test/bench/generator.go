@@ -150,7 +150,10 @@ func (s *suite) repeat(v *service, callers []caller) turn {
 		for i := range tallies {
 			latency.Merge(&tallies[i].latency)
 		}
-		return result, err
+		if err != nil {
+			return nil, err
+		}
+		return result, awaitRest(v.cpuTime)
 	}
 }
 
