@@ -134,7 +134,7 @@ func TestLeaderExamplePassesOnWhenTheLeaderStops(t *testing.T) {
 
 	must(t, first.shell.Process.Signal(syscall.SIGTERM))
 	_ = first.wait() // Its exit code reports the signal.
-	r.expect("caddylock query leader/scheduler --who", "waiters=0 holders=1 name=scheduler@")
+	r.expect("caddylock query leader/scheduler --who", `waiters=0 holders=1 name=(\S+-)?scheduler@`)
 	second.await("^leading$")
 }
 

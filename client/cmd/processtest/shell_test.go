@@ -58,6 +58,7 @@ func (s *shell) caddy(args ...string) *exec.Cmd {
 	cmd.Args[0] = "caddy"
 	cmd.Dir = s.Dir
 	cmd.Env = append(cmd.Env, "LOCK_ADDR="+s.addr)
+	cmd.Env = append(cmd.Env, "SUDO_USER=", "USER=root") // Any other user would be part of the clients' names.
 	s.t.Cleanup(func() {
 		if cmd.Process != nil {
 			_ = cmd.Process.Kill()
