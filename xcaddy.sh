@@ -7,6 +7,9 @@
 #   ./xcaddy.sh run [args…]    builds them when needed, then runs caddy with the
 #                              arguments given; it serves caddyfile.example
 #                              unless they name another configuration
+#   ./xcaddy.sh test [args…]   runs "go test" with the arguments given, and reuses
+#                              what the build has compiled; it tests all packages
+#                              unless they name some
 #
 # Needs only Go and git. If Go is older than the release below, the script fetches that release,
 # unless GOTOOLCHAIN is set. On Windows, run it in Git Bash; the programs end in .exe there.
@@ -18,6 +21,8 @@ GO=1.27.3
 CADDY=v2.11.9
 CADDY_L4=v0.1.2
 XCADDY=v0.4.5
+# These are the flags with which that release of xcaddy compiles Caddy.
+XCADDY_FLAGS='-trimpath -tags=nobadger,nomysql,nopgx'
 OLDEST_GO=1.26
 MODULE=github.com/caddylock/caddylock
 UNSET="Unset it in the environment or with 'go env -u GOTOOLCHAIN'"
@@ -147,6 +152,35 @@ build() {
 	warn_of_old_go
 }
 
+# names_packages succeeds if the arguments for "go test" select packages.
+names_packages() {
+	for arg; do
+		case $arg in
+		-args | --args) return 1 ;;
+		. | .. | ./* | ../* | "$MODULE"*) return 0 ;;
+		esac
+	done
+	return 1
+}
+
+# run_tests uses the toolchain and the settings of the build, because Go's cache keeps a package only
+# for the same ones. They are in the environment, so that they reach the tests that call Go. Vet is
+# off, because it would analyze all of Caddy before the first test.
+run_tests() {
+	choose_go
+	GOFLAGS="$XCADDY_FLAGS $(go env GOFLAGS)"
+	export GOFLAGS
+	case " $* $GOFLAGS " in
+	*' -race '*) ;; # The race detector needs cgo.
+	*) export CGO_ENABLED="${CGO_ENABLED:-0}" ;;
+	esac
+	if ! names_packages "$@"; then
+		cd "$here"
+		set -- ./... "$@"
+	fi
+	exec go test -vet=off "$@"
+}
+
 case "${1-}" in
 "")
 	build
@@ -157,7 +191,11 @@ run)
 	names_config "$@" || set -- --config "$here/caddyfile.example" --adapter caddyfile "$@"
 	exec "$caddy" run "$@"
 	;;
+test)
+	shift
+	run_tests "$@"
+	;;
 *)
-	fail "unknown argument '$1'; use './xcaddy.sh' to build or './xcaddy.sh run [args]' to build and run"
+	fail "unknown argument '$1'; use './xcaddy.sh' to build, './xcaddy.sh run [args]' to build and run, or './xcaddy.sh test [args]' to test"
 	;;
 esac
