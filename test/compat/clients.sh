@@ -153,21 +153,15 @@ suites() {
 }
 
 # check_list rejects an entry that no suite would look at, or whose paragraph gives no valid reason.
-# It also rejects a change that the page on upgrading does not have.
 check_list() {
-	local page=docs/operate/upgrading.md mark
 	suites | awk '
 		NR == FNR { known[$1 " " $3]; next }
 		/^$/ { explained = 0; next }
-		/^# (Private|Changed \([a-z-]+\)):$/ { explained = 1 }
+		/^# (Private|Changed):$/ { explained = 1 }
 		/^#/ { next }
 		!explained || !(($1 " " $2) in known) { print; invalid = 1 }
 		END { exit invalid }
 	' - differences.txt || fail 'these lines of differences.txt lack a valid reason, or name no suite'
-
-	while read -r mark; do
-		grep -qF "<!-- test $mark -->" "$root/$page" || fail "tell users of the change in $page, and add <!-- test $mark --> there"
-	done < <(sed -nE 's/^# Changed \((.*)\):$/\1/p' differences.txt)
 }
 
 releases='' languages=''

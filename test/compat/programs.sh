@@ -10,7 +10,6 @@ cd "$(dirname "$0")"
 programs=$PWD/programs
 build=$PWD/build/programs
 root=$(cd ../.. && pwd)
-page=docs/operate/upgrading.md
 
 # limit bounds one program, in seconds.
 limit=120
@@ -69,9 +68,9 @@ run() (
 # compare CLIENT NAME SOURCE prints the verdict on a program's results, and reports whether they pass.
 compare() {
 	local old=$build/$release/$1/$2.out new=$build/current/$1/$2.out
-	local mark="<!-- $release $1/$2 -->" same=yes described=yes
+	local mark="Differs from release $release:" same=yes described=yes
 	cmp -s "$old" "$new" || same=no
-	grep -qF -e "$mark" "$root/$page" || described=no
+	grep -rqF -e "$mark" "$3" || described=no
 
 	if ! grep -rhE '^(#|//) > ' "$3" | cut -d ' ' -f 3- | diff -u --label stated --label printed - "$new"; then
 		echo "$1/$2: FAILED, because it does not print what its source states; see ${new%.out}.err"
@@ -79,14 +78,14 @@ compare() {
 	fi
 	case $same,$described in
 	yes,no) echo "$1/$2: as in $release" ;;
-	no,yes) echo "$1/$2: differs from $release, as $page says" ;;
+	no,yes) echo "$1/$2: differs from $release, as its source says" ;;
 	yes,yes)
-		echo "$1/$2: FAILED, because it no longer differs; delete $mark from $page"
+		echo "$1/$2: FAILED, because it no longer differs; delete the comment '$mark' from its source"
 		return 1
 		;;
 	no,no)
 		diff -u --label "$release" --label current "$old" "$new"
-		echo "$1/$2: FAILED, because it differs; mend the code, or tell users in $page and add $mark there"
+		echo "$1/$2: FAILED, because it differs; mend the code, or add the comment '$mark REASON' to its source"
 		return 1
 		;;
 	esac

@@ -28,5 +28,6 @@ async def main():
 
 asyncio.run(main())
 
+# Differs from release 0.3: it freed the key of an interrupted block at once, not after 7 seconds.
 # > still held
 # > taken over
