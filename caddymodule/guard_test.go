@@ -49,6 +49,8 @@ func TestGuardDisconnectsStalledHandshake(t *testing.T) {
 	s.ExpectClosed()
 }
 
+// Guards against the bug in https://github.com/MisterTea/EternalTerminal/issues/781 and
+// https://github.com/boostorg/beast/issues/3010
 func TestSilentClientsDoNotLockOthersOut(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, guardedConfig(t, addr, "handshake_timeout 10m\nmax_connections 8"))

@@ -31,6 +31,8 @@ func TestLayer4AloneServesLocks(t *testing.T) {
 	wantLocks(nodetest.Dial(t, addr))
 }
 
+// Guards against the bug in https://github.com/mholt/caddy-l4/issues/445 and
+// https://github.com/mholt/caddy-ratelimit/pull/101
 func TestAllListenersServeTheSameLocks(t *testing.T) {
 	first, second := ports.Free(t), ports.Free(t)
 	run(t, `{
@@ -98,6 +100,7 @@ func lockApp(options string, more ...string) string {
 // Caddy picks the order at random.
 const randomOrders = 12
 
+// Guards against the bug in https://github.com/caddyserver/caddy/issues/7067
 func TestFailedReloadChangesNothing(t *testing.T) {
 	for _, in := range []string{"provision", "start"} {
 		t.Run(in, func(t *testing.T) {

@@ -91,6 +91,7 @@ func reloadUnderLoad(t *testing.T, addr string, times int) {
 	closeAll(append(kept, holder.Conn, waiter.Conn))
 }
 
+// Guards against the bug in https://github.com/porech/caddy-maxmind-geolocation/issues/17
 func TestReloadsUnderLoadLoseNothing(t *testing.T) {
 	addr := ports.Free(t)
 	run(t, plainConfig(addr, ""))

@@ -205,6 +205,8 @@ func TestProcessSavesLocksWhileHTTPHangs(t *testing.T) {
 	nodetest.Dial(t, h.addr).ExpectHolder(token, "k")
 }
 
+// Guards against the bug in https://github.com/caddyserver/caddy/issues/3818 and
+// https://github.com/caddyserver/caddy/issues/5471
 func TestProcessExitsWithOpenConnections(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)
@@ -215,6 +217,7 @@ func TestProcessExitsWithOpenConnections(t *testing.T) {
 	p.Stop()
 }
 
+// Guards against the bug in https://github.com/femiwiki/femiwiki/issues/454
 func TestProcessReloadsWithoutLosingLocks(t *testing.T) {
 	t.Parallel()
 	h := newHome(t)

@@ -118,6 +118,7 @@ func TestDurationsRoundUp(t *testing.T) {
 	})
 }
 
+// Guards against the bug in https://github.com/py-sherlock/sherlock/pull/37
 func TestNonPositiveDurationsAreRejected(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {

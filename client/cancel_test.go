@@ -13,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
+// Guards against the bug in https://github.com/matrixorigin/matrixone/issues/25790
 func TestCancelledContextSendsNoAcquire(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
@@ -217,6 +218,7 @@ func TestCancelDuringOutageRemovesWaiter(t *testing.T) {
 }
 
 // The server has granted the key, and Acquire returns long before the server is reachable again.
+// Guards against the bug in https://github.com/apache/curator/issues/600
 func TestCancelOfLostGrantContinuesInBackground(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
@@ -237,6 +239,7 @@ func TestCancelOfLostGrantContinuesInBackground(t *testing.T) {
 	})
 }
 
+// Guards against the bug in https://github.com/redis/redis-py/issues/2624
 func TestLateReplyDoesNotReachRecycledCall(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {

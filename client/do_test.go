@@ -76,6 +76,7 @@ func TestDoReportsLossThatWorkIgnored(t *testing.T) {
 	})
 }
 
+// Guards against the bug in https://github.com/hashicorp/consul/issues/2022
 func TestDoHoldsLockUntilWorkReturns(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
@@ -95,6 +96,7 @@ func TestDoHoldsLockUntilWorkReturns(t *testing.T) {
 	})
 }
 
+// Guards against the bug in https://github.com/hashicorp/consul/issues/797
 func TestDoReleasesAfterPanicOrGoexit(t *testing.T) {
 	t.Parallel()
 	for name, work := range map[string]func(context.Context) error{

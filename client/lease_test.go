@@ -13,6 +13,7 @@ import (
 )
 
 // The lock ends exactly one lease after the last answered renewal.
+// Guards against the bug in https://github.com/hashicorp/consul/issues/9788
 func TestIsolatedHolderLosesLockByOwnClock(t *testing.T) {
 	t.Parallel()
 	for _, after := range []time.Duration{0, 5 * time.Second, 10 * time.Second, 25 * time.Second} {

@@ -101,6 +101,7 @@ func TestRedialIsImmediateThenEvery3Seconds(t *testing.T) {
 	})
 }
 
+// Guards against the bug in https://github.com/hashicorp/consul/issues/9469
 func TestRedialsOfManyClientsAreSpreadOut(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {

@@ -13,6 +13,8 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
+// Guards against the bug in https://github.com/blnkfinance/blnk/pull/355 and
+// https://github.com/kalbasit/ncps/pull/913
 func TestReleaseWithCancelledContextReachesServer(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
@@ -103,6 +105,7 @@ func TestReleaseSurvivesRestart(t *testing.T) {
 	})
 }
 
+// Guards against the bug in https://github.com/go-redsync/redsync/pull/143
 func TestNotHeldOnFirstAttemptIsReported(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
@@ -130,6 +133,7 @@ func TestNotHeldOnFirstAttemptIsReported(t *testing.T) {
 }
 
 // The server executed the first attempt, but its reply was lost.
+// Guards against the bug in https://github.com/mike-marcacci/node-redlock/issues/313
 func TestNotHeldOnRetryMeansReleased(t *testing.T) {
 	t.Parallel()
 	for _, taken := range []bool{false, true} {

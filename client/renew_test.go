@@ -35,6 +35,7 @@ func TestLockIsRenewedAfterThirdOfLease(t *testing.T) {
 	}
 }
 
+// Guards against the bug in https://github.com/hashicorp/consul/issues/2371
 func TestRenewalEndsWithTheLock(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(fx *fixture, lock *client.Lock){
@@ -60,6 +61,7 @@ func TestRenewalEndsWithTheLock(t *testing.T) {
 	}
 }
 
+// Guards against the bug in https://github.com/redisson/redisson/issues/7272
 func TestRenewalInFlightDoesNotOutliveRelease(t *testing.T) {
 	t.Parallel()
 	for _, delay := range []time.Duration{0, time.Millisecond, 400 * time.Millisecond} {
@@ -102,6 +104,7 @@ func TestWithoutRenewalOnlyKeepExtendsLease(t *testing.T) {
 	})
 }
 
+// Guards against the bug in https://github.com/redisson/redisson/issues/3194
 func TestFailedRenewalIsRetried(t *testing.T) {
 	t.Parallel()
 	for name, fails := range map[string]response{
@@ -179,6 +182,7 @@ func TestNotHeldOnRenewalLosesLock(t *testing.T) {
 	}
 }
 
+// Guards against the bug in https://github.com/hashicorp/consul/issues/1162
 func TestHoldersSurviveRestart(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
@@ -202,6 +206,7 @@ func TestHoldersSurviveRestart(t *testing.T) {
 }
 
 // The server's max_lease may have been lowered, and frequent retries would not change that.
+// Guards against the bug in https://github.com/xtreemfs/xtreemfs/issues/321
 func TestRefusedRenewalBacksOff(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {

@@ -88,6 +88,7 @@ func TestAcquireWithExpiredWaitIsResentAsTry(t *testing.T) {
 	})
 }
 
+// Guards against the bug in https://github.com/samuel/go-zookeeper/issues/229
 func TestResentAcquireRecoversLostGrant(t *testing.T) {
 	t.Parallel()
 	for name, act := range map[string]action{

@@ -66,6 +66,7 @@ func TestUnavailableIsReturnedAfterConfiguredTime(t *testing.T) {
 	}
 }
 
+// Guards against the bug in https://github.com/hazelcast/hazelcast/issues/13551
 func TestCallsSurviveRestart(t *testing.T) {
 	t.Parallel()
 	for name, call := range operations() {

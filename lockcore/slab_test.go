@@ -112,6 +112,7 @@ func TestSlabFreesEmptyPages(t *testing.T) {
 }
 
 // A new key must not reuse a slot while an effect still points at the old key.
+// Guards against the bug in https://github.com/0chain/blobber/pull/552
 func TestEffectKeysSurviveMassExpiry(t *testing.T) {
 	t.Parallel()
 	table, _ := newTestTable(t)

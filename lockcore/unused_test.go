@@ -14,6 +14,7 @@ func use(tb testing.TB, t *testTable, l *testConn, key []byte) {
 	expect(tb, released, Released)
 }
 
+// Guards against the bug in https://github.com/kubernetes/kubernetes/pull/66442
 func TestReleasedKeysShareOneSlot(t *testing.T) {
 	t.Parallel()
 	table, quota := newTestTable(t)

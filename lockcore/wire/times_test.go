@@ -68,6 +68,7 @@ var roundings = []struct {
 	{28250 * time.Millisecond, "28.25"}, {time.Hour, "3600"}, {1<<31*time.Second - 1, "2147483648"}, {1 << 31 * time.Second, "2147483648"},
 }
 
+// Guards against the bug in https://github.com/sobstel/metaphore/pull/3
 func TestTimesAreRoundedUp(t *testing.T) {
 	t.Parallel()
 	for _, c := range roundings {

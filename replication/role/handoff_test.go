@@ -87,6 +87,7 @@ func fenced(t *testing.T) *node {
 	return a
 }
 
+// Guards against the bug in https://github.com/apecloud/kubeblocks-addons/issues/3065
 func TestNodeIsFencedAfterTakeOver(t *testing.T) {
 	t.Run("while no answer arrives", func(t *testing.T) {
 		a := fenced(t)

@@ -1,7 +1,7 @@
 // Package docs tests the manual. Links and anchors resolve, no link leads into testdata, and an index
 // lists every page. Every caddy and caddylock command in a page exists with its flags, and the
-// tutorial, the examples and the pages' walkthroughs run. Each claim in test/promises.md names a
-// test. The plugin's doc comments suit the module pages of caddyserver.com.
+// tutorial, the examples and the pages' walkthroughs run. The plugin's doc comments suit the
+// module pages of caddyserver.com.
 //
 // Checks that compare a page with code, such as the checks of Caddyfile snippets, log messages and
 // metrics, are in the package that has the code.

@@ -62,6 +62,7 @@ func TestBytewiseInputGetsSameReplies(t *testing.T) {
 	}
 }
 
+// Guards against the bug in https://github.com/mholt/caddy-l4/issues/274
 func TestServeClearsEarlierDeadline(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {

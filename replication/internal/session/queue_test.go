@@ -47,6 +47,7 @@ func TestTenThousandWaitersAreServedInOrder(t *testing.T) {
 	})
 }
 
+// Guards against the bug in https://github.com/apache/curator/issues/1231
 func TestWaitersCauseNoWorkBeforeTheirTurn(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {

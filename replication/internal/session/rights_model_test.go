@@ -8,6 +8,9 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
+// The matrix tests send every request as every kind of client, with correct and wrong tokens, for every
+// combination of rights and holder. They compare the replies with this file's model of the manual.
+
 // The identities of the matrix. The open rules allow everything. The strict rules do not know
 // former.
 const (
