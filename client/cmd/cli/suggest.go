@@ -22,6 +22,7 @@ var flagSynonyms = map[string][]string{
 	"ca":                 {"ca-cert", "cacert", "ca-file"},
 	"conflict-exit-code": {"E", "exit-code"},
 	"duration":           {"for", "time"},
+	"envfile":            {"dotenv", "env-file", "environment"},
 	"for":                {"duration", "time"},
 	"grace":              {"k", "kill-after"},
 	"holder":             {"held-by", "of", "owner"},

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/caddylock/caddylock/client/cmd/internal/envfile"
 )
 
 // SetUp makes root the top-level command, and adds the subcommands to it.
@@ -27,6 +29,30 @@ func (s *System) SetUp(root *cobra.Command, subcommands ...*cobra.Command) {
 		cmd.SuggestFor = commandSynonyms[cmd.Name()]
 		cmd.Flags().SortFlags = false // Keep related flags together in the help.
 		cmd.Flags().VisitAll(useDecimal)
+		s.readEnvFilesFirst(cmd)
+	}
+}
+
+// readEnvFilesFirst makes cmd and its completion see the variables of --envfile.
+func (s *System) readEnvFilesFirst(cmd *cobra.Command) {
+	run, complete := cmd.RunE, cmd.ValidArgsFunction
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		environ, err := envfile.ApplyFlag(s.Environ, cmd.Flags(), func(message string) { s.PrintStderr("warning: " + message) })
+		if err != nil {
+			return s.flagError(cmd, err)
+		}
+		s.Environ = environ
+		return run(cmd, args)
+	}
+
+	if complete == nil {
+		return
+	}
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if environ, err := envfile.ApplyFlag(s.Environ, cmd.Flags(), func(string) {}); err == nil {
+			s.Environ = environ
+		}
+		return complete(cmd, args, typed)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/envfile"
 	"github.com/caddylock/caddylock/client/internal/settings"
 )
 
@@ -32,6 +33,7 @@ type connection struct {
 // addConnectionFlags declares the flags for connecting to lock servers.
 func addConnectionFlags(cmd *cobra.Command, sys *cli.System) *connection {
 	c := &connection{sys: sys, flags: cmd.Flags(), unavailableAfter: client.DefaultUnavailableAfter}
+	envfile.AddFlag(c.flags)
 	c.flags.StringArrayVar(&c.addrs, "addr", nil, "lock server as `host:port` or unix/path; may be repeated, or a list with commas (or LOCK_ADDR; default "+settings.DefaultAddr+")")
 	addTLSFlags(c.flags)
 	c.flags.String("access-token-file", "", "`file` with this client's access token (or LOCK_ACCESS_TOKEN_FILE; LOCK_ACCESS_TOKEN holds the token itself)")

@@ -49,7 +49,7 @@ func (c *connection) explainDenied(err error) error {
 		c.sys.Getenv(accessTokenVariable) != "" || c.sys.Getenv(withheldVariable) == "" {
 		return err
 	}
-	return fmt.Errorf("%w; the enclosing '%s run' removed %s: use --pass-secrets there, or --access-token-file here",
+	return fmt.Errorf("%w; the enclosing '%s run' removed %s: use --pass-secrets there, or --envfile or --access-token-file here",
 		err, c.sys.Name, accessTokenVariable)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/envfile"
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
@@ -61,6 +62,7 @@ type adminClient struct {
 func addAdminFlags(cmd *cobra.Command, sys *cli.System, caddy *Caddy) *adminClient {
 	a := &adminClient{sys: sys, caddy: caddy, timeout: defaultAdminTimeout}
 	flags := cmd.Flags()
+	envfile.AddFlag(flags)
 	flags.StringVar(&a.address, "address", "", addressUsage)
 	flags.StringVarP(&a.config, "config", "c", "", "configuration `file` to read the admin address from, unless --address is set")
 	flags.StringVarP(&a.adapter, "adapter", "a", "", "`name` of the config adapter to apply to --config")
@@ -208,6 +210,11 @@ func (a *adminClient) explain(status int, response []byte) error {
 	}
 	fromPlugin := json.Unmarshal(response, &body) == nil && body.Error != ""
 	if err := explainPage(a.address, status, body.Error); a.pages != nil && err != nil {
+		// A space may be part of a password, so the command sends it.
+		if password := a.pages.password; status == http.StatusUnauthorized && password != strings.TrimSpace(password) {
+			return cli.ExitErrorf(cli.ExitRefused, "the status page at %s %w; the password in %s begins or ends with a space, so remove that unless it belongs there",
+				a.address, deniedError("rejected the login"), passwordFileVariable)
+		}
 		return err
 	}
 	if !fromPlugin {

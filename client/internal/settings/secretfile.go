@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -16,9 +17,9 @@ const (
 	otherBits fs.FileMode = 0o007
 )
 
-// readPrivate reads a file that holds a secret. It rejects a file that other users can write,
+// ReadPrivate reads a file that holds a secret. It rejects a file that other users can write,
 // because they could choose this process's identity. It warns if they can read it.
-func (s Source) readPrivate(path string) ([]byte, error) {
+func (s Source) ReadPrivate(path string) ([]byte, error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -43,9 +44,22 @@ func (s Source) readPrivate(path string) ([]byte, error) {
 
 // ReadPassword returns the first line of a file that holds a secret.
 func (s Source) ReadPassword(path string) (string, error) {
-	text, err := s.readPrivate(path)
-	line, _, _ := strings.Cut(string(text), "\n")
+	text, err := s.ReadPrivate(path)
+	line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
 	return strings.TrimSuffix(line, "\r"), err
+}
+
+// IsAsTrusted reports whether path exists, and belongs to root, to this user or to the owner of the trusted
+// file. In a directory such as /tmp, anyone can put a file beside another.
+func IsAsTrusted(path, trusted string) bool {
+	info, err := os.Lstat(path)
+	trustedInfo, trustedErr := os.Stat(trusted)
+	if err != nil || trustedErr != nil {
+		return false
+	}
+	fileOwner, known := ownerOf(info)
+	trustedOwner, _ := ownerOf(trustedInfo)
+	return !known || slices.Contains([]int{0, os.Geteuid(), trustedOwner.uid}, fileOwner.uid)
 }
 
 // checkWriters fails if other users can write or replace the file. Files on a read-only file system

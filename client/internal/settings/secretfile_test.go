@@ -58,7 +58,7 @@ func TestPrivateFileModes(t *testing.T) {
 		name := fmt.Sprintf("mode %o in a folder %v", c.file, c.folder)
 		path := privateFile(t, c.folder, c.file)
 		source, warnings := captureWarnings()
-		text, err := source.readPrivate(path)
+		text, err := source.ReadPrivate(path)
 		if (err != nil) != (c.refused != "") || err != nil && !(strings.Contains(err.Error(), c.refused) && strings.Contains(err.Error(), path)) {
 			t.Errorf("%s: error %v, want %q", name, err, c.refused)
 		}
@@ -132,17 +132,17 @@ func TestKubernetesSecretIsReadWithoutWarning(t *testing.T) {
 		}
 		chmod(t, volume, 0o777|os.ModeSticky)
 		source, warnings := captureWarnings()
-		if text, err := source.readPrivate(filepath.Join(volume, "token")); err != nil || string(text) != testToken || warnings() != "" {
+		if text, err := source.ReadPrivate(filepath.Join(volume, "token")); err != nil || string(text) != testToken || warnings() != "" {
 			t.Errorf("mode %o: %q (%v), warnings %q", mode, text, err, warnings())
 		}
 		// The target of a link is still checked for writers.
 		chmod(t, filepath.Join(version, "token"), 0o666)
-		if _, err := source.readPrivate(filepath.Join(volume, "token")); err == nil {
+		if _, err := source.ReadPrivate(filepath.Join(volume, "token")); err == nil {
 			t.Error("a file behind a link is read although others may write it")
 		}
 		chmod(t, filepath.Join(version, "token"), 0o600)
 		chmod(t, version, 0o777)
-		if _, err := source.readPrivate(filepath.Join(volume, "token")); err == nil {
+		if _, err := source.ReadPrivate(filepath.Join(volume, "token")); err == nil {
 			t.Error("a file behind a link is read although others may replace it")
 		}
 	}
@@ -161,7 +161,7 @@ func TestPrivateFileMayBePipe(t *testing.T) {
 	}
 	_ = writer.Close()
 	source, warnings := captureWarnings()
-	if text, err := source.readPrivate(fmt.Sprintf("/dev/fd/%d", reader.Fd())); err != nil || string(text) != testToken || warnings() != "" {
+	if text, err := source.ReadPrivate(fmt.Sprintf("/dev/fd/%d", reader.Fd())); err != nil || string(text) != testToken || warnings() != "" {
 		t.Errorf("%q (%v), warnings %q", text, err, warnings())
 	}
 }

@@ -112,7 +112,7 @@ func (s Source) AccessToken() (string, error) {
 // ReadAccessToken returns the token in file. Its errors never contain the token, even if the user
 // gave the token in place of a path.
 func (s Source) ReadAccessToken(file string) (string, error) {
-	text, err := s.readPrivate(file)
+	text, err := s.ReadPrivate(file)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && wire.IsAccessToken(file) && !strings.ContainsAny(file, `/\.`):
 		return "", fmt.Errorf("reading the access token: %w; expected the path of a file, not the token itself", fs.ErrNotExist)

@@ -92,7 +92,7 @@ func (s Source) loadPair(certPath, keyPath string) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := s.readPrivate(keyPath)
+	key, err := s.ReadPrivate(keyPath)
 	if err != nil {
 		return tls.Certificate{}, err
 	}

@@ -1,0 +1,110 @@
+// Package envfile reads the LOCK_ variables of an environment file, such as the client.env of a team.
+//
+// The file may have a secret in any line, so errors name lines and variables, and never quote a value.
+// The usual dotenv libraries quote the text near an error, and expand the $ that a token may contain.
+package envfile
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/caddylock/caddylock/client/internal/settings"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// pathVariables are the variables that name files.
+var pathVariables = []string{
+	"LOCK_TLS_CA", "LOCK_TLS_CERT", "LOCK_TLS_KEY", settings.AccessTokenFileVariable, "LOCK_STATUS_PASSWORD_FILE",
+}
+
+// alternatives maps each way to give the access token to the other one. A client rejects both together.
+var alternatives = map[string]string{
+	settings.AccessTokenVariable:     settings.AccessTokenFileVariable,
+	settings.AccessTokenFileVariable: settings.AccessTokenVariable,
+}
+
+// Apply returns a copy of environ with the variables of the file at path. They replace those in environ,
+// so that a profile for one cluster cannot redirect a command that names the file of another.
+// Apply calls warn if other users can read an access token in the file.
+func Apply(environ []string, path string, warn func(string)) ([]string, error) {
+	values, err := read(path, warn)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range pathVariables {
+		if values[name] != "" {
+			values[name] = locate(values[name], path)
+		}
+	}
+
+	environ = slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
+		name, _, _ := strings.Cut(entry, "=")
+		_, replaced := values[name]
+		return replaced || values[alternatives[name]] != ""
+	})
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		environ = append(environ, name+"="+values[name])
+	}
+	return environ, nil
+}
+
+func read(path string, warn func(string)) (map[string]string, error) {
+	if path == "" {
+		return nil, errors.New("the path is empty; name a file such as client.env")
+	}
+
+	var exposure string
+	text, err := settings.Source{Warn: func(message string) { exposure = message }}.ReadPrivate(path)
+	if failure, ok := errors.AsType[*fs.PathError](err); ok && mayBeSecret(path) {
+		return nil, fmt.Errorf("%w; expected the path of a file, not its contents", failure.Err)
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	values, err := parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if exposure != "" && values[settings.AccessTokenVariable] != "" {
+		warn(exposure)
+	}
+	return values, nil
+}
+
+// mayBeSecret reports whether the user may have passed variables or a token in place of a path.
+func mayBeSecret(path string) bool {
+	isToken := wire.IsAccessToken(path) && !strings.ContainsAny(path, `/\.`)
+	return isToken || strings.ContainsAny(path, "=\n")
+}
+
+// locate returns the path of a file that the environment file names. It looks in the folder of envFile
+// for a relative path. It also does so for a path that leads nowhere, because init writes the paths of the
+// operator's machine, and a team copies its folder elsewhere.
+func locate(named, envFile string) string {
+	dir, err := filepath.Abs(filepath.Dir(envFile))
+	if err != nil {
+		return named
+	}
+
+	var candidates []string
+	if !filepath.IsAbs(named) {
+		candidates = append(candidates, filepath.Join(dir, named))
+	}
+	if _, err := os.Stat(named); err != nil {
+		base := named[strings.LastIndexAny(named, `/\`)+1:] // The path may come from another system.
+		candidates = append(candidates, filepath.Join(dir, base))
+	}
+	for _, path := range candidates {
+		if settings.IsAsTrusted(path, envFile) {
+			return path
+		}
+	}
+	return named
+}
