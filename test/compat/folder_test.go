@@ -44,10 +44,30 @@ func newFolder(t *testing.T) folder {
 func restoreFolder(t *testing.T, r *release, name string, oldAndNew ...string) folder {
 	f := newFolder(t)
 	copyFolder(t, f.dir, filepath.Join("testdata", r.commit, "folders", name), append(oldAndNew, recordedPlace, f.dir)...)
+	f.restoreLinks()
 	return f
 }
 
+// linkSuffix marks a recorded file that has the target of a symbolic link.
+const linkSuffix = ".symlink"
+
+func (f folder) restoreLinks() {
+	records, _ := filepath.Glob(f.dir + "/nodes/*/*" + linkSuffix)
+	for _, name := range records {
+		target := filepath.FromSlash(readFile(f.t, name))
+		if err := os.Symlink(target, strings.TrimSuffix(name, linkSuffix)); err != nil {
+			f.t.Skipf("the folder has symbolic links, which this user cannot make: %v", err)
+		}
+		if err := os.Remove(name); err != nil {
+			f.t.Fatal(err)
+		}
+	}
+}
+
 // copyFolder copies files for their owner only, with replacements in their names and their text.
+//
+// A record keeps a symbolic link as a text file with [linkSuffix], because neither a Go module nor a clone
+// on Windows can have links. [folder.restoreLinks] turns it back.
 func copyFolder(t *testing.T, to, from string, oldAndNew ...string) {
 	t.Helper()
 	replacer := strings.NewReplacer(oldAndNew...)
@@ -58,6 +78,11 @@ func copyFolder(t *testing.T, to, from string, oldAndNew ...string) {
 		target := filepath.Join(to, replacer.Replace(name))
 		if entry.IsDir() {
 			return os.MkdirAll(target, 0o700)
+		}
+		if entry.Type() == fs.ModeSymlink && *record != "" {
+			link, err := os.Readlink(filepath.Join(from, name))
+			writeFile(t, target+linkSuffix, link)
+			return err
 		}
 		writeFile(t, target, replacer.Replace(readFile(t, filepath.Join(from, name))))
 		return nil
