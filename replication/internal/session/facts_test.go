@@ -13,6 +13,22 @@ func TestServerNamesItsAbilitiesWithoutAnyRight(t *testing.T) {
 	h.ConnectAs("janitor").Expect("K#1 0 can facts wings", "F#1 facts final extend outcome queue offer pools raise why")
 }
 
+func TestRepliesDoNotRepeatFacts(t *testing.T) {
+	t.Parallel()
+	c := hosttest.StartedHost(t).Connect()
+	for _, facts := range []string{"+outcome=ok", "+final", "+colour=red+outcome=3"} {
+		for _, tag := range []string{"", "#7"} {
+			token := c.Acquire("600", "a+b")
+			c.Expect("A"+tag+facts+" 600 try a+b", "T"+tag+" a+b")
+			c.Expect("K"+tag+facts+" "+token+" 600 a+b", "K"+tag+" "+token+" a+b")
+			c.Expect("R"+tag+facts+" "+token+" a+b", "R"+tag+" "+token+" a+b")
+			c.Expect("R"+tag+facts+" "+token+" a+b", "E"+tag+" R not-held a+b")
+			c.Expect("Q"+tag+facts+" a+b", "Q"+tag+" 0 0 0 a+b")
+			c.Expect("P"+tag+facts, "P"+tag)
+		}
+	}
+}
+
 func TestFactAndTagBothMakeALeaseFinal(t *testing.T) {
 	t.Parallel()
 	h := hosttest.StartedHost(t)

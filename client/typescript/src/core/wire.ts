@@ -81,7 +81,9 @@ export function formatRequest({ op, tag, args, key, final, facts = "" }: Request
 }
 
 // The optional prefix of the tag removes the 10^19 of a final renewal.
-const shape = (fields: string) => new RegExp(`^.(?:#(?:1(?=\\d{19}))?(\\d+))?${fields}$`, "s");
+const TAG = "(?:#(?:1(?=\\d{19}))?(\\d+))?";
+const SKIPPED_FACTS = "(?:\\+[!-~]+)?";
+const shape = (fields: string) => new RegExp(`^.${TAG}${SKIPPED_FACTS}${fields}$`, "s");
 const TIME = "(\\d+(?:\\.\\d+)?)";
 const TOKEN_AND_KEY = shape(" (\\d+) (.+)");
 const SHAPES: Record<string, RegExp> = {

@@ -19,10 +19,11 @@ _INTEGER = rb"(\d{1,20})"
 _TIME = rb"(\d+(?:\.\d{1,3})?)"
 _WORD = rb"([!-~]+)"
 _KEY = rb"(.*)"
+_HEAD = rb".(?:#(\d{1,20}))?(?:\+[!-~]+)?"  # the kind, the tag, and facts, which are skipped
 
 
 def _line(*fields: bytes) -> re.Pattern[bytes]:
-    return re.compile(b" ".join((rb".(?:#(\d{1,20}))?", *fields)))
+    return re.compile(b" ".join((_HEAD, *fields)))
 
 
 _REPLIES = {
@@ -35,7 +36,7 @@ _REPLIES = {
     b"M": _line(rb"([^ ]+)", rb"([A-Z])", _KEY),
     b"H": _line(rb"lock/1", rb"(active|standby)", rb"([^ ]+)", _INTEGER + b"()"),
     b"X": _line(_INTEGER + b"()"),
-    b"P": re.compile(rb"P(?:#(\d{1,20}))?()"),
+    b"P": re.compile(_HEAD + b"()"),
 }
 
 SUCCESS = re.compile(rb"[AR]#" + _INTEGER + b" ")  # begins a grant or a confirmed release

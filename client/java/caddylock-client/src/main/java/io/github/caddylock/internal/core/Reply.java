@@ -38,7 +38,7 @@ final class Reply {
 
   private Reply(String line) {
     this.line = line;
-    String head = word();
+    String head = withoutFacts(word());
     require(head.length() == 1 || head.charAt(1) == '#');
     kind = head.charAt(0);
     tag = head.length() == 1 ? 0 : Long.parseUnsignedLong(head.substring(2));
@@ -82,6 +82,11 @@ final class Reply {
   /** Reports the code with which an older server also answers limits and holder lookups. */
   boolean isBadLease() {
     return code.equals("bad-lease");
+  }
+
+  private static String withoutFacts(String head) {
+    int facts = head.indexOf('+');
+    return facts > 0 ? head.substring(0, facts) : head;
   }
 
   private void readFields() {
