@@ -79,6 +79,8 @@ type play struct {
 
 	network proxy.Network
 	faults  faults
+	// disturbed reports whether a step has given a connection a reason to end.
+	disturbed bool
 	// marked is the index of the first visible event, and matched has those that steps have used.
 	marked  int
 	matched map[int]bool
@@ -126,6 +128,11 @@ func (p *play) do(s step) (err error) {
 	if s.Verb, err = p.vars.Expand(s.Verb); err != nil {
 		return err
 	}
+	if slices.Contains(disturbingVerbs, s.Verb) {
+		if err := p.endQuiet(); err != nil {
+			return err
+		}
+	}
 	switch kind := stepKinds[s.Verb]; {
 	case p.calls[s.Verb] != nil && s.ID == "" && len(s.Args) == 0 && s.Want != nil:
 		return p.expect(p.calls[s.Verb], s.Want)
@@ -155,7 +162,7 @@ func (p *play) startDrivers(steps []step) error {
 
 // finish makes the checks that apply to every scenario.
 func (p *play) finish() error {
-	if err := p.faults.checkUsed(); err != nil {
+	if err := errors.Join(p.endQuiet(), p.faults.checkUsed()); err != nil {
 		return err
 	}
 	p.faults.clear()

@@ -103,6 +103,16 @@ func (n *Network) Open(selects func(Label) bool) (open, greeted int) {
 	return open, greeted
 }
 
+// Ended counts the connections that have ended after their H was answered.
+func (n *Network) Ended() (ended int) {
+	n.each(All, func(c *conn) {
+		if c.greeted && c.ended {
+			ended++
+		}
+	})
+	return ended
+}
+
 // Apply applies an action to the selected open connections, and reports whether there were any.
 func (n *Network) Apply(selects func(Label) bool, action Action) (found bool) {
 	n.each(selects, func(c *conn) {
