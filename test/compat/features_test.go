@@ -30,6 +30,8 @@ func (f features) missing(list []string) []string {
 var corrected = map[string]string{
 	// No client repeats a request after 413, although this one succeeds when the key is free.
 	"directive /upload, key held | status 413": "directive /upload, key held | status 429",
+	// A reply with facts made the clients of those same releases drop their connections.
+	"protocol R#5+outcome=3+unknown=1 TOKEN facts | R#5+outcome=3+unknown=1 … facts": "protocol R#5+outcome=3+unknown=1 TOKEN facts | R#5 … facts",
 }
 
 // addJSON adds the fields of a JSON document with their types. It skips null fields, which a later
