@@ -31,6 +31,8 @@ type Lock struct {
 	deadlineGuessed bool
 	// ofPool reports whether the key was granted as a member of a pool.
 	ofPool bool
+	// borrowed reports whether another process acquired the lock, so that no renewal may shorten it.
+	borrowed bool
 
 	mu       sync.Mutex
 	lease    time.Duration

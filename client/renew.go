@@ -225,6 +225,7 @@ func (l *Lock) noteRenewal(err error) {
 func (l *Lock) requestLease(ctx context.Context, r renewal) error {
 	ic := idempotentCall{op: wire.OpKeep, key: l.key, token: l.token, lease: l.coverAtLeast(r.lease), limit: r.limit, client: l.client}
 	ic.lock, ic.owner = l, l.owner
+	ic.extends = l.borrowed
 	ic.oldExpiry = l.currentExpiry()
 	ic.duringClose = l.work() != nil
 	res, err := l.sendRenewal(ctx, &ic)

@@ -91,6 +91,7 @@ func newRun(sys *cli.System) *cobra.Command {
 		RunE:                  sys.WithExitCode(r.run),
 	}
 	r.flags = addAcquireFlags(cmd, "USER-COMMAND")
+	cmd.Flags().StringVar(&r.token, "token", "", "run under the lock that this `token` already holds, and do not release it")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atLeast}, "at-least", "keep the key held this long after the grant, even if the command ends sooner")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atMost, Minimum: time.Millisecond, Zero: "omit --at-most to run without a time limit"},
 		"at-most", "terminate the command after this time, and exit with 124")
@@ -106,6 +107,8 @@ type run struct {
 	connection *connection
 	// atLeast and atMost are 0 if they are not set.
 	grace, atLeast, atMost time.Duration
+	// token is the text of --token.
+	token string
 	// passSecrets keeps the access token and other secrets in the command's environment.
 	passSecrets bool
 	signals     chan os.Signal
@@ -113,6 +116,10 @@ type run struct {
 
 func (r *run) run(cmd *cobra.Command, args []string) error {
 	keys, argv, err := splitAtDash(args, cmd.ArgsLenAtDash(), r.flags.anyOf)
+	if err != nil {
+		return err
+	}
+	token, err := r.heldToken()
 	if err != nil {
 		return err
 	}
@@ -125,7 +132,9 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	}
 	path, err := supervisor.LookUp(argv[0])
 	if err != nil {
-		r.reportUnusable(req, programOf(argv), err)
+		if token == 0 {
+			r.reportUnusable(req, programOf(argv), err)
+		}
 		return err
 	}
 
@@ -134,6 +143,9 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	r.sys.Notify(r.signals, cli.TerminatingSignals()...)
 	defer r.sys.StopNotify(r.signals)
 	return req.withClient(programOf(argv), func(locks *client.Client) error {
+		if token != 0 {
+			return r.runBorrowed(locks, req.keys[0], token, path, argv)
+		}
 		lock, err := r.acquire(locks, req)
 		if err != nil {
 			return err
@@ -164,6 +176,20 @@ func (r *run) acquire(locks *client.Client, req *request) (*client.MultiLock, er
 	if r.atLeast != 0 {
 		opts = append(opts, client.WithAtLeast(r.atLeast))
 	}
+	lock, interrupted, err := r.untilSignal(func(ctx context.Context) (*client.MultiLock, error) {
+		return req.acquire(ctx, locks, opts...)
+	})
+	if interrupted == nil {
+		return lock, err
+	}
+	if err == nil { // The grant arrived as well.
+		giveBack(r.sys, locks.Release, lock)
+	}
+	return nil, interrupted
+}
+
+// untilSignal calls get with a context that a signal cancels. It also returns that signal, or nil.
+func (r *run) untilSignal(get func(context.Context) (*client.MultiLock, error)) (*client.MultiLock, *cli.SignalError, error) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	done := make(chan struct{})
 	var interrupted *cli.SignalError
@@ -176,20 +202,23 @@ func (r *run) acquire(locks *client.Client, req *request) (*client.MultiLock, er
 		case <-ctx.Done():
 		}
 	}()
-	lock, err := req.acquire(ctx, locks, opts...)
+	lock, err := get(ctx)
 	cancel(nil)
 	<-done
-	if interrupted == nil {
-		return lock, err
-	}
-	if err == nil { // The grant arrived as well.
-		giveBack(r.sys, locks.Release, lock)
-	}
-	return nil, interrupted
+	return lock, interrupted, err
 }
 
 // runLocked runs the command under lock. If the command does not start, it frees the keys.
 func (r *run) runLocked(locks *client.Client, lock *client.MultiLock, keys []string, path string, argv []string) error {
+	started, err := r.newCommand(locks, lock, keys, path, argv).Run(lock)
+	if !started {
+		r.releaseAsFailed(locks, lock, err)
+	}
+	return err
+}
+
+// newCommand returns the command, with the variables that describe lock.
+func (r *run) newCommand(locks *client.Client, lock *client.MultiLock, keys []string, path string, argv []string) *supervisor.Command {
 	environ := r.sys.Environ
 	if !r.passSecrets {
 		environ = withoutSecrets(environ)
@@ -197,16 +226,11 @@ func (r *run) runLocked(locks *client.Client, lock *client.MultiLock, keys []str
 	environ = append(slices.DeleteFunc(slices.Clone(environ), sets(wire.ParentsVariable)), locks.ChildEnv())
 	environ = withEnclosing(environ, r.sys.Getenv(enclosingVariable), lock.Locks(), r.flags.maxHolders())
 
-	command := &supervisor.Command{
+	return &supervisor.Command{
 		Path: path, Args: argv, Environ: withLocks(environ, inOrder(lock, keys)),
 		Grace: r.grace, AtMost: r.atMost, Signals: r.signals, System: r.sys, Log: r.connection.logger(),
 		Client: locks, ReleaseWithin: r.connection.patienceFor(max(releasePatience, r.flags.wait)),
 	}
-	started, err := command.Run(lock)
-	if !started {
-		r.releaseAsFailed(locks, lock, err)
-	}
-	return err
 }
 
 // filesAfterKey completes file names for all arguments except the first.

@@ -23,6 +23,9 @@ type Command struct {
 	Client *client.Client
 	// ReleaseWithin limits how long a release waits for a server. The lease limits it too.
 	ReleaseWithin time.Duration
+	// LeaveFor, if not 0, replaces the release with a last renewal for this time. It is for a lock that
+	// belongs to another process.
+	LeaveFor time.Duration
 	// Signals delivers the signals to forward. The caller subscribes it to the terminating signals,
 	// and Run adds the job control signals.
 	Signals chan os.Signal

@@ -29,7 +29,7 @@
 //  1. The wrapper releases the lock only when the command and its leftovers have exited. If a
 //     process cannot be killed at the time limit, or the wrapper panics, the lease expires instead.
 //  2. Every other exit path releases the lock. If the command never started, --at-least does not
-//     apply.
+//     apply. No path releases the lock of --token.
 //  3. A signal reaches the command once: from the terminal if the command is in the foreground,
 //     and otherwise through the wrapper.
 //  4. The wrapper sends each process at most one TERM, unless it receives several itself.

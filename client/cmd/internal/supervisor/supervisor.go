@@ -55,6 +55,7 @@ type heldLock interface {
 	Detach()
 	SetOutcome(error)
 	Release(context.Context) error
+	Renew(context.Context, time.Duration) error
 	expiring() <-chan struct{}
 	awaitServer(context.Context)
 }
@@ -271,13 +272,17 @@ func (s *supervisor) finish() error {
 
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
-	err := s.lock.Release(ctx) // Also after a loss, because the server may still count the key as held.
+	err := s.endHold(ctx)
 
 	switch {
 	case s.lost:
 		return lossError(loss, "was terminated")
 	case errors.Is(err, client.ErrLost):
 		return lossError(err, fmt.Sprint("exited with code ", s.job.code()))
+	case s.LeaveFor != 0:
+		if err != nil {
+			s.System.PrintStderr(fmt.Sprintf("warning: could not renew the lock after the command, so it may end in less than %s: %v", s.LeaveFor, err))
+		}
 	case err != nil && ctx.Err() != nil && !s.cancelled && s.ReleaseWithin > releaseTimeout:
 		s.System.PrintStderr(fmt.Sprintf("warning: could not release the lock yet; it expires with its lease unless a server answers within %s: %v", s.ReleaseWithin, err))
 		s.awaitServer()
@@ -290,6 +295,14 @@ func (s *supervisor) finish() error {
 		return cli.ExitErrorf(cli.ExitTooLong, "the command exceeded --at-most %s and was terminated", s.AtMost)
 	}
 	return &cli.QuietExit{Code: s.job.code(), BeforeExit: s.job.propagateInterrupt}
+}
+
+// endHold releases the lock, or leaves it to its owner. Either request reveals a loss since the last renewal.
+func (s *supervisor) endHold(ctx context.Context) error {
+	if s.LeaveFor != 0 {
+		return s.lock.Renew(ctx, s.LeaveFor)
+	}
+	return s.lock.Release(ctx) // Also after a loss, because the server may still count the key as held.
 }
 
 // outcome returns the exit code of the run as an error, or nil for a success.

@@ -33,6 +33,8 @@ type fakeRun struct {
 	empty, unkillable, terminalBusy, expired, releaseRejected, serverAway atomic.Bool
 }
 
+func (*fakeRun) Renew(context.Context, time.Duration) error { return nil }
+
 func newFakeRun(stderr *os.File) (*fakeRun, *supervisor) {
 	f := &fakeRun{
 		began: time.Now(), signals: make(chan os.Signal, 1),
