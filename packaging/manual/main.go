@@ -8,6 +8,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -34,6 +35,7 @@ func write(dir string) error {
 	}
 	root := commands.NewProgram(cli.NewSystem("caddylock"), "")
 	convert(root)
+	root.Long += overview(root)
 	return doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "caddylock", Manual: "caddylock manual"}, dir)
 }
 
@@ -46,18 +48,41 @@ func convert(cmd *cobra.Command) {
 	}
 }
 
-var escaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "_", `\_`, "<", `\<`, "[", `\[`, "`", "\\`")
-
-// markdown escapes plain text. A paragraph with indented lines is a table or an example, and keeps
-// its layout.
-func markdown(text string) string {
-	paragraphs := strings.Split(text, "\n\n")
-	for i, paragraph := range paragraphs {
-		if strings.Contains("\n"+paragraph, "\n ") {
-			paragraphs[i] = "```\n" + paragraph + "\n```"
+// overview returns the sections of the main page, which are the commands and the converted help topics.
+func overview(root *cobra.Command) string {
+	commands, topics := "\n\n# COMMANDS\n\n", ""
+	for _, cmd := range root.Commands() {
+		if cmd.IsAdditionalHelpTopicCommand() {
+			topics += "# " + strings.ToUpper(strings.ReplaceAll(cmd.Name(), "-", " ")) + "\n\n" + cmd.Long + "\n\n"
 		} else {
-			paragraphs[i] = escaper.Replace(paragraph)
+			commands += definition(cmd.Name(), cmd.Short)
 		}
 	}
-	return strings.Join(paragraphs, "\n\n")
+	return commands + topics
+}
+
+func definition(term, meaning string) string {
+	return "**" + escaper.Replace(term) + "**\n: " + escaper.Replace(meaning) + "\n\n"
+}
+
+// tableRow matches a term and its meaning.
+var tableRow = regexp.MustCompile(`^  (\S.*?)  +(.*)$`)
+
+var escaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "_", `\_`, "<", `\<`, "[", `\[`, "`", "\\`")
+
+// markdown escapes plain text. It turns a table into definitions, which man wraps. Other indented lines
+// are examples, and keep their layout.
+func markdown(text string) string {
+	var out strings.Builder
+	for line := range strings.SplitSeq(text, "\n") {
+		switch row := tableRow.FindStringSubmatch(line); {
+		case row != nil:
+			out.WriteString("\n" + definition(row[1], row[2]))
+		case strings.HasPrefix(line, " "), strings.HasPrefix(line, "\t"):
+			out.WriteString("\n```\n" + line + "\n```\n")
+		default:
+			out.WriteString(escaper.Replace(line) + "\n")
+		}
+	}
+	return strings.ReplaceAll(out.String(), "```\n\n```\n", "")
 }

@@ -70,12 +70,17 @@ var (
 	helpCommand  = regexp.MustCompile(`^  ([a-z-]+) +[A-Z]`)
 	helpFlag     = regexp.MustCompile(`^ +(?:-(\w), )?--([a-z-]+)( \S+)?(?:  |$)`)
 	helpExitCode = regexp.MustCompile(`^  ([0-9+n]+) +[a-z]`)
+	helpTopic    = regexp.MustCompile(`(?m)^  caddylock help ([a-z-]+) `)
 	helpVariable = regexp.MustCompile(`\bLOCK_[A-Z_]+\b`)
 )
 
-// addHelp adds the flags, exit codes and variables in the help of a command and its subcommands.
+// addHelp adds the flags, exit codes and variables in the help of a command and its subcommands. That
+// includes the topics to which the help refers.
 func (f features) addHelp(run func(args ...string) string, command ...string) {
 	text := run(append(command, "--help")...)
+	for _, topic := range helpTopic.FindAllStringSubmatch(text, -1) {
+		text += run(command[0], "help", topic[1])
+	}
 	name := strings.Join(command, " ")
 	for line := range strings.Lines(text) {
 		if flag := helpFlag.FindStringSubmatch(line); flag != nil {

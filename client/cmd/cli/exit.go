@@ -28,17 +28,6 @@ const (
 	ExitSignal = 128
 )
 
-// ExitHelp lists the exit codes for the help of a client command.
-const ExitHelp = `Exit codes:
-  0   success
-  64  usage error
-  69  no lock server is reachable and ready
-  70  other error
-  75  the lock was not acquired (--try, --wait, --max-queue)
-  77  the lock server rejected the request, or an operator removed it from the queue
-  79  the lock is not held, or was lost
-  128+n  ended by signal n while it waited`
-
 // codedError is an error with an exit code.
 type codedError struct {
 	code int

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -16,11 +15,10 @@ import (
 // SetUp makes root the top-level command, and adds the subcommands to it.
 func (s *System) SetUp(root *cobra.Command, subcommands ...*cobra.Command) {
 	s.root = root
-	root.Short, root.Long = Summary, longHelp
+	root.Short, root.Long, root.Example = Summary, longHelp, rootExample
 	root.Args = cobra.ArbitraryArgs
 	root.SuggestionsMinimumDistance = 2
 	root.RunE = s.WithExitCode(RejectUnknown)
-	root.SetHelpFunc(s.printHelp)
 	root.SetOut(s.Stdout)
 	root.SetErr(s.Stderr)
 	root.SetFlagErrorFunc(s.flagError)
@@ -31,6 +29,7 @@ func (s *System) SetUp(root *cobra.Command, subcommands ...*cobra.Command) {
 		cmd.Flags().VisitAll(useDecimal)
 		s.readEnvFilesFirst(cmd)
 	}
+	s.addHelp()
 }
 
 // readEnvFilesFirst makes cmd and its completion see the variables of --envfile.
@@ -69,7 +68,9 @@ func RejectUnknown(cmd *cobra.Command, args []string) error {
 
 func names(cmd *cobra.Command) (list []string) {
 	for _, sub := range cmd.Commands() {
-		list = append(list, sub.Name())
+		if sub.Runnable() {
+			list = append(list, sub.Name())
+		}
 	}
 	return list
 }
@@ -120,23 +121,4 @@ func (s *System) Subcommand(use, short, long, example string, fn func(ctx contex
 			return signalOr(ctx, fn(ctx, args))
 		}),
 	}
-}
-
-// Summary describes the program in one line.
-const Summary = "Acquires, renews and releases locks, and runs commands under them"
-
-const longHelp = Summary + `.
-
-  caddylock run deploy/prod -- ./deploy.sh
-
-holds the lock deploy/prod while ./deploy.sh runs. Other callers wait their turn.
-Every command has its own --help.`
-
-// printHelp prints the help of cmd without Caddy's footer, which links to documentation that does
-// not cover locks.
-func (s *System) printHelp(cmd *cobra.Command, _ []string) {
-	// Cobra takes the name from Caddy's root command, however the program was started.
-	path := s.root.CommandPath() + " "
-	usage := strings.NewReplacer("  "+path, "  "+s.Name+" ", `"`+path, `"`+s.Name+" ").Replace(cmd.UsageString())
-	cmd.Print(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short)), "\n\n", usage)
 }

@@ -49,7 +49,7 @@ func addAcquireFlags(cmd *cobra.Command, defaultName string) *acquireFlags {
 	f.set.IntVar(&f.maxQueue, "max-queue", 0, "do not wait if `N` others wait already (default no limit)")
 	f.set.BoolVar(&f.shared, "shared", false, "share the key with other readers")
 	f.set.IntVar(&f.limit, "limit", 1, "share the key among at most `N` holders")
-	f.set.StringArrayVar(&f.and, "and", nil, "also acquire this `KEY`, all or none; may be repeated")
+	f.set.StringArrayVar(&f.and, "and", nil, "also acquire this `KEY`, all or none; may be repeated. --limit and --shared apply to every key")
 	f.addPoolFlags()
 	f.set.StringVar(&f.name, "name", "", "the holder's `name` for other clients and operators (or LOCK_NAME; default "+defaultName+")")
 	f.set.BoolVarP(&f.quiet, "quiet", "q", false, "do not report a wait, or that the key is held; other errors are still printed")

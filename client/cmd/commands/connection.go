@@ -34,11 +34,11 @@ type connection struct {
 func addConnectionFlags(cmd *cobra.Command, sys *cli.System) *connection {
 	c := &connection{sys: sys, flags: cmd.Flags(), unavailableAfter: client.DefaultUnavailableAfter}
 	envfile.AddFlag(c.flags)
-	c.flags.StringArrayVar(&c.addrs, "addr", nil, "lock server as `host:port` or unix/path; may be repeated, or a list with commas (or LOCK_ADDR; default "+settings.DefaultAddr+")")
+	c.flags.StringArrayVar(&c.addrs, "addr", nil, "lock server as `host:port` or unix/path; may be repeated, or a list (default "+settings.DefaultAddr+")")
 	addTLSFlags(c.flags)
-	c.flags.String("access-token-file", "", "`file` with this client's access token (or LOCK_ACCESS_TOKEN_FILE; LOCK_ACCESS_TOKEN holds the token itself)")
+	c.flags.String("access-token-file", "", "`file` with this client's access token")
 	c.flags.Var(&cli.DurationValue{Value: &c.unavailableAfter}, "unavailable-after", "how long to look for a server")
-	c.flags.BoolVarP(&c.verbose, "verbose", "v", false, "log connection and lock events to standard error")
+	c.flags.BoolVarP(&c.verbose, "verbose", "v", false, "log events to standard error")
 	return c
 }
 
@@ -58,11 +58,11 @@ func (c *connection) limitsPatience() bool {
 
 // addTLSFlags declares the TLS flags, which package settings reads by name.
 func addTLSFlags(flags *pflag.FlagSet) {
-	flags.Bool("tls", false, "use TLS (or LOCK_TLS); the next four flags imply it")
-	flags.String("ca", "", "`file` with the CA certificates to trust instead of the system's (or LOCK_TLS_CA)")
-	flags.String("cert", "", "`file` with the client certificate (or LOCK_TLS_CERT)")
-	flags.String("key", "", "`file` with its private key (or LOCK_TLS_KEY)")
-	flags.String("server-name", "", "`name` in the server's certificate, if not the host dialled (or LOCK_TLS_SERVER_NAME)")
+	flags.Bool("tls", false, "use TLS; the next four flags imply it")
+	flags.String("ca", "", "`file` with CAs to replace the system's")
+	flags.String("cert", "", "`file` with the client certificate")
+	flags.String("key", "", "`file` with its private key")
+	flags.String("server-name", "", "`name` to expect in the server's certificate")
 }
 
 // resolve returns the server addresses and the TLS configuration, which is nil without TLS.

@@ -28,18 +28,12 @@ machine's node, with or without TLS, and does not verify its certificate.
 
 It also serves as a health check:
 
-  caddylock ping           liveness: passes even while the server starts, stops
-                            or has too many connections
-  caddylock ping --ready   readiness: passes on the active node, and on a standby
-                            that is in sync with it. In a quorum, the standby
-                            must also be a voter
+  caddylock ping          liveness: passes even while the server starts, stops or has too many connections
+  caddylock ping --ready  readiness: passes on the active node, and on a standby that is in sync with it. In a quorum, the standby must also be a voter
 
-Exit codes:
-  0   all servers passed
-  64  usage error
-  69  at least one server failed
-  70  other error
-  128+n  ended by signal n while it waited`
+The exit code is 69 if at least one server fails.
+
+` + cli.ExitHelp
 
 const pingExample = `
   caddylock ping

@@ -24,61 +24,22 @@ const (
 	maxPending = 64
 )
 
-const runHelp = `Acquires the lock KEY, runs a command, and renews the lease while it runs. The lock
-is released once the command and its processes have exited. Signals are forwarded.
+const runHelp = `Waits for the lock KEY, runs a command, and releases the lock when the command has
+ended. It renews the lease meanwhile, and exits with the command's code.
 
-` + poolHelp + `
+The command gets LOCK_KEY and the fencing token LOCK_TOKEN. If the lock is lost, run
+terminates the command and exits with 79.
 
-The command gets the key in LOCK_KEY and the fencing token in LOCK_TOKEN. The keys
-of --and or --take follow in LOCK_KEY_2 and LOCK_TOKEN_2, LOCK_KEY_3 and so on.
-LOCK_KEYS lists all keys, with spaces between them.
-LOCK_ACCESS_TOKEN and LOCK_SECRET are removed from its environment, unless you pass
---pass-secrets.
-
-If the lock is lost or --at-most has passed, the command and its descendants are sent
-TERM, and KILL after --grace. Processes that outlive the command get --grace to exit,
-and are then terminated in the same way. Each process gets one TERM.
-
-Once a server has queued it, run outlasts any outage, unless you pass --wait or
---unavailable-after.
-
-The command survives an outage of two thirds of --lease. In a longer one it is
-terminated before the lease ends, with at most a quarter of the lease as its grace.
-
-If this process is killed, the lock expires with its lease. Except on Windows, the
-command's group is killed too. A command that is paused for longer than the lease
-can still write briefly when it resumes. To prevent that, make the protected
-resource check LOCK_TOKEN and reject smaller tokens.
-
-` + runExitHelp
-
-const runExitHelp = `Exit codes: the command's own, or 128+n if signal n ended it. Otherwise:
-  64  usage error
-  69  no lock server is reachable and ready
-  70  other error
-  75  the lock was not acquired (--try, --wait, --max-queue); see --conflict-exit-code.
-      Also if an enclosing run holds the key
-  77  the lock server rejected the request, or an operator removed it from the queue
-  79  the lock was lost; the command was terminated
-  124 the command exceeded --at-most and was terminated
-  126 the command cannot be executed
-  127 the command was not found
-  128+n  ended by signal n while it waited for the lock`
+` + cli.ExitHelp + `
+  caddylock help jobs        Signals, outages and the command's variables`
 
 const runExample = `
   caddylock run deploy/prod -- ./deploy.sh --fast
-  caddylock run reports/daily --try -- sh -c 'make report && make send'
-  caddylock run site/build --max-queue 1 -- make site
-  caddylock run database --shared -- ./backup.sh
   caddylock run encoders --limit 5 -- ./encode.sh
-  caddylock run accounts/alice --and accounts/bob -- ./transfer.sh
   caddylock run --any 'gpu/{0..3}' -- sh -c 'train --device "${LOCK_KEY#gpu/}"'
-
-  # In a crontab. Cron's default PATH has only /usr/bin and /bin.
-  PATH=/usr/local/bin:/usr/bin:/bin
-  */5 * * * * LOCK_ADDR=lock1,lock2 caddylock run sync --wait 1m --quiet -- /usr/local/bin/sync
-  # Once a night, on only one of the machines that have this line.
-  0 3 * * * LOCK_ADDR=lock1,lock2 caddylock run report --try --at-least 5m --quiet -- /usr/local/bin/report`
+  caddylock run staging --token "$token" -- ./deploy.sh
+  # Hourly, on only one of the machines that have this line in a crontab.
+  0 * * * * caddylock run job --envfile client.env --try --at-least 5m -- ./job`
 
 func newRun(sys *cli.System) *cobra.Command {
 	r := &run{sys: sys, grace: defaultGrace}
@@ -94,9 +55,9 @@ func newRun(sys *cli.System) *cobra.Command {
 	cmd.Flags().StringVar(&r.token, "token", "", "run under the lock that this `token` already holds, and do not release it")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atLeast}, "at-least", "keep the key held this long after the grant, even if the command ends sooner")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atMost, Minimum: time.Millisecond, Zero: "omit --at-most to run without a time limit"},
-		"at-most", "terminate the command after this time, and exit with 124")
+		"at-most", "terminate the command after this time")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.grace}, "grace", "how long the command has between TERM and KILL")
-	cmd.Flags().BoolVar(&r.passSecrets, "pass-secrets", false, "leave LOCK_ACCESS_TOKEN and LOCK_SECRET in the command's environment, for a nested caddylock")
+	cmd.Flags().BoolVar(&r.passSecrets, "pass-secrets", false, "give the command LOCK_ACCESS_TOKEN and LOCK_SECRET")
 	r.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }

@@ -22,18 +22,7 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-const adminExitHelp = `From another machine, set the variables in the operator.env that "caddylock init"
-wrote. The command then finds the active node among the pages in LOCK_STATUS_URL.
-A team's client.env is enough to look at the keys that the team may query.
-
-Exit codes:
-  0   success
-  64  usage error
-  69  the node is unreachable, or Caddy runs no lock server
-  70  other error
-  77  rejected, for example because the node is not active
-  79  no such lock or waiter (only from show, force-release and remove-waiter)
-  128+n  ended by signal n`
+const adminExitHelp = cli.ExitHelp
 
 const (
 	// maxResponse limits the size of a response in bytes.

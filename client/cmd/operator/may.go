@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/envfile"
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
@@ -23,14 +24,9 @@ keep and release refer to the client's own lock, unless --holder names another c
 It asks a running node. With --config it reads the rules from a
 file instead, and ignores the access tokens in it.
 
-Exit codes:
-  0   yes
-  1   no
-  64  usage error, or invalid file
-  69  the node is unreachable, or Caddy runs no lock server
-  70  other error
-  77  rejected: only operators with 'allow look *' may ask
-  128+n  ended by signal n`
+The exit code is 0 for yes, and 1 for no. Only operators with 'allow look *' may ask.
+
+` + cli.ExitHelp
 
 const mayExample = `
   caddylock may team-a acquire deploy/prod
@@ -47,6 +43,7 @@ func newMay(sys *cli.System, caddy *Caddy) *cobra.Command {
 	flags.BoolVar(&m.shared, "shared", false, "test the acquire of a shared lock")
 	flags.StringVar(&m.limit, "limit", "", "test an acquire with a limit of `N` holders")
 	flags.BoolVar(&m.json, "json", false, "print a JSON object")
+	envfile.AddFlag(cmd.Flags())
 	flags.StringVar(&m.admin.address, "address", "", addressUsage)
 	flags.StringVarP(&m.config, "config", "c", "", "configuration `file` to take the rules from, instead of a running node")
 	flags.StringVarP(&m.adapter, "adapter", "a", "", "`name` of the config adapter to apply to --config")

@@ -22,12 +22,10 @@ Clients keep their locks. Set users, ports and jump hosts in ~/.ssh/config.
 Without a NODE, it deploys to all. It passes a node that fails, and names it at the
 end. That node keeps its old access rules, so deploy again as soon as it is back.
 
-Exit codes:
-  0   every node runs the new configuration
-  64  usage error
-  69  a node is unreachable
-  70  a node has rejected its files, or another error
-  128+n  ended by signal n`
+The exit code is 69 if a node is unreachable, and 70 if a node has rejected its files.
+
+See also:
+  caddylock help exit-codes  Exit codes`
 
 const deployExample = `
   caddylock deploy --dir cluster

@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+)
+
+const (
+	connectingTitle = "Environment variables and --envfile"
+	exitCodesTitle  = "Exit codes"
+)
+
+// topics returns the help that belongs to several commands, or would crowd one.
+func topics() []*cobra.Command {
+	return []*cobra.Command{
+		{Use: "connecting", Short: connectingTitle, Long: connectingTopic},
+		{Use: "exit-codes", Short: exitCodesTitle, Long: exitCodesTopic()},
+		{Use: "jobs", Short: "How run starts and stops its command", Long: jobsTopic},
+	}
+}
+
+const connectingTopic = `"caddylock init" writes a client.env for each team, and an operator.env. Pass one
+to any command that connects:
+
+  caddylock ls --envfile client.env
+
+The file has lines of NAME=value, and only the LOCK_ variables count. They override
+the environment, and flags override both. A path in the file is relative to the
+file's folder. If a path leads nowhere, a file of that name in the folder is used.
+
+Commands such as run and query connect to the lock servers:
+  LOCK_ADDR               their addresses, separated by commas (--addr)
+  LOCK_ACCESS_TOKEN       this client's access token
+  LOCK_ACCESS_TOKEN_FILE  or a file with it (--access-token-file)
+  LOCK_NAME               the holder's name (--name)
+  LOCK_TLS                true or false; the next four imply true (--tls)
+  LOCK_TLS_CA             a file with the CAs to trust (--ca)
+  LOCK_TLS_CERT           a file with the client certificate (--cert)
+  LOCK_TLS_KEY            a file with its private key (--key)
+  LOCK_TLS_SERVER_NAME    the name in the server's certificate (--server-name)
+
+Commands such as ls and status find the active node among the status pages, and use
+the same TLS variables:
+  LOCK_STATUS_URL            the pages' URLs, separated by commas
+  LOCK_STATUS_USER           an operator's login
+  LOCK_STATUS_PASSWORD_FILE  a file with the operator's password
+
+Without a login they send the access token, and show the keys that the team may query.
+Without LOCK_STATUS_URL they ask Caddy's admin endpoint: the one in CADDY_ADMIN, or
+else the packaged service's socket, or else localhost:2019.`
+
+const jobsTopic = `The command of "caddylock run" gets these variables:
+  LOCK_KEY, LOCK_TOKEN      the key and its fencing token
+  LOCK_KEY_2, LOCK_TOKEN_2  the second key of --and or --take, and so on
+  LOCK_KEYS                 all keys, with spaces between them
+
+It also gets the variables of --envfile. LOCK_ACCESS_TOKEN and LOCK_SECRET are
+removed, unless you pass --pass-secrets. Signals are forwarded to the command.
+
+If the lock is lost or --at-most has passed, the command and its descendants are sent
+TERM, and KILL after --grace. Processes that outlive the command get --grace to exit,
+and are then terminated in the same way. Only then is the lock released.
+
+With --token, run checks the lock first, and does not release it. While the command
+runs, and once more at its end, run renews the lock for --lease. A lock that has more
+time left keeps that time.
+
+Once a server has queued it, run outlasts any outage, unless you pass --wait or
+--unavailable-after. The command survives an outage of two thirds of --lease. In a
+longer one it is terminated before the lease ends, with at most a quarter of the
+lease as its grace.
+
+If run is killed, the lock expires with its lease. Except on Windows, the command's
+process group is killed too. A command that is paused for longer than the lease can
+still write briefly when it resumes. To prevent that, make the protected resource
+check LOCK_TOKEN and reject smaller tokens.`
+
+// exitCodes has each code and its meaning, for the help and the manual.
+var exitCodes = [][]string{
+	{strconv.Itoa(ExitOK), "success"},
+	{strconv.Itoa(ExitNo), "the answer of may is no, or status --check has found a fault"},
+	{strconv.Itoa(ExitUsage), "usage error, or an invalid file"},
+	{strconv.Itoa(ExitUnavailable), "no lock server is reachable and ready"},
+	{strconv.Itoa(ExitOther), "any other error"},
+	{strconv.Itoa(ExitTimeout), "the lock was not acquired (--try, --wait, --max-queue), or an enclosing run holds it; --conflict-exit-code sets another code"},
+	{strconv.Itoa(ExitRefused), "the server rejected the request, or an operator removed it from the queue"},
+	{strconv.Itoa(ExitNotHeld), "the lock was lost, or there is no such lock or waiter"},
+	{strconv.Itoa(ExitTooLong), "the command of run exceeded --at-most"},
+	{strconv.Itoa(ExitNoExec), "the command cannot be executed"},
+	{strconv.Itoa(ExitNotFound), "the command was not found"},
+	{strconv.Itoa(ExitSignal) + "+n", "signal n ended caddylock or its command"},
+}
+
+func exitCodesTopic() string {
+	text := "All commands use these codes:\n"
+	for _, row := range exitCodes {
+		text += fmt.Sprintf("  %-5s  %s\n", row[0], row[1])
+	}
+	return text + "\nOtherwise run exits with its command's own code, which can be one of these too."
+}
