@@ -14,6 +14,10 @@ import (
 )
 
 // Links tells the page where the other nodes' pages are.
+//
+// Without any link, the page guesses the URLs, provided that it was opened at the host that its node
+// has in `peers`. For another host, it uses the same scheme, port and path. On the same host, it shifts
+// the port like the lock port: if node 7301 has its page at 7311, node 7302 has it at 7312.
 type Links struct {
 	// The page of each node. The list may include this node, so that all nodes can share it.
 	Pages []Link `json:"pages,omitempty"`

@@ -38,11 +38,12 @@ type Quorum struct {
 	Error string `json:"error"`
 }
 
-// Recovery is the response to POST /lock/recover, which only the admin endpoint serves.
+// Recovery is the response to POST /lock/recover.
 type Recovery struct {
 	// DryRun reports whether nothing was changed.
 	DryRun bool `json:"dry_run"`
-	// Doubt is the doubt that the recovery ends. If it is set, no voter is given up.
+	// Doubt is the doubt that the recovery ends. If it is set, no voter is given up. It also
+	// reports the end of a starting node's wait for its peers.
 	Doubt *Doubt `json:"doubt,omitempty"`
 	// Gone lists the voters that are given up.
 	Gone []string `json:"gone"`

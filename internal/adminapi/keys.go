@@ -28,7 +28,7 @@ type Owner struct {
 	Client string `json:"client,omitempty"`
 	// Identity is the name that the client authenticated as, if any.
 	Identity string `json:"identity,omitempty"`
-	// Address is the client's remote address.
+	// Address is the client's remote address, or a Unix socket such as "unix//run/caddy/lock.sock".
 	Address string `json:"address"`
 	// ClientName is the name in the client's ID, if any, as "name@host" or "name". Unlike Identity,
 	// it is not verified.
@@ -49,7 +49,7 @@ type Lock struct {
 	FirstWaiter *Owner  `json:"first_waiter,omitempty"`
 	// Holders is the number of holders. Earlier releases do not send it.
 	Holders int `json:"holders,omitempty"`
-	// HoldList is set in a [Page] or a [Detail] if the key has several holders.
+	// HoldList is set in a [Page] or a [Detail] if the key has several holders. A Page lists ten.
 	*HoldList
 }
 

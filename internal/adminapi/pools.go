@@ -40,7 +40,8 @@ type PoolMember struct {
 	Failures *Failures `json:"failures,omitempty"`
 }
 
-// Failures says how many of the latest jobs on a [PoolMember] have failed.
+// Failures says how many of the last 50 jobs on a [PoolMember] have failed. The active node keeps it in
+// memory until a day after the last failure. It goes on granting the member, because the fault may be the job's.
 type Failures struct {
 	Failed int `json:"failed"`
 	Runs   int `json:"runs"`

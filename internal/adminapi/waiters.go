@@ -2,7 +2,7 @@ package adminapi
 
 // Waiter is an acquire in the queue of a key or a pool.
 type Waiter struct {
-	// ID names the waiter within its queue. Earlier releases do not send it.
+	// ID names the waiter within its queue, also after a failover. Earlier releases do not send it.
 	ID string `json:"id,omitempty"`
 	Owner
 	Wait

@@ -6,6 +6,12 @@
 //  1. The trail drops nothing, and its lines are numbered without gaps.
 //  2. Adding a line never blocks, because shards do it under their mutexes.
 //  3. While the trail is [Trail.Full], sessions hold back the requests that could add lines.
+//
+// # Shortened leases
+//
+// The line of an expiry names another identity that shortened the lease, unless the lease was restored or
+// its holder has renewed it since. Standbys learn that name with the renewal. A snapshot lacks it, so after
+// a restart only the line "renewed" may have it. Only the holder's identity can announce a planned expiry.
 package audit
 
 import (

@@ -8,6 +8,17 @@
 //   - account: the counters of one identity. Accounts count only if there are access rules.
 //   - credit: a part of a limit that one shard has reserved.
 //
+// # Rare cases
+//
+// An identity at its limit of keys cannot join a queue, where it would block others. The exception is an
+// identity among the key's 256 oldest holders. Renewals and resent acquires work at any number of keys.
+// The last place in a queue is only for an identity that has none there.
+//
+// A standby drops a copy that is far beyond its budget, and asks again every five minutes. An empty standby
+// can still take over, and one that was killed for lack of memory cannot.
+//
+// # Concurrency
+//
 // All shards count at once under their own mutexes. They take another mutex only to change a credit.
 package quota
 

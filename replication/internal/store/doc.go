@@ -20,6 +20,26 @@
 //     has run without its manifest.
 //  5. A failing storage delays a start or a stop. It prevents a start only if it denies access.
 //
+// # Faults
+//
+// Without a quorum, a node handles these faults by itself:
+//
+//   - It ignores a torn last record. No client was told of that decision, unless the machine went down
+//     with journal on.
+//   - It copies a damaged file to *.unreadable, restores the locks from before the damage, and is in
+//     doubt. A damaged snapshot yields no locks. After a planned stop it uses the state file instead.
+//   - If the storage has a later generation than the manifest, it uses the state file. Without one, it
+//     restores the journal and is in doubt.
+//   - If it can write neither the journal nor the manifest, it grants nothing and retries every second.
+//     Otherwise a start after a crash would take the outdated journal for the truth. For the same reason,
+//     it grants nothing while it can neither delete a state file nor mark it as used.
+//   - After a crash on a full disk, it starts in doubt with the locks from when the disk filled.
+//   - It notices a hanging disk up to two seconds after a write has taken the failure timeout. Pings are
+//     answered meanwhile, unless they follow a waiting reply. After the handoff, the node never sends the
+//     waiting replies, and clients get their grants by resending to the successor.
+//   - A stop gives up on a hanging disk half a second after shutdown_timeout. Linux keeps the dead process
+//     and its connections until the disk answers.
+//
 // # Locking
 //
 // The order is the store's mu, the recorder's mutexes as listed at [Recorder], the mutex of [Doubts], and
