@@ -117,7 +117,7 @@ func (g *Guard) logRejection(cx *layer4.Connection) {
 	if node := currentNode(); node != nil {
 		log = log.With(node.ConnSummary().Fields()...)
 	}
-	log.Warn("connection limit reached: rejected a connection",
+	log.Warn("connection limit reached: rejected a connection; raise max_connections, or find the client with the most",
 		zap.String("event", "connection-limit"), zap.Int("most", g.limit), clientAddr(cx))
 }
 

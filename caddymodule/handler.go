@@ -84,7 +84,7 @@ func (h *Handler) Handle(cx *layer4.Connection, _ layer4.Handler) error {
 	s, guarded := cx.GetVar(slotVar).(*admission.Slot)
 	if !guarded {
 		if s = gate.Admit(cx.Conn, h.limit); s == nil {
-			h.log.Warn("open file limit reached: rejected a connection",
+			h.log.Warn("open file limit reached: rejected a connection; raise LimitNOFILE or ulimit -n",
 				zap.String("event", "file-limit"), zap.Int("most", h.limit), clientAddr(cx))
 			return nil
 		}

@@ -147,7 +147,7 @@ func (r *revocations) reload() (reloaded *revocation.Lists) {
 		f.info = nil
 		// Ignore the first failure, because the file may be partly written.
 		if f.failures++; f.failures == 2 {
-			r.log.Warn("cannot load a changed crl_file: its previous contents stay in effect",
+			r.log.Warn("cannot load a changed crl_file: its previous contents stay in effect; replace it before the next start",
 				zap.String("event", "crl-not-read"), zap.String("file", f.path), zap.Error(err))
 		}
 	}

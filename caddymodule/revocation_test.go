@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -288,7 +289,10 @@ func TestDocumentedOpenSSLCommandsRevoke(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("openssl is not installed")
 	}
-	blocks := captures("(?s)```\\w*\n(.*?)```", readFile(t, "../docs/operate/tls.md"))
+	var blocks []string
+	for _, match := range regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(readFile(t, "../docs/operate/tls.md"), -1) {
+		blocks = append(blocks, match[1])
+	}
 	i := slices.IndexFunc(blocks, func(block string) bool { return strings.Contains(block, "-gencrl") })
 	if i < 1 {
 		t.Fatal("docs/operate/tls.md lacks a block with crl.cnf followed by one with the openssl commands")

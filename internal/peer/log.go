@@ -20,9 +20,9 @@ type problem struct{ event, reason, message string }
 
 var (
 	unreachable      = problem{"peer-unreachable", "", "cannot connect to a peer"}
-	peerIsSelf       = problem{"peer-is-self", "", "a peer's address leads to this node itself"}
-	otherProtocol    = problem{"peer-other-protocol", "", "the server at a peer's address does not speak the peer protocol"}
-	badProof         = problem{"peer-unproven", "", "the server at a peer's address failed to authenticate"}
+	peerIsSelf       = problem{"peer-is-self", "", "a peer's address leads to this node itself; correct peers or advertise"}
+	otherProtocol    = problem{"peer-other-protocol", "", "the server at a peer's address does not speak the peer protocol; check the port, and that both sides or neither use TLS"}
+	badProof         = problem{"peer-unproven", "", "the server at a peer's address failed to authenticate; check the address"}
 	badFrame         = problem{"peer-malformed", "", "a peer sent an invalid frame: reconnecting"}
 	malformedAnswer  = problem{"handshake-failed", "", "peer handshake failed: malformed reply"}
 	addressesTooLong = problem{"handshake-failed", "", "peer handshake failed: the node addresses are too long"}

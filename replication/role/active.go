@@ -128,7 +128,7 @@ func (m *Machine) beginGeneration() {
 // only a generation above the one in which it was active. A node in the same generation could issue
 // smaller tokens than this one did. The next heartbeat makes the winner bump its generation.
 func (m *Machine) stepDown(rival claim) {
-	m.note(true, "stepped-down", "stepping down: a node of higher priority is also active", rival.addr)
+	m.note(true, "stepped-down", "stepping down: a node of higher priority is also active; look for the event conflict in that node's log", rival.addr)
 	m.generation++
 	m.handoff = handoff{}
 	m.demoteForRival()

@@ -40,7 +40,7 @@ func (m *Machine) evaluateCandidate() {
 		}
 	}
 	if m.missed != "" {
-		m.note(true, "fetching-copy-failed", "could not fetch a more recent copy from a peer: some grants may be lost", m.missed)
+		m.note(true, "fetching-copy-failed", "could not fetch a more recent copy from a peer: some grants may be lost; check the resources that were just locked", m.missed)
 	}
 	m.promote(false)
 }

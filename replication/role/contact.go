@@ -67,7 +67,7 @@ func (c *Contact) ChangeTimeout(now lockcore.Instant, from, to time.Duration) {
 // Receive records a heartbeat, and reports whether it is valid. peers is this node's list.
 func (c *Contact) Receive(h *Heartbeat, peers []string) (valid bool) {
 	if max(h.Generation, h.Seen) > oplog.MaxGeneration {
-		c.log.note(true, "peer-generation-invalid", "ignored a heartbeat with an impossible generation", c.addr)
+		c.log.note(true, "peer-generation-invalid", "ignored a heartbeat with an impossible generation; check the peer's clock", c.addr)
 		return false
 	}
 
@@ -106,7 +106,7 @@ func (c *Contact) DeclareDead(rejects bool) {
 	case c.last.Stopping:
 		c.log.note(false, "peer-stopped", "a peer has stopped", c.addr)
 	case rejects:
-		c.log.note(true, "peer-rejects-node", "a peer is considered dead: it rejects this node", c.addr)
+		c.log.note(true, "peer-rejects-node", "a peer is considered dead: it rejects this node; compare its secret and its peers list", c.addr)
 	default:
 		c.log.note(true, "peer-dead", "a peer is unreachable", c.addr)
 	}

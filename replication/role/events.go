@@ -119,7 +119,7 @@ func (e Delisted) apply(m *Machine) {
 	if p := m.peer(e.Peer); p != nil && !p.linked {
 		if e.Peer == m.following && !m.delisted {
 			m.delisted = true
-			m.note(true, "taken-off-list", "not serving clients: the active node removed this node from its peers list", e.Peer)
+			m.note(true, "taken-off-list", "not serving clients: the active node removed this node from its peers list; stop this node, or list it again", e.Peer)
 		}
 		m.dialFailed(p, false, true)
 	}

@@ -55,7 +55,7 @@ func TestLogSaysHowPeerEnded(t *testing.T) {
 				a.step(DialFailed{Peer: "b", Rejected: true})
 				a.run(heartbeat)
 			}
-		}, "a peer is considered dead: it rejects this node"},
+		}, "a peer is considered dead: it rejects this node; compare its secret and its peers list"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a := active(t)
@@ -91,7 +91,7 @@ func TestLogReportsStandbyInSync(t *testing.T) {
 
 // b has the most recent copy, but only c's can be fetched.
 func TestLogWarnsOfMissedCopy(t *testing.T) {
-	const warning = "could not fetch a more recent copy from a peer: some grants may be lost"
+	const warning = "could not fetch a more recent copy from a peer: some grants may be lost; check the resources that were just locked"
 	for index, want := range map[uint64][]string{11: {warning, "this node is active"}, 12: {"this node is active"}} {
 		a := candidate(t)
 		a.answerFrom("b", copyAt(5, 12))

@@ -5,8 +5,8 @@ import "strings"
 // Logger takes the outputs of the kind [Log]. Its methods are the lines that both engines write.
 type Logger func(Output)
 
-// note writes a line. Programs match the event, so the text may change. Pass literals where
-// possible: a test in caddymodule finds these calls and checks them against docs/reference/logs.md.
+// note writes a line. Programs match the event, so the text may change. Pass literals, because
+// test/logs generates the manual's table of log lines from these calls.
 func (l Logger) note(warn bool, event, text, peer string, detail ...string) {
 	l(Output{Kind: Log, Event: event, Text: text, Detail: strings.Join(detail, " "), Peer: peer, Warn: warn})
 }
@@ -45,6 +45,6 @@ func (l Logger) Reachability(self string, reachable bool) {
 	if reachable {
 		l.note(false, "reachable", "clients can reach this node again", self)
 	} else {
-		l.note(true, "unreachable", "clients cannot reach this node at its own address", self)
+		l.note(true, "unreachable", "clients cannot reach this node at its own address; check advertise, the listener and its certificate", self)
 	}
 }

@@ -3,6 +3,6 @@
 // tutorial, the examples and the pages' walkthroughs run. The plugin's doc comments suit the
 // module pages of caddyserver.com.
 //
-// Checks that compare a page with code, such as the checks of Caddyfile snippets, log messages and
-// metrics, are in the package that has the code.
+// Checks that compare a page with code, such as the checks of Caddyfile snippets and metrics, are in
+// the package that has the code. Package logs has those of log messages.
 package docs

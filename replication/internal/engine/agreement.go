@@ -111,7 +111,8 @@ func (a *Agreement) compareSecrets(p *PeerAgreement, got string) {
 		return
 	}
 	if p.secretDiffers = differs; differs {
-		a.env.Log().Warn("a peer uses an unknown secret: the nodes may fail to reconnect", zap.String("event", "secrets-differ"), zap.String("peer", p.Addr))
+		a.env.Log().Warn("a peer uses an unknown secret: the nodes may fail to reconnect; correct secret before the next restart",
+			zap.String("event", "secrets-differ"), zap.String("peer", p.Addr))
 	} else {
 		a.env.Log().Info("a peer uses a known secret again", zap.String("event", "secrets-agree"), zap.String("peer", p.Addr))
 	}

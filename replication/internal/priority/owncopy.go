@@ -240,7 +240,7 @@ func (c *Controller) keepOwnCopy(wasRival bool) {
 	c.own.onDisk = c.Dir != nil
 
 	if problem := c.Store.Journal.Status().Error; wasRival && problem != "" {
-		c.Env.Log().Warn("cannot save the locks for a merge: they are lost if this node crashes before it ends",
+		c.Env.Log().Warn("cannot save the locks for a merge: they are lost if this node crashes before it ends; keep it running until both nodes are in sync",
 			zap.String("event", "unmerged-not-stored"), zap.String("error", problem))
 	}
 }

@@ -52,7 +52,8 @@ func (l *raftLogger) Panic(v ...any) {
 }
 
 func (l *raftLogger) logError(detail string) {
-	l.env.Log().Error("the Raft library reports an error", zap.String("event", "raft-error"), zap.String("detail", detail))
+	l.env.Log().Error("the Raft library reports an error; please report it",
+		zap.String("event", "raft-error"), zap.String("detail", detail))
 }
 
 func (l *raftLogger) due(kind string) bool {

@@ -52,11 +52,14 @@ func (d *Doubts) maxLease() time.Duration {
 
 func (d *Doubts) announce(doubt *copies.Doubt) {
 	d.OnBegin(doubt.Since, doubt.Cause)
-	message := "locks may have been lost: this node grants their keys anyway"
+	cause, wait := zap.String("cause", doubt.Cause), zap.Duration("wait", doubt.Wait)
 	if doubt.Waits() {
-		message = "locks may have been lost: this node grants nothing until they have expired"
+		d.env.Log().Error("locks may have been lost: this node grants nothing until they have expired",
+			zap.String("event", "locks-in-doubt"), cause, wait)
+	} else {
+		d.env.Log().Error("locks may have been lost: this node grants their keys anyway",
+			zap.String("event", "locks-in-doubt"), cause, wait)
 	}
-	d.env.Log().Error(message, zap.String("event", "locks-in-doubt"), zap.String("cause", doubt.Cause), zap.Duration("wait", doubt.Wait))
 }
 
 // ReportLoss raises a doubt about locks that no peer can have.

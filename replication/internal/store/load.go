@@ -160,7 +160,8 @@ func (s *Store) logRestored(saved *State, planned bool) {
 func (s *Store) setAsideDamage(damage *journal.Damage, keptLocks bool) {
 	dir := s.Journal.dir
 	aside, err := damage.SetAside(dir)
-	s.env.Log().Error("a file of the journal is damaged", zap.String("event", "journal-damaged"),
+	s.env.Log().Error("a file of the journal is damaged; check the disk",
+		zap.String("event", "journal-damaged"),
 		zap.String("file", dir.Path(damage.Name)), zap.String("set_aside_as", aside), zap.Bool("earlier_locks_kept", keptLocks),
 		zap.Error(damage.Cause), zap.NamedError("setting_aside", err))
 }

@@ -107,7 +107,8 @@ func (s *Store) logSaved(e *Encoder, journalErr, stateErr error) error {
 	if e.held == 0 {
 		log.Error("could not write the state file, but no locks were held", zap.String("event", "state-not-stored"), held, zap.Error(err))
 	} else {
-		log.Error("could not save the held locks", zap.String("event", "state-not-stored"), held, zap.Error(err))
+		log.Error("could not save the held locks; let their holders finish before you start this node",
+			zap.String("event", "state-not-stored"), held, zap.Error(err))
 	}
 	return err
 }

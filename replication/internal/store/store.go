@@ -183,7 +183,8 @@ func (s *Store) deleteState(ctx context.Context) error {
 func (s *Store) LeaveQuorum(id uint64) {
 	s.manifest.change(func(m *manifest) { m.Quorum, m.EndedQuorum = 0, id })
 	if err := s.Journal.flushManifest(); err != nil {
-		s.env.Log().Warn("cannot record the end of the quorum: a node that missed it may need a recovery", zap.String("event", "quorum-end-not-stored"), zap.Error(err))
+		s.env.Log().Warn("cannot record the end of the quorum: a node that missed it may need a recovery; keep this node running until all others have left the quorum",
+			zap.String("event", "quorum-end-not-stored"), zap.Error(err))
 	}
 }
 
