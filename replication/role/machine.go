@@ -36,7 +36,7 @@ type Observed struct {
 	// AwaitsPeers reports whether only absent peers can have the latest locks. A starting node then follows
 	// an active node, but does not become one. The caller bounds that time.
 	AwaitsPeers bool
-	// WaitIsOver reports whether the peers that reject this node no longer keep it from becoming active.
+	// WaitIsOver reports whether an operator has ended the wait for the peers that reject this node.
 	WaitIsOver bool
 }
 

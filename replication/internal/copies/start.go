@@ -58,7 +58,7 @@ func (s *Standing) Start(f Files) {
 // a machine boots or a pod is scheduled.
 const peerWaitTimeouts = 30
 
-// LongestWait returns how long a node that has served may wait for its peers at a start. It then serves
+// LongestWait returns how long a node that has served may wait for absent peers at a start. It then serves
 // without them, because one live node must be enough.
 func LongestWait(failureTimeout time.Duration) time.Duration {
 	return peerWaitTimeouts * failureTimeout

@@ -133,7 +133,7 @@ func (c *Controller) observe() role.Observed {
 	mono, wall := c.Env.Clock()
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
-		Precedence: !c.isActive() && c.withholdsCopies(), AwaitsPeers: c.awaitsPeers(), WaitIsOver: c.waitIsOver(),
+		Precedence: !c.isActive() && c.withholdsCopies(), AwaitsPeers: c.awaitsPeers(), WaitIsOver: c.wait.ended,
 	}
 }
 

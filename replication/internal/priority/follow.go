@@ -14,7 +14,7 @@ import (
 // redirect sends the clients to the active node.
 func (c *Controller) redirect(addr string, generation uint64) {
 	c.followed = copies.Source{Addr: addr, Generation: generation}
-	c.wait.isMember, c.wait.ended = true, false
+	c.wait.ended = false
 	c.setService(service.Status{Mode: service.Redirecting, Active: addr, Generation: generation})
 	c.Clients.AnnounceActive(addr, generation)
 	c.Env.Go(func() { c.Store.Follow(generation) })

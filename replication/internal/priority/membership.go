@@ -12,7 +12,7 @@ import (
 // startMachine starts a new role machine under the current address.
 func (c *Controller) startMachine(lastGeneration uint64) {
 	c.machine, c.fitness = role.New(c.roleConfig()), role.SelfChecked{Reachable: true}
-	c.wait = peerWait{began: c.Env.Now(), isMember: c.wait.isMember}
+	c.wait = peerWait{began: c.Env.Now()}
 	c.transitions.since, c.transitions.predecessor = c.Env.Wall(), ""
 	c.extendClockLease(c.observe())
 	c.step(role.Started{Stored: lastGeneration})

@@ -169,7 +169,6 @@ func (c *Controller) takeOverTables(s engine.Switch) {
 		c.lineage[0].LogID = s.EndedQuorum // A node outside the quorum may have used the same generation.
 	}
 	c.startup.joined = true
-	c.wait.isMember = c.wait.isMember || s.EndedQuorum != 0
 	c.followed = copies.Source{}
 	c.own.mergedAt = oplog.Position{}
 

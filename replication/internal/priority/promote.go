@@ -42,7 +42,6 @@ func (c *Controller) promote(generation uint64, planned bool) {
 	c.Receiver.Cancel()
 	c.Sender.DropAll()
 	c.tables, c.owesGrants = activating, false
-	c.wait.isMember = c.hasPeers()
 
 	base := c.Receiver.Position()
 	if !planned {

@@ -40,7 +40,6 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store
 
 	single, floor := !c.hasPeers(), memory.Floor
 	c.startup.ctx = ctx
-	c.wait.isMember = memory.Generation != 0 && !memory.Lineage.Last().Single
 	if !single {
 		c.startup.ctx = c.Env.Context // The node may become active much later.
 	}

@@ -18,16 +18,17 @@ import (
 //
 //	the peer                           a member waits        a new node waits
 //	may have later locks               see copies.View.Wait  the same
-//	rejects the handshake              copies.LongestWait    until it accepts
+//	rejects the handshake              until it accepts      the same
 //	has a name that does not resolve   no longer than usual  until it does; LongestWait once it has met a peer
 //	does not list this node            until it does         the same
+//
+// A peer that rejects the handshake is alive, and may be active. With a bound on that wait, a standby that
+// restarts with a wrong secret would serve beside the active node, and without its locks.
 
 // peerWait is the state of those waits.
 type peerWait struct {
 	// began is when the role machine started.
 	began lockcore.Instant
-	// isMember reports whether the node has ever been active in a cluster, or followed another node.
-	isMember bool
 	// metAt is when the first heartbeat of any peer arrived, or 0.
 	metAt lockcore.Instant
 	// ended reports whether an operator has ended the wait, and logged whether the log has named its peers.
@@ -50,10 +51,6 @@ type awaited struct {
 
 func (c *Controller) waitLeft(wait time.Duration) time.Duration {
 	return c.wait.began.Add(wait).Until(c.Env.Now())
-}
-
-func (c *Controller) longestWaitLeft() time.Duration {
-	return c.waitLeft(copies.LongestWait(c.Env.Options().FailureTimeout))
 }
 
 // awaitedAbsent returns the wait of a starting node for the peers that it cannot reach.
@@ -96,32 +93,13 @@ func (c *Controller) awaitsPeers() bool {
 	return len(c.awaitedAbsent().peers) > 0
 }
 
-// outwaitsRejections reports whether the wait for peers that reject this node has a bound. A node that was
-// taken off the list must not serve beside its former cluster.
-func (c *Controller) outwaitsRejections() bool {
-	for _, failure := range c.dialErrors {
-		if failure.why == peer.Unlisted {
-			return false
-		}
-	}
-	return c.wait.isMember && c.machine.Role() == role.Starting
-}
-
-func (c *Controller) waitIsOver() bool {
-	return c.wait.ended || (c.outwaitsRejections() && c.longestWaitLeft() == 0)
-}
-
 // awaitedPeers returns the wait that keeps this node from becoming active.
 func (c *Controller) awaitedPeers() awaited {
-	rejecting := awaited{peers: c.machine.HeldBackBy(), reason: "its handshake with a peer that may be active has failed"}
-	if len(rejecting.peers) == 0 || c.machine.Following() != "" {
+	rejecting := c.machine.HeldBackBy()
+	if len(rejecting) == 0 || c.machine.Following() != "" {
 		return c.awaitedAbsent()
 	}
-
-	if c.outwaitsRejections() {
-		rejecting.left = c.longestWaitLeft()
-	}
-	return rejecting
+	return awaited{peers: rejecting, reason: "its handshake with a peer that may be active has failed (correct the cause that its log names)"}
 }
 
 // describeWait says why the node does not become active, or returns "".
