@@ -24,7 +24,8 @@
 //
 // The twin in this package's tests checks the first three in all short histories of three nodes.
 //
-//  1. A merge drops no lock that a client may hold.
+//  1. A merge drops no lock that a client may hold, unless both sides have granted its key. Then
+//     [lockcore.Table.Merge] keeps the greater token. The twin has no keys, so it sees no such conflict.
 //  2. A merge frees a lock that one side has released, if both had it from its log with its first lease.
 //  3. A node that learns of a copy that it has not merged is in doubt.
 //  4. Every doubt ends when the longest lease that may be lost has ended.

@@ -13,8 +13,6 @@ type Returning struct {
 	Lineage Lineage
 	// Holders yields all holders, also those without any time left. The holders of a key are together.
 	Holders iter.Seq[*lockcore.Held]
-	// Takeover is zero unless the copy is in the tables of a node that has just stepped down.
-	Takeover Takeover
 	// HadStandby reports whether the copy's node had a standby in sync until it ended. If another peer was
 	// not in sync, Reached is a place in the log that this peer lacks.
 	HadStandby bool
@@ -57,13 +55,15 @@ func (r Returning) Into(other Lineage) Merge {
 
 	// A lock that the other copy has had, and lacks now, may have expired there while its holder renewed it
 	// here. So that copy has seen the end only if it had the same lease. A standby in sync had every lease.
+	//
+	// A holder's age is no evidence here. Reading many holders takes a while, so their times count from
+	// different moments, and a new grant would pass for one that both copies had.
 	received := other.received(r.Lineage)
-	takeover := r.Takeover.sharedWith(other)
 	wasKnown := func(h *lockcore.Held) bool {
-		return takeover.hadLease(h) || (received.has(h.Token) && (m.Replicated || hasFirstLease(h)))
+		return received.has(h.Token) && (m.Replicated || hasFirstLease(h))
 	}
 	m.Grants = r.running(func(h *lockcore.Held) bool { return !wasKnown(h) })
-	if len(received) > 0 || takeover != (Takeover{}) {
+	if len(received) > 0 {
 		m.Renewals = r.running(wasKnown)
 	}
 	m.Ended = r.ended(other)

@@ -31,8 +31,9 @@ func (r *Reconciler) NoteTakeover(base copies.Ancestor) {
 	r.takeover = takeover{base: base, at: r.env.Now()}
 }
 
-// Takeover describes that moment for a merge with the peer.
-func (r *Reconciler) Takeover(p *Peer) copies.Takeover {
+// takeoverFor describes that moment for a merge with the peer. To decide about a holder, call it after reading
+// the shard's time. An earlier result makes a new lease look older than the takeover.
+func (r *Reconciler) takeoverFor(p *Peer) copies.Takeover {
 	o := r.env.Options()
 	t := copies.Takeover{Ago: r.env.Now().Since(r.takeover.at), LeaseFloor: o.LeaseFloor(o.MaxLease)}
 	if r.takeover.changes == p.changes {
@@ -65,7 +66,7 @@ func (r *Reconciler) releaseEnded(p *Peer, s *shards.Shard, at lockcore.Instant,
 		return
 	}
 
-	own := r.Takeover(p)
+	own := r.takeoverFor(p)
 	for _, h := range s.Table.Holders(at, key, math.MaxInt) {
 		previewed := p.previewed != nil && p.previewed.has(h.Token, key, r.claimantsFor(h.Owner)...)
 		if previewed || p.ended.Includes(&h, own) {
@@ -81,7 +82,7 @@ func (r *Reconciler) releaseAllEnded(p *Peer) error {
 	}
 
 	var lastKey []byte
-	own := r.Takeover(p)
+	own := r.takeoverFor(p)
 	for h := range r.Holders(r.env.Now(), [shards.Count]bool{}) {
 		if bytes.Equal(h.Key, lastKey) || !p.ended.Includes(h, own) {
 			continue

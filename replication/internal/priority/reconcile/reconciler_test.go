@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/audit"
+	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/events"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
@@ -98,5 +99,27 @@ func TestHoldersOfOneKeyShareAFrameIfTheyFit(t *testing.T) {
 		if held, frames := countGrants(t, sent), len(slices.Collect(nodetest.Frames(sent))); held != holders || frames != want {
 			t.Errorf("got %d holders in %d frames, want %d in %d", held, frames, holders, want)
 		}
+	}
+}
+
+// A query moves the clock of its shard, so a grant can look older than the takeover that preceded it.
+func TestGrantAfterATakeoverIsSentAlthoughItsShardIsReadLate(t *testing.T) {
+	t.Parallel()
+	r := newReconciler()
+	base := copies.Ancestor{Generation: 3, LogID: 1, Start: 1, Index: 9}
+	r.NoteTakeover(base)
+	now := r.env.Now()
+	held := lockcore.Held{Key: []byte("k"), Token: lockcore.Token(4, 1, 1), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour}
+	if err := r.shards.Of(held.Key).Table.RestoreHeld(now, &held); err != nil {
+		t.Fatal(err)
+	}
+	tables := copies.Returning{
+		Lineage: copies.Lineage{base, {Generation: 4, LogID: 2, Index: 1}},
+		Holders: r.Holders(now, [shards.Count]bool{}),
+	}
+
+	r.shards.Of(held.Key).With(now.Add(time.Minute), func(*lockcore.Table, lockcore.Instant) {})
+	if grants := slices.Collect(tables.Into(copies.Lineage{base}).Grants); len(grants) != 1 {
+		t.Errorf("got %d grants, want 1", len(grants))
 	}
 }
