@@ -258,7 +258,7 @@ func (a *App) Provision(ctx caddy.Context) error {
 	a.warnOfNoServer(ctx)
 	a.warnOfNoPeers(log)
 	if a.tls.files != nil {
-		return a.tls.files.serve(ctx, a.ownName()) // This comes last, because the sites' handlers use this app.
+		return a.tls.files.serve(ctx, a.servedNames(ctx)) // This comes last, because the sites' handlers use this app.
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -68,7 +69,7 @@ func (c *Certificate) open(ctx caddy.Context, host string) (*certificateFiles, e
 
 // serve makes Caddy's TLS listeners ask the files for the certificate of each handshake. Caddy's own
 // loader reads files only at a reload. serve provisions the http app, whose sites keep their names.
-func (c *certificateFiles) serve(ctx caddy.Context, host string) error {
+func (c *certificateFiles) serve(ctx caddy.Context, wanted []string) error {
 	managed, err := listeners.ManagedNames(ctx)
 	if err != nil {
 		return err
@@ -80,8 +81,8 @@ func (c *certificateFiles) serve(ctx caddy.Context, host string) error {
 
 	// The empty name stands for clients that send none, because they have dialled an IP address.
 	names := []string{""}
-	for _, name := range namesOf(c.last.Leaf, host) {
-		if !slices.Contains(managed, strings.ToLower(name)) {
+	for _, name := range wanted {
+		if !slices.ContainsFunc(managed, func(site string) bool { return certmagic.MatchWildcard(site, name) }) {
 			names = append(names, name)
 			continue
 		}
@@ -89,7 +90,8 @@ func (c *certificateFiles) serve(ctx caddy.Context, host string) error {
 			zap.String("event", "certificate-of-site"), zap.String("name", name), zap.String("file", c.cert))
 	}
 
-	policy := &caddytls.AutomationPolicy{SubjectsRaw: names, Managers: []certmagic.Manager{c}}
+	// Caddy accepts a wildcard only if ManagersRaw is set.
+	policy := &caddytls.AutomationPolicy{SubjectsRaw: names, ManagersRaw: []json.RawMessage{}, Managers: []certmagic.Manager{c}}
 	if err := module.(*caddytls.TLS).AddAutomationPolicy(policy); err != nil {
 		return fmt.Errorf("serving the certificate %s: %w", c.cert, err)
 	}
@@ -116,18 +118,21 @@ func (c *Certificate) load(ctx caddy.Context) (*certificateFiles, error) {
 	return files, nil
 }
 
-// namesOf returns the names for which a certificate is served. A wildcard counts only for host,
-// because Caddy may manage the certificates of other sites under it.
-func namesOf(leaf *x509.Certificate, host string) []string {
-	names := slices.DeleteFunc(slices.Clone(leaf.DNSNames), func(name string) bool { return strings.Contains(name, "*") })
+// namesOf returns the single names in a certificate, and those hosts that its wildcards cover.
+func namesOf(leaf *x509.Certificate, hosts ...string) []string {
+	names := slices.DeleteFunc(slices.Clone(leaf.DNSNames), isWildcard)
 	for _, ip := range leaf.IPAddresses {
 		names = append(names, ip.String())
 	}
-	if !slices.Contains(names, host) && leaf.VerifyHostname(host) == nil {
-		names = append(names, host)
+	for _, host := range hosts {
+		if !slices.Contains(names, host) && leaf.VerifyHostname(host) == nil {
+			names = append(names, host)
+		}
 	}
 	return names
 }
+
+func isWildcard(name string) bool { return strings.Contains(name, "*") }
 
 func checkServerUsage(leaf *x509.Certificate) error {
 	if !hasUsage(leaf, x509.ExtKeyUsageServerAuth) {

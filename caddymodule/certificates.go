@@ -76,6 +76,34 @@ func (a *App) ownName() string {
 	return cmp.Or(input.Word(a.PeerTLS.ServerName), host)
 }
 
+// servedNames returns the names and wildcards for which listeners serve the option certificate.
+//
+// Caddy may manage the certificates of other sites under a wildcard, so by default a wildcard counts only for
+// this node's name. With a fallback_sni that the certificate covers, a lock listener asks for all its names.
+// The wildcard of the nodes is then spelled out, because Caddy logs a warning when it loads a wildcard.
+func (a *App) servedNames(ctx caddy.Context) []string {
+	leaf := a.tls.files.last.Leaf
+	var hosts []string
+	for _, server := range slices.Concat(a.servers, listeners.Find(ctx)) {
+		hosts = append(hosts, server.FallbackNames()...)
+	}
+	if !slices.ContainsFunc(hosts, func(host string) bool { return leaf.VerifyHostname(host) == nil }) {
+		return namesOf(leaf, a.ownName())
+	}
+
+	for _, addr := range a.settings.cluster.Peers {
+		host, _, _ := net.SplitHostPort(addr) // The addresses have been checked.
+		hosts = append(hosts, host)
+	}
+	names := namesOf(leaf, append(hosts, a.ownName())...)
+	for _, name := range leaf.DNSNames {
+		if isWildcard(name) && !certmagic.MatchWildcard(a.ownName(), name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // addListenerTLS records which certificates a lock server serves and trusts, and checks them.
 func (a *App) addListenerTLS(ctx caddy.Context, server listeners.Server) error {
 	policies, err := server.Policies(ctx)

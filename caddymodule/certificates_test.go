@@ -83,6 +83,36 @@ func TestRenewedCertificateIsServedWithoutReload(t *testing.T) {
 	}
 }
 
+// The chart has such a listener.
+func TestListenerWithAFallbackServesTheNamesUnderWildcards(t *testing.T) {
+	for policy, wantServed := range map[string]bool{"fallback_sni locks.team.svc": true, "default_sni locks.team.svc": false} {
+		t.Run(policy, func(t *testing.T) {
+			ca, addr := newAuthority(t), ports.Free(t)
+			run(t, securedConfig(addr, "certificate "+ca.pair(ca.issue("node", "*.team.svc", "*.example.com")), policy))
+
+			for _, name := range []string{"locks.team.svc", "alias.team.svc", "balancer.example.com"} {
+				conn, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: ca.pool(), ServerName: name})
+				if (err == nil) != wantServed {
+					t.Errorf("%s: got %v, want served: %t", name, err, wantServed)
+				}
+				if err == nil {
+					must(t, conn.Close())
+				}
+			}
+		})
+	}
+}
+
+func TestWildcardOfTheNodesLoadsWithoutAWarning(t *testing.T) {
+	freshDirs(t)
+	ca := newAuthority(t)
+	cluster := fmt.Sprintf("advertise a.nodes.svc:7301\npeers a.nodes.svc:7301 b.nodes.svc:7301\nsecret %s\npeer_tls {\ntrust_pool file %s\n}\n", secretText, ca.certFile())
+	log, err := validateWithLog(t, securedConfig("127.0.0.1:7301", cluster+"certificate "+ca.pair(ca.issue("locks.svc", "*.nodes.svc")), "fallback_sni locks.svc"))
+	if err != nil || strings.Contains(log, "on-demand") {
+		t.Errorf("got %v and\n%s", err, log)
+	}
+}
+
 func TestSiteWithTheNameOfTheCertificateOptionKeepsItsOwn(t *testing.T) {
 	for name, c := range map[string]struct {
 		autoHTTPS, directive string

@@ -61,11 +61,12 @@ func (a *authority) sign(template, parent *x509.Certificate, key *ecdsa.PrivateK
 	return cert
 }
 
-// issue returns a certificate for a name.
-func (a *authority) issue(name string) tls.Certificate {
+// issue returns a certificate for the names.
+func (a *authority) issue(names ...string) tls.Certificate {
 	a.t.Helper()
-	key := newKey(a.t)
-	cert := a.sign(certificateTemplate(name), a.cert, key)
+	key, template := newKey(a.t), certificateTemplate(names[0])
+	template.DNSNames = names
+	cert := a.sign(template, a.cert, key)
 	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key}
 }
 

@@ -65,6 +65,18 @@ func (s Server) Policies(ctx caddy.Context) (policies []Policy, err error) {
 	return policies, nil
 }
 
+// FallbackNames returns the values of fallback_sni in the server's tls handlers.
+func (s Server) FallbackNames() (names []string) {
+	for _, route := range s.Routes {
+		for _, config := range policiesIn(route.HandlersRaw) {
+			if config.FallbackSNI != "" {
+				names = append(names, config.FallbackSNI)
+			}
+		}
+	}
+	return names
+}
+
 // policiesIn returns the policies of the tls handlers among handlers and their subroutes.
 func policiesIn(handlers []json.RawMessage) (found []policyConfig) {
 	for _, raw := range handlers {

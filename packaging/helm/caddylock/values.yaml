@@ -36,7 +36,7 @@ secret:
 # TLS for clients and between the servers. Turning it on or off needs a full stop.
 tls:
   enabled: false
-  # A Secret with tls.crt, tls.key and ca.crt. The certificate must list the names
+  # A Secret with tls.crt, tls.key and ca.crt. The certificate must be valid for
   # NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc.
   existingSecret: ""
   # Whether clients need a certificate from ca.crt: none, verify_if_given or require_and_verify.

@@ -52,6 +52,7 @@
 				tls {
 					connection_policy {
 						default_sni {{ include "caddylock.host" . }}
+						fallback_sni {{ include "caddylock.host" . }}
 						{{- if ne $tls.clientAuth "none" }}
 						client_auth {
 							mode {{ $tls.clientAuth }}
