@@ -138,9 +138,10 @@ build() {
 	trap 'rm -rf "$tools"' EXIT INT TERM
 	echo "Building caddylock, and Caddy $CADDY with caddy-l4 $CADDY_L4 and the lock plugin; the first time takes a few minutes." >&2
 	build_command || fail "the build of caddylock failed; see the message above"
-	# xcaddy itself runs on this machine, even when cross-compiling.
-	GOOS=$(go env GOHOSTOS) GOARCH=$(go env GOHOSTARCH) GOBIN="$tools" \
-		go install "github.com/caddyserver/xcaddy/cmd/xcaddy@$XCADDY" ||
+	# xcaddy itself runs on this machine, even when cross-compiling. With the settings of the other two
+	# programs, Go compiles its standard library only once.
+	GOOS=$(go env GOHOSTOS) GOARCH=$(go env GOHOSTARCH) GOBIN="$tools" CGO_ENABLED=${CGO_ENABLED:-0} \
+		go install -trimpath "github.com/caddyserver/xcaddy/cmd/xcaddy@$XCADDY" ||
 		fail "could not install xcaddy $XCADDY; see the message above"
 	(get_module_from_here && cd "$here" && "$tools/xcaddy" build "$CADDY" --output "$caddy" \
 		--with "github.com/mholt/caddy-l4@$CADDY_L4" \
@@ -154,11 +155,13 @@ build() {
 
 # names_packages succeeds if the arguments for "go test" select packages.
 names_packages() {
-	for arg; do
-		case $arg in
-		-args | --args) return 1 ;;
+	while [ $# != 0 ]; do
+		case $1 in
+		-args) return 1 ;;
+		-run | -skip | -bench | -list | -coverpkg | -coverprofile | -o) [ $# = 1 ] || shift ;; # A value follows.
 		. | .. | ./* | ../* | "$MODULE"*) return 0 ;;
 		esac
+		shift
 	done
 	return 1
 }

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # What .ci/run and .ci/release share. Each defines its steps as functions named step_NAME.
-# Nothing is exported here, so that "go test ./..." runs as it does for a newcomer.
+# Nothing is exported here, so that "./xcaddy.sh test" runs as it does for a newcomer.
 
 # install_packages installs Debian packages if it can. The caller checks the result.
 install_packages() {

@@ -28,4 +28,4 @@ jobs:
         with:
           go-version: stable
       - run: .ci/quickstart
-      - run: go test ./...
+      - run: ./xcaddy.sh test

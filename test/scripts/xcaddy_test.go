@@ -24,6 +24,8 @@ case "$*" in
 "env GOVERSION") echo "go$release" ;;
 "env GOTOOLCHAIN") echo "$chosen" ;;
 "env GOEXE") echo "$SUFFIX" ;;
+"env GOFLAGS") echo "$GOFLAGS" ;;
+test*) echo "go$release cgo=$CGO_ENABLED $GOFLAGS: $*"; exit "${STATUS:-0}" ;;
 build*) echo "$release" >"caddylock$SUFFIX" ;;
 install*) printf '#!/bin/sh\necho "%s" >"$4"\n' "$release" >"$GOBIN/xcaddy"; chmod +x "$GOBIN/xcaddy" ;;
 esac
@@ -97,6 +99,30 @@ func TestProgramsForWindowsEndInExe(t *testing.T) {
 	for _, program := range []string{"caddy.exe", "caddylock.exe"} {
 		if _, err := os.Stat(filepath.Join(dir, program)); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+func TestTestCommandHasTheSettingsOfTheBuildAndPassesArgumentsOn(t *testing.T) {
+	t.Parallel()
+	dir, script := t.TempDir(), source(t, "xcaddy.sh")
+	install(t, filepath.Join(dir, "xcaddy.sh"), script)
+	install(t, filepath.Join(dir, "bin", "go"), fakeGo)
+	pinned := regexp.MustCompile(`(?m)^GO=(.*)$`).FindStringSubmatch(script)[1]
+	for _, c := range []struct{ args, cgo, want string }{
+		{"", "0", "./..."},
+		{"-run Pool -v", "0", "./... -run Pool -v"},
+		{"-run . -v", "0", "./... -run . -v"},
+		{"-v ./lockcore", "0", "-v ./lockcore"},
+		{"-args ./file", "0", "./... -args ./file"},
+		{"-race ./client", "", "-race ./client"},
+	} {
+		cmd := exec.Command(filepath.Join(dir, "xcaddy.sh"), strings.Fields("test "+c.args)...)
+		cmd.Env = []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "INSTALLED=1.26.8", "FETCHES=1", "GOFLAGS=-x", "STATUS=3"}
+		out, _ := cmd.CombinedOutput()
+		want := "go" + pinned + " cgo=" + c.cgo + " -trimpath -tags=nobadger,nomysql,nopgx -x: test -vet=off " + c.want + "\n"
+		if string(out) != want || cmd.ProcessState.ExitCode() != 3 {
+			t.Errorf("%q: got %q and %v, want %q and the status 3", c.args, out, cmd.ProcessState, want)
 		}
 	}
 }
