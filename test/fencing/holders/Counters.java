@@ -20,7 +20,7 @@ class Counters {
 
   @Transactional(propagation = Propagation.NEVER)
   public int increment(String name) throws InterruptedException {
-    return locks.withLock("counters/" + name, LockOptions.defaults(),
+    return locks.withLock("billing/counters/" + name, LockOptions.defaults(),
         lock -> transaction.execute(status -> addOne(name)));
   }
 

@@ -14,6 +14,8 @@ if [ "$wanted" != "$(cat build/installed 2>/dev/null)" ]; then
 	echo "$wanted" >build/installed
 fi
 
-node_modules/.bin/tsc --strict --skipLibCheck --target es2022 --module nodenext --types node --outDir build holder.ts
+# The copy of the recipe finds its dependencies in this directory.
+cp holder.ts ../../../docs/examples/fence.ts build
+node_modules/.bin/tsc --strict --skipLibCheck --target es2022 --module nodenext --types node build/holder.ts
 find ./*.java ../../../client/java/caddylock-client/src/main -name '*.java' ! -name module-info.java -exec \
 	javac -J-XX:TieredStopAtLevel=1 --release 17 -encoding UTF-8 -cp 'build/jars/*' -d build/classes {} +

@@ -38,7 +38,7 @@ locks = Client.from_env()
 
 
 @transaction.non_atomic_requests
-@locks.locked("counters/{name}", wait=60)
+@locks.locked("billing/counters/{name}", wait=60)
 @transaction.atomic(durable=True)
 def increment(request: HttpRequest, name: str) -> HttpResponse:
     counter = Counter.objects.get(name=name)
