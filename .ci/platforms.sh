@@ -1,5 +1,8 @@
 # shellcheck shell=bash
 # The steps of .ci/release for other systems, for containers, and for publishing.
+#
+# Containers and Wine run in sandboxes without a route out. No image is pulled, because stand-ins
+# replace the Dockerfile's base images.
 
 sandbox=$PWD/packaging/check/sandbox
 images=${scratch:?}/images
@@ -67,6 +70,7 @@ step_targets() {
 	done
 }
 
+# The command and the server under Wine: a lock, a kill, a restart, and a batch file that is stopped.
 step_windows() {
 	can_isolate || { not_checked 'Windows, because Wine needs root on Debian on amd64' && return; }
 	need_programs debootstrap ip:iproute2
@@ -88,12 +92,14 @@ step_arm64() {
 	go -C packaging/check test -count=1 ./system -args -programs "$scratch/arm64" -emulator qemu-aarch64
 }
 
+# The Dockerfile builds for both architectures without an emulator.
 step_images() {
 	can_isolate || { not_checked 'the images, which need root on Debian on amd64' && return; }
 	build_images amd64
 	build_images arm64
 }
 
+# compose.yaml with podman: the pages, and a lock through a kill and a restart.
 step_compose() {
 	{ can_isolate && has_conda; } || { not_checked 'compose.yaml, which needs micromamba, and root on Debian on amd64' && return; }
 	need_programs podman iptables /usr/lib/podman/aardvark-dns:aardvark-dns
@@ -101,6 +107,8 @@ step_compose() {
 	test_in_sandbox podman.sh compose
 }
 
+# The chart, kubernetes.yaml and the CronJob under a real kubelet: rollouts under load, scaling, lost
+# volumes and a renewed certificate.
 step_kubernetes() {
 	{ can_isolate && has_conda; } || { not_checked 'Kubernetes, which needs micromamba, and root on Debian on amd64' && return; }
 	need_programs containerd catatonit iptables conntrack openssl /usr/lib/cni/bridge:containernetworking-plugins

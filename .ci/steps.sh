@@ -81,7 +81,7 @@ check_names() {
 			sed -n '2,/^[^#]/s/^# \{0,1\}//p' ".ci/${0##*/}"
 			printf '\nSteps: %s\n' "$known" && exit
 		fi
-		echo "$0 has no step '$name'. Its steps are: $known. docs/internals/testing.md lists the steps of both scripts." >&2
+		echo "$0 has no step '$name'. Its steps are: $known. Both .ci/run and .ci/release list theirs with --help." >&2
 		exit 2
 	done
 }

@@ -7,7 +7,12 @@
 // after a warm-up. That leaves out the start, timers, and work that only few requests do, such as a
 // compaction.
 //
-// record.json has the commit, the margins, and the commit's own counts for a clone that lacks it.
+// record.json has the commit, the margins, and the commit's own counts for a clone that lacks it. Such a
+// clone fails if the counts are from another Go release or architecture. The margins are wider for the
+// loads in which goroutines race. After a gain, or a loss that you accept, commit your work, run
+// ".ci/counts -record HEAD", and commit that file.
+//
+// The counts leave out waiting. They show neither cache misses nor contention, which need the benchmarks.
 package main
 
 import (
