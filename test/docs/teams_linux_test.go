@@ -33,6 +33,7 @@ func TestTeamSeesItsOwnKeysAndNoOthers(t *testing.T) {
 	t.Parallel()
 	r := startTeams(t, 3)
 	r.expect(r.block(productionPage, "caddylock pools"), `(?s)"token".*held by +billing`)
+	r.expect("cd cluster/teams/billing\n"+r.block("docs/reference/admin-api.md", "client.env"), `"billing/invoices"`)
 
 	// The team search also waits for a key of billing, in a pool with one of its own.
 	r.run(`sed -i 's|allow acquire search/\*|& billing/gpu0|' cluster/cluster.caddyfile`)
