@@ -43,7 +43,7 @@ func newMay(sys *cli.System, caddy *Caddy) *cobra.Command {
 	flags.BoolVar(&m.shared, "shared", false, "test the acquire of a shared lock")
 	flags.StringVar(&m.limit, "limit", "", "test an acquire with a limit of `N` holders")
 	flags.BoolVar(&m.json, "json", false, "print a JSON object")
-	envfile.AddFlag(cmd.Flags())
+	envfile.AddFlag(flags)
 	flags.StringVar(&m.admin.address, "address", "", addressUsage)
 	flags.StringVarP(&m.config, "config", "c", "", "configuration `file` to take the rules from, instead of a running node")
 	flags.StringVarP(&m.adapter, "adapter", "a", "", "`name` of the config adapter to apply to --config")

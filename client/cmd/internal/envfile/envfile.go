@@ -23,10 +23,10 @@ var pathVariables = []string{
 	"LOCK_TLS_CA", "LOCK_TLS_CERT", "LOCK_TLS_KEY", settings.AccessTokenFileVariable, "LOCK_STATUS_PASSWORD_FILE",
 }
 
-// alternatives maps each way to give the access token to the other one. A client rejects both together.
-var alternatives = map[string]string{
-	settings.AccessTokenVariable:     settings.AccessTokenFileVariable,
-	settings.AccessTokenFileVariable: settings.AccessTokenVariable,
+// identityVariables say who the client is. An access token in the file replaces all of them. Otherwise a
+// second kind of token would be an error, and an operator's login would take precedence.
+var identityVariables = []string{
+	settings.AccessTokenVariable, settings.AccessTokenFileVariable, "LOCK_STATUS_USER", "LOCK_STATUS_PASSWORD_FILE",
 }
 
 // Apply returns a copy of environ with the variables of the file at path. They replace those in environ,
@@ -43,10 +43,11 @@ func Apply(environ []string, path string, warn func(string)) ([]string, error) {
 		}
 	}
 
+	hasToken := values[settings.AccessTokenVariable] != "" || values[settings.AccessTokenFileVariable] != ""
 	environ = slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
 		_, replaced := values[name]
-		return replaced || values[alternatives[name]] != ""
+		return replaced || (hasToken && slices.Contains(identityVariables, name))
 	})
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		environ = append(environ, name+"="+values[name])

@@ -69,9 +69,9 @@ func TestErrorsNameTheCauseAndNoSecret(t *testing.T) {
 	}
 }
 
-func TestFileReplacesVariablesAndTheOtherKindOfToken(t *testing.T) {
+func TestFileReplacesVariablesAndOtherCredentials(t *testing.T) {
 	t.Parallel()
-	environ := []string{"LOCK_ADDR=prod", "LOCK_ACCESS_TOKEN_FILE=/prod", "LOCK_NAME=ana"}
+	environ := []string{"LOCK_ADDR=prod", "LOCK_ACCESS_TOKEN_FILE=/prod", "LOCK_STATUS_USER=admin", "LOCK_NAME=ana"}
 	got, err := Apply(environ, write(t, t.TempDir(), "client.env", plain), nil)
 	if want := []string{"LOCK_NAME=ana", "LOCK_ACCESS_TOKEN=" + token, "LOCK_ADDR=a:1,b:2"}; !slices.Equal(got, want) {
 		t.Errorf("got %q (%v), want %q", got, err, want)
