@@ -22,7 +22,7 @@ func Example() {
 }
 
 func leadScheduler(ctx context.Context, locks *client.Client) error {
-	scheduler, err := election.New(locks, "leader/scheduler",
+	scheduler, err := election.New(locks, "billing/scheduler",
 		election.WithErrorHandler(func(err error) { log.Print(err) }))
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func schedule(ctx context.Context, token uint64) error {
 func ExampleElection_Run() {
 	server := locktest.Start()
 	defer server.Close()
-	scheduler, err := election.New(server.NewClient(), "leader/scheduler", election.WithInterval(10*time.Millisecond))
+	scheduler, err := election.New(server.NewClient(), "billing/scheduler", election.WithInterval(10*time.Millisecond))
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func ExampleElection_Run() {
 		terms++
 		fmt.Println("leading in term", terms)
 		if terms == 1 {
-			server.Lose("leader/scheduler")
+			server.Lose("billing/scheduler")
 			<-ctx.Done()
 		}
 		return nil
@@ -67,7 +67,7 @@ func ExampleElection_Observe() {
 	server := locktest.Start()
 	defer server.Close()
 	ctx, locks := context.Background(), server.NewClient(client.WithName("blue"))
-	scheduler, err := election.New(locks, "leader/scheduler", election.WithInterval(10*time.Millisecond))
+	scheduler, err := election.New(locks, "billing/scheduler", election.WithInterval(10*time.Millisecond))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -16,7 +16,7 @@ func TestManualSnippetsComeFromExamples(t *testing.T) {
 		return strings.ReplaceAll(string(text), "\t", "")
 	}
 	examples := read("example_test.go") + read("../python/examples/leader.py")
-	snippets := regexp.MustCompile("(?s)```\\w+(\n.*?)```").FindAllStringSubmatch(read("../../docs/use/election.md"), -1)
+	snippets := regexp.MustCompile("(?s)```(?:go|python)(\n.*?)```").FindAllStringSubmatch(read("../../docs/use/election.md"), -1)
 	if len(snippets) == 0 {
 		t.Fatal("found no snippets in the manual")
 	}

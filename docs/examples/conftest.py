@@ -1,7 +1,8 @@
 """Gives each pytest-xdist worker a PostgreSQL database that no other worker or test run uses.
 
     pip install pytest-xdist 'psycopg[binary]'
-    LOCK_ADDR=lock1,lock2,lock3 PGHOST=db PGUSER=ci pytest -n 4
+    set -a; . /etc/billing/client.env; LOCK_TLS_CA=/etc/billing/ca.pem; set +a
+    PGHOST=db PGUSER=ci pytest -n 4
 
 The user needs the right CREATEDB, and PostgreSQL must be version 13 or newer.
 """
@@ -15,7 +16,7 @@ from psycopg import sql
 
 # The databases test_0_ROLE to test_7_ROLE are dropped and created anew. List at least as many as
 # there are workers in all the runs that you expect at once.
-POOL = [f"test-databases/test_{n}" for n in range(8)]
+POOL = [f"billing/databases/test_{n}" for n in range(8)]
 
 
 @pytest.fixture(scope="session")

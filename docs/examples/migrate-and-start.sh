@@ -1,7 +1,7 @@
 #!/bin/sh
 # Migrates the database, and then starts the application. Use it as the entry point of every replica:
 #
-#   LOCK_ADDR=lock1,lock2,lock3 ./migrate-and-start.sh my-server --port 8000
+#   ./migrate-and-start.sh my-server --port 8000
 #
 # If the migration fails, the lock is lost or the script is stopped, the application does not start.
 # The tool must commit each migration together with its version row; see README.md.
@@ -21,7 +21,7 @@ trap 'stop 130' INT
 #
 # --wait 15m  Wait this long for the migrations of other replicas, and for a lock server that starts late.
 # --lease 2m  Keep the lock through a network failure of a minute.
-caddylock run shop/migrate --wait 15m --lease 2m -- /usr/local/bin/migrate &
+caddylock run billing/migrate --envfile /etc/billing/client.env --wait 15m --lease 2m -- /usr/local/bin/migrate &
 wait $!
 
 exec "$@"

@@ -21,8 +21,7 @@ import (
 
 func TestCronExampleRunsOnceOnThreeMachines(t *testing.T) {
 	t.Parallel()
-	r := newReader(t)
-	r.startServer()
+	r := newTeamMember(t)
 	r.install("nightly-sync", "#!/bin/sh\necho synced\n")
 	job := exampleCommand(t, "nightly-sync.cron", `^(\w+=.*)$`, `^(?:[\d*]+ ){5}root (.*)$`)
 
@@ -50,8 +49,7 @@ exit $code
 
 func newMigrationReader(t *testing.T) *reader {
 	t.Helper()
-	r := newReader(t)
-	r.startServer()
+	r := newTeamMember(t)
 	r.install("migrate-and-start.sh", readFile(t, repository, "docs/examples/migrate-and-start.sh"))
 	r.install("migrate", migrationTool)
 	return r
@@ -64,7 +62,7 @@ func TestMigrationExampleStartsReplicasOnlyAfterTheirMigration(t *testing.T) {
 	first := r.start(replica)
 	first.await("^migrating$")
 	second := r.start(replica)
-	r.awaitKey("shop/migrate", 1, 1)
+	r.awaitTeamKey("billing/migrate", 1, 1)
 	if got := withoutNotice(second.printed()); got != "" {
 		t.Errorf("the waiting replica printed %q, want nothing", got)
 	}
@@ -85,19 +83,19 @@ func TestMigrationExampleStopsAtTERMWithoutStartingTheApplication(t *testing.T) 
 	holder := r.start(replica)
 	holder.await("^migrating$")
 	waiter := r.start(replica)
-	r.awaitKey("shop/migrate", 1, 1)
+	r.awaitTeamKey("billing/migrate", 1, 1)
 
 	must(t, holder.shell.Process.Signal(syscall.SIGTERM))
 	holder.await("^stopping$")
-	r.awaitKey("shop/migrate", 1, 1) // The tool still runs, so the lock has not passed on.
+	r.awaitTeamKey("billing/migrate", 1, 1) // The tool still runs, so the lock has not passed on.
 
 	must(t, waiter.shell.Process.Signal(syscall.SIGTERM))
 	waiter.wantStopped()
-	r.awaitKey("shop/migrate", 1, 0)
+	r.awaitTeamKey("billing/migrate", 1, 0)
 
 	holder.enter("0")
 	holder.wantStopped()
-	r.run("caddylock run shop/migrate --try -- true")
+	r.run("caddylock run billing/migrate --envfile client.env --try -- true")
 }
 
 // withoutNotice removes the line that a run prints if a slow machine keeps it waiting.
@@ -119,22 +117,21 @@ func (p *process) wantStopped() {
 
 func TestLeaderExamplePassesOnWhenTheLeaderStops(t *testing.T) {
 	t.Parallel()
-	r := newReader(t)
-	r.startServer()
+	r := newTeamMember(t)
 	r.install("scheduler", "#!/bin/sh\necho leading\nread never\n")
-	service := exampleCommand(t, "leader.service", `^Environment=(.*)$`, `^ExecStart=(.*)$`)
+	service := exampleCommand(t, "leader.service", `^ExecStart=(.*)$`)
 
 	first := r.start(service)
 	first.await("^leading$")
 	second := r.start(service)
-	r.awaitKey("leader/scheduler", 1, 1)
+	r.awaitTeamKey("billing/scheduler", 1, 1)
 	if got := withoutNotice(second.printed()); got != "" {
 		t.Errorf("the waiting machine printed %q, want nothing", got)
 	}
 
 	must(t, first.shell.Process.Signal(syscall.SIGTERM))
 	_ = first.wait() // Its exit code reports the signal.
-	r.expect("caddylock query leader/scheduler --who", `waiters=0 holders=1 name=(\S+-)?scheduler@`)
+	r.expect("caddylock query billing/scheduler --envfile client.env --who", `waiters=0 holders=1 name=(\S+-)?scheduler@`)
 	second.await("^leading$")
 }
 
@@ -199,13 +196,13 @@ func prompt(ctx context.Context, site string) error {
 }
 
 // exampleCommand returns a script that runs an example's command with only the example's variables.
-// Each of the two patterns has one group.
-func exampleCommand(t *testing.T, name, variable, command string) string {
+// Each pattern has one group, and the last one finds the command.
+func exampleCommand(t *testing.T, name string, patterns ...string) string {
 	t.Helper()
 	file := readFile(t, repository, "docs/examples/"+name)
 	// An example that sets no address must fail, and not reach a server at the default one.
 	script := `exec env -i HOME="$HOME" LOCK_ADDR=127.0.0.1:0`
-	for _, pattern := range []string{variable, command} {
+	for _, pattern := range patterns {
 		matches := regexp.MustCompile("(?m)"+pattern).FindAllStringSubmatch(file, -1)
 		if matches == nil {
 			t.Fatalf("%s has no line that matches %s", name, pattern)

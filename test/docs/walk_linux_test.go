@@ -44,7 +44,7 @@ func TestSharedLocksPageRuns(t *testing.T) {
 	r.startServer()
 	r.expect(r.block(page, "--shared"), `held by backup .*\nrefused with 75\nwriting$`)
 	r.expect(r.block(page, "--limit"), `(encoding [a-d]\n){4}`)
-	r.expect(r.block(page, "--and"), `^accounts/bob has \d+, accounts/alice has \d+$`)
+	r.expect(r.block(page, "--and"), `^billing/bob has \d+, billing/alice has \d+$`)
 }
 
 func TestConfigurationPageRuns(t *testing.T) {

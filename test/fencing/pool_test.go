@@ -28,7 +28,7 @@ func TestPytestExampleGivesEachWorkerOfTwoRunsItsOwnPostgresDatabase(t *testing.
 	must(t, err)
 	t.Cleanup(func() { _ = locks.Close(context.Background()) })
 	for _, outOfService := range "34567" {
-		_, err := locks.Acquire(t.Context(), "test-databases/test_"+string(outOfService))
+		_, err := locks.Acquire(t.Context(), "billing/databases/test_"+string(outOfService))
 		must(t, err)
 	}
 
@@ -51,7 +51,7 @@ func TestPytestExampleGivesEachWorkerOfTwoRunsItsOwnPostgresDatabase(t *testing.
 		return len(files)
 	}
 	must(t, poll.Within(t.Context(), patience, func() error {
-		pool, err := locks.Query(t.Context(), "test-databases/test_{0..7}")
+		pool, err := locks.Query(t.Context(), "billing/databases/test_{0..7}")
 		if err == nil && (uses() != 3 || pool.Waiters != 1) {
 			return fmt.Errorf("%d workers have a database and %d wait, want 3 and 1", uses(), pool.Waiters)
 		}

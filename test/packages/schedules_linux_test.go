@@ -13,6 +13,7 @@ func bootWithJob(t *testing.T) *machine {
 	m := boot(t)
 	m.addUser()
 	m.run(installNew)
+	m.run(`echo LOCK_ADDR=lock1,lock2 | install -D -m 644 /dev/stdin /etc/billing/client.env`)
 	m.run(`echo 'echo $LOCK_TOKEN >>/tmp/runs' | install /dev/stdin /usr/local/bin/nightly-sync`)
 	return m
 }

@@ -72,6 +72,9 @@ Once a server has queued it, run outlasts any outage, unless you pass --wait or
 longer one it is terminated before the lease ends, with at most a quarter of the
 lease as its grace.
 
+With --and, --max-queue applies to each key. If an outage outlasts the lease of a key
+that a waiting run already has, it queues again for all its keys.
+
 If run is killed, the lock expires with its lease. Except on Windows, the command's
 process group is killed too. A command that is paused for longer than the lease can
 still write briefly when it resumes. To prevent that, make the protected resource

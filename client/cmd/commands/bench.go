@@ -37,6 +37,9 @@ load follows the active node. For each interruption, the report says how long
 callers waited and whether a held lock survived. The exit code is 79 if it did
 not, and 69 if the service has not returned when the workload ends.
 
+A workload has up to 10,000 connections, with 1,000 requests in flight on each. The
+exit code is 70 for a wrong reply, and 69 if a working node closes a connection.
+
 Ctrl+C stops the run and prints the results so far.
 
 ` + cli.ExitHelp

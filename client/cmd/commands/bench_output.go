@@ -47,7 +47,7 @@ func roundLatency(d time.Duration) time.Duration {
 }
 
 // benchResult is a result in JSON. Durations are seconds. The fields in nanoseconds repeat them for
-// existing scripts.
+// existing scripts. AllReleased is false if keys of the load may stay held until their leases end.
 type benchResult struct {
 	Workload  string  `json:"workload"`
 	Elapsed   float64 `json:"elapsed"`
@@ -145,6 +145,11 @@ func writeInterruptions(out io.Writer, results []load.Report) error {
 }
 
 // benchInterruption is an interruption in JSON. Durations are seconds.
+//
+// Time is when the load got its last reply, in UTC, where the table has local time. Offset is that instant
+// since the start of the workload. Cause is "redirected", "disconnected", or "silent" after about a second
+// without replies. From and To are the active node before and after. If the service has not returned when the
+// workload ends, Recovered is false, To is missing, and the command skips the remaining workloads.
 type benchInterruption struct {
 	Time        time.Time  `json:"time"`
 	Offset      float64    `json:"offset"`

@@ -17,7 +17,7 @@ not change. A TOKEN of - is read from standard input. If the lock has already en
 the exit code is 79, and the error says whether the key has a new holder.
 
 Without --lease, the lock lasts for at least 30s more, and a longer lease keeps the
-time that it has left.
+time that it has left. If the server's max_lease is below 30s, pass --lease.
 
 ` + cli.ExitHelp
 

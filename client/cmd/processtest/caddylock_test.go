@@ -248,8 +248,8 @@ func (in *installation) testManual() {
 		script += block[1]
 	}
 	stdout, stderr, code := in.finish(in.inShell("sh", script))
-	if code != 0 || stderr != "" || !in.isFree("deploy/prod") {
+	if code != 0 || stderr != "" || !in.isFree("billing/prod") {
 		in.t.Errorf("got exit code %d and stderr %q, want success and a released lock", code, stderr)
 	}
-	wantParts(in.t, stdout, "locked with token", "deploy/prod held")
+	wantParts(in.t, stdout, "locked with token", "billing/prod held")
 }

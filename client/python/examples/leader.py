@@ -12,6 +12,6 @@ def lead(term: Term) -> None:
 
 
 with Client.from_env() as locks:
-    election = Election(locks, "leader")
+    election = Election(locks, "billing/scheduler")
     signal.signal(signal.SIGTERM, lambda *_: election.stop())
     election.run(lead)

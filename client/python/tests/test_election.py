@@ -301,11 +301,11 @@ def test_the_example_for_threads_resigns_on_sigterm(address, rival):
     command = [sys.executable, "-m", "leader"]
     with subprocess.Popen(command, env=environment(address), stdout=subprocess.PIPE) as process:
         line = process.stdout.readline().decode()
-        token = rival.query("leader").token
+        token = rival.query("billing/scheduler").token
         process.terminate()
         process.communicate(timeout=PATIENCE)
     assert (line, process.returncode) == (f"leading with token {token}\n", 0)
-    assert rival.holder("leader") is None
+    assert rival.holder("billing/scheduler") is None
 
 
 @pytest.mark.filterwarnings("ignore:The opentelemetry._logs module")  # FastAPI imports it.

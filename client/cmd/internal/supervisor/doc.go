@@ -24,6 +24,24 @@
 // A command that exceeds its time limit also gets TERM and KILL. The wrapper renews the lock
 // meanwhile, then releases it and exits with 124.
 //
+// # Rare cases
+//
+//   - CONT follows a forwarded INT, TERM, HUP or QUIT, so that stopped processes get it too.
+//   - A forwarded TERM reaches the strays when the command has exited. What is left gets KILL twice the
+//     grace after that exit.
+//   - Signals that were ignored at the start, as after nohup, stay ignored. Outside Linux that holds only for
+//     HUP and INT.
+//   - A loss that the wrapper learns of afterwards, as after a forced release or a pause, has the whole grace.
+//   - The time limit counts from the start of the command, and includes the machine's sleep. If the machine
+//     has slept past the lease, TERM follows within about a second of waking.
+//   - A command that starts and then exits with 126 or 127 keeps its key for --at-least, because the wrapper
+//     cannot tell whether it did any work.
+//
+// # Variables
+//
+// A nested caddylock finds the locks around it in LOCK_ENCLOSING, the owner of the terminal in
+// LOCK_TERMINAL_GROUP, and a removed access token in LOCK_WITHHELD.
+//
 // # Invariants
 //
 //  1. The wrapper releases the lock only when the command and its leftovers have exited. If a

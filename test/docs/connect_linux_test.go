@@ -1,0 +1,72 @@
+package docs
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+const connectPage = "docs/use/connect.md"
+
+// newTeamMember starts a node of "init --team billing". It returns a reader on another machine, who has
+// received the team's folder and installed it as the manual says. The reader's variables reach no server.
+func newTeamMember(t *testing.T) *reader {
+	t.Helper()
+	r := newTrial(t)
+	node := ports.FreeWithOffset(t, pageOffset)
+	r.setUp("init --team billing", node)
+	r.local = strings.NewReplacer("/etc/billing", r.home+"/etc", "sudo ", "", "lock1,lock2,lock3", node,
+		"/usr/local/bin", r.home, "/usr/bin/caddylock", r.home+"/caddylock")
+	r.run(`mv "$DIR"/teams/billing/* .` + "\n" + r.block(connectPage, "sudo install"))
+	return r
+}
+
+// awaitTeamKey is like awaitKey, for a reader of [newTeamMember].
+func (r *reader) awaitTeamKey(key string, holders, waiters int) {
+	r.t.Helper()
+	r.awaitKey(key+" --envfile client.env", holders, waiters)
+}
+
+func TestConnectPageRuns(t *testing.T) {
+	t.Parallel()
+	r := newTeamMember(t)
+	r.expect(r.block(connectPage, "echo locked"), `\Alocked$`)
+	r.expect(r.block(connectPage, "set -a"), `\Abilling/hello free$`)
+	r.expect("caddylock run hello --envfile client.env -- true || echo exit $?", "^exit 77$")
+	r.expect(`caddylock run billing/env --envfile client.env -- sh -c 'echo "<$LOCK_ACCESS_TOKEN>"'`, "^<>$")
+	r.expect("caddylock acquire billing/held --envfile client.env; caddylock __complete show --envfile client.env bi", "^billing/held$")
+
+	const status = `caddylock status --envfile "$DIR/operator/operator.env"`
+	r.run(status + `; sed -i 's/$/ /' "$DIR/operator/password"`)
+	r.expect(status+" || echo exit $?", "(?s)ends with a space.*^exit 77$")
+}
+
+func TestCommandsOfTheGuidesRunForATeam(t *testing.T) {
+	t.Parallel()
+	r := newTeamMember(t)
+	r.env = append(r.env, "USER=ana")
+	r.install("train", "#!/bin/sh\necho \"devices $CUDA_VISIBLE_DEVICES\"")
+	r.install("ssh", "#!/bin/sh\nexec sh -c \"$3\"")
+	for _, program := range []string{"nightly-sync", "scheduler", "worker"} {
+		r.install(program, "#!/bin/sh\necho \"under $LOCK_KEY\"")
+	}
+
+	for page, want := range map[string]string{"pools": `^devices [0-3](,[0-3])?$`, "election": "^under billing/"} {
+		blocks := strings.Split(readFile(t, repository, fmt.Sprintf("docs/use/%s.md", page)), "```sh\n")[1:]
+		if len(blocks) == 0 {
+			t.Errorf("%s has no commands", page)
+		}
+		for _, block := range blocks {
+			script, _, _ := strings.Cut(block, "```")
+			r.expect(script, want)
+		}
+	}
+
+	const schedules = "docs/use/schedules.md"
+	r.expect(strings.TrimPrefix(r.block(schedules, "0 3 * * *"), "0 3 * * *"), "^under billing/")
+	_, unit, _ := strings.Cut(r.block(schedules, "ExecStart="), "ExecStart=")
+	timer, _, _ := strings.Cut(unit, "\n")
+	r.expect(timer, "ana-nightly-sync") // It skips the job, and names the run from cron.
+}
