@@ -52,7 +52,7 @@ func prepareTeam(f *folder, t team) (string, error) {
 %s
 Next steps:
 1. Apply the rules to each node:
-%s2. Give the team the folder %s. LOCK_TLS_CA in client.env must name its ca.pem.
+%s2. Give the team the folder %s. It connects with --envfile client.env.
 `, t.name, strings.Join(t.keys, " "), overlap, c.applyCommands("reload", c.nodes), c.path(t.dir())), nil
 }
 

@@ -192,9 +192,8 @@ func nextSteps(c *cluster, first team) string {
 Next steps:
 1. %s
 %s2. Check the cluster, and take a lock:
-     set -a; . %s; . %s; set +a
-     caddylock status
-     caddylock run %s -- echo locked
+     caddylock status --envfile %s
+     caddylock run --envfile %s %s -- echo locked
 3. Open %s as admin, with the password in %s.
 4. %s
 `, start, c.applyCommands("start", c.nodes), c.word(operatorEnvFile), c.word(first.envFile()),
