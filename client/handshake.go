@@ -17,6 +17,12 @@ import (
 // maxHellos limits the attempts to find a connection number that the server accepts.
 const maxHellos = 10
 
+// handshakeError means that an address accepted the connection, but TLS failed or no lock server
+// answered. That points to a wrong setting, which a longer wait does not mend.
+type handshakeError struct{ error }
+
+func (e handshakeError) Unwrap() error { return e.error }
+
 // handshake runs the TLS handshake, if configured, and the hello.
 func (l *link) handshake(ctx context.Context, raw net.Conn) (*conn, error) {
 	sock, creds := raw, l.client.opts.readCredentials()

@@ -222,6 +222,9 @@ func (l *link) dial(ctx context.Context) (*conn, error) {
 	}
 	if err != nil {
 		raw.Close()
+		if !errors.Is(err, ErrRefused) {
+			err = handshakeError{err}
+		}
 		return nil, l.dialError(ctx, err)
 	}
 	return cn, nil

@@ -88,9 +88,10 @@ func (c *Client) nextTurn() uint64 {
 func (p *serverPicker) giveUp(c *Client) error {
 	err := c.router.unavailable()
 	c.count.unavailable.Add(1)
+	_, misconfigured := errors.AsType[handshakeError](err)
 	if err.refused() {
 		c.count.refused.Add(1)
-	} else if p.timeoutOption != "" {
+	} else if p.timeoutOption != "" && !misconfigured {
 		return fmt.Errorf("%w; to wait longer for a server, raise %s", err, p.timeoutOption)
 	}
 	return err

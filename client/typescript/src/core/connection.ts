@@ -6,7 +6,7 @@ import { Timer } from "./clock.js";
 import type { Context } from "./context.js";
 import type { Greeter } from "./identity.js";
 import { Ring } from "./ring.js";
-import type { Receiver, Transport } from "./runtime.js";
+import { handshakeErrors, type Receiver, type Transport } from "./runtime.js";
 import { Sleeper } from "./sleeper.js";
 import {
   answers,
@@ -233,13 +233,19 @@ export class Connection implements Receiver, Greeter {
       start = end + 1;
     }
     this.#partialLine = text.slice(start);
-    if (this.#partialLine.length >= MAX_LINE) this.close(new Error("the reply is too long"));
+    if (this.#partialLine.length >= MAX_LINE) this.#rejectInput("the reply is too long");
+  }
+
+  #rejectInput(reason: string): void {
+    const error = new Error(reason);
+    if (this.state === "dialing") handshakeErrors.add(error);
+    this.close(error);
   }
 
   #handleLine(line: string, now: number): void {
     const message = parseMessage(line);
     if (!message) {
-      this.close(new Error(`not a reply of a lock server: ${quote(line.slice(0, 100))}`));
+      this.#rejectInput(`not a reply of a lock server: ${quote(line.slice(0, 100))}`);
     } else if (message.kind === "malformed") {
       this.close(new Error(`error from the server: ${quote(message.text)}`));
     } else if (this.state === "dialing") {

@@ -3,6 +3,7 @@ import { endpointOf } from "../input/addresses.js";
 import type { Connection, Pool } from "./connection.js";
 import type { Context } from "./context.js";
 import { Link, type LinkObserver, MIN_REDIAL_INTERVAL } from "./link.js";
+import { handshakeErrors } from "./runtime.js";
 import { type Reply, rejectsCredentials } from "./wire.js";
 
 /** How long operations wait for a connection to a hinted address before they try other servers. */
@@ -87,7 +88,8 @@ export class Router implements LinkObserver {
       if (error instanceof LockRefusedError && error.code !== "not-ready") return error;
       failures.set(address, error ?? failures.get(address) ?? new Error(NO_REPLY));
     }
-    return new LockUnavailableError(failures, advice);
+    const misconfigured = [...failures.values()].some((error) => handshakeErrors.has(error));
+    return new LockUnavailableError(failures, misconfigured ? "" : advice);
   }
 
   /** Reports whether every address has refused the client's credentials since an instant. */

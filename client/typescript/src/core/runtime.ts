@@ -3,6 +3,13 @@
 
 import type { Clock } from "./clock.js";
 
+/**
+ * The errors of connections that an address accepted, but on which TLS failed or no lock server
+ * answered. They point to a wrong setting, which a longer wait does not mend. This is no subclass,
+ * because callers see Node's own errors, with their codes.
+ */
+export const handshakeErrors = new WeakSet<Error>();
+
 /** The sending side of a connection. */
 export interface Transport {
   /** Queues text. The writes of one turn of the event loop may leave together. */

@@ -1,7 +1,7 @@
 import * as net from "node:net";
 import { StringDecoder } from "node:string_decoder";
 import * as tls from "node:tls";
-import type { Receiver, Transport } from "../core/runtime.js";
+import { handshakeErrors, type Receiver, type Transport } from "../core/runtime.js";
 import { endpointOf } from "../input/addresses.js";
 import type { TlsSettings } from "../input/tls.js";
 import { nextTick } from "./timers.js";
@@ -14,6 +14,7 @@ const { checkServerIdentity } = tls;
 export class SocketTransport implements Transport {
   readonly #socket: net.Socket;
   #queued = "";
+  #accepted = false;
   #answered = false;
 
   constructor(address: string, secure: TlsSettings | undefined, receiver: Receiver) {
@@ -24,10 +25,17 @@ export class SocketTransport implements Transport {
       receiver.onData(decoder.write(buffer.subarray(0, length)));
       return true;
     };
-    const fail = (error: Error) => receiver.close(this.#answered ? error : explain(error, secure));
+    const fail = (cause: Error) => {
+      const error = this.#answered ? cause : explain(cause, secure);
+      if (this.#accepted && !this.#answered) handshakeErrors.add(error);
+      receiver.close(error);
+    };
     this.#socket = connect(address, secure, { buffer, callback })
       .setNoDelay()
       .unref()
+      .once("connect", () => {
+        this.#accepted = true;
+      })
       .once(secure ? "secureConnect" : "connect", () => receiver.onOpen())
       .on("error", fail)
       .on("end", () => fail(new ClosedByServer()));

@@ -156,7 +156,7 @@ class Connection:
             if len(self._partial) >= wire.MAX_LINE:
                 raise wire.ProtocolError("a line from the server is too long")
         except wire.ProtocolError as error:
-            self.close(str(error))
+            self.fail(str(error))
         # Notices come last, because a node sends its remaining replies after them.
         for address, generation in notices:
             self._observer.notice(self, address, generation)
@@ -273,6 +273,10 @@ class Connection:
         self._ping = self._ping or (tag, core.now)
         self._next_ping = core.now + core.settings.ping_interval
         self._silence_deadline = min(self._silence_deadline, core.now + core.settings.ping_timeout)
+
+    def fail(self, reason: str) -> None:
+        """Close a connection that the other side has accepted, and then broken."""
+        self.close(reason if self.greeted else wire.HandshakeError(reason))
 
     def close(self, error: Exception | str) -> None:
         """End the connection and fail its pending attempts."""

@@ -235,4 +235,5 @@ class Router:
         for link in self.links():
             if isinstance(error := link.error, Refused):
                 return ClientRefused(message, error.code)
-        return Unavailable(message + advice)
+        misconfigured = any(isinstance(error, wire.HandshakeError) for error in errors.values())
+        return Unavailable(message if misconfigured else message + advice)

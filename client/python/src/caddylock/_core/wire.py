@@ -48,6 +48,13 @@ class ProtocolError(Exception):
     """The connection cannot be used any further."""
 
 
+class HandshakeError(ProtocolError):
+    """An address accepted the connection, but TLS failed or no lock server answered.
+
+    That points to a wrong setting, which a longer wait does not mend.
+    """
+
+
 class Reply:
     """A parsed reply. `fields` lie between the tag and the key. `tag` is 0 if there is none."""
 

@@ -166,12 +166,14 @@ class Channel:
             raise error  # It comes from the program's signal handler, and not from the socket.
         if self._targets:
             self._connect(self._targets)
+        elif self._connected:
+            self._connection.fail(f"{error}{self._likely_cause(error)}")
         else:
-            self._connection.close(f"{error}{self._likely_cause(error)}")
+            self._connection.close(str(error))
 
     def _likely_cause(self, error: Exception) -> str:
         """Explain the errors of TLS that do not say which side is at fault."""
-        if not self._connected or self._connection.greeted:
+        if self._connection.greeted:
             return ""
         if not self._core.settings.tls:
             return " (no reply: it may expect TLS)"

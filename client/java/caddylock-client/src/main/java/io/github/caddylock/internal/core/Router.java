@@ -232,7 +232,9 @@ final class Router {
       return new LockRefusedException(
           refused.code(), "no lock server accepts the client: " + reasons);
     }
-    return new LockUnavailableException(failures + advice, cause);
+    boolean misconfigured =
+        links.stream().anyMatch(link -> HandshakeException.suggestsWrongSetting(link.failure));
+    return new LockUnavailableException(failures + (misconfigured ? "" : advice), cause);
   }
 
   private static int rank(Exception failure) {

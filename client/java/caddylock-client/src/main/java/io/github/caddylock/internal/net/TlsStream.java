@@ -1,5 +1,6 @@
 package io.github.caddylock.internal.net;
 
+import io.github.caddylock.internal.core.HandshakeException;
 import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -39,7 +40,7 @@ final class TlsStream extends ByteStream {
           isCertificate
               ? "cannot verify the server's TLS certificate: "
               : "the TLS handshake failed, and the server may not speak TLS: ";
-      throw new IOException(problem + failure.getMessage(), failure);
+      throw new HandshakeException(problem + failure.getMessage(), failure);
     }
     return stream;
   }
