@@ -69,7 +69,7 @@ type Directive struct {
 	// `max_keys` and `max_waiters` of this process's node to others.
 	MaxRequests int `json:"max_requests,omitempty"`
 
-	// The largest body of a request that must wait, in bytes or as a size such as `10MiB`. Default: 10485760.
+	// The largest body of a request that must wait, in bytes or as a size such as `10MiB`. Default: `max_buffered`.
 	MaxBody int64 `json:"max_body,omitempty"`
 
 	// How many bytes the bodies of all waiting requests may take. Default: 268435456, or `max_body`
@@ -163,6 +163,10 @@ func (d *Directive) Provision(ctx caddy.Context) error {
 	} else if settings.Key.UsesPath() && settings.Place.SeesRewrittenPath(d.Key) {
 		warn("a rewrite runs first, so the key is made of the rewritten path; " +
 			"give lock a path matcher that accepts only the path you mean, or write it above the rewrite inside a route block")
+	}
+	if settings.Key.UsesPath() && settings.Place.MatcherFixes(settings.Key.PathValues) {
+		warn("the key is made of the path before the rewrite, and the matcher fixes that part, so all paths share one key; " +
+			"count the segments of the path as it was sent, such as {path.1} for the one after /api")
 	}
 	return nil
 }

@@ -83,6 +83,24 @@ func TestOnlyWaitingBodiesAreLimited(t *testing.T) {
 	}
 }
 
+func TestLargeUploadsWaitByDefault(t *testing.T) {
+	l := newLab(t, "lock k {;limit 3;}")
+	upload := strings.Repeat("x", 12_000_000)
+	var calls []*call
+	for range 10 {
+		calls = append(calls, l.post("/", upload))
+	}
+	l.awaitKey("k", 3, 7)
+	for range calls {
+		a := l.next("/")
+		if a.body != upload {
+			t.Errorf("the back end got a different body, of %d bytes", len(a.body))
+		}
+		a.finish()
+	}
+	wantAll(calls, 200)
+}
+
 func TestBodiesBeyondTotalLimitGet429(t *testing.T) {
 	l := newLab(t, "lock k {;max_buffered 1500;}")
 	_, finish := l.hold("/")

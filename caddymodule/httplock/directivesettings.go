@@ -26,7 +26,6 @@ const (
 	defaultRequestWait = 30 * time.Second
 	defaultLinger      = 10 * time.Minute
 	defaultMaxRequests = 20_000
-	defaultMaxBody     = 10 << 20
 	defaultMaxBuffered = 256 << 20
 )
 
@@ -73,7 +72,6 @@ func (d *Directive) settings(ctx caddy.Context) (s requestlock.Settings, err err
 		Lease:             cmp.Or(time.Duration(d.Lease), client.DefaultLease),
 		MaxQueue:          d.MaxQueue,
 		MaxRequests:       int64(cmp.Or(d.MaxRequests, max(defaultMaxRequests, 2*d.Limit, d.Limit+d.MaxQueue+1))),
-		MaxBody:           cmp.Or(d.MaxBody, defaultMaxBody),
 		MaxBuffered:       cmp.Or(d.MaxBuffered, max(defaultMaxBuffered, d.MaxBody)),
 		HoldUntilAnswered: d.HoldUntilAnswered,
 		Pass:              input.Word(d.Unavailable) == "pass" || d.FallbackLimit > 0,
@@ -82,7 +80,7 @@ func (d *Directive) settings(ctx caddy.Context) (s requestlock.Settings, err err
 		Place:             routing.PlaceOf(ctx, d),
 		LimiterOf:         limiterOf,
 	}
-	s.MaxBody = min(s.MaxBody, s.MaxBuffered)
+	s.MaxBody = cmp.Or(d.MaxBody, s.MaxBuffered)
 	if d.Shared {
 		s.Limit = client.Unlimited
 	}

@@ -151,10 +151,22 @@ func (t *Template) Example() string {
 func (t *Template) Varies() bool { return len(t.fields) > 0 }
 
 // UsesPath reports whether the key depends on the request's path, as rewrites leave it.
-func (t *Template) UsesPath() bool {
-	return slices.ContainsFunc(t.fields, func(f field) bool {
-		return f.name == "http.request.uri" || strings.HasPrefix(f.name, "http.request.uri.path")
-	})
+func (t *Template) UsesPath() bool { return slices.ContainsFunc(t.fields, field.usesPath) }
+
+func (f field) usesPath() bool {
+	return f.name == "http.request.uri" || strings.HasPrefix(f.name, "http.request.uri.path")
+}
+
+// PathValues returns what the key takes from the path of a request, as one text.
+func (t *Template) PathValues(repl *caddy.Replacer) string {
+	var values []string
+	for _, f := range t.fields {
+		if f.usesPath() {
+			value, _ := repl.GetString(f.name)
+			values = append(values, value)
+		}
+	}
+	return strings.Join(values, "\n")
 }
 
 // Covers reports whether the template varies and key has its prefix.

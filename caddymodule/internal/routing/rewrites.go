@@ -1,9 +1,7 @@
 package routing
 
 import (
-	"context"
 	"encoding/json"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -109,22 +107,9 @@ func isHandlePath(route *caddyhttp.Route) bool {
 func acceptsBothPaths(matchers caddyhttp.MatcherSet, route *caddyhttp.Route) bool {
 	for _, own := range pathMatchers(matchers) {
 		for _, pattern := range *own {
-			repl := caddy.NewReplacer()
-			ctx := context.WithValue(context.Background(), http.LocalAddrContextKey, new(net.TCPAddr))
-			r := caddyhttp.PrepareRequest((&http.Request{URL: &url.URL{Path: pattern}}).WithContext(ctx), repl, nil, new(caddyhttp.Server))
-			accepts := func(m *caddyhttp.MatchPath) bool {
-				matches, _ := m.MatchWithError(r) // A path matcher never fails.
-				return matches
-			}
-
-			conditions := pathMatchers(slices.Concat(route.MatcherSets...))
-			if len(conditions) > 0 && !slices.ContainsFunc(conditions, accepts) {
-				continue
-			}
-			for _, handler := range rewritesOf(route) {
-				handler.Rewrite(r, repl)
-			}
-			if accepts(own) && !strings.HasPrefix(r.URL.Path, pattern) {
+			s := newSample(pattern)
+			s.rewrite(route)
+			if s.matches(own) && !strings.HasPrefix(s.URL.Path, pattern) {
 				return true
 			}
 		}
