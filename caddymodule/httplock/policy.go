@@ -37,7 +37,7 @@ func (*Policy) CaddyModule() caddy.ModuleInfo {
 	}
 }
 
-// Provision checks that there is a directive, and turns on the retries and passive health checks of the reverse_proxy.
+// Provision checks that there is a directive, and turns on the retries of the reverse_proxy.
 func (p *Policy) Provision(ctx caddy.Context) error {
 	var proxy *reverseproxy.Handler
 	if modules := ctx.Modules(); len(modules) > 1 {
@@ -46,21 +46,14 @@ func (p *Policy) Provision(ctx caddy.Context) error {
 	if proxy == nil {
 		return errors.New("lock cannot be the fallback of another policy, which would bypass its limit; write 'lb_policy lock'")
 	}
-	if !requestlock.HasPerUpstream(ctx) {
-		return errors.New("lb_policy lock needs a lock directive with per_upstream before it; add one to the site")
-	}
 
-	p.proxy = requestlock.NewProxy(ctx, proxy)
-	return nil
+	var err error
+	p.proxy, err = requestlock.NewProxy(ctx, proxy)
+	return err
 }
 
-// Cleanup implements [caddy.CleanerUpper].
-func (p *Policy) Cleanup() error {
-	if p.proxy != nil {
-		p.proxy.Close()
-	}
-	return nil
-}
+// Cleanup implements [caddy.CleanerUpper]. The directive owns all that the policy uses.
+func (p *Policy) Cleanup() error { return nil }
 
 // Select implements [reverseproxy.Selector].
 func (p *Policy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {

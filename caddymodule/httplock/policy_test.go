@@ -144,7 +144,7 @@ func TestBackEndThatAnswers503DoesNotDrainTheQueue(t *testing.T) {
 	l := newLab(t, "")
 	l.loadPool("", "", l.backend, l.addBackend())
 	_, finish := l.hold("/")
-	for range 5 { // The third request waits, unless the machine is so slow that the failures have expired.
+	for range 8 { // The sixth request waits, unless the machine is so slow that the ejection has ended.
 		c := l.get("/")
 		poll.Until(t, "the request runs or waits", func() bool { return len(l.arrivals)+l.node().Stats().Waiting > 0 })
 		if len(l.arrivals) == 0 {

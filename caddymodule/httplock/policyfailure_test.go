@@ -1,7 +1,7 @@
 package httplock
 
 import (
-	"io"
+	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -39,7 +40,7 @@ func TestBackEndThatAnswers500FailsOnlyAHandfulOfRequests(t *testing.T) {
 	l.loadPool("", "", append(broken, l.backendsWith(3, failBadRequests)...)...)
 
 	var calls []*call
-	for range 60 {
+	for range 40 {
 		calls = append(calls, l.post("/", "prompt"))
 	}
 	good := 0
@@ -50,8 +51,8 @@ func TestBackEndThatAnswers500FailsOnlyAHandfulOfRequests(t *testing.T) {
 			good++
 		}
 	}
-	if good < 55 {
-		t.Errorf("%d of 60 requests succeeded, and %d went to the broken back end; want at least 55", good, failed.Load())
+	if good < 32 {
+		t.Errorf("%d of 40 requests succeeded, and %d went to the broken back end; want at least 32", good, failed.Load())
 	}
 }
 
@@ -78,7 +79,7 @@ func TestRequestThatHasReachedABackEndIsNotSentAgain(t *testing.T) {
 					t.Cleanup(server.Close)
 					addrs = append(addrs, server.Listener.Addr().String())
 				}
-				l.loadPool("", "transport http {;read_timeout 500ms;}", addrs...)
+				l.loadPool("", map[string]string{"/slow": "transport http {;read_timeout 500ms;}"}[path], addrs...)
 				for i := 0; connection == "reused" && i < 20; i++ {
 					<-l.get("/").done
 				}
@@ -108,96 +109,109 @@ func crashOrHang(t *testing.T, listener net.Listener, sent *atomic.Int32) http.H
 	}
 }
 
-// warmUp leaves n idle connections to the back end, whose handler passes "/" on to the lab.
-func (l *lab) warmUp(n int) {
-	var finishes []func()
-	for range n {
-		_, finish := l.hold("/")
-		finishes = append(finishes, finish)
-	}
-	for _, finish := range finishes {
-		finish()
+func TestGetSucceedsAfterTheBackEndHasAnswered500AndClosed(t *testing.T) {
+	l := newLab(t, "")
+	var closing sync.Map // by the address of the proxy's end
+	l.loadPool("", "", l.backendsWith(1, func(w http.ResponseWriter, r *http.Request) {
+		if _, closed := closing.LoadAndDelete(r.RemoteAddr); closed {
+			panic(http.ErrAbortHandler) // To the proxy, this is a close that has crossed its request.
+		}
+		if r.URL.Path == "/bad" {
+			closing.Store(r.RemoteAddr, nil)
+		}
+		failBadRequests(w, r)
+	})...)
+	for range 10 {
+		l.get("/bad").want(500)
+		l.get("/").want(200)
 	}
 }
 
-// letConnectionsIdle returns when connections have idled long enough for a keep-alive timeout. It takes the
-// time from a request that waits in vain.
-func (l *lab) letConnectionsIdle() {
-	l.get("/idle").want(429)
-}
-
-// loadIdlingSite loads a pool with four slots at one back end, and the route of letConnectionsIdle.
-func (l *lab) loadIdlingSite(backend string, proxyOptions ...string) {
+// answer sends n requests in turn, which the back end answers with the status.
+func (l *lab) answer(n int, path string, status int) {
 	l.t.Helper()
-	l.load(`handle /idle {;lock idle {;wait 600ms;};};handle /busy {;lock idle;reverse_proxy ` + l.backend + `;}
-		handle {;lock gpu {;per_upstream;limit 4;};reverse_proxy ` + backend + ` {;lb_policy lock;` + strings.Join(proxyOptions, ";") + `;};}`)
-	l.hold("/busy") // until the test ends
+	for range n {
+		c := l.get(path)
+		a := l.next(path)
+		a.w.WriteHeader(status)
+		a.finish()
+		<-c.done
+		l.must(c.err)
+	}
 }
 
-func TestGetThatCrashesAWorkerIsDeliveredOnce(t *testing.T) {
-	for _, connections := range []string{"just used", "idle"} {
-		t.Run(connections, func(t *testing.T) {
-			l := newLab(t, "")
-			var sent atomic.Int32
-			l.loadIdlingSite(l.backendsWith(1, func(w http.ResponseWriter, r *http.Request) {
-				if r.URL.Path == "/crash" {
-					sent.Add(1)
-					panic(http.ErrAbortHandler)
-				}
-				l.serveBackend(w, r)
-			})[0])
-			l.warmUp(4)
-			if connections == "idle" {
-				l.letConnectionsIdle()
-			}
+func TestBackEndStaysAfterEachBadRequestThatIsTriedThreeTimes(t *testing.T) {
+	l := newLab(t, "")
+	l.loadPool("wait try", "", l.backend, l.addBackend())
+	_, finish := l.hold("/")
+	for range 3 {
+		l.answer(3, "/", 500)
+		l.answer(1, "/", 200)
+	}
+	finish()
+}
 
-			l.get("/crash").want(502)
-			if got := sent.Load(); got != 1 {
-				t.Errorf("the back end got the request %d times, want once", got)
-			}
+func TestFiveFailuresInARowEjectABackEndAlsoThroughAReload(t *testing.T) {
+	for options, status := range map[string]int{
+		"":                     500,
+		"unhealthy_status 429": 429,
+		"@bad status 500;replace_status @bad 200":                         500,
+		"@bad status 500;handle_response @bad {;reverse_proxy FALLBACK;}": 500,
+	} {
+		t.Run(options, func(t *testing.T) {
+			l := newLab(t, "")
+			other := l.addBackend()
+			options = strings.ReplaceAll(options, "FALLBACK", l.backendsWith(1, failBadRequests)[0])
+			l.loadPool("wait try", options, l.backend, other)
+			_, finish := l.hold("/")
+			l.answer(4, "/", status)
+			l.answer(1, "/free", 200) // A request without a slot resets nothing.
+			l.answer(1, "/", status)
+			l.get("/").want(429)
+			l.awaitEvent("upstream-ejected")
+
+			l.loadPool("wait try", options, l.backend, other)
+			l.get("/").want(429)
+			finish()
 		})
 	}
 }
 
-func TestGetSucceedsWhileTheBackEndClosesItsIdleConnections(t *testing.T) {
-	l := newLab(t, "")
-	var closing sync.Map // by the address of the proxy's end
-	l.loadIdlingSite(l.backendsWith(1, func(w http.ResponseWriter, r *http.Request) {
-		if _, used := closing.LoadOrStore(r.RemoteAddr, nil); used {
-			panic(http.ErrAbortHandler) // To the proxy, this is a close that has crossed its request.
-		}
-		l.serveBackend(w, r)
-	})[0])
-	l.warmUp(4)
-	l.letConnectionsIdle()
-
-	_, finish := l.hold("/")
-	finish()
+func (l *lab) awaitEvent(event string) {
+	l.t.Helper()
+	poll.Until(l.t, "the log has "+event, func() bool { return strings.Contains(l.log(), event) })
 }
 
-func TestIdleHTTP2ConnectionToABackEndIsUsedAgain(t *testing.T) {
-	for scheme, options := range map[string]string{"h2c": "", "https": "transport http {;tls_insecure_skip_verify;}"} {
-		t.Run(scheme, func(t *testing.T) {
-			l := newLab(t, "")
-			server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				_, _ = io.WriteString(w, r.Proto+" from "+r.RemoteAddr)
-			}))
-			if scheme == "https" {
-				server.EnableHTTP2 = true
-				server.StartTLS()
-			} else {
-				server.Config.Protocols = new(http.Protocols)
-				server.Config.Protocols.SetUnencryptedHTTP2(true)
-				server.Start()
-			}
-			t.Cleanup(server.Close)
-			l.loadIdlingSite(scheme+"://"+server.Listener.Addr().String(), options)
+func TestBackEndsThatFailTogetherReturnTogether(t *testing.T) {
+	l := newLab(t, "")
+	l.loadPool("wait try", "", l.backend, l.addBackend(), l.addBackend())
+	l.answer(20, "/", 500)
+	l.answer(3, "/", 200)
+	l.awaitEvent("upstream-returned")
+	for range 3 {
+		_, finish := l.hold("/")
+		defer finish()
+	}
+}
 
-			first := l.get("/").want(200).body
-			l.letConnectionsIdle()
-			if second := l.get("/").want(200).body; second != first || !strings.HasPrefix(first, "HTTP/2") {
-				t.Errorf("got %q and then %q, want one HTTP/2 connection", first, second)
+func TestFailuresInAPoolDoNotCountAtAnotherSite(t *testing.T) {
+	l := newLab(t, "")
+	l.load(fmt.Sprintf(`handle /other {;reverse_proxy %s {;fail_duration 1h;};}
+		handle {;lock gpu {;per_upstream;};reverse_proxy %[1]s {;lb_policy lock;};}`, l.backendsWith(1, failBadRequests)[0]))
+	l.get("/bad").want(500)
+	l.get("/other").want(200)
+}
+
+func TestRefusedConnectionIsLoggedAndItsRequestRunsOnceElsewhere(t *testing.T) {
+	for _, path := range []string{"/", "/free"} {
+		t.Run(path, func(t *testing.T) {
+			l := newLab(t, "")
+			l.loadPool("limit 2", "", l.backend, ports.Free(t))
+			for range 2 { // The second finds the dead back end less busy.
+				_, finish := l.hold(path)
+				defer finish()
 			}
+			l.awaitEvent("upstream-unreachable")
 		})
 	}
 }

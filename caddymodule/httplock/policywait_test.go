@@ -116,6 +116,25 @@ func TestWaitersKeepTheirOrderAtABackEndThatAReloadAdds(t *testing.T) {
 	}
 }
 
+func TestSlowLoginAfterAReloadBlocksNoBackEndAndCostsNoRank(t *testing.T) {
+	l := newLab(t, "")
+	l.loadPool("", "", l.backend)
+	_, finish := l.hold("/")
+	calls := l.queueForPool(3)
+	l.load(fmt.Sprintf("forward_auth /0 %s {;uri /login;};lock gpu {;per_upstream;};reverse_proxy %[1]s {;lb_policy lock;}", l.backend))
+	login := l.next("/login")
+
+	finish()
+	passing := l.wantUnderLock(l.next("/1"), l.backend)
+	l.awaitWaiters(1)
+	login.finish()
+	l.awaitWaiters(2)
+	passing.finish()
+	l.wantUnderLock(l.next("/0"), l.backend).finish()
+	l.wantUnderLock(l.next("/2"), l.backend).finish()
+	wantAll(calls, 200)
+}
+
 func TestWaiterWhoseBackEndHasDiedKeepsItsTurn(t *testing.T) {
 	l := newLab(t, "")
 	dead := ports.Free(t)
@@ -129,7 +148,7 @@ func TestWaiterWhoseBackEndHasDiedKeepsItsTurn(t *testing.T) {
 	wantAll(calls, 200)
 }
 
-func TestRequestThatHasTradedItsPlaceIsCancelledWithItsOwnLock(t *testing.T) {
+func TestRequestThatGotAnothersGrantIsCancelledWithThatLock(t *testing.T) {
 	l := newLab(t, "")
 	calls, finish := l.queueBehindADeadBackEnd(ports.Free(t), "lease 2s", 2)
 	finish()

@@ -15,7 +15,7 @@ func (h *hold) acquire(ctx context.Context, wait time.Duration) error {
 	if h.limiter.isExiting() {
 		return errExiting
 	}
-	ctx, stop := h.limiter.untilExit(context.WithValue(ctx, holdKey{}, h))
+	ctx, stop := h.limiter.untilExit(context.WithValue(ctx, holdKey{}, func() *hold { return h }))
 	defer stop()
 
 	began := time.Now()
@@ -34,6 +34,7 @@ func (h *hold) acquire(ctx context.Context, wait time.Duration) error {
 func (h *hold) acquireOnce(ctx context.Context, deadline time.Time) error {
 	lock, err := h.askServer(ctx, deadline)
 	if h.limiter.Pass && isOutage(err) && ctx.Err() == nil {
+		h.leaveQueue()
 		outage := h.client.outage.Load()
 		if outage == nil {
 			return errOutageOver
@@ -138,7 +139,8 @@ func (h *hold) takePlace(ctx context.Context) (*client.Lock, error) {
 func (h *hold) send(ctx context.Context, options ...client.LockOption) (*client.Lock, error) {
 	options = h.lockOptions(options...)
 	if h.upstreams != nil {
-		return h.client.acquireUpstream(context.WithValue(ctx, holdKey{}, h.ticket), h.upstreams.keys, h.upstreamLimits, options)
+		c := h.upstreams.choice
+		return h.client.acquireUpstream(ctx, c.keysOf(c.addrs), c.limits, options)
 	}
 	return h.client.client.Acquire(ctx, h.key, options...)
 }

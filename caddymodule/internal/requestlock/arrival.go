@@ -140,9 +140,9 @@ func (v *visit) resumeWait(h *hold) {
 		}
 		h.waited, h.arrived = old.waited, old.arrived
 
-		sameQueue := old.ticket != nil && old.key == h.key && old.limiter.servers == h.limiter.servers
+		sameQueue := old.limiter.PerUpstream && old.key == h.key && old.limiter.servers == h.limiter.servers
 		if sameQueue && previous.queued && h.mayWait() {
-			h.takeTicket(old)
+			h.waiter, old.waiter = old.waiter, nil
 			old.exit()
 			previous.holds = slices.Delete(previous.holds, i, i+1)
 			previous.settleBodies()

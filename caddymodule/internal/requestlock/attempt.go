@@ -1,106 +1,115 @@
 package requestlock
 
 import (
-	"crypto/tls"
-	"errors"
-	"net"
+	"context"
 	"net/http"
 	"net/http/httptrace"
-	"sync"
+	"slices"
+	"sync/atomic"
 	"time"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/outlier"
 )
 
-// maxIdle is below the keep-alive timeouts of back ends, which begin at one second.
-const maxIdle = 500 * time.Millisecond
+// reverse_proxy sets these placeholders when a back end has answered.
+const (
+	statusPlaceholder  = "http.reverse_proxy.status_code"
+	latencyPlaceholder = "http.reverse_proxy.upstream.latency"
+)
 
-var errNoAnswer = errors.New("the back end got the request and did not answer; it is not sent again")
+// failureStatuses is the default of unhealthy_status.
+var failureStatuses = []int{http.StatusInternalServerError, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
-// attempt is what the transport has reported since a request got its upstream. Not every transport reports.
+// attempt is one try of a request at one upstream. It reports its result to the judge once.
 type attempt struct {
-	mu sync.Mutex
-	// once reports whether the request must not be sent twice. It ends with the first byte of an answer.
-	once bool
-	// hasBody reports whether the request has a body, so the transport cannot move it to another connection.
-	hasBody bool
-	// h2c reports whether the transport speaks HTTP/2 without TLS.
-	h2c bool
-	// dialled is set when the transport looks for a connection, and connected when it has one for the request.
-	dialled, connected bool
-	// http1 reports whether that connection speaks HTTP/1.
-	http1 bool
+	choice   *choice
+	addr     string
+	began    time.Time
+	replacer *caddy.Replacer
+	reported atomic.Bool
+	// dialled is set when the transport looks for a connection, and connected when it has one. Not every
+	// transport says so.
+	dialled, connected atomic.Bool
 }
 
-func (a *attempt) change(f func()) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	f()
+// attemptKey is the context key of a request's latest attempt.
+type attemptKey struct{}
+
+// attemptOf returns the latest attempt of r, or nil. r is reverse_proxy's own copy, which all attempts share.
+func attemptOf(r *http.Request) *attempt {
+	a, _ := r.Context().Value(attemptKey{}).(*attempt)
+	return a
 }
 
-func (a *attempt) begin(p *Proxy, r *http.Request) {
-	a.change(func() {
-		a.once, a.hasBody, a.h2c = p.defaultRetries, r.Body != nil && r.Body != http.NoBody, p.speaksH2C()
-		a.dialled, a.connected, a.http1 = false, false, false
-	})
+func beginAttempt(c *choice, addr string, r *http.Request) *attempt {
+	a := &attempt{choice: c, addr: addr, began: time.Now(), replacer: replacerOf(r)}
+	a.replacer.Delete(statusPlaceholder) // It may be that of forward_auth, or of an earlier attempt.
+	setContext(r, httptrace.WithClientTrace(context.WithValue(r.Context(), attemptKey{}, a), &httptrace.ClientTrace{
+		GetConn: func(string) { a.dialled.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { a.connected.Store(true) },
+	}))
+	return a
 }
 
-func (a *attempt) hasConnected() (connected bool) {
-	a.change(func() { connected = a.connected })
-	return connected
-}
-
-// mustNotRepeat reports whether a back end may have the request, which is to be sent only once.
-func (a *attempt) mustNotRepeat() (sent bool) {
-	a.change(func() { sent = a.once && a.connected })
-	return sent
-}
-
-// trace follows the attempts of a visit. It also stops Go's transport, which by itself sends a GET again
-// whenever a reused HTTP/1 connection fails. With HTTP/2 it repeats only what the back end has declined.
-//
-// The transport does that because the back end's keep-alive timeout may just have closed the connection, which
-// looks the same as a crash. So a request that it could repeat avoids the connections that have idled that long.
-func (v *visit) trace() *httptrace.ClientTrace {
-	a := &v.attempt
-	return &httptrace.ClientTrace{
-		GetConn: func(string) {
-			v.cancelIfCallerLeft() // A retry would begin new work.
-			a.change(func() {
-				a.dialled = true
-				if a.once && a.http1 {
-					v.response.abort(errNoAnswer)
-				}
-			})
-		},
-		GotConn: func(info httptrace.GotConnInfo) {
-			a.change(func() {
-				http1 := !a.h2c && !hasNegotiatedHTTP2(info.Conn)
-				switch {
-				case http1 && v.response.isAbortedBy(errNoAnswer):
-					_ = info.Conn.Close() // The transport would write to it before it notices the abort.
-				case http1 && a.once && !a.hasBody && info.IdleTime > maxIdle:
-					_ = info.Conn.Close() // The transport takes another, because it can write nothing.
-				default:
-					a.connected, a.http1 = true, http1
-				}
-			})
-		},
-		GotFirstResponseByte: func() { a.change(func() { a.once = false }) },
+// reportAnswer tells the judge how the back end has answered, if it has. a may be nil.
+func (a *attempt) reportAnswer() {
+	if a == nil {
+		return
+	}
+	value, _ := a.replacer.Get(statusPlaceholder)
+	status, answered := value.(int)
+	if answered && a.isBadAnswer(status) {
+		a.report(outlier.Failed)
+	} else if answered {
+		a.report(outlier.Succeeded)
 	}
 }
 
-func hasNegotiatedHTTP2(conn net.Conn) bool {
-	secure, ok := conn.(interface{ ConnectionState() tls.ConnectionState })
-	return ok && secure.ConnectionState().NegotiatedProtocol == "h2"
+func (a *attempt) isBadAnswer(status int) bool {
+	_, passive := a.choice.proxy.checks()
+	value, _ := a.replacer.Get(latencyPlaceholder)
+	latency, _ := value.(time.Duration)
+	switch {
+	case passive.UnhealthyLatency > 0 && latency >= time.Duration(passive.UnhealthyLatency):
+		return true
+	case len(passive.UnhealthyStatus) == 0:
+		return slices.Contains(failureStatuses, status)
+	}
+	return slices.ContainsFunc(passive.UnhealthyStatus, func(bad int) bool { return caddyhttp.StatusCodeMatches(status, bad) })
+}
+
+// reportFailure tells the judge that reverse_proxy has given up the visit's attempt, unless the caller is to blame.
+func (v *visit) reportFailure(r *http.Request) {
+	a := v.response.attempt.Load()
+	a.reportAnswer()
+	switch {
+	case r.Context().Err() != nil, v.body().isBroken():
+	case a.connected.Load():
+		a.report(outlier.Failed)
+	default:
+		a.report(outlier.Unreachable)
+	}
+}
+
+// answerReporter runs first in handle_response, where another reverse_proxy could replace the placeholders.
+type answerReporter struct{}
+
+func (answerReporter) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if v := visitOf(r); v != nil {
+		v.response.attempt.Load().reportAnswer()
+	}
+	return next.ServeHTTP(w, r)
 }
 
 // neverSent is the default of lb_retry_match. Caddy retries a failed dial anyway, so this adds failed handshakes.
 type neverSent struct{}
 
 // MatchWithError implements [caddyhttp.RequestMatcherWithError].
-func (neverSent) MatchWithError(r *http.Request) (matches bool, _ error) {
-	if v := visitOf(r); v != nil {
-		a := &v.attempt
-		a.change(func() { matches = a.dialled && !a.connected })
-	}
-	return matches, nil
+func (neverSent) MatchWithError(r *http.Request) (bool, error) {
+	return attemptOf(r).wasNeverSent(), nil
 }
+
+func (a *attempt) wasNeverSent() bool { return a != nil && a.dialled.Load() && !a.connected.Load() }

@@ -11,7 +11,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// hold is a request's claim on the key of one limiter.
+// hold is a request's slot at the key of one limiter, or its wait for one.
 type hold struct {
 	// These fields do not change once the hold has entered its usage. line is nil until then.
 	usage   *usage
@@ -30,9 +30,9 @@ type hold struct {
 	outcome  string
 	// url is the one from which placeholders read the path.
 	url *url.URL
-	// upstreams and ticket are set with [Settings.PerUpstream].
+	// upstreams is set with [Settings.PerUpstream], and waiter while the request queues for one.
 	upstreams *upstreams
-	ticket    *ticket
+	waiter    *waiter
 
 	// The request's goroutine changes these fields under usage.mu, under which others read them.
 	limiter *Limiter
@@ -46,11 +46,6 @@ type hold struct {
 	upstream string
 	// interrupt is set while the request waits, and ends the wait.
 	interrupt context.CancelCauseFunc
-	// proxy is the reverse_proxy that has asked for an upstream, or nil.
-	proxy *Proxy
-
-	// claim is nil unless the request has had one. A reload sets it too, so every access needs usage.mu.
-	claim *claim
 }
 
 // newHold adds a hold to the visit, which calls exit in the end.
@@ -126,19 +121,16 @@ func (h *hold) shortenKey(r *http.Request, err error) bool {
 	return err == nil
 }
 
-// holdKey is the context key of the lossListener that an acquire belongs to.
+// holdKey is the context key of a function that returns the hold that has the lock of an acquire, or nil.
 type holdKey struct{}
-
-// lossListener is a hold, or the ticket that passes from one hold to the next.
-type lossListener interface{ noteLoss(token uint64, err error) }
 
 // reportLoss is the hook of every client. It costs much less than watching each lock's context.
 func reportLoss(ctx context.Context, event client.Event) {
 	if event.Kind != client.EventHold || !errors.Is(event.Err, client.ErrLost) {
 		return
 	}
-	if h, ok := ctx.Value(holdKey{}).(lossListener); ok {
-		h.noteLoss(event.Token, event.Err)
+	if holder, ok := ctx.Value(holdKey{}).(func() *hold); ok && holder() != nil {
+		holder().noteLoss(event.Token, event.Err)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 	"unique"
 
@@ -56,7 +57,12 @@ type Limiter struct {
 	usage   *usage
 	// config is closed when Caddy shuts down the limiter's configuration.
 	config <-chan struct{}
+	// proxies are those that follow the directive. usage.mu guards them.
+	proxies []*Proxy
 }
+
+// lastPerUpstream is the newest open limiter with [Settings.PerUpstream]. Caddy provisions handlers in their order.
+var lastPerUpstream atomic.Pointer[Limiter]
 
 // New returns a limiter, which connects when its first request arrives. Pair it with Close.
 func New(ctx caddy.Context, s Settings) (*Limiter, error) {
@@ -75,12 +81,16 @@ func New(ctx caddy.Context, s Settings) (*Limiter, error) {
 		l.config = ctx.Done()
 	}
 	l.joinUsage()
+	if s.PerUpstream {
+		lastPerUpstream.Store(l)
+	}
 	join(l.servers).node.Store(s.Node)
 	return l, nil
 }
 
 // Close applies the limit of the next configuration, and gives up the limiter's share of its client.
 func (l *Limiter) Close() {
+	lastPerUpstream.CompareAndSwap(l, nil)
 	l.usage.retire(l)
 	_, _ = usages.Delete(l.usage.id)
 	leave(l.servers)

@@ -19,8 +19,11 @@ type line struct {
 	runningAt map[string]int
 	// changed is when a request last began to run, or else when the line was made.
 	changed time.Time
-	// stopped has the requests that wait for running ones to end, and outside those whose upstreams are all down.
-	stopped, outside lobby
+	// stopped has the requests that wait for running ones to end.
+	stopped queue
+	// forUpstream has the requests that wait for an upstream. The server decides which proxy gets a free one, and
+	// the proxy gives it to its oldest waiter. So neither a reload nor a retry changes the order of its requests.
+	forUpstream queue
 }
 
 // waiting counts the requests without a slot.
@@ -45,9 +48,12 @@ func (h *hold) run(ctx context.Context, deadline time.Time, outageOver <-chan st
 		return nil
 	}
 
-	var turn chan struct{}
-	h.change(func() { turn = h.line.stopped.add(h) })
-	defer h.change(func() { h.line.stopped.remove(turn) })
+	var w *waiter
+	h.change(func() { w = h.line.stopped.add(h) })
+	defer h.change(func() {
+		h.line.stopped.remove(w)
+		h.line.stopped.wakeFirst()
+	})
 	timeout := time.NewTimer(time.Until(deadline))
 	defer timeout.Stop()
 	for !h.tryToRun() {
@@ -57,7 +63,7 @@ func (h *hold) run(ctx context.Context, deadline time.Time, outageOver <-chan st
 		}
 
 		select {
-		case <-turn:
+		case <-w.woken:
 		case <-recheck:
 		case <-outageOver:
 			return errOutageOver
@@ -118,35 +124,4 @@ func (l *line) stopRunning(h *hold) {
 		delete(l.runningAt, h.upstream)
 	}
 	l.stopped.wakeFirst()
-}
-
-// lobby has requests that wait in this process, in order of arrival.
-type lobby []guest
-
-type guest struct {
-	hold *hold
-	// turn wakes the request when it is first, and may be able to go on.
-	turn chan struct{}
-}
-
-func (l *lobby) add(h *hold) (turn chan struct{}) {
-	turn = make(chan struct{}, 1)
-	i, _ := slices.BinarySearchFunc(*l, h.arrived, func(g guest, arrived time.Time) int { return g.hold.arrived.Compare(arrived) })
-	*l = slices.Insert(*l, i, guest{h, turn})
-	return turn
-}
-
-func (l *lobby) remove(turn chan struct{}) {
-	*l = slices.DeleteFunc(*l, func(g guest) bool { return g.turn == turn })
-	l.wakeFirst()
-}
-
-func (l *lobby) wakeFirst() {
-	if len(*l) == 0 {
-		return
-	}
-	select {
-	case (*l)[0].turn <- struct{}{}:
-	default:
-	}
 }

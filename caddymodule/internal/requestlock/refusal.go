@@ -157,8 +157,8 @@ func (h *hold) retryAfter(c *cause, err error) int {
 	}
 
 	slots := float64(h.limiter.Limit)
-	if h.upstreams != nil {
-		slots *= float64(max(1, len(h.usableUpstreams())))
+	if h.upstreams != nil && h.upstreams.choice != nil {
+		slots *= float64(max(1, len(h.upstreams.choice.usable())))
 	}
 	queue := int64(1)
 	if errors.Is(err, client.CodeQueueFull) {

@@ -18,10 +18,6 @@ const (
 	requeueTime = time.Second
 )
 
-func requeueStepFor(waiters int) time.Duration {
-	return min(requeueStep, requeueTime/time.Duration(waiters))
-}
-
 // retire removes a limiter, together with the others of its configuration. It applies the limits of the
 // current configuration to the requests of all earlier ones.
 func (u *usage) retire(retired *Limiter) {
@@ -51,21 +47,18 @@ func (u *usage) retire(retired *Limiter) {
 }
 
 // requeueWaiters makes the waiters start over whose limit is not among the current ones. So do those for
-// upstreams, because they no longer learn which upstreams exist and are healthy. Their tickets keep their places,
-// and their claims keep their order in the queue of a new pool.
+// upstreams, because they no longer learn which upstreams exist and are healthy. They stay in their queue.
 func (u *usage) requeueWaiters(limits []int) {
 	var interrupts []context.CancelCauseFunc
 	for h := range u.allHolds {
 		if l := h.limiter; h.interrupt != nil && l.isOutdated() && (l.PerUpstream || !slices.Contains(limits, l.Limit)) {
 			interrupts = append(interrupts, h.interrupt)
-			if l.PerUpstream {
-				h.addClaim()
-			}
 		}
 	}
 
 	for i, interrupt := range interrupts {
-		time.AfterFunc(time.Duration(i)*requeueStepFor(len(interrupts)), func() { interrupt(errReloaded) })
+		step := min(requeueStep, requeueTime/time.Duration(len(interrupts)))
+		time.AfterFunc(time.Duration(i)*step, func() { interrupt(errReloaded) })
 	}
 }
 

@@ -2,10 +2,10 @@ package requestlock
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,6 +24,8 @@ type response struct {
 	// caller's next request could arrive before that, and be refused.
 	delaysEnd bool
 	end       []byte
+	// attempt is the latest one under the lock of an upstream, or nil.
+	attempt atomic.Pointer[attempt]
 
 	// mu guards the fields below.
 	mu      sync.Mutex
@@ -74,13 +76,8 @@ func (w *response) hasStream() bool {
 	return w.isStream
 }
 
-func (w *response) isAbortedBy(cause error) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return errors.Is(w.aborted, cause)
-}
-
 func (w *response) WriteHeader(status int) {
+	w.attempt.Load().reportAnswer() // A stream may last for hours.
 	if _, err := w.send(status, 0); err == nil {
 		w.ResponseWriter.WriteHeader(status)
 	}

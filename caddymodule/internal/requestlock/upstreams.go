@@ -1,58 +1,37 @@
 package requestlock
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net/http"
-	"net/http/httptrace"
-	"slices"
-	"strings"
-	"sync/atomic"
 	"time"
 
-	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/outlier"
 	"github.com/caddylock/caddylock/client"
 )
 
-const (
-	// healthInterval is how often a request looks for an upstream while all are down.
-	healthInterval = 250 * time.Millisecond
-	// avoidTime is how long a retry avoids the upstream at which its request has failed.
-	avoidTime = time.Second
-)
+// healthInterval is how often a request looks for an upstream while all are down.
+const healthInterval = 250 * time.Millisecond
 
 var (
 	errNoUpstream = errors.New("all upstreams are down")
+	errNoAnswer   = errors.New("the back end got the request and did not answer; it is not sent to another")
 	errTwoPools   = errors.New("two lock directives with per_upstream match the request; give them matchers that exclude each other")
 )
 
 // upstreams is the state of a hold whose slot belongs to one upstream of a reverse_proxy. The keys of
 // the upstreams form a pool, of which the request takes any free member.
 type upstreams struct {
-	// request is the one that reverse_proxy has passed to its policy.
+	// request is the one that reverse_proxy has passed to its policy. It and choice are nil until then.
 	request *http.Request
-	keys    []string
-	byKey   map[string]*reverseproxy.Upstream
-	// failed has the time at which this request failed at an upstream.
-	failed map[string]time.Time
+	choice  *choice
 	// first is the request of the first attempt. reverse_proxy may copy its header for every attempt.
 	first http.Request
 	// err is why the request got no upstream.
 	err error
-}
-
-// HasPerUpstream reports whether the configuration that is being provisioned has a limiter with
-// [Settings.PerUpstream] so far.
-func HasPerUpstream(ctx caddy.Context) (found bool) {
-	eachUsage(func(u *usage) {
-		found = found || slices.ContainsFunc(u.limiters, func(l *Limiter) bool { return l.PerUpstream && l.config == ctx.Done() })
-	})
-	return found
 }
 
 // upstreamHold returns the hold that chooses the upstream, or nil.
@@ -70,12 +49,16 @@ func (v *visit) serveUpstreams(h *hold, w http.ResponseWriter, r *http.Request, 
 	err := next.ServeHTTP(w, r)
 	failure, _ := errors.AsType[caddyhttp.HandlerError](err)
 	switch {
+	case errors.Is(h.upstreams.err, errNoAnswer):
+		return caddyhttp.Error(http.StatusBadGateway, errNoAnswer)
 	case h.upstreams.err != nil:
 		return v.refuse(h, w, r, h.upstreams.err)
 	case !h.running:
 		h.outcome = "" // Another handler has answered.
 	case failure.StatusCode == http.StatusBadGateway, failure.StatusCode == http.StatusGatewayTimeout:
-		v.noteFailure(h)
+		v.reportFailure(r)
+	default:
+		v.response.attempt.Load().reportAnswer()
 	}
 	return err
 }
@@ -86,39 +69,37 @@ func (p *Proxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.R
 	if p == nil {
 		return reverseproxy.LeastConnSelection{}.Select(pool, r, w)
 	}
+	c := &choice{proxy: p, last: attemptOf(r), made: time.Now()}
 	v := visitOf(r)
 	if v == nil || v.upstreamHold() == nil {
-		return p.selectWithoutLock(pool, r, w)
+		return c.among(pool, r).selectWithoutLock(r, w)
 	}
 
 	h := v.upstreamHold()
 	u := h.upstreams
-	if h.running && v.attempt.mustNotRepeat() { // The back end has died, so the transport's own retry could not dial.
-		v.response.abort(errNoAnswer)
-		return noUpstream()
-	}
-	if h.running { // This is a retry, which may wait as long as the first attempt.
-		v.noteFailure(h)
-		if !v.attempt.hasConnected() {
-			h.change(h.addClaim) // It is still this request's turn.
+	c.limiter, c.prefix = h.limiter, h.key+"/"
+	u.request, u.choice = r, c.among(pool, r)
+	if h.running {
+		v.reportFailure(r)
+		if c.mustNotRepeat() {
+			u.err = errNoAnswer
+			return noUpstream()
 		}
-		h.release()
-		h.hadPlace = true
-		h.mayWaitFor = h.waited + h.limiter.Wait
+		h.prepareRetry()
 	} else {
 		u.first.Header = r.Header
 	}
 
 	v.releasePrevious()
-	h.change(func() { h.proxy = p })
-	u.request = r
-	err := v.takeUpstream(h, pool, r)
+	err := v.takeUpstream(h, r)
 	if h.shortenKey(r, err) {
-		err = v.takeUpstream(h, pool, r)
+		c.prefix = h.key + "/"
+		u.choice = c.among(pool, r)
+		err = v.takeUpstream(h, r)
 	}
 	u.err = v.decide(h, r, err)
 	if errors.Is(u.err, errReloaded) {
-		h.change(h.addClaim) // It may have noticed the reload before requeueWaiters ran.
+		h.stepAside()
 	} else {
 		h.leaveQueue()
 	}
@@ -126,131 +107,68 @@ func (p *Proxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.R
 		return noUpstream()
 	}
 
-	v.attempt.begin(p, r)
+	addr := u.choice.addressIn(h.upstream)
+	v.response.attempt.Store(beginAttempt(u.choice, addr, r))
 	setFencing(&u.first, h.lock)
 	setFencing(r, h.lock)
-	return u.byKey[h.upstream]
+	return u.choice.byAddr[addr]
 }
 
-// connectedKey is the context key of whether a request without a slot has had a connection to a back end.
-type connectedKey struct{}
+// mustNotRepeat reports whether reverse_proxy retries a request that may have killed its back end. Go sends a GET
+// again if a reused connection closes, so reverse_proxy sees only a failed dial.
+func (c *choice) mustNotRepeat() bool {
+	return c.proxy.defaultRetries && c.last != nil && c.last.connected.Load()
+}
 
-// selectWithoutLock places a request that takes no slot. r is reverse_proxy's own copy, which all attempts share.
-func (p *Proxy) selectWithoutLock(pool reverseproxy.UpstreamPool, r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
-	connected, isRetry := r.Context().Value(connectedKey{}).(*atomic.Bool)
-	switch {
-	case !p.defaultRetries:
-	case !isRetry:
-		connected = new(atomic.Bool)
-		trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
-		setContext(r, httptrace.WithClientTrace(context.WithValue(r.Context(), connectedKey{}, connected), trace))
-	case connected.Load():
+// prepareRetry gives back the request's slot. It stays ahead of later waiters, and may wait as long as at first.
+func (h *hold) prepareRetry() {
+	h.hadPlace = true
+	h.mayWaitFor = h.waited + h.limiter.Wait
+	h.change(func() {
+		if h.mayWait() && len(h.line.forUpstream) > 0 {
+			h.enqueue()
+		}
+	})
+	h.release()
+}
+
+// selectWithoutLock places a request that takes no slot. The judge does not hear of its answer, because a broken
+// back end often still serves such paths as /health.
+func (c *choice) selectWithoutLock(r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
+	if c.mustNotRepeat() {
 		return noUpstream()
 	}
-	return reverseproxy.LeastConnSelection{}.Select(p.well(pool), r, w)
+	if c.last.wasNeverSent() && r.Context().Err() == nil {
+		c.last.report(outlier.Unreachable)
+	}
+
+	addrs := c.usable() // The choice has no prefix.
+	if len(addrs) == 0 {
+		addrs = c.healthy() // The request cannot wait for a probe.
+	}
+	var pool reverseproxy.UpstreamPool
+	for _, addr := range addrs {
+		pool = append(pool, c.byAddr[addr])
+	}
+	upstream := reverseproxy.LeastConnSelection{}.Select(pool, r, w)
+	if upstream != nil {
+		beginAttempt(c, addressOf(upstream, r), r)
+	}
+	return upstream
 }
 
 // noUpstream returns an invalid address, which ends the request. A policy cannot return an error, and
 // reverse_proxy retries after nil.
 func noUpstream() *reverseproxy.Upstream { return &reverseproxy.Upstream{Dial: "refused:by-lock"} }
 
-func (v *visit) takeUpstream(h *hold, pool reverseproxy.UpstreamPool, r *http.Request) error {
-	h.setUpstreams(pool)
+func (v *visit) takeUpstream(h *hold, r *http.Request) error {
 	switch {
-	case len(pool) == 0:
+	case len(h.upstreams.choice.addrs) == 0:
 		return errNoUpstream
-	case len(h.ticket.pending) > 0, h.mayWait() && h.earlierClaim() != nil:
+	case h.mayWait() && h.mustQueue():
 		return v.wait(h, r)
 	}
 	return v.take(h, r)
-}
-
-func (h *hold) keyOf(upstream *reverseproxy.Upstream) string {
-	return h.key + "/" + replacerOf(h.upstreams.request).ReplaceAll(upstream.Dial, "")
-}
-
-func (h *hold) addressOf(key string) string { return strings.TrimPrefix(key, h.key+"/") }
-
-func (h *hold) setUpstreams(pool reverseproxy.UpstreamPool) {
-	u := h.upstreams
-	u.keys = nil
-	u.byKey = make(map[string]*reverseproxy.Upstream, len(pool))
-
-	// A random order spreads the requests wherever the first of equally free members is taken.
-	for _, i := range rand.Perm(len(pool)) { //nolint:gosec // The order is no secret.
-		if key := h.keyOf(pool[i]); u.byKey[key] == nil {
-			u.keys = append(u.keys, key)
-			u.byKey[key] = pool[i]
-		}
-	}
-}
-
-// refreshUpstreams asks a source of dynamic upstreams again. The list stays if that fails.
-func (h *hold) refreshUpstreams() {
-	source := h.proxy.handler.DynamicUpstreams
-	if source == nil {
-		return
-	}
-	found, err := source.GetUpstreams(h.upstreams.request)
-	if err != nil {
-		return
-	}
-
-	pool := make(reverseproxy.UpstreamPool, len(found))
-	for i, upstream := range found {
-		// Only reverse_proxy can attach its counts to an upstream, so a new one has none for this request.
-		pool[i] = cmp.Or(h.upstreams.byKey[h.keyOf(upstream)], &reverseproxy.Upstream{Dial: upstream.Dial, Host: new(reverseproxy.Host)})
-	}
-	h.setUpstreams(pool)
-}
-
-// noteFailure records that the request has failed at its upstream, unless the caller is to blame.
-func (v *visit) noteFailure(h *hold) {
-	if v.ctx.Err() != nil || v.body().isBroken() {
-		return
-	}
-	h.upstreams.failed[h.upstream] = time.Now()
-	if !v.attempt.hasConnected() {
-		h.usage.unreachable.add(h.addressOf(h.upstream))
-	}
-}
-
-// usableUpstreams returns the keys of the upstreams to which the request may go now. It avoids one at which it
-// has just failed if another is up, but not for long, because those behind it in the queue could use it.
-func (h *hold) usableUpstreams() []string {
-	u := h.upstreams
-	var reachable reverseproxy.UpstreamPool
-	keys := make(map[*reverseproxy.Upstream]string, len(u.keys))
-	for _, key := range u.keys {
-		if !h.usage.unreachable.has(h.addressOf(key)) {
-			reachable = append(reachable, u.byKey[key])
-			keys[u.byKey[key]] = key
-		}
-	}
-
-	var fresh, avoided []string
-	for _, upstream := range h.proxy.well(reachable) {
-		switch key := keys[upstream]; {
-		case upstream.Full():
-		case time.Since(u.failed[key]) < avoidTime:
-			avoided = append(avoided, key)
-		default:
-			fresh = append(fresh, key)
-		}
-	}
-	if len(fresh) == 0 {
-		return avoided
-	}
-	return fresh
-}
-
-// upstreamLimits returns the limit of each usable upstream.
-func (h *hold) upstreamLimits() map[string]int {
-	limits := make(map[string]int)
-	for _, key := range h.usableUpstreams() {
-		limits[key] = h.limiter.Limit
-	}
-	return limits
 }
 
 // upstreamChoices returns the values that hold.upstream may get.
@@ -261,7 +179,7 @@ func (h *hold) upstreamChoices() []string {
 	case h.lock != nil:
 		return []string{h.lock.Key()}
 	}
-	return h.usableUpstreams()
+	return h.upstreams.choice.usable()
 }
 
 // acquireUpstream sends one acquire, and calls current before each attempt. It names the upstreams that are

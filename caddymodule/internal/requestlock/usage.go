@@ -19,10 +19,9 @@ type usageID struct{ key, servers string }
 
 // usage is the state of one key template. Limiters share it, so a reload does not reset it.
 type usage struct {
-	id          usageID
-	key         *requestkey.Template
-	counters    counters
-	unreachable unreachable
+	id       usageID
+	key      *requestkey.Template
+	counters counters
 
 	// mu guards the fields below, the lines, and parts of the holds.
 	mu       sync.Mutex
@@ -30,8 +29,6 @@ type usage struct {
 	// holds is in order of arrival.
 	holds list.List
 	lines map[string]*line
-	// claims is in order of arrival too. It is empty unless requests have had to queue again.
-	claims []*claim
 	// buffered is the size of all body buffers, and bufferedBy the same for each caller.
 	buffered   int64
 	bufferedBy map[string]int64
@@ -110,8 +107,13 @@ func (u *usage) remove(h *hold) {
 	defer u.mu.Unlock()
 	u.holds.Remove(h.element)
 	delete(h.line.holds, h)
-	if len(h.line.holds) == 0 {
-		delete(u.lines, h.line.key)
+	u.dropIfEmpty(h.line)
+}
+
+// dropIfEmpty forgets an unused line. A waiter that starts over has no hold for a moment. The caller holds mu.
+func (u *usage) dropIfEmpty(l *line) {
+	if len(l.holds) == 0 && len(l.forUpstream) == 0 {
+		delete(u.lines, l.key)
 	}
 }
 

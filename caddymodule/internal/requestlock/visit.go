@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"slices"
-	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -19,12 +18,11 @@ import (
 type visitKey struct{}
 
 // visit is one request on its way through its limiters. Other goroutines than the request's use only
-// caller, response and attempt.
+// caller and response.
 type visit struct {
 	// caller ends when the caller leaves. ctx also ends when the visit is aborted.
 	caller, ctx context.Context
 	response    response
-	attempt     attempt
 
 	// arrival is nil if the request cannot start over.
 	arrival *arrival
@@ -62,7 +60,9 @@ func beginVisit(w http.ResponseWriter, r *http.Request) *visit {
 	}}
 	context.AfterFunc(v.caller, v.response.noteCallerLeft)
 
-	work = httptrace.WithClientTrace(work, v.trace())
+	work = httptrace.WithClientTrace(work, &httptrace.ClientTrace{
+		GetConn: func(string) { v.cancelIfCallerLeft() }, // A retry would begin new work.
+	})
 	setContext(r, context.WithValue(work, visitKey{}, v))
 	removeFencing(r)
 	return v
@@ -83,7 +83,7 @@ func serveVisit(l *Limiter, w http.ResponseWriter, r *http.Request, next caddyht
 	}
 	if aborted != nil {
 		v.response.reset(r)
-		err = v.abortError(w, aborted)
+		err = refuse(w, aborted, v.holds[len(v.holds)-1])
 	}
 	if err == nil {
 		return nil
@@ -94,14 +94,6 @@ func serveVisit(l *Limiter, w http.ResponseWriter, r *http.Request, next caddyht
 		explainRefusal(w, r, err)
 	}
 	return err
-}
-
-// abortError returns the Caddy error for the cause of an abort.
-func (v *visit) abortError(w http.ResponseWriter, cause error) error {
-	if errors.Is(cause, errNoAnswer) {
-		return caddyhttp.Error(http.StatusBadGateway, cause)
-	}
-	return refuse(w, cause, v.holds[len(v.holds)-1])
 }
 
 // end releases all that the visit has taken, unless the request is about to start over with it.
@@ -172,10 +164,7 @@ func (v *visit) lock(l *Limiter, r *http.Request) (*hold, error) {
 	body := v.watchBody(h, r)
 	err = v.awaitBody(h, body, r)
 	if err == nil && l.PerUpstream {
-		h.upstreams = &upstreams{failed: make(map[string]time.Time)}
-		if h.ticket == nil {
-			h.ticket = newTicket(h)
-		}
+		h.upstreams = new(upstreams)
 		body.start(r)
 		return h, nil
 	}

@@ -3,6 +3,8 @@ package requestlock
 import (
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func passing(s *Settings) { s.Pass = true }
@@ -78,6 +80,26 @@ func TestRequestWhoseCallerHasLeftKeepsItsSlotOnlyWhileItsLeaseLasts(t *testing.
 	g.Disconnect()
 	g.Advance(testLease)
 	c.want(503)
+}
+
+func TestRequestLingersIfAnyOfItsDirectivesSaysSo(t *testing.T) {
+	for name, lingers := range map[string][2]time.Duration{"outer": {time.Hour, 0}, "inner": {0, time.Hour}} {
+		t.Run(name, func(t *testing.T) {
+			g := newRig(t)
+			outer := g.limiter("a", func(s *Settings) { s.Linger = lingers[0] })
+			inner := g.limiter("b", func(s *Settings) { s.Linger = lingers[1] })
+			c := g.send(outer, inner).awaitWork()
+			response := &visitOf(c.work).response
+
+			c.leave()
+			poll.Until(t, "the request knows that its caller has left", func() bool {
+				response.mu.Lock()
+				defer response.mu.Unlock()
+				return response.callerLeft
+			})
+			c.wantToComplete()
+		})
+	}
 }
 
 func TestRefusedWaitersNeverReachTheHandler(t *testing.T) {

@@ -57,7 +57,7 @@ func (h *hold) followsOwnStream() bool {
 // wait queues for the key of h, until the rest of its wait is over.
 func (v *visit) wait(h *hold, r *http.Request) error {
 	if h.upstreams == nil {
-		v.upstreamHold().leaveQueue() // A ticket from before a reload could win a slot, which comes last in the order.
+		v.upstreamHold().leaveQueue() // A place from before a reload could win a slot, which comes last in the order.
 	}
 
 	size, err := h.takeMemory(r)
@@ -94,7 +94,7 @@ func (v *visit) wait(h *hold, r *http.Request) error {
 // beginWait marks the request as waiting. It enforces max_queue in this process if the request cannot
 // queue at a server, because none answers or all upstreams are down.
 func (h *hold) beginWait(interrupt context.CancelCauseFunc) error {
-	waitsHere := h.client.outage.Load() != nil || (h.upstreams != nil && len(h.usableUpstreams()) == 0)
+	waitsHere := h.client.outage.Load() != nil || (h.upstreams != nil && len(h.upstreams.choice.usable()) == 0)
 
 	h.usage.mu.Lock()
 	defer h.usage.mu.Unlock()

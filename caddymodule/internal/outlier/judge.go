@@ -1,0 +1,137 @@
+// Package outlier decides which upstreams of a pool are out, after the model of Envoy's outlier detection. It has
+// no clock, mutex or I/O.
+//
+// An upstream that fails at once is always free, so it would turn a whole queue into errors. Caddy's passive
+// checks do not suit, because all sites share their count, and no success resets it.
+package outlier
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// maxFailures in a row eject an upstream. It is above the three tries that SDKs give one bad request.
+	maxFailures = 5
+	// Each ejection lasts twice as long as the one before, because each return of a broken upstream fails a
+	// request in every proxy. maxEjection is how long a repaired one can idle.
+	minEjection, maxEjection = 10 * time.Second, time.Minute
+	// ProbeInterval is the time between two probes of an unreachable upstream.
+	ProbeInterval = time.Second
+	// memory is how long a record is kept at least. Dynamic upstreams vanish without notice.
+	memory = 5 * time.Minute
+)
+
+// Judge has a record for each address that has failed since its last success.
+type Judge map[string]record
+
+type record struct {
+	failures int
+	changed  time.Time
+	// The upstream was last out from since to until. Attempts that began before since prove nothing.
+	since, until time.Time
+	// ejection is the length of the last ejection.
+	ejection time.Duration
+	// down reports whether the upstream is out because it cannot serve at all. Requests then rather wait.
+	down bool
+	// probed is zero unless the upstream is down for a failed connection.
+	probed time.Time
+}
+
+func (j Judge) set(now time.Time, addr string, r record) {
+	if _, known := j[addr]; !known {
+		maps.DeleteFunc(j, func(_ string, old record) bool { return now.Sub(old.changed) > memory })
+	}
+	r.changed = now
+	j[addr] = r
+}
+
+// Result is how an attempt at an upstream has ended.
+type Result int
+
+// Unreachable means that the attempt got no connection.
+const (
+	Succeeded Result = iota
+	Failed
+	Unreachable
+)
+
+// Verdict is the news that follows from a result, if any.
+type Verdict struct {
+	// Returned marks the first success of an upstream that was out, and Unreachable its first failed connection.
+	Returned, Unreachable bool
+	Ejection              time.Duration
+}
+
+// Record judges an attempt at addr, which is in pool.
+func (j Judge) Record(now time.Time, addr string, began time.Time, result Result, pool []string) Verdict {
+	r := j[addr]
+	switch {
+	case began.Before(r.since):
+		return Verdict{}
+	case result == Succeeded:
+		delete(j, addr)
+		return Verdict{Returned: !r.since.IsZero()}
+	case result == Unreachable:
+		// This ends by itself too, because no probe succeeds if only a forward proxy can reach the address.
+		j.set(now, addr, record{since: now, until: now.Add(maxEjection), down: true, probed: now})
+		return Verdict{Unreachable: r.probed.IsZero()}
+	}
+
+	r.failures++ // An ejection does not reset the count, so one more failure ejects the upstream again.
+	j.set(now, addr, r)
+	if r.failures < maxFailures || now.Before(r.until) || j.pardonIfAllFail(now, pool) {
+		return Verdict{}
+	}
+	length := min(max(2*r.ejection, minEjection), maxEjection)
+	j.set(now, addr, record{failures: r.failures, since: now, until: now.Add(length), ejection: length})
+	return Verdict{Ejection: length}
+}
+
+// pardonIfAllFail ends the ejections in a pool of which no upstream works, and reports whether that is so. They
+// probably share the cause, such as a database, and will recover together.
+func (j Judge) pardonIfAllFail(now time.Time, pool []string) bool {
+	works := func(addr string) bool { return j[addr].failures < maxFailures && !now.Before(j[addr].until) }
+	if slices.ContainsFunc(pool, works) {
+		return false
+	}
+
+	for _, addr := range pool {
+		if r := j[addr]; !r.down {
+			r.until, r.ejection = now, 0
+			j[addr] = r
+		}
+	}
+	return true
+}
+
+// Suspend keeps an upstream out for some time, even if it is the last.
+func (j Judge) Suspend(now time.Time, addr string, length time.Duration) {
+	j.set(now, addr, record{since: now, until: now.Add(length), down: true})
+}
+
+// Reconnect records a successful probe.
+func (j Judge) Reconnect(now time.Time, addr string) {
+	if r := j[addr]; !r.probed.IsZero() {
+		r.until = now
+		j[addr] = r
+	}
+}
+
+// Admit returns the addresses of a pool that may get requests, and those that the caller must probe now.
+func (j Judge) Admit(now time.Time, pool []string) (admitted, toProbe []string) {
+	j.pardonIfAllFail(now, pool)
+	for _, addr := range pool {
+		r := j[addr]
+		switch {
+		case !now.Before(r.until):
+			admitted = append(admitted, addr)
+		case !r.probed.IsZero() && now.Sub(r.probed) >= ProbeInterval:
+			r.probed = now
+			j[addr] = r
+			toProbe = append(toProbe, addr)
+		}
+	}
+	return admitted, toProbe
+}

@@ -1,0 +1,140 @@
+package outlier
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// court is a judge of the upstreams a, b and c, with a clock that the test moves.
+type court struct {
+	Judge
+	t   *testing.T
+	now time.Time
+}
+
+var pool = []string{"a", "b", "c"}
+
+func newCourt(t *testing.T) *court { return &court{make(Judge), t, time.Unix(1, 0)} }
+
+func (c *court) pass(d time.Duration) { c.now = c.now.Add(d) }
+
+func (c *court) hear(n int, addr string, result Result) (last Verdict) {
+	for range n {
+		last = c.Record(c.now, addr, c.now, result, pool)
+	}
+	return last
+}
+
+func (c *court) want(admitted, toProbe string) {
+	c.t.Helper()
+	in, probes := c.Admit(c.now, pool)
+	if strings.Join(in, "") != admitted || strings.Join(probes, "") != toProbe {
+		c.t.Fatalf("admitted %v and probed %v, want %q and %q", in, probes, admitted, toProbe)
+	}
+}
+
+func TestEachEjectionLastsLongerUntilASuccess(t *testing.T) {
+	c := newCourt(t)
+	for range 2 {
+		c.hear(4, "a", Failed)
+		for _, seconds := range []time.Duration{10, 20, 40, 60, 60} {
+			c.want("abc", "")
+			c.hear(1, "a", Failed)
+			c.pass(seconds*time.Second - 1)
+			c.want("bc", "")
+			c.pass(1)
+		}
+		if !c.hear(1, "a", Succeeded).Returned {
+			t.Error("the first success was not reported as a return")
+		}
+	}
+}
+
+func TestRandomFailuresOfTwoPercentEjectNobody(t *testing.T) {
+	c := newCourt(t)
+	random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // The test must be repeatable.
+	for i := range 100_000 {
+		result := Succeeded
+		if random.IntN(100) < 2 {
+			result = Failed
+		}
+		if verdict := c.hear(1, pool[i%len(pool)], result); verdict != (Verdict{}) {
+			t.Fatalf("request %d led to %+v", i, verdict)
+		}
+	}
+}
+
+func TestAttemptsFromBeforeAnEjectionChangeNothing(t *testing.T) {
+	c := newCourt(t)
+	began := c.now
+	c.pass(time.Second)
+	c.hear(5, "a", Failed)
+	c.Record(c.now, "a", began, Succeeded, pool)
+	c.want("bc", "")
+	c.pass(minEjection)
+	c.Record(c.now, "a", began, Failed, pool)
+	c.want("abc", "")
+}
+
+func TestEjectionsEndWhenNoUpstreamWorks(t *testing.T) {
+	for last, admitted := range map[Result]string{Failed: "abc", Unreachable: "ab"} {
+		c := newCourt(t)
+		c.hear(5, "a", Failed)
+		c.hear(5, "b", Failed)
+		c.want("c", "")
+		c.hear(5, "c", last)
+		c.want(admitted, "")
+
+		c.hear(1, "b", Succeeded)
+		c.hear(1, "a", Failed)
+		c.want(admitted[1:], "")
+	}
+}
+
+func TestUnreachableUpstreamIsOutUntilAProbeConnects(t *testing.T) {
+	c := newCourt(t)
+	c.hear(1, "a", Unreachable)
+	c.hear(1, "b", Unreachable)
+	c.Suspend(c.now, "c", time.Hour)
+	c.want("", "")
+	c.pass(ProbeInterval)
+	c.want("", "ab")
+	c.Reconnect(c.now, "a")
+	c.want("a", "")
+	c.pass(maxEjection)
+	c.want("ab", "")
+}
+
+func TestRecordsOfVanishedUpstreamsAreDropped(t *testing.T) {
+	c := newCourt(t)
+	c.hear(1, "gone", Unreachable)
+	c.pass(2 * memory)
+	c.hear(1, "a", Failed)
+	if len(c.Judge) != 1 {
+		t.Errorf("got the records %v, want only that of a", c.Judge)
+	}
+}
+
+// In the worst case, each proxy sends requests to the broken upstream whenever its judge admits it.
+func TestBrokenUpstreamFailsAtMost24Of60SlowRequestsAtThreeProxies(t *testing.T) {
+	const working, answerTime = 3, 5 * time.Second
+	proxies := []*court{newCourt(t), newCourt(t), newCourt(t)}
+	failed := 0
+	for served := 0; served+failed < 60; served += working {
+		for _, c := range proxies {
+			for range 60 {
+				if admitted, _ := c.Admit(c.now, pool); slices.Contains(admitted, "a") {
+					c.hear(1, "a", Failed)
+					failed++
+				}
+			}
+			c.pass(answerTime)
+		}
+	}
+	if failed > 24 {
+		t.Errorf("%d requests failed, want at most 24", failed)
+	}
+}

@@ -1,0 +1,127 @@
+package requestlock
+
+import (
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+)
+
+// avoidTime is how long a retry waits for an upstream that it has not tried. It is short, because the requests
+// behind it could use the others.
+const avoidTime = time.Second
+
+// choice has the upstreams among which one request chooses. It never changes, so any goroutine may read it.
+type choice struct {
+	proxy *Proxy
+	// limiter is nil for a request that takes no slot. The key of an upstream is prefix and its address.
+	limiter *Limiter
+	prefix  string
+	addrs   []string
+	byAddr  map[string]*reverseproxy.Upstream
+	// last is the attempt that had just failed when the choice was made, or nil.
+	last *attempt
+	made time.Time
+}
+
+// among returns a copy of the choice with these upstreams.
+func (c *choice) among(pool reverseproxy.UpstreamPool, r *http.Request) *choice {
+	next := *c
+	next.addrs = nil
+	next.byAddr = make(map[string]*reverseproxy.Upstream, len(pool))
+
+	// A random order spreads the requests wherever the first of equally free members is taken.
+	for _, i := range rand.Perm(len(pool)) { //nolint:gosec // The order is no secret.
+		if addr := addressOf(pool[i], r); next.byAddr[addr] == nil {
+			next.addrs = append(next.addrs, addr)
+			next.byAddr[addr] = pool[i]
+		}
+	}
+	return &next
+}
+
+func addressOf(u *reverseproxy.Upstream, r *http.Request) string {
+	return replacerOf(r).ReplaceAll(u.Dial, "")
+}
+
+// refreshed asks a source of dynamic upstreams again. The list stays if that fails.
+func (c *choice) refreshed(r *http.Request) *choice {
+	source := c.proxy.handler.DynamicUpstreams
+	if source == nil {
+		return c
+	}
+	found, err := source.GetUpstreams(r)
+	if err != nil {
+		return c
+	}
+
+	pool := make(reverseproxy.UpstreamPool, len(found))
+	for i, u := range found {
+		pool[i] = c.byAddr[addressOf(u, r)]
+		if pool[i] == nil { // Only reverse_proxy can attach its counts, so a new upstream has none for this request.
+			pool[i] = &reverseproxy.Upstream{Dial: u.Dial, Host: new(reverseproxy.Host)}
+		}
+	}
+	return c.among(pool, r)
+}
+
+func (c *choice) keysOf(addrs []string) []string {
+	keys := make([]string, len(addrs))
+	for i, addr := range addrs {
+		keys[i] = c.prefix + addr
+	}
+	return keys
+}
+
+func (c *choice) addressIn(key string) string { return strings.TrimPrefix(key, c.prefix) }
+
+// healthy returns the addresses that pass the checks that the user wrote.
+func (c *choice) healthy() []string {
+	return slices.DeleteFunc(slices.Clone(c.addrs), func(addr string) bool { return !c.byAddr[addr].Healthy() })
+}
+
+func (c *choice) avoids(addr string) bool {
+	return c.hasTried(addr) && time.Since(c.made) < avoidTime
+}
+
+func (c *choice) hasTried(addr string) bool {
+	return c.last != nil && (c.last.addr == addr || c.last.choice.hasTried(addr))
+}
+
+// usable returns the keys of the upstreams to which the request may go now. It can call a circuit breaker of
+// another module, so the caller holds no mutex.
+func (c *choice) usable() []string {
+	var preferred, avoided []string
+	for _, addr := range c.proxy.admit(c.healthy()) {
+		switch {
+		case c.byAddr[addr].Full():
+		case c.avoids(addr):
+			avoided = append(avoided, addr)
+		default:
+			preferred = append(preferred, addr)
+		}
+	}
+	if len(preferred) == 0 {
+		return c.keysOf(avoided)
+	}
+	return c.keysOf(preferred)
+}
+
+// limits returns the limit of each usable upstream, by its key.
+func (c *choice) limits() map[string]int {
+	limits := make(map[string]int)
+	for _, key := range c.usable() {
+		limits[key] = c.limiter.Limit
+	}
+	return limits
+}
+
+// suits reports whether the request can use an upstream that was granted for another choice. Requests of one
+// proxy agree about health, so it need not ask.
+func (c *choice) suits(key string, other *choice) bool {
+	addr := c.addressIn(key)
+	return c.proxy == other.proxy && c.limiter == other.limiter && c.byAddr[addr] != nil && !c.avoids(addr)
+}

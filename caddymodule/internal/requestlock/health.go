@@ -1,0 +1,103 @@
+package requestlock
+
+import (
+	"cmp"
+	"maps"
+	"net"
+	"time"
+
+	"github.com/caddyserver/caddy/v2"
+	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/outlier"
+)
+
+// Caddy's own defaults of health_interval and health_timeout.
+const (
+	caddyHealthInterval = caddy.Duration(30 * time.Second)
+	caddyHealthTimeout  = caddy.Duration(5 * time.Second)
+)
+
+// admit returns the addresses that the judge lets have requests.
+func (p *Proxy) admit(pool []string) []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	admitted, toProbe := p.judge.Admit(time.Now(), pool)
+	for _, addr := range toProbe {
+		go p.probe(addr)
+	}
+	return admitted
+}
+
+// probe tells the judge if an upstream accepts connections again. A request that tried instead would use up
+// its lb_retries while a back end restarts, or sit out a dial timeout.
+func (p *Proxy) probe(addr string) {
+	target, err := caddy.ParseNetworkAddress(addr)
+	if err != nil {
+		return
+	}
+	conn, err := net.DialTimeout(target.Network, target.JoinHostPort(0), outlier.ProbeInterval) // #nosec G704 -- reverse_proxy has dialled the same upstream
+	if err != nil {
+		return
+	}
+	_ = conn.Close()
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.judge.Reconnect(time.Now(), addr)
+}
+
+// report tells the judge the result of an attempt, unless it has one, and logs what follows.
+func (a *attempt) report(result outlier.Result) {
+	if a.reported.Swap(true) {
+		return
+	}
+	p, pool := a.choice.proxy, a.choice.healthy()
+	p.mu.Lock()
+	verdict := p.judge.Record(time.Now(), a.addr, a.began, result, pool)
+	p.mu.Unlock()
+
+	upstream := zap.String("upstream", a.addr)
+	switch {
+	case verdict.Returned:
+		logger().Info("a back end has returned to its pool", zap.String("event", "upstream-returned"), upstream)
+	case verdict.Unreachable:
+		logger().Warn("a back end is out of its pool, because a connection failed; check that it runs, and its address and TLS",
+			zap.String("event", "upstream-unreachable"), upstream)
+	case verdict.Ejection > 0:
+		logger().Warn("a back end is out of its pool, because its requests keep failing; look at its log",
+			zap.String("event", "upstream-ejected"), upstream, zap.Duration("for", verdict.Ejection))
+	}
+}
+
+// checks returns the health checks that the user wrote. Neither is nil.
+func (p *Proxy) checks() (*reverseproxy.ActiveHealthChecks, *reverseproxy.PassiveHealthChecks) {
+	all := cmp.Or(p.handler.HealthChecks, new(reverseproxy.HealthChecks))
+	return cmp.Or(all.Active, new(reverseproxy.ActiveHealthChecks)), cmp.Or(all.Passive, new(reverseproxy.PassiveHealthChecks))
+}
+
+// inheritHealth takes over what an earlier configuration knows about the same pool. Caddy takes all upstreams for
+// healthy after a reload, so those that its checks had rejected stay out until the new checks can have a verdict.
+func (p *Proxy) inheritHealth(old *Proxy) {
+	active, passive := p.checks()
+	oldActive, _ := old.checks()
+	if oldActive.URI != active.URI {
+		return
+	}
+
+	old.mu.Lock()
+	maps.Copy(p.judge, old.judge)
+	old.mu.Unlock()
+
+	verdictTime := passive.FailDuration
+	if active.IsEnabled() {
+		repeats := caddy.Duration(max(0, active.Fails-1))
+		verdictTime = repeats*cmp.Or(active.Interval, caddyHealthInterval) + cmp.Or(active.Timeout, caddyHealthTimeout)
+	}
+	for _, u := range old.handler.Upstreams {
+		if !u.Healthy() {
+			p.judge.Suspend(time.Now(), caddy.NewReplacer().ReplaceAll(u.Dial, ""), time.Duration(verdictTime))
+		}
+	}
+}

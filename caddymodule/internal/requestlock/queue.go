@@ -1,0 +1,172 @@
+package requestlock
+
+import (
+	"context"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// returnPatience is how long a free upstream waits for a request that is starting over, perhaps through a slow
+// login. Later requests then pass it until it is back.
+const returnPatience = lockcore.OfferTime / 2
+
+// queue has requests that wait in this process, in order of arrival. usage.mu guards it and its waiters.
+type queue []*waiter
+
+// waiter is a request in a queue. The fields after woken serve the wait for an upstream.
+type waiter struct {
+	hold   *hold
+	woken  chan struct{}
+	choice *choice
+	// places has more than one element only after the list of upstreams has grown, because the server has one
+	// queue for each list.
+	places []*place
+	// inherited reports whether the places come from another request, and so time out at its deadline.
+	inherited bool
+	// lock or err is the answer that the request has yet to read.
+	lock *client.Lock
+	err  error
+	// awaySince is zero unless the request is starting over.
+	awaySince time.Time
+}
+
+func (q *queue) add(h *hold) *waiter {
+	w := &waiter{hold: h, woken: make(chan struct{}, 1)}
+	i := sort.Search(len(*q), func(i int) bool { return (*q)[i].hold.arrived.After(h.arrived) })
+	*q = slices.Insert(*q, i, w)
+	return w
+}
+
+func (q *queue) remove(w *waiter) {
+	*q = slices.DeleteFunc(*q, func(other *waiter) bool { return other == w })
+}
+
+func (q *queue) wakeFirst() {
+	if len(*q) > 0 {
+		(*q)[0].wake()
+	}
+}
+
+func (w *waiter) wake() {
+	select {
+	case w.woken <- struct{}{}:
+	default:
+	}
+}
+
+// isOutdated reports whether the request must start over before it can use an upstream.
+func (w *waiter) isOutdated() bool { return w.choice.limiter.isOutdated() }
+
+// isExpected reports whether a free upstream still waits for the request to start over.
+func (w *waiter) isExpected() bool {
+	return w.isOutdated() && (w.awaySince.IsZero() || time.Since(w.awaySince) < returnPatience)
+}
+
+// enqueue puts the request into the queue for upstreams, or updates its waiter. The caller holds usage.mu.
+func (h *hold) enqueue() *waiter {
+	if h.waiter == nil {
+		h.waiter = h.line.forUpstream.add(h)
+	}
+	w := h.waiter
+	w.hold, w.choice, w.awaySince = h, h.upstreams.choice, time.Time{}
+	return w
+}
+
+// dequeue undoes enqueue. The caller holds usage.mu.
+func (h *hold) dequeue() {
+	w := h.waiter
+	h.waiter = nil
+	w.cancelPlaces()
+	w.hold.line.forUpstream.remove(w)
+	h.usage.dropIfEmpty(w.hold.line)
+}
+
+// leaveQueue takes the request out of the queue for upstreams, if it is there. h may be nil.
+func (h *hold) leaveQueue() {
+	if h != nil && h.waiter != nil {
+		w := h.waiter
+		h.change(h.dequeue)
+		h.releaseUnread(w)
+	}
+}
+
+// stepAside keeps the request's turn while it starts over. It keeps no slot, because that may take long.
+func (h *hold) stepAside() {
+	h.change(func() { h.enqueue().awaySince = time.Now() })
+	h.releaseUnread(h.waiter)
+	h.release()
+}
+
+func (h *hold) releaseUnread(w *waiter) {
+	var lock *client.Lock
+	h.change(func() { lock, w.lock = w.lock, nil })
+	if lock != nil {
+		h.client.release(lock)
+	}
+}
+
+// mustQueue reports whether a try could overtake a waiter of which the server does not know.
+func (h *hold) mustQueue() bool {
+	h.usage.mu.Lock()
+	defer h.usage.mu.Unlock()
+	if len(h.line.forUpstream) == 0 {
+		return false
+	}
+
+	first := h.line.forUpstream[0]
+	lacksPlace := first.choice.proxy == h.upstreams.choice.proxy && len(first.places) == 0 && first.lock == nil
+	return h.waiter != nil || lacksPlace || first.isExpected()
+}
+
+// queueForUpstream waits for a free upstream. While all are down, the request has no place at the server, because
+// other proxies may still reach them.
+func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*client.Lock, error) {
+	u := h.upstreams
+	for !h.limiter.isOutdated() {
+		usable := u.choice.usable()
+		left := time.Until(deadline)
+
+		h.usage.mu.Lock()
+		w := h.enqueue()
+		lock, err := w.lock, w.err
+		if !w.isAnswered() && left > 0 && slices.ContainsFunc(usable, w.lacksPlaceFor) {
+			h.addPlace(left)
+		}
+		hasPlace, inherited := len(w.places) > 0, w.inherited
+		h.usage.mu.Unlock()
+
+		var again <-chan time.Time
+		switch {
+		case lock != nil && !slices.Contains(usable, lock.Key()):
+			h.releaseUnread(w) // The upstream has gone meanwhile.
+			continue
+		case lock != nil, err != nil:
+			h.change(h.dequeue)
+			return lock, err
+		case hasPlace && !inherited: // The server ends the wait, and so counts it as timed out.
+		case left > 0 && hasPlace:
+			again = time.After(left)
+		case left > 0:
+			again = time.After(min(left, healthInterval))
+		case len(usable) == 0:
+			return nil, errNoUpstream
+		default:
+			return nil, h.heldError()
+		}
+
+		select {
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-w.woken:
+		case <-again:
+		}
+		u.choice = u.choice.refreshed(u.request)
+	}
+	return nil, errReloaded
+}
+
+func (w *waiter) isAnswered() bool { return w.lock != nil || w.err != nil }
