@@ -137,12 +137,17 @@ func TestProcessRefusesRequestsBeyondItsMemoryWhileNoServerAnswers(t *testing.T)
 	n := newSite(t, fmt.Sprintf("lock k {\nservers %s\n}\nrespond ok", ports.Free(t)))
 	n.startWithLittleMemory()
 
-	request := "GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nCookie: " + strings.Repeat("x", 8<<10) + "\r\n\r"
+	request := "GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nCookie: " + strings.Repeat("x", 8<<10) + "\r"
 	var callers []*nodetest.Caller
 	for range 700 {
 		caller := nodetest.Dial(t, n.Addr)
 		caller.Send(request)
 		callers = append(callers, caller)
+	}
+
+	// A request waits for a server for only a few seconds, so none begins before all are connected and sent.
+	for _, caller := range callers {
+		caller.Send("\r")
 	}
 
 	slices.Reverse(callers) // The first ones wait for the server.

@@ -1,0 +1,211 @@
+package clustertest
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/ports"
+)
+
+// fastAPIWait lets every request of these tests have its turn.
+const fastAPIWait = 3 * time.Minute
+
+// fastAPI steers testdata/fastapi_models.py.
+type fastAPI struct {
+	t     *testing.T
+	addrs []string
+}
+
+func startFastAPI(t *testing.T, backEnds int) *fastAPI {
+	needPrograms(t, "python3")
+	f := &fastAPI{t: t}
+	for range backEnds {
+		f.addrs = append(f.addrs, ports.Free(t))
+	}
+	args := append([]string{"-c", readFile(t, "testdata/fastapi_models.py")}, f.addrs...)
+	startProgram(t, t.TempDir(), exec.Command("python3", args...))
+	poll.Until(t, "uvicorn serves", func() bool {
+		status, _ := f.send("GET", f.addrs[0]+"/work")
+		return status == http.StatusOK
+	})
+	return f
+}
+
+// pool returns the directives for a pool of the back ends.
+func (f *fastAPI) pool(lockOptions, proxyOptions string) string {
+	return fmt.Sprintf("lock gpu {\nper_upstream\nwait %s\n%s\n}\nreverse_proxy %s {\nlb_policy lock\n%s\n}",
+		fastAPIWait, lockOptions, strings.Join(f.addrs, " "), proxyOptions)
+}
+
+func (f *fastAPI) startProxy(directives string) *Node {
+	n := newSite(f.t, directives)
+	n.Start()
+	n.awaitStarted()
+	return n
+}
+
+// send returns the status and the body, or 0 and the error. It reuses no connection, so it never resends.
+func (f *fastAPI) send(method, target string) (status int, body string) {
+	r, err := http.NewRequestWithContext(f.t.Context(), method, "http://"+target, nil)
+	if err != nil {
+		return 0, err.Error()
+	}
+	caller := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: fastAPIWait}
+	response, err := caller.Do(r)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer response.Body.Close()
+
+	text, err := io.ReadAll(response.Body)
+	if err != nil {
+		return 0, err.Error()
+	}
+	return response.StatusCode, string(text)
+}
+
+func (f *fastAPI) want(status int, method, target string) string {
+	f.t.Helper()
+	got, body := f.send(method, target)
+	if got != status {
+		f.t.Errorf("%s %s got %d and %q, want %d", method, target, got, body, status)
+	}
+	return body
+}
+
+func (f *fastAPI) setBroken(addrs ...string) {
+	f.want(200, "POST", f.addrs[0]+"/broken?addresses="+strings.Join(addrs, ","))
+}
+
+func (f *fastAPI) wantRuns(name string, runs int) {
+	f.t.Helper()
+	if got := f.want(200, "GET", f.addrs[0]+"/runs?name="+name); got != fmt.Sprint(runs) {
+		f.t.Errorf("%q ran %s times, want %d", name, got, runs)
+	}
+}
+
+// wantAllInUse relies on the server, which lets free back ends take turns.
+func (f *fastAPI) wantAllInUse(proxy *Node) {
+	f.t.Helper()
+	used := make(map[string]bool)
+	for range 2 * len(f.addrs) {
+		used[f.want(200, "GET", proxy.Addr+"/work")] = true
+	}
+	if len(used) != len(f.addrs) {
+		f.t.Errorf("got answers from %v, want all of %v", used, f.addrs)
+	}
+}
+
+func TestThirdPartyFastAPIExceptionFailsNoOtherRequest(t *testing.T) {
+	for method, options := range map[string]string{"GET": "", "POST": "transport http {\nkeepalive off\n}"} {
+		t.Run(method, func(t *testing.T) {
+			f := startFastAPI(t, 1)
+			proxy := f.startProxy(f.pool("", options))
+			var callers sync.WaitGroup
+			for range 3 {
+				callers.Go(func() {
+					for range 10 {
+						f.want(500, method, proxy.Addr+"/work?bad=1")
+						f.want(200, method, proxy.Addr+"/work?seconds=0.01&name=good")
+					}
+				})
+			}
+			callers.Wait()
+			f.wantRuns("good", 30)
+		})
+	}
+}
+
+func TestThirdPartyFastAPIStaysInItsPoolAfterBadRequests(t *testing.T) {
+	f := startFastAPI(t, 2)
+	proxy := f.startProxy(f.pool("", ""))
+	callers := startSDK(t, proxy.Addr)
+	callers.call(1, "plain")
+	callers.expect(1, "InternalServerError")
+	f.wantRuns("prompt", 3)
+	f.wantAllInUse(proxy)
+
+	for range 4 { // One request in fifty fails.
+		f.want(500, "GET", proxy.Addr+"/work?bad=1")
+		for range 12 {
+			f.wantAllInUse(proxy)
+		}
+		f.want(200, "GET", proxy.Addr+"/work")
+	}
+}
+
+func TestThirdPartyFastAPIFailureInAPoolSparesAnotherSite(t *testing.T) {
+	f := startFastAPI(t, 1)
+	proxy, other := newSite(t, f.pool("", "")), ports.Free(t)
+	site := fmt.Sprintf("http://%s {\nbind 127.0.0.1\nreverse_proxy %s {\nfail_duration 1h\n}\n}\n", other, f.addrs[0])
+	proxy.Write(readFile(t, proxy.Path("Caddyfile")) + site)
+	proxy.Start()
+	proxy.awaitStarted()
+	f.want(500, "GET", proxy.Addr+"/work?bad=1")
+	f.want(200, "GET", other+"/work")
+}
+
+func TestThirdPartyFastAPIThatIsBrokenFailsFewRequests(t *testing.T) {
+	for name, c := range map[string]struct{ proxies, requests, seconds, mayFail int }{
+		"one proxy":     {1, 40, 1, 8},
+		"three proxies": {3, 60, 5, 24},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := startFastAPI(t, 4)
+			f.setBroken(f.addrs[0])
+			servers := "servers " + Start(t, Config{Size: 1}).Active().Addr
+			var proxies []*Node
+			for range c.proxies {
+				proxies = append(proxies, f.startProxy(f.pool(servers, "")))
+			}
+
+			var failed atomic.Int64
+			var callers sync.WaitGroup
+			for _, proxy := range slices.Repeat(proxies, c.requests/c.proxies) {
+				callers.Go(func() {
+					if status, _ := f.send("POST", fmt.Sprint(proxy.Addr, "/work?seconds=", c.seconds)); status != http.StatusOK {
+						failed.Add(1)
+					}
+				})
+			}
+			callers.Wait()
+			t.Logf("%d of %d requests failed", failed.Load(), c.requests)
+			if failed.Load() > int64(c.mayFail) {
+				t.Errorf("want at most %d failures", c.mayFail)
+			}
+		})
+	}
+}
+
+func TestThirdPartyFastAPIServesAtOnceAfterAllBackEndsHaveFailed(t *testing.T) {
+	f := startFastAPI(t, 4)
+	proxy := f.startProxy(f.pool("", ""))
+	f.setBroken(f.addrs...)
+	for range 40 {
+		f.want(500, "GET", proxy.Addr+"/work")
+	}
+	f.setBroken()
+	f.wantAllInUse(proxy)
+}
+
+func TestThirdPartyFastAPIRunsARequestOnceAfterATimeoutOrARefusal(t *testing.T) {
+	f := startFastAPI(t, 2)
+	proxy := f.startProxy(f.pool("", "to "+ports.Free(t)+"\ntransport http {\nread_timeout 3s\n}"))
+	for range 6 {
+		f.want(200, "POST", proxy.Addr+"/work?name=quick")
+	}
+	f.wantRuns("quick", 6)
+
+	f.want(504, "GET", proxy.Addr+"/work?seconds=60&name=slow")
+	f.wantRuns("slow", 1)
+}
