@@ -308,7 +308,8 @@ func TestAlertsHaveTheSeverityOfTheirProblems(t *testing.T) {
 	for _, kind := range Kinds() {
 		want[kind.Code] = kind.Severity
 	}
-	// Long waits are normal in leader elections. Operators can remove an alert, but not a problem.
+	// The workload decides when these are faults. Operators can adjust an alert, but not a problem.
+	want[poolIdle.Code] = adminapi.Warning
 	want[longWait.Code] = adminapi.Warning
 
 	rules := readFile(t, "packaging/prometheus-alerts.yml")

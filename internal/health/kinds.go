@@ -68,7 +68,6 @@ var (
 	tokenExpired        = warning("token-expired", replaceToken)
 	tokenExpiring       = warning("token-expiring", replaceToken)
 	deadlock            = warning("deadlock", "Stop one of these clients to end it.")
-	poolIdle            = warning("pool-idle", "That ends when enough holders finish. If one will not, see 'caddylock pools' and 'caddylock remove-waiter'.")
 	jobFailing          = warning("job-failing", "Read the job's own output. 'caddylock history KEY' shows where it ran.")
 	jobOverdue          = warning("job-overdue", "Check the job's scheduler. 'caddylock history KEY' shows its last runs, and who held the key.")
 	holdersDie          = warning("holders-die", "Holders crash or forget to release. The log event 'lease-expired' names them.")
@@ -79,7 +78,8 @@ var (
 	tokenGuessing       = warning("token-guessing", "See 'caddylock denials', and repair or stop that client.")
 
 	versionsDiffer   = info("versions-differ", "Finish the upgrade, one node at a time.")
-	longWait         = info("long-wait", "That is normal in a leader election. Otherwise 'caddylock ls --waiting' lists the keys and their holders.")
+	longWait         = info("long-wait", "'caddylock ls --waiting' lists the keys and their holders. If a command stands by for a leader, give it --candidate.")
+	poolIdle         = info("pool-idle", "That ends when enough holders finish. If one will not, see 'caddylock pools' and 'caddylock remove-waiter'.")
 	requestsRejected = info("requests-rejected", "")
 	requestsDenied   = info("requests-denied", "See 'caddylock denials'. If the denial was not intended, change the rules or the client.")
 )

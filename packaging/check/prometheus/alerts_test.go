@@ -90,7 +90,7 @@ var scenarios = map[string]struct {
 	"a certificate is near its end": {
 		`caddy_lock_problems{job="lock", instance="a", code="certificate-expiring", severity="warning"} 1x40`, []string{"CaddyLockProblem"},
 	},
-	"a pool idles": {`caddy_lock_problems{job="lock", instance="a", code="pool-idle", severity="warning"} 1x40`, []string{"CaddyLockPoolIdle"}},
+	"a pool idles": {`caddy_lock_problems{job="lock", instance="a", code="pool-idle", severity="info"} 1x40`, []string{"CaddyLockPoolIdle"}},
 	"a job fails": {
 		`caddy_lock_problems{job="lock", instance="a", code="job-failing", severity="warning"} 1x40
 		caddy_lock_job_failing{job="lock", instance="a", key="k"} 1x40`, []string{"CaddyLockJobFailing"},
