@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -42,6 +43,13 @@ func WithIndependentCallers() Option {
 		o.independent = true
 		return nil
 	}
+}
+
+func init() {
+	settings.Detaching = Option(func(o *options) error {
+		o.detaching = true
+		return nil
+	})
 }
 
 // Name returns the name that others see in [Holder], such as "nightly-sync@web3". It need not be
@@ -82,6 +90,9 @@ func newIdentity(o *options) *identity {
 	text := wire.WithParents(base64.RawURLEncoding.EncodeToString(random[:16]), os.Getenv(wire.ParentsVariable))
 	if o.independent {
 		text = wire.WithIndependence(text)
+	}
+	if o.detaching {
+		text = wire.WithDetaching(text)
 	}
 	return &identity{id: wire.ClientID(o.name, host, text)}
 }

@@ -44,6 +44,7 @@ type options struct {
 	pingTimeout      time.Duration
 	dialTimeout      time.Duration
 	unavailableAfter time.Duration
+	detaching        bool
 	queued           *atomic.Bool // nil without settings.PatientOnceQueued
 
 	// unavailableAfterName is what errors call the option that sets unavailableAfter.

@@ -61,3 +61,15 @@ func IsIndependent(id string) bool {
 	_, _, _, ancestors := Ancestry(id)
 	return ancestors[0] == independentMark
 }
+
+// detachingMark takes the place of the client's own mark, which only a client with children needs.
+const detachingMark = "gone"
+
+// WithDetaching marks the random part of an ID, to say that the client leaves while it holds its locks.
+func WithDetaching(random string) string { return detachingMark + random[markLength:] }
+
+// IsDetaching reports whether an ID has a name and the mark of [WithDetaching].
+func IsDetaching(id string) bool {
+	_, _, mark, _ := Ancestry(id)
+	return mark == detachingMark
+}

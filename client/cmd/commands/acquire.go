@@ -49,6 +49,7 @@ func (a *acquire) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	req.detaches = true
 	return req.withClient("", func(locks *client.Client) error {
 		all, err := req.acquire(ctx, locks, client.WithoutRenewal())
 		if err != nil {

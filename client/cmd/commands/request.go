@@ -24,6 +24,8 @@ type request struct {
 	keys []string
 	// enclosing lists the locks of the runs around this process.
 	enclosing []enclosingLock
+	// detaches reports whether the command exits while it holds the keys.
+	detaches bool
 	// noticeAfter is how long a wait lasts before the user is told, or 0 for never.
 	noticeAfter time.Duration
 	// granted counts the keys acquired so far. The client takes them in sorted order.
@@ -50,6 +52,9 @@ func newRequest(f *acquireFlags, c *connection, args []string) (*request, error)
 func (r *request) withClient(program string, fn func(*client.Client) error) error {
 	c := r.connection
 	c.options = append(r.naming(program), client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait)))
+	if r.detaches {
+		c.options = append(c.options, settings.Detaching.(client.Option))
+	}
 	if r.outlastsOutages() {
 		c.options = append(c.options, settings.PatientOnceQueued.(client.Option))
 	}

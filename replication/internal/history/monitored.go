@@ -3,6 +3,7 @@ package history
 import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
 // Every hold of a monitored key is a run. The observer sees the end of a hold that is not brief. A
@@ -67,9 +68,20 @@ func (h *History) NoteOutcome(shard int, r *wire.Request, effects []lockcore.Eff
 
 // noteEnd gives the end of a run to the monitor. The outcome is 0 if it is unknown.
 func (o *observer) noteEnd(e *lockcore.Effect, outcome wire.Outcome) {
-	if h := o.history; h.monitors(e.Key) {
-		h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), outcome)
+	h := o.history
+	if !h.monitors(e.Key) {
+		return
 	}
+	if outcome == shards.OutcomeExpired && leavesLeaseToCaller(e.Owner) {
+		outcome = 0
+	}
+	h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), outcome)
+}
+
+// leavesLeaseToCaller reports whether a client takes keys for others, as "caddylock acquire" and the HTTP
+// API do. Their callers may let a lease run out on purpose, so an expiry says nothing about the job.
+func leavesLeaseToCaller(holder *lockcore.Owner) bool {
+	return wire.IsDetaching(holder.Client) || wire.IsIndependent(holder.Client)
 }
 
 func (h *History) monitors(key []byte) bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -92,6 +93,27 @@ func TestJobHasTheResultOfItsLastRun(t *testing.T) {
 				if job := s.job(); job.Result != c.want || job.Failing() != failing {
 					s.t.Errorf("run %d of %s, %q: got %+v, want the result %q", i, length, c.end, job, c.want)
 				}
+			}
+		}
+	})
+}
+
+func TestExpiryIsAFailureOnlyIfTheClientWouldHaveRenewed(t *testing.T) {
+	random := strings.Repeat("x", 22)
+	onStage(t, func(s stage) {
+		s.monitorJob()
+		for _, c := range []struct{ name, random, want string }{
+			{"acquire", wire.WithDetaching(random), ""},
+			{"run", random, "expired"},
+			{"http", wire.WithIndependence(random), ""},
+			{"nested-acquire", wire.WithDetaching(wire.WithParents(random, "abcd")), ""},
+		} {
+			caller := s.ConnectAsync()
+			caller.Send("H " + wire.ClientID(c.name, "web1", c.random) + " 1").Take()
+			caller.Send("A 1 0 job").Take()
+			pass(2 * time.Second)
+			if job := s.job(); job.Result != c.want || job.Failing() != (c.want != "") {
+				s.t.Errorf("%s: got %+v, want the result %q", c.name, job, c.want)
 			}
 		}
 	})
