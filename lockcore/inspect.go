@@ -228,3 +228,17 @@ func (t *Table) HeldBy(from int, wants func(*Owner) bool, visit func(key []byte)
 	}
 	return next
 }
+
+// LongestWait returns the age of a key's oldest waiter, or 0. It leaves out the waiters for whose remaining
+// wait ignore returns true.
+func (t *Table) LongestWait(now Instant, key []byte, ignore func(left time.Duration) bool) time.Duration {
+	l := t.locks.find(key)
+	if l == nil || !l.hasWaiters() {
+		return 0
+	}
+	first := t.queue(l).sinceOf(func(w *waiter) bool { return !ignore(w.waitEnd.Until(now)) })
+	if first == Never {
+		return 0
+	}
+	return t.ageTime(now).Since(first)
+}

@@ -169,6 +169,29 @@ func (q *queue) since() Instant {
 	return first
 }
 
+// sinceOf is like since for the waiters that count. It returns Never if there is none.
+func (q *queue) sinceOf(counts func(*waiter) bool) Instant {
+	first := Never
+	see := func(w *waiter) {
+		if w.queued < first && counts(w) {
+			first = w.queued
+		}
+	}
+	for w := q.first; w != nil && first == Never; w = w.next {
+		see(w)
+	}
+	for _, resumed := range q.reconnected.heap {
+		see(resumed.item)
+	}
+	for w := q.firstSkipped; w != nil; w = w.next {
+		see(w)
+	}
+	for _, offered := range q.offers.heap {
+		see(offered.item.waiter)
+	}
+	return first
+}
+
 // addQueue gives the lock an empty queue.
 func (t *Table) addQueue(l *lock) {
 	q := t.freeQueues.get()

@@ -282,6 +282,7 @@ groups:
   - name: caddy-lock-clients
     rules:
       - alert: CaddyLockLongWait
+        # The metric leaves out the candidates of elections.
         expr: >-
           caddy_lock_longest_wait_seconds > 600
           and on (job, instance) caddy_lock_role{role="active"} == 1

@@ -93,6 +93,22 @@ func TestPagesListEveryKeyOnce(t *testing.T) {
 	}
 }
 
+func TestLongestWaitLeavesOutOnlyCandidates(t *testing.T) {
+	t.Parallel()
+	for wait, want := range map[string]time.Duration{"315360000": 0, "0": time.Second, "86400": time.Second, "2147483647": time.Second} {
+		hosttest.Bubble(t, func(t *testing.T) {
+			h := hosttest.StartedHost(t)
+			h.ConnectAsync().Send("A 30 0 leader", "A 30 315360000 leader")
+			time.Sleep(time.Second)
+			h.ConnectAsync().Send("A 30 " + wait + " leader")
+			time.Sleep(time.Second)
+			if stats := h.Node.Stats(); stats.Waiting != 2 || stats.LongestWait != want {
+				t.Errorf("wait %s behind a candidate: got %d waiters and %s, want 2 and %s", wait, stats.Waiting, stats.LongestWait, want)
+			}
+		})
+	}
+}
+
 func TestInspectionShowsHoldersAndWaiters(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/campaign"
 	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
@@ -49,7 +50,7 @@ func (v *view) waiterOf(w *replication.Waiter) adminapi.Waiter {
 		ID: w.ID, Owner: ownerOf(w.Owner), Wait: v.waitOf(w.Wait), Sharing: sharingOf(w.Limit),
 		Waited: adminapi.Seconds(w.Age), Lease: adminapi.Seconds(w.Lease), Away: w.Away,
 	}
-	if w.Left != lockcore.Forever {
+	if w.Left != lockcore.Forever && !campaign.IsCandidate(w.Left) {
 		waiter.WaitLeft = new(adminapi.Seconds(w.Left))
 	}
 	return waiter

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/internal/campaign"
 )
 
 // DefaultInterval is the default of [WithInterval].
@@ -72,7 +73,7 @@ func New(locks *client.Client, key string, opts ...Option) (*Election, error) {
 // Closing the client ends the term and resigns at once, because the client cannot see the work.
 // [Election.Run] keeps the key until the work has ended.
 func (e *Election) Campaign(ctx context.Context) (*Term, error) {
-	lock, err := e.locks.Acquire(ctx, e.key, client.WithLease(e.lease), client.WithMargin(*e.margin))
+	lock, err := e.locks.Acquire(ctx, e.key, e.lockOptions()...)
 	if err != nil {
 		return nil, err
 	}
@@ -108,8 +109,12 @@ func (e *Election) serveTerm(ctx context.Context, lead func(ctx context.Context)
 	lockErr = e.locks.Do(ctx, e.key, func(ctx context.Context) error {
 		leadErr = lead(ctx)
 		return nil
-	}, client.WithLease(e.lease), client.WithMargin(*e.margin))
+	}, e.lockOptions()...)
 	return leadErr, lockErr
+}
+
+func (e *Election) lockOptions() []client.LockOption {
+	return []client.LockOption{client.WithLease(e.lease), client.WithMargin(*e.margin), client.WithWait(campaign.Wait)}
 }
 
 // isLasting reports whether another attempt would fail with err again. Unknown codes can pass,

@@ -27,7 +27,8 @@ type Status struct {
 	// WaitingIsLeast reports whether Waiting is only a lower bound. An active node of an earlier
 	// release does not send the number to its standbys.
 	WaitingIsLeast bool `json:"waiting_is_least"`
-	// Contended counts the keys with waiters. LongestWait is the age of the oldest waiter.
+	// Contended counts the keys with waiters. LongestWait is the age of the oldest waiter that is no
+	// election's candidate.
 	Contended   int                `json:"contended"`
 	LongestWait Seconds            `json:"longest_wait"`
 	Connections int                `json:"connections"`

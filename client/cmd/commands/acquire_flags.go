@@ -13,6 +13,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/campaign"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -32,6 +33,8 @@ type acquireFlags struct {
 	name                string
 	// maxQueue counts only if the flag is set.
 	maxQueue int
+	// candidate is a flag of "run" alone.
+	candidate bool
 
 	// or, anyOf and take describe a pool.
 	or    []string
@@ -65,6 +68,8 @@ func (f *acquireFlags) check() error {
 	switch {
 	case f.try && f.wait != 0:
 		return cli.UsageErrorf("--try and --wait contradict each other: --try does not wait")
+	case f.candidate && (f.try || f.wait != 0):
+		return cli.UsageErrorf("--candidate contradicts --try and --wait: a candidate waits until it leads")
 	case f.try && f.limitsQueue():
 		return cli.UsageErrorf("--try and --max-queue contradict each other: --try does not wait")
 	case f.maxQueue < 0 || f.maxQueue > math.MaxInt32:
@@ -124,6 +129,8 @@ func (f *acquireFlags) options() []client.LockOption {
 		opts = append(opts, client.WithoutWait())
 	case f.wait != 0:
 		opts = append(opts, client.WithWait(f.wait))
+	case f.candidate:
+		opts = append(opts, client.WithWait(campaign.Wait))
 	}
 	if f.limitsQueue() {
 		opts = append(opts, client.WithMaxQueue(f.maxQueue))

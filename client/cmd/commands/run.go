@@ -52,6 +52,7 @@ func newRun(sys *cli.System) *cobra.Command {
 		RunE:                  sys.WithExitCode(r.run),
 	}
 	r.flags = addAcquireFlags(cmd, "USER-COMMAND")
+	cmd.Flags().BoolVar(&r.flags.candidate, "candidate", false, "stand by for a leader: a long wait raises no alert")
 	cmd.Flags().StringVar(&r.token, "token", "", "run under the lock that this `token` already holds, and do not release it")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atLeast}, "at-least", "keep the key held this long after the grant, even if the command ends sooner")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atMost, Minimum: time.Millisecond, Zero: "omit --at-most to run without a time limit"},

@@ -12,7 +12,7 @@ import (
 
 // acquiringFlags describe how to get a lock, so they have no meaning for one that is already held.
 var acquiringFlags = []string{
-	"wait", "try", "max-queue", "conflict-exit-code", "shared", "limit", "and", "or", "any", "take", "at-least", "note", "until",
+	"wait", "try", "candidate", "max-queue", "conflict-exit-code", "shared", "limit", "and", "or", "any", "take", "at-least", "note", "until",
 }
 
 var borrow = settings.Borrow.(func(*client.Client, context.Context, string, uint64, ...client.LockOption) (*client.MultiLock, error))

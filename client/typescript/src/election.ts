@@ -53,6 +53,9 @@ interface Failure {
   readonly kind: "own" | "passing" | "lasting";
 }
 
+/** A wait of ten years tells the server that a waiter is a candidate, and is not stuck. */
+const CANDIDATE_WAIT = 3650 * 24 * 3_600_000;
+
 /** The calls of `lead` and `onError` from which the current code descends. */
 const callers = new AsyncLocalStorage<readonly { stop: AbortController; running: boolean }[]>();
 
@@ -158,7 +161,7 @@ export class Election {
   /** Campaigns once, and serves the term. */
   async #attempt(lead: Lead): Promise<Failure | undefined> {
     const { signal } = this.#stop;
-    const options = { lease: this.#lease, margin: this.#margin, signal };
+    const options = { lease: this.#lease, margin: this.#margin, wait: CANDIDATE_WAIT, signal };
     let failedWhileHeld: boolean | undefined;
 
     try {

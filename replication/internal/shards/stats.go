@@ -3,6 +3,7 @@ package shards
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/internal/campaign"
 	"github.com/caddylock/caddylock/lockcore"
 )
 
@@ -129,9 +130,11 @@ func (set *Set) Stats() (stats Stats) {
 		stats.Waiting += s.Table.Waiting()
 	})
 	stats.Refused = stats.Tally.refused
-	set.visitContended(func(seen *lockcore.Seen) {
+	set.visitContended(func(t *lockcore.Table, at lockcore.Instant, seen *lockcore.Seen) {
 		stats.Contended++
-		stats.LongestWait = max(stats.LongestWait, seen.Waited)
+		if seen.Waited > stats.LongestWait {
+			stats.LongestWait = max(stats.LongestWait, t.LongestWait(at, seen.Key, campaign.IsCandidate))
+		}
 	})
 	return stats
 }

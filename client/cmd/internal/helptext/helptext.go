@@ -72,7 +72,7 @@ var flagGroups = []struct {
 	title string
 	names []string
 }{
-	{"If the key is held:", []string{"try", "wait", "max-queue", "quiet", "conflict-exit-code"}},
+	{"If the key is held:", []string{"try", "wait", "candidate", "max-queue", "quiet", "conflict-exit-code"}},
 	{"Several keys or holders:", []string{"and", "shared", "limit", "any", "or", "take"}},
 	{"Connection:", []string{
 		"envfile", "addr", "access-token-file", "tls", "ca", "cert", "key", "server-name", "unavailable-after", "verbose",

@@ -25,6 +25,8 @@ __all__ = ["AsyncElection", "AsyncTerm", "Election", "Term"]
 _C = TypeVar("_C", Client, aio.Client)
 _L = TypeVar("_L", Lock, aio.Lock)
 _W = TypeVar("_W")
+# A wait of ten years tells the server that a waiter is a candidate, and is not stuck.
+_CANDIDATE_WAIT = 3650 * 24 * 3600
 _log = logging.getLogger("caddylock")
 
 
@@ -149,7 +151,7 @@ class _BaseElection(Generic[_C, _W]):
         self._key = key
         length = seconds("lease", lease)
         margin = max_margin(length) if margin is None else check_margin(margin, length)
-        self._options: LockOptions = {"lease": length, "margin": margin}
+        self._options: LockOptions = {"lease": length, "margin": margin, "wait": _CANDIDATE_WAIT}
         self._interval = seconds("interval", interval)
         self._on_error = on_error
         self._stop = Cancellation()
