@@ -63,30 +63,31 @@ func ExtraBytes(key []byte) int {
 }
 
 // ExtraBytes estimates the memory that the holder needs outside its lock, as charged to its account.
-func (h *Held) ExtraBytes() int { return holderBytes(h.Key, h.Limit.Shared()) }
+func (h *Held) ExtraBytes() int { return holderBytes(h.Owner, h.Key, h.Limit.Shared()) }
 
-func holderBytes(key []byte, shared bool) int {
+func holderBytes(owner *Owner, key []byte, shared bool) int {
+	bytes := ExtraBytes(key) + owner.extraBytes()
 	if shared {
-		return ExtraBytes(key) + shareBytes
+		bytes += shareBytes
 	}
-	return ExtraBytes(key)
+	return bytes
 }
 
 // takeKey charges a new holder to the owner's account and the node's quota. It returns 0 on success,
 // or the limit that was reached. inUse says that the key is free but still in the node's quota.
 func (t *Table) takeKey(owner *Owner, key []byte, limit Limit, inUse bool) Refusal {
-	if limit.Shared() && !t.lockFits(key, shareBytes) {
+	if limit.Shared() && !t.lockFits(key, shareBytes+owner.extraBytes()) {
 		t.shortages().NoMemory(true)
 		return TooManyKeys
 	}
-	if t.limits.Counted && !owner.account().TakeKey(holderBytes(key, limit.Shared()), inUse) {
+	if t.limits.Counted && !owner.account().TakeKey(holderBytes(owner, key, limit.Shared()), inUse) {
 		return OwnKeys
 	}
 	if inUse || t.quota.Take() {
 		return 0
 	}
 	if t.limits.Counted {
-		owner.account().ReturnKey(holderBytes(key, limit.Shared()))
+		owner.account().ReturnKey(holderBytes(owner, key, limit.Shared()))
 	}
 	return TooManyKeys
 }
@@ -105,7 +106,8 @@ func (t *Table) forceKey(l *lock, h *Held) {
 // returnKey credits the holder's account. It must run before its owner is cleared.
 func (t *Table) returnKey(holder *lock) {
 	if t.limits.Counted {
-		t.locks.owner(holder).account().ReturnKey(holderBytes(t.key(holder), holder.isShare()))
+		owner := t.locks.owner(holder)
+		owner.account().ReturnKey(holderBytes(owner, t.key(holder), holder.isShare()))
 	}
 }
 
@@ -167,7 +169,8 @@ func (t *Table) setCounted(counted bool) {
 		key, waiter = Account.ForceKey, Account.ForceWaiter
 	}
 	for holder := range t.allHolders {
-		key(t.locks.owner(holder).account(), holderBytes(t.key(holder), holder.isShare()))
+		owner := t.locks.owner(holder)
+		key(owner.account(), holderBytes(owner, t.key(holder), holder.isShare()))
 	}
 	for _, q := range t.queues {
 		for _, w := range q.inOrder() {

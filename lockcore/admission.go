@@ -8,7 +8,7 @@ func (t *Table) admitWaiter(l *lock, owner *Owner, d *Demand) Refusal {
 	case t.waitersFor(l) >= t.limits.MaxWaiters:
 		t.shortages().QueueFull()
 		return TooManyWaiters
-	case !t.waiterFits(d.Bytes()):
+	case !t.waiterFits(d.Bytes() + owner.noteBytes()):
 		t.shortages().NoMemory(false)
 		return TooManyWaiters
 	case !t.limits.Counted:

@@ -28,12 +28,17 @@ type Owner struct {
 	// Account is shared by all owners of the identity. If it is nil, nothing is charged. The table
 	// sets it from [Limits] for owners from a snapshot or another node.
 	Account Account
+	// Note says why the client has made the acquire, or is empty. No decision depends on it. A holder keeps
+	// the note of its grant, and a waiter has that of its latest resend.
+	Note string
 }
 
 // Named returns a copy of the owner without its account.
-func (o *Owner) Named() Owner { return Owner{Client: o.Client, Identity: o.Identity, Addr: o.Addr} }
+func (o *Owner) Named() Owner {
+	return Owner{Client: o.Client, Identity: o.Identity, Addr: o.Addr, Note: o.Note}
+}
 
-func (o *Owner) textBytes() int { return len(o.Client) + len(o.Identity) + len(o.Addr) }
+func (o *Owner) textBytes() int { return len(o.Client) + len(o.Identity) + len(o.Addr) + o.noteBytes() }
 
 // Limit is the most holders of its key that an acquire tolerates, itself included.
 type Limit uint32

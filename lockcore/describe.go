@@ -118,6 +118,8 @@ type Obstacle struct {
 	Holders int
 	// Take is the number of members that the waiter needs, if the key is the name of a pool.
 	Take int
+	// Left is the remaining lease of a holder.
+	Left time.Duration
 }
 
 // Obstacle returns what keeps a newcomer with the limit from a key: the oldest holder if there is no room,
@@ -128,7 +130,7 @@ func (t *Table) Obstacle(now Instant, key []byte, limit Limit) (o Obstacle, ok b
 	case l == nil:
 	case !t.hasRoom(l, limit):
 		h := t.describeHolder(now, t.holderAfter(l, 0))
-		return Obstacle{Claim: Claim{h.Owner, h.Limit, h.Age}, Holders: t.holderCount(l)}, true
+		return Obstacle{Claim: Claim{h.Owner, h.Limit, h.Age}, Holders: t.holderCount(l), Left: h.Left}, true
 	case t.waitersInLine(l) > 0:
 		w := t.queue(l).front()
 		return Obstacle{Claim: Claim{w.owner, w.limit, t.ageTime(now).Since(w.queued)}, Take: int(t.takeOf(w))}, true

@@ -129,7 +129,7 @@ type Effect struct {
 	// Token is the holder's token. For Queried it is the greatest, or 0 if the key is free. For
 	// Refused it is the token that the client sent.
 	Token uint64
-	// Lease is the remaining lease (Granted, Regranted, Kept), the longest one (Queried) or the
+	// Lease is the remaining lease (Granted, Regranted, Kept, Identified), the longest one (Queried) or the
 	// requested one (Queued, Redirected).
 	Lease time.Duration
 	// Wait is the remaining wait (Queued, Redirected), or what was left of the lease (Kept with By).

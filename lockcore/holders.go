@@ -90,6 +90,9 @@ func (t *Table) addHolder(l *lock, owner *Owner, tag, token uint64, limit Limit,
 	if holder != l {
 		t.join(l, holder, limit)
 	}
+	if owner.Note != "" {
+		t.reportMemory()
+	}
 	return holder
 }
 

@@ -27,6 +27,7 @@ func (t *Table) Check() error {
 	}
 	c.heaps()
 	c.assert(c.demandBytes == t.demandBytes, "no-leak: the demands take %d bytes, and %d are counted", c.demandBytes, t.demandBytes)
+	c.assert(c.waiterNotes == t.waiterNotes, "no-leak: the notes of waiters take %d bytes, and %d are counted", c.waiterNotes, t.waiterNotes)
 	kept := t.locks.size() - c.shares
 	c.assert(kept == t.locks.count+len(t.forgotten), "no-leak: %d locks in pages, %d known and %d just forgotten",
 		kept, t.locks.count, len(t.forgotten))
@@ -47,7 +48,7 @@ type checker struct {
 	// Totals to compare with the table's own counters.
 	held, contended            int // locks
 	demandBytes, waiterText    int
-	leasedPages                int
+	waiterNotes, leasedPages   int
 	waiting, timed, resendable int // waiters
 	byWaiter, byConn           int // reply targets
 
@@ -139,6 +140,7 @@ func (c *checker) queue(key string, l *lock) {
 func (c *checker) waiter(l *lock, w *waiter) {
 	c.waiting++
 	c.waiterText += c.t.textOf(w)
+	c.waiterNotes += w.owner.noteBytes()
 	c.demandBytes += c.t.demandOf(w).Bytes()
 	c.assert(w.disconnected() == (w.targets == nil), "no-leak: a waiter for %q is wrong about its connections", c.t.key(l))
 	if w.limit.Shared() {
@@ -186,6 +188,11 @@ func (s *slab) recountBytes() (bytes int) {
 			continue
 		}
 		bytes += p.bytes()
+		for _, owner := range p.owners {
+			if owner != nil {
+				bytes += owner.noteBytes()
+			}
+		}
 		for at := range p.taken.all {
 			if length := len(s.key(&p.locks[at])); length > maxShortKey {
 				bytes += longKeyBytes(length)

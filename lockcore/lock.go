@@ -124,7 +124,7 @@ func (t *Table) waitersInLine(l *lock) int {
 
 // acquireNew grants a key that is not in the table. sum is its hash.
 func (t *Table) acquireNew(now Instant, a *Acquire, sum uint64) {
-	if !t.lockFits(a.Key, 0) {
+	if !t.lockFits(a.Key, a.Owner.extraBytes()) {
 		t.shortages().NoMemory(true)
 		t.emit(refuse(a, TooManyKeys))
 		return
@@ -173,10 +173,11 @@ func (t *Table) regrant(now Instant, holder *lock, a *Acquire) {
 		t.forgetShortening(holder)
 		t.setLeaseEnd(holder, end)
 	}
-	t.locks.clearOwner(holder) // First, so that a page has at most as many owners as locks.
-	t.locks.setOwner(holder, a.Owner)
+	owner := a.Owner.WithNote(t.locks.owner(holder).Note) // The copies would not learn of another note.
+	t.locks.clearOwner(holder)                            // First, so that a page has at most as many owners as locks.
+	t.locks.setOwner(holder, owner)
 	t.emit(Effect{
-		Kind: Regranted, Conn: a.Conn, Tag: a.Tag, Owner: a.Owner, Acquire: a.Tag, Limit: limit,
+		Kind: Regranted, Conn: a.Conn, Tag: a.Tag, Owner: owner, Acquire: a.Tag, Limit: limit,
 		Key: t.key(holder), Token: holder.token, Lease: t.leaseEnd(holder).Until(now),
 		Term: holder.lease.length(), Final: holder.lease.final(),
 	})

@@ -72,7 +72,7 @@ func (s *slab) countKeyRoom(bytes int) {
 // estimate returns the slab's memory. The key store exceeds its room only if many blocks are nearly empty.
 func (s *slab) estimate() int { return s.bytes + max(s.keys.bytes-s.keyRoom, 0) }
 
-// bytes estimates the memory of a page, excluding its long keys.
+// bytes estimates the memory of a page, excluding its long keys and notes.
 func (p *page) bytes() int {
 	bytes := pageBytes + len(p.owners)*ownerBytes
 	if p.hadLongKey {
@@ -137,7 +137,7 @@ func (t *Table) waiterFits(extra int) bool {
 }
 
 func (t *Table) waiterBytes() int {
-	return t.waiters*WaiterBytes + len(t.queues)*queueBytes + t.demandBytes
+	return t.waiters*WaiterBytes + len(t.queues)*queueBytes + t.demandBytes + t.waiterNotes
 }
 
 type ignoredShortages struct{}

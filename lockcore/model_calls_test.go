@@ -160,6 +160,7 @@ func (m *model) query(now Instant, q *Query) []Effect {
 		if holders != nil {
 			oldest := holders[0]
 			e.Token, e.Owner, e.Limit, e.Age = oldest.token, oldest.owner, oldest.limit, now.Since(oldest.since)
+			e.Lease = left(now, oldest.end)
 		}
 	} else {
 		e.Waiters, _ = m.waiting(string(q.Key))

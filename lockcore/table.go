@@ -108,6 +108,8 @@ type Table struct {
 	demandBytes int
 	// waiterText is the sum of textOf for all waiters.
 	waiterText int
+	// waiterNotes is the memory of their notes.
+	waiterNotes int
 	// signs are the recent releases that can spare a waiter its offer, the oldest first.
 	signs []signOfLife
 
@@ -300,6 +302,7 @@ func (t *Table) identify(now Instant, q *Query) {
 	case l.held():
 		h := t.describeHolder(now, t.holderAfter(l, 0))
 		e.Token, e.Owner, e.Limit, e.Age = h.Token, h.Owner, h.Limit, h.Age
+		e.Lease = h.Left
 		e.Holders = int32(t.holderCount(l)) //nolint:gosec // the number of holders fits an int32
 	}
 	t.emit(e)

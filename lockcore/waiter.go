@@ -84,6 +84,7 @@ func (t *Table) addWaiter(now Instant, l *lock, owner *Owner, tag uint64, limit 
 	t.queue(l).countPlace(owner, 1)
 	t.waiters++
 	t.waiterText += t.textOf(w)
+	t.waiterNotes += owner.noteBytes()
 	if limit.Shared() {
 		t.sharedWaiters++
 	}
@@ -122,6 +123,8 @@ func (t *Table) resumeWaiter(now Instant, w *waiter, a *Acquire) {
 	l := t.lockOf(w)
 	t.addTarget(w, a.Conn)
 	t.waiterText += a.Owner.textBytes() - w.owner.textBytes()
+	t.waiterNotes += a.Owner.noteBytes() - w.owner.noteBytes()
+	t.reportMemory()
 	w.owner = a.Owner
 	w.graceEnd = Never
 	t.queue(l).putInLine(w)
@@ -236,6 +239,7 @@ func (t *Table) dequeue(w *waiter) {
 		t.dropDemand(w)
 	}
 	t.waiterText -= t.textOf(w)
+	t.waiterNotes -= w.owner.noteBytes()
 	t.freeWaiters.put(w)
 	t.waiters--
 	if t.queue(l).size() == 0 {

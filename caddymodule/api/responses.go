@@ -25,7 +25,7 @@ func sourceOf(s *replication.Status) adminapi.Source {
 }
 
 func ownerOf(o lockcore.Owner) adminapi.Owner {
-	return adminapi.Owner{Client: o.Client, Identity: o.Identity, Address: o.Addr, ClientName: wire.ClientName(o.Client)}
+	return adminapi.Owner{Client: o.Client, Identity: o.Identity, Address: o.Addr, ClientName: wire.ClientName(o.Client), Note: o.Note}
 }
 
 func lockOf(l *replication.Lock) adminapi.Lock {

@@ -33,6 +33,8 @@ type Owner struct {
 	// ClientName is the name in the client's ID, if any, as "name@host" or "name". Unlike Identity,
 	// it is not verified.
 	ClientName string `json:"client_name,omitempty"`
+	// Note is the text that the client gave this acquire, to say why it wants the key.
+	Note string `json:"note,omitempty"`
 }
 
 // Lock is a key that is held or waited for.

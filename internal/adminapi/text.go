@@ -77,6 +77,17 @@ func OwnerText(o *Owner) string {
 	return names + " at " + o.Address
 }
 
+// NoteText formats a note for a terminal. It is always in quotes, so that it cannot pass for the words around it.
+func NoteText(note string) string { return strconv.QuoteToGraphic(note) }
+
+// NoteClause returns the end of a sentence that has named a client with this note, or "" without a note.
+func NoteClause(note string) string {
+	if note == "" {
+		return ""
+	}
+	return "; note: " + NoteText(note)
+}
+
 // WaiterText describes a waiter in one line. It escapes nothing.
 func WaiterText(w *Waiter) string {
 	text := OwnerText(&w.Owner)

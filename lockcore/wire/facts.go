@@ -28,6 +28,10 @@ const (
 	AbilityRaise = "raise"
 	// AbilityWhy says that a server acts on the fact of the same name. See [Request.Why].
 	AbilityWhy = "why"
+	// AbilityNote says that a server acts on the fact of the same name. See [Request.Note].
+	AbilityNote = "note"
+	// AbilityDetails says that a client wants [Details] in its replies.
+	AbilityDetails = "details"
 
 	// ServerAbilities is the beginning of [Abilities], which every server with pools sends.
 	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend + " " + AbilityOutcome +
@@ -35,7 +39,7 @@ const (
 )
 
 // Abilities returns the text of this release's answer to OpCan.
-func Abilities() string { return ServerAbilities + " " + AbilityWhy }
+func Abilities() string { return ServerAbilities + " " + AbilityWhy + " " + AbilityNote }
 
 const factMark = '+'
 
@@ -51,6 +55,7 @@ func (r *Reply) Can(ability string) bool {
 // facts has the known facts of a line.
 type facts struct {
 	acquireFacts
+	details detailFacts
 
 	final, extend, why bool
 	outcome            Outcome
@@ -93,6 +98,7 @@ func parseFacts(list []byte) (known facts, malformed Malformed) {
 			known.raise = value
 		}
 		known.parse(fact)
+		known.details.parse(fact)
 		switch string(fact) {
 		case AbilityFinal:
 			known.final = true
@@ -128,6 +134,13 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 	}
 	if r.Op == OpAcquire && !known.applyTo(r) {
 		return wantCounts
+	}
+	if r.Op == OpAcquire && known.details.note != nil {
+		note, ok := parseNote(known.details.note)
+		if !ok {
+			return wantNote
+		}
+		r.Note = note
 	}
 	if err := s.fields(r); err != nil || r.Op != OpKeep || known.raise == nil {
 		return err

@@ -92,6 +92,8 @@ type Reply struct {
 	// Key is the request's key. H, X and P have none, so an M or E that answers them has "-" in its
 	// place, which is parsed as an empty key.
 	Key []byte
+	// Details may be set in W, B and F.
+	Details *Details
 }
 
 // AppendReply appends the reply as a line, including its LF. It checks nothing: the key must come
@@ -123,6 +125,9 @@ func AppendGranted(dst []byte, tag, token uint64, key []byte) []byte {
 
 // appendOther appends the fields of H, X, W, B, F, G, P, M and E.
 func appendOther(dst []byte, r *Reply) []byte {
+	if r.Details != nil {
+		dst = appendDetails(dst, r.Details)
+	}
 	switch r.Kind {
 	case KindGaveUp:
 		dst = appendNumber(dst, r.N)

@@ -46,7 +46,11 @@ func ParseReply(line []byte, r *Reply) error {
 	r.Kind = Kind(s.rest[0])
 	tag, malformed := s.head()
 	if malformed != "" {
-		tag, _, malformed = s.headWithFacts(line)
+		var known facts
+		tag, known, malformed = s.headWithFacts(line)
+		if r.Kind == KindWho || r.Kind == KindWhy || r.Kind == KindCan {
+			r.Details = known.details.decode()
+		}
 	}
 
 	switch malformed {

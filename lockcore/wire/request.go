@@ -58,6 +58,8 @@ type Request struct {
 	Recheck bool
 	// Excluded in L is as in [Member].
 	Excluded bool
+	// Note is the fact "note" of A, which needs [AbilityNote]. It must pass [CheckNote].
+	Note string
 }
 
 // ParseRequest parses one line without its LF, and drops one trailing CR. Client, AccessToken and

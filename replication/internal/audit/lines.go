@@ -66,6 +66,9 @@ func (l *line) appendFields(fields []zap.Field) []zap.Field {
 		}
 		fields = append(fields, zap.String("identity", l.owner.Identity), zap.String("client", l.owner.Client),
 			logline.ClientName(l.owner.Client), zap.String("client_addr", l.owner.Addr))
+		if l.owner.Note != "" {
+			fields = append(fields, zap.String("note", l.owner.Note))
+		}
 	}
 	for _, t := range l.times {
 		if t.name != "" {

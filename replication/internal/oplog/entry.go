@@ -45,7 +45,7 @@ type Entry struct {
 	// be positive. Outage is for [lockcore.Table.AddOutage]. Both belong to Clock.
 	Epoch  int64
 	Outage time.Duration
-	// Facts may go with any kind. They must not exceed [MaxEntryFacts].
+	// Facts may go with any kind. Together with the note of Owner, they must not exceed [MaxEntryFacts].
 	Facts Facts
 }
 
@@ -88,6 +88,10 @@ func AppendEntry(buf []byte, e *Entry) []byte {
 		buf = appendUint(appendOwner(buf, e.Owner), e.Tag)
 	}
 
+	if e.Kind.carriesNote() && e.Owner.Note != "" {
+		buf[start+2] |= flagFacts
+		buf = appendNote(buf, e.Owner)
+	}
 	if len(e.Facts) > 0 {
 		buf[start+2] |= flagFacts
 		buf = append(buf, e.Facts...)
@@ -182,6 +186,9 @@ func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 
 	if kind&flagFacts != 0 && r.atFact() {
 		e.Facts = r.facts()
+		if e.Kind.carriesNote() {
+			e.Owner, e.Facts = e.Facts.cutNote(e.Owner)
+		}
 	}
 	if kind&flagShared != 0 && !e.Limit.Shared() {
 		r.fail("entry of this kind cannot have a limit")
@@ -251,7 +258,7 @@ func AppendEffects(buf []byte, effects []lockcore.Effect) (out []byte, count int
 		switch e, start := &effects[i], len(buf); {
 		case e.Kind == lockcore.Released:
 			buf = endEntry(appendToken(beginEntry(buf, byte(Released), e.Key), e.Token), start)
-		case e.Kind == lockcore.Granted && !e.Echo && !e.Final && e.Lease == e.Term && !e.Limit.Shared():
+		case e.Kind == lockcore.Granted && !e.Echo && !e.Final && e.Lease == e.Term && !e.Limit.Shared() && e.Owner.Note == "":
 			buf = appendToken(beginEntry(buf, byte(Granted)|flagFullLease, e.Key), e.Token)
 			buf = endEntry(appendDuration(appendUint(appendOwner(buf, e.Owner), e.Acquire), e.Term), start)
 		default:

@@ -86,6 +86,9 @@ func WithoutFacts(entries []byte) (plain []byte, err error) {
 		}
 
 		e.Facts = nil
+		if e.Kind.carriesNote() {
+			e.Owner = e.Owner.WithNote("")
+		}
 		plain = AppendEntry(plain, &e)
 	}
 	return plain, nil

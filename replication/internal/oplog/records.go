@@ -23,7 +23,7 @@ func AppendHeld(buf []byte, h *lockcore.Held) []byte {
 	buf = appendUint(appendUint(buf, h.Tag), h.Token)
 	buf = appendDuration(buf, encodeLease(h.Lease, h.Final))
 	buf = appendDuration(appendDuration(buf, h.Left), h.Age)
-	return appendLimit(buf, start, h.Limit)
+	return appendNote(appendLimit(buf, start, h.Limit), h.Owner)
 }
 
 // AppendWaiting appends the record of a waiter.
@@ -32,12 +32,12 @@ func AppendWaiting(buf []byte, w *lockcore.Waiting) []byte {
 	buf = appendOwner(appendBytes(append(buf, recordWaiting), w.Key), w.Owner)
 	buf = appendUint(buf, w.Tag)
 	buf = appendDuration(appendDuration(appendDuration(buf, w.Lease), w.Left), w.Age)
-	return appendLimit(buf, start, w.Limit)
+	return appendNote(appendLimit(buf, start, w.Limit), w.Owner)
 }
 
 // ReadRecords decodes buf and calls held or waiting for each record, in order. It stops at the first
 // error. The callbacks must not keep their argument, which is reused. Keys alias buf.
-// It skips the facts after a record.
+// It skips unknown facts after a record.
 func ReadRecords(buf []byte, owners *Owners, held func(*lockcore.Held) error, waiting func(*lockcore.Waiting) error) error {
 	var h lockcore.Held
 	var w lockcore.Waiting
@@ -54,7 +54,7 @@ func ReadRecords(buf []byte, owners *Owners, held func(*lockcore.Held) error, wa
 				Lease: r.duration(), Left: r.duration(), Age: r.duration(), Limit: r.limit(kind),
 			}
 			h.Lease, h.Final = decodeLease(h.Lease)
-			r.facts()
+			h.Owner = r.noted(owner)
 			if r.err == nil {
 				r.err = held(&h)
 			}
@@ -62,7 +62,7 @@ func ReadRecords(buf []byte, owners *Owners, held func(*lockcore.Held) error, wa
 			w = lockcore.Waiting{
 				Key: key, Owner: owner, Tag: tag, Lease: r.duration(), Left: r.duration(), Age: r.duration(), Limit: r.limit(kind),
 			}
-			r.facts()
+			w.Owner = r.noted(owner)
 			if r.err == nil {
 				r.err = waiting(&w)
 			}

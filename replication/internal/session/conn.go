@@ -67,6 +67,8 @@ type Conn struct {
 	list         memberList
 	// everQueued reports whether any acquire of this connection has waited in a shard.
 	everQueued bool
+	// wantsDetails reports whether the client has named [wire.AbilityDetails].
+	wantsDetails bool
 }
 
 func newConn(s *Server, socket net.Conn) *Conn {

@@ -46,6 +46,8 @@ func (c *Conn) Deliver(e *lockcore.Effect, requester shards.Receiver, index uint
 	if e.Kind == lockcore.Released && c.batch.line != nil && bytes.IndexByte(c.batch.line, '+') < 0 {
 		// The reply equals a request without facts. Copying it saves a tenth of an acquire and release.
 		c.out.AddLine(bytes.TrimSuffix(c.batch.line, []byte{'\r'}))
+	} else if e.Kind == lockcore.Identified {
+		c.answerWho(e)
 	} else {
 		c.out.AddEffect(e)
 	}

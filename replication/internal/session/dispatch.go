@@ -2,6 +2,8 @@ package session
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -109,9 +111,14 @@ func (c *Conn) answerReady(r *wire.Request, ready bool) {
 	c.out.Add(&reply)
 }
 
-// answerCan names this node's abilities. It ignores the client's, because no reply depends on them.
+// answerCan names this node's abilities, and records whether the client wants details.
 func (c *Conn) answerCan(r *wire.Request) {
-	c.out.Add(&wire.Reply{Kind: wire.KindCan, Tag: r.Tag, Text: []byte(wire.Abilities())})
+	reply := wire.Reply{Kind: wire.KindCan, Tag: r.Tag, Text: []byte(wire.Abilities())}
+	if slices.Contains(strings.Fields(string(r.Key)), wire.AbilityDetails) {
+		c.wantsDetails = true
+		reply.Details = &wire.Details{MaxLease: c.maxLease()}
+	}
+	c.out.Add(&reply)
 }
 
 // register attaches the connection to a named client. It reports false for a used number.

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"time"
+
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
@@ -41,6 +43,15 @@ func (c *Conn) checkLimits(r *wire.Request) wire.Code {
 func (c *Conn) exceedsLeaseQuota(r *wire.Request) bool {
 	account, ok := c.Owner().Account.(*quota.Account)
 	return ok && r.Lease > account.MaxLease()
+}
+
+// maxLease returns the longest lease that checkLimits accepts.
+func (c *Conn) maxLease() time.Duration {
+	o := c.options()
+	if account, ok := c.Owner().Account.(*quota.Account); ok && o.Access != nil {
+		return min(o.MaxLease, account.MaxLease())
+	}
+	return o.MaxLease
 }
 
 // tryAnswer decides, redirects or refuses a request. It returns false if the request has to wait.
@@ -180,6 +191,9 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 	case wire.OpAcquire:
 		if r.Offer {
 			c.offeredAt.Store(0)
+		}
+		if r.Note != "" {
+			owner = owner.WithNote(r.Note)
 		}
 		limit := lockcore.Limit(r.Limit)
 		effects := t.Acquire(now, &lockcore.Acquire{

@@ -136,7 +136,7 @@ func (c *Conn) newPoolRequest(now lockcore.Instant, r *wire.Request) *shards.Poo
 	return &shards.PoolRequest{
 		Now: now, Demand: demand, SharedAllowed: c.server.State.SharedAllowed(),
 		Acquire: lockcore.Acquire{
-			Conn: c, Owner: c.Owner(), Tag: r.Tag, Lease: r.Lease, Wait: r.Wait,
+			Conn: c, Owner: c.Owner().WithNote(r.Note), Tag: r.Tag, Lease: r.Lease, Wait: r.Wait,
 			Bounded: r.Bounded, MaxQueue: r.MaxQueue, Key: []byte(wire.PoolName(r.Members)),
 		},
 		Requester: c, Collector: collector{c},

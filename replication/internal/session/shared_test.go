@@ -31,7 +31,7 @@ func TestRequeuedWaiterKeepsItsLimit(t *testing.T) {
 	h := newHarness(t)
 	c, conn := h.serve(nodetest.Pipe())
 	c.Acquire("600/*", "k")
-	h.Requeue([]lockcore.Effect{{Kind: lockcore.Redirected, Conn: conn, Limit: 2, Lease: h.Env.Options().MaxLease, Key: []byte("k")}})
+	h.Requeue([]lockcore.Effect{{Kind: lockcore.Redirected, Conn: conn, Owner: conn.Owner(), Limit: 2, Lease: h.Env.Options().MaxLease, Key: []byte("k")}})
 	nodetest.TokenOf(t, c.Receive())
 	c.Expect("A 600/* try k", "T k")
 }

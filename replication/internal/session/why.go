@@ -12,8 +12,20 @@ import (
 // maxWhyBytes keeps a description within a line, even if it quotes two long keys.
 const maxWhyBytes = wire.MaxLine - 100
 
+// answerWho names the holder or the waiter that the table has identified.
+func (c *Conn) answerWho(e *lockcore.Effect) {
+	reply := wire.Reply{Kind: wire.KindWho, Tag: e.Tag, Token: e.Token, Key: e.Key, Holders: int(e.Holders), Age: e.Age}
+	if e.Owner != nil {
+		reply.Name = []byte(wire.ClientName(e.Owner.Client)) // The whole ID could cancel acquires.
+		if c.wantsDetails {
+			reply.Details = &wire.Details{Note: e.Owner.Note, Left: e.Lease}
+		}
+	}
+	c.out.Add(&reply)
+}
+
 // answerWhy describes the client's own waiter for a key, and unlocks the shard. That needs no right, but the
-// name of the blocker needs the right to query its key.
+// name and the note of the blocker need the right to query its key.
 func (c *Conn) answerWhy(s *shards.Shard, at lockcore.Instant, r *wire.Request) {
 	reply := wire.Reply{Kind: wire.KindWhy, Tag: r.Tag, Text: []byte("-")}
 	reply.Removed = s.Table.HasRemoved(at, r.Key, c.Owner())
@@ -23,22 +35,31 @@ func (c *Conn) answerWhy(s *shards.Shard, at lockcore.Instant, r *wire.Request) 
 		if w, waiters := c.server.Shards.WaiterOf(string(r.Key), c.Owner()); w != nil {
 			reply.Place = uint32(w.Place) //nolint:gosec // the number of waiters fits
 			reply.Waiters = waiters
-			reply.Text = []byte(c.describe(w.Wait, waiters))
+			c.describe(&reply, w.Wait)
 		}
 	}
 	c.out.Add(&reply)
 }
 
-func (c *Conn) describe(w shards.Wait, waiters int) string {
+// describe sets the text and the details of a reply.
+func (c *Conn) describe(reply *wire.Reply, w shards.Wait) {
 	w = w.Within(c.mayQuery)
+	room := maxWhyBytes
 	if w.Blocker != nil {
 		named := *w.Blocker
+		if c.wantsDetails {
+			reply.Details = &wire.Details{Note: named.Who.Note, Left: named.Left}
+			room -= len("%00") * len(named.Who.Note)
+		}
 		named.Who = lockcore.Owner{Client: named.Who.Client} // Only operators see identities and addresses.
 		w.Blocker = &named
 	}
 
-	text := w.Describe(waiters)
-	return strings.ToValidUTF8(text[:min(len(text), maxWhyBytes)], "")
+	text := w.Describe(reply.Waiters)
+	if c.wantsDetails {
+		text = shards.DescribeOngoing(w, reply.Waiters)
+	}
+	reply.Text = []byte(strings.ToValidUTF8(text[:min(len(text), room)], ""))
 }
 
 // mayQuery reports whether the client may query a key. The name of a pool stands for the members that it reveals.

@@ -71,10 +71,12 @@ type Blocker struct {
 	Holders int
 	// Free counts the members of a pool that have room for the blocked waiter.
 	Free int
+	// Left is the remaining lease of a holder.
+	Left time.Duration
 }
 
 func blockerOf(key []byte, o *lockcore.Obstacle) *Blocker {
-	return &Blocker{Who: o.Owner.Named(), Claim: Wants{string(key), o.Limit, o.Take}, Age: o.Age, Holders: o.Holders}
+	return &Blocker{Who: o.Owner.Named(), Claim: Wants{string(key), o.Limit, o.Take}, Age: o.Age, Holders: o.Holders, Left: o.Left}
 }
 
 // IsWaiter reports whether b is an earlier waiter and not a holder. b may be nil.
@@ -95,7 +97,9 @@ func (w Wait) Within(may func(key []byte) bool) Wait {
 }
 
 // Why returns a clause about the blocker, or "" if there is none.
-func (w Wait) Why() string {
+func (w Wait) Why() string { return w.why("") }
+
+func (w Wait) why(afterAge string) string {
 	b := w.Blocker
 	switch {
 	case b == nil:
@@ -110,7 +114,7 @@ func (w Wait) Why() string {
 		return "in use"
 	}
 
-	held := fmt.Sprintf("held by %s for %s", b.name(), adminapi.DurationText(b.Age))
+	held := fmt.Sprintf("held by %s for %s%s", b.name(), adminapi.DurationText(b.Age), afterAge)
 	if b.Holders > 1 {
 		held += fmt.Sprintf(", and by %d more", b.Holders-1)
 	}
@@ -121,10 +125,16 @@ func (w Wait) Why() string {
 }
 
 // Describe returns all of the description as one phrase, for a queue of this length.
-func (w Wait) Describe(waiters int) string {
+func (w Wait) Describe(waiters int) string { return w.describe(waiters, "") }
+
+// DescribeOngoing is like [Wait.Describe] for a person who still waits, and could take the holder's age for
+// the time to go.
+func DescribeOngoing(w Wait, waiters int) string { return w.describe(waiters, " so far") }
+
+func (w Wait) describe(waiters int, afterAge string) string {
 	text := fmt.Sprintf("%s, place %d of %d", w.Wants, w.Place, waiters)
 	if w.Blocker != nil {
-		text += ": " + w.Why()
+		text += ": " + w.why(afterAge)
 	}
 	return text
 }

@@ -34,11 +34,15 @@ func (s *Store) Save(ctx context.Context, p *Parting) error {
 	if s.boundOutdated() || bound < s.manifest.get().Floor {
 		bound = max(s.nextBound(), s.manifest.get().Floor)
 	}
-	e := s.encodeShards(bound)
+	e := s.encodeShards(bound, true)
 
 	// The journal comes first, because the storage may hang until the process is killed.
 	s.manifest.change(func(m *manifest) { m.Floor, m.Lineage = bound, p.Lineage })
 	journalErr := s.Journal.finish(p, e)
+	if journalErr == nil && e.hasNotes {
+		// The journal keeps the notes. A release without facts starts from the state file, and would reject it.
+		e = s.encodeShards(bound, false)
+	}
 	stateErr := errWaitsInDoubt
 	if journalErr != nil || !s.Doubts.Current().Waits() {
 		stateErr = s.writeState(ctx, e)
@@ -54,8 +58,9 @@ func (s *Store) Save(ctx context.Context, p *Parting) error {
 	return s.logSaved(e, journalErr, stateErr)
 }
 
-func (s *Store) encodeShards(bound uint64) *Encoder {
+func (s *Store) encodeShards(bound uint64, withNotes bool) *Encoder {
 	e := NewEncoder(bound, s.env.Wall())
+	e.dropsNotes = !withNotes
 	for i := range shards.Count {
 		s.shards.At(i).With(s.env.Now(), func(t *lockcore.Table, at lockcore.Instant) { t.Snapshot(at, e.AddHeld, e.AddWaiting) })
 		if i == 0 {
@@ -68,7 +73,7 @@ func (s *Store) encodeShards(bound uint64) *Encoder {
 
 // Capture returns the content of shards that another copy is about to overwrite. It does not block.
 func (s *Store) Capture() (*State, error) {
-	state, err := Decode(s.encodeShards(0).Finish())
+	state, err := Decode(s.encodeShards(0, true).Finish())
 	if err == nil {
 		state.noteDowntime(s.env)
 	}

@@ -59,6 +59,8 @@ type Encoder struct {
 	held, waiting int
 	// longest is the longest lease.
 	longest time.Duration
+	// dropsNotes leaves the notes out, and hasNotes reports whether the file has any.
+	dropsNotes, hasNotes bool
 }
 
 // NewEncoder begins a file.
@@ -75,6 +77,10 @@ func (e *Encoder) AddHeld(h *lockcore.Held) {
 	e.held++
 	e.longest = max(e.longest, h.Lease)
 	e.raiseVersion(h.Limit)
+	if e.dropsNotes {
+		h = oplog.HeldWithoutFacts(h)
+	}
+	e.hasNotes = e.hasNotes || h.Owner.Note != ""
 	e.buf = oplog.AppendHeld(e.buf, h)
 }
 
@@ -83,6 +89,10 @@ func (e *Encoder) AddWaiting(w *lockcore.Waiting) {
 	if w.Survives() {
 		e.waiting++
 		e.raiseVersion(w.Limit)
+		if e.dropsNotes {
+			w = oplog.WaitingWithoutFacts(w)
+		}
+		e.hasNotes = e.hasNotes || w.Owner.Note != ""
 		e.buf = oplog.AppendWaiting(e.buf, w)
 	}
 }

@@ -159,7 +159,7 @@ func (s *Sender) appendSnapshotChunk(f *follower, buf []byte) (out []byte, err e
 			if f.fetch {
 				head.Index = f.start.Index
 			}
-			f.chunks.addSnapshot(head, t, at, cmp.Or(s.env.Sizes.Chunk, ChunkSize))
+			f.chunks.addSnapshot(head, t, at, cmp.Or(s.env.Sizes.Chunk, ChunkSize), f.skipsFacts)
 		})
 		if err != nil {
 			return buf, err

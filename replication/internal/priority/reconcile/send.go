@@ -126,6 +126,9 @@ func (r *Reconciler) sendHolders(p *Peer, holders iter.Seq[*lockcore.Held]) (cou
 	}
 	for h := range holders {
 		count++
+		if !p.Link.SkipsFacts {
+			h = oplog.HeldWithoutFacts(h)
+		}
 		add(h)
 		frames.sendFull(p.Link)
 	}

@@ -26,11 +26,6 @@ func appendEffect(dst []byte, e *lockcore.Effect) []byte {
 		r.Kind, r.Target = wire.KindCancelled, e.Acquire
 	case lockcore.Queried:
 		r.Kind, r.Left, r.Waiters = wire.KindQueried, e.Lease, e.Waiters
-	case lockcore.Identified:
-		r.Kind, r.Holders, r.Age = wire.KindWho, int(e.Holders), e.Age
-		if e.Owner != nil {
-			r.Name = []byte(wire.ClientName(e.Owner.Client)) // The whole ID could cancel acquires.
-		}
 	case lockcore.Refused:
 		r.Kind, r.Op, r.Code = wire.KindError, ops[e.Op], codes[e.Refusal]
 	default:
