@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/expect"
@@ -51,7 +52,7 @@ type grant struct {
 	Token string `json:"token"`
 	// Lease is in seconds, like all durations in answers.
 	Lease float64 `json:"lease"`
-	// Warning says why the key looks like a mistake.
+	// Warning says why the key looks like a mistake, or why the lock lacks its note.
 	Warning string `json:"warning,omitempty"`
 	// Locks has all members that the acquire of a pool has taken.
 	Locks []memberLock `json:"locks,omitempty"`
@@ -79,6 +80,7 @@ type holder struct {
 	Token   string    `json:"token,omitempty"`
 	Since   time.Time `json:"since"`
 	HeldFor float64   `json:"held_for"`
+	Note    string    `json:"note,omitempty"`
 }
 
 // ServeHTTP implements [http.Handler].
@@ -156,7 +158,7 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 		defer context.AfterFunc(h.Exiting, cancel)()
 	}
 	s.tag++
-	acquire := q.addressed(wire.Request{Op: wire.OpAcquire, Tag: s.tag, Lease: q.lease, Wait: q.wait})
+	acquire := q.addressed(wire.Request{Op: wire.OpAcquire, Tag: s.tag, Lease: q.lease, Wait: q.wait, Note: q.note})
 	reply, err := s.do(ctx, acquire)
 	mayHoldSome := q.take > 1 && s.interrupted // A node may have stopped between two members.
 	switch {
@@ -177,6 +179,9 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 	g, err := q.grantFrom(&reply, &acquire)
 	if err != nil {
 		return true, err
+	}
+	if q.note != "" && !s.can.notes {
+		g.Warning = strings.TrimPrefix(g.Warning+"; "+noteDropped, "; ")
 	}
 	if q.holders() > 1 {
 		w.Header().Set(fence.ModeHeader, "shared")
@@ -203,6 +208,7 @@ func conflict(ctx context.Context, s *session, q *request) *problem {
 		p.Holder.Token = "" // A script that ignores the status must not take it for its own.
 		p.retryAfter = min(int(p.LeaseLeft)+1, maxRetryAfter)
 		p.Detail = fmt.Sprintf("the key is held by %s since %s", nameOf(p.Holder.Name), p.Holder.Since.Format(time.RFC3339))
+		p.Detail += adminapi.NoteClause(p.Holder.Note)
 	} else if p.Waiters > 0 {
 		p.Detail = "the key is free, but an earlier waiter is next"
 	}
@@ -210,12 +216,20 @@ func conflict(ctx context.Context, s *session, q *request) *problem {
 		who, err := s.do(ctx, wire.Request{Op: wire.OpWho, Key: []byte(q.key), Limit: q.holders()})
 		if err == nil && who.Token == 0 && who.Holders > 0 {
 			p.Detail = fmt.Sprintf("the holders leave room, but a waiter is next: %s has waited for %s", nameOf(string(who.Name)), who.Age)
+			p.Detail += adminapi.NoteClause(noteOf(&who))
 		}
 	}
 	return p
 }
 
 func nameOf(name string) string { return cmp.Or(wire.DisplayName(name), "a client without a name") }
+
+func noteOf(who *wire.Reply) string {
+	if who.Details == nil {
+		return ""
+	}
+	return who.Details.Note
+}
 
 func renew(ctx context.Context, w http.ResponseWriter, s *session, q *request) error {
 	_, err := s.do(ctx, wire.Request{Op: wire.OpKeep, Key: []byte(q.key), Token: q.token, Lease: q.lease})
@@ -266,7 +280,7 @@ func describe(ctx context.Context, s *session, key string) (*state, error) {
 	if found.Holders = who.Holders; who.Holders > 0 {
 		since := time.Now().Add(-who.Age).UTC().Truncate(time.Millisecond)
 		found.LeaseLeft = seconds(queried.Left)
-		found.Holder = &holder{string(who.Name), wire.FormatToken(who.Token), since, seconds(who.Age)}
+		found.Holder = &holder{string(who.Name), wire.FormatToken(who.Token), since, seconds(who.Age), noteOf(&who)}
 	}
 	return found, nil
 }

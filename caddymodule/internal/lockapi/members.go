@@ -1,12 +1,10 @@
 package lockapi
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/keypattern"
@@ -136,19 +134,4 @@ func poolConflict(q *request) *problem {
 	p := newProblem(http.StatusConflict, wire.CodeTaken, "too few members of %s are free, or an earlier caller is next", q.key)
 	p.retryAfter = 1
 	return p
-}
-
-// attemptIfAble is like attempt, but first asks each connection whether it can take a list of members.
-func (s *session) attemptIfAble(ctx context.Context, r *wire.Request, giveUpAt time.Time) (wire.Reply, error) {
-	if r.Members != nil && !s.knowsPools {
-		reply, err := s.attempt(ctx, &wire.Request{Op: wire.OpCan, Key: []byte(wire.AbilityFacts)}, giveUpAt)
-		switch {
-		case err != nil && reply.Code != wire.CodeBadLease:
-			return reply, err
-		case !reply.Can(wire.AbilityPools):
-			return reply, newProblem(http.StatusServiceUnavailable, wire.CodeOldPeer, "the active node runs a release without pools; upgrade it")
-		}
-		s.knowsPools = true
-	}
-	return s.attempt(ctx, r, giveUpAt)
 }

@@ -16,7 +16,7 @@ import (
 
 // parameters lists what each method accepts.
 var parameters = map[string][]string{
-	http.MethodPost:   {"key", "lease", "wait", "name", "limit", "shared", anyParameter, "take"},
+	http.MethodPost:   {"key", "lease", "wait", "name", "limit", "shared", anyParameter, "take", "note"},
 	http.MethodPatch:  {"key", "token", "lease"},
 	http.MethodDelete: {"key", "token"},
 	http.MethodGet:    {"key"},
@@ -28,7 +28,7 @@ type request struct {
 	method         string
 	key            string
 	lease, wait    time.Duration
-	name           string
+	name, note     string
 	limit          uint32
 	shared         bool
 	token          uint64
@@ -116,6 +116,8 @@ func (q *request) set(name, value string) (err error) {
 		q.token, err = parseToken(value)
 	case "name":
 		q.name = value
+	case "note":
+		q.note, err = value, wire.CheckNote(value)
 	}
 	if err != nil {
 		return invalid(code, "invalid %s %.60q: %v", name, value, err)

@@ -56,8 +56,8 @@ type session struct {
 	timeout *time.Timer
 	// greeted reports whether the node has accepted the hello on conn.
 	greeted bool
-	// knowsPools reports whether the node has named that ability on conn.
-	knowsPools bool
+	// can has the abilities that the node has named on conn.
+	can abilities
 	// ending reports whether conn is about to close.
 	ending bool
 	// lines is the buffer for requests.
@@ -108,7 +108,7 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 		if wait != wire.Forever {
 			r.Wait = max(0, wait-sent.Sub(began))
 		}
-		reply, err := s.attemptIfAble(ctx, &r, lastServed.Add(patience))
+		reply, err := s.attemptIfAble(ctx, r, lastServed.Add(patience))
 		if err == nil && reply.Kind == wire.KindOffered {
 			lastServed = time.Now()
 			continue
@@ -267,6 +267,6 @@ func (s *session) close() {
 		s.replies.Reset(nil)
 		readers.Put(s.replies)
 		s.conn, s.replies = nil, nil
-		s.knowsPools = false
+		s.can = abilities{}
 	}
 }

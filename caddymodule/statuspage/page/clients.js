@@ -22,6 +22,15 @@ export function client({ identity, address, client: id, client_name: name }, { i
 	];
 }
 
+/**
+ * noteOf renders the note of a holder or a waiter on a line of its own, if it has one.
+ * @param {api.Owner} [owner]
+ */
+export function noteOf(owner) {
+	const note = owner?.note;
+	return note ? [element("small", { className: "aside reason", title: "The client's own note" }, "Note: ", ...visible(note))] : [];
+}
+
 /** @param {api.Sharing} sharing */
 export const isShared = ({ kind = "exclusive" }) => kind !== "exclusive";
 
