@@ -31,7 +31,7 @@ func (cn *conn) askAbilities() *abilities {
 	defer cn.mu.Unlock()
 	if cn.abilities == nil {
 		cn.abilities = &abilities{tag: tag, asked: now, answered: make(chan struct{})}
-		cn.appendRequest(&wire.Request{Op: wire.OpCan, Tag: tag, Key: []byte(wire.AbilityFacts)})
+		cn.appendRequest(&wire.Request{Op: wire.OpCan, Tag: tag, Key: []byte(c.ownAbilities())})
 	}
 	return cn.abilities
 }

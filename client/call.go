@@ -62,6 +62,7 @@ type result struct {
 	addr    string
 	holder  *Holder
 	waiting *Waiting
+	details *wire.Details
 	// pool is set in the answer to a request with members.
 	pool *poolResult
 }
@@ -92,7 +93,7 @@ func (c *Client) freeCall(cl *call) {
 // setReply copies r into the result. The caller must call finish afterwards.
 func (cl *call) setReply(r *wire.Reply, received, notBefore int64) {
 	cl.result = result{
-		kind: r.Kind, code: r.Code, token: r.Token, left: r.Left, waiters: r.Waiters,
+		kind: r.Kind, code: r.Code, token: r.Token, left: r.Left, waiters: r.Waiters, details: r.Details,
 		received: received, notBefore: max(notBefore, cl.sent),
 	}
 	switch r.Kind {

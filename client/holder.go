@@ -102,22 +102,27 @@ func formatAge(age time.Duration) string {
 // The error matches [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error. The refusal
 // of a server that is too old for the question also matches [errors.ErrUnsupported].
 func (c *Client) Holder(ctx context.Context, key string) (Holder, error) {
-	return c.who(ctx, key, 0)
+	return c.Blocker(ctx, key)
 }
 
 // Blocker is like [Client.Holder] for an acquire with the options. If the holders leave room for it, the
 // result describes the first waiter, which the acquire may not pass. An older server names the holder.
 func (c *Client) Blocker(ctx context.Context, key string, opts ...LockOption) (Holder, error) {
+	holder, _, err := c.blocker(ctx, key, opts...)
+	return holder, err
+}
+
+func (c *Client) blocker(ctx context.Context, key string, opts ...LockOption) (Holder, wire.Details, error) {
 	var o lockOptions
 	for _, apply := range opts {
 		if err := apply(&o); err != nil {
-			return Holder{}, err
+			return Holder{}, wire.Details{}, err
 		}
 	}
 	return c.who(ctx, key, o.limit)
 }
 
-func (c *Client) who(ctx context.Context, key string, limit uint32) (Holder, error) {
+func (c *Client) who(ctx context.Context, key string, limit uint32) (Holder, wire.Details, error) {
 	ic := idempotentCall{op: wire.OpWho, key: key, limit: limit, client: c}
 	res, err := ic.runAsOp(ctx)
 	if res.code == wire.CodeBadLease && limit != 0 {
@@ -127,9 +132,9 @@ func (c *Client) who(ctx context.Context, key string, limit uint32) (Holder, err
 		err = &RefusedError{Op: wire.OpWho, Key: key, Code: res.code, detail: tooOldForWho}
 	}
 	if err != nil {
-		return Holder{}, fmt.Errorf("query the holder of %q: %w", key, err)
+		return Holder{}, wire.Details{}, fmt.Errorf("query the holder of %q: %w", key, err)
 	}
-	return *res.holder, nil
+	return *res.holder, res.detailsOrZero(), nil
 }
 
 // WithoutHolderLookup leaves the Holder of a [HeldError] empty. That saves a round trip after each

@@ -46,6 +46,7 @@ type options struct {
 	unavailableAfter time.Duration
 	detaching        bool
 	queued           *atomic.Bool // nil without settings.PatientOnceQueued
+	wantsDetails     bool         // see settings.WithDetails
 
 	// unavailableAfterName is what errors call the option that sets unavailableAfter.
 	unavailableAfterName string
@@ -162,6 +163,8 @@ type lockOptions struct {
 	// pool is nil unless the acquire is a pool's.
 	limitOf *func(key string) int
 	pool    *poolAcquisition
+	// note is nil without settings.WithNote.
+	note *settings.Note
 }
 
 // LockOption configures [Client.Acquire], [Client.Do] and the other methods that acquire keys.

@@ -39,7 +39,9 @@ func WithOffer() LockOption {
 }
 
 // isExtended reports whether an acquire needs to know the server's abilities.
-func (o *lockOptions) isExtended() bool { return o.pool != nil || o.bounded || o.offer }
+func (o *lockOptions) isExtended() bool {
+	return o.pool != nil || o.bounded || o.offer || o.note != nil
+}
 
 // errAbilitiesUnknown means that an attempt could not be sent, and needs another connection.
 var errAbilitiesUnknown = errors.New("the abilities of the active node are unknown")
@@ -86,6 +88,9 @@ func (a *acquisition) prepareFor(ctx context.Context, cn *conn) error {
 	req.Offer = o.offer && o.pool == nil && slices.Contains(abilities, wire.AbilityOffer)
 	req.Bounded = o.bounded && slices.Contains(abilities, wire.AbilityQueue)
 	req.MaxQueue = o.maxQueue
+	if o.note != nil {
+		attachNote(req, o.note, slices.Contains(abilities, wire.AbilityNote))
+	}
 
 	switch {
 	case o.pool != nil && !slices.Contains(abilities, wire.AbilityPools):

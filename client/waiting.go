@@ -30,12 +30,17 @@ type Waiting struct {
 // The error matches [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error, or
 // [errors.ErrUnsupported] if the server is too old for the question.
 func (c *Client) Waiting(ctx context.Context, key string) (Waiting, error) {
+	waiting, _, err := c.waiting(ctx, key)
+	return waiting, err
+}
+
+func (c *Client) waiting(ctx context.Context, key string) (Waiting, wire.Details, error) {
 	ic := idempotentCall{op: wire.OpQuery, why: true, key: key, client: c}
 	res, err := ic.runAsOp(ctx)
 	if err != nil {
-		return Waiting{}, fmt.Errorf("query the wait for %q: %w", key, err)
+		return Waiting{}, wire.Details{}, fmt.Errorf("query the wait for %q: %w", key, err)
 	}
-	return *res.waiting, nil
+	return *res.waiting, res.detailsOrZero(), nil
 }
 
 func waitingOf(r *wire.Reply) *Waiting {
