@@ -127,19 +127,21 @@ func TestThirdPartyFastAPIExceptionFailsNoOtherRequest(t *testing.T) {
 
 func TestThirdPartyFastAPIStaysInItsPoolAfterBadRequests(t *testing.T) {
 	f := startFastAPI(t, 2)
-	proxy := f.startProxy(f.pool("", ""))
+	proxy := f.startProxy(strings.Replace(f.pool("linger off", ""), fastAPIWait.String(), "try", 1))
+
+	// One back end stays busy, so all failures hit the other. If that went out, the next request would get 429.
+	go f.send("GET", proxy.Addr+"/work?seconds=600&name=long")
+	poll.Until(t, "one back end is busy", func() bool { return f.want(200, "GET", f.addrs[0]+"/runs?name=long") == "1" })
+
 	callers := startSDK(t, proxy.Addr)
 	callers.call(1, "plain")
 	callers.expect(1, "InternalServerError")
 	f.wantRuns("prompt", 3)
-	f.wantAllInUse(proxy)
-
 	for range 4 { // One request in fifty fails.
-		f.want(500, "GET", proxy.Addr+"/work?bad=1")
-		for range 12 {
-			f.wantAllInUse(proxy)
+		for range 49 {
+			f.want(200, "GET", proxy.Addr+"/work")
 		}
-		f.want(200, "GET", proxy.Addr+"/work")
+		f.want(500, "GET", proxy.Addr+"/work?bad=1")
 	}
 }
 

@@ -39,15 +39,17 @@ func TestFleetExampleSendsNoRequestToABusyModelServer(t *testing.T) {
 		addresses = append(addresses, name, model.Listener.Addr().String())
 	}
 
-	server := newReader(t)
-	server.startServer()
-	config := server.local.Replace(readFile(t, repository, "docs/examples/model-fleet.caddyfile"))
+	cluster := newTrial(t)
+	cluster.setUp("init --team billing", ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset))
+	cluster.repeat(asTeam("billing", "caddylock ping --ready"))
+	envfile := strings.TrimSpace(cluster.run(`echo "$DIR/teams/billing/client.env"`))
+	config := readFile(t, repository, "docs/examples/model-fleet.caddyfile")
 	config = strings.NewReplacer(addresses...).Replace(config)
 	var sites []string
 	for range proxies {
 		proxy, site := newReader(t), "http://"+ports.Free(t)
 		proxy.save("model-fleet.caddyfile", strings.Replace(config, "llm.example.com {", site+" {\n\tbind 127.0.0.1", 1))
-		proxy.run("caddy start --config model-fleet.caddyfile")
+		proxy.run("unset LOCK_ADDR; caddy start --config model-fleet.caddyfile --envfile '" + envfile + "'")
 		sites = append(sites, site)
 	}
 

@@ -33,7 +33,8 @@ type Proxy struct {
 	judge outlier.Judge
 }
 
-// NewProxy sets the defaults of a reverse_proxy that is being provisioned.
+// NewProxy sets the defaults of a reverse_proxy that is being provisioned. It relies on Caddy provisioning the
+// policy after the transport, and before the retries and the routes of handle_response.
 func NewProxy(ctx caddy.Context, handler *reverseproxy.Handler) (*Proxy, error) {
 	l := lastPerUpstream.Load()
 	if l == nil || l.config != ctx.Done() {
