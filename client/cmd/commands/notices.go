@@ -51,7 +51,11 @@ func (r *request) printNotices(ctx context.Context, locks *client.Client) {
 		case <-time.After(pause):
 		}
 		key := awaited()
-		if toldOfKey[key] && !toldOfOutage && locks.Stats().Active > 0 {
+		served := locks.Stats().Active > 0
+		if served && toldOfKey[key] && !toldOfOutage {
+			continue
+		}
+		if !served && toldOfOutage {
 			continue
 		}
 
@@ -87,6 +91,8 @@ func (r *request) describeWait(ctx context.Context, locks *client.Client, key st
 		return fmt.Sprintf("waiting for %q; %v; a queued command keeps waiting", key, unavailable), false
 	case isOutage:
 		return fmt.Sprintf("waiting for %q; %v", key, unavailable), false
+	case errors.Is(err, context.DeadlineExceeded) && locks.Stats().Active == 0:
+		return fmt.Sprintf("waiting for %q; no lock server is active", key), false
 	case errors.Is(err, errors.ErrUnsupported):
 		return "waiting for " + r.describeWithoutPlace(ctx, locks, key), true
 	}
