@@ -18,7 +18,7 @@ import (
 var (
 	withPrometheus  = flag.Bool("day.prometheus", false, "let Prometheus watch the ordinary day")
 	withLastRelease = flag.Bool("day.last-release", false, "give a second team the clients of the last release")
-	evening         = flag.Duration("day.evening", 0, "how long the ordinary day goes on with only its leaders")
+	evening         = flag.Duration("day.evening", 0, "how long the ordinary day goes on with only its leaders; at most a minute")
 )
 
 // TestOrdinaryDayIsQuiet plays a day without any fault on the cluster of "init --team". It fails on any
