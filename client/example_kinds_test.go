@@ -61,7 +61,7 @@ func ExampleWithAtLeast() {
 	defer locks.Close(ctx)
 	sendDigest := func(context.Context) error { return nil }
 
-	err := locks.Do(ctx, "digest", sendDigest, client.WithoutWait(),
+	err := locks.Do(ctx, "billing/digest", sendDigest, client.WithoutWait(),
 		client.WithAtLeast(5*time.Minute), client.WithAtMost(time.Hour))
 	if errors.Is(err, client.ErrHeld) {
 		err = nil // another machine runs the job, or has just run it

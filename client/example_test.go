@@ -25,7 +25,7 @@ func Example() {
 	}
 	defer locks.Close(context.Background()) // releases all held locks
 
-	err = locks.Do(ctx, "reports/daily", func(ctx context.Context) error {
+	err = locks.Do(ctx, "billing/reports/daily", func(ctx context.Context) error {
 		// ctx ends if the lock is lost, so pass it to all the work.
 		return writeReport(ctx, client.TokenFrom(ctx))
 	}, client.WithWait(time.Minute))
@@ -67,7 +67,7 @@ func ExampleClient_TryAcquire() {
 	defer locks.Close(context.Background())
 
 	ctx := context.Background()
-	lock, err := locks.TryAcquire(ctx, "backup")
+	lock, err := locks.TryAcquire(ctx, "billing/backup")
 	switch {
 	case err == nil:
 		defer lock.Release(ctx)
@@ -79,7 +79,7 @@ func ExampleClient_TryAcquire() {
 	}
 
 	// Meanwhile, every other attempt fails.
-	_, err = locks.TryAcquire(ctx, "backup")
+	_, err = locks.TryAcquire(ctx, "billing/backup")
 	fmt.Println(errors.Is(err, client.ErrHeld))
 	// Output:
 	// making the backup

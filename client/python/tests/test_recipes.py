@@ -47,7 +47,7 @@ async def test_six_streams_take_turns_although_one_caller_leaves(page):
         tokens = set()
         streams.append(tokens)
         for word in "abc":
-            tokens.add((await page["locks"].query("gpu")).token)
+            tokens.add((await page["locks"].query("billing/gpu")).token)
             yield word
 
     page["generate"] = generate
@@ -59,11 +59,11 @@ async def test_six_streams_take_turns_although_one_caller_leaves(page):
 
 
 async def test_the_dependency_serves_more_waiters_than_there_are_threads(page, rival):
-    page["draw"] = lambda: rival.query("gpu").token
+    page["draw"] = lambda: rival.query("billing/gpu").token
     async with page["locks"]:
-        with rival.lock("gpu"):
+        with rival.lock("billing/gpu"):
             answers = asyncio.gather(*(get(page["app"], "/render") for _ in range(60)))
-            await eventually(lambda: rival.query("gpu").waiters == 60)
+            await eventually(lambda: rival.query("billing/gpu").waiters == 60)
         assert len(set(await answers)) == 60
 
 
@@ -96,7 +96,7 @@ async def test_a_cancelled_block_ends_after_its_thread(page, rival, kind):
     def write_rows(stop):
         started.set()
         finish.wait(PATIENCE)
-        seen.append((stop.is_set(), bool(rival.holder("export")), caller.task.done()))
+        seen.append((stop.is_set(), bool(rival.holder("billing/export")), caller.task.done()))
 
     page["write_rows"] = write_rows
     async with page["locks"]:
@@ -106,7 +106,7 @@ async def test_a_cancelled_block_ends_after_its_thread(page, rival, kind):
         finish.set()
         assert await caller.ends_cancelled()
         assert seen == [(True, True, False)]
-    until(lambda: not rival.holder("export"))
+    until(lambda: not rival.holder("billing/export"))
 
 
 @pytest.mark.parametrize("kind", ["asyncio", "anyio"])
@@ -125,12 +125,12 @@ async def test_a_cancelled_block_ends_after_its_processes(page, rival, tmp_path,
             await caller.cancel()
             await eventually((tmp_path / "stopping").exists)
             await caller.cancel()
-            assert rival.holder("backup")
+            assert rival.holder("billing/backup")
             assert not caller.task.done()
         finally:
             (tmp_path / "finish").touch()
         assert await caller.ends_cancelled()
-    until(lambda: not rival.holder("backup"))
+    until(lambda: not rival.holder("billing/backup"))
 
 
 async def test_a_child_that_ends_by_itself_gives_its_result(page):

@@ -37,6 +37,17 @@ import type {
  *
  * A pending call keeps the process running, and an idle client does not. Every call can reject with
  * `LockUnavailableError`, `LockRefusedError`, `ClientClosedError` or the reason of its signal.
+ *
+ * A lock from `acquire` does not keep the process running, but the callback of `request` does. Node
+ * cannot exit during a dial, so a silent host can delay the exit by `dialTimeout`. Without `close`,
+ * the locks depend on how the process ends:
+ *
+ * - The event loop is empty. A plain lock is released, with retries for 5 seconds. A running block
+ *   has its signal aborted. Its lock is released if the block then ends, and expires otherwise.
+ * - `process.exit()` or an uncaught exception. A plain lock gets one release, which can be lost,
+ *   for example if a TLS connection has already written in that turn of the event loop. A block's
+ *   lock expires, because a write or a child process of the block may still run.
+ * - A signal without a handler. All locks expire.
  */
 export class LockClient implements AsyncDisposable {
   /** The name under which others see this client, such as `nightly-sync@web3`. */
@@ -92,6 +103,12 @@ export class LockClient implements AsyncDisposable {
    *
    * The callback must await what it starts, or return a collection of nothing but promises. A
    * returned stream or Observable runs without the lock. A generator is refused with a `TypeError`.
+   *
+   * For an array, set or map of promises, the lock lasts until all have settled, and the call fails
+   * if one has failed. `null` and `undefined` may stand for skipped items. At the first other value
+   * the client stops looking, and awaits nothing.
+   *
+   * A release that gets no reply is only logged, here and after `await using`.
    */
   request<K extends Keys, T>(key: K, callback: (lock: LockOf<K>) => T): Promise<Awaited<T>>;
   /** Runs the callback under any free key of a pool. The lock's `key` says which it is. */

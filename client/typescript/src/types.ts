@@ -15,7 +15,10 @@ export interface Logger {
  * new connection, so their renewal needs no restart.
  */
 export interface TlsOptions {
-  /** The CA certificates to trust instead of Node's. */
+  /**
+   * The CA certificates to trust instead of Node's. An intermediate CA without its root needs Node
+   * 20.18 or 22.9. `NODE_TLS_REJECT_UNAUTHORIZED` has no effect.
+   */
   ca?: string | Uint8Array | readonly (string | Uint8Array)[] | undefined;
   /** The client certificate. */
   cert?: string | Uint8Array | undefined;

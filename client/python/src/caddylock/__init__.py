@@ -5,6 +5,39 @@
         write_report(token=lock.token)
 
 `caddylock.aio` has the same API for asyncio, and `caddylock.testing` has a fake server.
+
+Blocks:
+
+- Threads, tasks and generators may share the result of `lock`. Each `with` statement or
+  `ExitStack` releases its own lock, even on another thread, as in a FastAPI dependency.
+- Direct calls of `__enter__` and `__exit__` are matched if one task or one function call makes
+  both. Any other exit could belong to any entry, so their locks stay held until all have left.
+- Only `locked` takes a template. In the other methods, braces are part of the key.
+
+Errors:
+
+- Errors can be pickled. If the servers refuse the client itself, the `Refused` is also an
+  `Unavailable`.
+- An acquire raises `LockLost` if the lease ended before the caller could run.
+- To end a wait from another thread, pass a `Cancellation` as `cancel`. The acquire then raises
+  `AcquireCancelled`.
+
+Exits, forks and signals:
+
+- When the interpreter exits, the client closes, and so waits for blocks in daemon threads.
+- After `os._exit`, SIGKILL, or SIGTERM without a handler, the locks expire with their leases.
+  Children of `multiprocessing` may end with `os._exit`, so use blocks there.
+- After a `fork`, the child opens its own connections. The parent keeps its locks, and the child
+  sees them as lost, with `LossReason.FORKED`.
+- `KeyboardInterrupt`, or another exception from a signal handler, withdraws an acquire. A release
+  continues, and the client stays usable.
+- A signal handler or log handler may call `release` and `close`, which may return before the
+  reply. Other calls may raise `RuntimeError` there. `close` does not wait for the blocks of its
+  own thread or task. They release their locks if they end within its 5 seconds.
+- Under gevent, call `monkey.patch_all()` first. A greenlet that never yields starves the renewals.
+
+`Client` runs one daemon thread. Both clients resolve host names in a short-lived daemon thread,
+which `close` cannot interrupt.
 """
 
 from . import _logging

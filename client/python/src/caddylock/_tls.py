@@ -11,7 +11,11 @@ from ._files import Reloaded, absolute, check_private
 
 @dataclass(frozen=True, kw_only=True)
 class TLS:
-    """TLS settings. The client reads the PEM files for each new connection."""
+    """TLS settings. The client reads the PEM files for each new connection.
+
+    It verifies the server's chain and name alike in every version of Python. For the stricter
+    format checks of Python 3.13 and newer, pass a context from `ssl.create_default_context()`.
+    """
 
     ca: str | os.PathLike[str] | None = None
     """A file with the CA certificates to trust instead of the system's."""

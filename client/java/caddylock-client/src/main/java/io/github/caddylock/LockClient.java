@@ -17,6 +17,13 @@ import java.util.concurrent.CompletableFuture;
  *
  * <p>Every request can throw {@link LockUnavailableException}, {@link LockRefusedException} and
  * {@link LockClientClosedException}. Locks are not reentrant, so a caller can wait for itself.
+ *
+ * <p>One daemon thread serves the connections and renewals. Listeners, futures and the logger run
+ * on other daemon threads, so they may block.
+ *
+ * <p>An unclosed client does not keep the JVM alive. It does not release its locks at the exit,
+ * because other threads and shutdown hooks may still work under them. See {@link
+ * LockClientBuilder#shortenLeasesAtExit}.
  */
 public interface LockClient extends AutoCloseable {
   /** Returns a client that connects in the background. See {@link LockClientBuilder#addresses}. */
@@ -99,9 +106,17 @@ public interface LockClient extends AutoCloseable {
    * locked for 7 seconds after it. A task whose work has ended frees the key at once with {@link
    * Held#close}.
    *
+   * <p>The 7 seconds are the 5 of {@link #close} and a short lease. They also apply to the task's
+   * other keys, and to the tasks around it and inside it. They never cut a margin or an at-least
+   * time short, and never exceed an at-most time. One last renewal sets them, so a {@code
+   * max_lease} below 7 seconds leaves the key to its lease.
+   *
    * <p>If the task returns an unfinished {@code CompletionStage} or {@code Future}, this method
    * returns it at once, and the lock is released soon after it completes. That work is not
    * interrupted, so it should call {@link Held#check}.
+   *
+   * <p>Cancelling that future, or completing it by a timeout, releases the lock even if its work
+   * goes on. A loss during that work is only logged.
    *
    * @throws LockTimeoutException if the key was not granted, so the task did not run
    * @throws LockLostException if the lock was lost. If the task failed after the interrupt, its
@@ -216,10 +231,17 @@ public interface LockClient extends AutoCloseable {
    * remain are logged and expire with their leases. While the JVM exits, they are renewed with
    * {@linkplain LockClientBuilder#shortenLeasesAtExit short leases} until it halts.
    *
+   * <p>A thread uses a lock when it fetches it from its future, or calls {@code token}, {@code
+   * check}, {@code isHeld}, {@code leaseLeft}, {@code renew} or {@code onLost}. A task of {@link
+   * #withLock} that calls close leaves its own lock to its lease.
+   *
    * <p>If the closing thread has called {@link #acquireAsync}, and that future has no stage and was
    * never fetched, close releases its lock and fails the future. It cannot see an {@code allOf} or
    * {@code anyOf} that was called after the grant. Work behind those must fetch the lock first, or
    * use {@link LockOptions#withoutReleaseOnClose}.
+   *
+   * <p>It waits for the lock of any other future that no thread has fetched, including one that
+   * another thread has polled.
    */
   @Override
   void close();

@@ -183,6 +183,14 @@ public final class LockClientBuilder {
    * Sets whether the client renews its remaining locks with short leases while the JVM exits, as it
    * does by default. They then expire soon after the halt, but an outage during the shutdown also
    * loses them sooner.
+   *
+   * <p>A short lease is 2 seconds plus the time since the shutdown began. The exit waits up to 5
+   * seconds for these renewals and for pending releases. Detached locks, locks without renewal and
+   * at-least times are not affected.
+   *
+   * <p>If a shutdown hook closes the client, running work gets its full lease back while {@code
+   * close} waits. The locks that remain afterwards get short leases again, and {@code close} waits
+   * up to a second for the first of these renewals.
    */
   public LockClientBuilder shortenLeasesAtExit(boolean on) {
     shortenLeasesAtExit = on;
