@@ -197,3 +197,34 @@ func BenchmarkAudit(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkPoolPairs measures the server's work to grant a free member of a pool of eight, and to release it
+// with an outcome. It leaves out system calls.
+func BenchmarkPoolPairs(b *testing.B) {
+	n := testnode.Start(b, func(s *replication.Settings) { s.Options.FailureTimeout = time.Hour })
+	sock := new(nodetest.ScriptedConn)
+	c, err := n.Open(sock)
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(c.Close)
+	handleBatch(b, c, sock, []byte("H anna............ 1\n"))
+
+	var acquire, release []byte
+	for i := range 8 {
+		acquire = fmt.Appendf(acquire, "L 1 gpu/%d\n", i)
+	}
+	acquire = append(acquire, "A#1 30 0 -\n"...)
+
+	b.ReportAllocs()
+	for b.Loop() {
+		handleBatch(b, c, sock, acquire)
+		grant, granted := bytes.CutPrefix(bytes.TrimSpace(sock.Output), []byte("G#1 "))
+		if !granted {
+			b.Fatalf("got %q, want a grant", sock.Output)
+		}
+		index, token, _ := bytes.Cut(grant, []byte(":"))
+		release = fmt.Appendf(release[:0], "R#2+outcome=ok %s gpu/%s\n", token, index)
+		handleBatch(b, c, sock, release)
+	}
+}

@@ -41,7 +41,10 @@ var sections = []section{
 	{"python", "all docs libraries", func(s *suite) { s.librariesOf("python") }},
 	{"typescript", "all docs libraries", func(s *suite) { s.librariesOf("typescript") }},
 	{"java", "all docs libraries", func(s *suite) { s.librariesOf("java") }},
-	{"pools", "all docs", (*suite).pools},
+	{"go-blocks", "all docs blocks", (*suite).goBlocks},
+	{"python-blocks", "all docs blocks", func(s *suite) { s.blocksOf("python") }},
+	{"typescript-blocks", "all docs blocks", func(s *suite) { s.blocksOf("typescript") }},
+	{"java-blocks", "all docs blocks", func(s *suite) { s.blocksOf("java") }},
 	{"queues", "all docs", (*suite).queues},
 	{"http", "all docs", (*suite).http},
 	{"overload", "all docs", (*suite).overload},
@@ -99,7 +102,7 @@ func main() {
 func parseFlags(args []string) (o options, err error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	names := flags.String("run", "docs", "comma-separated `names` to measure: "+strings.Join(sectionNames(), ", ")+".\n"+
-		"docs selects what the manual shows, and libraries its table of clients.\n"+
+		"docs selects what the manual shows, and libraries and blocks its two tables of clients.\n"+
 		"all adds cores (a model of larger machines), neighbours (misbehaving clients) and soak (a long run)")
 	skipped := flags.String("skip", "", "comma-separated `names` to leave out")
 	loads := flags.String("loads", "1x1,64x1,8x64,contended64", "comma-separated `workloads`, named as in \"caddylock bench\"")

@@ -21,6 +21,7 @@ type habit struct {
 	acquire func(ctx context.Context, c *client.Client, ownKey string) (heldLock, error)
 }
 
+// habits ends with the two that the table compares.
 var habits = []habit{
 	{"a key for each", func(ctx context.Context, c *client.Client, ownKey string) (heldLock, error) {
 		return c.Acquire(ctx, ownKey)
@@ -60,6 +61,13 @@ func (s *suite) queues() {
 		}
 		t.add(line[0].name, cells...)
 	}
+
+	semaphore, pool := lines[len(lines)-2], lines[len(lines)-1]
+	var ratios []string
+	for i := range pool {
+		ratios = append(ratios, ratioOf(pool[i].results[loads[0]], semaphore[i].results[loads[0]], perSecond).plain())
+	}
+	t.add("↳ ratio to the semaphore", ratios...)
 }
 
 // at returns a generator whose callers each have their own client, roundTrip away from the server.

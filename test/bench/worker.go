@@ -20,10 +20,11 @@ import (
 const buildTimeout = 10 * time.Minute
 
 // A worker is "check.sh bench" of a client in another language. It finds the servers in LOCK_ADDR and
-// REDIS_ADDR. Its messages are the lines that begin with "bench", with tabs between the fields.
+// REDIS_ADDR, and its loadSet in BENCH_LOADS. Its messages are the lines that begin with "bench", with tabs
+// between the fields.
 //
-// First it announces each library with "library LANGUAGE NAME", and says "ready". Then, for each line
-// "INDEX CALLERS MILLISECONDS" on its input, it runs that library and answers "PAIRS SECONDS". It exits
+// First it announces each load with "library LANGUAGE NAME", and says "ready". Then, for each line
+// "INDEX CALLERS MILLISECONDS" on its input, it runs that load and answers "PAIRS SECONDS". It exits
 // when its input ends.
 type worker struct {
 	*process
@@ -32,13 +33,36 @@ type worker struct {
 	messages *bufio.Scanner
 }
 
-// warmUps is the number of further turns that a language's compiler needs to reach its speed.
-var warmUps = map[string]int{"typescript": 8, "java": 80}
+// A loadSet selects the loads that a worker offers.
+type loadSet string
+
+const (
+	// libraryLoads has a pair through caddylock's client, and through each Redis library.
+	libraryLoads loadSet = "libraries"
+	// blockLoads has a block under each kind of lock.
+	blockLoads loadSet = "blocks"
+)
+
+// warmUps is the number of further turns that a language's compiler needs to reach its speed. Java's
+// blocks share one process and most of their code.
+var warmUps = map[loadSet]map[string]int{
+	libraryLoads: {"typescript": 8, "java": 80},
+	blockLoads:   {"typescript": 16, "java": 40},
+}
 
 // librariesOf compares the client in a folder of client/ with the Redis libraries of its language, or with
 // the client and the server of -against.
 func (s *suite) librariesOf(folder string) {
-	languages, rows, stop, err := s.startWorker(s.root, folder, lockServer("caddylock"))
+	s.withWorker(folder, libraryLoads, func(language string, rows []*row) {
+		// The many callers go first, because the single one leaves a compiler only half of the cores.
+		s.compare(connections(manyCallers, 1), rows...)
+		addRates(s.libraryTable(language), connections(1, manyCallers), rows...)
+	})
+}
+
+// withWorker starts a client's worker, and that of -against. It calls measure for each language of the worker.
+func (s *suite) withWorker(folder string, loads loadSet, measure func(language string, rows []*row)) {
+	languages, rows, stop, err := s.startWorker(s.root, folder, loads, lockServer("caddylock"))
 	if err != nil {
 		s.fail("client/"+folder, "check.sh bench", err)
 		return
@@ -46,29 +70,38 @@ func (s *suite) librariesOf(folder string) {
 	defer stop()
 
 	if before, ok := s.earlier(lockServer("caddylock")); ok {
-		_, earlier, stop, err := s.startWorker(cmp.Or(s.beforeRoot, s.root), folder, before)
+		_, earlier, stop, err := s.startWorker(cmp.Or(s.beforeRoot, s.root), folder, loads, before)
 		if err != nil {
 			s.fail("client/"+folder+" of "+s.against, "check.sh bench", err)
 			return
 		}
 		defer stop()
-		for language, r := range earlier {
-			if now := rows[language]; now != nil {
-				now[0].name, now[0].before = language, r[0]
-			}
+		for _, language := range languages {
+			pairRows(language, rows[language], earlier[language])
 		}
 	}
 
 	for _, language := range languages {
-		// The many callers go first, because the single one leaves a compiler only half of the cores.
-		s.compare(connections(manyCallers, 1), rows[language]...)
-		addRates(s.libraryTable(language), connections(1, manyCallers), rows[language]...)
+		measure(language, rows[language])
 	}
 }
 
-// startWorker starts the worker of a source tree with its servers, and returns its libraries by language.
-// caddylock's is the first.
-func (s *suite) startWorker(root, folder string, server setup) (languages []string, rows map[string][]*row, stop func(), err error) {
+// pairRows gives each row the earlier row of its name. It adds the language to both names, because the table
+// of changes has no headings.
+func pairRows(language string, rows, earlier []*row) {
+	for _, r := range rows {
+		i := slices.IndexFunc(earlier, func(e *row) bool { return e.name == r.name })
+		if i < 0 {
+			continue
+		}
+		r.name = language + ", " + r.name
+		r.before = earlier[i]
+		r.before.name = r.name + ", before"
+	}
+}
+
+// startWorker starts the worker of a source tree with its servers, and returns its loads by language.
+func (s *suite) startWorker(root, folder string, loads loadSet, server setup) (languages []string, rows map[string][]*row, stop func(), err error) {
 	script := filepath.Join(root, "client", folder, "check.sh")
 	if _, err := output(s.ctx, root, script, "tools"); err != nil {
 		return nil, nil, nil, fmt.Errorf("%w, because its tools are missing: %w", errMissing, err)
@@ -78,12 +111,15 @@ func (s *suite) startWorker(root, folder string, server setup) (languages []stri
 		return nil, nil, nil, err
 	}
 	cmd := exec.Command(script, "bench")
-	cmd.Env = append(os.Environ(), "LOCK_ADDR="+locks.addrs[0], "REDIS_ADDR=")
-	redis, err := s.start(redisWith("Redis"))
-	if err == nil {
-		cmd.Env = append(cmd.Env, "REDIS_ADDR="+redis.addrs[0])
-	} else {
-		s.fail("Redis", "for client/"+folder, err)
+	cmd.Env = append(os.Environ(), "LOCK_ADDR="+locks.addrs[0], "REDIS_ADDR=", "BENCH_LOADS="+string(loads))
+	var redis *service
+	if loads == libraryLoads {
+		redis, err = s.start(redisWith("Redis"))
+		if err == nil {
+			cmd.Env = append(cmd.Env, "REDIS_ADDR="+redis.addrs[0])
+		} else {
+			s.fail("Redis", "for client/"+folder, err)
+		}
 	}
 	w, err := newWorker(s.dir, cmd)
 	if err != nil {
@@ -100,14 +136,14 @@ func (s *suite) startWorker(root, folder string, server setup) (languages []stri
 			return languages, rows, w.stop, nil
 		}
 		language, name, v := fields[1], fields[2], locks
-		if name != "caddylock" {
+		if loads == libraryLoads && name != "caddylock" {
 			v = redis
 		}
 		if !slices.Contains(languages, language) {
 			languages = append(languages, language)
 		}
 		rows[language] = append(rows[language], &row{
-			setup: setup{name: name, product: v.product}, service: v, generator: w.library(index), warmUps: warmUps[folder],
+			setup: setup{name: name, product: v.product}, service: v, generator: w.library(index), warmUps: warmUps[loads][folder],
 		})
 	}
 }

@@ -8,14 +8,25 @@ import os
 import sys
 import threading
 import time
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from itertools import count
 
 import redis
 import redis.asyncio
 
 import caddylock
 import caddylock.aio
+
+# test/bench/blocks.go explains these values.
+PLACES = 8
+AT_LEAST = 0.02
+
+MEMBERS = [f"gpu/{n}" for n in range(PLACES)]
+RUNS = count()
+
+Load = Callable[[list[str], float], tuple[int, float]]
 
 
 def run_threads(lock, keys, seconds):
@@ -60,6 +71,24 @@ def libraries(loop):
         yield "asyncio", name, partial(run_tasks, loop, lock)
 
 
+def kinds(client: caddylock.Client | caddylock.aio.Client) -> dict[str, Callable[[str], object]]:
+    """Return a function for each kind of lock, which makes the context manager of one block."""
+    return {
+        "a plain lock": client.lock,
+        "a semaphore": lambda _: client.lock("slots", limit=PLACES),
+        "a pool": lambda _: client.lock_any(MEMBERS),
+        "a schedule": lambda _: client.lock(f"job/{next(RUNS)}", wait=0, at_least=AT_LEAST),
+    }
+
+
+def blocks(loop: asyncio.AbstractEventLoop) -> Iterator[tuple[str, str, Load]]:
+    """Yield the API, the name and the load of each kind of lock."""
+    for name, lock in kinds(caddylock.Client.from_env()).items():
+        yield "threads", name, partial(run_threads, lock)
+    for name, lock in kinds(caddylock.aio.Client.from_env()).items():
+        yield "asyncio", name, partial(run_tasks, loop, lock)
+
+
 def say(*fields):
     print("bench", *fields, sep="\t", flush=True)
 
@@ -68,7 +97,8 @@ def main():
     if not os.environ.get("LOCK_ADDR"):
         sys.exit("LOCK_ADDR is not set; run: go run -C test/bench . -run libraries")
     loads = []
-    for api, name, load in libraries(asyncio.new_event_loop()):
+    offered = blocks if os.environ.get("BENCH_LOADS") == "blocks" else libraries
+    for api, name, load in offered(asyncio.new_event_loop()):
         say("library", f"Python {sys.version_info.major}.{sys.version_info.minor}, {api}", name)
         loads.append(load)
     say("ready")

@@ -4,6 +4,7 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import { blocks } from "./blocks.js";
 import { libraries } from "./libraries.js";
 
 if (!process.env.LOCK_ADDR) {
@@ -25,10 +26,14 @@ async function startWorker(name) {
   return child;
 }
 
-const workers = [];
-for (const name of process.env.REDIS_ADDR ? Object.keys(libraries) : ["caddylock"]) {
-  workers.push(await startWorker(name));
+/** @returns {string[]} */
+function names() {
+  if (process.env.BENCH_LOADS === "blocks") return Object.keys(blocks);
+  return process.env.REDIS_ADDR ? Object.keys(libraries) : ["caddylock"];
 }
+
+const workers = [];
+for (const name of names()) workers.push(await startWorker(name));
 say("ready");
 for await (const line of createInterface({ input: process.stdin })) {
   const [index, callers, time] = line.split(" ").map(Number);

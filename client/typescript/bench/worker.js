@@ -1,11 +1,19 @@
-// Measures one library. Each has its own process, so that they share no heap and no compiled code.
+// Measures one load. Each has its own process, so that they share no heap and no compiled code.
 
+import { blocks, openBlock } from "./blocks.js";
 import { libraries } from "./libraries.js";
 
-const acquire = libraries[process.argv[2]]({
-  lock: process.env.LOCK_ADDR,
-  redis: process.env.REDIS_ADDR,
-});
+/**
+ * @param {string} name
+ * @returns {(key: string) => Promise<unknown>}
+ */
+function open(name) {
+  if (name in blocks) return openBlock(name, process.env.LOCK_ADDR);
+  const acquire = libraries[name]({ lock: process.env.LOCK_ADDR, redis: process.env.REDIS_ADDR });
+  return async (key) => await (await acquire(key)).release();
+}
+
+const pair = open(process.argv[2]);
 
 async function measure({ callers, time }) {
   const start = performance.now();
@@ -13,7 +21,7 @@ async function measure({ callers, time }) {
   const caller = async (_, i) => {
     const key = `bench/${i}`;
     do {
-      await (await acquire(key)).release();
+      await pair(key);
       pairs++;
     } while (performance.now() - start < time);
   };

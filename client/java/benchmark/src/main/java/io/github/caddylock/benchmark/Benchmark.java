@@ -1,5 +1,6 @@
 package io.github.caddylock.benchmark;
 
+import io.github.caddylock.LockClient;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
@@ -25,6 +26,12 @@ public final class Benchmark {
     if (lock.isEmpty()) {
       System.err.println("LOCK_ADDR is not set; run: go run -C test/bench . -run libraries");
       System.exit(1);
+    }
+    if ("blocks".equals(System.getenv("BENCH_LOADS"))) {
+      try (LockClient client = LockClient.connect(lock)) {
+        serve(Block.all(client));
+      }
+      return;
     }
     try (Contender ours = new CaddylockContender(lock);
         Contender theirs = redis.isEmpty() ? null : new RedissonContender(redis)) {
