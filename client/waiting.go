@@ -63,13 +63,17 @@ func (c *Client) confirmWhy(ctx context.Context, cn *conn) (bool, error) {
 	return false, fmt.Errorf("%w: the server is too old to describe a waiter", errors.ErrUnsupported)
 }
 
-// wasRemoved reports whether an operator, and no access rule, has caused a denial on cn. The answer only
-// improves the error, so there is one short attempt.
+// wasRemoved reports whether an operator, and no access rule, has caused a denial on cn. Callers act on the
+// answer, so a slow server gets as long as for a ping. No other node could answer.
 func (a *acquisition) wasRemoved(ctx context.Context, cn *conn) bool {
+	if a.opts.wait == wire.Try {
+		return false
+	}
 	c := a.client
-	ctx, cancel := c.withTimeout(ctx, min(lookupTimeout, time.Duration(a.cancelAt-c.now())))
+	ctx, cancel := c.withTimeout(ctx, min(c.opts.pingTimeout, time.Duration(a.cancelAt-c.now())))
 	defer cancel()
-	if a.opts.wait == wire.Try || !cn.can(ctx, wire.AbilityWhy) {
+	abilities, err := cn.awaitAbilities(ctx)
+	if err != nil || !slices.Contains(abilities, wire.AbilityWhy) {
 		return false
 	}
 

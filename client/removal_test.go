@@ -1,0 +1,33 @@
+package client_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+func TestRemovalIsToldFromADenialAlthoughTheServerIsSlow(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		fx.intercept("", func(s *session, r *wire.Request) action {
+			late := func(reply string) action {
+				time.AfterFunc(700*time.Millisecond, func() { s.lockAndSend(reply) })
+				return action{ignore: true}
+			}
+			switch {
+			case r.Op == wire.OpAcquire:
+				return denied(r)
+			case r.Op == wire.OpCan:
+				return late(fmt.Sprintf("F#%d %s", r.Tag, wire.AbilityWhy))
+			case r.Why:
+				return late(fmt.Sprintf("B#%d 0 0 1 -", r.Tag))
+			}
+			return action{}
+		})
+
+		_, err := c.Acquire(t.Context(), "k")
+		checkIs(t, err, client.ErrRemoved, client.CodeDenied)
+	})
+}
