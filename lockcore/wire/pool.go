@@ -97,6 +97,7 @@ func appendMember(dst []byte, m Member) []byte {
 
 // FormatGrants returns the Text of a reply of [KindMembers].
 func FormatGrants(grants []Grant) (text []byte) {
+	text = slices.Grow(text, len(grants)*len("255:18446744073709551615 "))
 	for i, g := range grants {
 		if i > 0 {
 			text = append(text, ' ')

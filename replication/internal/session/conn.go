@@ -65,6 +65,7 @@ type Conn struct {
 	buffer       buffer
 	batch        batch
 	list         memberList
+	lastPool     *knownPool
 	// everQueued reports whether any acquire of this connection has waited in a shard.
 	everQueued bool
 	// wantsDetails reports whether the client has named [wire.AbilityDetails].

@@ -3,6 +3,7 @@ package session
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -19,6 +20,29 @@ type memberList struct {
 	members []wire.Member
 	size    int
 	charge  quota.Charge
+	// repeats is the earlier list with which all lines so far agree, or nil.
+	repeats *knownPool
+}
+
+// add appends a member, whose key is valid only during the call.
+func (l *memberList) add(m wire.Member) {
+	l.size += sizeOfMembers(m)
+	index := len(l.members)
+	if l.repeats.hasAt(index, m) {
+		l.members = slices.Clip(l.repeats.members[:index+1]) // A later append must make a copy.
+		return
+	}
+
+	l.repeats = nil
+	l.members = append(l.members, wire.Member{Key: bytes.Clone(m.Key), Limit: m.Limit, Excluded: m.Excluded})
+}
+
+// check returns why no server would grant take of the members, or nil.
+func (l *memberList) check(take int) error {
+	if l.repeats != nil && take == 1 { // Any beginning of a valid list is valid.
+		return nil
+	}
+	return wire.CheckPool(l.members, take)
 }
 
 // sizeOfMembers estimates the memory of a list.
@@ -37,15 +61,16 @@ func (c *Conn) addMember(r *wire.Request) bool {
 		return false
 	}
 
+	if list.lines == 0 {
+		list.repeats = c.lastPool
+	}
 	list.lines++
 	memory := &c.server.Ledger.Memory
 	if list.charge > 0 && (!memory.Fits(quota.ForRequests) || !c.mayKeepLongList()) {
 		return true
 	}
 
-	m := wire.Member{Key: bytes.Clone(r.Key), Limit: r.Limit, Excluded: r.Excluded}
-	list.members = append(list.members, m)
-	list.size += sizeOfMembers(m)
+	list.add(wire.Member{Key: r.Key, Limit: r.Limit, Excluded: r.Excluded})
 	list.charge.Update(memory, quota.ForRequests, list.size)
 	return true
 }
@@ -81,7 +106,7 @@ func (c *Conn) attachList(r *wire.Request, parsed error) error {
 		return wire.CodeNotReady
 	}
 
-	if err := wire.CheckPool(c.list.members, max(1, r.Take)); err != nil {
+	if err := c.list.check(max(1, r.Take)); err != nil {
 		return wire.Malformed(err.Error())
 	}
 	r.Members = c.list.members
@@ -127,17 +152,15 @@ func (c *Conn) decidePool(now lockcore.Instant, r *wire.Request) bool {
 }
 
 func (c *Conn) newPoolRequest(now lockcore.Instant, r *wire.Request) *shards.PoolRequest {
-	demand := &lockcore.Demand{Members: make([]lockcore.Member, len(r.Members)), Take: max(1, r.Take), Recheck: r.Recheck}
-	for i, m := range r.Members {
-		demand.Members[i] = lockcore.Member{Key: m.Key, Limit: lockcore.Limit(m.Limit), Excluded: m.Excluded}
-	}
+	pool := c.poolOf(r.Members)
+	demand := &lockcore.Demand{Members: pool.demanded, Take: max(1, r.Take), Recheck: r.Recheck}
 
 	op := r.Op // A reference to r would move every request to the heap.
 	return &shards.PoolRequest{
 		Now: now, Demand: demand, SharedAllowed: c.server.State.SharedAllowed(),
 		Acquire: lockcore.Acquire{
 			Conn: c, Owner: c.Owner().WithNote(r.Note), Tag: r.Tag, Lease: r.Lease, Wait: r.Wait,
-			Bounded: r.Bounded, MaxQueue: r.MaxQueue, Key: []byte(wire.PoolName(r.Members)),
+			Bounded: r.Bounded, MaxQueue: r.MaxQueue, Key: pool.name,
 		},
 		Requester: c, Collector: collector{c},
 		MayDecide: func() bool { return !c.tooLateFor(op) && !c.server.State.Healing() },
@@ -175,7 +198,7 @@ func (c *Conn) refuseMembers(r *wire.Request) bool {
 func (c *Conn) finishPoolAcquire(r *wire.Request, result shards.PoolResult) {
 	switch {
 	case result.Grants != nil:
-		line := wire.AppendReply(nil, &wire.Reply{Kind: wire.KindMembers, Tag: r.Tag, Text: wire.FormatGrants(result.Grants)})
+		line := wire.AppendReply(make([]byte, 0, 64), &wire.Reply{Kind: wire.KindMembers, Tag: r.Tag, Text: wire.FormatGrants(result.Grants)})
 		c.out.AddLine(line[:len(line)-1])
 	case result.Queued:
 		c.everQueued = true

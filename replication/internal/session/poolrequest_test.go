@@ -110,3 +110,26 @@ func TestUnfinishedListOfAClientWithoutRightsTakesLittleMemory(t *testing.T) {
 		c.Expect("A#1 30 0 -", "E#1 A denied -")
 	})
 }
+
+func TestListIsNotMistakenForTheConnectionsLastOne(t *testing.T) {
+	t.Parallel()
+	for request, want := range map[string]string{
+		twoMembers + "A#2":          "T#2 g/{0..1}",
+		"L 1 g/0\nA#2":              "T#2 g/{0}",
+		twoMembers + "L 1 g/2\nA#2": "G#2 2:",
+		"L 1 g/0\nL 1 g/2\nA#2":     "G#2 1:",
+		"L 1 g/2\nL 1 g/1\nA#2":     "G#2 0:",
+		"L 1 g/0\nL 2 g/1\nA#2":     "G#2 1:",
+		twoMembers + "L 1 g/0\nA#2": "E malformed",
+		twoMembers + "A#2+take=3":   "E malformed",
+	} {
+		hosttest.BubbleRun(t, request, func(t *testing.T) {
+			c := hosttest.StartedHost(t).ConnectAs("")
+			c.Acquire("600", "g/0")
+			c.Acquire("600/2", "g/1")
+			c.Expect(twoMembers+"A#1 30 try -", "T#1 g/{0..1}")
+			c.Send(request + " 30 try -")
+			c.ExpectLines(want)
+		})
+	}
+}

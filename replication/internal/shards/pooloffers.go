@@ -42,12 +42,15 @@ func (s *Shard) touch(pools []*pool) {
 
 // wake makes an offer to a pool's first waiter if it could have its members. That offer wakes the pool again,
 // for the next waiter. The caller holds no shard's mutex.
-func (ps *Pools) wake(p *pool) {
+//
+// The offer leaves with the replies of the requester, which saves waking a goroutine for it. The requester
+// may be nil. The result is that of [Shard.Commit].
+func (ps *Pools) wake(p *pool, requester Receiver) (recorded bool) {
 	var first lockcore.Turn
 	now := ps.set.env.Now()
 	p.shard.With(now, func(t *lockcore.Table, at lockcore.Instant) { first, _ = t.FirstTurn(at, p.name) })
 	if !first.Connected || first.Demand == nil {
-		return
+		return false
 	}
 
 	var members []*lockcore.Member
@@ -60,15 +63,15 @@ func (ps *Pools) wake(p *pool) {
 	// A recheck stops the line for a round trip, so it waits until the line stands still anyway.
 	recheck := first.Demand.Recheck && first.DemandAge >= recheckAfter && first.Offers == 0
 	if members == nil && !recheck {
-		return
+		return false
 	}
 
 	at, mayDecide := p.shard.Lock(now)
 	if !mayDecide {
 		p.shard.Unlock()
-		return
+		return false
 	}
-	p.shard.Commit(p.shard.Table.OfferMembers(at, p.name, &first, members), Cause{})
+	return p.shard.Commit(p.shard.Table.OfferMembers(at, p.name, &first, members), Cause{Requester: requester})
 }
 
 // candidate is a member that an acquire holds or may take.

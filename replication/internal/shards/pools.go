@@ -120,7 +120,7 @@ func (ps *Pools) trim() {
 func (ps *Pools) Housekeep() {
 	for _, p := range ps.forgetUnused(ps.set.env.Now()) {
 		ps.survey(p)
-		ps.wake(p)
+		ps.wake(p, nil)
 	}
 }
 

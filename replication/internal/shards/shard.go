@@ -116,7 +116,7 @@ func (s *Shard) Commit(effects []lockcore.Effect, cause Cause) (recorded bool) {
 	s.touched = nil
 	s.unlockAndLogExpiries()
 	for _, p := range slices.Compact(touched) {
-		s.set.Pools.wake(p)
+		recorded = s.set.Pools.wake(p, cause.Requester) || recorded
 	}
 	return recorded
 }
