@@ -25,12 +25,11 @@ type abilities struct {
 // askAbilities sends the question, unless this connection has done so before. It does not block.
 func (cn *conn) askAbilities() *abilities {
 	c := cn.link.client
-	tag, now := c.newTag(), c.now()
-
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
 	if cn.abilities == nil {
-		cn.abilities = &abilities{tag: tag, asked: now, answered: make(chan struct{})}
+		tag := c.newTag()
+		cn.abilities = &abilities{tag: tag, asked: c.now(), answered: make(chan struct{})}
 		cn.appendRequest(&wire.Request{Op: wire.OpCan, Tag: tag, Key: []byte(c.ownAbilities())})
 	}
 	return cn.abilities
@@ -54,6 +53,11 @@ func (a *abilities) take(r *wire.Reply) {
 func (cn *conn) can(ctx context.Context, ability string) bool {
 	c := cn.link.client
 	a := cn.askAbilities()
+	select {
+	case <-a.answered:
+		return slices.Contains(a.names, ability)
+	default:
+	}
 
 	ctx, cancel := c.withTimeout(ctx, abilitiesTimeout-time.Duration(c.now()-a.asked))
 	defer cancel()

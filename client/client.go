@@ -28,6 +28,7 @@ type Client struct {
 	// caughtUp is the base of the clock for which the timers of the locks are set.
 	caughtUp        atomic.Pointer[clockBase]
 	warnedOfReentry atomic.Bool
+	lastPool        atomic.Pointer[poolList]
 
 	// inflight counts the running operations and background tasks.
 	inflight atomic.Int64

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -112,22 +111,17 @@ func (c *Client) acquireMembers(ctx context.Context, keys []string, take int, op
 		defer c.endOp()
 	}
 
-	members := wire.MembersOf(keys, 0)
-	if err := wire.CheckPool(members, take); err != nil {
-		return nil, fmt.Errorf("acquire: %w", err)
-	}
-	for _, key := range keys {
-		if err := checkKey(wire.OpAcquire, key); err != nil {
-			return nil, acquireError(key, err)
-		}
+	list, err := c.checkPool(keys, take)
+	if err != nil {
+		return nil, err
 	}
 
-	name := wire.PoolName(members)
+	name := list.name
 	o, err := makeLockOptions(wire.Forever, opts)
 	if err != nil {
 		return nil, acquireError(name, err)
 	}
-	o.pool = &poolAcquisition{keys: slices.Clone(keys), take: take, members: members}
+	o.pool = &poolAcquisition{keys: list.keys, take: take, members: slices.Clone(list.members)}
 	o.skipLookup = true // No single holder is in the way.
 
 	began := c.startEvent()
