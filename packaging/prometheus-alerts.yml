@@ -128,10 +128,9 @@ groups:
         annotations:
           problem: nodes-differ
           summary: >-
-            {{ $labels.peer }} and {{ $labels.instance }} differ in their access rules, options or
-            secret. Clients will notice when the active node changes, and a node without access
-            rules serves anyone. `caddylock status` shows the difference. Give all nodes the same
-            options.
+            {{ $labels.peer }} and {{ $labels.instance }} are configured differently, which clients
+            will notice when the active node changes. `caddylock status` shows the difference. Give
+            all nodes the same options.
 
       - alert: CaddyLockSharedLocksBlocked
         # An older peer alone is normal during an upgrade.
@@ -228,6 +227,17 @@ groups:
             The disk of {{ $labels.instance }} hangs or fails, so that node takes no part in grants.
             `caddylock status` names the directory. The node resumes when the disk works again.
 
+      - alert: CaddyLockAuditStalled
+        expr: max by (job, instance) (caddy_lock_problems{code="audit-stalled"}) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          problem: audit-stalled
+          summary: >-
+            {{ $labels.instance }} cannot write its audit trail, so no locks are granted. Free space
+            for that log, or fix the error that `caddylock status` shows. The node resumes by itself.
+
       - alert: CaddyLockLocksInDoubt
         expr: caddy_lock_locks_in_doubt == 1
         for: 1m
@@ -256,7 +266,7 @@ groups:
       - alert: CaddyLockCriticalProblem
         expr: >-
           max by (job, code) (
-          caddy_lock_problems{severity="critical",code!~"no-majority|several-active|locks-in-doubt|disk-stalled|no-active-node|two-holders|no-standby"}
+          caddy_lock_problems{severity="critical",code!~"no-majority|several-active|locks-in-doubt|disk-stalled|audit-stalled|no-active-node|two-holders|no-standby"}
           ) > 0
         for: 30s
         labels:

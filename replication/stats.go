@@ -41,6 +41,13 @@ type Stats struct {
 	Deadlocks []Deadlock
 	// Monitored has the keys of [Options.Monitor].
 	Monitored []MonitoredKey
+
+	// BlockedBy says why the node has neither decided nor redirected requests for the time BlockedFor:
+	// "audit", "role-change", "merge", "stop" or "not-ready". It is empty while the node serves.
+	BlockedBy  string
+	BlockedFor time.Duration
+	// AuditError is set while the audit trail cannot be written.
+	AuditError string
 }
 
 // Stats returns the current statistics. It visits every key with waiters.
@@ -54,6 +61,8 @@ func (n *Node) Stats() Stats {
 		Holders: tables.Holders, Connections: n.sessions.Conns.Count(), Memory: n.Memory(),
 		Limits: n.ledger.ReachedLimits(n.env.Wall()), Deadlocks: n.deadlocks.Circles(), Monitored: n.monitoredKeys(),
 	}
+	s.BlockedBy, s.BlockedFor = n.sessions.Blocked()
+	s.AuditError = n.trail.Fault()
 	for reason, count := range tables.Refused {
 		if count > 0 {
 			s.Refused[outbox.CodeOf(lockcore.Refusal(reason))] += count

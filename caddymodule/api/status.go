@@ -78,10 +78,27 @@ func (v *view) status(status *replication.Status, stats *replication.Stats) *adm
 		Guesser: v.guesser(stats), IdlePools: v.idlePools(),
 		StorageError: status.StorageError, Journal: journalOf(status.Journal), Doubt: DoubtOf(status.Doubt),
 		Replication: status.Replication, Switching: status.Switching, Quorum: quorumOf(status.Quorum),
-		Expiries: v.expiries(status.Certificates), Recent: v.incidents(status, stats),
+		Expiries: v.expiries(status.Certificates), Recent: v.incidents(status, stats), AuditError: stats.AuditError,
+	}
+	if stats.BlockedBy != "" {
+		s.Blocked = &adminapi.Blocked{Cause: stats.BlockedBy, Lasted: adminapi.Seconds(stats.BlockedFor)}
+	}
+	if status.Doubt != nil {
+		s.Doubt.Until = endOf(status.Doubt).UTC().Truncate(time.Millisecond)
 	}
 	health.Judge(s, v.denials(), time.Now())
 	return s
+}
+
+// endOf returns when a doubt ends by itself, or the zero time if that is unknown.
+func endOf(d *replication.Doubt) time.Time {
+	switch {
+	case d.Waits():
+		return time.Now().Add(d.Wait)
+	case d.Lasts > 0:
+		return d.Since.Add(d.Lasts)
+	}
+	return time.Time{}
 }
 
 // incidentCounter is optional for a [Node], like [extendedNode].

@@ -21,6 +21,8 @@ type Doubt struct {
 	Cause string    `json:"cause"`
 	// Wait is how much longer the node grants nothing. It is 0 if the node grants anyway.
 	Wait Seconds `json:"wait"`
+	// Until is when the doubt ends by itself. Only a status has it.
+	Until time.Time `json:"until,omitzero"`
 }
 
 // Quorum describes a cluster with quorum replication, as the responding node sees it.

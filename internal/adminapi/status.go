@@ -61,6 +61,10 @@ type Status struct {
 	// StorageError is set while Caddy's storage, usually its data directory, cannot be written. The
 	// locks then depend on the journal if this node is the last to stop.
 	StorageError string `json:"storage_error"`
+	// AuditError is set while the audit trail cannot be written.
+	AuditError string `json:"audit_error,omitempty"`
+	// Blocked is nil while the node decides or redirects requests.
+	Blocked *Blocked `json:"blocked,omitempty"`
 	// Journal is the zero value in a response from an earlier release.
 	Journal Journal `json:"journal"`
 	// Doubt is nil unless locks may have been lost.

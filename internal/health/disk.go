@@ -6,14 +6,19 @@ func (j *judge) doubt() {
 		return
 	}
 
+	var end string
+	if !d.Until.IsZero() {
+		end = "the doubt ends by itself at " + timeText(d.Until)
+	}
+
 	lost := "Locks may have been lost at " + timeText(d.Since)
 	switch {
 	case j.Quorum != nil && d.Wait > 0:
-		j.report(locksInDoubt, "This node has lost its log, and does not vote until a majority has given it the locks.", d.Cause)
+		j.report(locksInDoubt, "This node has lost its log, and does not vote until a majority has given it the locks.", d.Cause, end)
 	case d.Wait > 0:
-		j.report(locksInDoubt, lost+".", d.Cause, "this node grants nothing for another "+d.WaitText())
+		j.report(locksInDoubt, lost+".", d.Cause, "this node grants nothing for another "+d.WaitText(), end)
 	default:
-		j.report(locksInDoubt, lost+", so their keys can be granted again.", d.Cause)
+		j.report(locksInDoubt, lost+", so their keys can be granted again.", d.Cause, end)
 	}
 }
 

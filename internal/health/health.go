@@ -28,6 +28,8 @@ func Judge(s *adminapi.Status, denials []adminapi.Denial, now time.Time) {
 	j.versions()
 	j.doubt()
 	j.disk()
+	j.audit()
+	j.blocked()
 	j.incidents()
 	j.expiries()
 	j.jobs()

@@ -1,7 +1,6 @@
 package health
 
 import (
-	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/test/doctable"
 )
 
 var now = time.Date(2027, 3, 29, 0, 0, 0, 0, time.UTC)
@@ -74,6 +74,10 @@ func (s *scene) job(k adminapi.MonitoredKey) {
 	s.Monitored = append(s.Monitored, k)
 }
 
+func (s *scene) block(cause string, lasted time.Duration) {
+	s.Blocked = &adminapi.Blocked{Cause: cause, Lasted: adminapi.Seconds(lasted)}
+}
+
 // verdicts has the exact codes of each scene, and a pattern for its texts and states.
 var verdicts = map[string]struct {
 	codes, text string
@@ -127,6 +131,27 @@ var verdicts = map[string]struct {
 		s.followB()
 		s.b.Stalled = true
 	}},
+	"doubt with an end": {"locks-in-doubt", "ends by itself at 2027-03-30 00:00:00", func(s *scene) { s.Doubt = &adminapi.Doubt{Until: now.Add(day)} }},
+	"failing audit log": {"audit-fails", "no space.*a: serving clients", func(s *scene) { s.AuditError = "no space" }},
+	"full audit trail": {"audit-stalled", "no space.*a: grants nothing", func(s *scene) {
+		s.AuditError = "no space"
+		s.block(adminapi.BlockedByAudit, 0)
+	}},
+	"ordinary handoff": {"", "", func(s *scene) { s.block(adminapi.BlockedByRoleChange, 2*time.Second) }},
+	"endless handoff": {"not-serving", "for 1m.*handing off.*a: grants nothing", func(s *scene) {
+		s.a.Role = "handing-off"
+		s.block(adminapi.BlockedByRoleChange, time.Minute)
+	}},
+	"block with a known cause": {"disk-stalled", "", func(s *scene) {
+		s.Journal.Stalled = true
+		s.block(adminapi.BlockedWithoutRole, time.Minute)
+	}},
+	"no free connection": {"connections-full limit-reached near-limit", "", func(s *scene) {
+		s.Connections = 10
+		s.LimitsReached = []adminapi.ReachedLimit{{Limit: "max_connections", Last: now, Advice: "Raise it."}}
+	}},
+	"other option":    {"nodes-differ", "reload them. a:", func(s *scene) { s.b.Differences = "max_lease 1h" }},
+	"other rules":     {"nodes-differ", "no failback", func(s *scene) { s.b.Differences = "different access rules" }},
 	"a few incidents": {"", "", func(s *scene) { s.Recent = adminapi.Incidents{Failovers: 2, FailedHandoffs: 3, ExpiredWaited: 10} }},
 	"many incidents": {"two-holders decisions-lost repeated-failovers handoffs-fail holders-die requests-denied", "", func(s *scene) {
 		s.Recent = adminapi.Incidents{Conflicts: 1, LostChanges: 1, Failovers: 3, FailedHandoffs: 4, ExpiredWaited: 11, Denied: 1}
@@ -277,16 +302,17 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
-func TestTroubleshootingPageHasEachCodeWithItsSeverity(t *testing.T) {
+//go:generate go test -run TestTableOfProblems -write-tables
+func TestTableOfProblems(t *testing.T) {
 	t.Parallel()
-	var want []string
+	quoted := regexp.MustCompile(`\B'(.+?)'\B`)
+	markdown := func(text string) string { return quoted.ReplaceAllString(text, "`$1`") }
+
+	rows := [][]string{{"code", "severity", "meaning", "what to do"}}
 	for _, kind := range Kinds() {
-		want = append(want, fmt.Sprintf("| `%s` | %s |", kind.Code, kind.Severity))
+		rows = append(rows, []string{"`" + kind.Code + "`", string(kind.Severity), markdown(kind.meaning), markdown(kind.advice)})
 	}
-	got := regexp.MustCompile("(?m)^\\| `\\S+` \\| (critical|warning|info) \\|").FindAllString(readFile(t, "docs/operate/troubleshooting.md"), -1)
-	if !slices.Equal(got, want) {
-		t.Errorf("got the rows\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
-	}
+	doctable.Check(t, "../../docs/operate/troubleshooting.md", "problems", rows)
 }
 
 // The general alerts leave out exactly the codes that another alert names in its annotations.
@@ -346,5 +372,24 @@ func TestPeerAddsOnlyWhatThisNodeCannotSee(t *testing.T) {
 	}
 	if want := []string{"journal-fails@b", "job-overdue@", "near-limit@", "near-limit@b"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestBlockedActiveNodeFailsTheCheckOnEveryNode(t *testing.T) {
+	t.Parallel()
+	for _, cause := range []string{adminapi.BlockedByAudit, adminapi.BlockedByMerge, "a future cause"} {
+		single := judged(func(s *scene) {
+			s.Peers = nil
+			s.block(cause, time.Minute)
+		})
+		active := judged(func(s *scene) { s.block(cause, time.Minute) })
+		standby := judged(func(s *scene) { s.a.This, s.a.Linked, s.b.This = false, true, true })
+		Include(&standby.Status, &active.Status)
+
+		for name, s := range map[string]*scene{"single": single, "active": active, "standby": standby} {
+			if Serves(&s.Status) || len(s.Problems) != 1 || s.Problems[0].Severity != adminapi.Critical {
+				t.Errorf("%s, %s node: got %+v, want no service and one critical problem", cause, name, s.Problems)
+			}
+		}
 	}
 }

@@ -24,12 +24,21 @@ func (j *judge) limits() {
 		}
 		detail := fmt.Sprintf("%d rejected, the last at %s", l.Refused, timeText(l.Last))
 		j.report(kind, "A limit was reached: "+l.Limit+".", detail).Advice = l.Advice
+		if kind == limitReached && l.Limit == "max_connections" && j.admitsNoClient() {
+			j.report(connectionsFull, "All connections of this node are in use, so new clients get no locks.", crowdText(j.Crowd))
+		}
 	}
 
 	l := &j.Limits
 	j.usage("key", max(j.Holders, j.Held), l.Keys, l.KeysLimitedBy, "")
 	j.usage("waiter", j.Waiting, l.MaxWaiters, "max_waiters", "")
 	j.usage("connection", j.Connections, l.MaxConnections, "max_connections", crowdText(j.Crowd))
+}
+
+// admitsNoClient reports whether the node is at its limit, and knows no connection that a new one could replace.
+func (j *judge) admitsNoClient() bool {
+	canReplace := j.Crowd != nil && j.Crowd.WithoutRight > 0
+	return j.Limits.MaxConnections > 0 && j.Connections >= j.Limits.MaxConnections && !canReplace
 }
 
 func (j *judge) usage(unit string, used, limit int, source, users string) {

@@ -9,6 +9,7 @@ import (
 
 // seenByOneNode has the kinds of problems that a node's peers cannot find in their own status.
 var seenByOneNode = []*Kind{
+	auditStalled, notServing, connectionsFull, auditFails,
 	twoHolders, journalFails, storageFails, decisionsLost, repeatedFailovers, handoffsFail, holdersDie, poolIdle,
 	limitReached, nearLimit, clientNearLimit, denialLoop, tokenGuessing, requestsRejected, requestsDenied,
 }
@@ -25,6 +26,13 @@ func Include(s, peer *adminapi.Status) {
 		p.Node = peer.Node
 		p.Summary = wire.Printable(peer.Node) + " reports: " + p.Summary
 		s.Problems = append(s.Problems, p)
+	}
+
+	isBlocked := (&judge{Status: peer}).isBlocked()
+	for i := range s.Peers {
+		if p := &s.Peers[i]; isBlocked && p.Address == peer.Node && p.Address == s.Active {
+			p.State, p.Severity = stateGrantsNothing, adminapi.Critical
+		}
 	}
 
 	slices.SortStableFunc(s.Problems, func(a, b adminapi.Problem) int { return indexOf(kinds, a.Code) - indexOf(kinds, b.Code) })

@@ -12,7 +12,10 @@ import (
 // usualLag is how far a standby may be behind under load.
 const usualLag = adminapi.Seconds(5 * time.Second)
 
-const stateCatchingUp = "catching up"
+const (
+	stateCatchingUp    = "catching up"
+	stateGrantsNothing = "grants nothing"
+)
 
 // isUnreachable reports whether a peer has no link, or has gone silent on a link that is still open.
 func isUnreachable(p *adminapi.Peer) bool { return !p.This && (!p.Linked || p.Role == "") }
@@ -33,6 +36,11 @@ func (j *judge) peers() {
 		}
 	}
 	j.differences()
+	for i := range j.found[nodesDiffer] {
+		if p := &j.found[nodesDiffer][i]; strings.Contains(p.Detail, "access rules") {
+			p.Advice += " There is no failback to a node with other access rules."
+		}
+	}
 }
 
 // differences names the nodes whose configuration stands out. That is this node if several peers differ
@@ -71,8 +79,8 @@ func (j *judge) stateOf(p *adminapi.Peer) (string, adminapi.Severity) {
 		return "unreachable", adminapi.Critical
 	case p.ShutsOutClients:
 		return "clients cannot connect", adminapi.Critical
-	case p.Role == "active" && j.grantsNothing(p):
-		return "grants nothing", adminapi.Critical
+	case p.Role == "active" && j.grantsNothing(p), p.This && p.Address == j.Active && j.isBlocked():
+		return stateGrantsNothing, adminapi.Critical
 	case p.Role == "active":
 		return "serving clients", ""
 	case p.Stalled:
@@ -98,7 +106,7 @@ func (j *judge) stateOf(p *adminapi.Peer) (string, adminapi.Severity) {
 func (j *judge) grantsNothing(p *adminapi.Peer) bool {
 	waits := j.Quorum == nil && j.Doubt != nil && j.Doubt.Wait > 0
 	if p.This {
-		return waits || j.Journal.Stalled
+		return waits || j.Journal.Stalled || j.isBlocked()
 	}
 	return p.Stalled || waits && j.self().Synced
 }

@@ -144,6 +144,8 @@ func (s serverState) checkReady(addr string) error {
 	switch {
 	case s.role == 0:
 		return fmt.Errorf("%s is not ready", addr)
+	case s.behind && s.role == wire.RoleActive:
+		return fmt.Errorf("%s is not ready: it is active, but grants no locks; 'caddylock status' says why", addr)
 	case s.behind:
 		return fmt.Errorf("%s is not ready: it is not in sync, or not a voter of its quorum; see 'caddylock status' if that lasts", addr)
 	}

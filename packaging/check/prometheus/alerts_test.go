@@ -90,6 +90,9 @@ var scenarios = map[string]struct {
 	"a certificate is near its end": {
 		`caddy_lock_problems{job="lock", instance="a", code="certificate-expiring", severity="warning"} 1x40`, []string{"CaddyLockProblem"},
 	},
+	"the audit volume is full": {
+		`caddy_lock_problems{job="lock", instance="a", code="audit-stalled", severity="critical"} 1x40`, []string{"CaddyLockAuditStalled"},
+	},
 	"a pool idles": {`caddy_lock_problems{job="lock", instance="a", code="pool-idle", severity="info"} 1x40`, []string{"CaddyLockPoolIdle"}},
 	"a job fails": {
 		`caddy_lock_problems{job="lock", instance="a", code="job-failing", severity="warning"} 1x40

@@ -223,6 +223,21 @@ func (t *Trail) checkWriter() (stuck bool, pending int, err error) {
 	return hangs || w.err != nil, t.pending.size, w.err
 }
 
+// Fault says why the log takes no lines, or returns "" if it does.
+func (t *Trail) Fault() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch w := t.writer; {
+	case w == nil || !t.enabled.Load():
+		return ""
+	case w.err != nil:
+		return w.err.Error()
+	case time.Since(w.since) > stuckAfter:
+		return "a write to the log " + w.sink.name + " hangs"
+	}
+	return ""
+}
+
 // Progress returns the numbers of the last line written and of the last line added.
 func (t *Trail) Progress() (written, added uint64) {
 	t.mu.Lock()

@@ -1,6 +1,7 @@
 package audit_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // fillAuditTrail adds lines until the trail is full. Its log must be failing.
@@ -46,6 +48,25 @@ func TestShutdownRejectsRequestBlockedOnAudit(t *testing.T) {
 		}
 		time.Sleep(time.Second) // The trail's writer exits after its retry delay.
 	})
+}
+
+func TestProbeAndStatisticsAgreeOnAFullAuditTrail(t *testing.T) {
+	t.Parallel()
+	h, _ := blockedOnAudit(t)
+	poll.UntilNil(t, func() error {
+		if stats := h.Node.Stats(); stats.BlockedBy != "audit" || stats.AuditError == "" || stats.BlockedFor == 0 {
+			return fmt.Errorf("got the cause %q for %s, and the error %q", stats.BlockedBy, stats.BlockedFor, stats.AuditError)
+		}
+		return nil
+	})
+	h.Connect().Expect("K#1 0 ready -", "E#1 K not-ready -")
+
+	h.Audit = nil
+	h.Reload()
+	h.Connect().Expect("K#1 0 ready -", "P#1")
+	if stats := h.Node.Stats(); stats.BlockedBy != "" || stats.AuditError != "" {
+		t.Errorf("got the cause %q and the error %q without a trail", stats.BlockedBy, stats.AuditError)
+	}
 }
 
 func TestRemovingAuditTrailUnblocksRequests(t *testing.T) {

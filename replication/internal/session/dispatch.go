@@ -61,7 +61,7 @@ func (c *Conn) dispatch(now lockcore.Instant, line []byte) bool {
 		}
 		c.refuse(&r, code)
 	case r.Op == wire.OpReady:
-		c.answerReady(&r, c.server.State.Ready())
+		c.answerReady(&r, c.server.ready())
 	case r.Op == wire.OpCan:
 		c.answerCan(&r)
 	case r.Op == wire.OpGiveUp:

@@ -18,6 +18,7 @@ const HousekeepingInterval = time.Second
 // Housekeep retires expired access tokens, closes dead and old connections, and frees idle memory.
 // Calls must not overlap.
 func (s *Server) Housekeep() {
+	s.watchObstacle()
 	s.tokenExpiry.housekeep(s.Env)
 	now, wall := s.Env.Now(), s.Env.Wall()
 	s.clients.prune(now)

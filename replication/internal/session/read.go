@@ -153,7 +153,7 @@ func (c *Conn) processBatch(buf []byte) (n int, ok bool) {
 		if end < 0 {
 			return n, true
 		}
-		if c.server.auditBlocks() && c.needsAudit(wire.Op(buf[n])) {
+		if c.server.auditBlocks() && c.needsAudit(wire.Op(buf[n])) && !isProbe(buf[n:n+end]) {
 			c.input = awaitingAudit
 			return n, true
 		}

@@ -56,6 +56,7 @@ type Server struct {
 	startOnce sync.Once
 	// rejecting counts the connections that are receiving their rejection.
 	rejecting atomic.Int32
+	blockage  blockage
 	// agesSince is when max_connection_age last changed.
 	agesSince atomic.Int64
 	// movingUntil ends the time in which a connection that closes was probably given up in a pause.
