@@ -16,7 +16,7 @@ import (
 
 const (
 	defaultAdminPort = "2019"
-	addressUsage     = "`address` of Caddy's admin endpoint or https URL of a status page, not the lock port (default $LOCK_STATUS_URL, then $CADDY_ADMIN, then the service's socket, then localhost:" + defaultAdminPort + ")"
+	addressUsage     = "`address` of Caddy's admin endpoint or URL of a status page, not the lock port (default $LOCK_STATUS_URL, then $CADDY_ADMIN, then the service's socket, then localhost:" + defaultAdminPort + ")"
 )
 
 // serviceSocket is the admin endpoint of the service that packaging/ installs. Only root and
@@ -50,7 +50,9 @@ func (a *adminClient) resolveAdmin() (err error) {
 	a.address = adminAddress(a.address)
 	switch {
 	case a.address != "":
+		a.mayBePage = !strings.Contains(a.address, "/")
 	case a.config == "":
+		a.guessed = true
 		a.address = defaultAdmin(caddyDefault, serviceSocket, chosen != "")
 	case a.caddy != nil:
 		a.address, err = a.caddy.AdminAddress(a.config, a.adapter)

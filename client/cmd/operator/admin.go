@@ -45,6 +45,11 @@ type adminClient struct {
 	// The page stays until it fails, so that the requests of one command see the same node.
 	pages   *statusPages
 	hasPage bool
+	// mayBePage reports whether --address has a TCP port of which the kind is still unknown.
+	mayBePage bool
+	// guessed reports whether no flag has chosen the server, and the user may yet have to be told of it.
+	// quiet prevents that notice.
+	guessed, quiet bool
 }
 
 // addAdminFlags declares the flags that select the admin endpoint.
@@ -60,8 +65,15 @@ func addAdminFlags(cmd *cobra.Command, sys *cli.System, caddy *Caddy) *adminClie
 
 // locate sets address to the node that gets the next request.
 func (a *adminClient) locate(ctx context.Context) error {
-	if err := a.resolve(); err != nil || a.pages == nil || a.hasPage {
+	if err := a.resolve(); err != nil {
 		return err
+	}
+	if a.guessed && !a.quiet {
+		a.guessed = false
+		a.tellIfOtherServer(ctx)
+	}
+	if a.pages == nil || a.hasPage {
+		return nil
 	}
 	page, err := a.pages.choose(ctx)
 	if err != nil {
@@ -96,6 +108,14 @@ func (a *adminClient) open(ctx context.Context, method, path string, query url.V
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {
 		return nil, cmp.Or(context.Cause(ctx), a.unreachable(err))
+	}
+
+	isPage, err := a.switchToPage(ctx, resp.StatusCode, body)
+	if err != nil {
+		return nil, cli.WithCode(cli.ExitUsage, err)
+	}
+	if isPage {
+		return a.open(ctx, method, path, nil)
 	}
 	return nil, a.explain(resp.StatusCode, body)
 }
@@ -277,6 +297,7 @@ func (a *adminClient) completeKey(_ *cobra.Command, args []string, typed string)
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
+	a.quiet = true
 	var page adminapi.Page
 	query := url.Values{"prefix": {typed}, "limit": {strconv.Itoa(maxCompletions)}}
 	if a.get(ctx, "/lock/keys", query, &page) != nil {

@@ -89,6 +89,9 @@ func (l *list) run(ctx context.Context, args []string) error {
 		slices.SortFunc(all, func(a, b adminapi.Lock) int { return cmp.Compare(a.Raw(), b.Raw()) })
 		err = screen.print(screen.table(lockRows(all)...))
 	}
+	if len(all) == 0 && !l.json && screen.width > 0 {
+		l.sys.PrintStderr("found no keys on the server at " + l.admin.address)
+	}
 	if err == nil && source.WaitersIncomplete {
 		l.sys.PrintStderr("a standby does not know all waiters; for the full list ask the active node " + source.Active)
 	}

@@ -66,7 +66,9 @@ func parsePages(from, list string) (pages []*url.URL, err error) {
 // selectPages returns the pages that the flags and the environment select. It returns none if they
 // select an admin endpoint.
 func (a *adminClient) selectPages() ([]*url.URL, error) {
-	if strings.HasPrefix(a.address, "https://") {
+	rest, isPlain := strings.CutPrefix(strings.TrimRight(a.address, "/"), "http://")
+	hasPath := isPlain && strings.Contains(rest, "/") // An admin endpoint has none.
+	if hasPath || strings.HasPrefix(a.address, "https://") {
 		return parsePages("--address", a.address)
 	}
 	if a.address == "" && a.config != "" {
