@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/replication/access"
 )
 
@@ -79,6 +80,9 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 	}
 	if err := events.(*caddyevents.App).On("stopping", stoppingHandler{h.api}); err != nil {
 		return fmt.Errorf("subscribing to the event stopping: %w", err)
+	}
+	if err := events.(*caddyevents.App).On("started", announcer{listeners.URLOf(ctx)}); err != nil {
+		return fmt.Errorf("subscribing to the event started: %w", err)
 	}
 
 	if h.Admit == (api.Admit{}) {

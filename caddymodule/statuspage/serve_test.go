@@ -52,6 +52,13 @@ func hold(t *testing.T, addr, key string) *client.Lock {
 	return lock
 }
 
+func TestLogNamesTheAddressOfThePage(t *testing.T) {
+	_, url := site(t, "handle_path /locks* {\nlock_status\n}")
+	if _, logged := announced.Load(url + "/locks"); !logged {
+		t.Errorf("%s/locks was not announced", url)
+	}
+}
+
 // A missing file would break the page, and its policy blocks inline scripts and styles.
 func TestPageLoadsUnderItsPolicy(t *testing.T) {
 	_, url := site(t, "lock_status")

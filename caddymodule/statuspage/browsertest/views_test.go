@@ -1,6 +1,7 @@
 package browsertest
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -27,6 +28,29 @@ func TestFirstScreenOfPhoneSaysWhoWaitsForWhom(t *testing.T) {
 		p.show(view)
 		p.awaitTrue("document.documentElement.scrollWidth <= innerWidth")
 	}
+	p.wantCleanConsole()
+}
+
+func TestFirstScreenNamesWhatIsHeld(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], phone)
+	p.await("#held", "No lock is held.")
+
+	worker := newClient(t, cluster, client.WithName("export"))
+	hold(t, worker, "report")
+	p.await("#held", "1 lock", "report", "“export")
+	p.awaitInView("#held td:last-child")
+	p.inspectOnEveryScreen("one-lock")
+	p.click("#held td a")
+	p.await("#key", "report", "“export")
+	p.click("button[name=close]")
+
+	for i := range 60 {
+		hold(t, worker, "billing/<b>"+strings.Repeat("long", i))
+	}
+	p.await("#held", "61 locks", "a sample", "<b>")
+	p.awaitTrue(`document.querySelectorAll("#held tbody tr").length === 5`)
+	p.inspectOnEveryScreen("many-locks")
 	p.wantCleanConsole()
 }
 

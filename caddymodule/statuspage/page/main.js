@@ -7,6 +7,7 @@ import { showDenials } from "./denials.js";
 import { find } from "./dom.js";
 import { updateDates, watchEvents } from "./events.js";
 import { clock, viewer } from "./format.js";
+import { showHeldCount } from "./held.js";
 import { showJobs } from "./jobs.js";
 import { showNearLimits, showReachedLimits } from "./limits.js";
 import { updateLinks } from "./links.js";
@@ -51,6 +52,7 @@ async function refresh() {
 function showStatus(status) {
 	viewer.seesAll = !status.operator || status.operator.sees_all;
 	showHealth(status);
+	showHeldCount(status);
 	showCluster(status);
 	showDeadlocks(status.deadlocks ?? []);
 	showJobs(status.monitored ?? []);

@@ -47,7 +47,7 @@ function showKeys(response, status) {
 	const hasMore = viewer.seesAll && status.contended > locks.length;
 	const all = hasMore ? element("a", { href: "?waiting=true#keys" }, `All ${count(status.contended, "key")} with waiters`) : "";
 	setChildren(at(".empty"), locks.length ? all : noWaitersText(response));
-	setChildren(at(".heading .size"), `${count(status.waiting, "waiter")} · ${count(status.holders, "lock")} held`);
+	setChildren(at(".heading .size"), count(status.waiting, "waiter"));
 }
 
 /**

@@ -18,6 +18,7 @@ import (
 type Routes struct {
 	Status        adminapi.Status        `json:"status"`
 	Browse        api.Directory          `json:"browse"`
+	Keys          adminapi.Page          `json:"keys"`
 	Key           adminapi.Detail        `json:"keys/"`
 	Contended     adminapi.Contended     `json:"contended"`
 	Pools         adminapi.Pools         `json:"pools"`
