@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/doctable"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -32,7 +33,7 @@ const metricName = `(?:caddy_lock|\bprocess)_\w+`
 
 var (
 	typeLine        = regexp.MustCompile(`(?m)^# TYPE (\S+)`)
-	tableRow        = regexp.MustCompile("(?m)^\\| `(" + metricName + ")(?:\\{(.*?)\\})?` \\|")
+	description     = regexp.MustCompile(`(?m)^# HELP (caddy_lock_\w+) (.*)\n# TYPE \w+ (\w+)`)
 	selector        = regexp.MustCompile(`(` + metricName + `)(?:\{(.*?)\})?`)
 	quoted          = regexp.MustCompile(`"[^"]*"`)
 	word            = regexp.MustCompile(`\w+`)
@@ -53,6 +54,19 @@ func labelsByMetric(metrics string) map[string][]string {
 	return all
 }
 
+// tableOf returns the manual's table of the metrics in a scrape.
+func tableOf(metrics string, labels map[string][]string) [][]string {
+	rows := [][]string{{"metric", "type", "meaning"}}
+	for _, m := range description.FindAllStringSubmatch(metrics, -1) {
+		name, help, kind := m[1], m[2], m[3]
+		if len(labels[name]) > 0 {
+			name += "{" + strings.Join(labels[name], ",") + "}"
+		}
+		rows = append(rows, []string{"`" + name + "`", kind, help})
+	}
+	return rows
+}
+
 func readFile(t *testing.T, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
@@ -63,6 +77,8 @@ func readFile(t *testing.T, path string) string {
 }
 
 // The manual, the alert rules and the dashboard must match the metrics that a node exports.
+//
+//go:generate go test -run TestProcessMetricsMatchDocs -write-tables
 func TestProcessMetricsMatchDocsAndDashboards(t *testing.T) {
 	t.Parallel()
 	// An identity has metrics if it has a lock and a quota, a key if it is monitored, and a token if it ends.
@@ -88,25 +104,7 @@ func TestProcessMetricsMatchDocsAndDashboards(t *testing.T) {
 	labels := labelsByMetric(metrics)
 
 	t.Run("documentation", func(t *testing.T) {
-		documented := make(map[string][]string)
-		for _, row := range tableRow.FindAllStringSubmatch(readFile(t, "../../docs/reference/metrics.md"), -1) {
-			documented[row[1]] = labelsIn(row[2])
-		}
-		for name, actual := range labels {
-			if strings.HasPrefix(name, "process_") {
-				continue // The table has only a selection of these.
-			}
-			if inTable, ok := documented[name]; !ok {
-				t.Errorf("%s is not in the table", name)
-			} else if !slices.Equal(inTable, actual) {
-				t.Errorf("%s has the labels %q, and %q in the table", name, actual, inTable)
-			}
-		}
-		for name := range documented {
-			if _, ok := labels[name]; !ok {
-				t.Errorf("%s is in the table and does not exist", name)
-			}
-		}
+		doctable.Check(t, "../../docs/reference/metrics.md", "metrics", tableOf(metrics, labels))
 	})
 	for _, file := range []string{"prometheus-alerts.yml", "grafana-dashboard.json"} {
 		t.Run(file, func(t *testing.T) {
