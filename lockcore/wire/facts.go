@@ -41,6 +41,10 @@ const (
 // Abilities returns the text of this release's answer to OpCan.
 func Abilities() string { return ServerAbilities + " " + AbilityWhy + " " + AbilityNote }
 
+// TextSharedOnly is the text of a [KindWhy] without a place, if the access rules let the client take the key
+// only beside other holders. It explains a denial.
+const TextSharedOnly = "shared-only"
+
 const factMark = '+'
 
 const wantFact Malformed = "expected +name or +name=value, the name of a-z 0-9 -, the value of visible characters"

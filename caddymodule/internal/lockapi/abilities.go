@@ -12,18 +12,15 @@ import (
 const noteDropped = "the lock has no note, because the active node runs a release without notes; upgrade it"
 
 // abilities is what the node behind a connection can do. It is zero until the node has been asked.
-type abilities struct{ known, pools, notes bool }
+type abilities struct{ known, pools, notes, why bool }
 
 // attemptIfAble is like attempt, but first exchanges abilities if the request depends on them.
 func (s *session) attemptIfAble(ctx context.Context, r wire.Request, giveUpAt time.Time) (wire.Reply, error) {
 	depends := r.Members != nil || r.Note != "" || r.Op == wire.OpWho
-	if depends && !s.can.known {
-		question := wire.Request{Op: wire.OpCan, Key: []byte(wire.AbilityFacts + " " + wire.AbilityDetails)}
-		reply, err := s.attempt(ctx, &question, giveUpAt)
-		if err != nil && reply.Code != wire.CodeBadLease {
+	if depends {
+		if reply, err := s.learnAbilities(ctx, giveUpAt); err != nil {
 			return reply, err
 		}
-		s.can = abilities{known: true, pools: reply.Can(wire.AbilityPools), notes: reply.Can(wire.AbilityNote)}
 	}
 
 	if r.Members != nil && !s.can.pools {
@@ -33,4 +30,18 @@ func (s *session) attemptIfAble(ctx context.Context, r wire.Request, giveUpAt ti
 		r.Note = ""
 	}
 	return s.attempt(ctx, &r, giveUpAt)
+}
+
+// learnAbilities exchanges abilities, once for each connection.
+func (s *session) learnAbilities(ctx context.Context, giveUpAt time.Time) (wire.Reply, error) {
+	if s.can.known {
+		return wire.Reply{}, nil
+	}
+	question := wire.Request{Op: wire.OpCan, Key: []byte(wire.AbilityFacts + " " + wire.AbilityDetails)}
+	reply, err := s.attempt(ctx, &question, giveUpAt)
+	if err != nil && reply.Code != wire.CodeBadLease {
+		return reply, err
+	}
+	s.can = abilities{known: true, pools: reply.Can(wire.AbilityPools), notes: reply.Can(wire.AbilityNote), why: reply.Can(wire.AbilityWhy)}
+	return reply, nil
 }

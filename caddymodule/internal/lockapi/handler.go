@@ -166,8 +166,9 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 		return true, newProblem(statusCallerLeft, wire.CodeNotReady, "the caller closed its side of the connection; keep it open until the answer")
 	case err != nil && ctx.Err() != nil:
 		return true, exiting()
-	case err != nil && s.wasRemoved(ctx, &reply, q):
-		return s.unanswered || mayHoldSome, newProblem(http.StatusForbidden, wire.CodeDenied, "an operator has removed the request from the queue")
+	case err != nil && reply.Code == wire.CodeDenied && reply.Op == wire.OpAcquire:
+		orphaned = s.unanswered || mayHoldSome
+		return orphaned, s.explainDenial(ctx, err, q)
 	case err != nil:
 		return s.unanswered || mayHoldSome, explainLimit(err, q)
 	case reply.Kind == wire.KindTimeout && q.members != nil:

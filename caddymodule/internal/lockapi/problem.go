@@ -70,12 +70,8 @@ func refusal(code wire.Code) *problem {
 // explainLimit adds the causes of a refused acquire that depend on its limit. The protocol does not
 // tell them apart.
 func explainLimit(err error, q *request) error {
-	switch p, ok := errors.AsType[*problem](err); {
-	case !ok:
-	case p.Code == wire.CodeBadLimit && q.idempotencyKey != "":
+	if p, ok := errors.AsType[*problem](err); ok && p.Code == wire.CodeBadLimit && q.idempotencyKey != "" {
 		p.Detail += ". Or this Idempotency-Key was sent with another limit; repeat limit and shared, or use a new Idempotency-Key"
-	case p.Code == wire.CodeDenied && p.Status == http.StatusForbidden && !q.shared:
-		p.Detail += "; if it has the right acquire_shared, pass shared, or the limit that a rule fixes"
 	}
 	return err
 }

@@ -36,7 +36,7 @@ func TestRefusalsByLimitRulesNameTheirCause(t *testing.T) {
 			Limits: []access.FixedLimit{{Holders: 5, Key: "pool"}},
 			Clients: []access.Client{{
 				Name: "shop", Tokens: []access.TokenHash{sha256.Sum256([]byte(shopToken))},
-				Grants: []access.Grant{{Right: access.AcquireShared, Prefix: true}},
+				Grants: []access.Grant{{Right: access.AcquireShared, Key: "pool"}, {Right: access.AcquireShared, Key: "doc"}},
 			}},
 		}).Rules()
 	}, func(s *server) {
@@ -47,6 +47,10 @@ func TestRefusalsByLimitRulesNameTheirCause(t *testing.T) {
 		}
 		s.wantText(s.want(400, "POST /pool?shared", asShop, "Idempotency-Key: 1"), "Or this Idempotency-Key")
 		s.wantText(s.want(403, "POST /doc", asShop), "pass shared")
+		s.wantText(s.want(403, "POST /pool", asShop), "the limit that a rule fixes")
+		if a := s.want(403, "POST /other", asShop); strings.Contains(a.Body.String(), "shared") {
+			s.Errorf("got %s, want no advice to share a key without any right", a.Body)
+		}
 	})
 }
 

@@ -36,6 +36,8 @@ func (c *Conn) answerWhy(s *shards.Shard, at lockcore.Instant, r *wire.Request) 
 			reply.Place = uint32(w.Place) //nolint:gosec // the number of waiters fits
 			reply.Waiters = waiters
 			c.describe(&reply, w.Wait)
+		} else if c.mayOnlyShare(r.Key) {
+			reply.Text = []byte(wire.TextSharedOnly)
 		}
 	}
 	c.out.Add(&reply)
@@ -62,14 +64,28 @@ func (c *Conn) describe(reply *wire.Reply, w shards.Wait) {
 	reply.Text = []byte(strings.ToValidUTF8(text[:min(len(text), room)], ""))
 }
 
-// mayQuery reports whether the client may query a key. The name of a pool stands for the members that it reveals.
+// mayQuery reports whether the client may query a key.
 func (c *Conn) mayQuery(key []byte) bool {
-	members := wire.MembersNamedBy(key)
+	return c.hasRight(wire.Request{Op: wire.OpQuery, Key: key})
+}
+
+// mayOnlyShare reports whether the client has the right to a shared lock on a key, and not to an exclusive one.
+func (c *Conn) mayOnlyShare(key []byte) bool {
+	exclusive := wire.Request{Op: wire.OpAcquire, Key: key}
+	shared := wire.Request{Op: wire.OpAcquire, Key: key, Limit: wire.Unlimited}
+	return !c.hasRight(exclusive) && c.hasRight(shared)
+}
+
+// hasRight reports whether the client has the right that a request needs. The name of a pool stands for the
+// members that it reveals.
+func (c *Conn) hasRight(r wire.Request) bool {
+	members := wire.MembersNamedBy(r.Key)
 	if members == nil {
-		members = []wire.Member{{Key: key}}
+		members = []wire.Member{{Key: r.Key}}
 	}
 	for _, m := range members {
-		if c.principal.judge(c.options(), &wire.Request{Op: wire.OpQuery, Key: m.Key}) != access.Allowed {
+		r.Key = m.Key
+		if c.principal.judge(c.options(), &r) == access.NoRight {
 			return false
 		}
 	}
