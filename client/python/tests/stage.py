@@ -34,7 +34,7 @@ class Stage:
                 connection.receive(f"H lock/1 {hello}\n".encode())
             else:
                 connection.close("refused")
-        self.sent += [(connection, line.decode().strip()) for line in connection.out]
+        self.sent += [(connection, line.decode()) for line in b"".join(connection.out).splitlines()]
         connection.out.clear()
 
     def start(self, operation):

@@ -4,6 +4,9 @@ import itertools
 
 import pytest
 
+from caddylock._arguments import Members, Terms
+from caddylock._core.caller import Caller
+from caddylock._core.members import AcquireMembers
 from caddylock._core.operation import Group
 from caddylock._core.release import ReleaseHold
 from stage import Stage
@@ -72,9 +75,9 @@ EVENTS = {
 OPTIONS = [{}, {"wait": 0}, {"wait": 4, "limit": 2}, {"renew": False}, {"at_least": 60}]
 
 
-def story(stage, steps, options):
+def story(stage, steps, options, begin=Stage.acquire):
     """Return what the server and the caller see after each step."""
-    acquire = stage.acquire(**options)
+    acquire = begin(stage, **options)
     operations, holds, seen = [acquire], [], []
     for step in [*steps, lambda *_: stage.advance(40)]:
         operations += step(stage, acquire) or []
@@ -94,6 +97,50 @@ def test_an_event_at_any_point_has_its_ordinary_effect(event, monkeypatch):
             steps = [*PAIR[:position], EVENTS[event], *rest]
             expected = story(Stage(), steps, options)
             assert story(ExpressStage(), steps, options) == expected, (options, position)
+
+
+def begin_job(stage: Stage, **options: object) -> AcquireMembers:
+    """Acquire a member of a pool for a block that succeeds, once the abilities are known."""
+    post(stage, stage.core.ask_abilities)
+    stage.advance(0)
+    for question in range(len(stage.sent)):
+        stage.reply("F pools outcome", to=question)
+    caller = Caller(None, None, None, None)
+    caller.outcome = b"ok"
+    members = Members(["j", "k"], 1)
+    return stage.start(AcquireMembers(stage.core.holds, caller, members, Terms(options)))
+
+
+JOB = [lambda stage, _: stage.reply("G 1:7"), *PAIR[1:]]
+POOL_EVENTS = {
+    **EVENTS,
+    "an offer": lambda stage, _: stage.reply("O {j,k}"),
+    "a grant of no member": lambda stage, _: stage.reply("G 2:8"),
+    "a grant of two members": lambda stage, _: stage.reply("G 0:8 1:9"),
+    "a repeated grant": lambda stage, _: stage.reply("G 1:7", to=4),
+}
+
+
+@pytest.mark.parametrize("event", POOL_EVENTS)
+def test_an_event_at_any_point_of_a_pools_job_has_its_ordinary_effect(
+    event: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("caddylock._core.timers._random.uniform", lambda *_: 1)
+    for options, position in itertools.product(OPTIONS, range(len(JOB) + 1)):
+        for rest in JOB[position:], []:
+            steps = [*JOB[:position], POOL_EVENTS[event], *rest]
+            expected = story(Stage(), steps, options, begin_job)
+            assert story(ExpressStage(), steps, options, begin_job) == expected, (options, position)
+
+
+def test_a_job_on_a_free_member_is_never_listed() -> None:
+    stage = ExpressStage()
+    acquire = begin_job(stage)
+    for step in JOB:
+        assert not stage.core.operations
+        assert not stage.core.holds
+        step(stage, acquire)
+    assert stage.lines()[-1].endswith("+outcome=ok 7 k")
 
 
 @pytest.mark.parametrize("renew", [True, False])

@@ -182,6 +182,20 @@ class Members:
         self.label = b"{%b}" % b",".join(shown)  # stands for the key in errors and events
 
 
+def members_of(keys: Iterable[str], take: int) -> Members:
+    """Return the members of a pool. They are cached, because programs repeat their lists."""
+    if not isinstance(keys, (str, bytes)):
+        keys = tuple(keys)
+    try:
+        return _known_members(keys, take)
+    except TypeError:  # The cache cannot hash a value, or a value is invalid.
+        pass
+    return Members(keys, take)
+
+
+_known_members = lru_cache(maxsize=16, typed=True)(Members)
+
+
 def _listed(keys: Iterable[str]) -> list[bytes]:
     if isinstance(keys, (str, bytes)):
         raise TypeError(f"keys is {keys!r}; write a list, or use lock or acquire for one key")

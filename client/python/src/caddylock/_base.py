@@ -229,7 +229,8 @@ class BaseLock:
         """Make the release tell the server how a scheduled or a pool's block has ended."""
         if self._caller.outcome is None:
             self._caller.outcome = b""
-            self._runner.post(self._runner.core.ask_abilities)
+            if not self._runner.core.knows_abilities():
+                self._runner.post(self._runner.core.ask_abilities)
 
     def _end_run(self, error: BaseException | None) -> None:
         """Record how such a block has ended, unless the lock has an outcome."""

@@ -164,7 +164,8 @@ class FakeServer:
             return
         if not connection.number:
             connection.hello()
-        lines, connection.out = connection.out, []
+        lines = b"".join(connection.out).splitlines(keepends=True)
+        connection.out = []
         peer = _MemoryPeer(connection)
         for line in lines:
             self._table.execute(peer, line)

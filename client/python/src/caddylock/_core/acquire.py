@@ -132,10 +132,16 @@ class Acquire(Acquisition, Request):
     def encode(self, tag: int) -> bytes:
         wait = max(0, (self.wait_until or 0) - self.core.now)
         self._expect(wait)
-        return self._line(tag, wait)
+        return self.line(tag, wait)
 
-    def _line(self, tag: int, wait: float) -> bytes:
+    def line(self, tag: int, wait: float) -> bytes:
+        """Return the line of an attempt with this wait."""
         return b"A#%d %b %b\n" % (tag, wire.terms(self._lease, self.terms.limit, wait), self.key)
+
+    def read_grant(self, fields: bytes) -> tuple[bytes, bytes] | None:
+        """Return the key and the unchecked token in a grant of one key, if that key was wanted."""
+        token, _, key = fields.partition(b" ")
+        return (key, token) if key == self.key else None
 
     def _expect(self, wait: float) -> None:
         self._waits = wait > 0

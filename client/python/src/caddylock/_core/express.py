@@ -8,6 +8,7 @@ from math import inf
 from .acquire import Acquire
 from .connection import Attempt, Connection
 from .hold import Hold, Holds
+from .members import AcquireMembers
 from .operation import Operation, Session
 from .release import ReleaseHold
 
@@ -33,7 +34,7 @@ class Express:
         self._stay = min(_MAX_STAY, core.settings.ping_timeout)
         self._route: Connection | None = None  # The requests of one write share it.
         # Each request has its connection, its tag and the time of sending. It is found by the text
-        # that a success repeats: the first word of an acquire, or the whole line of a release.
+        # of its success: the first word of a grant, or the whole reply to a release.
         self.acquires: dict[bytes, tuple[Acquire, Connection, int, float]] = {}
         self.releases: dict[bytes, tuple[ReleaseHold, Connection, int, float]] = {}
         self.held: dict[bytes, Hold] = {}  # by key
@@ -69,6 +70,8 @@ class Express:
                 operation.start()
                 return None
             route = self._release(operation)
+        elif type(operation) is AcquireMembers:
+            route = self._acquire_member(operation)
         if not route:
             self.enrol()
             operation.start()
@@ -88,9 +91,7 @@ class Express:
 
     def _acquire(self, request: Acquire) -> Connection | None:
         core, key, terms = self._core, request.key, request.terms
-        if not terms.unbounded or terms.lease < _MIN_LEASE or request.caller.trace:
-            return None
-        if request.started or request.ended or key in self.held or key in self._table.by_key:
+        if not _is_simple(request) or key in self.held or key in self._table.by_key:
             return None
         if not (route := self._pick_route()):
             return None
@@ -101,19 +102,38 @@ class Express:
         route.write(b"%b %b %b\n" % (word, terms.fields, key))
         return route
 
+    def _acquire_member(self, request: AcquireMembers) -> Connection | None:
+        if not _is_simple(request) or request.members.take > 1:
+            return None
+        route = self._pick_route()
+        if not route or not _can(route, b"pools"):
+            return None
+        tag = self._core.new_acquire_tag()
+        self.acquires[b"G#%d" % tag] = request, route, tag, self._core.now
+        request.started = True
+        request.prepare(route)
+        route.write(request.line(tag, request.terms.wait))
+        return route
+
     def _release(self, request: ReleaseHold) -> Connection | None:
         core, hold = self._core, request.hold
         if hold.fate or core.now >= hold.deadline or hold.caller.interrupted_at > -inf:
             return None
         if not (route := self._pick_route()):
             return None
+        is_job = hold.caller.outcome is not None
+        if is_job:
+            if not _can(route, b"outcome"):
+                return None
+            request.note_outcome()
+            request.prepare(route)
         tag = core.new_tag()
         line = b"R#%d %d %b" % (tag, hold.token, hold.key)
         self.releases[line] = request, route, tag, core.now
         request.started = True
         hold.fate, hold.releaser = "released", self
         del self.held[hold.key]
-        route.write(line + b"\n")
+        route.write(request.encode(tag) if is_job else line + b"\n")
         return route
 
     def sift(self, connection: Connection, lines: list[bytes]) -> Iterator[bytes]:
@@ -135,12 +155,15 @@ class Express:
         request.report()
 
     def _granted(self, connection: Connection, line: bytes) -> bool:
-        try:
-            word, token, key = line.split(b" ", 2)
-            request, route, _, sent = self.acquires[word]
-        except (KeyError, ValueError):
+        word, _space, fields = line.partition(b" ")
+        if word not in self.acquires:
             return False
-        fits = route is connection and key == request.key and token.isdigit() and len(token) <= 20
+        request, route, _, sent = self.acquires[word]
+        grant = request.read_grant(fields)
+        if not grant:
+            return False
+        key, token = grant
+        fits = route is connection and token.isdigit() and len(token) <= 20
         if not fits or self._core.now - sent > _MAX_STAY or key in self.held:
             return False
         connection.last_echo = sent
@@ -154,3 +177,18 @@ class Express:
         del self.acquires[word]
         request.report()
         return True
+
+
+def _is_simple(request: Acquire) -> bool:
+    """Report whether an acquire is new, and its lock needs no timer or event within the stay."""
+    if request.started or request.ended or request.caller.trace:
+        return False
+    return request.terms.unbounded and request.terms.lease >= _MIN_LEASE
+
+
+def _can(route: Connection, ability: bytes) -> bool:
+    """Report whether a server is known to have an ability. If not, ask for the next request."""
+    if ability in route.abilities.names:
+        return True
+    route.abilities.ask(route.write)
+    return False

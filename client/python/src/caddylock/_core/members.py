@@ -26,7 +26,7 @@ class AcquireMembers(Acquire):
 
     def __init__(self, table: Holds, caller: Caller, members: Members, terms: Terms) -> None:
         super().__init__(table, caller, members.label, terms)
-        self._members = members
+        self.members = members
         self.abilities_timeout = self.core.settings.ping_timeout
 
     def _send(self, connection: Connection) -> None:
@@ -39,22 +39,28 @@ class AcquireMembers(Acquire):
             self._move_on(connection)
 
     def prepare(self, connection: Connection) -> None:
-        for key in self._members.keys:
-            connection.write(wire.member(key, self.terms.limit))
+        connection.write(wire.members(self.members.keys, self.terms.limit))
 
-    def _line(self, tag: int, wait: float) -> bytes:
-        take = b"+take=%d" % self._members.take if self._members.take > 1 else b""
+    def line(self, tag: int, wait: float) -> bytes:
+        take = b"+take=%d" % self.members.take if self.members.take > 1 else b""
         return b"A#%d%b %b -\n" % (tag, take, wire.terms(self._lease, 1, wait))
 
     def is_answered_by(self, reply: wire.Reply) -> bool:
         if reply.kind == b"G":
             indexes = reply.grants().keys()
-            return len(indexes) == self._members.take and max(indexes) < len(self._members.keys)
+            return len(indexes) == self.members.take and max(indexes) < len(self.members.keys)
         return reply.kind != b"A" and reply.op() in (b"A", b"O", b"T")
+
+    def read_grant(self, fields: bytes) -> tuple[bytes, bytes] | None:
+        index, _, token = fields.partition(b":")
+        keys = self.members.keys
+        if not index.isdigit() or len(index) > 3 or int(index) >= len(keys):
+            return None
+        return keys[int(index)], token
 
     def discount_attempt(self) -> None:
         super().discount_attempt()
-        self._interrupted = self._members.take > 1
+        self._interrupted = self.members.take > 1
 
     def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
         if reply.kind == b"O":  # The server takes silence on this connection for a dead client.
@@ -70,7 +76,7 @@ class AcquireMembers(Acquire):
             self.fail(self._error(reply))
 
     def _take(self, tokens: dict[int, int], sent: float) -> None:
-        keys = self._members.keys
+        keys = self.members.keys
         self.holds = tuple(self._new_hold(keys[index], tokens[index]) for index in sorted(tokens))
         self._abandon(key for index, key in enumerate(keys) if index not in tokens)
         self.give_up, self._last = (), None
@@ -87,7 +93,7 @@ class AcquireMembers(Acquire):
             cause = "too few members are free, or other callers are ahead"
             return LockTimeout(f"{action}: {waited}{cause}", wire.text(self.key))
 
-        if reply.key in self._members.keys:
+        if reply.key in self.members.keys:
             action += f": member {wire.text(reply.key)!r}"
         too_long = reply.code == "bad-lease" and self._lease > self.terms.lease
         return rejection(action, reply.code, f"at_least {TOO_LONG}" if too_long else "")
@@ -103,8 +109,8 @@ class AcquireMembers(Acquire):
             return []
 
         self._interrupted = False
-        self._abandon(self._members.keys)
-        return [_CancelMembers(self.core, self._record(), self._members)]
+        self._abandon(self.members.keys)
+        return [_CancelMembers(self.core, self._record(), self.members)]
 
 
 class _CancelMembers(Cancel):
@@ -118,11 +124,11 @@ class _CancelMembers(Cancel):
         self.abilities_timeout = core.settings.ping_timeout
 
     def prepare(self, connection: Connection) -> None:
+        if b"pools" in connection.abilities.names:
+            connection.write(wire.members(self._members.keys, 1))
+            return
         for key in self._members.keys:
-            if b"pools" in connection.abilities.names:
-                connection.write(wire.member(key, 1))
-            else:
-                connection.write(b"C#%d %d %b\n" % (self.core.new_tag(), self._target, key))
+            connection.write(b"C#%d %d %b\n" % (self.core.new_tag(), self._target, key))
 
     def encode(self, tag: int) -> bytes:
         return b"C#%d %d -\n" % (tag, self._target)

@@ -124,7 +124,7 @@ class ReleaseHold(Release):
             self.finish()
             return
         self._began = now
-        self._note_outcome()
+        self.note_outcome()
         self._set_deadlines(now, hold.deadline)
         if fate == "expired":  # An unanswered renewal may have extended the lease.
             self.report_by, self.end_by = now + self.attempt_timeout, now + hold.lease
@@ -132,7 +132,8 @@ class ReleaseHold(Release):
         if fate:
             self.report()
 
-    def _note_outcome(self) -> None:
+    def note_outcome(self) -> None:
+        """Fix the outcome that every attempt reports, if the lock has one."""
         hold = self.hold
         if hold.caller.outcome is not None:
             self._outcome = b"failed" if hold.taken_away() else hold.caller.outcome

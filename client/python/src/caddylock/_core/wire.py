@@ -39,7 +39,7 @@ _REPLIES = {
     b"P": re.compile(_HEAD + b"()"),
 }
 
-SUCCESS = re.compile(rb"[AR]#" + _INTEGER + b" ")  # begins a grant or a confirmed release
+SUCCESS = re.compile(rb"[AGR]#" + _INTEGER + b" ")  # begins a grant or a confirmed release
 NOTICE = re.compile(rb"M ([^ ]+) " + _INTEGER)
 BAD_CREDENTIALS = ("denied", "cert-revoked")
 
@@ -116,9 +116,10 @@ def limit(holders: float) -> bytes:
     return b"/%d" % holders if holders > 1 else b""
 
 
-def member(key: bytes, holders: float) -> bytes:
-    """Format the line of one member of a pool."""
-    return b"L %b %b\n" % (limit(holders)[1:] or b"1", key)
+def members(keys: list[bytes], holders: float) -> bytes:
+    """Format the lines that list the members of a pool."""
+    head = b"L %b " % (limit(holders)[1:] or b"1")
+    return head + (b"\n" + head).join(keys) + b"\n"
 
 
 def terms(lease: float, holders: float, patience: float) -> bytes:
