@@ -93,9 +93,9 @@ export abstract class Acquisition<Granted> extends Operation {
     return this.#call;
   }
 
-  protected attempts(last: Connection | undefined): Attempts {
+  protected attempts(last: Connection | undefined, key = this.key): Attempts {
     const oldConnections = this.oldConnections;
-    return { key: this.key, tag: this.tag, lease: this.lease, oldConnections, last };
+    return { key, tag: this.tag, lease: this.lease, oldConnections, last };
   }
 
   /** Explains a refused lease if atLeast has lengthened it. */

@@ -91,7 +91,7 @@ class PoolAcquisition extends Acquisition<HeldLock[]> {
 
     const locks: HeldLock[] = [];
     for (const [index, key] of this.members.keys.entries()) {
-      const attempts = { ...this.attempts(connection), key };
+      const attempts = this.attempts(connection, key);
       const token = reply.tokens.get(index);
       if (token) {
         const tag = this.session.identity.nextTag();

@@ -59,7 +59,7 @@ export class Release extends Repeatable {
   override request(tag: number, connection: Connection): Request {
     const facts = this.outcome && connection.can("outcome") ? `+outcome=${this.outcome}` : "";
     if (this.keepUntil === 0) {
-      return { ...super.request(tag, connection), final: this.endsRun, facts };
+      return { op: "R", tag, args: this.token, key: this.key, final: this.endsRun, facts };
     }
     const lease = formatTime(Math.max(1, this.keepUntil - this.clock.now()));
     return { op: "K", tag, args: `${this.token} ${lease}`, key: this.key, final: true, facts };

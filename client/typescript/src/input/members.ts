@@ -1,4 +1,4 @@
-import { checkOptions, describe, sortedKeys } from "./values.js";
+import { checkKeys, checkOptions, describe } from "./values.js";
 
 const MAX_MEMBERS = 256;
 const MAX_TAKE = 128;
@@ -26,9 +26,7 @@ export function parseMembers(pool: unknown): Members {
     throw new RangeError(`the pool has ${any.length} members; list at most ${MAX_MEMBERS}`);
   }
 
-  const keys: string[] = [...any];
-  sortedKeys(keys); // rejects an empty list, an invalid key and a duplicate
-
+  const keys = checkKeys(any);
   const single = take === undefined;
   const shown = keys.length <= 3 ? keys : [keys[0], "...", keys.at(-1)];
   return {

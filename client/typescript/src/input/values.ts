@@ -86,13 +86,23 @@ export function checkKey(key: unknown): string {
   return key;
 }
 
+/** Returns a copy of a list. It rejects an empty list, an invalid key and a duplicate. */
+export function checkKeys(keys: readonly unknown[]): string[] {
+  if (keys.length === 0) throw new TypeError("the list of keys is empty; pass at least one key");
+  const checked = new Set<string>();
+  for (const item of keys) {
+    const key = checkKey(item);
+    if (checked.has(key)) {
+      throw new TypeError(`the key ${quote(key)} is listed twice; list each key once`);
+    }
+    checked.add(key);
+  }
+  return [...checked];
+}
+
 /** Sorts by UTF-8 bytes, because the clients of all languages must agree on the order. */
 export function sortedKeys(keys: readonly unknown[]): string[] {
-  if (keys.length === 0) throw new TypeError("the list of keys is empty; pass at least one key");
-  const sorted = Array.from(keys, checkKey).sort((a, b) => Buffer.from(a).compare(Buffer.from(b)));
-  const twice = sorted.find((key, i) => key === sorted[i + 1]);
-  if (twice) throw new TypeError(`the key ${quote(twice)} is listed twice; list each key once`);
-  return sorted;
+  return checkKeys(keys).sort((a, b) => Buffer.from(a).compare(Buffer.from(b)));
 }
 
 /** Returns a token in the protocol's form. It rejects a number, which cannot hold all digits. */
