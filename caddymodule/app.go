@@ -18,6 +18,9 @@ import (
 	"github.com/caddylock/caddylock/internal/logline"
 )
 
+// Reliance: Caddy emits stopping before it stops any app. Apps stop in random order, and one that waits could
+// keep the locks from being saved. See TestProcessExitEndsAPIWaitersAndKeepsTheLock.
+
 func init() {
 	caddy.RegisterModule(new(App))
 }

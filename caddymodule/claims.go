@@ -14,6 +14,9 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 )
 
+// Reliance: A private function of Caddy keeps its name on the call stack. Nothing else tells a module whether
+// Caddy starts or validates a configuration. See TestIsStartingDistinguishesValidation.
+
 // predecessorTimeout is how long a starting process waits for another to release its addresses. A
 // new binary may start while the old one is still shutting down.
 const predecessorTimeout = 5 * time.Second

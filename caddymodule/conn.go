@@ -16,6 +16,9 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
+// Reliance: layer4 keeps the nesting of its connections. An event loop has to replace the socket. See
+// TestLayersFindsSocketBeneathTLS.
+
 // gatedConn is a connection whose admission slot the node updates.
 type gatedConn struct {
 	nodeConn

@@ -12,6 +12,13 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
+// Reliance: The HTTP app reads its GracePeriod only when it stops. The node deducts the time that it has
+// waited. See TestProcessExitKeepsTheSlotOfARequestBeyondTheGracePeriod.
+
+// At Caddy's stopping event, a node without a successor first waits for the requests that hold its locks,
+// while its listeners are still open. A single node that a reload removes serves the running requests of lock
+// directives to their end.
+
 // minGrace is what an exit leaves of grace_period for the requests that began while the node waited.
 const minGrace = time.Second
 

@@ -6,6 +6,10 @@ import (
 	"unsafe"
 )
 
+// Reliance: Go's monotonic clock stops while the machine is suspended, and CLOCK_BOOTTIME does not. A lease
+// runs on meanwhile, and the standard library has no call for that clock. See
+// TestLinuxReportsTimeInSuspension.
+
 // The IDs of clock_gettime.
 const (
 	clockMonotonic = 1

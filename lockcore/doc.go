@@ -55,4 +55,19 @@
 //     keeps no lock for an unused key.
 //  5. no-stall: a key has no room for its first connected waiter, unless that is behind an awaited
 //     one, waits for a pool, or the table is due at once.
+//
+// # Memory
+//
+// Locks lie in pages of 128, and take about 74 bytes each with their index. Their keys lie in cells of nearly
+// their own length. Leases are ordered by page. A released lock is freed at once, so a few slots serve any
+// number of keys. For merges, a table remembers the last tokens of its latest 256 keys, and of about as many
+// earlier ones.
+//
+// The limit on memory counts 129 bytes a lock, and more if its key is longer than 26 bytes, because a standby
+// can need that much during an upgrade.
+//
+// An exclusive holder is stored inside its key's lock. Shared holders each take a slot, and form a search
+// tree, so a key stores no limit that could outlive them.
+//
+// Disconnected waiters are kept apart from connected ones, so skipping ten thousand of them costs nothing.
 package lockcore

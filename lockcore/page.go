@@ -5,6 +5,9 @@ import (
 	"slices"
 )
 
+// Reliance: The allocator keeps its size classes. A page fills its classes exactly. Only memory depends on
+// it. See TestLockTakesLittleMoreThanItsKey.
+
 // perPage is the number of locks in a page. Garbage collection takes a third as long with 128 as
 // with 64. With larger pages, one long lease would pin even more memory.
 const perPage = 128

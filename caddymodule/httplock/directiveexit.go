@@ -10,6 +10,9 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/inflight"
 )
 
+// Reliance: The experimental RegisterOnStop passes a context that lasts for the grace period. Caddy waits
+// only for open connections. See TestProcessProxyOutlivesARequestWhoseCallerHasLeft.
+
 // track counts a request until end is called, so that an exit waits for its release.
 func (d *Directive) track(w http.ResponseWriter, r *http.Request) (_ http.ResponseWriter, end func()) {
 	switch node := d.limiter.Node; {

@@ -13,6 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Reliance: Package net makes its sockets non-blocking, so a raw system call returns at once. With ordinary
+// calls, the runtime takes the loop's core away whenever the kernel runs the woken client first. See
+// TestConnTryWriteStopsAtFullSocket.
+
 // fdConn is a Conn on a file descriptor that the runtime does not poll.
 type fdConn struct {
 	fd            int

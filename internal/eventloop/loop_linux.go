@@ -10,6 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Reliance: The runtime preempts a goroutine after 10 ms. A loop that yields earlier keeps its core while it
+// waits in epoll. Only CPU time depends on it. See TestRuntimePreemptsAfterTenMilliseconds.
+
 // loop polls its sockets and dispatches their events. Like the runtime's network poller, it lives
 // as long as the process.
 type loop struct {

@@ -7,6 +7,9 @@ import (
 	"syscall"
 )
 
+// Reliance: Package net makes its sockets non-blocking. A grant reaches the next waiter without waking that
+// connection's goroutine. See TestSocketTryWriteStopsAtFullSocket.
+
 // newTryWrite returns a non-blocking write for a connection outside an event loop, or nil if conn
 // is not a plain socket. It lets one connection's goroutine write to another connection, which
 // costs less than waking that connection's goroutine. Calls must not overlap.

@@ -8,6 +8,9 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
+// Reliance: zap reports a failed write in the entry's error output. The audit trail must write such a line
+// again. See TestAuditTrailSurvivesFullDiskAndReload.
+
 // WriteFunc intercepts an entry on its way to core. It may pass the entry on with [Write].
 type WriteFunc func(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error
 

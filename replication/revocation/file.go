@@ -12,6 +12,9 @@ import (
 	"strings"
 )
 
+// Reliance: The error for a list of version 1 keeps its text. The error has no type, and the operator needs
+// other advice for it. See TestListOfVersion1IsRejectedWithAdvice.
+
 // File is a parsed CRL file. Besides lists, it may hold the certificates of the intermediate
 // authorities that signed them.
 type File struct {

@@ -1,11 +1,11 @@
-// Command bench measures every figure of docs/reference/benchmarks.md, and prints its tables:
+// Command bench prints the tables of docs/reference/benchmark-tables.md:
 //
 //	go run -C test/bench .
 //	go run -C test/bench . -run servers -only fsync -loads 8x64 -against HEAD
 //
 // It needs Linux. It builds the etcd of its go.mod, and looks for redis-server and haproxy in PATH. It skips
 // a peer or a language that is missing, and says so. It is a separate module, so that users of caddylock
-// do not depend on the peers. That page describes the method, and -help lists the flags.
+// do not depend on the peers. benchmarks.md beside that page has the method, and -help lists the flags.
 //
 // # Vocabulary
 //

@@ -13,7 +13,8 @@ import (
 	"github.com/caddylock/caddylock/test/sources"
 )
 
-const reliancesPage = "docs/internals/reliances.md"
+// relianceMark begins the comment that explains a reliance.
+const relianceMark = "// Reliance:"
 
 var (
 	// reliance matches the usual ways to depend on what no API promises.
@@ -30,16 +31,16 @@ func readText(t *testing.T, path ...string) string {
 	return string(text)
 }
 
-func TestReliancesOnInternalsAreListed(t *testing.T) {
+func TestReliancesOnInternalsAreExplained(t *testing.T) {
 	t.Parallel()
-	page := readText(t, repository, reliancesPage)
 	err := sources.Walk(os.DirFS(repository), func(file string) error {
 		if !strings.HasSuffix(file, ".go") || testCode.MatchString(file) {
 			return nil
 		}
-		found := reliance.FindString(readText(t, repository, file))
-		if found != "" && !strings.Contains(page, "(../../"+file+")") {
-			t.Errorf("%s uses %s; do without it, or add the file and a test to %s", file, found, reliancesPage)
+		text := readText(t, repository, file)
+		found := reliance.FindString(text)
+		if found != "" && !strings.Contains(text, relianceMark) {
+			t.Errorf("%s uses %s; do without it, or add a comment %q with the reason and a test", file, found, relianceMark)
 		}
 		return nil
 	})

@@ -12,6 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Reliance: /proc/self/net/unix lists abstract sockets by name. Caddy lets two processes share a port, so a
+// node has to find the claims of the others. See TestAddressBelongsToOneProcess.
+
 // prefix begins the names of the abstract sockets.
 const prefix = "@caddylock/"
 

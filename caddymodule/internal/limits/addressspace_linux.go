@@ -9,6 +9,9 @@ import (
 	"syscall"
 )
 
+// Reliance: The heap reserves addresses in steps of 64 MiB. Go ends the process when it gets no more
+// addresses. See TestHeapReservesAddressesInStepsOf64MiB.
+
 // readRlimits returns the memory that Go can use under "ulimit -v" and "ulimit -d". Both count
 // mappings, of which Go reserves over a gigabyte that it never uses.
 func readRlimits() (found []Memory) {

@@ -13,6 +13,9 @@ import (
 	"github.com/mholt/caddy-l4/layer4"
 )
 
+// Reliance: caddy.Context has the private field cfg. Caddy does not show modules the admin endpoint's
+// address. See TestConflictingAddressesAreRejected.
+
 // Binding is an address at which any part of the configuration listens.
 type Binding struct {
 	// description and advice go into the error about a conflict.

@@ -13,6 +13,9 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
+// Reliance: reverse_proxy does not retry after an invalid address. A policy cannot return an error. See
+// TestEachBackEndHasTheLimitAndAllShareOneQueue.
+
 // healthInterval is how often a request looks for an upstream while all are down.
 const healthInterval = 250 * time.Millisecond
 

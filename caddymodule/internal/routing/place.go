@@ -11,6 +11,10 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
+// Reliance: Caddy provisions a block's matchers first, and then drops the JSON of each route in turn. A
+// handler cannot see its matcher or its neighbours. See TestLimitHoldsBesideARewrite and
+// TestOneUserCannotFillTheCommonQueue.
+
 // Place is the position of a handler in its block of routes. The zero Place has no routes around it.
 type Place struct {
 	handler caddyhttp.MiddlewareHandler

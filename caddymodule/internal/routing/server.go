@@ -14,6 +14,10 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
+// Reliance: Caddy reads a server's Routes again after it has provisioned their handlers. A request can start
+// over only from outside all handlers. Without that, it gets 503. See
+// TestWaitersAreServedInOrderByTheCurrentConfiguration.
+
 // Middleware serves a request, usually by calling next.
 type Middleware func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
 

@@ -22,6 +22,9 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
+// Reliance: The error for a reply that is not HTTP keeps its text. The error has no exported type, and
+// usually means that the address is a lock port. See TestPackageHTTPCallsALockReplyMalformed.
+
 const adminExitHelp = cli.ExitHelp
 
 const (

@@ -5,6 +5,10 @@ import (
 	"slices"
 )
 
+// The manifest records which standbys were in sync, because only their copies make up for a lost journal. A
+// node that waits in doubt founds no quorum. It gives up the wait when it meets a node that has served on
+// from a complete copy, because a wait would end the lease of every living holder.
+
 // Gap says what a copy may lack. A node that is active with an open gap is in doubt, until the copies of
 // its peers have closed the gap. The JSON names are part of the peer protocol and of the manifest.
 //

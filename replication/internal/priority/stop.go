@@ -13,6 +13,8 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
+// A stopping node waits until the active node's journal has its locks, within the time for its handoff.
+
 // BeginStop implements [engine.Engine].
 func (c *Controller) BeginStop() {
 	c.Mu.Lock()

@@ -17,6 +17,24 @@ import (
 //
 // Shared locks can still arrive from a third node while an old peer receives a copy. Package logship
 // closes the link then, and the peer's next request waits here.
+//
+// A shared holder's or waiter's entry has a flag in its kind, and ends with the limit. A peer is old if its
+// heartbeats do not say that it reads those. Heartbeats also list the old peers that the sender hears. A peer
+// that has sent none yet does not count, so restarting a node refuses nothing. Its heartbeat comes before its
+// request for a copy, so no shared acquire can race with that request.
+//
+// While its request waits, an old peer is not in sync, so it gets no handoff. Afterwards it gets snapshots if
+// the entries that it lacks include shared ones.
+//
+// When no node is active, nodes with shared locks take precedence. They tell the others that they already
+// follow a node, and every release holds back then. An old node that cannot reach them follows its own rules,
+// so these losses remain:
+//
+//   - If it is the only node left or the first to start, it becomes active with a stale copy or none. Of the
+//     shared locks that a newer node has saved, it gets one holder for each key.
+//   - If it is cut off, or the only newer node is paused, it becomes active too and may grant any held key.
+//     If it wins the merge, the greatest token keeps each shared key, as an exclusive lock. The other holders
+//     get "taken", and the rival logs shared-locks-lost.
 
 // abilities returns what this node announces in its heartbeats.
 func (c *Controller) abilities() engine.Abilities {

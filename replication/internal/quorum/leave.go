@@ -22,6 +22,10 @@ import (
 //  4. Each node leaves when it applies that entry, or when a peer tells it of the end.
 //
 // If so many voters have lost their logs that no leader can be elected, the nodes leave after step 1.
+//
+// Each node that leaves stores the quorum's ID and sends it with its heartbeats, so a member that missed the
+// entry leaves too. The log stays until a journal replaces it. A node that has served without one starts from
+// its state file, or else from that log and in doubt.
 
 // endPoll is how often the leader checks in step 2 whether all members have all entries.
 const endPoll = 5 * time.Millisecond

@@ -10,6 +10,9 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
+// The leader removes a member when another Raft ID answers at its address, and adds the new ID as a learner.
+// A node whose log belongs to another address announces no ID.
+
 // evaluateMembers lets the leader propose the next change that brings the members closer to the peers
 // list. Only one change is in flight at a time.
 func (e *Engine) evaluateMembers() {

@@ -27,4 +27,11 @@
 //  2. Each write is one frame, so a broken connection cuts no request short.
 //  3. A stream whose reader stalls delays the others for at most stallTimeout, and then ends.
 //  4. A running node relays clients only to the last node that it knew as active.
+//
+// # When the active node changes
+//
+// The streams end as soon as the standby learns of another active node, and the handlers resend like any
+// client. They send no pings, because the relay detects a dead node within 15 seconds. A stopped node asks
+// its peers which one is active, so requests that are still running keep their locks. An active node that
+// does not support relays declines the handshake without harm to the link.
 package relay

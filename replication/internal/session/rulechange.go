@@ -9,6 +9,9 @@ import (
 	"github.com/caddylock/caddylock/replication/revocation"
 )
 
+// Access rules are replaced as a whole. A connection keeps its credentials, and is identified again when the
+// rules have changed. Waiters are checked against the new rules before their shard's next decision.
+
 // policy identifies one version of the access rules and revocation lists.
 type policy struct {
 	rules   *access.Rules

@@ -30,6 +30,10 @@ const (
 // A waiter holds nothing, so pools cannot deadlock, and a dead waiter keeps no member. An offer is only a
 // hint, because every grant answers a request. Holders and waiters are in the tables, and everything here
 // follows from the requests, so it is neither replicated nor saved.
+//
+// Clients could do this with a turnstile key and an acquire for each member. But then two tries would fail
+// each other at the turnstile, overlapping lists could deadlock, and each handover would log two entries for
+// every member.
 type Pools struct {
 	set *Set
 	// uses counts the grants and failures of all members.

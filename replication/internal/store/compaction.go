@@ -10,6 +10,12 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
+// A compaction begins a new segment and then encodes one shard after the other. Each shard's image has a
+// mark, the number of entries that it reflects, and a replay skips that shard's entries up to it.
+//
+// A start leaves the previous journal valid until its first snapshot is on the disk, so repeated crashes lose
+// nothing.
+
 // checkSize starts a compaction when one is due. The caller holds writeMu.
 func (r *Recorder) checkSize() {
 	items := r.shards.ItemsAtMost()

@@ -11,6 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Reliance: The child of a fork can make raw system calls without the runtime. os.StartProcess creates a
+// pipe, and some filters kill a process for that. See TestProcessCommandInheritsTheSameUnderSeccompFilter.
+
 // os.StartProcess learns of a failed exec through a pipe. A seccomp filter such as systemd's
 // SystemCallFilter=~@ipc kills a process that creates one, and no call tells what a filter forbids.
 // So under any filter, this file starts the command, with a socket pair in place of the pipe.

@@ -12,6 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Reliance: The runtime's table of original signal handlers keeps its layout and place. The command must
+// inherit the ignored signals, and Go replaces most handlers before main. See
+// TestProcessIgnoredSignalsStayIgnored.
+
 // A process can start with signals ignored, because of nohup, a shell trap or systemd. By
 // convention it keeps ignoring them and its children inherit that. The Go runtime does so only for
 // SIGHUP and SIGINT. For most other signals it installs handlers before any user code runs, so

@@ -1,4 +1,8 @@
-"""Cancelling the body of an `async with` block whose lock has ended."""
+"""Cancelling the body of an `async with` block whose lock has ended.
+
+Reliance: The frames of tasks and `gc.get_referents` show a suspended generator. A cancellation at a
+`yield` would hit the consumer. See test_a_loss_waits_for_a_suspended_generator.
+"""
 
 import asyncio
 import gc

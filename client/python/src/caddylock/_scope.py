@@ -4,6 +4,9 @@ Threads, tasks and generators may share a scope, and a framework may enter it on
 leave it on another. So the thread does not say whose lock an exit must release. But `with` and
 `ExitStack` fetch the exit method just before they enter, and each fetch here yields a method with
 a `Visit` of its own, which the entry then fills.
+
+Reliance: The caller's frame is visible, and `with` fetches the exit method before it enters. Each
+exit must release its own lock. See test_overlapping_requests_release_their_own_locks.
 """
 
 from __future__ import annotations

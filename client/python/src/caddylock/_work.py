@@ -1,7 +1,16 @@
 """The jobs that an `async with` block has given to threads or process pools.
 
 A cancellation ends an await, and not the job that was awaited. No event marks the end of such a
-job, so the client wraps two functions. docs/internals/reliances.md lists them.
+job, so the client wraps two functions. The first `async with` block patches them for the whole
+process, and anyio's only if the program has imported it. Outside a block they only call the
+originals. The client for threads patches nothing.
+
+Reliance: `to_thread`, `run_in_executor` and `wrap_future` call `asyncio.futures._chain_future`, and
+Starlette looks up `anyio.to_thread.run_sync` for each call. Nothing else shows the end of a job
+whose await was cancelled. See test_no_cancellation_releases_a_key_under_a_thread.
+
+Reliance: A task has the private `_fut_waiter`. If a block awaits only a job, its key can be
+released as soon as that job ends. See test_a_cancelled_block_keeps_its_lock_while_its_thread_works.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""An engine inside an asyncio event loop."""
+"""An engine inside an asyncio event loop.
+
+Reliance: A loop that closes drops its readers and timers. asyncio has no hook for that. See
+test_each_loop_releases_its_locks_when_it_closes.
+"""
 
 import asyncio
 import contextvars
