@@ -111,6 +111,14 @@ func (t *Table) takeOf(w *waiter) uint8 {
 	return uint8(t.demandOf(w).Take) //nolint:gosec // the protocol allows 128
 }
 
+// wantedLimit returns the [Effect.Limit] that goes with takeOf.
+func (t *Table) wantedLimit(w *waiter) Limit {
+	if !t.waitsForPool(w) {
+		return w.limit
+	}
+	return t.demandOf(w).Loosest()
+}
+
 // Obstacle is the holder or the waiter that keeps an acquire from a key.
 type Obstacle struct {
 	Claim

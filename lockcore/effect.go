@@ -144,6 +144,7 @@ type Effect struct {
 	// Kept) or with [Release.Final] (Released).
 	Final bool
 	// Take is the number of members that the acquire of a pool needs, in an effect that ends its wait.
+	// Unless that is a grant, Limit is then [Demand.Loosest].
 	Take uint8
 	// Holders is the number of holders, or of waiters in line if it describes one of them (Identified).
 	Holders int32

@@ -47,6 +47,14 @@ func (d *Demand) Bytes() (bytes int) {
 	return demandEntryBytes + bytes
 }
 
+// Loosest returns the greatest of the members' limits.
+func (d *Demand) Loosest() (limit Limit) {
+	for i := range d.Members {
+		limit = max(limit, d.Members[i].Limit)
+	}
+	return limit.normal()
+}
+
 // sentDemand is the demand of a waiter, and when its client last sent it.
 type sentDemand struct {
 	*Demand

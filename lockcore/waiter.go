@@ -177,7 +177,7 @@ func (t *Table) expireWaiter(now Instant, w *waiter) {
 func (t *Table) timeOut(now Instant, w *waiter) {
 	l := t.lockOf(w)
 	t.reply(w, Effect{
-		Kind: TimedOut, Tag: w.tag, Owner: w.owner, Acquire: w.tag, Key: t.key(l), Limit: w.limit,
+		Kind: TimedOut, Tag: w.tag, Owner: w.owner, Acquire: w.tag, Key: t.key(l), Limit: t.wantedLimit(w),
 		Waited: true, Age: t.ageTime(now).Since(w.queued), Take: t.takeOf(w),
 	})
 	t.dequeue(w)
@@ -191,7 +191,7 @@ func (t *Table) abandon(now Instant, w *waiter) {
 	}
 	left = max(t.ageTime(left), w.queued)
 	t.emit(Effect{
-		Kind: Abandoned, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Limit: w.limit,
+		Kind: Abandoned, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Limit: t.wantedLimit(w),
 		Age: left.Since(w.queued), Wait: t.ageTime(now).Since(left), Take: t.takeOf(w),
 	})
 	t.dequeue(w)

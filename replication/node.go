@@ -98,6 +98,8 @@ func NewNodeIn(w World) *Node {
 	}
 	n.relaysIn.State, n.relaysIn.ServeClient = n.state, n.serveRelayed
 	n.relaysIn.Answer = n.answer
+	n.shards.OnUndo = n.history.NoteUndone
+	n.state.OnLapse = n.history.NotePause
 	n.state.OnSet = func(status service.Status) {
 		n.history.NoteStatus(status)
 		n.relaysOut.Follow(status)
@@ -160,7 +162,7 @@ func (n *observers) Observe(shard int, effects []lockcore.Effect, cause shards.C
 		n.trail.Observe(shard, effects, cause)
 	}
 	switch {
-	case !routine || !n.history.Brief(effects[0].Age):
+	case !routine || !n.history.Ignores(&effects[0]):
 		n.history.Observe(shard, effects, cause)
 	case len(effects) == 2:
 		n.history.ObserveHandover(shard, effects, &cause)

@@ -9,6 +9,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/audit"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
+	"github.com/caddylock/caddylock/replication/internal/history"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
@@ -124,9 +125,10 @@ type Parts struct {
 	Sender     *logship.Sender
 	Reconciler *reconcile.Reconciler
 	Store      *store.Store
+	History    *history.History
 }
 
 // Parts returns the node's parts. Their types are internal.
 func (n *Node) Parts() Parts {
-	return Parts{n.env, n.state, n.ledger, n.shards, n.trail, n.priority.Sender, n.reconciler, n.store}
+	return Parts{n.env, n.state, n.ledger, n.shards, n.trail, n.priority.Sender, n.reconciler, n.store, n.history}
 }

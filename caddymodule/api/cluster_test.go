@@ -220,3 +220,45 @@ func TestStandbyShowsTheActiveNodesProblemsWithTheOperatorsRights(t *testing.T) 
 		})
 	})
 }
+
+func TestWaitOverAHandoffNamesTheEarlierHolderWhileItsNodeAnswers(t *testing.T) {
+	inBothEngines(t, func(t *testing.T, a, b, c *member) {
+		wait := func(m *member, connection string) *nodetest.Caller {
+			caller := nodetest.Dial(t, m.addr)
+			caller.Call("H the-patient-client " + connection)
+			caller.Send("A#1 600 0 own/k")
+			return caller
+		}
+		awaitWaiter := func(m *member, place int, age time.Duration) {
+			poll.Until(t, "the acquire has waited", func() bool {
+				_, queue, _ := m.Lock("own/k")
+				return len(queue) == place && queue[place-1].Age >= age
+			})
+		}
+		first, second := nodetest.Dial(t, a.addr), nodetest.Dial(t, a.addr)
+		early := first.Acquire("600", "own/k")
+		second.Send("A 600 0 own/k")
+		awaitWaiter(a, 1, 0)
+		wait(a, "1")
+		awaitWaiter(b, 1, 300*time.Millisecond) // Only the named waiter is replicated.
+		first.Release(early, "own/k")
+		late := second.ReceiveGrant("own/k")
+
+		b.activate(a, c)
+		patient := wait(b, "2")
+		nodetest.Dial(t, b.addr).Release(late, "own/k")
+		patient.Receive()
+
+		causes := func() []adminapi.Cause {
+			return get[adminapi.History](b, "/history?limit=1", http.StatusOK).Records[0].Causes
+		}
+		isEarly := func(c adminapi.Cause) bool { return len(c.Holds) == 1 && fmt.Sprint(c.Holds[0].Token) == early }
+		if got := causes(); !slices.ContainsFunc(got, isEarly) {
+			t.Errorf("got %+v, want the holder from before the handoff", got)
+		}
+		a.Kill()
+		if got := causes(); !slices.ContainsFunc(got, func(c adminapi.Cause) bool { return c.Reason == adminapi.PartUnknown }) {
+			t.Errorf("without the earlier node: got %+v, want an unknown time", got)
+		}
+	})
+}

@@ -20,9 +20,11 @@ type timeline struct {
 	// known are the periods in which those nodes were active, and seen those in which they saw another
 	// node active. Each has a Node and an Until.
 	known, seen []adminapi.Period
-	knownSince  time.Time
-	answered    []string
-	unanswered  []adminapi.Gap
+	// idle are the times in which they ran and knew no active node.
+	idle       []adminapi.Period
+	knownSince time.Time
+	answered   []string
+	unanswered []adminapi.Gap
 }
 
 // add includes the response of one node.
@@ -32,6 +34,10 @@ func (t *timeline) add(node string, c *adminapi.Coverage) {
 		t.knownSince = c.KnownSince
 	}
 
+	for _, p := range c.Idle {
+		p.Node = node
+		t.idle = append(t.idle, p)
+	}
 	for _, p := range c.Periods {
 		if p.Until.IsZero() {
 			p.Until = openEnd
@@ -101,10 +107,23 @@ func (t *timeline) appendParts(gaps []adminapi.Gap, rest adminapi.Gap) []adminap
 
 		before := rest
 		before.Until = part.From
-		gaps = appendGap(appendGap(gaps, before), part)
+		gaps = appendGap(t.appendUnseen(gaps, before), part)
 		rest = adminapi.Gap{From: part.Until, Until: rest.Until, Reason: adminapi.GapDown}
 	}
-	return appendGap(gaps, rest)
+	return t.appendUnseen(gaps, rest)
+}
+
+// appendUnseen appends a gap in which no node was seen active. A crashed node is down only until it runs
+// again, even if it then waits in doubt.
+func (t *timeline) appendUnseen(gaps []adminapi.Gap, gap adminapi.Gap) []adminapi.Gap {
+	running := adminapi.Gap{From: gap.Until, Until: gap.Until, Reason: adminapi.GapDown}
+	for _, p := range t.idle {
+		if gap.Reason == adminapi.GapLost && p.Node == gap.Node && p.From.After(gap.From) {
+			running.From = earlier(running.From, p.From)
+		}
+	}
+	gap.Until = running.From
+	return appendGap(appendGap(gaps, gap), running)
 }
 
 // appendGap extends the last gap if the new one continues it, because several nodes see the same period.

@@ -65,3 +65,19 @@ func TestChartHasThePointsOfWhicheverNodeWasActive(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+func TestNodeThatWaitsInDoubtAfterACrashIsNotCalledDown(t *testing.T) {
+	t.Parallel()
+	crashed, restarted := time.Unix(3, 0), time.Unix(9, 0)
+	coverage := adminapi.Coverage{
+		Periods: []adminapi.Period{{From: time.Unix(1, 0), Until: crashed, This: true, Cut: true}}, Idle: []adminapi.Period{{From: restarted}},
+	}
+	var times timeline
+	times.add("a", &coverage)
+	times.complete(&coverage)
+
+	gaps := coverage.Unknown
+	if len(gaps) != 3 || gaps[1].Reason != adminapi.GapLost || !gaps[1].Until.Equal(restarted) || strings.Contains(gaps[2].Text, "down") {
+		t.Errorf("got %+v, want a node that is down only until its restart", gaps)
+	}
+}

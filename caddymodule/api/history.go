@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/past"
 	"github.com/caddylock/caddylock/internal/typo"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 	"github.com/caddylock/caddylock/replication"
@@ -17,7 +18,7 @@ import (
 // defaultRecords is the number of records in a response without the parameter limit.
 const defaultRecords = 200
 
-var historyEvents = []string{"wait", "skipped", "run", "expired", "forced", "deadlock", "doubt"}
+var historyEvents = []string{"wait", "skipped", "run", "expired", "forced", "deadlock", "doubt", "released"}
 
 // historyNode is a [Node] that has a history.
 type historyNode interface {
@@ -49,9 +50,25 @@ func serveHistory(v *view, w http.ResponseWriter, r *http.Request) error {
 	if q.Key != "" && !v.Includes([]byte(q.Key)) {
 		return v.forbidden("look at", "look", q.Key)
 	}
-	node, may, err := v.history()
+	response, err := v.ownHistory(q)
 	if err != nil {
 		return err
+	}
+	v.addPeersRecords(r, response, q.Limit)
+
+	if len(response.Records) == 0 {
+		response.Warning = cmp.Or(typo.InKey(q.Key), typo.InPrefix(q.Prefix))
+	} else if response.More {
+		response.Before = response.Records[len(response.Records)-1].ID
+	}
+	return writeJSON(w, response)
+}
+
+// ownHistory returns the records of this node alone, without their causes.
+func (v *view) ownHistory(q replication.HistoryQuery) (*adminapi.History, error) {
+	node, may, err := v.history()
+	if err != nil {
+		return nil, err
 	}
 	q.May = may
 	page, options := node.History(q), v.node.Options()
@@ -61,7 +78,7 @@ func serveHistory(v *view, w http.ResponseWriter, r *http.Request) error {
 		ThinnedUntil: timeOf(page.ThinnedUntil), Bytes: page.Bytes, MaxBytes: options.MaxHistory,
 	}
 	for i, record := range page.Records {
-		row, repeats := recordOf(record), page.Repeats[record]
+		row, repeats := past.RecordOf(record, v.Includes), page.Repeats[record]
 		row.Node = response.Node
 		if wait := record.Wait(); v.Includes([]byte(wait.Wants.Key)) { // The record of a member names its pool.
 			row.Wait = v.waitOf(wait)
@@ -70,14 +87,7 @@ func serveHistory(v *view, w http.ResponseWriter, r *http.Request) error {
 		row.RepeatsSince = timeOf(repeats.Since)
 		response.Records[i] = row
 	}
-	v.addPeersRecords(r, &response, q.Limit)
-
-	if len(response.Records) == 0 {
-		response.Warning = cmp.Or(typo.InKey(q.Key), typo.InPrefix(q.Prefix))
-	} else if response.More {
-		response.Before = response.Records[len(response.Records)-1].ID
-	}
-	return writeJSON(w, response)
+	return &response, nil
 }
 
 func parseHistoryQuery(r *http.Request) (q replication.HistoryQuery, err error) {
@@ -171,38 +181,10 @@ func serveSeries(v *view, w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, series)
 }
 
-func timeOf(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }
+func timeOf(t time.Time) time.Time { return past.TimeOf(t) }
 
 func coverageOf(node historyNode) adminapi.Coverage {
-	c := node.Coverage()
-	periods := make([]adminapi.Period, len(c.Periods))
-	for i, p := range c.Periods {
-		periods[i] = adminapi.Period{From: timeOf(p.From), Until: timeOf(p.Until), This: p.Other == "", Node: p.Other, Cut: p.Cut}
-	}
-	return adminapi.Coverage{Now: timeOf(time.Now()), Started: timeOf(c.Started), KnownSince: timeOf(c.KnownSince), AskBefore: c.AskBefore, Periods: periods}
-}
-
-func recordOf(r *replication.Record) adminapi.Record {
-	record := adminapi.Record{
-		ID: r.Number, Event: r.Kind.Event(), Outcome: r.Kind.Outcome(), Key: adminapi.KeyOf(r.Key),
-		Result: r.Outcome.Result(), ExitCode: r.Outcome.ExitCode(), Cause: r.Cause,
-		Who: ownerOf(r.Who), Machine: r.Machine(), Token: r.Token, Sharing: sharingOf(r.Limit),
-		From: timeOf(r.From()), Until: timeOf(r.Until), For: adminapi.Seconds(r.For),
-		HolderCount: r.HolderCount, Similar: r.Similar(), Waiters: r.Waiters, KeptFor: adminapi.Seconds(r.KeptFor), By: r.By,
-	}
-	if r.Behind != nil {
-		record.Behind = new(ownerOf(*r.Behind))
-	}
-	if r.ShortenedBy != nil {
-		record.ShortenedBy = new(ownerOf(*r.ShortenedBy))
-	}
-	for i := range r.Holders {
-		h := &r.Holders[i]
-		record.Holders = append(record.Holders, adminapi.PastHold{
-			Holder: ownerOf(h.Who), Machine: h.Machine(), Token: h.Token, Sharing: sharingOf(h.Limit), From: timeOf(h.From()), Until: timeOf(h.Until), End: string(h.End),
-		})
-	}
-	return record
+	return past.CoverageOf(node.Coverage(), time.Now())
 }
 
 func contentionsOf(list []*replication.Contention) []adminapi.Contention {

@@ -69,7 +69,7 @@ func TestHistoryIsFilteredAndPaged(t *testing.T) {
 	for query, message := range map[string]string{
 		"since=12":    `invalid since "12"; use a duration such as 12h, or a time such as 2030-01-31T22:00:00Z`,
 		"until=-1h":   `invalid until "-1h"; use a duration such as 12h, or a time such as 2030-01-31T22:00:00Z`,
-		"event=waits": `unknown event "waits"; choose from wait, skipped, run, expired, forced, deadlock, doubt`,
+		"event=waits": `unknown event "waits"; choose from wait, skipped, run, expired, forced, deadlock, doubt, released`,
 		"key=":        "the key is empty; leave it out to get all keys",
 		"before=x":    `invalid before "x"; use the value from the previous page`,
 	} {

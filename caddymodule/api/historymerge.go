@@ -50,6 +50,7 @@ func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, limit int
 
 	own.Records = records[:min(len(records), limit)]
 	own.More = own.More || len(records) > limit
+	v.explain(r, own.Records, pages)
 }
 
 // addPeersContention adds up the rankings of all nodes in own.

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/past"
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -24,9 +24,7 @@ func sourceOf(s *replication.Status) adminapi.Source {
 	return from
 }
 
-func ownerOf(o lockcore.Owner) adminapi.Owner {
-	return adminapi.Owner{Client: o.Client, Identity: o.Identity, Address: o.Addr, ClientName: wire.ClientName(o.Client), Note: o.Note}
-}
+func ownerOf(o lockcore.Owner) adminapi.Owner { return past.OwnerOf(o) }
 
 func lockOf(l *replication.Lock) adminapi.Lock {
 	lock := adminapi.Lock{Key: adminapi.KeyOf(l.Key), Waiters: l.Waiters, LongestWait: adminapi.Seconds(l.Waited), Holders: l.Holders}

@@ -15,6 +15,8 @@ type Coverage struct {
 	AskBefore string `json:"ask_before,omitempty"`
 	// Periods says which node the responding node saw active when, oldest first.
 	Periods []Period `json:"periods"`
+	// Idle has the times in which the responding node ran, but neither decided nor knew a node that did.
+	Idle []Period `json:"idle,omitempty"`
 	// Unknown lists the times of which the response knows nothing, oldest first. It is nil only in the
 	// response of a release that does not ask its peers.
 	Unknown []Gap `json:"unknown"`
@@ -90,9 +92,12 @@ type Record struct {
 	// Event is "wait" or "skipped" for an acquire, and "run", "expired" or "forced" for a hold. An
 	// acquire is skipped if it does not wait, and finds a holder that has had the key for long.
 	// "deadlock" is one wait of a possible deadlock, at the time when that was found.
+	// "released" is a hold that is recorded only because it had a note.
 	// "doubt" says that locks may have been lost. It has a Cause, and no key or client.
 	Event string `json:"event"`
 	Cause string `json:"cause,omitempty"`
+	// Unconfirmed reports whether Node lost its majority before it saw this decision committed.
+	Unconfirmed bool `json:"unconfirmed,omitempty"`
 	// Outcome is "granted", "timed-out" or "cancelled" for a wait. It is "already-ran" for a skip
 	// that found the key kept after a finished run.
 	Outcome string `json:"outcome,omitempty"`
@@ -108,8 +113,15 @@ type Record struct {
 	From  time.Time `json:"from"`
 	Until time.Time `json:"until"`
 	For   Seconds   `json:"for"`
-	// Wait describes a wait just before its end.
+	// Wait describes an acquire in the words of a queue. Its blocker is the client that delayed it longest.
 	Wait
+	// Causes account for the whole time of a wait, the greatest first. The holders of a semaphore or a pool
+	// share their time. The records of releases up to 0.5 have no causes.
+	Causes []Cause `json:"causes,omitempty"`
+	// Parts divide the wait as Node alone saw it, in order. Causes add what the other nodes know.
+	Parts []Part `json:"parts,omitempty"`
+	// PoolHolders is like Holders for all members of the pool that the acquire waited for.
+	PoolHolders []PastHold `json:"pool_holders,omitempty"`
 	// Holders lists up to eight holds that delayed an acquire most, oldest first. At least
 	// HolderCount holds overlapped it.
 	Holders     []PastHold `json:"holders,omitempty"`
@@ -136,6 +148,8 @@ type Record struct {
 
 // PastHold is a hold that delayed an acquire.
 type PastHold struct {
+	// Member is the key that was held, if the acquire waited for a pool.
+	Member  *Key   `json:"member,omitempty"`
 	Holder  Owner  `json:"holder"`
 	Machine string `json:"machine"`
 	Token   uint64 `json:"token,string"`

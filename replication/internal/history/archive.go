@@ -114,7 +114,6 @@ const routineLevel = 2
 // keep archives and logs a new record.
 func (h *History) keep(r *Record, level int) {
 	h.mu.Lock()
-	r.Number = h.archive.nextNumber(h.env.Wall())
 	h.archive.add(r, level)
 	h.unsaved.records[level]++
 	h.mu.Unlock()
@@ -172,8 +171,10 @@ type Page struct {
 func (h *History) Records(q Query) Page {
 	h.awaitLoaded()
 	h.collectBriefRuns()
+	h.settlePools()
 	h.mu.Lock()
 	page := Page{Bytes: h.archive.bytes, ThinnedUntil: h.archive.thinnedUntil}
+	undone := slices.Clone(h.undone)
 	var all []*Record
 	for i := range h.archive.levels {
 		all = append(all, h.archive.levels[i].records...)
@@ -185,6 +186,7 @@ func (h *History) Records(q Query) Page {
 	all = slices.DeleteFunc(all, func(r *Record) bool { return !q.selects(r) })
 	slices.SortFunc(all, func(a, b *Record) int { return cmp.Compare(b.Number, a.Number) })
 	all = slices.CompactFunc(all, isSameDoubt)
+	markUnconfirmed(all, undone)
 	if q.Fold { // Before paging, or a later page would repeat what an earlier one has counted.
 		all, page.Repeats = fold(all)
 	}

@@ -27,6 +27,7 @@ type batch struct {
 
 // takeBatch returns the whole history, or only what is new since the last call.
 func (h *History) takeBatch(whole bool) *batch {
+	h.settlePools()
 	granted, waited := h.shards.Grants()
 
 	h.mu.Lock()
@@ -60,7 +61,9 @@ func (h *History) takeBatch(whole bool) *batch {
 		b.others = append(b.others, entry{Waits: storeWaits(wall, 0, news.waits)})
 	}
 	if news.periods {
-		b.addPeriods(h.coverage.Periods)
+		b.others = append(b.others,
+			entry{Periods: storePeriods(h.coverage.Periods)}, entry{Idle: storePeriods(h.coverage.Idle)}, entry{Undone: storePeriods(h.undone)})
+		b.notable = true
 	}
 	return b
 }
@@ -72,13 +75,11 @@ func (b *batch) addWindow(w *window, now lockcore.Instant, wall time.Time) {
 	}
 }
 
-func (b *batch) addPeriods(periods []Period) {
-	var e entry
+func storePeriods(periods []Period) (stored []storedPeriod) {
 	for _, p := range periods {
-		e.Periods = append(e.Periods, storedPeriod{stampOf(p.From), stampOf(p.Until), p.Other, p.Cut})
+		stored = append(stored, storedPeriod{stampOf(p.From), stampOf(p.Until), p.Other, p.Cut})
 	}
-	b.others = append(b.others, e)
-	b.notable = true
+	return stored
 }
 
 // entries yields the lines of the batch, the mark last.

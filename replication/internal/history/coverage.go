@@ -4,11 +4,15 @@ import (
 	"slices"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
 // maxPeriods is how many changes of the active node are remembered.
 const maxPeriods = 100
+
+// minIdle is the shortest idle time that is remembered. Every handoff has a shorter one.
+const minIdle = time.Second
 
 // Coverage says which times the node knows about, and which node knows about the others.
 type Coverage struct {
@@ -19,6 +23,9 @@ type Coverage struct {
 	AskBefore string
 	// Periods are sorted by time, oldest first.
 	Periods []Period
+	// Idle has the times in which this node ran, but neither decided nor knew a node that did. They can
+	// lie within Periods.
+	Idle []Period
 }
 
 // Period is a time in which one node was active, and no other in between.
@@ -66,13 +73,54 @@ func (c *Coverage) begin(now time.Time, other string) {
 	}
 }
 
+// setIdle begins, continues or ends an idle time.
+func (c *Coverage) setIdle(now time.Time, idle bool) {
+	i := slices.IndexFunc(c.Idle, func(p Period) bool { return p.Until.IsZero() })
+	switch {
+	case idle && i < 0:
+		c.Idle = append(last(c.Idle, maxPeriods-1), Period{From: now})
+	case idle, i < 0:
+	case now.Sub(c.Idle[i].From) < minIdle:
+		c.Idle = slices.Delete(c.Idle, i, i+1)
+	default:
+		c.Idle[i].Until = now
+	}
+}
+
+// NotePause notes that the process has stood still until now. That matters only if it was active.
+func (h *History) NotePause(length time.Duration) {
+	if length < minIdle {
+		return
+	}
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c, now := &h.coverage, h.env.Wall()
+	pause := Period{From: now.Add(-length), Until: now}
+	wasActive := func(p Period) bool {
+		return p.Other == "" && p.From.Before(pause.From) && (p.Until.IsZero() || p.Until.After(pause.From))
+	}
+	if slices.ContainsFunc(c.Periods, wasActive) {
+		c.Idle = append(last(c.Idle, maxPeriods-1), pause)
+		h.unsaved.periods = true
+	}
+}
+
 // NoteStatus follows the node's service state.
 func (h *History) NoteStatus(s service.Status) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.unsaved.periods = true
 
-	switch now := h.env.Wall(); {
+	if s.Mode == service.Deciding {
+		h.activeSince.CompareAndSwap(int64(lockcore.Never), int64(h.env.Now()))
+	} else if s.Mode != service.Frozen {
+		h.activeSince.Store(int64(lockcore.Never))
+	}
+
+	now := h.env.Wall()
+	h.coverage.setIdle(now, s.Mode == service.Buffering || s.Mode == service.Frozen)
+	switch {
 	case s.Mode == service.Deciding:
 		h.coverage.begin(now, "")
 	case s.Mode == service.Redirecting && s.Active != "":
@@ -91,5 +139,6 @@ func (h *History) Coverage() Coverage {
 	defer h.mu.Unlock()
 	c := h.coverage
 	c.Periods = slices.Clone(c.Periods)
+	c.Idle = slices.Clone(c.Idle)
 	return c
 }

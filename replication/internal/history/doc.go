@@ -3,12 +3,16 @@
 // it influences a decision.
 //
 //	             under the shard's mutex             under the history's mutex
-//	effects ─┬─► watch: past holders ─► Record ────► archive ─► Records
+//	effects ─┬─► watch ─► account ─► Record ───────► archive ─► Records
 //	         └─► summary of waits ─► Housekeep ─┬──► windows ─► Contended
 //	                                            └──► series  ─► Series
 //
 // A wait or hold is brief if it is shorter than a twentieth of a long wait, and than 50 ms. Brief
 // waits are only summed up.
+//
+// A watch follows a key that has waiters: who has held it, how full it was, and who was first in its queue.
+// When a long wait ends, an account divides its time among those. A lack of evidence leaves time unknown.
+// Package past adds the outages and the records of other nodes, and states the rule that both keep.
 //
 // A node records only its own decisions. Package api merges the histories of a cluster when an operator
 // asks. The saver appends a batch of news to a file every two seconds, and replaces the file at each
@@ -16,7 +20,7 @@
 //
 // # Invariants
 //
-//  1. A brief hold without a wait never reaches this package.
+//  1. A brief hold without a wait or a note never reaches this package.
 //  2. Every part has a fixed limit, whatever the number of keys, clients and events.
 //  3. Frequent records displace other frequent records, and leave rare ones their share.
 //  4. A shard's mutex is taken before the history's. Readers hold the history's only to copy.

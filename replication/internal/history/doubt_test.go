@@ -27,7 +27,7 @@ func TestDoubtThatOutlastsARestartHasOneRecord(t *testing.T) {
 
 	after := start()
 	after.NoteDoubt(second, "damaged journal")
-	if err := after.restore(file); err != nil {
+	if err := after.Restore(file); err != nil {
 		t.Fatal(err)
 	}
 

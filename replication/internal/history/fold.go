@@ -21,7 +21,7 @@ type Repeats struct {
 }
 
 // isRoutine reports whether records of this kind are the result of everything working as it should.
-func (k Kind) isRoutine() bool { return k == Run || k == AlreadyRan || k == Granted }
+func (k Kind) isRoutine() bool { return k == Run || k == AlreadyRan || k == Granted || k == Released }
 
 // likeness is equal for the records that fold into one. Without a key, it names a sort of records.
 type likeness struct {
@@ -34,7 +34,7 @@ type likeness struct {
 
 func sortOf(r *Record) likeness {
 	sort := likeness{kind: r.Kind, outcome: r.Outcome, limit: r.Limit}
-	if r.Kind <= Cancelled { // A wait of an hour must not hide among waits of seconds.
+	if r.Kind <= Cancelled || r.Kind == Released { // A wait of an hour must not hide among waits of seconds.
 		sort.length = roughly(r.For)
 	}
 	return sort

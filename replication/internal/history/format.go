@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/spans"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -32,8 +33,10 @@ type entry struct {
 	Similar map[uint64]int `json:"similar,omitempty"`
 	Point   *storedPoint   `json:"point,omitempty"`
 	Waits   *storedWaits   `json:"waits,omitempty"`
-	// Periods and Mark replace the values from earlier entries.
+	// Periods, Idle, Undone and Mark replace the values from earlier entries.
 	Periods []storedPeriod `json:"periods,omitempty"`
+	Idle    []storedPeriod `json:"idle,omitempty"`
+	Undone  []storedPeriod `json:"undone,omitempty"`
 	Mark    *mark          `json:"mark,omitempty"`
 }
 
@@ -132,12 +135,16 @@ func (w *storedWaits) summary() summary {
 	return waits
 }
 
-// storedOwner has a client's ID, identity and address.
-type storedOwner [3]string
+// storedOwner has a client's ID, identity and address, and then its note if it has one. Releases up to 0.5
+// skip the note.
+type storedOwner []string
 
 func storeOwner(o *lockcore.Owner) *storedOwner {
 	if o == nil {
 		return nil
+	}
+	if o.Note != "" {
+		return &storedOwner{o.Client, o.Identity, o.Addr, o.Note}
 	}
 	return &storedOwner{o.Client, o.Identity, o.Addr}
 }
@@ -146,20 +153,39 @@ func (o *storedOwner) owner() *lockcore.Owner {
 	if o == nil {
 		return nil
 	}
-	return &lockcore.Owner{Client: o[0], Identity: o[1], Addr: o[2]}
+	var fields [4]string
+	copy(fields[:], *o)
+	return &lockcore.Owner{Client: fields[0], Identity: fields[1], Addr: fields[2], Note: fields[3]}
 }
 
 type storedSpan struct {
-	Who   storedOwner    `json:"who"`
-	Token uint64         `json:"token,omitempty"`
-	Limit lockcore.Limit `json:"limit,omitempty"`
-	Until stamp          `json:"until"`
-	For   time.Duration  `json:"for"`
-	End   End            `json:"end,omitempty"`
+	Who    storedOwner    `json:"who"`
+	Token  uint64         `json:"token,omitempty"`
+	Limit  lockcore.Limit `json:"limit,omitempty"`
+	Until  stamp          `json:"until"`
+	For    time.Duration  `json:"for"`
+	End    End            `json:"end,omitempty"`
+	Member []byte         `json:"member,omitempty"`
 }
 
-func storeSpan(s *Span, end End) storedSpan {
-	return storedSpan{*storeOwner(&s.Who), s.Token, s.Limit, stampOf(s.Until), s.For, end}
+func storeSpan(s *Span) storedSpan {
+	return storedSpan{Who: *storeOwner(&s.Who), Token: s.Token, Limit: s.Limit, Until: stampOf(s.Until), For: s.For}
+}
+
+func storeHolds(holds []Hold) (stored []storedSpan) {
+	for _, h := range holds {
+		s := storeSpan(&h.Span)
+		s.End, s.Member = h.End, []byte(h.Member)
+		stored = append(stored, s)
+	}
+	return stored
+}
+
+func restoreHolds(stored []storedSpan) (holds []Hold) {
+	for _, s := range stored {
+		holds = append(holds, Hold{s.span(), s.End, string(s.Member)})
+	}
+	return holds
 }
 
 func (s *storedSpan) span() Span {
@@ -185,17 +211,20 @@ type storedRecord struct {
 	Place       int             `json:"place,omitempty"`
 	Pool        *storedPoolWait `json:"pool,omitempty"`
 	Cause       string          `json:"cause,omitempty"`
+	PoolHolders []storedSpan    `json:"pool_holders,omitempty"`
+	Parts       []storedPart    `json:"parts,omitempty"`
 }
 
 func storeRecord(r *Record, level int) *storedRecord {
 	stored := &storedRecord{
-		Number: r.Number, Kind: r.Kind, Level: level, Key: []byte(r.Key), storedSpan: storeSpan(&r.Span, ""),
+		Number: r.Number, Kind: r.Kind, Level: level, Key: []byte(r.Key), storedSpan: storeSpan(&r.Span),
+		Holders: storeHolds(r.Holders), PoolHolders: storeHolds(r.PoolHolders),
 		HolderCount: r.HolderCount, Behind: storeOwner(r.Behind), Waiters: r.Waiters, KeptFor: r.KeptFor,
 		Outcome: r.Outcome, By: r.By, ShortenedBy: storeOwner(r.ShortenedBy), Similar: r.Similar(),
 		Cause: r.Cause, Place: r.place, Pool: storePoolWait(r.pool),
 	}
-	for _, hold := range r.Holders {
-		stored.Holders = append(stored.Holders, storeSpan(&hold.Span, hold.End))
+	for _, p := range r.Parts {
+		stored.Parts = append(stored.Parts, storedPart{p.From, p.Until, p.Reason, storeBlocker(p.Ahead)})
 	}
 	for _, key := range r.circle {
 		stored.Circle = append(stored.Circle, []byte(key))
@@ -208,13 +237,14 @@ func (s *storedRecord) known() bool { return s.Kind < kinds && s.Level >= 0 && s
 
 func (s *storedRecord) record() *Record {
 	r := &Record{
-		Number: s.Number, Kind: s.Kind, Key: string(s.Key), Span: s.span(), Holders: make([]Hold, len(s.Holders)),
+		Number: s.Number, Kind: s.Kind, Key: string(s.Key), Span: s.span(),
+		Holders: restoreHolds(s.Holders), PoolHolders: restoreHolds(s.PoolHolders),
 		HolderCount: s.HolderCount, Behind: s.Behind.owner(), Waiters: s.Waiters, KeptFor: s.KeptFor,
 		Outcome: s.Outcome, By: s.By, Cause: s.Cause, ShortenedBy: s.ShortenedBy.owner(), place: s.Place, pool: s.Pool.wait(),
 	}
 	r.restoreSimilar(s.Similar)
-	for i, hold := range s.Holders {
-		r.Holders[i] = Hold{hold.span(), hold.End}
+	for _, p := range s.Parts {
+		r.Parts = append(r.Parts, Part{spans.Span{From: p.From, Until: p.Until}, p.Reason, p.Ahead.blocker()})
 	}
 	for _, key := range s.Circle {
 		r.circle = append(r.circle, string(key))

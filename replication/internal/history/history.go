@@ -23,9 +23,12 @@ type History struct {
 	shards *shards.Set
 	ledger *quota.Ledger
 	// brief is the length from which a wait or hold is not brief.
-	brief     atomic.Int64
-	_         env.CacheLine
-	observers [shards.Count]observer
+	brief atomic.Int64
+	// activeSince is the instant since which this node has made every decision, or lockcore.Never.
+	activeSince atomic.Int64
+	_           env.CacheLine
+	observers   [shards.Count]observer
+	pools       poolWaits
 
 	mu        sync.Mutex
 	archive   archive
@@ -34,6 +37,8 @@ type History struct {
 	series    series
 	coverage  Coverage
 	unsaved   unsaved
+	// undone has the times whose decisions this node has taken back.
+	undone []Period
 
 	// saver is nil if the history has no file.
 	saver atomic.Pointer[saver]
@@ -46,6 +51,8 @@ func New(e *env.Env, set *shards.Set, ledger *quota.Ledger) *History {
 		hour: hourWindow(), day: dayWindow(), unsaved: unsaved{waits: make(summary)},
 		series: series{stepStart: e.Now()}, coverage: Coverage{Started: e.Wall()},
 	}
+	h.activeSince.Store(int64(lockcore.Never))
+	h.pools.lines = make(map[string]line)
 	for i := range h.observers {
 		h.observers[i].history, h.observers[i].shard = h, set.At(i)
 	}
@@ -68,9 +75,15 @@ func (h *History) longWait() time.Duration {
 	return lockcore.Forever
 }
 
-// Brief reports whether a wait or hold is too short to matter. The caller may leave out Observe for
-// a single grant or release of that age.
+// Ignores reports whether the caller may leave out Observe for a single grant, release or new waiter.
+func (h *History) Ignores(e *lockcore.Effect) bool { return h.Brief(e.Age) && !hasNote(e) }
+
+// Brief reports whether a wait or hold is too short to matter.
 func (h *History) Brief(age time.Duration) bool { return int64(age) < h.brief.Load() }
+
+// handover returns the longest gap between two holds that counts as held. It has room for a brief hold,
+// which the history may not see, and for the round trip of an offer.
+func (h *History) handover() time.Duration { return 2 * time.Duration(h.brief.Load()) }
 
 // Observe implements [shards.Observer].
 func (h *History) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
@@ -82,9 +95,9 @@ func (h *History) Observe(shard int, effects []lockcore.Effect, cause shards.Cau
 			if e.Age > 0 && endsWait(e, &cause) {
 				o.waits.count(e)
 			}
-			notable = notable || !h.Brief(e.Age) || e.Kind == lockcore.TimedOut
+			notable = notable || !h.Brief(e.Age) || e.Kind == lockcore.TimedOut || e.Kind == lockcore.Abandoned
 		case lockcore.Released:
-			notable = notable || !h.Brief(e.Age)
+			notable = notable || !h.Ignores(e)
 		case lockcore.Expired:
 			notable = true
 		case lockcore.Kept:
@@ -133,13 +146,18 @@ func (h *History) Housekeep() {
 
 // collect moves the shards' sums to the windows, and lets the shards forget what they no longer need.
 func (h *History) collect() {
+	// In this order, each wait for a pool is either settled or still keeps the past of its members.
+	pooledSince := h.shards.Pools.AwaitedSince()
+	h.settlePools()
+	h.pools.prune(pooledSince)
+
 	now := h.env.Now()
 	for i := range h.observers {
 		o := &h.observers[i]
 		var waits summary
-		o.shard.Replay(func(*lockcore.Table) {
+		o.shard.Read(func() {
 			waits = o.waits.take()
-			o.watches.prune(o.shard)
+			o.watches.prune(o.shard, pooledSince)
 			o.frequent = 0
 		})
 		if len(waits) > 0 {
@@ -163,9 +181,10 @@ func (h *History) NoteDeadlock(circle []string, key string, waiter, holder *lock
 	mono, wall := h.env.Clock()
 	h.mu.Lock()
 	level := h.crowd.count(lockcore.Instant(mono), Deadlock, &lockcore.Effect{Key: []byte(key), Owner: waiter, Age: lasted})
+	number := h.archive.nextNumber(wall)
 	h.mu.Unlock()
 	h.keep(&Record{
-		Kind: Deadlock, Key: key, circle: circle, Span: Span{Who: waiter.Named(), Until: wall, For: lasted},
-		Holders: []Hold{{Span{Who: holder.Named(), Until: wall, For: lasted}, EndHeld}}, HolderCount: 1,
+		Number: number, Kind: Deadlock, Key: key, circle: circle, Span: Span{Who: waiter.Named(), Until: wall, For: lasted},
+		Holders: []Hold{{Span: Span{Who: holder.Named(), Until: wall, For: lasted}, End: EndHeld}}, HolderCount: 1,
 	}, level)
 }

@@ -109,7 +109,7 @@ func TestEveryEndOfALongWaitIsRecordedWithItsHolder(t *testing.T) {
 		pass(6 * time.Second)
 		s.release(ann, "k")
 		s.expect("wait timed-out k bob 2s, ann 2s held", "wait cancelled k cat 3s, ann 3s held",
-			"wait cancelled k dan 4s, ann 9s held", "wait granted k eve 10s, ann 10s released")
+			"wait cancelled k dan 4s, ann 4s held", "wait granted k eve 10s, ann 10s released")
 		if records := s.records(); !records[2].From().Equal(records[0].From()) {
 			t.Errorf("the disconnected waiter began at %s, want %s", records[2].From(), records[0].From())
 		}

@@ -42,20 +42,22 @@ const (
 	FailedRun
 	// Doubt is the moment at which a node noticed that it may have lost locks. It has no key or client.
 	Doubt
+	// Released is a hold that is recorded only because it had a note.
+	Released
 
 	kinds
 )
 
 // Outcome returns how a wait ended or why a skip was harmless, or else "".
 func (k Kind) Outcome() string {
-	return [...]string{Granted: "granted", TimedOut: "timed-out", Cancelled: "cancelled", AlreadyRan: "already-ran", Doubt: ""}[k]
+	return [...]string{Granted: "granted", TimedOut: "timed-out", Cancelled: "cancelled", AlreadyRan: "already-ran", Released: ""}[k]
 }
 
 // Event returns the kind's name, which is the same for all waits.
 func (k Kind) Event() string {
 	return cmp.Or([...]string{
 		Skipped: "skipped", AlreadyRan: "skipped", Run: "run", FailedRun: "run", Expired: "expired", Forced: "forced", Deadlock: "deadlock",
-		Doubt: "doubt",
+		Doubt: "doubt", Released: "released",
 	}[k], "wait")
 }
 
@@ -99,12 +101,16 @@ func (s *Span) Machine() string {
 	return s.Who.Addr
 }
 
-func textBytes(o *lockcore.Owner) int { return len(o.Client) + len(o.Identity) + len(o.Addr) }
+func textBytes(o *lockcore.Owner) int {
+	return len(o.Client) + len(o.Identity) + len(o.Addr) + len(o.Note)
+}
 
 // Hold is a hold that delayed an acquire.
 type Hold struct {
 	Span
 	End End
+	// Member is the key, in [Record.PoolHolders].
+	Member string
 }
 
 // Record is an acquire or a hold that has ended. It must not be changed.
@@ -113,12 +119,18 @@ type Record struct {
 	// records of different processes and nodes.
 	Number uint64
 	Kind   Kind
-	Key    string
+	// Unconfirmed reports whether the node lost its majority before it saw this decision committed.
+	Unconfirmed bool
+	Key         string
 	Span
 	// Holders are the holds that delayed an acquire most, oldest first. At least HolderCount holds
 	// overlapped it.
 	Holders     []Hold
 	HolderCount int
+	// PoolHolders is like Holders for all members of the pool that an acquire waited for.
+	PoolHolders []Hold
+	// Parts divide the whole time of a wait by its reasons, in order. Releases up to 0.5 stored none.
+	Parts []Part
 	// Behind is the earlier waiter that kept an acquire from a key that had room for it, or nil.
 	Behind *lockcore.Owner
 	// Waiters is the length of the queue when a lease expired.
@@ -163,9 +175,16 @@ func (r *Record) Similar() int {
 // bytes estimates the record's memory. The added quarter covers the allocator's rounding and the
 // archive's lists.
 func (r *Record) bytes() int {
-	size := int(unsafe.Sizeof(*r)) + len(r.Key) + len(r.By) + len(r.Cause) + textBytes(&r.Who) + cap(r.Holders)*int(unsafe.Sizeof(Hold{}))
-	for i := range r.Holders {
-		size += textBytes(&r.Holders[i].Who)
+	size := int(unsafe.Sizeof(*r)) + len(r.Key) + len(r.By) + len(r.Cause) + textBytes(&r.Who)
+	for _, holds := range [][]Hold{r.Holders, r.PoolHolders} {
+		size += cap(holds) * int(unsafe.Sizeof(Hold{}))
+		for i := range holds {
+			size += textBytes(&holds[i].Who) + len(holds[i].Member)
+		}
+	}
+	size += cap(r.Parts) * int(unsafe.Sizeof(Part{}))
+	for i := range r.Parts {
+		size += blockerBytes(r.Parts[i].Ahead)
 	}
 	for _, key := range r.circle {
 		size += int(unsafe.Sizeof(key)) + len(key)
@@ -176,7 +195,7 @@ func (r *Record) bytes() int {
 		}
 	}
 	if r.pool != nil {
-		size += poolWaitBytes(r.pool)
+		size += int(unsafe.Sizeof(*r.pool)) + len(r.pool.Wants.Key) + blockerBytes(r.pool.Blocker)
 	}
 	return size + size/4
 }

@@ -18,17 +18,17 @@ type past struct {
 	now  lockcore.Instant
 	wall time.Time
 
-	archive   archive
-	similar   map[uint64]int
-	hour, day window
-	points    []Point
-	periods   []storedPeriod
-	mark      mark
+	archive               archive
+	similar               map[uint64]int
+	hour, day             window
+	points                []Point
+	periods, idle, undone []storedPeriod
+	mark                  mark
 }
 
-// restore puts the content of a file before what this process has recorded. It restores all that it
+// Restore puts the content of a file before what this process has recorded. It restores all that it
 // can read, and the error describes the rest.
-func (h *History) restore(file []byte) error {
+func (h *History) Restore(file []byte) error {
 	lines, ok := bytes.CutPrefix(file, []byte(magic))
 	if !ok {
 		return errors.New("the file is damaged or from a later release")
@@ -90,6 +90,10 @@ func (p *past) apply(e *entry) {
 		p.addWaits(e.Waits)
 	case e.Periods != nil:
 		p.periods = e.Periods
+	case e.Idle != nil:
+		p.idle = e.Idle
+	case e.Undone != nil:
+		p.undone = e.Undone
 	case e.Mark != nil:
 		p.mark = *e.Mark
 	}
@@ -105,8 +109,8 @@ func (p *past) addWaits(waits *storedWaits) {
 }
 
 // endedPeriods ends a period that still went on at the last save.
-func (p *past) endedPeriods() (periods []Period) {
-	for _, s := range p.periods {
+func (p *past) endedPeriods(stored []storedPeriod) (periods []Period) {
+	for _, s := range stored {
 		if s.Until == 0 {
 			s.Until = max(s.From, p.mark.Time)
 			s.Cut = true
@@ -134,7 +138,9 @@ func (h *History) prepend(p *past) {
 	h.day.buckets = append(p.day.buckets, h.day.buckets...)
 	h.series.points = last(slices.Concat(p.points, h.series.points), maxPoints)
 
-	h.coverage.Periods = last(append(p.endedPeriods(), h.coverage.Periods...), maxPeriods)
+	h.coverage.Periods = last(append(p.endedPeriods(p.periods), h.coverage.Periods...), maxPeriods)
+	h.coverage.Idle = last(append(p.endedPeriods(p.idle), h.coverage.Idle...), maxPeriods)
+	h.undone = last(append(p.endedPeriods(p.undone), h.undone...), maxPeriods)
 	if p.mark.KnownSince != 0 {
 		h.coverage.KnownSince = p.mark.KnownSince.time()
 		h.coverage.AskBefore = ""
@@ -143,3 +149,16 @@ func (h *History) prepend(p *past) {
 
 // last returns up to n elements from the end of a list.
 func last[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }
+
+// Export returns the content of a whole file, for a simulation, which cannot run the saver. planned says
+// whether the node has stopped in order.
+func (h *History) Export(planned bool) []byte {
+	if planned {
+		h.endPeriod()
+	}
+	file := []byte(magic)
+	for e := range h.takeBatch(true).entries {
+		file = appendEntry(file, e)
+	}
+	return file
+}

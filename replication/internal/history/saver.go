@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -40,6 +41,7 @@ type saver struct {
 // Open restores the history from dir, and saves it there until the node stops. Both happen in the
 // background. Without a directory, the history stays in memory.
 func (h *History) Open(dir journal.Dir) {
+	h.NoteStatus(service.Status{Mode: service.Buffering})
 	if dir == nil {
 		return
 	}
@@ -119,7 +121,7 @@ func (s *saver) load() {
 
 	content, err := s.file.dir.ReadFile(fileName)
 	if err == nil {
-		err = s.history.restore(content)
+		err = s.history.Restore(content)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		s.history.env.Log().Warn("cannot read all of the stored history: going on without the rest",

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -23,19 +22,12 @@ const (
 
 // watch is what a shard remembers about a key with waiters or with recent records.
 type watch struct {
-	key    string
-	past   pastHolds
+	key string
+	trace
 	bursts [AlreadyRan + 1]burst
-	// quitter is the last waiter that gave up after a long wait, at the time quit.
-	quitter *lockcore.Owner
-	quit    lockcore.Instant
-}
-
-// noteEnd remembers a waiter that gave up.
-func (w *watch) noteEnd(kind Kind, waiter *lockcore.Owner, now lockcore.Instant) {
-	if kind == TimedOut || kind == Cancelled {
-		w.quitter, w.quit = waiter, now
-	}
+	// decision is the number of the last decision that changed the key.
+	decision uint64
+	change   change
 }
 
 // watches are the watches of one shard.
@@ -46,6 +38,13 @@ type watches struct {
 	last *watch
 	// hand is the next candidate for replacement.
 	hand int
+	// missedAt is when a key with waiters last found no room.
+	missedAt time.Duration
+}
+
+// blank returns a watch that knows nothing yet, and is not in the list.
+func (ws *watches) blank(key []byte) *watch {
+	return &watch{key: string(key), trace: trace{blindUntil: ws.missedAt}, change: noChange()}
 }
 
 // find returns the key's watch, or nil.
@@ -69,92 +68,36 @@ func (ws *watches) add(key []byte) *watch {
 	if ws.byKey == nil {
 		ws.byKey = make(map[string]*watch)
 	}
-	w := &watch{key: string(key)}
+	w := ws.blank(key)
 	ws.list[ws.hand], ws.byKey[w.key], ws.last = w, w, w
 	return w
 }
 
-// prune forgets the holds that delayed no current waiter, and the watches that have nothing left.
-func (ws *watches) prune(s *shards.Shard) {
+// prune forgets what has delayed no current waiter, and the watches that have nothing left. pooledSince is
+// from [shards.Pools.AwaitedSince].
+func (ws *watches) prune(s *shards.Shard, pooledSince map[string]lockcore.Instant) {
 	now := s.Time()
 	ws.last = nil
 	ws.list = slices.DeleteFunc(ws.list, func(w *watch) bool {
+		since, pooled := pooledSince[w.key]
+		if !pooled {
+			since = lockcore.Never
+		}
 		if seen, _, _ := s.Table.Look(now, []byte(w.key), 0); seen.Waiters > 0 {
-			w.past.forgetBefore(now.Add(-seen.Waited))
+			since = min(since, s.NodeTime().Add(-seen.Waited))
+		}
+		if since != lockcore.Never {
+			w.forgetBefore(time.Duration(since))
 			return false
 		}
-		w.past = pastHolds{}
+
+		w.trace = trace{}
 		if slices.ContainsFunc(w.bursts[:], func(b burst) bool { return now < b.until }) {
 			return false
 		}
 		delete(ws.byKey, w.key)
 		return true
 	})
-}
-
-// pastHold is a hold in the shard's time.
-type pastHold struct {
-	owner  *lockcore.Owner
-	token  uint64
-	limit  lockcore.Limit
-	until  lockcore.Instant
-	length time.Duration
-	end    End
-	// number is the hold's place among the key's ended holds, from 1. Only the longest ones store it.
-	number int
-}
-
-func pastHoldOf(e *lockcore.Effect, now lockcore.Instant, end End) pastHold {
-	return pastHold{owner: e.Owner, token: e.Token, limit: e.Limit, until: now, length: e.Age, end: end}
-}
-
-// pastHolds keeps the latest holds of a key, and the longest of those before them.
-type pastHolds struct {
-	count  int
-	latest [maxHolders]pastHold
-	// longest is sorted by length, longest first. Its unused places are zero.
-	longest [maxHolders]pastHold
-}
-
-// next makes room for another hold, and returns its place.
-func (p *pastHolds) next() *pastHold {
-	p.count++
-	oldest := &p.latest[p.count%maxHolders]
-	if oldest.length > p.longest[maxHolders-1].length {
-		oldest.number = p.count - maxHolders
-		p.longest[maxHolders-1] = *oldest
-		p.sort()
-	}
-	return oldest
-}
-
-func (p *pastHolds) sort() {
-	slices.SortStableFunc(p.longest[:], func(a, b pastHold) int { return cmp.Compare(b.length, a.length) })
-}
-
-func (p *pastHolds) forgetBefore(at lockcore.Instant) {
-	for i := range p.longest {
-		if p.longest[i].until <= at {
-			p.longest[i] = pastHold{}
-		}
-	}
-	p.sort()
-}
-
-// since returns the known holds that ended after an instant, and how many there were at least.
-func (p *pastHolds) since(at lockcore.Instant) (holds []pastHold, count int) {
-	note := func(h pastHold, number int) {
-		if number > 0 && h.until > at {
-			holds, count = append(holds, h), max(count, p.count-number+1)
-		}
-	}
-	for _, h := range p.longest {
-		note(h, h.number)
-	}
-	for number := p.count; number > max(0, p.count-maxHolders); number-- {
-		note(p.latest[number%maxHolders], number)
-	}
-	return holds, count
 }
 
 // burst limits the records of one key and kind. The last record counts the acquires beyond the limit.

@@ -62,6 +62,8 @@ type State struct {
 	RecheckClock func()
 	// OnSet is called with every new status. It must not block.
 	OnSet func(Status)
+	// OnLapse is told for how long the clock lease had ended, when a new one starts. It must not block.
+	OnLapse func(time.Duration)
 	// Gate is open until an engine advances it.
 	Gate Gate
 
@@ -78,7 +80,7 @@ type State struct {
 
 // NewState returns the state of a node that has not started.
 func NewState() *State {
-	s := &State{RecheckClock: func() {}, OnSet: func(Status) {}}
+	s := &State{RecheckClock: func() {}, OnSet: func(Status) {}, OnLapse: func(time.Duration) {}}
 	s.Set(Status{Mode: Buffering})
 	s.Gate.Advance(GateOpen)
 	return s
@@ -146,6 +148,9 @@ func (s *State) SetSharedAllowed(allowed bool) { s.sharedRefused.Store(!allowed)
 
 // ExtendClockLease starts a new clock lease at the given readings of both clocks.
 func (s *State) ExtendClockLease(now lockcore.Instant, wall time.Time, length time.Duration) {
+	if until := lockcore.Instant(s.leaseUntil.Load()); until > 0 && until < now {
+		s.OnLapse(now.Since(until))
+	}
 	s.leaseLength.Store(int64(length))
 	s.leaseUntil.Store(int64(now.Add(length)))
 	s.leaseWall.Store(wall.UnixNano())

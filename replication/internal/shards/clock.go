@@ -32,6 +32,13 @@ func (set *Set) StopClock(at lockcore.Instant) {
 	set.each(func(s *Shard) { s.latest = at })
 }
 
+// NoteUndo announces that the decisions after an instant are taken back. The clock must still run.
+func (set *Set) NoteUndo(after lockcore.Instant) {
+	if set.OnUndo != nil {
+		set.OnUndo(set.Time(set.env.Now()).Since(after))
+	}
+}
+
 // AdvanceClock moves a stopped clock to a later instant.
 func (set *Set) AdvanceClock(at lockcore.Instant) { set.clock.stoppedAt.Store(int64(at) + 1) }
 
@@ -108,4 +115,16 @@ func (s *Shard) read(f func(t *lockcore.Table, at lockcore.Instant)) {
 		f(t, at)
 		t.AddOutage(-outage)
 	})
+}
+
+// Read is read for a caller that uses [Shard.Table] and [Shard.Time].
+func (s *Shard) Read(f func()) { s.read(func(*lockcore.Table, lockcore.Instant) { f() }) }
+
+// NodeTime returns the instant of the node's clock up to which the table counts ages. Call it during a
+// decision or a Read.
+func (s *Shard) NodeTime() lockcore.Instant {
+	if s.set.clock.stoppedAt.Load() != 0 {
+		return s.set.env.Now()
+	}
+	return s.latest - lockcore.Instant(s.set.clock.offset.Load())
 }

@@ -4,6 +4,7 @@ import (
 	"math/bits"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -23,6 +24,8 @@ type member struct {
 	lastUse uint64
 	// grantedBy is the name of the pool that made the latest grant.
 	grantedBy []byte
+	// loosest is [lockcore.Demand.Loosest] of that grant.
+	loosest lockcore.Limit
 	// outcomes is nil until a client has reported one.
 	outcomes *outcomes
 }
@@ -76,10 +79,11 @@ func (s *Shard) lastUse(key []byte) uint64 {
 }
 
 // noteGrant records that a pool has granted a member. The caller holds the mutex, and that of the pools.
-func (s *Shard) noteGrant(key, pool []byte) {
+func (s *Shard) noteGrant(key, pool []byte, d *lockcore.Demand) {
 	m := s.members[string(key)]
 	m.lastUse = s.set.Pools.uses.Add(1)
 	m.grantedBy = pool
+	m.loosest = d.Loosest()
 }
 
 // NoteOutcome records how a job ended, if its key is the member of a pool. The caller holds the mutex.

@@ -134,7 +134,7 @@ func (ps *Pools) takeMember(r *PoolRequest, m *lockcore.Member, waited time.Dura
 		if last.Kind == lockcore.Granted {
 			last.Age = waited
 			last.Take = uint8(r.Demand.Take) //nolint:gosec // the protocol allows 128
-			ps.set.Of(m.Key).noteGrant(m.Key, r.Acquire.Key)
+			ps.set.Of(m.Key).noteGrant(m.Key, r.Acquire.Key, r.Demand)
 		}
 		answer = *last
 		return effects

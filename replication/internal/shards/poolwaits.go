@@ -86,14 +86,9 @@ func (s *supply) blocker(take int, ahead *Blocker) *Blocker {
 	return &b
 }
 
-// survey is the state of a pool with waiters, a moment ago. It serves the observers, which cannot
-// read the members because they run under one shard's mutex. It does not change.
+// survey is the state of a pool with waiters, a moment ago. It does not change.
 type survey struct {
 	*supply
-	at lockcore.Instant
-	// first is the first waiter in line, and tag is the tag of its acquire.
-	first *Blocker
-	tag   uint64
 	// idleBehind is the waiter that has kept others from free members since idleSince, or nil.
 	idleBehind *Waiter
 	idleSince  lockcore.Instant
@@ -112,23 +107,13 @@ func (ps *Pools) survey(p *pool) {
 	now, name := ps.set.env.Now(), string(p.name)
 	p.shard.read(func(t *lockcore.Table, at lockcore.Instant) { turn, _ = t.FirstTurn(at, p.name) })
 
-	// Waiters that are just being served were delayed by what the last survey found, so that stays for a while.
-	last := p.survey.Load()
-	if last != nil && (turn.Demand == nil || turn.Offers > 0) && now.Since(last.at) < lockcore.OfferTime {
-		kept := *last
-		kept.idleBehind = nil
-		p.survey.Store(&kept)
-		return
-	}
-	if turn.Demand == nil {
+	if turn.Demand == nil || turn.Offers > 0 { // A pool that is serving its waiters does not idle.
 		p.survey.Store(nil)
 		return
 	}
 
-	s := &survey{
-		supply: ps.set.supplyFor(name, turn.Demand, turn.Waited), at: now, tag: turn.Tag, idleSince: now,
-		first: &Blocker{Who: turn.Owner.Named(), Claim: Wants{Key: name, Take: turn.Demand.Take}, Age: turn.Waited},
-	}
+	last := p.survey.Load()
+	s := &survey{supply: ps.set.supplyFor(name, turn.Demand, turn.Waited), idleSince: now}
 	if s.free > 0 {
 		s.idleBehind = ps.idleBehind(name)
 	}
@@ -177,30 +162,4 @@ func (ps *Pools) Idle(may KeyFilter) (idle []IdlePool) {
 	}
 	slices.SortFunc(idle, func(a, b IdlePool) int { return cmp.Compare(a.Name, b.Name) })
 	return idle
-}
-
-// PoolWait describes the wait for a pool that an effect ends, without its place. It returns nil for the
-// wait for a key. The caller holds the mutex.
-func (s *Shard) PoolWait(e *lockcore.Effect) *Wait {
-	if e.Take == 0 {
-		return nil
-	}
-	name := e.Key
-	if e.Kind == lockcore.Granted {
-		name = s.members[string(e.Key)].grantedBy
-	}
-
-	w := &Wait{Wants: Wants{Key: string(name), Take: int(e.Take)}}
-	for _, p := range s.watchers[string(e.Key)] {
-		last := p.survey.Load()
-		if last == nil || !bytes.Equal(p.name, name) {
-			continue
-		}
-		ahead := last.first
-		if ahead.Who.Client == e.Owner.Client && last.tag == e.Acquire {
-			ahead = nil
-		}
-		w.Blocker = last.blocker(w.Wants.Take, ahead)
-	}
-	return w
 }

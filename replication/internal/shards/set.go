@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/crc32"
 	"sync/atomic"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/env"
@@ -20,7 +21,9 @@ const Count = 64
 type Set struct {
 	// Observers must be set before the first decision.
 	Observers []Observer
-	recorder  atomic.Pointer[Recorder]
+	// OnUndo is told for how long the tables had made decisions that they now lose. It may be nil.
+	OnUndo   func(time.Duration)
+	recorder atomic.Pointer[Recorder]
 
 	env    *env.Env
 	state  *service.State

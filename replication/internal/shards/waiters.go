@@ -87,9 +87,6 @@ func (set *Set) RemoveWaiter(key, id string, by Operator, record func(*Waiter, O
 	// A pool's acquire takes its members before it leaves the queue, and must not be removed in between.
 	set.Pools.mu.Lock()
 	defer set.Pools.mu.Unlock()
-	if p := set.Pools.byName[key]; p != nil {
-		set.Pools.survey(p) // The history reads it.
-	}
 	w, _ := set.describeOne(key, func(t *lockcore.Table, at lockcore.Instant) (lockcore.InQueue, bool) {
 		return t.WaiterByID(at, []byte(key), id)
 	})

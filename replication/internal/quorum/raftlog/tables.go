@@ -117,6 +117,7 @@ func (l *Log) Follow() {
 		l.mode = following
 		l.setMarks(func(int) uint64 { return l.state.Decisions })
 	} else {
+		l.Shards.NoteUndo(l.state.Time)
 		l.unload()
 	}
 	l.Batcher.reset(0)

@@ -1,0 +1,22 @@
+// Package past turns what the nodes remember into one answer to "why did this job wait?". The admin API
+// gives that answer to the command and the status page, and the simulator checks it against the truth.
+//
+//	a node's record ──► RecordOf ──► Parts ─────────────┐
+//	other records of that key or pool ──────────────────┼─► Explain ─► Causes
+//	each node's coverage ──► CoverageOf ──► Outages ────┘
+//
+// # The rule
+//
+// Every second of a wait is accounted for: by a holder, by an earlier waiter, by an outage, or as unknown.
+// No cause is false. An outage goes before a holder, which could not have released its lock meanwhile.
+//
+// # Its bounds
+//
+//   - A gap of up to [Resolution] has no cause of its own, and an outage counts from a second.
+//   - Times are on the clock of the node that recorded them. It dates an inherited holder or waiter by its
+//     arrival in the copy or the journal, which can be a little late.
+//   - A failed node counts as active until a peer notices. One that does not answer may have been active
+//     unseen.
+//   - A node records what it has decided, even if a failover or a merge undoes that decision. A quorum's
+//     leader marks such records as unconfirmed.
+package past

@@ -1,0 +1,92 @@
+package past
+
+import (
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/spans"
+)
+
+// minOutage exceeds the gap that a handoff leaves between two nodes' periods, also if their clocks differ.
+const minOutage = time.Second
+
+// Outages has the times in which no node granted locks, by the kind of evidence.
+type Outages struct {
+	// idle is when a running node saw no active one. stopped is when no node ran, and crashed is the same
+	// after a history that breaks off.
+	idle, stopped, crashed spans.Set
+}
+
+// OutagesOf takes each node's own coverage, by its address. complete says whether those are all nodes.
+func OutagesOf(nodes map[string]*adminapi.Coverage, complete bool) Outages {
+	var anyIdle, served spans.Set
+	idle := make(map[string]spans.Set)
+	for name, c := range nodes {
+		idle[name] = timeOf(c, c.Idle...)
+		anyIdle = anyIdle.Plus(idle[name]...)
+	}
+	for name, c := range nodes {
+		byActive := make(map[string][]adminapi.Period)
+		for _, p := range c.Periods {
+			byActive[p.Node] = append(byActive[p.Node], p)
+		}
+		for active, periods := range byActive {
+			served = served.Plus(timeOf(c, periods...).Minus(idle[name]...).Minus(idle[active]...)...)
+		}
+	}
+
+	o := Outages{idle: anyIdle.Minus(served...).Over(minOutage)}
+	if !complete || len(served) == 0 {
+		return o
+	}
+
+	known := spans.Of(spans.Span{From: served[0].From, Until: served[len(served)-1].Until})
+	var broken spans.Set
+	for _, c := range nodes {
+		if len(c.Periods) == 0 {
+			return o
+		}
+		// A node may have been active before its history begins.
+		known = known.Within(spans.Between(c.Periods[0].From, c.Now))
+		broken = broken.Plus(afterCuts(c)...)
+	}
+	for _, s := range known.Minus(served...).Over(minOutage).Minus(o.idle...) {
+		if len(broken.Within(s)) > 0 {
+			o.crashed = append(o.crashed, s)
+		} else {
+			o.stopped = append(o.stopped, s)
+		}
+	}
+	return o
+}
+
+// timeOf returns the time of some of a node's periods.
+func timeOf(c *adminapi.Coverage, periods ...adminapi.Period) spans.Set {
+	var all []spans.Span
+	for _, p := range periods {
+		if p.Until.IsZero() {
+			p.Until = c.Now
+		}
+		all = append(all, spans.Between(p.From, p.Until))
+	}
+	return spans.Of(all...)
+}
+
+// afterCuts returns the times from each break in a node's history until it goes on.
+func afterCuts(c *adminapi.Coverage) (lost []spans.Span) {
+	periods := slices.Concat(c.Periods, c.Idle)
+	for _, cut := range periods {
+		if !cut.Cut {
+			continue
+		}
+		resumed := c.Now
+		for _, p := range periods {
+			if p.From.After(cut.Until) && p.From.Before(resumed) {
+				resumed = p.From
+			}
+		}
+		lost = append(lost, spans.Between(cut.Until, resumed))
+	}
+	return lost
+}
