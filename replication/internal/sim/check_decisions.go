@@ -68,6 +68,7 @@ var effectNames = map[lockcore.Kind]string{
 	lockcore.Withdrawn: "withdrawn", lockcore.Abandoned: "abandoned", lockcore.Released: "released",
 	lockcore.Expired: "expired", lockcore.Kept: "renewed", lockcore.Refused: "rejected", lockcore.Redirected: "redirected",
 	lockcore.Conflicted: "conflict", lockcore.Evicted: "evicted", lockcore.Shortened: "shortened",
+	lockcore.Offered: "offered", lockcore.Cancelled: "cancelled",
 }
 
 // checkGrant records a grant and checks it against the locks that clients rely on. first is

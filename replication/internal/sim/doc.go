@@ -49,6 +49,7 @@
 //	client_limit.go        chooses between readers, writers and semaphores
 //	client_lock.go         held locks and the fenced resource
 //	witness.go             the client whose locks outlast the run
+//	pooljob.go             clients that wait for pools
 //	outage.go              faults that must cost no lock
 //	fault.go               the kinds of fault and their schedule
 //	fault_node.go          crashes, stops, reloads, pauses and clock jumps
@@ -67,6 +68,8 @@
 //	check_handoff.go       a handoff loses nothing
 //	check_restart.go       a restart neither loses nor revives a lock
 //	check_memory.go        no grant is lost in silence, and no doubt is false
+//	check_history.go       the nodes' histories account for every wait, and say nothing false
+//	chronicle.go           the truth for that check
 //	check_disk.go          a hanging disk holds up no engine
 //	check_conservation.go  nodes leak no resources
 //	observe_log.go         passes log events to the checks

@@ -242,6 +242,9 @@ func (w *world) injectClockFault(f *fault, h *host) {
 			return
 		}
 		p.wasFlushing = p.goroutines > p.diskJobs
+		if f.kind == faultSuspend {
+			h.w.checkBeforeClockFault()
+		}
 		h.pause(f.kind == faultSuspend)
 		w.after(f.duration, func() {
 			if h.proc == p {
@@ -249,6 +252,7 @@ func (w *world) injectClockFault(f *fault, h *host) {
 			}
 		})
 	case faultWallStep:
+		h.w.checkBeforeClockFault()
 		h.wallOffset += time.Duration(f.variant%7200-3600) * time.Second
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/internal/spans"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/engine"
@@ -83,6 +84,8 @@ type process struct {
 	pauseUnnoticed bool
 	term           *term
 	role           role.Role
+	// reign is nil unless the chronicle counts the node as active.
+	reign *spans.Span
 	// generation is the node's generation when its status was last read.
 	generation uint64
 	// handoff is the last handoff that the node began. handoffBegan is set during that step.
@@ -114,7 +117,12 @@ type process struct {
 func (p *process) world() replication.World {
 	h := p.host
 	runtime := env.Runtime{
-		Clock: func() (time.Duration, time.Time) { return h.mono(), h.wall() },
+		Clock: func() (time.Duration, time.Time) {
+			if h.wallOffset != 0 || h.rate != 1 || h.since != 0 {
+				h.w.chronicle.clocksDiffer = true
+			}
+			return h.mono(), h.wall()
+		},
 		AfterFunc: func(d time.Duration, f func()) env.Timer {
 			t := h.newTimer(d, func() { p.call(f) })
 			t.ofNode = true
@@ -153,6 +161,7 @@ func (p *process) Observe(_ int, effects []lockcore.Effect, cause shards.Cause) 
 	}
 	p.merging = cause.MergedToken
 	for i := range effects {
+		p.host.w.chronicle.note(p, &effects[i])
 		p.host.w.decided(p, &effects[i])
 	}
 }
@@ -206,6 +215,7 @@ func (h *host) boot() {
 	h.w.tracef("%s starts (boot %d, old release: %t)", h.name, h.boots, h.old)
 	p.log = h.w.logger(p)
 	p.node = replication.NewNodeIn(p.world())
+	p.openHistory()
 	p.call(func() {
 		switch err := p.node.Start(context.Background(), h.settings(p.log)); {
 		case errors.Is(err, memstorage.ErrBroken) || h.w.quorum != nil && errors.Is(err, syscall.ENOSPC):
@@ -256,6 +266,7 @@ func (p *process) end() {
 		return
 	}
 	p.dead, p.serving = true, false
+	p.host.w.chronicle.followRole(p, false)
 	p.term = nil
 	p.host.proc = nil
 	p.host.w.noteKeptLocks(p)
@@ -291,6 +302,7 @@ func (h *host) crash(powerLoss bool) {
 		if h.w.lagged && p.serving && len(p.node.Status().Synced) == 0 {
 			h.w.plan.unprotected = true
 		}
+		p.saveHistory(false)
 		p.end()
 		p.dropConnections(powerLoss)
 	}
@@ -345,6 +357,7 @@ func (h *host) awaitStop(p *process, deadline time.Duration, then func()) {
 	} else {
 		p.finishShutdown()
 		p.checkStopped()
+		p.saveHistory(true)
 		h.w.tracef("%s has stopped", h.name)
 		p.end()
 		p.dropConnections(false)

@@ -78,6 +78,8 @@ type plan struct {
 	faultsAtStart bool
 	// witnessed adds the witness to the clients.
 	witnessed bool
+	// pools adds the pool jobs.
+	pools bool
 	// socketRoom is how many bytes a node can write to a client without blocking.
 	socketRoom int
 	// unprotected is set if the active node crashes after the short log has left no standby in sync.

@@ -30,6 +30,7 @@ func finishScenario(t *testing.T, w *world) {
 	w.heal()
 	w.settle("after the faults")
 	w.runFor(2 * w.plan.options.FailureTimeout)
+	w.checkHistories()
 	if w.checkReplies(); w.failure != nil {
 		t.Fatalf("%v\n%s", w.failure, tail(w.trace))
 	}

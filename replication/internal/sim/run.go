@@ -16,6 +16,8 @@ type Options struct {
 	Trace bool
 	// Shared adds readers and semaphores to the workload. Without it, all locks are exclusive.
 	Shared bool
+	// Pools adds jobs that wait for pools.
+	Pools bool
 	// NoJournal runs the nodes without a journal, whose background work shifts the random choices.
 	NoJournal bool
 	// Quorum selects the seed's run with quorum replication, which ignores Shared and NoJournal.
@@ -32,8 +34,8 @@ type Failure struct {
 	Seed  uint64
 	Class string
 	Err   error
-	// Shared and Quorum are the values of the run's [Options].
-	Shared, Quorum bool
+	// Shared, Quorum and Pools are the values of the run's [Options].
+	Shared, Quorum, Pools bool
 	// Trace lists the events that led to the failure.
 	Trace []string
 }
@@ -53,7 +55,7 @@ func Run(seed uint64, o Options) (Result, error) {
 	o.Trace = true
 	again, failed := runOnce(seed, o)
 	if failed == nil || failed.Error() != err.Error() {
-		return result, &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Err: fmt.Errorf("not reproducible (the second run returned %v): %w", failed, err), Trace: again.Trace}
+		return result, &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Pools: o.Pools, Err: fmt.Errorf("not reproducible (the second run returned %v): %w", failed, err), Trace: again.Trace}
 	}
 	return again, failed
 }
@@ -77,6 +79,7 @@ func (o *Options) plan(seed uint64) plan {
 
 func runOnce(seed uint64, o Options) (result Result, err error) {
 	w := newWorld(o.plan(seed), o.Trace)
+	w.plan.pools = o.Pools && !w.plan.rollbacks
 	w.checkHistory = o.CheckHistory
 	defer func() {
 		if r := recover(); r != nil {
@@ -87,7 +90,7 @@ func runOnce(seed uint64, o Options) (result Result, err error) {
 			Virtual: w.now.Seconds(), Trace: w.trace,
 		}
 		if w.failure != nil {
-			err = &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Class: string(w.plan.class), Err: w.failure, Trace: w.trace}
+			err = &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Pools: o.Pools, Class: string(w.plan.class), Err: w.failure, Trace: w.trace}
 		}
 	}()
 	w.tracePlan()
@@ -124,10 +127,12 @@ func (w *world) run() {
 	}
 
 	w.runRecovery()
+	w.endPoolJobs()
 	w.witness.leave()
 	w.windDown()
 	w.probe()
 	w.drain()
+	w.checkHistories()
 	w.checkConservation()
 }
 

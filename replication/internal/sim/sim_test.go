@@ -21,6 +21,7 @@ var (
 	flagSeed     = flag.Uint64("sim.seed", 0, "run only this seed and print its trace")
 	flagShared   = flag.Bool("sim.shared", false, "with -sim.seed, run the workload with shared locks")
 	flagQuorum   = flag.Bool("sim.quorum", false, "run or replay only the runs with quorum replication")
+	flagPools    = flag.Bool("sim.pools", false, "with -sim.seed, add the jobs that wait for pools")
 	flagFrom     = flag.Uint64("sim.from", 0, "first fresh seed (default: derived from the clock)")
 	flagClass    = flag.String("sim.class", "", "run only fresh seeds of this class, such as restarts")
 	flagFailures = flag.Int("sim.failures", 1, "stop after this many failures")
@@ -64,7 +65,8 @@ func runSeeds(t *testing.T, runs []Options, next func() (seed uint64, ok bool)) 
 	work.Wait()
 	t.Logf("%d seeds in %s: %s", ran, time.Since(began).Round(time.Millisecond), sum.Table())
 	for _, f := range failed {
-		t.Errorf("%v\nreplay: go test ./replication/internal/sim -run Fresh -sim.seed %d -sim.shared=%t -sim.quorum=%t\n%s", f, f.Seed, f.Shared, f.Quorum, tail(f.Trace))
+		t.Errorf("%v\nreplay: go test ./replication/internal/sim -run Fresh -sim.seed %d -sim.shared=%t -sim.quorum=%t -sim.pools=%t\n%s",
+			f, f.Seed, f.Shared, f.Quorum, f.Pools, tail(f.Trace))
 	}
 }
 
@@ -80,13 +82,15 @@ func runAll(seed uint64, runs []Options) (sum Result, err error) {
 
 // freshRuns returns the runs of a fresh seed that the flags select.
 func freshRuns() []Options {
+	shared, quorum := Options{Shared: true, Pools: true}, quorumRun
+	quorum.Pools = true
 	switch {
 	case *flagQuorum || strings.HasPrefix(*flagClass, string(quorumWild)):
-		return []Options{quorumRun}
+		return []Options{quorum}
 	case *flagClass != "":
-		return []Options{{}, {Shared: true}}
+		return []Options{{}, shared}
 	}
-	return []Options{{}, {Shared: true}, quorumRun}
+	return []Options{{}, shared, quorum}
 }
 
 func tail(trace []string) string {
@@ -160,7 +164,7 @@ func TestFreshSeeds(t *testing.T) {
 
 // replay runs one seed and prints its whole trace.
 func replay(t *testing.T, seed uint64) {
-	result, err := Run(seed, Options{Trace: true, Shared: *flagShared, Quorum: *flagQuorum, CheckHistory: linearizable})
+	result, err := Run(seed, Options{Trace: true, Shared: *flagShared, Quorum: *flagQuorum, Pools: *flagPools, CheckHistory: linearizable})
 	for _, line := range result.Trace {
 		fmt.Fprintln(os.Stdout, line)
 	}

@@ -32,6 +32,11 @@ const (
 	sometimesFloorApplied
 	sometimesWaiterSkipped
 	sometimesGraceEnded
+	sometimesHolderBlamed
+	sometimesWaiterBlamed
+	sometimesOutageBlamed
+	sometimesCauseUnknown
+	sometimesPoolWaitChecked
 	sometimesBufferedProcessed
 	sometimesBufferedTimedOut
 	sometimesBufferedNotReady
@@ -115,6 +120,11 @@ var sometimesNames = [numSometimes]string{
 	sometimesFloorApplied:               "lease floor applied",
 	sometimesWaiterSkipped:              "disconnected waiter skipped",
 	sometimesGraceEnded:                 "waiter's grace ended",
+	sometimesHolderBlamed:               "history blames a holder",
+	sometimesWaiterBlamed:               "history blames an earlier waiter",
+	sometimesOutageBlamed:               "history blames an outage",
+	sometimesCauseUnknown:               "history leaves time unknown",
+	sometimesPoolWaitChecked:            "history has a wait for a pool",
 	sometimesBufferedProcessed:          "buffered request processed",
 	sometimesBufferedTimedOut:           "buffered request timed out",
 	sometimesBufferedNotReady:           "buffered request not ready",

@@ -13,6 +13,9 @@ type storage struct {
 	backup map[string]string
 	// journal is the journal's directory. It suffers every fault that values do.
 	journal, journalBackup *memdisk.Dir
+	// history is the file of the history. historyLost is set once it has missed a save, or was lost.
+	history     []byte
+	historyLost bool
 	// broken makes every access fail.
 	broken bool
 	// full lets no file grow.
@@ -89,6 +92,7 @@ func (s *storage) restoreBackup() {
 func (s *storage) wipe() { s.replace(nil, new(memdisk.Dir)) }
 
 func (s *storage) replace(values map[string]string, journal *memdisk.Dir) {
+	s.history, s.historyLost = nil, true
 	s.values.SetFiles(values)
 	s.journal = journal
 	s.lossy = true

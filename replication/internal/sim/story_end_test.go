@@ -12,6 +12,7 @@ func (s *story) end() {
 	s.w.closeSockets()
 	o := &s.options
 	s.w.until("conservation", o.ReconnectGrace+4*o.FailureTimeout+shutdownTimeout, s.releaseAll)
+	s.w.checkHistories()
 	s.w.checkConservation()
 	s.advance(time.Millisecond)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication"
@@ -63,6 +64,28 @@ func (s *story) remembers(args []string) {
 		list = append(list, text)
 	}
 	s.expectList(list, "; ", args[2])
+}
+
+func (s *story) waitIsExplained(args []string) {
+	s.w.checkHistories()
+	s.expectList(s.w.causesOf(s.caller(args[0]).id()), ", ", args[1])
+}
+
+// causesOf returns the causes of a client's confirmed waits, in whole seconds. It leaves out those that round to 0.
+func (w *world) causesOf(client string) (list []string) {
+	all, _ := w.answers()
+	for _, a := range all {
+		for _, c := range a.Causes {
+			text := c.Reason
+			if c.Who != nil {
+				text += " " + strings.TrimRight(c.Who.Client, ".")
+			}
+			if length := time.Duration(c.For).Round(time.Second); length > 0 && a.Who.Client == client && !a.Unconfirmed {
+				list = append(list, fmt.Sprint(text, " ", length))
+			}
+		}
+	}
+	return list
 }
 
 func (s *story) findsDeadlocks(args []string) {

@@ -30,6 +30,7 @@ var steps = []struct {
 
 	{regexp.MustCompile(`^(\w+) dates the last grant of (\S+) to (\$\w+|never)$`), (*story).datesLastGrant},
 	{regexp.MustCompile(`^(\w+) remembers of (\S+): (.+)$`), (*story).remembers},
+	{regexp.MustCompile(`^the wait of (\w+) is explained by: (.+)$`), (*story).waitIsExplained},
 	{regexp.MustCompile(`^(\w+) finds the deadlocks: (.+)$`), (*story).findsDeadlocks},
 	{regexp.MustCompile(`^(\w+) lists the keys of (\w+): (.+)$`), (*story).listsKeysOf},
 

@@ -12,9 +12,10 @@ type world struct {
 	plan plan
 	net  network
 
-	hosts   []*host
-	clients []*client
-	witness witness
+	hosts    []*host
+	clients  []*client
+	witness  witness
+	poolJobs []*poolJob
 	// peers is the latest peers list. Every member has it after heal.
 	peers []string
 
@@ -22,6 +23,7 @@ type world struct {
 	// holders are the locks that clients know of, by key.
 	holders      [][]*lock
 	history      history
+	chronicle    chronicle
 	restartModel restartModel
 	traps        []trap
 	// quorum is nil unless this is a quorum run. checkHistory is [Options.CheckHistory].
@@ -73,7 +75,7 @@ func newWorld(p plan, trace bool) *world {
 	w := &world{
 		rand: newRNG(p.seed), plan: p, tracing: trace, hash: p.seed,
 		resources: make([]resource, len(keyNames)), holders: make([][]*lock, len(keyNames)),
-		history: newHistory(), restartModel: newRestartModel(), confirmedEnds: map[uint64]bool{},
+		history: newHistory(), chronicle: newChronicle(), restartModel: newRestartModel(), confirmedEnds: map[uint64]bool{},
 		activeLost: map[string]int{}, interrupted: map[[2]string]bool{},
 	}
 	if p.quorum() {
@@ -155,6 +157,9 @@ func (w *world) boot() {
 		w.witness.visitAround(f.at + w.startupTime())
 	}
 	w.witness.visitAround(w.startupTime())
+	if w.plan.pools {
+		w.after(w.startupTime(), w.startPoolJobs)
+	}
 	w.checkPeriodically()
 }
 

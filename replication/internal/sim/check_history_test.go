@@ -1,0 +1,91 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+// stalledQuorum lets carl wait for anna, for bert, and for a quorum that has lost its majority. The lease of
+// another key ends just after that loss.
+func stalledQuorum(t *testing.T) *world {
+	w := settledQuorum(1, 0)
+	for _, h := range w.hosts {
+		h.options.ClientTimeout, h.options.ReconnectGrace = time.Hour, time.Minute
+		h.reconfigure()
+	}
+	callers := map[string]*caller{}
+	send := func(name, request string) {
+		if callers[name] == nil {
+			callers[name] = &caller{machine: machine{w: w, name: name, index: w.witness.index, rate: 1}}
+		}
+		callers[name].dial(w.active())
+		w.runFor(stepTime)
+		callers[name].send(request)
+		w.runFor(stepTime)
+	}
+
+	send("anna", "A#1 9 0 jobs/1")
+	send("bert", "A#1 60 0 jobs/1")
+	send("carl", "A#1 60 0 jobs/1")
+	w.runFor(10 * time.Second)
+	send("dora", "A#1 0.2 0 jobs/2")
+	w.runFor(100 * time.Millisecond)
+	w.hosts[1].crash(true)
+	w.hosts[2].crash(true)
+	w.runFor(20 * time.Second)
+
+	w.heal()
+	w.settle("after the outage")
+	send("carl", "A#1 60 1 jobs/1")
+	w.runFor(2 * time.Second)
+	finishScenario(t, w)
+	return w
+}
+
+func TestHoldsKeepTheirTimesWhileAQuorumStandsStill(t *testing.T) {
+	t.Parallel()
+	w := stalledQuorum(t)
+	got := w.causesOf("carl............")
+	if len(got) != 3 || !strings.HasPrefix(got[0], "outage") || got[1] != "holder anna 9s" || !strings.HasPrefix(got[2], "holder bert") {
+		t.Errorf("got %q, want the outage, anna for 9s, and bert", got)
+	}
+
+	all, _ := w.answers()
+	var unconfirmed []string
+	for _, a := range all {
+		if a.Unconfirmed {
+			unconfirmed = append(unconfirmed, fmt.Sprint(a.Event, " ", a.Raw()))
+		}
+	}
+	if !slices.Equal(unconfirmed, []string{"expired jobs/2"}) {
+		t.Errorf("got the unconfirmed records %q, want the expiry without a majority", unconfirmed)
+	}
+}
+
+func TestCheckOfTheHistoryFindsEachKindOfLie(t *testing.T) {
+	t.Parallel()
+	w := stalledQuorum(t)
+	for name, lie := range map[string]func(anna *adminapi.Cause){
+		"a missing cause":      func(c *adminapi.Cause) { *c = adminapi.Cause{} },
+		"a wrong name":         func(c *adminapi.Cause) { c.Holds[0].Holder.Client = "dora" },
+		"a moved hold":         func(c *adminapi.Cause) { c.Holds[0].Until = c.Holds[0].Until.Add(time.Second) },
+		"a holder as a waiter": func(c *adminapi.Cause) { c.Reason = adminapi.PartBehind },
+		"a false outage": func(c *adminapi.Cause) {
+			c.Reason = adminapi.PartOutage
+			c.Times[0].Until = c.Times[0].Until.Add(time.Second)
+			c.For += adminapi.Seconds(time.Second)
+		},
+	} {
+		all, _ := w.answers()
+		a := &all[slices.IndexFunc(all, func(a answer) bool { return a.Outcome == "timed-out" })]
+		lie(&a.Causes[1])
+		if w.chronicle.check(a, true) == nil {
+			t.Errorf("%s passes", name)
+		}
+	}
+}

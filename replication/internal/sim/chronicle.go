@@ -1,0 +1,199 @@
+package sim
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/spans"
+	"github.com/caddylock/caddylock/lockcore"
+)
+
+// chronicle is the truth against which the nodes' histories are checked: when each holder and waiter was
+// in the tables of an active node, in virtual time.
+type chronicle struct {
+	// stays has the holders and waiters of each key, and the waiters of each pool under its name.
+	stays map[string][]*stay
+	// grants are the times at which any node granted a lock.
+	grants []time.Duration
+	// reigns has the times for which each process was active.
+	reigns []*spans.Span
+	// revivals are the times in which a holder was missing from all tables, before it came back.
+	revivals []spans.Span
+	// clocksDiffer is set once a node's clocks have left virtual time.
+	clocksDiffer bool
+}
+
+// stay is the time of one holder or waiter. If a failover undoes its end, it lasts until its last end.
+type stay struct {
+	spans.Span
+	client string
+	tag    uint64
+	// token is 0 for a waiter.
+	token uint64
+	limit lockcore.Limit
+	// in has the processes whose tables have it.
+	in []*process
+}
+
+const ongoing = time.Duration(math.MaxInt64 / 2)
+
+func newChronicle() chronicle {
+	return chronicle{stays: map[string][]*stay{}}
+}
+
+// clientOf names a client by its ID, or else by its connection.
+func clientOf(id, addr string) string {
+	if id == "" {
+		return addr
+	}
+	return id
+}
+
+// find returns the latest stay of an acquire, or nil.
+func (c *chronicle) find(key string, owner *lockcore.Owner, tag, token uint64) *stay {
+	for _, s := range slices.Backward(c.stays[key]) {
+		if s.token != token {
+			continue
+		}
+		if token != 0 || (s.tag == tag && s.client == clientOf(owner.Client, owner.Addr)) {
+			return s
+		}
+	}
+	return nil
+}
+
+func (c *chronicle) enter(p *process, key string, owner *lockcore.Owner, tag, token uint64, limit lockcore.Limit) {
+	s := c.find(key, owner, tag, token)
+	if s == nil || (token == 0 && tag == 0 && len(s.in) == 0) {
+		s = &stay{Span: spans.Span{From: p.host.w.now}, client: clientOf(owner.Client, owner.Addr), tag: tag, token: token, limit: limit}
+		c.stays[key] = append(c.stays[key], s)
+	}
+	if s.token != 0 && s.Until != 0 && s.Until != ongoing {
+		c.revivals = append(c.revivals, spans.Span{From: s.Until, Until: p.host.w.now})
+	}
+	s.Until = ongoing
+	s.limit = min(s.limit, limit)
+	if !slices.Contains(s.in, p) {
+		s.in = append(s.in, p)
+	}
+}
+
+// leave does nothing for a nil stay.
+func (s *stay) leave(p *process) {
+	if s == nil {
+		return
+	}
+	s.in = slices.DeleteFunc(s.in, func(other *process) bool { return other == p })
+	if len(s.in) == 0 {
+		s.Until = p.host.w.now
+	}
+}
+
+// note follows one decision.
+func (c *chronicle) note(p *process, e *lockcore.Effect) {
+	if e.Echo {
+		return
+	}
+	if w := p.host.w; w.tracing && w.plan.pools && isBulk(e.Key) && e.Owner != nil {
+		w.tracef("%s decides: %s %s token %d, %s, limit %d", p.host.name, effectNames[e.Kind], e.Key, e.Token, e.Owner.Client, e.Limit)
+	}
+	switch key := string(e.Key); e.Kind {
+	case lockcore.Queued:
+		c.enter(p, key, e.Owner, e.Acquire, 0, e.Limit)
+	case lockcore.Granted:
+		if e.Age > 0 {
+			c.find(key, e.Owner, e.Acquire, 0).leave(p)
+		}
+		c.enter(p, key, e.Owner, e.Acquire, e.Token, e.Limit)
+		if p.merging == 0 {
+			c.grants = append(c.grants, p.host.w.now)
+		}
+	case lockcore.Conflicted:
+		c.find(key, e.Lost.Owner, 0, e.Lost.Token).leave(p)
+	case lockcore.Released, lockcore.Expired, lockcore.Evicted:
+		c.find(key, e.Owner, e.Acquire, e.Token).leave(p)
+	case lockcore.TimedOut, lockcore.Withdrawn, lockcore.Abandoned:
+		c.find(key, e.Owner, e.Acquire, 0).leave(p)
+	}
+}
+
+// followRole takes over the tables of a node that has become active, and drops those of one that no longer is.
+func (c *chronicle) followRole(p *process, active bool) {
+	if active == (p.reign != nil) {
+		return
+	}
+	if active {
+		p.reign = &spans.Span{From: p.host.w.now, Until: ongoing}
+		c.reigns = append(c.reigns, p.reign)
+		p.node.Walk(
+			func(h *lockcore.Held) { c.enter(p, string(h.Key), h.Owner, h.Tag, h.Token, h.Limit) },
+			func(a *lockcore.Waiting) { c.enter(p, string(a.Key), a.Owner, a.Tag, 0, a.Limit) })
+		return
+	}
+
+	p.reign.Until = p.host.w.now
+	p.reign = nil
+	for _, stays := range c.stays {
+		for _, s := range stays {
+			if slices.Contains(s.in, p) {
+				s.leave(p)
+			}
+		}
+	}
+}
+
+// undisputed returns the time before until in which one process alone has been active, and had every holder.
+func (c *chronicle) undisputed(until time.Duration) spans.Set {
+	var current, others []spans.Span
+	for _, r := range c.reigns {
+		if r.From <= until && until < r.Until {
+			current = append(current, *r)
+		} else {
+			others = append(others, *r)
+		}
+	}
+	if len(current) != 1 {
+		return nil
+	}
+	return spans.Of(current...).Minus(others...).Minus(c.revivals...)
+}
+
+// hasRoom reports whether a key's holders tolerated an acquire with this limit at some time.
+func (c *chronicle) hasRoom(key string, limit lockcore.Limit, at time.Duration) bool {
+	var count lockcore.Limit
+	for _, s := range c.stays[key] {
+		if s.token != 0 && s.From <= at && at < s.Until {
+			count++
+			limit = min(limit, s.limit)
+		}
+	}
+	return count < max(1, limit)
+}
+
+// withoutRoom returns the time within a span in which fewer than take of the keys had room.
+func (c *chronicle) withoutRoom(keys []string, limit lockcore.Limit, take int, within spans.Span) spans.Set {
+	changes := []time.Duration{within.From, within.Until}
+	for _, key := range keys {
+		for _, s := range c.stays[key] {
+			if s.token != 0 && s.From < within.Until && s.Until > within.From {
+				changes = append(changes, max(s.From, within.From), min(s.Until, within.Until))
+			}
+		}
+	}
+	slices.Sort(changes)
+
+	var full []spans.Span
+	for i, at := range changes[:len(changes)-1] {
+		free := 0
+		for _, key := range keys {
+			if c.hasRoom(key, limit, at) {
+				free++
+			}
+		}
+		if free < take {
+			full = append(full, spans.Span{From: at, Until: changes[i+1]})
+		}
+	}
+	return spans.Of(full...)
+}
