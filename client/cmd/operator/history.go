@@ -17,24 +17,26 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-const historyHelp = `Lists what happened to KEY, or to all keys, oldest first:
+const historyHelp = `Tells what happened to KEY, to a pool, or to all keys, oldest first. The causes of a wait follow it, the greatest first: a holder, an earlier waiter, an outage, or unknown.
 
-  granted, timed-out, cancelled  a long wait ended; those who held the key meanwhile follow
-  skipped                        an acquire with --try found a key that had been held for long
-  already-ran                    it found the key kept after a finished run, as is usual
+A terminal gets sentences. A pipe gets a table with these events:
+
+  granted, timed-out, cancelled  a long wait ended
+  skipped                        --try found a key that had been held for long
+  already-ran                    --try found it kept after a finished run
   run, failed                    a job with --at-least or a monitored key ended
+  released                       a lock with a note was released
   deadlock                       this wait was part of a possible deadlock
-  expired, forced                a lease ran out, or an operator released the lock
+  expired, forced                a lease ran out, or an operator ended it
   doubt                          a node noticed that it may have lost locks
 
-Any node answers for the whole cluster. The last lines say when the history begins,
-and which times are unknown. If there are over 100 records, repeats are folded into
-one line, unless you pass --limit or --json.
+Any node answers for the whole cluster. The last lines say when the history begins, and which times are unknown. If there are over 100 records, repeats are folded into one line, unless you pass --limit or --json.
 
 ` + adminExitHelp
 
 const historyExample = `
   caddylock history nightly-sync --since 12h
+  caddylock history 'gpu/{0..3}' --since 03:00
   caddylock history --contended
   caddylock history --json | jq -r 'select(.event == "run").machine'`
 
@@ -44,7 +46,7 @@ const historyPage = 1000
 func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 	h := &history{sys: sys}
 	cmd := sys.Subcommand("history [KEY] [flags]", "Lists past waits, runs, expiries and forced releases", historyHelp, historyExample, h.run)
-	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h or 2025-01-31T22:00:00Z")
+	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h, 03:00 or 2025-01-31T22:00:00Z")
 	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys")
 	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day")
 	cmd.Flags().BoolVar(&h.json, "json", false, "print a JSON object for each record, or one for --contended")
@@ -92,7 +94,7 @@ func (h *history) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	return h.printRecords(past)
+	return h.printRecords(ctx, query.Get("key"), past)
 }
 
 // fetch returns the newest records up to the limit, oldest first.
@@ -120,12 +122,14 @@ func (h *history) fetch(ctx context.Context, query url.Values) (*adminapi.Histor
 	}
 }
 
-func (h *history) printRecords(past *adminapi.History) (err error) {
+func (h *history) printRecords(ctx context.Context, key string, past *adminapi.History) (err error) {
 	switch screen := newScreen(h.sys); {
 	case len(past.Records) == 0:
-		h.sys.PrintStderr("nothing is recorded; waits count from " + formatDuration(past.LongWait))
+		h.explainEmpty(ctx, key, past)
 	case h.json:
 		err = screen.print(jsonLines(past.Records))
+	case screen.width > 0:
+		err = screen.print(screen.story(key, past.Records))
 	default:
 		err = screen.print(screen.table(recordRows(past.Records)...))
 	}
@@ -191,27 +195,50 @@ func recordRows(records []adminapi.Record) [][]cell {
 		if r.Repeats > 0 {
 			rows = append(rows, repeatsRow(r))
 		}
-		if r.Behind != nil {
-			rows = append(rows, clientRow(cells("", "", "  behind", ""), r.Behind, "an earlier waiter; the holders left room"))
-		} else if b := r.BlockedBy; b != nil && b.Who != nil && r.IsForPool() {
-			rows = append(rows, clientRow(cells("", "", "  blocked by", ""), b.Who, printable(b.Text)))
-		}
-		for _, hold := range r.Holders {
-			rows = append(rows, clientRow(cells("", "", "  held by", formatDuration(hold.Until.Sub(hold.From))), &hold.Holder, holdNote(&hold)))
-		}
-		if more := r.HolderCount - len(r.Holders); more > 0 {
-			rows = append(rows, cells("", "", "  held by", "", "at least "+cli.Count(more, "other", "others"), ""))
+		rows = append(rows, causeRows(r)...)
+	}
+	return rows
+}
+
+// causeRows returns the rows below an acquire. A hold has its whole length there.
+func causeRows(r *adminapi.Record) (rows [][]cell) {
+	if r.Behind != nil {
+		rows = append(rows, clientRow(cells("", "", "  behind", ""), r.Behind, "an earlier waiter; the holders left room"))
+	} else if b := r.BlockedBy; b != nil && b.Who != nil && r.IsForPool() {
+		rows = append(rows, clientRow(cells("", "", "  blocked by", ""), b.Who, printable(b.Text)))
+	}
+
+	holds := slices.Concat(r.PoolHolders, r.Holders)
+	for i := range r.Causes {
+		holds = append(holds, r.Causes[i].Holds...)
+	}
+	slices.SortStableFunc(holds, func(a, b adminapi.PastHold) int { return cmp.Compare(a.Token, b.Token) })
+	holds = slices.CompactFunc(holds, func(a, b adminapi.PastHold) bool { return a.Token == b.Token })
+	for _, hold := range holds {
+		rows = append(rows, clientRow(cells("", "", "  held by", formatDuration(hold.Until.Sub(hold.From))), &hold.Holder, holdNote(&hold)))
+	}
+	if more := r.HolderCount - len(holds); more > 0 {
+		rows = append(rows, cells("", "", "  held by", "", "at least "+cli.Count(more, "other", "others"), ""))
+	}
+
+	for _, c := range r.Causes {
+		hasRow := r.Behind != nil && c.Who != nil && *c.Who == *r.Behind
+		if c.Reason != adminapi.PartHeld && !hasRow {
+			rows = append(rows, cells("", "", "  "+printable(c.Reason), formatDuration(c.For), "", causeText(r, &c)))
 		}
 	}
 	return rows
 }
 
 func repeatsRow(r *adminapi.Record) []cell {
-	keys := ""
-	if r.OtherKeys > 0 {
-		keys = "with " + cli.Count(r.OtherKeys, "other key", "other keys")
+	return cells("", "", "  repeats", "", fmt.Sprintf("%d since %s", r.Repeats, localTime(r.RepeatsSince)), otherKeys(r))
+}
+
+func otherKeys(r *adminapi.Record) string {
+	if r.OtherKeys == 0 {
+		return ""
 	}
-	return cells("", "", "  repeats", "", fmt.Sprintf("%d since %s", r.Repeats, localTime(r.RepeatsSince)), keys)
+	return "with " + cli.Count(r.OtherKeys, "other key", "other keys")
 }
 
 func recordNote(r *adminapi.Record) string {
@@ -236,10 +263,14 @@ func recordNote(r *adminapi.Record) string {
 	if r.ShortenedBy != nil {
 		notes = append(notes, "shortened by "+ownerText(r.ShortenedBy))
 	}
+	note(r.Unconfirmed, unconfirmed)
+	note(r.Who.Note != "", "note: "+adminapi.NoteText(r.Who.Note))
 	return strings.Join(notes, ", ")
 }
 
-func holdNote(h *adminapi.PastHold) string {
+func holdNote(h *adminapi.PastHold) string { return holdEnd(h) + adminapi.NoteClause(h.Holder.Note) }
+
+func holdEnd(h *adminapi.PastHold) string {
 	switch h.End {
 	case "held":
 		return "still held then"

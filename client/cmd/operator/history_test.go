@@ -37,13 +37,16 @@ func TestHistorySaysWhichNodeToAsk(t *testing.T) {
 func TestHistoryPrintsHoldersAndNamesAsText(t *testing.T) {
 	t.Parallel()
 	hostile := adminapi.Owner{Identity: "\x1b[2J", Address: "10.0.0.1:1"}
-	text := new(screen).table(recordRows([]adminapi.Record{
+	hostile.Note = "\x1b"
+	records := []adminapi.Record{
+		{Event: "wait", Causes: []adminapi.Cause{{Text: "\x1b", Who: &hostile, Detail: "\x1b"}}},
 		{Event: "wait", Outcome: "timed-out", Key: adminapi.KeyOf("\x1b"), Similar: 7, HolderCount: 3, Holders: []adminapi.PastHold{{Holder: hostile, End: "held"}}},
 		{Event: "skipped", Outcome: "already-ran", Behind: &hostile, Holders: []adminapi.PastHold{{Machine: "\x1b", End: "kept"}}},
 		{Event: "deadlock"},
 		{Event: "run", Who: hostile, Machine: "\x1b"},
 		{Event: "expired", By: "\x1b", ShortenedBy: &hostile},
-	})...)
+	}
+	text := new(screen).table(recordRows(records)...) + (&screen{width: 80}).story("", records)
 	for _, want := range []string{"timed-out", "and 7 similar", "still held then", "at least 2 others", "shortened by", "already-ran", "kept after its run on", "an earlier waiter", "in a circle"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "\x1b") {
 			t.Errorf("want %q and no control character in\n%s", want, text)
@@ -97,4 +100,29 @@ func TestHistoryDoesNotClaimToBeginAfterTheTimeOfASilentNode(t *testing.T) {
 	gaps := []adminapi.Gap{{From: now.Add(-time.Hour), Until: now, Node: "b"}}
 	coverage := adminapi.Coverage{Now: now, KnownSince: now, Unknown: gaps, Unanswered: gaps}
 	wantParts(t, coverageLines(&coverage, 0)[0], "of the nodes that answer")
+}
+
+func TestWaitReadsAsASentenceWithWholeNames(t *testing.T) {
+	t.Parallel()
+	at := func(minute int) time.Time { return time.Date(2030, 1, 31, 3, minute, 0, 0, time.Local) }
+	minutes := func(n time.Duration) adminapi.Seconds { return adminapi.Seconds(n * time.Minute) }
+	backup := adminapi.Owner{Identity: "billing", ClientName: "backup-of-all-databases@ip-10-200-100-100", Note: "ticket 7"}
+	wait := adminapi.Record{
+		Event: "wait", Outcome: "granted", Key: adminapi.KeyOf("billing/db"), Who: adminapi.Owner{ClientName: "sync@web2"},
+		From: at(0), Until: at(10), For: minutes(10),
+		Causes: []adminapi.Cause{
+			{Reason: adminapi.PartHeld, For: minutes(7), Text: "held by", Who: &backup, Detail: "until its lease expired"},
+			{Reason: adminapi.PartUnknown, For: minutes(3), Text: "unknown", Times: []adminapi.Stretch{{From: at(0), Until: at(3)}}},
+		},
+	}
+	const want = `2030-01-31
+03:10:00  "sync@web2" waited 10m and got the lock
+              7m  held by billing:"backup-of-all-databases@ip-10-200-100-100",
+                  until its lease expired; note: "ticket 7"
+              3m  unknown before 03:03:00
+`
+	if got := (&screen{width: 80}).story("billing/db", []adminapi.Record{wait}); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+	wantParts(t, new(screen).table(recordRows([]adminapi.Record{wait})...), "ENDED", "granted", "unknown before 03:03:00")
 }

@@ -3,6 +3,7 @@ package operator
 import (
 	"errors"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
@@ -19,7 +20,10 @@ type sinceValue struct {
 // timeLayouts are local time unless they have a zone. The tables print [time.DateTime].
 var timeLayouts = []string{time.RFC3339, time.DateTime, "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly}
 
-var startOfDate = regexp.MustCompile(`^[0-9]{4}-`)
+var (
+	startOfDate  = regexp.MustCompile(`^[0-9]{4}-`)
+	startOfClock = regexp.MustCompile(`(?i)^[0-9]{1,2}(:| ?[ap]m$)`)
+)
 
 func (s *sinceValue) Type() string { return "duration|time" }
 
@@ -33,16 +37,41 @@ func (s *sinceValue) String() string {
 
 func (s *sinceValue) Set(text string) error {
 	*s = sinceValue{}
+	if startOfClock.MatchString(text) {
+		now := time.Now()
+		at, err := lastClockTime(text, now)
+		*s = sinceValue{ago: max(1, now.Sub(at)), at: at}
+		return err
+	}
 	if !startOfDate.MatchString(text) {
 		return (&cli.DurationValue{Value: &s.ago, Zero: "leave it out to get everything"}).Set(text)
 	}
 	for _, layout := range timeLayouts {
 		if at, err := time.ParseInLocation(layout, text, time.Local); err == nil {
-			if s.at, s.ago = at, time.Since(at); s.ago <= 0 {
+			s.at, s.ago = at, time.Since(at)
+			if s.ago <= 0 {
 				return errors.New("it is in the future; it is now " + localTime(time.Now()))
 			}
 			return nil
 		}
 	}
 	return errors.New(`expected a time such as 2025-01-31T22:00:00Z, or "2025-01-31 22:00" in local time`)
+}
+
+// lastClockTime returns the latest moment up to now at which the clock showed a time of day.
+func lastClockTime(text string, now time.Time) (time.Time, error) {
+	for _, layout := range []string{"15:04", time.TimeOnly, "3pm", "3:04pm"} {
+		clock, err := time.Parse(layout, strings.ToLower(strings.ReplaceAll(text, " ", "")))
+		if err != nil {
+			continue
+		}
+		on := func(day int) time.Time {
+			return time.Date(now.Year(), now.Month(), day, clock.Hour(), clock.Minute(), clock.Second(), 0, now.Location())
+		}
+		if today := on(now.Day()); !today.After(now) {
+			return today, nil
+		}
+		return on(now.Day() - 1), nil
+	}
+	return time.Time{}, errors.New("expected a time of day such as 03:00 or 22:15:30, in local time")
 }

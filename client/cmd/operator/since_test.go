@@ -10,13 +10,23 @@ func TestSinceTakesDurationOrTime(t *testing.T) {
 	local := time.Date(2020, 1, 31, 22, 0, 0, 0, time.Local).UTC().Format(time.RFC3339)
 	for text, want := range map[string]string{
 		"12h": "12h0m0s", "2020-01-31T22:00:00+01:00": "2020-01-31T21:00:00Z", "2020-01-31 22:00:00": local, "2020-01-31T22:00": local,
-		"2999-01-01": "in the future", "2020-13-01": "expected a time", "0": "leave it out", "12": "needs a unit",
+		"25:00": "a time of day", "2999-01-01": "in the future", "2020-13-01": "expected a time", "0": "leave it out", "12": "needs a unit",
 	} {
 		var since sinceValue
 		if err := since.Set(text); err != nil {
 			wantParts(t, err.Error(), want)
 		} else if since.String() != want || since.ago <= 0 {
 			t.Errorf("%s: got %s, %s ago; want %s", text, &since, since.ago, want)
+		}
+	}
+}
+
+func TestTimeOfDayIsTheLatestInThePast(t *testing.T) {
+	t.Parallel()
+	now := time.Date(2030, 2, 1, 9, 0, 0, 0, time.FixedZone("east", 5*3600))
+	for text, want := range map[string]time.Duration{"03:00": 6 * time.Hour, "3:00": 6 * time.Hour, "08:59:30": 30 * time.Second, "22:00": 11 * time.Hour, "10 PM": 11 * time.Hour} {
+		if at, err := lastClockTime(text, now); err != nil || now.Sub(at) != want || new(sinceValue).Set(text) != nil {
+			t.Errorf("%s: got %s (%v), want %s ago", text, at, err, want)
 		}
 	}
 }

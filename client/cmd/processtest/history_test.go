@@ -34,6 +34,7 @@ func TestProcessFailedRunsOutlastRoutineOnesAndARestart(t *testing.T) {
 	if strings.Contains(out, "exit code 9") {
 		t.Errorf("a server without abilities got an outcome:\n%s", out)
 	}
+	o.expectAdmin(0, "history rout", "nothing is recorded for rout", "these keys begin so: routine", "monitor KEY")
 	if out := o.expectAdmin(0, "history --limit 120", "there are older records"); strings.Count(out, "routine") != 120 {
 		t.Errorf("with a limit: got\n%swant 120 records", out)
 	}

@@ -1,0 +1,73 @@
+package operator
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+// maxSuggested is how many keys an empty answer names.
+const maxSuggested = 10
+
+// explainEmpty says why a query may have found nothing. key is empty for all keys.
+func (h *history) explainEmpty(ctx context.Context, key string, past *adminapi.History) {
+	nothing := "nothing is recorded"
+	if key != "" {
+		nothing += " for " + cli.QuoteKey(key)
+	}
+	if h.since.ago != 0 {
+		nothing += " since " + localTime(past.Now.Add(-h.since.ago).Round(time.Second))
+	}
+	h.sys.PrintStderr(nothing)
+
+	if keys := h.keysBelow(ctx, key); len(keys) > 0 {
+		h.sys.PrintStderr("these keys begin so: " + strings.Join(keys, ", "))
+	}
+	h.sys.PrintStderr("the history has waits of " + formatDuration(past.LongWait) + " or more, expiries, forced releases, " +
+		"and holds with --note or --at-least")
+	h.sys.PrintStderr(`to record every run of a key, add "monitor KEY" to the server's configuration`)
+}
+
+// keysBelow returns the other keys with a prefix that have records, or else those that are in use. It
+// ignores errors, because the result is only a hint.
+func (h *history) keysBelow(ctx context.Context, prefix string) (keys []string) {
+	if prefix == "" {
+		return nil
+	}
+	add := func(key string) {
+		if key != prefix && strings.HasPrefix(key, prefix) {
+			keys = append(keys, cli.QuoteKey(key))
+		}
+	}
+
+	query := url.Values{"prefix": {prefix}, "limit": {strconv.Itoa(historyPage)}}
+	var past adminapi.History
+	_ = h.admin.get(ctx, "/lock/history", query, &past)
+	for i := range past.Records {
+		r := &past.Records[i]
+		add(r.Raw())
+		if r.IsForPool() {
+			add(r.Wants.Raw())
+		}
+	}
+	if keys == nil {
+		var inUse adminapi.Page
+		_ = h.admin.get(ctx, "/lock/keys", query, &inUse)
+		for i := range inUse.Keys {
+			add(inUse.Keys[i].Raw())
+		}
+	}
+
+	slices.Sort(keys)
+	keys = slices.Compact(keys)
+	if len(keys) > maxSuggested {
+		return append(keys[:maxSuggested], "and more")
+	}
+	return keys
+}
