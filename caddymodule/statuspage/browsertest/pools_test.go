@@ -71,7 +71,7 @@ func TestOperatorLearnsWhyPoolIdlesAndRemovesTheWaiter(t *testing.T) {
 
 	p.click("button[name=close]")
 	p.show("history")
-	p.await("#history tbody", "removed", "by ops", "gpu/3 held by “repair", "wanted 4 of gpu/{0..3}", "queued behind “big")
+	p.await("#history tbody", "removed", "by ops", "held by “repair", "on gpu/3", "wanted 4 of gpu/{0..3}", "queued behind “big")
 	p.awaitTrue(`!/\d m?s\b/.test(document.querySelector("#history tbody").innerText)`) // A line could break there.
 	p.inspectOnEveryScreen("removed")
 }

@@ -1,4 +1,5 @@
 import { isAcquire, kindOf } from "./records.js";
+import { encodeKey } from "./server.js";
 
 // The bars of a key's timeline. This module does not touch the page.
 
@@ -10,8 +11,9 @@ import { isAcquire, kindOf } from "./records.js";
  * @param {api.Record[]} records
  * @param {api.Detail | null | undefined} lock
  * @param {number} now
+ * @param {string} encodedKey
  */
-export function holdBars(records, lock, now) {
+export function holdBars(records, lock, now, encodedKey) {
 	/** @type {Map<string | undefined, Bar>} */
 	const bars = new Map();
 	/**
@@ -32,13 +34,52 @@ export function holdBars(records, lock, now) {
 			bars.set(`${record.token} kept`, { who: record.who, from: bar.until, until: Math.min(bar.until + record.kept_for * 1000, now), kind: "kept" });
 		}
 	}
-	for (const hold of records.flatMap((record) => record.event === "deadlock" ? [] : record.holders ?? [])) {
+	for (const hold of records.flatMap((record) => holdsIn(record, encodedKey))) {
 		add(hold.token, { who: hold.holder, ...timesOf(hold), kind: hold.end === "kept" ? "held" : hold.end });
 	}
 	for (const hold of lock?.holder ? [lock, ...lock.holds ?? []] : []) {
 		add(hold.token, { who: hold.holder, from: Date.parse(hold.granted_at), until: now, kind: hold.finished ? "kept" : "holding" });
 	}
 	return [...bars.values()];
+}
+
+/**
+ * holdsIn returns the holds that delayed an acquire. The timeline of a pool has those of all members, and
+ * that of a member only its own.
+ * @param {api.Record} record
+ * @param {string} encodedKey
+ */
+function holdsIn({ event, wants, holders = [], causes = [] }, encodedKey) {
+	/** @param {{key: string, key_bytes?: string}} [key] */
+	const isShown = (key) => key && unescapeBytes(encodeKey(key)) === unescapeBytes(encodedKey);
+	const blamed = causes.flatMap(({ holds = [] }) => holds).filter(({ member }) => !member || isShown(member) || isShown(wants));
+	return event === "deadlock" ? [] : [...holders, ...blamed];
+}
+
+/**
+ * unescapeBytes makes two percent-encodings of one key equal.
+ * @param {string} text
+ */
+const unescapeBytes = (text) => text.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
+
+/**
+ * causeSpans returns the times that the waits put down to a reason, without repeats.
+ * @param {api.Record[]} records
+ * @param {string} reason
+ */
+export function causeSpans(records, reason) {
+	const times = records.flatMap(({ causes = [] }) => causes).flatMap((cause) => cause.reason === reason ? cause.times.map(timesOf) : []);
+	/** @type {Span[]} */
+	const spans = [];
+	for (const { from, until } of times.toSorted((a, b) => a.from - b.from)) {
+		const last = spans.at(-1);
+		if (last && from <= last[1]) {
+			last[1] = Math.max(last[1], until);
+		} else {
+			spans.push([from, until]);
+		}
+	}
+	return spans;
 }
 
 /**
@@ -55,7 +96,7 @@ export function waitBars(records, lock, now) {
 	];
 }
 
-/** @param {api.Record | api.PastHold} past */
+/** @param {api.Stretch} past */
 const timesOf = ({ from, until }) => ({ from: Date.parse(from), until: Date.parse(until) });
 
 /**

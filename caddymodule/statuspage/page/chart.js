@@ -1,5 +1,5 @@
 import { lanesOf, rowsOf } from "./bars.js";
-import { client } from "./clients.js";
+import { client, noteOf } from "./clients.js";
 import { clock, count, duration, element } from "./format.js";
 import { timeTicks } from "./scales.js";
 
@@ -32,14 +32,15 @@ const labels = {
 	"skipped": "skipped",
 	"already-ran": "skipped, already ran",
 	"unknown": "not known",
+	"outage": "outage",
 };
 
 /**
  * drawChart returns the nodes of a chart from start to end. unknown lists the spans that the history
  * knows nothing of. width is the room for the bars in pixels.
- * @param {{holds: Bar[], waits: Bar[], unknown: Span[], start: number, end: number, width: number}} chart
+ * @param {{holds: Bar[], waits: Bar[], unknown: Span[], outages: Span[], start: number, end: number, width: number}} chart
  */
-export function drawChart({ holds, waits, unknown, start, end, width }) {
+export function drawChart({ holds, waits, unknown, outages, start, end, width }) {
 	/** @param {{from: number, until: number}} bar */
 	const isInView = ({ from, until }) => until >= start && from <= end;
 	/**
@@ -53,10 +54,13 @@ export function drawChart({ holds, waits, unknown, start, end, width }) {
 		node.style.width = `${(percent(until) - percent(from)).toFixed(2)}%`;
 		return node;
 	};
-	const blind = unknown.map(([from, until]) => ({ from, until, kind: "unknown" })).filter(isInView);
+	const blind = [
+		...unknown.map(([from, until]) => ({ from, until, kind: "unknown" })),
+		...outages.map(([from, until]) => ({ from, until, kind: "outage" })),
+	].filter(isInView);
 	const kinds = new Set([...holds, ...waits, ...blind].filter(isInView).map((bar) => bar.kind));
 	const backdrop = element("div", { className: "backdrop" },
-		...blind.map(({ from, until }) => place(element("span", { className: "unknown" }), from, until)),
+		...blind.map(({ from, until, kind }) => place(element("span", { className: kind }), from, until)),
 		...timeTicks(start, end, width / tickWidth).map(({ time, text }) => place(element("span", { className: "tick" }, element("span", {}, text)), time)));
 	return [
 		element("div", { className: "lanes" }, backdrop, ...group("Holders", holds.filter(isInView), place), ...group("Waiters", waits.filter(isInView), place)),
@@ -82,6 +86,9 @@ function barOf({ who, from, until, kind }) {
 	const length = kind === "skipped" || kind === "already-ran" ? "" : duration((until - from) / 1000);
 	const when = length ? `${clock(new Date(from))} to ${clock(new Date(until))}, ${length}` : clock(new Date(from));
 	const bar = element("span", { className: `bar ${kind}`, title: `${element("span", {}, ...client(who, { inFull: true })).textContent}\n${labels[kind] ?? kind}: ${when}` }, element("span", {}, length));
+	if (who.note) {
+		bar.title += `\n${noteOf(who)[0].textContent}`;
+	}
 	bar.dataset.span = `${from} ${until}`;
 	return bar;
 }

@@ -1,4 +1,4 @@
-import { client, isShared, kindBadge } from "./clients.js";
+import { client, isShared, kindBadge, noteOf } from "./clients.js";
 import { badge, count, duration, element, textWithKeys, timestamp, visible, visibleKey } from "./format.js";
 import { encodeKey } from "./server.js";
 
@@ -20,6 +20,7 @@ const kinds = {
 	"failed": ["failed", "bad"],
 	// The client did not report how this run ended.
 	"run": ["run ended", ""],
+	"released": ["released", ""],
 	"expired": ["expired", "warning"],
 	"forced": ["force-released", "warning"],
 };
@@ -69,7 +70,7 @@ export function whatCell(record) {
 }
 
 /** @param {api.Record} record */
-export const whoCell = (record) => [...client(record.who), ...isShared(record) ? kindBadge(record) : []];
+export const whoCell = (record) => [...client(record.who), ...isShared(record) ? kindBadge(record) : [], ...noteOf(record.who)];
 
 /**
  * doubtCells returns the row of a doubt, which has no key or client.
@@ -82,7 +83,15 @@ export const doubtCells = ({ until, cause = "" }) => [timestamp(new Date(until))
  * @param {api.Record} record
  */
 export function whyCell(record) {
+	const doubt = "Unconfirmed: the node lost its majority, and may have taken this back.";
+	return [...why(record), record.unconfirmed ? element("small", { className: "aside" }, doubt) : ""];
+}
+
+/** @param {api.Record} record */
+function why(record) {
 	switch (kindOf(record)) {
+	case "released":
+		return [];
 	case "already-ran":
 		return ["already ran", ...record.holders?.length ? [" on ", ...visible(record.holders[0].machine)] : []];
 	case "deadlock":
@@ -102,17 +111,48 @@ export function whyCell(record) {
 }
 
 /**
- * cause says what delayed an acquire. The holds of a key cover the whole wait, so they say more than
- * the holder at its end.
+ * cause says what delayed an acquire. A skipped one has no list of causes, and neither has the record of
+ * an earlier release.
  * @param {api.Record} record
  */
 function cause(record) {
+	if (record.causes) {
+		return record.causes.map((one) => causeLine(record, one));
+	}
 	const blocker = record.blocked_by;
 	const holdsExplain = blocker?.reason === "holder" && record.holders?.length && !record.wants?.take;
 	if (blocker && !holdsExplain) {
 		return lastBlocker(blocker);
 	}
 	return record.behind ? ["queued behind ", ...client(record.behind), ", an earlier waiter"] : blockers(record);
+}
+
+/**
+ * causeLine renders one cause of a wait, in the words of the command "history".
+ * @param {api.Record} record
+ * @param {api.Cause} one
+ */
+function causeLine(record, one) {
+	return element("div", {}, element("b", {}, duration(one.for)), " ", ...visible(one.text),
+		...one.who ? [" ", ...client(one.who)] : causeTimes(record, one),
+		...one.detail ? [", ", ...textWithKeys(one.detail)] : [],
+		...noteOf(one.who));
+}
+
+/**
+ * causeTimes says when an outage or an unknown time was.
+ * @param {api.Record} record
+ * @param {api.Cause} one
+ */
+function causeTimes(record, { reason, times }) {
+	if (reason === "holder" || reason === "waiter") {
+		return [];
+	}
+	const from = timestamp(new Date(times[0].from)), until = timestamp(new Date(times[times.length - 1].until));
+	if (times.length > 1) {
+		return [" at times between ", from, " and ", until];
+	}
+	return reason === "unknown" && times[0].from === record.from ? [" before ", until] : [" from ", from, " to ", until];
 }
 
 /**
@@ -156,5 +196,6 @@ function blockers({ from, holders = [], holder_count: total = holders.length }) 
 	return [
 		"held by ", ...client(hold.holder), ` for ${length}${endings[hold.end] ?? ""}`,
 		total > 1 ? `, and by ${count(total - 1, "other")}` : "",
+		...noteOf(hold.holder),
 	];
 }

@@ -1,4 +1,4 @@
-import { holdBars, waitBars } from "./bars.js";
+import { causeSpans, holdBars, waitBars } from "./bars.js";
 import { drawChart } from "./chart.js";
 import { coverageNote, requestHistory, unknownSpans } from "./coverage.js";
 import { closest, find, within } from "./dom.js";
@@ -87,13 +87,15 @@ function draw() {
 	if (!past) {
 		return;
 	}
-	const now = serverNow(), holds = holdBars(past.records, lock, now), waits = waitBars(past.records, lock, now);
+	const confirmed = past.records.filter((record) => !record.unconfirmed);
+	const now = serverNow(), holds = holdBars(confirmed, lock, now, shown), waits = waitBars(confirmed, lock, now);
 	const [start, end] = padded(focus ?? wholeSpan(past, [...holds, ...waits], now), now);
 	const isEmpty = holds.length + waits.length === 0, isNew = area.hidden;
 	area.hidden = false;
 	chart.hidden = at(".controls").hidden = isEmpty;
 	const width = chart.querySelector(".backdrop")?.clientWidth || 0.75 * chart.clientWidth || 300;
-	setChildren(chart, ...drawChart({ holds, waits, unknown: unknownSpans(past), start, end, width }));
+	const unknown = [...unknownSpans(past), ...causeSpans(confirmed, "unknown")];
+	setChildren(chart, ...drawChart({ holds, waits, unknown, outages: causeSpans(confirmed, "outage"), start, end, width }));
 	chart.dataset.span = `${start} ${end}`;
 	setChildren(at(".span"), timestamp(new Date(start)), " to ", ...end < now ? [timestamp(new Date(end))] : ["now"]);
 	at("[name=all]").ariaDisabled = String(!focus);
@@ -147,7 +149,7 @@ function showRecords(past, start, end) {
 	setChildren(at(".note"),
 		records.length > listed.length ? `And ${count(records.length - listed.length, "earlier record")}. Select a bar to see its time. ` : "",
 		...oldest && (!focus || oldest > start) ? ["Records before ", timestamp(new Date(oldest)), " are not drawn. Press Earlier to see them. "] : [],
-		past.known_since ? `Past holds appear only if they were scheduled runs, expired, were force-released, or delayed a wait of ${duration(past.long_wait)} or more.` : "");
+		past.known_since ? `Past holds appear only if they had a note, were scheduled runs, expired, were force-released, or delayed a wait of ${duration(past.long_wait)} or more.` : "");
 }
 
 const refreshNow = poll(refresh, interval);
