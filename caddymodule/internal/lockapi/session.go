@@ -95,8 +95,12 @@ func clientID(q *request) string {
 		sum := sha256.Sum256([]byte(q.key + "\n" + q.idempotencyKey))
 		copy(id[:], sum[:])
 	}
+	random := wire.WithIndependence(base64.RawURLEncoding.EncodeToString(id[:]))
+	if q.idempotencyKey == "" { // Otherwise the nodes of all releases must derive the same ID.
+		random = wire.WithDetaching(random)
+	}
 	name, host, _ := strings.Cut(q.name, "@")
-	return wire.ClientID(cmp.Or(name, defaultName), host, wire.WithIndependence(base64.RawURLEncoding.EncodeToString(id[:])))
+	return wire.ClientID(cmp.Or(name, defaultName), host, random)
 }
 
 // do sends a request until the active node answers it. The slices of the reply are valid until the

@@ -72,7 +72,7 @@ func (o *observer) noteEnd(e *lockcore.Effect, outcome wire.Outcome) {
 	if !h.monitors(e.Key) {
 		return
 	}
-	if outcome == shards.OutcomeExpired && leavesLeaseToCaller(e.Owner) {
+	if outcome == shards.OutcomeExpired && leavesLeaseToCaller(e) {
 		outcome = 0
 	}
 	h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), outcome)
@@ -80,8 +80,12 @@ func (o *observer) noteEnd(e *lockcore.Effect, outcome wire.Outcome) {
 
 // leavesLeaseToCaller reports whether a client takes keys for others, as "caddylock acquire" and the HTTP
 // API do. Their callers may let a lease run out on purpose, so an expiry says nothing about the job.
-func leavesLeaseToCaller(holder *lockcore.Owner) bool {
-	return wire.IsDetaching(holder.Client) || wire.IsIndependent(holder.Client)
+func leavesLeaseToCaller(expiry *lockcore.Effect) bool {
+	// The ID of a request with an Idempotency-Key is fixed, so it cannot have the mark. Its tag is 1,
+	// whereas the libraries take their tags from a clock.
+	id := expiry.Owner.Client
+	hasIdempotencyKey := wire.IsIndependent(id) && expiry.Acquire == 1
+	return wire.IsDetaching(id) || hasIdempotencyKey
 }
 
 func (h *History) monitors(key []byte) bool {

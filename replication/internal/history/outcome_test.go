@@ -102,15 +102,18 @@ func TestExpiryIsAFailureOnlyIfTheClientWouldHaveRenewed(t *testing.T) {
 	random := strings.Repeat("x", 22)
 	onStage(t, func(s stage) {
 		s.monitorJob()
-		for _, c := range []struct{ name, random, want string }{
-			{"acquire", wire.WithDetaching(random), ""},
-			{"run", random, "expired"},
-			{"http", wire.WithIndependence(random), ""},
-			{"nested-acquire", wire.WithDetaching(wire.WithParents(random, "abcd")), ""},
+		for _, c := range []struct{ name, random, tag, want string }{
+			{"acquire", wire.WithDetaching(random), "52000", ""},
+			{"run", random, "52000", "expired"},
+			{"http", wire.WithDetaching(wire.WithIndependence(random)), "7", ""},
+			{"web-server", wire.WithIndependence(random), "52000", "expired"},
+			{"idempotent-http", wire.WithIndependence(random), "1", ""},
+			{"own-client", random, "1", "expired"},
+			{"nested-acquire", wire.WithDetaching(wire.WithParents(random, "abcd")), "52000", ""},
 		} {
 			caller := s.ConnectAsync()
 			caller.Send("H " + wire.ClientID(c.name, "web1", c.random) + " 1").Take()
-			caller.Send("A 1 0 job").Take()
+			caller.Send("A#" + c.tag + " 1 0 job").Take()
 			pass(2 * time.Second)
 			if job := s.job(); job.Result != c.want || job.Failing() != (c.want != "") {
 				s.t.Errorf("%s: got %+v, want the result %q", c.name, job, c.want)
