@@ -188,6 +188,7 @@ func TestProcessShowsDoubtUntilRecovery(t *testing.T) {
 		})
 	}
 	operate("this node grants nothing for another", "status")
+	operate("the doubt ends by itself at", "status")
 	operate("segment-0 is damaged: it is cut short", "recover")
 	nodetest.Dial(t, h.addr).Expect("A 60 try k", "E A not-ready k")
 	if got := scrape(t, admin); got["caddy_lock_locks_in_doubt"] != "1" || got["caddy_lock_doubt_wait_seconds"] == "0" {

@@ -43,6 +43,14 @@ func TestConnectPageRuns(t *testing.T) {
 	r.expect(status+" || echo exit $?", "(?s)ends with a space.*^exit 77$")
 }
 
+func TestTeamSeesWhatIsHeld(t *testing.T) {
+	t.Parallel()
+	r := newTeamMember(t)
+	r.run("caddylock acquire billing/report --lease 10m --name export --envfile client.env")
+	r.expect(r.block("docs/operate/status-page.md", "caddylock ls"), `(?s)^billing/report +billing:"export.*^held by`)
+	r.expect(r.block("docs/operate/troubleshooting.md", "caddylock status"), "^1 key is held")
+}
+
 func TestCommandsOfTheGuidesRunForATeam(t *testing.T) {
 	t.Parallel()
 	r := newTeamMember(t)

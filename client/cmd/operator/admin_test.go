@@ -37,11 +37,11 @@ func TestAdminErrorsMapToExitCodes(t *testing.T) {
 	}
 }
 
-func TestHelpNamesDefaultAddressesAndSourcesOfExitCode79(t *testing.T) {
+func TestHelpNamesDefaultAddressesAndTheTopicOnExitCodes(t *testing.T) {
 	t.Parallel()
 	cmd := newStatus(new(cli.System), nil)
 	help := cmd.Long + cmd.Flags().FlagUsages()
-	for _, want := range []string{"$CADDY_ADMIN, then the service's socket, then localhost:2019", "only from show, force-release and remove-waiter"} {
+	for _, want := range []string{"$CADDY_ADMIN, then the service's socket, then localhost:2019", "help exit-codes"} {
 		if !strings.Contains(help, want) {
 			t.Errorf("the help lacks %q:\n%s", want, help)
 		}

@@ -26,7 +26,7 @@ const (
 	// The page draws fine plots only of the time in which it was open, so it watches the whole load.
 	loadTime = 5 * time.Minute
 	width    = 1300
-	height   = 660
+	height   = 960
 )
 
 func main() {
