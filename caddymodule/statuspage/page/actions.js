@@ -1,4 +1,4 @@
-import { client, heldBy } from "./clients.js";
+import { client, heldBy, noteOf } from "./clients.js";
 import { count, duration, element, textWithKeys, visibleKey } from "./format.js";
 import { forceRelease, forceReleaseThrough, removeWaiter } from "./server.js";
 
@@ -33,7 +33,7 @@ export const releaseOfAll = (lock) => ({
  */
 export const releaseOf = (lock, hold) => ({
 	...release,
-	question: ["Force-release ", keyName(lock), ", held by ", ...heldBy(hold, { inFull: true }), lock.holds ? `, with token ${hold.token}?` : "?"],
+	question: ["Force-release ", keyName(lock), ", held by ", ...heldBy(hold, { inFull: true }), lock.holds ? `, with token ${hold.token}?` : "?", ...noteOf(hold.holder)],
 	consequence: consequenceOfRelease(lock, hold),
 	applies: (now) => [now, ...now?.holds ?? []].some((other) => other?.token === hold.token),
 	async perform() {
@@ -64,7 +64,7 @@ function consequenceOfRelease({ holders = 1, queue }, hold) {
  */
 export const removalOf = (key, waiter) => ({
 	label: "Remove",
-	question: ["Remove ", ...client(waiter, { inFull: true }), ", which waits for ", ...waiter.wants ? textWithKeys(waiter.wants.text) : [keyName(key)], "?"],
+	question: ["Remove ", ...client(waiter, { inFull: true }), ", which waits for ", ...waiter.wants ? textWithKeys(waiter.wants.text) : [keyName(key)], "?", ...noteOf(waiter)],
 	consequence: ["Its acquire ends with an error, and the waiters behind it move up. No lock is released."],
 	applies: (now) => now?.queue.some(({ id }) => id === waiter.id) ?? false,
 	goneText: "That client no longer waits. Nothing was removed.",

@@ -1,4 +1,4 @@
-import { client, heldBy } from "./clients.js";
+import { client, heldBy, noteOf } from "./clients.js";
 import { find, findAll } from "./dom.js";
 import { clock, count, duration, element, roleText, timestamp, visible } from "./format.js";
 import { keyLink } from "./links.js";
@@ -31,7 +31,7 @@ const sentences = {
  */
 function sentenceOf(kind, event) {
 	if (event.holder) {
-		return sentences[kind](event);
+		return [...sentences[kind](event), ...noteOf(event.holder)];
 	}
 	const active = event.active ? `; ${event.active} is active` : "; no active node is known";
 	return [`This node is ${roleText(event.role ?? "")}`, event.role === "standby" ? active : ""];

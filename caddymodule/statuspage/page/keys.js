@@ -1,3 +1,4 @@
+import { noteOf } from "./clients.js";
 import { find } from "./dom.js";
 import { clock, count, duration, element, noWaitersText, number, viewer, visibleKey } from "./format.js";
 import { keyLink } from "./links.js";
@@ -49,7 +50,7 @@ async function refresh() {
 /** @param {api.Lock} lock */
 const lockCells = (lock) => [
 	keyLink(lock),
-	holderOrPool(lock),
+	[...holderOrPool(lock), ...noteOf(lock.holder)],
 	lock.holder ? duration(lock.held_for) : "–",
 	lock.holder ? duration(lock.lease_left) : "–",
 	number(lock.waiters),

@@ -1,4 +1,4 @@
-import { client, heldBy, isShared } from "./clients.js";
+import { client, heldBy, isShared, noteOf } from "./clients.js";
 import { find } from "./dom.js";
 import { badge, count, duration, element, number, timestamp, visibleKey } from "./format.js";
 import { keyLink } from "./links.js";
@@ -125,7 +125,7 @@ function holdersOf({ holders, holder_count: total }) {
 		return badge("free");
 	}
 	return [
-		...holders.map((hold) => element("div", {}, ...client(hold.holder), " ", element("small", {}, `for ${duration(hold.held_for)}`))),
+		...holders.map((hold) => element("div", {}, ...client(hold.holder), " ", element("small", {}, `for ${duration(hold.held_for)}`), ...noteOf(hold.holder))),
 		total > holders.length ? `and ${number(total - holders.length)} more` : "",
 	];
 }

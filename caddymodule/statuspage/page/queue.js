@@ -1,4 +1,4 @@
-import { client, isShared, kindBadge } from "./clients.js";
+import { client, isShared, kindBadge, noteOf } from "./clients.js";
 import { find, within } from "./dom.js";
 import { count, duration, element, noWaitersText, textWithKeys } from "./format.js";
 import { rowButton, showRows, watchRowButtons } from "./rows.js";
@@ -22,7 +22,7 @@ export function showQueue(lock) {
 	const rows = queue.map((waiter, index) => ({ place: index + 1, ...waiter }));
 	showRows(at("tbody"), rows, (waiter) => waiter.id ?? String(waiter.place), (waiter) => [
 		String(waiter.place),
-		[...client(waiter, { inFull: true }), ...showKinds ? kindBadge(waiter) : []],
+		[...client(waiter, { inFull: true }), ...showKinds ? kindBadge(waiter) : [], ...noteOf(waiter)],
 		[...textWithKeys(waiter.wants?.text ?? ""), ...obstacle(waiter)],
 		duration(waiter.waited),
 		waiter.wait_left === undefined ? "never" : `in ${duration(waiter.wait_left)}`,

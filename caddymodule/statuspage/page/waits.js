@@ -1,4 +1,4 @@
-import { client } from "./clients.js";
+import { client, noteOf } from "./clients.js";
 import { find, within } from "./dom.js";
 import { count, duration, element, noWaitersText, number, viewer } from "./format.js";
 import { keyLink } from "./links.js";
@@ -65,6 +65,7 @@ function holderCell(lock) {
 	return [
 		...holderOrPool(lock), " ",
 		lock.holder && lock.holders === 1 ? element("small", {}, `for ${duration(lock.held_for)}`) : "",
+		...noteOf(lock.holder),
 		...lock.first && !isExplained ? obstacle(lock.first) : [],
 	];
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
@@ -14,7 +15,9 @@ import (
 
 const acquireHelp = `Acquires the lock KEY and prints its token. The lock stays held until its lease
 expires or "caddylock release" releases it. Only "caddylock keep" renews it.
-Use this in scripts that cannot run under "caddylock run".
+Use this to reserve something, or in scripts that cannot run under "caddylock run".
+
+` + untilHelp + `
 
 With --and, it prints one line for each key, in the order given.
 
@@ -24,6 +27,8 @@ It then prints the key before each token.
 ` + cli.ExitHelp
 
 const acquireExample = `
+  caddylock acquire staging --until 17:00 --note 'customer demo'
+
   token=$(caddylock acquire deploy/prod --lease 10m --wait 30s) || exit
   trap 'caddylock release deploy/prod "$token"' EXIT
   trap 'exit 1' INT TERM HUP`
@@ -32,6 +37,7 @@ func newAcquire(sys *cli.System) *cobra.Command {
 	a := &acquire{sys: sys}
 	cmd := sys.Subcommand("acquire KEY [flags]", "Acquires a lock and prints its token", acquireHelp, acquireExample, a.run)
 	a.flags = addAcquireFlags(cmd, "the names of the user and of this program")
+	a.until = addUntilFlag(cmd.Flags())
 	cmd.Flags().BoolVar(&a.json, "json", false, "print a JSON object for each key")
 	a.connection = addConnectionFlags(cmd, sys)
 	return cmd
@@ -40,18 +46,22 @@ func newAcquire(sys *cli.System) *cobra.Command {
 type acquire struct {
 	sys        *cli.System
 	flags      *acquireFlags
+	until      *untilFlag
 	connection *connection
 	json       bool
 }
 
 func (a *acquire) run(ctx context.Context, args []string) error {
+	if err := a.until.check(); err != nil {
+		return err
+	}
 	req, err := newRequest(a.flags, a.connection, args)
 	if err != nil {
 		return err
 	}
 	req.detaches = true
 	return req.withClient("", func(locks *client.Client) error {
-		all, err := req.acquire(ctx, locks, client.WithoutRenewal())
+		all, err := a.take(ctx, req, locks)
 		if err != nil {
 			return err
 		}
@@ -60,8 +70,24 @@ func (a *acquire) run(ctx context.Context, args []string) error {
 			return err
 		}
 		all.Detach()
+		a.mentionDefaultLease()
 		return nil
 	})
+}
+
+func (a *acquire) take(ctx context.Context, req *request, locks *client.Client) (*client.MultiLock, error) {
+	if a.until.isSet() {
+		return a.until.acquire(ctx, req, locks)
+	}
+	return req.acquire(ctx, locks, client.WithoutRenewal())
+}
+
+// mentionDefaultLease tells a person that the lock will not last. A script captures the token, so it is not told.
+func (a *acquire) mentionDefaultLease() {
+	chosen := a.until.isSet() || a.flags.set.Changed("lease")
+	if !chosen && !a.flags.quiet && term.IsTerminal(int(a.sys.Stdout.Fd())) {
+		a.sys.PrintStderr(fmt.Sprintf("the lock lapses in %.0f s; for longer, use --lease or --until", a.flags.lease.Seconds()))
+	}
 }
 
 // print prints the tokens, unless a signal has arrived.

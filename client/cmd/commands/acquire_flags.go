@@ -13,6 +13,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/internal/campaign"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -31,6 +32,7 @@ type acquireFlags struct {
 	limit, conflictCode int
 	and                 []string
 	name                string
+	note                settings.Note
 	// maxQueue counts only if the flag is set.
 	maxQueue int
 	// candidate is a flag of "run" alone.
@@ -54,6 +56,7 @@ func addAcquireFlags(cmd *cobra.Command, defaultName string) *acquireFlags {
 	f.set.IntVar(&f.limit, "limit", 1, "share the key among at most `N` holders")
 	f.set.StringArrayVar(&f.and, "and", nil, "also acquire this `KEY`, all or none; may be repeated. --limit and --shared apply to every key")
 	f.addPoolFlags()
+	f.addNoteFlag()
 	f.set.StringVar(&f.name, "name", "", "the holder's `name` for other clients and operators (or LOCK_NAME; default "+defaultName+")")
 	f.set.BoolVarP(&f.quiet, "quiet", "q", false, "do not report a wait, or that the key is held; other errors are still printed")
 	f.set.IntVar(&f.conflictCode, "conflict-exit-code", cli.ExitTimeout, "the exit `code` if --try, --wait or --max-queue does not get the lock")
@@ -84,6 +87,9 @@ func (f *acquireFlags) check() error {
 		return cli.UsageErrorf("--conflict-exit-code needs --try or --wait, or --max-queue, because the default is to wait forever")
 	case f.set.Changed("name") && !isName(f.name):
 		return cli.UsageErrorf("--name is %q: it needs an ASCII letter or digit", f.name)
+	}
+	if err := f.checkNote(); err != nil {
+		return err
 	}
 	return f.checkPool()
 }
@@ -135,10 +141,10 @@ func (f *acquireFlags) options() []client.LockOption {
 	if f.limitsQueue() {
 		opts = append(opts, client.WithMaxQueue(f.maxQueue))
 	}
-	if f.quiet {
-		opts = append(opts, client.WithoutHolderLookup())
+	if f.note.Text != "" {
+		opts = append(opts, withNote(&f.note))
 	}
-	return opts
+	return append(opts, client.WithoutHolderLookup()) // The command asks itself, to get the details too.
 }
 
 // sharing returns the option for --shared or --limit, if there is one.
@@ -158,45 +164,6 @@ func (f *acquireFlags) maxHolders() int {
 		return wire.MaxLimit
 	}
 	return f.limit
-}
-
-// conflict returns the result for a key that was not granted in time. poolWait is the server's description
-// of a wait for a pool, or "".
-func (f *acquireFlags) conflict(held *client.HeldError, poolWait string) error {
-	switch known := held.Holder.Holders > 0; {
-	case f.quiet:
-		return &cli.QuietExit{Code: f.conflictCode}
-	case f.isPool() && f.try:
-		return cli.ExitErrorf(f.conflictCode, "cannot have %s now: too few are free, or an earlier caller is next", f.describeDemand(held.Key))
-	case poolWait != "":
-		return cli.ExitErrorf(f.conflictCode, "timed out after %s waiting for %s", f.wait, poolWait)
-	case f.isPool():
-		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %s after %s", f.describeDemand(held.Key), f.wait)
-	case f.try && known:
-		return cli.ExitErrorf(f.conflictCode, "%q is %s%s", held.Key, held.Holder, f.sharingHint(held.Holder))
-	case f.try:
-		return cli.ExitErrorf(f.conflictCode, "%q is held by another client", held.Key)
-	case known:
-		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s; it is %s", held.Key, f.wait, held.Holder)
-	}
-	return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s", held.Key, f.wait)
-}
-
-// queueFull returns the result for a key or pool whose queue has reached --max-queue.
-func (f *acquireFlags) queueFull(key string) error {
-	if f.quiet {
-		return &cli.QuietExit{Code: f.conflictCode}
-	}
-	return cli.ExitErrorf(f.conflictCode, "not waiting for %q, because its queue is full (--max-queue %d)", key, f.maxQueue)
-}
-
-// sharingHint explains a refusal that would otherwise puzzle a reader, because the named holder may
-// be a reader too.
-func (f *acquireFlags) sharingHint(named client.Holder) string {
-	if !f.shared || named.Waiting {
-		return ""
-	}
-	return "; a holder or an earlier waiter does not allow another reader"
 }
 
 // refusalHint says what to try if the access rules refused an acquire, or returns "". The server's

@@ -101,7 +101,7 @@ func (c *connection) newClient() (_ *client.Client, t target, err error) {
 		return nil, t, err
 	}
 	credentials := settings.Option(c.source().Follow(t.tls, t.token)).(client.Option)
-	opts := []client.Option{credentials, client.WithUnavailableAfter(c.unavailableAfter), client.WithLogger(c.logger())}
+	opts := []client.Option{credentials, settings.WithDetails.(client.Option), client.WithUnavailableAfter(c.unavailableAfter), client.WithLogger(c.logger())}
 	locks, err := client.New(t.addrs, append(opts, c.options...)...)
 	return locks, t, err
 }

@@ -19,28 +19,41 @@ the exit code is 79, and the error says whether the key has a new holder.
 Without --lease, the lock lasts for at least 30s more, and a longer lease keeps the
 time that it has left. If the server's max_lease is below 30s, pass --lease.
 
+` + untilHelp + `
+
 ` + cli.ExitHelp
 
 const keepExample = `
-  caddylock keep deploy/prod "$token" --lease 10m`
+  caddylock keep deploy/prod "$token" --lease 10m
+  caddylock keep staging "$token" --until 18:30`
 
 func newKeep(sys *cli.System) *cobra.Command {
 	var c *connection
 	var lease time.Duration
+	var end *untilFlag
 	cmd := sys.Subcommand("keep KEY TOKEN [flags]", "Renews the lease of a lock by its token", keepHelp, keepExample,
 		func(ctx context.Context, args []string) error {
 			key, token, err := keyAndToken(sys, args)
 			if err != nil {
 				return err
 			}
+			if err := end.check(); err != nil {
+				return err
+			}
+			if end.isSet() {
+				sys.PrintStderr(end.understood())
+				lease = end.lease()
+			}
 			return c.withClient(func(locks *client.Client) error {
 				if lease == 0 {
 					return unwrapNotHeld(renewWithoutShortening(ctx, sys, locks, key, token))
 				}
-				return unwrapNotHeld(locks.Renew(ctx, key, token, lease))
+				err := locks.Renew(ctx, key, token, lease)
+				return nameMaxLease(ctx, locks, lease, unwrapNotHeld(err))
 			})
 		})
 	addLeaseFlag(cmd, &lease)
+	end = addUntilFlag(cmd.Flags())
 	c = addConnectionFlags(cmd, sys)
 	return cmd
 }

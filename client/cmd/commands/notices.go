@@ -81,7 +81,7 @@ func (r *request) printNotices(ctx context.Context, locks *client.Client) {
 func (r *request) describeWait(ctx context.Context, locks *client.Client, key string) (notice string, answered bool) {
 	ctx, cancel := context.WithTimeout(ctx, noticeLookupTimeout)
 	defer cancel()
-	waiting, err := locks.Waiting(ctx, key)
+	waiting, err := waitingOf(ctx, locks, key)
 	unavailable, isOutage := errors.AsType[*client.UnavailableError](err)
 
 	switch {
@@ -113,7 +113,7 @@ func (r *request) watchPoolWait(ctx context.Context, locks *client.Client) (stop
 		select {
 		case <-ctx.Done():
 		case <-time.After(r.flags.wait - min(lastLookupLead, r.flags.wait/2)):
-			waiting, _ = locks.Waiting(ctx, r.awaitedKeys()[0]) // The answer only improves an error.
+			waiting, _ = waitingOf(ctx, locks, r.awaitedKeys()[0]) // The answer only improves an error.
 		}
 	})
 	return func() string {
@@ -128,7 +128,7 @@ func (r *request) describeWithoutPlace(ctx context.Context, locks *client.Client
 	if r.flags.isPool() {
 		return r.flags.describeDemand(key)
 	}
-	holder, err := locks.Blocker(ctx, key, r.flags.options()...)
+	holder, err := blockerOf(ctx, locks, key, r.flags.options()...)
 	if err != nil || holder.Holders == 0 {
 		return fmt.Sprintf("%q", key)
 	}

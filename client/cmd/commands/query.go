@@ -20,7 +20,7 @@ const queryHelp = `Prints one line for each KEY, in order: "KEY free" or
 may be stale by the time it arrives.
 
 A key with several holders also gets "holders=…", and shows their greatest token and
-longest lease. --who and --json add the name and age of the longest-standing holder.
+longest lease. --who and --json add the name, age and note of the longest-standing holder.
 
 A key that contains a space, a quote, a backslash or an unprintable character is
 quoted, with \x20 for a space, so that it is always one field. All commands accept
@@ -37,7 +37,7 @@ func newQuery(sys *cli.System) *cobra.Command {
 	q := &query{sys: sys}
 	cmd := sys.Subcommand("query KEY... [flags]", "Shows whether keys are held", queryHelp, queryExample, q.run)
 	cmd.Flags().BoolVar(&q.json, "json", false, "print a JSON object for each key")
-	cmd.Flags().BoolVar(&q.who, "who", false, "also print the holder's name and the time since its grant")
+	cmd.Flags().BoolVar(&q.who, "who", false, "also print the holder's name, the time since its grant, and its note")
 	q.connection = addConnectionFlags(cmd, sys)
 	return cmd
 }
@@ -75,19 +75,19 @@ func (q *query) run(ctx context.Context, args []string) error {
 
 // ask returns the state of key. The holder is zero if the server is too old to name it, or if the
 // key was released or granted anew between the two requests.
-func (q *query) ask(ctx context.Context, locks *client.Client, key string) (client.Status, client.Holder, error) {
+func (q *query) ask(ctx context.Context, locks *client.Client, key string) (client.Status, blocker, error) {
 	status, err := locks.Query(ctx, key)
 	if err != nil || status.Token == 0 {
-		return status, client.Holder{}, err
+		return status, blocker{}, err
 	}
-	holder, err := locks.Holder(ctx, key)
+	holder, err := blockerOf(ctx, locks, key)
 	if holder.Token > status.Token || errors.Is(err, errors.ErrUnsupported) && !q.who {
-		return status, client.Holder{}, nil
+		return status, blocker{}, nil
 	}
 	return status, holder, err
 }
 
-func (q *query) format(s client.Status, h client.Holder) string {
+func (q *query) format(s client.Status, h blocker) string {
 	if q.json {
 		return string(cli.JSONLine(jsonStatus(s, h)))
 	}
@@ -98,6 +98,9 @@ func (q *query) format(s client.Status, h client.Holder) string {
 	switch {
 	case q.who && h.Holders > 0:
 		line += fmt.Sprintf(" holders=%d name=%s age=%s", h.Holders, cli.QuoteKey(cmp.Or(h.Name, "-")), h.Age)
+		if h.Note != "" {
+			line += " note=" + adminapi.NoteText(h.Note)
+		}
 	case h.Holders > 1: // Scripts may expect an exclusive lock's line to end after the waiters.
 		line += fmt.Sprintf(" holders=%d", h.Holders)
 	}
@@ -115,9 +118,10 @@ type heldStatus struct {
 	Holders   int               `json:"holders,omitempty"`
 	Name      string            `json:"name,omitempty"`
 	Age       *adminapi.Seconds `json:"age,omitempty"`
+	Note      string            `json:"note,omitempty"`
 }
 
-func jsonStatus(s client.Status, h client.Holder) heldStatus {
+func jsonStatus(s client.Status, h blocker) heldStatus {
 	if s.Token == 0 {
 		return heldStatus{Key: adminapi.KeyOf(s.Key)}
 	}
@@ -127,6 +131,7 @@ func jsonStatus(s client.Status, h client.Holder) heldStatus {
 	}
 	if h.Holders > 0 {
 		held.Holders, held.Name, held.Age = h.Holders, h.Name, new(adminapi.Seconds(h.Age))
+		held.Note = h.Note
 	}
 	return held
 }

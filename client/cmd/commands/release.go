@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
@@ -16,16 +17,23 @@ lock has already ended, the exit code is 79, and the error says whether the key 
 new holder. With access rules, releasing another client's lock needs "allow release".
 In an outage it tries for 5s, or for --unavailable-after if that is longer.
 
+At a terminal you can leave out TOKEN. The command then shows the holder and its note,
+and asks. That needs the right to query KEY.
+
 ` + cli.ExitHelp
 
 const releaseExample = `
   caddylock release deploy/prod "$token"
-  caddylock release deploy/prod - <token.txt`
+  caddylock release deploy/prod - <token.txt
+  caddylock release staging`
 
 func newRelease(sys *cli.System) *cobra.Command {
 	var c *connection
-	cmd := sys.Subcommand("release KEY TOKEN [flags]", "Releases a lock by its token", releaseHelp, releaseExample,
+	cmd := sys.Subcommand("release KEY [TOKEN] [flags]", "Releases a lock by its token", releaseHelp, releaseExample,
 		func(ctx context.Context, args []string) error {
+			if len(args) == 1 && term.IsTerminal(int(sys.Stdin.Fd())) && term.IsTerminal(int(sys.Stderr.Fd())) {
+				return releaseAfterAsking(ctx, c, args)
+			}
 			key, token, err := keyAndToken(sys, args)
 			if err != nil {
 				return err

@@ -102,15 +102,19 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 	stopWatch := r.watchPoolWait(ctx, locks)
 	all, err := r.acquireWithinWait(ctx, locks, append(r.flags.options(), more...))
 	poolWait := stopWatch()
+	if err == nil {
+		r.warnIfNoteDropped()
+		return all, nil
+	}
 	if errors.Is(err, errEnclosed) {
 		// This is no skip that another machine makes up for, so it never counts as a success.
 		return nil, cli.WithCode(cmp.Or(r.flags.conflictCode, cli.ExitTimeout), err)
 	}
 	if held, ok := errors.AsType[*client.HeldError](err); ok {
-		return nil, r.flags.conflict(held, poolWait)
+		return nil, r.conflict(ctx, locks, held.Key, poolWait)
 	}
 	if refused, ok := errors.AsType[*client.RefusedError](err); ok && refused.Code == client.CodeQueueFull {
-		return nil, r.flags.queueFull(refused.Key)
+		return nil, r.queueFull(ctx, locks, refused.Key)
 	}
 	if errors.Is(err, client.ErrRemoved) {
 		return nil, cli.ExitErrorf(cli.ExitRefused, "%v", err) // As text, because no hint about denials applies.
@@ -118,8 +122,8 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 	if hint := r.flags.refusalHint(err, r.connection.sys.Name); hint != "" {
 		return nil, fmt.Errorf("%w; %s", err, hint)
 	}
-	if err == nil || errors.Is(err, client.ErrRefused) || errors.Is(err, client.ErrUnavailable) {
-		return all, err
+	if errors.Is(err, client.ErrRefused) || errors.Is(err, client.ErrUnavailable) {
+		return nil, nameMaxLease(ctx, locks, r.flags.lease, err)
 	}
 	return nil, fmt.Errorf("waiting for the lock: %w", err)
 }

@@ -138,6 +138,9 @@ func (e *events) print(screen *screen, event *adminapi.Event) error {
 	if screen.width > 0 {
 		text = fitEvent(event, max(0, screen.width-len(timestamp)-len(kind)-2))
 	}
+	if event.LockEvent != nil {
+		text += adminapi.NoteClause(event.Holder.Note) // It is never shortened.
+	}
 	return screen.print(timestamp + " " + screen.paint(colourOf(event), kind) + " " + text + "\n")
 }
 

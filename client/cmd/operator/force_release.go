@@ -1,18 +1,17 @@
 package operator
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/prompt"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -164,24 +163,5 @@ func (f *forceRelease) confirmHolders(ctx context.Context, key string) (*adminap
 		return lock, nil
 	}
 	_, _ = f.sys.Stderr.WriteString(preview)
-	return lock, confirm(f.sys, ctx, question)
-}
-
-// confirm fails unless the answer is yes.
-func confirm(sys *cli.System, ctx context.Context, question string) error {
-	_, _ = fmt.Fprintf(sys.Stderr, "%s [y/N] ", question)
-	answer := make(chan string, 1)
-	go func() { // Abandoned if ctx ends, because the process then exits.
-		line, _ := bufio.NewReader(sys.Stdin).ReadString('\n')
-		answer <- line
-	}()
-	select {
-	case line := <-answer:
-		if word := strings.ToLower(strings.TrimSpace(line)); word == "y" || word == "yes" {
-			return nil
-		}
-		return cli.ExitErrorf(cli.ExitRefused, "nothing was changed")
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return lock, prompt.Confirm(ctx, f.sys, question)
 }

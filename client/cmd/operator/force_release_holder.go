@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/prompt"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -36,7 +37,7 @@ func (f *forceRelease) runForHolder(ctx context.Context, args []string) error {
 	total := cli.Count(len(locks), "lock", "locks")
 	if !f.yes {
 		_, _ = f.sys.Stderr.WriteString(newScreen(f.sys).table(lockRows(locks[:min(len(locks), maxPreviewLocks)])...))
-		if err := confirm(f.sys, ctx, fmt.Sprintf("Force-release %s held by %s?", total, printable(f.holder))); err != nil {
+		if err := prompt.Confirm(ctx, f.sys, fmt.Sprintf("Force-release %s held by %s?", total, printable(f.holder))); err != nil {
 			return err
 		}
 	}

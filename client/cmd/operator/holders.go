@@ -66,5 +66,5 @@ func (s *screen) holderTable(l *adminapi.Lock, limit int) string {
 	if len(shown) < len(holds) || l.HoldList != nil && l.MoreHolds {
 		text += fmt.Sprintf("and %d more; '%s show --all' lists them\n", l.Holders-len(shown), s.program)
 	}
-	return text
+	return text + belowTable(holderNotes(l.Raw(), shown))
 }

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -87,7 +88,7 @@ func (l *list) run(ctx context.Context, args []string) error {
 	}
 	if len(all) > 0 {
 		slices.SortFunc(all, func(a, b adminapi.Lock) int { return cmp.Compare(a.Raw(), b.Raw()) })
-		err = screen.print(screen.table(lockRows(all)...))
+		err = screen.print(screen.lockTable(all))
 	}
 	if len(all) == 0 && !l.json && screen.width > 0 {
 		l.sys.PrintStderr("found no keys on the server at " + l.admin.address)
@@ -163,6 +164,42 @@ func (l *list) filterByHolder(ctx context.Context, keys []adminapi.Lock) (found 
 		found = append(found, key)
 	}
 	return found, nil
+}
+
+// lockTable has the notes in a last column if they fit, so that a pipe gets one line for each holder.
+func (s *screen) lockTable(locks []adminapi.Lock) string {
+	var lines strings.Builder
+	for i := range locks {
+		lines.WriteString(holderNotes(locks[i].Raw(), holdsOf(&locks[i])))
+	}
+
+	rows := lockRows(locks)
+	if lines.Len() == 0 {
+		return s.table(rows...)
+	}
+	if noted := withNoteColumn(rows, locks); s.fits(noted) {
+		return s.table(noted...)
+	}
+	return s.table(rows...) + belowTable(lines.String())
+}
+
+// withNoteColumn returns a copy of the rows that lockRows has made of the locks.
+func withNoteColumn(rows [][]cell, locks []adminapi.Lock) (noted [][]cell) {
+	column := []string{"NOTE"}
+	for i := range locks {
+		notes := make([]string, len(keyRows(&locks[i])))
+		for row, h := range holdsOf(&locks[i]) {
+			if h.Holder.Note != "" {
+				notes[row] = adminapi.NoteText(h.Holder.Note)
+			}
+		}
+		column = append(column, notes...)
+	}
+
+	for i, row := range rows {
+		noted = append(noted, slices.Concat(row, cells(column[i])))
+	}
+	return noted
 }
 
 func lockRows(locks []adminapi.Lock) [][]cell {

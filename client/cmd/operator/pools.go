@@ -168,6 +168,7 @@ func (s *screen) describePool(p *adminapi.Pool) string {
 	}
 	text := fmt.Sprintf("%s: %s, %d waiting\n", printable(p.Name), use, p.Waiters) + s.table(memberRows(p.Members)...)
 
+	text += belowTable(memberNotes(p.Members))
 	text += failureLines(p.Members)
 	if len(p.Queue) > 0 {
 		text += "\n" + s.queueTable(p.Queue, p.Waiters, false)
@@ -188,10 +189,7 @@ func failureLines(members []adminapi.PoolMember) (text string) {
 		}
 		text += "\n"
 	}
-	if text == "" {
-		return ""
-	}
-	return "\n" + text
+	return belowTable(text)
 }
 
 func memberRows(members []adminapi.PoolMember) [][]cell {

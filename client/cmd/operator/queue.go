@@ -51,7 +51,7 @@ func (s *screen) queueTable(queue []adminapi.Waiter, waiters int, heldShared boo
 	if more := waiters - len(queue); more > 0 {
 		text += fmt.Sprintf("and %d more\n", more)
 	}
-	return text + blockerLines(queue)
+	return text + belowTable(waiterNotes(queue)) + blockerLines(queue)
 }
 
 // blockerLines has a line for each blocker, with the turns that it blocks. As a column it would repeat

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/prompt"
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
@@ -109,5 +110,5 @@ func (r *removeWaiter) confirmWaiter(ctx context.Context, key, client string) (i
 	}
 
 	_, _ = r.sys.Stderr.WriteString(printable(adminapi.WaiterText(&found[0])) + "\n")
-	return found[0].ID, confirm(r.sys, ctx, "Remove this waiter?")
+	return found[0].ID, prompt.Confirm(ctx, r.sys, "Remove this waiter?")
 }

@@ -93,6 +93,9 @@ func describe(l *adminapi.Lock, incomplete bool) string {
 	default:
 		since := time.Now().Add(-time.Duration(l.HeldFor)).Format(time.DateTime)
 		fmt.Fprintf(&text, "held by   %s\n", ownerText(&l.Holder))
+		if l.Holder.Note != "" {
+			fmt.Fprintf(&text, "note      %s\n", adminapi.NoteText(l.Holder.Note))
+		}
 		if isShared(l.Sharing) {
 			fmt.Fprintf(&text, "kind      %s\n", kindText(l.Sharing))
 		}

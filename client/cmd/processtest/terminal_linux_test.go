@@ -231,7 +231,11 @@ func setWidth(t *testing.T, terminal *os.File, width uint16) {
 // enters types at the confirmation prompt.
 func (o *adminShell) screenOf(env []string, types string, args ...string) (shown string, code int) {
 	o.t.Helper()
-	cmd := o.caddylock(append(args, "--address", o.admin)...)
+	return o.screenOfCommand(o.caddylock(append(args, "--address", o.admin)...), env, types)
+}
+
+func (o *adminShell) screenOfCommand(cmd *exec.Cmd, env []string, types string) (shown string, code int) {
+	o.t.Helper()
 	cmd.Env = append(append(cmd.Env, "TERM=xterm", "NO_COLOR="), env...)
 	ours, theirs := newTerminal(o.t)
 	setWidth(o.t, theirs, 60)

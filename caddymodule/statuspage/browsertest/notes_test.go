@@ -1,0 +1,32 @@
+package browsertest
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/nodetest"
+)
+
+func TestPageShowsNotesAsText(t *testing.T) {
+	const markup = "<img src=x> customer demo"
+	address := "https://ci.example.com/" + strings.Repeat("job", 100)
+
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "client_timeout 1h"})
+	c := nodetest.Dial(t, cluster.Nodes[0].Addr)
+	c.Call("A+note=" + url.PathEscape(markup) + " 3600 0 staging")
+	c.Call("A+note=" + address + " 3600 0 prod")
+	c.Expect("A+note="+address+" 30 0 staging\nP", "P")
+
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#longest tbody", markup)
+	p.await("#keys tbody", markup, address)
+	p.inspectOnEveryScreen("notes")
+
+	p.run(`location.hash = "key=staging"`)
+	p.await("#key .holder", markup)
+	p.await("#queue", address)
+	p.inspectOnEveryScreen("notes-of-key")
+	p.wantCleanConsole()
+}

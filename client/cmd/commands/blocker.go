@@ -1,0 +1,154 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/until"
+	"github.com/caddylock/caddylock/client/internal/settings"
+	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+const (
+	// longLease is the remaining time above which a message names the end of a lease. Shorter leases are
+	// mostly renewed, so their end says nothing about the wait.
+	longLease = time.Minute
+	// refusalLookupTimeout is how long a refused command waits to learn who is in its way.
+	refusalLookupTimeout = 500 * time.Millisecond
+	// maxMemberLookups bounds the members of a pool that it asks about.
+	maxMemberLookups = 16
+)
+
+var (
+	askBlocker = settings.Blocker.(func(*client.Client, context.Context, string, ...client.LockOption) (client.Holder, wire.Details, error))
+	askWaiting = settings.Waiting.(func(*client.Client, context.Context, string) (client.Waiting, wire.Details, error))
+)
+
+// blocker is the holder or the waiter that keeps an acquire from a key. It is zero if there is none.
+type blocker struct {
+	client.Holder
+	wire.Details
+}
+
+func blockerOf(ctx context.Context, locks *client.Client, key string, opts ...client.LockOption) (blocker, error) {
+	holder, details, err := askBlocker(locks, ctx, key, opts...)
+	return blocker{holder, details}, err
+}
+
+// String returns a phrase such as `held by ana for 6 s so far; note: "demo"`.
+func (b blocker) String() string {
+	if b.Waiting {
+		return b.Holder.String() + detailsText(b.Details)
+	}
+
+	text := client.Holder{Name: b.Name, Age: b.Age, Holders: 1}.String() + " so far"
+	if b.Holders > 1 {
+		text += fmt.Sprintf(", and by %d more", b.Holders-1)
+	}
+	return text + detailsText(b.Details)
+}
+
+// detailsText returns the end of a phrase that has named a blocker, or "" if there is nothing to add.
+func detailsText(d wire.Details) string {
+	text := adminapi.NoteClause(d.Note)
+	if d.Left > longLease {
+		// The lease of --until 17:00 ends a moment before or after that.
+		end := time.Now().Add(d.Left + untilSlack/2).Truncate(time.Minute)
+		text += fmt.Sprintf("; its lease ends %s, in %s", until.Format(end), adminapi.DurationText(d.Left))
+	}
+	return text
+}
+
+// waitingOf is like [client.Client.Waiting], and adds the details of the blocker to the description.
+func waitingOf(ctx context.Context, locks *client.Client, key string) (client.Waiting, error) {
+	waiting, details, err := askWaiting(locks, ctx, key)
+	waiting.Description += detailsText(details)
+	return waiting, err
+}
+
+// refusedBy returns who has kept the request from key. The answer only improves an error, so it is zero
+// if the server does not tell in time.
+func (r *request) refusedBy(ctx context.Context, locks *client.Client, key string) blocker {
+	ctx, cancel := context.WithTimeout(ctx, refusalLookupTimeout)
+	defer cancel()
+	b, _ := blockerOf(ctx, locks, key, r.flags.sharing()...)
+	return b
+}
+
+// reservedAmong returns a clause about the first of the keys whose holder has a note, or else a long lease.
+// It returns "" if there is none.
+func (r *request) reservedAmong(ctx context.Context, locks *client.Client, keys []string) string {
+	blockers := make([]blocker, min(len(keys), maxMemberLookups))
+	var lookups sync.WaitGroup
+	for i := range blockers {
+		lookups.Go(func() { blockers[i] = r.refusedBy(ctx, locks, keys[i]) })
+	}
+	lookups.Wait()
+
+	i := slices.IndexFunc(blockers, func(b blocker) bool { return b.Note != "" })
+	if i < 0 {
+		i = slices.IndexFunc(blockers, func(b blocker) bool { return b.Left > longLease })
+	}
+	if i < 0 {
+		return ""
+	}
+	return fmt.Sprintf("; %q is %s", keys[i], blockers[i])
+}
+
+// conflict returns the result for a key that was not granted in time. poolWait is the server's description
+// of a wait for a pool, or "".
+func (r *request) conflict(ctx context.Context, locks *client.Client, key, poolWait string) error {
+	f := r.flags
+	switch {
+	case f.quiet:
+		return &cli.QuietExit{Code: f.conflictCode}
+	case f.isPool() && f.try:
+		reserved := r.reservedAmong(ctx, locks, r.keys)
+		return cli.ExitErrorf(f.conflictCode, "cannot have %s now: too few are free, or an earlier caller is next%s", f.describeDemand(key), reserved)
+	case poolWait != "":
+		return cli.ExitErrorf(f.conflictCode, "timed out after %s waiting for %s", f.wait, poolWait)
+	case f.isPool():
+		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %s after %s", f.describeDemand(key), f.wait)
+	}
+
+	b := r.refusedBy(ctx, locks, key)
+	switch known := b.Holders > 0; {
+	case f.try && known:
+		return cli.ExitErrorf(f.conflictCode, "%q is %s%s", key, b, f.sharingHint(b))
+	case f.try:
+		return cli.ExitErrorf(f.conflictCode, "%q is held by another client", key)
+	case known:
+		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s; it is %s", key, f.wait, b)
+	}
+	return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s", key, f.wait)
+}
+
+// queueFull returns the result for a key or pool whose queue has reached --max-queue.
+func (r *request) queueFull(ctx context.Context, locks *client.Client, key string) error {
+	f := r.flags
+	if f.quiet {
+		return &cli.QuietExit{Code: f.conflictCode}
+	}
+
+	keys := []string{key}
+	if f.isPool() {
+		keys = r.keys
+	}
+	reserved := r.reservedAmong(ctx, locks, keys)
+	return cli.ExitErrorf(f.conflictCode, "not waiting for %q, because its queue is full (--max-queue %d)%s", key, f.maxQueue, reserved)
+}
+
+// sharingHint explains a refusal that would otherwise puzzle a reader, because the named holder may
+// be a reader too. The note of a freeze explains it better.
+func (f *acquireFlags) sharingHint(named blocker) string {
+	if !f.shared || named.Waiting || named.Note != "" {
+		return ""
+	}
+	return "; a holder or an earlier waiter does not allow another reader"
+}

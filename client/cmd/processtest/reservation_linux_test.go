@@ -1,0 +1,127 @@
+package processtest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/test/poll"
+)
+
+// hostileNote would clear a terminal. quotedNote is how every view must show it.
+const (
+	hostileNote = "démo \x1b[2J 100%+\"x\""
+	quotedNote  = `"démo \x1b[2J 100%+\"x\""`
+)
+
+func timeIn(d time.Duration) string { return time.Now().Add(d).Format(time.RFC3339) }
+
+func TestProcessEveryRefusedCommandIsToldTheNoteAndTheEnd(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	end := time.Now().Add(3 * time.Hour).Truncate(time.Minute)
+	_, stderr := s.want(0, "acquire", "k", "--and", "j", "--name", "ana", "--until", end.Format(time.RFC3339), "--note", hostileNote+"\n")
+	wantParts(t, stderr, "--until is ", ", in 2h5")
+
+	for _, args := range []string{"k --try", "j --wait 1ms", "k --shared --try", "a --and k --try", "k --max-queue 0", "j --or k --try"} {
+		_, stderr := s.want(75, strings.Fields("run "+args+" -- true")...)
+		wantParts(t, stderr, "held by ana", " so far; note: "+quotedNote+"; its lease ends ", ", in 2h5")
+	}
+
+	waiter := s.enqueue("k", 1, "run k -v -- true 2>told")
+	poll.Until(t, "the waiter is told", func() bool {
+		return strings.Contains(s.read("told"), " so far; note: "+quotedNote+"; its lease ends ")
+	})
+	_ = waiter.Process.Kill()
+	_ = waiter.Wait()
+}
+
+func TestProcessViewsShowNotesAsText(t *testing.T) {
+	o := newOperator(t)
+	events := o.events()
+	for _, args := range []string{"k", "doc --shared", "doc --limit 3", "gpu/0 --or gpu/1"} {
+		o.want(0, append(strings.Fields("acquire --lease 1h "+args), "--note", hostileNote)...)
+	}
+	waiter := o.enqueue("k", 1, "acquire k --lease 1h --note hotfix")
+
+	for _, args := range []string{"ls", "show k", "show doc", "pools"} {
+		o.expectAdmin(0, args, quotedNote)
+	}
+	narrow, _ := o.screenOf(nil, "", "ls")
+	who, _ := o.want(0, "query", "--who", "k")
+	wantParts(t, narrow, "k: note of ", quotedNote)
+	wantParts(t, who, "note="+quotedNote)
+	poll.Until(t, "an event has the note", func() bool { return strings.Contains(o.read(events), quotedNote) })
+
+	o.expectAdmin(0, "show k", `: "hotfix"`)
+	o.expectAdmin(0, "force-release k --yes")
+	o.wantExit(waiter, 0)
+	o.match(0, "query --json k", `.*"note":"hotfix".*`)
+}
+
+func TestProcessUntilBoundsTheWaitAndDoesNotMoveWithIt(t *testing.T) {
+	s := newShell(t)
+	first := s.reserve("1h")
+	end := time.Now().Add(time.Hour).Truncate(time.Second)
+	waiter := s.enqueue("k", 1, "acquire k --until "+end.Format(time.RFC3339)+" >token")
+	poll.Until(t, "a command starts before its end, and times out", func() bool {
+		_, stderr, code := s.lock("acquire", "k", "--until", timeIn(3*time.Second))
+		return code == 75 && strings.Contains(stderr, "--until has passed")
+	})
+
+	s.want(0, "release", "k", first)
+	longest := time.Until(end)
+	s.wantExit(waiter, 0)
+	token := strings.TrimSpace(s.read("token"))
+	if left := s.timeLeft(token); left > longest+time.Second || left < time.Until(end)-time.Second {
+		t.Errorf("%s are left, want about %s", left, longest)
+	}
+
+	s.want(0, "keep", "k", token, "--until", timeIn(3*time.Hour))
+	if left := s.timeLeft(token); left < 2*time.Hour {
+		t.Errorf("%s are left after keep, want nearly 3h", left)
+	}
+}
+
+func TestProcessBadReservationNamesItsCauseAndHoldsNothing(t *testing.T) {
+	s := newShell(t)
+	s.serveWith(`"max_lease":"2h"`)
+	s.match(77, "acquire k -q --until "+timeIn(3*time.Hour), ".*max_lease is 2h.*")
+	s.match(77, "acquire k -q --until 9999-01-01", ".*max_lease is 2h.*")
+	s.match(64, "acquire k --until 5", "(?s).*ambiguous.*")
+	s.match(64, "acquire k --until 2020-01-01", "(?s).*has passed.*")
+	s.match(64, "acquire k --lease 1h --until tomorrow", "(?s).*contradict.*")
+	s.match(64, "acquire k --note "+strings.Repeat("n", 513), "(?s).*at most 512.*")
+	s.match(0, "query k", "k free")
+}
+
+func TestProcessOlderServerGrantsTheLockWithoutItsNote(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	older := " --addr " + s.serveWithoutAbilities()
+	s.match(0, "acquire k --lease 1h --note demo"+older, `\d+\n.*warning: the lock has no note.*`)
+	s.match(75, "acquire k --try"+older, `.*"k" is held by .* so far`)
+}
+
+func TestProcessOnlyAPersonIsWarnedOfTheLeaseAndAskedForARelease(t *testing.T) {
+	o := newOperator(t)
+	typed := func(want int, line, answer string) string {
+		t.Helper()
+		shown, code := o.screenOfCommand(o.caddylock(strings.Fields(line)...), nil, answer)
+		if code != want {
+			t.Errorf("%s: exit code %d, want %d: %s", line, code, want, shown)
+		}
+		return shown
+	}
+
+	wantParts(t, typed(0, "acquire bare", ""), "lapses in 30 s")
+	o.match(0, "acquire scripted", `\d+`)
+	if shown := typed(0, "acquire k --lease 1h --name ana --note demo", ""); strings.Contains(shown, "lapses") {
+		t.Errorf("got %q, want no word about a lease that the user chose", shown)
+	}
+
+	o.want(64, "release", "k")
+	wantParts(t, typed(77, "release k", "\n"), "held by ana", `note: "demo"`, "nothing was changed")
+	typed(0, "release k", "y\n")
+	typed(79, "release k", "")
+}
