@@ -52,7 +52,7 @@ func TestAPIExamplesHoldTheLockForTheirWork(t *testing.T) {
 	}{
 		{"sh", "deploy/prod", []string{"sh"}, []string{"jq", "timeout"}},
 		{"php", "invoices/send", []string{"php", "-d", "auto_prepend_file=invoices.php"}, nil},
-		{"yaml", "deploy/prod", []string{"bash", "-e"}, []string{"jq", "timeout", "openssl"}},
+		{"bash", "deploy/prod", []string{"bash", "-e"}, []string{"jq", "timeout", "openssl"}},
 	} {
 		t.Run(c.language, func(t *testing.T) {
 			for _, program := range append(c.needs, "curl", c.command[0]) {

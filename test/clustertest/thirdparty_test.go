@@ -155,7 +155,7 @@ func TestThirdPartyCIStepSurvivesAKilledNode(t *testing.T) {
 	c := apiCluster{&Cluster{tb: t}, map[*Node]string{n: n.Addr}}
 	token := c.expect(n, http.MethodPost, "lease=15m", "", http.StatusOK)
 
-	step := regexp.MustCompile("(?s)run: \\|\n(.*?)```").FindStringSubmatch(readFile(t, "../../docs/use/http-api.md"))[1]
+	step := regexp.MustCompile("(?s)```bash\n(.*?)```").FindStringSubmatch(readFile(t, "../../docs/use/http-api.md"))[1]
 	step = regexp.MustCompile(`https://\S+`).ReplaceAllString(step, "http://"+n.Addr+"/k")
 	if err := executable.Write(n.Path("deploy.sh"), "#!/bin/sh\necho \"$1\" >token\n"); err != nil {
 		t.Fatal(err)

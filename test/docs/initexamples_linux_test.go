@@ -58,7 +58,7 @@ func TestExamplesRunOnTheClusterOfInit(t *testing.T) {
 	if _, err := exec.LookPath("jq"); err != nil {
 		t.Skip("the CI job was not run, because jq is not installed")
 	}
-	_, job, _ := strings.Cut(r.block("docs/use/http-api.md", "run: |"), "run: |")
+	job := r.block("docs/use/http-api.md", "Idempotency-Key")
 	job = strings.Replace(job, "https://locks.example.com", "${LOCK_STATUS_URL##*,}", 1)
 	r.install("deploy.sh", "#!/bin/sh\necho with token $1")
 	r.expect(asTeam("default", "CURL_CA_BUNDLE=$LOCK_TLS_CA"+job), printedToken)
