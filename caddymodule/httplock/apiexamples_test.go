@@ -62,9 +62,6 @@ func TestAPIExamplesHoldTheLockForTheirWork(t *testing.T) {
 			}
 			l, dir := newLab(t, ""), t.TempDir()
 			script := l.apiExample(c.language)
-			if _, step, isStep := strings.Cut(script, "run: |\n"); isStep {
-				script = step
-			}
 			l.must(executable.Write(filepath.Join(dir, "deploy.sh"), apiWork))
 			l.must(os.WriteFile(filepath.Join(dir, "invoices.php"), []byte(apiInvoices), 0o600))
 			l.must(os.WriteFile(filepath.Join(dir, "example"), []byte(script), 0o600))
@@ -73,7 +70,7 @@ func TestAPIExamplesHoldTheLockForTheirWork(t *testing.T) {
 				cmd := exec.CommandContext(t.Context(), c.command[0], append(c.command[1:], "example")...)
 				cmd.Dir = dir
 				cmd.Env = append(os.Environ(), "no_proxy=*", "KEY_URL=http://"+l.addr+"/locks/"+c.key, "WORK_STATUS="+workStatus,
-					"GITHUB_RUN_ID=7", "LOCK_ACCESS_TOKEN=an-access-token-of-the-job")
+					"LOCK_ACCESS_TOKEN=an-access-token-of-the-job")
 				output, err := cmd.CombinedOutput()
 				token, _ := os.ReadFile(filepath.Join(dir, "token"))
 				state, _ := os.ReadFile(filepath.Join(dir, "state"))

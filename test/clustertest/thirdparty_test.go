@@ -146,7 +146,7 @@ func TestThirdPartyBalancersServeTheAPI(t *testing.T) {
 	}
 }
 
-func TestThirdPartyCIStepSurvivesAKilledNode(t *testing.T) {
+func TestThirdPartyCurlScriptSurvivesAKilledNode(t *testing.T) {
 	needPrograms(t, "bash", "curl", "jq", "openssl", "timeout")
 	n := newSite(t, "lock_api")
 	node := func() *Node { return n }

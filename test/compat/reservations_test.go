@@ -33,3 +33,19 @@ func TestRollingLockWithANoteOutlastsAnEarlierNode(t *testing.T) {
 		}
 	})
 }
+
+func TestRollingBackKeepsALockWithANote(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, releases, func(t *testing.T, r *release) {
+		program := r.program(t)
+		cluster := clustertest.Start(t, singleNode(""))
+		node := cluster.Nodes[0]
+		token := nodetest.TokenOf(t, nodetest.Dial(t, node.Addr).Call("A+note=demo 3000 0 k"))
+
+		node.Stop()
+		node.Binary = program
+		startAll(cluster)
+		wantHeld(t, node, heldLock{"k", token})
+		wantNoDoubt(t, node)
+	})
+}

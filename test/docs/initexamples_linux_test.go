@@ -56,12 +56,12 @@ func TestExamplesRunOnTheClusterOfInit(t *testing.T) {
 	must(t, prompt(t.Context(), site))
 
 	if _, err := exec.LookPath("jq"); err != nil {
-		t.Skip("the CI job was not run, because jq is not installed")
+		t.Skip("the curl script was not run, because jq is not installed")
 	}
 	job := r.block("docs/use/http-api.md", "Idempotency-Key")
 	job = strings.Replace(job, "https://locks.example.com", "${LOCK_STATUS_URL##*,}", 1)
 	r.install("deploy.sh", "#!/bin/sh\necho with token $1")
-	r.expect(asTeam("default", "CURL_CA_BUNDLE=$LOCK_TLS_CA"+job), printedToken)
+	r.expect(asTeam("default", "CURL_CA_BUNDLE=$LOCK_TLS_CA\n"+job), printedToken)
 }
 
 func TestFirstExampleOfEachLanguageRunsOnTheClusterOfInit(t *testing.T) {

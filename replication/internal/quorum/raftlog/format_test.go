@@ -21,6 +21,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/memdisk"
 )
@@ -187,6 +188,41 @@ func TestSnapshotForPeerIsReadInPieces(t *testing.T) {
 	}
 	if err := at(2).readPiece(100); !errors.Is(err, errReplaced) {
 		t.Errorf("another snapshot than Raft's: got %v, want errReplaced", err)
+	}
+}
+
+func TestSnapshotForPeerWithoutFactsLacksOnlyTheNotes(t *testing.T) {
+	t.Parallel()
+	l := newLog()
+	l.identity = Identity{5, 11, "a:1"}
+	grant := granted("k", 7, anna.WithNote("demo"))
+	l.Shards.Of(grant.Key).Replay(func(table *lockcore.Table) { _ = grant.Apply(0, table) })
+
+	files := journal.NewFiles(l.Dir)
+	defer files.Close()
+	files.Restart()
+	snapshot := files.NewSnapshot()
+	for _, head := range readSample(t).Snapshot[:3] {
+		snapshot.Add(append(journal.NewRecord(nil), head...))
+	}
+	store.AddShards(snapshot, l.Shards, l.Env, func(int) uint64 { return 0 })
+	if err := errors.Join(snapshot.Finish(), snapshot.Commit()); err != nil {
+		t.Fatal(err)
+	}
+
+	for withoutFacts, want := range map[bool]string{false: "demo", true: ""} {
+		o := l.NewOutgoing(&pb.Snapshot{Metadata: &pb.SnapshotMetadata{Index: new(uint64(3))}})
+		t.Cleanup(o.Close)
+		o.WithoutFacts = withoutFacts
+		if err := o.readPiece(1 << 20); err != nil || o.bytes != 0 {
+			t.Fatalf("got %v with %d bytes left, want the whole snapshot", err, o.bytes)
+		}
+
+		peer := newLog()
+		err := peer.BeginIncoming().Add(o.piece)
+		if got := peer.Shards.Holders("k", 0, 1).Newest; err != nil || got.Token != 7 || got.Holder.Note != want {
+			t.Errorf("got %+v, %v; want the lock with the note %q", got, err, want)
+		}
 	}
 }
 
