@@ -3,13 +3,10 @@ package client
 import (
 	"context"
 
-	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func init() { settings.Borrow = (*Client).borrow }
-
-// borrow implements [settings.Borrow].
+// borrow implements [settings.CommandAPI.Borrow].
 func (c *Client) borrow(ctx context.Context, key string, token uint64, opts ...LockOption) (*MultiLock, error) {
 	o, err := makeLockOptions(wire.Try, opts)
 	if err != nil {

@@ -86,15 +86,6 @@ func WithAccessTokenFile(path string) Option {
 	}
 }
 
-func init() {
-	settings.Option = func(c settings.Credentials) any {
-		return Option(func(o *options) error {
-			o.unavailableAfterName = "--unavailable-after"
-			return withCredentials(c)(o)
-		})
-	}
-}
-
 func withCredentials(c settings.Credentials) Option {
 	return func(o *options) error {
 		o.tls, o.accessToken = cmp.Or(c.TLS, o.tls), cmp.Or(c.AccessToken, o.accessToken)

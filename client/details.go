@@ -8,17 +8,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func init() {
-	settings.WithNote = withNote
-	settings.WithDetails = Option(func(o *options) error {
-		o.wantsDetails = true
-		return nil
-	})
-	settings.Blocker = (*Client).blocker
-	settings.Waiting = (*Client).waiting
-	settings.MaxLease = (*Client).maxLease
-}
-
 func withNote(note *settings.Note) LockOption {
 	return func(o *lockOptions) error {
 		o.note = note
@@ -44,7 +33,7 @@ func (c *Client) ownAbilities() string {
 	return wire.AbilityFacts
 }
 
-// maxLease implements [settings.MaxLease].
+// maxLease implements [settings.CommandAPI.MaxLease].
 func (c *Client) maxLease(ctx context.Context) time.Duration {
 	ic := idempotentCall{op: wire.OpCan, key: c.ownAbilities(), client: c}
 	res, _ := ic.runAsOp(ctx) // A failure has no details.

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -43,13 +42,6 @@ func WithIndependentCallers() Option {
 		o.independent = true
 		return nil
 	}
-}
-
-func init() {
-	settings.Detaching = Option(func(o *options) error {
-		o.detaching = true
-		return nil
-	})
 }
 
 // Name returns the name that others see in [Holder], such as "nightly-sync@web3". It need not be

@@ -45,8 +45,8 @@ type options struct {
 	dialTimeout      time.Duration
 	unavailableAfter time.Duration
 	detaching        bool
-	queued           *atomic.Bool // nil without settings.PatientOnceQueued
-	wantsDetails     bool         // see settings.WithDetails
+	queued           *atomic.Bool // nil without settings.CommandAPI.PatientOnceQueued
+	wantsDetails     bool         // set by asCommand
 
 	// unavailableAfterName is what errors call the option that sets unavailableAfter.
 	unavailableAfterName string
@@ -163,7 +163,7 @@ type lockOptions struct {
 	// pool is nil unless the acquire is a pool's.
 	limitOf *func(key string) int
 	pool    *poolAcquisition
-	// note is nil without settings.WithNote.
+	// note is nil without settings.CommandAPI.WithNote.
 	note *settings.Note
 }
 

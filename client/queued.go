@@ -1,18 +1,5 @@
 package client
 
-import (
-	"sync/atomic"
-
-	"github.com/caddylock/caddylock/client/internal/settings"
-)
-
-func init() {
-	settings.PatientOnceQueued = Option(func(o *options) error {
-		o.queued = new(atomic.Bool)
-		return nil
-	})
-}
-
 // noteQueued records that a server has taken the acquire, or may have.
 func (a *acquisition) noteQueued() {
 	if queued := a.client.opts.queued; queued != nil {
@@ -21,7 +8,7 @@ func (a *acquisition) noteQueued() {
 	}
 }
 
-// setPatience sets how long the acquire looks for a server. See [settings.PatientOnceQueued].
+// setPatience sets how long the acquire looks for a server. See [settings.CommandAPI.PatientOnceQueued].
 func (a *acquisition) setPatience() {
 	o := &a.client.opts
 	a.limitSearch(o)

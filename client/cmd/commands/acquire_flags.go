@@ -142,7 +142,7 @@ func (f *acquireFlags) options() []client.LockOption {
 		opts = append(opts, client.WithMaxQueue(f.maxQueue))
 	}
 	if f.note.Text != "" {
-		opts = append(opts, withNote(&f.note))
+		opts = append(opts, private.WithNote(&f.note))
 	}
 	return append(opts, client.WithoutHolderLookup()) // The command asks itself, to get the details too.
 }

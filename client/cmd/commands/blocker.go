@@ -10,7 +10,6 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/until"
-	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -25,11 +24,6 @@ const (
 	maxMemberLookups = 16
 )
 
-var (
-	askBlocker = settings.Blocker.(func(*client.Client, context.Context, string, ...client.LockOption) (client.Holder, wire.Details, error))
-	askWaiting = settings.Waiting.(func(*client.Client, context.Context, string) (client.Waiting, wire.Details, error))
-)
-
 // blocker is the holder or the waiter that keeps an acquire from a key. It is zero if there is none.
 type blocker struct {
 	client.Holder
@@ -37,7 +31,7 @@ type blocker struct {
 }
 
 func blockerOf(ctx context.Context, locks *client.Client, key string, opts ...client.LockOption) (blocker, error) {
-	holder, details, err := askBlocker(locks, ctx, key, opts...)
+	holder, details, err := private.Blocker(locks, ctx, key, opts...)
 	return blocker{holder, details}, err
 }
 
@@ -67,7 +61,7 @@ func detailsText(d wire.Details) string {
 
 // waitingOf is like [client.Client.Waiting], and adds the details of the blocker to the description.
 func waitingOf(ctx context.Context, locks *client.Client, key string) (client.Waiting, error) {
-	waiting, details, err := askWaiting(locks, ctx, key)
+	waiting, details, err := private.Waiting(locks, ctx, key)
 	waiting.Description += detailsText(details)
 	return waiting, err
 }

@@ -19,6 +19,9 @@ import (
 // closeTimeout is how long a closing client may try to release its locks.
 const closeTimeout = 5 * time.Second
 
+// private is the part of the client that only the command may use.
+var private = settings.ForCommand.(settings.CommandAPI[client.Client, client.Option, client.LockOption, client.MultiLock, client.Holder, client.Waiting])
+
 // connection holds the settings for connecting to lock servers.
 type connection struct {
 	sys              *cli.System
@@ -100,8 +103,8 @@ func (c *connection) newClient() (_ *client.Client, t target, err error) {
 	if t.token, err = c.accessTokenFor(t.addrs, t.tls); err != nil {
 		return nil, t, err
 	}
-	credentials := settings.Option(c.source().Follow(t.tls, t.token)).(client.Option)
-	opts := []client.Option{credentials, settings.WithDetails.(client.Option), client.WithUnavailableAfter(c.unavailableAfter), client.WithLogger(c.logger())}
+	credentials := private.AsCommand(c.source().Follow(t.tls, t.token))
+	opts := []client.Option{credentials, client.WithUnavailableAfter(c.unavailableAfter), client.WithLogger(c.logger())}
 	locks, err := client.New(t.addrs, append(opts, c.options...)...)
 	return locks, t, err
 }

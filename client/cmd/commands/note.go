@@ -3,13 +3,9 @@ package commands
 import (
 	"strings"
 
-	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
-	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
-
-var withNote = settings.WithNote.(func(*settings.Note) client.LockOption)
 
 func (f *acquireFlags) addNoteFlag() {
 	f.set.StringVar(&f.note.Text, "note", "", "one line of `text` that tells others why you hold the lock; at most 512 bytes")

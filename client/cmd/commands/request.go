@@ -12,7 +12,6 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
-	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -53,10 +52,10 @@ func (r *request) withClient(program string, fn func(*client.Client) error) erro
 	c := r.connection
 	c.options = append(r.naming(program), client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait)))
 	if r.detaches {
-		c.options = append(c.options, settings.Detaching.(client.Option))
+		c.options = append(c.options, private.Detaching)
 	}
 	if r.outlastsOutages() {
-		c.options = append(c.options, settings.PatientOnceQueued.(client.Option))
+		c.options = append(c.options, private.PatientOnceQueued)
 	}
 	return c.withClient(fn)
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/supervisor"
-	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -14,8 +13,6 @@ import (
 var acquiringFlags = []string{
 	"wait", "try", "candidate", "max-queue", "conflict-exit-code", "shared", "limit", "and", "or", "any", "take", "at-least", "note", "until",
 }
-
-var borrow = settings.Borrow.(func(*client.Client, context.Context, string, uint64, ...client.LockOption) (*client.MultiLock, error))
 
 // heldToken returns the value of --token, or 0 without that flag. An empty value is an error, because a
 // step whose variable is unset would queue behind its own pipeline.
@@ -41,7 +38,7 @@ func (r *run) heldToken() (uint64, error) {
 func (r *run) runBorrowed(locks *client.Client, key string, token uint64, path string, argv []string) error {
 	lease := r.flags.lease
 	lock, interrupted, err := r.untilSignal(func(ctx context.Context) (*client.MultiLock, error) {
-		return borrow(locks, ctx, key, token, client.WithLease(lease), client.WithMargin(supervisor.Margin(lease, r.grace)))
+		return private.Borrow(locks, ctx, key, token, client.WithLease(lease), client.WithMargin(supervisor.Margin(lease, r.grace)))
 	})
 	if err == nil {
 		defer lock.Detach()

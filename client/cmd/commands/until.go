@@ -11,7 +11,6 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/until"
-	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -22,8 +21,6 @@ lasts to its end.`
 
 // untilSlack is how much later than --until a lease may end.
 const untilSlack = 500 * time.Millisecond
-
-var askMaxLease = settings.MaxLease.(func(*client.Client, context.Context) time.Duration)
 
 // untilFlag is --until, which gives a lease by its end.
 type untilFlag struct {
@@ -113,7 +110,7 @@ func nameMaxLease(ctx context.Context, locks *client.Client, lease time.Duration
 
 	ctx, cancel := context.WithTimeout(ctx, noticeLookupTimeout)
 	defer cancel()
-	limit := askMaxLease(locks, ctx)
+	limit := private.MaxLease(locks, ctx)
 	if limit == 0 || lease <= limit {
 		return err
 	}

@@ -44,10 +44,6 @@ type Credentials struct {
 	AccessToken *Renewable[string]
 }
 
-// Option returns the client.Option of the command. It installs the credentials, and makes errors name
-// flags instead of Go's options. Package client sets it.
-var Option func(Credentials) any
-
 // Follow returns credentials that start with the results of [Source.TLS] and [Source.AccessToken],
 // and then follow the files.
 func (s Source) Follow(config *tls.Config, token string) (c Credentials) {

@@ -1,0 +1,38 @@
+package client
+
+import (
+	"sync/atomic"
+
+	"github.com/caddylock/caddylock/client/internal/settings"
+)
+
+func init() {
+	settings.ForCommand = settings.CommandAPI[Client, Option, LockOption, MultiLock, Holder, Waiting]{
+		AsCommand:         asCommand,
+		Detaching:         detaching,
+		PatientOnceQueued: patientOnceQueued,
+		WithNote:          withNote,
+		Borrow:            (*Client).borrow,
+		Blocker:           (*Client).blocker,
+		Waiting:           (*Client).waiting,
+		MaxLease:          (*Client).maxLease,
+	}
+}
+
+func asCommand(c settings.Credentials) Option {
+	return func(o *options) error {
+		o.unavailableAfterName = "--unavailable-after"
+		o.wantsDetails = true
+		return withCredentials(c)(o)
+	}
+}
+
+func detaching(o *options) error {
+	o.detaching = true
+	return nil
+}
+
+func patientOnceQueued(o *options) error {
+	o.queued = new(atomic.Bool)
+	return nil
+}

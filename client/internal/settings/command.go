@@ -1,0 +1,45 @@
+package settings
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+// ForCommand is the [CommandAPI] of package client, which sets it.
+var ForCommand any
+
+// CommandAPI is what the command needs of package client beyond its public names. The parameters are that
+// package's types of the same names, because this package cannot import it.
+type CommandAPI[Client, Option, LockOption, MultiLock, Holder, Waiting any] struct {
+	// AsCommand returns the option of every command. It installs the credentials, makes errors name flags
+	// instead of Go's options, and asks the servers for [wire.Details].
+	AsCommand func(Credentials) Option
+	// Detaching is for a command that exits while it holds its locks. The server then does not take the
+	// expiry of their leases for a crash.
+	Detaching Option
+	// PatientOnceQueued is for a command that waits forever. Once a server has taken one of the client's
+	// acquires, they all outlast any outage. The command cannot retry by itself, because a new acquire would
+	// lose the place in the queue.
+	PatientOnceQueued Option
+	// WithNote gives an acquire a note.
+	WithNote func(*Note) LockOption
+
+	// Borrow returns a handle for a lock that another process has acquired. The client renews the lock, and
+	// never shortens its lease. The caller must detach the handle, or closing the client releases the lock.
+	Borrow func(c *Client, ctx context.Context, key string, token uint64, opts ...LockOption) (*MultiLock, error)
+	// Blocker and Waiting are like the client's methods, and also return the details of the reply.
+	Blocker func(c *Client, ctx context.Context, key string, opts ...LockOption) (Holder, wire.Details, error)
+	Waiting func(c *Client, ctx context.Context, key string) (Waiting, wire.Details, error)
+	// MaxLease returns the longest lease that the server allows the client, or 0 if the server does not say.
+	MaxLease func(c *Client, ctx context.Context) time.Duration
+}
+
+// Note is the note of a command's acquires.
+type Note struct {
+	Text string
+	// Dropped reports whether the latest attempt went to a server that is too old for notes.
+	Dropped atomic.Bool
+}
