@@ -36,7 +36,7 @@ func (f *forceRelease) runForHolder(ctx context.Context, args []string) error {
 	}
 	total := cli.Count(len(locks), "lock", "locks")
 	if !f.yes {
-		_, _ = f.sys.Stderr.WriteString(newScreen(f.sys).table(lockRows(locks[:min(len(locks), maxPreviewLocks)])...))
+		_, _ = f.sys.Stderr.WriteString(newScreen(f.sys).lockTable(locks[:min(len(locks), maxPreviewLocks)]))
 		if err := prompt.Confirm(ctx, f.sys, fmt.Sprintf("Force-release %s held by %s?", total, printable(f.holder))); err != nil {
 			return err
 		}

@@ -139,7 +139,7 @@ func (s *status) render(ctx context.Context, screen *screen) (*adminapi.Status, 
 		text += "\n" + screen.table(peerRows(&state)...)
 	}
 	if len(contended.Longest) > 0 {
-		text += "\n" + screen.table(lockRows(contended.Longest)...)
+		text += "\n" + screen.lockTable(contended.Longest)
 	}
 	return &state, text, nil
 }
