@@ -25,8 +25,6 @@ import (
 // Reliance: The error for a reply that is not HTTP keeps its text. The error has no exported type, and
 // usually means that the address is a lock port. See TestPackageHTTPCallsALockReplyMalformed.
 
-const adminExitHelp = cli.ExitHelp
-
 const (
 	// maxResponse limits the size of a response in bytes.
 	maxResponse = 64 << 20

@@ -28,7 +28,7 @@ one of these reasons:
 Each node keeps its own list since its start, with ten entries per identity, or per
 address for anonymous clients.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const denialsExample = `
   caddylock denials

@@ -33,7 +33,7 @@ Without --for, an earlier and longer drain stays. --for 1ms ends a drain.
 A node also hands off when it is stopped, but then it waits only briefly for a
 standby that is catching up. Use drain in rolling restarts and container stop hooks.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const drainExample = `
   caddylock drain && systemctl restart caddylock

@@ -38,7 +38,7 @@ stream with PREFIX or --kinds.
 
 It asks one node, and reconnects when that node restarts. It ends if access is denied.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const eventsExample = `
   caddylock events

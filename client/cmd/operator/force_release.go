@@ -33,7 +33,7 @@ NAME@HOST, or as NAME@ for any host.
 
 It must reach the active node.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const forceExample = `
   caddylock force-release deploy/prod

@@ -18,7 +18,7 @@ that node and keep their locks and queue positions. It must reach the active nod
 The role later fails back to the first node in peers. --for suspends failback to the
 node that handed off.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const handoffExample = `
   caddylock handoff

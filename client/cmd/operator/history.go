@@ -32,7 +32,7 @@ A terminal gets sentences. A pipe gets a table with these events:
 
 Any node answers for the whole cluster. The last lines say when the history begins, and which times are unknown. If there are over 100 records, repeats are folded into one line, unless you pass --limit or --json.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const historyExample = `
   caddylock history nightly-sync --since 12h

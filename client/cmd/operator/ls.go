@@ -31,7 +31,7 @@ A lock marked "done" belongs to a job that has ended, and waits out its --at-lea
 
 It asks one node. A standby asks the active node.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const listExample = `
   caddylock ls

@@ -22,7 +22,7 @@ member with that prefix.
 The server stores no pools. The active node knows one from its first caller until it
 has been unused for ten minutes, or for a day after a job has failed.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const poolsExample = `
   caddylock pools

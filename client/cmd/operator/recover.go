@@ -37,7 +37,7 @@ received are lost, although their holders may still rely on them.
 
 Without --yes it describes the result, changes nothing and exits with 77.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const recoverExample = `
   caddylock recover

@@ -25,7 +25,7 @@ confirmation, unless --yes is set. If there is no such waiter, the exit code is 
 
 It must reach the active node.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const removeWaiterExample = `
   caddylock remove-waiter deploy/prod 5c1f09a7be42

@@ -20,7 +20,7 @@ A name in quotes is the client's own choice, and is not verified.
 
 It asks one node. A standby asks the active node.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const showExample = `
   caddylock show deploy/prod

@@ -32,7 +32,7 @@ The exit code is 0 whenever the node responds, even if it reports a problem. Wit
 --check, it is 69 if no locks are granted, as without a majority, and 1 if the cluster
 grants them but has a critical problem or a warning. A job's problems do not count.
 
-` + adminExitHelp
+` + cli.ExitHelp
 
 const statusExample = `
   caddylock status
