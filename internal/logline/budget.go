@@ -68,6 +68,8 @@ type Suppressed struct {
 	Events         []string
 
 	oneClient bool
+	// warns reports whether one of the lines was a warning or worse.
+	warns bool
 	// core and logger are the destination of the last suppressed line.
 	core   zapcore.Core
 	logger string
@@ -75,6 +77,7 @@ type Suppressed struct {
 
 func (s *Suppressed) add(event string, source *Suppressed) {
 	s.Lines++
+	s.warns = s.warns || source.warns
 	s.core, s.logger = source.core, source.logger
 	if !slices.Contains(s.Events, event) {
 		s.Events = append(s.Events, event)
@@ -109,7 +112,7 @@ type account struct {
 // Logger returns a logger whose lines are subject to the budget.
 func (b *Budget) Logger(log *zap.Logger) *zap.Logger {
 	return Wrap(log, func(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error {
-		if b.allows(&Suppressed{core: core, logger: entry.LoggerName}, fields) {
+		if b.allows(&Suppressed{core: core, logger: entry.LoggerName, warns: entry.Level >= zap.WarnLevel}, fields) {
 			return Write(core, entry, fields)
 		}
 		return nil
@@ -276,12 +279,18 @@ func (b *Budget) summarize(summaries []Suppressed) {
 	}
 }
 
+// logSummary warns only of suppressed warnings, because a dozen scheduled jobs of one team exceed its allowance.
 func logSummary(log *zap.Logger, s Suppressed) {
-	if !s.oneClient {
-		log.Warn("suppressed log lines about many clients", zap.String("event", "client-lines-left-out"),
-			zap.Int("lines", s.Lines), zap.Strings("events", s.Events))
-		return
+	lines, events := zap.Int("lines", s.Lines), zap.Strings("events", s.Events)
+	identity, addr := zap.String("identity", s.Identity), zap.String("client_addr", s.Addr)
+	switch {
+	case s.oneClient && s.warns:
+		log.Warn("suppressed log lines about a client", zap.String("event", "client-lines-left-out"), lines, events, identity, addr)
+	case s.oneClient:
+		log.Info("suppressed log lines about a client", zap.String("event", "client-lines-left-out"), lines, events, identity, addr)
+	case s.warns:
+		log.Warn("suppressed log lines about many clients", zap.String("event", "client-lines-left-out"), lines, events)
+	default:
+		log.Info("suppressed log lines about many clients", zap.String("event", "client-lines-left-out"), lines, events)
 	}
-	log.Warn("suppressed log lines about a client", zap.String("event", "client-lines-left-out"),
-		zap.Int("lines", s.Lines), zap.Strings("events", s.Events), zap.String("identity", s.Identity), zap.String("client_addr", s.Addr))
 }
