@@ -18,7 +18,7 @@ import (
 var (
 	withPrometheus  = flag.Bool("day.prometheus", false, "let Prometheus watch the ordinary day")
 	withLastRelease = flag.Bool("day.last-release", false, "give a second team the clients of the last release")
-	evening         = flag.Duration("day.evening", 0, "how long the ordinary day goes on with only its leaders; at most a minute")
+	evening         = flag.Duration("day.evening", 0, "how long the ordinary day goes on with only its leaders")
 )
 
 // TestOrdinaryDayIsQuiet plays a day without any fault on the cluster of "init --team". It fails on any
@@ -56,7 +56,7 @@ func TestOrdinaryDayIsQuiet(t *testing.T) {
 		d.work(team)
 	}
 
-	time.Sleep(*evening) // Pings and renewals go on, and nothing else may happen.
+	time.Sleep(*evening) // Pings and renewals go on, and the log sums up each minute.
 	d.run(as("billing", "caddylock status --check"))
 	d.checkNoLongWait()
 }

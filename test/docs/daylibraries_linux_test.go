@@ -2,6 +2,7 @@ package docs
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,9 +10,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/test/conformance/script"
 	"github.com/caddylock/caddylock/test/languages"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // buildDrivers adds the drivers of a language to the team, or skips the test if it is not installed.
@@ -41,7 +44,7 @@ func lastReleaseTeam(t *testing.T, name string) *dayTeam {
 }
 
 // driverAnswer matches all that a driver may print. A library's warning or an election's error does not.
-var driverAnswer = regexp.MustCompile(`^(ready|\w+ (ok|entered|told|failed|timeout|cancelled))\b`)
+var driverAnswer = regexp.MustCompile(`^(ready|connect\d+|\w+ (ok|entered|told|failed|timeout|cancelled))\b`)
 
 // playLibrary plays testdata/day/library.txt to a driver.
 func playLibrary(driver *process, team *dayTeam, library string) {
@@ -51,6 +54,7 @@ func playLibrary(driver *process, team *dayTeam, library string) {
 	scenarios, err := script.Parse(file, text)
 	must(t, err)
 
+	connectLibrary(driver, team.name+"/"+library)
 	for _, scenario := range scenarios {
 		if strings.HasSuffix(scenario.Title, "(not in release "+team.release+")") {
 			continue
@@ -64,6 +68,25 @@ func playLibrary(driver *process, team *dayTeam, library string) {
 			t.Errorf("the library printed: %s", line)
 		}
 	}
+}
+
+// connectLibrary makes a client from the environment, and waits until it has reached the cluster. On a busy
+// machine, the first TLS handshake of a JVM can outlast a call.
+func connectLibrary(driver *process, key string) {
+	driver.t.Helper()
+	driver.enter("open open-env")
+	driver.await("^open ok")
+
+	attempt := 0
+	must(driver.t, poll.Within(driver.t.Context(), time.Minute, func() error {
+		attempt++
+		id := "connect" + strconv.Itoa(attempt)
+		driver.enter(id + " query key=" + key)
+		if answer := driver.await("^" + id + " .*\n"); !strings.HasPrefix(answer, id+" ok") {
+			return errors.New(answer)
+		}
+		return nil
+	}))
 }
 
 func playStep(driver *process, step script.Step) {

@@ -105,7 +105,7 @@ func (r *reader) start(script string) *process {
 	// A server in the background would keep a pipe open.
 	output, err := os.CreateTemp(r.home, "output")
 	must(r.t, err)
-	ctx, cancel := context.WithTimeout(context.Background(), scriptTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), scriptTimeout+*evening)
 	r.t.Cleanup(cancel)
 	shell := exec.CommandContext(ctx, "sh", "-ec", r.local.Replace(script))
 	shell.Dir = r.home
