@@ -69,7 +69,8 @@ type Directive struct {
 	// `max_keys` and `max_waiters` of this process's node to others.
 	MaxRequests int `json:"max_requests,omitempty"`
 
-	// The largest body of a request that must wait, in bytes or as a size such as `10MiB`. Default: `max_buffered`.
+	// The largest body of a request that must wait, in bytes or as a size such as `10MiB`. Default: three
+	// quarters of `max_buffered`, and at least 10 MiB if that fits.
 	MaxBody int64 `json:"max_body,omitempty"`
 
 	// How many bytes the bodies of all waiting requests may take. Default: 268435456, or `max_body`

@@ -101,6 +101,18 @@ func TestLargeUploadsWaitByDefault(t *testing.T) {
 	wantAll(calls, 200)
 }
 
+func TestUploadThatWouldUseUpItsCallersShareDoesNotWaitByDefault(t *testing.T) {
+	l := newLab(t, "lock k {;max_buffered 16MB;wait 1h;}")
+	_, finish := l.hold("/")
+	conn := l.dial("POST / HTTP/1.1\nHOST\nContent-Length: 13000000\nExpect: 100-continue\n\n")
+	status, err := bufio.NewReader(conn).ReadString('\n')
+	l.must(err)
+	if !strings.Contains(status, "429") {
+		t.Errorf("got %q, want 429", status)
+	}
+	finish()
+}
+
 func TestBodiesBeyondTotalLimitGet429(t *testing.T) {
 	l := newLab(t, "lock k {;max_buffered 1500;}")
 	_, finish := l.hold("/")

@@ -27,6 +27,7 @@ const (
 	defaultLinger      = 10 * time.Minute
 	defaultMaxRequests = 20_000
 	defaultMaxBuffered = 256 << 20
+	minDefaultMaxBody  = 10 << 20
 )
 
 // parseWait returns 0 for a try.
@@ -80,7 +81,9 @@ func (d *Directive) settings(ctx caddy.Context) (s requestlock.Settings, err err
 		Place:             routing.PlaceOf(ctx, d),
 		LimiterOf:         limiterOf,
 	}
-	s.MaxBody = cmp.Or(d.MaxBody, s.MaxBuffered)
+	// A body beyond its caller's share would keep all other bodies from that address out, however small.
+	defaultMaxBody := max(requestlock.Share(s.MaxBuffered), minDefaultMaxBody)
+	s.MaxBody = cmp.Or(d.MaxBody, min(defaultMaxBody, s.MaxBuffered))
 	if d.Shared {
 		s.Limit = client.Unlimited
 	}

@@ -81,6 +81,9 @@ func (u *usage) allHolds(yield func(*hold) bool) {
 // shareFactor is how much one caller may have of a limit for each unit that stays free for the others.
 const shareFactor = 3
 
+// Share returns how much of a limit one caller may have while it is alone.
+func Share(limit int64) int64 { return limit / (shareFactor + 1) * shareFactor }
+
 // add puts a hold into its line, if max_requests allows it.
 func (u *usage) add(h *hold) error {
 	u.mu.Lock()
