@@ -177,6 +177,55 @@ func TestFiveFailuresInARowEjectABackEndAlsoThroughAReload(t *testing.T) {
 	}
 }
 
+func TestEjectionOutlastsAReloadThatRenamesTheKey(t *testing.T) {
+	l := newLab(t, "")
+	other := l.addBackend()
+	l.loadPool("wait try", "", l.backend, other)
+	_, finish := l.hold("/")
+	l.answer(5, "/", 500)
+	finish()
+
+	l.load(fmt.Sprintf("lock renamed {;per_upstream;wait try;};reverse_proxy %s %s {;lb_policy lock;}", l.backend, other))
+	_, finish = l.hold("/")
+	l.get("/").want(429)
+	finish()
+}
+
+func TestReloadBringsBackNoFailuresThatASuccessHasCleared(t *testing.T) {
+	l := newLab(t, "")
+	pools := fmt.Sprintf("lock gpu {;per_upstream;wait try;};reverse_proxy /chat %s %s {;lb_policy lock;};reverse_proxy /embed %s {;lb_policy lock;}",
+		l.backend, l.addBackend(), l.addBackend())
+	l.load(pools)
+	_, finish := l.hold("/chat")
+	for range 2 {
+		l.answer(3, "/chat", 500)
+		l.load(pools)
+		l.answer(1, "/chat", 200)
+		l.load(pools)
+	}
+	finish()
+}
+
+func TestSecondTryInHandleResponseGoesToAnotherBackEnd(t *testing.T) {
+	l := newLab(t, "")
+	addrs := []string{l.backend, l.addBackend()}
+	const options = "unhealthy_status 500;@busy status 503;handle_response @busy {;reverse_proxy %s %s {;lb_policy lock;};}"
+	l.loadPool("limit 2", fmt.Sprintf(options, addrs[0], addrs[1]), addrs...)
+	_, finish := l.hold("/") // The back end that refuses is now the less busy one.
+	for range 5 {
+		c := l.get("/")
+		first := l.next("/")
+		first.answerUnavailable()
+		second := l.next("/")
+		if second.backend() == first.backend() {
+			t.Errorf("both tries went to %s", first.backend())
+		}
+		second.finish()
+		c.want(200)
+	}
+	finish()
+}
+
 func (l *lab) awaitEvent(event string) {
 	l.t.Helper()
 	poll.Until(l.t, "the log has "+event, func() bool { return strings.Contains(l.log(), event) })

@@ -111,6 +111,16 @@ func (j Judge) Suspend(now time.Time, addr string, length time.Duration) {
 	j.set(now, addr, record{since: now, until: now.Add(length), down: true})
 }
 
+// Inherit keeps the upstreams out that another judge has out. It takes no other records, because a judge that
+// never hears of an upstream's successes would hand its old failures back at the next reload.
+func (j Judge) Inherit(now time.Time, other Judge) {
+	for addr, r := range other {
+		if now.Before(r.until) {
+			j[addr] = r
+		}
+	}
+}
+
 // Reconnect records a successful probe.
 func (j Judge) Reconnect(now time.Time, addr string) {
 	if r := j[addr]; !r.probed.IsZero() {

@@ -2,7 +2,6 @@ package requestlock
 
 import (
 	"cmp"
-	"maps"
 	"net"
 	"time"
 
@@ -87,7 +86,7 @@ func (p *Proxy) inheritHealth(old *Proxy) {
 	}
 
 	old.mu.Lock()
-	maps.Copy(p.judge, old.judge)
+	p.judge.Inherit(time.Now(), old.judge)
 	old.mu.Unlock()
 
 	verdictTime := passive.FailDuration

@@ -49,19 +49,27 @@ func NewProxy(ctx caddy.Context, handler *reverseproxy.Handler) (*Proxy, error) 
 		*routes = slices.Insert(*routes, 0, caddyhttp.Route{Handlers: []caddyhttp.MiddlewareHandler{answerReporter{}}})
 	}
 
-	var earlier []*Proxy
 	l.usage.mu.Lock()
 	l.proxies = append(l.proxies, p)
-	for _, other := range l.usage.limiters {
-		if other.config != l.config {
-			earlier = append(earlier, other.proxies...)
-		}
-	}
+	earlier := l.usage.proxiesBefore(l)
 	l.usage.mu.Unlock()
+	if len(earlier) == 0 { // The reload may have changed the pool's key or servers.
+		eachUsage(func(u *usage) { earlier = append(earlier, u.proxiesBefore(l)...) })
+	}
 	for _, old := range earlier {
 		p.inheritHealth(old)
 	}
 	return p, nil
+}
+
+// proxiesBefore returns the proxies of the configurations before that of l. The caller holds mu.
+func (u *usage) proxiesBefore(l *Limiter) (earlier []*Proxy) {
+	for _, other := range u.limiters {
+		if other.config != l.config {
+			earlier = append(earlier, other.proxies...)
+		}
+	}
+	return earlier
 }
 
 func (p *Proxy) setRetries() {

@@ -81,10 +81,11 @@ func (p *Proxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.R
 	h := v.upstreamHold()
 	u := h.upstreams
 	c.limiter, c.prefix = h.limiter, h.key+"/"
+	c.last = v.response.attempt.Load() // In handle_response, it belongs to another reverse_proxy.
 	u.request, u.choice = r, c.among(pool, r)
 	if h.running {
 		v.reportFailure(r)
-		if c.mustNotRepeat() {
+		if p.mustNotRepeat(r) {
 			u.err = errNoAnswer
 			return noUpstream()
 		}
@@ -119,8 +120,9 @@ func (p *Proxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.R
 
 // mustNotRepeat reports whether reverse_proxy retries a request that may have killed its back end. Go sends a GET
 // again if a reused connection closes, so reverse_proxy sees only a failed dial.
-func (c *choice) mustNotRepeat() bool {
-	return c.proxy.defaultRetries && c.last != nil && c.last.connected.Load()
+func (p *Proxy) mustNotRepeat(r *http.Request) bool {
+	last := attemptOf(r)
+	return p.defaultRetries && last != nil && last.connected.Load()
 }
 
 // prepareRetry gives back the request's slot. It stays ahead of later waiters, and may wait as long as at first.
@@ -138,7 +140,7 @@ func (h *hold) prepareRetry() {
 // selectWithoutLock places a request that takes no slot. The judge does not hear of its answer, because a broken
 // back end often still serves such paths as /health.
 func (c *choice) selectWithoutLock(r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
-	if c.mustNotRepeat() {
+	if c.proxy.mustNotRepeat(r) {
 		return noUpstream()
 	}
 	if c.last.wasNeverSent() && r.Context().Err() == nil {
