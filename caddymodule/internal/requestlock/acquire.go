@@ -99,7 +99,8 @@ func (h *hold) try(ctx context.Context) (*client.Lock, error) {
 func (h *hold) heldError() error { return fmt.Errorf("acquire %q: %w", h.key, client.ErrHeld) }
 
 // queue waits at the server, unless max_queue requests do so already. It asks for an offer instead of a
-// grant, so that no slot goes to this process if it freezes in the queue.
+// grant, so that no slot goes to this process if it freezes in the queue. It then delays the others by up to
+// 3 seconds, or 6 with a single address, to which the client has two connections.
 func (h *hold) queue(ctx context.Context, deadline time.Time) (*client.Lock, error) {
 	wait := client.WithWait(max(time.Millisecond, time.Until(deadline)))
 	if h.limiter.MaxQueue == 0 || h.hadPlace {

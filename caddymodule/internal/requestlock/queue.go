@@ -23,7 +23,7 @@ type waiter struct {
 	woken  chan struct{}
 	choice *choice
 	// places has more than one element only after the list of upstreams has grown, because the server has one
-	// queue for each list.
+	// queue for each list. It then counts the request twice, and the order holds only within each proxy.
 	places []*place
 	// inherited reports whether the places come from another request, and so time out at its deadline.
 	inherited bool

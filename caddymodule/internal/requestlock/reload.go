@@ -12,7 +12,7 @@ import (
 )
 
 // Waiters that must queue again do so one after the other, so that they keep their order. They are
-// requeueStep apart, but all of them together take at most requeueTime.
+// requeueStep apart, but all of them together take at most requeueTime. They end up behind the waiters of other proxies.
 const (
 	requeueStep = 10 * time.Millisecond
 	requeueTime = time.Second
