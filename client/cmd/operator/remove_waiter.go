@@ -109,6 +109,6 @@ func (r *removeWaiter) confirmWaiter(ctx context.Context, key, client string) (i
 		return "", cli.UsageErrorf("cannot ask for confirmation without a terminal; pass the waiter's ID, or --yes")
 	}
 
-	_, _ = r.sys.Stderr.WriteString(printable(adminapi.WaiterText(&found[0])) + "\n")
+	_, _ = r.sys.Stderr.WriteString(printable(adminapi.WaiterText(&found[0])) + "\n" + waiterNotes(found))
 	return found[0].ID, prompt.Confirm(ctx, r.sys, "Remove this waiter?")
 }
