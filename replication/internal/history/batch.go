@@ -61,8 +61,7 @@ func (h *History) takeBatch(whole bool) *batch {
 		b.others = append(b.others, entry{Waits: storeWaits(wall, 0, news.waits)})
 	}
 	if news.periods {
-		b.others = append(b.others,
-			entry{Periods: storePeriods(h.coverage.Periods)}, entry{Idle: storePeriods(h.coverage.Idle)}, entry{Undone: storePeriods(h.undone)})
+		b.others = append(b.others, entry{Periods: storePeriods(h.coverage.Periods), Idle: storePeriods(h.coverage.Idle), Undone: storePeriods(h.undone)})
 		b.notable = true
 	}
 	return b

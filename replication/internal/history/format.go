@@ -26,7 +26,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// entry has one of its fields.
+// entry has one of its fields. Only Periods, Idle and Undone go together, so that an empty list counts too.
 type entry struct {
 	Record *storedRecord `json:"record,omitempty"`
 	// Similar updates the counts of earlier records, by their numbers.

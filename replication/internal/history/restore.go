@@ -88,12 +88,8 @@ func (p *past) apply(e *entry) {
 		p.mark.Step = nil // The point includes it.
 	case e.Waits != nil:
 		p.addWaits(e.Waits)
-	case e.Periods != nil:
-		p.periods = e.Periods
-	case e.Idle != nil:
-		p.idle = e.Idle
-	case e.Undone != nil:
-		p.undone = e.Undone
+	case e.Periods != nil, e.Idle != nil:
+		p.periods, p.idle, p.undone = e.Periods, e.Idle, e.Undone
 	case e.Mark != nil:
 		p.mark = *e.Mark
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/test/memdisk"
 )
 
@@ -248,6 +249,24 @@ func TestFileStaysSmallInAFloodAndKeepsTheIncident(t *testing.T) {
 		s.Start()
 		if records := s.records(); len(records) < 200 || records[0].Key != "job" {
 			s.t.Errorf("got %d records, want a full history that begins with the failed run", len(records))
+		}
+	})
+}
+
+func TestIdleMomentThatWasSavedDoesNotBecomeAnOutage(t *testing.T) {
+	onDisk(t, func(s stage, _ *memdisk.Dir) {
+		s.Start()
+		pass(1900 * time.Millisecond)
+		past := s.Node.Parts().History
+		past.NoteStatus(service.Status{Mode: service.Frozen})
+		pass(200 * time.Millisecond) // The saver runs meanwhile.
+		past.NoteStatus(service.Status{Mode: service.Deciding})
+		pass(time.Minute)
+		s.MustStop()
+		s.Start()
+
+		if idle := s.Node.Coverage().Idle; len(idle) > 0 {
+			s.t.Errorf("got the idle times %+v, want none", idle)
 		}
 	})
 }
