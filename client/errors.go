@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -106,6 +107,8 @@ type RefusedError struct {
 	localReason string
 	// detail, if set, replaces the entry of refusalTexts.
 	detail string
+	// sharedOnly reports whether the access rules would allow a shared lock.
+	sharedOnly bool
 }
 
 // Details of a bad-lease refusal.
@@ -164,6 +167,9 @@ func (e *RefusedError) Is(target error) bool {
 	}
 	if target == ErrRemoved {
 		return e.detail == removedByOperator
+	}
+	if target == settings.ErrSharedOnly {
+		return e.sharedOnly
 	}
 	return target == ErrRefused
 }

@@ -202,8 +202,8 @@ func (a *acquisition) heldError(ctx context.Context, cn *conn) error {
 // refusedError returns the error for an acquire that was refused on cn.
 func (a *acquisition) refusedError(ctx context.Context, cn *conn, code wire.Code) error {
 	err := &RefusedError{Op: wire.OpAcquire, Key: a.key, Code: code}
-	if code == wire.CodeDenied && a.wasRemoved(ctx, cn) {
-		err.detail = removedByOperator
+	if code == wire.CodeDenied {
+		a.explainDenial(ctx, cn, err)
 	}
 	if code != wire.CodeBadLease {
 		return err

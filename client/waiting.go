@@ -63,22 +63,29 @@ func (c *Client) confirmWhy(ctx context.Context, cn *conn) (bool, error) {
 	return false, fmt.Errorf("%w: the server is too old to describe a waiter", errors.ErrUnsupported)
 }
 
-// wasRemoved reports whether an operator, and no access rule, has caused a denial on cn. Callers act on the
+// explainDenial asks the server behind cn for the cause of a denial, and adds it there. Callers act on the
 // answer, so a slow server gets as long as for a ping. No other node could answer.
-func (a *acquisition) wasRemoved(ctx context.Context, cn *conn) bool {
-	if a.opts.wait == wire.Try {
-		return false
-	}
+func (a *acquisition) explainDenial(ctx context.Context, cn *conn, denial *RefusedError) {
 	c := a.client
-	ctx, cancel := c.withTimeout(ctx, min(c.opts.pingTimeout, time.Duration(a.cancelAt-c.now())))
+	patience := c.opts.pingTimeout
+	if a.opts.wait == wire.Try {
+		patience = lookupTimeout // No operator can remove a try, so the answer only improves a message.
+	}
+	ctx, cancel := c.withTimeout(ctx, min(patience, time.Duration(a.cancelAt-c.now())))
 	defer cancel()
 	abilities, err := cn.awaitAbilities(ctx)
 	if err != nil || !slices.Contains(abilities, wire.AbilityWhy) {
-		return false
+		return
 	}
 
 	cl := c.newCall(wire.OpQuery, c.newTag(), a.key)
 	defer c.freeCall(cl)
 	cl.req.Why, cl.sent, cl.deadline = true, c.now(), noLimit
-	return cn.roundTrip(ctx, cl) && cl.result.removed
+	if !cn.roundTrip(ctx, cl) {
+		return
+	}
+	denial.sharedOnly = cl.result.sharedOnly
+	if cl.result.removed && a.opts.wait != wire.Try {
+		denial.detail = removedByOperator
+	}
 }

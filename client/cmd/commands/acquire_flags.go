@@ -175,8 +175,8 @@ func (f *acquireFlags) refusalHint(err error, program string) string {
 		return ""
 	case refused.Code == wire.CodeBadLimit:
 		return "pass that number as --limit; '" + program + " denials' shows it to an operator"
-	case refused.Code == wire.CodeDenied && !f.shared:
-		return "if this client has only the right acquire_shared, use --shared, or the --limit that a rule fixes"
+	case errors.Is(err, settings.ErrSharedOnly) && !f.shared:
+		return "this client has only the right acquire_shared, so use --shared, or the --limit that a rule fixes"
 	}
 	return ""
 }

@@ -17,7 +17,7 @@ func TestRefusedAcquireSaysWhatToTry(t *testing.T) {
 		want   string
 	}{
 		{wire.OpAcquire, wire.CodeBadLimit, false, "'caddylock denials' shows it"},
-		{wire.OpAcquire, wire.CodeDenied, false, "use --shared"},
+		{wire.OpAcquire, wire.CodeDenied, false, ""},
 		{wire.OpAcquire, wire.CodeDenied, true, ""},
 		{wire.OpAcquire, wire.CodeBadLease, false, ""},
 		{wire.OpHello, wire.CodeDenied, false, ""},

@@ -59,3 +59,17 @@ func TestProcessAuthenticatesWithAccessToken(t *testing.T) {
 		s.want(cli.ExitUsage, args...)
 	}
 }
+
+func TestProcessAdvisesSharedOnlyWhereTheRulesAllowIt(t *testing.T) {
+	s := newShell(t)
+	s.serveWith(`"access":{"allow":{"query":["*"],"acquire_shared":["docs/*"]}}`)
+	for demand, want := range map[string]bool{
+		"docs/a": true, "docs/a --try": true, "--any docs/{0..1}": true,
+		"other/a": false, "other/a --try": false, "docs/a --or other/a": false,
+	} {
+		_, stderr := s.want(cli.ExitRefused, strings.Fields("acquire "+demand)...)
+		if strings.Contains(stderr, "use --shared") != want {
+			t.Errorf("%s: got %q, want the advice: %t", demand, stderr, want)
+		}
+	}
+}
