@@ -103,7 +103,7 @@ func startDay(t *testing.T) *day {
 
 	// Another node may win the first election, and its failback would move the clients.
 	d.repeat(asTeam("billing", "caddylock ping --addr "+d.nodes[0]+" | grep ' active'"))
-	poll.UntilNil(t, d.checkProblems)
+	poll.Until(t, "no node reports a problem", func() bool { return d.problems() == nil })
 	d.tap = d.startTap()
 	return d
 }

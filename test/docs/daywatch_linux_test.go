@@ -2,7 +2,6 @@ package docs
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -22,6 +21,7 @@ var (
 	deservedMetrics = regexp.MustCompile(strings.Join([]string{
 		`code="pool-idle",severity="info"`, // pool-queue.sh
 		`code="queue-full"`,                // conflicts.sh
+		`code="not-held"`,                  // any client repeats a release whose reply is slow
 	}, "|"))
 	// pool-queue.sh ends long before this alert would fire.
 	deservedAlerts = `ALERTS{alertname="CaddyLockPoolIdle",alertstate="pending"}`
@@ -42,22 +42,24 @@ func (d *day) checkLog(offset int) {
 	}
 }
 
-// watchProblems checks the nodes twice a second, and once more in stop. It reports each change.
+// watchProblems checks the nodes twice a second, and once more in stop. It reports each finding once.
 func (d *day) watchProblems() (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
-		reported := ""
+		reported := map[string]bool{}
 		for last := false; !last; {
 			select {
 			case <-ctx.Done():
 				last = true
 			case <-time.After(time.Second / 2):
 			}
-			if err := d.checkProblems(); err != nil && err.Error() != reported {
-				reported = err.Error()
-				d.t.Error(err)
+			for _, problem := range d.problems() {
+				if !reported[problem] {
+					reported[problem] = true
+					d.t.Error(problem)
+				}
 			}
 		}
 	}()
@@ -67,19 +69,20 @@ func (d *day) watchProblems() (stop func()) {
 	}
 }
 
-// checkProblems returns the problems and refusals of all nodes that the day does not deserve.
-func (d *day) checkProblems() error {
-	var found []error
+// problems returns the problems and refusals of all nodes that the day does not deserve.
+func (d *day) problems() (found []string) {
 	for i, node := range d.nodes {
 		metrics, err := d.metrics(node)
-		found = append(found, err)
+		if err != nil {
+			found = append(found, err.Error())
+		}
 		for _, sample := range troubleMetric.FindAllString(metrics, -1) {
 			if !deservedMetrics.MatchString(sample) {
-				found = append(found, fmt.Errorf("node %d reports %s", i+1, sample))
+				found = append(found, fmt.Sprintf("node %d reports %s", i+1, sample))
 			}
 		}
 	}
-	return errors.Join(found...)
+	return found
 }
 
 // checkNoLongWait is for the evening, when only candidates wait. CaddyLockLongWait would take ten
