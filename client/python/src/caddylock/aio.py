@@ -1,4 +1,36 @@
-"""The API for asyncio. The exceptions and option types are in `caddylock`."""
+"""The API for asyncio. The exceptions and option types are in `caddylock`.
+
+`async with await locks.acquire(key):` is a block like any other. Cancelling a task withdraws its
+acquire, or releases the lock of its block. The task waits at most a quarter of a second for the
+server, and the cleanup then continues in the background.
+
+A block must wait for its own work. The client can see only the jobs that a block passes to
+`to_thread`, `run_in_executor`, `wrap_future` or Starlette's `run_in_threadpool`. If such a job
+still runs at the block's end, the logger `caddylock.unprotected` warns. The key then depends on
+how the block has ended:
+
+- It returned, or raised its own error beside a job that it had not timed out or cancelled. The key
+  is released at once.
+- It was cancelled while it awaited the job itself, also through `gather`, `wait_for` or a task
+  group. The key is renewed until the job ends, however long that takes.
+- It ended in another way, such as an error after a timeout of the job, a cancellation in `shield`
+  or `asyncio.wait`, or one beside a background job. The key is not renewed, and stays locked until
+  the job or the lease ends.
+
+When the client cancels a block, at a loss or `close`, the key stays locked for 7 seconds. So do
+the block's other keys, and those of the blocks around it and inside it. That never cuts a margin
+or an at-least time short, and never exceeds an at-most time. One last renewal sets the time, so a
+`max_lease` below it leaves the key to its lease. If the block awaited nothing but a job, its key
+is released when the job ends.
+
+A block in an asynchronous generator is cancelled only while it awaits, because at a `yield` the
+cancellation would hit the consumer. Call `lock.check()` after each `yield` to stop at once. The
+body of an `asynccontextmanager` is cancelled as usual.
+
+Python 3.10 cannot count cancellations. There, `LockLost` replaces a cancellation that arrives
+together with a loss. And the lock of a cancelled block is also renewed for a job whose timeout the
+block had caught.
+"""
 
 from __future__ import annotations
 
