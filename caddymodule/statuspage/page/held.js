@@ -1,3 +1,4 @@
+import { noteOf } from "./clients.js";
 import { find, within } from "./dom.js";
 import { count, duration, element, viewer } from "./format.js";
 import { keyLink } from "./links.js";
@@ -38,7 +39,7 @@ function show({ keys, more }) {
 	const oldest = [...keys].sort((a, b) => (b.held_for ?? 0) - (a.held_for ?? 0)).slice(0, maxRows);
 	showRows(at("tbody"), oldest, encodeKey, (lock) => [
 		keyLink(lock),
-		holderOrPool(lock),
+		[...holderOrPool(lock), ...noteOf(lock.holder)],
 		lock.holder ? duration(lock.held_for) : "–",
 	]);
 
