@@ -106,6 +106,12 @@ func photograph(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("opening the timeline: %w", err)
 	}
+
+	// The queue above the chart changes its length, and would move the chart out of the picture.
+	const hideRest = `for (const part of document.querySelectorAll("main, #key > :not(#timeline)")) part.style.display = "none"; true`
+	if _, err := chromedp.Run(ctx, chromedp.Evaluate[bool](hideRest)); err != nil {
+		return fmt.Errorf("hiding the queue: %w", err)
+	}
 	return save(ctx, "../timeline.png", chromedp.Screenshot(chromedp.CSS("#timeline .chart")))
 }
 
