@@ -21,7 +21,7 @@ var (
 	fencingToken = regexp.MustCompile(`\d{19}`)
 	nodeAddress  = regexp.MustCompile(`[\d.]+:730([123])\b`)
 	// varying matches what differs between runs: hosts, versions, sizes, times, IDs and client ports.
-	varying = regexp.MustCompile(`@[\w.-]+| on \S+ for .*|version .*|capacity: .*|\d+ connections?|` +
+	varying = regexp.MustCompile(`@[\w.-]+(" since [\d: -]+|")?| on \S+ for .*|version .*|capacity: .*|\d+ connections?|` +
 		`history begins at .*|\b[0-9a-f]{12}\b|\d+[-:.][\d:.-]+(m?s)?|\d+m?s\b|\d{5,}`)
 )
 
@@ -32,8 +32,8 @@ func TestTutorialPrintsWhatItShows(t *testing.T) {
 	t.Parallel()
 	const page = "docs/start/tutorial.md"
 	r := newReader(t)
-	if r.run("command -v bash || true") == "" {
-		t.Skip("bash is not installed")
+	if r.run("command -v bash >/dev/null && command -v script || true") == "" {
+		t.Skip("bash or script is not installed")
 	}
 	toFree, toShown := movePorts(t)
 	r.local = toFree
@@ -107,6 +107,9 @@ func (p *process) follow(s step, toShown *strings.Replacer) (printed string) {
 func (p *process) execute(command string) int {
 	p.t.Helper()
 	begin := len(p.printed())
+	if strings.HasPrefix(command, "caddylock history") { // A pipe would get a table.
+		command = "NO_COLOR=1 script -qc 'stty cols 200; " + command + "' /dev/null </dev/null"
+	}
 	p.enter(command)
 	p.enter("printf '" + shellPrompt + "'")
 	poll.Until(p.t, command+" has ended", func() bool { return strings.Contains(p.printed()[begin:], shellPrompt) })
