@@ -19,9 +19,9 @@ func withNote(note *settings.Note) LockOption {
 // older server gets the acquire without it.
 func attachNote(req *wire.Request, note *settings.Note, serverTakesNotes bool) {
 	note.Dropped.Store(!serverTakesNotes)
-	req.Note = ""
+	req.Note = nil
 	if serverTakesNotes {
-		req.Note = note.Text
+		req.Note = &note.Text
 	}
 }
 

@@ -38,7 +38,7 @@ func (o *Owner) Named() Owner {
 	return Owner{Client: o.Client, Identity: o.Identity, Addr: o.Addr, Note: o.Note}
 }
 
-func (o *Owner) textBytes() int { return len(o.Client) + len(o.Identity) + len(o.Addr) + o.noteBytes() }
+func (o *Owner) textBytes() int { return len(o.Client) + len(o.Identity) + len(o.Addr) }
 
 // Limit is the most holders of its key that an acquire tolerates, itself included.
 type Limit uint32

@@ -91,6 +91,7 @@ func (t *Table) addHolder(l *lock, owner *Owner, tag, token uint64, limit Limit,
 		t.join(l, holder, limit)
 	}
 	if owner.Note != "" {
+		t.holderNotes += owner.noteBytes()
 		t.reportMemory()
 	}
 	return holder
@@ -110,6 +111,9 @@ func (t *Table) free(l, holder *lock, how ending) {
 	t.dropLease(holder)
 	t.holders--
 	t.returnKey(holder)
+	if t.holderNotes > 0 {
+		t.holderNotes -= t.locks.owner(holder).noteBytes()
+	}
 	t.forgetShortening(holder)
 	if holder == l {
 		if how == byExpiry {

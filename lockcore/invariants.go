@@ -33,7 +33,7 @@ func (t *Table) Check() error {
 		kept, t.locks.count, len(t.forgotten))
 	taken := t.locks.recountBytes()
 	c.assert(taken == t.locks.bytes, "no-leak: the locks take %d bytes, and %d are counted", taken, t.locks.bytes)
-	text := t.locks.recountText() + c.waiterText
+	text := t.locks.recountText() + c.waiterText + c.holderNotes + c.waiterNotes
 	c.assert(text == t.TextBytes(), "no-leak: the keys and owners have %d bytes, and %d are counted", text, t.TextBytes())
 	c.assert(len(t.acquires.m) == c.resendable, "no-leak: %d acquires indexed, %d wait", len(t.acquires.m), c.resendable)
 	c.assert(c.waiting == t.waiters, "no-leak: %d waiters counted, %d wait", t.waiters, c.waiting)
@@ -48,7 +48,8 @@ type checker struct {
 	// Totals to compare with the table's own counters.
 	held, contended            int // locks
 	demandBytes, waiterText    int
-	waiterNotes, leasedPages   int
+	holderNotes, waiterNotes   int
+	leasedPages                int
 	waiting, timed, resendable int // waiters
 	byWaiter, byConn           int // reply targets
 
@@ -76,6 +77,9 @@ func (c *checker) lock(key string, l *lock) {
 
 func (c *checker) holder(key string, l *lock) {
 	c.held++
+	if owner := c.t.locks.owner(l); owner != nil {
+		c.holderNotes += owner.noteBytes()
+	}
 	c.assert(c.t.locks.owner(l) != nil && l.lease > 0, "one-holder: %q has no owner or lease", key)
 }
 
@@ -188,11 +192,6 @@ func (s *slab) recountBytes() (bytes int) {
 			continue
 		}
 		bytes += p.bytes()
-		for _, owner := range p.owners {
-			if owner != nil {
-				bytes += owner.noteBytes()
-			}
-		}
 		for at := range p.taken.all {
 			if length := len(s.key(&p.locks[at])); length > maxShortKey {
 				bytes += longKeyBytes(length)

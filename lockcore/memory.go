@@ -72,7 +72,7 @@ func (s *slab) countKeyRoom(bytes int) {
 // estimate returns the slab's memory. The key store exceeds its room only if many blocks are nearly empty.
 func (s *slab) estimate() int { return s.bytes + max(s.keys.bytes-s.keyRoom, 0) }
 
-// bytes estimates the memory of a page, excluding its long keys and notes.
+// bytes estimates the memory of a page, excluding its long keys.
 func (p *page) bytes() int {
 	bytes := pageBytes + len(p.owners)*ownerBytes
 	if p.hadLongKey {
@@ -127,7 +127,7 @@ func (t *Table) lockFits(key []byte, extra int) bool {
 }
 
 func (t *Table) lockBytes() int {
-	return t.locks.estimate() + t.shares*shareBytes
+	return t.locks.estimate() + t.shares*shareBytes + t.holderNotes
 }
 
 // waiterFits reports whether there is memory for one more waiter, and for extra bytes.

@@ -90,7 +90,6 @@ func (s *slab) setOwner(l *lock, owner *Owner) {
 			s.bytes += ownerBytes
 		}
 		p.owners[at] = owner
-		s.bytes += owner.noteBytes()
 	}
 	p.owned[at]++
 	s.textBytes += owner.textBytes()
@@ -103,7 +102,6 @@ func (s *slab) clearOwner(l *lock) {
 	s.textBytes -= p.owners[l.owner].textBytes()
 	p.owned[l.owner]--
 	if p.owned[l.owner] == 0 {
-		s.bytes -= p.owners[l.owner].noteBytes()
 		p.owners[l.owner] = nil
 	}
 }

@@ -76,7 +76,9 @@ func (t *Table) Snapshot(now Instant, held func(*Held), waiting func(*Waiting)) 
 
 // TextBytes returns at least the total length of the keys and of the owners' strings that
 // [Table.Snapshot] would pass to its callbacks. It visits no lock.
-func (t *Table) TextBytes() int { return t.locks.textBytes + t.waiterText }
+func (t *Table) TextBytes() int {
+	return t.locks.textBytes + t.waiterText + t.holderNotes + t.waiterNotes
+}
 
 // snapshotGroup describes a shared key if slot is its oldest holder, and so describes it once.
 func (t *Table) snapshotGroup(now Instant, slot *lock, held func(*Held), waiting func(*Waiting)) {

@@ -69,6 +69,8 @@ type Table struct {
 	outages Instant
 	// holders counts the holders of all keys. shares counts only the shared holders.
 	holders, shares int
+	// holderNotes and waiterNotes are the memory of the notes.
+	holderNotes, waiterNotes int
 	// lockMemory and waiterMemory are the amounts reported to Limits.Memory.
 	lockMemory, waiterMemory reservation
 	monitored                []monitoredKey
@@ -108,8 +110,6 @@ type Table struct {
 	demandBytes int
 	// waiterText is the sum of textOf for all waiters.
 	waiterText int
-	// waiterNotes is the memory of their notes.
-	waiterNotes int
 	// signs are the recent releases that can spare a waiter its offer, the oldest first.
 	signs []signOfLife
 

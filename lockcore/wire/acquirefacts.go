@@ -69,8 +69,8 @@ func appendAcquireFacts(dst []byte, r *Request) []byte {
 	if r.Offer {
 		dst = append(dst, "+"+AbilityOffer...)
 	}
-	if r.Note != "" {
-		dst = appendNote(dst, r.Note)
+	if r.Note != nil {
+		dst = appendNote(dst, *r.Note)
 	}
 	return dst
 }

@@ -144,7 +144,7 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 		if !ok {
 			return wantNote
 		}
-		r.Note = note
+		r.Note = &note
 	}
 	if err := s.fields(r); err != nil || r.Op != OpKeep || known.raise == nil {
 		return err

@@ -11,10 +11,10 @@ import (
 func TestAnyNoteFitsALineAndArrivesUnchanged(t *testing.T) {
 	key := bytes.Repeat([]byte("k"), MaxKey)
 	for _, note := range []string{"demo", " a+b=100% ", "%41", "https://ci.example.com/?a=1&b#c", "\x1b[2J\t", "修理中", strings.Repeat("é", MaxNote/2)} {
-		line := AppendRequest(nil, &Request{Op: OpAcquire, Tag: math.MaxUint64, Lease: MaxWait, Wait: MaxWait, Offer: true, Key: key, Note: note})
+		line := AppendRequest(nil, &Request{Op: OpAcquire, Tag: math.MaxUint64, Lease: MaxWait, Wait: MaxWait, Offer: true, Key: key, Note: &note})
 		var request Request
-		if err := ParseRequest(line[:len(line)-1], &request); err != nil || request.Note != note || len(line) > MaxLine {
-			t.Errorf("request of %d bytes: got %q, %v; want %q", len(line), request.Note, err, note)
+		if err := ParseRequest(line[:len(line)-1], &request); err != nil || *request.Note != note || len(line) > MaxLine {
+			t.Errorf("request of %d bytes: got %q, %v; want %q", len(line), *request.Note, err, note)
 		}
 
 		want := Details{Note: note, Left: 1500 * time.Millisecond, MaxLease: time.Hour}

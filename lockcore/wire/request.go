@@ -58,8 +58,9 @@ type Request struct {
 	Recheck bool
 	// Excluded in L is as in [Member].
 	Excluded bool
-	// Note is the fact "note" of A, which needs [AbilityNote]. It must pass [CheckNote].
-	Note string
+	// Note is the fact "note" of A, which needs [AbilityNote]. It must pass [CheckNote]. It is nil without a
+	// note. A string would make the struct too large to be cleared quickly, which costs every request.
+	Note *string
 }
 
 // ParseRequest parses one line without its LF, and drops one trailing CR. Client, AccessToken and

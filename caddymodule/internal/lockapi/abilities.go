@@ -16,7 +16,7 @@ type abilities struct{ known, pools, notes, why bool }
 
 // attemptIfAble is like attempt, but first exchanges abilities if the request depends on them.
 func (s *session) attemptIfAble(ctx context.Context, r wire.Request, giveUpAt time.Time) (wire.Reply, error) {
-	depends := r.Members != nil || r.Note != "" || r.Op == wire.OpWho
+	depends := r.Members != nil || r.Note != nil || r.Op == wire.OpWho
 	if depends {
 		if reply, err := s.learnAbilities(ctx, giveUpAt); err != nil {
 			return reply, err
@@ -27,7 +27,7 @@ func (s *session) attemptIfAble(ctx context.Context, r wire.Request, giveUpAt ti
 		return wire.Reply{}, newProblem(http.StatusServiceUnavailable, wire.CodeOldPeer, "the active node runs a release without pools; upgrade it")
 	}
 	if !s.can.notes {
-		r.Note = ""
+		r.Note = nil
 	}
 	return s.attempt(ctx, &r, giveUpAt)
 }

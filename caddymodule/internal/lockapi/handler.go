@@ -158,7 +158,10 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 		defer context.AfterFunc(h.Exiting, cancel)()
 	}
 	s.tag++
-	acquire := q.addressed(wire.Request{Op: wire.OpAcquire, Tag: s.tag, Lease: q.lease, Wait: q.wait, Note: q.note})
+	acquire := q.addressed(wire.Request{Op: wire.OpAcquire, Tag: s.tag, Lease: q.lease, Wait: q.wait})
+	if q.note != "" {
+		acquire.Note = &q.note
+	}
 	reply, err := s.do(ctx, acquire)
 	mayHoldSome := q.take > 1 && s.interrupted // A node may have stopped between two members.
 	switch {

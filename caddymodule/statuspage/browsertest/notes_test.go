@@ -21,6 +21,8 @@ func TestPageShowsNotesAsText(t *testing.T) {
 
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
 	p.await("#longest tbody", markup)
+	p.await("#held tbody", markup, address)
+	p.inspectOnEveryScreen("notes-in-overview")
 	p.show("keys")
 	p.await("#keys tbody", markup, address)
 	p.inspectOnEveryScreen("notes")

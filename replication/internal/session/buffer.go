@@ -88,7 +88,7 @@ func (s *Server) Requeue(dequeued []lockcore.Effect) {
 		c := e.Conn.(*Conn)
 		c.requestMu.Lock()
 		if !c.reached(closed) {
-			c.addBuffered(now, &wire.Request{Op: wire.OpAcquire, Limit: uint32(e.Limit), Tag: e.Tag, Lease: e.Lease, Wait: e.Wait, Key: e.Key, Note: e.Owner.Note})
+			c.addBuffered(now, &wire.Request{Op: wire.OpAcquire, Limit: uint32(e.Limit), Tag: e.Tag, Lease: e.Lease, Wait: e.Wait, Key: e.Key, Note: &e.Owner.Note})
 		}
 		c.requestMu.Unlock()
 		c.retryBuffered()

@@ -192,8 +192,8 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 		if r.Offer {
 			c.offeredAt.Store(0)
 		}
-		if r.Note != "" {
-			owner = owner.WithNote(r.Note)
+		if r.Note != nil {
+			owner = owner.WithNote(*r.Note)
 		}
 		limit := lockcore.Limit(r.Limit)
 		effects := t.Acquire(now, &lockcore.Acquire{

@@ -155,11 +155,16 @@ func (c *Conn) newPoolRequest(now lockcore.Instant, r *wire.Request) *shards.Poo
 	pool := c.poolOf(r.Members)
 	demand := &lockcore.Demand{Members: pool.demanded, Take: max(1, r.Take), Recheck: r.Recheck}
 
+	owner := c.Owner()
+	if r.Note != nil {
+		owner = owner.WithNote(*r.Note)
+	}
+
 	op := r.Op // A reference to r would move every request to the heap.
 	return &shards.PoolRequest{
 		Now: now, Demand: demand, SharedAllowed: c.server.State.SharedAllowed(),
 		Acquire: lockcore.Acquire{
-			Conn: c, Owner: c.Owner().WithNote(r.Note), Tag: r.Tag, Lease: r.Lease, Wait: r.Wait,
+			Conn: c, Owner: owner, Tag: r.Tag, Lease: r.Lease, Wait: r.Wait,
 			Bounded: r.Bounded, MaxQueue: r.MaxQueue, Key: pool.name,
 		},
 		Requester: c, Collector: collector{c},
