@@ -193,7 +193,7 @@ func (x *explanation) blameWaiters() {
 			during = during.Plus(w.during...)
 		}
 
-		cause := adminapi.Cause{Reason: adminapi.PartBehind, Text: "queued behind earlier waiters"}
+		cause := adminapi.Cause{Reason: adminapi.PartBehind, Text: "other waiters went first"}
 		if w := group[0]; w.who != nil {
 			cause.Text, cause.Who = "queued behind", w.who
 			cause.Detail = "which wanted " + w.wants.Text

@@ -200,8 +200,8 @@ func (c *chronicle) refute(a *answer, cause *adminapi.Cause, complete bool) span
 	recorded := time.Unix(0, int64(a.ID)).Sub(epoch) //nolint:gosec // it is a time
 	// A node that was the only active one has seen the holders, and must not blame anything else.
 	overlooked := times.Within(full...).Within(c.undisputed(recorded)...)
-	if a.IsForPool() { // It needs its tables for another second.
-		overlooked = overlooked.Within(c.undisputed(recorded + time.Second)...)
+	if a.IsForPool() {
+		overlooked = overlooked.Within(c.poolFollowed(a.wants.Key, recorded)...)
 	}
 
 	switch cause.Reason {
@@ -228,21 +228,22 @@ func membersOf(w shards.Wants) (keys []string) {
 	return keys
 }
 
-// timeBehind returns when a client, or any other if who is nil, had a waiter that went before an acquire.
+// timeBehind returns when a client had a waiter that went before an acquire. If who is nil, any other
+// client's waiter counts, because it can pass one that is slow to take its offer.
 func (c *chronicle) timeBehind(a *answer, who *adminapi.Owner) spans.Set {
 	members, queued := membersOf(a.wants), virtual(a.From, a.Until).From
 	isMember := func(key string) bool { return a.IsForPool() && slices.Contains(members, key) }
 
 	var ahead []spans.Span
 	for key, stays := range c.stays {
-		competes := key == a.wants.Key || slices.ContainsFunc(membersOf(shards.Wants{Key: key, Take: 1}), isMember)
+		competes := key == a.wants.Key || isMember(key) || slices.ContainsFunc(membersOf(shards.Wants{Key: key, Take: 1}), isMember)
 		for _, s := range stays {
-			goesFirst := isMember(key) || (competes && s.From < queued+time.Millisecond)
 			isMeant := s.client != nameIn(&a.Who)
 			if who != nil {
-				isMeant = s.client == nameIn(who)
+				goesFirst := isMember(key) || s.From < queued+time.Millisecond
+				isMeant = goesFirst && s.client == nameIn(who)
 			}
-			if s.token == 0 && goesFirst && isMeant {
+			if s.token == 0 && competes && isMeant {
 				ahead = append(ahead, s.Span)
 			}
 		}

@@ -14,6 +14,8 @@ import (
 type chronicle struct {
 	// stays has the holders and waiters of each key, and the waiters of each pool under its name.
 	stays map[string][]*stay
+	// requests has the times at which a waiter was sent or resent, by key or pool.
+	requests map[string][]time.Duration
 	// grants are the times at which any node granted a lock.
 	grants []time.Duration
 	// reigns has the times for which each process was active.
@@ -36,10 +38,13 @@ type stay struct {
 	in []*process
 }
 
+// isUntagged reports whether s is a waiter that is never resent. A client can have several for one key.
+func (s *stay) isUntagged() bool { return s.token == 0 && s.tag == 0 }
+
 const ongoing = time.Duration(math.MaxInt64 / 2)
 
 func newChronicle() chronicle {
-	return chronicle{stays: map[string][]*stay{}}
+	return chronicle{stays: map[string][]*stay{}, requests: map[string][]time.Duration{}}
 }
 
 // clientOf names a client by its ID, or else by its connection.
@@ -53,7 +58,7 @@ func clientOf(id, addr string) string {
 // find returns the latest stay of an acquire, or nil.
 func (c *chronicle) find(key string, owner *lockcore.Owner, tag, token uint64) *stay {
 	for _, s := range slices.Backward(c.stays[key]) {
-		if s.token != token {
+		if s.token != token || (s.isUntagged() && len(s.in) == 0) {
 			continue
 		}
 		if token != 0 || (s.tag == tag && s.client == clientOf(owner.Client, owner.Addr)) {
@@ -65,7 +70,7 @@ func (c *chronicle) find(key string, owner *lockcore.Owner, tag, token uint64) *
 
 func (c *chronicle) enter(p *process, key string, owner *lockcore.Owner, tag, token uint64, limit lockcore.Limit) {
 	s := c.find(key, owner, tag, token)
-	if s == nil || (token == 0 && tag == 0 && len(s.in) == 0) {
+	if s == nil || s.isUntagged() {
 		s = &stay{Span: spans.Span{From: p.host.w.now}, client: clientOf(owner.Client, owner.Addr), tag: tag, token: token, limit: limit}
 		c.stays[key] = append(c.stays[key], s)
 	}
@@ -92,7 +97,7 @@ func (s *stay) leave(p *process) {
 
 // note follows one decision.
 func (c *chronicle) note(p *process, e *lockcore.Effect) {
-	if e.Echo {
+	if e.Echo || (e.Kind == lockcore.TimedOut && !e.Waited) {
 		return
 	}
 	if w := p.host.w; w.tracing && w.plan.pools && isBulk(e.Key) && e.Owner != nil {
@@ -100,6 +105,7 @@ func (c *chronicle) note(p *process, e *lockcore.Effect) {
 	}
 	switch key := string(e.Key); e.Kind {
 	case lockcore.Queued:
+		c.requests[key] = append(c.requests[key], p.host.w.now)
 		c.enter(p, key, e.Owner, e.Acquire, 0, e.Limit)
 	case lockcore.Granted:
 		if e.Age > 0 {
@@ -157,6 +163,18 @@ func (c *chronicle) undisputed(until time.Duration) spans.Set {
 		return nil
 	}
 	return spans.Of(current...).Minus(others...).Minus(c.revivals...)
+}
+
+// poolFollowed narrows undisputed for the record of a pool. A node learns the members from a waiter's request,
+// and needs its tables for a second after the wait.
+func (c *chronicle) poolFollowed(name string, recorded time.Duration) spans.Set {
+	reign := c.undisputed(recorded + time.Second)
+	for _, at := range c.requests[name] {
+		if len(reign) > 0 && at >= reign[0].From {
+			return reign.Within(spans.Span{From: at, Until: recorded})
+		}
+	}
+	return nil
 }
 
 // hasRoom reports whether a key's holders tolerated an acquire with this limit at some time.
