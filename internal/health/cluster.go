@@ -17,7 +17,7 @@ func (j *judge) service() {
 	case q != nil && !q.Majority:
 		j.report(noMajority, "There is no majority, so this node grants no locks.", q.Error)
 	case len(j.Peers) > 0 && j.Active == "":
-		j.report(noActiveNode, "There is no active node, so no locks are granted.", j.self().Error)
+		j.report(noActiveNode, "This node knows no active node, so it grants no locks.", j.self().Error)
 	case len(j.Peers) == 0 && j.Role == "":
 		problem := j.report(noActiveNode, "This node is still starting or has stopped, so it grants no locks.")
 		problem.Advice = "Wait for it to load its locks, or read its log."

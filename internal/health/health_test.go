@@ -93,7 +93,7 @@ var verdicts = map[string]struct {
 	"none in sync":    {"no-standby peer-unreachable catching-up", "b: catching up", func(s *scene) { s.b.Synced, s.c.Linked = false, false }},
 	"down and silent": {"no-standby peer-unreachable peer-unreachable", "", func(s *scene) { s.b.Linked, s.c.Role = false, "" }},
 	"two active":      {"several-active", "a, b", func(s *scene) { s.b.Role = "active" }},
-	"start that waits for a peer": {"no-active-node peer-unreachable", "waits for c.*a: waiting for its peers.*b: waiting for its peers", func(s *scene) {
+	"start that waits for a peer": {"no-active-node peer-unreachable", "This node knows no active node.*waits for c.*a: waiting for its peers.*b: waiting for its peers", func(s *scene) {
 		s.Active, s.c.Linked = "", false
 		*s.a = adminapi.Peer{Address: "a", This: true, Role: "starting", Error: "it waits for c"}
 		s.b.Role, s.b.Synced = "starting", false

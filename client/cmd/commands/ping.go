@@ -143,7 +143,7 @@ type serverState struct {
 func (s serverState) checkReady(addr string) error {
 	switch {
 	case s.role == 0:
-		return fmt.Errorf("%s is not ready", addr)
+		return fmt.Errorf("%s is not ready; see 'caddylock status' on that node if that lasts", addr)
 	case s.behind && s.role == wire.RoleActive:
 		return fmt.Errorf("%s is not ready: it is active, but grants no locks; 'caddylock status' says why", addr)
 	case s.behind:

@@ -47,6 +47,8 @@ type awaited struct {
 	reason string
 	// left is 0 if only the peers or an operator can end the wait.
 	left time.Duration
+	// alive reports whether the peers have answered, so that one of them may be serving clients.
+	alive bool
 }
 
 func (c *Controller) waitLeft(wait time.Duration) time.Duration {
@@ -70,7 +72,7 @@ func (c *Controller) awaitedAbsent() awaited {
 	}
 	absent, wait := view.Wait(soleIn, c.Env.Options().FailureTimeout)
 	if left := c.waitLeft(wait); len(absent) > 0 && left > 0 {
-		return awaited{absent, "it may lack the latest locks", left}
+		return awaited{peers: absent, reason: "it may lack the latest locks", left: left}
 	}
 
 	unresolved := awaited{reason: "it is new and cannot resolve the names of its peers"}
@@ -99,7 +101,7 @@ func (c *Controller) awaitedPeers() awaited {
 	if len(rejecting) == 0 || c.machine.Following() != "" {
 		return c.awaitedAbsent()
 	}
-	return awaited{peers: rejecting, reason: "its handshake with a peer that may be active has failed (correct the cause that its log names)"}
+	return awaited{peers: rejecting, reason: "its handshake with a peer that may be active has failed", alive: true}
 }
 
 // describeWait says why the node does not become active, or returns "".
@@ -113,7 +115,11 @@ func (c *Controller) describeWait() string {
 	if wait.left > 0 {
 		bound = " up to " + wait.left.Round(time.Second).String()
 	}
-	return fmt.Sprintf("%s, and it waits%s for %s; to serve without their locks, run 'caddylock recover'", wait.reason, bound, strings.Join(wait.peers, ", "))
+	advice := "to serve without their locks, run 'caddylock recover'"
+	if wait.alive {
+		advice = "correct the cause that its log names; use 'caddylock recover' only if no peer serves clients"
+	}
+	return fmt.Sprintf("%s, and it waits%s for %s; %s", wait.reason, bound, strings.Join(wait.peers, ", "), advice)
 }
 
 // logWait reports the wait for absent peers once it has lasted longer than an ordinary start.
@@ -142,7 +148,11 @@ func (c *Controller) endWait(dryRun bool) *copies.Doubt {
 		return nil
 	}
 
-	described := c.Store.Doubts.New("the latest locks may be on a node that is absent: " + strings.Join(wait.peers, ", "))
+	cause := "the latest locks may be on a node that is absent: "
+	if wait.alive {
+		cause = "the handshake fails with a node that runs, and that may go on granting the same keys: "
+	}
+	described := c.Store.Doubts.New(cause + strings.Join(wait.peers, ", "))
 	described.Wait = wait.left
 	if !dryRun {
 		c.wait.ended = true
