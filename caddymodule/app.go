@@ -18,9 +18,6 @@ import (
 	"github.com/caddylock/caddylock/internal/logline"
 )
 
-// Reliance: Caddy emits stopping before it stops any app. Apps stop in random order, and one that waits could
-// keep the locks from being saved. See TestProcessExitEndsAPIWaitersAndKeepsTheLock.
-
 func init() {
 	caddy.RegisterModule(new(App))
 }
@@ -301,6 +298,8 @@ func (a *App) Start() error {
 }
 
 // Stop withdraws this app's options. The last app to stop also shuts the node down.
+//
+// A single node that a reload removes serves the running requests of lock directives to their end.
 func (a *App) Stop() error { return a.host.remove(a) }
 
 // Cleanup releases the host and the address claims. It also does the work of Stop, because Caddy
@@ -322,6 +321,8 @@ func (a *App) Cleanup() error {
 
 // stoppingHandler shuts the node down when Caddy exits, before any app stops. Waiting for Stop
 // could lose the locks, because Caddy stops apps in random order and another app may hang.
+//
+// Reliance: Caddy emits stopping before it stops any app. See TestProcessExitEndsAPIWaitersAndKeepsTheLock.
 type stoppingHandler struct{ app *App }
 
 // Handle implements [caddyevents.Handler].

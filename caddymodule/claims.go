@@ -14,9 +14,6 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 )
 
-// Reliance: A private function of Caddy keeps its name on the call stack. Nothing else tells a module whether
-// Caddy starts or validates a configuration. See TestIsStartingDistinguishesValidation.
-
 // predecessorTimeout is how long a starting process waits for another to release its addresses. A
 // new binary may start while the old one is still shutting down.
 const predecessorTimeout = 5 * time.Second
@@ -95,6 +92,9 @@ func claimable(addr caddy.NetworkAddress) (addrs []claim.Address) {
 // isStarting reports whether Caddy is provisioning a configuration to start it rather than to
 // validate it. Only the call stack reveals this. If Caddy renames the function, App.Start still
 // claims the addresses.
+//
+// Reliance: A private function of Caddy keeps its name on the call stack. See
+// TestIsStartingDistinguishesValidation.
 func isStarting() bool {
 	callers := make([]uintptr, 512)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers)])

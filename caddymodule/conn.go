@@ -16,9 +16,6 @@ import (
 	"github.com/caddylock/caddylock/replication/access"
 )
 
-// Reliance: layer4 keeps the nesting of its connections. An event loop has to replace the socket. See
-// TestLayersFindsSocketBeneathTLS.
-
 // gatedConn is a connection whose admission slot the node updates.
 type gatedConn struct {
 	nodeConn
@@ -34,6 +31,9 @@ func (nc nodeConn) Buffered() int { return len(nc.MatchingBytes()) }
 
 // Layers returns the TLS connection and a pointer to the socket beneath it, for the event loop.
 // above is nil unless there is exactly one TLS layer, directly on a layer4 connection.
+//
+// Reliance: layer4 keeps the nesting of its connections. An event loop has to replace the socket. See
+// TestLayersFindsSocketBeneathTLS.
 func (nc nodeConn) Layers() (above *tls.Conn, below *net.Conn) {
 	cx := nc.Connection
 	for {

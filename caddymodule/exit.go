@@ -12,13 +12,6 @@ import (
 	"github.com/caddylock/caddylock/replication"
 )
 
-// Reliance: The HTTP app reads its GracePeriod only when it stops. The node deducts the time that it has
-// waited. See TestProcessExitKeepsTheSlotOfARequestBeyondTheGracePeriod.
-
-// At Caddy's stopping event, a node without a successor first waits for the requests that hold its locks,
-// while its listeners are still open. A single node that a reload removes serves the running requests of lock
-// directives to their end.
-
 // minGrace is what an exit leaves of grace_period for the requests that began while the node waited.
 const minGrace = time.Second
 
@@ -107,6 +100,9 @@ func (a *App) awaitAnswers() {
 
 // spendGracePeriod returns a context that ends after the HTTP app's grace_period, if it has one.
 // end deducts the time that has passed, so that Caddy does not grant it a second time.
+//
+// Reliance: The HTTP app reads its GracePeriod only when it stops. See
+// TestProcessExitKeepsTheSlotOfARequestBeyondTheGracePeriod.
 func (a *App) spendGracePeriod() (_ context.Context, end func()) {
 	module, _ := a.ctx.AppIfConfigured("http")
 	httpApp, ok := module.(*caddyhttp.App)

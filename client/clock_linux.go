@@ -6,10 +6,6 @@ import (
 	"unsafe"
 )
 
-// Reliance: Go's monotonic clock stops while the machine is suspended, and CLOCK_BOOTTIME does not. A lease
-// runs on meanwhile, and the standard library has no call for that clock. See
-// TestLinuxReportsTimeInSuspension.
-
 // The IDs of clock_gettime.
 const (
 	clockMonotonic = 1
@@ -21,6 +17,10 @@ const maxClockReads = 10
 
 // suspendedTime returns how long the machine has been suspended since it booted. An interruption
 // between the readings would count as a suspension, so it repeats them until they are close.
+//
+// Reliance: Go's monotonic clock stops while the machine is suspended, and CLOCK_BOOTTIME does not. A lease
+// runs on meanwhile, and the standard library has no call for that clock. See
+// TestLinuxReportsTimeInSuspension.
 func suspendedTime() (total time.Duration, known bool) {
 	for range maxClockReads {
 		before, _ := readClock(clockMonotonic)

@@ -5,11 +5,11 @@ import (
 	"slices"
 )
 
-// Reliance: The allocator keeps its size classes. A page fills its classes exactly. Only memory depends on
-// it. See TestLockTakesLittleMoreThanItsKey.
-
 // perPage is the number of locks in a page. Garbage collection takes a third as long with 128 as
 // with 64. With larger pages, one long lease would pin even more memory.
+//
+// Reliance: The allocator keeps its size classes. A page fills its classes exactly. Only memory depends on
+// it. See TestLockTakesLittleMoreThanItsKey.
 const perPage = 128
 
 // page is a block of slots for locks, with everything that they refer to.

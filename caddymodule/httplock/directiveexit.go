@@ -10,9 +10,6 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/inflight"
 )
 
-// Reliance: The experimental RegisterOnStop passes a context that lasts for the grace period. Caddy waits
-// only for open connections. See TestProcessProxyOutlivesARequestWhoseCallerHasLeft.
-
 // track counts a request until end is called, so that an exit waits for its release.
 func (d *Directive) track(w http.ResponseWriter, r *http.Request) (_ http.ResponseWriter, end func()) {
 	switch node := d.limiter.Node; {
@@ -28,6 +25,9 @@ func (d *Directive) track(w http.ResponseWriter, r *http.Request) (_ http.Respon
 
 // awaitRequestsAtExit makes the directive's server wait for all tracked requests, within its grace
 // period. Caddy itself waits only for open connections, and a request can outlive its caller's.
+//
+// Reliance: The experimental RegisterOnStop passes a context that lasts for the grace period. See
+// TestProcessProxyOutlivesARequestWhoseCallerHasLeft.
 func awaitRequestsAtExit(ctx caddy.Context) {
 	if ctx.Context == nil {
 		return

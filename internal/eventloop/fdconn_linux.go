@@ -13,10 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Reliance: Package net makes its sockets non-blocking, so a raw system call returns at once. With ordinary
-// calls, the runtime takes the loop's core away whenever the kernel runs the woken client first. See
-// TestConnTryWriteStopsAtFullSocket.
-
 // fdConn is a Conn on a file descriptor that the runtime does not poll.
 type fdConn struct {
 	fd            int
@@ -220,6 +216,9 @@ func (s *fdConn) write(p []byte) (n int, err error) { return s.transfer(&s.out, 
 //
 // Package net has made the socket non-blocking, so the call can bypass the runtime. Otherwise the runtime
 // would give the goroutine's core away whenever the kernel runs the woken client first.
+//
+// Reliance: Package net makes its sockets non-blocking, so a raw system call returns at once. See
+// TestConnTryWriteStopsAtFullSocket.
 //
 //nolint:gosec // the kernel uses p only during the call, and descriptors are small
 func (s *fdConn) transfer(d *direction, call uintptr, p []byte) (int, error) {

@@ -10,9 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Reliance: The runtime preempts a goroutine after 10 ms. A loop that yields earlier keeps its core while it
-// waits in epoll. Only CPU time depends on it. See TestRuntimePreemptsAfterTenMilliseconds.
-
 // loop polls its sockets and dispatches their events. Like the runtime's network poller, it lives
 // as long as the process.
 type loop struct {
@@ -63,6 +60,9 @@ func (l *loop) replaceRunner() {
 
 // yieldAfter is how long a loop runs before it yields to other goroutines. After 10 ms the runtime
 // would preempt it, and take its core away while it waits in epoll.
+//
+// Reliance: The runtime preempts a goroutine after 10 ms. Only CPU time depends on it. See
+// TestRuntimePreemptsAfterTenMilliseconds.
 const yieldAfter = 8 * time.Millisecond
 
 const (

@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// Reliance: crypto/tls resumes a read after a temporary error, and leaves write deadlines to its socket. It
-// has no calls that do not block. See TestTLSEcho and TestTLSCloseNotifyPassesFullSocket.
-
 // tlsConn is a Conn that runs TLS over an fdConn. Package tls never blocks here: its reads fail
 // with wouldBlockError, and its writes are buffered when the socket is full.
+//
+// Reliance: crypto/tls resumes a read after a temporary error, and leaves write deadlines to its socket. It
+// has no calls that do not block. See TestTLSEcho and TestTLSCloseNotifyPassesFullSocket.
 type tlsConn struct {
 	*fdConn
 	tls *tls.Conn

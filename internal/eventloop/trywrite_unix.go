@@ -7,12 +7,11 @@ import (
 	"syscall"
 )
 
-// Reliance: Package net makes its sockets non-blocking. A grant reaches the next waiter without waking that
-// connection's goroutine. See TestSocketTryWriteStopsAtFullSocket.
-
 // newTryWrite returns a non-blocking write for a connection outside an event loop, or nil if conn
 // is not a plain socket. It lets one connection's goroutine write to another connection, which
 // costs less than waking that connection's goroutine. Calls must not overlap.
+//
+// Reliance: Package net makes its sockets non-blocking. See TestSocketTryWriteStopsAtFullSocket.
 func newTryWrite(conn net.Conn) func(p []byte) int {
 	socket, ok := conn.(syscall.Conn)
 	if !ok {

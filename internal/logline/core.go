@@ -8,9 +8,6 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// Reliance: zap reports a failed write in the entry's error output. The audit trail must write such a line
-// again. See TestAuditTrailSurvivesFullDiskAndReload.
-
 // WriteFunc intercepts an entry on its way to core. It may pass the entry on with [Write].
 type WriteFunc func(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error
 
@@ -56,6 +53,9 @@ func Write(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error
 }
 
 // writeError captures zap's error output, the only place where zap reports a failed write.
+//
+// Reliance: zap reports a failed write in the entry's error output. The audit trail must write such a line
+// again. See TestAuditTrailSurvivesFullDiskAndReload.
 type writeError struct{ text string }
 
 // Write implements [zapcore.WriteSyncer].

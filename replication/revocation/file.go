@@ -12,9 +12,6 @@ import (
 	"strings"
 )
 
-// Reliance: The error for a list of version 1 keeps its text. The error has no type, and the operator needs
-// other advice for it. See TestListOfVersion1IsRejectedWithAdvice.
-
 // File is a parsed CRL file. Besides lists, it may hold the certificates of the intermediate
 // authorities that signed them.
 type File struct {
@@ -43,6 +40,8 @@ func Parse(name string, data []byte) (*File, error) {
 
 var errNoList = errors.New("has no certificate revocation list; provide one in PEM or DER, for example from 'openssl ca -gencrl'")
 
+// Reliance: The error for a list of version 1 keeps its text. The error has no type, and the operator needs
+// other advice for it. See TestListOfVersion1IsRejectedWithAdvice.
 var errVersion1 = errors.New("has a version 1 list; provide version 2, which 'openssl ca -gencrl' creates if its configuration sets crlnumber")
 
 func (f *File) readPEM(data []byte) error {

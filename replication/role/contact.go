@@ -10,13 +10,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
-// A refused dial means at once that a peer is gone. At a start that takes two heartbeats, because a listener
-// may open later than its node. A name that does not resolve makes a new node wait, and is silence for any
-// other.
-//
-// If a reload shortens failure_timeout, peers still send at the old pace for a while. So the new timeout runs
-// from the reload, unless the old one ends first.
-
 // Contact watches one peer: whether it is alive, in sync, and has the same peers list. Both engines
 // embed it in their state of a peer.
 type Contact struct {

@@ -2,12 +2,12 @@ package role
 
 import "time"
 
+// resumeAfterPause discards state that may be stale. Linked peers get a new failure timeout, and an
+// active node verifies that it is still active.
+//
 // Clients may have given up their silent connections during a pause, so a waiter whose connection closes
 // within the next reconnect_grace is awaited. The node must first accept the dials that they have abandoned,
 // so on an overloaded machine the order may need a longer grace.
-
-// resumeAfterPause discards state that may be stale. Linked peers get a new failure timeout, and an
-// active node verifies that it is still active.
 func (m *Machine) resumeAfterPause() {
 	for _, p := range m.peers {
 		if p.linked {

@@ -73,6 +73,10 @@ func (m *Machine) dialFailed(p *peer, refused, rejected bool) {
 }
 
 // refused reports whether refused dials show that the peer's process is not running.
+//
+// A refused dial means at once that a peer is gone. At a start that takes two heartbeats, because a listener
+// may open later than its node. A name that does not resolve makes a new node wait, and is silence for any
+// other.
 func (m *Machine) refused(p *peer) bool {
 	if p.linked || p.refusedSince == 0 {
 		return false

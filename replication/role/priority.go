@@ -4,6 +4,9 @@ import (
 	"slices"
 )
 
+// order returns the nodes by priority, which is the active node's peers list. Without an active
+// node it is this node's list, sorted by address if a live peer has a different one.
+//
 // If the peers lists differ, the active node's list applies. If no node is active and the lists disagree, the
 // order of the addresses decides. It also decides between two connected active nodes with different lists.
 // Two that only share a follower may outbid each other's generation once per failure_timeout.
@@ -14,19 +17,6 @@ import (
 // its next grant. While the lists differ, two nodes can have the same place. If they are also partitioned,
 // and become active in the same generation and millisecond, only a counter offset hashed from their addresses
 // separates their tokens.
-
-// A node does not become a candidate while another one may be active:
-//
-//   - A peer has neither answered nor been declared dead yet. This applies even if the node found an active
-//     node at startup and lost it again.
-//   - A peer follows another node, even one that this node cannot reach, or has precedence.
-//   - This node is starting, and a peer rejects it, so that peer's role is unknown. A node that loads more
-//     than 1 MiB of locks listens meanwhile, and rejects its peers so that they wait for it.
-//   - This node is starting, and only absent peers can have the latest locks.
-//   - The node that it followed has removed it from the list.
-
-// order returns the nodes by priority, which is the active node's peers list. Without an active
-// node it is this node's list, sorted by address if a live peer has a different one.
 func (m *Machine) order() []string {
 	if m.role.leads() {
 		return m.cfg.Peers
@@ -83,6 +73,16 @@ func (m *Machine) blocked() bool {
 
 // eligible reports whether this node should become active: no node is active, no live candidate
 // ranks before it, and no peer is still unknown.
+//
+// A node does not become a candidate while another one may be active:
+//
+//   - A peer has neither answered nor been declared dead yet. This applies even if the node found an active
+//     node at startup and lost it again.
+//   - A peer follows another node, even one that this node cannot reach, or has precedence.
+//   - This node is starting, and a peer rejects it, so that peer's role is unknown. A node that loads more
+//     than 1 MiB of locks listens meanwhile, and rejects its peers so that they wait for it.
+//   - This node is starting, and only absent peers can have the latest locks.
+//   - The node that it followed has removed it from the list.
 func (m *Machine) eligible() bool {
 	if m.at.AwaitsPeers { // The peer that had the locks has gone again before this node could fetch them.
 		return false

@@ -12,9 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Reliance: /proc/self/net/unix lists abstract sockets by name. Caddy lets two processes share a port, so a
-// node has to find the claims of the others. See TestAddressBelongsToOneProcess.
-
 // prefix begins the names of the abstract sockets.
 const prefix = "@caddylock/"
 
@@ -79,6 +76,9 @@ func drain(socket net.Listener) {
 }
 
 // claimed returns the TCP addresses that processes of this network namespace have claimed.
+//
+// Reliance: /proc/self/net/unix lists abstract sockets by name. Caddy lets two processes share a port, so a
+// node has to find the claims of the others. See TestAddressBelongsToOneProcess.
 func claimed() (endpoints []endpoint) {
 	sockets, err := os.ReadFile("/proc/self/net/unix")
 	if err != nil {

@@ -9,9 +9,6 @@ import (
 	"syscall"
 )
 
-// Reliance: The heap reserves addresses in steps of 64 MiB. Go ends the process when it gets no more
-// addresses. See TestHeapReservesAddressesInStepsOf64MiB.
-
 // readRlimits returns the memory that Go can use under "ulimit -v" and "ulimit -d". Both count
 // mappings, of which Go reserves over a gigabyte that it never uses.
 func readRlimits() (found []Memory) {
@@ -35,6 +32,9 @@ func readRlimits() (found []Memory) {
 }
 
 // arenaBytes is the step in which Go reserves addresses for its heap.
+//
+// Reliance: The heap reserves addresses in steps of 64 MiB. Go ends the process when it gets no more
+// addresses. See TestHeapReservesAddressesInStepsOf64MiB.
 const arenaBytes = 64 << 20
 
 // usableMappings leaves a third for new threads and for gaps in the heap, because Go never returns

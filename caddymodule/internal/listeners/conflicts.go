@@ -13,9 +13,6 @@ import (
 	"github.com/mholt/caddy-l4/layer4"
 )
 
-// Reliance: caddy.Context has the private field cfg. Caddy does not show modules the admin endpoint's
-// address. See TestConflictingAddressesAreRejected.
-
 // Binding is an address at which any part of the configuration listens.
 type Binding struct {
 	// description and advice go into the error about a conflict.
@@ -95,6 +92,8 @@ func streamAddresses(server *caddyhttp.Server) (listen []string) {
 
 // adminListen returns the admin endpoint's address, if it is enabled. It uses reflection because
 // Caddy 2.11.9 does not expose the address to modules.
+//
+// Reliance: caddy.Context has the private field cfg. See TestConflictingAddressesAreRejected.
 func adminListen(ctx caddy.Context) []string {
 	config := reflect.ValueOf(ctx).FieldByName("cfg")
 	if config.Kind() != reflect.Pointer || config.IsNil() {

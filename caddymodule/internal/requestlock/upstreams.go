@@ -13,9 +13,6 @@ import (
 	"github.com/caddylock/caddylock/client"
 )
 
-// Reliance: reverse_proxy does not retry after an invalid address. A policy cannot return an error. See
-// TestEachBackEndHasTheLimitAndAllShareOneQueue.
-
 // healthInterval is how often a request looks for an upstream while all are down.
 const healthInterval = 250 * time.Millisecond
 
@@ -164,6 +161,9 @@ func (c *choice) selectWithoutLock(r *http.Request, w http.ResponseWriter) *reve
 
 // noUpstream returns an invalid address, which ends the request. A policy cannot return an error, and
 // reverse_proxy retries after nil.
+//
+// Reliance: reverse_proxy does not retry after an invalid address. See
+// TestEachBackEndHasTheLimitAndAllShareOneQueue.
 func noUpstream() *reverseproxy.Upstream { return &reverseproxy.Upstream{Dial: "refused:by-lock"} }
 
 func (v *visit) takeUpstream(h *hold, r *http.Request) error {

@@ -11,10 +11,6 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// Reliance: Caddy provisions a block's matchers first, and then drops the JSON of each route in turn. A
-// handler cannot see its matcher or its neighbours. See TestLimitHoldsBesideARewrite and
-// TestOneUserCannotFillTheCommonQueue.
-
 // Place is the position of a handler in its block of routes. The zero Place has no routes around it.
 type Place struct {
 	handler caddyhttp.MiddlewareHandler
@@ -32,6 +28,10 @@ type Place struct {
 }
 
 // PlaceOf returns the place of the handler that is being provisioned.
+//
+// Reliance: Caddy provisions a block's matchers first, and then drops the JSON of each route in turn. A
+// handler cannot see its matcher or its neighbours. See TestLimitHoldsBesideARewrite and
+// TestOneUserCannotFillTheCommonQueue.
 func PlaceOf(ctx caddy.Context, handler caddyhttp.MiddlewareHandler) Place {
 	p := Place{handler: handler}
 	ancestors := ctx.Modules()

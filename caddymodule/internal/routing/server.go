@@ -14,10 +14,6 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 )
 
-// Reliance: Caddy reads a server's Routes again after it has provisioned their handlers. A request can start
-// over only from outside all handlers. Without that, it gets 503. See
-// TestWaitersAreServedInOrderByTheCurrentConfiguration.
-
 // Middleware serves a request, usually by calling next.
 type Middleware func(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error
 
@@ -39,6 +35,10 @@ func (wr *wrapper) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyh
 // Wrap puts a middleware around all routes of the server that is being provisioned, unless it has one.
 // It has no effect when a handler in a named route or an error route calls it, because Caddy has
 // compiled the server's routes by then.
+//
+// Reliance: Caddy reads a server's Routes again after it has provisioned their handlers. A request can start
+// over only from outside all handlers. Without that, it gets 503. See
+// TestWaitersAreServedInOrderByTheCurrentConfiguration.
 func Wrap(ctx caddy.Context, around Middleware) error {
 	if ctx.Context == nil {
 		return nil

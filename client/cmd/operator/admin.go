@@ -22,9 +22,6 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-// Reliance: The error for a reply that is not HTTP keeps its text. The error has no exported type, and
-// usually means that the address is a lock port. See TestPackageHTTPCallsALockReplyMalformed.
-
 const (
 	// maxResponse limits the size of a response in bytes.
 	maxResponse = 64 << 20
@@ -200,6 +197,9 @@ type deniedError string
 func (e deniedError) Error() string { return string(e) }
 
 // unreachable explains why a request got no response.
+//
+// Reliance: The error for a reply that is not HTTP keeps its text. The error has no exported type, and
+// usually means that the address is a lock port. See TestPackageHTTPCallsALockReplyMalformed.
 func (a *adminClient) unreachable(err error) error {
 	if a.pages != nil {
 		return pageFailure(a.address, err)

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// The manifest records which standbys were in sync, because only their copies make up for a lost journal. A
-// node that waits in doubt founds no quorum. It gives up the wait when it meets a node that has served on
-// from a complete copy, because a wait would end the lease of every living holder.
-
 // Gap says what a copy may lack. A node that is active with an open gap is in doubt, until the copies of
 // its peers have closed the gap. The JSON names are part of the peer protocol and of the manifest.
 //
 // For example, a and b follow c in generation 7, and all three lose power. a starts with the gap
 // {Peers: b c, Missing: 7}, and b only removes itself from that. c has {Peers: a b, Have: 7}, because a
 // standby may have taken over. Once a has merged c's journal, nothing is missing and no peer is left.
+//
+// The manifest records which standbys were in sync, because only their copies make up for a lost journal. A
+// node that waits in doubt founds no quorum. It gives up the wait when it meets a node that has served on
+// from a complete copy, because a wait would end the lease of every living holder.
 type Gap struct {
 	// Peers may have later locks, and have not been compared yet.
 	Peers []string `json:"Peers,omitempty"`

@@ -12,10 +12,6 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// After a handoff, waiters arrive disconnected and are awaited. A series of handoffs does not restart their
-// reconnect_grace. Only a failover with async skips waiters instead, because its copy can have some whose
-// grant was lost.
-
 // RequestHandoff implements [engine.Engine].
 func (c *Controller) RequestHandoff(to string, keep time.Duration) error {
 	c.Mu.Lock()

@@ -13,8 +13,6 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// A stopping node waits until the active node's journal has its locks, within the time for its handoff.
-
 // BeginStop implements [engine.Engine].
 func (c *Controller) BeginStop() {
 	c.Mu.Lock()
@@ -41,6 +39,8 @@ func (c *Controller) leaving() bool {
 }
 
 // AwaitLeaving implements [engine.Engine].
+//
+// A stopping node waits until the active node's journal has its locks, within the time for its handoff.
 func (c *Controller) AwaitLeaving(ctx context.Context) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()

@@ -5,12 +5,6 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// An idle leader commits its time once a second while there are locks.
-//
-// The outage is the real time since the log's last instant. A node that followed the last leader measures it
-// with its monotonic clock. A restarted one compares its wall clock with the epoch in the log, the wall time
-// at which log time was zero.
-
 // tick runs the periodic work of the log and of Raft. It also extends the clock lease, which tells the
 // sessions that the process has not been paused.
 func (e *Engine) tick() {

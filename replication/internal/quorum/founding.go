@@ -12,11 +12,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
-// The first snapshot names the copies that the founder has merged. A node that comes later with further locks
-// reports a doubt, and saves it before the snapshot replaces them. A founder reports one if it has only a
-// part of the latest copy. It also does if any node knows of a generation that no copy has. Each node keeps
-// that generation in its log, so a restart before the founding does not hide the loss.
-
 // A cluster's ID consists of the generation of its founding, followed by the low founderBits bits of the
 // founder's Raft ID. A later founding therefore has a greater ID.
 const founderBits = 30
@@ -57,6 +52,11 @@ func asVoter(id raftlog.Identity) raftlog.Member {
 }
 
 // found creates a cluster with the given members. This node's tables become its first snapshot.
+//
+// The first snapshot names the copies that the founder has merged. A node that comes later with further locks
+// reports a doubt, and saves it before the snapshot replaces them. A founder reports one if it has only a
+// part of the latest copy. It also does if any node knows of a generation that no copy has. Each node keeps
+// that generation in its log, so a restart before the founding does not hide the loss.
 func (e *Engine) found(id raftlog.Identity, members []raftlog.Member, minGeneration uint64) {
 	state := *e.raftLog.State()
 	state.Generation, state.Members = max(minGeneration, oplog.ClockGeneration(e.Env.Wall()), e.raftLog.Identity().Cluster>>founderBits+1), members

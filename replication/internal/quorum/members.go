@@ -10,9 +10,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
-// The leader removes a member when another Raft ID answers at its address, and adds the new ID as a learner.
-// A node whose log belongs to another address announces no ID.
-
 // evaluateMembers lets the leader propose the next change that brings the members closer to the peers
 // list. Only one change is in flight at a time.
 func (e *Engine) evaluateMembers() {
@@ -43,6 +40,9 @@ func (e *Engine) membersChanged() {
 
 // nextChange returns the next change that brings the members closer to the peers list. The member is zero
 // if no change is possible now.
+//
+// The leader removes a member when another Raft ID answers at its address, and adds the new ID as a learner.
+// A node whose log belongs to another address announces no ID.
 func (e *Engine) nextChange() (pb.ConfChangeType, raftlog.Member) {
 	for _, m := range e.raftLog.State().Members {
 		if p := e.peerAt(m.Address); e.mayJoin(p) && p.status.Node != m.Node {

@@ -16,13 +16,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
-// A follower that lacks compacted entries gets the snapshot from the leader's disk, one shard at a time and
-// no faster than the link takes it. On Windows the leader reads the whole file first, because an open file
-// cannot be replaced there.
-//
-// A node writes a new snapshot when the entries in its memory reach a sixth of the memory budget. A leader
-// keeps as many again for a follower that lags.
-
 // pieceSize is how many bytes of a snapshot are read from the disk at once.
 const pieceSize = 128 << 10
 
@@ -48,6 +41,10 @@ func (d *departure) isReading() bool { return d != nil && d.mark == nil }
 
 // sendSnapshot begins to send the snapshot for a [pb.MsgSnap]. Raft learns the result when the transfer
 // ends.
+//
+// A follower that lacks compacted entries gets the snapshot from the leader's disk, one shard at a time and
+// no faster than the link takes it. On Windows the leader reads the whole file first, because an open file
+// cannot be replaced there.
 func (e *Engine) sendSnapshot(p *peerState, m *pb.Message) {
 	if p == nil || !p.greeted() || e.departures[p.link.Conn].isReading() {
 		e.raft.ReportSnapshot(m.GetTo(), raft.SnapshotFailure)

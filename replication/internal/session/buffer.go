@@ -12,9 +12,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/service"
 )
 
-// A connection waits at most a second for a starting node. Its requests are then buffered, up to 1 MiB, after
-// which the socket is no longer read. Pings are still answered.
-
 const (
 	// maxBufferedBytes is the size of a connection's buffer at which reading pauses.
 	maxBufferedBytes = 1 << 20
@@ -24,6 +21,8 @@ const (
 )
 
 // buffer holds the requests that wait for an active node, in order.
+//
+// Pings are answered meanwhile.
 type buffer struct {
 	requests []bufferedRequest
 	size     int

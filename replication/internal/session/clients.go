@@ -8,8 +8,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-// The node remembers up to 65,536 clients without a connection, each for a minute.
-
 const (
 	// ClientRetention is how long a client without connections is remembered. It far exceeds the
 	// time that an abandoned connection can sit in an accept queue.

@@ -9,9 +9,6 @@ import (
 	"github.com/caddylock/caddylock/replication/revocation"
 )
 
-// Access rules are replaced as a whole. A connection keeps its credentials, and is identified again when the
-// rules have changed. Waiters are checked against the new rules before their shard's next decision.
-
 // policy identifies one version of the access rules and revocation lists.
 type policy struct {
 	rules   *access.Rules
@@ -20,6 +17,9 @@ type policy struct {
 
 // ApplyRules applies the current access rules and revocation lists to the open connections. After
 // it returns, no denied waiter is granted a key. Locks already held last until their leases end.
+//
+// Access rules are replaced as a whole. A connection keeps its credentials, and is identified again when the
+// rules have changed. Waiters are checked against the new rules before their shard's next decision.
 func (s *Server) ApplyRules() {
 	s.reviewMu.Lock()
 	defer s.reviewMu.Unlock()

@@ -122,6 +122,8 @@ func (set *Set) Resume() {
 }
 
 // Promote turns the read-only copies into tables that can decide, and that await their waiters.
+//
+// A series of handoffs does not restart a waiter's reconnect_grace.
 func (set *Set) Promote() { set.promote((*lockcore.Table).PromoteInOrder) }
 
 // PromoteIncomplete is like Promote for copies that may lack the last decisions. It awaits no waiter,

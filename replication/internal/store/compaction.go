@@ -10,12 +10,6 @@ import (
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
-// A compaction begins a new segment and then encodes one shard after the other. Each shard's image has a
-// mark, the number of entries that it reflects, and a replay skips that shard's entries up to it.
-//
-// A start leaves the previous journal valid until its first snapshot is on the disk, so repeated crashes lose
-// nothing.
-
 // checkSize starts a compaction when one is due. The caller holds writeMu.
 func (r *Recorder) checkSize() {
 	items := r.shards.ItemsAtMost()
@@ -28,6 +22,9 @@ func (r *Recorder) checkSize() {
 
 // compact writes a snapshot if one is due. Decisions go on meanwhile, except in the shard that is
 // being encoded. It returns false if the run lacks its first snapshot, and can no longer get one.
+//
+// A compaction begins a new segment and then encodes one shard after the other. Each shard's image has a
+// mark, the number of entries that it reflects, and a replay skips that shard's entries up to it.
 func (r *Recorder) compact() (ok bool) {
 	r.env.AwaitLock(&r.compactMu)
 	defer r.compactMu.Unlock()
@@ -52,6 +49,9 @@ func (r *Recorder) compact() (ok bool) {
 }
 
 // replaceJournal writes the first snapshot of a run. The caller holds writeMu, so replies wait.
+//
+// A start leaves the previous journal valid until its first snapshot is on the disk, so repeated crashes lose
+// nothing.
 func (r *Recorder) replaceJournal(run uint64, mode config.JournalMode) {
 	r.closeFiles()
 	r.files.Restart()

@@ -14,9 +14,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
-// The state file counts only while the manifest names it, because a power loss can bring a deleted one back.
-// It has a checksum, and one from a later release is set aside like a damaged one.
-
 // A state file has this layout:
 //
 //	magic | generation | written (Unix ms) | records … | 0 | SHA-256 of all before
@@ -38,6 +35,9 @@ var (
 )
 
 // State is a decoded state file.
+//
+// The state file counts only while the manifest names it, because a power loss can bring a deleted one back.
+// It has a checksum, and one from a later release is set aside like a damaged one.
 type State struct {
 	Generation uint64
 	Written    time.Time

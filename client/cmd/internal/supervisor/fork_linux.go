@@ -11,9 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Reliance: The child of a fork can make raw system calls without the runtime. os.StartProcess creates a
-// pipe, and some filters kill a process for that. See TestProcessCommandInheritsTheSameUnderSeccompFilter.
-
 // os.StartProcess learns of a failed exec through a pipe. A seccomp filter such as systemd's
 // SystemCallFilter=~@ipc kills a process that creates one, and no call tells what a filter forbids.
 // So under any filter, this file starts the command, with a socket pair in place of the pipe.
@@ -49,6 +46,9 @@ type child struct {
 }
 
 // forkExec is like startProcess. The command gets a new group and dies with the calling thread.
+//
+// Reliance: The child of a fork can make raw system calls without the runtime. os.StartProcess creates a
+// pipe, and some filters kill a process for that. See TestProcessCommandInheritsTheSameUnderSeccompFilter.
 func forkExec(path string, argv []string, attr *os.ProcAttr) (pid int, err error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

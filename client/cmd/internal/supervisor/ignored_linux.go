@@ -12,10 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Reliance: The runtime's table of original signal handlers keeps its layout and place. The command must
-// inherit the ignored signals, and Go replaces most handlers before main. See
-// TestProcessIgnoredSignalsStayIgnored.
-
 // A process can start with signals ignored, because of nohup, a shell trap or systemd. By
 // convention it keeps ignoring them and its children inherit that. The Go runtime does so only for
 // SIGHUP and SIGINT. For most other signals it installs handlers before any user code runs, so
@@ -91,6 +87,10 @@ func markTable() {
 func isMarked(sig syscall.Signal) bool { return pattern>>(sig-firstMarked)&1 == 1 }
 
 // findTable returns a copy of the runtime's table, or an empty table if it is not found.
+//
+// Reliance: The runtime's table of original signal handlers keeps its layout and place. The command must
+// inherit the ignored signals, and Go replaces most handlers before main. See
+// TestProcessIgnoredSignalsStayIgnored.
 func findTable() (found handlers) {
 	const entry = int(unsafe.Sizeof(found[0]))
 	_ = search(&found, entry) || search(&found, -entry)

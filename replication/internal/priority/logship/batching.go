@@ -7,10 +7,6 @@ import (
 	"github.com/caddylock/caddylock/internal/peer"
 )
 
-// The goroutine that reads the last acknowledgement writes the waiting replies to up to 64 sockets, and wakes
-// other goroutines for the rest. It never writes the journal, because it must go on reading heartbeats if the
-// disk hangs. Replies that need such a write follow at the end of the event loop's round.
-
 // batching is group commit for synchronous replication. In a round, each standby receives the
 // entries so far and acknowledges them, while new ones collect for the next round. Wake-ups cost more than
 // entries, so one acknowledgement should release many replies. It gains nothing to leave those replies

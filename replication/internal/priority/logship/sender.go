@@ -157,6 +157,8 @@ func (s *Sender) start(l *Link, join oplog.JoinFrame, f *follower) {
 }
 
 // resumePoint returns the index after which a peer at p can continue without snapshots.
+//
+// A standby that has exactly what the active node started with, as after a handoff, needs none.
 func (s *Sender) resumePoint(f *follower, p oplog.Position) (after uint64, ok bool) {
 	switch {
 	case p.LogID == 0 || p.SyncingGeneration != 0 || f.start.SyncingGeneration != 0:

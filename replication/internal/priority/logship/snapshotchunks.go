@@ -5,9 +5,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
-// A frame has about 4 KiB, because only a whole frame shows that its sender is alive. A standby that has
-// exactly what the active node started with, as after a handoff, needs no snapshot.
-
 const (
 	// ChunkSize is the size at which a frame of records or entries is complete. It is small, because only a
 	// whole frame shows that its sender is alive, so each must cross a slow link within the failure timeout.

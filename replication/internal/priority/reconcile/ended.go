@@ -11,9 +11,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
-// A running node remembers up to 32,768 tombstones. Each of its shards also remembers the recent keys, 1,024
-// shared locks and 4,096 expiries.
-
 const (
 	// spansPerMessage keeps a message below the limit for control messages.
 	spansPerMessage = 1 << 10
