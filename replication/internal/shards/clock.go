@@ -73,6 +73,7 @@ func (set *Set) startClock(publish bool) {
 	set.clock.stoppedAt.Store(0)
 	epoch := set.Epoch()
 	set.each(func(s *Shard) {
+		s.LoadedAt = 0
 		if outage == 0 || s.Table.Leases()+s.Table.Waiting() == 0 {
 			return
 		}
@@ -127,4 +128,13 @@ func (s *Shard) NodeTime() lockcore.Instant {
 		return s.set.env.Now()
 	}
 	return s.latest - lockcore.Instant(s.set.clock.offset.Load())
+}
+
+// ImageTime returns the time for a snapshot of the table, whose own time is at. A stopped clock can be behind
+// the loaded locks. Ages cannot be negative, so a snapshot at that time would make those locks older.
+func (s *Shard) ImageTime(at lockcore.Instant) lockcore.Instant {
+	if s.set.clock.stoppedAt.Load() == 0 {
+		return at
+	}
+	return max(at, s.LoadedAt)
 }

@@ -157,7 +157,12 @@ func (set *Set) Demote() (dequeued []lockcore.Effect) {
 }
 
 // Clear discards all locks and waiters without publishing anything.
-func (set *Set) Clear() { set.each(func(s *Shard) { s.Table.Clear() }) }
+func (set *Set) Clear() {
+	set.each(func(s *Shard) {
+		s.Table.Clear()
+		s.LoadedAt = 0
+	})
+}
 
 // Disconnect removes a connection's waiters from all queues. Resendable acquires keep their places
 // for the grace period. The caller must not queue anything for the connection afterwards.

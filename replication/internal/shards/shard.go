@@ -78,6 +78,9 @@ type Shard struct {
 
 	tally Tally
 	alarm env.Alarm
+	// LoadedAt is the time of the snapshot that has filled the table, or 0 once the table is emptied or
+	// decides. In a quorum it can be ahead of the log's time.
+	LoadedAt lockcore.Instant
 }
 
 // Index returns the shard's number.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // stalledQuorum lets carl wait for anna, for bert, and for a quorum that has lost its majority. The lease of
@@ -86,6 +87,19 @@ func TestCheckOfTheHistoryFindsEachKindOfLie(t *testing.T) {
 		lie(&a.Causes[1])
 		if w.chronicle.check(a, true) == nil {
 			t.Errorf("%s passes", name)
+		}
+	}
+}
+
+func TestSeedsThatMadeTheHistoryLie(t *testing.T) {
+	t.Parallel()
+	effort.SkipUnlessFull(t, "runs whole quorums with pools")
+	for seed, fault := range map[uint64]string{
+		180: "a later waiter of an overlapping pool had not been resent, and was blamed",
+		264: "a follower rewrote a snapshot that was ahead of its log, which made a waiter older",
+	} {
+		if _, err := Run(seed, Options{Quorum: true, Pools: true}); err != nil {
+			t.Errorf("%s: %v", fault, err)
 		}
 	}
 }

@@ -171,6 +171,7 @@ func AddShards(snapshot *journal.Snapshot, set *shards.Set, e *env.Env, mark fun
 			if size := (t.Leases() + t.Waiting()) * typicalRecord; size > cap(record) {
 				record = make([]byte, 0, size+size/8) // Growing by append would leave four times as much garbage.
 			}
+			at = set.At(i).ImageTime(at)
 			record = appendShard(journal.NewRecord(record), ShardImage{Shard: i, At: at, Entries: mark(i)}, t)
 			items += t.Leases() + t.Waiting()
 		})

@@ -147,6 +147,7 @@ func LoadShard(shard *shards.Shard, record []byte, owners *oplog.Owners) (mark u
 	}
 	at := lockcore.Instant(v[1])
 	shard.Replay(func(t *lockcore.Table) {
+		shard.LoadedAt = at
 		err = oplog.ReadRecords(locks, owners,
 			func(h *lockcore.Held) error { return t.RestoreHeld(at, h) },
 			func(w *lockcore.Waiting) error { return t.FollowQueue(at, w) })

@@ -95,6 +95,7 @@ func drain(set *shards.Set, last stamp) *State {
 			state.addTable(t, last.at)
 			set.LastGrants.Collect(t, last.at, last.wall)
 			t.Clear()
+			set.At(i).LoadedAt = 0
 		})
 	}
 	return state
