@@ -1,9 +1,9 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -102,7 +102,7 @@ func (j *judge) access(denials []adminapi.Denial) {
 	loops := slices.DeleteFunc(slices.Clone(denials), func(d adminapi.Denial) bool {
 		return d.Count < loopDenials || j.now.Sub(d.Last) > loopPause
 	})
-	slices.SortStableFunc(loops, func(a, b adminapi.Denial) int { return cmp.Compare(b.Count, a.Count) })
+	sort.SliceStable(loops, func(i, k int) bool { return loops[i].Count > loops[k].Count })
 	for _, d := range loops {
 		request := strings.TrimSpace(d.Op + " " + adminapi.QuoteKey(d.Raw()))
 		j.report(denialLoop, "A client repeats a denied request, which wastes the server's CPU.",

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"time"
@@ -212,7 +213,7 @@ func causeRows(r *adminapi.Record) (rows [][]cell) {
 	for i := range r.Causes {
 		holds = append(holds, r.Causes[i].Holds...)
 	}
-	slices.SortStableFunc(holds, func(a, b adminapi.PastHold) int { return cmp.Compare(a.Token, b.Token) })
+	sort.SliceStable(holds, func(i, j int) bool { return holds[i].Token < holds[j].Token })
 	holds = slices.CompactFunc(holds, func(a, b adminapi.PastHold) bool { return a.Token == b.Token })
 	for _, hold := range holds {
 		rows = append(rows, clientRow(cells("", "", "  held by", formatDuration(hold.Until.Sub(hold.From))), &hold.Holder, holdNote(&hold)))

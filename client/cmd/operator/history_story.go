@@ -1,9 +1,9 @@
 package operator
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -213,7 +213,9 @@ func (t *story) tellHolders(r *adminapi.Record) {
 	}
 
 	delay := func(h adminapi.PastHold) time.Duration { return min(h.Until.Sub(h.From), h.Until.Sub(r.From)) }
-	for _, h := range slices.SortedStableFunc(slices.Values(r.Holders), func(a, b adminapi.PastHold) int { return cmp.Compare(delay(b), delay(a)) }) {
+	holds := slices.Clone(r.Holders)
+	sort.SliceStable(holds, func(i, j int) bool { return delay(holds[i]) > delay(holds[j]) })
+	for _, h := range holds {
 		t.item("", fmt.Sprintf("held by %s for %s, %s", nameOf(&h.Holder), formatDuration(h.Until.Sub(h.From)), holdNote(&h)))
 	}
 	if more := r.HolderCount - len(r.Holders); more > 0 {

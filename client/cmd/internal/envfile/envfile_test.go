@@ -31,6 +31,7 @@ func TestParseReadsFilesAsPeopleSaveThem(t *testing.T) {
 	for name, text := range map[string]string{
 		"no final newline": strings.TrimSpace(plain),
 		"Notepad":          "\ufeff" + replace("\n", "\r\n"),
+		"UTF-16BE":         "\xfe\xff\x00" + strings.Join(strings.Split(plain, ""), "\x00"),
 		"UTF-16":           "\xff\xfe" + strings.Join(strings.Split(plain, ""), "\x00") + "\x00",
 		"CR":               replace("\n", "\r"),
 		"spaces":           replace("=", " = ", "\n", " \u00a0\n\n\t"),
