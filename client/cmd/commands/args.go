@@ -15,6 +15,9 @@ const maxTokenLine = 128
 
 // keyAndToken reads the arguments KEY TOKEN. A token - is read from standard input.
 func keyAndToken(sys *cli.System, args []string) (key string, token uint64, err error) {
+	if len(args) == 1 {
+		return "", 0, cli.UsageErrorf("expected a key and a token, not 1 argument; 'caddylock show KEY' prints the token")
+	}
 	if len(args) != 2 {
 		return "", 0, cli.UsageErrorf("expected a key and a token, not %s", cli.Count(len(args), "argument", "arguments"))
 	}

@@ -33,6 +33,15 @@ func TestHolderFlagMatchesWholeNames(t *testing.T) {
 	}
 }
 
+func TestEmptyListNamesItsFilters(t *testing.T) {
+	t.Parallel()
+	if got := new(list).selection(""); got != "keys" {
+		t.Errorf("without filters: got %q", got)
+	}
+	filtered := list{holder: "web1", waiting: true}
+	wantParts(t, filtered.selection("gpu/"), `under "gpu/"`, `client "web1"`, "with waiters")
+}
+
 func TestSemaphoreSaysHowFullItIs(t *testing.T) {
 	t.Parallel()
 	pool := adminapi.Lock{Key: adminapi.KeyOf("pool"), Holders: 5, Hold: &adminapi.Hold{Sharing: adminapi.Sharing{Kind: adminapi.KindSemaphore, MaxHolders: 5}}}

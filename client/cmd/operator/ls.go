@@ -91,7 +91,7 @@ func (l *list) run(ctx context.Context, args []string) error {
 		err = screen.print(screen.lockTable(all))
 	}
 	if len(all) == 0 && !l.json && screen.width > 0 {
-		l.sys.PrintStderr("found no keys on the server at " + l.admin.address)
+		l.sys.PrintStderr("found no " + l.selection(prefix) + " on the server at " + l.admin.address)
 	}
 	if err == nil && source.WaitersIncomplete {
 		l.sys.PrintStderr("a standby does not know all waiters; for the full list ask the active node " + source.Active)
@@ -132,6 +132,21 @@ func (l *list) pages(ctx context.Context, query url.Values, visit func(adminapi.
 		query.Set("after", page.After)
 	}
 	return true, nil
+}
+
+// selection names the filters, so that an empty result does not read as an empty server.
+func (l *list) selection(prefix string) string {
+	text := "keys"
+	if prefix != "" {
+		text += " under " + strconv.Quote(prefix)
+	}
+	if l.holder != "" {
+		text += " of the client " + strconv.Quote(l.holder)
+	}
+	if l.waiting {
+		text += " with waiters"
+	}
+	return text
 }
 
 // fetchPage removes the holder from the query if the server is of a release that cannot search by it.

@@ -112,6 +112,7 @@ func TestProcessUsageErrors(t *testing.T) {
 		{"run k --addr a:b -- true", "port"},
 		{"acquire", "expected a key"},
 		{"release k", "expected a key and a token"},
+		{"keep k", "show KEY' prints the token"},
 		{"release k x1", "invalid token"},
 		{"bench --workload fast", "NxM"},
 		{"wat", "unknown command"},
