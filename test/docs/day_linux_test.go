@@ -108,7 +108,7 @@ func startDay(t *testing.T) *day {
 	return d
 }
 
-// work runs a team's scripts and libraries at once. The candidates of today's clients stay until the day ends.
+// work runs a team's libraries, and then its scripts. The candidates of today's clients stay until the day ends.
 func (d *day) work(team *dayTeam) {
 	d.t.Helper()
 	d.save(team.name+".env", d.tap.addresses.Replace(readFile(d.t, os.DirFS(d.dir), "teams/"+team.name+"/client.env")))
@@ -133,6 +133,8 @@ func (d *day) work(team *dayTeam) {
 	for name, driver := range team.drivers {
 		follow(name, "export LOCK_NAME="+name+"; exec "+driver, func(p *process) { playLibrary(p, team, name) })
 	}
+	programs.Wait() // On two cores, the scripts would starve an interpreter that is starting.
+
 	files, _ := filepath.Glob("testdata/day/*.sh")
 	for _, file := range files {
 		script := d.scriptFor(team, file)
