@@ -54,7 +54,7 @@ func detailsText(d wire.Details) string {
 	if d.Left > longLease {
 		// The lease of --until 17:00 ends a moment before or after that.
 		end := time.Now().Add(d.Left + untilSlack/2).Truncate(time.Minute)
-		text += fmt.Sprintf("; its lease ends %s, in %s", until.Format(end), adminapi.DurationText(d.Left))
+		text += fmt.Sprintf("; its lease ends %s, in %s, unless renewed", until.Format(end), adminapi.DurationText(d.Left))
 	}
 	return text
 }
