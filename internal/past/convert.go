@@ -87,6 +87,9 @@ func partsOf(r *replication.Record, may func(key []byte) bool) (parts []adminapi
 		if b := p.Ahead; b != nil && may([]byte(b.Claim.Key)) {
 			part.Who = new(OwnerOf(b.Who))
 			part.Wants = &adminapi.Wants{Key: adminapi.KeyOf(b.Claim.Key), Take: b.Claim.Take, Text: b.Claim.String()}
+			if r.Limit.Shared() && !b.Claim.Limit.Shared() {
+				part.Wants.Text += " exclusively"
+			}
 		}
 		parts = append(parts, part)
 	}

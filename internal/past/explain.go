@@ -169,15 +169,30 @@ var endings = map[string]string{
 func heldBy(holds []adminapi.PastHold) adminapi.Cause {
 	first := &holds[0]
 	var details []string
-	if len(holds) > 1 {
+	if len(holds) > 1 && countMembers(holds) == len(holds) {
+		details = append(details, fmt.Sprintf("on %d members", len(holds)))
+	} else if len(holds) > 1 {
 		details = append(details, fmt.Sprintf("in %d holds", len(holds)))
 	} else if first.Member != nil {
 		details = append(details, "on "+adminapi.QuoteKey(first.Member.Raw()))
+	}
+	if !slices.ContainsFunc(holds, func(h adminapi.PastHold) bool { return h.Kind != adminapi.KindShared }) {
+		details = append(details, "as a reader")
 	}
 	if ending := endings[first.End]; ending != "" {
 		details = append(details, ending)
 	}
 	return adminapi.Cause{Reason: adminapi.PartHeld, Text: "held by", Who: &first.Holder, Detail: strings.Join(details, ", "), Holds: holds}
+}
+
+func countMembers(holds []adminapi.PastHold) int {
+	members := make(map[string]bool)
+	for _, h := range holds {
+		if h.Member != nil {
+			members[h.Member.Raw()] = true
+		}
+	}
+	return len(members)
 }
 
 func (x *explanation) blameWaiters() {

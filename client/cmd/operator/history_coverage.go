@@ -40,7 +40,9 @@ func coverageLines(c *adminapi.Coverage, since time.Duration) (lines []string) {
 	}
 	for _, gap := range gaps {
 		span := "since " + localTime(gap.From)
-		if !gap.Until.IsZero() {
+		if gap.Until.Unix() == gap.From.Unix() {
+			span = "for a moment at " + localTime(gap.From)
+		} else if !gap.Until.IsZero() {
 			span = "from " + localTime(gap.From) + " to " + localTime(gap.Until)
 		}
 		lines = append(lines, "unknown "+span+": "+printable(gap.Text))

@@ -126,3 +126,10 @@ func TestWaitReadsAsASentenceWithWholeNames(t *testing.T) {
 	}
 	wantParts(t, new(screen).table(recordRows([]adminapi.Record{wait})...), "ENDED", "granted", "unknown before 03:03:00")
 }
+
+func TestAGapWithinOneSecondHasOneTime(t *testing.T) {
+	t.Parallel()
+	at := time.Date(2030, 1, 31, 3, 0, 0, 0, time.Local)
+	coverage := adminapi.Coverage{KnownSince: at, Unknown: []adminapi.Gap{{From: at, Until: at.Add(time.Second / 2), Text: "down"}}}
+	wantParts(t, coverageLines(&coverage, 0)[1], "unknown for a moment at 2030-01-31 03:00:00: down")
+}
