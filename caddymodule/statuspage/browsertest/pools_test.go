@@ -53,6 +53,8 @@ func TestOperatorLearnsWhyPoolIdlesAndRemovesTheWaiter(t *testing.T) {
 	p.await(problem("pool-idle"), "gpu/{0..3}")
 	p.inspectOnEveryScreen("idle-pool")
 
+	p.run(`location.hash = "key=" + encodeURIComponent("gpu/{3..4}")`)
+	p.await("#key .state", "its members may still be held")
 	p.run(`location.hash = "key=gpu%2F0"`)
 	p.await("#key .state", "This key is free.", "a member of the pool gpu/{0..3}, with 2 waiters")
 	p.inspectOnEveryScreen("free-member")

@@ -5,7 +5,7 @@ import { duration, visible, visibleKey } from "./format.js";
 import { holdersQuery, resetHolders, showHolders, watchHolders } from "./holders.js";
 import { nodeLink } from "./links.js";
 import { poll } from "./poll.js";
-import { poolOf, poolsNote, showMembers } from "./pools.js";
+import { looksLikePool, poolOf, poolsNote, showMembers } from "./pools.js";
 import { cancelPrompt, isPrompting, resetPrompt, reviewPrompt, startPrompt, watchPrompt } from "./prompt.js";
 import { showQueue, watchQueue } from "./queue.js";
 import { decodeKey, failureOf, request } from "./server.js";
@@ -80,6 +80,10 @@ function show(response) {
 }
 
 function stateText() {
+	// A node forgets a pool when it restarts or no caller comes, even if all members are held.
+	if (!lock && looksLikePool(decodeKey(shown))) {
+		return "No client waits here. If this is a pool, its members may still be held: see Keys.";
+	}
 	if (!lock) {
 		return "This key is free.";
 	}

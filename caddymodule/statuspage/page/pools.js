@@ -25,6 +25,12 @@ let pools = [];
  */
 export const poolOf = ({ key }) => pools.find(({ name }) => name === key);
 
+/**
+ * looksLikePool reports whether a key has one of the forms of a pool's name.
+ * @param {string} key
+ */
+export const looksLikePool = (key) => /\{(\d+\.\.\d+|[^{}]*,[^{}]*|\d+ keys #\w+)\}$/.test(key);
+
 /** @param {api.Pool} pool */
 const inUse = ({ in_use: used, places }) => `${number(used)}${places ? ` of ${number(places)}` : ""} in use`;
 
