@@ -133,3 +133,13 @@ func TestOnlyAReportedSuccessIsGreenAndNoJobColoursTheCluster(t *testing.T) {
 	p.inspectOnEveryScreen("jobs")
 	p.wantCleanConsole()
 }
+
+func TestTimelineShowsANoteAsTextAlthoughNobodyWaited(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	job := nodetest.Dial(t, cluster.Nodes[0].Addr)
+	job.Send("A+note=%3Cb%3Edemo 60 0 staging")
+	job.Release(job.ReceiveGrant("staging"), "staging")
+
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]]+"#key=staging", desktop)
+	p.await("#timeline tbody", "released", "Note: <b>demo")
+}
