@@ -263,8 +263,8 @@ func TestErrorNamesInvalidAddress(t *testing.T) {
 }
 
 // Other programs, and releases of this one that make no claims, can share an address.
+// The test runs alone, because another test's child keeps a released claim between its fork and its exec.
 func TestListenerWithoutClaimIsDetected(t *testing.T) {
-	t.Parallel()
 	for network, listen := range map[string]string{"tcp": "127.0.0.1:0", "unix": ports.SocketDir(t) + "/lock.sock"} {
 		listener, err := net.Listen(network, listen)
 		if err != nil {
