@@ -135,13 +135,13 @@ func (h *history) printRecords(ctx context.Context, key string, past *adminapi.H
 		err = screen.print(screen.table(recordRows(past.Records)...))
 	}
 	if slices.ContainsFunc(past.Records, func(r adminapi.Record) bool { return r.Repeats > 0 }) {
-		h.sys.PrintStderr("repeats are folded; pass --limit to see each record")
+		h.remark("repeats are folded; pass --limit to see each record")
 	}
 	if past.More {
-		h.sys.PrintStderr("there are older records; raise --limit to see them")
+		h.remark("there are older records; raise --limit to see them")
 	}
 	if !past.ThinnedUntil.IsZero() {
-		h.sys.PrintStderr("some records up to " + localTime(past.ThinnedUntil) + " were dropped, the most frequent ones first")
+		h.remark("some records up to " + localTime(past.ThinnedUntil) + " were dropped, the most frequent ones first")
 	}
 	h.printCoverage(&past.Coverage, h.since.ago)
 	return err
@@ -156,7 +156,7 @@ func (h *history) printContended(ctx context.Context) (err error) {
 	case h.json:
 		return screen.print(string(cli.JSONLine(most)))
 	case len(most.Day) == 0:
-		h.sys.PrintStderr("no wait is recorded for the last day")
+		h.remark("no wait is recorded for the last day")
 	default:
 		header := [][]cell{cells("LAST", "KEY", "TOTAL WAIT", "WAITS", "LONGEST", "TIMED OUT")}
 		err = screen.print(screen.table(slices.Concat(header, contentionRows("hour", most.Hour), contentionRows("day", most.Day))...))
@@ -167,7 +167,7 @@ func (h *history) printContended(ctx context.Context) (err error) {
 
 func (h *history) printCoverage(c *adminapi.Coverage, since time.Duration) {
 	for _, line := range coverageLines(c, since) {
-		h.sys.PrintStderr(line)
+		h.remark(line)
 	}
 }
 
@@ -287,4 +287,14 @@ func contentionRows(window string, keys []adminapi.Contention) (rows [][]cell) {
 			formatDuration(c.LongestWait), strconv.Itoa(c.TimedOut)))
 	}
 	return rows
+}
+
+// remark prints a line about the answer to standard error. At a terminal it wraps like the answer.
+func (h *history) remark(text string) {
+	width := newScreen(h.sys).width
+	if width == 0 {
+		h.sys.PrintStderr(text)
+		return
+	}
+	_, _ = fmt.Fprintln(h.sys.Stderr, wrapLine(h.sys.Name+" history: "+printable(text), width))
 }

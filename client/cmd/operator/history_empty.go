@@ -24,14 +24,14 @@ func (h *history) explainEmpty(ctx context.Context, key string, past *adminapi.H
 	if h.since.ago != 0 {
 		nothing += " since " + localTime(past.Now.Add(-h.since.ago).Round(time.Second))
 	}
-	h.sys.PrintStderr(nothing)
+	h.remark(nothing)
 
 	if keys := h.keysBelow(ctx, key); len(keys) > 0 {
-		h.sys.PrintStderr("these keys begin so: " + strings.Join(keys, ", "))
+		h.remark("these keys begin so: " + strings.Join(keys, ", "))
 	}
-	h.sys.PrintStderr("the history has waits of " + formatDuration(past.LongWait) + " or more, expiries, forced releases, " +
+	h.remark("the history has waits of " + formatDuration(past.LongWait) + " or more, expiries, forced releases, " +
 		"and holds with --note or --at-least")
-	h.sys.PrintStderr(`to record every run of a key, add "monitor KEY" to the server's configuration`)
+	h.remark(`to record every run of a key, add "monitor KEY" to the server's configuration`)
 }
 
 // keysBelow returns the other keys with a prefix that have records, or else those that are in use. It
