@@ -181,9 +181,13 @@ func storeHolds(holds []Hold) (stored []storedSpan) {
 	return stored
 }
 
-func restoreHolds(stored []storedSpan) (holds []Hold) {
-	for _, s := range stored {
-		holds = append(holds, Hold{s.span(), s.End, string(s.Member)})
+func restoreHolds(stored []storedSpan) []Hold {
+	if len(stored) == 0 {
+		return nil
+	}
+	holds := make([]Hold, len(stored))
+	for i, s := range stored {
+		holds[i] = Hold{s.span(), s.End, string(s.Member)}
 	}
 	return holds
 }

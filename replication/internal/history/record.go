@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-	"unsafe"
 
 	"go.uber.org/zap"
 
@@ -172,30 +171,43 @@ func (r *Record) Similar() int {
 	return int(r.similar.Load())
 }
 
+// These are the sizes that count against max_history. They must not grow with the structs, or a full history
+// of an earlier release would not open whole. So a new field counts only for the records that use it.
+const (
+	recordBytes   = 296
+	holdBytes     = 128
+	ownerBytes    = 64
+	stringBytes   = 16
+	poolWaitBytes = 48
+	blockedBytes  = 120
+	// partBytes includes the fields that only records with parts use.
+	partBytes = 96
+)
+
 // bytes estimates the record's memory. The added quarter covers the allocator's rounding and the
 // archive's lists.
 func (r *Record) bytes() int {
-	size := int(unsafe.Sizeof(*r)) + len(r.Key) + len(r.By) + len(r.Cause) + textBytes(&r.Who)
+	size := recordBytes + len(r.Key) + len(r.By) + len(r.Cause) + textBytes(&r.Who)
 	for _, holds := range [][]Hold{r.Holders, r.PoolHolders} {
-		size += cap(holds) * int(unsafe.Sizeof(Hold{}))
+		size += cap(holds) * holdBytes
 		for i := range holds {
 			size += textBytes(&holds[i].Who) + len(holds[i].Member)
 		}
 	}
-	size += cap(r.Parts) * int(unsafe.Sizeof(Part{}))
+	size += cap(r.Parts) * partBytes
 	for i := range r.Parts {
 		size += blockerBytes(r.Parts[i].Ahead)
 	}
 	for _, key := range r.circle {
-		size += int(unsafe.Sizeof(key)) + len(key)
+		size += stringBytes + len(key)
 	}
 	for _, other := range []*lockcore.Owner{r.ShortenedBy, r.Behind} {
 		if other != nil {
-			size += int(unsafe.Sizeof(*other)) + textBytes(other)
+			size += ownerBytes + textBytes(other)
 		}
 	}
 	if r.pool != nil {
-		size += int(unsafe.Sizeof(*r.pool)) + len(r.pool.Wants.Key) + blockerBytes(r.pool.Blocker)
+		size += poolWaitBytes + len(r.pool.Wants.Key) + blockerBytes(r.pool.Blocker)
 	}
 	return size + size/4
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"time"
-	"unsafe"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/spans"
@@ -114,7 +113,7 @@ func blockerBytes(b *shards.Blocker) int {
 	if b == nil {
 		return 0
 	}
-	return int(unsafe.Sizeof(*b)) + len(b.Claim.Key) + textBytes(&b.Who)
+	return blockedBytes + len(b.Claim.Key) + textBytes(&b.Who)
 }
 
 // storedPart counts its times from the start of the wait.
