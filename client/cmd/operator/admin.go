@@ -54,6 +54,8 @@ type adminClient struct {
 func addAdminFlags(cmd *cobra.Command, sys *cli.System, caddy *Caddy) *adminClient {
 	a := &adminClient{sys: sys, caddy: caddy, timeout: defaultAdminTimeout}
 	flags := cmd.Flags()
+	// A program that asks for JSON may read both streams.
+	cmd.PreRun = func(*cobra.Command, []string) { a.quiet = flags.Changed("json") }
 	envfile.AddFlag(flags)
 	flags.StringVar(&a.address, "address", "", addressUsage)
 	flags.StringVarP(&a.config, "config", "c", "", "configuration `file` to read the admin address from, unless --address is set")
