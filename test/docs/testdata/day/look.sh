@@ -5,4 +5,4 @@
 caddylock run billing/hello -- true
 caddylock ping --ready >/dev/null
 caddylock ls >/dev/null
-caddylock history billing/hello >history 2>&1
+caddylock history billing/hello >answer 2>&1
