@@ -36,6 +36,8 @@ type stay struct {
 	limit lockcore.Limit
 	// in has the processes whose tables have it.
 	in []*process
+	// parkedIn is the process that had it when it ceased to be active.
+	parkedIn *process
 }
 
 // isUntagged reports whether s is a waiter that is never resent. A client can have several for one key.
@@ -82,6 +84,17 @@ func (c *chronicle) enter(p *process, key string, owner *lockcore.Owner, tag, to
 	if !slices.Contains(s.in, p) {
 		s.in = append(s.in, p)
 	}
+}
+
+// resume enters a waiter of a node that has become active. One without a tag has stayed in that node's table.
+func (c *chronicle) resume(p *process, a *lockcore.Waiting) {
+	for _, s := range slices.Backward(c.stays[string(a.Key)]) {
+		if a.Tag == 0 && s.isUntagged() && s.parkedIn == p && s.client == clientOf(a.Owner.Client, a.Owner.Addr) {
+			s.Until, s.in, s.parkedIn = ongoing, []*process{p}, nil
+			return
+		}
+	}
+	c.enter(p, string(a.Key), a.Owner, a.Tag, 0, a.Limit)
 }
 
 // leave does nothing for a nil stay.
@@ -134,7 +147,7 @@ func (c *chronicle) followRole(p *process, active bool) {
 		c.reigns = append(c.reigns, p.reign)
 		p.node.Walk(
 			func(h *lockcore.Held) { c.enter(p, string(h.Key), h.Owner, h.Tag, h.Token, h.Limit) },
-			func(a *lockcore.Waiting) { c.enter(p, string(a.Key), a.Owner, a.Tag, 0, a.Limit) })
+			func(a *lockcore.Waiting) { c.resume(p, a) })
 		return
 	}
 
@@ -144,6 +157,7 @@ func (c *chronicle) followRole(p *process, active bool) {
 		for _, s := range stays {
 			if slices.Contains(s.in, p) {
 				s.leave(p)
+				s.parkedIn = p
 			}
 		}
 	}
