@@ -98,6 +98,7 @@ func NewNodeIn(w World) *Node {
 	}
 	n.relaysIn.State, n.relaysIn.ServeClient = n.state, n.serveRelayed
 	n.relaysIn.Answer = n.answer
+	n.shards.OnDemote = n.history.SettlePools
 	n.shards.OnUndo = n.history.NoteUndone
 	n.state.OnLapse = n.history.NotePause
 	n.state.OnSet = func(status service.Status) {

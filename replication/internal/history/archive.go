@@ -171,7 +171,7 @@ type Page struct {
 func (h *History) Records(q Query) Page {
 	h.awaitLoaded()
 	h.collectBriefRuns()
-	h.settlePools()
+	h.SettlePools()
 	h.mu.Lock()
 	page := Page{Bytes: h.archive.bytes, ThinnedUntil: h.archive.thinnedUntil}
 	undone := slices.Clone(h.undone)

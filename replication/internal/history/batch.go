@@ -27,7 +27,7 @@ type batch struct {
 
 // takeBatch returns the whole history, or only what is new since the last call.
 func (h *History) takeBatch(whole bool) *batch {
-	h.settlePools()
+	h.SettlePools()
 	granted, waited := h.shards.Grants()
 
 	h.mu.Lock()

@@ -148,7 +148,7 @@ func (h *History) Housekeep() {
 func (h *History) collect() {
 	// In this order, each wait for a pool is either settled or still keeps the past of its members.
 	pooledSince := h.shards.Pools.AwaitedSince()
-	h.settlePools()
+	h.SettlePools()
 	h.pools.prune(pooledSince)
 
 	now := h.env.Now()

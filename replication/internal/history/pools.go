@@ -69,7 +69,7 @@ func (p *poolWaits) prune(since map[string]lockcore.Instant) {
 	}
 }
 
-// postpone keeps an account for settlePools, and reports whether there was room.
+// postpone keeps an account for SettlePools, and reports whether there was room.
 func (p *poolWaits) postpone(a *account, level int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,8 +80,9 @@ func (p *poolWaits) postpone(a *account, level int) bool {
 	return true
 }
 
-// settlePools completes and keeps the postponed records. The caller holds no mutex.
-func (h *History) settlePools() {
+// SettlePools completes and keeps the postponed records. Call it before the tables are replaced, because
+// they are the evidence. The caller holds no mutex of a shard, the pools or the history.
+func (h *History) SettlePools() {
 	p := &h.pools
 	p.settling.Lock()
 	defer p.settling.Unlock()

@@ -21,6 +21,8 @@ const Count = 64
 type Set struct {
 	// Observers must be set before the first decision.
 	Observers []Observer
+	// OnDemote is called while the tables still have this node's last decisions. It may be nil.
+	OnDemote func()
 	// OnUndo is told for how long the tables had made decisions that they now lose. It may be nil.
 	OnUndo   func(time.Duration)
 	recorder atomic.Pointer[Recorder]
@@ -146,6 +148,9 @@ func (set *Set) ProlongLeases() {
 // Demote turns the suspended tables into read-only copies. It returns the waiters whose clients
 // cannot resend their acquires. The caller must treat them as new requests.
 func (set *Set) Demote() (dequeued []lockcore.Effect) {
+	if set.OnDemote != nil {
+		set.OnDemote()
+	}
 	set.each(func(s *Shard) {
 		for _, e := range s.Table.Demote(s.now()) {
 			e.Key = bytes.Clone(e.Key)

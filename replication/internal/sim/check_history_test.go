@@ -95,8 +95,10 @@ func TestSeedsThatMadeTheHistoryLie(t *testing.T) {
 	t.Parallel()
 	effort.SkipUnlessFull(t, "runs whole quorums with pools")
 	for seed, fault := range map[uint64]string{
-		180: "a later waiter of an overlapping pool had not been resent, and was blamed",
-		264: "a follower rewrote a snapshot that was ahead of its log, which made a waiter older",
+		180:    "a later waiter of an overlapping pool had not been resent, and was blamed",
+		264:    "a follower rewrote a snapshot that was ahead of its log, which made a waiter older",
+		880276: "a leader completed the record of a pool after it had lost its tables",
+		880319: "such a record showed a hold beyond its expiry",
 	} {
 		if _, err := Run(seed, Options{Quorum: true, Pools: true}); err != nil {
 			t.Errorf("%s: %v", fault, err)

@@ -33,7 +33,8 @@ type stay struct {
 	tag    uint64
 	// token is 0 for a waiter.
 	token uint64
-	limit lockcore.Limit
+	// limits has each limit that a table gave it, and since when. A merge into an old node makes a share exclusive.
+	limits map[lockcore.Limit]time.Duration
 	// in has the processes whose tables have it.
 	in []*process
 	// parkedIn is the process that had it when it ceased to be active.
@@ -42,6 +43,17 @@ type stay struct {
 
 // isUntagged reports whether s is a waiter that is never resent. A client can have several for one key.
 func (s *stay) isUntagged() bool { return s.token == 0 && s.tag == 0 }
+
+// limitAt returns the strictest limit that s has had up to some time.
+func (s *stay) limitAt(at time.Duration) lockcore.Limit {
+	strictest := lockcore.Unlimited
+	for limit, since := range s.limits {
+		if since <= at {
+			strictest = min(strictest, limit)
+		}
+	}
+	return strictest
+}
 
 const ongoing = time.Duration(math.MaxInt64 / 2)
 
@@ -73,14 +85,17 @@ func (c *chronicle) find(key string, owner *lockcore.Owner, tag, token uint64) *
 func (c *chronicle) enter(p *process, key string, owner *lockcore.Owner, tag, token uint64, limit lockcore.Limit) {
 	s := c.find(key, owner, tag, token)
 	if s == nil || s.isUntagged() {
-		s = &stay{Span: spans.Span{From: p.host.w.now}, client: clientOf(owner.Client, owner.Addr), tag: tag, token: token, limit: limit}
+		s = &stay{Span: spans.Span{From: p.host.w.now}, client: clientOf(owner.Client, owner.Addr), tag: tag, token: token}
+		s.limits = make(map[lockcore.Limit]time.Duration)
 		c.stays[key] = append(c.stays[key], s)
 	}
 	if s.token != 0 && s.Until != 0 && s.Until != ongoing {
 		c.revivals = append(c.revivals, spans.Span{From: s.Until, Until: p.host.w.now})
 	}
 	s.Until = ongoing
-	s.limit = min(s.limit, limit)
+	if _, known := s.limits[limit]; !known {
+		s.limits[limit] = p.host.w.now
+	}
 	if !slices.Contains(s.in, p) {
 		s.in = append(s.in, p)
 	}
@@ -179,10 +194,9 @@ func (c *chronicle) undisputed(until time.Duration) spans.Set {
 	return spans.Of(current...).Minus(others...).Minus(c.revivals...)
 }
 
-// poolFollowed narrows undisputed for the record of a pool. A node learns the members from a waiter's request,
-// and needs its tables for a second after the wait.
+// poolFollowed narrows undisputed for the record of a pool. A node learns the members from a waiter's request.
 func (c *chronicle) poolFollowed(name string, recorded time.Duration) spans.Set {
-	reign := c.undisputed(recorded + time.Second)
+	reign := c.undisputed(recorded)
 	for _, at := range c.requests[name] {
 		if len(reign) > 0 && at >= reign[0].From {
 			return reign.Within(spans.Span{From: at, Until: recorded})
@@ -197,7 +211,7 @@ func (c *chronicle) hasRoom(key string, limit lockcore.Limit, at time.Duration) 
 	for _, s := range c.stays[key] {
 		if s.token != 0 && s.From <= at && at < s.Until {
 			count++
-			limit = min(limit, s.limit)
+			limit = min(limit, s.limitAt(at))
 		}
 	}
 	return count < max(1, limit)
@@ -209,7 +223,10 @@ func (c *chronicle) withoutRoom(keys []string, limit lockcore.Limit, take int, w
 	for _, key := range keys {
 		for _, s := range c.stays[key] {
 			if s.token != 0 && s.From < within.Until && s.Until > within.From {
-				changes = append(changes, max(s.From, within.From), min(s.Until, within.Until))
+				changes = append(changes, min(s.Until, within.Until))
+				for _, since := range s.limits {
+					changes = append(changes, min(max(since, within.From), within.Until))
+				}
 			}
 		}
 	}
