@@ -19,4 +19,5 @@
 //     unseen.
 //   - A node records what it has decided, even if a failover or a merge undoes that decision. A quorum's
 //     leader marks such records as unconfirmed.
+//   - A holder that a merge removes leaves no trace, so its part of a wait is unknown.
 package past

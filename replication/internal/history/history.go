@@ -87,7 +87,7 @@ func (h *History) handover() time.Duration { return 2 * time.Duration(h.brief.Lo
 
 // Observe implements [shards.Observer].
 func (h *History) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
-	o, notable := &h.observers[shard], cause.ForcedBy != nil
+	o, notable := &h.observers[shard], cause.ForcedBy != nil || cause.MergedToken != 0
 	for i := range effects {
 		e := &effects[i]
 		switch e.Kind {

@@ -214,7 +214,7 @@ func (c *chronicle) refute(a *answer, cause *adminapi.Cause, complete bool) span
 			return !complete || !slices.ContainsFunc(c.grants, func(at time.Duration) bool { return s.From+blur < at && at < s.Until-blur })
 		})
 	}
-	return overlooked
+	return overlooked.Minus(c.evictedHolds(membersOf(a.wants))...)
 }
 
 // membersOf returns a pool's members, or the key itself.

@@ -39,6 +39,8 @@ type stay struct {
 	in []*process
 	// parkedIn is the process that had it when it ceased to be active.
 	parkedIn *process
+	// evicted marks a holder that a merge has removed from a table.
+	evicted bool
 }
 
 // isUntagged reports whether s is a waiter that is never resent. A client can have several for one key.
@@ -123,6 +125,26 @@ func (s *stay) leave(p *process) {
 	}
 }
 
+// evict is leave for the loser of a merge.
+func (s *stay) evict(p *process) {
+	if s != nil && slices.Contains(s.in, p) {
+		s.evicted = true
+	}
+	s.leave(p)
+}
+
+// evictedHolds returns the times of those holders of the keys that a merge has removed.
+func (c *chronicle) evictedHolds(keys []string) (holds []spans.Span) {
+	for _, key := range keys {
+		for _, s := range c.stays[key] {
+			if s.evicted {
+				holds = append(holds, s.Span)
+			}
+		}
+	}
+	return holds
+}
+
 // note follows one decision.
 func (c *chronicle) note(p *process, e *lockcore.Effect) {
 	if e.Echo || (e.Kind == lockcore.TimedOut && !e.Waited) {
@@ -144,8 +166,10 @@ func (c *chronicle) note(p *process, e *lockcore.Effect) {
 			c.grants = append(c.grants, p.host.w.now)
 		}
 	case lockcore.Conflicted:
-		c.find(key, e.Lost.Owner, 0, e.Lost.Token).leave(p)
-	case lockcore.Released, lockcore.Expired, lockcore.Evicted:
+		c.find(key, e.Lost.Owner, 0, e.Lost.Token).evict(p)
+	case lockcore.Evicted:
+		c.find(key, e.Owner, e.Acquire, e.Token).evict(p)
+	case lockcore.Released, lockcore.Expired:
 		c.find(key, e.Owner, e.Acquire, e.Token).leave(p)
 	case lockcore.TimedOut, lockcore.Withdrawn, lockcore.Abandoned:
 		c.find(key, e.Owner, e.Acquire, 0).leave(p)
