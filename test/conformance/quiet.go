@@ -5,8 +5,6 @@ package conformance
 import (
 	"fmt"
 	"strings"
-
-	"github.com/caddylock/caddylock/test/conformance/proxy"
 )
 
 // disturbingVerbs are the steps after which a connection may end.
@@ -21,13 +19,14 @@ func (p *play) endQuiet() error {
 	}
 	p.disturbed = true
 
-	if ended := p.network.Ended(); ended > 0 {
+	open, ended := p.network.Used()
+	if ended > 0 {
 		return fmt.Errorf("%d connections have ended without a fault", ended)
 	}
 	const perNode = 2
 	most := perNode * len(p.nodes) * len(p.drivers)
-	if _, greeted := p.network.Open(proxy.All); greeted > most {
-		return fmt.Errorf("%d connections are open, want at most %d", greeted, most)
+	if open > most {
+		return fmt.Errorf("%d connections are open, want at most %d", open, most)
 	}
 	return nil
 }

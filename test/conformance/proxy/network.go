@@ -8,6 +8,7 @@ import (
 	"crypto/tls"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -103,14 +104,23 @@ func (n *Network) Open(selects func(Label) bool) (open, greeted int) {
 	return open, greeted
 }
 
-// Ended counts the connections that have ended after their H was answered.
-func (n *Network) Ended() (ended int) {
-	n.each(All, func(c *conn) {
-		if c.greeted && c.ended {
+// Used counts the open and the ended connections that have carried a request. A hello alone does not count,
+// because a client on a slow machine starts a spare dial, and closes it.
+func (n *Network) Used() (open, ended int) {
+	used := make(map[int]bool)
+	for _, e := range n.Events() {
+		if e.Kind == Sent && !strings.HasPrefix(e.Line, "H") {
+			used[e.Conn] = true
+		}
+	}
+	n.each(func(l Label) bool { return used[l.Conn] }, func(c *conn) {
+		if c.ended {
 			ended++
+		} else {
+			open++
 		}
 	})
-	return ended
+	return open, ended
 }
 
 // Apply applies an action to the selected open connections, and reports whether there were any.
