@@ -20,7 +20,7 @@
 //  3. a connection's requests
 //  4. the engine ([Base.Mu])
 //  5. a link's output
-//  6. a shard
+//  6. the pools, and then a shard
 //  7. the mutexes around plain memory: the log, the batcher, the gate, the outboxes and the store's status
 //
 // Only levels 1 and 2 may be held while waiting for a disk or a socket, and their mutexes are locked with
