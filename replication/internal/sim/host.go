@@ -48,6 +48,8 @@ type host struct {
 	standalone bool
 	// old reports whether the node acts like a release without shared locks.
 	old bool
+	// rejectsFacts makes its heartbeats look like those of release 0.3, which cannot skip facts.
+	rejectsFacts bool
 	// diskBusyUntil delays the disk work of a quorum's node, and tear waits for that work.
 	diskBusyUntil time.Duration
 	tear          *tear

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -165,6 +166,9 @@ func (e *linkEnd) withholds(ack []byte) bool {
 func (e *linkEnd) send(frame []byte) {
 	if oplog.Kind(frame[0]) == oplog.Ack && e.withholds(frame) {
 		return
+	}
+	if oplog.Kind(frame[0]) == oplog.Control && e.slot.t.p.host.rejectsFacts {
+		frame = bytes.ReplaceAll(frame, []byte(`"SkipsFacts":true`), []byte(`"SkipsFacts":false`))
 	}
 	size := len(frame) + 4
 	e.inFlight += size
