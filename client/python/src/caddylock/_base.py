@@ -229,9 +229,7 @@ class BaseLock:
         """Make the release tell the server how a scheduled or a pool's block has ended."""
         if self._caller.outcome is None:
             self._caller.outcome = b""
-            # Only a pool's block saves the question. Scheduled blocks of several threads would then
-            # reach the server in smaller batches, which costs it more CPU time.
-            if self._acquisition.terms.at_least or not self._runner.core.knows_abilities():
+            if not self._runner.core.knows_abilities():
                 self._runner.post(self._runner.core.ask_abilities)
 
     def _end_run(self, error: BaseException | None) -> None:
