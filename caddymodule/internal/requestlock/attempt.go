@@ -46,7 +46,7 @@ func attemptOf(r *http.Request) *attempt {
 
 func beginAttempt(c *choice, addr string, r *http.Request) *attempt {
 	a := &attempt{choice: c, addr: addr, began: time.Now(), replacer: replacerOf(r)}
-	a.replacer.Delete(statusPlaceholder) // It may be that of forward_auth, or of an earlier attempt.
+	a.replacer.Delete(statusPlaceholder) // forward_auth or an earlier attempt may have set it.
 	setContext(r, httptrace.WithClientTrace(context.WithValue(r.Context(), attemptKey{}, a), &httptrace.ClientTrace{
 		GetConn: func(string) { a.dialled.Store(true) },
 		GotConn: func(httptrace.GotConnInfo) { a.connected.Store(true) },

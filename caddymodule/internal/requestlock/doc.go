@@ -26,7 +26,7 @@
 //  2. A request waits for a key only while it holds no key that comes later in the order of
 //     compare. So requests cannot deadlock.
 //  3. The visit's locks are released when its first limiter returns, and their loss cancels it. The
-//     locks of a request that starts over last until it has ended, except that of an upstream.
+//     locks of a request that starts over last until it has ended, except the upstream's lock.
 //  4. A client stays open, and the node that it uses keeps running, while a limiter or a request
 //     refers to it. So a reload drops no lock.
 //  5. A request that has queued never goes on in a configuration that Caddy has shut down.

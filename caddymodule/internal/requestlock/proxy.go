@@ -62,7 +62,7 @@ func NewProxy(ctx caddy.Context, handler *reverseproxy.Handler) (*Proxy, error) 
 	return p, nil
 }
 
-// proxiesBefore returns the proxies of the configurations before that of l. The caller holds mu.
+// proxiesBefore returns the proxies that were configured before the reload that made l. The caller holds mu.
 func (u *usage) proxiesBefore(l *Limiter) (earlier []*Proxy) {
 	for _, other := range u.limiters {
 		if other.config != l.config {

@@ -100,7 +100,7 @@ func flagSections(cmd *cobra.Command) []string {
 	return slices.Insert(sections, 0, section("Flags:", usages(flags, others)))
 }
 
-// usages describes those of names that are in flags.
+// usages describes the named flags, and skips a name that the set lacks.
 func usages(flags *pflag.FlagSet, names []string) string {
 	var chosen pflag.FlagSet
 	for _, name := range names {

@@ -16,7 +16,7 @@ import (
 var errUnknown = errors.New(`expected a time or a date, such as 17:00, 5pm, "tomorrow 9:00", friday or "2030-01-31 17:00"`)
 
 // Parse returns the instant that text names, which is after now. A time without a day is today, and a day
-// without a time lasts to its end. The default zone is that of now.
+// without a time lasts to its end. Without a zone, Parse uses now.Location.
 func Parse(text string, now time.Time) (time.Time, error) {
 	text = strings.Join(strings.Fields(input.Word(text)), " ")
 	if _, err := input.Duration(text); err == nil && !isNumber(text) {
