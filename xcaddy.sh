@@ -17,7 +17,7 @@ set -eu
 
 # The server is built with this Go release or a newer one. .ci/vulnerabilities checks that it has no
 # known vulnerabilities.
-GO=1.27.3
+GO=1.27.5
 CADDY=v2.11.9
 CADDY_L4=v0.1.2
 XCADDY=v0.4.5
