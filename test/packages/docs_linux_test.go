@@ -75,12 +75,13 @@ func TestCrontabLines(t *testing.T) {
 	m := boot(t)
 	m.addUser()
 	m.run(installNew)
+	m.run(installTeamFile + "; cp /etc/billing/client.env ~user")
 	lines := m.run(`caddylock run --help | cat - /source/README.md /source/docs/*/*.md |
 		sed -nE 's|^ *([0-9*/,-]+ +){5}(.*lock run .*)|\2|p' | sort -u`, " -- ")
 	for line := range strings.SplitSeq(lines, "\n") {
 		t.Log(line)
 		_, job, _ := strings.Cut(line, " -- ")
-		m.run(fmt.Sprintf(`echo 'echo $LOCK_TOKEN >/tmp/token' | install -D /dev/stdin %s
+		m.run(fmt.Sprintf(`cd ~user; echo 'echo $LOCK_TOKEN >/tmp/token' | install -D /dev/stdin %s
 			crontab -u user - <<-'END'
 			@reboot %s && mv /tmp/token /tmp/done
 			END

@@ -5,7 +5,10 @@ import (
 	"testing"
 )
 
-const ranOnce = "test $(wc -l </tmp/runs) = 1"
+const (
+	installTeamFile = "echo LOCK_ADDR=lock1,lock2 | install -D -m 644 /dev/stdin /etc/billing/client.env"
+	ranOnce         = "test $(wc -l </tmp/runs) = 1"
+)
 
 // bootWithJob starts a machine with the server and the job that docs/use/schedules.md names.
 func bootWithJob(t *testing.T) *machine {
@@ -13,7 +16,7 @@ func bootWithJob(t *testing.T) *machine {
 	m := boot(t)
 	m.addUser()
 	m.run(installNew)
-	m.run(`echo LOCK_ADDR=lock1,lock2 | install -D -m 644 /dev/stdin /etc/billing/client.env`)
+	m.run(installTeamFile)
 	m.run(`echo 'echo $LOCK_TOKEN >>/tmp/runs' | install /dev/stdin /usr/local/bin/nightly-sync`)
 	return m
 }
