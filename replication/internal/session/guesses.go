@@ -22,6 +22,11 @@ const (
 //
 // A client that lost its locks also sends wrong tokens, perhaps a hundred thousand at once. But it
 // has only one token per key until the key is granted again, while a guesser tries many.
+//
+// It never sees a token that the table knows to have held the key, nor those that [Server.mayBeOldShare] and
+// [Server.ExpectOldTokens] excuse. One honest client can still be disconnected: it has lost over MaxGuesses
+// shared locks of one key, and sends their tokens after a restart or a change of the active node, or long
+// after an exclusive holder has taken the key. It keeps its other locks when it reconnects.
 type guessDetector struct {
 	attempts []attempt
 	count    int

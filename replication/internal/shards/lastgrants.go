@@ -103,6 +103,8 @@ func (g *LastGrants) Changes(version *uint64) GrantList {
 
 // News is like Changes for a heartbeat. It returns only the changed keys, and leaves those that do not
 // fit to the next call.
+//
+// A crash loses an outcome that has neither gone with a heartbeat nor been stored yet.
 func (g *LastGrants) News(version *uint64) GrantList {
 	g.mu.Lock()
 	defer g.mu.Unlock()

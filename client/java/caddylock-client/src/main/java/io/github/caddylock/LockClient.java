@@ -241,7 +241,7 @@ public interface LockClient extends AutoCloseable {
    * use {@link LockOptions#withoutReleaseOnClose}.
    *
    * <p>It waits for the lock of any other future that no thread has fetched, including one that
-   * another thread has polled.
+   * another thread has polled. It also waits for the locks of {@link #asLock} and of ShedLock.
    */
   @Override
   void close();
