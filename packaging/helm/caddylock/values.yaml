@@ -54,7 +54,7 @@ config:
   access: ""
   # More global options of Caddy, such as a "log" block.
   global: ""
-  # More sites, such as the status page.
+  # More sites, such as the status page. The chart turns Caddy's automatic HTTPS off.
   sites: ""
 
 # Variables and files that the configuration refers to, in the format of a pod.
@@ -64,6 +64,8 @@ extraVolumeMounts: []
 
 # A volume for each server, which keeps its journal, the saved locks and the token generation.
 # Kubernetes does not allow changing these values in an existing StatefulSet.
+# Without a volume, the journal survives a restart of the container, but not the deletion of its pod.
+# So let running jobs finish before you stop all pods.
 persistence:
   enabled: true
   size: 1Gi
@@ -88,7 +90,7 @@ metrics:
   enabled: true
   port: 9180
   # The next two objects need the Prometheus Operator. Give them the labels that your Prometheus
-  # selects, such as {release: kube-prometheus-stack}.
+  # selects, such as {release: kube-prometheus-stack}. The job is named NAMESPACE/NAME.
   podMonitor:
     enabled: false
     labels: {}
@@ -106,6 +108,8 @@ networkPolicy:
   # pod in the release's namespace. An empty list admits no client.
   clients:
     - podSelector: {}
+    # - namespaceSelector:
+    #     matchLabels: {kubernetes.io/metadata.name: billing}
   # The pods that may read the metrics. The default is Prometheus in any namespace.
   scrapers:
     - namespaceSelector: {}

@@ -170,7 +170,8 @@ func (t *Trail) writePending(w *writer) {
 }
 
 // writeLine writes one line, and pauses if that fails. A failed write may have left half a line,
-// as on a full disk, so a marker line precedes the next attempt.
+// as on a full disk, so a marker line precedes the next attempt. If the trail goes to several logs, those
+// that took the first attempt get its number twice.
 func (t *Trail) writeLine(w *writer, l *line) (err error) {
 	write := func(at time.Time, event string, fields ...zap.Field) error {
 		return w.sink.core.Write(zapcore.Entry{Level: zap.InfoLevel, Time: at, LoggerName: w.sink.name, Message: event}, fields)
