@@ -71,21 +71,27 @@ def libraries(loop):
         yield "asyncio", name, partial(run_tasks, loop, lock)
 
 
-def kinds(client: caddylock.Client | caddylock.aio.Client) -> dict[str, Callable[[str], object]]:
-    """Return a function for each kind of lock, which makes the context manager of one block."""
+def kinds(
+    connect: Callable[[], caddylock.Client | caddylock.aio.Client],
+) -> dict[str, Callable[[str], object]]:
+    """Return a function for each kind of lock, which makes the context manager of one block.
+
+    Each kind has its own client, so that it does not inherit connections that another has broken.
+    """
+    plain, semaphore, pool, schedule = (connect() for _ in range(4))
     return {
-        "a plain lock": client.lock,
-        "a semaphore": lambda _: client.lock("slots", limit=PLACES),
-        "a pool": lambda _: client.lock_any(MEMBERS),
-        "a schedule": lambda _: client.lock(f"job/{next(RUNS)}", wait=0, at_least=AT_LEAST),
+        "a plain lock": plain.lock,
+        "a semaphore": lambda _: semaphore.lock("slots", limit=PLACES),
+        "a pool": lambda _: pool.lock_any(MEMBERS),
+        "a schedule": lambda _: schedule.lock(f"job/{next(RUNS)}", wait=0, at_least=AT_LEAST),
     }
 
 
 def blocks(loop: asyncio.AbstractEventLoop) -> Iterator[tuple[str, str, Load]]:
     """Yield the API, the name and the load of each kind of lock."""
-    for name, lock in kinds(caddylock.Client.from_env()).items():
+    for name, lock in kinds(caddylock.Client.from_env).items():
         yield "threads", name, partial(run_threads, lock)
-    for name, lock in kinds(caddylock.aio.Client.from_env()).items():
+    for name, lock in kinds(caddylock.aio.Client.from_env).items():
         yield "asyncio", name, partial(run_tasks, loop, lock)
 
 
