@@ -13,6 +13,10 @@ type Returning struct {
 	Lineage Lineage
 	// Holders yields all holders, also those without any time left. The holders of a key are together.
 	Holders iter.Seq[*lockcore.Held]
+	// Takeover is nil unless the copy is in the tables of a node that has just stepped down. It is called after
+	// a holder has been read. Reading many holders takes a while, and an earlier result would make a new lease
+	// look older than the takeover.
+	Takeover func() Takeover
 	// HadStandby reports whether the copy's node had a standby in sync until it ended. If another peer was
 	// not in sync, Reached is a place in the log that this peer lacks.
 	HadStandby bool
@@ -55,12 +59,9 @@ func (r Returning) Into(other Lineage) Merge {
 
 	// A lock that the other copy has had, and lacks now, may have expired there while its holder renewed it
 	// here. So that copy has seen the end only if it had the same lease. A standby in sync had every lease.
-	//
-	// A holder's age is no evidence here. Reading many holders takes a while, so their times count from
-	// different moments, and a new grant would pass for one that both copies had.
 	received := other.received(r.Lineage)
 	wasKnown := func(h *lockcore.Held) bool {
-		return received.has(h.Token) && (m.Replicated || hasFirstLease(h))
+		return received.has(h.Token) && (m.Replicated || hasFirstLease(h) || r.inheritedLease(h, other))
 	}
 	m.Grants = r.running(func(h *lockcore.Held) bool { return !wasKnown(h) })
 	if len(received) > 0 {
@@ -68,6 +69,12 @@ func (r Returning) Into(other Lineage) Merge {
 	}
 	m.Ended = r.ended(other)
 	return m
+}
+
+// inheritedLease reports whether a holder still has the lease that it had before the copies parted. Tombstones
+// cannot replace this, because a node keeps none until it has noticed the partition.
+func (r Returning) inheritedLease(h *lockcore.Held, other Lineage) bool {
+	return r.Takeover != nil && r.Takeover().sharedWith(other).hadLease(h)
 }
 
 // running yields the holders with time left that wanted selects.

@@ -139,6 +139,9 @@ func (w *twin) grant(n *twinNode, releaseAt, renewAt int) {
 // merge applies the package's answer to an active node.
 func (w *twin) merge(from, into *twinNode) {
 	returning := Returning{Lineage: from.lineage.At(from.position()), Holders: w.holders(&from.twinCopy), HadStandby: from.hadStandbys}
+	if from.role == active {
+		returning.Takeover = func() Takeover { return w.takeover(from) }
+	}
 	m := returning.Into(into.lineage)
 
 	for h := range w.holders(&into.twinCopy) {

@@ -92,7 +92,7 @@ func (c *Controller) sendOwnCopy(l *link) {
 		if replaced != [shards.Count]bool{} {
 			at.SyncedShards = max(at.SyncedShards, 1)
 		}
-		tables := copies.Returning{Lineage: c.lineage.At(at), Holders: c.Reconciler.Holders(now, replaced)}
+		tables := c.Reconciler.Tables(&l.merge, c.lineage.At(at), replaced)
 		c.Reconciler.PreviewTombstones(&l.merge)
 		c.Reconciler.Send(&l.merge, plan(tables))
 		c.Reconciler.SendTombstones(&l.merge)

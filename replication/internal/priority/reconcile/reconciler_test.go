@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -102,24 +103,36 @@ func TestHoldersOfOneKeyShareAFrameIfTheyFit(t *testing.T) {
 	}
 }
 
-// A query moves the clock of its shard, so a grant can look older than the takeover that preceded it.
-func TestGrantAfterATakeoverIsSentAlthoughItsShardIsReadLate(t *testing.T) {
+// A query moves the clock of its shard. That must not make a lease look older than the takeover before it.
+func TestLeaseAfterATakeoverIsSentAlthoughItsShardIsReadLate(t *testing.T) {
 	t.Parallel()
-	r := newReconciler()
-	base := copies.Ancestor{Generation: 3, LogID: 1, Start: 1, Index: 9}
-	r.NoteTakeover(base)
-	now := r.env.Now()
-	held := lockcore.Held{Key: []byte("k"), Token: lockcore.Token(4, 1, 1), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour}
-	if err := r.shards.Of(held.Key).Table.RestoreHeld(now, &held); err != nil {
-		t.Fatal(err)
-	}
-	tables := copies.Returning{
-		Lineage: copies.Lineage{base, {Generation: 4, LogID: 2, Index: 1}},
-		Holders: r.Holders(now, [shards.Count]bool{}),
-	}
+	inherited := lockcore.Token(3, 0, 5)
+	base := copies.Ancestor{Generation: 3, LogID: 1, Start: 1, Index: 9, Seen: copies.Seen{Token: inherited}}
+	for name, c := range map[string]struct {
+		token     uint64
+		age, left time.Duration
+		want      int
+	}{
+		"granted after":  {lockcore.Token(4, 1, 1), 0, time.Hour, 1},
+		"renewed after":  {inherited, time.Hour, time.Hour, 1},
+		"renewed before": {inherited, time.Hour, time.Hour - time.Second, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newReconciler()
+			r.NoteTakeover(base)
+			held := lockcore.Held{Key: []byte("k"), Token: c.token, Owner: &lockcore.Owner{}, Lease: time.Hour, Left: c.left, Age: c.age}
+			shard := r.shards.Of(held.Key)
+			if err := shard.Table.RestoreHeld(r.env.Now(), &held); err != nil {
+				t.Fatal(err)
+			}
+			tables := r.Tables(new(Peer), copies.Lineage{base, {Generation: 4, LogID: 2, Index: 1}}, [shards.Count]bool{})
+			merge := tables.Into(copies.Lineage{base})
 
-	r.shards.Of(held.Key).With(now.Add(time.Minute), func(*lockcore.Table, lockcore.Instant) {})
-	if grants := slices.Collect(tables.Into(copies.Lineage{base}).Grants); len(grants) != 1 {
-		t.Errorf("got %d grants, want 1", len(grants))
+			time.Sleep(time.Minute)
+			shard.With(r.env.Now(), func(*lockcore.Table, lockcore.Instant) {})
+			if got := len(slices.Collect(merge.Grants)); got != c.want {
+				t.Errorf("%s: got %d grants, want %d", name, got, c.want)
+			}
+		})
 	}
 }

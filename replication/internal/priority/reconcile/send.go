@@ -51,6 +51,15 @@ func (g *grantFrames) sendFull(l *logship.Link) {
 	}
 }
 
+// Tables describes the tables of a node that has just stepped down, for a merge with the peer.
+func (r *Reconciler) Tables(p *Peer, lineage copies.Lineage, skip [shards.Count]bool) copies.Returning {
+	return copies.Returning{
+		Lineage:  lineage,
+		Holders:  r.Holders(r.env.Now(), skip),
+		Takeover: func() copies.Takeover { return r.takeoverFor(p) },
+	}
+}
+
 // Holders yields the holders in the tables, except for the skipped shards. Their times are as of now, or of
 // a later decision. It holds no mutex while it yields, and copies only one shard at a time.
 func (r *Reconciler) Holders(now lockcore.Instant, skip [shards.Count]bool) iter.Seq[*lockcore.Held] {
