@@ -9,6 +9,9 @@ name: caddylock
 x-node: &node
   build: {context: .., dockerfile: packaging/Dockerfile}
   configs: [{source: caddyfile, target: /etc/caddy/Caddyfile}]
+  # Compose recreates a container when its environment changes, but not when the Caddyfile below does.
+  environment:
+    LOCK_SECRET: ${LOCK_SECRET:-only-for-trials-on-this-machine}
 
 services:
   lock1:
@@ -37,7 +40,7 @@ configs:
       		advertise {system.hostname}:7301
       		peers lock1:7301 lock2:7301 lock3:7301
       		replication quorum
-      		secret "${LOCK_SECRET:-only-for-trials-on-this-machine}"
+      		secret {env.LOCK_SECRET}
       		insecure_peers
       	}
       	layer4 {

@@ -3,11 +3,15 @@ package compose
 import (
 	"fmt"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/packaging/check/sandbox"
 )
+
+// ownSecret has characters that are special to Compose or in a Caddyfile.
+const ownSecret = `a-secret-with-"-and-$HOME-in-it`
 
 func compose(args ...string) *exec.Cmd {
 	return exec.Command("docker-compose", append([]string{"--file=../../compose.yaml"}, args...)...)
@@ -39,8 +43,38 @@ func up(t *testing.T) {
 	})
 }
 
-func TestThreeNodesKeepALockThroughAKillAndARestart(t *testing.T) {
+// wantSecret checks that each node's container was created with the secret, and that its Caddyfile
+// reads the secret from there.
+func wantSecret(t *testing.T, secret string) {
+	t.Helper()
+	for _, node := range []string{"lock1", "lock2", "lock3"} {
+		environment := sandbox.Run(t, compose("exec", node, "caddy", "environ"))
+		if !slices.Contains(strings.Fields(environment), "LOCK_SECRET="+secret) {
+			t.Errorf("%s: want LOCK_SECRET=%s in:\n%s", node, secret, environment)
+		}
+		config := sandbox.Run(t, compose("exec", node, "caddy", "adapt", "--config=/etc/caddy/Caddyfile"))
+		if !strings.Contains(config, `"secret":["{env.LOCK_SECRET}"]`) {
+			t.Errorf("%s does not take its secret from LOCK_SECRET:\n%s", node, config)
+		}
+	}
+}
+
+// Compose recreates the containers whose hash has changed.
+func TestNewSecretChangesTheHashOfEveryNode(t *testing.T) {
 	sandbox.Require(t, "podman")
+	t.Setenv("LOCK_SECRET", "")
+	before := sandbox.Run(t, compose("config", "--hash=*"))
+	t.Setenv("LOCK_SECRET", ownSecret)
+	for line := range strings.SplitSeq(sandbox.Run(t, compose("config", "--hash=*")), "\n") {
+		if strings.Contains(before, line) {
+			t.Errorf("got the hash %q with both secrets", line)
+		}
+	}
+}
+
+func TestThreeNodesKeepALockThroughAKillARestartAndANewSecret(t *testing.T) {
+	sandbox.Require(t, "podman")
+	t.Setenv("LOCK_SECRET", "") // This overrides packaging/.env.
 	for image := range strings.FieldsSeq(sandbox.Run(t, compose("config", "--images"))) {
 		sandbox.Run(t, exec.Command("podman", "tag", "localhost/caddylock:local", "docker.io/library/"+image))
 	}
@@ -77,5 +111,11 @@ func TestThreeNodesKeepALockThroughAKillAndARestart(t *testing.T) {
 	sandbox.Run(t, compose("start", "lock1"))
 	sandbox.Run(t, compose("down"))
 	up(t)
+	wantHeld()
+
+	wantSecret(t, "only-for-trials-on-this-machine")
+	t.Setenv("LOCK_SECRET", ownSecret)
+	up(t)
+	wantSecret(t, ownSecret)
 	wantHeld()
 }
