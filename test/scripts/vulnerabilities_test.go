@@ -11,9 +11,9 @@ import (
 )
 
 // fakeVulncheck prints $REPORT, or $COPIED when it is given the fallback database. It uses the exit
-// codes of govulncheck.
+// codes of govulncheck. A binary named "clean" has no vulnerabilities.
 const fakeVulncheck = `#!/bin/sh
-case "$*" in *-db*) REPORT=$COPIED ;; esac
+case "$*" in *" clean") REPORT="No vulnerabilities" ;; *-db*) REPORT=$COPIED ;; esac
 printf '%b\n' "$REPORT"
 case "$REPORT" in
 *"No vulnerabilities"*) exit 0 ;;
@@ -50,7 +50,7 @@ func TestFixableVulnerabilityFailsScan(t *testing.T) {
 		{"no database", offline, "", false, "could not scan for known vulnerabilities: govulncheck: fetching"},
 		{"a copy that cannot be read", offline, "govulncheck: broken", false, "could not scan for known vulnerabilities: govulncheck: broken"},
 	} {
-		cmd := exec.Command(filepath.Join(dir, "vulnerabilities"), filepath.Join(dir, "govulncheck"), "caddy")
+		cmd := exec.Command(filepath.Join(dir, "vulnerabilities"), filepath.Join(dir, "govulncheck"), "clean", "caddy", "clean")
 		cmd.Env = []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "REPORT=" + c.report, "COPIED=" + c.copied}
 		out, err := cmd.CombinedOutput()
 		if (err == nil) != c.passes || !strings.Contains(string(out), c.wantOutput) {
