@@ -99,7 +99,7 @@ step_images() {
 	build_images arm64
 }
 
-# compose.yaml with podman: the pages, and a lock through a kill and a restart.
+# compose.yaml with podman: the pages, and a lock through a kill, a restart and a new secret.
 step_compose() {
 	{ can_isolate && has_conda; } || { not_checked 'compose.yaml, which needs micromamba, and root on Debian on amd64' && return; }
 	need_programs podman iptables /usr/lib/podman/aardvark-dns:aardvark-dns
@@ -128,5 +128,7 @@ step_publishing() {
 	[ "$(uname)" = Linux ] || { not_checked 'the release, which is built on Linux' && return; }
 	need_languages
 	need xz xz-utils
+	need gpg gnupg
+	need gpg-agent
 	packaging/publish.sh rehearse
 }

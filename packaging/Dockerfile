@@ -8,8 +8,10 @@
 # Go cross-compiles, and only these first two stages run programs. So --platform needs no emulator.
 FROM --platform=$BUILDPLATFORM golang:1 AS build-client
 ARG TARGETARCH
+# TOOLCHAIN can name an exact Go release, in the format of GOTOOLCHAIN.
+ARG TOOLCHAIN
 # The base image sets GOTOOLCHAIN to "local", which would keep xcaddy.sh from fetching a newer Go.
-ENV GOTOOLCHAIN= CGO_ENABLED=0 GOARCH=$TARGETARCH
+ENV GOTOOLCHAIN=$TOOLCHAIN CGO_ENABLED=0 GOARCH=$TARGETARCH
 WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \

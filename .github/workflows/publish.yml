@@ -9,23 +9,55 @@ permissions:
   contents: read
 
 jobs:
-  # Nothing is uploaded unless the rehearsal passes.
-  rehearse:
+  # Nothing is uploaded unless every part has its credentials, and the rehearsal passes.
+  check:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 10
+    environment: release
+    permissions: &trusted-by-npm
+      contents: read
+      id-token: write
     steps:
       - &checkout
         uses: actions/checkout@v5
         with:
           fetch-depth: 0 # The version depends on the history.
           persist-credentials: false
+      # Trusted publishing needs npm 11.5.1, which is newer than the runner's.
+      - &node
+        uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - name: Check that the tag is the number in internal/version
+        run: diff <(echo "v$(packaging/version.sh)") <(echo "$GITHUB_REF_NAME")
+      - run: packaging/publish.sh check
+        # The script learns only whether each secret is set.
+        env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: set
+          REGISTRY: ${{ vars.REGISTRY }}
+          REGISTRY_USER: ${{ vars.REGISTRY_USER }}
+          REGISTRY_TOKEN: ${{ secrets.REGISTRY_TOKEN && 'set' }}
+          PYPI_TOKEN: ${{ secrets.PYPI_TOKEN && 'set' }}
+          MAVEN_USER: ${{ secrets.MAVEN_USER && 'set' }}
+          MAVEN_TOKEN: ${{ secrets.MAVEN_TOKEN && 'set' }}
+          MAVEN_GPG_KEY: ${{ secrets.MAVEN_GPG_KEY && 'set' }}
+          MAVEN_GPG_PASSPHRASE: ${{ secrets.MAVEN_GPG_PASSPHRASE && 'set' }}
+
+  # The rehearsal also scans the programs for known vulnerabilities.
+  rehearse:
+    needs: check
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - *checkout
+      - *node
       - &go
         uses: actions/setup-go@v6
         with:
           go-version: stable
           cache: false
-      - name: Check that the tag is the number in internal/version
-        run: test "v$(packaging/version.sh)" = "$GITHUB_REF_NAME"
       - run: packaging/publish.sh rehearse
 
   # Each part is a job, so that it sees only its own secrets, and can be repeated alone.
@@ -51,7 +83,6 @@ jobs:
           REGISTRY_USER: ${{ vars.REGISTRY_USER }}
           REGISTRY_TOKEN: ${{ contains('images chart', matrix.part) && secrets.REGISTRY_TOKEN || '' }}
           PYPI_TOKEN: ${{ matrix.part == 'python' && secrets.PYPI_TOKEN || '' }}
-          NPM_TOKEN: ${{ matrix.part == 'typescript' && secrets.NPM_TOKEN || '' }}
           MAVEN_USER: ${{ matrix.part == 'java' && secrets.MAVEN_USER || '' }}
           MAVEN_TOKEN: ${{ matrix.part == 'java' && secrets.MAVEN_TOKEN || '' }}
           MAVEN_GPG_KEY: ${{ matrix.part == 'java' && secrets.MAVEN_GPG_KEY || '' }}
@@ -62,10 +93,23 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [files, chart, python, typescript, java]
+        part: [files, chart, python, java]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     environment: release
     permissions:
       contents: write
     steps: *upload
+
+  # npm trusts every job of this file that has the environment and an ID token. So the other parts
+  # get no such token.
+  typescript:
+    needs: images
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    environment: release
+    permissions: *trusted-by-npm
+    steps:
+      - *checkout
+      - *node
+      - run: packaging/publish.sh upload typescript

@@ -1,2 +1,3 @@
-// Package scripts tests xcaddy.sh and the scripts in .ci, with stand-ins for the programs that they run.
+// Package scripts tests xcaddy.sh, publish.sh and the scripts in .ci, with stand-ins for the programs
+// that they run.
 package scripts
