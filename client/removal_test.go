@@ -31,3 +31,15 @@ func TestRemovalIsToldFromADenialAlthoughTheServerIsSlow(t *testing.T) {
 		checkIs(t, err, client.ErrRemoved, client.CodeDenied)
 	})
 }
+
+func TestDeniedTryTakesOneRequest(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		fx.intercept("", sequence(wire.OpAcquire, denied))
+
+		_, err := c.TryAcquire(t.Context(), "k")
+		checkIs(t, err, client.CodeDenied)
+		if n := len(fx.requests(wire.OpCan)) + len(fx.requests(wire.OpQuery)); n != 0 {
+			t.Errorf("got %d questions after the denial, want none", n)
+		}
+	})
+}

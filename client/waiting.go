@@ -69,7 +69,11 @@ func (a *acquisition) explainDenial(ctx context.Context, cn *conn, denial *Refus
 	c := a.client
 	patience := c.opts.pingTimeout
 	if a.opts.wait == wire.Try {
-		patience = lookupTimeout // No operator can remove a try, so the answer only improves a message.
+		// No operator can remove a try, so the answer only improves a message of the command.
+		if !c.opts.wantsDetails {
+			return
+		}
+		patience = lookupTimeout
 	}
 	ctx, cancel := c.withTimeout(ctx, min(patience, time.Duration(a.cancelAt-c.now())))
 	defer cancel()
