@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/prompt"
 )
 
 const releaseHelp = `Releases the lock KEY with TOKEN. A TOKEN of - is read from standard input. If the
@@ -18,7 +18,7 @@ new holder. With access rules, releasing another client's lock needs "allow rele
 In an outage it tries for 5s, or for --unavailable-after if that is longer.
 
 At a terminal you can leave out TOKEN. The command then shows the holder and its note,
-and asks. That needs the right to query KEY.
+and asks. That needs the right to query KEY. A script must pass TOKEN.
 
 ` + cli.ExitHelp
 
@@ -31,7 +31,7 @@ func newRelease(sys *cli.System) *cobra.Command {
 	var c *connection
 	cmd := sys.Subcommand("release KEY [TOKEN] [flags]", "Releases a lock by its token", releaseHelp, releaseExample,
 		func(ctx context.Context, args []string) error {
-			if len(args) == 1 && term.IsTerminal(int(sys.Stdin.Fd())) && term.IsTerminal(int(sys.Stderr.Fd())) {
+			if len(args) == 1 && prompt.WasTyped(sys) {
 				return releaseAfterAsking(ctx, c, args)
 			}
 			key, token, err := keyAndToken(sys, args)

@@ -2,6 +2,7 @@ package processtest
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -107,7 +108,9 @@ func TestProcessOnlyAPersonIsWarnedOfTheLeaseAndAskedForARelease(t *testing.T) {
 	o := newOperator(t)
 	typed := func(want int, line, answer string) string {
 		t.Helper()
-		shown, code := o.screenOfCommand(o.caddylock(strings.Fields(line)...), nil, answer)
+		cmd := o.caddylock(strings.Fields(line)...)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // as an interactive shell starts it
+		shown, code := o.screenOfCommand(cmd, nil, answer)
 		if code != want {
 			t.Errorf("%s: exit code %d, want %d: %s", line, code, want, shown)
 		}
@@ -124,4 +127,17 @@ func TestProcessOnlyAPersonIsWarnedOfTheLeaseAndAskedForARelease(t *testing.T) {
 	wantParts(t, typed(77, "release k", "\n"), "held by ana", `note: "demo"`, "nothing was changed")
 	typed(0, "release k", "y\n")
 	typed(79, "release k", "")
+}
+
+// The trap of a script whose acquire has failed must not offer to release the lock of another client.
+func TestProcessScriptWithATerminalAndAnEmptyTokenIsNotAsked(t *testing.T) {
+	p := newInteractiveShell(t)
+	p.want(0, "acquire", "k", "--lease", "1h")
+	release := p.caddylock("release", "k").String()
+
+	p.enter("sh " + p.script("token=; "+release+" $token; echo script $? >>out") + "\n")
+	p.awaitOutput("script 64")
+
+	p.enter(release + "; echo person $? >>out\ny\n")
+	p.awaitOutput("person 0")
 }

@@ -7,8 +7,16 @@ import (
 	"fmt"
 	"strings"
 
+	"golang.org/x/term"
+
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
+
+// WasTyped reports whether a person has entered the command. A terminal alone does not show that, because a
+// script inherits it.
+func WasTyped(sys *cli.System) bool {
+	return term.IsTerminal(int(sys.Stdin.Fd())) && term.IsTerminal(int(sys.Stderr.Fd())) && !inScript()
+}
 
 // Confirm fails unless the answer is yes.
 func Confirm(ctx context.Context, sys *cli.System, question string) error {
