@@ -8,17 +8,9 @@ import (
 	"time"
 )
 
-const (
-	// retryInterval is the pause, before jitter, between the attempts of an operation. The first few
-	// attempts have no pause.
-	retryInterval = 200 * time.Millisecond
-	// slowRetryInterval replaces retryInterval for an acquire in a long outage, because hundreds of
-	// queued processes may share a machine. With its jitter it stays far below the server's default
-	// reconnect_grace of 5 seconds, so the waiters are back in time to keep their places.
-	slowRetryInterval = 1500 * time.Millisecond
-	// longOutage is when an acquire slows down. A failover or a restart takes less.
-	longOutage = DefaultUnavailableAfter
-)
+// retryInterval is the pause, before jitter, between the attempts of an operation. The first few
+// attempts have no pause.
+const retryInterval = 200 * time.Millisecond
 
 // serverPicker picks the connection for each attempt of one operation. It paces the attempts and
 // decides when to return ErrUnavailable.
@@ -29,10 +21,6 @@ type serverPicker struct {
 	timeoutOption string
 	// searchStart is when the operation first failed or found no connection. It is zero until then.
 	searchStart time.Time
-	// slowsDown reports whether slowRetryInterval applies. It must not for a renewal, which races a lease.
-	slowsDown bool
-	// nextDial is when an operation that has slowed down next asks the links to dial.
-	nextDial time.Time
 	// failures counts the failed attempts.
 	failures int
 	// avoid is the connection of the last failed attempt.
@@ -70,8 +58,7 @@ func (p *serverPicker) pick(ctx context.Context, c *Client) (*conn, error) {
 		return nil, err
 	}
 	for {
-		dial, pause := p.planDial(ctx)
-		cn, changed, exhausted := c.router.pickOrDial(p, turn, dial)
+		cn, changed, exhausted := c.router.pickOrDial(p, turn)
 		switch outage := c.stagedOutage(); {
 		case outage != nil:
 			return nil, outage
@@ -80,7 +67,7 @@ func (p *serverPicker) pick(ctx context.Context, c *Client) (*conn, error) {
 		case cn != nil:
 			return cn, nil
 		}
-		if err := p.sleep(ctx, c, changed, pause); err != nil {
+		if err := p.sleep(ctx, c, changed, p.pollInterval()); err != nil {
 			return nil, err
 		}
 	}
@@ -110,9 +97,9 @@ func (p *serverPicker) giveUp(c *Client) error {
 	return err
 }
 
-// pickOrDial returns a usable connection, or else asks all links to dial if dial is set. It also
-// reports whether p should give up.
-func (r *router) pickOrDial(p *serverPicker, turn uint64, dial bool) (cn *conn, changed <-chan struct{}, exhausted bool) {
+// pickOrDial returns a usable connection, or else asks all links to dial. It also reports whether p
+// should give up.
+func (r *router) pickOrDial(p *serverPicker, turn uint64) (cn *conn, changed <-chan struct{}, exhausted bool) {
 	r.mu.Lock()
 	defer r.unlockAndLog()
 	if !r.hintUntil.IsZero() && !time.Now().Before(r.hintUntil) {
@@ -125,10 +112,8 @@ func (r *router) pickOrDial(p *serverPicker, turn uint64, dial bool) (cn *conn, 
 		if !p.outlastsRefusal && r.refusedSince(p.searchStart) {
 			return nil, nil, true
 		}
-		if dial {
-			for _, l := range r.links() {
-				l.requestDial()
-			}
+		for _, l := range r.links() {
+			l.requestDial()
 		}
 	}
 	exhausted = r.timedOut(p) && (cn == nil || p.failures >= len(r.configured))
@@ -177,35 +162,7 @@ func (p *serverPicker) backOff(ctx context.Context, c *Client) error {
 	if p.failures <= 2 {
 		return p.stopReason(ctx, c)
 	}
-	if p.isSlow(ctx) {
-		return p.sleep(ctx, c, p.activeFound, jitter(slowRetryInterval))
-	}
 	return p.sleep(ctx, c, p.activeFound, jitter(retryInterval))
-}
-
-// isSlow reports whether slowRetryInterval applies now. An operation speeds up again before it gives
-// up, so that it does not miss a server that has returned in time.
-func (p *serverPicker) isSlow(ctx context.Context) bool {
-	searched := time.Since(p.searchStart)
-	left := p.searchTimeout - searched
-	if deadline, ok := ctx.Deadline(); ok {
-		left = min(left, time.Until(deadline))
-	}
-	return p.slowsDown && searched >= longOutage && left > 2*slowRetryInterval
-}
-
-// planDial reports whether an operation without a connection asks the links to dial now, and returns
-// how long it then waits for a routing change.
-func (p *serverPicker) planDial(ctx context.Context) (dial bool, pause time.Duration) {
-	if !p.isSlow(ctx) {
-		return true, p.pollInterval()
-	}
-	if left := time.Until(p.nextDial); left > 0 {
-		return false, left // Each failed dial is a routing change, and must not cause the next.
-	}
-	pause = jitter(slowRetryInterval)
-	p.nextDial = time.Now().Add(pause)
-	return true, pause
 }
 
 // pollInterval returns how long to wait for a routing change before checking again.

@@ -12,7 +12,6 @@ func (a *acquisition) noteQueued() {
 func (a *acquisition) setPatience() {
 	o := &a.client.opts
 	a.limitSearch(o)
-	a.slowsDown = true
 	if o.queued != nil && o.queued.Load() {
 		a.searchTimeout = noLimit
 	}

@@ -66,27 +66,20 @@ func TestUnavailableIsReturnedAfterConfiguredTime(t *testing.T) {
 	}
 }
 
-func TestAcquireSlowsDownOnlyInTheMiddleOfALongOutage(t *testing.T) {
+// A waiter keeps its place only for the server's reconnect_grace, which may be short.
+func TestAcquireReturnsPromptlyAfterAnOutageOfAnyLength(t *testing.T) {
 	t.Parallel()
-	const patience = 2 * time.Minute
-	for outage, want := range map[time.Duration]struct {
-		dials int
-		delay time.Duration
-	}{
-		4 * time.Second:        {30, 250 * time.Millisecond},
-		time.Minute:            {80, 2 * time.Second},
-		patience - time.Second: {140, 250 * time.Millisecond},
-	} {
+	for _, outage := range []time.Duration{4 * time.Second, 7 * time.Second, 20 * time.Second, time.Minute} {
 		simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
-			c := fx.client([]string{nodeA, nodeB}, client.WithUnavailableAfter(patience))
+			c := fx.client([]string{nodeA, nodeB}, client.WithUnavailableAfter(time.Hour))
 			fx.stop(nodeA)
 			fx.stop(nodeB)
 			end := time.Now().Add(outage)
 			time.AfterFunc(outage, func() { fx.start(nodeA) })
 
 			fx.release(fx.acquire(c, "k"))
-			if dials, delay := len(fx.dialsTo(nodeA)), time.Since(end); dials > want.dials || delay > want.delay {
-				t.Errorf("after an outage of %s: got %d dials and a delay of %s, want at most %+v", outage, dials, delay, want)
+			if delay := time.Since(end); delay > 250*time.Millisecond {
+				t.Errorf("after an outage of %s: got a delay of %s, want at most 250ms", outage, delay)
 			}
 		})
 	}
