@@ -2,6 +2,7 @@ package httplock
 
 import (
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -273,5 +274,53 @@ func TestConfiguredRetriesSendAGetAgain(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		}
 	})...)
+	l.get("/").want(200)
+}
+
+func TestReadTimeoutKeepsConnectionsAlive(t *testing.T) {
+	l := newLab(t, "")
+	l.loadPool("", "transport http {;read_timeout 1h;}", l.backendsWith(1, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.WriteString(w, r.RemoteAddr)
+	})...)
+	poll.Until(t, "three requests share a connection", func() bool {
+		first := l.get("/").want(200).body
+		return l.post("/", "prompt").want(200).body == first && l.get("/free").want(200).body == first
+	})
+}
+
+func TestFailDurationReplacesTheDefaultEjection(t *testing.T) {
+	l := newLab(t, "")
+	l.loadPool("wait try", "fail_duration 1h", l.backend, l.addBackend())
+	_, finish := l.hold("/")
+	l.answer(6, "/", 503)
+	finish()
+}
+
+func TestRequestsWithoutASlotAvoidABrokenBackEnd(t *testing.T) {
+	for name, fail := range map[string]http.HandlerFunc{
+		"500":   func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) },
+		"close": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, "")
+			l.loadPool("", "", l.backendsWith(1, fail)[0], l.backendsWith(1, failBadRequests)[0])
+			poll.Until(t, "the broken back end is out", func() bool {
+				<-l.get("/free").done
+				return strings.Contains(l.log(), "upstream-ejected")
+			})
+			for range 10 {
+				l.get("/free").want(200)
+			}
+		})
+	}
+}
+
+func TestBackEndServesATryAsSoonAsItHasAnsweredAReadinessCheck(t *testing.T) {
+	l := newLab(t, "")
+	addr := ports.Free(t)
+	l.loadPool("wait try", "", addr)
+	l.get("/free").want(502)
+	l.serveAt(addr, failBadRequests)
+	l.get("/free").want(200)
 	l.get("/").want(200)
 }

@@ -14,9 +14,11 @@ import (
 const (
 	// maxFailures in a row eject an upstream. It is above the three tries that SDKs give one bad request.
 	maxFailures = 5
-	// Each ejection lasts twice as long as the one before, because each return of a broken upstream fails a
-	// request in every proxy. maxEjection is how long a repaired one can idle.
-	minEjection, maxEjection = 10 * time.Second, time.Minute
+	// ejectionTime is how long a repaired upstream can idle. It does not grow, because a model server fails for
+	// minutes while it loads. Each return of a broken upstream fails a request in every proxy.
+	ejectionTime = 8 * time.Second
+	// probeTime ends the probes, which never succeed if only a forward proxy can reach the address.
+	probeTime = time.Minute
 	// ProbeInterval is the time between two probes of an unreachable upstream.
 	ProbeInterval = time.Second
 	// memory is how long a record is kept at least. Dynamic upstreams vanish without notice.
@@ -31,8 +33,8 @@ type record struct {
 	changed  time.Time
 	// The upstream was last out from since to until. Attempts that began before since prove nothing.
 	since, until time.Time
-	// ejection is the length of the last ejection.
-	ejection time.Duration
+	// failedInSlot reports whether one of the failed attempts had a slot.
+	failedInSlot bool
 	// down reports whether the upstream is out because it cannot serve at all. Requests then rather wait.
 	down bool
 	// probed is zero unless the upstream is down for a failed connection.
@@ -57,6 +59,16 @@ const (
 	Unreachable
 )
 
+// Attempt is one try of a request at an upstream.
+type Attempt struct {
+	Addr   string
+	Began  time.Time
+	Result Result
+	// HadSlot reports whether the request counted against the limit. A broken upstream often still serves the
+	// others, such as /health.
+	HadSlot bool
+}
+
 // Verdict is the news that follows from a result, if any.
 type Verdict struct {
 	// Returned marks the first success of an upstream that was out, and Unreachable its first failed connection.
@@ -64,29 +76,31 @@ type Verdict struct {
 	Ejection              time.Duration
 }
 
-// Record judges an attempt at addr, which is in pool.
-func (j Judge) Record(now time.Time, addr string, began time.Time, result Result, pool []string) Verdict {
-	r := j[addr]
+// Record judges an attempt at an upstream of pool.
+func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
+	r := j[a.Addr]
+	suspended := r.down && r.probed.IsZero() && now.Before(r.until)
 	switch {
-	case began.Before(r.since):
+	case a.Began.Before(r.since), suspended:
 		return Verdict{}
-	case result == Succeeded:
-		delete(j, addr)
+	case a.Result == Succeeded && r.failedInSlot && !a.HadSlot:
+		return Verdict{}
+	case a.Result == Succeeded:
+		delete(j, a.Addr)
 		return Verdict{Returned: !r.since.IsZero()}
-	case result == Unreachable:
-		// This ends by itself too, because no probe succeeds if only a forward proxy can reach the address.
-		j.set(now, addr, record{since: now, until: now.Add(maxEjection), down: true, probed: now})
+	case a.Result == Unreachable:
+		j.set(now, a.Addr, record{since: now, until: now.Add(probeTime), down: true, probed: now})
 		return Verdict{Unreachable: r.probed.IsZero()}
 	}
 
 	r.failures++ // An ejection does not reset the count, so one more failure ejects the upstream again.
-	j.set(now, addr, r)
+	r.failedInSlot = r.failedInSlot || a.HadSlot
+	j.set(now, a.Addr, r)
 	if r.failures < maxFailures || now.Before(r.until) || j.pardonIfAllFail(now, pool) {
 		return Verdict{}
 	}
-	length := min(max(2*r.ejection, minEjection), maxEjection)
-	j.set(now, addr, record{failures: r.failures, since: now, until: now.Add(length), ejection: length})
-	return Verdict{Ejection: length}
+	j.set(now, a.Addr, record{failures: r.failures, failedInSlot: r.failedInSlot, since: now, until: now.Add(ejectionTime)})
+	return Verdict{Ejection: ejectionTime}
 }
 
 // pardonIfAllFail ends the ejections in a pool of which no upstream works, and reports whether that is so. They
@@ -99,7 +113,7 @@ func (j Judge) pardonIfAllFail(now time.Time, pool []string) bool {
 
 	for _, addr := range pool {
 		if r := j[addr]; !r.down {
-			r.until, r.ejection = now, 0
+			r.until = now
 			j[addr] = r
 		}
 	}

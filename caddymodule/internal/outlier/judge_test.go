@@ -23,7 +23,7 @@ func (c *court) pass(d time.Duration) { c.now = c.now.Add(d) }
 
 func (c *court) hear(n int, addr string, result Result) (last Verdict) {
 	for range n {
-		last = c.Record(c.now, addr, c.now, result, pool)
+		last = c.Record(c.now, Attempt{addr, c.now, result, true}, pool)
 	}
 	return last
 }
@@ -36,20 +36,33 @@ func (c *court) want(admitted, toProbe string) {
 	}
 }
 
-func TestEachEjectionLastsLongerUntilASuccess(t *testing.T) {
+func TestUpstreamIsTriedEveryEightSecondsHoweverLongItFails(t *testing.T) {
 	c := newCourt(t)
 	for range 2 {
 		c.hear(4, "a", Failed)
-		for _, seconds := range []time.Duration{10, 20, 40, 60, 60} {
+		for range 5 {
 			c.want("abc", "")
 			c.hear(1, "a", Failed)
-			c.pass(seconds*time.Second - 1)
+			c.pass(8*time.Second - 1)
 			c.want("bc", "")
 			c.pass(1)
 		}
 		if !c.hear(1, "a", Succeeded).Returned {
 			t.Error("the first success was not reported as a return")
 		}
+	}
+}
+
+func TestSuccessWithoutASlotClearsOnlyFailuresWithoutASlot(t *testing.T) {
+	for hadSlot, admitted := range map[bool]string{true: "b", false: "ab"} {
+		c := newCourt(t)
+		c.Suspend(c.now, "c", time.Hour)
+		for range maxFailures {
+			c.Record(c.now, Attempt{"a", c.now, Failed, hadSlot}, pool)
+			c.Record(c.now, Attempt{"a", c.now, Succeeded, false}, pool)
+			c.Record(c.now, Attempt{"c", c.now, Succeeded, false}, pool)
+		}
+		c.want(admitted, "")
 	}
 }
 
@@ -72,10 +85,10 @@ func TestAttemptsFromBeforeAnEjectionChangeNothing(t *testing.T) {
 	began := c.now
 	c.pass(time.Second)
 	c.hear(5, "a", Failed)
-	c.Record(c.now, "a", began, Succeeded, pool)
+	c.Record(c.now, Attempt{"a", began, Succeeded, true}, pool)
 	c.want("bc", "")
-	c.pass(minEjection)
-	c.Record(c.now, "a", began, Failed, pool)
+	c.pass(ejectionTime)
+	c.Record(c.now, Attempt{"a", began, Failed, true}, pool)
 	c.want("abc", "")
 }
 
@@ -104,7 +117,7 @@ func TestUnreachableUpstreamIsOutUntilAProbeConnects(t *testing.T) {
 	c.want("", "ab")
 	c.Reconnect(c.now, "a")
 	c.want("a", "")
-	c.pass(maxEjection)
+	c.pass(probeTime)
 	c.want("ab", "")
 }
 
@@ -119,7 +132,7 @@ func TestRecordsOfVanishedUpstreamsAreDropped(t *testing.T) {
 }
 
 // In the worst case, each proxy sends requests to the broken upstream whenever its judge admits it.
-func TestBrokenUpstreamFailsAtMost24Of60SlowRequestsAtThreeProxies(t *testing.T) {
+func TestBrokenUpstreamFailsAtMost30Of60SlowRequestsAtThreeProxies(t *testing.T) {
 	const working, answerTime = 3, 5 * time.Second
 	proxies := []*court{newCourt(t), newCourt(t), newCourt(t)}
 	failed := 0
@@ -134,7 +147,7 @@ func TestBrokenUpstreamFailsAtMost24Of60SlowRequestsAtThreeProxies(t *testing.T)
 			c.pass(answerTime)
 		}
 	}
-	if failed > 24 {
-		t.Errorf("%d requests failed, want at most 24", failed)
+	if failed > 30 {
+		t.Errorf("%d requests failed, want at most 30", failed)
 	}
 }

@@ -27,6 +27,8 @@ type arrival struct {
 	// outdated is the visit that has asked to start over at successor, or nil.
 	outdated  *visit
 	successor *caddyhttp.Server
+	// withoutSlot is the latest attempt at a pool in which the request takes no slot, or nil.
+	withoutSlot *attempt
 }
 
 // serveArrival runs around all routes of a server that has a limiter.
@@ -41,6 +43,7 @@ func serveArrival(w http.ResponseWriter, r *http.Request, routes caddyhttp.Handl
 	}()
 
 	err := routes.ServeHTTP(w, r)
+	a.withoutSlot.reportEnd(a.request, err)
 	if a.outdated == nil || !errors.Is(err, errReloaded) {
 		explainRefusal(w, a.request, err)
 		return err

@@ -2,6 +2,7 @@ package requestlock
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptrace"
 	"slices"
@@ -33,6 +34,8 @@ type attempt struct {
 	// dialled is set when the transport looks for a connection, and connected when it has one. Not every
 	// transport says so.
 	dialled, connected atomic.Bool
+	// overdue is the time from which a failure of the connection means read_timeout, or nil.
+	overdue atomic.Pointer[time.Time]
 }
 
 // attemptKey is the context key of a request's latest attempt.
@@ -49,7 +52,10 @@ func beginAttempt(c *choice, addr string, r *http.Request) *attempt {
 	a.replacer.Delete(statusPlaceholder) // forward_auth or an earlier attempt may have set it.
 	setContext(r, httptrace.WithClientTrace(context.WithValue(r.Context(), attemptKey{}, a), &httptrace.ClientTrace{
 		GetConn: func(string) { a.dialled.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { a.connected.Store(true) },
+		GotConn: func(info httptrace.GotConnInfo) {
+			a.connected.Store(true)
+			a.startReadTimeout(info)
+		},
 	}))
 	return a
 }
@@ -81,16 +87,28 @@ func (a *attempt) isBadAnswer(status int) bool {
 	return slices.ContainsFunc(passive.UnhealthyStatus, func(bad int) bool { return caddyhttp.StatusCodeMatches(status, bad) })
 }
 
-// reportFailure tells the judge that reverse_proxy has given up the visit's attempt, unless the caller is to blame.
-func (v *visit) reportFailure(r *http.Request) {
-	a := v.response.attempt.Load()
+// reportFailure tells the judge that reverse_proxy has given up the attempt, unless the caller is to blame. a may
+// be nil.
+func (a *attempt) reportFailure(r *http.Request) {
 	a.reportAnswer()
+	v := visitOf(r)
 	switch {
-	case r.Context().Err() != nil, v.body().isBroken():
+	case a == nil, r.Context().Err() != nil:
+	case v != nil && v.body().isBroken():
 	case a.connected.Load():
 		a.report(outlier.Failed)
 	default:
 		a.report(outlier.Unreachable)
+	}
+}
+
+// reportEnd tells the judge about a request's last attempt, given the error of its handlers. a may be nil.
+func (a *attempt) reportEnd(r *http.Request, err error) {
+	failure, _ := errors.AsType[caddyhttp.HandlerError](err)
+	if failure.StatusCode == http.StatusBadGateway || failure.StatusCode == http.StatusGatewayTimeout {
+		a.reportFailure(r)
+	} else {
+		a.reportAnswer()
 	}
 }
 
@@ -100,6 +118,9 @@ type answerReporter struct{}
 func (answerReporter) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	if v := visitOf(r); v != nil {
 		v.response.attempt.Load().reportAnswer()
+	}
+	if a := arrivalOf(r); a != nil {
+		a.withoutSlot.reportAnswer()
 	}
 	return next.ServeHTTP(w, r)
 }

@@ -52,9 +52,15 @@ func (a *attempt) report(result outlier.Result) {
 	if a.reported.Swap(true) {
 		return
 	}
-	p, pool := a.choice.proxy, a.choice.healthy()
+	p := a.choice.proxy
+	if _, passive := p.checks(); result == outlier.Failed && passive.FailDuration > 0 {
+		return // The user has written how many failures take a back end out.
+	}
+
+	ended := outlier.Attempt{Addr: a.addr, Began: a.began, Result: result, HadSlot: a.choice.limiter != nil}
+	pool := a.choice.healthy()
 	p.mu.Lock()
-	verdict := p.judge.Record(time.Now(), a.addr, a.began, result, pool)
+	verdict := p.judge.Record(time.Now(), ended, pool)
 	p.mu.Unlock()
 
 	upstream := zap.String("upstream", a.addr)

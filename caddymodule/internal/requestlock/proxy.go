@@ -17,17 +17,16 @@ import (
 // minRetries is the least default of lb_retries, which is otherwise the number of upstreams.
 const minRetries = 2
 
-// Caddy's own defaults of lb_try_interval and keepalive.
-const (
-	caddyTryInterval = caddy.Duration(250 * time.Millisecond)
-	caddyKeepAlive   = caddy.Duration(2 * time.Minute)
-)
+// caddyTryInterval is Caddy's own default of lb_try_interval.
+const caddyTryInterval = caddy.Duration(250 * time.Millisecond)
 
 // Proxy is a reverse_proxy whose upstreams are chosen by their locks.
 type Proxy struct {
 	handler *reverseproxy.Handler
 	// defaultRetries reports whether the configuration says nothing about retries.
 	defaultRetries bool
+	// readTimeout is the transport's read_timeout if a request that outlasts it must not be sent again, or else 0.
+	readTimeout time.Duration
 
 	mu    sync.Mutex
 	judge outlier.Judge
@@ -43,7 +42,7 @@ func NewProxy(ctx caddy.Context, handler *reverseproxy.Handler) (*Proxy, error) 
 
 	p := &Proxy{handler: handler, judge: make(outlier.Judge)}
 	p.setRetries()
-	p.setKeepAlive()
+	p.stopResendsAfterTimeouts()
 	for i := range handler.HandleResponse {
 		routes := &handler.HandleResponse[i].Routes
 		*routes = slices.Insert(*routes, 0, caddyhttp.Route{Handlers: []caddyhttp.MiddlewareHandler{answerReporter{}}})
@@ -86,16 +85,4 @@ func (p *Proxy) setRetries() {
 		lb.TryDuration = 0
 	}
 	lb.Retries = cmp.Or(lb.Retries, max(minRetries, len(p.handler.Upstreams)))
-}
-
-// setKeepAlive makes "keepalive off" the default beside read_timeout. On a reused HTTP/1 connection, Go takes that
-// timeout for a close and sends a GET again, so the back end would run it twice in one slot.
-func (p *Proxy) setKeepAlive() {
-	t, ok := p.handler.Transport.(*reverseproxy.HTTPTransport)
-	if !ok || !p.defaultRetries || t.ReadTimeout == 0 || !slices.Contains(t.Versions, "1.1") {
-		return
-	}
-	if t.KeepAlive.Enabled == nil && t.KeepAlive.IdleConnTimeout == caddyKeepAlive {
-		t.Transport.DisableKeepAlives = true
-	}
 }

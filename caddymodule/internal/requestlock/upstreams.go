@@ -9,7 +9,6 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/outlier"
 	"github.com/caddylock/caddylock/client"
 )
 
@@ -47,7 +46,6 @@ func (v *visit) upstreamHold() *hold {
 // serveUpstreams calls next, in which a reverse_proxy calls [Proxy.Select] for each attempt.
 func (v *visit) serveUpstreams(h *hold, w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	err := next.ServeHTTP(w, r)
-	failure, _ := errors.AsType[caddyhttp.HandlerError](err)
 	switch {
 	case errors.Is(h.upstreams.err, errNoAnswer):
 		return caddyhttp.Error(http.StatusBadGateway, errNoAnswer)
@@ -55,10 +53,8 @@ func (v *visit) serveUpstreams(h *hold, w http.ResponseWriter, r *http.Request, 
 		return v.refuse(h, w, r, h.upstreams.err)
 	case !h.running:
 		h.outcome = "" // Another handler has answered.
-	case failure.StatusCode == http.StatusBadGateway, failure.StatusCode == http.StatusGatewayTimeout:
-		v.reportFailure(r)
 	default:
-		v.response.attempt.Load().reportAnswer()
+		v.response.attempt.Load().reportEnd(r, err)
 	}
 	return err
 }
@@ -81,7 +77,7 @@ func (p *Proxy) Select(pool reverseproxy.UpstreamPool, r *http.Request, w http.R
 	c.last = v.response.attempt.Load() // In handle_response, it belongs to another reverse_proxy.
 	u.request, u.choice = r, c.among(pool, r)
 	if h.running {
-		v.reportFailure(r)
+		c.last.reportFailure(r)
 		if p.mustNotRepeat(r) {
 			u.err = errNoAnswer
 			return noUpstream()
@@ -134,14 +130,11 @@ func (h *hold) prepareRetry() {
 	h.release()
 }
 
-// selectWithoutLock places a request that takes no slot. The judge does not hear of its answer, because a broken
-// back end often still serves such paths as /health.
+// selectWithoutLock places a request that takes no slot.
 func (c *choice) selectWithoutLock(r *http.Request, w http.ResponseWriter) *reverseproxy.Upstream {
+	c.last.reportFailure(r)
 	if c.proxy.mustNotRepeat(r) {
 		return noUpstream()
-	}
-	if c.last.wasNeverSent() && r.Context().Err() == nil {
-		c.last.report(outlier.Unreachable)
 	}
 
 	addrs := c.usable() // The choice has no prefix.
@@ -153,8 +146,13 @@ func (c *choice) selectWithoutLock(r *http.Request, w http.ResponseWriter) *reve
 		pool = append(pool, c.byAddr[addr])
 	}
 	upstream := reverseproxy.LeastConnSelection{}.Select(pool, r, w)
-	if upstream != nil {
-		beginAttempt(c, addressOf(upstream, r), r)
+	if upstream == nil {
+		return nil
+	}
+
+	next := beginAttempt(c, addressOf(upstream, r), r)
+	if a := arrivalOf(r); a != nil {
+		a.withoutSlot = next
 	}
 	return upstream
 }
