@@ -13,6 +13,8 @@ import (
 // Such clients follow the system's clock, so the option implies [WithSystemClock], and does not work
 // in a synctest bubble. The server's methods do not wait for them. They learn of [Server.Lose] at
 // their next renewal, and [Server.Disconnect] without arguments is a real outage to them.
+//
+// A client in a package variable has read LOCK_ADDR before any test runs, so pass its port.
 func WithPort(port int) Option {
 	return func(s *Server) {
 		s.clock.system = true

@@ -52,6 +52,9 @@ type Option func(*Server)
 
 // WithSystemClock puts the locks on the clock of package time, and makes [Server.Advance] sleep.
 // In a [testing/synctest] bubble, the locks and the code under test then share one virtual clock.
+//
+// The server's methods sleep for nanoseconds to let other goroutines finish, so round the durations
+// that you measure on the bubble's clock.
 func WithSystemClock() Option { return func(s *Server) { s.clock.system = true } }
 
 // New starts a server that is closed when the test ends. Its methods report misuse with t.Fatal.

@@ -25,6 +25,13 @@ app.conf.broker_transport_options = {
 app.conf.beat_schedule["digest"]["schedule"] = 0.2
 app.worker_main(["worker", "--beat", "--pool=prefork", "--concurrency=1", "--without-heartbeat"])
 """
+TRACING = """
+import runpy
+from unittest import mock
+with mock.patch("opentelemetry.trace.NonRecordingSpan.end") as end:
+    runpy.run_module("tracing", run_name="__main__")
+print(end.call_count)
+"""
 
 
 @contextmanager
@@ -63,4 +70,8 @@ def test_two_machines_send_the_digest_once(program, address, tmp_path):
 def test_the_manual_runs(address):
     manual = (PROJECT / "../../docs/use/python-client.md").read_text(encoding="utf-8")
     output = run_program(address, *re.findall(r"```python\n(.*?)```", manual, re.DOTALL))
-    assert len(re.findall(r"\d{19}\n", output)) == 4
+    assert len(re.findall(r"\d{19}\n", output)) == 2
+
+
+def test_the_tracing_example_ends_a_span_each_for_acquire_hold_and_release(address):
+    assert run_program(address, TRACING) == "3\n"

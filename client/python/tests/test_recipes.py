@@ -16,6 +16,7 @@ pytestmark = pytest.mark.filterwarnings("ignore:The opentelemetry:DeprecationWar
 @pytest.fixture
 def page(address, monkeypatch):
     monkeypatch.setenv("LOCK_ADDR", address)
+    monkeypatch.syspath_prepend(PROJECT / "examples")
     text = (PROJECT / "../../docs/use/blocks.md").read_text(encoding="utf-8")
     names = {}
     exec("\n".join(re.findall(r"```python\n(.*?)```", text, re.DOTALL)), names)

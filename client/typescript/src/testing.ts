@@ -15,7 +15,7 @@ import type { ClientOptions } from "./types.js";
 /**
  * A lock server in memory, whose time moves only by {@link advance}. It has no access rules and no
  * limits. Until {@link listen} it uses no sockets and no real timers. Neither it nor its clients
- * need to be closed.
+ * need to be closed. The fake timers and dates of Jest and `node:test` do not affect any client.
  */
 export class FakeLockServer implements AsyncDisposable {
   readonly #network = new VirtualNetwork((peer, line) => this.#table.serve(peer, line));
@@ -34,6 +34,14 @@ export class FakeLockServer implements AsyncDisposable {
    *
    * From now on the server's time also follows the real time. Clients on the port keep their own
    * clocks, so they do not renew during {@link advance}, and notice {@link expire} when they renew.
+   *
+   * Start workers with `spawn` or `fork`, because `spawnSync` blocks the event loop. If a module
+   * creates its client when it loads, import it afterwards:
+   *
+   * ```js
+   * process.env.LOCK_ADDR = await new FakeLockServer().listen();
+   * const app = await import("./app.js");
+   * ```
    */
   async listen(port = 0): Promise<string> {
     if (!Number.isInteger(port) || port < 0 || port > 65_535) {
@@ -67,6 +75,9 @@ export class FakeLockServer implements AsyncDisposable {
   /**
    * Moves the time of the server and its clients forward by this many milliseconds. Renewals,
    * expiries and timeouts happen in order. With 0 it only lets the pending calls run.
+   *
+   * A call can reject meanwhile, so attach its assertion first, as in
+   * `await Promise.all([assert.rejects(call), server.advance(5000)])`.
    */
   async advance(time: number): Promise<void> {
     await this.#network.clock.advance(time === 0 ? 0 : positiveTime("time", time));

@@ -55,7 +55,24 @@ export interface LockEvent {
   readonly error: unknown;
 }
 
-/** Receives events, in the async context of the call that acquired. Its errors are only logged. */
+/**
+ * Receives events, in the async context of the call that acquired. Its errors are only logged.
+ * This hook makes OpenTelemetry spans:
+ *
+ * ```js
+ * import { SpanStatusCode, trace } from "@opentelemetry/api";
+ *
+ * const tracer = trace.getTracer("caddylock");
+ * const locks = LockClient.fromEnv({
+ *   hook({ kind, key, start, duration, error }) {
+ *     const span = tracer.startSpan(`lock ${kind}`, { startTime: new Date(start) });
+ *     span.setAttribute("lock.key", key);
+ *     if (error) span.setStatus({ code: SpanStatusCode.ERROR, message: String(error) });
+ *     span.end(new Date(start + duration));
+ *   },
+ * });
+ * ```
+ */
 export type Hook = (event: LockEvent) => unknown;
 
 /** The settings of a client. Times are in milliseconds. */

@@ -21,6 +21,12 @@ Errors:
 - An acquire raises `LockLost` if the lease ended before the caller could run.
 - To end a wait from another thread, pass a `Cancellation` as `cancel`. The acquire then raises
   `AcquireCancelled`.
+- A lock that is garbage collected without a release stays held. It gives a `ResourceWarning`,
+  which `python -X dev` shows.
+
+The logger `caddylock` reports lost locks and failed cleanups as warnings, and broken connections
+and failovers as information. Until you configure `logging`, it prints only what no caller sees: a
+background leader's error, and threads that outlive their lock.
 
 Exits, forks and signals:
 
@@ -35,6 +41,8 @@ Exits, forks and signals:
   reply. Other calls may raise `RuntimeError` there. `close` does not wait for the blocks of its
   own thread or task. They release their locks if they end within its 5 seconds.
 - Under gevent, call `monkey.patch_all()` first. A greenlet that never yields starves the renewals.
+
+A client connects on first use.
 
 `Client` runs one daemon thread. Both clients resolve host names in a short-lived daemon thread,
 which `close` cannot interrupt.

@@ -32,13 +32,16 @@ class ClientOptions(TypedDict, total=False):
     name: str | None
     """Names the client for operators and other clients. The default is the program's name."""
     tls: bool | TLS | ssl.SSLContext | None
-    """Turns TLS on. True trusts the system's CAs."""
+    """Turns TLS on. True trusts the system's CAs. An `SSLContext` is never read again."""
     access_token: str | None
     """Authenticates the client for the server's access rules. Use it with TLS."""
     access_token_file: str | os.PathLike[str] | None
     """A file with that token. The client reads it for each new connection."""
     hook: Callable[[Event], object] | None
-    """Receives events for metrics and traces. It must return quickly, and not call the client."""
+    """Receives events for metrics and traces. It must return quickly, and not call the client.
+
+    It runs with the context variables of the acquire, and its exceptions are only logged.
+    """
     unavailable_after: Duration
     """How long a call looks for a usable server."""
     dial_timeout: Duration

@@ -34,6 +34,9 @@ class FakeServer:
     """An in-memory server for real clients. Any thread may use it.
 
     It refuses leases above `max_lease`. It has no access rules and no other limits.
+
+    Leases and waits run on its clock, so an acquire of a held key blocks until another thread or
+    task releases it or calls `advance`. freezegun and time-machine do not affect any client.
     """
 
     def __init__(self, *, max_lease: Duration = 86400) -> None:

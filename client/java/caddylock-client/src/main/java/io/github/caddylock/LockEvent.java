@@ -6,6 +6,22 @@ import java.time.Instant;
 /**
  * A finished step in the life of a lock. See {@link LockClientBuilder#hook}.
  *
+ * <p>This hook makes OpenTelemetry spans:
+ *
+ * <pre>{@code
+ * Tracer tracer = openTelemetry.getTracer("caddylock");
+ * LockClient traced = LockClient.builder().environment(System.getenv()).hook(event -> {
+ *   Span span = tracer.spanBuilder("lock " + event.kind().name().toLowerCase(Locale.ROOT))
+ *       .setStartTimestamp(event.start())
+ *       .setAttribute("lock.key", event.key())
+ *       .startSpan();
+ *   if (event.error() != null) {
+ *     span.recordException(event.error()).setStatus(StatusCode.ERROR);
+ *   }
+ *   span.end(event.start().plus(event.duration()));
+ * }).build();
+ * }</pre>
+ *
  * @param token the fencing token, or 0 for a failed acquire
  * @param error why the step failed, or null
  */

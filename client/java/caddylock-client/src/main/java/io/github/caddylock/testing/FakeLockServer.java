@@ -35,6 +35,8 @@ import java.util.concurrent.TimeUnit;
  * <p>Unless the server {@linkplain #listen() listens}, waits pass only in {@link #advance}, so wait
  * with {@link LockClient#acquireAsync} or on another thread. Listeners and futures run before the
  * call that causes them returns, on its thread.
+ *
+ * <p>A client's {@code close} waits for running blocks in real time.
  */
 public final class FakeLockServer implements AutoCloseable {
   /** Connections never fail here, and pings would only slow down long advances. */
