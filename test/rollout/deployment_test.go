@@ -127,7 +127,7 @@ func (d *deployment) writes() (writes []write) {
 }
 
 func (d *deployment) query(key string) client.Status {
-	status, err := d.rival.Query(d.t.Context(), key)
+	status, err := d.rival.Query(d.t.Context(), team+key)
 	d.must(err)
 	return status
 }

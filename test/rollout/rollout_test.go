@@ -16,6 +16,9 @@ import (
 
 var enabled = flag.Bool("rollout.run", false, "deploy the examples")
 
+// team precedes the keys on the server. The replicas' output and variables leave it out.
+const team = "billing/"
+
 var keys = []string{"leader", "export"}
 
 // finalRows has, for each key, the rows that a replica still writes after it was told to stop.
@@ -82,7 +85,7 @@ func (d *deployment) replace(old *process, final, next finalRows) *process {
 func (d *deployment) writeAsRival(key string) error {
 	ctx, cancel := context.WithTimeout(d.t.Context(), 2*patience)
 	defer cancel()
-	return d.rival.Do(ctx, key, func(ctx context.Context) error {
+	return d.rival.Do(ctx, team+key, func(ctx context.Context) error {
 		_, err := fmt.Fprintf(d.log, "the rival is writing %s with token %d\n", key, client.TokenFrom(ctx))
 		return err
 	})

@@ -14,7 +14,7 @@ scheduler = BlockingScheduler(timezone="UTC")
 @scheduler.scheduled_job("cron", hour=3, id="digest", misfire_grace_time=60)
 def send_digest():
     try:
-        with locks.lock("digest", wait=0, at_least=timedelta(minutes=5)) as lock:
+        with locks.lock("billing/digest", wait=0, at_least=timedelta(minutes=5)) as lock:
             print(f"sending the digest with token {lock.token}")
     except LockTimeout as held:
         print(f"skipping the digest: {held}")

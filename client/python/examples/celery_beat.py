@@ -25,7 +25,7 @@ app.conf.beat_schedule = {
 @app.task(name="send_digest")
 def send_digest():
     try:
-        with locks.lock("digest", wait=0, at_least=timedelta(hours=1)) as lock:
+        with locks.lock("billing/digest", wait=0, at_least=timedelta(hours=1)) as lock:
             print(f"sending the digest with token {lock.token}")
     except LockTimeout as held:
         print(f"skipping the digest: {held}")

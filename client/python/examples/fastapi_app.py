@@ -34,7 +34,7 @@ async def export_until(stopping: asyncio.Event, locks: Client) -> None:
     while not stopping.is_set():
         try:
             with suppress(LockTimeout):  # Another machine is exporting.
-                async with locks.lock("export", wait=0, lease=10, margin=2) as lock:
+                async with locks.lock("billing/export", wait=0, lease=10, margin=2) as lock:
                     await write_rows("export", lock.token, lambda: not stopping.is_set())
         except ClientClosed:
             return
@@ -56,7 +56,7 @@ async def lead(term: AsyncTerm) -> None:
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, AsyncElection]]:
     locks = Client.from_env()
-    election = AsyncElection(locks, "leader")
+    election = AsyncElection(locks, "billing/leader")
     election.start(lead)  # If lead raises, this logs the error and campaigns again.
     stopping = asyncio.Event()
     job = asyncio.create_task(export_until(stopping, locks))

@@ -317,7 +317,7 @@ async def test_the_fastapi_example_gives_up_both_keys_with_its_lifespan(
     import fastapi_app
 
     async with fastapi_app.lifespan(fastapi_app.app) as state:
-        await eventually(lambda: rival.holder("leader") and rival.holder("export"))
+        await eventually(lambda: rival.holder("billing/leader") and rival.holder("billing/export"))
         request = SimpleNamespace(state=SimpleNamespace(**state))
-        assert await fastapi_app.leader(request) == rival.holder("leader").name
-    assert (rival.holder("leader"), rival.holder("export")) == (None, None)
+        assert await fastapi_app.leader(request) == rival.holder("billing/leader").name
+    assert (rival.holder("billing/leader"), rival.holder("billing/export")) == (None, None)

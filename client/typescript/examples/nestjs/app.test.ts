@@ -24,7 +24,7 @@ test("NestJS fires in two replicas, and one sends the digest", async (t) => {
     await job.fireOnTick();
     await until(() => !job.isCallbackRunning);
     await app.close();
-    await assert.rejects(locks.query("digest"), ClientClosedError);
+    await assert.rejects(locks.query("billing/digest"), ClientClosedError);
   };
   await Promise.all([replica(), replica()]);
   assert.equal(send.mock.callCount(), 1);
@@ -55,7 +55,7 @@ test("the leader resigns when the application closes", async () => {
   await app.init();
   await until(() => app.get(LeaderService).election.leader());
   await app.close();
-  assert.equal(await server.client().holder("leader"), null);
+  assert.equal(await server.client().holder("billing/leader"), null);
 });
 
 test("a leader that throws leads again", async (t) => {

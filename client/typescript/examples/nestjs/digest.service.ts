@@ -9,7 +9,8 @@ export class DigestService {
 
   @Cron(CronExpression.EVERY_MINUTE, { name: "digest", waitForCompletion: true })
   async tick(): Promise<void> {
-    await this.locks.request("digest", { ifAvailable: true, atLeast: 50_000 }, async (lock) => {
+    const options = { ifAvailable: true, atLeast: 50_000 };
+    await this.locks.request("billing/digest", options, async (lock) => {
       if (lock) await this.send(lock);
     });
   }

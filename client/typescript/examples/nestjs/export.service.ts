@@ -12,7 +12,7 @@ export class ExportService {
   async tick(): Promise<void> {
     const options = { ifAvailable: true, lease: 10_000, margin: 2000 };
     try {
-      await this.locks.request("export", options, async (lock) => {
+      await this.locks.request("billing/export", options, async (lock) => {
         if (lock) await writeRows("export", lock.token, lock.signal);
       });
     } catch (error) {

@@ -13,7 +13,9 @@ export class LeaderService implements OnApplicationBootstrap, OnModuleDestroy {
   readonly election: Election;
 
   constructor(locks: LockClient) {
-    this.election = new Election(locks, "leader", { onError: (error) => Logger.error(error) });
+    this.election = new Election(locks, "billing/leader", {
+      onError: (error) => Logger.error(error),
+    });
   }
 
   onApplicationBootstrap(): void {

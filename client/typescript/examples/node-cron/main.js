@@ -1,7 +1,7 @@
 import { LockClient } from "caddylock";
 import { scheduleOnce } from "./schedule.js";
 
-const digest = { key: "digest", schedule: "*/10 * * * * *", atLeast: 5000 };
+const digest = { key: "billing/digest", schedule: "*/10 * * * * *", atLeast: 5000 };
 
 scheduleOnce(LockClient.fromEnv(), digest, (lock) => {
   console.log(`sending the digest with token ${lock.token}`);

@@ -17,6 +17,14 @@ import net.javacrumbs.shedlock.core.SimpleLock;
  * max_lease}. Only an unlock frees the key earlier. Closing the client waits for that unlock, but
  * never frees the key itself, because the task may still be running.
  *
+ * <p>The provider does not shorten a time above that limit, because the task could then run twice.
+ * Under access rules, the client needs only {@code allow acquire} for its prefix.
+ *
+ * <p>During an outage, an extension is retried until the lease ends or about a minute has passed,
+ * because {@code KeepAliveLockProvider} gives up after one exception. An unlock returns after 5
+ * seconds, and the client goes on trying until the lease ends. Warnings go to the {@code
+ * System.Logger} of this class.
+ *
  * <p>A failed unlock is logged and not thrown, so that it cannot hide the outcome of the task.
  */
 public final class CaddylockLockProvider implements ExtensibleLockProvider {

@@ -31,7 +31,7 @@ class ExportJob {
   @Scheduled(cron = "${export.cron:* * * * * *}")
   boolean run() throws InterruptedException {
     try {
-      return locks.withLock("export", OPTIONS, this::export);
+      return locks.withLock("billing/export", OPTIONS, this::export);
     } catch (LockTimeoutException anotherInstanceExports) {
       return false;
     }

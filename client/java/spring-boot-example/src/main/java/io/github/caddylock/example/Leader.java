@@ -15,7 +15,7 @@ class Leader {
   private final Rows rows;
 
   Leader(LockClient locks, Rows rows) {
-    this.election = Election.of(locks, "leader");
+    this.election = Election.of(locks, "billing/leader");
     this.rows = rows;
   }
 

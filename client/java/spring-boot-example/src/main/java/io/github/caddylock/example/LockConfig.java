@@ -20,6 +20,6 @@ class LockConfig {
 
   @Bean
   LockProvider lockProvider(LockClient locks) {
-    return new CaddylockLockProvider(locks);
+    return new CaddylockLockProvider(locks, "billing/");
   }
 }

@@ -23,7 +23,7 @@ import org.springframework.context.support.GenericApplicationContext;
 
 @Timeout(value = 180, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class ReportApplicationTest {
-  private static final String KEY = "shedlock/report";
+  private static final String KEY = "billing/report";
 
   private final BlockingQueue<Long> tokens = new LinkedBlockingQueue<>();
   @AutoClose private LockClient observer;
@@ -44,11 +44,11 @@ class ReportApplicationTest {
       // A direct call takes the lock too, so both instances have certainly tried.
       first.getBean(ReportJob.class).run();
       second.getBean(ReportJob.class).run();
-      while (observer.query("leader").waiters() == 0) {
+      while (observer.query("billing/leader").waiters() == 0) {
         LockSupport.parkNanos(Duration.ofMillis(10).toNanos());
       }
     }
-    assertThat(observer.holder("leader")).isEmpty();
+    assertThat(observer.holder("billing/leader")).isEmpty();
     assertThat(tokens).isEmpty();
     assertThat(observer.query(KEY).token()).isEqualTo(token);
     assertThat(observer.query(KEY).leaseLeft()).isLessThanOrEqualTo(Duration.ofMinutes(5));
