@@ -19,7 +19,10 @@ type MonitoredKey struct {
 	Key string `json:"key"`
 
 	// The longest expected time between two grants. After that, the key is reported as overdue.
-	// Default: none.
+	// For a job that has never run, the time counts from when the monitoring began.
+	//
+	// Default: none. The alert CaddyLockJobDidNotRun then needs a number of seconds in the last line
+	// of its expr, such as "> 25 * 3600".
 	Interval caddy.Duration `json:"interval,omitempty"`
 }
 

@@ -14,14 +14,21 @@ import (
 	"github.com/caddylock/caddylock/test/executable"
 )
 
-// apiExample returns the code block of a language on the page, with the lab as its server.
+var exampleSite = regexp.MustCompile(`(https://)?locks\.example\.com`)
+
+// apiExample returns the manual's example in a language, with the lab as its server.
 func (l *lab) apiExample(language string) string {
 	l.t.Helper()
+	if language == "php" {
+		program, err := os.ReadFile("../../docs/examples/invoices.php")
+		l.must(err)
+		return exampleSite.ReplaceAllString(string(program), "http://"+l.addr)
+	}
 	page, err := os.ReadFile("../../docs/use/http-api.md")
 	l.must(err)
 	for _, block := range regexp.MustCompile("(?s)```(\\w*)\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		if block[1] == language {
-			return regexp.MustCompile(`(https://)?locks\.example\.com`).ReplaceAllString(block[2], "http://"+l.addr)
+			return exampleSite.ReplaceAllString(block[2], "http://"+l.addr)
 		}
 	}
 	l.t.Fatalf("the page has no block of %q", language)
@@ -50,9 +57,9 @@ func TestAPIExamplesHoldTheLockForTheirWork(t *testing.T) {
 		command       []string
 		needs         []string
 	}{
-		{"sh", "deploy/prod", []string{"sh"}, []string{"jq", "timeout"}},
+		{"sh", "billing/prod", []string{"sh"}, []string{"jq", "timeout"}},
 		{"php", "invoices/send", []string{"php", "-d", "auto_prepend_file=invoices.php"}, nil},
-		{"bash", "deploy/prod", []string{"bash", "-e"}, []string{"jq", "timeout", "openssl"}},
+		{"bash", "billing/prod", []string{"bash", "-e"}, []string{"jq", "timeout", "openssl"}},
 	} {
 		t.Run(c.language, func(t *testing.T) {
 			for _, program := range append(c.needs, "curl", c.command[0]) {

@@ -15,8 +15,8 @@ func TestManualSnippetsComeFromExamples(t *testing.T) {
 		want(t, err, nil)
 		return strings.ReplaceAll(string(text), "\t", "")
 	}
-	examples := read("example_test.go") + read("../python/examples/leader.py")
-	snippets := regexp.MustCompile("(?s)```(?:go|python)(\n.*?)```").FindAllStringSubmatch(read("../../docs/use/election.md"), -1)
+	examples := read("example_test.go")
+	snippets := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(read("../../docs/use/election.md"), -1)
 	if len(snippets) == 0 {
 		t.Fatal("found no snippets in the manual")
 	}

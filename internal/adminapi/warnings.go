@@ -35,6 +35,8 @@ type ReachedLimit struct {
 type MonitoredKey struct {
 	Key
 	// State is "no run yet", "outcome unknown", "ran", "on time", "overdue" or "failing".
+	// The outcome is unknown if the last run reported nothing or was force-released. So it is if a
+	// lease from "caddylock acquire" or the HTTP API ran out. An unknown outcome raises no alert.
 	// Severity says how bad that is.
 	State    string   `json:"state"`
 	Severity Severity `json:"severity"`

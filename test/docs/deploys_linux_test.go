@@ -162,6 +162,7 @@ func TestFreezeStopsAQueuedDeploy(t *testing.T) {
 	running := p.startDeploy([]string{script})
 	queued := p.step(script)
 	p.awaitTeamKey("billing/prod", 1, 1)
+	p.expect("caddylock query billing/prod --who --envfile client.env", " name=deploy@")
 	freeze := p.start(p.block(deploysPage, "acquire billing/freeze"))
 	p.awaitTeamKey("billing/freeze", 1, 1)
 

@@ -61,7 +61,7 @@ func TestExamplesRunOnTheClusterOfInit(t *testing.T) {
 	job := r.block("docs/use/http-api.md", "Idempotency-Key")
 	job = strings.Replace(job, "https://locks.example.com", "${LOCK_STATUS_URL##*,}", 1)
 	r.install("deploy.sh", "#!/bin/sh\necho with token $1")
-	r.expect(asTeam("default", "CURL_CA_BUNDLE=$LOCK_TLS_CA\n"+job), printedToken)
+	r.expect(asTeam("billing", "CURL_CA_BUNDLE=$LOCK_TLS_CA\n"+job), printedToken)
 }
 
 func TestFirstExampleOfEachLanguageRunsOnTheClusterOfInit(t *testing.T) {

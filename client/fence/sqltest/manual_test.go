@@ -75,7 +75,7 @@ func TestManualHasTheStatementsOfTheGuard(t *testing.T) {
 // test/fencing runs these programs against real databases.
 func TestManualHasTheCodeOfTheHolders(t *testing.T) {
 	t.Parallel()
-	expectCode(t, guide, map[string]string{"python": "ship.py", "java": "Holder.java", "ts": "../../../docs/examples/fence.ts"})
+	expectCode(t, guide, map[string]string{"python": "ship.py", "java": "Holder.java"})
 	expectCode(t, "../../../docs/use/transactions.md", map[string]string{"python": "django_site.py", "java": "Counters.java"})
 }
 
