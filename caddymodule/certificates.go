@@ -95,10 +95,29 @@ func (a *App) servedNames(ctx caddy.Context) []string {
 		host, _, _ := net.SplitHostPort(addr) // The addresses have been checked.
 		hosts = append(hosts, host)
 	}
-	names := namesOf(leaf, append(hosts, a.ownName())...)
+	hosts = append(hosts, a.ownName())
+	names := namesOf(leaf, hosts...)
 	for _, name := range leaf.DNSNames {
-		if isWildcard(name) && !certmagic.MatchWildcard(a.ownName(), name) {
-			names = append(names, name)
+		if isWildcard(name) {
+			names = append(names, spellOut(name, a.ownName(), hosts)...)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// spellOut returns the hosts' names under a wildcard for the domain of own, or else the wildcard itself. The
+// two may differ by a search domain, such as "cluster.local" in Kubernetes.
+func spellOut(wildcard, own string, hosts []string) (names []string) {
+	_, domain, _ := strings.Cut(strings.ToLower(own), ".")
+	_, covered, _ := strings.Cut(strings.ToLower(wildcard), ".")
+	if !strings.HasPrefix(covered+".", domain+".") && !strings.HasPrefix(domain, covered+".") {
+		return []string{wildcard}
+	}
+
+	for _, host := range hosts {
+		if label, rest, _ := strings.Cut(strings.ToLower(host), "."); rest == domain {
+			names = append(names, label+"."+covered)
 		}
 	}
 	return names

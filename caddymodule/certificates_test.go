@@ -107,9 +107,24 @@ func TestWildcardOfTheNodesLoadsWithoutAWarning(t *testing.T) {
 	freshDirs(t)
 	ca := newAuthority(t)
 	cluster := fmt.Sprintf("advertise a.nodes.svc:7301\npeers a.nodes.svc:7301 b.nodes.svc:7301\nsecret %s\npeer_tls {\ntrust_pool file %s\n}\n", secretText, ca.certFile())
-	log, err := validateWithLog(t, securedConfig("127.0.0.1:7301", cluster+"certificate "+ca.pair(ca.issue("locks.svc", "*.nodes.svc")), "fallback_sni locks.svc"))
+	log, err := validateWithLog(t, securedConfig("127.0.0.1:7301", cluster+"certificate "+ca.pair(ca.issue("locks.svc", "*.nodes.svc", "*.nodes", "*.nodes.svc.cluster.local")), "fallback_sni locks.svc"))
 	if err != nil || strings.Contains(log, "on-demand") {
 		t.Errorf("got %v and\n%s", err, log)
+	}
+}
+
+func TestWildcardOfTheNodesIsSpelledOutWithAnySearchDomain(t *testing.T) {
+	for wildcard, want := range map[string]string{
+		"*.nodes":                   "a.nodes b.nodes",
+		"*.nodes.svc":               "a.nodes.svc b.nodes.svc",
+		"*.nodes.svc.cluster.local": "a.nodes.svc.cluster.local b.nodes.svc.cluster.local",
+		"*.nodes.svc2":              "*.nodes.svc2",
+		"*.svc":                     "*.svc",
+	} {
+		got := spellOut(wildcard, "a.nodes.svc", []string{"locks.svc", "a.nodes.svc", "b.nodes.svc"})
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: got %v, want %s", wildcard, got, want)
+		}
 	}
 }
 
