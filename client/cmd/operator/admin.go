@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/envfile"
@@ -46,16 +47,19 @@ type adminClient struct {
 	// mayBePage reports whether --address has a TCP port of which the kind is still unknown.
 	mayBePage bool
 	// guessed reports whether no flag has chosen the server, and the user may yet have to be told of it.
-	// quiet prevents that notice.
-	guessed, quiet bool
+	guessed bool
+	// attended reports whether a person reads standard error.
+	attended bool
 }
 
 // addAdminFlags declares the flags that select the admin endpoint.
 func addAdminFlags(cmd *cobra.Command, sys *cli.System, caddy *Caddy) *adminClient {
 	a := &adminClient{sys: sys, caddy: caddy, timeout: defaultAdminTimeout}
 	flags := cmd.Flags()
-	// A program that asks for JSON may read both streams.
-	cmd.PreRun = func(*cobra.Command, []string) { a.quiet = flags.Changed("json") }
+	cmd.PreRun = func(*cobra.Command, []string) {
+		// A program that asks for JSON may read both streams, as through "ssh -t".
+		a.attended = term.IsTerminal(int(sys.Stderr.Fd())) && !flags.Changed("json")
+	}
 	envfile.AddFlag(flags)
 	flags.StringVar(&a.address, "address", "", addressUsage)
 	flags.StringVarP(&a.config, "config", "c", "", "configuration `file` to read the admin address from, unless --address is set")
@@ -68,7 +72,7 @@ func (a *adminClient) locate(ctx context.Context) error {
 	if err := a.resolve(); err != nil {
 		return err
 	}
-	if a.guessed && !a.quiet {
+	if a.guessed && a.attended {
 		a.guessed = false
 		a.tellIfOtherServer(ctx)
 	}
@@ -300,7 +304,6 @@ func (a *adminClient) completeKey(_ *cobra.Command, args []string, typed string)
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
-	a.quiet = true
 	var page adminapi.Page
 	query := url.Values{"prefix": {typed}, "limit": {strconv.Itoa(maxCompletions)}}
 	if a.get(ctx, "/lock/keys", query, &page) != nil {

@@ -25,6 +25,9 @@ func (h *history) explainEmpty(ctx context.Context, key string, past *adminapi.H
 		nothing += " since " + localTime(past.Now.Add(-h.since.ago).Round(time.Second))
 	}
 	h.remark(nothing)
+	if h.json {
+		return // A program needs no hints, and they can cost the server a search of all keys.
+	}
 
 	if keys := h.keysBelow(ctx, key); len(keys) > 0 {
 		h.remark("these keys begin so: " + strings.Join(keys, ", "))

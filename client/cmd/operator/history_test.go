@@ -133,3 +133,13 @@ func TestAGapWithinOneSecondHasOneTime(t *testing.T) {
 	coverage := adminapi.Coverage{KnownSince: at, Unknown: []adminapi.Gap{{From: at, Until: at.Add(time.Second / 2), Text: "down"}}}
 	wantParts(t, coverageLines(&coverage, 0)[1], "unknown for a moment at 2030-01-31 03:00:00: down")
 }
+
+func TestSearchOfTheTableForGrantsFindsNoOutage(t *testing.T) {
+	t.Parallel()
+	outage := adminapi.Cause{Reason: adminapi.PartOutage, Text: "no node granted locks"}
+	wait := adminapi.Record{Event: "wait", Outcome: "timed-out", Causes: []adminapi.Cause{outage}}
+	table := new(screen).table(recordRows([]adminapi.Record{wait})...)
+	if !strings.Contains(table, "outage") || strings.Contains(table, "granted") {
+		t.Errorf("got\n%swant an outage and no grant", table)
+	}
+}

@@ -101,7 +101,6 @@ func (s *status) redraw(ctx context.Context, screen *screen) error {
 
 // fetch returns the node's status, with the problems of its whole cluster if its release knows them.
 func (s *status) fetch(ctx context.Context) (adminapi.Status, error) {
-	s.admin.quiet = s.admin.quiet || s.check // Cron would mail the notice at every check.
 	var state adminapi.Status
 	if err := s.admin.get(ctx, "/lock/status", nil, &state); err != nil {
 		return state, err

@@ -36,8 +36,13 @@ func (a *adminClient) tellIfOtherServer(ctx context.Context) {
 }
 
 // isAddressOf reports whether a lock port is the default one of this machine, or belongs to the status's cluster.
+// A single node names no address, so every port of this machine counts as its own.
 func isAddressOf(status *adminapi.Status, addr string) bool {
-	isDefault := !input.IsElsewhere(addr) && strings.HasSuffix(addr, ":"+input.DefaultPort)
+	isLocal := !input.IsElsewhere(addr)
+	if len(status.Peers) == 0 {
+		return isLocal
+	}
+	isDefault := isLocal && strings.HasSuffix(addr, ":"+input.DefaultPort)
 	return isDefault || slices.ContainsFunc(status.Peers, func(p adminapi.Peer) bool { return p.Address == addr })
 }
 
@@ -52,6 +57,11 @@ func (a *adminClient) switchToPage(ctx context.Context, status int, response []b
 	}
 	a.mayBePage = false
 
+	// The admin endpoint of an earlier release lacks some paths too.
+	if !wantsLogin && !hasStatus(ctx, "http://"+a.address) {
+		return false, nil
+	}
+
 	urls, err := parsePages("--address", "http://"+a.address)
 	if err != nil {
 		return false, err
@@ -60,10 +70,6 @@ func (a *adminClient) switchToPage(ctx context.Context, status int, response []b
 	if err != nil {
 		return false, err
 	}
-	// The admin endpoint of an earlier release lacks some paths too.
-	if !wantsLogin && !pages.hasStatus(ctx) {
-		return false, nil
-	}
 	a.pages = pages
 	return true, nil
 }
@@ -71,9 +77,9 @@ func (a *adminClient) switchToPage(ctx context.Context, status int, response []b
 // pageIsAtRoot starts a page's error for an unknown path that ends in a slash.
 const pageIsAtRoot = "the status page is served at /"
 
-// hasStatus reports whether the first URL has a page's route for the status.
-func (p *statusPages) hasStatus(ctx context.Context) bool {
-	resp, err := p.send(ctx, p.urls[0], http.MethodGet, "/lock/status")
+// hasStatus reports whether a URL has a page's route for the status. It sends no credentials.
+func hasStatus(ctx context.Context, url string) bool {
+	resp, err := new(statusPages).send(ctx, url, http.MethodGet, "/lock/status")
 	if err != nil {
 		return false
 	}

@@ -10,7 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
 // serveStatusAt returns the URL of a server that has only the status, at this path.
@@ -38,6 +41,7 @@ func TestPlainAddressMayBeAnAdminEndpointOrAPage(t *testing.T) {
 
 	a := clientOf()
 	a.address = admin
+	a.sys.Environ = []string{userVariable + "=admin"} // The login for pages is no concern of an admin endpoint.
 	if err := a.get(t.Context(), "/lock/pools", nil, new(any)); !errors.Is(err, errUnknownPath) {
 		t.Errorf("got %v from an earlier release, want %v", err, errUnknownPath)
 	}
@@ -59,7 +63,7 @@ func TestCommandNamesItsServerOnceIfLockAddrHasAnother(t *testing.T) {
 			t.Fatal(err)
 		}
 		sys := &cli.System{Environ: []string{"LOCK_ADDR=" + c.lockAddr}, Stderr: stderr}
-		a := &adminClient{address: c.flag, timeout: defaultAdminTimeout, sys: sys}
+		a := &adminClient{address: c.flag, timeout: defaultAdminTimeout, sys: sys, attended: true}
 		wantRole(t, a, "active")
 		wantRole(t, a, "active")
 		_ = stderr.Close()
@@ -67,6 +71,52 @@ func TestCommandNamesItsServerOnceIfLockAddrHasAnother(t *testing.T) {
 		printed, err := os.ReadFile(stderr.Name())
 		if err != nil || strings.Count(string(printed), admin) != c.notices {
 			t.Errorf("%+v: got %q (%v)", c, printed, err)
+		}
+	}
+}
+
+func TestSingleNodeMayHaveAnyLocalPort(t *testing.T) {
+	t.Parallel()
+	for addr, want := range map[string]bool{"127.0.0.1:7401": true, "unix//run/lock.sock": true, "lock-z:7301": false} {
+		if got := isAddressOf(new(adminapi.Status), addr); got != want {
+			t.Errorf("%s: got %t, want %t", addr, got, want)
+		}
+	}
+}
+
+// Cron mails whatever a script prints to standard error.
+func TestScriptsGetNoHints(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprint(w, `{"role":"active"}`)
+	}))
+	t.Cleanup(server.Close)
+	t.Setenv("CADDY_ADMIN", server.Listener.Addr().String())
+
+	output, err := os.Create(filepath.Join(t.TempDir(), "output"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = output.Close() })
+	sys := cli.NewSystem("caddylock")
+	sys.Environ = []string{"LOCK_ADDR=lock-z"}
+	sys.Stdout, sys.Stderr = output, output
+	for _, args := range [][]string{{"history", "--contended"}, {"history", "job", "--json"}} {
+		cmd := &cobra.Command{Use: "caddylock"}
+		sys.SetUp(cmd, newHistory(sys, nil))
+		cmd.SetArgs(args)
+		if err := cmd.ExecuteContext(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	printed, err := os.ReadFile(output.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantParts(t, string(printed), "no wait is recorded", "nothing is recorded")
+	for _, hint := range []string{"LOCK_ADDR", "monitor KEY"} {
+		if strings.Contains(string(printed), hint) {
+			t.Errorf("got a hint about %s:\n%s", hint, printed)
 		}
 	}
 }
