@@ -126,3 +126,12 @@ func TestTestCommandHasTheSettingsOfTheBuildAndPassesArgumentsOn(t *testing.T) {
 		}
 	}
 }
+
+func TestManualPinsTheVersionsOfTheBuild(t *testing.T) {
+	t.Parallel()
+	pinned := regexp.MustCompile(`(?m)^CADDY=(.*)\nCADDY_L4=(.*)$`).FindStringSubmatch(source(t, "xcaddy.sh"))
+	want := "xcaddy build " + pinned[1] + " --with github.com/mholt/caddy-l4@" + pinned[2] + " "
+	if !strings.Contains(source(t, "docs/start/install.md"), want) {
+		t.Errorf("docs/start/install.md lacks %q", want)
+	}
+}
