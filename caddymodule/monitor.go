@@ -22,7 +22,7 @@ type MonitoredKey struct {
 	// For a job that has never run, the time counts from when the monitoring began.
 	//
 	// Default: none. The alert CaddyLockJobDidNotRun then needs a number of seconds in the last line
-	// of its expr, such as "> 25 * 3600".
+	// of its expr, such as `> 25 * 3600`.
 	Interval caddy.Duration `json:"interval,omitempty"`
 }
 
