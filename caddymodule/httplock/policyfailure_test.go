@@ -253,15 +253,15 @@ func TestFailuresInAPoolDoNotCountAtAnotherSite(t *testing.T) {
 }
 
 func TestRefusedConnectionIsLoggedAndItsRequestRunsOnceElsewhere(t *testing.T) {
-	for _, path := range []string{"/", "/free"} {
+	for path, event := range map[string]string{"/": "upstream-unreachable", "/free": "upstream-ejected"} {
 		t.Run(path, func(t *testing.T) {
 			l := newLab(t, "")
-			l.loadPool("limit 2", "", l.backend, ports.Free(t))
-			for range 2 { // The second finds the dead back end less busy.
+			l.loadPool("limit 6", "", l.backend, ports.Free(t))
+			for range 6 { // All but the first find the dead back end less busy.
 				_, finish := l.hold(path)
 				defer finish()
 			}
-			l.awaitEvent("upstream-unreachable")
+			l.awaitEvent(event)
 		})
 	}
 }
@@ -319,8 +319,19 @@ func TestBackEndServesATryAsSoonAsItHasAnsweredAReadinessCheck(t *testing.T) {
 	l := newLab(t, "")
 	addr := ports.Free(t)
 	l.loadPool("wait try", "", addr)
-	l.get("/free").want(502)
+	l.get("/").want(503)
 	l.serveAt(addr, failBadRequests)
 	l.get("/free").want(200)
+	l.get("/").want(200)
+}
+
+func TestTrySucceedsAfterARestartThatOnlyAMonitorHasMet(t *testing.T) {
+	l := newLab(t, "")
+	addr := ports.Free(t)
+	l.loadPool("wait try", "", addr)
+	for range 6 {
+		l.get("/free").want(502)
+	}
+	l.serveAt(addr, failBadRequests)
 	l.get("/").want(200)
 }

@@ -33,8 +33,8 @@ type record struct {
 	changed  time.Time
 	// The upstream was last out from since to until. Attempts that began before since prove nothing.
 	since, until time.Time
-	// failedInSlot reports whether one of the failed attempts had a slot.
-	failedInSlot bool
+	// failuresInSlot counts those of the failures that had a slot. Only a success with a slot clears them.
+	failuresInSlot int
 	// down reports whether the upstream is out because it cannot serve at all. Requests then rather wait.
 	down bool
 	// probed is zero unless the upstream is down for a failed connection.
@@ -83,23 +83,28 @@ func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 	switch {
 	case a.Began.Before(r.since), suspended:
 		return Verdict{}
-	case a.Result == Succeeded && r.failedInSlot && !a.HadSlot:
+	case a.Result == Succeeded && r.failuresInSlot > 0 && !a.HadSlot:
+		r.failures = r.failuresInSlot
+		j[a.Addr] = r
 		return Verdict{}
 	case a.Result == Succeeded:
 		delete(j, a.Addr)
 		return Verdict{Returned: !r.since.IsZero()}
-	case a.Result == Unreachable:
+	case a.Result == Unreachable && a.HadSlot:
+		// A try cannot wait for a probe, so it must not pay for a restart that only a monitor has met.
 		j.set(now, a.Addr, record{since: now, until: now.Add(probeTime), down: true, probed: now})
 		return Verdict{Unreachable: r.probed.IsZero()}
 	}
 
 	r.failures++ // An ejection does not reset the count, so one more failure ejects the upstream again.
-	r.failedInSlot = r.failedInSlot || a.HadSlot
+	if a.HadSlot {
+		r.failuresInSlot++
+	}
 	j.set(now, a.Addr, r)
 	if r.failures < maxFailures || now.Before(r.until) || j.pardonIfAllFail(now, pool) {
 		return Verdict{}
 	}
-	j.set(now, a.Addr, record{failures: r.failures, failedInSlot: r.failedInSlot, since: now, until: now.Add(ejectionTime)})
+	j.set(now, a.Addr, record{failures: r.failures, failuresInSlot: r.failuresInSlot, since: now, until: now.Add(ejectionTime)})
 	return Verdict{Ejection: ejectionTime}
 }
 

@@ -151,3 +151,24 @@ func TestBrokenUpstreamFailsAtMost30Of60SlowRequestsAtThreeProxies(t *testing.T)
 		t.Errorf("%d requests failed, want at most 30", failed)
 	}
 }
+
+func TestScatteredFailuresWithoutASlotDoNotAddUpAfterOneWithASlot(t *testing.T) {
+	c := newCourt(t)
+	c.hear(1, "a", Failed)
+	for range 2 * maxFailures {
+		c.Record(c.now, Attempt{"a", c.now, Failed, false}, pool)
+		c.Record(c.now, Attempt{"a", c.now, Succeeded, false}, pool)
+		c.want("abc", "")
+	}
+}
+
+func TestFailedConnectionWithoutASlotIsAnOrdinaryFailure(t *testing.T) {
+	c := newCourt(t)
+	for range maxFailures {
+		c.want("abc", "")
+		c.Record(c.now, Attempt{"a", c.now, Unreachable, false}, pool)
+	}
+	c.want("bc", "")
+	c.pass(ejectionTime)
+	c.want("abc", "")
+}
