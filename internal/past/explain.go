@@ -105,7 +105,8 @@ func (x *explanation) blameOutages(o Outages) {
 	}
 
 	certain := o.idle.Plus(credible(o.stopped)...)
-	x.add(adminapi.Cause{Reason: adminapi.PartOutage, Text: "no node granted locks"}, x.open.Within(certain...))
+	// The text avoids "granted", because scripts search the history for that event.
+	x.add(adminapi.Cause{Reason: adminapi.PartOutage, Text: "no node could grant locks"}, x.open.Within(certain...))
 	x.add(adminapi.Cause{Reason: adminapi.PartOutage, Text: "a node had crashed or saved no history"}, x.open.Within(credible(o.crashed)...))
 }
 

@@ -225,8 +225,6 @@ func causeRows(r *adminapi.Record) (rows [][]cell) {
 	for _, c := range r.Causes {
 		hasRow := r.Behind != nil && c.Who != nil && *c.Who == *r.Behind
 		if c.Reason != adminapi.PartHeld && !hasRow {
-			// Scripts search the table for the event "granted".
-			c.Text = strings.ReplaceAll(c.Text, "granted", "served")
 			rows = append(rows, cells("", "", "  "+printable(c.Reason), formatDuration(c.For), "", causeText(r, &c)))
 		}
 	}

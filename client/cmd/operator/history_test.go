@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/past"
 )
 
 func TestHistorySaysWhichNodeToAsk(t *testing.T) {
@@ -136,8 +137,13 @@ func TestAGapWithinOneSecondHasOneTime(t *testing.T) {
 
 func TestSearchOfTheTableForGrantsFindsNoOutage(t *testing.T) {
 	t.Parallel()
-	outage := adminapi.Cause{Reason: adminapi.PartOutage, Text: "no node granted locks"}
-	wait := adminapi.Record{Event: "wait", Outcome: "timed-out", Causes: []adminapi.Cause{outage}}
+	until := time.Date(2030, 1, 31, 3, 0, 0, 0, time.Local)
+	from := until.Add(-time.Minute)
+	node := adminapi.Coverage{Now: until, Idle: []adminapi.Period{{From: from, Until: until}}}
+	wait := adminapi.Record{Event: "wait", Outcome: "timed-out", Parts: []adminapi.Part{{Reason: adminapi.PartUnknown}}}
+	wait.From, wait.Until = from, until
+	wait.Causes = past.Explain(&wait, nil, past.OutagesOf(map[string]*adminapi.Coverage{"a": &node}, true))
+
 	table := new(screen).table(recordRows([]adminapi.Record{wait})...)
 	if !strings.Contains(table, "outage") || strings.Contains(table, "granted") {
 		t.Errorf("got\n%swant an outage and no grant", table)
