@@ -17,8 +17,9 @@ import (
 // maxHellos limits the attempts to find a connection number that the server accepts.
 const maxHellos = 10
 
-// handshakeError means that an address accepted the connection, but TLS failed or no lock server
-// answered. That points to a wrong setting, which a longer wait does not mend.
+// handshakeError means that TLS failed, or that the answer was not a lock server's. That points to a wrong
+// setting, which a longer wait does not mend. A close without a reply does not count, because a proxy does
+// that while its server is down.
 type handshakeError struct{ error }
 
 func (e handshakeError) Unwrap() error { return e.error }

@@ -222,7 +222,7 @@ func (l *link) dial(ctx context.Context) (*conn, error) {
 	}
 	if err != nil {
 		raw.Close()
-		if !errors.Is(err, ErrRefused) {
+		if !errors.Is(err, ErrRefused) && !closedByServer(err) {
 			err = handshakeError{err}
 		}
 		return nil, l.dialError(ctx, err)

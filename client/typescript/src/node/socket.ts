@@ -27,7 +27,7 @@ export class SocketTransport implements Transport {
     };
     const fail = (cause: Error) => {
       const error = this.#answered ? cause : explain(cause, secure);
-      if (this.#accepted && !this.#answered) handshakeErrors.add(error);
+      if (this.#accepted && !this.#answered && !wasClosed(cause)) handshakeErrors.add(error);
       receiver.close(error);
     };
     this.#socket = connect(address, secure, { buffer, callback })
@@ -60,6 +60,11 @@ export class SocketTransport implements Transport {
 
 class ClosedByServer extends Error {
   override message = "the server closed the connection";
+}
+
+/** Reports whether the other side hung up, as a proxy does while its server is down. */
+function wasClosed(error: NodeJS.ErrnoException): boolean {
+  return error instanceof ClosedByServer || error.code === "ECONNRESET" || error.code === "EPIPE";
 }
 
 /** Opens a socket. It reports every failure as an event, including those that Node throws. */

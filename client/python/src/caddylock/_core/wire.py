@@ -49,7 +49,7 @@ class ProtocolError(Exception):
 
 
 class HandshakeError(ProtocolError):
-    """An address accepted the connection, but TLS failed or no lock server answered.
+    """TLS failed, or the answer was not a lock server's.
 
     That points to a wrong setting, which a longer wait does not mend.
     """

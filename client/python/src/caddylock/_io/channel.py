@@ -17,6 +17,8 @@ from .runner import Runner
 _READ_SIZE = 1 << 16  # more than a TLS record, so that no data stays hidden inside OpenSSL
 _MAX_UNSENT = 64 << 20
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+# These point to no wrong setting, because a proxy closes connections while its server is down.
+_CLOSED = (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError)
 
 _Target = tuple[int, Any]  # an address family and a socket address
 
@@ -166,10 +168,12 @@ class Channel:
             raise error  # It comes from the program's signal handler, and not from the socket.
         if self._targets:
             self._connect(self._targets)
-        elif self._connected:
-            self._connection.fail(f"{error}{self._likely_cause(error)}")
-        else:
+        elif not self._connected:
             self._connection.close(str(error))
+        elif isinstance(error, _CLOSED):
+            self._connection.close(f"{error}{self._likely_cause(error)}")
+        else:
+            self._connection.fail(f"{error}{self._likely_cause(error)}")
 
     def _likely_cause(self, error: Exception) -> str:
         """Explain the errors of TLS that do not say which side is at fault."""

@@ -6,6 +6,7 @@ import io.github.caddylock.LockUnavailableException;
 import io.github.caddylock.internal.config.Addresses;
 import java.io.IOException;
 import java.lang.System.Logger.Level;
+import java.net.ProtocolException;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -15,6 +16,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.StringJoiner;
 import java.util.function.Predicate;
+import javax.net.ssl.SSLException;
 
 /** Follows the active node, and decides which connections get requests. */
 final class Router {
@@ -232,9 +234,21 @@ final class Router {
       return new LockRefusedException(
           refused.code(), "no lock server accepts the client: " + reasons);
     }
-    boolean misconfigured =
-        links.stream().anyMatch(link -> HandshakeException.suggestsWrongSetting(link.failure));
+    boolean misconfigured = links.stream().anyMatch(link -> suggestsWrongSetting(link.failure));
     return new LockUnavailableException(failures + (misconfigured ? "" : advice), cause);
+  }
+
+  /**
+   * Reports whether TLS failed, or the answer was not a lock server's. A close without a reply does
+   * not count, because a proxy does that while its server is down.
+   */
+  private static boolean suggestsWrongSetting(Exception failure) {
+    for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
+      if (cause instanceof SSLException || cause instanceof ProtocolException) {
+        return true;
+      }
+    }
+    return false;
   }
 
   private static int rank(Exception failure) {

@@ -2,7 +2,6 @@ package io.github.caddylock.internal.net;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.github.caddylock.internal.core.HandshakeException;
 import io.github.caddylock.internal.core.Timer;
 import io.github.caddylock.internal.core.Transport;
 import io.github.caddylock.internal.core.Wire;
@@ -147,7 +146,7 @@ final class SocketTransport implements Transport {
       failure =
           heard || stream instanceof TlsStream
               ? e
-              : new HandshakeException(e.getMessage() + " (no reply: it may expect TLS)", e);
+              : new IOException(e.getMessage() + " (no reply: it may expect TLS)", e);
     }
     int lines = deliverLines();
     if (in.position() >= Wire.MAX_LINE) {

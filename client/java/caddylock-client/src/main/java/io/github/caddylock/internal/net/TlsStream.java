@@ -1,6 +1,5 @@
 package io.github.caddylock.internal.net;
 
-import io.github.caddylock.internal.core.HandshakeException;
 import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -40,7 +39,7 @@ final class TlsStream extends ByteStream {
           isCertificate
               ? "cannot verify the server's TLS certificate: "
               : "the TLS handshake failed, and the server may not speak TLS: ";
-      throw new HandshakeException(problem + failure.getMessage(), failure);
+      throw new IOException(problem + failure.getMessage(), failure);
     }
     return stream;
   }
