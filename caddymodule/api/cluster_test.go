@@ -256,6 +256,10 @@ func TestWaitOverAHandoffNamesTheEarlierHolderWhileItsNodeAnswers(t *testing.T) 
 		if got := causes(); !slices.ContainsFunc(got, isEarly) {
 			t.Errorf("got %+v, want the holder from before the handoff", got)
 		}
+		forPeer := string(Answer(t.Context(), a.Node, []byte(`{"path":"/history","grants":[{"Right":64,"Prefix":true}]}`)))
+		if !strings.Contains(forPeer, `"parts"`) || strings.Contains(forPeer, `"causes"`) {
+			t.Errorf("a peer got %s, want parts and no causes", forPeer)
+		}
 		a.Kill()
 		if got := causes(); !slices.ContainsFunc(got, func(c adminapi.Cause) bool { return c.Reason == adminapi.PartUnknown }) {
 			t.Errorf("without the earlier node: got %+v, want an unknown time", got)

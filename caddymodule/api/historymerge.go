@@ -50,7 +50,11 @@ func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, limit int
 
 	own.Records = records[:min(len(records), limit)]
 	own.More = own.More || len(records) > limit
-	v.explain(r, own.Records, pages)
+
+	// The asking node works out the causes itself. They can double an answer, which must arrive within askTimeout.
+	if !v.forPeer {
+		v.explain(r, own.Records, pages)
+	}
 }
 
 // addPeersContention adds up the rankings of all nodes in own.

@@ -108,7 +108,7 @@ func answerQuestion(ctx context.Context, n Node, text []byte) (body []byte, err 
 	operator := &access.Operator{Client: access.Client{Grants: q.Grants, Denials: q.Denials}, IsClient: q.IsClient}
 	r := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: path, RawQuery: q.Query}}
 	var response bodyWriter
-	err = serve(&view{node: n, operator: operator, readOnly: q.ReadOnly, local: true}, &response, r.WithContext(ctx))
+	err = serve(&view{node: n, operator: operator, readOnly: q.ReadOnly, local: true, forPeer: true}, &response, r.WithContext(ctx))
 	return response.body, err
 }
 

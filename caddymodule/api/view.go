@@ -18,6 +18,8 @@ type view struct {
 	readOnly bool
 	// local keeps the node from asking its peers.
 	local bool
+	// forPeer reports whether another node has asked, and will merge the response into its own.
+	forPeer bool
 }
 
 // view returns the view for the sender of r.
