@@ -54,9 +54,12 @@ func prepareUpgrade(f *folder, args []string) (string, error) {
 		}
 	}
 
+	changed := slices.Sorted(maps.Keys(c.changed))
+	onlyAlerts := c.sharesSettings && slices.Equal(changed, []string{alertsFile})
+
 	var report string
 	previous := "previous/" + time.Now().UTC().Format("2006-01-02-150405") + "/"
-	for _, name := range slices.Sorted(maps.Keys(c.changed)) {
+	for _, name := range changed {
 		c.write(previous+name, c.seen[name])
 		report += "Upgraded " + c.path(name) + "\n"
 	}
@@ -69,6 +72,9 @@ func prepareUpgrade(f *folder, args []string) (string, error) {
 	advice, err := c.editedSitesText()
 	if report == "" {
 		return "Changed nothing.\n" + advice, err
+	}
+	if onlyAlerts && advice == "" {
+		return report + "\nNext steps:\n1. Give Prometheus the new files in " + c.path("prometheus") + ".\n", err
 	}
 	return fmt.Sprintf(`%s%s
 Next steps:

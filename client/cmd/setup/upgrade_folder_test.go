@@ -73,3 +73,13 @@ func TestUpgradeKeepsLoginsEditedSitesAndPreviousFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestUpgradeOfTheAlertsAloneAsksNothingOfNodesAndTeams(t *testing.T) {
+	t.Parallel()
+	newEarlierDesk(t).run("upgrade-folder", cli.ExitOK, "Give the teams their new client.env")
+
+	d := newDesk(t)
+	d.run("init a b", cli.ExitOK)
+	d.write(alertsFile, "groups: []\n")
+	d.run("upgrade-folder", cli.ExitOK, "Next steps:\n1. Give Prometheus the new files in ")
+}
