@@ -54,6 +54,7 @@ func TestTeamSeesWhatIsHeld(t *testing.T) {
 func TestCommandsOfTheGuidesRunForATeam(t *testing.T) {
 	t.Parallel()
 	r := newTeamMember(t)
+	r.env = append(r.env, "USER=ana")
 	r.install("train", "#!/bin/sh\necho \"devices $CUDA_VISIBLE_DEVICES\"")
 	r.install("ssh", "#!/bin/sh\nexec sh -c \"$3\"")
 	for _, program := range []string{"nightly-sync", "scheduler", "worker"} {
