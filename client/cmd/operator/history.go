@@ -216,7 +216,11 @@ func causeRows(r *adminapi.Record) (rows [][]cell) {
 	sort.SliceStable(holds, func(i, j int) bool { return holds[i].Token < holds[j].Token })
 	holds = slices.CompactFunc(holds, func(a, b adminapi.PastHold) bool { return a.Token == b.Token })
 	for _, hold := range holds {
-		rows = append(rows, clientRow(cells("", "", "  held by", formatDuration(hold.Until.Sub(hold.From))), &hold.Holder, holdNote(&hold)))
+		note := holdNote(&hold)
+		if hold.Member != nil && hold.Member.Raw() != r.Raw() { // It must not read as a hold of the key above.
+			note = "on " + cli.QuoteKey(hold.Member.Raw()) + ", " + note
+		}
+		rows = append(rows, clientRow(cells("", "", "  held by", formatDuration(hold.Until.Sub(hold.From))), &hold.Holder, note))
 	}
 	if more := r.HolderCount - len(holds); more > 0 {
 		rows = append(rows, cells("", "", "  held by", "", "at least "+cli.Count(more, "other", "others"), ""))

@@ -149,3 +149,13 @@ func TestSearchOfTheTableForGrantsFindsNoOutage(t *testing.T) {
 		t.Errorf("got\n%swant an outage and no grant", table)
 	}
 }
+
+func TestTableNamesTheMemberOfAHoldOnAnotherKey(t *testing.T) {
+	t.Parallel()
+	own := adminapi.PastHold{Member: new(adminapi.KeyOf("gpu/0")), Token: 1, End: "held"}
+	other := adminapi.PastHold{Member: new(adminapi.KeyOf("gpu/1")), Token: 2, End: "held"}
+	wait := adminapi.Record{Event: "wait", Outcome: "granted", Key: *own.Member, PoolHolders: []adminapi.PastHold{own, other}}
+
+	table := new(screen).table(recordRows([]adminapi.Record{wait})...)
+	wantParts(t, table, "  still held then\n", "  on gpu/1, still held then\n")
+}
