@@ -152,7 +152,7 @@ func TestBackEndStaysAfterEachBadRequestThatIsTriedThreeTimes(t *testing.T) {
 	finish()
 }
 
-func TestFiveFailuresInARowEjectABackEndAlsoThroughAReload(t *testing.T) {
+func TestFourFailuresInARowEjectABackEndAlsoThroughAReload(t *testing.T) {
 	for options, status := range map[string]int{
 		"":                     500,
 		"unhealthy_status 429": 429,
@@ -165,7 +165,7 @@ func TestFiveFailuresInARowEjectABackEndAlsoThroughAReload(t *testing.T) {
 			options = strings.ReplaceAll(options, "FALLBACK", l.backendsWith(1, failBadRequests)[0])
 			l.loadPool("wait try", options, l.backend, other)
 			_, finish := l.hold("/")
-			l.answer(4, "/", status)
+			l.answer(3, "/", status)
 			l.answer(1, "/free", 200) // A request without a slot resets nothing.
 			l.answer(1, "/", status)
 			l.get("/").want(429)
@@ -183,7 +183,7 @@ func TestEjectionOutlastsAReloadThatRenamesTheKey(t *testing.T) {
 	other := l.addBackend()
 	l.loadPool("wait try", "", l.backend, other)
 	_, finish := l.hold("/")
-	l.answer(5, "/", 500)
+	l.answer(4, "/", 500)
 	finish()
 
 	l.load(fmt.Sprintf("lock renamed {;per_upstream;wait try;};reverse_proxy %s %s {;lb_policy lock;}", l.backend, other))

@@ -159,7 +159,7 @@ func TestThirdPartyFastAPIFailureInAPoolSparesAnotherSite(t *testing.T) {
 func TestThirdPartyFastAPIThatIsBrokenFailsFewRequests(t *testing.T) {
 	for name, c := range map[string]struct{ proxies, requests, seconds, mayFail int }{
 		"one proxy":     {1, 40, 1, 8},
-		"three proxies": {3, 60, 5, 30},
+		"three proxies": {3, 60, 5, 24},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// maxFailures in a row eject an upstream. It is above the three tries that SDKs give one bad request.
-	maxFailures = 5
+	// maxFailures in a row eject an upstream. It is just above the three tries that SDKs give one bad request,
+	// because every proxy counts by itself.
+	maxFailures = 4
 	// ejectionTime is how long a repaired upstream can idle. It does not grow, because a model server fails for
 	// minutes while it loads. Each return of a broken upstream fails a request in every proxy.
 	ejectionTime = 8 * time.Second

@@ -39,7 +39,7 @@ func (c *court) want(admitted, toProbe string) {
 func TestUpstreamIsTriedEveryEightSecondsHoweverLongItFails(t *testing.T) {
 	c := newCourt(t)
 	for range 2 {
-		c.hear(4, "a", Failed)
+		c.hear(3, "a", Failed)
 		for range 5 {
 			c.want("abc", "")
 			c.hear(1, "a", Failed)
@@ -84,7 +84,7 @@ func TestAttemptsFromBeforeAnEjectionChangeNothing(t *testing.T) {
 	c := newCourt(t)
 	began := c.now
 	c.pass(time.Second)
-	c.hear(5, "a", Failed)
+	c.hear(4, "a", Failed)
 	c.Record(c.now, Attempt{"a", began, Succeeded, true}, pool)
 	c.want("bc", "")
 	c.pass(ejectionTime)
@@ -95,10 +95,10 @@ func TestAttemptsFromBeforeAnEjectionChangeNothing(t *testing.T) {
 func TestEjectionsEndWhenNoUpstreamWorks(t *testing.T) {
 	for last, admitted := range map[Result]string{Failed: "abc", Unreachable: "ab"} {
 		c := newCourt(t)
-		c.hear(5, "a", Failed)
-		c.hear(5, "b", Failed)
+		c.hear(4, "a", Failed)
+		c.hear(4, "b", Failed)
 		c.want("c", "")
-		c.hear(5, "c", last)
+		c.hear(4, "c", last)
 		c.want(admitted, "")
 
 		c.hear(1, "b", Succeeded)
@@ -132,7 +132,7 @@ func TestRecordsOfVanishedUpstreamsAreDropped(t *testing.T) {
 }
 
 // In the worst case, each proxy sends requests to the broken upstream whenever its judge admits it.
-func TestBrokenUpstreamFailsAtMost30Of60SlowRequestsAtThreeProxies(t *testing.T) {
+func TestBrokenUpstreamFailsAtMost27Of60SlowRequestsAtThreeProxies(t *testing.T) {
 	const working, answerTime = 3, 5 * time.Second
 	proxies := []*court{newCourt(t), newCourt(t), newCourt(t)}
 	failed := 0
@@ -147,8 +147,8 @@ func TestBrokenUpstreamFailsAtMost30Of60SlowRequestsAtThreeProxies(t *testing.T)
 			c.pass(answerTime)
 		}
 	}
-	if failed > 30 {
-		t.Errorf("%d requests failed, want at most 30", failed)
+	if failed > 27 {
+		t.Errorf("%d requests failed, want at most 27", failed)
 	}
 }
 
