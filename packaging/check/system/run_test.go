@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"runtime"
 	"testing"
 	"time"
@@ -51,6 +52,19 @@ func TestRunPassesExitCodeAndReleases(t *testing.T) {
 	s := startServer(t)
 	wantExitCode(t, 3, s.command("caddylock", "run", "k", "--", s.script("echo working")))
 	s.run("caddylock", "acquire", "k", "--try")
+}
+
+// A Gradle project has a wrapper for each system, and its users type ./gradlew on all of them.
+func TestRunStartsAScriptByAPathWithSlashes(t *testing.T) {
+	s := startServer(t)
+	for _, dir := range []string{".", "app", "./my app"} {
+		sandbox.Must(t, os.MkdirAll(filepath.Join(s.dir, dir), 0o700))
+		s.write(dir+"/gradlew", "#!/bin/sh\necho \"$LOCK_KEY $1\"\n")
+		s.write(dir+"/gradlew.bat", "@echo %LOCK_KEY% %1\r\n")
+		if got := s.run("caddylock", "run", "k", "--", dir+"/gradlew", "a/b"); got != "k a/b" {
+			t.Errorf("%s/gradlew printed %q, want the key and its unchanged argument", dir, got)
+		}
+	}
 }
 
 func TestProgramOfAScriptEndsBeforeTheNextHolder(t *testing.T) {

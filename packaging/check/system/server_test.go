@@ -37,11 +37,16 @@ type server struct {
 	process          *exec.Cmd
 }
 
-func startServer(t *testing.T) *server {
+// newServer returns a server that does not run yet. Commands run in its folder.
+func newServer(t *testing.T) *server {
 	if *programs == "" {
 		t.Skip("this test needs the flag -programs")
 	}
-	s := &server{t: t, dir: t.TempDir()}
+	return &server{t: t, dir: t.TempDir()}
+}
+
+func startServer(t *testing.T) *server {
+	s := newServer(t)
 	// Package ports reserves with UDP sockets, which Go cannot open under Wine.
 	s.addr, s.admin = freeAddress(t), freeAddress(t)
 	s.write("Caddyfile", fmt.Sprintf(caddyfile, s.admin, s.addr))
@@ -71,6 +76,7 @@ func (s *server) command(program string, args ...string) *exec.Cmd {
 	if *emulator != "" {
 		cmd = exec.Command(*emulator, cmd.Args...)
 	}
+	cmd.Dir = s.dir
 	cmd.Env = append(os.Environ(), "LOCK_ADDR="+s.addr, "XDG_DATA_HOME="+s.dir, "XDG_CONFIG_HOME="+s.dir)
 	return cmd
 }

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"encoding/binary"
 	"os"
+	"path/filepath"
 	"syscall"
 
 	"golang.org/x/sys/windows"
@@ -32,6 +33,8 @@ func startJob(path string, argv, environ []string, files []*os.File) (*job, erro
 	}
 	j := &job{object: object, ended: make(chan struct{})}
 
+	// Windows gives a batch file's command line to cmd.exe, which takes the slash of ./gradlew for an option.
+	argv = append([]string{filepath.FromSlash(argv[0])}, argv[1:]...)
 	suspended := &syscall.SysProcAttr{CreationFlags: windows.CREATE_SUSPENDED}
 	process, err := os.StartProcess(path, argv, &os.ProcAttr{Env: environ, Files: files, Sys: suspended})
 	if err != nil {
