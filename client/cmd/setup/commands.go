@@ -19,6 +19,11 @@ func Commands(sys *cli.System) []*cobra.Command {
 	}
 }
 
+const copiesNote = `
+You cannot make symbolic links here, so each folder in nodes has a copy of
+cluster.caddyfile. After you edit that file, copy it into each of them.
+`
+
 // change prepares the changes of one command in f, and returns the text to print once they are saved.
 type change func(f *folder, args []string) (report string, err error)
 
@@ -36,6 +41,9 @@ func newCommand(sys *cli.System, use, short, long, example string, prepare chang
 		}
 		if err := f.save(); err != nil {
 			return err
+		}
+		if f.copiedLinks {
+			report += copiesNote
 		}
 		return sys.Print(report)
 	})

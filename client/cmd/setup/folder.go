@@ -31,6 +31,8 @@ type folder struct {
 	changed map[string]string
 	// links has the targets of those changed files that are symbolic links.
 	links map[string]string
+	// copiedLinks reports whether save had to write copies in place of links.
+	copiedLinks bool
 	// removed has the files to delete.
 	removed []string
 }
@@ -156,10 +158,12 @@ func (f *folder) save() error {
 // links, as Windows does by default.
 func (f *folder) stage(name, temporary string) error {
 	if target, ok := f.links[name]; ok {
-		err := os.Symlink(filepath.FromSlash(target), temporary)
-		if err == nil {
+		// Only the file proves success, because Wine reports it without making a link.
+		_ = os.Symlink(filepath.FromSlash(target), temporary)
+		if _, err := os.Lstat(temporary); err == nil {
 			return nil
 		}
+		f.copiedLinks = true
 	}
 	return os.WriteFile(temporary, []byte(f.changed[name]), 0o600)
 }
