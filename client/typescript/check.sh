@@ -35,10 +35,16 @@ compile() {
 
 # prepare DIRECTORY... installs the dependencies and compiles. Concurrent checks take turns here.
 prepare() {
-	until ln -s $$ .check.lock 2>/dev/null; do
+	owner=unknown
+	# With -C, the shell creates the file only if it is absent. A link would not do, because Git Bash copies.
+	until (set -C && echo $$ >.check.lock) 2>/dev/null; do
 		[ -w . ] || { echo "$PWD is not writable" >&2 && exit 1; }
-		if owner=$(readlink .check.lock) && ! kill -0 "$owner" 2>/dev/null; then
+		# A new file is empty for a moment, so only a second look shows that it is abandoned.
+		previous=$owner
+		owner=$(cat .check.lock 2>/dev/null || true)
+		if [ "$owner" = "$previous" ] && ! kill -0 "$owner" 2>/dev/null; then
 			rm -f .check.lock
+			owner=unknown
 		fi
 		sleep 1
 	done
