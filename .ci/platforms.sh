@@ -59,6 +59,18 @@ test_in_sandbox() {
 	go -C packaging/check test -count=1 -v -timeout 40m -exec "'$sandbox/$1' '$images/amd64'" "./$2" "${@:3}"
 }
 
+# with_tmpdir_of_macos COMMAND… leaves the command as little room for the path of a Unix socket as macOS
+# does. TMPDIR has 48 characters there. It gets 52 here, because Linux allows a path 4 bytes more.
+with_tmpdir_of_macos() {
+	local dir status=0
+	[ "$(uname)" = Linux ] || { "$@"; return; }
+	dir=$(mktemp -d /tmp/caddylock-with-as-little-room-as-macos.XXXXXXXX)
+	chmod 1777 "$dir" # Some tests run programs as another user.
+	TMPDIR=$dir "$@" || status=$?
+	rm -rf "$dir"
+	return "$status"
+}
+
 step_targets() {
 	local target targets
 	read -ra targets < <(sed -n 's/^TARGETS=(\(.*\))$/\1/p' packaging/release.sh)
@@ -70,7 +82,7 @@ step_targets() {
 	done
 }
 
-# The command and the server under Wine: a lock, a kill, a restart, and a batch file that is stopped.
+# The command and the server under Wine: a lock, a kill, a restart, batch files, and init.
 step_windows() {
 	can_isolate || { not_checked 'Windows, because Wine needs root on Debian on amd64' && return; }
 	need_programs debootstrap ip:iproute2

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -46,7 +47,7 @@ func auditLines(t *testing.T, file string) (lines []auditLine) {
 }
 
 func TestAuditTrailUsesSeparateFile(t *testing.T) {
-	logs, addr := t.TempDir(), ports.Free(t)
+	logs, addr := platform.LogDir(t), ports.Free(t)
 	mainLog, trail := filepath.Join(logs, "usual.log"), filepath.Join(logs, "lock-audit.log")
 	config := strings.Replace(auditSnippet(t, logs), "\tlog {\n", "\tadmin off\n\tlog {\n\t\toutput file "+mainLog+"\n", 1)
 	config = strings.Replace(config, "\tlock {\n", "\tlayer4 {\n\t\t"+addr+" {\n\t\t\troute {\n\t\t\t\tlock\n\t\t\t}\n\t\t}\n\t}\n\tlock {\n", 1)

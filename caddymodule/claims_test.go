@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/claim"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -160,6 +161,7 @@ func TestStartFailsOnClaimedAddress(t *testing.T) {
 
 // Every handler claims all addresses again, and a configuration can fail after that.
 func TestCleanupReleasesAllClaims(t *testing.T) {
+	platform.SkipOnWindows(t, "expects that an open file can be deleted")
 	dir := newHome(t).Dir
 	run(t, emptyConfig)
 	servers := func(names ...string) string {

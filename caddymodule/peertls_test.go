@@ -11,9 +11,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
+	"github.com/caddylock/caddylock/internal/neterr"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -119,7 +119,7 @@ func TestPeerDialFailsWithoutTrust(t *testing.T) {
 		if err == nil {
 			t.Errorf("with %s: got reply %q, want an error", what, got)
 		}
-		if errors.Is(err, syscall.ECONNREFUSED) {
+		if neterr.IsRefused(err) {
 			t.Errorf("with %s: got %v, which would mark the peer as dead", what, err)
 		}
 	}
@@ -202,7 +202,7 @@ func TestPeerDialReportsConnectionRefused(t *testing.T) {
 		if err == nil {
 			_ = conn.Close()
 		}
-		if !errors.Is(err, syscall.ECONNREFUSED) {
+		if !neterr.IsRefused(err) {
 			t.Errorf("%s: got %v, want ECONNREFUSED", what, err)
 		}
 	}

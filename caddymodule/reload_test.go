@@ -238,7 +238,7 @@ func TestConnectionOverLimitGetsError(t *testing.T) {
 func TestFailedListenerClosesOtherListeners(t *testing.T) {
 	addr, refused := ports.Free(t), ports.Free(t)
 	run(t, plainConfig(addr, ""))
-	impossible := filepath.Join(t.TempDir(), "no folder", "lock")
+	impossible := filepath.Join(ports.SocketDir(t), "no folder", "lock")
 	config := fmt.Sprintf(`{
 	admin off
 	layer4 {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -99,9 +98,7 @@ func TestReloadsUnderLoadLoseNothing(t *testing.T) {
 }
 
 func TestUnixSocketSurvivesReloads(t *testing.T) {
-	dir, err := os.MkdirTemp("", "lock") // a name short enough for a socket
-	must(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := ports.SocketDir(t)
 	addr := dir + "/lock.sock"
 	run(t, plainConfig("unix/"+addr, ""))
 	nodetest.Dial(t, addr).Expect("P", "P")

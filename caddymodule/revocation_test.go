@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/replication/revocation"
+	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -123,7 +125,7 @@ func TestCRLFileErrors(t *testing.T) {
 	}
 	good := write("good.pem", m.clients.revoke())
 	for _, c := range []struct{ path, want string }{
-		{filepath.Join(dir, "missing.pem"), "missing.pem: no such file or directory; name a file that caddy can read"},
+		{filepath.Join(dir, "missing.pem"), "missing.pem: " + syscall.ENOENT.Error() + "; name a file that caddy can read"},
 		{dir, "which is not a regular file; name the file that holds the list"},
 		{good + " " + write("empty.pem", nil), "empty.pem, which has no certificate revocation list; provide one in PEM or DER, for example from 'openssl ca -gencrl'"},
 		{m.clients.certFile(), "which has no certificate revocation list"},
@@ -286,6 +288,7 @@ func TestOverdueCRLIsLoggedOnce(t *testing.T) {
 }
 
 func TestDocumentedOpenSSLCommandsRevoke(t *testing.T) {
+	platform.SkipOnWindows(t, "runs a shell script")
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("openssl is not installed")
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2/caddyconfig/caddyfile"
 
+	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/sources"
 )
 
@@ -99,7 +100,7 @@ type snippetFixtures struct {
 func newSnippetFixtures(t *testing.T) *snippetFixtures {
 	t.Helper()
 	ca := newAuthority(t)
-	f := &snippetFixtures{t: t, secret: filepath.Join(t.TempDir(), "secret"), logs: t.TempDir()}
+	f := &snippetFixtures{t: t, secret: filepath.Join(t.TempDir(), "secret"), logs: platform.LogDir(t)}
 	f.cert, f.key = ca.files(ca.issue(serverName))
 	f.crl = filepath.Join(t.TempDir(), "crl.pem")
 	must(t, os.WriteFile(f.crl, ca.revoke(), 0o600))

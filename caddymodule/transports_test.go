@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -56,9 +57,7 @@ func TestLocksOverPlainTCP(t *testing.T) {
 }
 
 func TestLocksOverUnixSocket(t *testing.T) {
-	dir, err := os.MkdirTemp("", "lock") // a name short enough for a socket
-	must(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := ports.SocketDir(t)
 	path := filepath.Join(dir, "lock.sock")
 	runFile(t, "../packaging/caddyfiles/unix.caddyfile", "/run/caddy/lock.sock", path)
 	c := nodetest.Dial(t, path)
@@ -71,7 +70,7 @@ func TestLocksOverUnixSocket(t *testing.T) {
 
 	info, err := os.Stat(path)
 	must(t, err)
-	if got := info.Mode().Perm(); got != 0o200 {
+	if got := info.Mode().Perm(); got != 0o200 && runtime.GOOS != "windows" {
 		t.Errorf("the socket has the permissions %o, want 200", got)
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"net"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/internal/neterr"
 )
 
 // A reloading server closes its listener, and the kernel resets the connections in the accept
@@ -50,7 +50,7 @@ func TestClosingListenerFailsNoCall(t *testing.T) {
 			}
 			defer func() { _ = witness.Close() }()
 			_ = closing.Close()
-			if _, err := witness.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+			if _, err := witness.Read(make([]byte, 1)); !neterr.IsReset(err) {
 				t.Fatalf("unaccepted connection: got %v, want a reset", err)
 			}
 			if err := <-result; err != nil && !errors.Is(err, client.ErrNotHeld) {

@@ -14,6 +14,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 
+	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -159,7 +160,7 @@ func TestOpenAPISiteIsWarnedOf(t *testing.T) {
 		{"", "a.test:PORT {;" + verify + "lock_api;};b.test:PORT {;}", ""},
 	} {
 		_, port, _ := strings.Cut(ports.Free(t), ":") // A process warns of each address once.
-		logFile := filepath.Join(t.TempDir(), "log")
+		logFile := filepath.Join(platform.LogDir(t), "log")
 		text := fmt.Sprintf("{;admin off;skip_install_trust;auto_https disable_redirects;log {;output file %s;};lock {;%s;};};%s", logFile, c.options, c.sites)
 		adapted, _, err := caddyconfig.GetAdapter("caddyfile").Adapt([]byte(strings.NewReplacer(";", "\n", "PORT", port).Replace(text)), nil)
 		var config *caddy.Config

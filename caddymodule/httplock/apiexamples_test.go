@@ -12,6 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/test/executable"
+	"github.com/caddylock/caddylock/test/platform"
 )
 
 var exampleSite = regexp.MustCompile(`(https://)?locks\.example\.com`)
@@ -52,6 +53,7 @@ function sendInvoice($invoice, $token) {
 `
 
 func TestAPIExamplesHoldTheLockForTheirWork(t *testing.T) {
+	platform.SkipOnWindows(t, "runs shell scripts")
 	for _, c := range []struct {
 		language, key string
 		command       []string

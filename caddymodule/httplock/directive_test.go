@@ -305,7 +305,7 @@ func TestOutageRefusesOrPassesUntilServerReturns(t *testing.T) {
 }
 
 func TestOutageDelaysOnlyItsFirstRequests(t *testing.T) {
-	missing := []string{"unix/" + filepath.Join(t.TempDir(), "s")}
+	missing := []string{"unix/" + filepath.Join(ports.SocketDir(t), "s")}
 	for unavailable, want := range map[string]int{"refuse": 503, "pass": 0} {
 		synctest.Test(t, func(t *testing.T) {
 			d := &Directive{Key: "k", Servers: missing, Unavailable: unavailable}

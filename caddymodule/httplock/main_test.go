@@ -26,6 +26,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 	"github.com/caddylock/caddylock/test/testnode"
@@ -66,7 +67,7 @@ func newLab(t *testing.T, directives string) *lab {
 	clustertest.WantNoLeaks(t)
 	caddy.DefaultStorage = &certmagic.FileStorage{Path: caddy.AppDataDir()}
 	caddy.ConfigAutosavePath = filepath.Join(dir, "autosave.json")
-	l := &lab{t: t, addr: ports.Free(t), logFile: filepath.Join(dir, "log"), arrivals: make(chan *arrival, 100)}
+	l := &lab{t: t, addr: ports.Free(t), logFile: filepath.Join(platform.LogDir(t), "log"), arrivals: make(chan *arrival, 100)}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Logf("the log has\n%s", l.log())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -34,7 +35,7 @@ func TestWarnsOfUnprotectedForceRelease(t *testing.T) {
 		"loopback only":              {"http://127.0.0.1:8111 {\nbind 127.0.0.1\n" + page + "}\n", false},
 		"a login in another block":   {":8112 {\nhandle /files/* {\n" + login + "}\nhandle {\n" + page + "}\n}\n", true},
 	} {
-		log := filepath.Join(t.TempDir(), "log")
+		log := filepath.Join(platform.LogDir(t), "log")
 		adapted, err := adapt("{\nadmin off\nskip_install_trust\nauto_https disable_redirects\nlog {\noutput file " + log + "\n}\n}\n" + c.site)
 		if err != nil {
 			t.Fatalf("%s: %v", what, err)
@@ -68,7 +69,7 @@ func TestWarnsWhenAReloadOpensThePageToEveryLogin(t *testing.T) {
 			page := logins + "lock_status {\nforce_release\n" + c.options + "\n}"
 			siteWith(t, c.before, page)
 
-			log := filepath.Join(t.TempDir(), "log")
+			log := filepath.Join(platform.LogDir(t), "log")
 			adapted, err := adapt("{\nadmin off\nlog {\noutput file " + log + "\n}\nlock {\n" + c.after + "\n}\n}\nhttp://" + ports.Free(t) + " {\n" + page + "\n}")
 			if err != nil {
 				t.Fatal(err)

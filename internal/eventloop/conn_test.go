@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/nettest"
 
 	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/test/ports"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
 
@@ -73,7 +74,7 @@ func TestConnImplementsNetConn(t *testing.T) {
 	t.Parallel()
 	pair(t) // Without event loops this skips the test, which a subtest of nettest cannot do.
 	for network, addr := range map[string]string{
-		"tcp": "127.0.0.1:0", "unix": filepath.Join(t.TempDir(), "socket"),
+		"tcp": "127.0.0.1:0", "unix": filepath.Join(ports.SocketDir(t), "socket"),
 	} {
 		t.Run(network, func(t *testing.T) {
 			nettest.TestConn(t, func() (c1, c2 net.Conn, stop func(), err error) {

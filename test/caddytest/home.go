@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/platform"
 )
 
 // Timeout bounds every wait for a process. Only a hung test reaches it.
@@ -108,8 +110,11 @@ func (h *Home) program() string {
 
 // Launch starts "caddy run", and does not wait until it answers. Each function in prepare may change
 // the command before it starts.
+//
+// On Windows it skips the test. Package packaging/check/system tries a server's process there.
 func (h *Home) Launch(configFile string, prepare ...func(*exec.Cmd)) *Server {
 	h.tb.Helper()
+	platform.SkipOnWindows(h.tb, "controls a server with signals and Unix sockets")
 	cmd := RunCommand(h.program(), h.Dir, configFile)
 	cmd.Env = append(cmd.Env, probeVariable+"="+h.Path(probePrefix))
 	for _, change := range prepare {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/platform"
 )
 
 // release is a commit whose nodes and clients must work with the current ones.
@@ -93,6 +94,7 @@ func eachOrder(t *testing.T, r *release, test func(t *testing.T, first, second s
 func (r *release) program(t *testing.T) string {
 	t.Helper()
 	effort.SkipUnlessFull(t, "compiles an earlier release")
+	platform.SkipOnWindows(t, "builds with a shell script")
 	if exec.Command("git", "cat-file", "-e", r.commit+"^{commit}").Run() != nil {
 		t.Skipf("NOT CHECKED: release %s needs git and a clone with commit %s; fetch the whole history", r.number, r.commit)
 	}

@@ -34,7 +34,7 @@ type reader struct {
 
 func newReader(t *testing.T) *reader {
 	t.Helper()
-	home, locks, admin := t.TempDir(), ports.Free(t), ports.Free(t)
+	home, locks, admin := ports.SocketDir(t), ports.Free(t), ports.Free(t)
 	self, err := os.Executable()
 	must(t, err)
 	must(t, os.Symlink(self, filepath.Join(home, "caddy")))

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/sources"
 )
 
@@ -20,6 +21,7 @@ var All = []string{"python", "typescript", "java"}
 // are missing, it skips the test and names them.
 func Check(t testing.TB, dir, step string) string {
 	t.Helper()
+	platform.SkipOnWindows(t, "runs check.sh, which prints and expects Unix paths")
 	sources.DependOn(t, dir)
 	script := filepath.Join(dir, "check.sh")
 	if reason, err := exec.Command("sh", script, "tools").CombinedOutput(); err != nil {

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/platform"
+	"github.com/caddylock/caddylock/test/ports"
 	"github.com/caddylock/caddylock/test/sources"
 )
 
@@ -29,6 +31,7 @@ type user struct {
 func newUser(t *testing.T, program string) *user {
 	t.Helper()
 	effort.SkipUnlessFull(t, "compiles the product again, in a module of its own")
+	platform.SkipOnWindows(t, "makes file URLs of Unix paths")
 	u := &user{t: t, dir: t.TempDir(), env: append(os.Environ(),
 		"GOENV=off", "GOWORK=off", "GOTOOLCHAIN=local",
 		// Other build flags than the test's own would compile the standard library again.
@@ -164,7 +167,7 @@ func TestClientDoesNotDependOnCaddy(t *testing.T) {
 	if len(built.Deps) != 1 || built.Deps[0].Path != module {
 		t.Errorf("the program is built from %v, want %s alone", built.Deps, module)
 	}
-	missing := "unix/" + filepath.Join(t.TempDir(), "missing.sock")
+	missing := "unix/" + filepath.Join(ports.SocketDir(t), "missing.sock")
 	if out := u.must(program, missing); out != "true\n" {
 		t.Errorf("without a server the program printed %q, want true", out)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/platform"
 )
 
 const module = "github.com/caddylock/caddylock"
@@ -16,6 +17,7 @@ const module = "github.com/caddylock/caddylock"
 // A replace directive in go.mod, or a file name that a module cannot contain, breaks only this way
 // of building. The test needs no network, because this machine's module cache acts as the proxy.
 func TestInstallsFromGitURL(t *testing.T) {
+	platform.SkipOnWindows(t, "makes file URLs of Unix paths")
 	effort.SkipUnlessFull(t, "compiles the command with other flags")
 	repository, bin := snapshot(t, "v0.9.0"), t.TempDir()
 	downloads := filepath.Join(run(t, "go", "env", "GOMODCACHE"), "cache", "download")

@@ -3,7 +3,6 @@ package operator
 import (
 	"bufio"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -50,11 +49,7 @@ func TestHelpNamesDefaultAddressesAndTheTopicOnExitCodes(t *testing.T) {
 
 // This test runs alone. A process that another test forks keeps a closed listener open until its exec.
 func TestDefaultAdminPrefersServiceSocket(t *testing.T) {
-	dir, err := os.MkdirTemp("", "lock") // a name short enough for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	dir := ports.SocketDir(t)
 	path := filepath.Join(dir, "admin.sock")
 	usual, err := net.Listen("tcp", ports.Free(t))
 	if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 // desk runs the commands on one folder.
@@ -30,7 +31,7 @@ type desk struct {
 // newDesk returns a folder after the given command lines, which must succeed.
 func newDesk(t *testing.T, lines ...string) desk {
 	t.Helper()
-	d := desk{t, filepath.Join(t.TempDir(), "my cluster")}
+	d := desk{t, filepath.Join(ports.SocketDir(t), "my cluster")}
 	for _, line := range lines {
 		d.run(line, cli.ExitOK)
 	}
@@ -197,8 +198,8 @@ func TestBadArgumentsWriteNothing(t *testing.T) {
 		"add-node x":                    "has no cluster",
 		"renew-certs cluster":           "--dir",
 
-		"init a b c d e f g h i j k l m n o p q":     "at most 16",
-		"init --in-place " + strings.Repeat("a", 63): "too long",
+		"init a b c d e f g h i j k l m n o p q":      "at most 16",
+		"init --in-place " + strings.Repeat("a.", 50): "too long",
 	} {
 		d.run(line, cli.ExitUsage, want)
 	}
@@ -250,8 +251,9 @@ func TestSecondOfTwoConcurrentChangesIsRefused(t *testing.T) {
 func TestAddedNodeIsListedEverywhereAndHasTheEdits(t *testing.T) {
 	t.Parallel()
 	d := newDesk(t, "init a")
-	for _, name := range []string{"nodes/a/Caddyfile", "nodes/a/cluster.caddyfile", "teams/default/client.env"} {
-		d.write(name, d.files()[name]+"# edited\n")
+	before := d.files()
+	for _, name := range []string{settingsFile, "nodes/a/Caddyfile", "nodes/a/cluster.caddyfile", "teams/default/client.env"} {
+		d.write(name, before[name]+"# edited\n")
 	}
 	d.run("add-node b", cli.ExitOK, "2 nodes, in the mode sync")
 	d.run("add-node c:7400", cli.ExitOK, "enough for 'replication quorum'")

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/caddylock/caddylock/internal/neterr"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
@@ -106,7 +107,7 @@ func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 	for {
 		select {
 		case err := <-floodErr:
-			if !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {
+			if !neterr.IsReset(err) && !errors.Is(err, syscall.EPIPE) {
 				t.Errorf("the flood ended with %v, want a reset", err)
 			}
 			return
