@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -59,10 +60,13 @@ func TestRunStartsAScriptByAPathWithSlashes(t *testing.T) {
 	s := startServer(t)
 	for _, dir := range []string{".", "app", "./my app"} {
 		sandbox.Must(t, os.MkdirAll(filepath.Join(s.dir, dir), 0o700))
-		s.write(dir+"/gradlew", "#!/bin/sh\necho \"$LOCK_KEY $1\"\n")
-		s.write(dir+"/gradlew.bat", "@echo %LOCK_KEY% %1\r\n")
-		if got := s.run("caddylock", "run", "k", "--", dir+"/gradlew", "a/b"); got != "k a/b" {
-			t.Errorf("%s/gradlew printed %q, want the key and its unchanged argument", dir, got)
+		s.write(dir+"/gradlew", "#!/bin/sh\necho \"$LOCK_KEY $1 $0\"\n")
+		s.write(dir+"/gradlew.bat", "@echo %LOCK_KEY% %1 %~0\r\n")
+		// Wine's cmd.exe accepts slashes, so the script also prints the name by which it was called.
+		want := "k a/b " + filepath.FromSlash(dir+"/gradlew")
+		got := s.run("caddylock", "run", "k", "--", dir+"/gradlew", "a/b")
+		if strings.TrimSuffix(got, ".bat") != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
