@@ -335,3 +335,22 @@ func TestTrySucceedsAfterARestartThatOnlyAMonitorHasMet(t *testing.T) {
 	l.serveAt(addr, failBadRequests)
 	l.get("/").want(200)
 }
+
+func TestRequestWithoutASlotSurvivesARollingRestart(t *testing.T) {
+	for path, event := range map[string]string{"/": "upstream-unreachable", "/free": "upstream-ejected"} {
+		t.Run(path, func(t *testing.T) {
+			l := newLab(t, "")
+			first, second := ports.Free(t), httptest.NewServer(http.HandlerFunc(failBadRequests))
+			defer second.Close()
+			l.loadPool("", "transport http {;keepalive off;}", first, second.Listener.Addr().String())
+			for range 64 { // Each picks a back end at random.
+				l.get(path).want(200)
+			}
+			l.awaitEvent(event)
+
+			l.serveAt(first, failBadRequests)
+			second.Close()
+			l.get("/free").want(200)
+		})
+	}
+}

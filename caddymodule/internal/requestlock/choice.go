@@ -93,9 +93,12 @@ func (c *choice) hasTried(addr string) bool {
 
 // usable returns the keys of the upstreams to which the request may go now. It can call a circuit breaker of
 // another module, so the caller holds no mutex.
-func (c *choice) usable() []string {
+func (c *choice) usable() []string { return c.bestOf(c.proxy.admit(c.healthy())) }
+
+// bestOf returns the keys of the addresses that have room. Those that the request avoids are the last resort.
+func (c *choice) bestOf(addrs []string) []string {
 	var preferred, avoided []string
-	for _, addr := range c.proxy.admit(c.healthy()) {
+	for _, addr := range addrs {
 		switch {
 		case c.byAddr[addr].Full():
 		case c.avoids(addr):
