@@ -97,6 +97,9 @@ func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 		return Verdict{Unreachable: r.probed.IsZero()}
 	}
 
+	if min(now.Sub(r.changed), now.Sub(r.until)) > ejectionTime {
+		r.failures = r.failuresInSlot // Otherwise a monitor that polls a failing route would eject a quiet upstream.
+	}
 	r.failures++ // An ejection does not reset the count, so one more failure ejects the upstream again.
 	if a.HadSlot {
 		r.failuresInSlot++

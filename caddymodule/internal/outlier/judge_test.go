@@ -172,3 +172,22 @@ func TestFailedConnectionWithoutASlotIsAnOrdinaryFailure(t *testing.T) {
 	c.pass(ejectionTime)
 	c.want("abc", "")
 }
+
+func TestMonitorThatPollsAFailingRouteEjectsNobody(t *testing.T) {
+	c := newCourt(t)
+	for range 2 * maxFailures {
+		c.Record(c.now, Attempt{"a", c.now, Failed, false}, pool)
+		c.want("abc", "")
+		c.pass(10 * time.Second)
+	}
+}
+
+func TestFailureWithoutASlotSoonAfterAnEjectionRepeatsIt(t *testing.T) {
+	c := newCourt(t)
+	for range maxFailures {
+		c.Record(c.now, Attempt{"a", c.now, Failed, false}, pool)
+	}
+	c.pass(ejectionTime + time.Second)
+	c.Record(c.now, Attempt{"a", c.now, Failed, false}, pool)
+	c.want("bc", "")
+}
