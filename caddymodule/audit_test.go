@@ -56,7 +56,7 @@ func TestAuditTrailUsesSeparateFile(t *testing.T) {
 	const pairs = 3000
 	for i := range pairs {
 		if i == pairs/2 { // Change only the audit file.
-			mustLoad(t, strings.ReplaceAll(config, trail, trail+".2"))
+			mustLoad(t, strings.ReplaceAll(config, "lock-audit.log", "lock-audit.log.2"))
 		}
 		key := fmt.Sprint("deploy/\u202e", i)
 		s.Release(s.Acquire("30", key), key)

@@ -92,7 +92,7 @@ func (a *authority) files(cert tls.Certificate) (certFile, keyFile string) {
 
 func writePEM(t *testing.T, kind string, der []byte) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "file.pem")
+	path := filepath.ToSlash(t.TempDir()) + "/file.pem" // JSON would escape the backslashes of Windows.
 	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
 		t.Fatal(err)
 	}

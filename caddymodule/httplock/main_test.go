@@ -13,6 +13,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -160,6 +161,13 @@ func (l *lab) loadSite(site string) error {
 func (l *lab) loadJSON(json []byte) error {
 	err := caddy.Load(json, true)
 	poll.Until(l.t, "the old listener is closed", func() bool { return caddy.ListenerUsage("tcp", l.addr) < 2 && l.listeners() < 2 })
+
+	// On Windows, both servers share one socket, and the old one may still accept one connection.
+	if runtime.GOOS == "windows" {
+		if conn, err := net.Dial("tcp", l.addr); err == nil {
+			_ = conn.Close()
+		}
+	}
 
 	// The old client could reuse a connection that is not idle yet.
 	l.client.CloseIdleConnections()
