@@ -354,3 +354,16 @@ func TestRequestWithoutASlotSurvivesARollingRestart(t *testing.T) {
 		})
 	}
 }
+
+func TestPoolInHandleResponseCanPassOnTheEarlierStatus(t *testing.T) {
+	l := newLab(t, "")
+	primary := l.backendsWith(1, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+	spare := l.backendsWith(1, func(_ http.ResponseWriter, r *http.Request) {
+		if got := r.Header.Get("Earlier-Status"); got != "503" {
+			t.Errorf("the spare back end got the status %q, want 503", got)
+		}
+	})
+	pool := fmt.Sprintf("reverse_proxy %s {;lb_policy lock;header_up Earlier-Status {rp.status_code};}", spare[0])
+	l.load(fmt.Sprintf("lock gpu {;per_upstream;};reverse_proxy %s {;handle_response {;%s;};}", primary[0], pool))
+	l.get("/").want(200)
+}

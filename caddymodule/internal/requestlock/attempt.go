@@ -49,7 +49,9 @@ func attemptOf(r *http.Request) *attempt {
 
 func beginAttempt(c *choice, addr string, r *http.Request) *attempt {
 	a := &attempt{choice: c, addr: addr, began: time.Now(), replacer: replacerOf(r)}
-	a.replacer.Delete(statusPlaceholder) // forward_auth or an earlier attempt may have set it.
+	if status, ok := a.status(); ok {
+		a.replacer.Set(statusPlaceholder, earlierStatus(status))
+	}
 	setContext(r, httptrace.WithClientTrace(context.WithValue(r.Context(), attemptKey{}, a), &httptrace.ClientTrace{
 		GetConn: func(string) { a.dialled.Store(true) },
 		GotConn: func(info httptrace.GotConnInfo) {
@@ -60,13 +62,22 @@ func beginAttempt(c *choice, addr string, r *http.Request) *attempt {
 	return a
 }
 
+// earlierStatus marks the status of another reverse_proxy or attempt, which header_up may still read.
+type earlierStatus int
+
+// status returns the status of the back end's answer, if it has answered.
+func (a *attempt) status() (status int, answered bool) {
+	value, _ := a.replacer.Get(statusPlaceholder)
+	status, answered = value.(int)
+	return status, answered
+}
+
 // reportAnswer tells the judge how the back end has answered, if it has. a may be nil.
 func (a *attempt) reportAnswer() {
 	if a == nil {
 		return
 	}
-	value, _ := a.replacer.Get(statusPlaceholder)
-	status, answered := value.(int)
+	status, answered := a.status()
 	if answered && a.isBadAnswer(status) {
 		a.report(outlier.Failed)
 	} else if answered {
