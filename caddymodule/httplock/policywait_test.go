@@ -284,3 +284,35 @@ func TestWaiterGoesToADynamicBackEndThatExistsAtItsTurn(t *testing.T) {
 	l.wantUnderLock(l.next("/"), replacement).finish()
 	c.want(200)
 }
+
+func TestWaiterKeepsItsTurnWhenADynamicBackEndLeavesTheList(t *testing.T) {
+	l, server := newLab(t, ""), ports.Free(t)
+	l.serveRemote(server, nil, replication.DefaultOptions())
+	rival, err := client.New([]string{server}, client.WithIndependentCallers())
+	l.must(err)
+	defer rival.Close(context.Background())
+	leaving := l.addBackend()
+	lastJob, err := rival.Acquire(t.Context(), "gpu/"+leaving)
+	l.must(err)
+
+	dynamicList.Store(l.backend + " " + leaving)
+	l.loadPool("servers "+server, "dynamic listed")
+	_, finish := l.hold("/")
+	c := l.post("/", "prompt")
+	l.awaitWaiters(1)
+	rivals := make(chan *client.Lock, 2)
+	for range 2 {
+		go func() {
+			lock, _ := rival.AcquireAny(t.Context(), []string{"gpu/" + l.backend, "gpu/" + leaving})
+			rivals <- lock
+		}()
+	}
+	l.awaitWaiters(3)
+
+	dynamicList.Store(l.backend)
+	l.must(lastJob.Release(t.Context()))
+	finish()
+	l.wantUnderLock(l.next("/"), l.backend).finish()
+	c.want(200)
+	poll.Until(t, "the later waiters have their turns", func() bool { return len(rivals) == 2 })
+}

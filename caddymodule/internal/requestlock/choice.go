@@ -47,13 +47,14 @@ func addressOf(u *reverseproxy.Upstream, r *http.Request) string {
 	return replacerOf(r).ReplaceAll(u.Dial, "")
 }
 
+func (c *choice) isDynamic() bool { return c.proxy.handler.DynamicUpstreams != nil }
+
 // refreshed asks a source of dynamic upstreams again. The list stays if that fails.
 func (c *choice) refreshed(r *http.Request) *choice {
-	source := c.proxy.handler.DynamicUpstreams
-	if source == nil {
+	if !c.isDynamic() {
 		return c
 	}
-	found, err := source.GetUpstreams(r)
+	found, err := c.proxy.handler.DynamicUpstreams.GetUpstreams(r)
 	if err != nil {
 		return c
 	}

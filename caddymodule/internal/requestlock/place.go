@@ -62,6 +62,7 @@ func (h *hold) addPlace(wait time.Duration) {
 // limitsAt returns the current limits of a place's owner. If that stays away, it returns none, which ends the place.
 func (u *usage) limitsAt(p *place) map[string]int {
 	u.mu.Lock()
+	u.awaitRefresh(p.owner)
 	for p.owner != nil && p.owner.isExpected() {
 		u.awaitReturn(p.owner)
 	}
@@ -71,9 +72,38 @@ func (u *usage) limitsAt(p *place) map[string]int {
 	}
 
 	current := p.owner.choice
-	p.owner.wake() // It looks for upstreams that the place does not name.
+	if !current.isDynamic() { // Otherwise it has just looked.
+		p.owner.wake() // It looks for upstreams that the place does not name.
+	}
 	u.mu.Unlock()
 	return current.limits()
+}
+
+// awaitRefresh gives a request a moment to look up its dynamic upstreams. Otherwise its place could win one that
+// has left the list, and it would have to queue again. w may be nil. The caller holds mu, which is unlocked meanwhile.
+func (u *usage) awaitRefresh(w *waiter) {
+	if w == nil || w.isOutdated() || !w.choice.isDynamic() {
+		return
+	}
+	if w.refreshed == nil {
+		w.refreshed = make(chan struct{})
+	}
+	refreshed := w.refreshed
+	w.wake()
+
+	u.mu.Unlock()
+	select {
+	case <-refreshed:
+	case <-time.After(returnPatience):
+	}
+	u.mu.Lock()
+}
+
+func (w *waiter) endRefresh() {
+	if w.refreshed != nil {
+		close(w.refreshed)
+		w.refreshed = nil
+	}
 }
 
 // awaitReturn gives a request a moment to start over. The caller holds mu, which is unlocked meanwhile.

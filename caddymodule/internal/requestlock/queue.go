@@ -22,6 +22,8 @@ type waiter struct {
 	hold   *hold
 	woken  chan struct{}
 	choice *choice
+	// refreshed is nil unless a place waits for a current choice. It is closed when that wait is over.
+	refreshed chan struct{}
 	// places has more than one element only after the list of upstreams has grown, because the server has one
 	// queue for each list. It then counts the request twice, and the order holds only within each proxy.
 	places []*place
@@ -73,6 +75,7 @@ func (h *hold) enqueue() *waiter {
 	}
 	w := h.waiter
 	w.hold, w.choice, w.awaySince = h, h.upstreams.choice, time.Time{}
+	w.endRefresh()
 	return w
 }
 
@@ -81,6 +84,7 @@ func (h *hold) dequeue() {
 	w := h.waiter
 	h.waiter = nil
 	w.cancelPlaces()
+	w.endRefresh()
 	w.hold.line.forUpstream.remove(w)
 	h.usage.dropIfEmpty(w.hold.line)
 }
@@ -164,7 +168,12 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 		case <-w.woken:
 		case <-again:
 		}
-		u.choice = u.choice.refreshed(u.request)
+
+		var answered bool
+		h.change(func() { answered = w.isAnswered() })
+		if !answered { // The upstream would idle during another lookup.
+			u.choice = u.choice.refreshed(u.request)
+		}
 	}
 	return nil, errReloaded
 }
