@@ -252,6 +252,15 @@ func TestFailuresInAPoolDoNotCountAtAnotherSite(t *testing.T) {
 	l.get("/other").want(200)
 }
 
+func TestFailureAtAnotherSiteDoesNotCountInAPool(t *testing.T) {
+	l := newLab(t, "")
+	l.load(fmt.Sprintf(`handle /bad {;reverse_proxy %s {;fail_duration 1h;max_fails 5;unhealthy_status 500;};}
+		handle {;lock gpu {;per_upstream;wait try;};reverse_proxy %[1]s {;lb_policy lock;unhealthy_status 503;};}`,
+		l.backendsWith(1, failBadRequests)[0]))
+	l.get("/bad").want(500)
+	l.get("/").want(200)
+}
+
 func TestRefusedConnectionIsLoggedAndItsRequestRunsOnceElsewhere(t *testing.T) {
 	for path, event := range map[string]string{"/": "upstream-unreachable", "/free": "upstream-ejected"} {
 		t.Run(path, func(t *testing.T) {

@@ -3,6 +3,7 @@ package requestlock
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -43,6 +44,9 @@ func NewProxy(ctx caddy.Context, handler *reverseproxy.Handler) (*Proxy, error) 
 	p := &Proxy{handler: handler, judge: make(outlier.Judge)}
 	p.setRetries()
 	p.stopResendsAfterTimeouts()
+	if _, passive := p.checks(); passive.FailDuration == 0 {
+		passive.MaxFails = math.MaxInt // Caddy's count then has only the failures of other sites.
+	}
 	for i := range handler.HandleResponse {
 		routes := &handler.HandleResponse[i].Routes
 		*routes = slices.Insert(*routes, 0, caddyhttp.Route{Handlers: []caddyhttp.MiddlewareHandler{answerReporter{}}})
