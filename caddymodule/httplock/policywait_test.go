@@ -255,6 +255,9 @@ type listedUpstreams struct{}
 
 var dynamicList atomic.Value
 
+// nextDynamicList replaces dynamicList just after a request for /0 has read that.
+var nextDynamicList = make(chan string, 1)
+
 func init() { caddy.RegisterModule(listedUpstreams{}) }
 
 func (listedUpstreams) CaddyModule() caddy.ModuleInfo {
@@ -263,9 +266,12 @@ func (listedUpstreams) CaddyModule() caddy.ModuleInfo {
 
 func (listedUpstreams) UnmarshalCaddyfile(*caddyfile.Dispenser) error { return nil }
 
-func (listedUpstreams) GetUpstreams(*http.Request) (pool []*reverseproxy.Upstream, _ error) {
+func (listedUpstreams) GetUpstreams(r *http.Request) (pool []*reverseproxy.Upstream, _ error) {
 	for addr := range strings.FieldsSeq(dynamicList.Load().(string)) {
 		pool = append(pool, &reverseproxy.Upstream{Dial: addr})
+	}
+	if r.URL.Path == "/0" && len(nextDynamicList) > 0 {
+		dynamicList.Store(<-nextDynamicList)
 	}
 	return pool, nil
 }
@@ -315,4 +321,42 @@ func TestWaiterKeepsItsTurnWhenADynamicBackEndLeavesTheList(t *testing.T) {
 	l.wantUnderLock(l.next("/"), l.backend).finish()
 	c.want(200)
 	poll.Until(t, "the later waiters have their turns", func() bool { return len(rivals) == 2 })
+}
+
+func TestWaitersKeepTheirOrderWhenTheOnlyBackEndReturnsAtANewAddress(t *testing.T) {
+	l := newLab(t, "")
+	dynamicList.Store(ports.Free(t))
+	l.loadPool("", "dynamic listed")
+	first := l.post("/0", "prompt")
+	l.awaitEvent("upstream-unreachable")
+	second := l.post("/1", "prompt")
+	l.awaitMetric("waiting", 2)
+
+	nextDynamicList <- l.backend
+	l.wantUnderLock(l.next("/0"), l.backend).finish()
+	l.wantUnderLock(l.next("/1"), l.backend).finish()
+	first.want(200)
+	second.want(200)
+}
+
+func TestWaiterWhoseBackEndHasDiedKeepsItsTurnBeforeThoseOfAnotherRoute(t *testing.T) {
+	l, dead := newLab(t, ""), ports.Free(t)
+	l.load(fmt.Sprintf(`handle /repair {;lock gpu/%s;reverse_proxy %s;}
+		handle {;lock gpu {;per_upstream;};reverse_proxy /0 %[1]s %[2]s {;lb_policy lock;};reverse_proxy %[1]s %[2]s {;lb_policy lock;};}`,
+		dead, l.backend))
+	_, endRepair := l.hold("/repair")
+	_, finish := l.hold("/")
+	calls := l.queueForPool(4)
+
+	endRepair()
+	poll.Until(t, "both routes have met the dead back end", func() bool { return strings.Count(l.log(), "upstream-unreachable") == 2 })
+	l.awaitWaiters(4)
+	l.awaitAnswersToOffers(dead, l.backend)
+	finish()
+	for i := range calls {
+		a := l.wantUnderLock(l.next(fmt.Sprint("/", i)), l.backend)
+		l.awaitAnswersToOffers(dead, l.backend)
+		a.finish()
+	}
+	wantAll(calls, 200)
 }

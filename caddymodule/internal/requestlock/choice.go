@@ -123,9 +123,9 @@ func (c *choice) limits() map[string]int {
 	return limits
 }
 
-// suits reports whether the request can use an upstream that was granted for another choice. Requests of one
-// proxy agree about health, so it need not ask.
-func (c *choice) suits(key string, other *choice) bool {
+// suits reports whether the request can use an upstream that was granted for another request of its proxy.
+// They agree about health, so it need not ask.
+func (c *choice) suits(key string) bool {
 	addr := c.addressIn(key)
-	return c.proxy == other.proxy && c.limiter == other.limiter && c.byAddr[addr] != nil && !c.avoids(addr)
+	return c.byAddr[addr] != nil && !c.avoids(addr)
 }

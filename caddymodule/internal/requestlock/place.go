@@ -175,7 +175,7 @@ func (u *usage) oldestFor(winner *waiter, key string) *waiter {
 		case w.isExpected():
 			return w
 		case w.isOutdated(), w.isAnswered():
-		case w == winner, w.choice.suits(key, winner.choice):
+		case w == winner, w.mayTake(key, winner):
 			return w
 		}
 	}

@@ -22,6 +22,10 @@ type waiter struct {
 	hold   *hold
 	woken  chan struct{}
 	choice *choice
+	// usable has the keys that the request could use when it last looked.
+	usable []string
+	// requeued reports whether a retry or a reload may have put the request too far back at the server.
+	requeued bool
 	// refreshed is nil unless a place waits for a current choice. It is closed when that wait is over.
 	refreshed chan struct{}
 	// places has more than one element only after the list of upstreams has grown, because the server has one
@@ -68,10 +72,23 @@ func (w *waiter) isExpected() bool {
 	return w.isOutdated() && (w.awaySince.IsZero() || time.Since(w.awaySince) < returnPatience)
 }
 
+// mayTake reports whether the request may have the upstream that a later one has won. Another reverse_proxy has its
+// own upstreams and health, so its grant only makes up for a lost place.
+func (w *waiter) mayTake(key string, winner *waiter) bool {
+	switch c := w.choice; {
+	case c.limiter != winner.choice.limiter:
+		return false
+	case c.proxy == winner.choice.proxy:
+		return c.suits(key)
+	}
+	return (w.requeued || w.inherited) && slices.Contains(w.usable, key)
+}
+
 // enqueue puts the request into the queue for upstreams, or updates its waiter. The caller holds usage.mu.
 func (h *hold) enqueue() *waiter {
 	if h.waiter == nil {
 		h.waiter = h.line.forUpstream.add(h)
+		h.waiter.requeued = h.hadPlace
 	}
 	w := h.waiter
 	w.hold, w.choice, w.awaySince = h, h.upstreams.choice, time.Time{}
@@ -100,7 +117,10 @@ func (h *hold) leaveQueue() {
 
 // stepAside keeps the request's turn while it starts over. It keeps no slot, because that may take long.
 func (h *hold) stepAside() {
-	h.change(func() { h.enqueue().awaySince = time.Now() })
+	h.change(func() {
+		w := h.enqueue()
+		w.awaySince, w.requeued = time.Now(), true
+	})
 	h.releaseUnread(h.waiter)
 	h.release()
 }
@@ -130,6 +150,7 @@ func (h *hold) mustQueue() bool {
 // other proxies may still reach them.
 func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*client.Lock, error) {
 	u := h.upstreams
+	var allWereDown bool
 	for !h.limiter.isOutdated() {
 		usable := u.choice.usable()
 		left := time.Until(deadline)
@@ -137,11 +158,15 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 		h.usage.mu.Lock()
 		w := h.enqueue()
 		lock, err := w.lock, w.err
-		if !w.isAnswered() && left > 0 && slices.ContainsFunc(usable, w.lacksPlaceFor) {
+		w.usable = usable
+		// An upstream may return at a new address, which earlier waiters learn within one more interval.
+		yields := allWereDown && u.choice.isDynamic() && h.line.forUpstream[0] != w
+		if !w.isAnswered() && !yields && left > 0 && slices.ContainsFunc(usable, w.lacksPlaceFor) {
 			h.addPlace(left)
 		}
 		hasPlace, inherited := len(w.places) > 0, w.inherited
 		h.usage.mu.Unlock()
+		allWereDown = len(usable) == 0 && !hasPlace
 
 		var again <-chan time.Time
 		switch {
