@@ -334,6 +334,23 @@ func TestBackEndServesATryAsSoonAsItHasAnsweredAReadinessCheck(t *testing.T) {
 	l.get("/").want(200)
 }
 
+func TestRoutesOfAPoolLearnOfARestartTogether(t *testing.T) {
+	l, addr := newLab(t, ""), ports.Free(t)
+	l.load(fmt.Sprintf("lock gpu {;per_upstream;wait try;};reverse_proxy /chat %s {;lb_policy lock;};reverse_proxy %[1]s {;lb_policy lock;}", addr))
+	l.get("/chat").want(503)
+	l.get("/embed").want(503)
+	if got := strings.Count(l.log(), "upstream-unreachable"); got != 1 {
+		t.Errorf("got %d warnings, want 1", got)
+	}
+
+	l.serveAt(addr, failBadRequests)
+	poll.Until(t, "one route has found the back end again", func() bool {
+		<-l.get("/chat").done
+		return strings.Contains(l.log(), "upstream-returned")
+	})
+	l.get("/embed").want(200)
+}
+
 func TestTrySucceedsAfterARestartThatOnlyAMonitorHasMet(t *testing.T) {
 	l := newLab(t, "")
 	addr := ports.Free(t)

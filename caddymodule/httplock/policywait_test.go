@@ -349,7 +349,7 @@ func TestWaiterWhoseBackEndHasDiedKeepsItsTurnBeforeThoseOfAnotherRoute(t *testi
 	calls := l.queueForPool(4)
 
 	endRepair()
-	poll.Until(t, "both routes have met the dead back end", func() bool { return strings.Count(l.log(), "upstream-unreachable") == 2 })
+	l.awaitEvent("upstream-unreachable")
 	l.awaitWaiters(4)
 	l.awaitAnswersToOffers(dead, l.backend)
 	finish()

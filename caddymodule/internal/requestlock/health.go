@@ -3,6 +3,7 @@ package requestlock
 import (
 	"cmp"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -42,9 +43,25 @@ func (p *Proxy) probe(addr string) {
 	}
 	_ = conn.Close()
 
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.judge.Reconnect(time.Now(), addr)
+	for _, each := range append(p.siblings(), p) {
+		each.mu.Lock()
+		each.judge.Reconnect(time.Now(), addr)
+		each.mu.Unlock()
+	}
+}
+
+// siblings returns the other proxies with the same key in this configuration. They share what they learn about
+// connections, or a request on every route would pay for one restart.
+func (p *Proxy) siblings() (others []*Proxy) {
+	u := p.limiter.usage
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, l := range u.limiters {
+		if l.config == p.limiter.config {
+			others = append(others, l.proxies...)
+		}
+	}
+	return slices.DeleteFunc(others, func(other *Proxy) bool { return other == p })
 }
 
 // report tells the judge the result of an attempt, unless it has one, and logs what follows.
@@ -62,6 +79,14 @@ func (a *attempt) report(result outlier.Result) {
 	p.mu.Lock()
 	verdict := p.judge.Record(time.Now(), ended, pool)
 	p.mu.Unlock()
+
+	if result == outlier.Unreachable && ended.HadSlot {
+		for _, other := range p.siblings() {
+			other.mu.Lock()
+			other.judge.Record(time.Now(), ended, nil)
+			other.mu.Unlock()
+		}
+	}
 
 	upstream := zap.String("upstream", a.addr)
 	switch {

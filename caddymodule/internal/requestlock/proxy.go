@@ -24,6 +24,8 @@ const caddyTryInterval = caddy.Duration(250 * time.Millisecond)
 // Proxy is a reverse_proxy whose upstreams are chosen by their locks.
 type Proxy struct {
 	handler *reverseproxy.Handler
+	// limiter is the directive that the proxy follows.
+	limiter *Limiter
 	// defaultRetries reports whether the configuration says nothing about retries.
 	defaultRetries bool
 	// readTimeout is the transport's read_timeout if a request that outlasts it must not be sent again, or else 0.
@@ -41,7 +43,7 @@ func NewProxy(ctx caddy.Context, handler *reverseproxy.Handler) (*Proxy, error) 
 		return nil, errors.New("lb_policy lock needs a lock directive with per_upstream before it; add one to the site")
 	}
 
-	p := &Proxy{handler: handler, judge: make(outlier.Judge)}
+	p := &Proxy{handler: handler, limiter: l, judge: make(outlier.Judge)}
 	p.setRetries()
 	p.stopResendsAfterTimeouts()
 	if _, passive := p.checks(); passive.FailDuration == 0 {
