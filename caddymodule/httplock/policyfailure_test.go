@@ -305,6 +305,18 @@ func TestFailDurationReplacesTheDefaultEjection(t *testing.T) {
 	finish()
 }
 
+func TestMaxFailsAppliesToTheFailedConnectionsOfAMonitor(t *testing.T) {
+	l := newLab(t, "")
+	l.loadPool("wait try", "fail_duration 1h;max_fails 100", l.backend, ports.Free(t))
+	for range 6 { // All but the first find the dead back end less busy.
+		_, finish := l.hold("/free")
+		defer finish()
+	}
+	if strings.Contains(l.log(), "upstream-ejected") {
+		t.Error("the back end is out before max_fails")
+	}
+}
+
 func TestRequestsWithoutASlotAvoidABrokenBackEnd(t *testing.T) {
 	for name, fail := range map[string]http.HandlerFunc{
 		"500":   func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) },

@@ -70,17 +70,18 @@ func (a *attempt) report(result outlier.Result) {
 		return
 	}
 	p := a.choice.proxy
-	if _, passive := p.checks(); result == outlier.Failed && passive.FailDuration > 0 {
+	ended := outlier.Attempt{Addr: a.addr, Began: a.began, Result: result, HadSlot: a.choice.limiter != nil}
+	isDown := result == outlier.Unreachable && ended.HadSlot
+	if _, passive := p.checks(); passive.FailDuration > 0 && result != outlier.Succeeded && !isDown {
 		return // The user has written how many failures take a back end out.
 	}
 
-	ended := outlier.Attempt{Addr: a.addr, Began: a.began, Result: result, HadSlot: a.choice.limiter != nil}
 	pool := a.choice.healthy()
 	p.mu.Lock()
 	verdict := p.judge.Record(time.Now(), ended, pool)
 	p.mu.Unlock()
 
-	if result == outlier.Unreachable && ended.HadSlot {
+	if isDown {
 		for _, other := range p.siblings() {
 			other.mu.Lock()
 			other.judge.Record(time.Now(), ended, nil)
