@@ -360,3 +360,26 @@ func TestWaiterWhoseBackEndHasDiedKeepsItsTurnBeforeThoseOfAnotherRoute(t *testi
 	}
 	wantAll(calls, 200)
 }
+
+func TestWaitersOfTwoRoutesKeepTheirOrderThroughARestart(t *testing.T) {
+	l, addr := newLab(t, ""), ports.Free(t)
+	l.load(fmt.Sprintf(`handle /repair {;lock gpu/%s;reverse_proxy %s;}
+		handle /try {;lock gpu {;per_upstream;wait try;};reverse_proxy %[1]s {;lb_policy lock;};}
+		handle {;lock gpu {;per_upstream;};reverse_proxy /0 %[1]s {;lb_policy lock;};reverse_proxy %[1]s {;lb_policy lock;};}`,
+		addr, l.backend))
+	l.get("/try").want(503)
+	_, endRepair := l.hold("/repair")
+	var calls []*call
+	for i := range 3 {
+		calls = append(calls, l.post(fmt.Sprint("/", i), "prompt"))
+		l.awaitMetric("waiting", float64(i+1))
+	}
+
+	l.serveAt(addr, l.serveBackend) // The waiter that starts the probe is the last to see its result.
+	l.awaitWaiters(len(calls))
+	endRepair()
+	for i := range calls {
+		l.wantUnderLock(l.next(fmt.Sprint("/", i)), addr).finish()
+	}
+	wantAll(calls, 200)
+}

@@ -24,7 +24,8 @@ type waiter struct {
 	choice *choice
 	// usable has the keys that the request could use when it last looked.
 	usable []string
-	// requeued reports whether a retry or a reload may have put the request too far back at the server.
+	// requeued reports whether a retry, a reload or a time without upstreams may have put the request too far back
+	// at the server.
 	requeued bool
 	// refreshed is nil unless a place waits for a current choice. It is closed when that wait is over.
 	refreshed chan struct{}
@@ -159,6 +160,7 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 		w := h.enqueue()
 		lock, err := w.lock, w.err
 		w.usable = usable
+		w.requeued = w.requeued || allWereDown
 		// An upstream may return at a new address, which earlier waiters learn within one more interval.
 		yields := allWereDown && u.choice.isDynamic() && h.line.forUpstream[0] != w
 		if !w.isAnswered() && !yields && left > 0 && slices.ContainsFunc(usable, w.lacksPlaceFor) {
