@@ -129,12 +129,6 @@ func (j Judge) pardonIfAllFail(now time.Time, pool []string) bool {
 	return true
 }
 
-// Suspects reports whether an upstream has just failed more than once in a row, but too seldom for a verdict.
-func (j Judge) Suspects(now time.Time, addr string) bool {
-	r := j[addr]
-	return r.failures > 1 && r.failures < maxFailures && now.Sub(r.changed) < ejectionTime
-}
-
 // Suspend keeps an upstream out for some time, even if it is the last.
 func (j Judge) Suspend(now time.Time, addr string, length time.Duration) {
 	j.set(now, addr, record{since: now, until: now.Add(length), down: true})

@@ -84,21 +84,8 @@ func (c *choice) healthy() []string {
 	return slices.DeleteFunc(slices.Clone(c.addrs), func(addr string) bool { return !c.byAddr[addr].Healthy() })
 }
 
-// avoids reports whether a retry rather waits for another upstream. At a broken one, a request would use up its
-// lb_retries before the ejection.
 func (c *choice) avoids(addr string) bool {
-	if !c.hasTried(addr) {
-		return false
-	}
-	isLastTry := c.earlierTries() >= c.proxy.handler.LoadBalancing.Retries
-	return time.Since(c.made) < avoidTime || (isLastTry && c.proxy.suspects(addr))
-}
-
-func (c *choice) earlierTries() (count int) {
-	for a := c.last; a != nil; a = a.choice.last {
-		count++
-	}
-	return count
+	return c.hasTried(addr) && time.Since(c.made) < avoidTime
 }
 
 func (c *choice) hasTried(addr string) bool {

@@ -30,13 +30,6 @@ func (p *Proxy) admit(pool []string) []string {
 	return admitted
 }
 
-// suspects reports whether an upstream is on its way to an ejection. The caller may hold usage.mu.
-func (p *Proxy) suspects(addr string) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.judge.Suspects(time.Now(), addr)
-}
-
 // probe tells the judge if an upstream accepts connections again. A request that tried instead would use up
 // its lb_retries while a back end restarts, or sit out a dial timeout.
 func (p *Proxy) probe(addr string) {
