@@ -14,6 +14,10 @@ import (
 // behind it could use the others.
 const avoidTime = time.Second
 
+// longAvoidTime replaces avoidTime at an upstream that has failed the request twice. With few lb_retries, a lone
+// request would otherwise use up its tries there before the ejection.
+const longAvoidTime = 8 * time.Second
+
 // choice has the upstreams among which one request chooses. It never changes, so any goroutine may read it.
 type choice struct {
 	proxy *Proxy
@@ -85,11 +89,22 @@ func (c *choice) healthy() []string {
 }
 
 func (c *choice) avoids(addr string) bool {
-	return c.hasTried(addr) && time.Since(c.made) < avoidTime
+	switch c.triesAt(addr) {
+	case 0:
+		return false
+	case 1:
+		return time.Since(c.made) < avoidTime
+	}
+	return time.Since(c.made) < longAvoidTime
 }
 
-func (c *choice) hasTried(addr string) bool {
-	return c.last != nil && (c.last.addr == addr || c.last.choice.hasTried(addr))
+func (c *choice) triesAt(addr string) (count int) {
+	for a := c.last; a != nil; a = a.choice.last {
+		if a.addr == addr {
+			count++
+		}
+	}
+	return count
 }
 
 // usable returns the keys of the upstreams to which the request may go now. It can call a circuit breaker of

@@ -2,6 +2,7 @@ package requestlock
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
@@ -21,4 +22,22 @@ func TestRetryOfABadRequestHoldsUpTheQueueOnlyBriefly(t *testing.T) {
 	if retry.avoids("a") {
 		t.Error("the retry still avoids an upstream that is in the pool")
 	}
+}
+
+func TestRetryWaitsLongerForAnotherUpstreamAfterTwoFailuresAtOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		retry := new(choice)
+		for _, addr := range []string{"a", "b", "a"} {
+			retry = &choice{last: &attempt{choice: retry, addr: addr}, made: time.Now()}
+		}
+
+		time.Sleep(7 * time.Second)
+		if !retry.avoids("a") || retry.avoids("b") {
+			t.Errorf("avoids a: %t, b: %t; want only a", retry.avoids("a"), retry.avoids("b"))
+		}
+		time.Sleep(time.Second)
+		if retry.avoids("a") {
+			t.Error("the retry still avoids a after 8 seconds")
+		}
+	})
 }
