@@ -34,7 +34,7 @@ type record struct {
 	changed  time.Time
 	// The upstream was last out from since to until. Attempts that began before since prove nothing.
 	since, until time.Time
-	// failuresInSlot counts those of the failures that had a slot. Only a success with a slot clears them.
+	// failuresInSlot counts the failures that had a slot. Only a success with a slot clears them.
 	failuresInSlot int
 	// down reports whether the upstream is out because it cannot serve at all. Requests then rather wait.
 	down bool
