@@ -89,13 +89,18 @@ func (c *choice) healthy() []string {
 }
 
 func (c *choice) avoids(addr string) bool {
-	switch c.triesAt(addr) {
-	case 0:
+	switch tries := c.triesAt(addr); {
+	case tries == 0:
 		return false
-	case 1:
+	case tries == 1, c.hasTriedAll():
 		return time.Since(c.made) < avoidTime
 	}
 	return time.Since(c.made) < longAvoidTime
+}
+
+// hasTriedAll reports whether the request has failed at every upstream, and so is probably the cause itself.
+func (c *choice) hasTriedAll() bool {
+	return !slices.ContainsFunc(c.addrs, func(addr string) bool { return c.triesAt(addr) == 0 })
 }
 
 func (c *choice) triesAt(addr string) (count int) {

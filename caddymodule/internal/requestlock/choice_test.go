@@ -30,6 +30,7 @@ func TestRetryWaitsLongerForAnotherUpstreamAfterTwoFailuresAtOne(t *testing.T) {
 		for _, addr := range []string{"a", "b", "a"} {
 			retry = &choice{last: &attempt{choice: retry, addr: addr}, made: time.Now()}
 		}
+		retry.addrs = []string{"a", "b", "c"}
 
 		time.Sleep(7 * time.Second)
 		if !retry.avoids("a") || retry.avoids("b") {
@@ -40,4 +41,17 @@ func TestRetryWaitsLongerForAnotherUpstreamAfterTwoFailuresAtOne(t *testing.T) {
 			t.Error("the retry still avoids a after 8 seconds")
 		}
 	})
+}
+
+func TestRetryThatHasFailedEverywhereHoldsUpTheQueueOnlyBriefly(t *testing.T) {
+	retry := new(choice)
+	for _, addr := range []string{"a", "b", "b"} {
+		retry = &choice{last: &attempt{choice: retry, addr: addr}}
+	}
+	retry.addrs = []string{"a", "b"}
+	retry.made = time.Now().Add(-avoidTime)
+
+	if retry.avoids("b") {
+		t.Error("the retry still avoids b, although a has failed it too")
+	}
 }
