@@ -88,19 +88,20 @@ func (c *choice) healthy() []string {
 	return slices.DeleteFunc(slices.Clone(c.addrs), func(addr string) bool { return !c.byAddr[addr].Healthy() })
 }
 
-func (c *choice) avoids(addr string) bool {
+// avoids reports whether the request would rather wait for another upstream of pool.
+func (c *choice) avoids(addr string, pool []string) bool {
 	switch tries := c.triesAt(addr); {
 	case tries == 0:
 		return false
-	case tries == 1, c.hasTriedAll():
+	case tries == 1, c.hasTriedAll(pool):
 		return time.Since(c.made) < avoidTime
 	}
 	return time.Since(c.made) < longAvoidTime
 }
 
-// hasTriedAll reports whether the request has failed at every upstream, and so is probably the cause itself.
-func (c *choice) hasTriedAll() bool {
-	return !slices.ContainsFunc(c.addrs, func(addr string) bool { return c.triesAt(addr) == 0 })
+// hasTriedAll reports whether the request has failed at all of pool, and so is probably the cause itself.
+func (c *choice) hasTriedAll(pool []string) bool {
+	return !slices.ContainsFunc(pool, func(addr string) bool { return c.triesAt(addr) == 0 })
 }
 
 func (c *choice) triesAt(addr string) (count int) {
@@ -122,7 +123,7 @@ func (c *choice) bestOf(addrs []string) []string {
 	for _, addr := range addrs {
 		switch {
 		case c.byAddr[addr].Full():
-		case c.avoids(addr):
+		case c.avoids(addr, addrs):
 			avoided = append(avoided, addr)
 		default:
 			preferred = append(preferred, addr)
@@ -147,5 +148,5 @@ func (c *choice) limits() map[string]int {
 // They agree about health, so it need not ask.
 func (c *choice) suits(key string) bool {
 	addr := c.addressIn(key)
-	return c.byAddr[addr] != nil && !c.avoids(addr)
+	return c.byAddr[addr] != nil && !c.avoids(addr, c.addrs)
 }

@@ -1,6 +1,7 @@
 package requestlock
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,7 +20,7 @@ func TestRetryOfABadRequestHoldsUpTheQueueOnlyBriefly(t *testing.T) {
 	}
 
 	retry := &choice{proxy: p, last: &attempt{choice: &choice{proxy: p}, addr: "a"}, made: then}
-	if retry.avoids("a") {
+	if retry.avoids("a", retry.addrs) {
 		t.Error("the retry still avoids an upstream that is in the pool")
 	}
 }
@@ -33,11 +34,11 @@ func TestRetryWaitsLongerForAnotherUpstreamAfterTwoFailuresAtOne(t *testing.T) {
 		retry.addrs = []string{"a", "b", "c"}
 
 		time.Sleep(7 * time.Second)
-		if !retry.avoids("a") || retry.avoids("b") {
-			t.Errorf("avoids a: %t, b: %t; want only a", retry.avoids("a"), retry.avoids("b"))
+		if !retry.avoids("a", retry.addrs) || retry.avoids("b", retry.addrs) {
+			t.Errorf("avoids a: %t, b: %t; want only a", retry.avoids("a", retry.addrs), retry.avoids("b", retry.addrs))
 		}
 		time.Sleep(time.Second)
-		if retry.avoids("a") {
+		if retry.avoids("a", retry.addrs) {
 			t.Error("the retry still avoids a after 8 seconds")
 		}
 	})
@@ -48,10 +49,12 @@ func TestRetryThatHasFailedEverywhereHoldsUpTheQueueOnlyBriefly(t *testing.T) {
 	for _, addr := range []string{"a", "b", "b"} {
 		retry = &choice{last: &attempt{choice: retry, addr: addr}}
 	}
-	retry.addrs = []string{"a", "b"}
+	retry.addrs = []string{"a", "b", "down"}
+	retry.byAddr = map[string]*reverseproxy.Upstream{"a": {}, "b": {}, "down": {}}
 	retry.made = time.Now().Add(-avoidTime)
 
-	if retry.avoids("b") {
-		t.Error("the retry still avoids b, although a has failed it too")
+	up := []string{"a", "b"}
+	if got := retry.bestOf(up); !slices.Equal(got, up) {
+		t.Errorf("the retry may go to %v; want %v, because it has failed at both", got, up)
 	}
 }

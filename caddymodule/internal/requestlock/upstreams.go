@@ -138,7 +138,7 @@ func (c *choice) selectWithoutLock(r *http.Request, w http.ResponseWriter) *reve
 	}
 
 	addrs := c.usable() // The choice has no prefix.
-	if len(addrs) == 0 || (c.last.wasNeverSent() && c.avoids(addrs[0])) {
+	if len(addrs) == 0 || (c.last.wasNeverSent() && c.avoids(addrs[0], c.addrs)) {
 		// An upstream that is out may be back, as in a rolling restart, and the request cannot wait for a probe.
 		addrs = c.bestOf(c.healthy())
 	}
