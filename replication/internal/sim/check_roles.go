@@ -58,6 +58,7 @@ func (p *process) termGeneration() uint64 {
 func (w *world) beginTerm(p *process, before, generation uint64) {
 	raised := p.term != nil
 	w.oldWasActive = w.oldWasActive || p.host.old
+	w.lastActive = p
 	p.term = newTerm(p, generation)
 	w.tracef("%s is active in generation %d", p.host.name, generation)
 	// Housekeeping stores the generation, so run it now instead of up to a second later.

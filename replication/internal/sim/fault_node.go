@@ -81,7 +81,7 @@ func (w *world) stopAll(f *fault) {
 			// If heal has restarted some nodes meanwhile, they received the locks in a handoff and
 			// no node had to save them.
 			if w.lastSaver != nil {
-				w.restart(w.lastSaver, f.duration)
+				w.restart(w.lastSaver.host, f.duration)
 			}
 			w.after(f.duration, w.bootOthers)
 		})

@@ -106,7 +106,10 @@ func (w *world) observeLog(p *process, event, addr string, fields []zapcore.Fiel
 	case "handoff-failed":
 		w.handoffFailed(p)
 	case "state-stored":
-		w.lastSaver = p.host
+		// A standby that outlives the active node saves later, but its copy may be older.
+		if w.lastSaver == nil || w.lastSaver != w.lastActive {
+			w.lastSaver = p
+		}
 		w.restartModel.saved = takeInventory(p)
 	case "lines-left-out":
 		w.fail("calm", "%s has changed its role or generation too often in a minute", p.host.name)

@@ -124,6 +124,14 @@ func TestCorpus(t *testing.T) {
 	})
 }
 
+// In this seed, all nodes stop just after a handoff, and the former active node saves last.
+func TestLosslessPlanRestartsTheLastActiveNodeFirst(t *testing.T) {
+	t.Parallel()
+	if _, err := Run(191603565576088, Options{Shared: true, Pools: true}); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestFreshSeeds runs consecutive seeds. With -sim.for or -sim.seeds, the clock picks the first.
 func TestFreshSeeds(t *testing.T) {
 	if *flagSeed != 0 {

@@ -56,8 +56,10 @@ type world struct {
 	lagged bool
 	// oldWasActive is set once an old release was active. A merge there makes shared locks exclusive.
 	oldWasActive bool
-	// lastSaver is the host that saved its locks last.
-	lastSaver *host
+	// lastActive is the process that began the last term.
+	lastActive *process
+	// lastSaver is the process that saved the latest locks.
+	lastSaver *process
 	// lastHandoff is the last handoff whose take-over message was sent.
 	lastHandoff *handoff
 
