@@ -133,6 +133,17 @@ func (s *stay) evict(p *process) {
 	s.leave(p)
 }
 
+// evictTwins ends the other grants of an acquire that both sides of a partition have granted. A merge
+// replaces them without a conflict.
+func (c *chronicle) evictTwins(p *process, merged *lockcore.Effect) {
+	for _, s := range c.stays[string(merged.Key)] {
+		sameAcquire := s.tag != 0 && s.tag == merged.Acquire && s.client == merged.Owner.Client
+		if sameAcquire && s.token != 0 && s.token != merged.Token && slices.Contains(s.in, p) {
+			s.evict(p)
+		}
+	}
+}
+
 // evictedHolds returns the times of those holders of the keys that a merge has removed.
 func (c *chronicle) evictedHolds(keys []string) (holds []spans.Span) {
 	for _, key := range keys {
@@ -164,6 +175,8 @@ func (c *chronicle) note(p *process, e *lockcore.Effect) {
 		c.enter(p, key, e.Owner, e.Acquire, e.Token, e.Limit)
 		if p.merging == 0 {
 			c.grants = append(c.grants, p.host.w.now)
+		} else {
+			c.evictTwins(p, e)
 		}
 	case lockcore.Conflicted:
 		c.find(key, e.Lost.Owner, 0, e.Lost.Token).evict(p)

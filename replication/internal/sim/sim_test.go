@@ -132,6 +132,16 @@ func TestLosslessPlanRestartsTheLastActiveNodeFirst(t *testing.T) {
 	}
 }
 
+// In this seed, both sides of a partition grant one acquire.
+func TestChronicleEndsAGrantThatAMergeHasReplaced(t *testing.T) {
+	t.Parallel()
+	run := quorumRun
+	run.Pools = true
+	if _, err := Run(275845383085017, run); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestFreshSeeds runs consecutive seeds. With -sim.for or -sim.seeds, the clock picks the first.
 func TestFreshSeeds(t *testing.T) {
 	if *flagSeed != 0 {
