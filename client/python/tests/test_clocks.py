@@ -5,8 +5,7 @@ import time
 import pytest
 
 from caddylock import Client, LockLost, LossReason, _clock
-from caddylock._core.operation import Operation
-from support import LONG, PATIENCE, run_program, until
+from support import LONG, PATIENCE, run_program
 
 FROZEN = """
     import asyncio, datetime, time, freezegun, time_machine
@@ -69,23 +68,3 @@ def test_a_sleep_ends_the_lease(address, step, monkeypatch, look):
         with pytest.raises(LockLost) as caught:
             lock.check()
     assert caught.value.reason is LossReason.LEASE_OVER
-
-
-def test_a_call_that_arrives_during_a_slow_step_gets_its_whole_time(address, step, monkeypatch):
-    monkeypatch.setattr(_clock, "lease_clock", _clock.JumpingClock)
-    starts = []
-
-    class Call(Operation):
-        def start(self):
-            starts.append(self.core.now)
-
-    def arrive_late():
-        step(1000)
-        runner.submit(Call(runner.core))
-
-    with Client(address) as locks:
-        runner = locks._runner()
-        began = runner.clock()
-        runner.post(arrive_late)
-        until(lambda: starts)
-    assert starts[0] - began > 999

@@ -3,7 +3,7 @@
 import socket
 import ssl
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 
 import pytest
 
@@ -30,20 +30,15 @@ def test_tls_from_files_and_from_a_strict_context(tmp_path):
 
 
 def test_an_expired_client_certificate_is_named():
-    def reject_a_dial():  # A call dials again if the client's first dials have failed before it.
-        with suppress(BlockingIOError):
-            peer = peers.enter_context(listener.accept()[0])
-            peer.sendall(bytes([21, 3, 3, 0, 2, 2, 45]))  # the alert certificate_expired
-        return attempt.done()
-
     with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as pool:
-        listener.setblocking(False)
         address = f"127.0.0.1:{listener.getsockname()[1]}"
-        with ExitStack() as peers, Client(address, tls=True, unavailable_after=0) as locks:
+        with Client(address, tls=True, unavailable_after=0) as locks:
             attempt = pool.submit(locks.acquire, "k")
-            until(reject_a_dial)
-            with pytest.raises(Unavailable, match="the client certificate has expired"):
-                attempt.result()
+            with listener.accept()[0] as first, listener.accept()[0] as second:
+                for peer in (first, second):
+                    peer.sendall(bytes([21, 3, 3, 0, 2, 2, 45]))  # the alert certificate_expired
+                with pytest.raises(Unavailable, match="the client certificate has expired"):
+                    attempt.result()
 
 
 def test_an_alert_is_named_although_the_hello_cannot_be_written(tmp_path, monkeypatch):

@@ -70,7 +70,6 @@ class Engine(Runner):
             except IndexError:
                 return
             if isinstance(step, Operation):
-                self.core.now = self.clock()  # Its caller may have come after the last reading.
                 express.start(step)
             else:
                 express.enrol()
