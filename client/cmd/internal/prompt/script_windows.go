@@ -1,4 +1,4 @@
 package prompt
 
-// inScript reports false, because a Windows shell starts typed commands and those of a script alike.
+// inScript reports false, because Windows does not show whether a person or a script has started a command.
 func inScript() bool { return false }
