@@ -81,19 +81,20 @@ func (in *installation) expect(program, args string, code int, part string) {
 }
 
 // expectSame checks that both programs exit with code, and print the same apart from their names
-// and the age of a lock.
+// and from what depends on the moment of the call.
 func (in *installation) expectSame(code int, args ...string) {
 	in.t.Helper()
 	wantOut, wantErr := in.wantOf(code, in.caddy(append([]string{"lock"}, args...)...))
 	const format = "stdout %q, stderr %q, exit code %d"
 	want := strings.ReplaceAll(fmt.Sprintf(format, wantOut, wantErr, code), "caddy lock", "caddylock")
 	stdout, stderr, gotCode := in.finish(in.command(in.clientPath, args...))
-	if got := fmt.Sprintf(format, stdout, stderr, gotCode); lockAge.ReplaceAllString(got, "") != lockAge.ReplaceAllString(want, "") {
+	if got := fmt.Sprintf(format, stdout, stderr, gotCode); momentary.ReplaceAllString(got, "") != momentary.ReplaceAllString(want, "") {
 		in.t.Errorf("caddylock %q\n got %s\nwant %s", args, got, want)
 	}
 }
 
-var lockAge = regexp.MustCompile(` for (less than )?\d+ s\b`)
+// momentary matches the age of a lock, and a date with a time of day, such as the end of a lease.
+var momentary = regexp.MustCompile(` for (less than )?\d+ s\b|(\w{3} )?\d{4}-\d\d-\d\d[ T]\d\d:\d\d(:[\d.]+)?`)
 
 func (in *installation) testSize() {
 	info, err := os.Stat(in.clientPath)
