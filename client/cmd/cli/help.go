@@ -10,7 +10,7 @@ import (
 )
 
 // Summary describes the program in one line.
-const Summary = "Acquires, renews and releases locks, and runs commands under them"
+const Summary = "Acquires and releases locks, and runs commands under them"
 
 const longHelp = Summary + `.
 
