@@ -141,3 +141,14 @@ func TestProcessScriptWithATerminalAndAnEmptyTokenIsNotAsked(t *testing.T) {
 	p.enter(release + "; echo person $? >>out\ny\n")
 	p.awaitOutput("person 0")
 }
+
+func TestProcessOnlyCommandOfATerminalIsNotAskedForARelease(t *testing.T) {
+	o := newOperator(t)
+	o.want(0, "acquire", "k", "--lease", "1h")
+
+	cmd := o.caddylock("release", "k")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // as "docker run -t" starts it
+	if shown, code := o.screenOfCommand(cmd, nil, "n\n"); code != 64 {
+		t.Errorf("exit code %d, want 64: %s", code, shown)
+	}
+}

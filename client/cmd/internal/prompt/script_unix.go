@@ -4,6 +4,11 @@ package prompt
 
 import "golang.org/x/sys/unix"
 
-// inScript reports whether another process leads this one's group. An interactive shell gives each command a
-// group of its own, and a script does not.
-func inScript() bool { return unix.Getpgrp() != unix.Getpid() }
+// inScript reports whether something other than an interactive shell has started this process. Such a shell
+// gives each command a process group of its own, within the shell's session. A script's command shares the
+// script's group, and the command of "docker run -t" or "ssh -t" leads the session.
+func inScript() bool {
+	pid := unix.Getpid()
+	session, _ := unix.Getsid(0) // It fails only for another process.
+	return unix.Getpgrp() != pid || session == pid
+}
