@@ -147,9 +147,18 @@ func TestBackEndStaysAfterEachBadRequestThatIsTriedThreeTimes(t *testing.T) {
 	_, finish := l.hold("/")
 	for range 3 {
 		l.answer(3, "/", 500)
-		l.answer(1, "/", 200)
+		l.answer(6, "/", 200)
 	}
 	finish()
+}
+
+func TestMonitorThatPollsAFailingRouteIdlesNoBackEnd(t *testing.T) {
+	l := newLab(t, "")
+	l.loadPool("wait try", "", l.backend, l.addBackend())
+	_, finish := l.hold("/")
+	defer finish()
+	l.answer(6, "/free", 500) // All go to the back end that is not busy.
+	l.answer(1, "/", 200)
 }
 
 func TestFourFailuresInARowEjectABackEndAlsoThroughAReload(t *testing.T) {
@@ -201,7 +210,7 @@ func TestReloadBringsBackNoFailuresThatASuccessHasCleared(t *testing.T) {
 	for range 2 {
 		l.answer(3, "/chat", 500)
 		l.load(pools)
-		l.answer(1, "/chat", 200)
+		l.answer(6, "/chat", 200)
 		l.load(pools)
 	}
 	finish()
@@ -237,7 +246,6 @@ func TestBackEndsThatFailTogetherReturnTogether(t *testing.T) {
 	l.loadPool("wait try", "", l.backend, l.addBackend(), l.addBackend())
 	l.answer(20, "/", 500)
 	l.answer(3, "/", 200)
-	l.awaitEvent("upstream-returned")
 	for range 3 {
 		_, finish := l.hold("/")
 		defer finish()

@@ -1,23 +1,37 @@
-// Package outlier decides which upstreams of a pool are out, after the model of Envoy's outlier detection. It has
-// no clock, mutex or I/O.
+// Package outlier decides which upstreams of a pool are out. It has no clock, mutex or I/O.
 //
 // An upstream that fails at once is always free, so it would turn a whole queue into errors. Caddy's passive
-// checks do not suit, because all sites share their count, and no success resets it.
+// checks do not suit, because all sites share their count, and they do not see successes.
+//
+// Failures eject an upstream only if both of these hold:
+//
+//   - Its successes do not make up for them. So an occasional bad request ejects nobody.
+//   - Another upstream has lately failed less than half as often. Otherwise they probably share the cause, such
+//     as a database, and will recover together. So failures never eject all upstreams.
 package outlier
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"time"
 )
 
 const (
-	// maxFailures in a row eject an upstream. It is just above the three tries that SDKs give one bad request,
-	// because every proxy counts by itself.
-	maxFailures = 4
+	// A failure adds failureDebt to an upstream's debt, and a success pays off 1. If a success paid off all of
+	// it, an upstream that fails every other request would stay.
+	failureDebt = 2
+	// toleratedDebt covers the three tries that SDKs give one bad request. It covers no more, because every
+	// proxy counts by itself.
+	toleratedDebt = 3 * failureDebt
+	// maxDebt lets a repaired upstream recover its standing within a few requests.
+	maxDebt = toleratedDebt + failureDebt
 	// ejectionTime is how long a repaired upstream can idle. It does not grow, because a model server fails for
 	// minutes while it loads. Each return of a broken upstream fails a request in every proxy.
 	ejectionTime = 8 * time.Second
+	// halfLife is the age at which a failure counts half when upstreams are compared. An upstream that has just
+	// been repaired has no success yet, so only time can show that it fails less than a broken one.
+	halfLife = 4 * time.Second
 	// probeTime ends the probes, which never succeed if only a forward proxy can reach the address.
 	probeTime = time.Minute
 	// ProbeInterval is the time between two probes of an unreachable upstream.
@@ -26,21 +40,29 @@ const (
 	memory = 5 * time.Minute
 )
 
-// Judge has a record for each address that has failed since its last success.
+// Judge has a record for each address that has failed.
 type Judge map[string]record
 
 type record struct {
-	failures int
+	debt int
+	// failures is the result of recentFailures at the time changed.
+	failures float64
 	changed  time.Time
 	// The upstream was last out from since to until. Attempts that began before since prove nothing.
 	since, until time.Time
-	// failuresInSlot counts the failures that had a slot. Only a success with a slot clears them.
-	failuresInSlot int
 	// down reports whether the upstream is out because it cannot serve at all. Requests then rather wait.
 	down bool
 	// probed is zero unless the upstream is down for a failed connection.
 	probed time.Time
 }
+
+// recentFailures counts the upstream's failures, with less weight for older ones.
+func (r record) recentFailures(now time.Time) float64 {
+	age := now.Sub(r.changed)
+	return r.failures * math.Exp2(-age.Seconds()/halfLife.Seconds())
+}
+
+func (r record) isDown(now time.Time) bool { return r.down && now.Before(r.until) }
 
 func (j Judge) set(now time.Time, addr string, r record) {
 	if _, known := j[addr]; !known {
@@ -65,9 +87,6 @@ type Attempt struct {
 	Addr   string
 	Began  time.Time
 	Result Result
-	// HadSlot reports whether the request counted against the limit. A broken upstream often still serves the
-	// others, such as /health.
-	HadSlot bool
 }
 
 // Verdict is the news that follows from a result, if any.
@@ -79,54 +98,39 @@ type Verdict struct {
 
 // Record judges an attempt at an upstream of pool.
 func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
-	r := j[a.Addr]
-	suspended := r.down && r.probed.IsZero() && now.Before(r.until)
+	r, hasFailed := j[a.Addr]
+	suspended := r.isDown(now) && r.probed.IsZero()
 	switch {
 	case a.Began.Before(r.since), suspended:
 		return Verdict{}
-	case a.Result == Succeeded && r.failuresInSlot > 0 && !a.HadSlot:
-		r.failures = r.failuresInSlot
-		j[a.Addr] = r
+	case a.Result == Succeeded && !hasFailed:
 		return Verdict{}
 	case a.Result == Succeeded:
-		delete(j, a.Addr)
+		j.set(now, a.Addr, record{debt: max(0, r.debt-1), failures: r.recentFailures(now)})
 		return Verdict{Returned: !r.since.IsZero()}
-	case a.Result == Unreachable && a.HadSlot:
-		// A try cannot wait for a probe, so it must not pay for a restart that only a monitor has met.
+	case a.Result == Unreachable:
 		j.set(now, a.Addr, record{since: now, until: now.Add(probeTime), down: true, probed: now})
 		return Verdict{Unreachable: r.probed.IsZero()}
 	}
 
-	if min(now.Sub(r.changed), now.Sub(r.until)) > ejectionTime {
-		r.failures = r.failuresInSlot // Otherwise a monitor that polls a failing route would eject a quiet upstream.
-	}
-	r.failures++ // An ejection does not reset the count, so one more failure ejects the upstream again.
-	if a.HadSlot {
-		r.failuresInSlot++
-	}
+	r.debt = min(maxDebt, r.debt+failureDebt)
+	r.failures = r.recentFailures(now) + 1
 	j.set(now, a.Addr, r)
-	if r.failures < maxFailures || now.Before(r.until) || j.pardonIfAllFail(now, pool) {
+	if r.debt <= toleratedDebt || now.Before(r.until) || !j.standsOut(now, a.Addr, pool) {
 		return Verdict{}
 	}
-	j.set(now, a.Addr, record{failures: r.failures, failuresInSlot: r.failuresInSlot, since: now, until: now.Add(ejectionTime)})
+
+	// The debt stays, so one more failure ejects the upstream again.
+	j.set(now, a.Addr, record{debt: r.debt, failures: r.failures, since: now, until: now.Add(ejectionTime)})
 	return Verdict{Ejection: ejectionTime}
 }
 
-// pardonIfAllFail ends the ejections in a pool of which no upstream works, and reports whether that is so. They
-// probably share the cause, such as a database, and will recover together.
-func (j Judge) pardonIfAllFail(now time.Time, pool []string) bool {
-	works := func(addr string) bool { return j[addr].failures < maxFailures && !now.Before(j[addr].until) }
-	if slices.ContainsFunc(pool, works) {
-		return false
-	}
-
-	for _, addr := range pool {
-		if r := j[addr]; !r.down {
-			r.until = now
-			j[addr] = r
-		}
-	}
-	return true
+// standsOut reports whether another upstream of pool can serve, and has lately failed less than half as often.
+func (j Judge) standsOut(now time.Time, addr string, pool []string) bool {
+	bar := j[addr].recentFailures(now) / 2
+	return slices.ContainsFunc(pool, func(other string) bool {
+		return !j[other].isDown(now) && j[other].recentFailures(now) < bar
+	})
 }
 
 // Suspend keeps an upstream out for some time, even if it is the last.
@@ -144,7 +148,7 @@ func (j Judge) Inherit(now time.Time, other Judge) {
 	}
 }
 
-// Reconnect records a successful probe.
+// Reconnect records that an upstream has accepted a connection.
 func (j Judge) Reconnect(now time.Time, addr string) {
 	if r := j[addr]; !r.probed.IsZero() {
 		r.until = now
@@ -154,11 +158,12 @@ func (j Judge) Reconnect(now time.Time, addr string) {
 
 // Admit returns the addresses of a pool that may get requests, and those that the caller must probe now.
 func (j Judge) Admit(now time.Time, pool []string) (admitted, toProbe []string) {
-	j.pardonIfAllFail(now, pool)
 	for _, addr := range pool {
 		r := j[addr]
 		switch {
 		case !now.Before(r.until):
+			admitted = append(admitted, addr)
+		case !r.down && !j.standsOut(now, addr, pool):
 			admitted = append(admitted, addr)
 		case !r.probed.IsZero() && now.Sub(r.probed) >= ProbeInterval:
 			r.probed = now

@@ -23,7 +23,7 @@ func (c *court) pass(d time.Duration) { c.now = c.now.Add(d) }
 
 func (c *court) hear(n int, addr string, result Result) (last Verdict) {
 	for range n {
-		last = c.Record(c.now, Attempt{addr, c.now, result, true}, pool)
+		last = c.Record(c.now, Attempt{addr, c.now, result}, pool)
 	}
 	return last
 }
@@ -50,19 +50,7 @@ func TestUpstreamIsTriedEveryEightSecondsHoweverLongItFails(t *testing.T) {
 		if !c.hear(1, "a", Succeeded).Returned {
 			t.Error("the first success was not reported as a return")
 		}
-	}
-}
-
-func TestSuccessWithoutASlotClearsOnlyFailuresWithoutASlot(t *testing.T) {
-	for hadSlot, admitted := range map[bool]string{true: "b", false: "ab"} {
-		c := newCourt(t)
-		c.Suspend(c.now, "c", time.Hour)
-		for range maxFailures {
-			c.Record(c.now, Attempt{"a", c.now, Failed, hadSlot}, pool)
-			c.Record(c.now, Attempt{"a", c.now, Succeeded, false}, pool)
-			c.Record(c.now, Attempt{"c", c.now, Succeeded, false}, pool)
-		}
-		c.want(admitted, "")
+		c.hear(maxDebt, "a", Succeeded)
 	}
 }
 
@@ -85,10 +73,10 @@ func TestAttemptsFromBeforeAnEjectionChangeNothing(t *testing.T) {
 	began := c.now
 	c.pass(time.Second)
 	c.hear(4, "a", Failed)
-	c.Record(c.now, Attempt{"a", began, Succeeded, true}, pool)
+	c.Record(c.now, Attempt{"a", began, Succeeded}, pool)
 	c.want("bc", "")
 	c.pass(ejectionTime)
-	c.Record(c.now, Attempt{"a", began, Failed, true}, pool)
+	c.Record(c.now, Attempt{"a", began, Failed}, pool)
 	c.want("abc", "")
 }
 
@@ -102,7 +90,7 @@ func TestEjectionsEndWhenNoUpstreamWorks(t *testing.T) {
 		c.want(admitted, "")
 
 		c.hear(1, "b", Succeeded)
-		c.hear(1, "a", Failed)
+		c.hear(5, "a", Failed) // That is more than twice as many as at b.
 		c.want(admitted[1:], "")
 	}
 }
@@ -152,42 +140,50 @@ func TestBrokenUpstreamFailsAtMost27Of60SlowRequestsAtThreeProxies(t *testing.T)
 	}
 }
 
-func TestScatteredFailuresWithoutASlotDoNotAddUpAfterOneWithASlot(t *testing.T) {
+func TestBrokenUpstreamIsEjectedBeforeARepairedOneHasAnswered(t *testing.T) {
+	c := newCourt(t)
+	for range 6 { // All load their models.
+		for _, addr := range pool {
+			c.hear(1, addr, Failed)
+		}
+	}
+	c.pass(10 * time.Second)
+	c.want("abc", "")
+
+	c.hear(2, "a", Failed)
+	c.want("bc", "")
+}
+
+func TestUpstreamThatFailsEveryOtherRequestIsEjected(t *testing.T) {
+	c := newCourt(t)
+	for range 5 {
+		c.hear(1, "a", Failed)
+		c.hear(1, "a", Succeeded)
+	}
+	c.hear(1, "a", Failed)
+	c.want("bc", "")
+}
+
+func TestEarlierSuccessesDoNotDelayAnEjection(t *testing.T) {
 	c := newCourt(t)
 	c.hear(1, "a", Failed)
-	for range 2 * maxFailures {
-		c.Record(c.now, Attempt{"a", c.now, Failed, false}, pool)
-		c.Record(c.now, Attempt{"a", c.now, Succeeded, false}, pool)
-		c.want("abc", "")
-	}
-}
-
-func TestFailedConnectionWithoutASlotIsAnOrdinaryFailure(t *testing.T) {
-	c := newCourt(t)
-	for range maxFailures {
-		c.want("abc", "")
-		c.Record(c.now, Attempt{"a", c.now, Unreachable, false}, pool)
-	}
+	c.hear(1000, "a", Succeeded)
+	c.hear(4, "a", Failed)
 	c.want("bc", "")
-	c.pass(ejectionTime)
-	c.want("abc", "")
 }
 
-func TestMonitorThatPollsAFailingRouteEjectsNobody(t *testing.T) {
+func TestBusyUpstreamsThatFailAlikeStay(t *testing.T) {
 	c := newCourt(t)
-	for range 2 * maxFailures {
-		c.Record(c.now, Attempt{"a", c.now, Failed, false}, pool)
-		c.want("abc", "")
-		c.pass(10 * time.Second)
+	random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // The test must be repeatable.
+	for i := range 10_000 {
+		result := Succeeded
+		if random.IntN(4) == 0 {
+			result = Failed
+		}
+		c.hear(1, pool[i%len(pool)], result)
+		c.pass(10 * time.Millisecond)
+		if i > 500 { // The first few failures can be uneven.
+			c.want("abc", "")
+		}
 	}
-}
-
-func TestFailureWithoutASlotSoonAfterAnEjectionRepeatsIt(t *testing.T) {
-	c := newCourt(t)
-	for range maxFailures {
-		c.Record(c.now, Attempt{"a", c.now, Failed, false}, pool)
-	}
-	c.pass(ejectionTime + time.Second)
-	c.Record(c.now, Attempt{"a", c.now, Failed, false}, pool)
-	c.want("bc", "")
 }

@@ -51,6 +51,8 @@ func addressOf(u *reverseproxy.Upstream, r *http.Request) string {
 	return replacerOf(r).ReplaceAll(u.Dial, "")
 }
 
+func (c *choice) takesSlot() bool { return c.limiter != nil }
+
 func (c *choice) isDynamic() bool { return c.proxy.handler.DynamicUpstreams != nil }
 
 // refreshed asks a source of dynamic upstreams again. The list stays if that fails.
@@ -115,7 +117,7 @@ func (c *choice) triesAt(addr string) (count int) {
 
 // usable returns the keys of the upstreams to which the request may go now. It can call a circuit breaker of
 // another module, so the caller holds no mutex.
-func (c *choice) usable() []string { return c.bestOf(c.proxy.admit(c.healthy())) }
+func (c *choice) usable() []string { return c.bestOf(c.proxy.admit(c.healthy(), c.takesSlot())) }
 
 // bestOf returns the keys of the addresses that have room. Those that the request avoids are the last resort.
 func (c *choice) bestOf(addrs []string) []string {

@@ -16,7 +16,7 @@ func TestRetryOfABadRequestHoldsUpTheQueueOnlyBriefly(t *testing.T) {
 	handler := &reverseproxy.Handler{LoadBalancing: &reverseproxy.LoadBalancing{Retries: 1}}
 	p, then := &Proxy{handler: handler, judge: make(outlier.Judge)}, time.Now().Add(-avoidTime)
 	for _, addr := range []string{"a", "b", "a"} { // Its caller has sent it twice.
-		p.judge.Record(then, outlier.Attempt{Addr: addr, Began: then, Result: outlier.Failed, HadSlot: true}, []string{"a", "b"})
+		p.judge.Record(then, outlier.Attempt{Addr: addr, Began: then, Result: outlier.Failed}, []string{"a", "b"})
 	}
 
 	retry := &choice{proxy: p, last: &attempt{choice: &choice{proxy: p}, addr: "a"}, made: then}

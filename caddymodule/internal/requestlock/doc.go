@@ -6,7 +6,7 @@
 //     It outlives reloads. A line is the part of a usage that is about one key.
 //   - A visit is one request on its way through all the limiters that it matches.
 //   - A hold is the visit's slot, or its wait for one, at the key of one limiter or one of its upstreams.
-//   - A [Proxy] is a reverse_proxy with lb_policy lock. Its judge decides which upstreams are out.
+//   - A [Proxy] is a reverse_proxy with lb_policy lock. Its judges decide which upstreams are out.
 //   - A choice has the upstreams of one request, and an attempt is its try at one of them.
 //   - A waiter is a request in this process's queue for upstreams. A place is an acquire in the server's queue.
 //   - An arrival is a request as its caller sent it. If a reload outdates the visit while it waits,

@@ -19,13 +19,18 @@ const (
 	caddyHealthTimeout  = caddy.Duration(5 * time.Second)
 )
 
-// admit returns the addresses that the judge lets have requests.
-func (p *Proxy) admit(pool []string) []string {
+// admit returns the addresses that the judges let have a request.
+func (p *Proxy) admit(pool []string, takesSlot bool) []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	admitted, toProbe := p.judge.Admit(time.Now(), pool)
+	now := time.Now()
+	admitted, toProbe := p.judge.Admit(now, pool)
 	for _, addr := range toProbe {
 		go p.probe(addr)
+	}
+
+	if !takesSlot {
+		admitted, _ = p.judgeWithoutSlot.Admit(now, admitted)
 	}
 	return admitted
 }
@@ -64,28 +69,25 @@ func (p *Proxy) siblings() (others []*Proxy) {
 	return slices.DeleteFunc(others, func(other *Proxy) bool { return other == p })
 }
 
-// report tells the judge the result of an attempt, unless it has one, and logs what follows.
+// report tells a judge the result of an attempt, unless it has one, and logs what follows.
 func (a *attempt) report(result outlier.Result) {
 	if a.reported.Swap(true) {
 		return
 	}
-	p := a.choice.proxy
-	ended := outlier.Attempt{Addr: a.addr, Began: a.began, Result: result, HadSlot: a.choice.limiter != nil}
-	isDown := result == outlier.Unreachable && ended.HadSlot
-	if _, passive := p.checks(); passive.FailDuration > 0 && result != outlier.Succeeded && !isDown {
+	p, hadSlot := a.choice.proxy, a.choice.takesSlot()
+	if result == outlier.Unreachable && !hadSlot {
+		// A try cannot wait for a probe, so it must not pay for a restart that only a monitor has met.
+		result = outlier.Failed
+	}
+	if _, passive := p.checks(); passive.FailDuration > 0 && result == outlier.Failed {
 		return // The user has written how many failures take a back end out.
 	}
 
-	pool := a.choice.healthy()
-	p.mu.Lock()
-	verdict := p.judge.Record(time.Now(), ended, pool)
-	p.mu.Unlock()
-
-	if isDown {
+	ended := outlier.Attempt{Addr: a.addr, Began: a.began, Result: result}
+	verdict := p.record(ended, hadSlot, a.choice.healthy())
+	if result == outlier.Unreachable {
 		for _, other := range p.siblings() {
-			other.mu.Lock()
-			other.judge.Record(time.Now(), ended, nil)
-			other.mu.Unlock()
+			other.record(ended, hadSlot, nil)
 		}
 	}
 
@@ -98,8 +100,24 @@ func (a *attempt) report(result outlier.Result) {
 			zap.String("event", "upstream-unreachable"), upstream)
 	case verdict.Ejection > 0:
 		logger().Warn("a back end is out of its pool, because its requests keep failing; look at its log",
-			zap.String("event", "upstream-ejected"), upstream, zap.Duration("for", verdict.Ejection))
+			zap.String("event", "upstream-ejected"), upstream, zap.Duration("for", verdict.Ejection),
+			zap.Bool("only_without_slot", !hadSlot))
 	}
+}
+
+// record passes an attempt at an upstream of pool to its judge.
+func (p *Proxy) record(a outlier.Attempt, hadSlot bool, pool []string) outlier.Verdict {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	if hadSlot {
+		return p.judge.Record(now, a, pool)
+	}
+
+	if a.Result == outlier.Succeeded {
+		p.judge.Reconnect(now, a.Addr)
+	}
+	return p.judgeWithoutSlot.Record(now, a, pool)
 }
 
 // checks returns the health checks that the user wrote. Neither is nil.
@@ -119,6 +137,7 @@ func (p *Proxy) inheritHealth(old *Proxy) {
 
 	old.mu.Lock()
 	p.judge.Inherit(time.Now(), old.judge)
+	p.judgeWithoutSlot.Inherit(time.Now(), old.judgeWithoutSlot)
 	old.mu.Unlock()
 
 	verdictTime := passive.FailDuration

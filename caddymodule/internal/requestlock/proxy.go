@@ -31,8 +31,11 @@ type Proxy struct {
 	// readTimeout is the transport's read_timeout if a request that outlasts it must not be sent again, or else 0.
 	readTimeout time.Duration
 
-	mu    sync.Mutex
-	judge outlier.Judge
+	mu sync.Mutex
+	// judge hears of the requests with a slot, and keeps all requests from an upstream. judgeWithoutSlot hears of
+	// the others, and keeps only those away. Their results say little about the work, because a broken upstream
+	// often still serves /health, and a healthy one may fail /metrics.
+	judge, judgeWithoutSlot outlier.Judge
 }
 
 // NewProxy sets the defaults of a reverse_proxy that is being provisioned. It relies on Caddy provisioning the
@@ -43,7 +46,7 @@ func NewProxy(ctx caddy.Context, handler *reverseproxy.Handler) (*Proxy, error) 
 		return nil, errors.New("lb_policy lock needs a lock directive with per_upstream before it; add one to the site")
 	}
 
-	p := &Proxy{handler: handler, limiter: l, judge: make(outlier.Judge)}
+	p := &Proxy{handler: handler, limiter: l, judge: make(outlier.Judge), judgeWithoutSlot: make(outlier.Judge)}
 	p.setRetries()
 	p.stopResendsAfterTimeouts()
 	if _, passive := p.checks(); passive.FailDuration == 0 {
