@@ -35,6 +35,17 @@ type Set []Span
 // Of returns the time that any of the spans covers.
 func Of(spans ...Span) Set { return AtLeast(1, spans) }
 
+// isSet reports whether the spans already form a set.
+func isSet(spans []Span) bool {
+	for i, s := range spans {
+		touchesPrevious := i > 0 && s.From <= spans[i-1].Until
+		if s.Length() == 0 || touchesPrevious {
+			return false
+		}
+	}
+	return true
+}
+
 // AtLeast returns the time that n or more of the spans cover. n must be positive.
 func AtLeast(n int, spans []Span) (set Set) {
 	type edge struct {
@@ -68,7 +79,24 @@ func AtLeast(n int, spans []Span) (set Set) {
 func (set Set) Plus(spans ...Span) Set { return AtLeast(1, slices.Concat(set, spans)) }
 
 // Within returns the time of the set that is also in one of the spans.
-func (set Set) Within(spans ...Span) Set { return AtLeast(2, slices.Concat(set, Of(spans...))) }
+func (set Set) Within(spans ...Span) (common Set) {
+	if !isSet(spans) {
+		spans = Of(spans...)
+	}
+
+	for len(set) > 0 && len(spans) > 0 {
+		a, b := set[0], spans[0]
+		if overlap := (Span{max(a.From, b.From), min(a.Until, b.Until)}); overlap.Length() > 0 {
+			common = append(common, overlap)
+		}
+		if a.Until < b.Until {
+			set = set[1:]
+		} else {
+			spans = spans[1:]
+		}
+	}
+	return common
+}
 
 // Minus returns the time of the set that is in none of the spans.
 func (set Set) Minus(spans ...Span) Set {

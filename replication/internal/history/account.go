@@ -28,6 +28,8 @@ type Part struct {
 // proves, so a lack of evidence leaves time unknown and never moves it to another client.
 type account struct {
 	record *Record
+	// level says how frequent such records are.
+	level  int
 	wants  shards.Wants
 	waited spans.Span
 	// activeSince is when this node began to decide. It has seen no hold end before.
@@ -71,6 +73,9 @@ type suspect struct {
 func (a *account) blameWaiters(own *queue, rivals []*queue) {
 	suspects := a.suspectsIn(own, a.open, true)
 	for _, q := range rivals {
+		if len(q.turns()) == 0 {
+			continue
+		}
 		var room spans.Set
 		for _, m := range q.members {
 			if slices.Contains(own.members, m) {
@@ -149,94 +154,12 @@ func (a *account) listParts() {
 	}
 
 	slices.SortFunc(a.parts, func(x, y Part) int { return cmp.Compare(x.From, y.From) })
+	a.record.Parts = slices.Grow(a.record.Parts, len(a.parts)) // Spare capacity would count against max_history.
 	for _, p := range a.parts {
 		p.From -= a.waited.From
 		p.Until -= a.waited.From
 		a.record.Parts = append(a.record.Parts, p)
 	}
-}
-
-// rankedHold is a hold with the time for which it kept the acquire out.
-type rankedHold struct {
-	Hold
-	delay time.Duration
-}
-
-// listHolds names the holders that delayed the acquire most.
-func (a *account) listHolds(own *queue, held spans.Set) {
-	r := a.record
-	var all []rankedHold
-	for _, m := range own.members {
-		holds, count := a.holdsOf(m, held.Within(m.noRoom(a.wants.Limit)...))
-		if m.key == r.Key {
-			r.Holders, r.HolderCount = greatest(holds), count
-		}
-		for _, h := range holds {
-			if r.pool != nil && h.delay > 0 {
-				h.Member = m.key
-				all = append(all, h)
-			}
-		}
-	}
-	r.PoolHolders = greatest(all)
-
-	if r.pool != nil {
-		r.pool.Blocker = a.poolBlocker(own)
-	} else if ahead, _ := r.longestAhead(); ahead != nil {
-		r.Behind = &ahead.Who
-	}
-}
-
-// holdsOf returns the known holds of a key during the wait, and how many there were at least.
-func (a *account) holdsOf(ev *evidence, held spans.Set) (holds []rankedHold, count int) {
-	r := a.record
-	known, count := ev.holdsSince(a.waited.From)
-	for _, h := range known {
-		span := h.span()
-		isOwn := r.pool != nil && h.owner.Named() == r.Who && span.From >= a.waited.Until-a.handover
-		if span.From >= a.waited.Until || isOwn {
-			count = 0 // It may include more holds that began after the wait.
-			continue
-		}
-		if span.Until > a.waited.Until && h.end != EndKept {
-			h.end = EndHeld
-		}
-		span.Until = min(span.Until, a.waited.Until)
-
-		until := r.Until.Add(span.Until - a.waited.Until)
-		hold := Hold{Span: Span{h.owner.Named(), h.token, h.limit, until, span.Length()}, End: h.end}
-		holds = append(holds, rankedHold{hold, held.Within(span).Length()})
-	}
-	return holds, max(count, len(holds))
-}
-
-// greatest returns the holds with the longest delays, oldest first.
-func greatest(holds []rankedHold) (list []Hold) {
-	slices.SortStableFunc(holds, func(a, b rankedHold) int { return cmp.Compare(b.delay, a.delay) })
-	for _, h := range holds[:min(len(holds), maxHolders)] {
-		list = append(list, h.Hold)
-	}
-	slices.SortFunc(list, func(a, b Hold) int { return cmp.Compare(a.Token, b.Token) })
-	return list
-}
-
-// poolBlocker returns the greatest cause of a wait for a pool, or nil. It counts the members that had room
-// all the while.
-func (a *account) poolBlocker(own *queue) *shards.Blocker {
-	b, during := a.record.greatestCause(a.record.PoolHolders)
-	if b == nil {
-		return nil
-	}
-	for i := range during {
-		during[i].From += a.waited.From
-		during[i].Until += a.waited.From
-	}
-	for _, m := range own.members {
-		if len(m.noRoom(a.wants.Limit).Within(during...)) == 0 {
-			b.Free++
-		}
-	}
-	return b
 }
 
 func noRivals() []*queue { return nil }
@@ -247,7 +170,7 @@ func (o *observer) settleKey(a *account, effects []lockcore.Effect, i int, cause
 	w := o.watchAt(effects, i, cause)
 	ev := o.evidenceOf(key, &w.trace, w.change.firstGrant)
 	turns := func() []turn { return o.withQueued(w.line, key) }
-	a.settle(&queue{ev.key, []*evidence{ev}, turns}, noRivals)
+	a.settle(newQueue(ev.key, []*evidence{ev}, turns), noRivals)
 
 	if r := a.record; r.For == 0 { // An acquire that has not waited has no time to divide.
 		if ahead, ok := o.shard.Table.WaiterAhead(o.shard.Time(), key, r.Limit); ok {

@@ -18,6 +18,8 @@ type evidence struct {
 	// current has the oldest holders, and holders counts all that were granted before this decision.
 	current []pastHold
 	holders int
+	// known has the current holds, and the ended ones that the trace remembers.
+	known []pastHold
 	// full caches the results of noRoom.
 	full map[lockcore.Limit]spans.Set
 }
@@ -37,6 +39,7 @@ func (o *observer) evidenceOf(key []byte, t *trace, below uint64) *evidence {
 		}
 		ev.current = append(ev.current, hold)
 	}
+	ev.known, _ = ev.holdsSince(-lockcore.Forever)
 	return ev
 }
 
@@ -79,8 +82,7 @@ func (ev *evidence) noRoom(limit lockcore.Limit) spans.Set {
 	}
 
 	known := make(spans.Holds)
-	holds, _ := ev.holdsSince(-lockcore.Forever)
-	for _, h := range holds {
+	for _, h := range ev.known {
 		known.Add(uint32(h.limit), h.span())
 	}
 	var filled []spans.Span
@@ -99,16 +101,34 @@ type queue struct {
 	members []*evidence
 	// turns is a function, because it is costly and the holders explain most waits.
 	turns func() []turn
+	// full caches the results of noRoom, because all waits of a batch ask about the same earlier waiters.
+	full map[demand]spans.Set
+}
+
+// demand is what an acquire needs of a queue's members.
+type demand struct {
+	limit lockcore.Limit
+	take  int
+}
+
+func newQueue(name string, members []*evidence, turns func() []turn) *queue {
+	return &queue{name, members, turns, make(map[demand]spans.Set)}
 }
 
 func (q *queue) isForKey() bool { return len(q.members) == 1 && q.members[0].key == q.name }
 
 // noRoom returns the time in which fewer than take members had room for an acquire with this limit.
 func (q *queue) noRoom(limit lockcore.Limit, take int) spans.Set {
-	var full []spans.Span
+	d := demand{limit, take}
+	if full, cached := q.full[d]; cached {
+		return full
+	}
+
+	var each []spans.Span
 	for _, m := range q.members {
-		full = append(full, m.noRoom(limit)...)
+		each = append(each, m.noRoom(limit)...)
 	}
 	spare := max(0, len(q.members)-max(1, take))
-	return spans.AtLeast(spare+1, full)
+	q.full[d] = spans.AtLeast(spare+1, each)
+	return q.full[d]
 }

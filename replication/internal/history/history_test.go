@@ -21,14 +21,16 @@ type stage struct {
 	t *testing.T
 }
 
+func newStage(t *testing.T) stage {
+	h := hosttest.NewHost(t)
+	h.Options.ClientTimeout, h.Audit = 24*time.Hour, h.Log
+	h.Start()
+	return stage{h, t}
+}
+
 func onStage(t *testing.T, play func(s stage)) {
 	t.Parallel()
-	hosttest.Bubble(t, func(t *testing.T) {
-		h := hosttest.NewHost(t)
-		h.Options.ClientTimeout, h.Audit = 24*time.Hour, h.Log
-		h.Start()
-		play(stage{h, t})
-	})
+	hosttest.Bubble(t, func(t *testing.T) { play(newStage(t)) })
 }
 
 func (s stage) client(name string) *hosttest.AsyncCaller {

@@ -172,11 +172,11 @@ func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cau
 		w.bursts[kind].add(now, r)
 	}
 
-	h, a := o.history, o.openAccount(r, e, cause)
+	h, a := o.history, o.openAccount(r, level, e, cause)
 	if r.pool == nil {
 		o.settleKey(a, effects, i, cause)
 		h.keep(r, level)
-	} else if !h.pools.postpone(a, level) {
+	} else if !h.pools.postpone(a) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.archive.noteDropped(r.Until)

@@ -29,12 +29,7 @@ type poolWaits struct {
 
 	mu        sync.Mutex
 	lines     map[string]line
-	unsettled []unsettled
-}
-
-type unsettled struct {
-	*account
-	level int
+	unsettled []*account
 }
 
 // leave notes the end of a pool's first waiter.
@@ -70,13 +65,13 @@ func (p *poolWaits) prune(since map[string]lockcore.Instant) {
 }
 
 // postpone keeps an account for SettlePools, and reports whether there was room.
-func (p *poolWaits) postpone(a *account, level int) bool {
+func (p *poolWaits) postpone(a *account) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.unsettled) == maxUnsettled {
 		return false
 	}
-	p.unsettled = append(p.unsettled, unsettled{a, level})
+	p.unsettled = append(p.unsettled, a)
 	return true
 }
 
@@ -131,7 +126,7 @@ func (r *poolReader) key(name string) *queue {
 				w = o.watches.blank(key)
 			}
 			ev := o.evidenceOf(key, &w.trace, noGrant)
-			r.keys[name] = &queue{name, []*evidence{ev}, r.turns(name, ev.line)}
+			r.keys[name] = newQueue(name, []*evidence{ev}, r.turns(name, ev.line))
 		})
 	}
 	return r.keys[name]
@@ -139,7 +134,7 @@ func (r *poolReader) key(name string) *queue {
 
 func (r *poolReader) pool(name string) *queue {
 	if r.pools[name] == nil {
-		q := &queue{name: name, turns: r.turns(name, r.history.pools.lineOf(name))}
+		q := newQueue(name, nil, r.turns(name, r.history.pools.lineOf(name)))
 		for _, key := range r.members[name] {
 			q.members = append(q.members, r.key(key).members...)
 		}

@@ -89,10 +89,10 @@ func isRemoval(e *lockcore.Effect, cause *shards.Cause) bool {
 }
 
 // openAccount adds to a record what only the effect that ends the acquire can tell.
-func (o *observer) openAccount(r *Record, e *lockcore.Effect, cause *shards.Cause) *account {
+func (o *observer) openAccount(r *Record, level int, e *lockcore.Effect, cause *shards.Cause) *account {
 	h, now := o.history, o.now()
 	a := &account{
-		record: r, wants: o.shard.Wanted(e), waited: waitSpan(e, now),
+		record: r, level: level, wants: o.shard.Wanted(e), waited: waitSpan(e, now),
 		activeSince: time.Duration(h.activeSince.Load()), handover: h.handover(),
 	}
 	r.Until = r.Until.Add(a.waited.Until - now)
