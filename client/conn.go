@@ -13,6 +13,10 @@ import (
 // maxGrants is how many delivered grants a connection remembers.
 const maxGrants = 1024
 
+// maxRerouted is the size at which the next notice empties conn.rerouted. Forgetting a tag can only
+// cost its acquire the place in the queue.
+const maxRerouted = 1024
+
 // conn is a pipelined connection to one server. After the hello, three goroutines serve it until it
 // is closed: readLoop, writeLoop and monitor.
 type conn struct {
@@ -40,6 +44,12 @@ type conn struct {
 	// stray grant.
 	grants     [maxGrants]uint64
 	grantCount int
+	// rerouted holds the tags of the acquires that a notice took off this connection. A node that has
+	// just become active may still grant them here. Such a grant is not stray, because the resend
+	// collects the same token, or the cancellation frees it. Releasing it would send the acquire to
+	// the back of the queue. A resend on this connection removes the tag, because the server may then
+	// grant both attempts, and nothing would collect the second token.
+	rerouted map[uint64]struct{}
 	// lastEcho is the send time of the newest request that has a reply.
 	lastEcho int64
 	// pingTag and pingAt describe the oldest unanswered ping. pingTag is 0 if there is none.
@@ -92,6 +102,7 @@ func newConn(l *link, raw, sock net.Conn, creds credentials) *conn {
 		link: l, raw: raw, sock: sock, in: newLineReader(sock), creds: creds,
 		pending:     make(map[uint64]*call),
 		givenUp:     make(map[uint64]struct{}),
+		rerouted:    make(map[uint64]struct{}),
 		nextScan:    noLimit,
 		wakeWriter:  make(chan struct{}, 1),
 		wakeMonitor: make(chan struct{}, 1),
@@ -168,6 +179,14 @@ func (cn *conn) stopAcquires() {
 func (cn *conn) rerouteAcquires() {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
+	if len(cn.rerouted) >= maxRerouted {
+		clear(cn.rerouted)
+	}
+	for tag, cl := range cn.pending {
+		if cl.req.Op == wire.OpAcquire {
+			cn.rerouted[tag] = struct{}{}
+		}
+	}
 	cn.failAcquires(errRerouted)
 }
 

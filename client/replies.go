@@ -154,6 +154,9 @@ func (cn *conn) handleUnmatched(r *wire.Reply) error {
 	if r.Kind != wire.KindGranted || slices.Contains(cn.grants[:], r.Token) || c.locks.holds(string(r.Key), r.Token) {
 		return nil
 	}
+	if _, rerouted := cn.rerouted[r.Tag]; rerouted {
+		return nil
+	}
 	if len(cn.out) > 2*maxOut {
 		return errServerNotReading // unlike a sender, readLoop must not wait for space
 	}

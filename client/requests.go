@@ -62,6 +62,7 @@ func (cn *conn) enqueue(cl *call, oldConns []uint64) (wake bool, err error) {
 	cn.lastSeq++
 	cl.seq = cn.lastSeq
 	cn.pending[cl.req.Tag] = cl
+	delete(cn.rerouted, cl.req.Tag)
 	if due := cl.due(); due < cn.nextScan {
 		cn.nextScan = due
 		notify(cn.wakeMonitor)

@@ -26,6 +26,8 @@ import {
 const MAX_HELLOS = 10;
 /** Limits the remembered X requests. Forgetting one only costs a redundant X. */
 const MAX_GIVEN_UP = 1024;
+/** Limits the rerouted tags. Forgetting one can only cost its acquire the place in the queue. */
+const MAX_REROUTED = 1024;
 const MAX_RECENT_GRANTS = 2048;
 
 /** The link that opened a connection, and that opens the next one to its address. */
@@ -101,6 +103,11 @@ export class Connection implements Receiver, Greeter {
   readonly #transport: Transport;
   readonly #timer = new Timer(() => this.#tick());
   readonly #givenUp = new Set<number>();
+  /**
+   * The tags of the acquires that a notice took off this connection. Their grants are not stray,
+   * because the resend collects the same token, or the cancellation frees it.
+   */
+  readonly #rerouted = new Set<number>();
   readonly #tlsContext: unknown;
   #accessToken: string | undefined;
   #abilities: Abilities | undefined;
@@ -133,6 +140,8 @@ export class Connection implements Receiver, Greeter {
     const call = new Call(this, request, this.context.clock.now(), ++this.#sequence, wake);
     if (this.state === "open") this.pending.set(request.tag, call);
     else call.done = true;
+    // After a resend on this connection, a second grant would be stray.
+    if (this.#rerouted.size > 0) this.#rerouted.delete(request.tag);
     this.post(request);
     return call;
   }
@@ -189,8 +198,11 @@ export class Connection implements Receiver, Greeter {
 
   /** Ends the pending acquires without a reply, so that their callers resend them. */
   rerouteAcquires(): void {
+    if (this.#rerouted.size >= MAX_REROUTED) this.#rerouted.clear();
     for (const call of this.pending.values()) {
-      if (call.request.op === "A") this.#finish(call);
+      if (call.request.op !== "A") continue;
+      this.#rerouted.add(call.request.tag);
+      this.#finish(call);
     }
   }
 
@@ -295,7 +307,9 @@ export class Connection implements Receiver, Greeter {
       ? this.pending.get(reply.tag)
       : this.pending.values().find(({ request }) => answers(reply, request));
     if (!call) {
-      if (reply.kind === "A") this.#releaseStray(reply.key, reply.token);
+      if (reply.kind === "A" && !this.#rerouted.has(reply.tag)) {
+        this.#releaseStray(reply.key, reply.token);
+      }
       return;
     }
     if (!answers(reply, call.request)) {

@@ -15,6 +15,7 @@ from .context import Context
 _MAX_HELLOS = 10
 _MAX_GRANTS = 1024
 _MAX_GIVEN_UP = 1024  # Forgetting an entry only costs a redundant X.
+_MAX_REROUTED = 1024  # Forgetting a tag can only cost its acquire the place in the queue.
 
 
 class Sender(Protocol):
@@ -110,6 +111,9 @@ class Connection:
         self._partial = b""
         self._given_up: set[int] = set()
         self.grants: deque[bytes] = deque(maxlen=_MAX_GRANTS)  # tells duplicates from strays
+        # The tags of the acquires that a notice took off this connection. Their grants are not
+        # stray, because the resend collects the same token, or the cancellation frees it.
+        self.rerouted: set[int] = set()
         # A server replies in the order of its decisions, so it decided every further reply
         # after the newest answered request was sent.
         self.last_echo = -inf
@@ -181,7 +185,8 @@ class Connection:
         elif reply.kind == b"P" and self._ping and reply.tag == self._ping[0]:
             self.last_echo, self._ping = max(self.last_echo, self._ping[1]), None
         elif reply.kind == b"A" and reply.fields[0] not in self.grants:
-            if (token := int(reply.fields[0])) not in self._pool.held:
+            token = int(reply.fields[0])
+            if token not in self._pool.held and reply.tag not in self.rerouted:
                 self.write(b"R#%d %d %b\n" % (self.core.new_tag(), token, reply.key))
 
     def _handle_hello(self, reply: wire.Reply) -> None:
@@ -244,9 +249,12 @@ class Connection:
 
     def reroute_acquires(self) -> None:
         """Resend the waiting acquires, which a former active node never answers."""
+        if len(self.rerouted) >= _MAX_REROUTED:
+            self.rerouted.clear()
         for attempt in list(self.pending.values()):
             if attempt.request.kind == b"A":
                 del self.pending[attempt.tag]
+                self.rerouted.add(attempt.tag)
                 attempt.request.unanswered(attempt)
 
     def wake(self) -> None:

@@ -120,6 +120,7 @@ class Request(Operation):
         self.attempts += 1
         if self.give_up:
             connection.give_up(self.give_up)
+            connection.rerouted.discard(tag)  # A second grant on this connection would be stray.
         self.prepare(connection)
 
         line = self.encode(tag)

@@ -23,6 +23,7 @@ final class Connection implements Transport.Listener {
   private static final int MAX_HELLOS = 10;
   private static final int MAX_GIVEN_UP = 1024;
   private static final int MAX_GRANTS = 1024;
+  private static final int MAX_REROUTED = 1024;
 
   final Link link;
   long number;
@@ -44,6 +45,12 @@ final class Connection implements Transport.Listener {
 
   /** The tokens delivered last, which tell a duplicate reply from a stray grant. */
   private final long[] grants = new long[MAX_GRANTS];
+
+  /**
+   * The tags of the acquires that a notice took off this connection. Their grants are not stray,
+   * because the resend collects the same token, or the cancellation frees it.
+   */
+  private final Set<Long> rerouted = new HashSet<>();
 
   private Abilities abilities;
   private ClientId id;
@@ -148,6 +155,9 @@ final class Connection implements Transport.Listener {
 
   private Call send(Call call, String facts, String arguments) {
     pending.put(call.tag(), call);
+    if (!rerouted.isEmpty()) {
+      rerouted.remove(call.tag()); // A second grant on this connection would be stray.
+    }
     String head = call.letter() + "#" + Long.toUnsignedString(call.tag()) + facts;
     write(head + " " + arguments + call.key());
     return call;
@@ -215,8 +225,20 @@ final class Connection implements Transport.Listener {
     inactiveThrough = sequence;
   }
 
+  /** Ends the pending acquires without a reply, and remembers their tags. */
+  void rerouteAcquires() {
+    if (rerouted.size() >= MAX_REROUTED) {
+      rerouted.clear(); // That can only cost an acquire its place in the queue.
+    }
+    pending.values().stream()
+        .filter(call -> call.op() == 'A')
+        .map(Call::tag)
+        .forEach(rerouted::add);
+    failCalls(call -> call.op() == 'A');
+  }
+
   /** Ends the chosen calls without a reply, so that their operations resend them. */
-  void failCalls(Predicate<Call> chosen) {
+  private void failCalls(Predicate<Call> chosen) {
     for (Call call : List.copyOf(pending.values())) {
       if (pending.get(call.tag()) == call && chosen.test(call)) {
         forget(call);
@@ -304,6 +326,7 @@ final class Connection implements Transport.Listener {
 
   private void releaseIfStray(Reply reply) {
     if (reply.kind == 'A'
+        && !rerouted.contains(reply.tag)
         && Arrays.stream(grants).noneMatch(token -> token == reply.token)
         && !core.grants.has(reply.key, reply.token)) {
       write("R#" + core.nextTag() + " " + reply.token + " " + reply.key);

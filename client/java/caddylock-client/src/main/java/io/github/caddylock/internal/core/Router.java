@@ -196,7 +196,7 @@ final class Router {
         .filter(other -> other != connection)
         .forEach(other -> other.close(Connection.SUPERSEDED));
     if (namesOther || generation != connection.generation) {
-      connection.failCalls(call -> call.op() == 'A');
+      connection.rerouteAcquires();
     }
   }
 
