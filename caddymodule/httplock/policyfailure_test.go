@@ -270,7 +270,7 @@ func TestFailureAtAnotherSiteDoesNotCountInAPool(t *testing.T) {
 }
 
 func TestRefusedConnectionIsLoggedAndItsRequestRunsOnceElsewhere(t *testing.T) {
-	for path, event := range map[string]string{"/": "upstream-unreachable", "/free": "upstream-ejected"} {
+	for path, event := range map[string]string{"/": "upstream-unreachable", "/free": "upstream-avoided"} {
 		t.Run(path, func(t *testing.T) {
 			l := newLab(t, "")
 			l.loadPool("limit 6", "", l.backend, ports.Free(t))
@@ -320,7 +320,7 @@ func TestMaxFailsAppliesToTheFailedConnectionsOfAMonitor(t *testing.T) {
 		_, finish := l.hold("/free")
 		defer finish()
 	}
-	if strings.Contains(l.log(), "upstream-ejected") {
+	if strings.Contains(l.log(), "upstream-avoided") {
 		t.Error("the back end is out before max_fails")
 	}
 }
@@ -335,7 +335,7 @@ func TestRequestsWithoutASlotAvoidABrokenBackEnd(t *testing.T) {
 			l.loadPool("", "", l.backendsWith(1, fail)[0], l.backendsWith(1, failBadRequests)[0])
 			poll.Until(t, "the broken back end is out", func() bool {
 				<-l.get("/free").done
-				return strings.Contains(l.log(), "upstream-ejected")
+				return strings.Contains(l.log(), "upstream-avoided")
 			})
 			for range 10 {
 				l.get("/free").want(200)
@@ -383,7 +383,7 @@ func TestTrySucceedsAfterARestartThatOnlyAMonitorHasMet(t *testing.T) {
 }
 
 func TestRequestWithoutASlotSurvivesARollingRestart(t *testing.T) {
-	for path, event := range map[string]string{"/": "upstream-unreachable", "/free": "upstream-ejected"} {
+	for path, event := range map[string]string{"/": "upstream-unreachable", "/free": "upstream-avoided"} {
 		t.Run(path, func(t *testing.T) {
 			l := newLab(t, "")
 			first, second := ports.Free(t), httptest.NewServer(http.HandlerFunc(failBadRequests))

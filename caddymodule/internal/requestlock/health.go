@@ -98,10 +98,12 @@ func (a *attempt) report(result outlier.Result) {
 	case verdict.Unreachable:
 		logger().Warn("a back end is out of its pool, because a connection failed; check that it runs, and its address and TLS",
 			zap.String("event", "upstream-unreachable"), upstream)
+	case verdict.Ejection > 0 && !hadSlot:
+		logger().Info("requests without a slot avoid a back end, because they keep failing there",
+			zap.String("event", "upstream-avoided"), upstream, zap.Duration("for", verdict.Ejection))
 	case verdict.Ejection > 0:
 		logger().Warn("a back end is out of its pool, because its requests keep failing; look at its log",
-			zap.String("event", "upstream-ejected"), upstream, zap.Duration("for", verdict.Ejection),
-			zap.Bool("only_without_slot", !hadSlot))
+			zap.String("event", "upstream-ejected"), upstream, zap.Duration("for", verdict.Ejection))
 	}
 }
 
