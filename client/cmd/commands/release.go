@@ -17,7 +17,7 @@ lock has already ended, the exit code is 79, and the error says whether the key 
 new holder. With access rules, releasing another client's lock needs "allow release".
 In an outage it tries for 5s, or for --unavailable-after if that is longer.
 
-At a terminal you can leave out TOKEN. The command then shows the holder and its note,
+At a shell's prompt you can leave out TOKEN. The command then shows the holder and its note,
 and asks. That needs the right to query KEY. A script must pass TOKEN.
 
 ` + cli.ExitHelp
