@@ -3,9 +3,10 @@
 // An upstream that fails at once is always free, so it would turn a whole queue into errors. Caddy's passive
 // checks do not suit, because all sites share their count, and they do not see successes.
 //
-// Failures eject an upstream only if both of these hold:
+// A failure ejects an upstream only if all of these hold:
 //
-//   - Its successes do not make up for them. So an occasional bad request ejects nobody.
+//   - Its successes do not make up for its failures. So an occasional bad request ejects nobody.
+//   - It has failed lately, too, or has just been out.
 //   - Another upstream has lately failed less than half as often. Otherwise they probably share the cause, such
 //     as a database, and will recover together. So failures never eject all upstreams.
 package outlier
@@ -18,20 +19,22 @@ import (
 )
 
 const (
-	// A failure adds failureDebt to an upstream's debt, and a success pays off 1. If a success paid off all of
-	// it, an upstream that fails every other request would stay.
-	failureDebt = 2
+	// A failure adds failureDebt to an upstream's debt, and a success pays off 1. If a success paid off much
+	// more, an upstream would stay that fails all prompts, but serves cheap routes such as /models.
+	failureDebt = 8
 	// toleratedDebt covers the three tries that SDKs give one bad request. It covers no more, because every
 	// proxy counts by itself.
 	toleratedDebt = 3 * failureDebt
-	// maxDebt lets a repaired upstream recover its standing within a few requests.
+	// maxDebt keeps a long outage from counting more than a short one.
 	maxDebt = toleratedDebt + failureDebt
 	// ejectionTime is how long a repaired upstream can idle. It does not grow, because a model server fails for
 	// minutes while it loads. Each return of a broken upstream fails a request in every proxy.
 	ejectionTime = 8 * time.Second
-	// halfLife is the age at which a failure counts half when upstreams are compared. An upstream that has just
-	// been repaired has no success yet, so only time can show that it fails less than a broken one.
+	// halfLife is the age at which a failure counts half when upstreams are compared.
 	halfLife = 4 * time.Second
+	// After quietTime in the pool without a failure, none counts as recent. An upstream that has just been
+	// repaired has no success yet, so only time can show that it fails less than a broken one.
+	quietTime = 8 * time.Second
 	// probeTime ends the probes, which never succeed if only a forward proxy can reach the address.
 	probeTime = time.Minute
 	// ProbeInterval is the time between two probes of an unreachable upstream.
@@ -45,9 +48,9 @@ type Judge map[string]record
 
 type record struct {
 	debt int
-	// failures is the result of recentFailures at the time changed.
-	failures float64
-	changed  time.Time
+	// failures is what recentFailures returned at the time of the last failure.
+	failures   float64
+	lastFailed time.Time
 	// The upstream was last out from since to until. Attempts that began before since prove nothing.
 	since, until time.Time
 	// down reports whether the upstream is out because it cannot serve at all. Requests then rather wait.
@@ -58,17 +61,21 @@ type record struct {
 
 // recentFailures counts the upstream's failures, with less weight for older ones.
 func (r record) recentFailures(now time.Time) float64 {
-	age := now.Sub(r.changed)
+	age := now.Sub(r.lastFailed)
+	if age > quietTime && now.Sub(r.until) > quietTime {
+		return 0
+	}
 	return r.failures * math.Exp2(-age.Seconds()/halfLife.Seconds())
 }
 
 func (r record) isDown(now time.Time) bool { return r.down && now.Before(r.until) }
 
+// set stores the record of an upstream that has just failed.
 func (j Judge) set(now time.Time, addr string, r record) {
 	if _, known := j[addr]; !known {
-		maps.DeleteFunc(j, func(_ string, old record) bool { return now.Sub(old.changed) > memory })
+		maps.DeleteFunc(j, func(_ string, old record) bool { return now.Sub(old.lastFailed) > memory })
 	}
-	r.changed = now
+	r.lastFailed = now
 	j[addr] = r
 }
 
@@ -106,17 +113,20 @@ func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 	case a.Result == Succeeded && !hasFailed:
 		return Verdict{}
 	case a.Result == Succeeded:
-		j.set(now, a.Addr, record{debt: max(0, r.debt-1), failures: r.recentFailures(now)})
+		j[a.Addr] = record{debt: max(0, r.debt-1), failures: r.failures, lastFailed: r.lastFailed}
 		return Verdict{Returned: !r.since.IsZero()}
 	case a.Result == Unreachable:
 		j.set(now, a.Addr, record{since: now, until: now.Add(probeTime), down: true, probed: now})
 		return Verdict{Unreachable: r.probed.IsZero()}
 	}
 
+	earlier := r.recentFailures(now)
+	r.failures = earlier + 1
 	r.debt = min(maxDebt, r.debt+failureDebt)
-	r.failures = r.recentFailures(now) + 1
 	j.set(now, a.Addr, r)
-	if r.debt <= toleratedDebt || now.Before(r.until) || !j.standsOut(now, a.Addr, pool) {
+
+	keepsFailing := r.debt > toleratedDebt && earlier > 0
+	if !keepsFailing || now.Before(r.until) || !j.standsOut(now, a.Addr, pool) {
 		return Verdict{}
 	}
 
@@ -127,9 +137,13 @@ func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 
 // standsOut reports whether another upstream of pool can serve, and has lately failed less than half as often.
 func (j Judge) standsOut(now time.Time, addr string, pool []string) bool {
-	bar := j[addr].recentFailures(now) / 2
+	own := j[addr].recentFailures(now)
 	return slices.ContainsFunc(pool, func(other string) bool {
-		return !j[other].isDown(now) && j[other].recentFailures(now) < bar
+		failures := j[other].recentFailures(now)
+		if failures > 0 {
+			failures += 0.5 // Small counts differ by chance.
+		}
+		return !j[other].isDown(now) && own > 2*failures
 	})
 }
 

@@ -90,7 +90,7 @@ func TestEjectionsEndWhenNoUpstreamWorks(t *testing.T) {
 		c.want(admitted, "")
 
 		c.hear(1, "b", Succeeded)
-		c.hear(5, "a", Failed) // That is more than twice as many as at b.
+		c.hear(6, "a", Failed) // That is more than twice as many as at b.
 		c.want(admitted[1:], "")
 	}
 }
@@ -142,7 +142,7 @@ func TestBrokenUpstreamFailsAtMost27Of60SlowRequestsAtThreeProxies(t *testing.T)
 
 func TestBrokenUpstreamIsEjectedBeforeARepairedOneHasAnswered(t *testing.T) {
 	c := newCourt(t)
-	for range 6 { // All load their models.
+	for range 300 { // All load their models.
 		for _, addr := range pool {
 			c.hear(1, addr, Failed)
 		}
@@ -154,14 +154,22 @@ func TestBrokenUpstreamIsEjectedBeforeARepairedOneHasAnswered(t *testing.T) {
 	c.want("bc", "")
 }
 
-func TestUpstreamThatFailsEveryOtherRequestIsEjected(t *testing.T) {
+func TestUpstreamThatServesOnlyCheapRoutesIsEjected(t *testing.T) {
 	c := newCourt(t)
-	for range 5 {
+	for range 4 {
+		c.hear(2, "a", Succeeded)
 		c.hear(1, "a", Failed)
-		c.hear(1, "a", Succeeded)
 	}
-	c.hear(1, "a", Failed)
 	c.want("bc", "")
+}
+
+func TestFailuresThatAreFarApartEjectNobody(t *testing.T) {
+	c := newCourt(t)
+	for range 10 {
+		c.hear(1, "a", Failed)
+		c.want("abc", "")
+		c.pass(quietTime + 1)
+	}
 }
 
 func TestEarlierSuccessesDoNotDelayAnEjection(t *testing.T) {
