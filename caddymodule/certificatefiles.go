@@ -79,10 +79,16 @@ func (c *certificateFiles) serve(ctx caddy.Context, wanted []string) error {
 		return fmt.Errorf("getting the tls app: %w", err)
 	}
 
+	app := module.(*caddytls.TLS)
+
 	// The empty name stands for clients that send none, because they have dialled an IP address.
 	names := []string{""}
 	for _, name := range wanted {
-		if !slices.ContainsFunc(managed, func(site string) bool { return certmagic.MatchWildcard(site, name) }) {
+		hasSite := slices.ContainsFunc(managed, func(site string) bool { return certmagic.MatchWildcard(site, name) })
+		if isWildcard(name) && (hasSite || obtainsOnDemand(app)) {
+			continue // The sites under the wildcard keep their own certificates.
+		}
+		if !hasSite {
 			names = append(names, name)
 			continue
 		}
@@ -92,7 +98,7 @@ func (c *certificateFiles) serve(ctx caddy.Context, wanted []string) error {
 
 	// Caddy accepts a wildcard only if ManagersRaw is set.
 	policy := &caddytls.AutomationPolicy{SubjectsRaw: names, ManagersRaw: []json.RawMessage{}, Managers: []certmagic.Manager{c}}
-	if err := module.(*caddytls.TLS).AddAutomationPolicy(policy); err != nil {
+	if err := app.AddAutomationPolicy(policy); err != nil {
 		return fmt.Errorf("serving the certificate %s: %w", c.cert, err)
 	}
 	return nil
@@ -130,6 +136,11 @@ func namesOf(leaf *x509.Certificate, hosts ...string) []string {
 		}
 	}
 	return names
+}
+
+// obtainsOnDemand reports whether Caddy may obtain certificates for names that the configuration does not list.
+func obtainsOnDemand(app *caddytls.TLS) bool {
+	return app.Automation != nil && slices.ContainsFunc(app.Automation.Policies, func(p *caddytls.AutomationPolicy) bool { return p.OnDemand })
 }
 
 func isWildcard(name string) bool { return strings.Contains(name, "*") }

@@ -159,6 +159,29 @@ func TestSiteWithTheNameOfTheCertificateOptionKeepsItsOwn(t *testing.T) {
 	}
 }
 
+func TestSiteUnderAWildcardOfTheCertificateOptionKeepsItsOwn(t *testing.T) {
+	const siteName = "app.example.com"
+	for host, directive := range map[string]string{siteName: "tls internal", "": "tls internal {\non_demand\n}"} {
+		t.Run(directive, func(t *testing.T) {
+			ca, site := newAuthority(t), ports.Free(t)
+			config := securedConfig(ports.Free(t), "certificate "+ca.pair(ca.issue("locks.example.com", "*.example.com")), "fallback_sni locks.example.com")
+			config = strings.Replace(config, "auto_https off", "skip_install_trust\nauto_https disable_redirects", 1)
+			run(t, config+fmt.Sprintf("https://%s%s {\nbind 127.0.0.1\n%s\n}", host, portOf(site), directive))
+
+			poll.UntilNil(t, func() error {
+				conn, err := tls.Dial("tcp", site, &tls.Config{ServerName: siteName, InsecureSkipVerify: true})
+				if err != nil {
+					return err
+				}
+				if issuer := conn.ConnectionState().PeerCertificates[0].Issuer.CommonName; !strings.HasPrefix(issuer, "Caddy") {
+					t.Errorf("the site's certificate is from %q", issuer)
+				}
+				return conn.Close()
+			})
+		})
+	}
+}
+
 func TestNodeKnowsCertificatesOfItsListenersOnly(t *testing.T) {
 	ca, clients := newAuthority(t), newAuthority(t)
 	own := ca.issue(serverName)
