@@ -18,6 +18,9 @@ const (
 	// maxLookups is for how many keys one response searches the records of earlier nodes. The waits for
 	// further keys keep their unknown times, until an operator asks about that key.
 	maxLookups = 8
+	// extraRecords is how many more records than the response has that search fetches from each node. The
+	// latest few of a queue cover its earlier ones, and a full page would take seconds.
+	extraRecords = 100
 	// clockSlack widens that search, because the nodes' clocks differ.
 	clockSlack = time.Second
 )
@@ -71,12 +74,13 @@ func (v *view) lookUpUnseen(r *http.Request, records []adminapi.Record) map[stri
 		}
 	}
 
+	limit := min(len(records)+extraRecords, maxPageSize)
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	found := make(map[string][]adminapi.Record)
 	for key, times := range wanted {
 		asking.Go(func() {
-			others := v.recordsDuring(r, key, spans.Span{From: times[0].From, Until: times[len(times)-1].Until + clockSlack})
+			others := v.recordsDuring(r, key, spans.Span{From: times[0].From, Until: times[len(times)-1].Until + clockSlack}, limit)
 			mu.Lock()
 			defer mu.Unlock()
 			found[key] = others
@@ -86,15 +90,15 @@ func (v *view) lookUpUnseen(r *http.Request, records []adminapi.Record) map[stri
 	return found
 }
 
-// recordsDuring returns the records of all nodes about a key or pool that ended within a span.
-func (v *view) recordsDuring(r *http.Request, key string, span spans.Span) (records []adminapi.Record) {
+// recordsDuring returns each node's latest records about a key or pool that ended within a span.
+func (v *view) recordsDuring(r *http.Request, key string, span spans.Span, limit int) (records []adminapi.Record) {
 	since, until := span.Times()
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = url.Values{
-		"key": {key}, "since": {since.Format(time.RFC3339Nano)}, "until": {until.Format(time.RFC3339Nano)}, "limit": {strconv.Itoa(maxPageSize)},
+		"key": {key}, "since": {since.Format(time.RFC3339Nano)}, "until": {until.Format(time.RFC3339Nano)}, "limit": {strconv.Itoa(limit)},
 	}.Encode()
 
-	own, err := v.ownHistory(replication.HistoryQuery{Key: key, Since: since, Until: until, Limit: maxPageSize})
+	own, err := v.ownHistory(replication.HistoryQuery{Key: key, Since: since, Until: until, Limit: limit})
 	if err != nil {
 		return nil // The time stays unknown.
 	}

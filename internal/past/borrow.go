@@ -1,7 +1,9 @@
 package past
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/spans"
@@ -9,6 +11,9 @@ import (
 
 // The history is not replicated, and a wait is recorded only where it ends. But a hold that ended earlier
 // went to an earlier waiter, whose own record on the earlier node names the holder.
+
+// maxBorrowed is how many other records explain one wait. In a deep queue, each wait overlaps all the others.
+const maxBorrowed = 32
 
 // Unseen returns the time of a wait that only the records of an earlier process can explain. Those are about
 // the key or pool in r.Wants.
@@ -37,11 +42,7 @@ func (x *explanation) borrow(others []adminapi.Record) {
 	}
 
 	var held []spans.Span
-	for i := range others {
-		other := &others[i]
-		if other.Unconfirmed {
-			continue
-		}
+	for _, other := range mostTelling(others, spans.Span{From: unseen[0].From, Until: unseen[len(unseen)-1].Until}) {
 		x.addHolds(holdsIn(other, r))
 		if other.Wants == nil || other.Wants.Raw() != r.Wants.Raw() || other.IsForPool() != r.IsForPool() {
 			continue
@@ -66,6 +67,43 @@ func (x *explanation) borrow(others []adminapi.Record) {
 		held = append(held, known.NoRoom(limitOf(r.Sharing))...)
 	}
 	x.held = x.held.Plus(unseen.Within(held...)...)
+}
+
+// mostTelling returns the confirmed records that know most about a time.
+func mostTelling(records []adminapi.Record, during spans.Span) (best []*adminapi.Record) {
+	type candidate struct {
+		record *adminapi.Record
+		known  time.Duration
+	}
+	var candidates []candidate
+	for i := range records {
+		if r := &records[i]; !r.Unconfirmed {
+			candidates = append(candidates, candidate{r, knownTime(r, during)})
+		}
+	}
+
+	if len(candidates) > maxBorrowed {
+		slices.SortFunc(candidates, func(a, b candidate) int {
+			return cmp.Or(cmp.Compare(b.known, a.known), cmp.Compare(a.record.ID, b.record.ID))
+		})
+	}
+	for _, c := range candidates[:min(len(candidates), maxBorrowed)] {
+		best = append(best, c.record)
+	}
+	return best
+}
+
+// knownTime returns for how much of a time a record knows of a holder or an earlier waiter.
+func knownTime(r *adminapi.Record, during spans.Span) (known time.Duration) {
+	if len(r.Parts) == 0 {
+		return during.Overlap(spans.Between(r.From, r.Until)).Length()
+	}
+	for i := range r.Parts {
+		if p := &r.Parts[i]; p.Reason == adminapi.PartHeld || p.Reason == adminapi.PartBehind {
+			known += during.Overlap(spans.Between(p.From, p.Until)).Length()
+		}
+	}
+	return known
 }
 
 // wentFirst allows for the time that a waiter takes to reach a standby.

@@ -204,9 +204,9 @@ func (x *explanation) blameWaiters() {
 		return *a.who == *b.who && a.wants.Text == b.wants.Text
 	}
 	for _, group := range grouped(x.ahead, isSame) {
-		var during spans.Set
+		var all []spans.Span
 		for _, w := range group {
-			during = during.Plus(w.during...)
+			all = append(all, w.during...)
 		}
 
 		cause := adminapi.Cause{Reason: adminapi.PartBehind, Text: "other waiters went first"}
@@ -214,7 +214,7 @@ func (x *explanation) blameWaiters() {
 			cause.Text, cause.Who = "queued behind", w.who
 			cause.Detail = "which wanted " + w.wants.Text
 		}
-		during = during.Within(x.open...)
+		during := x.open.Within(all...)
 		if during.Length() > Resolution || len(x.causes) == 0 {
 			x.add(cause, during)
 		}

@@ -29,6 +29,11 @@ func (s Span) Length() time.Duration {
 	return s.Until - s.From
 }
 
+// Overlap returns the time that is in both spans, which may be empty.
+func (s Span) Overlap(other Span) Span {
+	return Span{max(s.From, other.From), min(s.Until, other.Until)}
+}
+
 // Set has sorted spans that are not empty and do not touch. No method changes it.
 type Set []Span
 
@@ -86,7 +91,7 @@ func (set Set) Within(spans ...Span) (common Set) {
 
 	for len(set) > 0 && len(spans) > 0 {
 		a, b := set[0], spans[0]
-		if overlap := (Span{max(a.From, b.From), min(a.Until, b.Until)}); overlap.Length() > 0 {
+		if overlap := a.Overlap(b); overlap.Length() > 0 {
 			common = append(common, overlap)
 		}
 		if a.Until < b.Until {

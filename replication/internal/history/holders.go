@@ -11,9 +11,14 @@ import (
 
 // This file chooses the holders that the record of a wait names.
 
-// maxRoutinePoolHolders replaces maxHolders for the holds of a pool at which waits are routine. A full list
-// would take most of each record, and those records fill the history.
-const maxRoutinePoolHolders = 2
+const (
+	// maxRoutinePoolHolders replaces maxHolders for the holds of a pool at which waits are routine. A full list
+	// would take most of each record, and those records fill the history.
+	maxRoutinePoolHolders = 2
+	// In a pool of more than largePool members, all waits count as routine. A full list would still be a small
+	// sample there, and the levels, which count by member, would notice a flood late.
+	largePool = 2 * maxHolders
+)
 
 // rankedHold is a hold with the time for which it kept the acquire out.
 type rankedHold struct {
@@ -77,7 +82,7 @@ func (a *account) listHoldsOfKey(ev *evidence, held spans.Set) {
 
 func (a *account) listHoldsOfPool(own *queue, held spans.Set) {
 	greatest := ranking{size: maxHolders}
-	if a.level >= routineLevel {
+	if a.level >= routineLevel || len(own.members) > largePool {
 		greatest.size = maxRoutinePoolHolders
 	}
 
