@@ -138,9 +138,15 @@ func namesOf(leaf *x509.Certificate, hosts ...string) []string {
 	return names
 }
 
-// obtainsOnDemand reports whether Caddy may obtain certificates for names that the configuration does not list.
+// obtainsOnDemand reports whether Caddy may obtain certificates for names that the configuration does not list,
+// through on_demand or get_certificate.
 func obtainsOnDemand(app *caddytls.TLS) bool {
-	return app.Automation != nil && slices.ContainsFunc(app.Automation.Policies, func(p *caddytls.AutomationPolicy) bool { return p.OnDemand })
+	if app.Automation == nil {
+		return false
+	}
+	return slices.ContainsFunc(app.Automation.Policies, func(p *caddytls.AutomationPolicy) bool {
+		return p.OnDemand || len(p.Managers) > 0
+	})
 }
 
 func isWildcard(name string) bool { return strings.Contains(name, "*") }

@@ -1,10 +1,13 @@
 package caddymodule
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -141,7 +144,8 @@ func TestSiteWithTheNameOfTheCertificateOptionKeepsItsOwn(t *testing.T) {
 			ca := newAuthority(t)
 			site := ports.Free(t)
 			config := securedConfig(ports.Free(t), "certificate "+ca.pair(ca.issue(serverName)), "")
-			config = strings.Replace(config, "auto_https off", "local_certs\nskip_install_trust\nauto_https "+c.autoHTTPS, 1)
+			// With "auto_https off", skip_install_trust applies only to a CA that is named.
+			config = strings.Replace(config, "auto_https off", "local_certs\npki {\nca local\n}\nskip_install_trust\nauto_https "+c.autoHTTPS, 1)
 			run(t, config+fmt.Sprintf("https://%s%s {\nbind 127.0.0.1\n%s\n}", serverName, portOf(site), c.directive))
 
 			poll.UntilNil(t, func() error {
@@ -161,20 +165,36 @@ func TestSiteWithTheNameOfTheCertificateOptionKeepsItsOwn(t *testing.T) {
 
 func TestSiteUnderAWildcardOfTheCertificateOptionKeepsItsOwn(t *testing.T) {
 	const siteName = "app.example.com"
-	for host, directive := range map[string]string{siteName: "tls internal", "": "tls internal {\non_demand\n}"} {
-		t.Run(directive, func(t *testing.T) {
+	other := newAuthority(t)
+	certFile, keyFile := other.files(other.issue(siteName))
+	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Connection", "close")
+		for _, file := range []string{certFile, keyFile} {
+			text, _ := os.ReadFile(file) // The handshake fails without it.
+			_, _ = w.Write(text)
+		}
+	}))
+	defer store.Close()
+
+	for name, c := range map[string]struct{ host, directive string }{
+		"named":           {siteName, "tls internal"},
+		"on_demand":       {"", "tls internal {\non_demand\n}"},
+		"get_certificate": {"", "tls {\nget_certificate http " + store.URL + "\n}"},
+	} {
+		t.Run(name, func(t *testing.T) {
 			ca, site := newAuthority(t), ports.Free(t)
-			config := securedConfig(ports.Free(t), "certificate "+ca.pair(ca.issue("locks.example.com", "*.example.com")), "fallback_sni locks.example.com")
-			config = strings.Replace(config, "auto_https off", "skip_install_trust\nauto_https disable_redirects", 1)
-			run(t, config+fmt.Sprintf("https://%s%s {\nbind 127.0.0.1\n%s\n}", host, portOf(site), directive))
+			own := ca.issue("locks.example.com", "*.example.com")
+			config := securedConfig(ports.Free(t), "certificate "+ca.pair(own), "fallback_sni locks.example.com")
+			config = strings.Replace(config, "auto_https off", "local_certs\nskip_install_trust\nauto_https disable_redirects", 1)
+			run(t, config+fmt.Sprintf("https://%s%s {\nbind 127.0.0.1\n%s\n}", c.host, portOf(site), c.directive))
 
 			poll.UntilNil(t, func() error {
 				conn, err := tls.Dial("tcp", site, &tls.Config{ServerName: siteName, InsecureSkipVerify: true})
 				if err != nil {
 					return err
 				}
-				if issuer := conn.ConnectionState().PeerCertificates[0].Issuer.CommonName; !strings.HasPrefix(issuer, "Caddy") {
-					t.Errorf("the site's certificate is from %q", issuer)
+				if bytes.Equal(conn.ConnectionState().PeerCertificates[0].Raw, own.Certificate[0]) {
+					t.Error("the site serves the lock's certificate")
 				}
 				return conn.Close()
 			})
