@@ -147,7 +147,7 @@ func TestBackEndStaysAfterEachBadRequestThatIsTriedThreeTimes(t *testing.T) {
 	_, finish := l.hold("/")
 	for range 3 {
 		l.answer(3, "/", 500)
-		l.answer(24, "/", 200)
+		l.answer(90, "/", 200)
 	}
 	finish()
 }
@@ -210,7 +210,7 @@ func TestReloadBringsBackNoFailuresThatASuccessHasCleared(t *testing.T) {
 	for range 2 {
 		l.answer(3, "/chat", 500)
 		l.load(pools)
-		l.answer(24, "/chat", 200)
+		l.answer(90, "/chat", 200)
 		l.load(pools)
 	}
 	finish()

@@ -3,38 +3,31 @@
 // An upstream that fails at once is always free, so it would turn a whole queue into errors. Caddy's passive
 // checks do not suit, because all sites share their count, and they do not see successes.
 //
-// A failure ejects an upstream only if all of these hold:
+// A failure ejects an upstream only if both of these hold:
 //
 //   - Its successes do not make up for its failures. So an occasional bad request ejects nobody.
-//   - It has failed lately, too, or has just been out.
-//   - Another upstream has lately failed less than half as often. Otherwise they probably share the cause, such
-//     as a database, and will recover together. So failures never eject all upstreams.
+//   - It has lately failed much more often than the others. Otherwise they probably share the cause, such as a
+//     database, and will recover together. So failures never eject all upstreams.
 package outlier
 
 import (
 	"maps"
-	"math"
 	"slices"
 	"time"
 )
 
 const (
-	// A failure adds failureDebt to an upstream's debt, and a success pays off 1. If a success paid off much
-	// more, an upstream would stay that fails all prompts, but serves cheap routes such as /models.
-	failureDebt = 8
+	// A failure adds failureDebt to an upstream's debt, and a success pays off 1. So the debt shrinks if 2% of
+	// the requests fail. It grows if all prompts fail, even among many cheap requests such as polls.
+	failureDebt = 30
 	// toleratedDebt covers the three tries that SDKs give one bad request. It covers no more, because every
 	// proxy counts by itself.
 	toleratedDebt = 3 * failureDebt
 	// maxDebt keeps a long outage from counting more than a short one.
 	maxDebt = toleratedDebt + failureDebt
-	// ejectionTime is how long a repaired upstream can idle. It does not grow, because a model server fails for
-	// minutes while it loads. Each return of a broken upstream fails a request in every proxy.
-	ejectionTime = 8 * time.Second
-	// halfLife is the age at which a failure counts half when upstreams are compared.
-	halfLife = 4 * time.Second
-	// After quietTime in the pool without a failure, none counts as recent. An upstream that has just been
-	// repaired has no success yet, so only time can show that it fails less than a broken one.
-	quietTime = 8 * time.Second
+	// window is how long a failure counts, and so how long a repaired upstream can idle. It does not grow,
+	// because a model server fails for minutes while it loads.
+	window = 8 * time.Second
 	// probeTime ends the probes, which never succeed if only a forward proxy can reach the address.
 	probeTime = time.Minute
 	// ProbeInterval is the time between two probes of an unreachable upstream.
@@ -48,9 +41,9 @@ type Judge map[string]record
 
 type record struct {
 	debt int
-	// failures is what recentFailures returned at the time of the last failure.
-	failures   float64
-	lastFailed time.Time
+	// failures has the times of the latest failures, oldest first.
+	failures []time.Time
+	changed  time.Time
 	// The upstream was last out from since to until. Attempts that began before since prove nothing.
 	since, until time.Time
 	// down reports whether the upstream is out because it cannot serve at all. Requests then rather wait.
@@ -59,23 +52,33 @@ type record struct {
 	probed time.Time
 }
 
-// recentFailures counts the upstream's failures, with less weight for older ones.
-func (r record) recentFailures(now time.Time) float64 {
-	age := now.Sub(r.lastFailed)
-	if age > quietTime && now.Sub(r.until) > quietTime {
-		return 0
+// recentFailures returns the failures within the window.
+func (r record) recentFailures(now time.Time) []time.Time {
+	first, _ := slices.BinarySearchFunc(r.failures, now.Add(-window+1), time.Time.Compare)
+	return r.failures[first:]
+}
+
+func (r *record) addFailure(now time.Time) {
+	r.failures = r.recentFailures(now)
+	if len(r.failures) == 0 && now.Sub(r.until) > window {
+		r.debt = 0 // It has served a whole window without a failure.
 	}
-	return r.failures * math.Exp2(-age.Seconds()/halfLife.Seconds())
+	r.debt = min(maxDebt, r.debt+failureDebt)
+	r.failures = append(r.failures, now)
+
+	// Each return of a broken upstream fails requests in every proxy, so one such failure must suffice.
+	if hasOnlyFailedSinceOut := !r.since.IsZero(); hasOnlyFailedSinceOut {
+		r.failures = append(r.failures, now)
+	}
 }
 
 func (r record) isDown(now time.Time) bool { return r.down && now.Before(r.until) }
 
-// set stores the record of an upstream that has just failed.
 func (j Judge) set(now time.Time, addr string, r record) {
 	if _, known := j[addr]; !known {
-		maps.DeleteFunc(j, func(_ string, old record) bool { return now.Sub(old.lastFailed) > memory })
+		maps.DeleteFunc(j, func(_ string, old record) bool { return now.Sub(old.changed) > memory })
 	}
-	r.lastFailed = now
+	r.changed = now
 	j[addr] = r
 }
 
@@ -113,38 +116,47 @@ func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 	case a.Result == Succeeded && !hasFailed:
 		return Verdict{}
 	case a.Result == Succeeded:
-		j[a.Addr] = record{debt: max(0, r.debt-1), failures: r.failures, lastFailed: r.lastFailed}
+		j[a.Addr] = record{debt: max(0, r.debt-1), failures: r.failures, changed: r.changed, until: earlier(r.until, now)}
 		return Verdict{Returned: !r.since.IsZero()}
 	case a.Result == Unreachable:
 		j.set(now, a.Addr, record{since: now, until: now.Add(probeTime), down: true, probed: now})
 		return Verdict{Unreachable: r.probed.IsZero()}
 	}
 
-	earlier := r.recentFailures(now)
-	r.failures = earlier + 1
-	r.debt = min(maxDebt, r.debt+failureDebt)
+	r.addFailure(now)
 	j.set(now, a.Addr, r)
-
-	keepsFailing := r.debt > toleratedDebt && earlier > 0
-	if !keepsFailing || now.Before(r.until) || !j.standsOut(now, a.Addr, pool) {
+	if r.debt <= toleratedDebt || now.Before(r.until) || !j.standsOut(now, a.Addr, pool) {
 		return Verdict{}
 	}
-
-	// The debt stays, so one more failure ejects the upstream again.
-	j.set(now, a.Addr, record{debt: r.debt, failures: r.failures, since: now, until: now.Add(ejectionTime)})
-	return Verdict{Ejection: ejectionTime}
+	j.set(now, a.Addr, record{debt: r.debt, failures: r.failures, since: now, until: now.Add(window)})
+	return Verdict{Ejection: window}
 }
 
-// standsOut reports whether another upstream of pool can serve, and has lately failed less than half as often.
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+// standsOut reports whether an upstream has lately failed much more often than the others of pool that can serve.
+//
+// Bad requests fail wherever they go, so the bar rises with the failures of the best upstream, which always
+// stays. It also rises with the number of upstreams that would be out.
 func (j Judge) standsOut(now time.Time, addr string, pool []string) bool {
-	own := j[addr].recentFailures(now)
-	return slices.ContainsFunc(pool, func(other string) bool {
-		failures := j[other].recentFailures(now)
-		if failures > 0 {
-			failures += 0.5 // Small counts differ by chance.
+	own := len(j[addr].recentFailures(now))
+	fewest, asBad := own, 1
+	for _, other := range pool {
+		if other == addr || j[other].isDown(now) {
+			continue
 		}
-		return !j[other].isDown(now) && own > 2*failures
-	})
+		failures := len(j[other].recentFailures(now))
+		fewest = min(fewest, failures)
+		if failures >= own {
+			asBad++
+		}
+	}
+	return own >= 2*asBad*(fewest+1)
 }
 
 // Suspend keeps an upstream out for some time, even if it is the last.
@@ -157,6 +169,7 @@ func (j Judge) Suspend(now time.Time, addr string, length time.Duration) {
 func (j Judge) Inherit(now time.Time, other Judge) {
 	for addr, r := range other {
 		if now.Before(r.until) {
+			r.failures = slices.Clone(r.failures)
 			j[addr] = r
 		}
 	}

@@ -75,7 +75,7 @@ func TestAttemptsFromBeforeAnEjectionChangeNothing(t *testing.T) {
 	c.hear(4, "a", Failed)
 	c.Record(c.now, Attempt{"a", began, Succeeded}, pool)
 	c.want("bc", "")
-	c.pass(ejectionTime)
+	c.pass(window)
 	c.Record(c.now, Attempt{"a", began, Failed}, pool)
 	c.want("abc", "")
 }
@@ -150,14 +150,14 @@ func TestBrokenUpstreamIsEjectedBeforeARepairedOneHasAnswered(t *testing.T) {
 	c.pass(10 * time.Second)
 	c.want("abc", "")
 
-	c.hear(2, "a", Failed)
+	c.hear(4, "a", Failed)
 	c.want("bc", "")
 }
 
 func TestUpstreamThatServesOnlyCheapRoutesIsEjected(t *testing.T) {
 	c := newCourt(t)
-	for range 4 {
-		c.hear(2, "a", Succeeded)
+	for range 6 {
+		c.hear(15, "a", Succeeded)
 		c.hear(1, "a", Failed)
 	}
 	c.want("bc", "")
@@ -168,7 +168,7 @@ func TestFailuresThatAreFarApartEjectNobody(t *testing.T) {
 	for range 10 {
 		c.hear(1, "a", Failed)
 		c.want("abc", "")
-		c.pass(quietTime + 1)
+		c.pass(window + 1)
 	}
 }
 
@@ -193,5 +193,18 @@ func TestBusyUpstreamsThatFailAlikeStay(t *testing.T) {
 		if i > 500 { // The first few failures can be uneven.
 			c.want("abc", "")
 		}
+	}
+}
+
+func TestBadRequestsThatSpreadOverMostUpstreamsEjectNobody(t *testing.T) {
+	c := newCourt(t)
+	large := []string{"a", "b", "c", "d", "lucky"}
+	for range 4 {
+		for _, addr := range large[:4] {
+			c.Record(c.now, Attempt{addr, c.now, Failed}, large)
+		}
+	}
+	if admitted, _ := c.Admit(c.now, large); len(admitted) != len(large) {
+		t.Errorf("admitted only %v", admitted)
 	}
 }
