@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -79,16 +78,10 @@ func (c *certificateFiles) serve(ctx caddy.Context, wanted []string) error {
 		return fmt.Errorf("getting the tls app: %w", err)
 	}
 
-	app := module.(*caddytls.TLS)
-
 	// The empty name stands for clients that send none, because they have dialled an IP address.
 	names := []string{""}
 	for _, name := range wanted {
-		hasSite := slices.ContainsFunc(managed, func(site string) bool { return certmagic.MatchWildcard(site, name) })
-		if isWildcard(name) && (hasSite || obtainsOnDemand(app)) {
-			continue // The sites under the wildcard keep their own certificates.
-		}
-		if !hasSite {
+		if !slices.Contains(managed, strings.ToLower(name)) {
 			names = append(names, name)
 			continue
 		}
@@ -96,9 +89,8 @@ func (c *certificateFiles) serve(ctx caddy.Context, wanted []string) error {
 			zap.String("event", "certificate-of-site"), zap.String("name", name), zap.String("file", c.cert))
 	}
 
-	// Caddy accepts a wildcard only if ManagersRaw is set.
-	policy := &caddytls.AutomationPolicy{SubjectsRaw: names, ManagersRaw: []json.RawMessage{}, Managers: []certmagic.Manager{c}}
-	if err := app.AddAutomationPolicy(policy); err != nil {
+	policy := &caddytls.AutomationPolicy{SubjectsRaw: names, Managers: []certmagic.Manager{c}}
+	if err := module.(*caddytls.TLS).AddAutomationPolicy(policy); err != nil {
 		return fmt.Errorf("serving the certificate %s: %w", c.cert, err)
 	}
 	return nil
@@ -136,17 +128,6 @@ func namesOf(leaf *x509.Certificate, hosts ...string) []string {
 		}
 	}
 	return names
-}
-
-// obtainsOnDemand reports whether Caddy may obtain certificates for names that the configuration does not list,
-// through on_demand or get_certificate.
-func obtainsOnDemand(app *caddytls.TLS) bool {
-	if app.Automation == nil {
-		return false
-	}
-	return slices.ContainsFunc(app.Automation.Policies, func(p *caddytls.AutomationPolicy) bool {
-		return p.OnDemand || len(p.Managers) > 0
-	})
 }
 
 func isWildcard(name string) bool { return strings.Contains(name, "*") }

@@ -76,11 +76,11 @@ func (a *App) ownName() string {
 	return cmp.Or(input.Word(a.PeerTLS.ServerName), host)
 }
 
-// servedNames returns the names and wildcards for which listeners serve the option certificate.
+// servedNames returns the names for which listeners serve the option certificate.
 //
-// Caddy may manage the certificates of other sites under a wildcard, so by default a wildcard counts only for
-// this node's name. With a fallback_sni that the certificate covers, a lock listener asks for all its names.
-// The wildcard of the nodes is then spelled out, because Caddy logs a warning when it loads a wildcard.
+// It returns no wildcard, because that would replace the certificates that Caddy obtains for other names under
+// it. So a wildcard counts only for this node's name. If the certificate covers a lock listener's fallback_sni,
+// as in the chart, its wildcards count for that name and for the peers' too.
 func (a *App) servedNames(ctx caddy.Context) []string {
 	leaf := a.tls.files.last.Leaf
 	var hosts []string
@@ -99,24 +99,20 @@ func (a *App) servedNames(ctx caddy.Context) []string {
 	names := namesOf(leaf, hosts...)
 	for _, name := range leaf.DNSNames {
 		if isWildcard(name) {
-			names = append(names, spellOut(name, a.ownName(), hosts)...)
+			names = append(names, spellOut(name, hosts)...)
 		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// spellOut returns the hosts' names under a wildcard for the domain of own, or else the wildcard itself. The
-// two may differ by a search domain, such as "cluster.local" in Kubernetes.
-func spellOut(wildcard, own string, hosts []string) (names []string) {
-	_, domain, _ := strings.Cut(strings.ToLower(own), ".")
+// spellOut returns the hosts' names under a wildcard. A host and the wildcard may differ by a search domain,
+// such as "cluster.local" in Kubernetes.
+func spellOut(wildcard string, hosts []string) (names []string) {
 	_, covered, _ := strings.Cut(strings.ToLower(wildcard), ".")
-	if !strings.HasPrefix(covered+".", domain+".") && !strings.HasPrefix(domain, covered+".") {
-		return []string{wildcard}
-	}
-
 	for _, host := range hosts {
-		if label, rest, _ := strings.Cut(strings.ToLower(host), "."); rest == domain {
+		label, domain, _ := strings.Cut(strings.ToLower(host), ".")
+		if strings.HasPrefix(covered+".", domain+".") || strings.HasPrefix(domain, covered+".") {
 			names = append(names, label+"."+covered)
 		}
 	}

@@ -87,13 +87,13 @@ func TestRenewedCertificateIsServedWithoutReload(t *testing.T) {
 }
 
 // The chart has such a listener.
-func TestListenerWithAFallbackServesTheNamesUnderWildcards(t *testing.T) {
+func TestListenerWithAFallbackServesItsNameUnderWildcards(t *testing.T) {
 	for policy, wantServed := range map[string]bool{"fallback_sni locks.team.svc": true, "default_sni locks.team.svc": false} {
 		t.Run(policy, func(t *testing.T) {
 			ca, addr := newAuthority(t), ports.Free(t)
-			run(t, securedConfig(addr, "certificate "+ca.pair(ca.issue("node", "*.team.svc", "*.example.com")), policy))
+			run(t, securedConfig(addr, "certificate "+ca.pair(ca.issue("node", "*.team.svc", "*.team.svc.cluster.local")), policy))
 
-			for _, name := range []string{"locks.team.svc", "alias.team.svc", "balancer.example.com"} {
+			for _, name := range []string{"locks.team.svc", "locks.team.svc.cluster.local"} {
 				conn, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: ca.pool(), ServerName: name})
 				if (err == nil) != wantServed {
 					t.Errorf("%s: got %v, want served: %t", name, err, wantServed)
@@ -121,10 +121,10 @@ func TestWildcardOfTheNodesIsSpelledOutWithAnySearchDomain(t *testing.T) {
 		"*.nodes":                   "a.nodes b.nodes",
 		"*.nodes.svc":               "a.nodes.svc b.nodes.svc",
 		"*.nodes.svc.cluster.local": "a.nodes.svc.cluster.local b.nodes.svc.cluster.local",
-		"*.nodes.svc2":              "*.nodes.svc2",
-		"*.svc":                     "*.svc",
+		"*.nodes.svc2":              "",
+		"*.svc":                     "locks.svc",
 	} {
-		got := spellOut(wildcard, "a.nodes.svc", []string{"locks.svc", "a.nodes.svc", "b.nodes.svc"})
+		got := spellOut(wildcard, []string{"locks.svc", "a.nodes.svc", "b.nodes.svc"})
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s: got %v, want %s", wildcard, got, want)
 		}
