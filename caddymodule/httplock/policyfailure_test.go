@@ -371,6 +371,18 @@ func TestRoutesOfAPoolLearnOfARestartTogether(t *testing.T) {
 	l.get("/embed").want(200)
 }
 
+func TestRoutesOfAPoolFindABrokenBackEndTogether(t *testing.T) {
+	l := newLab(t, "")
+	l.load(fmt.Sprintf("lock gpu {;per_upstream;wait try;};reverse_proxy /chat %s %s {;lb_policy lock;};reverse_proxy %[1]s %[2]s {;lb_policy lock;}",
+		l.backend, l.addBackend()))
+	_, finish := l.hold("/chat")
+	defer finish()
+	l.answer(2, "/chat", 500)
+	l.answer(2, "/embed", 500)
+	l.get("/chat").want(429)
+	l.get("/embed").want(429)
+}
+
 func TestTrySucceedsAfterARestartThatOnlyAMonitorHasMet(t *testing.T) {
 	l := newLab(t, "")
 	addr := ports.Free(t)

@@ -55,8 +55,8 @@ func (p *Proxy) probe(addr string) {
 	}
 }
 
-// siblings returns the other proxies with the same key in this configuration. They share what they learn about
-// connections, or a request on every route would pay for one restart.
+// siblings returns the other proxies with the same key in this configuration. They share the results of all
+// attempts, or requests on every route would pay for one restart or one broken back end.
 func (p *Proxy) siblings() (others []*Proxy) {
 	u := p.limiter.usage
 	u.mu.Lock()
@@ -79,16 +79,11 @@ func (a *attempt) report(result outlier.Result) {
 		// A try cannot wait for a probe, so it must not pay for a restart that only a monitor has met.
 		result = outlier.Failed
 	}
-	if _, passive := p.checks(); passive.FailDuration > 0 && result == outlier.Failed {
-		return // The user has written how many failures take a back end out.
-	}
 
-	ended := outlier.Attempt{Addr: a.addr, Began: a.began, Result: result}
-	verdict := p.record(ended, hadSlot, a.choice.healthy())
-	if result == outlier.Unreachable {
-		for _, other := range p.siblings() {
-			other.record(ended, hadSlot, nil)
-		}
+	ended, pool := outlier.Attempt{Addr: a.addr, Began: a.began, Result: result}, a.choice.healthy()
+	verdict := p.record(ended, hadSlot, pool)
+	for _, other := range p.siblings() {
+		other.record(ended, hadSlot, pool)
 	}
 
 	upstream := zap.String("upstream", a.addr)
@@ -109,6 +104,10 @@ func (a *attempt) report(result outlier.Result) {
 
 // record passes an attempt at an upstream of pool to its judge.
 func (p *Proxy) record(a outlier.Attempt, hadSlot bool, pool []string) outlier.Verdict {
+	if _, passive := p.checks(); passive.FailDuration > 0 && a.Result == outlier.Failed {
+		return outlier.Verdict{} // The user has written how many failures take a back end out.
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
