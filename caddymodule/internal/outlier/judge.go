@@ -67,12 +67,24 @@ func (r *record) addFailure(now time.Time) {
 	r.failures = append(r.failures, now)
 
 	// Each return of a broken upstream fails requests in every proxy, so one such failure must suffice.
-	if hasOnlyFailedSinceOut := !r.since.IsZero(); hasOnlyFailedSinceOut {
+	hasJustReturned := !r.since.IsZero() && !now.Before(r.until)
+	if hasJustReturned {
 		r.failures = append(r.failures, now)
 	}
 }
 
+// afterSuccess returns the record of an upstream that serves again.
+func (r record) afterSuccess() record {
+	next := record{debt: max(0, r.debt-1), failures: r.failures, changed: r.changed}
+	if !r.down {
+		next.until = r.until // Its time out of the pool must not count as time without failures.
+	}
+	return next
+}
+
 func (r record) isDown(now time.Time) bool { return r.down && now.Before(r.until) }
+
+func (r record) isEjected(now time.Time) bool { return !r.down && now.Before(r.until) }
 
 func (j Judge) set(now time.Time, addr string, r record) {
 	if _, known := j[addr]; !known {
@@ -115,8 +127,10 @@ func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 		return Verdict{}
 	case a.Result == Succeeded && !hasFailed:
 		return Verdict{}
+	case a.Result == Succeeded && r.isEjected(now):
+		return Verdict{} // A route that has no other upstream goes on using this one, perhaps for other work.
 	case a.Result == Succeeded:
-		j[a.Addr] = record{debt: max(0, r.debt-1), failures: r.failures, changed: r.changed, until: earlier(r.until, now)}
+		j[a.Addr] = r.afterSuccess()
 		return Verdict{Returned: !r.since.IsZero()}
 	case a.Result == Unreachable:
 		j.set(now, a.Addr, record{since: now, until: now.Add(probeTime), down: true, probed: now})
@@ -130,13 +144,6 @@ func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 	}
 	j.set(now, a.Addr, record{debt: r.debt, failures: r.failures, since: now, until: now.Add(window)})
 	return Verdict{Ejection: window}
-}
-
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
 }
 
 // standsOut reports whether an upstream has lately failed much more often than the others of pool that can serve.

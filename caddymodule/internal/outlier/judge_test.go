@@ -208,3 +208,12 @@ func TestBadRequestsThatSpreadOverMostUpstreamsEjectNobody(t *testing.T) {
 		t.Errorf("admitted only %v", admitted)
 	}
 }
+
+func TestSuccessOnAnotherRouteDoesNotEndAnEjection(t *testing.T) {
+	c := newCourt(t)
+	c.hear(4, "a", Failed)
+	if verdict := c.hear(100, "a", Succeeded); verdict.Returned {
+		t.Error("the success was reported as a return")
+	}
+	c.want("bc", "")
+}
