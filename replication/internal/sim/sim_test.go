@@ -142,6 +142,16 @@ func TestChronicleEndsAGrantThatAMergeHasReplaced(t *testing.T) {
 	}
 }
 
+// In this seed, a leader loses its majority before its first batch is committed, and is then recovered.
+func TestRecoveryCountsAnOutageOnce(t *testing.T) {
+	t.Parallel()
+	run := quorumRun
+	run.Pools = true
+	if _, err := Run(110258537506114, run); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestFreshSeeds runs consecutive seeds. With -sim.for or -sim.seeds, the clock picks the first.
 func TestFreshSeeds(t *testing.T) {
 	if *flagSeed != 0 {

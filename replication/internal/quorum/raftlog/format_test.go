@@ -123,7 +123,7 @@ func TestRecoveryAppliesUncommittedEntries(t *testing.T) {
 	if err := l.ApplyUncommitted(); err != nil {
 		t.Fatal(err)
 	}
-	expectLocks(t, l, "anna holds one with 2 for 50s", "bert awaits one")
+	expectLocks(t, l, "anna holds one with 2 for 49s", "bert awaits one") // The last entry is a second later.
 }
 
 func TestInvalidLogIsRefused(t *testing.T) {

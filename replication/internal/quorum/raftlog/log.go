@@ -147,6 +147,7 @@ func (l *Log) ApplyUncommitted() error {
 			return err
 		}
 	}
+	l.updateClock(false) // The entries may have counted a part of the outage already.
 	return nil
 }
 
