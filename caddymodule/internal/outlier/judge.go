@@ -60,15 +60,15 @@ func (r record) recentFailures(now time.Time) []time.Time {
 
 func (r *record) addFailure(now time.Time) {
 	r.failures = r.recentFailures(now)
-	if len(r.failures) == 0 && now.Sub(r.until) > window {
+	wasOut := !r.since.IsZero() // It has had no success since, perhaps because other proxies have won it.
+	if !wasOut && len(r.failures) == 0 && now.Sub(r.until) > window {
 		r.debt = 0 // It has served a whole window without a failure.
 	}
 	r.debt = min(maxDebt, r.debt+failureDebt)
 	r.failures = append(r.failures, now)
 
 	// Each return of a broken upstream fails requests in every proxy, so one such failure must suffice.
-	hasJustReturned := !r.since.IsZero() && !now.Before(r.until)
-	if hasJustReturned {
+	if wasOut && !now.Before(r.until) {
 		r.failures = append(r.failures, now)
 	}
 }

@@ -217,3 +217,11 @@ func TestSuccessOnAnotherRouteDoesNotEndAnEjection(t *testing.T) {
 	}
 	c.want("bc", "")
 }
+
+func TestUpstreamThatHasIdledSinceItsEjectionIsEjectedByOneFailure(t *testing.T) {
+	c := newCourt(t)
+	c.hear(4, "a", Failed)
+	c.pass(time.Minute)
+	c.hear(1, "a", Failed)
+	c.want("bc", "")
+}
