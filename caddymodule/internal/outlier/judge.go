@@ -3,11 +3,12 @@
 // An upstream that fails at once is always free, so it would turn a whole queue into errors. Caddy's passive
 // checks do not suit, because all sites share their count, and they do not see successes.
 //
-// A failure ejects an upstream only if both of these hold:
+// The judge ejects an upstream only if both of these hold:
 //
-//   - Its successes do not make up for its failures. So an occasional bad request ejects nobody.
-//   - It has lately failed much more often than the others. Otherwise they probably share the cause, such as a
-//     database, and will recover together. So failures never eject all upstreams.
+//   - The upstream has failed at least four requests, and has served too few others to pay off that debt. So
+//     the judge keeps a healthy upstream that meets an occasional bad request.
+//   - The upstream has lately failed much more often than the others. Upstreams that fail equally often probably
+//     share a cause, such as a database, and will recover together. So the judge never ejects all of them.
 package outlier
 
 import (
@@ -60,14 +61,18 @@ func (r record) recentFailures(now time.Time) []time.Time {
 
 func (r *record) addFailure(now time.Time) {
 	r.failures = r.recentFailures(now)
-	wasOut := !r.since.IsZero() // It has had no success since, perhaps because other proxies have won it.
+
+	// A window without a failure clears the debt. An upstream that has not succeeded since it was out keeps its
+	// debt, because other proxies may have had all its slots meanwhile.
+	wasOut := !r.since.IsZero()
 	if !wasOut && len(r.failures) == 0 && now.Sub(r.until) > window {
-		r.debt = 0 // It has served a whole window without a failure.
+		r.debt = 0
 	}
 	r.debt = min(maxDebt, r.debt+failureDebt)
 	r.failures = append(r.failures, now)
 
-	// Each return of a broken upstream fails requests in every proxy, so one such failure must suffice.
+	// A failure after a return counts twice, so that it ejects the upstream at once. Otherwise each return of a
+	// broken upstream would fail two requests in every proxy.
 	if wasOut && !now.Before(r.until) {
 		r.failures = append(r.failures, now)
 	}
@@ -77,7 +82,7 @@ func (r *record) addFailure(now time.Time) {
 func (r record) afterSuccess() record {
 	next := record{debt: max(0, r.debt-1), failures: r.failures, changed: r.changed}
 	if !r.down {
-		next.until = r.until // Its time out of the pool must not count as time without failures.
+		next.until = r.until // addFailure must not take the ejection for a window without failures.
 	}
 	return next
 }
