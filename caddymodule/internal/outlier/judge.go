@@ -144,7 +144,13 @@ func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 
 	r.addFailure(now)
 	j.set(now, a.Addr, r)
-	if r.debt <= toleratedDebt || now.Before(r.until) || !j.standsOut(now, a.Addr, pool) {
+	if r.debt <= toleratedDebt || r.isDown(now) || !j.standsOut(now, a.Addr, pool) {
+		return Verdict{}
+	}
+	if r.isEjected(now) {
+		// A route that has no other upstream has shown that this one is still broken.
+		r.until = now.Add(window)
+		j.set(now, a.Addr, r)
 		return Verdict{}
 	}
 	j.set(now, a.Addr, record{debt: r.debt, failures: r.failures, since: now, until: now.Add(window)})

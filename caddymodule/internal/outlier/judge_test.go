@@ -218,6 +218,20 @@ func TestSuccessOnAnotherRouteDoesNotEndAnEjection(t *testing.T) {
 	c.want("bc", "")
 }
 
+func TestFailuresOnAnotherRouteExtendAnEjection(t *testing.T) {
+	c := newCourt(t)
+	c.hear(4, "a", Failed)
+	for range 30 {
+		c.pass(time.Second)
+		c.want("bc", "")
+		if verdict := c.hear(1, "a", Failed); verdict != (Verdict{}) {
+			t.Fatalf("the same ejection was reported again: %+v", verdict)
+		}
+	}
+	c.pass(window)
+	c.want("abc", "")
+}
+
 func TestUpstreamThatHasIdledSinceItsEjectionIsEjectedByOneFailure(t *testing.T) {
 	c := newCourt(t)
 	c.hear(4, "a", Failed)
