@@ -79,14 +79,16 @@ func (a *App) ownName() string {
 // servedNames returns the names for which listeners serve the option certificate.
 //
 // It returns no wildcard, because that would replace the certificates that Caddy obtains for other names under
-// it. So a wildcard counts only for this node's name. If the certificate covers a lock listener's fallback_sni,
-// as in the chart, its wildcards count for that name and for the peers' too.
+// it. So a wildcard counts only for this node's name. The chart names its Service in a lock listener's
+// fallback_sni, and no public CA certifies such a name. If the certificate covers it, the wildcards count for
+// that name and for the peers' too.
 func (a *App) servedNames(ctx caddy.Context) []string {
 	leaf := a.tls.files.last.Leaf
 	var hosts []string
 	for _, server := range slices.Concat(a.servers, listeners.Find(ctx)) {
 		hosts = append(hosts, server.FallbackNames()...)
 	}
+	hosts = slices.DeleteFunc(hosts, func(host string) bool { return !strings.HasSuffix(host, ".svc") })
 	if !slices.ContainsFunc(hosts, func(host string) bool { return leaf.VerifyHostname(host) == nil }) {
 		return namesOf(leaf, a.ownName())
 	}

@@ -164,7 +164,13 @@ func TestSiteWithTheNameOfTheCertificateOptionKeepsItsOwn(t *testing.T) {
 }
 
 func TestSiteUnderAWildcardOfTheCertificateOptionKeepsItsOwn(t *testing.T) {
-	const siteName = "app.example.com"
+	t.Run("beside the Service", func(t *testing.T) { wantOwnCertificateOfSite(t, "team.svc", "locks.team.svc") })
+	t.Run("named by fallback_sni", func(t *testing.T) { wantOwnCertificateOfSite(t, "example.com", "app.example.com") })
+}
+
+// wantOwnCertificateOfSite runs the site "app" of a domain, beside a lock listener with a wildcard for that domain.
+func wantOwnCertificateOfSite(t *testing.T, domain, fallback string) {
+	siteName := "app." + domain
 	other := newAuthority(t)
 	certFile, keyFile := other.files(other.issue(siteName))
 	store := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -183,8 +189,8 @@ func TestSiteUnderAWildcardOfTheCertificateOptionKeepsItsOwn(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ca, site := newAuthority(t), ports.Free(t)
-			own := ca.issue("locks.example.com", "*.example.com")
-			config := securedConfig(ports.Free(t), "certificate "+ca.pair(own), "fallback_sni locks.example.com")
+			own := ca.issue("locks."+domain, "*."+domain)
+			config := securedConfig(ports.Free(t), "certificate "+ca.pair(own), "fallback_sni "+fallback)
 			config = strings.Replace(config, "auto_https off", "local_certs\nskip_install_trust\nauto_https disable_redirects", 1)
 			run(t, config+fmt.Sprintf("https://%s%s {\nbind 127.0.0.1\n%s\n}", c.host, portOf(site), c.directive))
 
