@@ -71,9 +71,13 @@ func (r *record) addFailure(now time.Time) {
 	r.debt = min(maxDebt, r.debt+failureDebt)
 	r.failures = append(r.failures, now)
 
-	// A failure after a return counts twice, so that it ejects the upstream at once. Otherwise each return of a
-	// broken upstream would fail two requests in every proxy.
-	if wasOut && !now.Before(r.until) {
+	switch {
+	case r.isEjected(now):
+		// A route that has no better upstream has shown that this one is still broken.
+		r.until = now.Add(window)
+	case wasOut && !r.isDown(now) && now.Sub(r.until) <= window:
+		// A failure soon after a return counts twice, so that it ejects the upstream at once. Otherwise each
+		// return of a broken upstream would fail two requests in every proxy.
 		r.failures = append(r.failures, now)
 	}
 }
@@ -144,13 +148,7 @@ func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 
 	r.addFailure(now)
 	j.set(now, a.Addr, r)
-	if r.debt <= toleratedDebt || r.isDown(now) || !j.standsOut(now, a.Addr, pool) {
-		return Verdict{}
-	}
-	if r.isEjected(now) {
-		// A route that has no other upstream has shown that this one is still broken.
-		r.until = now.Add(window)
-		j.set(now, a.Addr, r)
+	if r.debt <= toleratedDebt || now.Before(r.until) || !j.standsOut(now, a.Addr, pool) {
 		return Verdict{}
 	}
 	j.set(now, a.Addr, record{debt: r.debt, failures: r.failures, since: now, until: now.Add(window)})

@@ -224,7 +224,7 @@ func TestFailuresOnAnotherRouteExtendAnEjection(t *testing.T) {
 	for range 30 {
 		c.pass(time.Second)
 		c.want("bc", "")
-		if verdict := c.hear(1, "a", Failed); verdict != (Verdict{}) {
+		if verdict := c.Record(c.now, Attempt{"a", c.now, Failed}, []string{"a"}); verdict != (Verdict{}) {
 			t.Fatalf("the same ejection was reported again: %+v", verdict)
 		}
 	}
@@ -232,10 +232,12 @@ func TestFailuresOnAnotherRouteExtendAnEjection(t *testing.T) {
 	c.want("abc", "")
 }
 
-func TestUpstreamThatHasIdledSinceItsEjectionIsEjectedByOneFailure(t *testing.T) {
+func TestUpstreamThatHasIdledSinceItsEjectionIsEjectedByTwoFailures(t *testing.T) {
 	c := newCourt(t)
 	c.hear(4, "a", Failed)
 	c.pass(time.Minute)
+	c.hear(1, "a", Failed)
+	c.want("abc", "")
 	c.hear(1, "a", Failed)
 	c.want("bc", "")
 }
