@@ -175,11 +175,17 @@ func (a *adminClient) do(ctx context.Context, method, path string, query url.Val
 		return err
 	}
 	defer func() { _ = body.Close() }()
-	err = json.NewDecoder(io.LimitReader(body, maxResponse)).Decode(into)
+	var response json.RawMessage
+	err = json.NewDecoder(io.LimitReader(body, maxResponse)).Decode(&response)
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:
+		return a.badResponse(err)
+	case string(response) == "null": // Caddy answers so under /config/. It would read as an empty list.
+		return explainPage(a.address, http.StatusOK, "")
+	}
+	if err := json.Unmarshal(response, into); err != nil {
 		return a.badResponse(err)
 	}
 	return nil

@@ -64,6 +64,7 @@ func TestFailuresOfPagesNameTheirCause(t *testing.T) {
 		{"http://" + ports.Free(t), "no node in LOCK_STATUS_URL answers", cli.ExitUnavailable},
 		{newPage(t, http.StatusUnauthorized, "").URL, "LOCK_STATUS_PASSWORD_FILE", cli.ExitRefused},
 		{newPage(t, http.StatusFound, "").URL, "status 302", cli.ExitUnavailable},
+		{newPage(t, http.StatusOK, "null\n").URL + "/config/", "not as a status page", cli.ExitUnavailable},
 		{newPage(t, http.StatusNotFound, `{"error":"`+noSuchPath+`"}`).URL, "the option handoff", cli.ExitOther},
 		{"localhost:7311", "write the URL", cli.ExitUsage},
 		{"https://admin:concealed@localhost", "a login in a URL", cli.ExitUsage},
