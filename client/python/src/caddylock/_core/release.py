@@ -98,6 +98,7 @@ class ReleaseHold(Release):
     _began: float | None = None  # It stays None if there is nothing to send.
     _free_at = -inf
     _outcome = _facts = b""
+    _to_abandon: Abandoned | None = None
 
     def __init__(self, hold: Hold) -> None:
         # Calling the inherited constructors would slow every release.
@@ -118,8 +119,8 @@ class ReleaseHold(Release):
         if self._free_at > now:
             self.kind, self.give_up = b"K", hold.in_transit
             self.prefer = hold.in_transit[-1] if hold.in_transit else None
-        elif hold.abandoned:
-            self.core.history.abandon(hold.abandoned)
+        else:
+            self._to_abandon = hold.abandoned
         if fate in NOT_HELD:
             self.finish()
             return
@@ -130,7 +131,20 @@ class ReleaseHold(Release):
             self.report_by, self.end_by = now + self.attempt_timeout, now + hold.lease
         Request.begin(self)
         if fate:
+            self._abandon()
             self.report()
+
+    def _abandon(self) -> None:
+        """Let replays cancel the lock's acquire, once the caller has its outcome.
+
+        An earlier cancellation could overtake the release, which would then report a loss.
+        """
+        acquire, self._to_abandon = self._to_abandon, None
+        self.core.history.abandon(acquire)
+
+    def overdue(self) -> None:
+        self._abandon()
+        super().overdue()
 
     def note_outcome(self) -> None:
         """Fix the outcome that every attempt reports, if the lock has one."""
@@ -159,6 +173,8 @@ class ReleaseHold(Release):
         super().adopt(attempt)
 
     def finish(self, error: LockError | None = None) -> None:
+        if self._to_abandon:
+            self._abandon()
         began, self._began = self._began, None
         if began is not None:
             self.hold.caller.emit("release", self.key, self.token, self.core.now - began, error)

@@ -193,12 +193,12 @@ public final class Core {
         "another process uses this client's ID, as after a restore from a snapshot: continuing as a"
             + " new client without the old locks");
     List<Connection> old = identity.renew();
-    replay.clear();
     for (Operation operation : List.copyOf(operations)) {
       if (operation instanceof Release release) {
         release.leaveToCopy();
       }
     }
+    replay.clear();
     grants.all().forEach(grant -> grant.lose(LockLostException.Reason.COPIED, null));
     old.forEach(connection -> connection.close("another process uses this client's ID"));
   }

@@ -187,14 +187,21 @@ public final class Grant {
       return;
     }
 
-    if (keptUntil() == 0) {
-      core.replay.abandon(toAbandon);
-    }
+    Replay.Abandoned acquire = keptUntil() == 0 ? toAbandon : null;
     if (isLeased()) {
       end(State.RELEASED);
-      newRelease((none, failure) -> outcome.accept(null, forHolder(failure))).start(lease.left());
-    } else if (lossReason == LockLostException.Reason.LEASE_OVER
-        && grantedTo == core.identity.id()) {
+      Outcome<Void> released =
+          (none, failure) -> {
+            // An earlier cancellation could overtake the release, which would then report a loss.
+            core.replay.abandon(acquire);
+            outcome.accept(null, forHolder(failure));
+          };
+      newRelease(released).start(lease.left());
+      return;
+    }
+
+    core.replay.abandon(acquire);
+    if (lossReason == LockLostException.Reason.LEASE_OVER && grantedTo == core.identity.id()) {
       // An unanswered renewal may have extended the lease at the server. Under an earlier ID, a
       // copy of the process may have.
       Release release = newRelease(Bounded.failAfterCleanup(core.reactor, outcome, failure()));
