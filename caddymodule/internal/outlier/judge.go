@@ -59,17 +59,16 @@ func (r record) recentFailures(now time.Time) []time.Time {
 	return r.failures[first:]
 }
 
-func (r *record) addFailure(now time.Time) {
-	r.failures = r.recentFailures(now)
-
-	// A window without a failure clears the debt. An upstream that has not succeeded since it was out keeps its
-	// debt, because other proxies may have had all its slots meanwhile.
+func (r *record) addFailure(began, now time.Time) {
+	// A window without a failure clears the debt. It must lie before the attempt, because a timeout can take
+	// longer than a window. An upstream that has not succeeded since it was out keeps its debt, because other
+	// proxies may have had all its slots meanwhile.
 	wasOut := !r.since.IsZero()
-	if !wasOut && len(r.failures) == 0 && now.Sub(r.until) > window {
+	if !wasOut && len(r.recentFailures(began)) == 0 && began.Sub(r.until) > window {
 		r.debt = 0
 	}
 	r.debt = min(maxDebt, r.debt+failureDebt)
-	r.failures = append(r.failures, now)
+	r.failures = append(r.recentFailures(now), now)
 
 	switch {
 	case r.isEjected(now):
@@ -146,7 +145,7 @@ func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 		return Verdict{Unreachable: r.probed.IsZero()}
 	}
 
-	r.addFailure(now)
+	r.addFailure(a.Began, now)
 	j.set(now, a.Addr, r)
 	if r.debt <= toleratedDebt || now.Before(r.until) || !j.standsOut(now, a.Addr, pool) {
 		return Verdict{}

@@ -172,6 +172,18 @@ func TestFailuresThatAreFarApartEjectNobody(t *testing.T) {
 	}
 }
 
+func TestHungUpstreamIsEjectedAlthoughItsTimeoutsOutlastTheWindow(t *testing.T) {
+	c := newCourt(t)
+	for range 2 {
+		c.want("abc", "")
+		attempt := Attempt{"a", c.now, Failed}
+		c.pass(10 * time.Second)
+		c.Record(c.now, attempt, pool)
+		c.Record(c.now, attempt, pool)
+	}
+	c.want("bc", "")
+}
+
 func TestEarlierSuccessesDoNotDelayAnEjection(t *testing.T) {
 	c := newCourt(t)
 	c.hear(1, "a", Failed)
