@@ -45,7 +45,7 @@ type record struct {
 	// failures has the times of the latest failures, oldest first.
 	failures []time.Time
 	changed  time.Time
-	// The upstream was last out from since to until. Attempts that began before since prove nothing.
+	// The upstream was last out from since to until.
 	since, until time.Time
 	// down reports whether the upstream is out because it cannot serve at all. Requests then rather wait.
 	down bool
@@ -72,9 +72,9 @@ func (r *record) addFailure(began, now time.Time) {
 
 	switch {
 	case r.isEjected(now):
-		// A route that has no better upstream has shown that this one is still broken.
+		// The attempt has outlasted the ejection's start, or its route has no better upstream.
 		r.until = now.Add(window)
-	case wasOut && !r.isDown(now) && now.Sub(r.until) <= window:
+	case wasOut && !began.Before(r.until) && now.Sub(r.until) <= window:
 		// A failure soon after a return counts twice, so that it ejects the upstream at once. Otherwise each
 		// return of a broken upstream would fail two requests in every proxy.
 		r.failures = append(r.failures, now)
@@ -130,8 +130,11 @@ type Verdict struct {
 func (j Judge) Record(now time.Time, a Attempt, pool []string) Verdict {
 	r, hasFailed := j[a.Addr]
 	suspended := r.isDown(now) && r.probed.IsZero()
+	// An attempt from before the upstream went out proves nothing, unless it shows that the failures go on.
+	failuresGoOn := a.Result == Failed && !r.down
+	outdated := a.Began.Before(r.since) && !failuresGoOn
 	switch {
-	case a.Began.Before(r.since), suspended:
+	case outdated, suspended:
 		return Verdict{}
 	case a.Result == Succeeded && !hasFailed:
 		return Verdict{}

@@ -68,7 +68,7 @@ func TestRandomFailuresOfTwoPercentEjectNobody(t *testing.T) {
 	}
 }
 
-func TestAttemptsFromBeforeAnEjectionChangeNothing(t *testing.T) {
+func TestAttemptFromBeforeAnEjectionNeitherEndsNorRepeatsIt(t *testing.T) {
 	c := newCourt(t)
 	began := c.now
 	c.pass(time.Second)
@@ -182,6 +182,22 @@ func TestHungUpstreamIsEjectedAlthoughItsTimeoutsOutlastTheWindow(t *testing.T) 
 		c.Record(c.now, attempt, pool)
 	}
 	c.want("bc", "")
+}
+
+func TestHungUpstreamStaysOutWhileItsRequestsTimeOut(t *testing.T) {
+	c := newCourt(t)
+	attempt := Attempt{"a", c.now, Failed}
+	c.pass(30 * time.Second)
+	for range 4 {
+		c.Record(c.now, attempt, pool)
+	}
+	for range 30 {
+		c.pass(time.Second)
+		c.want("bc", "")
+		c.Record(c.now, attempt, pool)
+	}
+	c.pass(window)
+	c.want("abc", "")
 }
 
 func TestEarlierSuccessesDoNotDelayAnEjection(t *testing.T) {
