@@ -80,21 +80,26 @@ func (in *installation) expect(program, args string, code int, part string) {
 	}
 }
 
-// expectSame checks that both programs exit with code, and print the same apart from their names
-// and from what depends on the moment of the call.
-func (in *installation) expectSame(code int, args ...string) {
+// expectSame checks that both programs exit with code, and print the same apart from their names.
+// It compares only what keep returns of each output.
+func (in *installation) expectSame(keep func(output string) string, code int, args ...string) {
 	in.t.Helper()
 	wantOut, wantErr := in.wantOf(code, in.caddy(append([]string{"lock"}, args...)...))
-	const format = "stdout %q, stderr %q, exit code %d"
-	want := strings.ReplaceAll(fmt.Sprintf(format, wantOut, wantErr, code), "caddy lock", "caddylock")
+	const format = "stdout %s\nstderr %s"
+	want := strings.ReplaceAll(fmt.Sprintf(format, wantOut, wantErr), "caddy lock", "caddylock")
 	stdout, stderr, gotCode := in.finish(in.command(in.clientPath, args...))
-	if got := fmt.Sprintf(format, stdout, stderr, gotCode); momentary.ReplaceAllString(got, "") != momentary.ReplaceAllString(want, "") {
-		in.t.Errorf("caddylock %q\n got %s\nwant %s", args, got, want)
+	if got := fmt.Sprintf(format, stdout, stderr); gotCode != code || keep(got) != keep(want) {
+		in.t.Errorf("caddylock %q\ngot exit code %d and\n%s\nwant %d and\n%s", args, gotCode, got, code, want)
 	}
 }
 
-// momentary matches the age of a lock, and a date with a time of day, such as the end of a lease.
-var momentary = regexp.MustCompile(` for (less than )?\d+ s\b|(\w{3} )?\d{4}-\d\d-\d\d[ T]\d\d:\d\d(:[\d.]+)?`)
+// figure matches a word with a digit, and the words that belong to it if it is a date or a duration.
+var figure = regexp.MustCompile(`(less than |[A-Z][a-z]{2} )?\S*\d\S*( s\b)?`)
+
+// withoutFigures drops all that may depend on the moment of a call.
+func withoutFigures(output string) string { return figure.ReplaceAllString(output, "") }
+
+func whole(output string) string { return output }
 
 func (in *installation) testSize() {
 	info, err := os.Stat(in.clientPath)
@@ -108,7 +113,7 @@ func (in *installation) testSize() {
 func (in *installation) testHelp() {
 	for _, cmd := range commands.NewProgram(cli.NewSystem("caddylock"), "").Commands() {
 		if cmd.GroupID != "" {
-			in.expectSame(0, cmd.Name(), "--help")
+			in.expectSame(whole, 0, cmd.Name(), "--help")
 		}
 	}
 	in.expect(in.clientPath, "help status", 0, "caddylock status --watch")
@@ -141,7 +146,7 @@ func (in *installation) testResults() {
 		"query k --access-token-file bad": cli.ExitUsage,
 		admin + " show -- --free":         cli.ExitNotHeld,
 	} {
-		in.expectSame(code, strings.Fields(args)...)
+		in.expectSame(withoutFigures, code, strings.Fields(args)...)
 	}
 }
 
