@@ -16,9 +16,14 @@ import (
 // it calls lost.
 type keeper func(ctx context.Context, key string, lease time.Duration, lost func(error)) error
 
+// renewalGap is the time between two renewals of the whole load. It does not follow the flag slice, because a
+// shorter one would make the load heavier, and a slow machine would lose locks.
+const renewalGap = 50 * time.Microsecond
+
 // renewals measures what it costs a server that many locks stay held.
 func (s *suite) renewals() {
-	n, period := s.locks/10, max(25*s.slice, time.Second)
+	n := s.locks / 10
+	period := max(time.Duration(n)*renewalGap, time.Second)
 	enter := func(u setup, open func(*service) (keeper, error)) *entrant {
 		return s.freshEntrant(u, 1, func(v *service) (sample, error) {
 			keep, err := open(v)
