@@ -32,7 +32,7 @@ func TestChaosPowerCuts(t *testing.T) {
 		}
 		for _, setup := range []powerSetup{
 			{name: "fsync", size: 1, options: "journal fsync", cuts: len(moments)},
-			{name: "sync", size: 2 + int(seed%2), options: "replication sync\njournal fsync", cuts: clusterCuts},
+			{name: "sync", size: 2 + int(seed%2), options: "replication sync\njournal fsync", cuts: clusterCuts, formsFirst: true},
 			{name: "quorum", size: 3, options: "replication quorum", cuts: clusterCuts, partial: true},
 		} {
 			t.Run(fmt.Sprint(setup.name, "/", seed), func(t *testing.T) { playPowerRound(t, seed, setup) })
@@ -49,6 +49,9 @@ type powerSetup struct {
 	size, cuts    int
 	// partial lets every other cut hit only some nodes. With sync, those that are left may not be in sync.
 	partial bool
+	// formsFirst lets the nodes meet before the first cut. Without a quorum, a node that has met no peer cannot
+	// tell stopped peers from a new cluster, so it serves without their locks.
+	formsFirst bool
 }
 
 // moments lead from the start of the victims to the instant at which they lose power.
@@ -95,6 +98,10 @@ func playPowerRound(t *testing.T, seed uint64, setup powerSetup) {
 	r.cluster = clustertest.New(t, clustertest.Config{Size: size, Options: setup.options + "\nfailure_timeout 2s\nheartbeat 100ms\nshutdown_timeout 1s"})
 	for _, n := range r.cluster.Nodes {
 		r.disks[n] = realdisk.Mount(t, n.DataDir())
+	}
+	if setup.formsFirst {
+		startStopped(r.cluster.Nodes)
+		r.cluster.AwaitInSync()
 	}
 	r.ledger = startLedger(seed, r.cluster.Addrs())
 	defer r.ledger.stop()
