@@ -146,7 +146,11 @@ func (in *installation) testResults() {
 		"query k --access-token-file bad": cli.ExitUsage,
 		admin + " show -- --free":         cli.ExitNotHeld,
 	} {
-		in.expectSame(withoutFigures, code, strings.Fields(args)...)
+		keep := whole
+		if code == 0 || code == cli.ExitTimeout || code == cli.ExitRefused { // These can name a time.
+			keep = withoutFigures
+		}
+		in.expectSame(keep, code, strings.Fields(args)...)
 	}
 }
 
