@@ -198,7 +198,7 @@ public final class Core {
         release.leaveToCopy();
       }
     }
-    replay.clear();
+    replay.clear(); // The dropped releases have just added their acquires.
     grants.all().forEach(grant -> grant.lose(LockLostException.Reason.COPIED, null));
     old.forEach(connection -> connection.close("another process uses this client's ID"));
   }
