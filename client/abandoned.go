@@ -1,6 +1,8 @@
 package client
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -102,6 +104,24 @@ func (l *Lock) abandon(record *abandonedAcquire) {
 	if l.keptUntil() == 0 {
 		l.client.abandon(record)
 	}
+}
+
+// releaseAndAbandon is sendRelease for a lock whose acquire was resent. It abandons the acquire only
+// afterwards, because a cancellation that overtook the release would make that report a loss.
+func (l *Lock) releaseAndAbandon(ctx context.Context, lease time.Duration) error {
+	c, record := l.client, l.toAbandon
+	changesBefore := c.router.countChanges()
+	err := l.sendRelease(ctx, lease)
+	l.abandon(record)
+
+	answered := err == nil || errors.Is(err, ErrNotHeld)
+	if answered && l.keptUntil() == 0 && c.router.countChanges() != changesBefore {
+		// A node became active during the release, so its replay has missed the acquire.
+		ic := c.newCancellation(l.key, record.tag)
+		ic.oldConns = slices.Clone(record.toGiveUp())
+		c.background(func() { ic.retryCancel(record.lease) })
+	}
+	return err
 }
 
 // cancelAbandoned cancels all abandoned acquires at the server behind cn.

@@ -319,11 +319,7 @@ func (a *acquisition) cancel(ctx context.Context, cause error) error {
 		return cause
 	}
 	a.client.abandon(a.toAbandon(a.oldConns, a.conn))
-	ic := idempotentCall{
-		op: wire.OpCancel, key: a.key, target: a.call.req.Tag,
-		client: a.client, attemptTimeout: firstAttemptTimeout, closeIfLate: true,
-	}
-	ic.searchTimeout, ic.duringClose, ic.outlastsRefusal = noLimit, true, true
+	ic := a.client.newCancellation(a.key, a.call.req.Tag)
 	ic.prefer, ic.oldConns = a.conn, a.oldConns
 	ic.members = a.call.req.Members
 	if a.conn != nil {
@@ -339,6 +335,16 @@ func (a *acquisition) cancel(ctx context.Context, cause error) error {
 	later, lease := ic, a.opts.firstLease() // a copy, so that ic escapes to the heap only on this path
 	a.client.background(func() { later.retryCancel(lease) })
 	return cause
+}
+
+// newCancellation returns the call that cancels the acquire with the given tag.
+func (c *Client) newCancellation(key string, tag uint64) idempotentCall {
+	ic := idempotentCall{
+		op: wire.OpCancel, key: key, target: tag,
+		client: c, attemptTimeout: firstAttemptTimeout, closeIfLate: true,
+	}
+	ic.searchTimeout, ic.duringClose, ic.outlastsRefusal = noLimit, true, true
+	return ic
 }
 
 // cleanupContext returns the context for cleaning up after an operation. It ignores the

@@ -150,7 +150,9 @@ func (l *Lock) Release(ctx context.Context) error {
 	if earlier := l.end(ErrReleased); earlier != nil {
 		return l.releaseEnded(ctx, earlier)
 	}
-	defer l.abandon(l.toAbandon)
+	if l.toAbandon != nil {
+		return l.notHeldAsLost(l.releaseAndAbandon(ctx, left))
+	}
 	return l.notHeldAsLost(l.sendRelease(ctx, left))
 }
 

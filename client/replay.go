@@ -76,6 +76,13 @@ func (r *router) claimReplay(cn *conn) (change uint64) {
 	return r.activeChanges
 }
 
+// countChanges returns how often the active node has changed.
+func (r *router) countChanges() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.activeChanges
+}
+
 // replayDone records that the replay for a change has completed.
 func (r *router) replayDone(change uint64) {
 	r.mu.Lock()

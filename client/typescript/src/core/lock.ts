@@ -9,11 +9,12 @@ import { secondsHint } from "../input/seconds.js";
 import { callSignal, type Terms } from "../input/terms.js";
 import { positiveTime } from "../input/values.js";
 import type { CallOptions, Lock, LockMode } from "../types.js";
+import { Cancel } from "./cancel.js";
 import { ChurnMap } from "./churnmap.js";
 import { HeldKeys } from "./heldkeys.js";
 import { Lease, type Leased } from "./lease.js";
 import { logFailedRelease, type Outcome, Release } from "./release.js";
-import type { Attempts } from "./replay.js";
+import { type Attempts, toGiveUp } from "./replay.js";
 import type { Reporter } from "./reporter.js";
 import type { Session } from "./session.js";
 
@@ -264,13 +265,16 @@ export class HeldLock implements Lock, Leased {
     if (this.#releaseCalled) return;
     this.#releaseCalled = true;
     if (this.live) {
+      const changesBefore = this.#session.replay.changes;
       this.#session.beginCall();
       this.#end();
       try {
         // The final renewal must give up the connections of the renewal that it interrupts.
         if (this.lease.renewing && this.#isKept()) await this.lease.renewing;
         await this.#measure(this.newRelease().send(this.lease.deadline));
+        this.#cancelIfMissed(changesBefore);
       } catch (error) {
+        if (error instanceof LockNotHeldError) this.#cancelIfMissed(changesBefore);
         if (error instanceof LockNotHeldError) this.failure ??= this.#lossError(error.code);
         else if (error instanceof LockLostError) this.failure ??= error;
         else if (forUser) throw error;
@@ -305,6 +309,15 @@ export class HeldLock implements Lock, Leased {
 
   #abandon(): void {
     if (!this.#isKept()) this.#session.replay.abandon(this.#attempts);
+  }
+
+  /** Cancels a resent acquire if a node became active during the release, whose replay missed it. */
+  #cancelIfMissed(changesBefore: number): void {
+    if (this.#session.replay.changes === changesBefore) return;
+    if (this.#attempts.oldConnections.length === 0 || this.#isKept()) return;
+    const oldConnections = toGiveUp(this.#attempts);
+    const attempts = { ...this.#attempts, oldConnections, last: undefined };
+    void this.#session.track(new Cancel(this.#session, attempts).send());
   }
 
   #report(error: unknown): unknown {

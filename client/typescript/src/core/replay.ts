@@ -25,6 +25,11 @@ export interface Attempts {
   readonly last: Connection | undefined;
 }
 
+/** Returns the connections to give up before cancelling an acquire at a new active node. */
+export function toGiveUp({ oldConnections, last }: Attempts): readonly number[] {
+  return last?.state === "closed" ? [...oldConnections, last.number] : oldConnections;
+}
+
 /** A request to repeat until a node has executed it, or its lease would have ended. */
 type Missed = Omit<Request, "tag"> & { readonly expires: number };
 
@@ -48,6 +53,11 @@ export class Replay {
   readonly #started = new WeakMap<Connection, number>();
 
   constructor(private readonly context: Context) {}
+
+  /** How often the active node has changed. */
+  get changes(): number {
+    return this.#changes;
+  }
 
   /** Remembers a confirmed release. leaseEnd is 0 if the client does not know the lease. */
   noteRelease(key: string, token: string, leaseEnd: number): void {
@@ -99,9 +109,9 @@ export class Replay {
   /** Returns the requests to replay, and gives up the connections of the abandoned acquires. */
   #collect(connection: Connection): Missed[] {
     const missed: Missed[] = [];
-    for (const { key, tag, oldConnections, last, expires } of this.#unexpired(this.#abandoned)) {
-      connection.giveUp(oldConnections);
-      if (last?.state === "closed") connection.giveUp([last.number]);
+    for (const attempts of this.#unexpired(this.#abandoned)) {
+      const { key, tag, expires } = attempts;
+      connection.giveUp(toGiveUp(attempts));
       missed.push({ op: "C", args: String(tag), key, expires });
     }
     for (const { key, token, at, expires } of this.#unexpired(this.#releases)) {

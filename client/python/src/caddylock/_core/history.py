@@ -25,6 +25,12 @@ class Abandoned(NamedTuple):
     unanswered: tuple[Connection, ...]
     last: Connection | None
 
+    def to_give_up(self) -> tuple[Connection, ...]:
+        """Return the connections to give up before cancelling the acquire at a new active node."""
+        if self.last and self.last.error:
+            return (*self.unanswered, self.last)
+        return self.unanswered
+
 
 class History:
     """Remembers releases and abandoned acquires for the replay after a failover."""
@@ -37,7 +43,7 @@ class History:
         self._due: list[Line] = []
         self._generation: int = 0  # of the latest active node
         self._address: str = ""
-        self._changes = 0
+        self.changes = 0  # of the active node
         self.replayed_for = 0  # the last change whose replay has completed
 
     def released(self, key: bytes, token: int, lease_end: float) -> None:
@@ -59,16 +65,16 @@ class History:
         node = active.generation, active.address
         if self._generation and node != (self._generation, self._address):
             self._collect_due()
-            self._changes += 1
+            self.changes += 1
         self._generation, self._address = node
-        if self._changes in (self.replayed_for, active.replayed_for):
+        if self.changes in (self.replayed_for, active.replayed_for):
             return None
-        active.replayed_for = self._changes
+        active.replayed_for = self.changes
         return self._due + self._cancellations(active)
 
     def _collect_due(self) -> None:
         now = self._core.now
-        unfinished = self._due if self.replayed_for != self._changes else []
+        unfinished = self._due if self.replayed_for != self.changes else []
         lines = [line for line in unfinished if line[-1] > now]
         for end, key, token, lease_end in self._releases:
             if end >= now:
@@ -78,7 +84,5 @@ class History:
     def _cancellations(self, active: Connection) -> list[Line]:
         acquires = [(end, acquire) for end, acquire in self._abandoned if end > self._core.now]
         for _, acquire in acquires:
-            active.give_up(acquire.unanswered)
-            if acquire.last and acquire.last.error:
-                active.give_up([acquire.last])
+            active.give_up(acquire.to_give_up())
         return [(b"C", acquire.tag, acquire.key, end) for end, acquire in acquires]

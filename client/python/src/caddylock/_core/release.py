@@ -99,6 +99,7 @@ class ReleaseHold(Release):
     _free_at = -inf
     _outcome = _facts = b""
     _to_abandon: Abandoned | None = None
+    _changes_before = inf  # of the active node; noted only if there is an acquire to abandon
 
     def __init__(self, hold: Hold) -> None:
         # Calling the inherited constructors would slow every release.
@@ -119,8 +120,9 @@ class ReleaseHold(Release):
         if self._free_at > now:
             self.kind, self.give_up = b"K", hold.in_transit
             self.prefer = hold.in_transit[-1] if hold.in_transit else None
-        else:
+        elif hold.abandoned:
             self._to_abandon = hold.abandoned
+            self._changes_before = self.core.history.changes
         if fate in NOT_HELD:
             self.finish()
             return
@@ -145,6 +147,13 @@ class ReleaseHold(Release):
     def overdue(self) -> None:
         self._abandon()
         super().overdue()
+
+    def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
+        acquire = self.hold.abandoned
+        if acquire and self.core.history.changes > self._changes_before:
+            # A node became active during the release, so its replay has missed the acquire.
+            Cancel(self.core, acquire._replace(unanswered=acquire.to_give_up(), last=None)).start()
+        super().answered(attempt, reply)
 
     def note_outcome(self) -> None:
         """Fix the outcome that every attempt reports, if the lock has one."""

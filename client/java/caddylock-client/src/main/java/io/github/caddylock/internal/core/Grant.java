@@ -196,7 +196,9 @@ public final class Grant {
             core.replay.abandon(acquire);
             outcome.accept(null, forHolder(failure));
           };
-      newRelease(released).start(lease.left());
+      Release release = newRelease(released);
+      release.acquire = acquire;
+      release.start(lease.left());
       return;
     }
 

@@ -3,6 +3,7 @@ package io.github.caddylock.internal.core;
 import io.github.caddylock.LockLostException;
 import io.github.caddylock.LockOptions;
 import java.lang.System.Logger.Level;
+import java.util.List;
 
 /** Frees a key, now or at a later time. */
 final class Release extends Repeatable {
@@ -14,6 +15,7 @@ final class Release extends Repeatable {
 
   private final long token;
   private final long keepUntil;
+  private final long changesBefore;
   private final Timer patience;
   private Outcome<Void> outcome;
   private long replayUntil;
@@ -22,6 +24,9 @@ final class Release extends Repeatable {
   /** Marks the release of a lock with an at-least time, so that the server records a run. */
   boolean endsRun;
 
+  /** The lock's acquire, if replays will cancel it after this release. It is usually null. */
+  Replay.Abandoned acquire;
+
   /** If {@code keepUntil} is not 0, the request is a last renewal that ends the lease then. */
   Release(Core core, String key, long token, long keepUntil, Outcome<Void> outcome) {
     super(core, keepUntil == 0 ? 'R' : 'K', key);
@@ -29,6 +34,7 @@ final class Release extends Repeatable {
     this.keepUntil = keepUntil;
     this.outcome = outcome;
     isCleanup = true;
+    changesBefore = core.replay.changes();
     patience = core.timer(this::dismissCaller);
   }
 
@@ -82,6 +88,11 @@ final class Release extends Repeatable {
         reply.isNotHeld() && attempts > 1 ? null : Refusals.forToken(reply, token);
     if (failure == null && keepUntil == 0) {
       core.replay.released(key, token, replayUntil);
+    }
+    if (acquire != null && core.replay.changes() != changesBefore) {
+      // A node became active during the release, so its replay has missed the acquire.
+      List<Long> connections = acquire.toGiveUp();
+      new Withdrawal(core, key, acquire.tag(), acquire.lease(), connections, Core.IGNORE).start();
     }
     patience.cancel();
     outcome.accept(null, failure);

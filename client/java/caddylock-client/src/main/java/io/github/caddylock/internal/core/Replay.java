@@ -1,6 +1,7 @@
 package io.github.caddylock.internal.core;
 
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
 import java.util.Iterator;
 import java.util.LinkedHashSet;
@@ -23,7 +24,16 @@ final class Replay {
    * An acquire with an unanswered attempt, which a partitioned node may have granted. {@code last}
    * may be null.
    */
-  record Abandoned(String key, long tag, List<Long> oldConnections, Connection last, long lease) {}
+  record Abandoned(String key, long tag, List<Long> oldConnections, Connection last, long lease) {
+    /** Returns the connections to give up before cancelling the acquire at a new active node. */
+    List<Long> toGiveUp() {
+      List<Long> numbers = new ArrayList<>(oldConnections);
+      if (last != null && last.isClosed()) {
+        numbers.add(last.number);
+      }
+      return numbers;
+    }
+  }
 
   private record Cancellation(Abandoned acquire, long expires) {}
 
@@ -68,6 +78,11 @@ final class Replay {
       cancellations.remove();
     }
     cancellations.add(new Cancellation(acquire, now + acquire.lease));
+  }
+
+  /** Returns how often the active node has changed. */
+  long changes() {
+    return changes;
   }
 
   /**
@@ -121,10 +136,7 @@ final class Replay {
     }
 
     void cancel(Abandoned acquire, long leaseEnd) {
-      active.giveUp(acquire.oldConnections);
-      if (acquire.last != null && acquire.last.isClosed()) {
-        active.giveUp(List.of(acquire.last.number));
-      }
+      active.giveUp(acquire.toGiveUp());
       open++;
       send('C', acquire.tag, acquire.key, leaseEnd);
     }
