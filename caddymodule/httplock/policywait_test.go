@@ -255,8 +255,12 @@ type listedUpstreams struct{}
 
 var dynamicList atomic.Value
 
-// nextDynamicList replaces dynamicList just after a request for /0 has read that.
-var nextDynamicList = make(chan string, 1)
+// nextDynamicList replaces dynamicList just after a request for /0 has read that. Its lookup then lasts until
+// another request has made one, so that both look again at the same moment.
+var (
+	nextDynamicList = make(chan string, 1)
+	otherLookup     = make(chan struct{})
+)
 
 func init() { caddy.RegisterModule(listedUpstreams{}) }
 
@@ -272,6 +276,14 @@ func (listedUpstreams) GetUpstreams(r *http.Request) (pool []*reverseproxy.Upstr
 	}
 	if r.URL.Path == "/0" && len(nextDynamicList) > 0 {
 		dynamicList.Store(<-nextDynamicList)
+		select {
+		case <-otherLookup:
+		case <-r.Context().Done():
+		}
+	}
+	select {
+	case otherLookup <- struct{}{}:
+	default:
 	}
 	return pool, nil
 }

@@ -14,6 +14,10 @@ import (
 // login. Later requests then pass it until it is back.
 const returnPatience = lockcore.OfferTime / 2
 
+// maxYields is how many health intervals a request leaves a returned dynamic upstream to earlier waiters, which
+// may not know its new address yet. One is too few, because requests that arrived together also look together.
+const maxYields = 2
+
 // queue has requests that wait in this process, in order of arrival. usage.mu guards it and its waiters.
 type queue []*waiter
 
@@ -56,6 +60,19 @@ func (q *queue) wakeFirst() {
 	if len(*q) > 0 {
 		(*q)[0].wake()
 	}
+}
+
+// lacksUpstreamBefore reports whether a waiter ahead of w found no upstream when it last looked.
+func (q *queue) lacksUpstreamBefore(w *waiter) bool {
+	for _, earlier := range *q {
+		if earlier == w {
+			break
+		}
+		if len(earlier.usable) == 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (w *waiter) wake() {
@@ -152,6 +169,7 @@ func (h *hold) mustQueue() bool {
 func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*client.Lock, error) {
 	u := h.upstreams
 	var allWereDown bool
+	var yieldsLeft int
 	for !h.limiter.isOutdated() {
 		usable := u.choice.usable()
 		left := time.Until(deadline)
@@ -161,14 +179,18 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 		lock, err := w.lock, w.err
 		w.usable = usable
 		w.requeued = w.requeued || allWereDown
-		// An upstream may return at a new address, which earlier waiters learn within one more interval.
-		yields := allWereDown && u.choice.isDynamic() && h.line.forUpstream[0] != w
+		yields := yieldsLeft > 0 && h.line.forUpstream.lacksUpstreamBefore(w)
 		if !w.isAnswered() && !yields && left > 0 && slices.ContainsFunc(usable, w.lacksPlaceFor) {
 			h.addPlace(left)
 		}
 		hasPlace, inherited := len(w.places) > 0, w.inherited
 		h.usage.mu.Unlock()
+
 		allWereDown = len(usable) == 0 && !hasPlace
+		yieldsLeft = max(0, yieldsLeft-1)
+		if allWereDown && u.choice.isDynamic() {
+			yieldsLeft = maxYields
+		}
 
 		var again <-chan time.Time
 		switch {
