@@ -49,8 +49,8 @@ type Cluster struct {
 	configure func(n *Node, base string) string
 }
 
-// Start starts a cluster and waits until it is in sync. The test must close its connections in its
-// cleanup at the latest; see [Cluster.AwaitIdle].
+// Start starts a cluster and waits until it is in sync, with its first node active. The test must close
+// its connections in its cleanup at the latest; see [Cluster.AwaitIdle].
 func Start(tb testing.TB, config Config) *Cluster {
 	tb.Helper()
 	c := New(tb, config)
@@ -58,8 +58,10 @@ func Start(tb testing.TB, config Config) *Cluster {
 		n.Start()
 	}
 	c.AwaitInSync()
-	if c.Active() != c.Nodes[0] && !strings.Contains(c.options, "failback_delay") {
-		// On a busy machine another node can win the start. It would hand the role back during the test.
+	if winner := c.Active(); winner != c.Nodes[0] { // On a busy machine another node can win the start.
+		if strings.Contains(c.options, "failback_delay") {
+			c.Restart(winner) // A stop hands the role back in every release.
+		}
 		c.AwaitActive(c.Nodes[0])
 		c.AwaitInSync()
 	}
