@@ -204,6 +204,7 @@ func TestDyingPeerIsDialledUntilRefused(t *testing.T) {
 	w.mu.Lock()
 	delete(w.at, "b")
 	w.mu.Unlock()
+	_ = dying.Close() // This resets a further dial that waits to be accepted.
 	poll.Until(t, "it is refused", func() bool {
 		return slices.ContainsFunc(a.failed(), func(f failure) bool { return f.reason == Refused })
 	})
