@@ -55,6 +55,12 @@ func (c *choice) takesSlot() bool { return c.limiter != nil }
 
 func (c *choice) isDynamic() bool { return c.proxy.handler.DynamicUpstreams != nil }
 
+// hasAddressesOf reports whether both choices have the same addresses, in any order.
+func (c *choice) hasAddressesOf(other *choice) bool {
+	isMissing := func(addr string) bool { return c.byAddr[addr] == nil }
+	return len(c.addrs) == len(other.addrs) && !slices.ContainsFunc(other.addrs, isMissing)
+}
+
 // refreshed asks a source of dynamic upstreams again. The list stays if that fails.
 func (c *choice) refreshed(r *http.Request) *choice {
 	if !c.isDynamic() {

@@ -62,13 +62,16 @@ func (q *queue) wakeFirst() {
 	}
 }
 
-// lacksUpstreamBefore reports whether a waiter ahead of w found no upstream when it last looked.
-func (q *queue) lacksUpstreamBefore(w *waiter) bool {
+// hasStaleListBefore reports whether w has replaced the addresses of old, while an earlier waiter still waits for them.
+func (q *queue) hasStaleListBefore(w *waiter, old *choice) bool {
+	if w.choice.hasAddressesOf(old) {
+		return false
+	}
 	for _, earlier := range *q {
 		if earlier == w {
 			break
 		}
-		if len(earlier.usable) == 0 {
+		if len(earlier.usable) == 0 && earlier.choice.hasAddressesOf(old) {
 			return true
 		}
 	}
@@ -169,6 +172,7 @@ func (h *hold) mustQueue() bool {
 func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*client.Lock, error) {
 	u := h.upstreams
 	var allWereDown bool
+	var lastDown *choice
 	var yieldsLeft int
 	for !h.limiter.isOutdated() {
 		usable := u.choice.usable()
@@ -179,7 +183,7 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 		lock, err := w.lock, w.err
 		w.usable = usable
 		w.requeued = w.requeued || allWereDown
-		yields := yieldsLeft > 0 && h.line.forUpstream.lacksUpstreamBefore(w)
+		yields := yieldsLeft > 0 && left > healthInterval && h.line.forUpstream.hasStaleListBefore(w, lastDown)
 		if !w.isAnswered() && !yields && left > 0 && slices.ContainsFunc(usable, w.lacksPlaceFor) {
 			h.addPlace(left)
 		}
@@ -189,7 +193,7 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 		allWereDown = len(usable) == 0 && !hasPlace
 		yieldsLeft = max(0, yieldsLeft-1)
 		if allWereDown && u.choice.isDynamic() {
-			yieldsLeft = maxYields
+			lastDown, yieldsLeft = u.choice, maxYields
 		}
 
 		var again <-chan time.Time
