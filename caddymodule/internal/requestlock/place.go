@@ -62,7 +62,8 @@ func (h *hold) addPlace(wait time.Duration) {
 // limitsAt returns the current limits of a place's owner. If that stays away, it returns none, which ends the place.
 func (u *usage) limitsAt(p *place) map[string]int {
 	u.mu.Lock()
-	u.awaitRefresh(p.owner)
+	// Without a refresh, the place could win an upstream that has left the list, and its owner would queue again.
+	u.awaitRefresh(p.owner, returnPatience)
 	for p.owner != nil && p.owner.isExpected() {
 		u.awaitReturn(p.owner)
 	}
@@ -79,9 +80,9 @@ func (u *usage) limitsAt(p *place) map[string]int {
 	return current.limits()
 }
 
-// awaitRefresh gives a request a moment to look up its dynamic upstreams. Otherwise its place could win one that
-// has left the list, and it would have to queue again. w may be nil. The caller holds mu, which is unlocked meanwhile.
-func (u *usage) awaitRefresh(w *waiter) {
+// awaitRefresh gives a request a moment to look up its dynamic upstreams. w may be nil. The caller holds mu,
+// which is unlocked meanwhile.
+func (u *usage) awaitRefresh(w *waiter, patience time.Duration) {
 	if w == nil || w.isOutdated() || !w.choice.isDynamic() {
 		return
 	}
@@ -94,7 +95,7 @@ func (u *usage) awaitRefresh(w *waiter) {
 	u.mu.Unlock()
 	select {
 	case <-refreshed:
-	case <-time.After(returnPatience):
+	case <-time.After(patience):
 	}
 	u.mu.Lock()
 }

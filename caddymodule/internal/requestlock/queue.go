@@ -14,10 +14,6 @@ import (
 // login. Later requests then pass it until it is back.
 const returnPatience = lockcore.OfferTime / 2
 
-// maxYields is how many health intervals a request leaves a returned dynamic upstream to earlier waiters, which
-// may not know its new address yet. One is too few, because requests that arrived together also look together.
-const maxYields = 2
-
 // queue has requests that wait in this process, in order of arrival. usage.mu guards it and its waiters.
 type queue []*waiter
 
@@ -28,10 +24,12 @@ type waiter struct {
 	choice *choice
 	// usable has the keys that the request could use when it last looked.
 	usable []string
+	// looked is when the lookup for choice began. It is zero until the request has looked again while it waits.
+	looked time.Time
 	// requeued reports whether a retry, a reload or a time without upstreams may have put the request too far back
 	// at the server.
 	requeued bool
-	// refreshed is nil unless a place waits for a current choice. It is closed when that wait is over.
+	// refreshed is nil unless a place or a later waiter awaits a current choice. It is closed when that is there.
 	refreshed chan struct{}
 	// places has more than one element only after the list of upstreams has grown, because the server has one
 	// queue for each list. It then counts the request twice, and the order holds only within each proxy.
@@ -60,22 +58,6 @@ func (q *queue) wakeFirst() {
 	if len(*q) > 0 {
 		(*q)[0].wake()
 	}
-}
-
-// hasStaleListBefore reports whether w has replaced the addresses of old, while an earlier waiter still waits for them.
-func (q *queue) hasStaleListBefore(w *waiter, old *choice) bool {
-	if w.choice.hasAddressesOf(old) {
-		return false
-	}
-	for _, earlier := range *q {
-		if earlier == w {
-			break
-		}
-		if len(earlier.usable) == 0 && earlier.choice.hasAddressesOf(old) {
-			return true
-		}
-	}
-	return false
 }
 
 func (w *waiter) wake() {
@@ -172,29 +154,27 @@ func (h *hold) mustQueue() bool {
 func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*client.Lock, error) {
 	u := h.upstreams
 	var allWereDown bool
-	var lastDown *choice
-	var yieldsLeft int
+	var looked time.Time
 	for !h.limiter.isOutdated() {
 		usable := u.choice.usable()
+		hasReturned := allWereDown && len(usable) > 0
+		if hasReturned {
+			h.shareNewAddresses(deadline)
+		}
 		left := time.Until(deadline)
 
 		h.usage.mu.Lock()
 		w := h.enqueue()
 		lock, err := w.lock, w.err
-		w.usable = usable
+		w.usable, w.looked = usable, looked
 		w.requeued = w.requeued || allWereDown
-		yields := yieldsLeft > 0 && left > healthInterval && h.line.forUpstream.hasStaleListBefore(w, lastDown)
-		if !w.isAnswered() && !yields && left > 0 && slices.ContainsFunc(usable, w.lacksPlaceFor) {
+		if !w.isAnswered() && left > 0 && slices.ContainsFunc(usable, w.lacksPlaceFor) {
 			h.addPlace(left)
 		}
 		hasPlace, inherited := len(w.places) > 0, w.inherited
 		h.usage.mu.Unlock()
 
 		allWereDown = len(usable) == 0 && !hasPlace
-		yieldsLeft = max(0, yieldsLeft-1)
-		if allWereDown && u.choice.isDynamic() {
-			lastDown, yieldsLeft = u.choice, maxYields
-		}
 
 		var again <-chan time.Time
 		switch {
@@ -209,7 +189,7 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 			again = time.After(left)
 		case left > 0:
 			again = time.After(min(left, healthInterval))
-		case len(usable) == 0:
+		case len(usable) == 0, hasReturned:
 			return nil, errNoUpstream
 		default:
 			return nil, h.heldError()
@@ -225,6 +205,7 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 		var answered bool
 		h.change(func() { answered = w.isAnswered() })
 		if !answered { // The upstream would idle during another lookup.
+			looked = time.Now()
 			u.choice = u.choice.refreshed(u.request)
 		}
 	}
