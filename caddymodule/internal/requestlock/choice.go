@@ -61,6 +61,11 @@ func (c *choice) hasAddressesOf(other *choice) bool {
 	return len(c.addrs) == len(other.addrs) && !slices.ContainsFunc(other.addrs, isMissing)
 }
 
+// resembles reports whether both choices probably have the same source of upstreams.
+func (c *choice) resembles(other *choice) bool {
+	return c.proxy == other.proxy || c.hasAddressesOf(other)
+}
+
 // refreshed asks a source of dynamic upstreams again. The list stays if that fails.
 func (c *choice) refreshed(r *http.Request) *choice {
 	if !c.isDynamic() {

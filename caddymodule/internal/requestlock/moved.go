@@ -34,20 +34,20 @@ func (h *hold) shareNewAddresses(deadline time.Time) {
 	}
 }
 
-// unawareBefore returns the nearest earlier waiter that is unaware, or nil.
+// unawareBefore returns the nearest earlier waiter for w's pool that is unaware, or nil.
 func (q *queue) unawareBefore(w *waiter, found time.Time) *waiter {
 	for _, other := range slices.Backward((*q)[:slices.Index(*q, w)]) {
-		if other.isUnaware(found) {
+		if other.isUnaware(found) && other.choice.resembles(w.choice) {
 			return other
 		}
 	}
 	return nil
 }
 
-// unawareAfter returns the nearest later waiter that is unaware, or nil.
+// unawareAfter returns the nearest later waiter for w's pool that is unaware, or nil.
 func (q *queue) unawareAfter(w *waiter, found time.Time) *waiter {
 	for _, other := range (*q)[slices.Index(*q, w)+1:] {
-		if other.isUnaware(found) {
+		if other.isUnaware(found) && other.choice.resembles(w.choice) {
 			return other
 		}
 	}

@@ -1,6 +1,8 @@
 package requestlock
 
 import (
+	"errors"
+	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,11 +19,11 @@ func dynamicChoice(addr string) *choice {
 	}
 }
 
-// queueBehindDead returns one waiting request for each address, in one queue.
+// queueBehindDead returns one waiting request for each address, in one queue. Each has a route of its own.
 func queueBehindDead(addrs ...string) (holds []*hold) {
 	u, l := new(usage), new(line)
 	for _, addr := range addrs {
-		h := &hold{usage: u, line: l, upstreams: &upstreams{choice: dynamicChoice(addr)}}
+		h := &hold{limiter: new(Limiter), usage: u, line: l, upstreams: &upstreams{choice: dynamicChoice(addr)}}
 		h.enqueue()
 		holds = append(holds, h)
 	}
@@ -30,19 +32,20 @@ func queueBehindDead(addrs ...string) (holds []*hold) {
 
 func TestReturnedUpstreamIdlesOnlyDuringTheLookupsOfEarlierWaiters(t *testing.T) {
 	cases := map[string]struct {
-		found              string
+		earlier, found     string
 		lookup, left, want time.Duration
 		wakesNext          bool
 	}{
-		"a new address":     {"new", time.Millisecond, time.Minute, time.Millisecond, true},
-		"the same address":  {"old", time.Millisecond, time.Minute, 0, false},
-		"a hanging lookup":  {"new", time.Hour, time.Minute, 500 * time.Millisecond, true},
-		"a wait that ends":  {"new", time.Hour, 100 * time.Millisecond, 50 * time.Millisecond, true},
-		"a wait that ended": {"new", time.Hour, 0, 0, true},
+		"a new address":     {"old", "new", time.Millisecond, time.Minute, time.Millisecond, true},
+		"the same address":  {"old", "old", time.Millisecond, time.Minute, 0, false},
+		"another pool":      {"other", "new", time.Hour, time.Minute, 0, true},
+		"a hanging lookup":  {"old", "new", time.Hour, time.Minute, 500 * time.Millisecond, true},
+		"a wait that ends":  {"old", "new", time.Hour, 100 * time.Millisecond, 50 * time.Millisecond, true},
+		"a wait that ended": {"old", "new", time.Hour, 0, 0, true},
 	}
 	for name, c := range cases {
 		synctest.Test(t, func(t *testing.T) {
-			holds := queueBehindDead("another route", "old", "old")
+			holds := queueBehindDead(c.earlier, "old", "old")
 			earlier, finder, next := holds[0], holds[1], holds[2]
 			go func() {
 				select {
@@ -66,4 +69,32 @@ func TestReturnedUpstreamIdlesOnlyDuringTheLookupsOfEarlierWaiters(t *testing.T)
 			}
 		})
 	}
+}
+
+func TestWaiterWithoutUpstreamLooksAgainWhenItBecomesFirst(t *testing.T) {
+	holds := queueBehindDead("old", "old")
+	holds[0].leaveQueue()
+	if len(holds[1].waiter.woken) == 0 {
+		t.Error("the next waiter was not woken")
+	}
+}
+
+type countedSource struct{ lookups int }
+
+func (s *countedSource) GetUpstreams(*http.Request) ([]*reverseproxy.Upstream, error) {
+	s.lookups++
+	return nil, nil
+}
+
+func TestWaitThatHasEndedMakesNoFurtherLookup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, source := queueBehindDead("old")[0], new(countedSource)
+		h.upstreams.choice.addrs = nil
+		h.upstreams.choice.proxy.handler.DynamicUpstreams = source
+
+		_, err := h.queueForUpstream(t.Context(), time.Now().Add(healthInterval*3/2))
+		if !errors.Is(err, errNoUpstream) || source.lookups != 1 {
+			t.Errorf("got %v after %d lookups, want %v after 1", err, source.lookups, errNoUpstream)
+		}
+	})
 }

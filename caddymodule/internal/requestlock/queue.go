@@ -113,7 +113,13 @@ func (h *hold) dequeue() {
 func (h *hold) leaveQueue() {
 	if h != nil && h.waiter != nil {
 		w := h.waiter
-		h.change(h.dequeue)
+		h.change(func() {
+			h.dequeue()
+			// An upstream may have returned, and the next wait could end before its next look.
+			if q := w.hold.line.forUpstream; len(q) > 0 && len(q[0].usable) == 0 {
+				q.wakeFirst()
+			}
+		})
 		h.releaseUnread(w)
 	}
 }
@@ -204,7 +210,8 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 
 		var answered bool
 		h.change(func() { answered = w.isAnswered() })
-		if !answered { // The upstream would idle during another lookup.
+		timedOut := !hasPlace && time.Until(deadline) <= 0
+		if !answered && !timedOut { // Another lookup would only delay the result.
 			looked = time.Now()
 			u.choice = u.choice.refreshed(u.request)
 		}
