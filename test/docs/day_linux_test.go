@@ -33,7 +33,7 @@ var (
 //
 // Every library plays testdata/day/library.txt. CADDYLOCK_BINARY names another program for the nodes.
 func TestOrdinaryDayIsQuiet(t *testing.T) {
-	t.Parallel()
+	// This is not parallel, because a node that the other tests starve rightly warns of it.
 	teams := []*dayTeam{{name: "billing", source: "../..", drivers: map[string]string{"go": "go-driver"}}}
 	if *withLastRelease {
 		teams = append(teams, lastReleaseTeam(t, "search"))

@@ -150,7 +150,7 @@ func TestBackupLeavesOutTheDataOfNodesThatRunInPlace(t *testing.T) {
 
 // The programs are the conformance drivers, which make their clients from the environment.
 func TestClientEnvOfInitWorksInEveryLanguage(t *testing.T) {
-	t.Parallel()
+	// This is not parallel, because the other tests would starve Java's first TLS handshake.
 	effort.SkipUnlessFull(t, "builds the clients of three languages")
 	var drivers string
 	for _, language := range languages.All {

@@ -65,7 +65,7 @@ func TestExamplesRunOnTheClusterOfInit(t *testing.T) {
 }
 
 func TestFirstExampleOfEachLanguageRunsOnTheClusterOfInit(t *testing.T) {
-	t.Parallel()
+	// This is not parallel, because the other tests would starve Java's first TLS handshake.
 	effort.SkipUnlessFull(t, "builds the clients of three languages")
 	for language, c := range map[string]struct{ program, file, script string }{
 		"python":     {"python3", "report.py", `PYTHONPATH="$CLIENT/src" "$PROGRAM" report.py`},
