@@ -27,7 +27,8 @@ type situation struct {
 }
 
 var situations = []situation{
-	{"doubt-serving", "0.3", 1, "", stageDoubt, checkServesInDoubt},
+	// This doubt ends after max_lease, counted from the day of the recording.
+	{"doubt-serving", "0.3", 1, "max_lease 600000h", stageDoubt, checkServesInDoubt},
 	{"doubt-waiting", "0.3", 1, "journal fsync", stageDoubt, checkWaitsInDoubt},
 	{"max-lease", "0.3", 1, "journal fsync\nmax_lease 100h", stageLostJournal, checkWaitsForTheEarlierMaxLease},
 	{"served", "0.3", 1, "journal off", stageRevivedStateFile, checkIgnoresTheStateFile},
