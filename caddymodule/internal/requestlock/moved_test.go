@@ -1,12 +1,14 @@
 package requestlock
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp/reverseproxy"
 )
 
@@ -95,6 +97,47 @@ func TestWaitThatHasEndedMakesNoFurtherLookup(t *testing.T) {
 		_, err := h.queueForUpstream(t.Context(), time.Now().Add(healthInterval*3/2))
 		if !errors.Is(err, errNoUpstream) || source.lookups != 1 {
 			t.Errorf("got %v after %d lookups, want %v after 1", err, source.lookups, errNoUpstream)
+		}
+	})
+}
+
+func TestWaitersOfOneRouteWakeOneAnotherAfterDifferentDNSAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		holds := queueBehindDead("one", "two", "three")
+		earlier, finder, next := holds[0], holds[1], holds[2]
+		for _, h := range holds {
+			h.waiter.choice.proxy = finder.waiter.choice.proxy
+		}
+
+		finder.upstreams.choice = dynamicChoice("new")
+		finder.shareNewAddresses(time.Now().Add(time.Minute))
+		if len(earlier.waiter.woken) == 0 {
+			t.Error("the earlier waiter was not woken")
+		}
+		if len(next.waiter.woken) == 0 {
+			t.Error("the next waiter was not woken")
+		}
+	})
+}
+
+type slowSource struct{ lookup time.Duration }
+
+func (s slowSource) GetUpstreams(*http.Request) ([]*reverseproxy.Upstream, error) {
+	time.Sleep(s.lookup)
+	return []*reverseproxy.Upstream{{Dial: "new"}}, nil
+}
+
+func TestWaitThatEndsAsAnUpstreamReturnsDoesNotCallItBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx := context.WithValue(t.Context(), caddy.ReplacerCtxKey, caddy.NewReplacer())
+		h := queueBehindDead("old")[0]
+		h.upstreams.request = new(http.Request).WithContext(ctx)
+		h.upstreams.choice.addrs = nil
+		h.upstreams.choice.proxy.handler.DynamicUpstreams = slowSource{lookup: healthInterval}
+
+		_, err := h.queueForUpstream(ctx, time.Now().Add(healthInterval*3/2))
+		if usable := h.upstreams.choice.usable(); !errors.Is(err, errNoUpstream) || len(usable) != 1 {
+			t.Errorf("got %v with the upstreams %q, want %v with one", err, usable, errNoUpstream)
 		}
 	})
 }
