@@ -1,5 +1,11 @@
-// Package effort keeps "go test ./..." within minutes on two cores, and gives the release checks
-// the rest. It uses the standard library only, because the client's tests import it.
+// Package effort sorts tests into tiers. The variable CADDYLOCK_FULL_TESTS selects one:
+//
+//	unset   the quick tests, which need only Go
+//	ci      also the tests that call [SkipIfQuick]; .ci/run sets it
+//	small   also the tests that call [SkipUnlessFull]
+//	1       all tests, at the full sizes of [Of]; .ci/release sets it
+//
+// It uses the standard library only, because the client's tests import it.
 package effort
 
 import (
@@ -19,7 +25,19 @@ func Of[T any](quick, full T) T {
 	return quick
 }
 
-// SkipUnlessFull leaves a test to the scripts in .ci. why names its cost, such as "compiles an
+// Quick reports whether only the quick tests run.
+func Quick() bool { return os.Getenv("CADDYLOCK_FULL_TESTS") == "" }
+
+// SkipIfQuick leaves a test to .ci/run. It is for tests that need more than Go, start real processes,
+// or take seconds.
+func SkipIfQuick(tb testing.TB) {
+	tb.Helper()
+	if Quick() {
+		tb.Skip("this is not a quick test; set CADDYLOCK_FULL_TESTS=ci to run it")
+	}
+}
+
+// SkipUnlessFull leaves a test to .ci/release. why names its cost, such as "compiles an
 // earlier release". With CADDYLOCK_FULL_TESTS=small the test runs too, while [Of] returns the quick
 // sizes. That suits the race detector.
 func SkipUnlessFull(tb testing.TB, why string) {
