@@ -1,9 +1,11 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"strings"
@@ -16,13 +18,13 @@ import (
 )
 
 var (
-	flagSeeds    = flag.Uint64("sim.seeds", 0, "number of fresh seeds to run (default: as many as time allows)")
-	flagFor      = flag.Duration("sim.for", 0, "how long to run fresh seeds")
+	flagSeeds    = flag.Uint64("sim.seeds", 0, "search this many fresh seeds")
+	flagFor      = flag.Duration("sim.for", 0, "search fresh seeds for this long")
 	flagSeed     = flag.Uint64("sim.seed", 0, "run only this seed and print its trace")
 	flagShared   = flag.Bool("sim.shared", false, "with -sim.seed, run the workload with shared locks")
 	flagQuorum   = flag.Bool("sim.quorum", false, "run or replay only the runs with quorum replication")
 	flagPools    = flag.Bool("sim.pools", false, "with -sim.seed, add the jobs that wait for pools")
-	flagFrom     = flag.Uint64("sim.from", 0, "first fresh seed (default: derived from the clock)")
+	flagFrom     = flag.Uint64("sim.from", 0, "first fresh seed (default: fixed, or derived from the clock in a search)")
 	flagClass    = flag.String("sim.class", "", "run only fresh seeds of this class, such as restarts")
 	flagFailures = flag.Int("sim.failures", 1, "stop after this many failures")
 	flagLines    = flag.Int("sim.lines", 200, "number of trace lines to print for a failure, or 0 for all")
@@ -35,7 +37,7 @@ func runSeeds(t *testing.T, runs []Options, next func() (seed uint64, ok bool)) 
 		mu     sync.Mutex
 		sum    Result
 		ran    int
-		failed []*Failure
+		failed int
 		stop   atomic.Bool
 		work   sync.WaitGroup
 	)
@@ -53,10 +55,10 @@ func runSeeds(t *testing.T, runs []Options, next func() (seed uint64, ok bool)) 
 				mu.Lock()
 				ran++
 				sum.Add(&result)
-				var f *Failure
-				if errors.As(err, &f) {
-					failed = append(failed, f)
-					stop.Store(len(failed) >= *flagFailures)
+				if err != nil {
+					report(t, err)
+					failed++
+					stop.Store(failed >= *flagFailures)
 				}
 				mu.Unlock()
 			}
@@ -64,7 +66,12 @@ func runSeeds(t *testing.T, runs []Options, next func() (seed uint64, ok bool)) 
 	}
 	work.Wait()
 	t.Logf("%d seeds in %s: %s", ran, time.Since(began).Round(time.Millisecond), sum.Table())
-	for _, f := range failed {
+}
+
+// report fails the test with an error of [Run], the command that replays it, and the end of its trace.
+func report(t *testing.T, err error) {
+	t.Helper()
+	if f := new(Failure); errors.As(err, &f) {
 		t.Errorf("%v\nreplay: go test ./replication/internal/sim -run Fresh -sim.seed %d -sim.shared=%t -sim.quorum=%t -sim.pools=%t\n%s",
 			f, f.Seed, f.Shared, f.Quorum, f.Pools, tail(f.Trace))
 	}
@@ -152,36 +159,30 @@ func TestRecoveryCountsAnOutageOnce(t *testing.T) {
 	}
 }
 
-// TestFreshSeeds runs consecutive seeds. With -sim.for or -sim.seeds, the clock picks the first.
+// TestFreshSeeds runs a fixed number of fixed seeds, so every machine reaches the same verdict. With
+// -sim.for or -sim.seeds it searches for failures instead, and the clock picks the first seed.
 func TestFreshSeeds(t *testing.T) {
 	if *flagSeed != 0 {
 		replay(t, *flagSeed)
 		return
 	}
-	limit := effort.Of(time.Second, 5*time.Second)
-	switch {
-	case *flagFor != 0:
-		limit = *flagFor
-	case *flagSeeds != 0:
-		limit = 24 * time.Hour
+
+	began := time.Now()
+	from, left := uint64(5_000_000_000), effort.Of[uint64](2, 12)
+	if *flagFor != 0 || *flagSeeds != 0 {
+		from = uint64(began.UnixNano())
+		left = cmp.Or(*flagSeeds, math.MaxUint64)
 	}
-	// Without flags the seeds are fixed, so a failure points to a code change.
-	from := uint64(5_000_000_000)
-	switch {
-	case *flagFrom != 0:
-		from = *flagFrom
-	case *flagFor != 0 || *flagSeeds != 0:
-		from = uint64(time.Now().UnixNano())
-	}
+	from = cmp.Or(*flagFrom, from)
 	t.Logf("the first seed is %d", from)
-	deadline := time.Now().Add(limit)
-	started := uint64(0)
+
 	runs := freshRuns()
 	runSeeds(t, runs, func() (uint64, bool) {
-		if time.Now().After(deadline) || *flagSeeds != 0 && started >= *flagSeeds {
+		timeIsUp := *flagFor != 0 && time.Since(began) > *flagFor
+		if left == 0 || timeIsUp {
 			return 0, false
 		}
-		started++
+		left--
 		for *flagClass != "" && string(runs[0].plan(from).class) != *flagClass {
 			from++
 		}
