@@ -76,7 +76,13 @@ func (h *History) longWait() time.Duration {
 }
 
 // Ignores reports whether the caller may leave out Observe for a single grant, release or new waiter.
-func (h *History) Ignores(e *lockcore.Effect) bool { return h.Brief(e.Age) && !hasNote(e) }
+func (h *History) Ignores(shard int, e *lockcore.Effect) bool {
+	o := &h.observers[shard]
+	if e.Kind == lockcore.Released && o.shard.HasMonitored && o.isDetachedRun(e) {
+		return false
+	}
+	return h.Brief(e.Age) && !hasNote(e)
+}
 
 // Brief reports whether a wait or hold is too short to matter.
 func (h *History) Brief(age time.Duration) bool { return int64(age) < h.brief.Load() }
@@ -97,7 +103,7 @@ func (h *History) Observe(shard int, effects []lockcore.Effect, cause shards.Cau
 			}
 			notable = notable || !h.Brief(e.Age) || e.Kind == lockcore.TimedOut || e.Kind == lockcore.Abandoned
 		case lockcore.Released:
-			notable = notable || !h.Ignores(e)
+			notable = notable || !h.Ignores(shard, e)
 		case lockcore.Expired:
 			notable = true
 		case lockcore.Kept:

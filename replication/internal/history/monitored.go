@@ -3,11 +3,17 @@ package history
 import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
 // Every hold of a monitored key is a run. The observer sees the end of a hold that is not brief. A
-// brief one is taken from the table afterwards, so that the release of a lock has no more to do.
+// brief one is taken from the table afterwards, so that the release of a lock has no more to do. The
+// table keeps only the last of those, so the observer also sees every release of a detached job, which
+// decides what its next expiry means.
+
+// isDetachedRun reports whether e is about a detached hold of a monitored key.
+func (o *observer) isDetachedRun(e *lockcore.Effect) bool {
+	return o.history.monitors(e.Key) && isDetached(e)
+}
 
 // isNewRun notes the end of a hold. It reports whether the key is monitored and the end is news.
 func (o *observer) isNewRun(key []byte, token uint64) bool {
@@ -41,7 +47,7 @@ func (o *observer) takeGrant(grant lockcore.Held, held bool) bool {
 	}
 	if o.isNewRun(grant.Key, grant.Token) {
 		e := lockcore.Effect{Key: grant.Key, Owner: grant.Owner, Token: grant.Token, Limit: grant.Limit}
-		o.noteEnd(&e, 0)
+		o.noteEnd(&e, 0, true)
 		o.recordHold(Run, &e, func(r *Record) { r.Until = r.Until.Add(-grant.Age) })
 	}
 	return true
@@ -66,25 +72,23 @@ func (h *History) NoteOutcome(shard int, r *wire.Request, effects []lockcore.Eff
 	}
 }
 
-// noteEnd gives the end of a run to the monitor. The outcome is 0 if it is unknown.
-func (o *observer) noteEnd(e *lockcore.Effect, outcome wire.Outcome) {
+// noteEnd gives the end of a run to the monitor. The outcome is 0 if it is unknown. byJob is false if
+// another person ended the run, which says nothing about how the job normally ends.
+func (o *observer) noteEnd(e *lockcore.Effect, outcome wire.Outcome, byJob bool) {
 	h := o.history
 	if !h.monitors(e.Key) {
 		return
 	}
-	if outcome == shards.OutcomeExpired && leavesLeaseToCaller(e) {
-		outcome = 0
-	}
-	h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), outcome)
+	h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), outcome, byJob && isDetached(e))
 }
 
-// leavesLeaseToCaller reports whether a client takes keys for others, as "caddylock acquire" and the HTTP
-// API do. Their callers may let a lease run out on purpose, so an expiry says nothing about the job.
-func leavesLeaseToCaller(expiry *lockcore.Effect) bool {
+// isDetached reports whether a holder has left the lease to its caller, as "caddylock acquire" and the
+// HTTP API do.
+func isDetached(e *lockcore.Effect) bool {
 	// The ID of a request with an Idempotency-Key is fixed, so it cannot have the mark. Its tag is 1,
 	// whereas the libraries take their tags from a clock.
-	id := expiry.Owner.Client
-	hasIdempotencyKey := wire.IsIndependent(id) && expiry.Acquire == 1
+	id := e.Owner.Client
+	hasIdempotencyKey := wire.IsIndependent(id) && e.Acquire == 1
 	return wire.IsDetaching(id) || hasIdempotencyKey
 }
 

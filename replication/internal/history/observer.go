@@ -91,10 +91,10 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 	end := endOf(e, cause)
 	switch isRun := o.isNewRun(e.Key, e.Token); {
 	case end == EndForced:
-		o.noteEnd(e, 0)
+		o.noteEnd(e, 0, false)
 		o.recordHold(Forced, e, func(r *Record) { r.By = cause.ForcedBy.Name() })
 	case end == EndExpired:
-		o.noteEnd(e, shards.OutcomeExpired)
+		o.noteEnd(e, shards.OutcomeExpired, true)
 		o.recordHold(Expired, e, func(r *Record) {
 			if r.Waiters = e.Waiters; e.By() != nil {
 				r.ShortenedBy = new(e.By().Named())
@@ -130,12 +130,12 @@ func (o *observer) renewed(e *lockcore.Effect, outcome wire.Outcome) {
 	}
 	for _, h := range o.shard.Table.HoldersAfter(o.shard.Time(), e.Key, e.Token-1, 1) {
 		o.isNewRun(e.Key, h.Token)
-		o.recordRun(&lockcore.Effect{Key: e.Key, Owner: h.Owner, Token: h.Token, Limit: h.Limit, Age: h.Age}, e.Lease, outcome)
+		o.recordRun(&lockcore.Effect{Key: e.Key, Owner: h.Owner, Acquire: h.Tag, Token: h.Token, Limit: h.Limit, Age: h.Age}, e.Lease, outcome)
 	}
 }
 
 func (o *observer) recordRun(e *lockcore.Effect, keptFor time.Duration, outcome wire.Outcome) {
-	o.noteEnd(e, outcome)
+	o.noteEnd(e, outcome, true)
 	if e.Token == o.lastRun {
 		return
 	}

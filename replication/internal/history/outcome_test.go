@@ -122,6 +122,52 @@ func TestExpiryIsAFailureOnlyIfTheClientWouldHaveRenewed(t *testing.T) {
 	})
 }
 
+func TestExpiryOfADetachedJobIsAFailureIfItNormallyReleases(t *testing.T) {
+	t.Parallel()
+	// Each letter is a run: released, forced, released by a plain client, or expired. X is an expiry that
+	// fails. A slash is a restart.
+	for _, runs := range []string{"xxx", "rX", "rrXXrX", "xrXxx", "xfx", "xpx", "r/X", "rrrrrrrrrrrrXXXXXXXXXXx"} {
+		for name, mark := range map[string]func(string) string{"acquire": wire.WithDetaching, "idempotent-http": wire.WithIndependence} {
+			hosttest.Bubble(t, func(t *testing.T) {
+				s := newStage(t)
+				s.monitorJob()
+				for i, end := range runs {
+					s.runDetached(wire.ClientID(fmt.Sprint(name, i), "web1", mark(strings.Repeat("x", 22))), end)
+					if job := s.job(); job.Failing() != (end == 'X') {
+						t.Errorf("%s after %s: got %+v", name, runs[:i+1], job)
+					}
+				}
+			})
+		}
+	}
+}
+
+func (s stage) runDetached(id string, end rune) {
+	switch end {
+	case '/':
+		s.MustStop()
+		s.Start()
+		return
+	case 'p':
+		s.run(s.client("ann"), time.Second, "R %d job")
+		return
+	}
+
+	caller := s.ConnectAsync()
+	caller.Send("H " + id + " 1").Take()
+	caller.Send("A#1 1 0 job").Take()
+	switch end {
+	case 'r':
+		s.release(caller, "job")
+	case 'f':
+		if _, err := s.Node.ForceRelease("job", s.token("job")); err != nil {
+			s.t.Fatal(err)
+		}
+	default:
+		pass(2 * time.Second)
+	}
+}
+
 func TestForceReleaseLeavesOnlyAFinishedRunItsResult(t *testing.T) {
 	onStage(t, func(s stage) {
 		s.monitorJob()
