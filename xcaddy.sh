@@ -169,7 +169,8 @@ names_packages() {
 
 # run_tests uses the toolchain and the settings of the build, because Go's cache keeps a package only
 # for the same ones. They are in the environment, so that they reach the tests that call Go. Vet is
-# off, because it would analyze all of Caddy before the first test.
+# off, because it would analyze all of Caddy before the first test. The timeout is ample for a slow
+# machine, and a later argument overrides it.
 run_tests() {
 	choose_go
 	GOFLAGS="$XCADDY_FLAGS $(go env GOFLAGS)"
@@ -182,7 +183,7 @@ run_tests() {
 		cd "$here"
 		set -- ./... "$@"
 	fi
-	exec go test -vet=off "$@"
+	exec go test -vet=off -timeout=1h "$@"
 }
 
 case "${1-}" in

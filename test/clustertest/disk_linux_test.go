@@ -226,6 +226,7 @@ func TestProcessStopsOnAFullDiskKeepAllLocks(t *testing.T) {
 const nobody = 65534
 
 func TestProcessDataOfRootStopsTheStart(t *testing.T) {
+	effort.SkipIfQuick(t)
 	if os.Geteuid() != 0 {
 		t.Skip("running a node as another user needs root")
 	}

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 func TestProcessDrainWaitsForAStandby(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{})
 	active := cluster.Active()

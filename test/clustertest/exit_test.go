@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
@@ -49,6 +50,7 @@ func letPass(t *testing.T, addr, seconds string) {
 }
 
 func TestProcessNodeWithoutASuccessorOutlivesItsRequests(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	for name, size := range map[string]int{"single": 1, "last of two": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -86,6 +88,7 @@ func TestProcessNodeWithoutASuccessorOutlivesItsRequests(t *testing.T) {
 }
 
 func TestProcessAPIWaitersStayUntilTheNodeStops(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	f := newFleet(t)
 	n := newSite(t, "handle /k {\nlock_api\n}\nhandle {\nlock queue\nreverse_proxy "+f.backEnd.addr+"\n}")
@@ -110,6 +113,7 @@ func TestProcessAPIWaitersStayUntilTheNodeStops(t *testing.T) {
 
 // The back end may still work on a request that the exit has cut off.
 func TestProcessExitKeepsTheSlotOfARequestBeyondTheGracePeriod(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	f, n := startSingleProxy(t, "grace_period 1500ms")
 	_, answered := f.begin(t.Context(), n, 0, "endless")
@@ -125,6 +129,7 @@ func TestProcessExitKeepsTheSlotOfARequestBeyondTheGracePeriod(t *testing.T) {
 }
 
 func TestProcessExitClosesATunnelAndReleasesItsSlot(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	f, n := startSingleProxy(t, "lock {\nshutdown_timeout 5m\n}")
 	node := func() *Node { return n }
@@ -141,6 +146,7 @@ func TestProcessExitClosesATunnelAndReleasesItsSlot(t *testing.T) {
 
 // With HTTP/2, Caddy itself does not wait for the request of a closed connection.
 func TestProcessProxyOutlivesARequestWhoseCallerHasLeft(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	f, n := newFleet(t), newNode(t, "proxy")
 	c := Start(t, Config{Size: 1})

@@ -302,6 +302,7 @@ func (f *fleet) removeSites() {
 }
 
 func TestProcessFleetKeepsItsLimitAndOrder(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	for _, name := range effort.Of([]string{"nodes/sync"}, []string{"nodes/sync", "nodes/quorum", "servers/sync", "servers/quorum"}) {
 		t.Run(name, func(t *testing.T) {
@@ -333,6 +334,7 @@ func TestProcessFleetKeepsItsLimitAndOrder(t *testing.T) {
 }
 
 func TestProcessSingleNodeServesItsRequestsToTheEnd(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	f, n := newFleet(t), newNode(t, "proxy")
 	base := fmt.Sprintf("{\nadmin %s\npersist_config off\nlock {\nshutdown_timeout 2m\n}\n}\n", n.Admin())
@@ -388,6 +390,7 @@ func TestProcessSingleNodeServesItsRequestsToTheEnd(t *testing.T) {
 }
 
 func TestProcessNodeWithoutAJournalStopsUnderAnEndlessRequest(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	f, n := startSingleProxy(t, "lock {\njournal off\nshutdown_timeout 1s\n}")
 	var request sync.WaitGroup

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/internal/inuse"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestLeakProbeReportsAnOpenConnection(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Setenv("CADDYLOCK_BINARY", "")
 	cluster := Start(t, Config{Size: 2})
 	cluster.AwaitIdle()

@@ -66,6 +66,7 @@ func (c apiCluster) expect(n *Node, method, query, idempotencyKey string, want i
 }
 
 func TestProcessIdempotencyKeyWorksAcrossNodesAndAFailover(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	for _, mode := range effort.Of([]string{"sync"}, []string{"sync", "quorum"}) {
 		t.Run(mode, func(t *testing.T) {
@@ -105,6 +106,7 @@ func TestProcessIdempotencyKeyWorksAcrossNodesAndAFailover(t *testing.T) {
 }
 
 func TestProcessExitEndsAPIWaitersAndKeepsTheLock(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	n := newNode(t, "single")
 	c := apiCluster{&Cluster{tb: t}, map[*Node]string{n: ports.Free(t)}}

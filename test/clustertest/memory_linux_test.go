@@ -81,6 +81,7 @@ func (f *flood) hangUp() {
 }
 
 func TestProcessRefusesAPIWaitersBeyondItsMemory(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	n := newSite(t, "lock_api")
 	n.startWithLittleMemory()
@@ -102,6 +103,7 @@ func TestProcessRefusesAPIWaitersBeyondItsMemory(t *testing.T) {
 }
 
 func TestProcessRefusesUploadsBeyondItsMemory(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	const size = 8 << 20
 	upload := fmt.Appendf(nil, "POST /k/ HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n\r\n%s", size, make([]byte, size))
@@ -133,6 +135,7 @@ func TestProcessRefusesUploadsBeyondItsMemory(t *testing.T) {
 }
 
 func TestProcessRefusesRequestsBeyondItsMemoryWhileNoServerAnswers(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	n := newSite(t, fmt.Sprintf("lock k {\nservers %s\n}\nrespond ok", ports.Free(t)))
 	n.startWithLittleMemory()

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/doctable"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -80,6 +81,7 @@ func readFile(t *testing.T, path string) string {
 //
 //go:generate go test -run TestProcessMetricsMatchDocs -write-tables
 func TestProcessMetricsMatchDocsAndDashboards(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	// An identity has metrics if it has a lock and a quota, a key if it is monitored, and a token if it ends.
 	site := "http://" + ports.Free(t) + " {\n\tbind 127.0.0.1\n\tlock gpu\n}\n"

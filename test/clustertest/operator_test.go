@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -57,6 +58,7 @@ func (n *Node) events(args ...string) (printed func() string) {
 
 // An operator finds a stuck lock and releases it by force, without disturbing other clients.
 func TestProcessOperatorInspectsAndForceReleases(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)

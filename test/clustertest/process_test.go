@@ -27,6 +27,7 @@ func (r Report) wantFlawless(t *testing.T) {
 }
 
 func TestProcessFailoverAfterKill(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
@@ -37,6 +38,7 @@ func TestProcessFailoverAfterKill(t *testing.T) {
 }
 
 func TestProcessSyncFailoverLosesNoGrant(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Options: "replication sync"})
 	callers := Call(t, cluster.Addrs()...)
@@ -63,6 +65,7 @@ func TestProcessesRestartOneAfterTheOther(t *testing.T) {
 }
 
 func TestProcessIsStoppedByCaddyStop(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)
@@ -74,6 +77,7 @@ func TestProcessIsStoppedByCaddyStop(t *testing.T) {
 }
 
 func TestProcessHandsOffWhenAReloadRemovesTheLocks(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{})
 	callers := Call(t, cluster.Addrs()...)

@@ -107,6 +107,7 @@ func TestProcessesReplaceANodeOfAQuorum(t *testing.T) {
 }
 
 func TestProcessRefusesAReloadThatLosesTheMajority(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Size: 5, Options: quorumOptions})
 	held := mustHold(t, "held", cluster.Addrs()...)

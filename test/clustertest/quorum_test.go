@@ -80,6 +80,7 @@ func wantStillHeld(t *testing.T, l *client.Lock) {
 }
 
 func TestProcessQuorumLosesNothingWhenItsLeaderIsKilled(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Options: quorumOptions})
 	callers := Call(t, cluster.Addrs()...)
@@ -95,6 +96,7 @@ func TestProcessQuorumLosesNothingWhenItsLeaderIsKilled(t *testing.T) {
 }
 
 func TestProcessQuorumNeedsAllNodesForItsFirstStart(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Options: quorumOptions})
 	for _, n := range cluster.Nodes {
@@ -113,6 +115,7 @@ func TestProcessQuorumNeedsAllNodesForItsFirstStart(t *testing.T) {
 }
 
 func TestProcessQuorumMinorityGrantsNothing(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Options: quorumOptions + "\nfailure_timeout 2s"})
 	held := mustHold(t, "held", cluster.Addrs()...)
@@ -174,6 +177,7 @@ func TestProcessQuorumIsRecoveredAndItsOldNodesReturn(t *testing.T) {
 }
 
 func TestProcessQuorumIsDrainedAndHandsOff(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Options: quorumOptions})
 	callers := Call(t, cluster.Addrs()...)
@@ -196,6 +200,7 @@ func TestProcessQuorumIsDrainedAndHandsOff(t *testing.T) {
 }
 
 func TestProcessQuorumKeepsAForcedRelease(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Options: quorumOptions})
 	stuck := mustHold(t, "deploy", cluster.Addrs()...)
@@ -210,6 +215,7 @@ func TestProcessQuorumKeepsAForcedRelease(t *testing.T) {
 }
 
 func TestProcessQuorumNodeNeedsAWritableDataDirectory(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Options: quorumOptions})
 	callers := Call(t, cluster.Addrs()...)

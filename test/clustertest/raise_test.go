@@ -3,10 +3,12 @@ package clustertest
 import (
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 func TestProcessRaisedLimitSurvivesAFailover(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	for _, mode := range []string{"sync", "quorum"} {
 		t.Run(mode, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -24,6 +25,7 @@ func (n *Node) awaitPrinted(t *testing.T, command string, parts ...string) {
 }
 
 func TestProcessOperatorRecoversLostMajority(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Options: "replication quorum"})
 	survivor := cluster.Active()
@@ -49,6 +51,7 @@ func TestProcessOperatorRecoversLostMajority(t *testing.T) {
 var lockBlock = regexp.MustCompile(`(?s)\tlock \{.*?\}`)
 
 func TestProcessWithoutItsLockBlockServesOnlyAfterRecovery(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Options: quorumOptions})
 	n := cluster.Active()

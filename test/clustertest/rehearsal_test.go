@@ -170,6 +170,7 @@ func TestProcessBenchWaitsForLoneNode(t *testing.T) {
 }
 
 func TestProcessBenchReportsLockKeptByJournal(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Size: 1})
 	n := cluster.Nodes[0]

@@ -24,6 +24,7 @@ func TestProcessRejoinsAfterAPause(t *testing.T) {
 }
 
 func TestProcessesWithoutAdminEndpointsObeySignals(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := Start(t, Config{Options: "failback_delay 500ms"})
 	addrs := cluster.Addrs()

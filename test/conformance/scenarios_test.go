@@ -68,6 +68,9 @@ func (s *suite) build(t *testing.T, client string) []string {
 	if client == "go" {
 		return goDriver
 	}
+	if !*fresh {
+		effort.SkipIfQuick(t)
+	}
 	s.building.Lock()
 	defer s.building.Unlock()
 	language, _, _ := strings.Cut(client, "-")

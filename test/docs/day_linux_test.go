@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/languages"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
@@ -33,6 +34,7 @@ var (
 //
 // Every library plays testdata/day/library.txt. CADDYLOCK_BINARY names another program for the nodes.
 func TestOrdinaryDayIsQuiet(t *testing.T) {
+	effort.SkipIfQuick(t)
 	// This is not parallel, because a node that the other tests starve rightly warns of it.
 	teams := []*dayTeam{{name: "billing", source: "../..", drivers: map[string]string{"go": "go-driver"}}}
 	if *withLastRelease {

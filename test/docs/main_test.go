@@ -1,7 +1,9 @@
 package docs
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -9,8 +11,6 @@ import (
 	_ "github.com/caddyserver/caddy/v2/modules/standard"
 
 	_ "github.com/caddylock/caddylock"
-	"github.com/caddylock/caddylock/client/cmd/cli"
-	"github.com/caddylock/caddylock/client/cmd/commands"
 	"github.com/caddylock/caddylock/test/conformance/godriver"
 	"github.com/caddylock/caddylock/test/effort"
 )
@@ -18,19 +18,39 @@ import (
 const module = "github.com/caddylock/caddylock"
 
 // Under the name caddy, the test binary is the program that xcaddy builds with this module alone.
-// Under the name caddylock, it is that command, and under go-driver the driver of the Go client.
+// Under the name go-driver, it is the driver of the Go client.
 func TestMain(m *testing.M) {
-	switch name := filepath.Base(os.Args[0]); name {
+	switch filepath.Base(os.Args[0]) {
 	case "caddy":
 		caddycmd.Main()
-	case "caddylock":
-		os.Exit(cli.ExitCode(commands.NewProgram(cli.NewSystem(name), "").Execute()))
 	case "go-driver":
 		godriver.Main()
 	default:
-		effort.RaiseParallelism()
-		m.Run()
+		os.Exit(runTests(m))
 	}
+}
+
+// commandBinary is the path of caddylock. This test binary could play that command too, but it
+// initializes all of Caddy at each start.
+var commandBinary string
+
+func runTests(m *testing.M) int {
+	dir, err := os.MkdirTemp("", "caddylock")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	defer func() { _ = os.RemoveAll(dir) }()
+
+	commandBinary = filepath.Join(dir, "caddylock")
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", commandBinary, module+"/client/cmd/caddylock")
+	if out, err := build.CombinedOutput(); err != nil {
+		fmt.Fprintf(os.Stderr, "building caddylock: %v\n%s", err, out)
+		return 1
+	}
+
+	effort.RaiseParallelism()
+	return m.Run()
 }
 
 func must(t *testing.T, err error) {

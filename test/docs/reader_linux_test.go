@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/executable"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
@@ -32,13 +33,20 @@ type reader struct {
 	local *strings.Replacer
 }
 
+// newReader returns a reader, and leaves the test to .ci/run.
 func newReader(t *testing.T) *reader {
+	t.Helper()
+	effort.SkipIfQuick(t)
+	return newQuickReader(t)
+}
+
+func newQuickReader(t *testing.T) *reader {
 	t.Helper()
 	home, locks, admin := ports.SocketDir(t), ports.Free(t), ports.Free(t)
 	self, err := os.Executable()
 	must(t, err)
 	must(t, os.Symlink(self, filepath.Join(home, "caddy")))
-	must(t, os.Symlink(self, filepath.Join(home, "caddylock")))
+	must(t, os.Symlink(commandBinary, filepath.Join(home, "caddylock")))
 	return &reader{
 		t: t, home: home,
 		env: []string{"HOME=" + home, "PATH=" + home + ":/usr/bin:/bin", "LOCK_ADDR=" + locks, "CADDY_ADMIN=" + admin},

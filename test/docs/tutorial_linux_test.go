@@ -31,7 +31,7 @@ type step struct{ command, output string }
 func TestTutorialPrintsWhatItShows(t *testing.T) {
 	t.Parallel()
 	const page = "docs/start/tutorial.md"
-	r := newReader(t)
+	r := newQuickReader(t)
 	if r.run("command -v bash >/dev/null && command -v script || true") == "" {
 		t.Skip("bash or script is not installed")
 	}

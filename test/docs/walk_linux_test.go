@@ -16,7 +16,7 @@ func merge(caddyfile, options string) string {
 func TestReadmeTakesFirstLock(t *testing.T) {
 	t.Parallel()
 	const locked = `^locked with token \d+$`
-	r := newReader(t)
+	r := newQuickReader(t)
 	r.startServer()
 	r.expect(r.block("README.md", "./caddylock run"), locked)
 	r.expect(regexp.MustCompile(`(?m)^caddylock run .*`).FindString(r.block("docs/start/install.md", "apt install")), locked)

@@ -33,7 +33,7 @@ func Quick() bool { return os.Getenv("CADDYLOCK_FULL_TESTS") == "" }
 func SkipIfQuick(tb testing.TB) {
 	tb.Helper()
 	if Quick() {
-		tb.Skip("this is not a quick test; set CADDYLOCK_FULL_TESTS=ci to run it")
+		tb.Skip("this test is slow or needs more than Go; set CADDYLOCK_FULL_TESTS=ci to run it")
 	}
 }
 

@@ -120,7 +120,7 @@ func TestTestCommandHasTheSettingsOfTheBuildAndPassesArgumentsOn(t *testing.T) {
 		cmd := exec.Command(filepath.Join(dir, "xcaddy.sh"), strings.Fields("test "+c.args)...)
 		cmd.Env = []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "INSTALLED=1.26.8", "FETCHES=1", "GOFLAGS=-x", "STATUS=3"}
 		out, _ := cmd.CombinedOutput()
-		want := "go" + pinned + " cgo=" + c.cgo + " -trimpath -tags=nobadger,nomysql,nopgx -x: test -vet=off " + c.want + "\n"
+		want := "go" + pinned + " cgo=" + c.cgo + " -trimpath -tags=nobadger,nomysql,nopgx -x: test -vet=off -timeout=1h " + c.want + "\n"
 		if string(out) != want || cmd.ProcessState.ExitCode() != 3 {
 			t.Errorf("%q: got %q and %v, want %q and the status 3", c.args, out, cmd.ProcessState, want)
 		}

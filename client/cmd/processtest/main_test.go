@@ -30,6 +30,10 @@ func TestMain(m *testing.M) {
 		caddycmd.Main()
 		return
 	}
+	if effort.Quick() {
+		fmt.Println("these tests start many processes; set CADDYLOCK_FULL_TESTS=ci to run them")
+		return
+	}
 	os.Exit(runTests(m))
 }
 
