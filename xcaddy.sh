@@ -127,10 +127,9 @@ get_module_from_here() {
 
 # build_command builds ./caddylock with the flags that xcaddy uses for ./caddy, and the same version.
 # The command speaks only HTTP/1.1, so the tag leaves out the code for HTTP/2.
-# -funcalign halves the padding between functions on amd64, which saves 80 KB.
 build_command() {
 	if is_clean; then vcs=true; else vcs=false; fi
-	(cd "$here" && CGO_ENABLED=${CGO_ENABLED:-0} go build -trimpath -tags nethttpomithttp2 -buildvcs=$vcs -ldflags '-w -s -funcalign=16' -o ./ ./client/cmd/caddylock)
+	(cd "$here" && CGO_ENABLED=${CGO_ENABLED:-0} go build -trimpath -tags nethttpomithttp2 -buildvcs=$vcs -ldflags '-w -s' -o ./ ./client/cmd/caddylock)
 }
 
 build() {

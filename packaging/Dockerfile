@@ -15,7 +15,7 @@ ENV GOTOOLCHAIN=$TOOLCHAIN CGO_ENABLED=0 GOARCH=$TARGETARCH
 WORKDIR /src
 COPY . .
 RUN --mount=type=cache,target=/go/pkg/mod --mount=type=cache,target=/root/.cache/go-build \
-	go build -trimpath -tags nethttpomithttp2 -ldflags='-s -w -funcalign=16' -o /caddylock ./client/cmd/caddylock && \
+	go build -trimpath -tags nethttpomithttp2 -ldflags='-s -w' -o /caddylock ./client/cmd/caddylock && \
 	packaging/licenses.sh /client-licenses ./client/cmd/caddylock
 
 FROM build-client AS build

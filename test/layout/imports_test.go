@@ -53,7 +53,7 @@ var dependencies = map[string][]string{
 		"client", "lockcore/wire", "internal/adminapi", "internal/campaign", "internal/health", "internal/keypattern", "internal/load", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
 		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/neterr", "internal/typo", "internal/version", "golang.org/x/text",
-		"packaging", "golang.org/x/crypto/bcrypt", "golang.org/x/crypto/blowfish",
+		"packaging", "golang.org/x/crypto/bcrypt", "golang.org/x/crypto/blowfish", "golang.org/x/net/idna",
 	},
 	"caddymodule/api":            append([]string{"internal/adminapi", "golang.org/x/text"}, server...),
 	"caddymodule/internal/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
@@ -87,6 +87,15 @@ func TestClientDoesNotDependOnCaddymodule(t *testing.T) {
 	for _, dep := range listPackages(t, "-deps", "./client/...") {
 		if dep.isUnder("caddymodule") {
 			t.Errorf("a package of client depends on %s", dep.name())
+		}
+	}
+}
+
+func TestOnlyTheCommandEmbedsTheTimeZones(t *testing.T) {
+	t.Parallel()
+	for _, p := range listPackages(t, "./client", "./client/election", "./client/fence", "./client/locktest", "./client/cmd/commands") {
+		if got, want := slices.Contains(p.Deps, "time/tzdata"), p.isUnder("client/cmd"); got != want {
+			t.Errorf("%s embeds the time zones: got %t, want %t", p.name(), got, want)
 		}
 	}
 }

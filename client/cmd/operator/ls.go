@@ -1,10 +1,10 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
 
@@ -87,7 +87,7 @@ func (l *list) run(ctx context.Context, args []string) error {
 		return err
 	}
 	if len(all) > 0 {
-		sort.Slice(all, func(i, j int) bool { return all[i].Raw() < all[j].Raw() })
+		slices.SortFunc(all, func(a, b adminapi.Lock) int { return cmp.Compare(a.Raw(), b.Raw()) })
 		err = screen.print(screen.lockTable(all))
 	}
 	if len(all) == 0 && !l.json && screen.width > 0 {

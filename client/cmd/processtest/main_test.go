@@ -47,7 +47,7 @@ func runTests(m *testing.M) int {
 
 	clientBinary = filepath.Join(dir, "caddylock")
 	build := exec.Command("go", "build", "-buildvcs=false", "-tags=nethttpomithttp2",
-		"-ldflags=-s -w -funcalign=16 -X main.version=1.2.3", "-o", clientBinary, "../caddylock")
+		"-ldflags=-s -w -X main.version=1.2.3", "-o", clientBinary, "../caddylock")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "building caddylock: %v\n%s", err, out)
 		return 1

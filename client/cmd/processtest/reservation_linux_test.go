@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -82,6 +83,18 @@ func TestProcessUntilBoundsTheWaitAndDoesNotMoveWithIt(t *testing.T) {
 	if left := s.timeLeft(token); left < 2*time.Hour {
 		t.Errorf("%s are left after keep, want nearly 3h", left)
 	}
+}
+
+func TestProcessUntilNeedsNoZoneFiles(t *testing.T) {
+	effort.SkipIfQuick(t)
+	s := newShell(t)
+	const withoutZones = `unshare -rm sh -c 'test ! -d $0 || mount -t tmpfs none $0 && exec env "$@"' /usr/share/zoneinfo GOROOT=/none ZONEINFO= `
+	if _, stderr, code := s.finish(s.inShell("sh", withoutZones+"true")); code != 0 {
+		t.Skipf("cannot hide the zone files: %s", stderr)
+	}
+	s.serve()
+	_, stderr, _ := s.finish(s.inShell("sh", withoutZones+`TZ=America/New_York $caddylock acquire k --until '2099-01-31 17:00 Europe/Berlin'`))
+	wantParts(t, stderr, "2099-01-31 11:00 EST")
 }
 
 func TestProcessBadReservationNamesItsCauseAndHoldsNothing(t *testing.T) {

@@ -5,9 +5,10 @@ import (
 	"net/netip"
 	"path"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/net/idna"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
@@ -74,17 +75,10 @@ func (n node) checkServerName() error {
 	if net.ParseIP(n.host) != nil {
 		return nil
 	}
-	if slices.ContainsFunc(strings.Split(n.host, "."), violatesIDNA) {
+	if _, err := idna.Lookup.ToASCII(n.host); err != nil {
 		return cli.UsageErrorf("TLS does not work with the name %q; use the node's IP address, or a name of letters, digits, dots and single inner hyphens", n.host)
 	}
 	return nil
-}
-
-// violatesIDNA reports whether a label of a [hostName] breaks the rules that Caddy applies to server names. It
-// trusts the encoded text after "xn--", because package idna would add its Unicode tables to the command.
-func violatesIDNA(label string) bool {
-	reserved := len(label) > 4 && label[2:4] == "--" && label[:2] != "xn"
-	return reserved || strings.Contains(label, "_") || strings.HasSuffix(label, "-")
 }
 
 // checkNodes rejects nodes that cannot form a cluster.

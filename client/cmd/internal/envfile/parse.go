@@ -1,13 +1,14 @@
 package envfile
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"regexp"
 	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 const (
@@ -30,8 +31,8 @@ var (
 
 // parse returns the LOCK_ variables in a file. As in a shell, the last assignment counts.
 func parse(file []byte) (map[string]string, error) {
-	text := decode(file)
-	if strings.Contains(text, "\x00") {
+	text, _, err := transform.String(unicode.BOMOverride(encoding.Nop.NewDecoder()), string(file))
+	if err != nil || strings.Contains(text, "\x00") {
 		return nil, errors.New("it is not text; save it as UTF-8")
 	}
 
@@ -52,36 +53,16 @@ func parse(file []byte) (map[string]string, error) {
 			i += continuedLines(match[2], lines[i+1:])
 			continue
 		}
-		value, err := parseValue(match[2])
+		values[name], err = parseValue(match[2])
 		if err != nil {
 			return nil, fmt.Errorf("line %d %w", i+1, err)
 		}
-		values[name] = value
 	}
 
 	if len(values) == 0 {
 		return nil, errors.New("it sets no variable such as LOCK_ADDR")
 	}
 	return values, nil
-}
-
-// decode converts UTF-16, which Windows PowerShell writes. The byte order mark stays, as one of the blanks.
-func decode(file []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(file, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(file, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return string(file)
-	}
-
-	units := make([]uint16, len(file)/2)
-	for i := range units {
-		units[i] = order.Uint16(file[2*i:])
-	}
-	return string(utf16.Decode(units))
 }
 
 // parseValue removes quotes and a comment. Backslashes stay, because Windows has them in paths.

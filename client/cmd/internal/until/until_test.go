@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-	_ "time/tzdata"
 )
 
 // tuesday returns 29 December 2026 at 13:00 in Berlin.
