@@ -10,6 +10,7 @@ func init() {
 	settings.ForCommand = settings.CommandAPI[Client, Option, LockOption, MultiLock, Holder, Waiting]{
 		AsCommand:         asCommand,
 		Detaching:         detaching,
+		Supervising:       supervising,
 		PatientOnceQueued: patientOnceQueued,
 		WithNote:          withNote,
 		Borrow:            (*Client).borrow,
@@ -29,6 +30,11 @@ func asCommand(c settings.Credentials) Option {
 
 func detaching(o *options) error {
 	o.detaching = true
+	return nil
+}
+
+func supervising(o *options) error {
+	o.maxRenewalInterval = DefaultLease/3 - maxMargin(DefaultLease)
 	return nil
 }
 

@@ -7,6 +7,9 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
+// Supervising is the option of "caddylock run".
+var Supervising Option = supervising
+
 // Suspend makes the client find that the machine was suspended for d.
 func (c *Client) Suspend(d time.Duration) { c.shiftClocks(d, d) }
 

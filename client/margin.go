@@ -67,6 +67,9 @@ const renewalStep = 10 * time.Millisecond
 // lease for retries before the holder is told.
 func (l *Lock) renewalOf(start int64, lease time.Duration) int64 {
 	interval := lease/3 - l.marginOf(lease)
+	if limit := l.client.opts.maxRenewalInterval; limit != 0 {
+		interval = min(interval, limit)
+	}
 	due := start + int64(interval)
 	if l.client.harnessed() {
 		return due // A test that moves the clock expects exact times.

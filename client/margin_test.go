@@ -93,3 +93,31 @@ func TestLocksAcquiredAtDifferentTimesAreRenewedTogetherAndNeverLate(t *testing.
 		}
 	})
 }
+
+func TestOnlyRunNoticesTheReleaseOfALongLeaseEarly(t *testing.T) {
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.locked(func() { fx.history.allowForeignTokens = true })
+		library, run := fx.client([]string{nodeA}), fx.client([]string{nodeA}, client.Supervising)
+		for c, want := range map[*client.Client]time.Duration{library: 90 * time.Second, run: 2500 * time.Millisecond} {
+			lock := fx.acquire(c, "k", client.WithLease(5*time.Minute), client.WithMargin(10*time.Second))
+			start := time.Now()
+			checkEqual(t, "release", library.Release(t.Context(), "k", lock.Token()), nil)
+			<-lock.Done()
+			checkEqual(t, "told after", time.Since(start).Round(100*time.Millisecond), want)
+		}
+	})
+}
+
+func TestRunSurvivesAnOutageOfNearlyAllOfALongLease(t *testing.T) {
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		lock := fx.acquire(fx.client([]string{nodeA}, client.Supervising), "k", client.WithLease(5*time.Minute), client.WithMargin(10*time.Second))
+		time.Sleep(89 * time.Second)
+
+		fx.intercept("", sequence(wire.OpKeep, notReady))
+		time.Sleep(280 * time.Second)
+		fx.intercept("", nil)
+
+		time.Sleep(5 * time.Minute)
+		fx.release(lock)
+	})
+}

@@ -48,6 +48,8 @@ type options struct {
 	queued           *atomic.Bool // nil without settings.CommandAPI.PatientOnceQueued
 	wantsDetails     bool         // set by asCommand
 
+	// maxRenewalInterval limits the time between renewals, unless it is 0.
+	maxRenewalInterval time.Duration
 	// unavailableAfterName is what errors call the option that sets unavailableAfter.
 	unavailableAfterName string
 }

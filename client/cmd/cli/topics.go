@@ -61,16 +61,17 @@ removed, unless you pass --pass-secrets. Signals are forwarded to the command.
 
 If the lock is lost or --at-most has passed, the command and its descendants are sent
 TERM, and KILL after --grace. Processes that outlive the command get --grace to exit,
-and are then terminated in the same way. Only then is the lock released.
+and are then terminated in the same way. Only then is the lock released. If another
+client releases the lock, run notices within 3 seconds, whatever --lease says.
 
 With --token, run checks the lock first, and does not release it. While the command
 runs, and once more at its end, run renews the lock for --lease. A lock that has more
 time left keeps that time.
 
 Once a server has queued it, run outlasts any outage, unless you pass --wait or
---unavailable-after. The command survives an outage of two thirds of --lease. In a
-longer one it is terminated before the lease ends, with at most a quarter of the
-lease as its grace.
+--unavailable-after. The command survives an outage of at least two thirds of --lease.
+If no server answers, it is terminated before the lease ends, with at most a quarter
+of the lease as its grace.
 
 With --and, --max-queue applies to each key. If an outage outlasts the lease of a key
 that a waiting run already has, it queues again for all its keys.

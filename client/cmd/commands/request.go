@@ -53,6 +53,8 @@ func (r *request) withClient(program string, fn func(*client.Client) error) erro
 	c.options = append(r.naming(program), client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait)))
 	if r.detaches {
 		c.options = append(c.options, private.Detaching)
+	} else {
+		c.options = append(c.options, private.Supervising)
 	}
 	if r.outlastsOutages() {
 		c.options = append(c.options, private.PatientOnceQueued)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -84,4 +85,14 @@ func TestProcessRunWithTokenReportsALossAtTheEnd(t *testing.T) {
 func TestProcessRunWithTokenCountsAsAnEnclosingRun(t *testing.T) {
 	s := newShell(t)
 	s.want(75, "run", "k", "--token", s.reserve("1h"), "--", "sh", "-c", `$caddylock run k -- true`)
+}
+
+func TestProcessRunWithALongLeaseStopsWhenItsLockIsReleased(t *testing.T) {
+	effort.SkipIfQuick(t)
+	s := newShell(t)
+	const job = `$caddylock release "$LOCK_KEY" "$LOCK_TOKEN"; echo begun; exec sleep 1000`
+	step := s.startRun("k", []string{"--lease", "10h", "--token", s.reserve("10h")}, job)
+	plain := s.startRun("j", []string{"--lease", "10h"}, job)
+	s.wantExit(step, 79)
+	s.wantExit(plain, 79)
 }
