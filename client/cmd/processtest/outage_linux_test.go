@@ -60,6 +60,22 @@ func TestProcessCutOffCommandEndsBeforeItsSuccessorStarts(t *testing.T) {
 	s.wantKilledAfterOneTERM()
 }
 
+func TestProcessCutOffStepStopsAndSaysThatTheLockMayBeHeld(t *testing.T) {
+	effort.SkipIfQuick(t)
+	s := newShell(t)
+	token := s.reserve("1h")
+	route := ports.Free(t)
+	cut := s.openRoute(route)
+	step := s.startRun("k", []string{"--addr", route, "--token", token, "--lease", "6s"}, "echo begun; exec sleep 1000")
+
+	cut()
+	s.wantExit(step, cli.ExitNotHeld)
+	wantParts(t, s.read("out-k"), "no lock server available", "may still be held", "--lease above 6s")
+	if s.printed("k", "ran out") || s.isFree("k") {
+		t.Errorf("the reservation has ended, or the step says so: %s", s.read("out-k"))
+	}
+}
+
 func TestProcessStatedWaitCoversLateServer(t *testing.T) {
 	s := newShell(t)
 	run := s.start("run k --wait 30m -- true")

@@ -96,3 +96,11 @@ func TestProcessRunWithALongLeaseStopsWhenItsLockIsReleased(t *testing.T) {
 	s.wantExit(step, 79)
 	s.wantExit(plain, 79)
 }
+
+func TestProcessStepAfterTheReleaseSaysToAcquireAgain(t *testing.T) {
+	effort.SkipIfQuick(t)
+	s := newShell(t)
+	token := s.reserve("1h")
+	s.want(0, "release", "k", token)
+	s.match(79, "run k --token "+token+" -- echo ran", ".*acquire the key again.*")
+}

@@ -53,7 +53,7 @@ func (c *Command) start(lock *client.MultiLock) (*job, error) {
 	sys := c.System
 	sys.Notify(c.Signals, jobControlSignals()...) // Before the start, so that Ctrl+Z never stops only the wrapper.
 	if err := lock.Err(); err != nil {
-		return nil, lossError(err, "was not started") // The wrapper was paused after the grant.
+		return nil, c.lossError(err, "was not started") // The wrapper was paused after the grant.
 	}
 	j, err := startJob(c.Path, c.Args, c.Environ, []*os.File{sys.Stdin, sys.Stdout, sys.Stderr})
 	if err != nil {

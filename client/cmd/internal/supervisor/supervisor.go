@@ -114,7 +114,7 @@ func (s *supervisor) supervise(stopped, ended <-chan struct{}) error {
 		s.job.disown()
 		return s.finish()
 	case s.lost:
-		return cli.WithCode(cli.ExitOther, lossError(s.lock.Err(), "has a process that cannot be killed"))
+		return cli.WithCode(cli.ExitOther, s.lossError(s.lock.Err(), "has a process that cannot be killed"))
 	}
 	return cli.ExitErrorf(cli.ExitOther, "cannot kill a process of the command; the lock on %q stays held until its lease expires", s.lock.Key())
 }
@@ -276,9 +276,9 @@ func (s *supervisor) finish() error {
 
 	switch {
 	case s.lost:
-		return lossError(loss, "was terminated")
+		return s.lossError(loss, "was terminated")
 	case errors.Is(err, client.ErrLost):
-		return lossError(err, fmt.Sprint("exited with code ", s.job.code()))
+		return s.lossError(err, fmt.Sprint("exited with code ", s.job.code()))
 	case s.LeaveFor != 0:
 		if err != nil {
 			s.System.PrintStderr(fmt.Sprintf("warning: could not renew the lock after the command, so it may end in less than %s: %v", s.LeaveFor, err))
@@ -343,8 +343,11 @@ func (s *supervisor) awaitServer() {
 
 // lossError reports a loss and what happened to the command. It names only the first loss in err,
 // because one cause usually ends all keys.
-func lossError(err error, outcome string) error {
+func (c *Command) lossError(err error, outcome string) error {
 	if lost, ok := errors.AsType[*client.LostError](err); ok {
+		if c.LeaveFor != 0 && errors.Is(lost.Reason, client.ErrLeaseOver) {
+			return c.unconfirmedError(lost, outcome)
+		}
 		short := *lost
 		switch { // These two reasons would repeat the key and the token.
 		case errors.Is(lost.Reason, client.ErrTaken):
@@ -355,4 +358,15 @@ func lossError(err error, outcome string) error {
 		err = &short
 	}
 	return cli.ExitErrorf(cli.ExitNotHeld, "%w; the command %s", err, outcome)
+}
+
+// unconfirmedError reports that the lock of another process could not be renewed. Its own lease may have
+// hours left, but the command must stop, because it would not learn of a release.
+func (c *Command) unconfirmedError(lost *client.LostError, outcome string) error {
+	text := fmt.Sprintf("could not confirm the lock on %q (token %d) in time", lost.Key, lost.Token)
+	if lost.Cause != nil {
+		text += ": " + lost.Cause.Error()
+	}
+	return cli.ExitErrorf(cli.ExitNotHeld, "%s; the command %s, but the lock may still be held; to outlast a longer outage, pass a --lease above %s",
+		text, outcome, c.LeaveFor)
 }
