@@ -88,9 +88,7 @@ func (f *acquireFlags) check() error {
 	case f.set.Changed("name") && !isName(f.name):
 		return cli.UsageErrorf("--name is %q: it needs an ASCII letter or digit", f.name)
 	}
-	if err := f.checkNote(); err != nil {
-		return err
-	}
+	f.note.Text = fitNote(f.note.Text)
 	return f.checkPool()
 }
 

@@ -3,21 +3,25 @@ package commands
 import (
 	"strings"
 
-	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 func (f *acquireFlags) addNoteFlag() {
-	f.set.StringVar(&f.note.Text, "note", "", "one line of `text` that tells others why you hold the lock; at most 512 bytes")
+	f.set.StringVar(&f.note.Text, "note", "", "`text` that tells others why you hold the lock; it is shortened to its first line and 512 bytes")
 }
 
-// checkNote trims the note, because a CI variable often ends with a line break, and checks the rest.
-func (f *acquireFlags) checkNote() error {
-	f.note.Text = strings.TrimSpace(f.note.Text)
-	if err := wire.CheckNote(f.note.Text); err != nil {
-		return cli.UsageErrorf("invalid --note: %w", err)
+// fitNote shortens text to a note that the server accepts. A note is often a commit's message, whose form
+// must not stop a deploy.
+func fitNote(text string) string {
+	const ellipsis = "…"
+	text = strings.TrimSpace(strings.ToValidUTF8(text, "\uFFFD"))
+	if end := strings.IndexAny(text, "\r\n\x00"); end >= 0 {
+		text = strings.TrimSpace(text[:end])
 	}
-	return nil
+	if len(text) <= wire.MaxNote {
+		return text
+	}
+	return strings.ToValidUTF8(text[:wire.MaxNote-len(ellipsis)], "") + ellipsis // The cut may split a character.
 }
 
 // warnIfNoteDropped runs after a grant.

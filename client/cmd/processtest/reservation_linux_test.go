@@ -105,8 +105,15 @@ func TestProcessBadReservationNamesItsCauseAndHoldsNothing(t *testing.T) {
 	s.match(64, "acquire k --until 5", "(?s).*ambiguous.*")
 	s.match(64, "acquire k --until 2020-01-01", "(?s).*has passed.*")
 	s.match(64, "acquire k --lease 1h --until tomorrow", "(?s).*contradict.*")
-	s.match(64, "acquire k --note "+strings.Repeat("n", 513), "(?s).*at most 512.*")
 	s.match(0, "query k", "k free")
+}
+
+func TestProcessRunTakesACommitMessageAsItsNote(t *testing.T) {
+	effort.SkipIfQuick(t)
+	s := newShell(t)
+	s.serve()
+	who, _ := s.want(0, "run", "k", "--note", strings.Repeat("n", 600)+"\n\nThe reason.", "--", "sh", "-c", "$caddylock query k --who")
+	wantParts(t, who, `nnn…"`)
 }
 
 func TestProcessOlderServerGrantsTheLockWithoutItsNote(t *testing.T) {
