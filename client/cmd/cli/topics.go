@@ -26,9 +26,9 @@ to any command that connects:
 
   caddylock ls --envfile client.env
 
-The file has lines of NAME=value, and only the LOCK_ variables count. They override
-the environment, and flags override both. A path in the file is relative to the
-file's folder. If a path leads nowhere, a file of that name in the folder is used.
+The file has lines of NAME=value, and only the LOCK_ variables count. The ones below
+override the environment, and flags override both. A path in the file is relative to
+the file's folder. If a path leads nowhere, a file of that name in the folder is used.
 
 Commands such as run and query connect to the lock servers:
   LOCK_ADDR               their addresses, separated by commas (--addr)
@@ -56,7 +56,8 @@ const jobsTopic = `The command of "caddylock run" gets these variables:
   LOCK_KEY_2, LOCK_TOKEN_2  the second key of --and or --take, and so on
   LOCK_KEYS                 all keys, with spaces between them
 
-It also gets the variables of --envfile. LOCK_ACCESS_TOKEN and LOCK_SECRET are
+From --envfile it gets only the LOCK_ variables. Those that caddylock does not use
+do not override the environment. LOCK_ACCESS_TOKEN and LOCK_SECRET are
 removed, unless you pass --pass-secrets. Signals are forwarded to the command.
 
 If the lock is lost or --at-most has passed, the command and its descendants are sent

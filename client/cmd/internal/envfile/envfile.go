@@ -29,6 +29,17 @@ var identityVariables = []string{
 	settings.AccessTokenVariable, settings.AccessTokenFileVariable, "LOCK_STATUS_USER", "LOCK_STATUS_PASSWORD_FILE",
 }
 
+// ownVariables are the settings of caddylock and its server.
+var ownVariables = slices.Concat(pathVariables, identityVariables, []string{
+	"LOCK_ADDR", "LOCK_NAME", "LOCK_TLS", "LOCK_TLS_SERVER_NAME", "LOCK_STATUS_URL", "LOCK_SECRET", "LOCK_ADVERTISE",
+})
+
+// isForeign reports whether an entry of the environment sets a LOCK_ variable of another program.
+func isForeign(entry string) bool {
+	name, _, _ := strings.Cut(entry, "=")
+	return strings.HasPrefix(name, prefix) && !slices.Contains(ownVariables, name)
+}
+
 // Apply returns a copy of environ with the variables of the file at path. They replace those in environ,
 // so that a profile for one cluster cannot redirect a command that names the file of another.
 // Apply calls warn if other users can read an access token in the file.
