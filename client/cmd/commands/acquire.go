@@ -9,12 +9,14 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/cmd/internal/prompt"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 const acquireHelp = `Acquires the lock KEY and prints its token. The lock stays held until its lease
-expires or "caddylock release" releases it. Only "caddylock keep" renews it.
+expires or "caddylock release" releases it. It is not renewed unless you pass the
+token to "caddylock keep" or "caddylock run --token".
 Use this to reserve something, or in scripts that cannot run under "caddylock run".
 
 ` + untilHelp + `
@@ -76,16 +78,30 @@ func (a *acquire) run(ctx context.Context, args []string) error {
 }
 
 func (a *acquire) take(ctx context.Context, req *request, locks *client.Client) (*client.MultiLock, error) {
-	if a.until.isSet() {
-		return a.until.acquire(ctx, req, locks)
+	if !a.until.isSet() {
+		return req.acquire(ctx, locks, client.WithoutRenewal())
 	}
-	return req.acquire(ctx, locks, client.WithoutRenewal())
+	if a.mayRemark() {
+		a.sys.PrintStderr(a.until.understood())
+	}
+	return a.until.acquire(ctx, req, locks)
 }
+
+// mayRemark reports whether a line on standard error leaves the result readable. A script that reads a
+// terminal, as through "ssh -t", gets both streams as one.
+func (a *acquire) mayRemark() bool {
+	if a.flags.quiet || a.json {
+		return false
+	}
+	return !a.printsToTerminal() || prompt.WasTyped(a.sys)
+}
+
+func (a *acquire) printsToTerminal() bool { return term.IsTerminal(int(a.sys.Stdout.Fd())) }
 
 // mentionDefaultLease tells a person that the lock will not last. A script captures the token, so it is not told.
 func (a *acquire) mentionDefaultLease() {
 	chosen := a.until.isSet() || a.flags.set.Changed("lease")
-	if !chosen && !a.flags.quiet && term.IsTerminal(int(a.sys.Stdout.Fd())) {
+	if !chosen && a.printsToTerminal() && a.mayRemark() {
 		a.sys.PrintStderr(fmt.Sprintf("the lock lapses in %.0f s; for longer, use --lease or --until", a.flags.lease.Seconds()))
 	}
 }

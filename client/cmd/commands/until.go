@@ -60,9 +60,6 @@ func (u *untilFlag) understood() string {
 // acquire acquires the keys of a request with leases that last until the end. A wait ends then too.
 func (u *untilFlag) acquire(ctx context.Context, req *request, locks *client.Client) (*client.MultiLock, error) {
 	f := req.flags
-	if !f.quiet {
-		req.connection.sys.PrintStderr(u.understood())
-	}
 	f.lease = u.lease()
 
 	// With a deadline, the request would report a server that does not answer.

@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/envfile"
+	"github.com/caddylock/caddylock/client/cmd/internal/prompt"
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
@@ -57,8 +57,8 @@ func addAdminFlags(cmd *cobra.Command, sys *cli.System, caddy *Caddy) *adminClie
 	a := &adminClient{sys: sys, caddy: caddy, timeout: defaultAdminTimeout}
 	flags := cmd.Flags()
 	cmd.PreRun = func(*cobra.Command, []string) {
-		// A program that asks for JSON may read both streams, as through "ssh -t".
-		a.attended = term.IsTerminal(int(sys.Stderr.Fd())) && !flags.Changed("json")
+		// A script may read both streams from a terminal, as through "ssh -t".
+		a.attended = prompt.WasTyped(sys) && !flags.Changed("json")
 	}
 	envfile.AddFlag(flags)
 	flags.StringVar(&a.address, "address", "", addressUsage)

@@ -90,7 +90,7 @@ func (l *list) run(ctx context.Context, args []string) error {
 		slices.SortFunc(all, func(a, b adminapi.Lock) int { return cmp.Compare(a.Raw(), b.Raw()) })
 		err = screen.print(screen.lockTable(all))
 	}
-	if len(all) == 0 && !l.json && screen.width > 0 {
+	if len(all) == 0 && l.admin.attended && screen.width > 0 {
 		l.sys.PrintStderr("found no " + l.selection(prefix) + " on the server at " + l.admin.address)
 	}
 	if err == nil && source.WaitersIncomplete {

@@ -1,6 +1,7 @@
 package processtest
 
 import (
+	"encoding/json"
 	"strings"
 	"syscall"
 	"testing"
@@ -124,29 +125,52 @@ func TestProcessOlderServerGrantsTheLockWithoutItsNote(t *testing.T) {
 	s.match(75, "acquire k --try"+older, `.*"k" is held by .* so far`)
 }
 
-func TestProcessOnlyAPersonIsWarnedOfTheLeaseAndAskedForARelease(t *testing.T) {
+// typed runs a command as a person does at a prompt, and returns what the terminal shows.
+func (o *adminShell) typed(want int, line, answer string) string {
+	o.t.Helper()
+	cmd := o.caddylock(strings.Fields(line)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // as an interactive shell starts it
+	shown, code := o.screenOfCommand(cmd, nil, answer)
+	if code != want {
+		o.t.Errorf("%s: exit code %d, want %d: %s", line, code, want, shown)
+	}
+	return shown
+}
+
+func TestProcessScriptThatReadsATerminalGetsNoHints(t *testing.T) {
+	effort.SkipIfQuick(t)
 	o := newOperator(t)
-	typed := func(want int, line, answer string) string {
-		t.Helper()
+	list := "ls none --address " + o.admin
+	until := " --until " + timeIn(time.Hour)
+	for line, want := range map[string]int{"acquire a": 1, "acquire b --json": 1, "acquire c" + until: 1, list: 0} {
 		cmd := o.caddylock(strings.Fields(line)...)
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // as an interactive shell starts it
-		shown, code := o.screenOfCommand(cmd, nil, answer)
-		if code != want {
-			t.Errorf("%s: exit code %d, want %d: %s", line, code, want, shown)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // as "ssh -t" starts it
+		if shown, code := o.screenOfCommand(cmd, nil, ""); code != 0 || strings.Count(shown, "\n") != want {
+			t.Errorf("%s: got %q and exit code %d, want %d lines", line, shown, code, want)
 		}
-		return shown
 	}
 
-	wantParts(t, typed(0, "acquire bare", ""), "lapses in 30 s")
+	wantParts(t, o.typed(0, list, ""), "found no keys")
+	wantParts(t, o.typed(0, "acquire d"+until, ""), "--until is")
+	for _, line := range []string{"acquire e --json", "acquire f --json" + until} {
+		if shown := o.typed(0, line, ""); !json.Valid([]byte(shown)) {
+			t.Errorf("%s: got %q, want only JSON", line, shown)
+		}
+	}
+}
+
+func TestProcessOnlyAPersonIsWarnedOfTheLeaseAndAskedForARelease(t *testing.T) {
+	o := newOperator(t)
+	wantParts(t, o.typed(0, "acquire bare", ""), "lapses in 30 s")
 	o.match(0, "acquire scripted", `\d+`)
-	if shown := typed(0, "acquire k --lease 1h --name ana --note demo", ""); strings.Contains(shown, "lapses") {
+	if shown := o.typed(0, "acquire k --lease 1h --name ana --note demo", ""); strings.Contains(shown, "lapses") {
 		t.Errorf("got %q, want no word about a lease that the user chose", shown)
 	}
 
 	o.want(64, "release", "k")
-	wantParts(t, typed(77, "release k", "\n"), "held by ana", `note: "demo"`, "nothing was changed")
-	typed(0, "release k", "y\n")
-	typed(79, "release k", "")
+	wantParts(t, o.typed(77, "release k", "\n"), "held by ana", `note: "demo"`, "nothing was changed")
+	o.typed(0, "release k", "y\n")
+	o.typed(79, "release k", "")
 }
 
 // The trap of a script whose acquire has failed must not offer to release the lock of another client.
