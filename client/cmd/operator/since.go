@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"strings"
@@ -21,6 +22,7 @@ type sinceValue struct {
 var timeLayouts = []string{time.RFC3339, time.DateTime, "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly}
 
 var (
+	namedDay     = regexp.MustCompile(`^(today|yesterday)(?: +(?:at )?(.*))?$`)
 	startOfDate  = regexp.MustCompile(`^[0-9]{4}-`)
 	startOfClock = regexp.MustCompile(`(?i)^[0-9]{1,2}(:| ?[ap]m$)`)
 )
@@ -37,6 +39,13 @@ func (s *sinceValue) String() string {
 
 func (s *sinceValue) Set(text string) error {
 	*s = sinceValue{}
+	if day := namedDay.FindStringSubmatch(strings.ToLower(text)); day != nil {
+		at, err := timeOnNamedDay(day[1], cmp.Or(day[2], "00:00"), time.Now())
+		if err != nil {
+			return err
+		}
+		return s.setTime(at)
+	}
 	if startOfClock.MatchString(text) {
 		now := time.Now()
 		at, err := lastClockTime(text, now)
@@ -48,14 +57,27 @@ func (s *sinceValue) Set(text string) error {
 	}
 	for _, layout := range timeLayouts {
 		if at, err := time.ParseInLocation(layout, text, time.Local); err == nil {
-			s.at, s.ago = at, time.Since(at)
-			if s.ago <= 0 {
-				return errors.New("it is in the future; it is now " + localTime(time.Now()))
-			}
-			return nil
+			return s.setTime(at)
 		}
 	}
 	return errors.New(`expected a time such as 2025-01-31T22:00:00Z, or "2025-01-31 22:00" in local time`)
+}
+
+func (s *sinceValue) setTime(at time.Time) error {
+	s.at, s.ago = at, time.Since(at)
+	if s.ago <= 0 {
+		return errors.New("it is in the future; it is now " + localTime(time.Now()))
+	}
+	return nil
+}
+
+// timeOnNamedDay returns a time of day of "today" or "yesterday".
+func timeOnNamedDay(name, clock string, now time.Time) (time.Time, error) {
+	year, month, day := now.Date()
+	if name == "yesterday" {
+		day--
+	}
+	return lastClockTime(clock, time.Date(year, month, day, 23, 59, 59, 0, now.Location()))
 }
 
 // lastClockTime returns the latest moment up to now at which the clock showed a time of day.

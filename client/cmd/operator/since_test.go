@@ -1,7 +1,9 @@
 package operator
 
 import (
+	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -29,4 +31,21 @@ func TestTimeOfDayIsTheLatestInThePast(t *testing.T) {
 			t.Errorf("%s: got %s (%v), want %s ago", text, at, err, want)
 		}
 	}
+}
+
+func TestSinceTakesTodayAndYesterday(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2030, 2, 1, 9, 0, 0, 0, time.Local)))
+		for text, want := range map[string]time.Duration{
+			"yesterday": 33 * time.Hour, "Today": 9 * time.Hour, "yesterday 03:00": 30 * time.Hour, "yesterday at 10pm": 11 * time.Hour,
+		} {
+			var since sinceValue
+			if err := since.Set(text); err != nil || since.ago != want {
+				t.Errorf("%s: got %s ago (%v), want %s", text, since.ago, err, want)
+			}
+		}
+		wantParts(t, fmt.Sprint(new(sinceValue).Set("today 22:00")), "in the future")
+		wantParts(t, fmt.Sprint(new(sinceValue).Set("yesterday evening")), "a time of day")
+	})
 }
