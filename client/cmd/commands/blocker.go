@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -52,11 +53,35 @@ func (b blocker) String() string {
 func detailsText(d wire.Details) string {
 	text := adminapi.NoteClause(d.Note)
 	if d.Left > longLease {
-		// The lease of --until 17:00 ends a moment before or after that.
-		end := time.Now().Add(d.Left + untilSlack/2).Truncate(time.Minute)
-		text += fmt.Sprintf("; its lease ends %s, in %s, unless renewed", until.Format(end), adminapi.DurationText(d.Left))
+		text += "; its lease ends " + endText(d.Left) + ", unless renewed"
 	}
 	return text
+}
+
+// endText says when a lease ends, as in "Thu 2030-01-31 17:00 CET, in 2h58m".
+func endText(left time.Duration) string {
+	// The lease of --until 17:00 ends a moment before or after that.
+	end := time.Now().Add(left + untilSlack/2).Truncate(time.Minute)
+	return until.Format(end) + ", in " + adminapi.DurationText(left)
+}
+
+// showHolder prints and returns the first holder of key, for a user who has passed no token.
+func showHolder(ctx context.Context, sys *cli.System, locks *client.Client, key string) (blocker, error) {
+	holder, err := blockerOf(ctx, locks, key)
+	switch {
+	case errors.Is(err, client.ErrRefused):
+		return holder, fmt.Errorf("%w; without the right to query the key, pass its token", err)
+	case err != nil:
+		return holder, err
+	case holder.Holders == 0:
+		return holder, cli.ExitErrorf(cli.ExitNotHeld, "%q is not held", key)
+	}
+
+	sys.PrintStderr(fmt.Sprintf("%q is %s", key, holder))
+	if holder.Holders > 1 {
+		sys.PrintStderr(fmt.Sprintf("this concerns only the first holder; for another, pass the token that '%s show' lists", sys.Name))
+	}
+	return holder, nil
 }
 
 // waitingOf is like [client.Client.Waiting], and adds the details of the blocker to the description.

@@ -2,8 +2,6 @@ package commands
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
@@ -19,20 +17,14 @@ func releaseAfterAsking(ctx context.Context, c *connection, args []string) error
 	}
 
 	return c.withClient(func(locks *client.Client) error {
-		holder, err := blockerOf(ctx, locks, key)
-		switch {
-		case errors.Is(err, client.ErrRefused):
-			return fmt.Errorf("%w; to release the lock without a query, pass its token", err)
-		case err != nil:
+		holder, err := showHolder(ctx, c.sys, locks, key)
+		if err != nil {
 			return err
-		case holder.Holders == 0:
-			return cli.ExitErrorf(cli.ExitNotHeld, "%q is not held", key)
 		}
 
-		c.sys.PrintStderr(fmt.Sprintf("%q is %s", key, holder))
+		c.sys.PrintStderr("warning: the holder may still be working, and the next one would start beside it; stop a running job first")
 		question := "Release this lock?"
 		if holder.Holders > 1 {
-			c.sys.PrintStderr(fmt.Sprintf("to release another holder's lock, pass the token that '%s show' lists", c.sys.Name))
 			question = "Release only the lock of this first holder?"
 		}
 		if err := prompt.Confirm(ctx, c.sys, question); err != nil {

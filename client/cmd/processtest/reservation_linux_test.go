@@ -168,9 +168,38 @@ func TestProcessOnlyAPersonIsWarnedOfTheLeaseAndAskedForARelease(t *testing.T) {
 	}
 
 	o.want(64, "release", "k")
-	wantParts(t, o.typed(77, "release k", "\n"), "held by ana", `note: "demo"`, "nothing was changed")
+	wantParts(t, o.typed(77, "release k", "\n"), "held by ana", `note: "demo"`, "may still be working", "nothing was changed")
 	o.typed(0, "release k", "y\n")
 	o.typed(79, "release k", "")
+}
+
+func TestProcessReleaseByTokenAtAPromptNeitherAsksNorWaitsForTheJob(t *testing.T) {
+	effort.SkipIfQuick(t)
+	o := newOperator(t)
+	job := o.startRun("k", []string{"--lease", "1h", "--grace", "1h"}, `trap '' TERM; echo "$LOCK_TOKEN" >token; echo begun; exec sleep 1000`)
+	if shown := o.typed(0, "release k "+o.read("token"), "n\n"); shown != "" || !o.isFree("k") {
+		t.Errorf("got %q, want a silent release", shown)
+	}
+	_ = job.Process.Signal(syscall.SIGUSR1)
+	o.wantExit(job, 79)
+}
+
+func TestProcessKeepAtAPromptPrintsBothEndsAndNeedsNoToken(t *testing.T) {
+	effort.SkipIfQuick(t)
+	o := newOperator(t)
+	token, _ := o.want(0, "acquire", "k", "--lease", "21h30m", "--name", "ana")
+	token = strings.TrimSpace(token)
+
+	o.want(64, "keep", "k", "--lease", "2h")
+	wantParts(t, o.typed(77, "keep k --lease 2h", "\n"), "held by ana", "old end", "in 21h", "new end", "in 2h", "nothing was changed")
+	wantParts(t, o.typed(0, "keep k --lease 2h "+token, "n\n"), "old end", "in 21h", "new end", "in 2h")
+	o.typed(0, "keep k --lease 5h", "y\n")
+	o.typed(0, "keep k", "y\n")
+	if left := o.timeLeft(token); left < 4*time.Hour || left > 5*time.Hour {
+		t.Errorf("%s are left, want nearly 5h", left)
+	}
+	o.match(0, "keep k --lease 2h "+token, "")
+	o.typed(79, "keep free", "")
 }
 
 // The trap of a script whose acquire has failed must not offer to release the lock of another client.
