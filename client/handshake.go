@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/internal/neterr"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -40,7 +41,7 @@ func (l *link) handshake(ctx context.Context, raw net.Conn) (*conn, error) {
 	case creds.tls != nil:
 		err = explainExpiry(err, creds.tls)
 	case closedByServer(err): // A server that expects TLS closes the connection without a reply.
-		err = fmt.Errorf("%w (no reply: it may expect TLS)", err)
+		err = fmt.Errorf("%w (%w)", err, settings.ErrMayExpectTLS)
 	}
 	return cn, err
 }

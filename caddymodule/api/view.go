@@ -158,7 +158,7 @@ func (v *view) forceRelease(key string, token uint64, by replication.Requester) 
 
 func (v *view) forbidden(action, right, key string) error {
 	if v.operator.IsClient {
-		return errorf(http.StatusForbidden, "client '%s' may not %s the key %q; a client can only look at the keys that it may query", v.operator.Name, action, key)
+		return errorf(http.StatusForbidden, "client '%s' may not %s the key %q; a client can only look at the keys that it may query, so check the key's prefix", v.operator.Name, action, key)
 	}
 	return errorf(http.StatusForbidden, "operator '%s' may not %s the key %q; to allow it, add 'allow %s' for this key to the operator's block in access",
 		v.operator.Name, action, key, right)

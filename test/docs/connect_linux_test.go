@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -41,6 +42,22 @@ func TestConnectPageRuns(t *testing.T) {
 	const status = `caddylock status --envfile "$DIR/operator/operator.env"`
 	r.run(status + `; sed -i 's/$/ /' "$DIR/operator/password"`)
 	r.expect(status+" || echo exit $?", "(?s)ends with a space.*^exit 77$")
+}
+
+func TestMistakesOfATeamNameTheirRemedy(t *testing.T) {
+	effort.SkipIfQuick(t)
+	t.Parallel()
+	r := newTeamMember(t)
+	r.run("caddylock acquire billing/prod --lease 1h --envfile client.env")
+	for command, remedy := range map[string]string{
+		"run prod --envfile client.env -- true":                 "prefix",
+		"query prod --envfile client.env":                       "prefix",
+		"show prod --envfile client.env":                        "prefix",
+		"force-release billing/prod --yes --envfile client.env": "'caddylock release KEY'",
+		"run billing/prod --addr lock1,lock2,lock3 -- true":     "pass --tls",
+	} {
+		r.expect("! caddylock "+command, remedy)
+	}
 }
 
 func TestTeamSeesWhatIsHeld(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/internal/settings"
 )
 
 // Exit codes follow sysexits.h where it defines one.
@@ -113,7 +114,7 @@ func (s *System) report(err error) int {
 		return exit.Code
 	}
 	if sig, ok := errors.AsType[*SignalError](err); err != nil && !(ok && sig.Signal == syscall.SIGPIPE) {
-		s.PrintStderr(err.Error() + certificateHint(err))
+		s.PrintStderr(err.Error() + tlsHint(err))
 	}
 	return ExitCode(err)
 }
@@ -132,8 +133,11 @@ func Wraps[E error](err error) bool {
 	return ok
 }
 
-// certificateHint suggests a flag if err is a failure to verify the server's certificate.
-func certificateHint(err error) string {
+// tlsHint suggests a flag if err points to a wrong setting of TLS.
+func tlsHint(err error) string {
+	if errors.Is(err, settings.ErrMayExpectTLS) {
+		return "; for TLS, pass --tls, or the --envfile of your team"
+	}
 	if Wraps[x509.HostnameError](err) {
 		return "; set --server-name to a name in the certificate"
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -43,14 +44,32 @@ func withoutSecrets(environ []string) []string {
 	return list
 }
 
-// explainDenied adds a hint to a denial if an enclosing wrapper removed the access token.
+// explainDenied adds the likely remedy to a denial. The server's reply does not name the rule.
 func (c *connection) explainDenied(err error) error {
-	if !errors.Is(err, wire.CodeDenied) || c.source().AccessTokenFile() != "" ||
-		c.sys.Getenv(accessTokenVariable) != "" || c.sys.Getenv(withheldVariable) == "" {
+	if !errors.Is(err, wire.CodeDenied) {
+		return err
+	}
+	if c.source().AccessTokenFile() != "" || c.sys.Getenv(accessTokenVariable) != "" {
+		return mentionPrefix(err)
+	}
+	if c.sys.Getenv(withheldVariable) == "" {
 		return err
 	}
 	return fmt.Errorf("%w; the enclosing '%s run' removed %s: use --pass-secrets there, or --envfile or --access-token-file here",
 		err, c.sys.Name, accessTokenVariable)
+}
+
+// mentionPrefix adds a hint to a denial that a key outside the team's prefix would cause.
+func mentionPrefix(err error) error {
+	refused, ok := errors.AsType[*client.RefusedError](err)
+	if !ok || errors.Is(err, settings.ErrSharedOnly) {
+		return err
+	}
+	switch refused.Op {
+	case wire.OpAcquire, wire.OpQuery, wire.OpWho:
+		return fmt.Errorf("%w; check the key's prefix: a team's keys usually begin with its name, as in TEAM/KEY", err)
+	}
+	return err
 }
 
 // accessTokenFor returns the access token to send to addrs, or "". It warns if the token would

@@ -67,6 +67,15 @@ type forceRelease struct {
 }
 
 func (f *forceRelease) run(ctx context.Context, args []string) error {
+	err := f.release(ctx, args)
+	isTeam := f.admin.pages != nil && f.admin.pages.token != ""
+	if isTeam && cli.Wraps[deniedError](err) {
+		return fmt.Errorf("%w; a team ends its own locks with '%s release KEY'", err, f.sys.Name)
+	}
+	return err
+}
+
+func (f *forceRelease) release(ctx context.Context, args []string) error {
 	switch {
 	case f.all && (f.flags.Changed("holder") || f.flags.Changed("token")):
 		return cli.UsageErrorf("--all cannot be combined with --token or --holder")

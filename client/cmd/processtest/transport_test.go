@@ -95,7 +95,7 @@ func TestProcessTLSMistakesAreExplained(t *testing.T) {
 	for args, parts := range map[string][]string{
 		query + withoutCA:    {"certificate", "set --ca "},
 		query + wrongName:    {"other.org", "set --server-name "},
-		query + withoutTLS:   {"may expect TLS"},
+		query + withoutTLS:   {"may expect TLS", "pass --tls"},
 		query + needlessTLS:  {"does not speak TLS"},
 		"ping" + withoutCA:   {"set --ca "},
 		"ping" + wrongName:   {"set --server-name "},

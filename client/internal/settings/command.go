@@ -2,6 +2,7 @@ package settings
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +11,10 @@ import (
 
 // ForCommand is the [CommandAPI] of package client, which sets it.
 var ForCommand any
+
+// ErrMayExpectTLS matches the failure of a connection without TLS that the server closed without a reply. The
+// command then names its flag for TLS.
+var ErrMayExpectTLS = errors.New("no reply: it may expect TLS")
 
 // CommandAPI is what the command needs of package client beyond its public names. The parameters are that
 // package's types of the same names, because this package cannot import it.
