@@ -2,7 +2,9 @@ package docs
 
 import (
 	"os"
+	"os/exec"
 	"os/signal"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -33,6 +35,12 @@ type project struct {
 
 func newProject(t *testing.T, on runner) *project {
 	t.Helper()
+	if on.shell == gitLabPackaged.shell && os.Geteuid() != 0 {
+		t.Skip("only root can use su without a password")
+	}
+	if on.shell != gitHub.shell && exec.Command("setpriv", "--pdeathsig", "TERM", "true").Run() != nil {
+		t.Skip("needs the setpriv of util-linux")
+	}
 	if signal.Ignored(syscall.SIGINT) { // Steps would inherit that from a test in the background.
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGINT)
 	}
@@ -41,8 +49,8 @@ func newProject(t *testing.T, on runner) *project {
 	p.install("migrate.sh", "#!/bin/sh")
 	p.install("deploy.sh", "#!/bin/sh\n"+deployTool)
 	p.exports = p.recipe("runs-on").exports
-	if on.shell == gitLabShell {
-		p.exports = p.recipe("variables:").exports + "export CI_JOB_URL=https://git.example.com/jobs/7 LOCK_ACCESS_TOKEN=" + teamSecret
+	if on.shell != gitHub.shell {
+		p.exports = p.recipe("variables:").exports + "export CI_PIPELINE_URL=https://git.example.com/pipelines/3 CI_JOB_URL=https://git.example.com/jobs/7 LOCK_ACCESS_TOKEN=" + teamSecret
 	}
 	return p
 }
@@ -97,9 +105,10 @@ func TestPipelinesDeployAndLeaveNothingBehindWhenCancelled(t *testing.T) {
 		on      runner
 		recipes []string
 	}{
-		"GitHub":           {gitHub, []string{"runs-on", "GITHUB_ENV"}},
-		"GitLab on a host": {gitLabOnHost, []string{"variables:", "stages:"}},
-		"GitLab in Docker": {gitLabInDocker, []string{"variables:", "stages:"}},
+		"GitHub":            {gitHub, []string{"runs-on", "GITHUB_ENV"}},
+		"GitLab on a host":  {gitLabOnHost, []string{"variables:", "stages:"}},
+		"GitLab through su": {gitLabPackaged, []string{"variables:", "stages:"}},
+		"GitLab in Docker":  {gitLabInDocker, []string{"variables:", "stages:"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -127,6 +136,7 @@ func (p *project) cancelAtEachStage(recipe pipeline) {
 	p.run(holdProd + "; " + releaseProd) // The wait is too short for a lease to run out.
 
 	deploy := p.startDeploy(recipe.steps)
+	p.expect("caddylock query billing/prod --who --envfile client.env", " note=")
 	deploy.enter("done")
 	deploy.succeed()
 	p.step(recipe.cleanup).succeed()
@@ -143,6 +153,37 @@ func TestCancelledGitHubStepWithoutExecStillDeploys(t *testing.T) {
 	p.cancel(queued)
 	p.run(releaseProd)
 	queued.await("^deploying$")
+}
+
+func TestQueuedRunUnderNohupOutlivesItsShell(t *testing.T) {
+	effort.SkipIfQuick(t)
+	t.Parallel()
+	r := newTeamMember(t)
+	r.run(holdProd)
+	shell := r.start("nohup caddylock run billing/prod --envfile client.env -- echo deployed & wait")
+	r.awaitTeamKey("billing/prod", 1, 1)
+	must(t, syscall.Kill(-shell.shell.Process.Pid, syscall.SIGHUP))
+	_ = shell.shell.Process.Kill() // It ignores HUP if the tests do.
+	_ = shell.wait()
+	r.run(releaseProd)
+	shell.await("^deployed$")
+}
+
+func TestTwoPushesShowWhatThePageSays(t *testing.T) {
+	effort.SkipIfQuick(t)
+	t.Parallel()
+	p := newProject(t, gitLabOnHost)
+	steps, query := p.recipe("variables:").steps, p.block(deploysPage, "caddylock query")
+	first := p.startDeploy(steps)
+	second := p.step(steps[0])
+	variable := regexp.MustCompile(`"[^"]*@[^"]*"|\d+s`)
+	second.await(variable.ReplaceAllString(regexp.QuoteMeta(p.block(deploysPage, "waiting for")), ".*"))
+
+	p.cancel(second)
+	p.repeat(strings.TrimSpace(query) + " | grep waiters=0")
+	first.enter("done")
+	first.succeed()
+	p.expect(query, "^billing/prod free$")
 }
 
 func TestGitHubKillsADeployThatIgnoresSignals(t *testing.T) {

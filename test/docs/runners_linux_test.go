@@ -22,7 +22,10 @@ type runner struct {
 	cancel func(*process)
 }
 
-const gitLabShell = `exec bash -c 'trap exit TERM; set -eo pipefail; : | eval "$(cat step.sh)"'`
+const (
+	gitLabScript = `'trap exit TERM; set -eo pipefail; : | eval "$(cat step.sh)"'`
+	gitLabShell  = "exec bash -c " + gitLabScript
+)
 
 var (
 	// gitHub follows src/Runner.Sdk/ProcessInvoker.cs in actions/runner. Each signal goes only to the shell.
@@ -34,6 +37,9 @@ var (
 	}}
 	// gitLabOnHost follows helpers/process/killer_unix.go in gitlab-runner. TERM goes to the shell's group.
 	gitLabOnHost = runner{gitLabShell, func(p *process) { _ = syscall.Kill(-p.shell.Process.Pid, syscall.SIGTERM) }}
+	// gitLabPackaged is gitLabOnHost with --user, as the packages install it. su starts the shell in a new
+	// session, so TERM reaches only su.
+	gitLabPackaged = runner{`exec su -m -s /bin/bash root -c "PATH='$PATH'; "` + gitLabScript, gitLabOnHost.cancel}
 	// gitLabInDocker follows shells/bash.go in gitlab-runner. TERM goes to each process, the youngest first.
 	// The real runner also gives each a few seconds to exit.
 	gitLabInDocker = runner{gitLabShell, func(p *process) {
