@@ -123,9 +123,11 @@ func (n *Node) housekeep() {
 	n.ledger.Prune()
 	n.store.Journal.Housekeep()
 	n.trail.Housekeep()
-	n.history.Housekeep()
 	n.sessions.Housekeep()
 	n.shards.Pools.Housekeep()
+	// The history comes after the pools. They have just stopped watching the members of pools without waiters,
+	// so the record of a last waiter must be completed now, before the holds that explain it end unseen.
+	n.history.Housekeep()
 	n.ledger.Reached.Set(quota.OpenFiles, n.turnedAwayByProcess())
 	n.ledger.LogReached(n.env.Wall(), n.env.Log())
 	n.shards.CollectGrants()
