@@ -3,7 +3,6 @@ package client_test
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -79,14 +78,13 @@ func TestGrantRacingCancelIsHeldOrReleased(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		c := fx.client([]string{nodeA})
-		for range 200 {
+		for round := range 200 {
 			fx.hold("k", time.Hour)
 			ctx, cancel := context.WithCancel(t.Context())
 			got := fx.acquireAsync(ctx, c, "k")
 			steps := []func(){func() { fx.free("k") }, cancel}
-			rand.Shuffle(2, func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
-			go steps[0]()
-			go steps[1]()
+			go steps[round%2]()
+			go steps[1-round%2]()
 			r := await(t, got)
 			if r.err != nil {
 				checkIs(t, r.err, context.Canceled)

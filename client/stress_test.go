@@ -16,7 +16,7 @@ import (
 	"github.com/caddylock/caddylock/test/effort"
 )
 
-var stressSeed = flag.Uint64("stress.seed", 0, "seed of TestRandomFaultsKeepExclusionAndLeakNothing; 0 picks random seeds")
+var stressSeed = flag.Uint64("stress.seed", 0, "seed of TestRandomFaultsKeepExclusionAndLeakNothing; 0 plays the fixed seeds")
 
 // stress runs many goroutines against a cluster with random faults. It checks that every operation
 // returns a documented error, that no key has two holders, and that nothing leaks.
@@ -168,13 +168,9 @@ func (s *stress) disruptCluster(done <-chan struct{}) {
 
 func TestRandomFaultsKeepExclusionAndLeakNothing(t *testing.T) {
 	t.Parallel()
-	seeds := []uint64{*stressSeed}
-	switch {
-	case *stressSeed != 0:
-	case testing.Short():
-		seeds = []uint64{2}
-	default:
-		seeds = []uint64{rand.Uint64(), rand.Uint64(), rand.Uint64()}[:effort.Of(1, 3)]
+	seeds := effort.Of([]uint64{2}, []uint64{1, 2, 3})
+	if *stressSeed != 0 {
+		seeds = []uint64{*stressSeed}
 	}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { runStress(t, seed) })

@@ -81,10 +81,11 @@ func TestMemoryWritesNeverGoBackwards(t *testing.T) {
 	written := make([][]uint64, resources)
 	var greatest [resources]atomic.Uint64
 	var running sync.WaitGroup
-	for range writers {
+	for seed := range uint64(writers) {
 		running.Go(func() {
+			random := rand.New(rand.NewPCG(seed, 0))
 			for range writes {
-				r, token := rand.IntN(resources), rand.Uint64N(tokens)+1
+				r, token := random.IntN(resources), random.Uint64N(tokens)+1
 				err := m.Do(fmt.Sprint(r), token, func() error {
 					written[r] = append(written[r], token)
 					return nil

@@ -38,7 +38,6 @@ func TestMutualExclusionUnderStress(t *testing.T) {
 
 	clients := 0
 	poll.Until(t, "100 locks were held", func() bool {
-		s.end = time.Now().Add(effort.Of(time.Second, 4*time.Second))
 		var running sync.WaitGroup
 		for range stressClients {
 			running.Go(newStressClient(s, clients).run)
@@ -56,7 +55,6 @@ func TestMutualExclusionUnderStress(t *testing.T) {
 type stress struct {
 	tb        testing.TB
 	addr      string
-	end       time.Time
 	resources [stressKeys]resource
 	grants    grantLog
 }
@@ -93,8 +91,7 @@ func newStressClient(s *stress, i int) *stressClient {
 
 func (c *stressClient) run() {
 	c.connect()
-	// The minimum of rounds gives enough grants on a slow machine.
-	for round := 0; (round < 50 || time.Now().Before(c.end)) && !c.tb.Failed(); round++ {
+	for round := 0; round < effort.Of(50, 250) && !c.tb.Failed(); round++ {
 		c.round()
 	}
 	c.conn.HangUp()
