@@ -13,6 +13,9 @@
 // # Its bounds
 //
 //   - A gap of up to [Resolution] has no cause of its own, and an outage counts from a second.
+//   - The history overlooks brief holds, and brief gaps between holds. Several can follow each other, as when
+//     clients return after a fault. So for about a quarter of a second, a key with room can count as held, or
+//     a held one as unknown. A job that is named did hold the key or wait ahead at that time.
 //   - Times are on the clock of the node that recorded them. It dates an inherited holder or waiter by its
 //     arrival in the copy or the journal, which can be a little late. So a wait that spans a restart can
 //     appear a second too short. A jump of that clock, or a suspended machine, shifts the times.

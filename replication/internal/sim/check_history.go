@@ -21,6 +21,8 @@ const (
 	maxAnswers = 300
 	// blur is the history's resolution, and the rounding of its times to milliseconds.
 	blur = past.Resolution + 2*time.Millisecond
+	// roomBlur is how long the history may be wrong about whether a key had room. It excuses no wrong name.
+	roomBlur = 250 * time.Millisecond
 )
 
 // openHistory gives a new process the history of its host, and makes the chronicle follow its role.
@@ -203,10 +205,11 @@ func (c *chronicle) refute(a *answer, cause *adminapi.Cause, complete bool) span
 	if a.IsForPool() {
 		overlooked = overlooked.Within(c.poolFollowed(a.wants.Key, recorded)...)
 	}
+	overlooked = overlooked.Over(roomBlur)
 
 	switch cause.Reason {
 	case adminapi.PartHeld:
-		return times.Minus(full...)
+		return times.Minus(full...).Over(roomBlur).Plus(withoutHold(cause)...)
 	case adminapi.PartBehind:
 		return times.Minus(c.timeBehind(a, cause.Who)...).Plus(overlooked...)
 	case adminapi.PartOutage:
@@ -215,6 +218,20 @@ func (c *chronicle) refute(a *answer, cause *adminapi.Cause, complete bool) span
 		})
 	}
 	return overlooked.Minus(c.evictedHolds(membersOf(a.wants))...)
+}
+
+// withoutHold returns the times at which a cause blames a holder, and lists no hold of that client.
+func withoutHold(cause *adminapi.Cause) spans.Set {
+	if cause.Who == nil {
+		return nil
+	}
+	times := timesOf(cause)
+	for _, h := range cause.Holds {
+		if nameIn(&h.Holder) == nameIn(cause.Who) {
+			times = times.Minus(virtual(h.From, h.Until))
+		}
+	}
+	return times
 }
 
 // membersOf returns a pool's members, or the key itself.

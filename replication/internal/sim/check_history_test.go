@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
-	"github.com/caddylock/caddylock/test/effort"
 )
 
 // stalledQuorum lets carl wait for anna, for bert, and for a quorum that has lost its majority. The lease of
@@ -91,17 +90,39 @@ func TestCheckOfTheHistoryFindsEachKindOfLie(t *testing.T) {
 	}
 }
 
-func TestSeedsThatMadeTheHistoryLie(t *testing.T) {
+// Each lie is shorter than roomBlur.
+func TestCheckOfTheHistoryFindsBriefBlameOnTheWrongJob(t *testing.T) {
 	t.Parallel()
-	effort.SkipUnlessFull(t, "runs whole quorums with pools")
-	for seed, fault := range map[uint64]string{
-		180:    "a later waiter of an overlapping pool had not been resent, and was blamed",
-		264:    "a follower rewrote a snapshot that was ahead of its log, which made a waiter older",
-		880276: "a leader completed the record of a pool after it had lost its tables",
-		880319: "such a record showed a hold beyond its expiry",
+	const brief = 110 * time.Millisecond
+	w := stalledQuorum(t)
+	all, _ := w.answers()
+	truth := all[slices.IndexFunc(all, func(a answer) bool { return a.Outcome == "timed-out" })]
+	anna, bert := truth.Causes[1], truth.Causes[2]
+	dora := &all[slices.IndexFunc(all, func(a answer) bool { return a.Raw() == "jobs/2" })].Who
+
+	handover := bert.Holds[0].From
+	early := bert.Holds[0]
+	early.From = handover.Add(-brief)
+	blame := func(reason string, who *adminapi.Owner, holds ...adminapi.PastHold) error {
+		a := truth
+		a.Causes = append(slices.Clone(a.Causes), adminapi.Cause{
+			Reason: reason, Who: who, Holds: holds,
+			Times: []adminapi.Stretch{{From: early.From, Until: handover}}, For: adminapi.Seconds(brief),
+		})
+		return w.chronicle.check(&a, true)
+	}
+
+	if err := blame(adminapi.PartHeld, anna.Who, anna.Holds...); err != nil {
+		t.Errorf("blame on the true holder: %v", err)
+	}
+	for name, err := range map[string]error{
+		"the next holder":                      blame(adminapi.PartHeld, bert.Who, bert.Holds...),
+		"the next holder, with a moved hold":   blame(adminapi.PartHeld, bert.Who, early),
+		"another job, with the true hold":      blame(adminapi.PartHeld, dora, anna.Holds...),
+		"a waiter that was never in the queue": blame(adminapi.PartBehind, dora),
 	} {
-		if _, err := Run(seed, Options{Quorum: true, Pools: true}); err != nil {
-			t.Errorf("%s: %v", fault, err)
+		if err == nil {
+			t.Errorf("blame on %s passes", name)
 		}
 	}
 }

@@ -60,6 +60,7 @@ func (w *world) beginTerm(p *process, before, generation uint64) {
 	w.oldWasActive = w.oldWasActive || p.host.old
 	w.lastActive = p
 	p.term = newTerm(p, generation)
+	p.term.raised = raised
 	w.tracef("%s is active in generation %d", p.host.name, generation)
 	// Housekeeping stores the generation, so run it now instead of up to a second later.
 	p.host.newTimer(time.Millisecond, func() { p.call(p.node.Housekeep) })

@@ -114,9 +114,9 @@ func (c *chronicle) resume(p *process, a *lockcore.Waiting) {
 	c.enter(p, string(a.Key), a.Owner, a.Tag, 0, a.Limit)
 }
 
-// leave does nothing for a nil stay.
+// leave does nothing for a nil stay, or for one that is not in the tables of p.
 func (s *stay) leave(p *process) {
-	if s == nil {
+	if s == nil || !slices.Contains(s.in, p) {
 		return
 	}
 	s.in = slices.DeleteFunc(s.in, func(other *process) bool { return other == p })

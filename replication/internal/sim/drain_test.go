@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // drainedFor is longer than any step of a test takes.
@@ -29,6 +30,7 @@ func (o *operated) drainStandby(h *host, d time.Duration) {
 }
 
 func TestDrainOfStandbyHolds(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	restart := func(o *operated, h *host) {
 		o.stopAndWait(h)

@@ -94,6 +94,8 @@ type term struct {
 	p          *process
 	generation uint64
 	since      time.Duration
+	// raised reports whether the node was already active, and has only raised its generation.
+	raised bool
 	// last is the last token issued.
 	last uint64
 	keys []keyState

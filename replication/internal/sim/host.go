@@ -300,6 +300,8 @@ func (h *host) crash(powerLoss bool) {
 		h.disk.lossy = h.disk.lossy || h.options.Journal == replication.JournalOff
 		if p.term != nil && h.w.now-p.term.since < storingTime {
 			h.w.diskFailed = true
+			// A peer may have heard of the raised generation, and the disk cannot prove that it had no grants.
+			h.disk.lossy = h.disk.lossy || p.term.raised
 		}
 		if h.w.lagged && p.serving && len(p.node.Status().Synced) == 0 {
 			h.w.plan.unprotected = true

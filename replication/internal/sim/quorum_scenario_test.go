@@ -82,6 +82,7 @@ func TestRestartedNodesRememberNewVoter(t *testing.T) {
 }
 
 func TestLeaderIsCutOffDuringCompaction(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	for seed := range effort.Of[uint64](4, 32) {
 		w := settledQuorum(seed+1, 6)
@@ -149,6 +150,7 @@ func TestLeaderIsElectedAgainWhileClientsWait(t *testing.T) {
 
 // The backlog needs several heartbeats to cross the link, and each of them makes Raft probe again.
 func TestFollowerCatchesUpOverSlowLink(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	for seed := range uint64(8) {
 		w := settledQuorum(seed+1, 6)

@@ -72,6 +72,7 @@ func linearizable(history []Operation) error {
 
 // TestQuorumCorpus runs fixed seeds. A full run has enough to reach every rare situation of a quorum.
 func TestQuorumCorpus(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	var sum Result
 	for _, seed := range effort.Of(quorumCorpus[:3], quorumCorpus) {
@@ -81,7 +82,7 @@ func TestQuorumCorpus(t *testing.T) {
 		}
 		sum.Add(&result)
 	}
-	if isQuick := effort.Of(true, false); isQuick {
+	if isFull := effort.Of(false, true); !isFull {
 		return
 	}
 	for s := sometimesElected; s < numSometimes; s++ {
@@ -92,6 +93,7 @@ func TestQuorumCorpus(t *testing.T) {
 }
 
 func TestSameSeedSameQuorumRun(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	for seed := range effort.Of[uint64](2, 4) {
 		a, _ := runOnce(seed+1, Options{Quorum: true})

@@ -89,15 +89,13 @@ func runAll(seed uint64, runs []Options) (sum Result, err error) {
 
 // freshRuns returns the runs of a fresh seed that the flags select.
 func freshRuns() []Options {
-	shared, quorum := Options{Shared: true, Pools: true}, quorumRun
-	quorum.Pools = true
 	switch {
 	case *flagQuorum || strings.HasPrefix(*flagClass, string(quorumWild)):
-		return []Options{quorum}
+		return []Options{quorumWithPools}
 	case *flagClass != "":
-		return []Options{{}, shared}
+		return []Options{{}, sharedWithPools}
 	}
-	return []Options{{}, shared, quorum}
+	return []Options{{}, sharedWithPools, quorumWithPools}
 }
 
 func tail(trace []string) string {
@@ -107,9 +105,10 @@ func tail(trace []string) string {
 	return strings.Join(trace, "\n")
 }
 
-// TestCorpus runs a fixed set of seeds, including those that have found bugs. A quick run gives the
+// TestCorpus runs a fixed set of seeds, including those that have found bugs. .ci/run gives the
 // first few both workloads, one with a journal and one without. A full run has all four combinations.
 func TestCorpus(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	seeds := effort.Of(corpus[:6], corpus)
 	for _, seed := range seeds {
@@ -131,34 +130,6 @@ func TestCorpus(t *testing.T) {
 	})
 }
 
-// In this seed, all nodes stop just after a handoff, and the former active node saves last.
-func TestLosslessPlanRestartsTheLastActiveNodeFirst(t *testing.T) {
-	t.Parallel()
-	if _, err := Run(191603565576088, Options{Shared: true, Pools: true}); err != nil {
-		t.Error(err)
-	}
-}
-
-// In this seed, both sides of a partition grant one acquire.
-func TestChronicleEndsAGrantThatAMergeHasReplaced(t *testing.T) {
-	t.Parallel()
-	run := quorumRun
-	run.Pools = true
-	if _, err := Run(275845383085017, run); err != nil {
-		t.Error(err)
-	}
-}
-
-// In this seed, a leader loses its majority before its first batch is committed, and is then recovered.
-func TestRecoveryCountsAnOutageOnce(t *testing.T) {
-	t.Parallel()
-	run := quorumRun
-	run.Pools = true
-	if _, err := Run(110258537506114, run); err != nil {
-		t.Error(err)
-	}
-}
-
 // TestFreshSeeds runs a fixed number of fixed seeds, so every machine reaches the same verdict. With
 // -sim.for or -sim.seeds it searches for failures instead, and the clock picks the first seed.
 func TestFreshSeeds(t *testing.T) {
@@ -168,7 +139,10 @@ func TestFreshSeeds(t *testing.T) {
 	}
 
 	began := time.Now()
-	from, left := uint64(5_000_000_000), effort.Of[uint64](2, 12)
+	from, left := uint64(5_000_000_000), effort.Of[uint64](20, 60)
+	if effort.Quick() {
+		left = 1
+	}
 	if *flagFor != 0 || *flagSeeds != 0 {
 		from = uint64(began.UnixNano())
 		left = cmp.Or(*flagSeeds, math.MaxUint64)

@@ -26,6 +26,7 @@ type union struct {
 }
 
 func TestSingleNodesKeepTheirLocksWhenTheyBecomeCluster(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	var unions []union
 	for _, holders := range []string{"", "a", "b", "c", "abc"} {

@@ -38,6 +38,9 @@ func playFile(t *testing.T, file string) {
 		effort.SkipUnlessFull(t, "makes hundreds of thousands of requests")
 		seeds = 1
 	}
+	if filepath.Base(file) == "copies.txt" {
+		effort.SkipIfQuick(t) // Its stories copy megabytes.
+	}
 	title, lines := "", []storyLine(nil)
 	runStory := func() {
 		script := lines

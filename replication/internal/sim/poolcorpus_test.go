@@ -1,0 +1,54 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/caddylock/caddylock/test/effort"
+)
+
+// The second and the third run of a fresh seed.
+var (
+	sharedWithPools = Options{Shared: true, Pools: true}
+	quorumWithPools = Options{Quorum: true, Pools: true, CheckHistory: linearizable}
+)
+
+func TestPoolCorpus(t *testing.T) {
+	effort.SkipIfQuick(t)
+	t.Parallel()
+	for seed, run := range poolCorpus {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if _, err := Run(seed, run); err != nil {
+				report(t, err)
+			}
+		})
+	}
+}
+
+// poolCorpus holds the seeds that have found bugs in a run with pools.
+var poolCorpus = map[uint64]Options{
+	// All nodes stopped just after a handoff, and the former active node saved last.
+	191603565576088: sharedWithPools,
+	// Both sides of a partition granted one acquire.
+	275845383085017: quorumWithPools,
+	// A leader lost its majority before its first batch was committed, and was then recovered.
+	110258537506114: quorumWithPools,
+	// A later waiter of an overlapping pool had not been resent, and was blamed.
+	180: quorumWithPools,
+	// A follower rewrote a snapshot that was ahead of its log, which made a waiter older.
+	264: quorumWithPools,
+	// A leader completed the record of a pool after it had lost its tables.
+	880276: quorumWithPools,
+	// Such a record showed a hold beyond its expiry.
+	880319: quorumWithPools,
+	// Three brief holds in a row passed a paused waiter, and their 125 ms are unknown.
+	5000000013: quorumWithPools,
+	// Two brief gaps followed each other after an election, and their 108 ms count as held.
+	5000000757: quorumWithPools,
+	// A merge rejected a holder that had already ended. The simulator wrongly moved its end to the merge.
+	5000000225: sharedWithPools,
+	// Housekeeping stopped watching a pool before the record of its last waiter was complete.
+	131889292033456: quorumWithPools,
+	// An active node crashed just after it had raised its generation. The simulator wrongly rejected the doubt.
+	23832836847207: sharedWithPools,
+}
