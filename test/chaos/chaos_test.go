@@ -106,7 +106,7 @@ func usePatches(t *testing.T) {
 		patches = append(patches, mutants.Load(t, filepath.Join("testdata", "clock.txt"))...)
 	}
 	if *flagLoops {
-		patches = append(patches, mutants.Load(t, filepath.Join("testdata", "loops.txt"))...)
+		patches = append(patches, mutants.Load(t, filepath.Join("..", "clustertest", "testdata", "loops.txt"))...)
 	}
 	if patches == nil {
 		return

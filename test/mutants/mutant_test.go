@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"path"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
@@ -35,7 +36,8 @@ func TestPatchReplacesWholeLinesOnly(t *testing.T) {
 
 func TestMutantsFitTheCode(t *testing.T) {
 	t.Parallel()
-	for _, m := range load(t) {
+	patches := slices.Concat(load(t), Load(t, "../chaos/testdata/clock.txt"), Load(t, "../clustertest/testdata/loops.txt"))
+	for _, m := range patches {
 		t.Run(m.Sentence, func(t *testing.T) {
 			for file, text := range m.apply(t, root) {
 				if _, err := parser.ParseFile(token.NewFileSet(), file, text, parser.SkipObjectResolution); err != nil {
