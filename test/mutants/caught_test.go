@@ -43,7 +43,7 @@ func TestMutantsAreCaught(t *testing.T) {
 }
 
 // checkBaseline runs the mutants' tests on the unchanged code. It skips the simulator's random
-// schedules, which are slow and run in every ordinary test run.
+// schedules, which are slow.
 func checkBaseline(t *testing.T, mutants []*Mutant) {
 	t.Helper()
 	byPackage := map[string][]string{}

@@ -84,6 +84,21 @@ func TestProcessStatedWaitCoversLateServer(t *testing.T) {
 	s.wantExit(run, 0)
 }
 
+func TestProcessCutOffStepEndsBeforeItsSuccessorStarts(t *testing.T) {
+	effort.SkipIfQuick(t)
+	s := newShell(t)
+	token := s.reserve("1h")
+	route := ports.Free(t)
+	cut := s.openRoute(route)
+	step := s.startRun("k", []string{"--addr", route, "--token", token, "--lease", "6s", "--grace", "1h"}, countTERMs)
+
+	cut()
+	s.want(0, "keep", "k", token, "--lease", "6s") // The reservation now ends just after the step's lease.
+	s.want(0, "run", "k", "--", "sh", "-c", `! kill -0 $(cat pid)`)
+	s.wantExit(step, cli.ExitNotHeld)
+	s.wantKilledAfterOneTERM()
+}
+
 func TestProcessStatedWaitEndsWithoutServer(t *testing.T) {
 	newShell(t).match(cli.ExitUnavailable, "acquire k --wait 5100ms --quiet --conflict-exit-code 0", ".*no lock server available.*")
 }
