@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/platform"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 // Timeout bounds every wait for a process. Only a hung test reaches it.
@@ -36,11 +37,7 @@ type Home struct {
 // the test has failed, and removes its directory.
 func NewHome(tb testing.TB) *Home {
 	tb.Helper()
-	dir, err := os.MkdirTemp("", "node")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	h := &Home{Dir: dir, Name: "caddy", tb: tb}
+	h := &Home{Dir: ports.SocketDir(tb), Name: "caddy", tb: tb}
 	tb.Cleanup(h.cleanUp)
 	return h
 }
@@ -56,7 +53,6 @@ func (h *Home) cleanUp() {
 		log := h.Log()
 		h.tb.Logf("the end of the log of %s:\n%s", h.Name, log[max(0, len(log)-logTailBytes):])
 	}
-	_ = os.RemoveAll(h.Dir)
 }
 
 // Path returns the path of a file in the home.

@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"os"
 	"runtime"
 	"slices"
 	"sync"
@@ -206,7 +205,6 @@ func (p *play) cleanUp() {
 	}
 	p.network.Close()
 	p.background.Wait()
-	_ = os.RemoveAll(p.dir) // A leftover harms no other play.
 }
 
 // poll calls check until it succeeds. It gives up early if a driver has failed.

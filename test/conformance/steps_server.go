@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -107,10 +106,7 @@ func (p *play) server(s step) error {
 	if err != nil {
 		return err
 	}
-	// The name of a test's own directory is too long for a socket.
-	if p.dir, err = os.MkdirTemp("", "play"); err != nil {
-		return err
-	}
+	p.dir = ports.SocketDir(p.t)
 	p.setup = setup
 	config, err := p.writeCredentials()
 	if err != nil {

@@ -112,9 +112,7 @@ func javaProgram(class string, args ...string) []string {
 
 // serverDir is not t.TempDir, whose parent only this user may enter.
 func serverDir(t *testing.T) string {
-	dir, err := os.MkdirTemp("", "fencing")
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
+	dir := ports.SocketDir(t)
 	if os.Getuid() == 0 {
 		must(t, os.Chown(dir, nobody, nobody))
 	}

@@ -2,6 +2,9 @@ package ports
 
 import (
 	"net"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -30,4 +33,17 @@ func TestFreeSkipsPortWithListener(t *testing.T) {
 	if Free(t) == addr {
 		t.Errorf("%s was given although it has a listener", addr)
 	}
+}
+
+func TestSocketDirHoldsASocketUnderALongTMPDIR(t *testing.T) {
+	long := filepath.Join(t.TempDir(), strings.Repeat("x", 100))
+	if err := os.Mkdir(long, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("TMPDIR", long)
+	listener, err := net.Listen("unix", filepath.Join(SocketDir(t), "lock.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	listener.Close()
 }

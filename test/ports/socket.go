@@ -2,14 +2,26 @@ package ports
 
 import (
 	"os"
+	"runtime"
 	"testing"
 )
 
-// SocketDir returns a temporary directory for Unix sockets. Their paths may have 103 bytes on macOS,
-// where TMPDIR takes half of that and [testing.T.TempDir] adds the test's name.
+// maxTempDir is the longest TMPDIR that leaves room for the tests' folders and sockets. The path of a
+// socket may have 103 bytes on macOS, and 107 on Linux.
+const maxTempDir = 30
+
+// SocketDir returns a temporary directory whose path is short enough for Unix sockets, unlike the
+// result of [testing.T.TempDir].
 func SocketDir(tb testing.TB) string {
 	tb.Helper()
-	dir, err := os.MkdirTemp("", "lock")
+	parent := os.TempDir()
+	if len(parent) > maxTempDir && runtime.GOOS != "windows" {
+		parent = "/tmp"
+	}
+	dir, err := os.MkdirTemp(parent, "lock")
+	if err != nil { // A sandbox may have no /tmp.
+		dir, err = os.MkdirTemp("", "lock")
+	}
 	if err != nil {
 		tb.Fatal(err)
 	}

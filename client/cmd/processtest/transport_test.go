@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -117,12 +116,7 @@ func TestProcessTLSMistakesAreExplained(t *testing.T) {
 func TestProcessSpeaksOverAUnixSocket(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	dir, err := os.MkdirTemp("", "lock") // Socket paths must be short.
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	path := filepath.Join(dir, "s")
+	path := s.Path("s")
 	listener, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)
