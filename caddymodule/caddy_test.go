@@ -17,6 +17,7 @@ import (
 	// The adapter, and its global options.
 	_ "github.com/caddyserver/caddy/v2/caddyconfig/httpcaddyfile"
 
+	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/clustertest"
 )
 
@@ -98,6 +99,9 @@ func configFile(t *testing.T, path string, oldnew ...string) string {
 
 // validate does what "caddy validate" does.
 func validate(config []byte) error {
+	if err := caddytest.HideLog(); err != nil {
+		return err
+	}
 	var c *caddy.Config
 	if err := json.Unmarshal(config, &c); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 
+	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
@@ -142,6 +143,7 @@ func TestAPIAcceptsPagesOnlyUnderItsOwnNames(t *testing.T) {
 
 // The configurations are only validated, so nothing listens.
 func TestOpenAPISiteIsWarnedOf(t *testing.T) {
+	caddytest.ShowLogOnFailure(t)
 	newLab(t, "")
 	const (
 		login  = "basic_auth {;ops $2a$14$aCnNGJtgVIWsPJZZ2jTj5OfRfFu1Qdc8hjvJgx5b4wAr2Vsf2.0nq;};"

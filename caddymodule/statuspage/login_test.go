@@ -9,11 +9,13 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
 func TestWarnsOfUnprotectedForceRelease(t *testing.T) {
+	caddytest.ShowLogOnFailure(t)
 	warnedListeners.Clear() // A process warns of each address once.
 	const page = "lock_status {\nforce_release\n}\n"
 	const login = "basic_auth {\nops $2a$14$aCnNGJtgVIWsPJZZ2jTj5OfRfFu1Qdc8hjvJgx5b4wAr2Vsf2.0nq\n}\n"

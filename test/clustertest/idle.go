@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/internal/inuse"
+	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
@@ -18,11 +19,13 @@ import (
 // WantNoLeaks fails the test if it leaves a node, connection slots, sockets, files or server
 // goroutines behind. It is for tests that run Caddy in their own process, which cannot be parallel.
 // It ignores Caddy's own goroutines and log files, because some of them outlive a stop.
+// Caddy's log appears only if the test fails.
 func WantNoLeaks(tb testing.TB) {
 	if inuse.Read().Node != nil {
 		return // An earlier call in this test has registered the check.
 	}
 	watchdog.Watch(tb)
+	caddytest.ShowLogOnFailure(tb)
 	before := openDescriptors()
 	check := func() error {
 		u := readUsage()
