@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/caddylock/caddylock/test/orphans"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -21,7 +22,7 @@ type Process struct {
 }
 
 // Start starts cmd on the calling thread. Its standard error goes to a new file in logDir, and so
-// does its standard output unless cmd redirects that.
+// does its standard output unless cmd redirects that. The process ends with this one at the latest.
 func Start(cmd *exec.Cmd, logDir string) (*Process, error) {
 	log, err := os.CreateTemp(logDir, "*.log")
 	if err != nil {
@@ -36,10 +37,17 @@ func Start(cmd *exec.Cmd, logDir string) (*Process, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
+	dismiss, err := orphans.Guard(cmd.Process.Pid)
+	if err != nil {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+		return nil, err
+	}
 
 	p := &Process{Cmd: cmd, logFile: log.Name(), exited: make(chan struct{})}
 	go func() {
 		_ = cmd.Wait()
+		dismiss()
 		close(p.exited)
 	}()
 	return p, nil

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"runtime"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -72,10 +70,9 @@ func (h *Host) do(f func()) {
 	})
 }
 
-// launch starts caddy on the host. It is killed when this process exits.
+// launch starts caddy on the host.
 func (h *Host) launch(home *caddytest.Home) (server *caddytest.Server) {
-	endWithParent := func(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
-	h.do(func() { server = home.Launch(home.Path("Caddyfile"), endWithParent) })
+	h.do(func() { server = home.Launch(home.Path("Caddyfile")) })
 	return server
 }
 

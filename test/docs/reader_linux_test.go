@@ -16,6 +16,7 @@ import (
 
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/executable"
+	"github.com/caddylock/caddylock/test/orphans"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -128,10 +129,15 @@ func (r *reader) start(script string) *process {
 
 	// The system can reuse the number of an empty group, so such a group must get no signal.
 	group := -shell.Process.Pid
+	dismiss, err := orphans.Guard(group)
+	must(r.t, err)
 	isEmpty := false
 	wait := sync.OnceValue(func() error {
 		err := shell.Wait()
 		isEmpty = syscall.Kill(group, 0) != nil
+		if isEmpty {
+			dismiss()
+		}
 		return err
 	})
 	r.t.Cleanup(func() {
@@ -139,6 +145,7 @@ func (r *reader) start(script string) *process {
 			_ = syscall.Kill(group, syscall.SIGKILL)
 		}
 		_ = wait()
+		dismiss()
 	})
 	return &process{t: r.t, shell: shell, input: input, output: output.Name(), wait: wait}
 }

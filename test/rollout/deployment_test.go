@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/orphans"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -93,7 +94,7 @@ func (d *deployment) start(final finalRows) *process {
 	p.cmd.Stdout, p.cmd.Stderr = d.log, d.log
 	p.cmd.Env = slices.DeleteFunc(os.Environ(), func(entry string) bool {
 		// Unbuffered, Python would write a line and its end separately.
-		return strings.HasPrefix(entry, "LOCK_") || strings.HasPrefix(entry, "PYTHONUNBUFFERED=")
+		return strings.HasPrefix(entry, "PYTHONUNBUFFERED=")
 	})
 	// Spring closes the client under a running job only after this time, by default 30 seconds.
 	p.cmd.Env = append(p.cmd.Env, "LOCK_ADDR="+d.address, "SPRING_LIFECYCLE_TIMEOUTPERSHUTDOWNPHASE=500ms")
@@ -103,8 +104,11 @@ func (d *deployment) start(final finalRows) *process {
 		p.cmd.Env = append(p.cmd.Env, fmt.Sprintf("%s_FINAL_ROWS=%d", strings.ToUpper(key), rows))
 	}
 	d.must(p.cmd.Start())
+	dismiss, err := orphans.Guard(p.cmd.Process.Pid)
+	d.must(err)
 	go func() {
 		_ = p.cmd.Wait() // The frameworks exit with the status of the signal.
+		dismiss()
 		p.exited.Store(true)
 	}()
 	d.t.Cleanup(func() { d.await("the replica is killed", p.exited.Load) })

@@ -72,7 +72,8 @@ func Watch(tb testing.TB) {
 // FailFast skips the test under -failfast if another one has failed. Go itself still runs all tests
 // that have called Parallel, and each of them could wait for its timeout.
 //
-// A harness that starts processes calls it in place of [Watch], which would leave them running.
+// A harness that starts processes calls it in place of [Watch], which would skip the cleanups that
+// print their logs.
 func FailFast(tb testing.TB) {
 	tb.Helper()
 	mu.Lock()
