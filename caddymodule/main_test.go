@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/environ"
 )
 
 func TestMain(m *testing.M) {
@@ -35,5 +36,6 @@ func runTests(m *testing.M) int {
 	useDirs(dir, os.Setenv)
 	scratch = dir
 	effort.RaiseParallelism()
+	environ.Isolate()
 	return m.Run()
 }

@@ -8,11 +8,13 @@ import (
 	"runtime/debug"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/environ"
 	"github.com/caddylock/caddylock/test/leaks"
 )
 
 // TestMain starts a fake server for the examples and puts its address in LOCK_ADDR.
 func TestMain(m *testing.M) {
+	environ.Isolate()
 	// The tests open thousands of connections over a small live heap, so collection dominates.
 	debug.SetGCPercent(400)
 	sock, err := net.Listen("tcp", "127.0.0.1:0")

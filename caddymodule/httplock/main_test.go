@@ -27,11 +27,17 @@ import (
 	"github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/environ"
 	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 	"github.com/caddylock/caddylock/test/testnode"
 )
+
+func TestMain(m *testing.M) {
+	environ.Isolate()
+	m.Run()
+}
 
 // labPatience limits every wait of a test.
 const labPatience = 20 * time.Second

@@ -14,6 +14,7 @@ import (
 	_ "github.com/mholt/caddy-l4"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/environ"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -23,6 +24,7 @@ func TestMain(m *testing.M) {
 		caddycmd.Main()
 		return
 	}
+	environ.Isolate()
 	os.Exit(m.Run())
 }
 

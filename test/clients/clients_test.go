@@ -4,12 +4,14 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/environ"
 	"github.com/caddylock/caddylock/test/languages"
 	"github.com/caddylock/caddylock/test/sources"
 )
 
 func TestMain(m *testing.M) {
 	effort.RaiseParallelism()
+	environ.Isolate()
 	m.Run()
 }
 

@@ -13,6 +13,7 @@ import (
 	_ "github.com/caddylock/caddylock"
 	"github.com/caddylock/caddylock/test/conformance/godriver"
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/environ"
 )
 
 const module = "github.com/caddylock/caddylock"
@@ -49,6 +50,7 @@ func runTests(m *testing.M) int {
 		return 1
 	}
 
+	environ.Isolate()
 	effort.RaiseParallelism()
 	return m.Run()
 }

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/test/environ"
 )
 
 // exitTimeout is how long goroutines may take to end on a busy machine.
@@ -24,11 +26,13 @@ const exitTimeout = 10 * time.Second
 // receiver of signals.
 var permanent = regexp.MustCompile(`/eventloop\.\(\*(loop|pool)\)\.(run|watchdog)\(|os/signal\.loop\(|runtime\.ensureSigM`)
 
-// Main runs the tests, checks for leaks if they pass, and exits. Call it from TestMain.
+// Main runs the tests after [environ.Isolate], checks for leaks if they pass, and exits. Call it from
+// TestMain.
 func Main(m *testing.M) { os.Exit(Run(m)) }
 
 // Run is Main for a TestMain that cleans up afterwards. It returns the exit code.
 func Run(m *testing.M) int {
+	environ.Isolate()
 	check := baseline()
 	// The fuzzing engine leaves a signal handler and pipes of its own.
 	if code := m.Run(); code != 0 || flag.Lookup("test.fuzz").Value.String() != "" {

@@ -9,7 +9,13 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/environ"
 )
+
+func TestMain(m *testing.M) {
+	environ.Isolate()
+	m.Run()
+}
 
 const secret = "an-access-token-for-tests"
 

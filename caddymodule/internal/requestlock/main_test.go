@@ -17,8 +17,14 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/locktest"
+	"github.com/caddylock/caddylock/test/environ"
 	"github.com/caddylock/caddylock/test/poll"
 )
+
+func TestMain(m *testing.M) {
+	environ.Isolate()
+	m.Run()
+}
 
 const testLease = 30 * time.Second
 

@@ -9,6 +9,7 @@ import (
 
 	_ "github.com/caddylock/caddylock"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/environ"
 )
 
 func TestMain(m *testing.M) {
@@ -17,5 +18,6 @@ func TestMain(m *testing.M) {
 		caddycmd.Main()
 		return
 	}
+	environ.Isolate()
 	os.Exit(m.Run())
 }

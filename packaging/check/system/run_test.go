@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/packaging/check/sandbox"
+	"github.com/caddylock/caddylock/test/environ"
 )
 
 // workerVariable makes this test binary a worker, and has the address of its test.
@@ -22,6 +23,7 @@ func TestMain(m *testing.M) {
 		work(addr)
 		return
 	}
+	environ.Isolate()
 	m.Run()
 }
 

@@ -1,0 +1,12 @@
+package rollout
+
+import (
+	"testing"
+
+	"github.com/caddylock/caddylock/test/environ"
+)
+
+func TestMain(m *testing.M) {
+	environ.Isolate()
+	m.Run()
+}
