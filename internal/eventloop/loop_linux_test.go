@@ -169,44 +169,41 @@ var brokenLoop = loop{epoll: -1, sockets: make(map[int32]*fdConn)}
 
 // The time for which the loop yields must not count against its next time slice.
 func TestLoopProgressesBesideBusyGoroutines(t *testing.T) {
-	var busy sync.WaitGroup
-	defer busy.Wait()
-	var over atomic.Bool
-	defer over.Store(true)
 	here, there := movedPair(t)
 	if _, err := io.WriteString(there, "x"); err != nil {
 		t.Fatal(err)
 	}
-	var calls, turns, callsBefore atomic.Int64
-	busy.Go(func() {
-		here.Serve(func() (more bool) { // The input stays unread, so the loop always has work.
-			calls.Add(1)
-			return !over.Load()
-		})
-	})
-	others := 3 * runtime.GOMAXPROCS(0)
-	// Until all take turns, the loop may have a core to itself.
-	turnsBefore, turnsCounted := int64(3*others), int64(50)
-	enough := make(chan struct{})
-	for range others {
+	// With one processor, each yield lasts until the runtime has preempted the busy goroutines.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	var busy sync.WaitGroup
+	defer busy.Wait()
+	var over atomic.Bool
+	defer over.Store(true)
+	var othersRan atomic.Bool
+	for range 3 {
 		busy.Go(func() {
 			for !over.Load() {
-				for began := time.Now(); time.Since(began) < yieldAfter+time.Millisecond; {
-				}
-				switch turns.Add(1) {
-				case turnsBefore:
-					callsBefore.Store(calls.Load())
-				case turnsBefore + turnsCounted:
-					close(enough)
-				}
-				runtime.Gosched()
+				othersRan.Store(true)
 			}
 		})
 	}
-	<-enough
-	if done := calls.Load() - callsBefore.Load(); done < 10*turnsCounted {
-		t.Errorf("got %d callbacks in %d turns of other goroutines, want at least 10 per turn", done, turnsCounted)
-	}
+
+	// A loop that counted the yield would have one callback in every slice after its first.
+	var longSlices atomic.Int64
+	busy.Go(func() {
+		inARow := 0
+		here.Serve(func() (more bool) { // The input stays unread, so the loop always has work.
+			if othersRan.Swap(false) {
+				inARow = 0
+			}
+			inARow++
+			if inARow == 10 {
+				longSlices.Add(1)
+			}
+			return !over.Load()
+		})
+	})
+	poll.Until(t, "ten time slices have had ten callbacks each", func() bool { return longSlices.Load() >= 10 })
 }
 
 // sameBatch returns n connections, and a function that makes them readable. It writes from inside a
