@@ -60,42 +60,46 @@ func TestForceReleaseWaitsUntilTheNodeHasCheckedAPause(t *testing.T) {
 
 func TestImpossibleHandoffReportsReason(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.NewCluster(t, 3, nil)
-	a, b, c := nodes[0], nodes[1], nodes[2]
-	a.Start()
-	b.Start()
-	hosttest.AwaitSettled(t, a, b)
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewCluster(t, 3, nil)
+		a, b, c := nodes[0], nodes[1], nodes[2]
+		a.Start()
+		b.Start()
+		hosttest.AwaitSettled(t, a, b)
 
-	refused := func(by *hosttest.ClusterNode, to string, is error, parts ...string) {
-		t.Helper()
-		poll.Until(t, "the reasons are "+strings.Join(parts, ", "), func() bool {
-			err := by.Node.RequestHandoff(replication.HandoffRequest{To: to})
-			if !errors.Is(err, is) {
-				t.Fatalf("handoff to %q: got %v, want %v", to, err, is)
-			}
-			for _, part := range parts {
-				if !strings.Contains(err.Error(), part) {
-					return false
+		refused := func(by *hosttest.ClusterNode, to string, is error, parts ...string) {
+			t.Helper()
+			poll.Until(t, "the reasons are "+strings.Join(parts, ", "), func() bool {
+				err := by.Node.RequestHandoff(replication.HandoffRequest{To: to})
+				if !errors.Is(err, is) {
+					t.Fatalf("handoff to %q: got %v, want %v", to, err, is)
 				}
-			}
-			return true
-		})
-	}
-	refused(b, "", replication.ErrNotActive, "this node is not active; "+a.Addr+" is")
-	refused(a, "127.0.0.1:1", replication.ErrNoSuccessor, "127.0.0.1:1 cannot take over: it is not among the peers, which are "+a.Addr)
-	refused(a, a.Addr, replication.ErrNoSuccessor, a.Addr+" is this node")
-	refused(a, c.Addr, replication.ErrNoSuccessor, c.Addr+" cannot take over: it is unreachable (", "connection refused")
-	b.Kill()
-	poll.Until(t, "the standby is lost", func() bool { return len(a.Node.Status().Synced) == 0 })
-	refused(a, "", replication.ErrNoSuccessor, "no other node can take over: "+b.Addr+" is unreachable (", "; "+c.Addr+" is unreachable (")
+				for _, part := range parts {
+					if !strings.Contains(err.Error(), part) {
+						return false
+					}
+				}
+				return true
+			})
+		}
+		refused(b, "", replication.ErrNotActive, "this node is not active; "+a.Addr+" is")
+		refused(a, "127.0.0.1:1", replication.ErrNoSuccessor, "127.0.0.1:1 cannot take over: it is not among the peers, which are "+a.Addr)
+		refused(a, a.Addr, replication.ErrNoSuccessor, a.Addr+" is this node")
+		refused(a, c.Addr, replication.ErrNoSuccessor, c.Addr+" cannot take over: it is unreachable (", "connection refused")
+		b.Kill()
+		poll.Until(t, "the standby is lost", func() bool { return len(a.Node.Status().Synced) == 0 })
+		refused(a, "", replication.ErrNoSuccessor, "no other node can take over: "+b.Addr+" is unreachable (", "; "+c.Addr+" is unreachable (")
+	})
 }
 
 func TestHandoffWithoutPeersFails(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.NewCluster(t, 1, nil)
-	nodes[0].Start()
-	err := nodes[0].Node.RequestHandoff(replication.HandoffRequest{})
-	if !errors.Is(err, replication.ErrNoSuccessor) || !strings.Contains(err.Error(), "no peers") {
-		t.Errorf("got %v, want ErrNoSuccessor for lack of peers", err)
-	}
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewCluster(t, 1, nil)
+		nodes[0].Start()
+		err := nodes[0].Node.RequestHandoff(replication.HandoffRequest{})
+		if !errors.Is(err, replication.ErrNoSuccessor) || !strings.Contains(err.Error(), "no peers") {
+			t.Errorf("got %v, want ErrNoSuccessor for lack of peers", err)
+		}
+	})
 }

@@ -10,50 +10,56 @@ import (
 
 func TestRunningClusterSwitchesBetweenModes(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, nil))
-	h := hosttest.HoldLocks(t, nodes, 20)
-	for _, mode := range []string{"quorum", "sync", "quorum", "async"} {
-		for _, n := range nodes {
-			n.Options.Sync, n.Options.Quorum = mode == "sync", mode == "quorum"
-			n.MustReload()
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, nil))
+		h := hosttest.HoldLocks(t, nodes, 20)
+		for _, mode := range []string{"quorum", "sync", "quorum", "async"} {
+			for _, n := range nodes {
+				n.Options.Sync, n.Options.Quorum = mode == "sync", mode == "quorum"
+				n.MustReload()
+				h.Acquire()
+			}
+			for _, n := range nodes {
+				n.AwaitStatus("runs "+mode, func(s replication.Status) bool { return s.Replication == mode && s.Switching == "" })
+			}
+			hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
 			h.Acquire()
+			for _, n := range nodes {
+				h.ExpectHeldAt(n)
+			}
 		}
-		for _, n := range nodes {
-			n.AwaitStatus("runs "+mode, func(s replication.Status) bool { return s.Replication == mode && s.Switching == "" })
-		}
-		hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
-		h.Acquire()
-		for _, n := range nodes {
-			h.ExpectHeldAt(n)
-		}
-	}
+	})
 }
 
 // A rolling update waits for each restarted node, and relies on it while the next one is down.
 func TestStandbyThatAwaitsAQuorumReportsTheModeOfTheActiveNode(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, nil))
-	active, standby := nodes[0], nodes[1]
-	standby.Options.Quorum = true
-	standby.MustReload()
-	for _, mode := range []string{"async", "sync"} {
-		active.Options.Sync = mode == "sync"
-		active.MustReload()
-		standby.AwaitStatus("runs "+mode, func(s replication.Status) bool { return s.Replication == mode && s.Switching != "" })
-	}
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, nil))
+		active, standby := nodes[0], nodes[1]
+		standby.Options.Quorum = true
+		standby.MustReload()
+		for _, mode := range []string{"async", "sync"} {
+			active.Options.Sync = mode == "sync"
+			active.MustReload()
+			standby.AwaitStatus("runs "+mode, func(s replication.Status) bool { return s.Replication == mode && s.Switching != "" })
+		}
+	})
 }
 
 func TestNodeRestartedIntoQuorumKeepsACopyUntilTheSwitch(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, nil))
-	h := hosttest.HoldLocks(t, nodes, 5)
-	for _, n := range slices.Backward(nodes) {
-		n.Stop()
-		h.Acquire()
-		n.Options.Quorum = true
-		n.Start()
-		hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
-		h.ExpectHeldAt(n)
-	}
-	nodes[0].AwaitVoters(3)
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, nil))
+		h := hosttest.HoldLocks(t, nodes, 5)
+		for _, n := range slices.Backward(nodes) {
+			n.Stop()
+			h.Acquire()
+			n.Options.Quorum = true
+			n.Start()
+			hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
+			h.ExpectHeldAt(n)
+		}
+		nodes[0].AwaitVoters(3)
+	})
 }

@@ -30,29 +30,31 @@ func TestNotesSurviveAHandoffAndACrashOfAllNodes(t *testing.T) {
 	} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, configure))
-			c := nodes[0].Caller()
-			c.Greet("a-client-with-notes", 1)
-			c.Send("A#1+note=demo 600 0 one", "A#2+note=read 600/* 0 doc", "A#3+note=slot 600/3 0 few", gpus+"A#4+take=2+note=fan 600 0 -")
-			c.ExpectLines("A#1", "A#2", "A#3", "G#4")
-			c.Acquire("600", "plain")
-			token := c.Acquire("600", "later")
-			c.Expect("A#5+note=next 600 0 later\nP", "P")
+			hosttest.Bubble(t, func(t *testing.T) {
+				nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, configure))
+				c := nodes[0].Caller()
+				c.Greet("a-client-with-notes", 1)
+				c.Send("A#1+note=demo 600 0 one", "A#2+note=read 600/* 0 doc", "A#3+note=slot 600/3 0 few", gpus+"A#4+take=2+note=fan 600 0 -")
+				c.ExpectLines("A#1", "A#2", "A#3", "G#4")
+				c.Acquire("600", "plain")
+				token := c.Acquire("600", "later")
+				c.Expect("A#5+note=next 600 0 later\nP", "P")
 
-			nodes[0].Stop()
-			nodes[0].Start()
-			hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
-			c = nodes[0].Caller()
-			c.Greet("a-client-with-notes", 2)
-			c.Send("A#5+note=next 600 0 later", "R "+token+" later")
-			c.ExpectLines("R ", "A#5")
-			all := []string{"one", "demo", "doc", "read", "few", "slot", "g/0", "fan", "g/1", "fan", "plain", "", "later", "next"}
-			expectNotes(t, nodes[0].Node, all...)
+				nodes[0].Stop()
+				nodes[0].Start()
+				hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
+				c = nodes[0].Caller()
+				c.Greet("a-client-with-notes", 2)
+				c.Send("A#5+note=next 600 0 later", "R "+token+" later")
+				c.ExpectLines("R ", "A#5")
+				all := []string{"one", "demo", "doc", "read", "few", "slot", "g/0", "fan", "g/1", "fan", "plain", "", "later", "next"}
+				expectNotes(t, nodes[0].Node, all...)
 
-			for _, i := range []int{2, 1, 0} {
-				nodes[i].Kill()
-			}
-			expectNotes(t, hosttest.StartAll(t, nodes)[0].Node, all...)
+				for _, i := range []int{2, 1, 0} {
+					nodes[i].Kill()
+				}
+				expectNotes(t, hosttest.StartAll(t, nodes)[0].Node, all...)
+			})
 		})
 	}
 }

@@ -185,37 +185,39 @@ func TestRemovalEndsTheAcquireAndReachesTheStandbysInEveryMode(t *testing.T) {
 	} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, change))
-			hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
-			nodes[0].Caller().Acquire("600", "g/0")
-			locks, standby := hosttest.NewLockClient(t, nodes), nodes[1].Node
+			hosttest.Bubble(t, func(t *testing.T) {
+				nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, change))
+				hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
+				nodes[0].Caller().Acquire("600", "g/0")
+				locks, standby := hosttest.NewLockClient(t, nodes), nodes[1].Node
 
-			for key, acquire := range map[string]func() (*client.Lock, error){
-				"g/0":   func() (*client.Lock, error) { return locks.Acquire(t.Context(), "g/0") },
-				"g/{0}": func() (*client.Lock, error) { return locks.AcquireAny(t.Context(), []string{"g/0"}) },
-			} {
-				ended := make(chan error, 1)
-				go func() {
-					_, err := acquire()
-					ended <- err
-				}()
-				poll.Until(t, "the standby has the waiter", func() bool { return standby.Stats().Waiting == 1 })
-				if w, err := locks.Waiting(t.Context(), key); err != nil || w.Place != 1 || !strings.Contains(w.Description, "held by") {
-					t.Errorf("got %+v, %v; want the first place", w, err)
-				}
+				for key, acquire := range map[string]func() (*client.Lock, error){
+					"g/0":   func() (*client.Lock, error) { return locks.Acquire(t.Context(), "g/0") },
+					"g/{0}": func() (*client.Lock, error) { return locks.AcquireAny(t.Context(), []string{"g/0"}) },
+				} {
+					ended := make(chan error, 1)
+					go func() {
+						_, err := acquire()
+						ended <- err
+					}()
+					poll.Until(t, "the standby has the waiter", func() bool { return standby.Stats().Waiting == 1 })
+					if w, err := locks.Waiting(t.Context(), key); err != nil || w.Place != 1 || !strings.Contains(w.Description, "held by") {
+						t.Errorf("got %+v, %v; want the first place", w, err)
+					}
 
-				_, queue, _ := standby.Lock(key)
-				if _, err := standby.RemoveWaiter(key, queue[0].ID, replication.Requester{}); !errors.Is(err, replication.ErrNotActive) {
-					t.Errorf("on a standby: got %v, want ErrNotActive", err)
+					_, queue, _ := standby.Lock(key)
+					if _, err := standby.RemoveWaiter(key, queue[0].ID, replication.Requester{}); !errors.Is(err, replication.ErrNotActive) {
+						t.Errorf("on a standby: got %v, want ErrNotActive", err)
+					}
+					if _, err := nodes[0].Node.RemoveWaiter(key, queue[0].ID, replication.Requester{}); err != nil {
+						t.Fatal(err)
+					}
+					if err := <-ended; !errors.Is(err, client.ErrRemoved) || !errors.Is(err, client.CodeDenied) {
+						t.Errorf("got %v, want ErrRemoved", err)
+					}
+					poll.Until(t, "the standby has no waiter", func() bool { return standby.Stats().Waiting == 0 })
 				}
-				if _, err := nodes[0].Node.RemoveWaiter(key, queue[0].ID, replication.Requester{}); err != nil {
-					t.Fatal(err)
-				}
-				if err := <-ended; !errors.Is(err, client.ErrRemoved) || !errors.Is(err, client.CodeDenied) {
-					t.Errorf("got %v, want ErrRemoved", err)
-				}
-				poll.Until(t, "the standby has no waiter", func() bool { return standby.Stats().Waiting == 0 })
-			}
+			})
 		})
 	}
 }

@@ -157,15 +157,17 @@ func awaitLastGrant(t *testing.T, n *hosttest.ClusterNode, from, to time.Time) {
 
 func TestJournalKeepsLastGrantOfReleasedLock(t *testing.T) {
 	t.Parallel()
-	n := hosttest.NewJournaledCluster(t, 1, monitorJob)[0]
-	n.Peers = nil
-	n.Start()
-	from := time.Now()
-	runJob(n.Caller())
-	to := time.Now()
-	n.Kill()
-	n.Start()
-	awaitLastGrant(t, n, from, to)
+	hosttest.Bubble(t, func(t *testing.T) {
+		n := hosttest.NewJournaledCluster(t, 1, monitorJob)[0]
+		n.Peers = nil
+		n.Start()
+		from := time.Now()
+		runJob(n.Caller())
+		to := time.Now()
+		n.Kill()
+		n.Start()
+		awaitLastGrant(t, n, from, to)
+	})
 }
 
 func TestNodeLearnsOfGrantThatItMissed(t *testing.T) {
@@ -173,15 +175,17 @@ func TestNodeLearnsOfGrantThatItMissed(t *testing.T) {
 	for _, quorum := range []bool{false, true} {
 		t.Run(fmt.Sprint("quorum=", quorum), func(t *testing.T) {
 			t.Parallel()
-			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) { monitorJob(o); o.Quorum = quorum }))
-			nodes[2].Stop()
-			from := time.Now()
-			runJob(nodes[0].Caller())
-			to := time.Now()
-			nodes[2].Start()
-			for _, n := range nodes {
-				awaitLastGrant(t, n, from, to)
-			}
+			hosttest.Bubble(t, func(t *testing.T) {
+				nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) { monitorJob(o); o.Quorum = quorum }))
+				nodes[2].Stop()
+				from := time.Now()
+				runJob(nodes[0].Caller())
+				to := time.Now()
+				nodes[2].Start()
+				for _, n := range nodes {
+					awaitLastGrant(t, n, from, to)
+				}
+			})
 		})
 	}
 }

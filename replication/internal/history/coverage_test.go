@@ -17,39 +17,41 @@ func TestNodesSayWhomToAskAfterAHandoffAndAFailover(t *testing.T) {
 	} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, change))
-			a, b, c := nodes[0], nodes[1], nodes[2]
-			hosttest.AwaitSettled(t, a, b, c)
-			if _, err := a.Node.Handoff(t.Context(), replication.HandoffRequest{To: b.Addr, Keep: time.Hour}); err != nil {
-				t.Fatal(err)
-			}
-			hosttest.AwaitSettled(t, b, a, c)
-			if got := b.Node.Coverage(); got.KnownSince.IsZero() || got.AskBefore != a.Addr {
-				t.Errorf("the successor: got %+v, want to be sent to %s", got, a.Addr)
-			}
-			awaitLastPeriod(t, a, b.Addr)
-
-			locks := hosttest.NewLockClient(t, nodes)
-			run, err := locks.Acquire(t.Context(), "job", client.WithAtLeast(time.Hour))
-			if err != nil || run.Release(t.Context()) != nil {
-				t.Fatal(err)
-			}
-			for _, n := range nodes {
-				if got := len(n.Node.History(replication.HistoryQuery{Limit: 9}).Records); (got == 1) != (n == b) {
-					t.Errorf("%s has %d records, want the run on the active node alone", n.Addr, got)
+			hosttest.Bubble(t, func(t *testing.T) {
+				nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, change))
+				a, b, c := nodes[0], nodes[1], nodes[2]
+				hosttest.AwaitSettled(t, a, b, c)
+				if _, err := a.Node.Handoff(t.Context(), replication.HandoffRequest{To: b.Addr, Keep: time.Hour}); err != nil {
+					t.Fatal(err)
 				}
-			}
+				hosttest.AwaitSettled(t, b, a, c)
+				if got := b.Node.Coverage(); got.KnownSince.IsZero() || got.AskBefore != a.Addr {
+					t.Errorf("the successor: got %+v, want to be sent to %s", got, a.Addr)
+				}
+				awaitLastPeriod(t, a, b.Addr)
 
-			b.Kill()
-			poll.Until(t, "a node takes over", func() bool { return a.Node.Serving() || c.Node.Serving() })
-			active := a
-			if c.Node.Serving() {
-				active = c
-			}
-			awaitLastPeriod(t, active, "")
-			if p := active.Node.Coverage().Periods; p[len(p)-2].Other != b.Addr || p[len(p)-2].Until.IsZero() {
-				t.Errorf("after the failover: got %+v, want an ended period of %s", p, b.Addr)
-			}
+				locks := hosttest.NewLockClient(t, nodes)
+				run, err := locks.Acquire(t.Context(), "job", client.WithAtLeast(time.Hour))
+				if err != nil || run.Release(t.Context()) != nil {
+					t.Fatal(err)
+				}
+				for _, n := range nodes {
+					if got := len(n.Node.History(replication.HistoryQuery{Limit: 9}).Records); (got == 1) != (n == b) {
+						t.Errorf("%s has %d records, want the run on the active node alone", n.Addr, got)
+					}
+				}
+
+				b.Kill()
+				poll.Until(t, "a node takes over", func() bool { return a.Node.Serving() || c.Node.Serving() })
+				active := a
+				if c.Node.Serving() {
+					active = c
+				}
+				awaitLastPeriod(t, active, "")
+				if p := active.Node.Coverage().Periods; p[len(p)-2].Other != b.Addr || p[len(p)-2].Until.IsZero() {
+					t.Errorf("after the failover: got %+v, want an ended period of %s", p, b.Addr)
+				}
+			})
 		})
 	}
 }

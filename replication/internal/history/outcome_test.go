@@ -203,30 +203,32 @@ func TestOutcomesSurviveARestart(t *testing.T) {
 // The outcomes of 500 jobs do not fit into one heartbeat.
 func TestReturningNodeLearnsTheOutcomesOfAllJobs(t *testing.T) {
 	t.Parallel()
-	jobs := config.Monitor{}
-	for i := range 500 {
-		jobs[fmt.Sprint("job/", i)] = time.Hour
-	}
-
-	for _, quorum := range []bool{false, true} {
-		nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) { o.Monitor, o.Quorum = &jobs, quorum }))
-		hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
-		nodes[2].Stop()
-
-		caller := nodes[0].Caller()
-		for key := range jobs {
-			caller.Call("R+outcome=ok " + caller.Acquire("60", key) + " " + key)
+	hosttest.Bubble(t, func(t *testing.T) {
+		jobs := config.Monitor{}
+		for i := range 500 {
+			jobs[fmt.Sprint("job/", i)] = time.Hour
 		}
-		_ = hosttest.NewLockClient(t, nodes).Do(t.Context(), "job/0", func(context.Context) error { return io.EOF }, client.WithAtLeast(time.Hour))
 
-		nodes[2].Start()
-		poll.UntilNil(t, func() error {
-			for _, job := range nodes[2].Node.Stats().Monitored {
-				if job.LastSuccess.IsZero() || job.Failing() != (job.Key == "job/0") {
-					return fmt.Errorf("got %+v", job)
-				}
+		for _, quorum := range []bool{false, true} {
+			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) { o.Monitor, o.Quorum = &jobs, quorum }))
+			hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
+			nodes[2].Stop()
+
+			caller := nodes[0].Caller()
+			for key := range jobs {
+				caller.Call("R+outcome=ok " + caller.Acquire("60", key) + " " + key)
 			}
-			return nil
-		})
-	}
+			_ = hosttest.NewLockClient(t, nodes).Do(t.Context(), "job/0", func(context.Context) error { return io.EOF }, client.WithAtLeast(time.Hour))
+
+			nodes[2].Start()
+			poll.UntilNil(t, func() error {
+				for _, job := range nodes[2].Node.Stats().Monitored {
+					if job.LastSuccess.IsZero() || job.Failing() != (job.Key == "job/0") {
+						return fmt.Errorf("got %+v", job)
+					}
+				}
+				return nil
+			})
+		}
+	})
 }

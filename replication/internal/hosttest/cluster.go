@@ -22,31 +22,34 @@ import (
 	"github.com/caddylock/caddylock/test/ports"
 )
 
-// ClusterNode is a node that listens on a loopback port and has real links to its peers.
+// ClusterNode is a node that has real links to its peers.
 type ClusterNode struct {
-	T        *testing.T
-	Addr     string
-	Peers    []string
-	Options  replication.Options
-	Storage  *memstorage.Storage
-	Log      *zap.Logger
-	Node     *replication.Node
-	listener net.Listener
-	serving  sync.WaitGroup
+	T       *testing.T
+	Addr    string
+	Peers   []string
+	Options replication.Options
+	Storage *memstorage.Storage
+	Log     *zap.Logger
+	Node    *replication.Node
 	// Journal is nil unless the test gives the node one. SmallJournal is World.SmallJournal.
 	Journal      replication.JournalDir
 	SmallJournal int64
 	// Old is World.Old, and LogTail World.LogTail.
 	Old     bool
 	LogTail int
-	// Dial connects to peers. If it is nil, the node uses TCP.
+	// Dial connects to peers. The default uses the cluster's network.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
+
+	network       network
+	stopListening func()
+	serving       sync.WaitGroup
 
 	mu    sync.Mutex
 	socks map[net.Conn]struct{}
 }
 
-// NewCluster returns nodes that are not started.
+// NewCluster returns nodes that are not started. Their timeouts suit a [Bubble], where they connect in
+// memory. In real time they use TCP, and a test that allows no failover must raise FailureTimeout.
 func NewCluster(t *testing.T, size int, change func(*replication.Options)) []*ClusterNode {
 	options := replication.DefaultOptions()
 	options.Heartbeat, options.FailureTimeout = 50*time.Millisecond, 500*time.Millisecond
@@ -59,8 +62,12 @@ func NewCluster(t *testing.T, size int, change func(*replication.Options)) []*Cl
 	for range nodes {
 		peers = append(peers, ports.Free(t))
 	}
+	shared := newNetwork()
 	for i := range nodes {
-		nodes[i] = &ClusterNode{T: t, Addr: peers[i], Peers: peers, Options: options, Storage: new(memstorage.Storage), Log: zap.NewNop()}
+		nodes[i] = &ClusterNode{
+			T: t, Addr: peers[i], Peers: peers, Options: options, Storage: new(memstorage.Storage), Log: zap.NewNop(),
+			Dial: shared.dial, network: shared,
+		}
 	}
 	t.Cleanup(func() {
 		for _, n := range nodes {
@@ -95,6 +102,7 @@ func (n *ClusterNode) Settings() replication.Settings {
 
 func (n *ClusterNode) Start() {
 	n.T.Helper()
+	time.Sleep(time.Millisecond) // A new Raft ID comes from the clock, so virtual time must pass between starts.
 	world := RealWorld()
 	world.Old, world.SmallJournal, world.LogTail = n.Old, n.SmallJournal, n.LogTail
 	n.Node = replication.NewNodeIn(world)
@@ -102,16 +110,11 @@ func (n *ClusterNode) Start() {
 	if err := n.Node.Start(context.Background(), n.Settings()); err != nil {
 		n.T.Fatal(err)
 	}
-	var err error
-	if n.listener, err = net.Listen("tcp", n.Addr); err != nil {
+	stop, err := n.network.listen(n.Addr, n.Serve)
+	if err != nil {
 		n.T.Fatal(err)
 	}
-	listener := n.listener
-	n.serving.Go(func() {
-		for sock, err := listener.Accept(); err == nil; sock, err = listener.Accept() {
-			n.Serve(sock)
-		}
-	})
+	n.stopListening = stop
 }
 
 // StartAlone starts a node that lacks the latest locks, and makes it serve without waiting for its peers.
@@ -141,7 +144,7 @@ func (n *ClusterNode) Serve(sock net.Conn) {
 // Stop shuts the node down gracefully.
 func (n *ClusterNode) Stop() {
 	n.T.Helper()
-	n.StopWithin(5 * time.Second)
+	n.StopWithin(poll.Timeout)
 }
 
 // StopWithin is like stop, with another limit.
@@ -165,8 +168,8 @@ func (n *ClusterNode) Kill() {
 }
 
 func (n *ClusterNode) close() {
-	if n.listener != nil { // nil after a failed start
-		_ = n.listener.Close()
+	if n.stopListening != nil { // nil after a failed start
+		n.stopListening()
 	}
 	n.DropConns()
 	n.serving.Wait()
@@ -175,7 +178,17 @@ func (n *ClusterNode) close() {
 }
 
 func (n *ClusterNode) Caller() *nodetest.Caller {
-	return nodetest.NewCaller(n.T, nodetest.DialTCP(n.T, n.Addr))
+	n.T.Helper()
+	sock, err := n.network.dial(context.Background(), n.Addr)
+	if err != nil {
+		n.T.Fatal(err)
+	}
+	return nodetest.NewCaller(n.T, sock)
+}
+
+// ClientDialer makes a client use the cluster's network.
+func (n *ClusterNode) ClientDialer() client.Option {
+	return client.WithDialer(func(ctx context.Context, _, addr string) (net.Conn, error) { return n.network.dial(ctx, addr) })
 }
 
 // DropConns closes all connections that the node has accepted.
@@ -203,7 +216,7 @@ func AwaitSettled(t *testing.T, active *ClusterNode, standbys ...*ClusterNode) {
 
 func NewLockClient(t *testing.T, nodes []*ClusterNode, options ...client.Option) *client.Client {
 	t.Helper()
-	c, err := client.New(nodes[0].Peers, options...)
+	c, err := client.New(nodes[0].Peers, append(options, nodes[0].ClientDialer())...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,49 +21,53 @@ func TestHighestPriorityBecomesActive(t *testing.T) {
 
 func TestLockSurvivesFailover(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.StartCluster(t, 3, nil)
-	c := hosttest.NewLockClient(t, nodes)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	lock, err := c.Acquire(ctx, "k")
-	if err != nil {
-		t.Fatal(err)
-	}
-	poll.Until(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Number > 0 })
-	nodes[0].Kill()
-	hosttest.AwaitSettled(t, nodes[1], nodes[2])
-	if _, err := c.TryAcquire(ctx, "k"); err == nil {
-		t.Error("a held key was granted after a failover")
-	}
-	if err := lock.Release(ctx); err != nil {
-		t.Errorf("releasing after a failover: %v", err)
-	}
-	next, err := c.Acquire(ctx, "k")
-	if err != nil || next.Token() <= lock.Token() {
-		t.Errorf("next acquire: got %v, %v; want a greater token", next, err)
-	}
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.StartCluster(t, 3, nil)
+		c := hosttest.NewLockClient(t, nodes)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		lock, err := c.Acquire(ctx, "k")
+		if err != nil {
+			t.Fatal(err)
+		}
+		poll.Until(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Number > 0 })
+		nodes[0].Kill()
+		hosttest.AwaitSettled(t, nodes[1], nodes[2])
+		if _, err := c.TryAcquire(ctx, "k"); err == nil {
+			t.Error("a held key was granted after a failover")
+		}
+		if err := lock.Release(ctx); err != nil {
+			t.Errorf("releasing after a failover: %v", err)
+		}
+		next, err := c.Acquire(ctx, "k")
+		if err != nil || next.Token() <= lock.Token() {
+			t.Errorf("next acquire: got %v, %v; want a greater token", next, err)
+		}
+	})
 }
 
 func TestPlannedStopHandsOff(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.StartCluster(t, 2, nil)
-	c := hosttest.NewLockClient(t, nodes)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	lock, err := c.Acquire(ctx, "k")
-	if err != nil {
-		t.Fatal(err)
-	}
-	nodes[0].Stop()
-	hosttest.AwaitSettled(t, nodes[1])
-	if err := lock.Release(ctx); err != nil {
-		t.Errorf("releasing after a handoff: %v", err)
-	}
-	nodes[0].Start()
-	hosttest.AwaitSettled(t, nodes[0], nodes[1])
-	if _, err := c.Acquire(ctx, "k"); err != nil {
-		t.Error(err)
-	}
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.StartCluster(t, 2, nil)
+		c := hosttest.NewLockClient(t, nodes)
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		lock, err := c.Acquire(ctx, "k")
+		if err != nil {
+			t.Fatal(err)
+		}
+		nodes[0].Stop()
+		hosttest.AwaitSettled(t, nodes[1])
+		if err := lock.Release(ctx); err != nil {
+			t.Errorf("releasing after a handoff: %v", err)
+		}
+		nodes[0].Start()
+		hosttest.AwaitSettled(t, nodes[0], nodes[1])
+		if _, err := c.Acquire(ctx, "k"); err != nil {
+			t.Error(err)
+		}
+	})
 }
 
 func TestPlannedStopIsNotLoggedAsFailure(t *testing.T) {
@@ -91,26 +95,28 @@ func TestPlannedStopIsNotLoggedAsFailure(t *testing.T) {
 // learn the reason.
 func TestNodeThatLeftClusterRejectsFormerPeers(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.NewCluster(t, 2, nil)
-	a, b := nodes[0], nodes[1]
-	var logs [2]*observer.ObservedLogs
-	for i, n := range nodes {
-		var core, observed = observer.New(zap.InfoLevel)
-		n.Log, logs[i] = zap.New(core), observed
-		n.Start()
-	}
-	hosttest.AwaitSettled(t, a, b)
-	settings := a.Settings()
-	settings.Cluster = replication.Cluster{}
-	a.Node.Reconfigure(settings)
-	poll.Until(t, "both nodes serve", func() bool { return a.Node.Serving() && b.Node.Serving() })
-	poll.Until(t, "the former peer logs the rejection", func() bool {
-		return logs[1].FilterMessage("a peer rejected this node: this node is not in its peers list").Len() == 1
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewCluster(t, 2, nil)
+		a, b := nodes[0], nodes[1]
+		var logs [2]*observer.ObservedLogs
+		for i, n := range nodes {
+			var core, observed = observer.New(zap.InfoLevel)
+			n.Log, logs[i] = zap.New(core), observed
+			n.Start()
+		}
+		hosttest.AwaitSettled(t, a, b)
+		settings := a.Settings()
+		settings.Cluster = replication.Cluster{}
+		a.Node.Reconfigure(settings)
+		poll.Until(t, "both nodes serve", func() bool { return a.Node.Serving() && b.Node.Serving() })
+		poll.Until(t, "the former peer logs the rejection", func() bool {
+			return logs[1].FilterMessage("a peer rejected this node: this node is not in its peers list").Len() == 1
+		})
+		poll.Until(t, "the former peer logs that it is alone", func() bool {
+			return logs[1].FilterMessageSnippet("no peer is reachable").Len() == 1
+		})
+		if n := logs[0].FilterMessageSnippet("at its own address").Len(); n != 0 {
+			t.Errorf("got %d self-check warnings from a node without an address, want 0", n)
+		}
 	})
-	poll.Until(t, "the former peer logs that it is alone", func() bool {
-		return logs[1].FilterMessageSnippet("no peer is reachable").Len() == 1
-	})
-	if n := logs[0].FilterMessageSnippet("at its own address").Len(); n != 0 {
-		t.Errorf("got %d self-check warnings from a node without an address, want 0", n)
-	}
 }

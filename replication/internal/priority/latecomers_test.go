@@ -15,28 +15,30 @@ import (
 // The first release would take a lapsed lock with the floor for a running one.
 func TestSavedLocksHaveTheFloorOnlyForPeersThatKnowIt(t *testing.T) {
 	t.Parallel()
-	storage := hosttest.SavedStorage(t)
-	for _, restores := range []bool{false, true} {
-		h := hosttest.NewHost(t)
-		h.Storage = storage.Copy()
-		settings := h.Settings()
-		settings.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
-		other := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, settings)
-		other.Events.Up(other)
-		other.SendControl(t, engine.ControlMessage{
-			Message: role.Message{Heartbeat: &role.Heartbeat{
-				Role: role.Active, Generation: hosttest.LeaderGeneration, Active: hosttest.PeerAddr, Peers: []string{hosttest.PeerAddr, hosttest.SelfAddr},
-			}},
-			MergeMessage: engine.MergeMessage{MergesSaved: restores},
-		})
-		sent := other.Events.Pull(other, nil, 1<<20)
-		if got := bytes.Contains(sent, []byte(`C{"Stored":`)); got != restores {
-			t.Errorf("peer restores = %t, but locks sent = %t:\n%q", restores, got, sent)
+	hosttest.Bubble(t, func(t *testing.T) {
+		storage := hosttest.SavedStorage(t)
+		for _, restores := range []bool{false, true} {
+			h := hosttest.NewHost(t)
+			h.Storage = storage.Copy()
+			settings := h.Settings()
+			settings.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
+			other := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, settings)
+			other.Events.Up(other)
+			other.SendControl(t, engine.ControlMessage{
+				Message: role.Message{Heartbeat: &role.Heartbeat{
+					Role: role.Active, Generation: hosttest.LeaderGeneration, Active: hosttest.PeerAddr, Peers: []string{hosttest.PeerAddr, hosttest.SelfAddr},
+				}},
+				MergeMessage: engine.MergeMessage{MergesSaved: restores},
+			})
+			sent := other.Events.Pull(other, nil, 1<<20)
+			if got := bytes.Contains(sent, []byte(`C{"Stored":`)); got != restores {
+				t.Errorf("peer restores = %t, but locks sent = %t:\n%q", restores, got, sent)
+			}
+			if !h.Storage.Has("state") {
+				t.Errorf("peer restores = %t: the state file was deleted before the node had a copy", restores)
+			}
 		}
-		if !h.Storage.Has("state") {
-			t.Errorf("peer restores = %t: the state file was deleted before the node had a copy", restores)
-		}
-	}
+	})
 }
 
 func TestSavedLocksAreRestoredIfTheyFitBesideLaterGrants(t *testing.T) {

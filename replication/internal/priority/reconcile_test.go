@@ -95,20 +95,22 @@ func TestRivalTombstoneReleasesLock(t *testing.T) {
 
 func TestKeyRegrantedByRivalKeepsNewHolder(t *testing.T) {
 	t.Parallel()
-	h := hosttest.PatientHost(t)
-	other := hosttest.WithPeer(t, h)
-	token := nodetest.ParseToken(t, h.Connect().Acquire("60", "k"))
-	next := h.Connect()
-	next.Send("A 60 1 k")
-	next.Expect("P", "P")
-	granted := hosttest.GrantedElsewhere(h)
-	other.ClaimActive(t, h)
-	other.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted))
-	other.SendControl(t, engine.MergeMessage{Released: []engine.Tombstone{{Token: token, Key: []byte("k")}}})
-	other.Join(t, h.Node)
-	if got := next.ReceiveReply(); got != "T k" {
-		t.Errorf("waiter: got %q, want T", got)
-	}
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.PatientHost(t)
+		other := hosttest.WithPeer(t, h)
+		token := nodetest.ParseToken(t, h.Connect().Acquire("60", "k"))
+		next := h.Connect()
+		next.Send("A 60 1 k")
+		next.Expect("P", "P")
+		granted := hosttest.GrantedElsewhere(h)
+		other.ClaimActive(t, h)
+		other.SendFrame(t, oplog.AppendHeld([]byte{byte(oplog.Grants)}, &granted))
+		other.SendControl(t, engine.MergeMessage{Released: []engine.Tombstone{{Token: token, Key: []byte("k")}}})
+		other.Join(t, h.Node)
+		if got := next.ReceiveReply(); got != "T k" {
+			t.Errorf("waiter: got %q, want T", got)
+		}
+	})
 }
 
 // sendPostponedGrant sends a grant while the node cannot decide, so that it waits for the next tick.

@@ -19,7 +19,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -172,30 +171,32 @@ func TestStatusReportsStorageError(t *testing.T) {
 
 func TestPeersExchangeWaiterCountAndSecretMark(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.StartCluster(t, 2, nil)
-	sock := nodetest.DialTCP(t, nodes[0].Addr)
-	defer sock.Close()
-	if _, err := fmt.Fprint(sock, "A 60 0 k\nA 60 0 k\nA 60 0 k\n"); err != nil {
-		t.Fatal(err)
-	}
-	poll.Until(t, "the standby knows that two acquires wait", func() bool {
-		waiting := nodes[1].Node.Status().Waiting
-		return waiting != nil && *waiting == 2
-	})
-
-	settings := nodes[1].Settings()
-	settings.Cluster.Secrets = []string{"a different secret of this test"}
-	nodes[1].Node.Reconfigure(settings)
-	for i, n := range nodes {
-		poll.Until(t, n.Addr+" knows that the secrets differ", func() bool {
-			return strings.Contains(n.Node.Status().Peers[1-i].Trouble, "a secret that this node does not know")
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.StartCluster(t, 2, nil)
+		sock := nodes[0].Caller().Conn
+		defer sock.Close()
+		if _, err := fmt.Fprint(sock, "A 60 0 k\nA 60 0 k\nA 60 0 k\n"); err != nil {
+			t.Fatal(err)
+		}
+		poll.Until(t, "the standby knows that two acquires wait", func() bool {
+			waiting := nodes[1].Node.Status().Waiting
+			return waiting != nil && *waiting == 2
 		})
-	}
-	settings.Cluster.Secrets = []string{"a secret of this test", "a different secret of this test"}
-	nodes[1].Node.Reconfigure(settings)
-	for i, n := range nodes {
-		poll.Until(t, n.Addr+" knows that the secrets agree", func() bool { return n.Node.Status().Peers[1-i].Trouble == "" })
-	}
+
+		settings := nodes[1].Settings()
+		settings.Cluster.Secrets = []string{"a different secret of this test"}
+		nodes[1].Node.Reconfigure(settings)
+		for i, n := range nodes {
+			poll.Until(t, n.Addr+" knows that the secrets differ", func() bool {
+				return strings.Contains(n.Node.Status().Peers[1-i].Trouble, "a secret that this node does not know")
+			})
+		}
+		settings.Cluster.Secrets = []string{"a secret of this test", "a different secret of this test"}
+		nodes[1].Node.Reconfigure(settings)
+		for i, n := range nodes {
+			poll.Until(t, n.Addr+" knows that the secrets agree", func() bool { return n.Node.Status().Peers[1-i].Trouble == "" })
+		}
+	})
 }
 
 func TestRoleTransitionsAreCountedOnBothNodes(t *testing.T) {

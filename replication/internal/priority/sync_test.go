@@ -229,19 +229,21 @@ func TestChangingReplicationModeResetsStandbys(t *testing.T) {
 
 func TestLossOfSyncReplicationIsLogged(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.Sync = true })
-	core, logs := observer.New(zap.InfoLevel)
-	nodes[0].Log = zap.New(core)
-	logged := func(sentence string) int { return logs.FilterMessageSnippet(sentence).Len() }
-	for _, n := range nodes {
-		n.Start()
-	}
-	hosttest.AwaitSettled(t, nodes[0], nodes[1])
-	if n := logged("no standby is in sync"); n != 0 {
-		t.Errorf("got %d warnings with a standby in sync, want 0", n)
-	}
-	nodes[1].Kill()
-	poll.Until(t, "the loss is logged", func() bool { return logged("no standby is in sync") == 1 })
-	nodes[1].Start()
-	poll.Until(t, "the recovery is logged", func() bool { return logged("synchronous replication restored") == 1 })
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.Sync = true })
+		core, logs := observer.New(zap.InfoLevel)
+		nodes[0].Log = zap.New(core)
+		logged := func(sentence string) int { return logs.FilterMessageSnippet(sentence).Len() }
+		for _, n := range nodes {
+			n.Start()
+		}
+		hosttest.AwaitSettled(t, nodes[0], nodes[1])
+		if n := logged("no standby is in sync"); n != 0 {
+			t.Errorf("got %d warnings with a standby in sync, want 0", n)
+		}
+		nodes[1].Kill()
+		poll.Until(t, "the loss is logged", func() bool { return logged("no standby is in sync") == 1 })
+		nodes[1].Start()
+		poll.Until(t, "the recovery is logged", func() bool { return logged("synchronous replication restored") == 1 })
+	})
 }

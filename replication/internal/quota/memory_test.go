@@ -179,76 +179,82 @@ func TestSmallestConnectedStandbyLimitsMemory(t *testing.T) {
 // The standby reports that it has no copy, and still takes over when the active node dies.
 func TestStandbyDropsCopyThatExceedsMemory(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.NewCluster(t, 2, nil)
-	active, standby := nodes[0], nodes[1]
-	active.Options.FixedMaxKeys = true // Ignore the standby's memory, as earlier releases do.
-	standby.Options.Memory = 1 << 20
-	active.Start()
-	standby.Start()
-	hosttest.AwaitSettled(t, active, standby)
-	c := hosttest.NewLockClient(t, nodes)
-	for i := range 3000 {
-		if _, err := c.Acquire(t.Context(), fmt.Sprint(i, strings.Repeat("k", 1000)), client.WithLease(time.Hour)); err != nil {
-			t.Fatal(err)
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewCluster(t, 2, nil)
+		active, standby := nodes[0], nodes[1]
+		active.Options.FixedMaxKeys = true // Ignore the standby's memory, as earlier releases do.
+		standby.Options.Memory = 1 << 20
+		active.Start()
+		standby.Start()
+		hosttest.AwaitSettled(t, active, standby)
+		c := hosttest.NewLockClient(t, nodes)
+		for i := range 3000 {
+			if _, err := c.Acquire(t.Context(), fmt.Sprint(i, strings.Repeat("k", 1000)), client.WithLease(time.Hour)); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	poll.Until(t, "the standby drops its copy", func() bool {
-		return standby.Node.Memory().Locks == 0 && len(active.Node.Status().Synced) == 0
+		poll.Until(t, "the standby drops its copy", func() bool {
+			return standby.Node.Memory().Locks == 0 && len(active.Node.Status().Synced) == 0
+		})
+		for _, p := range standby.Node.Status().Peers {
+			if p.This && (p.Synced || !strings.Contains(p.Trouble, "not enough memory")) {
+				t.Errorf("got standby status %+v, want out of sync for lack of memory", p)
+			}
+		}
+		active.Kill()
+		poll.Until(t, "the standby serves", standby.Node.Serving)
+		if _, err := c.Acquire(context.Background(), "another key"); err != nil {
+			t.Error(err)
+		}
 	})
-	for _, p := range standby.Node.Status().Peers {
-		if p.This && (p.Synced || !strings.Contains(p.Trouble, "not enough memory")) {
-			t.Errorf("got standby status %+v, want out of sync for lack of memory", p)
-		}
-	}
-	active.Kill()
-	poll.Until(t, "the standby serves", standby.Node.Serving)
-	if _, err := c.Acquire(context.Background(), "another key"); err != nil {
-		t.Error(err)
-	}
 }
 
 // Otherwise the stale file would be restored at the next start of the cluster.
 func TestStateFileIsDeletedEvenIfCopyIsTooLarge(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.NewCluster(t, 2, nil)
-	active, standby := nodes[0], nodes[1]
-	active.Options.FixedMaxKeys = true
-	standby.Options.Memory = 1 << 20
-	active.Start()
-	standby.Start()
-	hosttest.AwaitSettled(t, active, standby)
-	c := hosttest.NewLockClient(t, nodes)
-	acquire := func(key string) {
-		t.Helper()
-		if _, err := c.Acquire(t.Context(), key, client.WithLease(time.Hour)); err != nil {
-			t.Fatal(err)
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewCluster(t, 2, nil)
+		active, standby := nodes[0], nodes[1]
+		active.Options.FixedMaxKeys = true
+		standby.Options.Memory = 1 << 20
+		active.Start()
+		standby.Start()
+		hosttest.AwaitSettled(t, active, standby)
+		c := hosttest.NewLockClient(t, nodes)
+		acquire := func(key string) {
+			t.Helper()
+			if _, err := c.Acquire(t.Context(), key, client.WithLease(time.Hour)); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	acquire("stored")
-	active.Stop()
-	standby.Stop()
-	active.StartAlone()
-	for i := range 3000 {
-		acquire(fmt.Sprint(i, strings.Repeat("k", 1000)))
-	}
-	standby.Start()
-	poll.Until(t, "the state file is deleted", func() bool { return !standby.Storage.Has("state") })
+		acquire("stored")
+		active.Stop()
+		standby.Stop()
+		active.StartAlone()
+		for i := range 3000 {
+			acquire(fmt.Sprint(i, strings.Repeat("k", 1000)))
+		}
+		standby.Start()
+		poll.Until(t, "the state file is deleted", func() bool { return !standby.Storage.Has("state") })
+	})
 }
 
 func TestStandbyAnnouncesNewMemoryLimit(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.NewCluster(t, 2, nil)
-	active, standby := nodes[0], nodes[1]
-	standby.Options.Memory = 1 << 20
-	active.Start()
-	standby.Start()
-	hosttest.AwaitSettled(t, active, standby)
-	for _, more := range []int64{2 << 20, 0} {
-		if got := active.Node.Memory().Standbys; got != standby.Options.Memory {
-			t.Errorf("got a standby limit of %d bytes, want %d", got, standby.Options.Memory)
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewCluster(t, 2, nil)
+		active, standby := nodes[0], nodes[1]
+		standby.Options.Memory = 1 << 20
+		active.Start()
+		standby.Start()
+		hosttest.AwaitSettled(t, active, standby)
+		for _, more := range []int64{2 << 20, 0} {
+			if got := active.Node.Memory().Standbys; got != standby.Options.Memory {
+				t.Errorf("got a standby limit of %d bytes, want %d", got, standby.Options.Memory)
+			}
+			standby.Options.Memory = more
+			standby.Node.Reconfigure(standby.Settings())
+			poll.Until(t, "the active node has the new limit", func() bool { return active.Node.Memory().Standbys == more })
 		}
-		standby.Options.Memory = more
-		standby.Node.Reconfigure(standby.Settings())
-		poll.Until(t, "the active node has the new limit", func() bool { return active.Node.Memory().Standbys == more })
-	}
+	})
 }

@@ -217,43 +217,45 @@ func TestUnusedAccountIsFreed(t *testing.T) {
 
 func TestQuotaUsageSurvivesFailover(t *testing.T) {
 	t.Parallel()
-	limited := hosttest.Team("team-a")
-	limited.Quota.MaxKeys = 3
-	rules := access.NewRules([]access.Grant{{Right: access.Acquire, Prefix: true}}, []access.Client{limited})
-	nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.Access = rules })
-	active, standby := nodes[0], nodes[1]
-	active.Start()
-	standby.Start()
-	hosttest.AwaitSettled(t, active, standby)
-	c := hosttest.NewLockClient(t, nodes, client.WithAccessToken(hosttest.AccessToken("team-a")))
-	locks := make([]*client.Lock, 3)
-	for i := range locks {
-		var err error
-		if locks[i], err = c.Acquire(t.Context(), fmt.Sprint("k", i), client.WithLease(time.Hour)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	keysOf := func(n *hosttest.ClusterNode) int {
-		for _, u := range n.Node.Usages() {
-			if u.Identity == "team-a" {
-				return u.Keys.Used
+	hosttest.Bubble(t, func(t *testing.T) {
+		limited := hosttest.Team("team-a")
+		limited.Quota.MaxKeys = 3
+		rules := access.NewRules([]access.Grant{{Right: access.Acquire, Prefix: true}}, []access.Client{limited})
+		nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.Access = rules })
+		active, standby := nodes[0], nodes[1]
+		active.Start()
+		standby.Start()
+		hosttest.AwaitSettled(t, active, standby)
+		c := hosttest.NewLockClient(t, nodes, client.WithAccessToken(hosttest.AccessToken("team-a")))
+		locks := make([]*client.Lock, 3)
+		for i := range locks {
+			var err error
+			if locks[i], err = c.Acquire(t.Context(), fmt.Sprint("k", i), client.WithLease(time.Hour)); err != nil {
+				t.Fatal(err)
 			}
 		}
-		return 0
-	}
-	poll.Until(t, "the standby counts the keys", func() bool { return keysOf(standby) == 3 })
-	active.Kill()
-	poll.Until(t, "the standby serves", standby.Node.Serving)
-	if _, err := c.TryAcquire(t.Context(), "one more"); err == nil {
-		t.Error("the client exceeded its quota after the failover")
-	}
-	if err := locks[0].Release(t.Context()); err != nil {
-		t.Error(err)
-	}
-	if _, err := c.TryAcquire(t.Context(), "one more"); err != nil {
-		t.Errorf("acquire after a release: %v", err)
-	}
-	if err := standby.Node.Check(); err != nil {
-		t.Error(err)
-	}
+		keysOf := func(n *hosttest.ClusterNode) int {
+			for _, u := range n.Node.Usages() {
+				if u.Identity == "team-a" {
+					return u.Keys.Used
+				}
+			}
+			return 0
+		}
+		poll.Until(t, "the standby counts the keys", func() bool { return keysOf(standby) == 3 })
+		active.Kill()
+		poll.Until(t, "the standby serves", standby.Node.Serving)
+		if _, err := c.TryAcquire(t.Context(), "one more"); err == nil {
+			t.Error("the client exceeded its quota after the failover")
+		}
+		if err := locks[0].Release(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if _, err := c.TryAcquire(t.Context(), "one more"); err != nil {
+			t.Errorf("acquire after a release: %v", err)
+		}
+		if err := standby.Node.Check(); err != nil {
+			t.Error(err)
+		}
+	})
 }

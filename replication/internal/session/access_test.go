@@ -223,21 +223,23 @@ func TestRulesWithdrawnDuringFailedHandoffDenyNoWaiter(t *testing.T) {
 // client ID and a tag may connect first.
 func TestClientIDStaysBoundToIdentityAfterFailover(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.StartCluster(t, 2, func(o *replication.Options) { o.Access = hosttest.Teams() })
-	connect := func(n *hosttest.ClusterNode, number int, identity string) *nodetest.Caller {
-		c := nodetest.NewCaller(t, nodetest.DialTCP(t, n.Addr))
-		if got := c.Call(fmt.Sprintf("H anna............ %d %s", number, hosttest.AccessToken(identity))); !strings.HasPrefix(got, "H lock/1 active ") {
-			t.Fatalf("%s: got %q, want a hello reply", identity, got)
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.StartCluster(t, 2, func(o *replication.Options) { o.Access = hosttest.Teams() })
+		connect := func(n *hosttest.ClusterNode, number int, identity string) *nodetest.Caller {
+			c := n.Caller()
+			if got := c.Call(fmt.Sprintf("H anna............ %d %s", number, hosttest.AccessToken(identity))); !strings.HasPrefix(got, "H lock/1 active ") {
+				t.Fatalf("%s: got %q, want a hello reply", identity, got)
+			}
+			return c
 		}
-		return c
-	}
-	token := nodetest.TokenOf(t, connect(nodes[0], 1, "team-a").Call("A#1 60 try k"))
-	poll.Until(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Number > 0 })
-	nodes[0].Kill()
-	hosttest.AwaitSettled(t, nodes[1])
+		token := nodetest.TokenOf(t, connect(nodes[0], 1, "team-a").Call("A#1 60 try k"))
+		poll.Until(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Number > 0 })
+		nodes[0].Kill()
+		hosttest.AwaitSettled(t, nodes[1])
 
-	thief := connect(nodes[1], 5, "team-b")
-	thief.Expect("A#1 60 try k", "T#1 k")
-	thief.Expect("C 1 k", "C 1 k")
-	connect(nodes[1], 2, "team-a").Expect("A#1 60 try k", "A#1 "+token+" k")
+		thief := connect(nodes[1], 5, "team-b")
+		thief.Expect("A#1 60 try k", "T#1 k")
+		thief.Expect("C 1 k", "C 1 k")
+		connect(nodes[1], 2, "team-a").Expect("A#1 60 try k", "A#1 "+token+" k")
+	})
 }

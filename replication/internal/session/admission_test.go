@@ -259,12 +259,14 @@ func TestNewRulesReclassifyOpenConnections(t *testing.T) {
 
 func TestPeersConnectDespiteConnectionLimit(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.MaxConnections = 1 })
-	nodes[0].Start()
-	hosttest.AwaitSettled(t, nodes[0])
-	a := &batchClient{t: t, id: "a-client-of-this-test"}
-	a.connect(nodes[0])
-	nodes[1].Start()
-	hosttest.AwaitSettled(t, nodes[0], nodes[1])
-	a.catchUp()
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.MaxConnections = 1 })
+		nodes[0].Start()
+		hosttest.AwaitSettled(t, nodes[0])
+		a := &batchClient{t: t, id: "a-client-of-this-test"}
+		a.connect(nodes[0])
+		nodes[1].Start()
+		hosttest.AwaitSettled(t, nodes[0], nodes[1])
+		a.catchUp()
+	})
 }

@@ -20,7 +20,7 @@ func singleNode(t *testing.T) (*hosttest.ClusterNode, *client.Client) {
 	n := hosttest.NewCluster(t, 1, nil)[0]
 	n.Peers, n.Options = nil, replication.DefaultOptions()
 	n.Start()
-	c, err := client.New([]string{n.Addr})
+	c, err := client.New([]string{n.Addr}, n.ClientDialer())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,31 +33,35 @@ func singleNode(t *testing.T) (*hosttest.ClusterNode, *client.Client) {
 	return n, c
 }
 
+// The second release needs virtual time. The client resends a release after a second without a reply,
+// and then takes "not held" for the work of its first attempt.
 func TestGoClientWorksWithNode(t *testing.T) {
 	t.Parallel()
-	_, c := singleNode(t)
-	l, err := c.Acquire(t.Context(), "a key")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if s, err := c.Query(t.Context(), "a key"); err != nil || s.Token != l.Token() {
-		t.Fatalf("Query = %+v, %v; want token %d", s, err, l.Token())
-	}
-	if _, err := c.TryAcquire(t.Context(), "a key"); !errors.Is(err, client.ErrTimeout) {
-		t.Fatalf("second acquire: got %v, want ErrTimeout", err)
-	}
-	if err := l.Renew(t.Context(), time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	if err := l.Release(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Release(t.Context(), "a key", l.Token()); !errors.Is(err, client.ErrNotHeld) || errors.Is(err, client.ErrTaken) {
-		t.Fatalf("second release: got %v, want ErrNotHeld", err)
-	}
-	if s, err := c.Query(t.Context(), "a key"); err != nil || s.Token != 0 {
-		t.Fatalf("Query = %+v, %v; want a free key", s, err)
-	}
+	hosttest.Bubble(t, func(t *testing.T) {
+		_, c := singleNode(t)
+		l, err := c.Acquire(t.Context(), "a key")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s, err := c.Query(t.Context(), "a key"); err != nil || s.Token != l.Token() {
+			t.Fatalf("Query = %+v, %v; want token %d", s, err, l.Token())
+		}
+		if _, err := c.TryAcquire(t.Context(), "a key"); !errors.Is(err, client.ErrTimeout) {
+			t.Fatalf("second acquire: got %v, want ErrTimeout", err)
+		}
+		if err := l.Renew(t.Context(), time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.Release(t.Context(), "a key", l.Token()); !errors.Is(err, client.ErrNotHeld) || errors.Is(err, client.ErrTaken) {
+			t.Fatalf("second release: got %v, want ErrNotHeld", err)
+		}
+		if s, err := c.Query(t.Context(), "a key"); err != nil || s.Token != 0 {
+			t.Fatalf("Query = %+v, %v; want a free key", s, err)
+		}
+	})
 }
 
 func TestOneHolderAtATimeWhileConnectionsDrop(t *testing.T) {
@@ -90,17 +94,19 @@ func TestOneHolderAtATimeWhileConnectionsDrop(t *testing.T) {
 
 func TestLockSurvivesPlannedRestart(t *testing.T) {
 	t.Parallel()
-	node, c := singleNode(t)
-	l, err := c.Acquire(t.Context(), "kept")
-	if err != nil {
-		t.Fatal(err)
-	}
-	node.Stop()
-	node.Start()
-	if err := l.Renew(t.Context(), time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	if err := l.Release(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	hosttest.Bubble(t, func(t *testing.T) {
+		node, c := singleNode(t)
+		l, err := c.Acquire(t.Context(), "kept")
+		if err != nil {
+			t.Fatal(err)
+		}
+		node.Stop()
+		node.Start()
+		if err := l.Renew(t.Context(), time.Minute); err != nil {
+			t.Fatal(err)
+		}
+		if err := l.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	})
 }

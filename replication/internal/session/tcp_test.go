@@ -8,6 +8,7 @@ import (
 	"net"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -20,6 +21,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestHalfClosedConnectionGetsAllReplies(t *testing.T) {
@@ -98,26 +100,48 @@ func TestFinalReplyReachesClientThatStillSends(t *testing.T) {
 func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 	t.Parallel()
 	h := hosttest.NewHost(t)
-	h.Options.ClientTimeout = time.Second
+	h.Options.ClientTimeout = time.Hour // A ping that waits for the stuck client gets no reply.
 	h.Start()
 	addr := h.Listen()
 	flooding, other := nodetest.DialTCP(t, addr), nodetest.NewCaller(t, nodetest.DialTCP(t, addr))
-	floodErr := make(chan error)
-	go func() { floodErr <- flood(flooding) }()
-	for {
-		select {
-		case err := <-floodErr:
-			if !neterr.IsReset(err) && !errors.Is(err, syscall.EPIPE) {
-				t.Errorf("the flood ended with %v, want a reset", err)
-			}
-			return
-		default:
-		}
-		asked := time.Now()
+	_ = flooding.SetDeadline(time.Time{})
+	counted := &countedConn{Conn: flooding}
+	floodErr := make(chan error, 1)
+	go func() { floodErr <- flood(counted) }()
+
+	// The node stops reading from a client whose replies pile up.
+	pings, before := 0, uint64(0)
+	poll.Until(t, "100 pings are answered while the flood is stuck", func() bool {
 		other.Expect("P", "P")
-		if took := time.Since(asked); took > time.Second {
-			t.Errorf("a ping took %s, want at most 1s", took)
+		pings++
+		if sent := counted.writes.Load(); sent == 0 || sent != before {
+			pings, before = 0, sent
 		}
+		return pings == 100
+	})
+	if len(floodErr) > 0 {
+		t.Errorf("the flood ended with %v, want it to be stuck", <-floodErr)
+	}
+}
+
+// countedConn counts the writes that have begun.
+type countedConn struct {
+	net.Conn
+	writes atomic.Uint64
+}
+
+func (c *countedConn) Write(p []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(p)
+}
+
+func TestClientThatNeverReadsIsDisconnected(t *testing.T) {
+	t.Parallel()
+	h := hosttest.NewHost(t)
+	h.Options.ClientTimeout = time.Second
+	h.Start()
+	if err := flood(nodetest.DialTCP(t, h.Listen())); !neterr.IsReset(err) && !errors.Is(err, syscall.EPIPE) {
+		t.Errorf("the flood ended with %v, want a reset", err)
 	}
 }
 

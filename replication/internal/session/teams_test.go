@@ -132,29 +132,31 @@ func TestExpiryAtTheNextActiveNodeNamesWhoShortenedTheLease(t *testing.T) {
 	for _, mode := range []string{"async", "sync", "quorum"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) {
-				o.Access, o.Sync, o.Quorum = sharedKeysPolicy().Rules(), mode == "sync", mode == "quorum"
-			}))
-			var watchers []*replication.Watcher
-			for _, n := range nodes {
-				watchers = append(watchers, n.Node.Watch(replication.Watch{Buffer: 1, Notable: true, Wants: func(e *replication.Event) bool { return e.Key == "k" }}))
-			}
-			a, janitor := nodes[0].Caller(), nodes[0].Caller()
-			a.Call("H anna............ 1 " + hosttest.AccessToken("video"))
-			janitor.Call("H bert............ 1 " + hosttest.AccessToken("janitor"))
-			janitor.Call("K " + a.Acquire("600", "k") + " 1 k")
-			nodes[0].Stop()
-			var end replication.Event
-			poll.Until(t, "the lease expires", func() bool {
-				i := slices.IndexFunc(watchers, func(w *replication.Watcher) bool { return len(w.C) > 0 })
-				if i >= 0 {
-					end = <-watchers[i].C
+			hosttest.Bubble(t, func(t *testing.T) {
+				nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) {
+					o.Access, o.Sync, o.Quorum = sharedKeysPolicy().Rules(), mode == "sync", mode == "quorum"
+				}))
+				var watchers []*replication.Watcher
+				for _, n := range nodes {
+					watchers = append(watchers, n.Node.Watch(replication.Watch{Buffer: 1, Notable: true, Wants: func(e *replication.Event) bool { return e.Key == "k" }}))
 				}
-				return i >= 0
+				a, janitor := nodes[0].Caller(), nodes[0].Caller()
+				a.Call("H anna............ 1 " + hosttest.AccessToken("video"))
+				janitor.Call("H bert............ 1 " + hosttest.AccessToken("janitor"))
+				janitor.Call("K " + a.Acquire("600", "k") + " 1 k")
+				nodes[0].Stop()
+				var end replication.Event
+				poll.Until(t, "the lease expires", func() bool {
+					i := slices.IndexFunc(watchers, func(w *replication.Watcher) bool { return len(w.C) > 0 })
+					if i >= 0 {
+						end = <-watchers[i].C
+					}
+					return i >= 0
+				})
+				if endText(&end) != "expired janitor" || end.By.Client != "bert............" || end.By.Addr != janitor.Conn.LocalAddr().String() {
+					t.Errorf("got %s by %+v, want an expiry by the janitor", end.Kind, end.By)
+				}
 			})
-			if endText(&end) != "expired janitor" || end.By.Client != "bert............" || end.By.Addr != janitor.Conn.LocalAddr().String() {
-				t.Errorf("got %s by %+v, want an expiry by the janitor", end.Kind, end.By)
-			}
 		})
 	}
 }

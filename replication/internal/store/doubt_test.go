@@ -226,7 +226,7 @@ func TestNodeGrantsNothingWhileItCanWriteNeitherJournalNorManifest(t *testing.T)
 func TestNodeAnswersPingsAndStopsWhileItsDiskHangs(t *testing.T) {
 	t.Parallel()
 	h := newJournalHost(t, replication.JournalOn)
-	h.Options.FailureTimeout, h.Options.Heartbeat = 100*time.Millisecond, 20*time.Millisecond
+	h.Options.FailureTimeout = time.Hour
 	h.start()
 	thawed := make(chan struct{})
 	defer close(thawed)
@@ -240,6 +240,8 @@ func TestNodeAnswersPingsAndStopsWhileItsDiskHangs(t *testing.T) {
 	if reply := h.Connect().Call("P"); reply != "P" {
 		t.Errorf("got %q, want a pong", reply)
 	}
+	h.Options.FailureTimeout, h.Options.Heartbeat = 100*time.Millisecond, 20*time.Millisecond
+	h.Reload()
 	poll.Until(t, "the node stops granting", func() bool {
 		h.Node.Parts().Store.Journal.Housekeep()
 		return !h.Node.Serving()

@@ -217,46 +217,50 @@ func TestFormerStandbyDoubtsAStateFileThatHasReturned(t *testing.T) {
 	for name, full := range map[string]bool{"a working disk": false, "a full disk": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 2, func(o *replication.Options) { o.Sync = true }))
-			a, b := nodes[0], nodes[1]
-			a.Caller().Acquire("600", "old")
-			a.Stop()
-			hosttest.AwaitSettled(t, b)
-			b.Stop()
-			stopped := b.Storage.Copy()
-			b.Journal.(*memdisk.Dir).Fill(full)
-			hosttest.StartAll(t, nodes)
-			a.Caller().Acquire("600", "new")
-			awaitStateDeleted(t, b)
-			b.LosePower()
-			a.LosePower()
-			b.Storage = stopped
-			b.StartAlone()
-			if b.Node.Status().Doubt == nil {
-				t.Error("the node is not in doubt")
-			}
+			hosttest.Bubble(t, func(t *testing.T) {
+				nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 2, func(o *replication.Options) { o.Sync = true }))
+				a, b := nodes[0], nodes[1]
+				a.Caller().Acquire("600", "old")
+				a.Stop()
+				hosttest.AwaitSettled(t, b)
+				b.Stop()
+				stopped := b.Storage.Copy()
+				b.Journal.(*memdisk.Dir).Fill(full)
+				hosttest.StartAll(t, nodes)
+				a.Caller().Acquire("600", "new")
+				awaitStateDeleted(t, b)
+				b.LosePower()
+				a.LosePower()
+				b.Storage = stopped
+				b.StartAlone()
+				if b.Node.Status().Doubt == nil {
+					t.Error("the node is not in doubt")
+				}
+			})
 		})
 	}
 }
 
 func TestStateFileThatHasReturnedDoesNotFreeAMemberFromItsQuorum(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) { o.FailureTimeout = 2 * time.Second }))
-	a := nodes[0]
-	stopped := stopInOrder(nodes)
-	for _, n := range nodes {
-		n.Options.Quorum = true
-	}
-	hosttest.StartAll(t, nodes)
-	a.AwaitVoters(3)
-	a.Caller().Acquire("600", "new")
-	awaitStateDeleted(t, a)
-	for _, n := range nodes {
-		n.LosePower()
-	}
-	a.Storage, a.Options.Quorum = stopped, false
-	remove(a.Journal.(*memdisk.Dir), "snapshot", "segment-0", "segment-1")
-	if a.Start(); !strings.Contains(a.Node.Status().Replication, "quorum") {
-		t.Errorf("got the mode %q, want the quorum", a.Node.Status().Replication)
-	}
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) { o.FailureTimeout = 2 * time.Second }))
+		a := nodes[0]
+		stopped := stopInOrder(nodes)
+		for _, n := range nodes {
+			n.Options.Quorum = true
+		}
+		hosttest.StartAll(t, nodes)
+		a.AwaitVoters(3)
+		a.Caller().Acquire("600", "new")
+		awaitStateDeleted(t, a)
+		for _, n := range nodes {
+			n.LosePower()
+		}
+		a.Storage, a.Options.Quorum = stopped, false
+		remove(a.Journal.(*memdisk.Dir), "snapshot", "segment-0", "segment-1")
+		if a.Start(); !strings.Contains(a.Node.Status().Replication, "quorum") {
+			t.Errorf("got the mode %q, want the quorum", a.Node.Status().Replication)
+		}
+	})
 }

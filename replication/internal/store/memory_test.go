@@ -251,36 +251,38 @@ func TestPowerLossDuringAMigrationChangesNothing(t *testing.T) {
 
 func TestLoadingNodeHoldsAStartingPeerBack(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.NewJournaledCluster(t, 2, nil)
-	empty, loading := nodes[0], nodes[1]
-	loading.SmallJournal = 0
-	loading.Start()
-	hosttest.AwaitSettled(t, loading)
-	c := loading.Caller()
-	const locks = 700
-	for i := range locks {
-		c.Acquire("600", fmt.Sprint(i, strings.Repeat("k", 900)))
-	}
-	c.HangUp()
-	loading.Stop()
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewJournaledCluster(t, 2, nil)
+		empty, loading := nodes[0], nodes[1]
+		loading.SmallJournal = 0
+		loading.Start()
+		hosttest.AwaitSettled(t, loading)
+		c := loading.Caller()
+		const locks = 700
+		for i := range locks {
+			c.Acquire("600", fmt.Sprint(i, strings.Repeat("k", 900)))
+		}
+		c.HangUp()
+		loading.Stop()
 
-	loaded := make(chan struct{})
-	finish := sync.OnceFunc(func() { close(loaded) })
-	defer finish()
-	loading.Journal.(*memdisk.Dir).Before(func(op, name string) {
-		if op == "open" && name == "manifest" {
-			<-loaded
+		loaded := make(chan struct{})
+		finish := sync.OnceFunc(func() { close(loaded) })
+		defer finish()
+		loading.Journal.(*memdisk.Dir).Before(func(op, name string) {
+			if op == "open" && name == "manifest" {
+				<-loaded
+			}
+		})
+		loading.Start()
+		empty.Start()
+		empty.AwaitStatus("is held back", func(s replication.Status) bool {
+			return s.Role == role.Starting && strings.Contains(s.Peers[1].Trouble, "still loading")
+		})
+
+		finish()
+		hosttest.AwaitSettled(t, empty, loading)
+		if got := empty.Node.Stats().Held; got != locks {
+			t.Errorf("got %d locks, want %d", got, locks)
 		}
 	})
-	loading.Start()
-	empty.Start()
-	empty.AwaitStatus("is held back", func(s replication.Status) bool {
-		return s.Role == role.Starting && strings.Contains(s.Peers[1].Trouble, "still loading")
-	})
-
-	finish()
-	hosttest.AwaitSettled(t, empty, loading)
-	if got := empty.Node.Stats().Held; got != locks {
-		t.Errorf("got %d locks, want %d", got, locks)
-	}
 }
