@@ -14,6 +14,8 @@ import (
 type sample struct {
 	// dir has the data directory of the node, or a numbered one for each node of a quorum.
 	dir string
+	// since is the first release that has recorded it.
+	since string
 	// list names the file that lists the locks.
 	list string
 	// end ends a node so that it leaves this kind of data.
@@ -22,24 +24,19 @@ type sample struct {
 }
 
 var samples = []sample{
-	{dir: "state", list: "locks.txt", end: (*clustertest.Node).Stop},
-	{dir: "journal", list: "journal-locks.txt", end: (*clustertest.Node).Kill},
-	{dir: "quorum", list: "quorum-locks.txt", end: (*clustertest.Node).Kill, quorum: true},
+	{dir: "state", since: "0.1", list: "locks.txt", end: (*clustertest.Node).Stop},
+	{dir: "journal", since: "0.2", list: "journal-locks.txt", end: (*clustertest.Node).Kill},
+	{dir: "quorum", since: "0.2", list: "quorum-locks.txt", end: (*clustertest.Node).Kill, quorum: true},
 }
 
 func TestRecordedDataIsRestored(t *testing.T) {
 	t.Parallel()
 	for _, s := range samples {
 		if *record != "" {
-			t.Run(s.dir, func(t *testing.T) { s.record(t, filepath.Join("testdata", *record)) })
+			t.Run(s.dir, s.record)
 			continue
 		}
-		for _, dir := range recorded(t, s.dir) {
-			t.Run(dir, func(t *testing.T) {
-				t.Parallel()
-				s.restore(t, filepath.Dir(dir))
-			})
-		}
+		t.Run(s.dir, func(t *testing.T) { eachRelease(t, since(s.since), s.restore) })
 	}
 }
 
@@ -53,16 +50,16 @@ func (s sample) start(t *testing.T) *clustertest.Cluster {
 	return clustertest.Start(t, config)
 }
 
-func (s sample) dataOf(release string, node int) string {
+func (s sample) dataOf(dir string, node int) string {
 	if s.quorum {
-		return filepath.Join(release, s.dir, strconv.Itoa(node+1))
+		return filepath.Join(dir, strconv.Itoa(node+1))
 	}
-	return filepath.Join(release, s.dir)
+	return dir
 }
 
 // record stores data with a history: a restart puts the first locks into a snapshot, and the later
 // ones follow as records, among them a release, a renewal and a shortened lease.
-func (s sample) record(t *testing.T, release string) {
+func (s sample) record(t *testing.T) {
 	cluster := s.start(t)
 	seedLocks(t, cluster.Active())
 	restartAll(cluster, (*clustertest.Node).Stop, func(int, *clustertest.Node) {})
@@ -72,14 +69,15 @@ func (s sample) record(t *testing.T, release string) {
 	c.Release(c.Acquire("600", "released"), "released")
 	c.Call("K " + nodetest.TokenOf(t, c.Call("A 60 0 renewed")) + " 600 renewed")
 	shortenLease(t, active)
-	writeFile(t, filepath.Join(release, s.list), locksOf(t, active))
-	restartAll(cluster, s.end, func(i int, node *clustertest.Node) { replaceDir(t, s.dataOf(release, i), node.DataDir()) })
+	writeFile(t, filepath.Join("testdata", *record, s.list), locksOf(t, active))
+	restartAll(cluster, s.end, func(i int, node *clustertest.Node) { replaceDir(t, s.dataOf(toPack(s.dir), i), node.DataDir()) })
 }
 
-func (s sample) restore(t *testing.T, release string) {
-	want := readFile(t, filepath.Join(release, s.list))
+func (s sample) restore(t *testing.T, r *release) {
+	dir := r.unpack(t, s.dir)
+	want := readFile(t, filepath.Join("testdata", r.commit, s.list))
 	cluster := s.start(t)
-	restartAll(cluster, (*clustertest.Node).Kill, func(i int, node *clustertest.Node) { replaceDir(t, node.DataDir(), s.dataOf(release, i)) })
+	restartAll(cluster, (*clustertest.Node).Kill, func(i int, node *clustertest.Node) { replaceDir(t, node.DataDir(), s.dataOf(dir, i)) })
 	wantLocks(t, cluster, "restored", want)
 	restartAll(cluster, (*clustertest.Node).Kill, func(int, *clustertest.Node) {})
 	wantLocks(t, cluster, "restored, and then restored after a crash", want)

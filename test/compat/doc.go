@@ -8,8 +8,12 @@
 //     variables, routes, JSON fields, metrics, protocol replies, and the answers of lock_api and of
 //     the directive lock.
 //   - adapt holds its Caddyfiles and the JSON that they adapt to.
+//   - The files *locks.txt list the locks in its stored data.
+//
+// The archive data.zip in that directory has what the release has stored:
+//
 //   - state, journal and quorum are the data directories of a stopped node, of a killed node, and of
-//     a killed quorum. The files *locks.txt list their locks.
+//     a killed quorum.
 //   - notes has data directories in which more than the list of locks decides what a node does: the
 //     manifest or another small file, the history, or the queue of a pool.
 //   - folders has what init wrote, for packaged nodes and for a trial on one machine.

@@ -1,12 +1,14 @@
 package compat
 
 import (
+	"archive/zip"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"testing"
 )
 
-// recorded returns the path of a file or directory in each release that has it.
+// recorded returns the path of a text file in each release that has it.
 func recorded(t *testing.T, name string) []string {
 	t.Helper()
 	paths, err := filepath.Glob("testdata/*/" + name)
@@ -15,6 +17,29 @@ func recorded(t *testing.T, name string) []string {
 	}
 	return paths
 }
+
+// unpack copies a directory out of the release's archive, and returns the path of the copy.
+func (r *release) unpack(t *testing.T, name string) string {
+	t.Helper()
+	archive, err := zip.OpenReader(filepath.Join("testdata", r.commit, "data.zip"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+
+	dir := t.TempDir()
+	files, err := fs.Sub(archive, name)
+	if err == nil {
+		err = os.CopyFS(dir, files)
+	}
+	if err != nil {
+		t.Fatalf("unpacking %s of release %s: %v", name, r.number, err)
+	}
+	return dir
+}
+
+// toPack returns where to record a directory, so that the script record packs it under this name.
+func toPack(name string) string { return filepath.Join("testdata", *record, "data", name) }
 
 func readFile(t *testing.T, path string) string {
 	t.Helper()

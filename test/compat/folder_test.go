@@ -43,7 +43,7 @@ func newFolder(t *testing.T) folder {
 // restoreFolder copies a recorded folder. It replaces each of the old strings with the new one after it.
 func restoreFolder(t *testing.T, r *release, name string, oldAndNew ...string) folder {
 	f := newFolder(t)
-	copyFolder(t, f.dir, filepath.Join("testdata", r.commit, "folders", name), append(oldAndNew, recordedPlace, f.dir)...)
+	copyFolder(t, f.dir, r.unpack(t, "folders/"+name), append(oldAndNew, recordedPlace, f.dir)...)
 	f.restoreLinks()
 	return f
 }
@@ -66,8 +66,8 @@ func (f folder) restoreLinks() {
 
 // copyFolder copies files for their owner only, with replacements in their names and their text.
 //
-// A record keeps a symbolic link as a text file with [linkSuffix], because neither a Go module nor a clone
-// on Windows can have links. [folder.restoreLinks] turns it back.
+// A record keeps a symbolic link as a text file with [linkSuffix], because the archive has only plain
+// files. [folder.restoreLinks] turns it back.
 func copyFolder(t *testing.T, to, from string, oldAndNew ...string) {
 	t.Helper()
 	replacer := strings.NewReplacer(oldAndNew...)
@@ -160,7 +160,7 @@ func TestRecordedFoldersStayValidThroughEveryCommand(t *testing.T) {
 		for name, args := range initArguments {
 			f := newFolder(t)
 			f.setUp("init --valid-for 3650d " + args)
-			copyFolder(t, filepath.Join("testdata", *record, "folders", name), f.dir, f.dir, recordedPlace)
+			copyFolder(t, toPack("folders/"+name), f.dir, f.dir, recordedPlace)
 		}
 		return
 	}

@@ -46,17 +46,13 @@ func TestRecordedNotesKeepTheirEffect(t *testing.T) {
 	t.Parallel()
 	for _, s := range situations {
 		if *record != "" {
-			t.Run(s.name, func(t *testing.T) { s.record(t, s.dirOf(*record)) })
+			t.Run(s.name, func(t *testing.T) { s.record(t, toPack("notes/"+s.name)) })
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
-			eachRelease(t, since(s.since), func(t *testing.T, r *release) { s.restore(t, s.dirOf(r.commit)) })
+			eachRelease(t, since(s.since), func(t *testing.T, r *release) { s.restore(t, r.unpack(t, "notes/"+s.name)) })
 		})
 	}
-}
-
-func (s situation) dirOf(commit string) string {
-	return filepath.Join("testdata", commit, "notes", s.name)
 }
 
 func (s situation) newCluster(t *testing.T) *clustertest.Cluster {

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"archive/zip"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,14 +12,16 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
-// earlierFolder is what "init a b --team x --team y" of release 0.4 has written.
-const earlierFolder = "../../../test/compat/testdata/750581c4/folders/packaged"
-
-// newEarlierDesk returns a copy of that folder.
+// newEarlierDesk returns what "init a b --team x --team y" of release 0.4 has written.
 func newEarlierDesk(t *testing.T) desk {
 	t.Helper()
+	archive, err := zip.OpenReader("../../../test/compat/testdata/750581c4/data.zip")
+	must(t, err)
+	defer archive.Close()
+	recorded, err := fs.Sub(archive, "folders/packaged")
+	must(t, err)
+
 	d := newDesk(t)
-	recorded := os.DirFS(earlierFolder)
 	must(t, fs.WalkDir(recorded, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err

@@ -1,9 +1,12 @@
 package store_test
 
 import (
+	"archive/zip"
 	"fmt"
-	"os"
+	"io/fs"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -197,16 +200,34 @@ func TestDamagedManifestKeepsTheLocksAndIsNamed(t *testing.T) {
 	}
 }
 
-// recordedImage reads a data directory that an earlier release has written.
-func recordedImage(t *testing.T, dir string) image {
+// recordedImages returns the data directories of earlier releases that match a pattern, by commit and path.
+func recordedImages(t *testing.T, pattern string) map[string]image {
+	images := make(map[string]image)
+	paths, _ := filepath.Glob("../../../test/compat/testdata/*/data.zip")
+	for _, path := range paths {
+		archive, err := zip.OpenReader(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		commit := filepath.Base(filepath.Dir(path))
+		dirs, _ := fs.Glob(archive, pattern)
+		for _, dir := range dirs {
+			images[commit+"/"+dir] = readImage(t, archive, dir)
+		}
+		archive.Close()
+	}
+	return images
+}
+
+func readImage(t *testing.T, archive fs.FS, dir string) image {
 	i := image{new(memdisk.Dir), new(memstorage.Storage)}
 	for pattern, put := range map[string]func(string, []byte){
 		"lock/journal/*":     i.disk.Put,
 		"caddylock/*/node/*": func(name string, data []byte) { i.storage.Put(name, string(data)) },
 	} {
-		paths, _ := filepath.Glob(filepath.Join(dir, pattern))
+		paths, _ := fs.Glob(archive, dir+"/"+pattern)
 		for _, path := range paths {
-			data, err := os.ReadFile(path)
+			data, err := fs.ReadFile(archive, path)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -227,15 +248,15 @@ func (i image) outcome(t *testing.T) string {
 
 func TestPowerLossDuringAMigrationChangesNothing(t *testing.T) {
 	t.Parallel()
-	const records = "../../../test/compat/testdata/"
 	for _, pattern := range []string{"state", "journal", "notes/doubt-*/1", "notes/served/1", "notes/max-lease/1", "notes/unmerged/2"} {
-		dirs, _ := filepath.Glob(records + "*/" + pattern)
+		images := recordedImages(t, pattern)
+		dirs := slices.Sorted(maps.Keys(images))
 		if len(dirs) == 0 {
 			t.Fatalf("no release has recorded %s", pattern)
 		}
 		for _, dir := range effort.Of(dirs[:1], dirs) {
-			hosttest.BubbleRun(t, strings.TrimPrefix(dir, records), func(t *testing.T) {
-				recorded := recordedImage(t, dir)
+			hosttest.BubbleRun(t, dir, func(t *testing.T) {
+				recorded := images[dir]
 				want := recorded.outcome(t)
 				for n, point := range crashPoints(t, recorded) {
 					for _, storage := range []*memstorage.Storage{point.storage, recorded.storage} {
