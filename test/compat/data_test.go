@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -30,6 +31,7 @@ var samples = []sample{
 }
 
 func TestRecordedDataIsRestored(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	for _, s := range samples {
 		if *record != "" {

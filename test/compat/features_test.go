@@ -145,9 +145,12 @@ func TestProcessKeepsRecordedFeatures(t *testing.T) {
 	p.httpLocks()
 	p.insights()
 	p.pools()
+	p.reservations()
 	p.fleet()
 	p.initFiles()
 	if *record != "" {
+		// A node reports an idle time only if its start was slow, or if a kill came at the right moment.
+		maps.DeleteFunc(p.found, func(line string, _ bool) bool { return strings.Contains(line, " .idle[]") })
 		text := strings.Join(slices.Sorted(maps.Keys(p.found)), "\n") + "\n"
 		writeFile(t, filepath.Join("testdata", *record, "offered.txt"), text)
 		return

@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/test/caddytest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -155,6 +156,7 @@ func (f folder) validate() {
 }
 
 func TestRecordedFoldersStayValidThroughEveryCommand(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	if *record != "" {
 		for name, args := range initArguments {
@@ -176,6 +178,7 @@ func TestRecordedFoldersStayValidThroughEveryCommand(t *testing.T) {
 }
 
 func TestRecordedFolderRunsAClusterThroughItsUpgrade(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	if *record != "" {
 		return

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/compat/goapi"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/sources"
 )
 
@@ -42,6 +43,7 @@ func loadModule(t *testing.T, dir string) *goapi.Module {
 }
 
 func TestRecordedGoAPIIsKept(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	if *record != "" {
 		text, err := loadModule(t, *source).Record(offered, hooks)

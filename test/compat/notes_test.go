@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -40,9 +41,13 @@ var situations = []situation{
 	{"lineage", "0.4", 2, "replication sync\nmax_lease 600000h\nfailback_delay 1h", stageOutdatedJournal, checkKeepsTheRelease},
 	{"history", "0.4", 1, options + "\n" + recordEverything, stageHistory, checkKnowsTheHistory},
 	{"pool", "0.4", 1, "client_timeout 10m", stagePool, checkServesThePool},
+	{"reserved-state", "0.6", 1, reservationOptions + "journal off", stageStoppedReservations, checkKnowsTheNotes},
+	{"reserved-journal", "0.6", 1, reservationOptions, stageReservations, checkKnowsTheNotes},
+	{"reserved-quorum", "0.6", 3, reservationOptions + "replication quorum\nfailback_delay 1h", stageReservations, checkKnowsTheNotes},
 }
 
 func TestRecordedNotesKeepTheirEffect(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	for _, s := range situations {
 		if *record != "" {

@@ -125,7 +125,7 @@ func (p *prober) httpLocks() {
 }
 
 // fixedField matches the fields of lock_api's answers whose values are the same in every run.
-var fixedField = regexp.MustCompile(`"(code|key|key_bytes|lease|holders|waiters|name)": ?("[^"]*"|[0-9.]+)`)
+var fixedField = regexp.MustCompile(`"(code|key|key_bytes|lease|holders|waiters|name|note)": ?("[^"]*"|[0-9.]+)`)
 
 // canonicalJSON gives a JSON string or number one spelling, because Go's releases differ in which
 // characters they escape.
@@ -154,6 +154,7 @@ func (p *prober) lockAPI(site string) {
 		"POST k?lease=x", "POST k?wait=x", "POST k?limit=x", "POST k?nonsense=1", "POST a%0Ab", "PUT k",
 		"POST k;Content-Type: image/png;x", "POST k;Origin: http://example.com",
 		"POST ?any=db/%7B1..2%7D&take=2", "POST ?any=db/1&any=db/2", "POST ?any=db/1&take=2",
+		"POST noted?lease=10m&name=ana@host&note=demo", "GET noted", "POST noted", "POST k?note=a%0Ab",
 	} {
 		request, rest, _ := strings.Cut(strings.Replace(line, "TOKEN", token, 1), ";")
 		method, path, _ := strings.Cut(request, " ")

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -41,8 +42,8 @@ func (p *prober) history() {
 	holder, waiter := p.dial(), p.dial()
 	holder.Call("H holder.host.aaaaaaaaaaaaaaaaaaaaaa 1 " + accessToken)
 	waiter.Call("H waiter.host.aaaaaaaaaaaaaaaaaaaaaa 1 " + accessToken)
-	token := holder.Acquire("600", "slow")
-	waiter.Expect("A 600 0.02 slow", "T slow")
+	token := nodetest.TokenOf(p.t, holder.Call("A+note=demo 600 0 slow"))
+	waiter.Expect("A+note=next 600 0.02 slow", "T slow")
 	p.request(p.active, http.MethodDelete, "/lock/keys/slow?token=", token)
 	holder.Call("R#10000000000000000000 " + holder.Acquire("600", "job") + " job")
 	holder.Call("R+final+outcome=ok " + holder.Acquire("600", "job") + " job")

@@ -257,6 +257,7 @@ func (p *prober) quorum() {
 		n.Kill()
 	}
 	look(`"majority":false`)
+	look(`"blocked":{`)
 	p.request(last, http.MethodPost, "/lock/recover?dry_run=true", "")
 	p.request(last, http.MethodPost, "/lock/recover", "")
 	look(`"majority":true`)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 )
@@ -74,6 +75,7 @@ func TestRollingEarlierNodeIgnoresLastGrantsAndWhoShortenedALease(t *testing.T) 
 }
 
 func TestJournalWithAShortenedLeaseIsRestored(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	cluster := clustertest.Start(t, singleNode(""))
 	token := shortenLease(t, cluster.Nodes[0])

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // released is a facade with a part behind it. A line "-- NAME" begins a file.
@@ -54,6 +56,7 @@ func load(t *testing.T, source string) *Module {
 }
 
 func TestOnlyBreakingChangesAreReported(t *testing.T) {
+	effort.SkipIfQuick(t)
 	record, err := load(t, released).Record([]string{"facade", "part.Rules", "later"}, regexp.MustCompile(`Node\.Hook$`))
 	if err != nil {
 		t.Fatal(err)

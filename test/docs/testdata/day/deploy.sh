@@ -1,6 +1,5 @@
 #!/bin/sh
 # A pipeline holds one lock over several steps.
-# Not in release 0.5
 token=$(caddylock acquire billing/prod --lease 5m)
 caddylock run billing/prod --token "$token" --lease 5m -- echo migrated
 # > migrated

@@ -1,6 +1,5 @@
 #!/bin/sh
 # A leader and a second candidate run until the day ends.
-# Not in release 0.5
 for host in web1 web2; do
 	caddylock run billing/scheduler --name "$host" --candidate -- sleep 600 &
 done

@@ -1,0 +1,10 @@
+export declare class FakeLockServer implements AsyncDisposable {
+    client(options?: ClientOptions): LockClient;
+    listen(port?: number): Promise<string>;
+    close(): Promise<void>;
+    [Symbol.asyncDispose](): Promise<void>;
+    advance(time: number): Promise<void>;
+    expire(key: string): Promise<void>;
+    disconnect(): void;
+    reconnect(): void;
+}
