@@ -64,8 +64,9 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 //	LOCK_NAME               the client's name, see WithName
 //	LOCK_ACCESS_TOKEN       the access token, see WithAccessToken
 //	LOCK_ACCESS_TOKEN_FILE  instead of that, a file with the token, see WithAccessTokenFile
-//	LOCK_TLS                true or false; if it is empty, each of the next four turns TLS on
+//	LOCK_TLS                true or false; if it is empty, each of the next five turns TLS on
 //	LOCK_TLS_CA             a file with the CA certificates to trust instead of the system's
+//	LOCK_TLS_CA_DATA        such a file in base64, which applies unless LOCK_TLS_CA exists
 //	LOCK_TLS_CERT           a file with the client certificate
 //	LOCK_TLS_KEY            a file with its private key
 //	LOCK_TLS_SERVER_NAME    the name in the server's certificate, if not the host dialled

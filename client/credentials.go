@@ -34,6 +34,8 @@ type TLSFiles struct {
 	Cert, Key string
 	// ServerName is the name in the server's certificate, if it is not the host of the address.
 	ServerName string
+	// CAData is the text of a CA file in base64. It applies unless CA exists when the client is created.
+	CAData string
 }
 
 // WithTLSFiles uses TLS on every connection, and reads the files again for each. While they are

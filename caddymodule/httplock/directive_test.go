@@ -112,6 +112,7 @@ func TestExampleSharesLimitThroughServers(t *testing.T) {
 	l.serveRemote(addr, &tls.Config{Certificates: []tls.Certificate{ca.Issue("locks.test")}}, replication.DefaultOptions())
 	t.Setenv("LOCK_ADDR", ports.Free(t)+","+addr)
 	t.Setenv("LOCK_TLS_CA", roots)
+	t.Setenv("LOCK_TLS_CA_DATA", "unused, because the file exists")
 	l.loadExample(2, "tls {\n", "tls {;server_name locks.test;")
 	_, finish := l.hold("/")
 	l.awaitKey("billing/gpu", 1, 0)
@@ -363,6 +364,7 @@ func TestBadDirectiveIsRejectedWithAdvice(t *testing.T) {
 		"lock k {;servers a:b:c;}":                     "a:b:c",
 		"lock k {;servers {env.NO_SUCH_VARIABLE};}":    "which is empty",
 		"lock k {;servers a;tls {;ca /no/such.pem;};}": "/no/such.pem",
+		"lock k {;servers a;tls {;ca_data ca.pem;};}":  "base64",
 		"lock k {;servers a;tls {;cert /a.pem;};}":     "write both",
 		"lock k {;access_token short;}":                "caddylock access-token",
 		"lock k {;access_token a " + labToken + ";}":   "takes one value",

@@ -51,6 +51,7 @@ var directiveOptions = []option.Option[Directive]{
 
 var serverTLSOptions = []option.Option[ServerTLS]{
 	option.Text("ca", "a PEM file", "/etc/caddy/ca.pem", func(t *ServerTLS) *string { return &t.CA }),
+	option.Text("ca_data", "a PEM file in base64", "{env.LOCK_TLS_CA_DATA}", func(t *ServerTLS) *string { return &t.CAData }),
 	option.Text("cert", "a PEM file", "/etc/caddy/proxy.pem", func(t *ServerTLS) *string { return &t.Cert }),
 	option.Text("key", "a PEM file", "/etc/caddy/proxy-key.pem", func(t *ServerTLS) *string { return &t.Key }),
 	option.Text("server_name", "a host name", "lock.example.com", func(t *ServerTLS) *string { return &t.ServerName }),
@@ -90,6 +91,7 @@ func parseDirective(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error)
 //		servers <addresses...>
 //		tls {
 //			ca <file>
+//			ca_data <base64>
 //			cert <file>
 //			key <file>
 //			server_name <name>

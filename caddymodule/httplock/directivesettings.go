@@ -166,7 +166,8 @@ func (d *Directive) servers() (s requestlock.Servers, err error) {
 	}
 	for name, value := range map[string]*string{
 		"servers": &s.Addrs, "access_token": &s.AccessToken, "access_token_file": &s.AccessTokenFile,
-		"ca": &s.TLSFiles.CA, "cert": &s.TLSFiles.Cert, "key": &s.TLSFiles.Key, "server_name": &s.TLSFiles.ServerName,
+		"ca": &s.TLSFiles.CA, "ca_data": &s.TLSFiles.CAData,
+		"cert": &s.TLSFiles.Cert, "key": &s.TLSFiles.Key, "server_name": &s.TLSFiles.ServerName,
 	} {
 		if *value, err = option.Expand(caddy.NewReplacer(), name, *value); err != nil {
 			return s, err

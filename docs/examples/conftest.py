@@ -1,7 +1,7 @@
 """Gives each pytest-xdist worker a PostgreSQL database that no other worker or test run uses.
 
     pip install pytest-xdist 'psycopg[binary]'
-    set -a; . /etc/billing/client.env; LOCK_TLS_CA=/etc/billing/ca.pem; set +a
+    set -a; . /etc/billing/client.env; set +a
     PGHOST=db PGUSER=ci pytest -n 4
 
 The user needs the right CREATEDB, and PostgreSQL must be version 13 or newer.

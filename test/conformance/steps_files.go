@@ -4,6 +4,7 @@ package conformance
 
 import (
 	"crypto/tls"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,8 +25,18 @@ func (p *play) writeCredentials() (*tls.Config, error) {
 	for _, name := range []string{"ca", "cert", "key", "otherca"} {
 		p.vars[name] = filepath.Join(p.dir, name+".pem")
 	}
+	if err := p.reissue(step{}); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{"ca", "otherca"} {
+		text, err := os.ReadFile(p.vars[name])
+		if err != nil {
+			return nil, err
+		}
+		p.vars[name+"data"] = base64.StdEncoding.EncodeToString(text)
+	}
 	current := func(*tls.ClientHelloInfo) (*tls.Config, error) { return p.tls.Load(), nil }
-	return &tls.Config{GetConfigForClient: current, MinVersion: tls.VersionTLS12}, p.reissue(step{})
+	return &tls.Config{GetConfigForClient: current, MinVersion: tls.VersionTLS12}, nil
 }
 
 // reissue replaces the CA and all certificates. Open connections stay.

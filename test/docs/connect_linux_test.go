@@ -12,7 +12,7 @@ import (
 const connectPage = "docs/use/connect.md"
 
 // newTeamMember starts a node of "init --team billing". It returns a reader on another machine, who has
-// received the team's folder and installed it as the manual says. The reader's variables reach no server.
+// received only the team's client.env and installed it as the manual says. The reader's variables reach no server.
 func newTeamMember(t *testing.T) *reader {
 	t.Helper()
 	r := newTrial(t)
@@ -20,7 +20,7 @@ func newTeamMember(t *testing.T) *reader {
 	r.setUp("init --team billing", node)
 	r.local = strings.NewReplacer("/etc/billing", r.home+"/etc", "sudo ", "", "lock1,lock2,lock3", node,
 		"/usr/local/bin", r.home, "/usr/bin/caddylock", r.home+"/caddylock")
-	r.run(`mv "$DIR"/teams/billing/* .` + "\n" + r.block(connectPage, "sudo install"))
+	r.run(`mv "$DIR"/teams/billing/client.env .; rm "$DIR"/teams/billing/ca.pem` + "\n" + r.block(connectPage, "sudo install"))
 	return r
 }
 
@@ -35,6 +35,10 @@ func TestConnectPageRuns(t *testing.T) {
 	r := newTeamMember(t)
 	r.expect(r.block(connectPage, "echo locked"), `\Alocked$`)
 	r.expect(r.block(connectPage, "set -a"), `\Abilling/hello free$`)
+	r.expect(`SECRET=$(cat client.env) bash -c 'caddylock query billing/hello --envfile <(printenv SECRET)'`, `\Abilling/hello free$`)
+	// Docker passes each line as it is.
+	r.expect("IFS='\n'; env $(cat client.env) caddylock query billing/hello", `\Abilling/hello free$`)
+	r.expect(r.block("docs/reference/admin-api.md", "client.env"), `"keys"`)
 	r.expect("caddylock run hello --envfile client.env -- true || echo exit $?", "^exit 77$")
 	r.expect(`caddylock run billing/env --envfile client.env -- sh -c 'echo "<$LOCK_ACCESS_TOKEN>"'`, "^<>$")
 	r.expect("caddylock acquire billing/held --envfile client.env; caddylock __complete show --envfile client.env bi", "^billing/held$")

@@ -18,6 +18,8 @@ const (
 	deploysPage = "docs/use/deploys.md"
 	// teamSecret expands to the access token that the user has stored with the CI service.
 	teamSecret = "$(sed -n s/^LOCK_ACCESS_TOKEN=//p client.env)" // #nosec G101 -- a command
+	// teamCA does the same for the CA.
+	teamCA = "$(sed -n s/^LOCK_TLS_CA_DATA=//p client.env)"
 	// deployTool works until the test enters a line. The input closes when the step's shell exits, and that
 	// must not end the tool.
 	deployTool = "echo $$ >deploy.pid; echo deploying; read line <&3 || sleep 300"
@@ -45,12 +47,12 @@ func newProject(t *testing.T, on runner) *project {
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGINT)
 	}
 	p := &project{reader: newTeamMember(t), runner: on}
-	p.run("mkdir ci; cp ca.pem ci")
 	p.install("migrate.sh", "#!/bin/sh")
 	p.install("deploy.sh", "#!/bin/sh\n"+deployTool)
 	p.exports = p.recipe("runs-on").exports
 	if on.shell != gitHub.shell {
 		p.exports = p.recipe("variables:").exports + "export CI_PIPELINE_URL=https://git.example.com/pipelines/3 CI_JOB_URL=https://git.example.com/jobs/7 LOCK_ACCESS_TOKEN=" + teamSecret
+		p.exports += " LOCK_TLS_CA_DATA=" + teamCA
 	}
 	return p
 }

@@ -19,6 +19,7 @@ func startDefaultTeam(t *testing.T) *reader {
 	t.Helper()
 	r := newTrial(t)
 	r.setUp("init", ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset))
+	r.run(`rm "$DIR/teams/default/ca.pem"`) // The team has only its client.env.
 	r.repeat(asTeam("default", "caddylock ping --ready"))
 	return r
 }
@@ -52,7 +53,7 @@ func TestExamplesRunOnTheClusterOfInit(t *testing.T) {
 	local := strings.NewReplacer("llm.example.com {", site+" {\n\tbind 127.0.0.1", "llm:8000", model.URL)
 	r.save("Caddyfile", local.Replace(r.block("docs/use/http-limits.md", "servers ")))
 	r.setUp("add-team billing")
-	r.run(`unset LOCK_ADDR; caddy start --envfile "$DIR/teams/billing/client.env"`)
+	r.run(`rm "$DIR/teams/billing/ca.pem"; unset LOCK_ADDR; caddy start --envfile "$DIR/teams/billing/client.env"`)
 	must(t, prompt(t.Context(), site))
 
 	if _, err := exec.LookPath("jq"); err != nil {
@@ -61,7 +62,7 @@ func TestExamplesRunOnTheClusterOfInit(t *testing.T) {
 	job := r.block("docs/use/http-api.md", "Idempotency-Key")
 	job = strings.Replace(job, "https://locks.example.com", "${LOCK_STATUS_URL##*,}", 1)
 	r.install("deploy.sh", "#!/bin/sh\necho with token $1")
-	r.expect(asTeam("billing", "CURL_CA_BUNDLE=$LOCK_TLS_CA\n"+job), printedToken)
+	r.expect(asTeam("billing", "CURL_CA_BUNDLE=$DIR/ca/ca.pem\n"+job), printedToken)
 }
 
 func TestFirstExampleOfEachLanguageRunsOnTheClusterOfInit(t *testing.T) {

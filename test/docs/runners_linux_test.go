@@ -82,6 +82,7 @@ func (p *pipeline) collect(node *yaml.Node) {
 	if node.Kind == yaml.MappingNode && node.Decode(&entry) == nil {
 		for _, variables := range []map[string]string{entry.Env, entry.Variables} {
 			for name, value := range variables {
+				value = strings.ReplaceAll(value, "${{ secrets.LOCK_TLS_CA_DATA }}", teamCA)
 				p.exports += fmt.Sprintf("export %s=%q\n", name, strings.ReplaceAll(value, "${{ secrets.LOCK_ACCESS_TOKEN }}", teamSecret))
 			}
 		}

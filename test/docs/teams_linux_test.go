@@ -78,7 +78,6 @@ func TestAccessIsTakenAwayDownToNoOne(t *testing.T) {
 	revoke := func(team, script string) {
 		t.Helper()
 		r.expect(asTeam(team, "caddylock ls; caddylock run "+team+"/x -- true\n"+script+reload+`
-			LOCK_TLS_CA=cluster/ca/ca.pem
 			caddylock acquire `+team+`/x || echo acquire $?
 			caddylock ls || echo ls $?`), "(?s)^acquire 77$.*^ls 77$")
 	}

@@ -35,8 +35,9 @@ Commands such as run and query connect to the lock servers:
   LOCK_ACCESS_TOKEN       this client's access token
   LOCK_ACCESS_TOKEN_FILE  or a file with it (--access-token-file)
   LOCK_NAME               the holder's name (--name)
-  LOCK_TLS                true or false; the next four imply true (--tls)
+  LOCK_TLS                true or false; the next five imply true (--tls)
   LOCK_TLS_CA             a file with the CAs to trust (--ca)
+  LOCK_TLS_CA_DATA        its text in base64, for a machine without that file
   LOCK_TLS_CERT           a file with the client certificate (--cert)
   LOCK_TLS_KEY            a file with its private key (--key)
   LOCK_TLS_SERVER_NAME    the name in the server's certificate (--server-name)

@@ -85,6 +85,9 @@ func TestTLSUsageErrors(t *testing.T) {
 			t.Errorf("%s: %v", args, err)
 		}
 	}
+	if _, err := resolveTLS("--ca there-is-none", "LOCK_TLS_CA_DATA=AAAA"); err == nil || !strings.Contains(err.Error(), "there-is-none") {
+		t.Errorf("a missing --ca beside LOCK_TLS_CA_DATA: %v", err)
+	}
 	if _, err := resolveTLS("", "LOCK_TLS=maybe"); cli.ExitCode(err) != cli.ExitUsage {
 		t.Errorf("LOCK_TLS=maybe: %v", err)
 	}

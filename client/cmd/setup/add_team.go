@@ -52,8 +52,8 @@ func prepareTeam(f *folder, t team) (string, error) {
 %s
 Next steps:
 1. Apply the rules to each node:
-%s2. Give the team the folder %s. It connects with --envfile client.env.
-`, t.name, strings.Join(t.keys, " "), overlap, c.applyCommands("reload", c.nodes), c.path(t.dir())), nil
+%s2. Give the team the file %s. It connects with --envfile client.env.
+`, t.name, strings.Join(t.keys, " "), overlap, c.applyCommands("reload", c.nodes), c.path(t.envFile())), nil
 }
 
 // team is a client of the access rules.
@@ -133,7 +133,7 @@ func (c *cluster) writeTeamFolder(t team, token string) error {
 	}
 
 	// The file has neither comments nor "export", so that shells, systemd and Docker all read it.
-	lines := []string{c.addressesLine(), tokenStart + token, "LOCK_TLS_CA=" + quote(c.absolute(t.trustFile())), c.pagesLine()}
+	lines := []string{c.addressesLine(), tokenStart + token, "LOCK_TLS_CA=" + quote(c.absolute(t.trustFile())), c.pagesLine(), caDataLine(trusted)}
 	c.write(t.envFile(), strings.Join(lines, "\n")+"\n")
 	return nil
 }

@@ -58,7 +58,15 @@ func prepareRenewal(f *folder, validity time.Duration) (string, error) {
 		}
 	}
 
+	hasNewCA, err := c.updateCAData(false)
+	if err != nil {
+		return "", err
+	}
+
 	report := "Renewed " + cli.Count(len(c.nodes), "certificate", "certificates") + ".\n" + ca.endText(validity)
+	if hasNewCA {
+		report += "The teams' CAs have changed. Give them their new client.env now, or their clients may reject these certificates.\n"
+	}
 	if c.inPlace {
 		return report + "Running nodes serve them from now on.\n", nil
 	}

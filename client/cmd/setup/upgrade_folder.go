@@ -17,6 +17,8 @@ import (
 const upgradeFolderHelp = `Gives the folder of an earlier "caddylock init" the layout, the scripts, the alert
 rules and the site of this release. Upgrade the nodes first.
 
+It also copies each team's ca.pem into its client.env, so run it after a change of CA.
+
 Secrets, logins, options and access rules stay as they are. Each file that changes is
 kept in the subfolder previous. A site that you have edited is named, and left alone.`
 
@@ -52,6 +54,9 @@ func prepareUpgrade(f *folder, args []string) (string, error) {
 				c.write(name, text)
 			}
 		}
+	}
+	if _, err := c.updateCAData(true); err != nil {
+		return "", err
 	}
 
 	changed := slices.Sorted(maps.Keys(c.changed))

@@ -67,7 +67,7 @@ func TestUpgradeKeepsLoginsEditedSitesAndPreviousFiles(t *testing.T) {
 		"nodes/a/Caddyfile":  listeners + "https://:7311 {\n" + siteDirectives(login("anna"), login("admin"), login("prometheus")) + "}\n",
 		"nodes/b/Caddyfile":  edited,
 		"nodes/b/install.sh": template("install-node.sh"),
-		"teams/x/client.env": before["teams/x/client.env"] + "LOCK_STATUS_URL=https://a:7311,https://b:7311\n",
+		"teams/x/client.env": before["teams/x/client.env"] + "LOCK_STATUS_URL=https://a:7311,https://b:7311\n" + caDataLine(before[caFile]) + "\n",
 
 		"previous/" + backups[0].Name() + "/nodes/a/Caddyfile": before["nodes/a/Caddyfile"],
 	} {

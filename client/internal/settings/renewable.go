@@ -58,6 +58,7 @@ func (s Source) Follow(config *tls.Config, token string) (c Credentials) {
 
 // Follow returns a credential that starts with config and then follows the files.
 func (f TLSFiles) Follow(config *tls.Config) *Renewable[*tls.Config] {
+	f = f.withOneCA() // A file that vanishes later must not bring back an outdated CAData.
 	if !pin(&f.CA, &f.Cert, &f.Key) {
 		return Fixed(config)
 	}

@@ -3,6 +3,8 @@ package settings
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -11,6 +13,7 @@ import (
 var (
 	useTLS     = setting{"tls", "LOCK_TLS"}
 	caFile     = setting{"ca", "LOCK_TLS_CA"}
+	caData     = setting{variable: "LOCK_TLS_CA_DATA"}
 	certFile   = setting{"cert", "LOCK_TLS_CERT"}
 	keyFile    = setting{"key", "LOCK_TLS_KEY"}
 	serverName = setting{"server-name", "LOCK_TLS_SERVER_NAME"}
@@ -32,10 +35,25 @@ func (s Source) TLS() (*tls.Config, error) {
 }
 
 // TLSFiles holds the TLS settings. Each may be empty, but Cert and Key only together.
-type TLSFiles struct{ CA, Cert, Key, ServerName string }
+type TLSFiles struct{ CA, Cert, Key, ServerName, CAData string }
 
 func (s Source) tlsFiles() TLSFiles {
-	return TLSFiles{s.value(caFile), s.value(certFile), s.value(keyFile), s.value(serverName)}
+	files := TLSFiles{CA: s.value(caFile), Cert: s.value(certFile), Key: s.value(keyFile), ServerName: s.value(serverName)}
+	if _, set := s.Flags[caFile.flag]; !set { // A mistyped --ca must stay an error.
+		files.CAData = s.value(caData)
+	}
+	return files
+}
+
+// withOneCA keeps CA if that file exists, and otherwise CAData. Any error counts as a missing file, because
+// a path from the operator's machine may lead into a folder such as /root.
+func (f TLSFiles) withOneCA() TLSFiles {
+	if _, err := os.Stat(f.CA); err == nil {
+		f.CAData = ""
+	} else if f.CAData != "" {
+		f.CA = ""
+	}
+	return f
 }
 
 // LoadTLS reads the files into a configuration.
@@ -48,8 +66,13 @@ func (s Source) LoadTLS(files TLSFiles) (_ *tls.Config, err error) {
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
-	if files.CA != "" {
+
+	files = files.withOneCA()
+	switch {
+	case files.CA != "":
 		config.RootCAs, err = loadCA(files.CA)
+	case files.CAData != "":
+		config.RootCAs, err = decodeCA(files.CAData)
 	}
 	return config, err
 }
@@ -60,7 +83,7 @@ func (s Source) TLSChosen() bool { return s.value(useTLS) != "" }
 // tlsOn reports whether TLS is turned on, or implied by another TLS setting.
 func (s Source) tlsOn() (bool, error) {
 	impliedBy, implied := "", false
-	for _, other := range []setting{caFile, certFile, keyFile, serverName} {
+	for _, other := range []setting{caFile, caData, certFile, keyFile, serverName} {
 		if _, set := s.Flags[other.flag]; set {
 			impliedBy = other.flag
 		}
@@ -107,6 +130,15 @@ func loadCA(file string) (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(pem) {
 		return nil, fmt.Errorf("%s has no certificate in PEM form", file)
+	}
+	return pool, nil
+}
+
+func decodeCA(data string) (*x509.CertPool, error) {
+	pem, err := base64.StdEncoding.DecodeString(data)
+	pool := x509.NewCertPool()
+	if err != nil || !pool.AppendCertsFromPEM(pem) {
+		return nil, errors.New("the CA data is not a PEM file in base64; copy the whole value of LOCK_TLS_CA_DATA from client.env")
 	}
 	return pool, nil
 }

@@ -84,8 +84,8 @@ export class LockClient implements AsyncDisposable {
 
   /**
    * Creates a client from `LOCK_ADDR` (default `127.0.0.1:7301`), `LOCK_NAME`, `LOCK_ACCESS_TOKEN`,
-   * `LOCK_ACCESS_TOKEN_FILE`, `LOCK_TLS`, `LOCK_TLS_CA`, `LOCK_TLS_CERT`, `LOCK_TLS_KEY` and
-   * `LOCK_TLS_SERVER_NAME`. Options override the variables.
+   * `LOCK_ACCESS_TOKEN_FILE`, `LOCK_TLS`, `LOCK_TLS_CA`, `LOCK_TLS_CA_DATA`, `LOCK_TLS_CERT`,
+   * `LOCK_TLS_KEY` and `LOCK_TLS_SERVER_NAME`. Options override the variables.
    *
    * @throws TypeError if a variable is invalid, or if other users can write a secret's file.
    */

@@ -30,7 +30,7 @@ var identityVariables = []string{
 }
 
 // ownVariables are the settings of caddylock and its server.
-var ownVariables = slices.Concat(pathVariables, identityVariables, []string{
+var ownVariables = slices.Concat(pathVariables, identityVariables, trustVariables, []string{
 	"LOCK_ADDR", "LOCK_NAME", "LOCK_TLS", "LOCK_TLS_SERVER_NAME", "LOCK_STATUS_URL", "LOCK_SECRET", "LOCK_ADVERTISE",
 })
 
@@ -39,6 +39,9 @@ func isForeign(entry string) bool {
 	name, _, _ := strings.Cut(entry, "=")
 	return strings.HasPrefix(name, prefix) && !slices.Contains(ownVariables, name)
 }
+
+// trustVariables name the CAs. Either in the file replaces both, so that no CA of another cluster remains.
+var trustVariables = []string{"LOCK_TLS_CA", "LOCK_TLS_CA_DATA"}
 
 // Apply returns a copy of environ with the variables of the file at path. They replace those in environ,
 // so that a profile for one cluster cannot redirect a command that names the file of another.
@@ -54,11 +57,16 @@ func Apply(environ []string, path string, warn func(string)) ([]string, error) {
 		}
 	}
 
-	hasToken := values[settings.AccessTokenVariable] != "" || values[settings.AccessTokenFileVariable] != ""
+	replaced := slices.Collect(maps.Keys(values))
+	if values[settings.AccessTokenVariable] != "" || values[settings.AccessTokenFileVariable] != "" {
+		replaced = append(replaced, identityVariables...)
+	}
+	if slices.ContainsFunc(trustVariables, func(name string) bool { return values[name] != "" }) {
+		replaced = append(replaced, trustVariables...)
+	}
 	environ = slices.DeleteFunc(slices.Clone(environ), func(entry string) bool {
 		name, _, _ := strings.Cut(entry, "=")
-		_, replaced := values[name]
-		return replaced || (hasToken && slices.Contains(identityVariables, name))
+		return slices.Contains(replaced, name)
 	})
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		environ = append(environ, name+"="+values[name])

@@ -125,3 +125,13 @@ func TestModeOfTheFileIsChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestFileWithACAReplacesBothFormsOfAnother(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{"LOCK_TLS_CA=/gone/ca.pem", "LOCK_TLS_CA_DATA=a+/b=="} {
+		got, err := Apply([]string{"LOCK_TLS_CA=/prod", "LOCK_TLS_CA_DATA=prod"}, write(t, t.TempDir(), "client.env", line), nil)
+		if !slices.Equal(got, []string{line}) {
+			t.Errorf("got %q (%v), want only %q", got, err, line)
+		}
+	}
+}

@@ -49,8 +49,8 @@ class BaseClient:
         """Create a client from the variables of the command line. Options override them.
 
         They are LOCK_ADDR (default 127.0.0.1:7301), LOCK_NAME, LOCK_ACCESS_TOKEN,
-        LOCK_ACCESS_TOKEN_FILE, LOCK_TLS, LOCK_TLS_CA, LOCK_TLS_CERT, LOCK_TLS_KEY and
-        LOCK_TLS_SERVER_NAME.
+        LOCK_ACCESS_TOKEN_FILE, LOCK_TLS, LOCK_TLS_CA, LOCK_TLS_CA_DATA, LOCK_TLS_CERT,
+        LOCK_TLS_KEY and LOCK_TLS_SERVER_NAME.
         """
         addresses, merged = from_environment(options)
         return cls(addresses, **merged)

@@ -191,11 +191,12 @@ def _variable(name: str) -> str:
 
 def _tls_from_environment() -> TLS | None:
     ca, cert, key, name = (_variable(f"LOCK_TLS_{x}") for x in ("CA", "CERT", "KEY", "SERVER_NAME"))
+    data = _variable("LOCK_TLS_CA_DATA")
     switch = _variable("LOCK_TLS").lower()
-    if switch in ("false", "f", "0", "no", "off") or not any((switch, ca, cert, key, name)):
+    if switch in ("false", "f", "0", "no", "off") or not any((switch, ca, data, cert, key, name)):
         return None
     if switch not in ("", "true", "t", "1", "yes", "on"):
         raise ValueError(f"LOCK_TLS is {switch!r}; write true or false")
     if bool(cert) != bool(key):
         raise ValueError("LOCK_TLS_CERT and LOCK_TLS_KEY must be used together; set both")
-    return TLS(ca=ca, cert=cert, key=key, server_name=name)
+    return TLS(ca=ca, ca_data=data, cert=cert, key=key, server_name=name)

@@ -1,5 +1,6 @@
 """TLS settings."""
 
+import base64
 import os
 import ssl
 from dataclasses import dataclass
@@ -19,6 +20,8 @@ class TLS:
 
     ca: str | os.PathLike[str] | None = None
     """A file with the CA certificates to trust instead of the system's."""
+    ca_data: str | None = None
+    """Such a file in base64. It applies unless `ca` exists when the client is created."""
     cert: str | os.PathLike[str] | None = None
     """A file with the client certificate."""
     key: str | os.PathLike[str] | None = None
@@ -39,15 +42,21 @@ def load(tls: object) -> tuple[Reloaded[ssl.SSLContext] | None, str | None]:
         tls = TLS()
     if not isinstance(tls, TLS):
         raise TypeError(f"tls is {tls!r}; write True, TLS(ca='ca.pem') or an ssl.SSLContext")
-    if tls.context and (tls.ca or tls.cert or tls.key):
+    if tls.context and (tls.ca or tls.ca_data or tls.cert or tls.key):
         raise ValueError("TLS has both a context and files; load the files into the context")
     if context := tls.context:
         return Reloaded(lambda: context), tls.server_name
-    files = absolute("ca", tls.ca), absolute("cert", tls.cert), absolute("key", tls.key)
-    return Reloaded(lambda: _new_context(*files), files), tls.server_name
+    ca, ca_data = absolute("ca", tls.ca), tls.ca_data
+    # Path.exists raises for a path into a folder that this user cannot enter.
+    if ca and ca_data and not os.access(ca, os.F_OK):
+        ca = None
+    files = ca, absolute("cert", tls.cert), absolute("key", tls.key)
+    return Reloaded(lambda: _new_context(*files, ca_data), files), tls.server_name
 
 
-def _new_context(ca: Path | None, cert: Path | None, key: Path | None) -> ssl.SSLContext:
+def _new_context(
+    ca: Path | None, cert: Path | None, key: Path | None, ca_data: str | None
+) -> ssl.SSLContext:
     # ssl.create_default_context is stricter from Python 3.13 on, and then rejects private CAs
     # that the command line accepts. This context verifies alike in every version.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -57,6 +66,8 @@ def _new_context(ca: Path | None, cert: Path | None, key: Path | None) -> ssl.SS
     try:
         if ca:
             context.load_verify_locations(ca)
+        elif ca_data:
+            _trust_data(context, ca_data)
         else:
             context.load_default_certs()
     except OSError as error:
@@ -72,6 +83,17 @@ def _new_context(ca: Path | None, cert: Path | None, key: Path | None) -> ssl.SS
     elif cert or key:
         raise ValueError("a client certificate needs both cert and key; add the missing one")
     return context
+
+
+def _trust_data(context: ssl.SSLContext, ca_data: str) -> None:
+    try:
+        # The module ssl takes only ASCII, and a PEM file may have other text in its comments.
+        context.load_verify_locations(cadata=base64.b64decode(ca_data).decode("ascii", "ignore"))
+    except (OSError, ValueError) as error:
+        raise ValueError(
+            "the CA data is not a PEM file in base64; "
+            "copy the whole value of LOCK_TLS_CA_DATA from client.env"
+        ) from error
 
 
 def _refuse_password() -> NoReturn:

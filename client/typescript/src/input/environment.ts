@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { messageOf, quote } from "../text.js";
 import type { ClientOptions, TlsOptions } from "../types.js";
 import { DEFAULT_PORT, parseAddresses } from "./addresses.js";
@@ -13,6 +14,7 @@ const TOKEN_VARIABLES = {
   accessTokenFile: "LOCK_ACCESS_TOKEN_FILE",
 };
 const TLS_VARIABLES = {
+  "tls.ca": "LOCK_TLS_CA_DATA, decoded from base64,",
   "tls.caFile": "LOCK_TLS_CA",
   "tls.cert": "LOCK_TLS_CERT",
   "tls.certFile": "LOCK_TLS_CERT",
@@ -61,9 +63,17 @@ function isTlsOn(env: Environment): boolean {
 
 function readTls(env: Environment): TlsOptions {
   return {
-    caFile: lookUp(env, "LOCK_TLS_CA"),
+    ...readCa(env),
     certFile: lookUp(env, "LOCK_TLS_CERT"),
     keyFile: lookUp(env, "LOCK_TLS_KEY"),
     servername: lookUp(env, "LOCK_TLS_SERVER_NAME"),
   };
+}
+
+/** Prefers a file that exists. The path in a team's client.env is from the operator's machine. */
+function readCa(env: Environment): TlsOptions {
+  const caFile = lookUp(env, "LOCK_TLS_CA");
+  const data = lookUp(env, "LOCK_TLS_CA_DATA");
+  if (!data || (caFile && existsSync(caFile))) return { caFile };
+  return { ca: Buffer.from(data, "base64") };
 }

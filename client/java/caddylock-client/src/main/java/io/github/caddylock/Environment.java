@@ -2,6 +2,7 @@ package io.github.caddylock;
 
 import io.github.caddylock.internal.config.ClientId;
 import io.github.caddylock.internal.config.Text;
+import java.io.File;
 import java.nio.file.Path;
 import java.util.Locale;
 import java.util.Map;
@@ -42,7 +43,7 @@ final class Environment {
   }
 
   private void applyTls(LockClientBuilder builder) {
-    value("LOCK_TLS_CA").map(Path::of).ifPresent(builder::tlsCa);
+    applyCa(builder);
     value("LOCK_TLS_SERVER_NAME").ifPresent(builder::tlsServerName);
     Optional<Path> certificate = value("LOCK_TLS_CERT").map(Path::of);
     Optional<Path> key = value("LOCK_TLS_KEY").map(Path::of);
@@ -51,6 +52,18 @@ final class Environment {
           "only one of LOCK_TLS_CERT and LOCK_TLS_KEY is set; set both");
     }
     certificate.ifPresent(file -> builder.tlsCertificate(file, key.get()));
+  }
+
+  /** Prefers a file that exists. The path in a team's client.env is from the operator's machine. */
+  private void applyCa(LockClientBuilder builder) {
+    Optional<String> file = value("LOCK_TLS_CA");
+    Optional<String> data = value("LOCK_TLS_CA_DATA");
+    // Unlike Path, File accepts a name that this system cannot spell.
+    if (data.isPresent() && file.map(File::new).filter(File::exists).isEmpty()) {
+      builder.tlsCaData(data.get());
+    } else {
+      file.map(Path::of).ifPresent(builder::tlsCa);
+    }
   }
 
   private Optional<String> value(String name) {

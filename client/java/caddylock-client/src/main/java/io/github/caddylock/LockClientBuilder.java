@@ -42,6 +42,7 @@ public final class LockClientBuilder {
   private boolean tls;
   private SSLContext context;
   private Path ca;
+  private String caData;
   private Path certificate;
   private Path key;
   private String serverName;
@@ -66,8 +67,8 @@ public final class LockClientBuilder {
   /**
    * Applies the variables of the command line: {@code LOCK_ADDR}, {@code LOCK_NAME}, {@code
    * LOCK_ACCESS_TOKEN}, {@code LOCK_ACCESS_TOKEN_FILE}, {@code LOCK_TLS}, {@code LOCK_TLS_CA},
-   * {@code LOCK_TLS_CERT}, {@code LOCK_TLS_KEY} and {@code LOCK_TLS_SERVER_NAME}. An unusable name
-   * is ignored.
+   * {@code LOCK_TLS_CA_DATA}, {@code LOCK_TLS_CERT}, {@code LOCK_TLS_KEY} and {@code
+   * LOCK_TLS_SERVER_NAME}. An unusable name is ignored.
    *
    * @param variables usually {@link System#getenv()}
    */
@@ -124,6 +125,14 @@ public final class LockClientBuilder {
     ca = Objects.requireNonNull(file, "file");
     context = null;
     return tls(true);
+  }
+
+  /** Like {@link #tlsCa}, for the text of that file in base64. */
+  void tlsCaData(String data) {
+    ca = null;
+    caData = data;
+    context = null;
+    tls = true;
   }
 
   /**
@@ -250,7 +259,7 @@ public final class LockClientBuilder {
           "TLS on a Unix socket needs a server name; set tlsServerName or LOCK_TLS_SERVER_NAME");
     }
     return new Tls(
-        context != null ? Reloading.fixed(context) : Tls.follow(ca, certificate, key, warn),
+        context != null ? Reloading.fixed(context) : Tls.follow(ca, caData, certificate, key, warn),
         serverName);
   }
 }

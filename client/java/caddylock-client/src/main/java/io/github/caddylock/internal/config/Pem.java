@@ -37,19 +37,35 @@ final class Pem {
   private Pem() {}
 
   static Certificate[] certificates(Path file) throws IOException, GeneralSecurityException {
+    return parseCertificates(Files.readString(file, ISO_8859_1), file.toString());
+  }
+
+  /** Reads the text of a PEM file in base64. */
+  static Certificate[] decodeCertificates(String data) throws GeneralSecurityException {
+    try {
+      String text = new String(Base64.getMimeDecoder().decode(data), ISO_8859_1);
+      return parseCertificates(text, "the decoded text");
+    } catch (GeneralSecurityException | IllegalArgumentException e) {
+      throw new GeneralSecurityException(
+          "LOCK_TLS_CA_DATA is not a PEM file in base64; copy its whole value from client.env", e);
+    }
+  }
+
+  private static Certificate[] parseCertificates(String text, String source)
+      throws GeneralSecurityException {
     List<Certificate> found = new ArrayList<>();
     CertificateFactory factory = CertificateFactory.getInstance("X.509");
-    for (Matcher block = CERTIFICATE.matcher(Files.readString(file, ISO_8859_1)); block.find(); ) {
+    for (Matcher block = CERTIFICATE.matcher(text); block.find(); ) {
       try {
         found.add(
             factory.generateCertificate(
                 new ByteArrayInputStream(block.group().getBytes(ISO_8859_1))));
       } catch (GeneralSecurityException e) {
-        throw new GeneralSecurityException(file + " has a damaged certificate", e);
+        throw new GeneralSecurityException(source + " has a damaged certificate", e);
       }
     }
     if (found.isEmpty()) {
-      throw new GeneralSecurityException(file + " has no certificate in PEM form");
+      throw new GeneralSecurityException(source + " has no certificate in PEM form");
     }
     return found.toArray(Certificate[]::new);
   }

@@ -25,24 +25,32 @@ import javax.net.ssl.TrustManagerFactory;
 public record Tls(Reloading<SSLContext> context, String serverName) {
   /** Like {@link #load}, but a reload gives a new context if the files have changed. */
   public static Reloading<SSLContext> follow(
-      Path ca, Path certificate, Path key, Consumer<String> warn) {
+      Path ca, String caData, Path certificate, Path key, Consumer<String> warn) {
     Consumer<String> warnOnce = SecretFile.once(warn);
     Path[] files = {ca, certificate, key};
     return Reloading.from(
-        new Unchanged<>(() -> load(ca, certificate, key, warnOnce), files), warn, files);
+        new Unchanged<>(() -> load(ca, caData, certificate, key, warnOnce), files), warn, files);
   }
 
   /** Loads PEM files. Each may be null, and without any the JVM's default context applies. */
   public static SSLContext load(Path ca, Path certificate, Path key, Consumer<String> warn) {
+    return load(ca, null, certificate, key, warn);
+  }
+
+  private static SSLContext load(
+      Path ca, String caData, Path certificate, Path key, Consumer<String> warn) {
     try {
-      if (ca == null && certificate == null) {
+      TrustManager[] trusted = null;
+      if (ca != null) {
+        trusted = trust(Pem.certificates(ca));
+      } else if (caData != null) {
+        trusted = trust(Pem.decodeCertificates(caData));
+      }
+      if (trusted == null && certificate == null) {
         return SSLContext.getDefault();
       }
       SSLContext context = SSLContext.getInstance("TLS");
-      context.init(
-          certificate == null ? null : identity(certificate, key, warn),
-          ca == null ? null : trust(ca),
-          null);
+      context.init(certificate == null ? null : identity(certificate, key, warn), trusted, null);
       return context;
     } catch (GeneralSecurityException e) {
       throw new IllegalArgumentException("cannot set up TLS: " + e.getMessage(), e);
@@ -71,9 +79,10 @@ public record Tls(Reloading<SSLContext> context, String serverName) {
     return engine;
   }
 
-  private static TrustManager[] trust(Path ca) throws GeneralSecurityException, IOException {
+  private static TrustManager[] trust(Certificate[] authorities)
+      throws GeneralSecurityException, IOException {
     KeyStore store = emptyStore();
-    for (Certificate certificate : Pem.certificates(ca)) {
+    for (Certificate certificate : authorities) {
       store.setCertificateEntry("ca-" + store.size(), certificate);
     }
     TrustManagerFactory factory =
