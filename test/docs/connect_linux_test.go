@@ -64,6 +64,15 @@ func TestMistakesOfATeamNameTheirRemedy(t *testing.T) {
 	}
 }
 
+func TestClusterOfInitAllowsAReservationOfTwoWeeks(t *testing.T) {
+	effort.SkipIfQuick(t)
+	t.Parallel()
+	r := newTeamMember(t)
+	const acquire = "caddylock acquire --envfile client.env "
+	r.run(acquire + "billing/a --until tomorrow; " + acquire + "billing/b --until monday; " + acquire + "billing/c --lease 336h")
+	r.expect(acquire+"billing/d --lease 337h || echo exit $?", "(?s)max_lease is.*^exit 77$")
+}
+
 func TestTeamSeesWhatIsHeld(t *testing.T) {
 	t.Parallel()
 	r := newTeamMember(t)

@@ -224,7 +224,7 @@ func (s *site) change() {
 	s.deploy()
 	s.follow("Add the alerts")
 
-	s.desk.run(asTeam("reports", "caddylock run reports/daily -- true; ! caddylock acquire reports/daily --lease 2h"), "lease")
+	s.desk.run(asTeam("reports", "caddylock run reports/daily -- true; ! caddylock acquire reports/"+strings.Repeat("k", 256)), "key")
 	s.awaitSeries(`sum(up{job="caddylock"}) == 4`)
 	if first.run(mainPID) != pid || first.run(certificate) == before {
 		s.t.Error("want the same process with a new certificate")

@@ -31,16 +31,16 @@ func TestDeployPassesNodesThatFailAndNamesThem(t *testing.T) {
 	machines := fakeMachines(t, "b", "c")
 	d := newDesk(t, "init a b c:7400")
 	for _, name := range []string{"b", "c_7400"} {
-		d.write("nodes/"+name+"/install.sh", `echo "${PWD##*/} has $(grep max_lease "${0%/*}/cluster.caddyfile")"`)
+		d.write("nodes/"+name+"/install.sh", `echo "${PWD##*/} has $(grep long_wait "${0%/*}/cluster.caddyfile")"`)
 	}
-	d.write(settingsFile, d.files()[settingsFile]+"max_lease 1h\n")
+	d.write(settingsFile, d.files()[settingsFile]+"long_wait 1h\n")
 
-	d.run("deploy", cli.ExitUnavailable, "b has max_lease 1h\nc has max_lease 1h\n", "2 of 3 nodes", "stay on a (scp: unreachable);")
+	d.run("deploy", cli.ExitUnavailable, "b has long_wait 1h\nc has long_wait 1h\n", "2 of 3 nodes", "stay on a (scp: unreachable);")
 	d.run("deploy b c:7400", cli.ExitOK, "Deployed to 2 of 2 nodes")
 	d.run("deploy d", cli.ExitUsage, "no node \"d\"")
 
 	d.write("nodes/b/install.sh", "exit 1")
-	d.run("deploy", cli.ExitOther, "c has max_lease", "a (scp: unreachable) and b (install.sh: exit status 1)")
+	d.run("deploy", cli.ExitOther, "c has long_wait", "a (scp: unreachable) and b (install.sh: exit status 1)")
 	if left, _ := filepath.Glob(machines + "/*/*"); left != nil {
 		t.Errorf("the secrets remain in %s", left)
 	}

@@ -107,7 +107,7 @@ access {
 	quota x* {
 	}
 `)
-	d.run("remove-team x", cli.ExitOK, ":\n     4: monitor x/nightly 25h\n     7: monitor \"x/a b\"\n     9: quota x1 x {\n\n")
+	d.run("remove-team x", cli.ExitOK, ":\n     7: monitor x/nightly 25h\n    10: monitor \"x/a b\"\n    12: quota x1 x {\n\n")
 }
 
 func TestUnclearBlockIsNotEdited(t *testing.T) {
