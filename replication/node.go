@@ -100,6 +100,7 @@ func NewNodeIn(w World) *Node {
 	n.relaysIn.Answer = n.answer
 	n.shards.OnDemote = n.history.SettlePools
 	n.shards.OnUndo = n.history.NoteUndone
+	n.trail.OnFull = n.history.NoteAuditFull
 	n.state.OnLapse = n.history.NotePause
 	n.state.OnSet = func(status service.Status) {
 		n.history.NoteStatus(status)

@@ -25,14 +25,23 @@ const (
 	clockSlack = time.Second
 )
 
-// explain gives each wait its causes. pages are the responses of the nodes that have answered.
-func (v *view) explain(r *http.Request, records []adminapi.Record, pages []*adminapi.History) {
+// explain gives each wait its causes, and lists the outages. pages are the responses of the nodes that have answered.
+func (v *view) explain(r *http.Request, own *adminapi.History, q replication.HistoryQuery, pages []*adminapi.History) {
 	nodes := make(map[string]*adminapi.Coverage)
 	for _, page := range pages {
 		nodes[page.Responder()] = page.Covered()
 	}
-	outages := past.OutagesOf(nodes, len(pages) >= len(v.node.Status().Peers))
+	status := v.node.Status()
+	complete := len(pages) >= len(status.Peers)
+	outages := past.OutagesOf(nodes, complete)
 
+	// The nodes that do not answer may have served meanwhile, unless they are too few for a quorum.
+	isMajority := status.Quorum != nil && 2*len(pages) > len(status.Peers)
+	if complete || isMajority {
+		outages.AddTo(own, q.Since, q.Until)
+	}
+
+	records := own.Records
 	earlier := v.lookUpUnseen(r, records)
 	for i := range records {
 		record := &records[i]

@@ -54,7 +54,7 @@ func serveHistory(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	v.addPeersRecords(r, response, q.Limit)
+	v.addPeersRecords(r, response, q)
 
 	if len(response.Records) == 0 {
 		response.Warning = cmp.Or(typo.InKey(q.Key), typo.InPrefix(q.Prefix))

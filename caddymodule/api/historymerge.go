@@ -35,7 +35,7 @@ func gather[T any, R report[T]](v *view, r *http.Request, own R) []*T {
 }
 
 // addPeersRecords merges the pages of all nodes into own, and keeps the newest records.
-func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, limit int) {
+func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, q replication.HistoryQuery) {
 	pages := gather(v, r, own)
 	records := []adminapi.Record{}
 	for _, page := range pages {
@@ -48,12 +48,12 @@ func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, limit int
 	slices.SortStableFunc(records, func(a, b adminapi.Record) int { return cmp.Compare(b.ID, a.ID) })
 	records = slices.CompactFunc(records, func(a, b adminapi.Record) bool { return a.ID == b.ID && a.Raw() == b.Raw() })
 
-	own.Records = records[:min(len(records), limit)]
-	own.More = own.More || len(records) > limit
+	own.Records = records[:min(len(records), q.Limit)]
+	own.More = own.More || len(records) > q.Limit
 
 	// The asking node works out the causes itself. They can double an answer, which must arrive within askTimeout.
 	if !v.forPeer {
-		v.explain(r, own.Records, pages)
+		v.explain(r, own, q, pages)
 	}
 }
 

@@ -38,6 +38,8 @@ type Gap struct {
 	// Reason is one of the constants below, and Text says the same as a clause.
 	Reason string `json:"reason"`
 	Text   string `json:"text"`
+	// InOutage reports whether [History.Outages] covers the gap.
+	InOutage bool `json:"in_outage,omitempty"`
 }
 
 // The reasons for a [Gap].
@@ -70,6 +72,9 @@ type History struct {
 	LongWait Seconds `json:"long_wait"`
 	// Records are sorted by their end, newest first.
 	Records []Record `json:"records"`
+	// Outages are the times in which nodes ran and none could grant locks, oldest first. Each overlaps the
+	// requested time. One that goes on ends at Now.
+	Outages []Stretch `json:"outages,omitempty"`
 	// Warning says why the key or the prefix looks like a mistake, if it selects nothing.
 	Warning string `json:"warning,omitempty"`
 	// More reports whether the limit left out older records. Pass Before as the parameter "before"
@@ -92,7 +97,7 @@ type Record struct {
 	// Event is "wait" or "skipped" for an acquire, and "run", "expired" or "forced" for a hold. An
 	// acquire is skipped if it does not wait, and finds a holder that has had the key for long.
 	// "deadlock" is one wait of a possible deadlock, at the time when that was found.
-	// "released" is a hold that is recorded only because it had a note.
+	// "released" is a hold that is recorded only because it had a note, or because a person released it.
 	// "doubt" says that locks may have been lost. It has a Cause, and no key or client.
 	Event string `json:"event"`
 	Cause string `json:"cause,omitempty"`
@@ -102,6 +107,7 @@ type Record struct {
 	// that found the key kept after a finished run.
 	Outcome string `json:"outcome,omitempty"`
 	// Result is "ok" or "failed" for a run whose client has reported it. A failed command has an ExitCode.
+	// The event "released" has only the result "failed".
 	Result   string `json:"result,omitempty"`
 	ExitCode int    `json:"exit_code,omitempty"`
 	Key
@@ -144,6 +150,8 @@ type Record struct {
 	By string `json:"by,omitempty"`
 	// ShortenedBy is the client of another identity that made a lease expire early.
 	ShortenedBy *Owner `json:"shortened_by,omitempty"`
+	// ReleasedBy is the client of a person who typed the release, or another caller that ended a hold with a note.
+	ReleasedBy *Owner `json:"released_by,omitempty"`
 }
 
 // PastHold is a hold that delayed an acquire.

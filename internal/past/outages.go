@@ -1,6 +1,7 @@
 package past
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -59,6 +60,39 @@ func OutagesOf(nodes map[string]*adminapi.Coverage, complete bool) Outages {
 		}
 	}
 	return o
+}
+
+// AddTo lists the outages that a running node has seen, if they overlap the time from since to until. Either
+// may be zero. h has the coverage of enough nodes to rule out that another one served.
+func (o Outages) AddTo(h *adminapi.History, since, until time.Time) {
+	if h.KnownSince.IsZero() {
+		return
+	}
+	timeOfGap := func(g adminapi.Gap) spans.Span {
+		return spans.Between(cmp.Or(g.From, h.KnownSince), cmp.Or(g.Until, h.Now))
+	}
+
+	// The first election is no outage. Neither is the time of an active node whose records are missing,
+	// because the idle node may only have been cut off from it.
+	certain := o.idle.Within(spans.Between(h.KnownSince, h.Now))
+	for _, gap := range h.Unknown {
+		if gap.Reason != adminapi.GapDown {
+			certain = certain.Minus(timeOfGap(gap))
+		}
+	}
+
+	var listed []spans.Span
+	for _, s := range certain.Over(minOutage) {
+		from, end := s.Times()
+		if !end.Before(since) && !from.After(cmp.Or(until, h.Now)) {
+			h.Outages = append(h.Outages, adminapi.Stretch{From: from, Until: end})
+			listed = append(listed, s)
+		}
+	}
+	for i, gap := range h.Unknown {
+		whole := spans.Of(timeOfGap(gap))
+		h.Unknown[i].InOutage = len(whole.Within(listed...)) > 0 && whole.Minus(listed...).Length() < minOutage
+	}
 }
 
 // timeOf returns the time of some of a node's periods.

@@ -63,15 +63,16 @@ function holdsIn({ event, wants, holders = [], causes = [] }, encodedKey) {
 const unescapeBytes = (text) => text.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)));
 
 /**
- * causeSpans returns the times that the waits put down to a reason, without repeats.
+ * causeSpans returns the times that the waits put down to a reason, and some other times, without repeats.
  * @param {api.Record[]} records
  * @param {string} reason
+ * @param {api.Stretch[]} [others]
  */
-export function causeSpans(records, reason) {
+export function causeSpans(records, reason, others = []) {
 	const times = records.flatMap(({ causes = [] }) => causes).flatMap((cause) => cause.reason === reason ? cause.times.map(timesOf) : []);
 	/** @type {Span[]} */
 	const spans = [];
-	for (const { from, until } of times.toSorted((a, b) => a.from - b.from)) {
+	for (const { from, until } of [...times, ...others.map(timesOf)].toSorted((a, b) => a.from - b.from)) {
 		const last = spans.at(-1);
 		if (last && from <= last[1]) {
 			last[1] = Math.max(last[1], until);

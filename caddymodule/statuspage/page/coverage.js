@@ -1,9 +1,9 @@
-import { element, timestamp, viewer, visible } from "./format.js";
+import { duration, element, timestamp, viewer, visible } from "./format.js";
 import { request } from "./server.js";
 
 // Which times the cluster's history knows. The server lists the others, each with its reason.
 
-// How many unknown times are named, from the latest back.
+// How many unknown times are named, from the latest back, and how many outages.
 const maxGaps = 3;
 
 /**
@@ -24,19 +24,34 @@ const time = (text) => timestamp(new Date(text));
 const gapLine = (...children) => element("span", { className: "missing" }, ...children, ".");
 
 /**
- * coverageNote says from when on the history knows, and what it lacks since then.
+ * coverageNote says from when on the history knows, what it lacks since then, and when the outages were.
  * @param {api.History} history
  */
-export function coverageNote({ known_since: since, unknown, unanswered, thinned_until: thinned }) {
-	const gaps = unknown.filter(({ reason }) => reason !== "before");
+export function coverageNote(history) {
+	const { known_since: since, unknown, unanswered, thinned_until: thinned } = history;
+	const gaps = unknown.filter((gap) => gap.reason !== "before" && !gap.in_outage);
 	const named = gaps.slice(-maxGaps);
 	const silent = (unanswered ?? []).filter(({ node }) => !named.some((gap) => gap.node === node));
 	return [
 		...since ? ["Known since ", time(since), ". For earlier times, see the logs."] : ["No history is known yet."],
 		...thinned ? [" Some records up to ", time(thinned), " were dropped to save space."] : [],
+		...outageNote(history),
 		...gaps.length > named.length ? [gapLine(`The history has ${gaps.length} gaps. The latest follow`)] : [],
 		...named.map(({ from, until, text }) => gapLine("Not known", ...from ? [" from ", time(from)] : [], " until ", until ? time(until) : "now", ": ", ...visible(text))),
 		...silent.map(({ text }) => gapLine("Records may be missing: ", ...visible(text))),
+	];
+}
+
+/**
+ * outageNote says when no node could grant locks. A job that failed then has left no record.
+ * @param {api.History} history
+ */
+function outageNote({ outages = [], now }) {
+	return [
+		...outages.length > maxGaps ? [gapLine(`There were ${outages.length} outages. The latest follow`)] : [],
+		...outages.slice(-maxGaps).map(({ from, until }) => gapLine(
+			`Outage of ${duration((Date.parse(until) - Date.parse(from)) / 1000)}: no node could grant locks from `,
+			time(from), " to ", until === now ? "now" : time(until))),
 	];
 }
 
@@ -45,4 +60,5 @@ export function coverageNote({ known_since: since, unknown, unanswered, thinned_
  * @param {api.Coverage} coverage
  * @returns {Span[]}
  */
-export const unknownSpans = ({ unknown }) => unknown.map(({ from, until }) => [from ? Date.parse(from) : 0, until ? Date.parse(until) : Infinity]);
+export const unknownSpans = ({ unknown }) => unknown.filter((gap) => !gap.in_outage)
+	.map(({ from, until }) => [from ? Date.parse(from) : 0, until ? Date.parse(until) : Infinity]);

@@ -116,5 +116,8 @@ function cause(last, lock, past) {
 	if (unknownSpans(past).some(([, until]) => until - last > startTime)) {
 		return "The history lacks part of that time, so it cannot tell why.";
 	}
+	if (past.outages?.some(({ until }) => Date.parse(until) > last)) {
+		return "No node could grant locks for part of that time. If the job was not due then, check the job's scheduler and machines.";
+	}
 	return "The key is free and no attempt is recorded since then, so check the job's scheduler and machines.";
 }

@@ -95,7 +95,7 @@ function draw() {
 	chart.hidden = at(".controls").hidden = isEmpty;
 	const width = chart.querySelector(".backdrop")?.clientWidth || 0.75 * chart.clientWidth || 300;
 	const unknown = [...unknownSpans(past), ...causeSpans(confirmed, "unknown")];
-	setChildren(chart, ...drawChart({ holds, waits, unknown, outages: causeSpans(confirmed, "outage"), start, end, width }));
+	setChildren(chart, ...drawChart({ holds, waits, unknown, outages: causeSpans(confirmed, "outage", past.outages), start, end, width }));
 	chart.dataset.span = `${start} ${end}`;
 	setChildren(at(".span"), timestamp(new Date(start)), " to ", ...end < now ? [timestamp(new Date(end))] : ["now"]);
 	at("[name=all]").ariaDisabled = String(!focus);
@@ -149,7 +149,7 @@ function showRecords(past, start, end) {
 	setChildren(at(".note"),
 		records.length > listed.length ? `And ${count(records.length - listed.length, "earlier record")}. Select a bar to see its time. ` : "",
 		...oldest && (!focus || oldest > start) ? ["Records before ", timestamp(new Date(oldest)), " are not drawn. Press Earlier to see them. "] : [],
-		past.known_since ? `Past holds appear only if they had a note, were scheduled runs, expired, were force-released, or delayed a wait of ${duration(past.long_wait)} or more.` : "");
+		past.known_since ? `Past holds appear only if they had a note, were scheduled runs, expired, were released by hand or by force, or delayed a wait of ${duration(past.long_wait)} or more.` : "");
 }
 
 const refreshNow = poll(refresh, interval);

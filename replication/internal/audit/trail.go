@@ -46,6 +46,10 @@ const (
 
 // Trail is the audit trail. Its methods may be called concurrently.
 type Trail struct {
+	// OnFull gets the result of Full whenever that may have changed. It runs under the trail's mutex.
+	// Set it before the first Configure.
+	OnFull func(full bool)
+
 	env *env.Env
 	// enabled and full change under mu.
 	enabled, full atomic.Bool
@@ -81,7 +85,9 @@ type writer struct {
 }
 
 // NewTrail returns a disabled trail.
-func NewTrail(e *env.Env) *Trail { return &Trail{env: e, space: make(chan struct{})} }
+func NewTrail(e *env.Env) *Trail {
+	return &Trail{OnFull: func(bool) {}, env: e, space: make(chan struct{})}
+}
 
 // Configure switches to another log, and records a change of the access rules. A nil log disables
 // the trail. Pending lines are still written.
@@ -93,6 +99,7 @@ func (t *Trail) Configure(log *zap.Logger, oldRules, rules *access.Rules) {
 	t.mu.Lock()
 	t.sink = &sink{logline.Printable(log).Core(), log.Name()}
 	wasEnabled := t.enabled.Swap(true)
+	t.OnFull(t.Full())
 	t.mu.Unlock()
 	digest := zap.String("rules", rules.Digest())
 	if !wasEnabled {
@@ -125,6 +132,7 @@ func (t *Trail) Space() <-chan struct{} {
 }
 
 func (t *Trail) signalSpace() {
+	t.OnFull(false)
 	close(t.space)
 	t.space = make(chan struct{})
 }
@@ -139,8 +147,9 @@ func (t *Trail) add(l line) {
 	t.lastNumber++
 	l.number = t.lastNumber
 	t.pending.add(&l)
-	if t.pending.size >= MaxPending {
+	if t.pending.size >= MaxPending && !t.full.Load() {
 		t.full.Store(true)
+		t.OnFull(t.Full())
 	}
 	if t.writer == nil {
 		t.startWriter()

@@ -7,6 +7,8 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/past"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -66,6 +68,45 @@ func TestProbeAndStatisticsAgreeOnAFullAuditTrail(t *testing.T) {
 	h.Connect().Expect("K#1 0 ready -", "P#1")
 	if stats := h.Node.Stats(); stats.BlockedBy != "" || stats.AuditError != "" {
 		t.Errorf("got the cause %q and the error %q without a trail", stats.BlockedBy, stats.AuditError)
+	}
+}
+
+func TestHistoryBlamesAFullTrailUnlessItLastsAMoment(t *testing.T) {
+	t.Parallel()
+	for stall, want := range map[time.Duration]string{
+		55 * time.Second:       "[55s no node could grant locks 12s held by]",
+		200 * time.Millisecond: "[12s held by]",
+	} {
+		hosttest.Bubble(t, func(t *testing.T) {
+			volume, core := newDisk()
+			h := auditedHost(t, core)
+			h.Options.Access, h.Options.ClientTimeout = nil, time.Hour
+			h.Reload()
+			job, waiter := h.Connect(), h.ConnectAsync()
+			token := job.Acquire("600", "k")
+			waiter.Send("A 60 0 k")
+			time.Sleep(12 * time.Second)
+
+			volume.setFails(true)
+			fillAuditTrail(h)
+			time.Sleep(stall)
+			volume.setFails(false)
+			job.Call("R " + token + " k")
+			waiter.Take()
+
+			node := past.CoverageOf(h.Node.Coverage(), time.Now())
+			wait := past.RecordOf(h.Node.History(replication.HistoryQuery{Limit: 1}).Records[0], func([]byte) bool { return true })
+			var got []any
+			for _, cause := range past.Explain(&wait, nil, past.OutagesOf(map[string]*adminapi.Coverage{"a": &node}, true)) {
+				got = append(got, time.Duration(cause.For).Round(time.Second), cause.Text)
+			}
+			if fmt.Sprint(got) != want {
+				t.Errorf("full for %s: got %v, want %s", stall, got, want)
+			}
+			if len(node.Idle) > 0 && node.Idle[0].Until.IsZero() {
+				t.Errorf("full for %s: the outage has not ended", stall)
+			}
+		})
 	}
 }
 

@@ -119,7 +119,8 @@ func (h *History) NoteStatus(s service.Status) {
 	}
 
 	now := h.env.Wall()
-	h.coverage.setIdle(now, s.Mode == service.Buffering || s.Mode == service.Frozen)
+	h.mode = s.Mode
+	h.coverage.setIdle(now, h.isIdle())
 	switch {
 	case s.Mode == service.Deciding:
 		h.coverage.begin(now, "")
@@ -128,6 +129,25 @@ func (h *History) NoteStatus(s service.Status) {
 	case s.Mode != service.Frozen:
 		h.coverage.end(now)
 	}
+}
+
+// NoteAuditFull follows the audit trail. While that is full, the active node takes no requests.
+func (h *History) NoteAuditFull(full bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if full == h.auditFull {
+		return
+	}
+	h.auditFull = full
+	h.coverage.setIdle(h.env.Wall(), h.isIdle())
+	h.unsaved.periods = true
+}
+
+func (h *History) isIdle() bool {
+	if h.mode == service.Deciding {
+		return h.auditFull
+	}
+	return h.mode == service.Buffering || h.mode == service.Frozen
 }
 
 func (h *History) endPeriod() { h.NoteStatus(service.Status{Mode: service.Refusing}) }

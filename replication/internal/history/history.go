@@ -8,6 +8,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quota"
+	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
@@ -37,6 +38,9 @@ type History struct {
 	series    series
 	coverage  Coverage
 	unsaved   unsaved
+	// mode and auditFull decide whether the node is idle.
+	mode      service.Mode
+	auditFull bool
 	// undone has the times whose decisions this node has taken back.
 	undone []Period
 
