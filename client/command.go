@@ -11,6 +11,7 @@ func init() {
 		AsCommand:         asCommand,
 		Detaching:         detaching,
 		Supervising:       supervising,
+		Manual:            manual,
 		PatientOnceQueued: patientOnceQueued,
 		WithNote:          withNote,
 		Borrow:            (*Client).borrow,
@@ -35,6 +36,11 @@ func detaching(o *options) error {
 
 func supervising(o *options) error {
 	o.maxRenewalInterval = DefaultLease/3 - maxMargin(DefaultLease)
+	return nil
+}
+
+func manual(o *options) error {
+	o.manual = true
 	return nil
 }
 

@@ -144,6 +144,7 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 	}
 
 	reports := ic.outcome != 0 && cn.can(ctx, wire.AbilityOutcome)
+	manual := ic.op == wire.OpRelease && ic.client.opts.manual && cn.can(ctx, wire.AbilityFacts)
 	if ic.owner != nil && ic.owner.copied.Load() {
 		return attempt{}, &LostError{Key: ic.key, Token: ic.token, Reason: ErrCopied}
 	}
@@ -173,6 +174,7 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 
 	att := attempt{cn, ic.newCall(tag)}
 	att.call.req.Why = ic.why
+	att.call.req.Manual = manual
 	if members != nil {
 		att.call.req.Members = members
 		att.call.req.Key = []byte(wire.PoolKey)

@@ -45,6 +45,7 @@ type options struct {
 	dialTimeout      time.Duration
 	unavailableAfter time.Duration
 	detaching        bool
+	manual           bool
 	queued           *atomic.Bool // nil without settings.CommandAPI.PatientOnceQueued
 	wantsDetails     bool         // set by asCommand
 

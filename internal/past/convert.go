@@ -61,6 +61,9 @@ func RecordOf(r *replication.Record, may func(key []byte) bool) adminapi.Record 
 	if r.ShortenedBy != nil {
 		record.ShortenedBy = new(OwnerOf(*r.ShortenedBy))
 	}
+	if r.ReleasedBy != nil {
+		record.ReleasedBy = new(OwnerOf(*r.ReleasedBy))
+	}
 	if w := r.Wait().Wants; w.Key != "" && may([]byte(w.Key)) {
 		record.Wants = &adminapi.Wants{Key: adminapi.KeyOf(w.Key), Take: w.Take, Text: w.String()}
 	}

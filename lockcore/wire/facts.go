@@ -47,6 +47,9 @@ const TextSharedOnly = "shared-only"
 
 const factMark = '+'
 
+// factManual has no ability, because a client does the same whether or not the server knows it.
+const factManual = "manual"
+
 const wantFact Malformed = "expected +name or +name=value, the name of a-z 0-9 -, the value of visible characters"
 
 // Can reports whether r answers OpCan, and names the ability.
@@ -62,6 +65,7 @@ type facts struct {
 	details detailFacts
 
 	final, extend, why bool
+	manual             bool
 	outcome            Outcome
 	// raise is the text of a limit, or nil.
 	raise []byte
@@ -106,6 +110,8 @@ func parseFacts(list []byte) (known facts, malformed Malformed) {
 		switch string(fact) {
 		case AbilityFinal:
 			known.final = true
+		case factManual:
+			known.manual = true
 		case AbilityExtend:
 			known.extend = true
 		case AbilityWhy:
@@ -131,6 +137,7 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 
 	r.Tag = tag
 	r.Final = known.final && (r.Op == OpRelease || r.Op == OpKeep)
+	r.Manual = known.manual && r.Op == OpRelease
 	r.Extend = known.extend && r.Op == OpKeep
 	r.Why = known.why && r.Op == OpQuery
 	if r.Op == OpRelease || r.Op == OpKeep && r.IsFinal() {

@@ -19,6 +19,7 @@ var (
 	refExtend = regexp.MustCompile(`^K[^ ]*\+extend[ +]`)
 	refRaise  = regexp.MustCompile(`^K[^ ]*\+raise=([^ +]*)`)
 	refFinal  = regexp.MustCompile(`^[RK][^ ]*\+final[ +]`)
+	refManual = regexp.MustCompile(`^R[^ ]*\+manual[ +]`)
 	refNumber = regexp.MustCompile(`^(?:0|[1-9][0-9]*)$`)
 	refTime   = regexp.MustCompile(`^[0-9]+(?:\.[0-9]{1,3})?$`)
 	refClient = regexp.MustCompile(`^[A-Za-z0-9._-]{16,64}$`)
@@ -42,6 +43,7 @@ func refParse(line string) (r Request, err error) {
 	}
 	r.Op = Op(line[0])
 	r.Extend = refExtend.MatchString(line)
+	r.Manual = refManual.MatchString(line)
 	r.Final = refFinal.MatchString(line)
 	ok := true
 	if m[4] >= 0 {

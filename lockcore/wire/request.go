@@ -18,6 +18,8 @@ type Request struct {
 	Why bool
 	// Outcome is the fact "outcome" of R and of a final K, which needs [AbilityOutcome].
 	Outcome Outcome
+	// Manual is the fact "manual" of R, which needs [AbilityFacts]. It says that a person typed the release.
+	Manual bool
 	// Limit in A is the most holders that the acquire tolerates, itself included: up to MaxLimit, or
 	// Unlimited. 0 and 1 mean an exclusive lock, for which the parser always gives 0. In OpWho it is
 	// the limit of the acquire whose obstacle the client asks for.
@@ -303,6 +305,9 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	dst = appendHead(dst, r.Op.Letter(), r.Tag)
 	if r.Final {
 		dst = append(append(dst, factMark), AbilityFinal...)
+	}
+	if r.Manual {
+		dst = append(append(dst, factMark), factManual...)
 	}
 	if r.Extend {
 		dst = append(append(dst, factMark), AbilityExtend...)

@@ -14,6 +14,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // runJob takes a key as a scheduled job does, and finishes at once.
@@ -298,4 +299,49 @@ func TestStandbyShowsRejectionsAndDatesItsPlots(t *testing.T) {
 	if text := p.text("figure:last-child"); strings.Contains(text, "now") {
 		t.Errorf("a value from a minute ago is shown as current: %s", text)
 	}
+}
+
+func TestHistoryShowsLatestNotesFailuresAndWhoEndedALock(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "client_timeout 1h"})
+	c := nodetest.Dial(t, cluster.Nodes[0].Addr)
+	deploy := func(note, release string) {
+		c.Call(release + " " + nodetest.TokenOf(t, c.Call("A+note="+note+" 60 0 prod")) + " prod")
+	}
+	bob := nodetest.Dial(t, cluster.Nodes[0].Addr)
+	bob.Call("H bob.laptop." + strings.Repeat("x", 22) + " 1")
+	bob.Call("R+manual " + c.Acquire("60", "staging") + " staging")
+	deploy("broken", "R+outcome=7")
+	for i := range 105 {
+		deploy(fmt.Sprint("commit-", i), "R+outcome=ok")
+	}
+
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]]+"#history", desktop)
+	p.await("#history tbody", "commit-104", "commit-103", "commit-95", "times since", "failed", "exit code 7", "ended by “bob")
+	p.inspectOnEveryScreen("deploys")
+	p.wantCleanConsole()
+}
+
+func TestHistoryShowsAnOutageInWhichNoClientWaited(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Options: "replication quorum\nfailure_timeout 3s\nmonitor nightly 1s"})
+	runJob(t, newClient(t, cluster), "nightly", time.Millisecond)
+	leader := cluster.Active()
+	standbys := cluster.Others(leader)
+	for _, standby := range standbys {
+		standby.Kill()
+	}
+	poll.Until(t, "the leader steps down", func() bool { return len(cluster.ActiveNodes()) == 0 })
+	time.Sleep(2 * time.Second) // An outage counts from a second.
+	for _, standby := range standbys {
+		standby.Start()
+	}
+	cluster.AwaitInSync()
+
+	p := open(t, startBrowser(t), cluster.urls[leader]+"#history", desktop)
+	p.await("#history .coverage", "Outage of", "no node could grant locks from")
+	p.inspect("outage")
+	p.run(`location.hash = "key=nightly"`)
+	p.await("#timeline .coverage", "Outage of")
+	p.await("#key .job", "No node could grant locks for part of that time")
+	p.awaitTrue(`Boolean(document.querySelector("#timeline .backdrop .outage"))`)
+	p.inspect("outage-of-key")
 }

@@ -84,7 +84,8 @@ export const doubtCells = ({ until, cause = "" }) => [timestamp(new Date(until))
  */
 export function whyCell(record) {
 	const doubt = "Unconfirmed: the node lost its majority, and may have taken this back.";
-	return [...why(record), record.unconfirmed ? element("small", { className: "aside" }, doubt) : ""];
+	const releaser = record.released_by ? element("div", {}, "ended by ", ...client(record.released_by)) : "";
+	return [...why(record), releaser, record.unconfirmed ? element("small", { className: "aside" }, doubt) : ""];
 }
 
 /** @param {api.Record} record */

@@ -31,7 +31,11 @@ func newRelease(sys *cli.System) *cobra.Command {
 	var c *connection
 	cmd := sys.Subcommand("release KEY [TOKEN] [flags]", "Releases a lock by its token", releaseHelp, releaseExample,
 		func(ctx context.Context, args []string) error {
-			if len(args) == 1 && prompt.WasTyped(sys) {
+			typed := prompt.WasTyped(sys)
+			if typed {
+				c.options = append(c.options, private.Manual)
+			}
+			if len(args) == 1 && typed {
 				return releaseAfterAsking(ctx, c, args)
 			}
 			key, token, err := keyAndToken(sys, args)

@@ -25,13 +25,14 @@ A terminal gets sentences. A pipe gets a table with these events:
   granted, timed-out, cancelled  a long wait ended
   skipped                        --try found a key that had been held for long
   already-ran                    --try found it kept after a finished run
-  run, failed                    a job with --at-least or a monitored key ended
-  released                       a lock with a note was released
+  run, failed                    a job with --at-least or a monitored key ended,
+                                 or one with a note failed
+  released                       a lock was released at a prompt, or had a note
   deadlock                       this wait was part of a possible deadlock
   expired, forced                a lease ran out, or an operator ended it
   doubt                          a node noticed that it may have lost locks
 
-Any node answers for the whole cluster. The last lines say when the history begins, and which times are unknown. If there are over 100 records, repeats are folded into one line, unless you pass --limit or --json.
+Any node answers for the whole cluster. The last lines say when the history begins, when no node could grant locks, and which times are unknown. If there are over 100 records, repeats are folded into one line, unless you pass --limit or --json.
 
 ` + cli.ExitHelp
 
@@ -103,6 +104,7 @@ func (h *history) fetch(ctx context.Context, query url.Values) (*adminapi.Histor
 	query = maps.Clone(query)
 	var records []adminapi.Record
 	var coverage adminapi.Coverage
+	var outages []adminapi.Stretch
 	for {
 		var page adminapi.History
 		query.Set("limit", strconv.Itoa(min(h.limit-len(records), historyPage)))
@@ -110,13 +112,13 @@ func (h *history) fetch(ctx context.Context, query url.Values) (*adminapi.Histor
 			return nil, err
 		}
 		if len(page.Unanswered) >= len(coverage.Unanswered) { // A node may miss only one of the pages.
-			coverage = page.Coverage
+			coverage, outages = page.Coverage, page.Outages
 		}
 
 		records = append(records, page.Records...)
 		if !page.More || len(page.Records) == 0 || len(records) >= h.limit {
 			slices.Reverse(records)
-			page.Records, page.Coverage = records, coverage
+			page.Records, page.Coverage, page.Outages = records, coverage, outages
 			return &page, nil
 		}
 		query.Set("before", strconv.FormatUint(page.Before, 10))
@@ -144,6 +146,9 @@ func (h *history) printRecords(ctx context.Context, key string, past *adminapi.H
 		h.remark("some records up to " + localTime(past.ThinnedUntil) + " were dropped, the most frequent ones first")
 	}
 	h.printCoverage(&past.Coverage, h.since.ago)
+	for _, line := range outageLines(past) {
+		h.remark(line)
+	}
 	return err
 }
 
@@ -267,6 +272,9 @@ func recordNote(r *adminapi.Record) string {
 	note(r.Similar > 0, fmt.Sprintf("and %d similar", r.Similar))
 	if r.ShortenedBy != nil {
 		notes = append(notes, "shortened by "+ownerText(r.ShortenedBy))
+	}
+	if r.ReleasedBy != nil {
+		notes = append(notes, "ended by "+ownerText(r.ReleasedBy))
 	}
 	note(r.Unconfirmed, unconfirmed)
 	note(r.Who.Note != "", "note: "+adminapi.NoteText(r.Who.Note))

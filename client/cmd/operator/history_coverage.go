@@ -9,7 +9,7 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-// maxGapLines is how many unknown times are named. Every restart of a single node can leave one.
+// maxGapLines is how many unknown times are named, and how many outages. Every restart of a single node can leave one.
 const maxGapLines = 10
 
 // answersForCluster reports whether the server's release asks its peers, and can fold repeats.
@@ -33,7 +33,7 @@ func coverageLines(c *adminapi.Coverage, since time.Duration) (lines []string) {
 		lines = append(lines, "the history begins at "+localTime(c.KnownSince))
 	}
 
-	gaps := slices.DeleteFunc(slices.Clone(c.Unknown), func(g adminapi.Gap) bool { return g.From.IsZero() || !asked(g.Until) })
+	gaps := slices.DeleteFunc(slices.Clone(c.Unknown), func(g adminapi.Gap) bool { return g.From.IsZero() || g.InOutage || !asked(g.Until) })
 	if older := len(gaps) - maxGapLines; older > 0 {
 		lines = append(lines, "unknown at "+cli.Count(older, "time", "times")+" up to "+localTime(gaps[older-1].Until))
 		gaps = gaps[older:]
@@ -52,6 +52,24 @@ func coverageLines(c *adminapi.Coverage, since time.Duration) (lines []string) {
 		if !slices.ContainsFunc(gaps, func(g adminapi.Gap) bool { return g.Node == peer.Node }) {
 			lines = append(lines, "records may be missing: "+printable(peer.Text))
 		}
+	}
+	return lines
+}
+
+// outageLines says when no node could grant locks. A job that failed then has left no record.
+func outageLines(past *adminapi.History) (lines []string) {
+	outages := past.Outages
+	if older := len(outages) - maxGapLines; older > 0 {
+		lines = append(lines, cli.Count(older, "outage", "outages")+" up to "+localTime(outages[older-1].Until))
+		outages = outages[older:]
+	}
+	for _, o := range outages {
+		until := localTime(o.Until)
+		if o.Until.Equal(past.Now) {
+			until = "now"
+		}
+		lines = append(lines, fmt.Sprintf("outage of %s: no node could grant locks from %s to %s",
+			formatDuration(o.Until.Sub(o.From)), localTime(o.From), until))
 	}
 	return lines
 }

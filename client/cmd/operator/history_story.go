@@ -100,6 +100,7 @@ func (t *story) action(r *adminapi.Record, keys string) string {
 		object = "it"
 	}
 
+	result := map[string]string{"ok": " and succeeded", "failed": " and failed"}[r.Result]
 	switch r.Event {
 	case "wait":
 		return waitAction(r, object)
@@ -111,14 +112,13 @@ func (t *story) action(r *adminapi.Record, keys string) string {
 	case "deadlock":
 		return fmt.Sprintf("had waited %s for %s in a possible deadlock", length, object)
 	case "run":
-		result := map[string]string{"ok": " and succeeded", "failed": " and failed"}[r.Result]
 		return fmt.Sprintf("ran %s for %s%s", object, length, result)
 	case "expired":
 		return fmt.Sprintf("held %s for %s, until its lease expired", object, length)
 	case "forced":
 		return fmt.Sprintf("held %s for %s, until it was force-released%s", object, length, byOperator(r))
 	}
-	return fmt.Sprintf("held %s for %s", object, length)
+	return fmt.Sprintf("held %s for %s%s", object, length, result)
 }
 
 func waitAction(r *adminapi.Record, object string) string {
@@ -153,6 +153,10 @@ func remarks(r *adminapi.Record) (list []string) {
 			list = append(list, text)
 		}
 	}
+	if r.ReleasedBy != nil {
+		list = append(list, "until "+nameOf(r.ReleasedBy)+" released it")
+	}
+	add(r.Event == "run" && r.Result == "", "outcome unknown")
 	add(r.ExitCode != 0, fmt.Sprint("with exit code ", r.ExitCode))
 	add(r.Event == "run" && !strings.Contains(nameOf(&r.Who), r.Machine), "on "+printable(r.Machine))
 	add(r.KeptFor > 0, "key kept for "+formatDuration(r.KeptFor))

@@ -44,11 +44,16 @@ func TestHistoryPrintsHoldersAndNamesAsText(t *testing.T) {
 		{Event: "wait", Outcome: "timed-out", Key: adminapi.KeyOf("\x1b"), Similar: 7, HolderCount: 3, Holders: []adminapi.PastHold{{Holder: hostile, End: "held"}}},
 		{Event: "skipped", Outcome: "already-ran", Behind: &hostile, Holders: []adminapi.PastHold{{Machine: "\x1b", End: "kept"}}},
 		{Event: "deadlock"},
+		{Event: "released", ReleasedBy: &hostile},
+		{Event: "released", Result: "failed", ExitCode: 1},
 		{Event: "run", Who: hostile, Machine: "\x1b"},
 		{Event: "expired", By: "\x1b", ShortenedBy: &hostile},
 	}
 	text := new(screen).table(recordRows(records)...) + (&screen{width: 80}).story("", records)
-	for _, want := range []string{"timed-out", "and 7 similar", "still held then", "at least 2 others", "shortened by", "already-ran", "kept after its run on", "an earlier waiter", "in a circle"} {
+	for _, want := range []string{
+		"timed-out", "and 7 similar", "still held then", "at least 2 others", "shortened by", "already-ran", "kept after its run on", "an earlier waiter", "in a circle",
+		"ended by", "released it", "and failed, with exit code 1", "outcome unknown",
+	} {
 		if !strings.Contains(text, want) || strings.Contains(text, "\x1b") {
 			t.Errorf("want %q and no control character in\n%s", want, text)
 		}
@@ -158,4 +163,20 @@ func TestTableNamesTheMemberOfAHoldOnAnotherKey(t *testing.T) {
 
 	table := new(screen).table(recordRows([]adminapi.Record{wait})...)
 	wantParts(t, table, "  still held then\n", "  on gpu/1, still held then\n")
+}
+
+func TestOutagesHaveTheirTimesAndAreNotCalledUnknown(t *testing.T) {
+	t.Parallel()
+	at := func(second int) time.Time { return time.Date(2030, 1, 31, 3, 0, second, 0, time.Local) }
+	answer := adminapi.History{
+		Coverage: adminapi.Coverage{Now: at(59), KnownSince: at(0), Unknown: []adminapi.Gap{{From: at(40), InOutage: true}}},
+		Outages:  []adminapi.Stretch{{From: at(5), Until: at(30)}, {From: at(40), Until: at(59)}},
+	}
+	const want = `the history begins at 03:00:00
+outage of 25s: no node could grant locks from 03:00:05 to 03:00:30
+outage of 19s: no node could grant locks from 03:00:40 to now`
+	lines := append(coverageLines(&answer.Coverage, 0), outageLines(&answer)...)
+	if got := strings.ReplaceAll(strings.Join(lines, "\n"), "2030-01-31 ", ""); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
 }

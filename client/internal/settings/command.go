@@ -23,11 +23,13 @@ type CommandAPI[Client, Option, LockOption, MultiLock, Holder, Waiting any] stru
 	// instead of Go's options, and asks the servers for [wire.Details].
 	AsCommand func(Credentials) Option
 	// Detaching is for a command that exits while it holds its locks. The server then does not take the
-	// expiry of their leases for a crash.
+	// expiry of their leases for a crash, unless the job normally releases.
 	Detaching Option
 	// Supervising is for a command that stops a job when its lock ends. Only a renewal reveals that another
 	// client has released the lock. So the client renews a long lease as often as the default one of "run".
 	Supervising Option
+	// Manual is for a command that a person has typed. The history then records its releases.
+	Manual Option
 	// PatientOnceQueued is for a command that waits forever. Once a server has taken one of the client's
 	// acquires, they all outlast any outage. The command cannot retry by itself, because a new acquire would
 	// lose the place in the queue.

@@ -134,7 +134,8 @@ type Query struct {
 	Since, Until time.Time
 	// Routine selects only the routine records, or only the others, unless it is nil.
 	Routine *bool
-	// Fold lets the newest of the records that are alike stand for them all.
+	// Fold lets the newest of the records that are alike stand for them all. The latest notes keep their own
+	// rows, but take at most half of Limit, so that they leave room for older incidents.
 	Fold bool
 	// Before leaves out the records from this number on, unless it is 0.
 	Before uint64
@@ -146,7 +147,7 @@ func (q *Query) selects(r *Record) bool {
 	case q.Key != "" && !r.isAbout(q.Key), !strings.HasPrefix(r.Key, q.Prefix):
 	case len(q.Events) > 0 && !slices.Contains(q.Events, r.Kind.Event()):
 	case r.Until.Before(q.Since), !q.Until.IsZero() && r.Until.After(q.Until):
-	case q.Routine != nil && *q.Routine != r.Kind.isRoutine():
+	case q.Routine != nil && *q.Routine != r.isRoutine():
 	default:
 		return q.May == nil || r.visible(q.May)
 	}
@@ -188,7 +189,7 @@ func (h *History) Records(q Query) Page {
 	all = slices.CompactFunc(all, isSameDoubt)
 	markUnconfirmed(all, undone)
 	if q.Fold { // Before paging, or a later page would repeat what an earlier one has counted.
-		all, page.Repeats = fold(all)
+		all, page.Repeats = fold(all, q.Limit/2)
 	}
 
 	all = slices.DeleteFunc(all, func(r *Record) bool { return q.Before != 0 && r.Number >= q.Before })

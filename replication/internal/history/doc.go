@@ -20,7 +20,7 @@
 //
 // # Invariants
 //
-//  1. A brief hold without a wait, a note or a monitor never reaches this package.
+//  1. A brief hold without a wait, a note, a monitor or a manual release never reaches this package.
 //  2. Every part has a fixed limit, whatever the number of keys, clients and events.
 //  3. Frequent records displace other frequent records, and leave rare ones their share.
 //  4. A shard's mutex is taken before the history's. Readers hold the history's only to copy.

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"math/bits"
 	"time"
 
@@ -20,8 +21,18 @@ type Repeats struct {
 	OtherKeys int
 }
 
-// isRoutine reports whether records of this kind are the result of everything working as it should.
-func (k Kind) isRoutine() bool { return k == Run || k == AlreadyRan || k == Granted || k == Released }
+// isRoutine reports whether a record is the result of everything working as it should.
+func (r *Record) isRoutine() bool {
+	if r.interrupted || r.Outcome.Failed() {
+		return false
+	}
+	return r.Kind == Run || r.Kind == AlreadyRan || r.Kind == Granted || r.Kind == Released
+}
+
+// standsAlone reports whether a record neither is a repeat nor has any.
+func (r *Record) standsAlone() bool {
+	return r.Kind == Forced || r.Kind == Deadlock || r.Kind == Doubt || r.By != "" || r.interrupted
+}
 
 // likeness is equal for the records that fold into one. Without a key, it names a sort of records.
 type likeness struct {
@@ -30,10 +41,18 @@ type likeness struct {
 	outcome wire.Outcome
 	limit   lockcore.Limit
 	length  int
+	noted   bool
+}
+
+// notedLikeness is the stricter likeness of the latest records that have a note.
+type notedLikeness struct {
+	likeness
+	note       string
+	releasedBy caller
 }
 
 func sortOf(r *Record) likeness {
-	sort := likeness{kind: r.Kind, outcome: r.Outcome, limit: r.Limit}
+	sort := likeness{kind: r.Kind, outcome: r.Outcome, limit: r.Limit, noted: r.Who.Note != ""}
 	if r.Kind <= Cancelled || r.Kind == Released { // A wait of an hour must not hide among waits of seconds.
 		sort.length = roughly(r.For)
 	}
@@ -45,28 +64,40 @@ func roughly(length time.Duration) int {
 	return bits.Len64(uint64(length/time.Second)) / 2 //nolint:gosec // lengths are positive
 }
 
-// fold keeps the newest of the records that are alike. records are sorted, newest first. A forced
-// release, a removal, a deadlock or a doubt is never a repeat.
-func fold(records []*Record) (rows []*Record, repeats map[*Record]Repeats) {
+// fold keeps the newest of the records that are alike. records are sorted, newest first. The first
+// maxNotes different notes each get a row.
+func fold(records []*Record, maxNotes int) (rows []*Record, repeats map[*Record]Repeats) {
 	repeats = make(map[*Record]Repeats)
 	rowOf := make(map[likeness]*Record)
+	rowOfNote := make(map[notedLikeness]*Record)
 	rowsOfSort := make(map[likeness][]*Record)
 
 	for _, r := range records {
+		if r.standsAlone() {
+			rows = append(rows, r)
+			continue
+		}
+
 		sort := sortOf(r)
 		like := sort
 		like.key = r.Key
+		note := notedLikeness{like, r.Who.Note, callerOf(r.ReleasedBy)}
 
-		row := rowOf[like]
-		joins := row == nil && r.Kind.isRoutine() && len(rowsOfSort[sort]) > maxRoutineKeys
-		if joins {
-			row = rowsOfSort[sort][maxRoutineKeys]
+		row, joins := cmp.Or(rowOfNote[note], rowOf[like]), false
+		switch {
+		case sort.noted && rowOfNote[note] == nil && len(rowOfNote) < maxNotes:
+			row = nil
+			rowOfNote[note] = r
+		case row == nil && r.isRoutine() && len(rowsOfSort[sort]) > maxRoutineKeys:
+			row, joins = rowsOfSort[sort][maxRoutineKeys], true
 			rowOf[like] = row
 		}
 
-		if row == nil || r.Kind == Forced || r.By != "" || r.Kind == Deadlock || r.Kind == Doubt {
+		if row == nil {
+			if rowOf[like] == nil {
+				rowsOfSort[sort] = append(rowsOfSort[sort], r)
+			}
 			rowOf[like] = r
-			rowsOfSort[sort] = append(rowsOfSort[sort], r)
 			rows = append(rows, r)
 			continue
 		}

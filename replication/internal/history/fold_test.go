@@ -52,3 +52,24 @@ func TestExclusiveAndSharedWaitsDoNotFoldTogether(t *testing.T) {
 		}
 	})
 }
+
+func TestLatestNotesKeepTheirRowsAndLeaveRoomForAFailure(t *testing.T) {
+	onStage(t, func(s stage) {
+		ann := s.client("ann")
+		s.run(ann, 0, "R+final+outcome=1 %d job")
+		for _, note := range "abcdefgfg" {
+			ann.Send(fmt.Sprintf("A+note=%c 60 0 prod", note)).Take()
+			s.release(ann, "prod")
+			s.run(ann, 0, "R+final+outcome=ok %d job")
+		}
+
+		var got []string
+		page := s.Node.History(replication.HistoryQuery{Fold: true, Limit: 8})
+		for _, r := range page.Records {
+			got = append(got, fmt.Sprint(r.Who.Note, r.Outcome.Result(), " ", page.Repeats[r].Count))
+		}
+		if want := []string{"ok 8", "g 1", "f 1", "e 0", "d 3", "failed 0"}; !slices.Equal(got, want) {
+			s.t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}

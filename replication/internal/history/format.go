@@ -217,6 +217,8 @@ type storedRecord struct {
 	Cause       string          `json:"cause,omitempty"`
 	PoolHolders []storedSpan    `json:"pool_holders,omitempty"`
 	Parts       []storedPart    `json:"parts,omitempty"`
+	ReleasedBy  *storedOwner    `json:"released_by,omitempty"`
+	Interrupted bool            `json:"interrupted,omitempty"`
 }
 
 func storeRecord(r *Record, level int) *storedRecord {
@@ -226,6 +228,7 @@ func storeRecord(r *Record, level int) *storedRecord {
 		HolderCount: r.HolderCount, Behind: storeOwner(r.Behind), Waiters: r.Waiters, KeptFor: r.KeptFor,
 		Outcome: r.Outcome, By: r.By, ShortenedBy: storeOwner(r.ShortenedBy), Similar: r.Similar(),
 		Cause: r.Cause, Place: r.place, Pool: storePoolWait(r.pool),
+		ReleasedBy: storeOwner(r.ReleasedBy), Interrupted: r.interrupted,
 	}
 	for _, p := range r.Parts {
 		stored.Parts = append(stored.Parts, storedPart{p.From, p.Until, p.Reason, storeBlocker(p.Ahead)})
@@ -245,6 +248,7 @@ func (s *storedRecord) record() *Record {
 		Holders: restoreHolds(s.Holders), PoolHolders: restoreHolds(s.PoolHolders),
 		HolderCount: s.HolderCount, Behind: s.Behind.owner(), Waiters: s.Waiters, KeptFor: s.KeptFor,
 		Outcome: s.Outcome, By: s.By, Cause: s.Cause, ShortenedBy: s.ShortenedBy.owner(), place: s.Place, pool: s.Pool.wait(),
+		ReleasedBy: s.ReleasedBy.owner(), interrupted: s.Interrupted,
 	}
 	r.restoreSimilar(s.Similar)
 	for _, p := range s.Parts {

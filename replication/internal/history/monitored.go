@@ -53,8 +53,8 @@ func (o *observer) takeGrant(grant lockcore.Held, held bool) bool {
 	return true
 }
 
-// NoteOutcome records the run that r ends, with its outcome. The caller holds the shard's mutex, and
-// has not yet passed the effects to Observe, which then leaves the run out.
+// NoteOutcome records the hold that r ends, with what r says about that end. The caller holds the shard's
+// mutex, and has not yet passed the effects to Observe, which then leaves the hold out.
 func (h *History) NoteOutcome(shard int, r *wire.Request, effects []lockcore.Effect) {
 	o := &h.observers[shard]
 	for i := range effects {
@@ -63,11 +63,11 @@ func (h *History) NoteOutcome(shard int, r *wire.Request, effects []lockcore.Eff
 			continue
 		}
 
-		switch {
-		case e.Kind == lockcore.Kept:
+		switch e.Kind {
+		case lockcore.Kept:
 			o.renewed(e, r.Outcome)
-		case e.Kind == lockcore.Released && (o.isNewRun(e.Key, e.Token) || e.Final):
-			o.recordRun(e, 0, r.Outcome)
+		case lockcore.Released:
+			o.released(e, o.isNewRun(e.Key, e.Token), ending{outcome: r.Outcome, manual: r.Manual})
 		}
 	}
 }

@@ -28,6 +28,8 @@ type observer struct {
 	frequent int
 	// lastRun is the token of the last run, because a client may resend its final renewal.
 	lastRun uint64
+	// lastReleased is the token of the last Released record, because NoteOutcome sees a release before Observe.
+	lastReleased uint64
 	// lastEnded has the token of the last hold that ended, for each monitored key.
 	lastEnded map[string]uint64
 }
@@ -100,12 +102,8 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 				r.ShortenedBy = new(e.By().Named())
 			}
 		})
-	case e.Final: // The run took longer than its at-least time.
-		o.recordRun(e, 0, 0)
-	case isRun && e.Kind == lockcore.Released:
-		o.recordRun(e, 0, 0)
-	case hasNote(e) && e.Token != o.lastRun:
-		o.recordHold(Released, e, func(*Record) {})
+	case e.Kind == lockcore.Released:
+		o.released(e, isRun, ending{})
 	}
 }
 
@@ -130,22 +128,23 @@ func (o *observer) renewed(e *lockcore.Effect, outcome wire.Outcome) {
 	}
 	for _, h := range o.shard.Table.HoldersAfter(o.shard.Time(), e.Key, e.Token-1, 1) {
 		o.isNewRun(e.Key, h.Token)
-		o.recordRun(&lockcore.Effect{Key: e.Key, Owner: h.Owner, Acquire: h.Tag, Token: h.Token, Limit: h.Limit, Age: h.Age}, e.Lease, outcome)
+		hold := lockcore.Effect{Key: e.Key, Owner: h.Owner, Acquire: h.Tag, Token: h.Token, Limit: h.Limit, Age: h.Age}
+		o.recordRun(&hold, ending{keptFor: e.Lease, outcome: outcome})
 	}
 }
 
-func (o *observer) recordRun(e *lockcore.Effect, keptFor time.Duration, outcome wire.Outcome) {
-	o.noteEnd(e, outcome, true)
+func (o *observer) recordRun(e *lockcore.Effect, end ending) {
+	o.noteEnd(e, end.outcome, !end.interrupted)
 	if e.Token == o.lastRun {
 		return
 	}
 
 	o.lastRun = e.Token
 	kind := Run
-	if outcome.Failed() {
+	if end.outcome.Failed() {
 		kind = FailedRun
 	}
-	o.recordHold(kind, e, func(r *Record) { r.KeptFor, r.Outcome = keptFor, outcome })
+	o.recordHold(kind, e, end.complete)
 }
 
 func (o *observer) recordHold(kind Kind, e *lockcore.Effect, complete func(*Record)) {

@@ -124,9 +124,9 @@ func TestExpiryIsAFailureOnlyIfTheClientWouldHaveRenewed(t *testing.T) {
 
 func TestExpiryOfADetachedJobIsAFailureIfItNormallyReleases(t *testing.T) {
 	t.Parallel()
-	// Each letter is a run: released, forced, released by a plain client, or expired. X is an expiry that
-	// fails. A slash is a restart.
-	for _, runs := range []string{"xxx", "rX", "rrXXrX", "xrXxx", "xfx", "xpx", "r/X", "rrrrrrrrrrrrXXXXXXXXXXx"} {
+	// Each letter is a run: released, forced, manually released, run by a plain client, or expired. X is
+	// an expiry that fails. A slash is a restart.
+	for _, runs := range []string{"xxx", "rX", "rrXXrX", "xrXxx", "xfx", "xmx", "xpx", "r/X", "rrrrrrrrrrrrXXXXXXXXXXx"} {
 		for name, mark := range map[string]func(string) string{"acquire": wire.WithDetaching, "idempotent-http": wire.WithIndependence} {
 			hosttest.Bubble(t, func(t *testing.T) {
 				s := newStage(t)
@@ -159,6 +159,8 @@ func (s stage) runDetached(id string, end rune) {
 	switch end {
 	case 'r':
 		s.release(caller, "job")
+	case 'm':
+		s.client("bob").Send(fmt.Sprintf("R+manual %d job", s.token("job"))).Take()
 	case 'f':
 		if _, err := s.Node.ForceRelease("job", s.token("job")); err != nil {
 			s.t.Fatal(err)

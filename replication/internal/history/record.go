@@ -41,7 +41,7 @@ const (
 	FailedRun
 	// Doubt is the moment at which a node noticed that it may have lost locks. It has no key or client.
 	Doubt
-	// Released is a hold that is recorded only because it had a note.
+	// Released is a hold that is recorded only because it had a note, or because a person released it.
 	Released
 
 	kinds
@@ -90,14 +90,16 @@ type Span struct {
 func (s *Span) From() time.Time { return s.Until.Add(-s.For) }
 
 // Machine returns the host in the client's name, or else in its address.
-func (s *Span) Machine() string {
-	if _, host, ok := strings.Cut(wire.ClientName(s.Who.Client), "@"); ok {
+func (s *Span) Machine() string { return machineOf(&s.Who) }
+
+func machineOf(o *lockcore.Owner) string {
+	if _, host, ok := strings.Cut(wire.ClientName(o.Client), "@"); ok {
 		return host
 	}
-	if host, _, err := net.SplitHostPort(s.Who.Addr); err == nil {
+	if host, _, err := net.SplitHostPort(o.Addr); err == nil {
 		return host
 	}
-	return s.Who.Addr
+	return o.Addr
 }
 
 func textBytes(o *lockcore.Owner) int {
@@ -120,6 +122,8 @@ type Record struct {
 	Kind   Kind
 	// Unconfirmed reports whether the node lost its majority before it saw this decision committed.
 	Unconfirmed bool
+	// interrupted reports whether a person released the lock of another caller.
+	interrupted bool
 	Key         string
 	Span
 	// Holders are the holds that delayed an acquire most, oldest first. At least HolderCount holds
@@ -136,7 +140,7 @@ type Record struct {
 	Waiters int
 	// KeptFor is how long the key stays held after a run.
 	KeptFor time.Duration
-	// Outcome is how a run ended, if its client has said so.
+	// Outcome is how a run ended, if its client has said so. A Released hold has it only after a failure.
 	Outcome wire.Outcome
 	// By is the operator who forced a release or removed a waiter.
 	By string
@@ -144,6 +148,8 @@ type Record struct {
 	Cause string
 	// ShortenedBy is the client of another identity that made a lease expire early, or nil.
 	ShortenedBy *lockcore.Owner
+	// ReleasedBy is the client of a manual release, or another caller that released a hold with a note, or nil.
+	ReleasedBy *lockcore.Owner
 
 	// place is where a waiter stood when it left without a grant. pool is nil unless it waited for a pool.
 	place int
@@ -201,7 +207,7 @@ func (r *Record) bytes() int {
 	for _, key := range r.circle {
 		size += stringBytes + len(key)
 	}
-	for _, other := range []*lockcore.Owner{r.ShortenedBy, r.Behind} {
+	for _, other := range []*lockcore.Owner{r.ShortenedBy, r.ReleasedBy, r.Behind} {
 		if other != nil {
 			size += ownerBytes + textBytes(other)
 		}

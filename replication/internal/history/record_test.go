@@ -1,6 +1,7 @@
 package history
 
 import (
+	"encoding/json"
 	"testing"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -18,5 +19,17 @@ func TestRestoredRecordCountsNoMoreThanInTheReleaseThatWroteIt(t *testing.T) {
 		if got := storeRecord(r, 0).record().bytes(); got > earlier {
 			t.Errorf("%+v counts %d bytes, want at most %d", r, got, earlier)
 		}
+	}
+}
+
+func TestManualReleaseKeepsItsStoredForm(t *testing.T) {
+	t.Parallel()
+	const sample = `{"number":1,"kind":11,"key":"aw==","who":["ann","",""],"until":2,"for":1,"released_by":["bob","team","a:1"],"interrupted":true}`
+	var stored storedRecord
+	if err := json.Unmarshal([]byte(sample), &stored); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := json.Marshal(storeRecord(stored.record(), 0)); string(got) != sample {
+		t.Errorf("got  %s\nwant %s", got, sample)
 	}
 }

@@ -134,6 +134,8 @@ func (c *Conn) commit(s *shards.Shard, at lockcore.Instant, r *wire.Request, eff
 	}
 	if r.Outcome != 0 {
 		s.NoteOutcome(r.Key, r.Token, r.Outcome)
+	}
+	if r.Outcome != 0 || r.Manual {
 		c.server.NoteOutcome(s.Index(), new(*r), effects) // Passing r would move every request to the heap.
 	}
 

@@ -1,0 +1,60 @@
+package history
+
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication/internal/shards"
+)
+
+// ending says how a client ended a hold. All fields but manual go into the [Record].
+type ending struct {
+	// manual reports whether a person typed the release.
+	manual bool
+
+	outcome     wire.Outcome
+	keptFor     time.Duration
+	releasedBy  *lockcore.Owner
+	interrupted bool
+}
+
+func (end ending) complete(r *Record) {
+	r.Outcome, r.KeptFor = end.outcome, end.keptFor
+	r.ReleasedBy, r.interrupted = end.releasedBy, end.interrupted
+}
+
+// released records a release if it ends a run, is manual, or ends a hold with a note. Another client's
+// name alone is no reason, because a pipeline may acquire on one machine and release on another.
+func (o *observer) released(e *lockcore.Effect, isRun bool, end ending) {
+	if e.Conn != nil && (end.manual || hasNote(e)) {
+		sender := e.Conn.(shards.Receiver).Owner()
+		byOther := callerOf(sender) != callerOf(e.Owner)
+		if end.manual || byOther {
+			end.releasedBy = new(sender.Named())
+		}
+		end.interrupted = end.manual && byOther
+	}
+
+	recorded := e.Token == o.lastRun || e.Token == o.lastReleased
+	switch {
+	case isRun, e.Final: // A final release ends a run that took longer than its at-least time.
+		o.recordRun(e, end)
+	case end.manual, hasNote(e) && !recorded:
+		if !end.outcome.Failed() {
+			end.outcome = 0 // Only a run has the result "ok".
+		}
+		o.lastReleased = e.Token
+		o.recordHold(Released, e, end.complete)
+	}
+}
+
+// caller is equal for the commands of one person or script, although each has its own client ID and port.
+type caller struct{ identity, name, machine string }
+
+func callerOf(o *lockcore.Owner) caller {
+	if o == nil {
+		return caller{}
+	}
+	return caller{o.Identity, wire.ClientName(o.Client), machineOf(o)}
+}
