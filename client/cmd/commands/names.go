@@ -8,7 +8,21 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/caddylock/caddylock/client"
 )
+
+// naming returns the option for the client's name, if it has one. It skips an unusable LOCK_NAME.
+func (c *connection) naming(program string) []client.Option {
+	name := c.source().Name()
+	if !isName(name) {
+		name = defaultName(c.sys.Getenv, program)
+	}
+	if !isName(name) {
+		return nil
+	}
+	return []client.Option{client.WithName(name)}
+}
 
 // defaultName returns the name of a client that runs program, such as "alice-train". It leaves root out,
 // because that names no person.

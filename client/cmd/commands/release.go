@@ -31,6 +31,7 @@ func newRelease(sys *cli.System) *cobra.Command {
 	var c *connection
 	cmd := sys.Subcommand("release KEY [TOKEN] [flags]", "Releases a lock by its token", releaseHelp, releaseExample,
 		func(ctx context.Context, args []string) error {
+			c.options = c.naming("") // The history compares this name with the holder's.
 			typed := prompt.WasTyped(sys)
 			if typed {
 				c.options = append(c.options, private.Manual)

@@ -50,7 +50,7 @@ func newRequest(f *acquireFlags, c *connection, args []string) (*request, error)
 // withClient calls fn with a client for this request. program is what will run under the lock, or "".
 func (r *request) withClient(program string, fn func(*client.Client) error) error {
 	c := r.connection
-	c.options = append(r.naming(program), client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait)))
+	c.options = append(c.naming(program), client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait)))
 	if r.detaches {
 		c.options = append(c.options, private.Detaching)
 	} else {
@@ -65,18 +65,6 @@ func (r *request) withClient(program string, fn func(*client.Client) error) erro
 // outlastsOutages reports whether no flag limits how long the request waits once it is queued.
 func (r *request) outlastsOutages() bool {
 	return !r.flags.try && r.flags.wait == 0 && !r.connection.limitsPatience()
-}
-
-// naming returns the option for the client's name, if it has one. It skips an unusable LOCK_NAME.
-func (r *request) naming(program string) []client.Option {
-	name := r.connection.source().Name()
-	if !isName(name) {
-		name = defaultName(r.connection.sys.Getenv, program)
-	}
-	if !isName(name) {
-		return nil
-	}
-	return []client.Option{client.WithName(name)}
 }
 
 // observe counts and logs the grants.

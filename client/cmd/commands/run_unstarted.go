@@ -24,7 +24,7 @@ func (r *run) reportUnusable(req *request, name string, cause error) {
 	ctx, cancel := context.WithTimeout(context.Background(), reportPatience)
 	defer cancel()
 
-	r.connection.options = append(req.naming(name), client.WithUnavailableAfter(0))
+	r.connection.options = append(r.connection.naming(name), client.WithUnavailableAfter(0))
 	_ = r.connection.withClient(func(locks *client.Client) error {
 		if !locks.RecordsOutcomes(ctx) {
 			return nil // The grant would pass for a success, and the job would not become overdue.

@@ -1,12 +1,14 @@
 package processtest
 
 import (
+	"fmt"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -19,7 +21,7 @@ func TestProcessHistoryTellsWhoEndedALockAndWhichDeployFailed(t *testing.T) {
 	o.acquire("staging")
 	release := o.caddylock("release", "staging")
 	release.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // as an interactive shell starts it
-	if shown, code := o.screenOfCommand(release, []string{"SUDO_USER=bob"}, "y\n"); code != 0 {
+	if shown, code := o.screenOfCommand(release, []string{"LOCK_NAME=", "SUDO_USER=bob"}, "y\n"); code != 0 {
 		t.Fatalf("exit code %d: %s", code, shown)
 	}
 
@@ -28,6 +30,12 @@ func TestProcessHistoryTellsWhoEndedALockAndWhichDeployFailed(t *testing.T) {
 	o.expectAdmin(0, "history staging", `ended by "bob-`)
 	story, _ := o.screenOf(nil, "", "history")
 	wantParts(t, strings.Join(strings.Fields(story), " "), `and failed, with exit code 1; note: "v2"`, `until "bob-`)
+
+	c := nodetest.Dial(t, o.addr)
+	for i := range 105 {
+		c.Call("R " + nodetest.TokenOf(t, c.Call(fmt.Sprintf("A+note=commit-%d 60 0 deploy", i))) + " deploy")
+	}
+	o.expectAdmin(0, "history deploy", "commit-104", "commit-103", "commit-55", "repeats", "exit code 1")
 }
 
 func TestProcessHistoryTellsOfTheOutageThatStoppedAJob(t *testing.T) {
