@@ -59,18 +59,6 @@ test_in_sandbox() {
 	go -C packaging/check test -count=1 -v -timeout 40m -exec "'$sandbox/$1' '$images/amd64'" "./$2" "${@:3}"
 }
 
-# with_tmpdir_of_macos COMMAND… leaves the command as little room for the path of a Unix socket as macOS
-# does. TMPDIR has 48 characters there. It gets 52 here, because Linux allows a path 4 bytes more.
-with_tmpdir_of_macos() {
-	local dir status=0
-	[ "$(uname)" = Linux ] || { "$@"; return; }
-	dir=$(mktemp -d /tmp/caddylock-with-as-little-room-as-macos.XXXXXXXX)
-	chmod 1777 "$dir" # Some tests run programs as another user.
-	TMPDIR=$dir "$@" || status=$?
-	rm -rf "$dir"
-	return "$status"
-}
-
 step_targets() {
 	local target targets
 	read -ra targets < <(sed -n 's/^TARGETS=(\(.*\))$/\1/p' packaging/release.sh)

@@ -1,6 +1,13 @@
 # shellcheck shell=bash
 # What .ci/run and .ci/release share. Each defines its steps as functions named step_NAME.
-# Nothing is exported here, so that "./xcaddy.sh test" runs as it does for a newcomer.
+
+# use_build_settings selects the Go release and the flags of xcaddy.sh. Go's cache keeps a package only
+# for the same ones, so the steps then share one compilation of Caddy.
+use_build_settings() {
+	GOFLAGS="$(sed -n "s/^XCADDY_FLAGS='\(.*\)'$/\1/p" xcaddy.sh) $(go env GOFLAGS)"
+	GOTOOLCHAIN=go$(sed -n 's/^GO=//p' xcaddy.sh)
+	export GOFLAGS GOTOOLCHAIN CGO_ENABLED=0
+}
 
 # install_packages installs Debian packages if it can. The caller checks the result.
 install_packages() {
@@ -49,25 +56,60 @@ build_caddy() {
 not_checked() { echo "NOT CHECKED: $*" | tee -a "$CI_NOT_CHECKED"; }
 
 scratch=$(mktemp -d)
-trap 'rm -rf "$scratch"' EXIT
-CI_NOT_CHECKED=$scratch/not-checked
-times='' failed=''
+background=''
+trap '[ -z "$background" ] || kill -- "-$background" || true; rm -rf "$scratch"' EXIT
 
-# run_step NAME runs a step and notes its time. A failure does not stop the later steps.
+# run_step NAME runs a step. It leaves the step's line of the summary in $scratch/NAME.result, and what
+# the step could not check in $scratch/NAME.not-checked. A failure does not stop the later steps.
 run_step() {
 	local began=$SECONDS code result=ok
+	local -x CI_NOT_CHECKED=$scratch/$1.not-checked
 	printf '\n== %s\n' "$1"
 	# Within "if" or "||", the shell would ignore the failures of the step's own commands.
 	set +e
 	(
 		set -e
+		[ "$1" = test ] || use_build_settings # That step is the README's command, as a newcomer types it.
 		"step_${1//-/_}"
 	)
 	code=$?
 	set -e
-	[ "$code" = 0 ] || result=FAILED failed+=" $1"
-	times+=$(printf '%-16s %5d s  %s' "$1" "$((SECONDS - began))" "$result")$'\n'
+	[ "$code" = 0 ] || result=FAILED
+	printf '%-16s %5d s  %s\n' "$1" "$((SECONDS - began))" "$result" | tee "$scratch/$1.result" >>"$scratch/summary"
 	printf '== %s: %s after %d s\n' "$1" "$result" "$((SECONDS - began))"
+}
+
+# run_plan RUNNER NAME... calls RUNNER for each named step, as three arrays of the script say:
+#
+#	in_turn   these steps run one after the other
+#	beside    these run meanwhile, at a low priority, so they use the time in which tests wait. They must
+#	          install nothing, and write nothing into the repository
+#	alone     these run last, because they need an idle machine
+# shellcheck disable=SC2154 # The script sets the arrays.
+run_plan() {
+	local runner=$1 named=" ${*:2} "
+	set -m # The background gets a process group, so that an interrupt can end all of it.
+	(
+		lane=$BASHPID
+		renice -n 10 -p "$lane" >/dev/null
+		run_named "${beside[@]}"
+	) </dev/null >"$scratch/beside.log" 2>&1 &
+	background=$!
+	set +m
+	run_named "${in_turn[@]}"
+
+	wait "$background"
+	background=''
+	cat "$scratch/beside.log"
+	run_named "${alone[@]}"
+}
+
+# run_named NAME... is a part of run_plan, and uses its variables.
+run_named() {
+	local step
+	for step; do
+		[[ $named != *" $step "* ]] || "$runner" "$step"
+	done
 }
 
 # check_names KNOWN NAME... exits unless every name is among the words of KNOWN. For --help, it prints
@@ -88,7 +130,9 @@ check_names() {
 
 # finish prints the time of each step, and fails if a step has failed.
 finish() {
-	printf '\n%s%-16s %5d s\n' "$times" total "$SECONDS"
-	cat "$CI_NOT_CHECKED" 2>/dev/null || true
+	local failed
+	printf '\n%s\n%-16s %5d s\n' "$(cat "$scratch/summary")" total "$SECONDS"
+	cat "$scratch"/*.not-checked 2>/dev/null || true
+	failed=$(awk '$4 == "FAILED" { printf " %s", $1 }' "$scratch/summary")
 	[ -z "$failed" ] || { echo "FAILED. To repeat: $0$failed" && exit 1; }
 }
