@@ -44,7 +44,7 @@ func (t *Table) restoreHolder(now Instant, l *lock, h *Held) *lock {
 	t.forceKey(l, h)
 	holder := t.addHolder(l, h.Owner, h.Tag, h.Token, h.Limit, now.Add(h.Left))
 	holder.lease, holder.granted = newFullLease(h.Lease, h.Final), t.ageTime(now)-Instant(h.Age)
-	if t.monitored != nil {
+	if t.monitoredSums != nil && t.monitoredSums.mayHave(t.locks.sumOf(l)) {
 		t.noteGrant(holder)
 	}
 	return holder
@@ -140,7 +140,7 @@ func (t *Table) Clear() {
 	}
 	*t = *NewTable(t.tokens, t.quota, limits)
 	for _, m := range monitored {
-		t.monitored = append(t.monitored, monitoredKey{key: m.key})
+		t.addMonitored(monitoredKey{key: m.key})
 	}
 }
 

@@ -200,7 +200,7 @@ func (t *Table) grantTo(now Instant, l *lock, a *Acquire) {
 func (t *Table) hold(now Instant, l *lock, owner *Owner, tag uint64, lease time.Duration, limit Limit) *Effect {
 	holder := t.addHolder(l, owner, tag, t.tokens.Next(), limit, now.Add(lease))
 	holder.lease, holder.granted = fullLease(lease), t.ageTime(now)
-	if t.monitored != nil {
+	if t.monitoredSums != nil && t.monitoredSums.mayHave(t.locks.sumOf(l)) {
 		t.noteDecided(holder)
 	}
 	e := t.emitAbout(Granted, holder)

@@ -1,6 +1,9 @@
 package lockcore
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // monitoredKey is a key whose grants the table notes. token is 0 unless one awaits TakeGrants.
 type monitoredKey struct {
@@ -12,12 +15,40 @@ type monitoredKey struct {
 	decidedAt Instant
 }
 
+// sumFilter has one bit for the hash of each monitored key, so that few other grants search those keys.
+type sumFilter [64]uint64
+
+func (f *sumFilter) add(sum uint64) { f[sum/64%64] |= 1 << (sum % 64) }
+
+func (f *sumFilter) mayHave(sum uint64) bool { return f[sum/64%64]&(1<<(sum%64)) != 0 }
+
 // Monitor makes the table note the last grant of these keys, also a replayed, restored or merged one.
-// Every grant compares its key with each of them, so they must be few.
+// It keeps what it has noted about the keys that stay. A grant of one searches them all, so they must be few.
 func (t *Table) Monitor(keys []string) {
-	t.monitored = nil
+	earlier := t.monitored
+	t.monitored, t.monitoredSums = nil, nil
 	for _, key := range keys {
-		t.monitored = append(t.monitored, monitoredKey{key: key})
+		m := monitoredKey{key: key}
+		if i := slices.IndexFunc(earlier, func(e monitoredKey) bool { return e.key == key }); i >= 0 {
+			m = earlier[i]
+		}
+		t.addMonitored(m)
+	}
+}
+
+func (t *Table) addMonitored(m monitoredKey) {
+	if t.monitoredSums == nil {
+		t.monitoredSums = new(sumFilter)
+	}
+	t.monitoredSums.add(t.locks.sum([]byte(m.key)))
+	t.monitored = append(t.monitored, m)
+}
+
+// MonitorHolder notes the grant of a monitored key's newest holder, if it has one. Use it on a table that
+// decides, when the key was granted before the call of Monitor.
+func (t *Table) MonitorHolder(key []byte) {
+	if l := t.locks.find(key); l != nil && l.held() {
+		t.noteDecided(t.holderByToken(l, l.token))
 	}
 }
 

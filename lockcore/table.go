@@ -74,6 +74,8 @@ type Table struct {
 	// lockMemory and waiterMemory are the amounts reported to Limits.Memory.
 	lockMemory, waiterMemory reservation
 	monitored                []monitoredKey
+	// monitoredSums is nil without monitored keys.
+	monitoredSums *sumFilter
 	// removals is nil unless a waiter was recently removed.
 	removals []removal
 	// shortened has the holders whose leases another identity has shortened.

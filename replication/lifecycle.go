@@ -131,6 +131,7 @@ func (n *Node) housekeep() {
 	n.ledger.Reached.Set(quota.OpenFiles, n.turnedAwayByProcess())
 	n.ledger.LogReached(n.env.Wall(), n.env.Log())
 	n.shards.CollectGrants()
+	n.shards.LastGrants.PruneRetired()
 	n.deadlocks.Housekeep(n.ledger.Waiters.Used() > 0, n.Serving())
 }
 

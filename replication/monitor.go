@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// MonitoredKey is a key of [Options.Monitor].
+// MonitoredKey is a key of [Options.Monitor], or one that a client has declared.
 type MonitoredKey struct {
 	Key string
 	// Interval is the longest expected time between two grants, or 0.
@@ -23,6 +23,8 @@ type MonitoredKey struct {
 	// Result says how the last run ended: "ok", "failed", "expired", or "" if that is unknown. A run
 	// with an unknown outcome does not replace "failed".
 	Result string
+	// Declared reports whether only a client names the key, and not the options.
+	Declared bool
 }
 
 // Failing reports whether Result is "failed" or "expired".
@@ -34,10 +36,14 @@ func (n *Node) monitoredKeys() (keys []MonitoredKey) {
 		return nil
 	}
 	n.shards.CollectGrants()
-	intervals := n.env.Options().Monitor.Intervals()
+	o := n.env.Options()
+	intervals := n.shards.LastGrants.Declared(o.Access)
+	maps.Copy(intervals, o.Monitor.Intervals())
 	for _, key := range slices.Sorted(maps.Keys(intervals)) {
 		last := n.shards.LastGrants.Of(key)
 		k := MonitoredKey{Key: key, Interval: intervals[key], Since: time.UnixMilli(last.Since).UTC(), Result: last.End.Result()}
+		_, isConfigured := o.Monitor.Intervals()[key]
+		k.Declared = !isConfigured
 		if last.Token != 0 {
 			k.LastGrant = time.UnixMilli(last.Time).UTC()
 		}
@@ -48,7 +54,7 @@ func (n *Node) monitoredKeys() (keys []MonitoredKey) {
 			k.LastFailure = time.UnixMilli(last.End.Time).UTC()
 			k.ExitCode = last.End.Outcome.ExitCode()
 		}
-		if last.Since != 0 { // It is 0 while a reload adds the key.
+		if last.HasBegun() { // A reload may be adding the key, or a client retiring it.
 			keys = append(keys, k)
 		}
 	}

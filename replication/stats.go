@@ -39,7 +39,7 @@ type Stats struct {
 	// Deadlocks has the possible deadlocks, the oldest first. A standby finds them in its copy. The
 	// caller must not change it.
 	Deadlocks []Deadlock
-	// Monitored has the keys of [Options.Monitor].
+	// Monitored has the keys of [Options.Monitor], and the declared jobs.
 	Monitored []MonitoredKey
 
 	// BlockedBy says why the node has neither decided nor redirected requests for the time BlockedFor:

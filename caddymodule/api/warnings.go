@@ -57,6 +57,7 @@ func (v *view) monitored(keys []replication.MonitoredKey, now time.Time) []admin
 		m.LastSuccess, m.LastFailure = k.LastSuccess, k.LastFailure
 		m.Failing, m.ExitCode = k.Failing(), k.ExitCode
 		m.Result = k.Result
+		m.Declared = k.Declared
 		m.Overdue = k.Interval > 0 && now.Sub(last) > k.Interval
 		list = append(list, m)
 	}

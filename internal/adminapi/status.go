@@ -46,7 +46,7 @@ type Status struct {
 	Deadlocks []Deadlock `json:"deadlocks"`
 	// IdlePools lists up to 20 pools that idle behind a waiter. Only the active node knows them.
 	IdlePools []IdlePool `json:"idle_pools,omitempty"`
-	// Monitored lists the keys of the option monitor that the operator may see.
+	// Monitored lists the configured and declared jobs that the operator may see.
 	Monitored []MonitoredKey `json:"monitored"`
 	// TokenEnds lists the access tokens that have expired or expire within two weeks.
 	TokenEnds []TokenExpiry `json:"access_token_ends"`

@@ -56,4 +56,6 @@ type MonitoredKey struct {
 	Failing     bool      `json:"failing"`
 	LastFailure time.Time `json:"last_failure,omitzero"`
 	ExitCode    int       `json:"exit_code,omitempty"`
+	// Declared reports whether only a client names the key, and not the configuration.
+	Declared bool `json:"declared,omitempty"`
 }

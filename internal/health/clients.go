@@ -65,6 +65,9 @@ func (j *judge) reportJob(k *adminapi.MonitoredKey, kind *Kind, rest, detail str
 	k.Severity = kind.Severity
 	problem := j.report(kind, "The job "+adminapi.QuoteKey(k.Raw())+" "+rest, detail)
 	problem.Keys = []adminapi.Key{k.Key}
+	if k.Declared {
+		problem.Advice += " If the job is gone for good, retire it with 'caddylock unmonitor KEY'."
+	}
 }
 
 const (

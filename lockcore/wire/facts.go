@@ -30,6 +30,8 @@ const (
 	AbilityWhy = "why"
 	// AbilityNote says that a server acts on the fact of the same name. See [Request.Note].
 	AbilityNote = "note"
+	// AbilityMonitor says that a server acts on the fact of the same name. See [Monitor].
+	AbilityMonitor = "monitor"
 	// AbilityDetails says that a client wants [Details] in its replies.
 	AbilityDetails = "details"
 
@@ -39,7 +41,9 @@ const (
 )
 
 // Abilities returns the text of this release's answer to OpCan.
-func Abilities() string { return ServerAbilities + " " + AbilityWhy + " " + AbilityNote }
+func Abilities() string {
+	return ServerAbilities + " " + AbilityWhy + " " + AbilityNote + " " + AbilityMonitor
+}
 
 // TextSharedOnly is the text of a [KindWhy] without a place, if the access rules let the client take the key
 // only beside other holders. It explains a denial.
@@ -69,6 +73,8 @@ type facts struct {
 	outcome            Outcome
 	// raise is the text of a limit, or nil.
 	raise []byte
+	// monitor is the text of a [Monitor], or nil.
+	monitor []byte
 }
 
 // headWithFacts is like head, but starts over with the whole line and accepts facts. The parsers call it
@@ -104,6 +110,9 @@ func parseFacts(list []byte) (known facts, malformed Malformed) {
 		}
 		if value, ok := bytes.CutPrefix(fact, []byte(AbilityRaise+"=")); ok {
 			known.raise = value
+		}
+		if value, ok := bytes.CutPrefix(fact, []byte(AbilityMonitor+"=")); ok {
+			known.monitor = value
 		}
 		known.parse(fact)
 		known.details.parse(fact)
@@ -152,6 +161,12 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 			return wantNote
 		}
 		r.Note = &note
+	}
+	if r.Op == OpQuery && known.monitor != nil {
+		r.Monitor = parseMonitor(known.monitor)
+		if r.Monitor == 0 {
+			return wantMonitor
+		}
 	}
 	if err := s.fields(r); err != nil || r.Op != OpKeep || known.raise == nil {
 		return err

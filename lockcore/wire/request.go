@@ -25,6 +25,8 @@ type Request struct {
 	// the limit of the acquire whose obstacle the client asks for.
 	// In K it is the fact "raise", which needs [AbilityRaise]: the holder's new limit, if that is greater.
 	Limit uint32
+	// Monitor turns a Q into the declaration of a job. Its reply says nothing about the holders.
+	Monitor Monitor
 	// Tag is chosen by the client and repeated in the reply. Zero means no tag.
 	Tag uint64
 	// Client is the client ID in H.
@@ -346,6 +348,9 @@ func AppendRequest(dst []byte, r *Request) []byte {
 	case OpQuery:
 		if r.Why {
 			dst = append(append(dst, factMark), AbilityWhy...)
+		}
+		if r.Monitor != 0 {
+			dst = appendMonitor(dst, r.Monitor)
 		}
 	case OpWho:
 		dst = appendLimit(append(dst, " 0 "+whoWord...), r.Limit)

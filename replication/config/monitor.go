@@ -10,8 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// maxMonitored bounds the monitored keys. Each has its own series of metrics, and each grant compares
-// its key with every monitored key of its shard.
+// maxMonitored bounds the monitored keys. Each has its own series of metrics.
 const maxMonitored = 500
 
 // Monitor names the keys whose last grant a node remembers. Each has the longest expected time

@@ -32,6 +32,8 @@ type Engine interface {
 	// AwaitCommit reports whether the decisions so far are as safe as the engine promises. It waits
 	// for at most twice the failure timeout.
 	AwaitCommit() (committed bool)
+	// SendHeartbeats sends the next heartbeats now. Call it outside of any shard.
+	SendHeartbeats()
 	// RecheckClock is [service.State.RecheckClock].
 	RecheckClock()
 	// AcceptPeer serves an incoming peer connection until it ends. first is its input so far.

@@ -18,7 +18,7 @@ func (b *Base) CompleteHeartbeat(msg *ControlMessage, p *PeerAgreement) {
 func (b *Base) HeardHeartbeat(msg *ControlMessage, p *PeerAgreement) {
 	b.Agreement.Heard(p, msg.Heartbeat.SecretMark, msg.Settings)
 	msg.Heartbeat.OtherRules = b.Agreement.rulesDiffer(p)
-	b.Shards.LastGrants.Merge(msg.LastGrants)
+	b.Shards.MergeGrants(msg.LastGrants)
 	p.unreachable = msg.Heartbeat.Unreachable && !msg.Stalled
 
 	switch {

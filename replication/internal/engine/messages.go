@@ -32,8 +32,8 @@ type ControlMessage struct {
 	Settings map[string]string `json:"Settings,omitempty"`
 	// Profile does so too.
 	Profile *selfcheck.Profile `json:"Profile,omitempty"`
-	// LastGrants has the monitored keys that are new to the link, or have changed. It tells a node how
-	// jobs ended, and about the grants that it missed while it was away.
+	// LastGrants has the monitored keys that are new to the link, or have changed. It tells a node which
+	// jobs are declared, how they ended, and about the grants that it missed while it was away.
 	LastGrants shards.GrantList `json:"LastGrants,omitempty"`
 }
 

@@ -68,6 +68,7 @@ var controlMessages = []struct {
 	{ControlMessage{LastGrants: shards.GrantList{"d": {Token: 1, Time: 2, Since: 3}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},
 	{shards.LastGrant{End: shards.RunEnd{Token: 1, Time: 2, Outcome: 3}, Success: 4}, `{"T":0,"G":0,"S":0,"E":{"T":1,"G":2,"O":3},"K":4}`},
 	{shards.RunEnd{Token: 1, Time: 2, Releases: 3}, `{"T":1,"G":2,"O":0,"R":3}`},
+	{shards.LastGrant{Job: shards.Declaration{Key: "k", Interval: 1, By: "b", Time: 3, Retired: 2}}, `{"T":0,"G":0,"S":0,"D":{"K":"k","I":1,"B":"b","G":3,"R":2}}`},
 	{ControlMessage{Profile: &selfcheck.Profile{Version: "v1", Certificates: []selfcheck.Certificate{{Name: "n", File: "f", CA: true, Served: true, From: time.Unix(1, 0).UTC(), Until: time.Unix(2, 0).UTC(), FileError: "e"}}}},
 		`{"Profile":{"Version":"v1","Certificates":[{"Name":"n","File":"f","CA":true,"Served":true,"From":"1970-01-01T00:00:01Z","Until":"1970-01-01T00:00:02Z","FileError":"e"}]}}`},
 	{Abilities{SkipsFacts: true}, `{"SkipsFacts":true}`},

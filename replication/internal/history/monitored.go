@@ -1,6 +1,8 @@
 package history
 
 import (
+	"maps"
+
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -12,12 +14,12 @@ import (
 
 // isDetachedRun reports whether e is about a detached hold of a monitored key.
 func (o *observer) isDetachedRun(e *lockcore.Effect) bool {
-	return o.history.monitors(e.Key) && isDetached(e)
+	return o.shard.Monitors(e.Key) && isDetached(e)
 }
 
 // isNewRun notes the end of a hold. It reports whether the key is monitored and the end is news.
 func (o *observer) isNewRun(key []byte, token uint64) bool {
-	if !o.history.monitors(key) || o.lastEnded[string(key)] == token {
+	if !o.shard.Monitors(key) || o.lastEnded[string(key)] == token {
 		return false
 	}
 	if o.lastEnded == nil {
@@ -29,13 +31,14 @@ func (o *observer) isNewRun(key []byte, token uint64) bool {
 
 // collectBriefRuns records the last hold of each monitored key, if it has ended unobserved.
 func (h *History) collectBriefRuns() {
-	if len(h.env.Options().Monitor.Intervals()) == 0 {
+	if h.shards.LastGrants.IsEmpty() {
 		return
 	}
 	for i := range h.observers {
 		o := &h.observers[i]
 		o.shard.Replay(func(t *lockcore.Table) {
 			t.TakeDecided(max(o.shard.Time(), h.shards.Time(h.env.Now())), o.takeGrant)
+			maps.DeleteFunc(o.lastEnded, func(key string, _ uint64) bool { return !o.shard.Monitors([]byte(key)) })
 		})
 	}
 }
@@ -76,7 +79,7 @@ func (h *History) NoteOutcome(shard int, r *wire.Request, effects []lockcore.Eff
 // another person ended the run, which says nothing about how the job normally ends.
 func (o *observer) noteEnd(e *lockcore.Effect, outcome wire.Outcome, byJob bool) {
 	h := o.history
-	if !h.monitors(e.Key) {
+	if !o.shard.Monitors(e.Key) {
 		return
 	}
 	h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), outcome, byJob && isDetached(e))
@@ -90,9 +93,4 @@ func isDetached(e *lockcore.Effect) bool {
 	id := e.Owner.Client
 	hasIdempotencyKey := wire.IsIndependent(id) && e.Acquire == 1
 	return wire.IsDetaching(id) || hasIdempotencyKey
-}
-
-func (h *History) monitors(key []byte) bool {
-	_, monitored := h.env.Options().Monitor.Intervals()[string(key)]
-	return monitored
 }

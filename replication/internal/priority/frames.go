@@ -38,6 +38,13 @@ func (c *Controller) send(addr string, message role.Message) {
 	l.QueueControl(msg)
 }
 
+// SendHeartbeats implements [engine.Engine].
+func (c *Controller) SendHeartbeats() {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	c.step(role.Changed{})
+}
+
 func (c *Controller) completeHeartbeat(h role.Heartbeat, to string) *role.Heartbeat {
 	h.SecretMark = c.Agreement.SecretMark(to)
 	if c.isActive() {

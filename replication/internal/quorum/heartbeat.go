@@ -46,6 +46,11 @@ func (e *Engine) modeMessage() engine.ModeMessage {
 	return m
 }
 
+// SendHeartbeats implements [engine.Engine].
+func (e *Engine) SendHeartbeats() {
+	e.handleChange(func() { e.view.nextHeartbeat = e.now })
+}
+
 // sendHeartbeats sends heartbeats when they are due, and at once when their content has changed.
 func (e *Engine) sendHeartbeats() {
 	id, v := e.raftLog.Identity(), &e.view

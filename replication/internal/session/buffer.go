@@ -29,6 +29,8 @@ type buffer struct {
 	charge   quota.Charge
 	alarm    env.Alarm
 	alarmAt  lockcore.Instant
+	// unstored is set while the first request is a declaration that waits for the storage.
+	unstored *unstoredJob
 }
 
 // bufferedRequest is a lock request in its encoding, which is much smaller than a [wire.Request].
@@ -116,6 +118,7 @@ func (c *Conn) addBuffered(now lockcore.Instant, r *wire.Request) {
 func (c *Conn) setBuffered(requests []bufferedRequest) {
 	if len(requests) == 0 {
 		requests = nil // Free the array.
+		c.buffer.unstored = nil
 	}
 	c.buffer.requests = requests
 	c.setBufferSize(sizeOf(requests))

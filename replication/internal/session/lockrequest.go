@@ -64,9 +64,14 @@ func (c *Conn) tryAnswer(now lockcore.Instant, r *wire.Request) bool {
 			s.Unlock()
 			return c.decidePool(now, r)
 		}
-		if r.Why {
-			c.answerWhy(s, at, r)
-			return true
+		if r.Op == wire.OpQuery {
+			if r.Monitor != 0 {
+				return c.declare(s, now, r)
+			}
+			if r.Why {
+				c.answerWhy(s, at, r)
+				return true
+			}
 		}
 		c.decide(s, at, r)
 		return true

@@ -91,6 +91,8 @@ func (p *principal) judge(o *config.Options, r *wire.Request) access.Verdict {
 		return p.clientIn(o.Access).JudgeAcquire(r.Key, r.Limit)
 	case r.Op == wire.OpRelease, r.Op == wire.OpKeep:
 		rights = access.Acquire | access.AcquireShared | access.Release
+	case r.Monitor != 0:
+		rights = access.Acquire | access.AcquireShared
 	}
 	if p.clientIn(o.Access).May(rights, r.Key) {
 		return access.Allowed

@@ -34,6 +34,8 @@ type Parts struct {
 	// ClientsReturned is called at the first hello after a silence in which a lease has expired, outside of
 	// any shard.
 	ClientsReturned func()
+	// SendHeartbeats tells the other nodes of a changed job. It is called outside of any shard.
+	SendHeartbeats func()
 	// NoteOutcome gets a request that says how a job ended, with its effects. It is called under the
 	// shard's mutex, before the observers.
 	NoteOutcome func(shard int, r *wire.Request, effects []lockcore.Effect)

@@ -77,6 +77,8 @@ type Shard struct {
 	touched  []*pool
 	// members has the keys that belong to a pool, with or without waiters.
 	members map[string]*member
+	// monitored has the keys whose grants the table notes.
+	monitored map[string]bool
 
 	tally Tally
 	alarm env.Alarm

@@ -94,16 +94,16 @@ func (s *Store) Run() {
 		case <-s.boundRequested:
 			s.advanceBound(true)
 		case <-time.After(RetryInterval):
-			s.advanceBound(false)
-			s.removeReplaced(s.env.Context)
-			s.SyncLastGrants(s.env.Context)
+			s.Step()
+		case <-s.shards.LastGrants.Urgent:
+			s.Step()
 		case <-probe.C:
 			s.probe()
 		}
 	}
 }
 
-// Step stores a requested bound or retries a failure. A simulation calls it in place of Run.
+// Step stores a requested bound and the last grants, or retries a failure. A simulation calls it in place of Run.
 func (s *Store) Step() {
 	select {
 	case <-s.boundRequested:
@@ -112,6 +112,7 @@ func (s *Store) Step() {
 		s.advanceBound(false)
 	}
 	s.removeReplaced(s.env.Context)
+	s.readLastGrants(s.env.Context)
 	s.SyncLastGrants(s.env.Context)
 }
 

@@ -33,6 +33,19 @@ type storedGrants struct {
 	at      *place
 }
 
+// readLastGrants reads the file unless it has been read. Only the file names the declared jobs, so a node must
+// try before it replays their grants. A failure needs no log line: Run retries, and the storage has its own probe.
+func (s *Store) readLastGrants(ctx context.Context) {
+	s.env.AwaitLock(&s.grants.mu)
+	defer s.grants.mu.Unlock()
+	if s.grants.loaded {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	s.grants.loaded = s.loadLastGrants(ctx, s.place.Load()) == nil
+}
+
 // SyncLastGrants reads the last grants of the monitored keys from the storage once, and then stores
 // them if they have changed. It logs a failure, which the next call retries.
 func (s *Store) SyncLastGrants(ctx context.Context) {
@@ -65,6 +78,7 @@ func (s *Store) syncLastGrants(ctx context.Context) error {
 	err := at.Store(ctx, at.prefix+lastGrantsFile, encodeGrants(all))
 	if err == nil {
 		s.grants.version, s.grants.at = version, at
+		s.shards.LastGrants.Stored.Store(version)
 	}
 	return err
 }
@@ -78,7 +92,7 @@ func (s *Store) loadLastGrants(ctx context.Context, at *place) error {
 		return err
 	}
 	if stored, ok := decodeGrants(file); ok {
-		s.shards.LastGrants.Merge(stored)
+		s.shards.MergeGrants(stored)
 	} else {
 		s.env.Log().Warn("the stored last grants are damaged or from a later release: replacing them", zap.String("event", "last-grants-unreadable"))
 	}
@@ -86,7 +100,7 @@ func (s *Store) loadLastGrants(ctx context.Context, at *place) error {
 }
 
 func encodeGrants(all shards.GrantList) []byte {
-	text, _ := json.Marshal(all) // Numbers cannot fail.
+	text, _ := json.Marshal(all) // Numbers and strings cannot fail.
 	file := append([]byte(grantsMagic), text...)
 	sum := sha256.Sum256(file)
 	return append(file, sum[:]...)

@@ -80,6 +80,9 @@ func (s *Store) Open(ctx context.Context, dir journal.Dir, budget journal.Budget
 	s.notes = f.notes
 	s.hasStateFile = f.stateGeneration != 0
 	s.storageHung = errors.Is(f.storageErr, context.DeadlineExceeded)
+	if !s.storageHung {
+		s.readLastGrants(ctx)
+	}
 	s.Doubts.Apply(func(standing *copies.Standing) { standing.Restore(m.Doubt, m.Gap, m.Accepted) })
 	return f, nil
 }

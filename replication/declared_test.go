@@ -1,0 +1,199 @@
+package replication_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/internal/jobs"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/test/memstorage"
+	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
+)
+
+func declare(c *nodetest.Caller, interval, key string) {
+	c.Expect("Q+monitor="+interval+" "+key, "Q 0 0 0 "+key)
+}
+
+// jobsOf lists a node's monitored keys with their intervals.
+func jobsOf(n *replication.Node) (list []string) {
+	for _, k := range n.Stats().Monitored {
+		list = append(list, fmt.Sprint(k.Key, " ", k.Interval))
+	}
+	return list
+}
+
+func wantJobs(t *testing.T, h *hosttest.Host, want ...string) {
+	t.Helper()
+	if got := jobsOf(h.Node); !slices.Equal(got, want) {
+		t.Fatalf("got the jobs %q, want %q", got, want)
+	}
+}
+
+func TestDeclarationAndRetirementSurviveAKillAfterTheReply(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c, now := h.Connect(), time.Now().UTC()
+		c.Acquire("60", "job")
+		declare(c, "60", "job")
+		h.Kill()
+		h.Start()
+		want := []replication.MonitoredKey{{Key: "job", Interval: time.Minute, LastGrant: now, Since: now, Declared: true}}
+		if got := h.Node.Stats().Monitored; !slices.Equal(got, want) {
+			t.Fatalf("got %+v, want %+v", got, want)
+		}
+
+		declare(h.Connect(), "off", "job")
+		h.Kill()
+		h.Start()
+		wantJobs(t, h)
+		declare(h.Connect(), "off", "job")
+		h.Connect().Expect("Q+monitor=off typo", "E Q not-declared typo")
+	})
+}
+
+func TestLatestDeclarationWinsAndTheOptionsWinOverAll(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c := h.Connect()
+		declare(c, "10", "job")
+		declare(c, "20", "job")
+		runJob(c)
+		wantJobs(t, h, "job 20s")
+
+		monitorJob(&h.Options)
+		h.Reload()
+		declare(c, "30", "job")
+		c.Expect("Q+monitor=off job", "E Q configured job")
+		wantJobs(t, h, "job 1h0m0s")
+
+		h.Options.Monitor = nil
+		h.Reload()
+		wantJobs(t, h, "job 30s")
+	})
+}
+
+func TestJobNeedsTheRightToAcquireAndEndsWithIt(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.HostWithRules(t, hosttest.OfficeRules())
+		backup, janitor := h.ConnectAs("backup"), h.ConnectAs("janitor")
+		declare(backup, "10", "backup/db")
+		backup.Expect("Q+monitor=10 public/x", "E Q denied public/x")
+		backup.Expect("Q+monitor=10 backup/\xff", "E Q bad-key backup/\xff")
+		janitor.Expect("Q+monitor=off backup/db", "E Q denied backup/db")
+
+		withoutTeam, withoutRight := hosttest.Teams(), access.NewRules(nil, []access.Client{hosttest.Team("backup")})
+		for _, rules := range []*access.Rules{withoutTeam, withoutRight} {
+			h.Options.Access = rules
+			h.Reload()
+			wantJobs(t, h)
+		}
+		h.Options.Access = hosttest.OfficeRules()
+		h.Reload()
+		wantJobs(t, h, "backup/db 10s")
+	})
+}
+
+func TestLimitOnJobsConcernsOnlyNewJobsOfOneIdentity(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.HostWithRules(t, hosttest.Teams())
+		a := h.ConnectAs("team-a")
+		for i := range jobs.MaxPerIdentity {
+			declare(a, "10", fmt.Sprint(i))
+		}
+		a.Expect("Q+monitor=10 more", "E Q too-many-jobs more")
+		declare(h.ConnectAs("team-b"), "10", "other")
+		declare(a, "20", "0")
+		declare(a, "off", "0")
+		declare(a, "10", "more")
+
+		if slices.ContainsFunc(h.Node.Stats().Limits, func(l replication.ReachedLimit) bool { return l.Refused > 0 }) {
+			t.Error("the operator is told of a reached limit")
+		}
+	})
+}
+
+func TestRivalDeclarationsWaitBrieflyForAHangingStorage(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		h.Storage.BreakAt("store", "last-grants", memstorage.Stuck)
+		defer h.Storage.Repair()
+		rival, began := h.Connect(), time.Now()
+		rival.Send("Q+monitor=10 job")
+		declare(h.Connect(), "20", "job")
+		rival.ExpectLines("Q 0 0 0 job")
+		if took := time.Since(began); took != 250*time.Millisecond {
+			t.Errorf("the replies took %s, want 250ms", took)
+		}
+	})
+}
+
+func TestJobsReturnOnceTheStorageCanBeRead(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		declare(h.Connect(), "10", "job")
+		h.MustStop()
+		h.Storage.BreakAt("load", "last-grants", memstorage.Fails)
+		h.Start()
+		h.Storage.Repair()
+		time.Sleep(time.Minute)
+		wantJobs(t, h, "job 10s")
+	})
+}
+
+func TestDeclaredJobOutlivesItsNodeAndStaysRetired(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"async", "sync", "quorum"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) {
+				o.Sync, o.Quorum = mode == "sync", mode == "quorum"
+			}))
+			awaitJobs := func(want ...string) {
+				for _, n := range nodes {
+					poll.Until(t, fmt.Sprint("the node has the jobs ", want), func() bool { return slices.Equal(jobsOf(n.Node), want) })
+				}
+			}
+			declare(nodes[0].Caller(), "10", "job")
+			declare(nodes[0].Caller(), "10", "old")
+			awaitJobs("job 10s", "old 10s")
+
+			nodes[0].Kill()
+			poll.Until(t, "a successor retires a job", func() bool {
+				return slices.ContainsFunc(nodes[1:], func(n *hosttest.ClusterNode) bool {
+					c := n.Caller()
+					defer c.HangUp()
+					reply, _ := c.TryCall("Q+monitor=off old")
+					return reply == "Q 0 0 0 old"
+				})
+			})
+			nodes[0].Start()
+			awaitJobs("job 10s")
+		})
+	}
+}
+
+func TestQuorumsJournalKeepsLastGrantOfDeclaredJob(t *testing.T) {
+	t.Parallel()
+	nodes := hosttest.StartQuorum(t, 3)
+	declare(nodes[0].Caller(), "10", "job")
+	poll.Until(t, "the job is stored", func() bool { return nodes[0].Node.Parts().Shards.LastGrants.Stored.Load() > 0 })
+	runJob(nodes[0].Caller())
+	for _, n := range nodes {
+		n.Kill()
+	}
+	for _, n := range nodes {
+		n.Start()
+	}
+	poll.Until(t, "the node knows the grant", func() bool { return !nodes[0].Node.Stats().Monitored[0].LastGrant.IsZero() })
+}

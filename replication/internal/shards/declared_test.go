@@ -1,0 +1,109 @@
+package shards
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+func emptyGrants() *LastGrants {
+	return &LastGrants{known: make(GrantList), changed: make(map[string]uint64)}
+}
+
+func TestNodesAgreeOnJobsAndFallSilent(t *testing.T) {
+	for seed := range uint64(300) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		nodes := []*LastGrants{emptyGrants(), emptyGrants(), emptyGrants()}
+		var sent [3][3]uint64
+		send := func(from, to int) int {
+			news := nodes[from].News(&sent[from][to])
+			nodes[to].merge(news)
+			return len(news)
+		}
+
+		for token := range uint64(40) {
+			g, now := nodes[random.IntN(3)], time.UnixMilli(1+random.Int64N(20))
+			switch random.IntN(6) {
+			case 0:
+				_, _ = g.declare(Declaration{Key: "job", Interval: 1 + random.N[wire.Monitor](3)}, nil, now)
+			case 1:
+				_, _ = g.retire("job", "", now)
+			case 2:
+				g.NoteEnd("job", token+1, now, wire.OutcomeFailed, false)
+			case 3:
+				nodes[2].configure([]string{"job"}[:random.IntN(2)], now)
+			default:
+				send(random.IntN(3), random.IntN(3))
+			}
+		}
+
+		for i := range 6 * 9 {
+			if send(i/3%3, i%3) > 0 && i >= 5*9 {
+				t.Fatalf("seed %d: the nodes still send news after five rounds", seed)
+			}
+		}
+		a, b, c := nodes[0].Of("job"), nodes[1].Of("job"), nodes[2].Of("job")
+		if a != b || a.Job != c.Job || a.HasBegun() != a.Job.isLive() {
+			t.Fatalf("seed %d: got %+v, %+v and %+v", seed, a, b, c)
+		}
+	}
+}
+
+func TestStaleNodeRevivesNeitherAJobNorItsFailure(t *testing.T) {
+	g, job := emptyGrants(), Declaration{Key: "job", Interval: 1}
+	_, _ = g.declare(job, nil, time.Unix(100, 0))
+	g.NoteEnd("job", 1, time.Unix(100, 0), wire.OutcomeFailed, false)
+	stale := maps.Clone(g.known)
+
+	behind := time.Unix(50, 0)
+	_, _ = g.retire("job", "", behind)
+	g.merge(stale)
+	if got := g.Declared(nil); len(got) != 0 {
+		t.Errorf("after the retirement: got %v", got)
+	}
+
+	_, _ = g.declare(job, nil, behind)
+	g.merge(stale)
+	if got := g.Of("job"); !got.Job.isLive() || got.End.Result() != "" {
+		t.Errorf("after a new declaration: got %+v", got)
+	}
+}
+
+func TestRetirementsDisplaceOnlyTheirIdentitysOldest(t *testing.T) {
+	g := emptyGrants()
+	declareAndRetire := func(key, identity string, second int64) {
+		_, _ = g.declare(Declaration{Key: key, Interval: 1, By: identity}, nil, time.Unix(second, 0))
+		_, _ = g.retire(key, identity, time.Unix(second, 0))
+	}
+	declareAndRetire("other", "b", 1)
+	for i := range int64(maxRetired + 1) {
+		declareAndRetire(fmt.Sprint(i), "a", 2+i)
+	}
+	g.PruneRetired()
+	if len(g.known) != maxRetired+1 || g.Of("0") != (LastGrant{}) {
+		t.Errorf("got %d entries, and %+v for the oldest", len(g.known), g.Of("0"))
+	}
+}
+
+func TestLongestKeysReachAPeerInSmallHeartbeats(t *testing.T) {
+	g, peer := emptyGrants(), emptyGrants()
+	for i := range 50 {
+		_, _ = g.declare(Declaration{Key: strings.Repeat("<", wire.MaxKey-i), Interval: 1}, nil, time.Unix(1, 0))
+	}
+	var version uint64
+	for news := g.News(&version); news != nil; news = g.News(&version) {
+		if text, _ := json.Marshal(news); len(text) > 38<<10 {
+			t.Fatalf("got %d bytes", len(text))
+		}
+		peer.merge(news)
+	}
+	if got := len(peer.Declared(nil)); got != 50 {
+		t.Errorf("the peer has %d jobs, want 50", got)
+	}
+}
