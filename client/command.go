@@ -18,6 +18,7 @@ func init() {
 		Blocker:           (*Client).blocker,
 		Waiting:           (*Client).waiting,
 		MaxLease:          (*Client).maxLease,
+		Declare:           (*Client).declare,
 	}
 }
 

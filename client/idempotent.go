@@ -39,6 +39,8 @@ type idempotentCall struct {
 	extends bool
 	// why marks a query about the client's own waiter.
 	why bool
+	// monitor, if not 0, turns a query into the declaration of a job.
+	monitor wire.Monitor
 	// outcome goes with each attempt whose server can take it.
 	outcome wire.Outcome
 	// members is the list of the pool whose acquire is to be cancelled, or nil.
@@ -161,6 +163,11 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 			return attempt{conn: cn}, err
 		}
 	}
+	if ic.monitor != 0 {
+		if confirmed, err := ic.client.confirmMonitor(ctx, cn, ic.key); !confirmed {
+			return attempt{conn: cn}, err
+		}
+	}
 	if ic.extends {
 		if confirmed, err := ic.client.confirmExtend(ctx, cn); !confirmed {
 			return attempt{conn: cn}, err
@@ -175,6 +182,7 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 	att := attempt{cn, ic.newCall(tag)}
 	att.call.req.Why = ic.why
 	att.call.req.Manual = manual
+	att.call.req.Monitor = ic.monitor
 	if members != nil {
 		att.call.req.Members = members
 		att.call.req.Key = []byte(wire.PoolKey)

@@ -341,6 +341,7 @@ groups:
           summary: >-
             The job with the key {{ $labels.key }} has not run for {{ $value | humanizeDuration }}.
             `caddylock history KEY` shows its last runs, and who held the key.
+            `caddylock unmonitor KEY` retires a declared job that is gone for good.
 
       - alert: CaddyLockHoldersDie
         expr: round(sum by (job) (increase(caddy_lock_expired_leases_total{awaited="true"}[15m]))) > 10

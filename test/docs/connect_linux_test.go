@@ -107,4 +107,7 @@ func TestCommandsOfTheGuidesRunForATeam(t *testing.T) {
 	_, unit, _ := strings.Cut(r.block(schedules, "ExecStart="), "ExecStart=")
 	timer, _, _ := strings.Cut(unit, "\n")
 	r.expect(timer, "ana-nightly-sync") // It skips the job, and names the run from cron.
+	r.expect(r.block(schedules, "--check-jobs"), "billing/nightly-sync +on time")
+	r.expect(r.block(schedules, "caddylock unmonitor"), "^$")
+	r.expect(r.block(schedules, "--check-jobs"), "no job is monitored")
 }

@@ -161,6 +161,9 @@ func (d *day) scriptFor(team *dayTeam, file string) string {
 		match := recipeComment.FindStringSubmatch(comment)
 		recipe := cronSchedule.ReplaceAllString(d.block("docs/"+match[1], match[2]), "")
 		recipe = strings.ReplaceAll(recipe, "/usr/local/bin/", "./")
+		if team.release != "" {
+			recipe = strings.ReplaceAll(recipe, " --monitor 25h", "") // Its command may lack the flag.
+		}
 		return envfileFlag.ReplaceAllString(recipe, "") // The variables lead through the tap.
 	})
 	return strings.ReplaceAll(readFile(d.t, here, "testdata/day/functions.inc")+script, "billing", team.name)

@@ -12,11 +12,11 @@ import (
 const noteDropped = "the lock has no note, because the active node runs a release without notes; upgrade it"
 
 // abilities is what the node behind a connection can do. It is zero until the node has been asked.
-type abilities struct{ known, pools, notes, why bool }
+type abilities struct{ known, pools, notes, why, monitor bool }
 
 // attemptIfAble is like attempt, but first exchanges abilities if the request depends on them.
 func (s *session) attemptIfAble(ctx context.Context, r wire.Request, giveUpAt time.Time) (wire.Reply, error) {
-	depends := r.Members != nil || r.Note != nil || r.Op == wire.OpWho
+	depends := r.Members != nil || r.Note != nil || r.Monitor != 0 || r.Op == wire.OpWho
 	if depends {
 		if reply, err := s.learnAbilities(ctx, giveUpAt); err != nil {
 			return reply, err
@@ -25,6 +25,9 @@ func (s *session) attemptIfAble(ctx context.Context, r wire.Request, giveUpAt ti
 
 	if r.Members != nil && !s.can.pools {
 		return wire.Reply{}, newProblem(http.StatusServiceUnavailable, wire.CodeOldPeer, "the active node runs a release without pools; upgrade it")
+	}
+	if r.Monitor != 0 && !s.can.monitor {
+		return wire.Reply{}, refusal(wire.CodeOldPeer)
 	}
 	if !s.can.notes {
 		r.Note = nil
@@ -42,6 +45,9 @@ func (s *session) learnAbilities(ctx context.Context, giveUpAt time.Time) (wire.
 	if err != nil && reply.Code != wire.CodeBadLease {
 		return reply, err
 	}
-	s.can = abilities{known: true, pools: reply.Can(wire.AbilityPools), notes: reply.Can(wire.AbilityNote), why: reply.Can(wire.AbilityWhy)}
+	s.can = abilities{
+		known: true, pools: reply.Can(wire.AbilityPools), notes: reply.Can(wire.AbilityNote),
+		why: reply.Can(wire.AbilityWhy), monitor: reply.Can(wire.AbilityMonitor),
+	}
 	return reply, nil
 }

@@ -52,7 +52,7 @@ type grant struct {
 	Token string `json:"token"`
 	// Lease is in seconds, like all durations in answers.
 	Lease float64 `json:"lease"`
-	// Warning says why the key looks like a mistake, or why the lock lacks its note.
+	// Warning says why the key looks like a mistake, or why the lock lacks its note or its monitor.
 	Warning string `json:"warning,omitempty"`
 	// Locks has all members that the acquire of a pool has taken.
 	Locks []memberLock `json:"locks,omitempty"`
@@ -61,6 +61,9 @@ type grant struct {
 func newGrant(key string, token uint64, lease time.Duration) *grant {
 	return &grant{Key: adminapi.KeyOf(key), Token: wire.FormatToken(token), Lease: seconds(lease), Warning: warningAbout(key)}
 }
+
+// warn adds a warning, unless it is empty.
+func (g *grant) warn(text string) { g.Warning = strings.Trim(g.Warning+"; "+text, "; ") }
 
 // state describes the holders and waiters of a key.
 type state struct {
@@ -166,7 +169,7 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 	mayHoldSome := q.take > 1 && s.interrupted // A node may have stopped between two members.
 	switch {
 	case r.Context().Err() != nil:
-		return true, newProblem(statusCallerLeft, wire.CodeNotReady, "the caller closed its side of the connection; keep it open until the answer")
+		return true, callerLeft()
 	case err != nil && ctx.Err() != nil:
 		return true, exiting()
 	case err != nil && reply.Code == wire.CodeDenied && reply.Op == wire.OpAcquire:
@@ -185,7 +188,13 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 		return true, err
 	}
 	if q.note != "" && !s.can.notes {
-		g.Warning = strings.TrimPrefix(g.Warning+"; "+noteDropped, "; ")
+		g.warn(noteDropped)
+	}
+	if q.monitor != 0 {
+		g.warn(s.declareJob(ctx, q))
+		if r.Context().Err() != nil {
+			return true, callerLeft()
+		}
 	}
 	if q.holders() > 1 {
 		w.Header().Set(fence.ModeHeader, "shared")
@@ -199,6 +208,10 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 		err = http.NewResponseController(w).Flush()
 	}
 	return err != nil && !errors.Is(err, http.ErrNotSupported), nil
+}
+
+func callerLeft() *problem {
+	return newProblem(statusCallerLeft, wire.CodeNotReady, "the caller closed its side of the connection; keep it open until the answer")
 }
 
 // conflict returns the problem of an acquire that was not granted in time.

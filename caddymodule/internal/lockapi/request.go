@@ -16,7 +16,7 @@ import (
 
 // parameters lists what each method accepts.
 var parameters = map[string][]string{
-	http.MethodPost:   {"key", "lease", "wait", "name", "limit", "shared", anyParameter, "take", "note"},
+	http.MethodPost:   {"key", "lease", "wait", "name", "limit", "shared", anyParameter, "take", "note", "monitor"},
 	http.MethodPatch:  {"key", "token", "lease"},
 	http.MethodDelete: {"key", "token"},
 	http.MethodGet:    {"key"},
@@ -29,6 +29,7 @@ type request struct {
 	key            string
 	lease, wait    time.Duration
 	name, note     string
+	monitor        wire.Monitor
 	limit          uint32
 	shared         bool
 	token          uint64
@@ -118,6 +119,8 @@ func (q *request) set(name, value string) (err error) {
 		q.name = value
 	case "note":
 		q.note, err = value, wire.CheckNote(value)
+	case "monitor":
+		q.monitor, err = parseMonitor(value)
 	}
 	if err != nil {
 		return invalid(code, "invalid %s %.60q: %v", name, value, err)
@@ -147,6 +150,8 @@ func (q *request) check() error {
 		return invalid(wire.CodeBadKey, "the key %.60q has a line break or NUL in it; remove that", q.key)
 	case q.shared && q.limit != 0:
 		return invalid(wire.CodeBadLimit, "shared allows any number of holders, and limit only some; pass one of them")
+	case q.monitor != 0 && q.members != nil:
+		return invalid(codeMalformed, "monitor needs the same key in every run, and any takes one of several; pass one of them")
 	case q.token == 0 && (q.method == http.MethodPatch || q.method == http.MethodDelete):
 		return invalid(codeMalformed, "token is missing; pass the token that POST returned")
 	case q.lease == 0 && q.method == http.MethodPatch:

@@ -60,6 +60,7 @@ var commandSynonyms = map[string][]string{
 	"run":           {"exec", "with"},
 	"show":          {"describe", "get", "info"},
 	"status":        {"cluster"},
+	"unmonitor":     {"retire"},
 }
 
 // explainInvalid returns the message for an invalid flag value.

@@ -86,7 +86,7 @@ check LOCK_TOKEN and reject smaller tokens.`
 // exitCodes has each code and its meaning, for the help and the manual.
 var exitCodes = [][]string{
 	{strconv.Itoa(ExitOK), "success"},
-	{strconv.Itoa(ExitNo), "the answer of may is no, or status --check has found a fault"},
+	{strconv.Itoa(ExitNo), "the answer of may is no, or a check of status has found a fault"},
 	{strconv.Itoa(ExitUsage), "usage error, or an invalid file"},
 	{strconv.Itoa(ExitUnavailable), "no lock server is reachable and ready"},
 	{strconv.Itoa(ExitOther), "any other error"},

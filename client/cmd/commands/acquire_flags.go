@@ -33,6 +33,8 @@ type acquireFlags struct {
 	and                 []string
 	name                string
 	note                settings.Note
+	// monitor is 0 without the flag.
+	monitor time.Duration
 	// maxQueue counts only if the flag is set.
 	maxQueue int
 	// candidate is a flag of "run" alone.
@@ -57,6 +59,7 @@ func addAcquireFlags(cmd *cobra.Command, defaultName string) *acquireFlags {
 	f.set.StringArrayVar(&f.and, "and", nil, "also acquire this `KEY`, all or none; may be repeated. --limit and --shared apply to every key")
 	f.addPoolFlags()
 	f.addNoteFlag()
+	f.addMonitorFlag()
 	f.set.StringVar(&f.name, "name", "", "the holder's `name` for other clients and operators (or LOCK_NAME; default "+defaultName+")")
 	f.set.BoolVarP(&f.quiet, "quiet", "q", false, "do not report a wait, or that the key is held; other errors are still printed")
 	f.set.IntVar(&f.conflictCode, "conflict-exit-code", cli.ExitTimeout, "the exit `code` if --try, --wait or --max-queue does not get the lock")
@@ -85,6 +88,8 @@ func (f *acquireFlags) check() error {
 		return cli.UsageErrorf("--conflict-exit-code is %d: expected a number from 0 to %d", f.conflictCode, maxExitCode)
 	case f.set.Changed("conflict-exit-code") && !f.try && f.wait == 0 && !f.limitsQueue():
 		return cli.UsageErrorf("--conflict-exit-code needs --try or --wait, or --max-queue, because the default is to wait forever")
+	case f.monitor != 0 && f.isPool():
+		return cli.UsageErrorf("--monitor contradicts --any and --or: a monitored job needs the same key in every run")
 	case f.set.Changed("name") && !isName(f.name):
 		return cli.UsageErrorf("--name is %q: it needs an ASCII letter or digit", f.name)
 	}

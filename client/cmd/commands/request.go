@@ -93,6 +93,7 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 	poolWait := stopWatch()
 	if err == nil {
 		r.warnIfNoteDropped()
+		r.declareJob(ctx, locks)
 		return all, nil
 	}
 	if errors.Is(err, errEnclosed) {

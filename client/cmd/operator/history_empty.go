@@ -34,7 +34,7 @@ func (h *history) explainEmpty(ctx context.Context, key string, past *adminapi.H
 	}
 	h.remark("the history has waits of " + formatDuration(past.LongWait) + " or more, expiries, forced releases, " +
 		"and holds with --note or --at-least")
-	h.remark(`to record every run of a key, add "monitor KEY" to the server's configuration`)
+	h.remark(`to record every run of a key, give its job --monitor, or add "monitor KEY" to the server's configuration`)
 }
 
 // keysBelow returns the other keys with a prefix that have records, or else those that are in use. It

@@ -32,6 +32,9 @@ The exit code is 0 whenever the node responds, even if it reports a problem. Wit
 --check, it is 69 if no locks are granted, as without a majority, and 1 if the cluster
 grants them but has a critical problem or a warning. A job's problems do not count.
 
+--check-jobs lists the monitored jobs that you may see instead, and exits with 1 if one
+of them is failing or overdue.
+
 ` + cli.ExitHelp
 
 const statusExample = `
@@ -46,6 +49,7 @@ func newStatus(sys *cli.System, caddy *Caddy) *cobra.Command {
 	cmd.Flags().BoolVar(&s.json, "json", false, "print a JSON object, without the keys")
 	cmd.Flags().BoolVarP(&s.watch, "watch", "w", false, "refresh every second, until Ctrl+C")
 	cmd.Flags().BoolVar(&s.check, "check", false, "exit with 69 if no locks are granted, and with 1 if the cluster has another fault")
+	cmd.Flags().BoolVar(&s.checkJobs, "check-jobs", false, "list the monitored jobs, and exit with 1 if one is failing or overdue")
 	s.admin = addAdminFlags(cmd, sys, caddy)
 	return cmd
 }
@@ -54,6 +58,7 @@ type status struct {
 	sys                *cli.System
 	admin              *adminClient
 	json, watch, check bool
+	checkJobs          bool
 }
 
 func (s *status) run(ctx context.Context, args []string) error {
@@ -62,6 +67,9 @@ func (s *status) run(ctx context.Context, args []string) error {
 	}
 	if s.check && s.watch {
 		return cli.UsageErrorf("--check gives one answer, so it cannot be combined with --watch")
+	}
+	if s.checkJobs {
+		return s.listJobs(ctx)
 	}
 
 	screen := newScreen(s.sys)

@@ -20,7 +20,8 @@ const removeTeamHelp = `Removes a team's rules and files from the folder that "c
 Once the nodes have the rules, they deny the team's requests, also on open
 connections. Its locks last until their leases end, unless you force-release them.
 
-It lists the team's monitor and quota lines, which you can delete or give to another.`
+The jobs that it has declared with --monitor then raise no more alerts.
+The command lists the team's monitor and quota lines, which you can delete or give to another.`
 
 const replaceTokenHelp = `Gives a team a new access token in the folder that "caddylock init" wrote, and
 removes all its other tokens. Use it when a token has leaked. The team's rights stay.

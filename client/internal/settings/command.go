@@ -45,6 +45,8 @@ type CommandAPI[Client, Option, LockOption, MultiLock, Holder, Waiting any] stru
 	Waiting func(c *Client, ctx context.Context, key string) (Waiting, wire.Details, error)
 	// MaxLease returns the longest lease that the server allows the client, or 0 if the server does not say.
 	MaxLease func(c *Client, ctx context.Context) time.Duration
+	// Declare declares the job of a key, or retires it. A server that is too old refuses with the code old-peer.
+	Declare func(c *Client, ctx context.Context, key string, interval wire.Monitor) error
 }
 
 // Note is the note of a command's acquires.
