@@ -79,6 +79,8 @@ type Handler struct {
 	registered sync.Once
 	// refusals rate-limits the log lines about denied requests.
 	refusals *logline.Budget
+	// The requests in a lane take turns.
+	ordinary, large *lane
 }
 
 // New returns a handler.
@@ -95,6 +97,7 @@ func New(config Config) *Handler {
 	}
 	config.Log = func() *zap.Logger { return logline.Printable(log()) }
 	h := &Handler{config: config, ending: make(chan struct{}), refusals: logline.NewBudget()}
+	h.ordinary, h.large = newLanes()
 	h.end = sync.OnceFunc(func() { close(h.ending) })
 	return h
 }
@@ -156,6 +159,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	v, err := h.view(r)
 	if err != nil {
 		return err
+	}
+	if lane := h.laneOf(r); lane != nil {
+		serve = lane.inTurn(serve)
 	}
 	return serve(v, w, r)
 }
