@@ -8,6 +8,7 @@
 //   - [Handler] (layer4.handlers.lock) passes connections to the node.
 //   - [Guard] (layer4.handlers.lock_guard) limits connections before their TLS handshake.
 //   - [Matcher] (layer4.matchers.lock) recognizes the lock protocol.
+//   - [ClientMatcher] (http.matchers.lock_client) recognizes a client at the status page.
 //   - [Admin] (admin.api.lock) adds routes to the admin endpoint.
 //
 // Two things outlive configurations, and the process has one of each. The host owns the node and
@@ -46,6 +47,7 @@
 //	frontend.go          how HTTP handlers use the node
 //	admin*.go            admin routes
 //	operatorauth.go      identifying the operator behind an HTTP request
+//	clientmatcher.go     routing a client's HTTP request past the operators' login
 //	inuse.go             state for the tests' leak checks
 //
 // Subpackages:

@@ -1,13 +1,12 @@
 package api
 
 import (
-	"crypto/sha256"
 	"errors"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/internal/clientcert"
+	"github.com/caddylock/caddylock/internal/httpauth"
 	"github.com/caddylock/caddylock/replication/access"
 )
 
@@ -17,7 +16,8 @@ type Admit struct {
 	Operators bool `json:"operators,omitempty"`
 
 	// The clients of the access rules, identified by an access token in the header `Authorization:
-	// Bearer`, or by a certificate. Each sees the keys that it may query, and can change nothing.
+	// Bearer`, by a login with their name and token, or by a certificate. Each sees the keys that it may
+	// query, and can change nothing.
 	Clients bool `json:"clients,omitempty"`
 }
 
@@ -40,7 +40,11 @@ func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operat
 		failures = append(failures, err)
 	}
 	if admit.Clients {
-		if viewer := rules.At(time.Now()).Viewer(credentialsOf(r)); viewer != nil {
+		current := rules.At(time.Now())
+		if viewer := httpauth.Login(current, r); viewer != nil {
+			return viewer, nil
+		}
+		if viewer := current.Viewer(credentialsOf(r)); viewer != nil {
 			return viewer, nil
 		}
 		failures = append(failures, errors.New("the request has no valid access token or certificate of a client; ask the operator for a current one"))
@@ -49,11 +53,7 @@ func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operat
 }
 
 func credentialsOf(r *http.Request) *access.Credentials {
-	credentials := new(access.Credentials)
-	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
-	if strings.EqualFold(scheme, "Bearer") {
-		credentials.Token = new(sha256.Sum256([]byte(strings.TrimSpace(token))))
-	}
+	credentials := &access.Credentials{Token: httpauth.Bearer(r)}
 
 	// A connection can outlast its certificate.
 	if certificate := clientcert.FromTLS(r.TLS); certificate != nil {

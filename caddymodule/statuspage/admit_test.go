@@ -2,6 +2,7 @@ package statuspage
 
 import (
 	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"strings"
@@ -97,5 +98,55 @@ func TestAdmitWithoutAKnownGroupIsAnError(t *testing.T) {
 		if _, err := adapt(":80 {\nlock_status {\n" + line + "\n}\n}"); err == nil || !strings.Contains(err.Error(), "operators, clients or both") {
 			t.Errorf("%s: got %v", line, err)
 		}
+	}
+}
+
+func TestClientLogsInWithItsNameAndToken(t *testing.T) {
+	// The password of the operator ops is also the token of the client ops.
+	namesakes := fmt.Sprintf("client ops {\ntoken_sha256 %x\n}\noperator chief {\nuser ops\nallow look *\n}\n", sha256.Sum256([]byte("night")))
+	locks, address := siteWith(t, strings.TrimSuffix(teamRules, "}")+namesakes+"}", `@team lock_client
+		handle @team {
+			lock_status {
+				admit clients
+				force_release
+			}
+		}
+		handle {
+			`+strings.Replace(logins, "ben ", "a ", 1)+`
+			lock_status
+		}`)
+	own := hold(t, locks, "a/own")
+
+	for _, c := range []struct {
+		login, method, path string
+		status              int
+		want                string
+	}{
+		{"a:a", "GET", "/", 200, "<html"},
+		{"a:a ", "GET", "/keys", 200, "a/own"},
+		{"a:a", "GET", "/keys/b/other", 403, "may query"},
+		{"a:a", "DELETE", forceReleasePath("a/own", own), 403, "may not force-release"},
+		{"a:a", "POST", "/drain", 403, "operator's login"},
+		{"a:expired", "GET", "/", 401, ""},
+		{"a:all", "GET", "/", 401, ""},
+		{"a:", "GET", "/", 401, ""},
+		{"anna:a", "GET", "/", 401, ""},
+		{"ops:night", "GET", "/status", 200, `"name":"chief"`},
+	} {
+		resp, body := request(t, c.method, address+c.path, "Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(c.login)))
+		if resp.StatusCode != c.status || !strings.Contains(body, c.want) {
+			t.Errorf("got %d %s, want %+v", resp.StatusCode, body, c)
+		}
+	}
+	for token, want := range map[string]int{"a": 200, "night": 200, "unknown": 403} {
+		if resp, body := request(t, http.MethodGet, address+"/keys", "Authorization", "Bearer "+token); resp.StatusCode != want {
+			t.Errorf("the token %s got %d %s, want %d", token, resp.StatusCode, body, want)
+		}
+	}
+}
+
+func TestClientMatcherWithANameIsAnError(t *testing.T) {
+	if _, err := adapt(":80 {\n@team lock_client billing\n}"); err == nil || !strings.Contains(err.Error(), "takes no value, got 'billing'") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -70,6 +70,17 @@ func TestTeamSeesItsOwnKeysAndNoOthers(t *testing.T) {
 	r.expect(asTeam("billing", `curl -sS -w '%{http_code}' --cacert "$LOCK_TLS_CA" --oauth2-bearer $LOCK_ACCESS_TOKEN ${LOCK_STATUS_URL%%,*}/metrics`), "^404$")
 }
 
+func TestTeamsLoginOpensOnlyThePageUntilItsTokenIsReplaced(t *testing.T) {
+	t.Parallel()
+	r := startTeams(t, 1)
+	r.expect(asTeam("billing", `ask() { curl -sS -o /dev/null -w '%{http_code} ' --cacert cluster/ca/ca.pem -u "billing:$LOCK_ACCESS_TOKEN" -X $1 "$LOCK_STATUS_URL/$2"; }
+		ask GET keys; ask GET keys/search/x; ask GET metrics; ask POST locks/billing/x
+		{ caddylock replace-token billing; caddy reload --config cluster/nodes/*/Caddyfile; } >/dev/null 2>&1
+		ask GET keys
+		. cluster/teams/billing/client.env
+		ask GET keys`), "^200 403 404 401 401 200")
+}
+
 func TestAccessIsTakenAwayDownToNoOne(t *testing.T) {
 	t.Parallel()
 	r := startTeams(t, 1)

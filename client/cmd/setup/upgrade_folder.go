@@ -20,7 +20,7 @@ rules and the site of this release. Upgrade the nodes first.
 It also copies each team's ca.pem into its client.env, so run it after a change of CA.
 
 Secrets, logins, options and access rules stay as they are. Each file that changes is
-kept in the subfolder previous. A site that you have edited is named, and left alone.`
+kept in the subfolder previous. A site that you must upgrade by hand is named.`
 
 func newUpgradeFolder(sys *cli.System) *cobra.Command {
 	return newCommand(sys, "upgrade-folder [flags]", "Upgrades a cluster's files to this release", upgradeFolderHelp,
@@ -113,7 +113,12 @@ var firstSite = regexp.MustCompile(`(?m)^(https://.* \{\n(?:\tbind .*\n)?)\tbasi
 	}
 }`))
 
+// bearerMatcher is the line by which releases 0.5 and 0.6 recognize a team. Any visitor could send that
+// header, so replacing the line opens nothing, even in an edited site.
+const bearerMatcher = `@team header_regexp Authorization (?i)^bearer\s`
+
 func withCurrentSite(text string) string {
+	text = strings.ReplaceAll(text, bearerMatcher+"\n", "@team lock_client\n")
 	return firstSite.ReplaceAllStringFunc(text, func(site string) string {
 		parts := firstSite.FindStringSubmatch(site)
 		logins := strings.Split(strings.TrimSpace(parts[2]), "\n\t\t")
@@ -127,6 +132,12 @@ func lacksAdmit(text string) bool {
 	return slices.ContainsFunc(lines, isOption("lock_status")) && !slices.ContainsFunc(lines, isOption("admit"))
 }
 
+// lacksTeamLogin reports whether a Caddyfile has a status page at which teams cannot log in.
+func lacksTeamLogin(text string) bool {
+	lines := strings.Split(text, "\n")
+	return slices.ContainsFunc(lines, isOption("lock_status")) && !strings.Contains(text, "lock_client")
+}
+
 // editedSitesText says how to upgrade the sites that withCurrentSite has left alone.
 func (c *cluster) editedSitesText() (string, error) {
 	var edited []string
@@ -135,7 +146,7 @@ func (c *cluster) editedSitesText() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if lacksAdmit(text) {
+		if lacksTeamLogin(text) {
 			edited = append(edited, c.path(n.file(mainFile)))
 		}
 	}

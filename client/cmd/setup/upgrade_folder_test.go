@@ -86,3 +86,20 @@ func TestUpgradeOfTheAlertsAloneAsksNothingOfNodesAndTeams(t *testing.T) {
 	d.write(alertsFile, "groups: []\n")
 	d.run("upgrade-folder", cli.ExitOK, "Next steps:\n1. Give Prometheus the new files in ")
 }
+
+func TestUpgradeLetsTeamsLogInAndKeepsEdits(t *testing.T) {
+	t.Parallel()
+	d := newDesk(t)
+	d.run("init a", cli.ExitOK)
+	const caddyfile = "nodes/a/Caddyfile"
+	want := strings.Replace(d.files()[caddyfile], "\thandle {\n", "\thandle {\n\t\trespond /private mine\n", 1)
+	d.write(caddyfile, strings.Replace(want, "lock_client", `header_regexp Authorization (?i)^bearer\s`, 1))
+	d.run("add-team x", cli.ExitOK, "To let it log in at https://a:7311, run 'caddylock upgrade-folder'.")
+
+	d.run("upgrade-folder", cli.ExitOK, "Apply the files to each node")
+	if got := d.files()[caddyfile]; got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	d.run("add-team y", cli.ExitOK, "It opens https://a:7311 as y, with its LOCK_ACCESS_TOKEN")
+	d.run("add-team admin", cli.ExitOK, "an operator has the login admin")
+}
