@@ -41,10 +41,11 @@ func serveBrowse(v *view, w http.ResponseWriter, r *http.Request) error {
 	if !ok {
 		return errorf(http.StatusNotImplemented, "this node cannot sort its keys; ask for keys instead")
 	}
-	l, err := parseListing(r, maxDirectorySize, "delimiter")
+	l, err := parseListing(r, maxDirectorySize, "delimiter", "contains")
 	if err != nil {
 		return err
 	}
+	l.Contains = r.URL.Query().Get("contains")
 	if holder, ok := l.Holder.(namedHolder); ok {
 		l.Holder = searchedHolder(strings.ToLower(string(holder)))
 	}

@@ -52,3 +52,18 @@ func TestBrowseGroupsVisibleKeys(t *testing.T) {
 	s.actAsOperator()
 	s.wantEntries("delimiter=o", 3, "o keys=3 waiters=1")
 }
+
+func TestContainsFindsVisibleKeysByAnyPart(t *testing.T) {
+	s := newServer(t)
+	s.stageHistory(nil, "own/staging", "own/staging/db", "own/prod", "staging")
+	s.wantEntries("contains=staging", 3, "own/staging", "own/staging/db", "staging")
+	s.wantEntries("prefix=staging", 1, "staging")
+	s.wantEntries("prefix=own/&contains=d", 2, "own/prod", "own/staging/db")
+
+	s.actAsOperator()
+	s.wantEntries("contains=staging", 2, "own/staging", "own/staging/db")
+	want := []string{"forced own/staging/db", "forced own/staging"}
+	if _, got := s.history("event=forced&contains=staging"); !slices.Equal(got, want) {
+		t.Errorf("got the records %q, want %q", got, want)
+	}
+}

@@ -18,7 +18,8 @@
 //	DELETE /keys/{key}?waiter=       removes a waiter from the queue of a key or a pool
 //
 // With holder=, /keys selects the keys of a client by its identity, ID, name or address. /browse is for
-// people, and so takes any part of these, in any case.
+// people, and so takes any part of these, in any case. With contains=, /browse and /history select the
+// keys that have a text anywhere.
 //
 // The [Handler] does not depend on Caddy. The admin endpoint and the status page each mount one.
 // Clients can decode responses into the types of this package.

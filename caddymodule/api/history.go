@@ -91,7 +91,7 @@ func (v *view) ownHistory(q replication.HistoryQuery) (*adminapi.History, error)
 }
 
 func parseHistoryQuery(r *http.Request) (q replication.HistoryQuery, err error) {
-	p, err := parseParameters(r, "key", "prefix", "event", "since", "until", "limit", "before", "routine", "fold")
+	p, err := parseParameters(r, "key", "prefix", "event", "since", "until", "limit", "before", "routine", "fold", "contains")
 	if err != nil {
 		return q, err
 	}
@@ -107,6 +107,7 @@ func parseHistoryQuery(r *http.Request) (q replication.HistoryQuery, err error) 
 	if q.Until, err = p.pastTime("until"); err != nil {
 		return q, err
 	}
+	q.Contains = p.Get("contains")
 	q.Prefix, q.Events = p.Get("prefix"), strings.FieldsFunc(p.Get("event"), func(r rune) bool { return r == ',' })
 	for _, event := range q.Events {
 		if !slices.Contains(historyEvents, event) {

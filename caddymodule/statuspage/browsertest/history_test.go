@@ -82,7 +82,7 @@ func TestOperatorFindsCauseOfStuckJob(t *testing.T) {
 	p.show("history")
 	p.click("#history input[value=expired]")
 	p.awaitTrue(`[...document.querySelectorAll("#history .badge")].map((badge) => badge.textContent).join() === "expired"`)
-	p.do(chromedp.SendKeys(chromedp.CSS("input[name=prefix]"), "db/"))
+	p.do(chromedp.SendKeys(chromedp.CSS("input[name=contains]"), "db/"))
 	p.await("#keys .past", key)
 	p.wantCleanConsole()
 }

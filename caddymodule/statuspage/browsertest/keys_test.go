@@ -107,16 +107,16 @@ func browseGroups(p *tab, name string) {
 func searchFromAnywhere(p *tab, name string) {
 	p.show("overview")
 	p.run("scrollTo(0, document.body.scrollHeight)")
-	p.awaitInView("input[name=prefix]")
+	p.awaitInView("input[name=contains]")
 	p.run("scrollTo(0, 0)")
 	p.do(chromedp.KeyEvent("/"))
-	p.awaitFocus("input[name=prefix]")
+	p.awaitFocus("input[name=contains]")
 	// The driver types the slash even though the page cancels the key.
 	p.run("document.activeElement.select()")
 	p.do(chromedp.KeyEvent("deploy/"))
 	p.awaitKeys("deploy/prod", "deploy/staging")
 	p.awaitInView(linkTo("deploy/staging"))
-	p.awaitFocus("input[name=prefix]")
+	p.awaitFocus("input[name=contains]")
 	p.inspect(name + "-search")
 }
 
@@ -161,4 +161,19 @@ func TestGroupOfInvalidUTF8Opens(t *testing.T) {
 	p.click("#keys tbody a")
 	p.awaitKeys("0xFF&+/1", "0xFF&+/2")
 	p.wantCleanConsole()
+}
+
+func TestSearchSaysWhenItIsIncomplete(t *testing.T) {
+	cluster := startShop(t)
+	p := open(t, startBrowser(t), cluster.urls[cluster.Active()]+"?contains=eu", desktop)
+	p.await("#keys .moment", "60 keys", "continued on the next page")
+	p.awaitTrue(`!document.querySelector("#keys .incomplete").checkVisibility()`)
+
+	p.editResponses("browse", "body.waiters_incomplete = true")
+	p.click("button[name=next]")
+	p.await("#keys .incomplete", "may be incomplete", "own copy")
+	p.editResponses("browse", `throw new Error("signal timed out")`)
+	p.click("button[name=first]")
+	p.await("#keys .incomplete", "the search failed: signal timed out")
+	p.inspect("search-failed")
 }

@@ -33,3 +33,24 @@ func TestPageShowsNotesAsText(t *testing.T) {
 	p.inspectOnEveryScreen("notes-of-key")
 	p.wantCleanConsole()
 }
+
+func TestOverviewShowsAReservationFirstWithItsEnd(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "client_timeout 1h"})
+	hold(t, newClient(t, cluster), "a", "b", "c", "d", "e")
+	c := nodetest.Dial(t, cluster.Nodes[0].Addr)
+	c.Acquire("3600", "staging")
+	c.Expect("A 30 0 staging\nP", "P")
+
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#longest tbody", "Until ")
+	p.await("#held tbody tr", "staging", "Until ")
+	if text := p.text("#held tbody"); strings.Count(text, "Until ") != 1 {
+		t.Errorf("a short lease has an end in:\n%s", text)
+	}
+
+	p.editResponses("keys", `for (const lock of body.keys) {
+		Object.assign(lock, {granted_at: new Date(2024, 0, 5, 9).toISOString(), held_for: 100, lease_left: 3 * 86400 - 100.2});
+	}`)
+	p.await("#held tbody tr", "Until Mon 2024-01-08 09:00")
+	p.inspectOnEveryScreen("reservation")
+}

@@ -271,7 +271,7 @@ func turnPages(t *testing.T, browser context.Context, cluster pages, active *clu
 	p.inspect("many")
 	p.click("button[name=next]")
 	p.await("#keys nav", "page 2")
-	p.do(chromedp.SendKeys(chromedp.CSS("input[name=prefix]"), "orders/77"))
+	p.do(chromedp.SendKeys(chromedp.CSS("input[name=contains]"), "orders/77"))
 	poll.UntilNil(t, func() error {
 		// The key orders/77 itself, and orders/770 to 779.
 		if keys := p.text("#keys tbody"); strings.Count(keys, "orders/77") != 11 || strings.Count(keys, "orders/") != 11 {
@@ -279,7 +279,7 @@ func turnPages(t *testing.T, browser context.Context, cluster pages, active *clu
 		}
 		return nil
 	})
-	p.do(chromedp.SendKeys(chromedp.CSS("input[name=prefix]"), "x"))
-	p.await("#keys", "No keys match this prefix.")
+	p.do(chromedp.SendKeys(chromedp.CSS("input[name=contains]"), "x"))
+	p.await("#keys", "No match among the keys that are held")
 	p.wantCleanConsole()
 }

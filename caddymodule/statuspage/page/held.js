@@ -4,6 +4,7 @@ import { count, duration, element, viewer } from "./format.js";
 import { keyLink } from "./links.js";
 import { poll } from "./poll.js";
 import { holderOrPool } from "./pools.js";
+import { isReserved, reservedUntil } from "./reservations.js";
 import { showRows } from "./rows.js";
 import { encodeKey, refreshFailure, request } from "./server.js";
 import { setChildren } from "./update.js";
@@ -32,14 +33,16 @@ async function refresh() {
 }
 
 /**
- * show renders the oldest locks of a page, because brief ones would be gone before anyone could click them.
+ * show renders the reservations of a page and then its oldest locks, because brief ones would be gone before
+ * anyone could click them.
  * @param {api.Page} page
  */
 function show({ keys, more }) {
-	const oldest = [...keys].sort((a, b) => (b.held_for ?? 0) - (a.held_for ?? 0)).slice(0, maxRows);
-	showRows(at("tbody"), oldest, encodeKey, (lock) => [
+	const oldest = [...keys].sort((a, b) => (b.held_for ?? 0) - (a.held_for ?? 0));
+	const ordered = [...oldest.filter(isReserved), ...oldest.filter((lock) => !isReserved(lock))];
+	showRows(at("tbody"), ordered.slice(0, maxRows), encodeKey, (lock) => [
 		keyLink(lock),
-		[...holderOrPool(lock), ...noteOf(lock.holder)],
+		[...holderOrPool(lock), ...noteOf(lock.holder), ...reservedUntil(lock)],
 		lock.holder ? duration(lock.held_for) : "–",
 	]);
 

@@ -6,9 +6,9 @@ import { poll } from "./poll.js";
 import { holderOrPool } from "./pools.js";
 import { showRows } from "./rows.js";
 import { prefixLink, queryOf, revealKeys, selection, watchSelection } from "./search.js";
-import { encodeKey, refreshFailure, request } from "./server.js";
+import { encodeKey, failureOf, request } from "./server.js";
 import { showSuggestions } from "./suggestions.js";
-import { keepFocus } from "./update.js";
+import { keepFocus, setChildren } from "./update.js";
 
 const interval = 4000;
 // Without this bound, one request that timed out would freeze the list for many minutes.
@@ -19,6 +19,7 @@ const searchTimeout = 60000;
 
 const section = find("#keys");
 const empty = find(".empty", section);
+const incomplete = find(".incomplete", section);
 const [first, previous, next] = ["first", "previous", "next"].map((name) => find(`button[name=${name}]`, section));
 
 /**
@@ -42,7 +43,8 @@ async function refresh() {
 			show(response);
 		}
 	} catch (error) {
-		empty.textContent = refreshFailure("list", error);
+		empty.textContent = "";
+		setChildren(incomplete, `This list is incomplete or out of date, because the search failed: ${failureOf(error).message}.`);
 	}
 	return Math.min(maxPause, 19 * (performance.now() - start));
 }
@@ -70,6 +72,7 @@ function show(response) {
 	after = response.after ?? "";
 	showRows(find("tbody", section), entries, encodeKey, (entry) => "keys" in entry ? groupCells(entry) : lockCells(entry));
 	empty.textContent = entries.length ? "" : emptyText(response);
+	setChildren(incomplete, response.waiters_incomplete ? "This list may be incomplete. It is this node's own copy, because no active node answered the search." : "");
 	showSuggestions(entries);
 	// A disabled button would lose the focus.
 	first.ariaDisabled = String(cursors.length === 0);
@@ -80,7 +83,7 @@ function show(response) {
 	});
 	find(".page", section).textContent = `page ${cursors.length + 1}`;
 	section.ariaBusy = "false";
-	find(".moment", section).textContent = `${count(total, "key")} as of ${clock(new Date())}`;
+	find(".moment", section).textContent = `${count(total, "key")} as of ${clock(new Date())}${more ? ", continued on the next page" : ""}`;
 }
 
 /** @param {api.Directory} response */
@@ -88,14 +91,16 @@ function emptyText(response) {
 	if (cursors.length) {
 		return "Nothing is left on this page.";
 	}
-	if (selection().holder) {
-		return `No holder of ${selection().prefix || selection().waiting ? "these keys" : viewer.seesAll ? "any key" : "a key that you can see"} has this in its name, identity or address.`;
+	const { contains, prefix, holder, waiting } = selection();
+	const isNarrowed = Boolean(contains || prefix);
+	if (holder) {
+		return `No holder of ${isNarrowed || waiting ? "these keys" : viewer.seesAll ? "any key" : "a key that you can see"} has this in its name, identity or address.`;
 	}
-	if (selection().prefix && !selection().waiting) {
-		return `No keys match this prefix. The search is case-sensitive. A key that is not listed is free${viewer.seesAll ? "" : ", or hidden from you"}.`;
+	if (isNarrowed && !waiting) {
+		return `No match among the keys that ${viewer.seesAll ? "" : "you can see and that "}are held or waited for. The search is case-sensitive.`;
 	}
-	if (selection().waiting) {
-		return selection().prefix && !response.waiters_incomplete ? "No visible key with this prefix has waiters." : noWaitersText(response);
+	if (waiting) {
+		return isNarrowed && !response.waiters_incomplete ? "No matching key has waiters." : noWaitersText(response);
 	}
 	return viewer.seesAll ? "No keys are held or waited for." : "None of the keys that you can see is held or waited for.";
 }

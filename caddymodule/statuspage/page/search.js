@@ -12,14 +12,16 @@ const typingPause = 200;
 
 const form = find("#search");
 const section = find("#keys");
-const [prefix, holder, waiting] = ["prefix", "holder", "waiting"].map((name) => findAs(HTMLInputElement, `input[name=${name}]`));
+const [contains, holder, waiting] = ["contains", "holder", "waiting"].map((name) => findAs(HTMLInputElement, `input[name=${name}]`));
 const delimiter = findAs(HTMLSelectElement, "select[name=delimiter]");
 
 /** @param {string} name */
 const parameter = (name) => location.search.match(`[?&]${name}=([^&]*)`)?.[1] ?? "";
 
 // selection returns the parameters for /browse.
-export const selection = () => ({ prefix: parameter("prefix"), holder: parameter("holder"), delimiter: parameter("delimiter"), waiting: parameter("waiting") });
+export const selection = () => ({
+	contains: parameter("contains"), prefix: parameter("prefix"), holder: parameter("holder"), delimiter: parameter("delimiter"), waiting: parameter("waiting"),
+});
 
 /**
  * queryOf joins percent-encoded parameters and omits the empty ones.
@@ -42,13 +44,13 @@ export const prefixLink = (encodedPrefix, ...children) => element("a", { classNa
  * @param {string} encodedHolder
  * @param {Child[]} children
  */
-export const holderLink = (encodedHolder, ...children) => element("a", { className: "prefix", href: `${urlWith({ prefix: "", holder: encodedHolder })}#keys` }, ...children);
+export const holderLink = (encodedHolder, ...children) => element("a", { className: "prefix", href: `${urlWith({ contains: "", prefix: "", holder: encodedHolder })}#keys` }, ...children);
 
 // showPath renders the prefix, with a link for each group around it.
 function showPath() {
-	const text = prefix.value;
+	const text = decodeKey(parameter("prefix"));
 	/** @type {Child[]} */
-	const links = [prefixLink("", "All keys")];
+	const links = [prefixLink("", contains.value ? "All matches" : "All keys")];
 	for (let start = 0, end = 0; start < text.length; start = end) {
 		const found = delimiter.value ? text.indexOf(delimiter.value, start) : -1;
 		end = found < 0 ? text.length : found + delimiter.value.length;
@@ -59,7 +61,7 @@ function showPath() {
 }
 
 function fillForm() {
-	for (const field of [prefix, holder]) {
+	for (const field of [contains, holder]) {
 		const text = decodeKey(parameter(field.name));
 		if (field.value !== text) { // An assignment can interrupt a phone's keyboard in mid-word.
 			field.value = text;
@@ -96,10 +98,14 @@ export function watchSelection(onChange) {
 	}
 	/** @type {Map<string, string>} */
 	const typed = new Map();
-	for (const field of [prefix, holder]) {
+	for (const field of [contains, holder]) {
 		field.addEventListener("input", () => {
 			revealKeys();
 			typed.set(field.name, encodeURIComponent(field.value));
+			if (field === contains) { // A search covers all keys, and hides no match in a group.
+				typed.set("prefix", "");
+				typed.set("delimiter", "");
+			}
 			clearTimeout(typing);
 			typing = setTimeout(() => {
 				select(Object.fromEntries(typed));
@@ -132,7 +138,7 @@ form.addEventListener("submit", (event) => {
 addEventListener("keydown", (event) => {
 	if (event.key === "/" && !event.ctrlKey && !event.metaKey && !closest(event.target, "input[type=search], select, dialog[open]")) {
 		event.preventDefault();
-		prefix.focus();
-		prefix.select();
+		contains.focus();
+		contains.select();
 	}
 });

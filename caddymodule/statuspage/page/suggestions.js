@@ -2,11 +2,11 @@ import { requestHistory } from "./coverage.js";
 import { find } from "./dom.js";
 import { element, visible } from "./format.js";
 import { keyLink } from "./links.js";
-import { holderLink, selection } from "./search.js";
+import { holderLink, queryOf, selection } from "./search.js";
 import { decodeKey, encodeKey } from "./server.js";
 import { setChildren } from "./update.js";
 
-// What a search by prefix offers besides its results. The list of keys has no free keys, but an
+// What a search offers besides its results. The list of keys has no free keys, but an
 // operator who asks about last night looks for one.
 
 const maxRecords = 200, maxKeys = 8;
@@ -19,17 +19,21 @@ const past = find("#keys .past");
  * @param {api.Key[]} entries
  */
 export async function showSuggestions(entries) {
-	const { prefix, holder } = selection(), text = () => element("span", { className: "key" }, ...visible(decodeKey(prefix)));
-	setChildren(suggestions, ...prefix && !holder && !entries.length
-		? [element("a", { href: `#key=${prefix}` }, "Open the timeline of ", text()), " · ", holderLink(prefix, "Search the holders for ", text())]
+	const { contains, prefix, holder } = selection();
+	const searched = contains || prefix;
+	const text = () => element("span", { className: "key" }, ...visible(decodeKey(searched)));
+	setChildren(suggestions, ...searched && !holder && !entries.length
+		? [element("a", { href: `#key=${searched}` }, "Open the timeline of ", text()), " · ", holderLink(searched, "Search the holders for ", text())]
 		: []);
-	const response = prefix && !holder ? await requestHistory("history", `prefix=${prefix}&limit=${maxRecords}`).catch(() => null) : null;
-	if (prefix !== selection().prefix) {
+	const response = searched && !holder ? await requestHistory("history", queryOf({ contains, prefix, limit: maxRecords })).catch(() => null) : null;
+	if (contains !== selection().contains || prefix !== selection().prefix) {
 		return;
 	}
 	const keys = new Map(response?.records.map((record) => [encodeKey(record), record]));
 	for (const entry of entries) {
 		keys.delete(encodeKey(entry));
 	}
-	setChildren(past, ...[...keys.values()].slice(0, maxKeys).flatMap((key, index) => [index ? ", " : "In the history: ", keyLink(key)]));
+	const links = [...keys.values()].slice(0, maxKeys).flatMap((key, index) => [index ? ", " : "In the history: ", keyLink(key)]);
+	const isPartial = keys.size > maxKeys || response?.more || response?.unanswered?.length;
+	setChildren(past, ...links, links.length && isPartial ? ", and perhaps others" : "");
 }

@@ -17,7 +17,7 @@ export const viewFragment = () => fragment;
 /** @returns {HTMLElement} */
 function chosenView() {
 	const name = fragment.slice(1).split("&")[0];
-	const selectsKeys = /[?&](prefix|holder|delimiter|waiting)=/.test(location.search);
+	const selectsKeys = /[?&](contains|prefix|holder|delimiter|waiting)=/.test(location.search);
 	const named = name && closest(document.getElementById(name), ".view");
 	return named || find(selectsKeys ? ".view:has(#keys)" : "#overview");
 }

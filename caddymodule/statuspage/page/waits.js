@@ -4,6 +4,7 @@ import { count, duration, element, noWaitersText, number, viewer } from "./forma
 import { keyLink } from "./links.js";
 import { holderOrPool, showPools } from "./pools.js";
 import { obstacle } from "./queue.js";
+import { reservedUntil } from "./reservations.js";
 import { showRows } from "./rows.js";
 import { encodeKey, failureOf, request } from "./server.js";
 import { setChildren } from "./update.js";
@@ -66,6 +67,7 @@ function holderCell(lock) {
 		...holderOrPool(lock), " ",
 		lock.holder && lock.holders === 1 ? element("small", {}, `for ${duration(lock.held_for)}`) : "",
 		...noteOf(lock.holder),
+		...reservedUntil(lock),
 		...lock.first && !isExplained ? obstacle(lock.first) : [],
 	];
 }

@@ -72,7 +72,7 @@ func (c *cluster) loginText(t team) (string, error) {
 
 	page := c.nodes[0].url()
 	for line := range strings.Lines(c.settings) {
-		if isOption("user")(line) && slices.Contains(strings.Fields(line)[1:], t.name) {
+		if isOption("user")(line) && slices.Contains(wordsOf(line)[1:], t.name) {
 			return fmt.Sprintf("It cannot log in at %s, because an operator has the login %s.", page, t.name), nil
 		}
 	}

@@ -140,11 +140,13 @@ type Query struct {
 	// Before leaves out the records from this number on, unless it is 0.
 	Before uint64
 	Limit  int
+	// Contains selects the keys that have this text anywhere.
+	Contains string
 }
 
 func (q *Query) selects(r *Record) bool {
 	switch {
-	case q.Key != "" && !r.isAbout(q.Key), !strings.HasPrefix(r.Key, q.Prefix):
+	case q.Key != "" && !r.isAbout(q.Key), !strings.HasPrefix(r.Key, q.Prefix), !strings.Contains(r.Key, q.Contains):
 	case len(q.Events) > 0 && !slices.Contains(q.Events, r.Kind.Event()):
 	case r.Until.Before(q.Since), !q.Until.IsZero() && r.Until.After(q.Until):
 	case q.Routine != nil && *q.Routine != r.isRoutine():

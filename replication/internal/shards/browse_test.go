@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/test/effort"
 )
 
 // acquireAll acquires each key. A repeated key gets a waiter.
@@ -98,6 +99,38 @@ func TestBrowseDoesNotAllocatePerKey(t *testing.T) {
 		if page.Total != keys || allocations > keys/20 {
 			t.Errorf("by %q: got %d keys with %v allocations, want %d with at most %d", delimiter, page.Total, allocations, keys, keys/20)
 		}
+	}
+}
+
+// pauseWatcher counts the keys that a search reads between two pauses in which no shard is locked. The
+// search checks its context in those pauses.
+type pauseWatcher struct {
+	context.Context
+	set          *Set
+	run, longest int
+}
+
+func (w *pauseWatcher) Includes([]byte) bool {
+	w.run++
+	w.longest = max(w.longest, w.run)
+	return true
+}
+
+func (w *pauseWatcher) Err() error {
+	for i := range w.set.shards {
+		w.set.shards[i].Read(func() {})
+	}
+	w.run = 0
+	return nil
+}
+
+func TestSearchOfAMillionKeysLocksAShardOnlyForABatch(t *testing.T) {
+	effort.SkipIfQuick(t)
+	const keys, maxBatch = 1_000_000, 2000
+	w := &pauseWatcher{Context: t.Context(), set: setOfOrders(t, keys)}
+	page, err := w.set.Browse(w, Listing{Limit: 50, Contains: "ders-", May: w}, "")
+	if err != nil || page.Total != keys || w.longest > maxBatch {
+		t.Errorf("got %d keys (%v), up to %d without a pause; want %d and at most %d", page.Total, err, w.longest, keys, maxBatch)
 	}
 }
 

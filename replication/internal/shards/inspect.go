@@ -1,6 +1,7 @@
 package shards
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"time"
@@ -82,6 +83,8 @@ type Listing struct {
 	May KeyFilter
 	// Holder selects the keys that one of its clients holds, unless it is nil.
 	Holder OwnerFilter
+	// Contains selects the keys that have this text anywhere.
+	Contains string
 }
 
 // KeyFilter selects keys.
@@ -94,7 +97,7 @@ type KeyFilter interface {
 func (l *Listing) matches(key []byte, held, waited bool) bool {
 	return len(key) >= len(l.Prefix) && string(key[:len(l.Prefix)]) == l.Prefix &&
 		(l.Held == nil || *l.Held == held) && (l.Waiting == nil || *l.Waiting == waited) &&
-		(l.May == nil || l.May.Includes(key))
+		bytes.Contains(key, []byte(l.Contains)) && (l.May == nil || l.May.Includes(key))
 }
 
 // List returns a page of keys and reports whether more follow. It holds each mutex only briefly,
