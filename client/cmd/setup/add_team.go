@@ -45,11 +45,6 @@ func prepareTeam(f *folder, t team) (string, error) {
 		return "", err
 	}
 
-	login, err := c.loginText(t)
-	if err != nil {
-		return "", err
-	}
-
 	var overlap string
 	if unlimitedDefault.MatchString(c.settings) && t.name != "default" {
 		overlap = "The team default may lock these keys too. To prevent that, narrow its rules in " + settingsFile + ".\n"
@@ -60,26 +55,21 @@ Next steps:
 1. Apply the rules to each node:
 %s2. Give the team the file %s. It connects with --envfile client.env.
    %s
-`, t.name, strings.Join(t.keys, " "), overlap, c.applyCommands("reload", c.nodes), c.path(t.envFile()), login), nil
+`, t.name, strings.Join(t.keys, " "), overlap, c.applyCommands("reload", c.nodes), c.path(t.envFile()), c.loginText(t)), nil
 }
 
 // loginText says how a team opens the status page.
-func (c *cluster) loginText(t team) (string, error) {
-	site, err := c.read(c.nodes[0].file(mainFile))
-	if err != nil {
-		return "", err
-	}
-
+func (c *cluster) loginText(t team) string {
 	page := c.nodes[0].url()
 	for line := range strings.Lines(c.settings) {
 		if isOption("user")(line) && slices.Contains(wordsOf(line)[1:], t.name) {
-			return fmt.Sprintf("It cannot log in at %s, because an operator has the login %s.", page, t.name), nil
+			return fmt.Sprintf("It cannot log in at %s, because an operator has the login %s.", page, t.name)
 		}
 	}
-	if lacksTeamLogin(site) {
-		return fmt.Sprintf("To let it log in at %s, run 'caddylock upgrade-folder'.", page), nil
+	if site, err := c.read(c.nodes[0].file(mainFile)); err == nil && lacksTeamLogin(site) {
+		return fmt.Sprintf("To let it log in at %s, run 'caddylock upgrade-folder'.", page)
 	}
-	return fmt.Sprintf("It opens %s as %s, with its LOCK_ACCESS_TOKEN as the password.", page, t.name), nil
+	return fmt.Sprintf("It opens %s as %s, with its LOCK_ACCESS_TOKEN as the password.", page, t.name)
 }
 
 // team is a client of the access rules.
