@@ -142,6 +142,8 @@ func (v *visit) resumeWait(h *hold) {
 			continue
 		}
 		h.waited, h.arrived = old.waited, old.arrived
+		beforeRetry := old.mayWaitFor - old.limiter.Wait // A retry has got a new wait.
+		h.mayWaitFor = beforeRetry + h.limiter.Wait
 
 		sameQueue := old.limiter.PerUpstream && old.key == h.key && old.limiter.servers == h.limiter.servers
 		if sameQueue && previous.queued && h.mayWait() {
