@@ -61,11 +61,15 @@ func (g *rig) limiterWith(c *client.Client, key string, change func(*Settings)) 
 		g.t.Fatal(err)
 	}
 	g.t.Cleanup(l.Close)
+	useClient(l, c)
+	return l
+}
 
+// useClient gives c to all limiters with the servers of l. The last of them closes it.
+func useClient(l *Limiter, c *client.Client) {
 	shared := join(l.servers)
 	defer leave(l.servers)
 	shared.client, shared.closed, shared.releaseNode = c, make(chan struct{}), func() {}
-	return l
 }
 
 // call is a request whose last handler works until it is finished or cancelled.

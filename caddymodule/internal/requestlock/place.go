@@ -34,10 +34,11 @@ func (w *waiter) lacksPlaceFor(key string) bool {
 	return !slices.ContainsFunc(w.places, func(p *place) bool { return slices.Contains(p.keys, key) })
 }
 
-// addPlace starts an acquire for the request's current list of upstreams. The caller holds usage.mu.
+// addPlace starts an acquire for the request's current list of upstreams. wait is positive. The caller
+// holds usage.mu.
 func (h *hold) addPlace(wait time.Duration) {
 	u, c, w := h.usage, h.client, h.waiter
-	options := h.lockOptions(client.WithWait(max(time.Millisecond, wait)))
+	options := h.lockOptions(client.WithWait(wait))
 	if h.limiter.MaxQueue > 0 && !h.hadPlace {
 		options = append(options, client.WithMaxQueue(h.limiter.MaxQueue))
 	}

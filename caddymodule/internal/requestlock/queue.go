@@ -180,8 +180,6 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 		hasPlace, inherited := len(w.places) > 0, w.inherited
 		h.usage.mu.Unlock()
 
-		allWereDown = len(usable) == 0 && !hasPlace
-
 		var again <-chan time.Time
 		switch {
 		case lock != nil && !slices.Contains(usable, lock.Key()):
@@ -201,6 +199,7 @@ func (h *hold) queueForUpstream(ctx context.Context, deadline time.Time) (*clien
 			return nil, h.heldError()
 		}
 
+		allWereDown = !hasPlace // With a usable upstream, the request would have taken a place.
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
