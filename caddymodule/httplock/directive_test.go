@@ -172,7 +172,7 @@ func TestRequestBeyondLimitGets429(t *testing.T) {
 
 func TestStrangersLeaveRoomInNodeAcrossReloads(t *testing.T) {
 	l := newLab(t, "")
-	l.global = "lock {;max_keys 8;max_lease 5s;}"
+	l.global = "lock {;max_keys 8;max_lease 29s;}"
 	l.load("lock user/{query.id}")
 	_, first := l.hold("/?id=1")
 	l.load("lock user/{query.id}")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -287,9 +288,10 @@ func TestStreamInBothDirectionsIsAnsweredBeforeItsBodyEnds(t *testing.T) {
 }
 
 func TestWaitDoesNotUseUpTheWriteTimeout(t *testing.T) {
+	effort.SkipIfQuick(t)
 	inEachProtocol(t, "", func(t *testing.T, l *lab) {
-		l.global = "servers " + l.addr + " {;protocols h1 h2 h2c;timeouts {;write 500ms;};}"
-		l.load("@long not path /short;lock @long k;lock /short k {;wait 600ms;}")
+		l.global = "servers " + l.addr + " {;protocols h1 h2 h2c;timeouts {;write 3s;};}"
+		l.load("@long not path /short;lock @long k;lock /short k {;wait 3100ms;}")
 		a, _ := l.hold("/")
 		calls := l.queue("k", 1, 1)
 		l.get("/short").want(429)

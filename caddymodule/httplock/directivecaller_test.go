@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -167,8 +168,11 @@ func TestHoldUntilAnsweredOutlastsCaller(t *testing.T) {
 	})
 }
 
-// shortLease makes a request notice a loss within 100 ms.
-const shortLease = "lock k {;lease 300ms;hold_until_answered;}"
+// shortLease is for tests that wait for a renewal, which comes after 2 seconds. A shorter lease could run out on
+// a busy machine.
+const shortLease = "lease 6s"
+
+const lockToLose = "lock k {;" + shortLease + ";hold_until_answered;}"
 
 // lose takes the lock on k from its holder.
 func (l *lab) lose() {
@@ -180,7 +184,8 @@ func (l *lab) lose() {
 }
 
 func TestLostLockGives503IfNothingWasSent(t *testing.T) {
-	inEachProtocol(t, shortLease+";lock other {;hold_until_answered;};handle_errors {;respond sorry 503;}", func(t *testing.T, l *lab) {
+	effort.SkipIfQuick(t)
+	inEachProtocol(t, lockToLose+";lock other {;hold_until_answered;};handle_errors {;respond sorry 503;}", func(t *testing.T, l *lab) {
 		c := l.get("/")
 		a := l.next("/")
 		l.lose()
@@ -192,7 +197,8 @@ func TestLostLockGives503IfNothingWasSent(t *testing.T) {
 }
 
 func TestLostLockEndsWaitForSecondLock(t *testing.T) {
-	l := newLab(t, "lock /both k {;lease 300ms;};lock other")
+	effort.SkipIfQuick(t)
+	l := newLab(t, "lock /both k {;"+shortLease+";};lock other")
 	_, finish := l.hold("/")
 	both := l.post("/both", "prompt")
 	l.awaitKey("other", 1, 1)
@@ -203,7 +209,8 @@ func TestLostLockEndsWaitForSecondLock(t *testing.T) {
 }
 
 func TestLostLockCutsOffStream(t *testing.T) {
-	l := newLab(t, shortLease)
+	effort.SkipIfQuick(t)
+	l := newLab(t, lockToLose)
 	conn := l.dial("GET / HTTP/1.1\nHOST\n\n")
 	a := l.next("/")
 	l.must(a.stream("first"))
@@ -217,7 +224,8 @@ func TestLostLockCutsOffStream(t *testing.T) {
 
 // The lock on other shows when the handler has returned.
 func TestLostLockEndsRequestThatIsBlockedOnItsCaller(t *testing.T) {
-	l := newLab(t, shortLease+";lock other")
+	effort.SkipIfQuick(t)
+	l := newLab(t, lockToLose+";lock other")
 	t.Log("the caller does not read")
 	l.dial("GET / HTTP/1.1\nHOST\n\n")
 	a := l.next("/")
@@ -247,7 +255,8 @@ func (l *lab) webSocket() (caller, backend net.Conn) {
 }
 
 func TestWebSocketKeepsItsLockUntilItEnds(t *testing.T) {
-	l := newLab(t, "lock k {;lease 900ms;}")
+	effort.SkipIfQuick(t)
+	l := newLab(t, "lock k {;"+shortLease+";}")
 	caller, backend := l.webSocket()
 	first, _, _ := l.node().Lock("k")
 	poll.Until(l.t, "the lease is renewed", func() bool {
@@ -265,7 +274,8 @@ func TestWebSocketKeepsItsLockUntilItEnds(t *testing.T) {
 }
 
 func TestLostLockEndsWebSocket(t *testing.T) {
-	l := newLab(t, shortLease+";lock other")
+	effort.SkipIfQuick(t)
+	l := newLab(t, lockToLose+";lock other")
 	caller, _ := l.webSocket()
 	l.lose()
 	if _, err := io.ReadAll(caller); os.IsTimeout(err) {

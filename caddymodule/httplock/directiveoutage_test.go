@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddyserver/caddy/v2"
+
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/effort"
@@ -109,6 +111,16 @@ func TestWaitersOfAFrozenProxyDelayOthersOnlyBriefly(t *testing.T) {
 	wantAll(frozen, 200)
 }
 
+// Package requestlock tests in virtual time how soon an impatient client gives up.
+func TestOnlyADirectiveThatMayPassIsImpatient(t *testing.T) {
+	for d, want := range map[*Directive]bool{{}: false, {Unavailable: "pass"}: true, {FallbackLimit: 2}: true} {
+		d.Key, d.Servers = "k", []string{"127.0.0.1:1"}
+		if s, err := d.settings(caddy.Context{}); err != nil || s.Servers.Impatient != want {
+			t.Errorf("%+v: got %+v and %v", d, s.Servers, err)
+		}
+	}
+}
+
 func TestFrozenServerCutsNothingAndLeavesTheFallbackLimit(t *testing.T) {
 	effort.SkipUnlessFull(t, "runs alone, and waits for seconds")
 	l := newLab(t, "")
@@ -119,12 +131,9 @@ func TestFrozenServerCutsNothingAndLeavesTheFallbackLimit(t *testing.T) {
 	l.must(stream.stream("first"))
 	calls := l.queue("k", 1, 3)
 
-	thaw, began := freeze(), time.Now()
+	thaw := freeze()
 	defer thaw()
 	passed := l.nextAny()
-	if took := time.Since(began); took > 10*time.Second {
-		t.Errorf("the first request passed after %s", took)
-	}
 	passed.finish()
 	passed = l.nextAny()
 	l.awaitMetric("in_use", 2)

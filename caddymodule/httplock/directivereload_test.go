@@ -36,7 +36,7 @@ func wantAll(calls []*call, status int) {
 }
 
 func TestReloadKeepsRunningAndWaitingRequests(t *testing.T) {
-	const before = "lock k {;lease 1s;}"
+	const before = "lock k"
 	for name, after := range map[string]string{
 		"same": before, "without the directive": "vars a b", "other servers": "lock /new k {;servers " + ports.Free(t) + ";}",
 	} {

@@ -88,6 +88,7 @@ func TestRequestThatHasReachedABackEndIsNotSentAgain(t *testing.T) {
 				c := l.get(path)
 				<-c.done
 				l.must(c.err)
+				poll.Until(t, "a back end has the request", func() bool { return sent.Load() > 0 })
 				if failed := c.StatusCode == 502 || c.StatusCode == 504; !failed || sent.Load() != 1 {
 					t.Errorf("got %s after %d attempts, want 502 or 504 after one", c.Status, sent.Load())
 				}

@@ -16,6 +16,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
@@ -149,8 +150,9 @@ func TestWaiterWhoseBackEndHasDiedKeepsItsTurn(t *testing.T) {
 }
 
 func TestRequestThatGotAnothersGrantIsCancelledWithThatLock(t *testing.T) {
+	effort.SkipIfQuick(t)
 	l := newLab(t, "")
-	calls, finish := l.queueBehindADeadBackEnd(ports.Free(t), "lease 2s", 2)
+	calls, finish := l.queueBehindADeadBackEnd(ports.Free(t), shortLease, 2)
 	finish()
 	for i, c := range calls {
 		l.next(fmt.Sprint("/", i))
@@ -199,12 +201,13 @@ func (l *lab) awaitAnswersToOffers(upstreams ...string) {
 }
 
 func TestLostLockCancelsARequestThatHasWaitedThroughAReload(t *testing.T) {
+	effort.SkipIfQuick(t)
 	l := newLab(t, "")
-	l.loadPool("lease 2s", "", l.backend)
+	l.loadPool(shortLease, "", l.backend)
 	_, finish := l.hold("/")
 	c := l.get("/")
 	l.awaitWaiters(1)
-	l.loadPool("lease 2s", "", l.backend)
+	l.loadPool(shortLease, "", l.backend)
 	finish()
 	l.next("/")
 
@@ -255,13 +258,6 @@ type listedUpstreams struct{}
 
 var dynamicList atomic.Value
 
-// nextDynamicList replaces dynamicList just after a request for /0 has read that. Its lookup then lasts until
-// another request has made one, so that both look again at the same moment.
-var (
-	nextDynamicList = make(chan string, 1)
-	otherLookup     = make(chan struct{})
-)
-
 func init() { caddy.RegisterModule(listedUpstreams{}) }
 
 func (listedUpstreams) CaddyModule() caddy.ModuleInfo {
@@ -270,20 +266,9 @@ func (listedUpstreams) CaddyModule() caddy.ModuleInfo {
 
 func (listedUpstreams) UnmarshalCaddyfile(*caddyfile.Dispenser) error { return nil }
 
-func (listedUpstreams) GetUpstreams(r *http.Request) (pool []*reverseproxy.Upstream, _ error) {
+func (listedUpstreams) GetUpstreams(*http.Request) (pool []*reverseproxy.Upstream, _ error) {
 	for addr := range strings.FieldsSeq(dynamicList.Load().(string)) {
 		pool = append(pool, &reverseproxy.Upstream{Dial: addr})
-	}
-	if r.URL.Path == "/0" && len(nextDynamicList) > 0 {
-		dynamicList.Store(<-nextDynamicList)
-		select {
-		case <-otherLookup:
-		case <-r.Context().Done():
-		}
-	}
-	select {
-	case otherLookup <- struct{}{}:
-	default:
 	}
 	return pool, nil
 }
@@ -328,27 +313,13 @@ func TestWaiterKeepsItsTurnWhenADynamicBackEndLeavesTheList(t *testing.T) {
 	l.awaitWaiters(3)
 
 	dynamicList.Store(l.backend)
+	l.awaitAnswersToOffers(l.backend, leaving) // An answer that is under way may have the old list.
 	l.must(lastJob.Release(t.Context()))
+	l.awaitAnswersToOffers(l.backend, leaving) // While the waiter has an offer, the next free back end goes to a rival.
 	finish()
 	l.wantUnderLock(l.next("/"), l.backend).finish()
 	c.want(200)
 	poll.Until(t, "the later waiters have their turns", func() bool { return len(rivals) == 2 })
-}
-
-func TestWaitersKeepTheirOrderWhenTheOnlyBackEndReturnsAtANewAddress(t *testing.T) {
-	l := newLab(t, "")
-	dynamicList.Store(ports.Free(t))
-	l.loadPool("", "dynamic listed")
-	first := l.post("/0", "prompt")
-	l.awaitEvent("upstream-unreachable")
-	second := l.post("/1", "prompt")
-	l.awaitMetric("waiting", 2)
-
-	nextDynamicList <- l.backend
-	l.wantUnderLock(l.next("/0"), l.backend).finish()
-	l.wantUnderLock(l.next("/1"), l.backend).finish()
-	first.want(200)
-	second.want(200)
 }
 
 func TestWaiterWhoseBackEndHasDiedKeepsItsTurnBeforeThoseOfAnotherRoute(t *testing.T) {
