@@ -24,6 +24,22 @@ func TestLinksIntoTestdataAreFound(t *testing.T) {
 	}
 }
 
+// What a user needs stands on the page. Runnable examples are test files, and may be linked.
+func TestUserPagesDoNotLinkToGoSource(t *testing.T) {
+	t.Parallel()
+	for _, page := range manualPages(t) {
+		if strings.HasPrefix(page, "docs/internals/") || page == "docs/CONTRIBUTING.md" {
+			continue
+		}
+		for _, target := range linkTargets(readFile(t, repository, page)) {
+			isSource := strings.HasSuffix(target, ".go") && !strings.HasSuffix(target, "_test.go")
+			if isSource && !strings.HasPrefix(target, "https://") {
+				t.Errorf("%s links to %s; state the fact on the page", page, target)
+			}
+		}
+	}
+}
+
 // manualPages returns the README and all pages under docs.
 func manualPages(t *testing.T) []string {
 	t.Helper()
