@@ -124,7 +124,7 @@ type ServerTLS struct {
 	// The name to expect in the servers' certificates. Default: the host that is dialled.
 	ServerName string `json:"server_name,omitempty"`
 
-	// The text of a CA file in base64, as in LOCK_TLS_CA_DATA. It applies unless the file ca exists.
+	// The text of a CA file in base64, as in `LOCK_TLS_CA_DATA`. It applies unless the file ca exists.
 	CAData string `json:"ca_data,omitempty"`
 }
 
