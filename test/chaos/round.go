@@ -26,6 +26,7 @@ func (bed *testbed) round(p *plan, found *findings) error {
 	}
 	defer callers.stop()
 	if err := callers.awaitGrants(); err != nil {
+		callers.close() // An open client would dial after its network namespace is gone.
 		return fmt.Errorf("before the first fault: %w", err)
 	}
 	p.play(bed)
