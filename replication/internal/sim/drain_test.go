@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/test/effort"
 )
 
 // drainedFor is longer than any step of a test takes.
@@ -30,7 +29,6 @@ func (o *operated) drainStandby(h *host, d time.Duration) {
 }
 
 func TestDrainOfStandbyHolds(t *testing.T) {
-	effort.SkipIfQuick(t)
 	t.Parallel()
 	restart := func(o *operated, h *host) {
 		o.stopAndWait(h)

@@ -25,6 +25,7 @@ type operated struct {
 
 func newOperated(t *testing.T, seed uint64, nodes, spares int) *operated {
 	t.Helper()
+	effort.SkipIfQuick(t)
 	p := newQuorumPlan(seed)
 	p.class, p.options.Quorum, p.faults, p.nodes, p.spares, p.clients = quorumWild, true, nil, nodes, spares, 1
 	p.thinkTime, p.disruption, p.clientPauses, p.nodeDrift, p.bandwidth = 400*time.Millisecond, 0, false, false, 10e6
