@@ -12,7 +12,8 @@
 //
 // # Its bounds
 //
-//   - A gap of up to [Resolution] has no cause of its own, and an outage counts from a second.
+//   - A gap of up to [Resolution] has no cause of its own, and an outage counts from a second. A node that
+//     serves for less than a millisecond may not interrupt it.
 //   - The history overlooks brief holds, and brief gaps between holds. Several can follow each other, as when
 //     clients return after a fault. So for about a quarter of a second, a key with room can count as held, or
 //     a held one as unknown. A job that is named did hold the key or wait ahead at that time.

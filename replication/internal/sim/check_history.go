@@ -35,8 +35,15 @@ func (p *process) openHistory() {
 	}
 
 	tellNode := parts.State.OnSet
+	decidingSince := ongoing
 	parts.State.OnSet = func(s service.Status) {
 		tellNode(s)
+		if s.Mode == service.Deciding {
+			decidingSince = min(decidingSince, w.now)
+		} else if decidingSince != ongoing {
+			w.chronicle.endService(decidingSince, w.now)
+			decidingSince = ongoing
+		}
 		if s.Mode != service.Frozen && !p.dead {
 			w.chronicle.followRole(p, s.Mode == service.Deciding)
 		}

@@ -114,9 +114,9 @@ func (c *chronicle) resume(p *process, a *lockcore.Waiting) {
 	c.enter(p, string(a.Key), a.Owner, a.Tag, 0, a.Limit)
 }
 
-// leave does nothing for a nil stay, or for one that is not in the tables of p.
+// leave does nothing for a nil stay.
 func (s *stay) leave(p *process) {
-	if s == nil || !slices.Contains(s.in, p) {
+	if s == nil {
 		return
 	}
 	s.in = slices.DeleteFunc(s.in, func(other *process) bool { return other == p })
@@ -125,12 +125,12 @@ func (s *stay) leave(p *process) {
 	}
 }
 
-// evict is leave for the loser of a merge.
+// evict is leave for the loser of a merge. A loser from the other copy has ended when that node stepped down.
 func (s *stay) evict(p *process) {
 	if s != nil && slices.Contains(s.in, p) {
 		s.evicted = true
+		s.leave(p)
 	}
-	s.leave(p)
 }
 
 // evictTwins ends the other grants of an acquire that both sides of a partition have granted. A merge
@@ -212,6 +212,14 @@ func (c *chronicle) followRole(p *process, active bool) {
 				s.parkedIn = p
 			}
 		}
+	}
+}
+
+// endService forgets the grants of a node that has decided for less than a millisecond. The history rounds
+// such a time away, so it does not interrupt an outage.
+func (c *chronicle) endService(since, now time.Duration) {
+	if now-since < time.Millisecond {
+		c.grants = slices.DeleteFunc(c.grants, func(at time.Duration) bool { return at >= since })
 	}
 }
 

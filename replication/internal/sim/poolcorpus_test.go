@@ -51,4 +51,8 @@ var poolCorpus = map[uint64]Options{
 	131889292033456: quorumWithPools,
 	// An active node crashed just after it had raised its generation. The simulator wrongly rejected the doubt.
 	23832836847207: sharedWithPools,
+	// A wait timed out in the step in which its node became active, before the chronicle had taken it over.
+	84000001412: quorumWithPools,
+	// A node served for 0.3 ms between a pause and its stop, which the history rounds away.
+	84000001469: quorumWithPools,
 }
