@@ -31,7 +31,7 @@ var hooks = regexp.MustCompile(`^replication\.(World|NewNodeIn|Conn|Link|LinkEve
 // behindParts matches the changes of types that only the hook Node.Parts leads to. Release 0.3 declares
 // that hook free to change, but its record has them.
 var behindParts = regexp.MustCompile(`^(\(\*)?(internal/peer\.Conn|replication/internal/(env\.Sizes|priority/logship\.Link|` +
-	`priority/reconcile\.\w+|store\.(Store|Recorder|Doubts|Encoder)))\b`)
+	`priority/reconcile\.\w+|shards\.LastGrants|store\.(Store|Recorder|Doubts|Encoder)))\b`)
 
 func loadModule(t *testing.T, dir string) *goapi.Module {
 	t.Helper()
