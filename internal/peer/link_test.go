@@ -159,8 +159,12 @@ func TestStuckPeerLosesOnlyItsOwnLink(t *testing.T) {
 	w := newNetwork()
 	a := w.newNode(t, "a", "b", "z")
 	b := w.newNode(t, "b", "a")
-	a.cfg.Timeout = 300 * time.Millisecond
 	startInOrder(t, a, b)
+	w.connect(t, "a").handshake("z", "a")
+	poll.Until(t, "z's link is up", func() bool { return a.link("z") != nil })
+	a.cfg.Timeout = 300 * time.Millisecond // The handshakes had ample time.
+	a.start()
+	stuck := a.link("z")
 	filling := AppendFrame(nil, make([]byte, 256<<10))
 	a.recorder.mu.Lock()
 	a.onPull = func(l *Link, buf []byte) []byte {
@@ -172,7 +176,7 @@ func TestStuckPeerLosesOnlyItsOwnLink(t *testing.T) {
 		return buf
 	}
 	a.recorder.mu.Unlock()
-	w.connect(t, "a").handshake("z", "a")
+	stuck.Wake()
 	for len(a.ends("z")) == 0 {
 		roundTrip(t, a, b)
 	}

@@ -159,7 +159,7 @@ func TestBufferedRequestsDoNotOverflowOutbox(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			h := newHarness(t)
-			h.configure(func(o *config.Options) { o.MaxOutbox, o.FailureTimeout = 1<<16, time.Second })
+			h.configure(func(o *config.Options) { o.MaxOutbox, o.FailureTimeout = 1<<16, time.Hour })
 			c, conn := h.serve(nodetest.TCPPair(t))
 			c.Expect("P", "P")
 			h.freeze()
@@ -172,6 +172,9 @@ func TestBufferedRequestsDoNotOverflowOutbox(t *testing.T) {
 			h.awaitBuffered(conn, acquires)
 			if name == "processed" {
 				h.thaw()
+			} else {
+				h.configure(func(o *config.Options) { o.FailureTimeout = time.Nanosecond })
+				h.served.Go(h.RetryBuffered)
 			}
 			for i := range acquires {
 				if got := c.Receive(); !strings.HasPrefix(got, fmt.Sprintf(want, i+1)) {
