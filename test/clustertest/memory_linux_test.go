@@ -90,9 +90,12 @@ func TestProcessRefusesAPIWaitersBeyondItsMemory(t *testing.T) {
 
 	f := &flood{t: t, addr: n.Addr}
 	defer f.hangUp()
-	for range effort.Of(1500, 9000) {
+	for i := range effort.Of(1500, 9000) {
 		f.send([]byte("POST /k?wait=forever HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"))
 		f.awaitRefusals(1000)
+		if i%50 == 0 { // Keep to the node's pace, because a request that it leaves unserved for 5 s gets 503.
+			c.expect(n, http.MethodPatch, "lease=10m&token="+token, "", http.StatusOK)
+		}
 	}
 	c.expect(n, http.MethodPatch, "lease=10m&token="+token, "", http.StatusOK)
 	poll.Until(t, "the log names the limit", func() bool { return strings.Contains(n.Log(), `"limit":"memory"`) })
