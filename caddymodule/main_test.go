@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/caddyserver/caddy/v2"
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 
 	"github.com/caddylock/caddylock/test/clustertest"
@@ -37,5 +38,6 @@ func runTests(m *testing.M) int {
 	scratch = dir
 	effort.RaiseParallelism()
 	environ.Isolate()
+	caddy.DefaultAdminListen = "localhost:2019" // Caddy has read CADDY_ADMIN already.
 	return m.Run()
 }

@@ -58,6 +58,7 @@ func reloadUnderLoad(t *testing.T, addr string, times int) {
 	holder, waiter := nodetest.Dial(t, addr), nodetest.Dial(t, addr)
 	token := holder.Acquire("3600", "held")
 	waiter.Send("A 3600 0 held")
+	waiter.Expect("P", "P")
 
 	done := make(chan struct{})
 	var working sync.WaitGroup
@@ -74,6 +75,7 @@ func reloadUnderLoad(t *testing.T, addr string, times int) {
 	working.Go(func() { kept = openAnswered(addr, done) })
 	for i := range times {
 		mustLoad(t, plainConfig(addr, fmt.Sprintf("max_keys %d", 1000+i)))
+		waiter.Expect("P", "P") // The node disconnects a waiter that stays silent.
 	}
 	close(done)
 	working.Wait()

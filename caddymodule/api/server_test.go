@@ -76,7 +76,7 @@ func (s *server) stop() {
 // newClient returns a lock client that is connected to the node.
 func (s *server) newClient() *client.Client {
 	s.t.Helper()
-	locks, err := client.New([]string{testnode.Listen(s.t, s.node)}, client.WithName("tester"))
+	locks, err := client.New([]string{testnode.Listen(s.t, s.node)}, client.WithName("tester"), client.WithUnavailableAfter(testTimeout))
 	if err != nil {
 		s.t.Fatal(err)
 	}

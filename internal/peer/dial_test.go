@@ -227,15 +227,20 @@ func TestLinkedPeerIsNotDialled(t *testing.T) {
 	}
 	startAtOnce(nodes)
 	awaitLink(t, nodes[0], nodes[1])
-	before := []int{len(nodes[0].failed()), len(nodes[1].failed())}
+	// extraDials lets 20 pauses pass, and counts the dials that have led to no link.
+	extraDials := func() int {
+		for _, n := range nodes {
+			before := len(n.failed())
+			poll.Until(t, n.name+" has paused 20 times", func() bool { return len(n.failed()) > before+20 })
+		}
+		return int(dials.Load()) - nodes[0].linked("b") - nodes[1].linked("a")
+	}
+	atStart := extraDials() // The first dials may cross.
 	for range 20 {
 		roundTrip(t, nodes[0], nodes[1])
 	}
-	for i, n := range nodes {
-		poll.Until(t, n.name+" has paused 20 times", func() bool { return len(n.failed()) > before[i]+20 })
-	}
-	if got, links := dials.Load(), nodes[0].linked("b")+nodes[1].linked("a"); int(got) > links {
-		t.Errorf("got %d dials, want at most %d, one per Up", got, links)
+	if got := extraDials() - atStart; got > 0 {
+		t.Errorf("got %d dials of a linked peer, want none", got)
 	}
 }
 

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"slices"
@@ -136,11 +137,19 @@ func (c *Cluster) caddyfile(n *Node, options string) string {
 	return c.configure(n, fmt.Sprintf("{\n\tadmin %s\n\tpersist_config off\n%s\n}\n", n.Admin(), options))
 }
 
+// await polls check for up to [Timeout], because the processes may still be starting.
+func (c *Cluster) await(check func() error) {
+	c.tb.Helper()
+	if err := poll.Within(context.Background(), Timeout, check); err != nil {
+		c.tb.Fatal(err)
+	}
+}
+
 // AwaitInSync waits until the running nodes agree on the active node, and that node reports all the
 // others as in sync.
 func (c *Cluster) AwaitInSync() {
 	c.tb.Helper()
-	poll.UntilNil(c.tb, func() error {
+	c.await(func() error {
 		active := c.Active()
 		for _, n := range c.Others(active) {
 			if n.Running() && !active.hasInSync(n) {
@@ -154,7 +163,7 @@ func (c *Cluster) AwaitInSync() {
 // Active waits until the running nodes agree on the active node, and returns it.
 func (c *Cluster) Active() (active *Node) {
 	c.tb.Helper()
-	poll.UntilNil(c.tb, func() error {
+	c.await(func() error {
 		active = nil
 		named := make(map[string][]string) // the nodes that name each address as active
 		for _, n := range c.Running() {
@@ -178,7 +187,7 @@ func (c *Cluster) Active() (active *Node) {
 // AwaitActive waits until the running nodes agree that n is active.
 func (c *Cluster) AwaitActive(n *Node) {
 	c.tb.Helper()
-	poll.UntilNil(c.tb, func() error {
+	c.await(func() error {
 		if active := c.Active(); active != n {
 			return fmt.Errorf("%s is active, want %s", active.Addr, n.Addr)
 		}

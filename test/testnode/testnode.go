@@ -12,20 +12,32 @@ import (
 	"context"
 	"net"
 	"testing"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/watchdog"
 )
+
+// Options returns the default options. In real time it raises the failure timeout, because a node that
+// gets no CPU for half of that time suspects a pause, and rejects requests.
+func Options() replication.Options {
+	options := replication.DefaultOptions()
+	if !watchdog.InBubble() {
+		options.FailureTimeout = 15 * time.Second
+	}
+	return options
+}
 
 // Settings returns the settings of a single node with an empty storage, no journal and no log.
 func Settings(options replication.Options) replication.Settings {
 	return replication.Settings{Options: options, Storage: new(memstorage.Storage), Log: zap.NewNop()}
 }
 
-// Start starts a node with the default options, and shuts it down at the end of the test. change
+// Start starts a node with [Options], and shuts it down at the end of the test. change
 // adjusts the [Settings] first, and may be nil.
 func Start(tb testing.TB, change func(*replication.Settings)) *replication.Node {
 	tb.Helper()
@@ -37,7 +49,7 @@ func Start(tb testing.TB, change func(*replication.Settings)) *replication.Node 
 // Run is like [Start] for a node that the test has created, such as one with its own clock.
 func Run(tb testing.TB, node *replication.Node, change func(*replication.Settings)) {
 	tb.Helper()
-	settings := Settings(replication.DefaultOptions())
+	settings := Settings(Options())
 	if change != nil {
 		change(&settings)
 	}

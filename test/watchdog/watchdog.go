@@ -19,8 +19,8 @@ const (
 	tick = time.Second
 	// afterFailure is how long a test may go on after it has failed.
 	afterFailure = 30 * time.Second
-	// inBubble is how much real time a test in virtual time may take.
-	inBubble = 3 * time.Minute
+	// bubbleLimit is how much real time a test in virtual time may take.
+	bubbleLimit = 3 * time.Minute
 )
 
 var (
@@ -61,13 +61,16 @@ func Watch(tb testing.TB) {
 	FailFast(tb)
 	mu.Lock()
 	defer mu.Unlock()
-	watched[tb] = &clock{virtual: time.Now().Year() == 2000} // A bubble begins in that year.
+	watched[tb] = &clock{virtual: InBubble()}
 	tb.Cleanup(func() {
 		mu.Lock()
 		defer mu.Unlock()
 		delete(watched, tb)
 	})
 }
+
+// InBubble reports whether the caller runs in virtual time, which begins in the year 2000.
+func InBubble() bool { return time.Now().Year() == 2000 }
 
 // FailFast skips the test under -failfast if another one has failed. Go itself still runs all tests
 // that have called Parallel, and each of them could wait for its timeout.
@@ -100,8 +103,8 @@ func advance(d time.Duration) (report string) {
 		switch {
 		case c.sinceFailed > afterFailure:
 			return fmt.Sprintf("%s failed, and still runs %s later\n%s", tb.Name(), afterFailure, messages(tb))
-		case c.virtual && c.total > inBubble:
-			return fmt.Sprintf("%s hangs in virtual time, after %s of real time\n%s", tb.Name(), inBubble, messages(tb))
+		case c.virtual && c.total > bubbleLimit:
+			return fmt.Sprintf("%s hangs in virtual time, after %s of real time\n%s", tb.Name(), bubbleLimit, messages(tb))
 		}
 	}
 	return ""

@@ -47,7 +47,7 @@ func TestHangInVirtualTimeEnds(t *testing.T) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		Watch(t)
-		advance(inBubble)
+		advance(bubbleLimit)
 		var stuck sync.Mutex
 		stuck.Lock()
 		t.Cleanup(stuck.Lock)

@@ -144,7 +144,7 @@ func (n *ClusterNode) Serve(sock net.Conn) {
 // Stop shuts the node down gracefully.
 func (n *ClusterNode) Stop() {
 	n.T.Helper()
-	n.StopWithin(poll.Timeout)
+	n.StopWithin(stopTime())
 }
 
 // StopWithin is like stop, with another limit.

@@ -21,11 +21,17 @@ import (
 	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/testnode"
 	"github.com/caddylock/caddylock/test/watchdog"
 )
 
-// stopTime is how long a test gives a node to shut down.
-const stopTime = 5 * time.Second
+// stopTime returns how long a test gives a node to shut down. Only virtual time can show its speed.
+func stopTime() time.Duration {
+	if watchdog.InBubble() {
+		return 5 * time.Second
+	}
+	return poll.Timeout
+}
 
 // Host simulates a machine. It runs one node at a time and keeps its storage across restarts.
 type Host struct {
@@ -50,7 +56,7 @@ func NewHost(tb testing.TB) *Host {
 	watchdog.Watch(tb)
 	core, logs := observer.New(zapcore.InfoLevel)
 	h := &Host{
-		TB: tb, Options: replication.DefaultOptions(), Storage: new(memstorage.Storage), Logs: logs, Log: zap.New(core),
+		TB: tb, Options: testnode.Options(), Storage: new(memstorage.Storage), Logs: logs, Log: zap.New(core),
 	}
 	h.ReplaceNode(RealWorld())
 	tb.Cleanup(h.cleanup)
@@ -84,7 +90,7 @@ func (h *Host) HasStopped() bool { return h.Node.Parts().Env.Context.Err() != ni
 
 // Stop shuts the node down gracefully.
 func (h *Host) Stop() error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTime())
 	defer cancel()
 	err := h.Node.Shutdown(ctx)
 	h.awaitServed()

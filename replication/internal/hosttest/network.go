@@ -5,9 +5,9 @@ import (
 	"net"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/session"
+	"github.com/caddylock/caddylock/test/watchdog"
 )
 
 // network connects the nodes of a cluster and their clients.
@@ -20,7 +20,7 @@ type network interface {
 // newNetwork returns the loopback, or in a [Bubble] a network in memory. Virtual time would stand still
 // while a goroutine waits for a socket.
 func newNetwork() network {
-	if time.Now().Year() == 2000 { // A bubble begins in that year.
+	if watchdog.InBubble() {
 		return &memoryNetwork{servers: make(map[string]func(net.Conn))}
 	}
 	return loopback{}

@@ -72,23 +72,24 @@ func TestPlannedStopHandsOff(t *testing.T) {
 
 func TestPlannedStopIsNotLoggedAsFailure(t *testing.T) {
 	t.Parallel()
-	// A busy machine must not make a node seem dead before it stops.
-	nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.FailureTimeout = time.Minute })
-	core, logs := observer.New(zapcore.InfoLevel)
-	nodes[0].Log = zap.New(core)
-	for _, n := range nodes {
-		n.Start()
-	}
-	for range 5 {
-		hosttest.AwaitSettled(t, nodes[0], nodes[1])
-		logs.TakeAll()
-		nodes[1].Stop()
-		poll.Until(t, "the active node notices the stop", func() bool { return logs.FilterMessageSnippet("a peer ").Len() > 0 })
-		if logs.FilterMessage("a peer has stopped").Len() != 1 {
-			t.Errorf("got log %v, want one line about a stopped peer", logs.All())
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.FailureTimeout = time.Minute })
+		core, logs := observer.New(zapcore.InfoLevel)
+		nodes[0].Log = zap.New(core)
+		for _, n := range nodes {
+			n.Start()
 		}
-		nodes[1].Start()
-	}
+		for range 5 {
+			hosttest.AwaitSettled(t, nodes[0], nodes[1])
+			logs.TakeAll()
+			nodes[1].Stop()
+			poll.Until(t, "the active node notices the stop", func() bool { return logs.FilterMessageSnippet("a peer ").Len() > 0 })
+			if logs.FilterMessage("a peer has stopped").Len() != 1 {
+				t.Errorf("got log %v, want one line about a stopped peer", logs.All())
+			}
+			nodes[1].Start()
+		}
+	})
 }
 
 // A node whose peers were removed from its configuration serves alone. Nodes that still list it

@@ -10,15 +10,15 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 // singleNode starts a node without a cluster configuration and connects the Go client to it.
 func singleNode(t *testing.T) (*hosttest.ClusterNode, *client.Client) {
 	t.Helper()
 	n := hosttest.NewCluster(t, 1, nil)[0]
-	n.Peers, n.Options = nil, replication.DefaultOptions()
+	n.Peers, n.Options = nil, testnode.Options()
 	n.Start()
 	c, err := client.New([]string{n.Addr}, n.ClientDialer())
 	if err != nil {

@@ -75,24 +75,26 @@ func TestPoolIsForgottenOnlyWhenItsMembersAreFree(t *testing.T) {
 
 func TestNumberOfPoolsIsBounded(t *testing.T) {
 	t.Parallel()
-	h := hosttest.StartedHost(t)
-	c := h.ConnectAs("")
-	c.Acquire("600", "busy")
-	request := func(n int, wait string) string {
-		return fmt.Sprintf("L 1 busy\nL 1 %d%s\nA#%[1]d+take=2 30 %[3]s -", n, strings.Repeat("k", 1000), wait)
-	}
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c := h.ConnectAs("")
+		c.Acquire("600", "busy")
+		request := func(n int, wait string) string {
+			return fmt.Sprintf("L 1 busy\nL 1 %d%s\nA#%[1]d+take=2 30 %[3]s -", n, strings.Repeat("k", 1000), wait)
+		}
 
-	for n := 1; n <= 257; n++ {
-		c.Send(request(n, "0"))
-	}
-	c.ExpectLines("E#257 A too-many-waiters ")
+		for n := 1; n <= 257; n++ {
+			c.Send(request(n, "0"))
+		}
+		c.ExpectLines("E#257 A too-many-waiters ")
 
-	for n := 1000; n < 3000; n++ {
-		c.Call(request(n, "try"))
-	}
-	if pools, more := h.Node.Pools(nil, 1200); more || pools[255].Waiters != 1 {
-		t.Errorf("got %d pools, more = %t; want those with waiters, and at most 2 MiB of others", len(pools), more)
-	}
+		for n := 1000; n < 3000; n++ {
+			c.Call(request(n, "try"))
+		}
+		if pools, more := h.Node.Pools(nil, 1200); more || pools[255].Waiters != 1 {
+			t.Errorf("got %d pools, more = %t; want those with waiters, and at most 2 MiB of others", len(pools), more)
+		}
+	})
 }
 
 func TestUnfinishedListOfAClientWithoutRightsTakesLittleMemory(t *testing.T) {

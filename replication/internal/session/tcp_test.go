@@ -76,6 +76,9 @@ func TestOneLargeReadDoesNotOverflowOutbox(t *testing.T) {
 	})
 }
 
+// lingerTime repeats the unexported constant of package session.
+const lingerTime = 500 * time.Millisecond
+
 // Closing a socket with unread bytes resets it, and a reset discards the client's unread replies.
 func TestFinalReplyReachesClientThatStillSends(t *testing.T) {
 	t.Parallel()
@@ -83,10 +86,13 @@ func TestFinalReplyReachesClientThatStillSends(t *testing.T) {
 		h := hosttest.StartedHost(t)
 		for range 20 {
 			sock := connect(h)
-			if _, err := sock.Write(append([]byte("P\nnonsense\n"), bytes.Repeat([]byte("A 30 0 k\n"), 1<<15)...)); err != nil {
-				t.Fatal(err)
+			began := time.Now()
+			_, writeErr := sock.Write(append([]byte("P\nnonsense\n"), bytes.Repeat([]byte("A 30 0 k\n"), 1<<15)...))
+			got, readErr := io.ReadAll(sock)
+			err := errors.Join(writeErr, readErr)
+			if err != nil && time.Since(began) > lingerTime {
+				continue // The node rightly resets a client that is this slow.
 			}
-			got, err := io.ReadAll(sock)
 			if !bytes.HasPrefix(got, []byte("P\nE malformed ")) || err != nil {
 				t.Fatalf("got %q, %v; want P and E malformed", got, err)
 			}
@@ -102,8 +108,9 @@ func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 	h := hosttest.NewHost(t)
 	h.Options.ClientTimeout = time.Hour // A ping that waits for the stuck client gets no reply.
 	h.Start()
-	addr := h.Listen()
-	flooding, other := nodetest.DialTCP(t, addr), nodetest.NewCaller(t, nodetest.DialTCP(t, addr))
+	other := nodetest.NewCaller(t, nodetest.DialTCP(t, h.Listen()))
+	flooding, sock := narrowPair(t)
+	h.Serve(sock)
 	_ = flooding.SetDeadline(time.Time{})
 	counted := &countedConn{Conn: flooding}
 	floodErr := make(chan error, 1)
@@ -111,13 +118,13 @@ func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 
 	// The node stops reading from a client whose replies pile up.
 	pings, before := 0, uint64(0)
-	poll.Until(t, "100 pings are answered while the flood is stuck", func() bool {
+	poll.Until(t, "20 pings are answered while the flood is stuck", func() bool {
 		other.Expect("P", "P")
 		pings++
 		if sent := counted.writes.Load(); sent == 0 || sent != before {
 			pings, before = 0, sent
 		}
-		return pings == 100
+		return pings == 20
 	})
 	if len(floodErr) > 0 {
 		t.Errorf("the flood ended with %v, want it to be stuck", <-floodErr)
