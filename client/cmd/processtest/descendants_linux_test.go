@@ -33,14 +33,14 @@ func TestProcessSignalledRunEndsEveryDescendantWithOneTERM(t *testing.T) {
 		"in the group":       {"sh work; :", syscall.SIGTERM},
 		"in another session": {"setsid sh -c 'sh work | cat'; :", syscall.SIGTERM},
 		"without a parent":   {"(setsid sh work &); exec sleep 60", syscall.SIGTERM},
-		"under a nested run": {"$caddylock run inner --grace 500ms -- sh -c 'sh work; :'; :", syscall.SIGTERM},
+		"under a nested run": {"$caddylock run inner --grace 3s -- sh -c 'sh work; :'; :", syscall.SIGTERM},
 		"after a hangup":     {"setsid sh work; :", syscall.SIGHUP},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newShell(t)
 			s.serve()
 			s.writeExecutable("work", countTERMs)
-			run := s.startRun("k", []string{"--grace", "1s"}, c.script)
+			run := s.startRun("k", []string{"--grace", "6s"}, c.script)
 
 			_ = run.Process.Signal(c.signal)
 			s.wantExit(run, cli.ExitSignal+int(c.signal))

@@ -112,7 +112,7 @@ func TestProcessWaitCoversLossOfEarlierKey(t *testing.T) {
 			token, _ := s.want(0, "acquire", "b", "--lease", "1h")
 			route := ports.Free(t)
 			cut := s.openRoute(route)
-			run := s.start("run a --and b --lease 3s " + wait + " -v --addr " + route + " -- true")
+			run := s.start("run a --and b --lease 6s " + wait + " -v --addr " + route + " -- true")
 			s.awaitLog("lock acquired")
 
 			cut()

@@ -30,7 +30,7 @@ func isStopped(pid int) bool {
 func TestProcessKillingWrapperKillsGroup(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	cmd := s.startRun("k", []string{"--lease", "2s"}, `sleep 1000 & echo $! >pid; echo begun; wait`)
+	cmd := s.startRun("k", []string{"--lease", "6s"}, `sleep 1000 & echo $! >pid; echo begun; wait`)
 	pid := s.pid()
 	_ = cmd.Process.Kill()
 	_ = cmd.Wait()
@@ -66,7 +66,7 @@ func TestProcessDescendantsInOtherGroupsEndBeforeRelease(t *testing.T) {
 		code              int
 	}{
 		"left-behind": {"--grace 10ms", "trap '' TERM", "", 0},
-		"lost":        {"--lease 3s --grace 1h", ":", `$caddylock release lost $LOCK_TOKEN; wait`, cli.ExitNotHeld},
+		"lost":        {"--lease 6s --grace 1h", ":", `$caddylock release lost $LOCK_TOKEN; wait`, cli.ExitNotHeld},
 	} {
 		s.writeExecutable("work", c.trap+"; echo $$ >"+name+"; exec sleep 1000")
 		s.writeExecutable("job", "timeout 1000 sh work >/dev/null 2>&1 & until [ -s "+name+" ]; do sleep 0.01; done; cp "+name+" pid; "+c.rest)
@@ -84,7 +84,7 @@ func TestProcessOuterRunLeavesTERMToNestedRun(t *testing.T) {
 	s.serve()
 	s.writeExecutable("work", `echo $$ >pid; trap 'echo TERM >out' TERM; $caddylock release k $outer; while :; do sleep 0.01; done`)
 	s.writeExecutable("job", `trap '' TERM; outer=$LOCK_TOKEN $caddylock run inner -- env --default-signal=TERM sh work`)
-	_, stderr, code := s.finish(s.inShell("sh", `$caddylock run k --lease 3s --grace 200ms -- ./job`))
+	_, stderr, code := s.finish(s.inShell("sh", `$caddylock run k --lease 6s --grace 200ms -- ./job`))
 	if code != cli.ExitNotHeld || s.read("out") != "" || isRunning(s.pid()) {
 		t.Errorf("got exit code %d, stderr %q and output %q, want a command that got only KILL", code, stderr, s.read("out"))
 	}

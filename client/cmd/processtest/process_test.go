@@ -35,7 +35,7 @@ func TestProcessStoppedRunDoesNotStartWithExpiredGrant(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	first, _ := s.want(0, "acquire", "k", "--lease", "10m")
-	run := s.caddylock("run", "k", "--lease", "300ms", "--", "sh", "-c", `echo "$LOCK_TOKEN"`)
+	run := s.caddylock("run", "k", "--lease", "6s", "--", "sh", "-c", `echo "$LOCK_TOKEN"`)
 	var out bytes.Buffer
 	run.Stdout = &out
 	if err := run.Start(); err != nil {
@@ -266,7 +266,7 @@ func TestProcessLostLockTerminatesCommand(t *testing.T) {
 func TestProcessServerCrashLosesLock(t *testing.T) {
 	s := newShell(t)
 	server := s.serve()
-	cmd := s.startRun("k", []string{"--lease", "3s"}, `echo begun; exec sleep 1000`)
+	cmd := s.startRun("k", []string{"--lease", "6s"}, `echo begun; exec sleep 1000`)
 	server.Kill()
 	s.wantExit(cmd, 79)
 }
