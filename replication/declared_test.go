@@ -156,44 +156,48 @@ func TestDeclaredJobOutlivesItsNodeAndStaysRetired(t *testing.T) {
 	for _, mode := range []string{"async", "sync", "quorum"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) {
-				o.Sync, o.Quorum = mode == "sync", mode == "quorum"
-			}))
-			awaitJobs := func(want ...string) {
-				for _, n := range nodes {
-					poll.Until(t, fmt.Sprint("the node has the jobs ", want), func() bool { return slices.Equal(jobsOf(n.Node), want) })
+			hosttest.Bubble(t, func(t *testing.T) {
+				nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) {
+					o.Sync, o.Quorum = mode == "sync", mode == "quorum"
+				}))
+				awaitJobs := func(want ...string) {
+					for _, n := range nodes {
+						poll.Until(t, fmt.Sprint("the node has the jobs ", want), func() bool { return slices.Equal(jobsOf(n.Node), want) })
+					}
 				}
-			}
-			declare(nodes[0].Caller(), "10", "job")
-			declare(nodes[0].Caller(), "10", "old")
-			awaitJobs("job 10s", "old 10s")
+				declare(nodes[0].Caller(), "10", "job")
+				declare(nodes[0].Caller(), "10", "old")
+				awaitJobs("job 10s", "old 10s")
 
-			nodes[0].Kill()
-			poll.Until(t, "a successor retires a job", func() bool {
-				return slices.ContainsFunc(nodes[1:], func(n *hosttest.ClusterNode) bool {
-					c := n.Caller()
-					defer c.HangUp()
-					reply, _ := c.TryCall("Q+monitor=off old")
-					return reply == "Q 0 0 0 old"
+				nodes[0].Kill()
+				poll.Until(t, "a successor retires a job", func() bool {
+					return slices.ContainsFunc(nodes[1:], func(n *hosttest.ClusterNode) bool {
+						c := n.Caller()
+						defer c.HangUp()
+						reply, _ := c.TryCall("Q+monitor=off old")
+						return reply == "Q 0 0 0 old"
+					})
 				})
+				nodes[0].Start()
+				awaitJobs("job 10s")
 			})
-			nodes[0].Start()
-			awaitJobs("job 10s")
 		})
 	}
 }
 
 func TestQuorumsJournalKeepsLastGrantOfDeclaredJob(t *testing.T) {
 	t.Parallel()
-	nodes := hosttest.StartQuorum(t, 3)
-	declare(nodes[0].Caller(), "10", "job")
-	poll.Until(t, "the job is stored", func() bool { return nodes[0].Node.Parts().Shards.LastGrants.Stored.Load() > 0 })
-	runJob(nodes[0].Caller())
-	for _, n := range nodes {
-		n.Kill()
-	}
-	for _, n := range nodes {
-		n.Start()
-	}
-	poll.Until(t, "the node knows the grant", func() bool { return !nodes[0].Node.Stats().Monitored[0].LastGrant.IsZero() })
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.StartQuorum(t, 3)
+		declare(nodes[0].Caller(), "10", "job")
+		poll.Until(t, "the job is stored", func() bool { return nodes[0].Node.Parts().Shards.LastGrants.Stored.Load() > 0 })
+		runJob(nodes[0].Caller())
+		for _, n := range nodes {
+			n.Kill()
+		}
+		for _, n := range nodes {
+			n.Start()
+		}
+		poll.Until(t, "the node knows the grant", func() bool { return !nodes[0].Node.Stats().Monitored[0].LastGrant.IsZero() })
+	})
 }
