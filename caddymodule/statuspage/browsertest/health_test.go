@@ -71,6 +71,21 @@ func TestBannerShowsServersProblemsAndNoOthers(t *testing.T) {
 	p.wantCleanConsole()
 }
 
+func TestBannerListsJobsBetweenWarningsAndInfos(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.editResponses("status", `body.problems = [
+		{ code: "overdue", severity: "warning", summary: "It is overdue.", job: true },
+		{ code: "failing", severity: "warning", summary: "It has failed.", job: true },
+		{ code: "limit", severity: "warning", summary: "Near the limit." },
+		{ code: "denied", severity: "info", summary: "Worth knowing." },
+	]`)
+	p.await("#verdict li:nth-child(1)", "Near the limit.")
+	p.await("#verdict li:nth-child(2)", "It is overdue.")
+	p.await("#verdict li:nth-child(3)", "It has failed.")
+	p.await("#verdict", "1 warning", "Show 1 more")
+}
+
 func TestClusterViewShowsVersionsAndTimeLeft(t *testing.T) {
 	cluster := startPages(t)
 	p := open(t, startBrowser(t), cluster.urls[cluster.Active()]+"#cluster", desktop)

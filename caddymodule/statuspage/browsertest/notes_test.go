@@ -53,4 +53,9 @@ func TestOverviewShowsAReservationFirstWithItsEnd(t *testing.T) {
 	}`)
 	p.await("#held tbody tr", "Until Mon 2024-01-08 09:00")
 	p.inspectOnEveryScreen("reservation")
+
+	p.editResponses("keys", `for (const lock of body.keys) {
+		Object.assign(lock, {granted_at: new Date(2024, 0, 5, 23, 59, 59).toISOString(), held_for: 0.4, lease_left: 3 * 86400});
+	}`)
+	p.await("#held tbody tr", "Until Mon 2024-01-08 23:59")
 }

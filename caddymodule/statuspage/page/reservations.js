@@ -20,7 +20,10 @@ export function reservedUntil(lock) {
 		return [];
 	}
 	const { granted_at: granted = "", held_for: held = 0, lease_left: left = 0 } = lock;
-	const end = new Date(Date.parse(granted) + 1000 * (held + left + slack));
+	const exact = Date.parse(granted) + 1000 * (held + left);
+	// --until monday ends at 23:59:59, so the allowance must not reach into the next day.
+	const endOfDay = new Date(exact).setHours(23, 59, 59);
+	const end = new Date(Math.min(exact + 1000 * slack, endOfDay));
 	const isToday = end.toDateString() === new Date().toDateString();
 	const day = isToday ? "" : `${end.toLocaleDateString("en-GB", { weekday: "short" })} ${end.toLocaleDateString("en-CA")} `;
 	return [element("small", { className: "aside" }, "Until ", element("b", {}, day + minuteClock(end)), ", unless renewed")];

@@ -18,12 +18,17 @@ const toggle = at("button");
 const light = find("#light");
 
 /**
- * showHealth renders the problems of a status. Those of jobs come last, and do not count against the cluster.
+ * showHealth renders the problems of a status. A job's problems do not count against the cluster, and come
+ * between its warnings and its infos.
  * @param {api.Status} status
  */
 export function showHealth({ problems: all, active, peers }) {
 	const ofCluster = all.filter(({ job }) => !job);
-	const problems = [...ofCluster, ...all.filter(({ job }) => job)];
+	const problems = [
+		...ofCluster.filter(({ severity }) => severity !== "info"),
+		...all.filter(({ job }) => job),
+		...ofCluster.filter(({ severity }) => severity === "info"),
+	];
 	const critical = total(ofCluster.filter(({ severity }) => severity === "critical"));
 	const warnings = total(ofCluster.filter(({ severity }) => severity === "warning"));
 	if (critical + warnings === 0) {
