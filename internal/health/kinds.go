@@ -169,10 +169,10 @@ var (
 		"Look for unreleased locks with 'caddylock ls', or raise the quota in the access rules.")
 	denialLoop = warning("denial-loop",
 		"A client has repeated a denied request 100 times, and goes on.",
-		"Correct the reason that 'caddylock denials' names, or stop the client.")
+		"Correct the reason that 'caddylock denials' shows to an operator, or stop the client.")
 	tokenGuessing = warning("token-guessing",
 		"A client was disconnected in the last hour for guessing fencing tokens.",
-		"See 'caddylock denials', and repair or stop that client.")
+		"Repair or stop that client, which 'caddylock denials' shows to an operator.")
 
 	versionsDiffer = info("versions-differ",
 		"The nodes run different versions.",
@@ -188,5 +188,5 @@ var (
 		adviceOfLimit)
 	requestsDenied = info("requests-denied",
 		"The access rules denied a request in the last 15 minutes.",
-		"See 'caddylock denials'. If the denial was not intended, change the rules or the client.")
+		"An operator can see it with 'caddylock denials'. If the denial was not intended, change the rules or the client.")
 )

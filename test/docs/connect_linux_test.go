@@ -56,12 +56,24 @@ func TestMistakesOfATeamNameTheirRemedy(t *testing.T) {
 	for command, remedy := range map[string]string{
 		"run prod --envfile client.env -- true":                 "prefix",
 		"query prod --envfile client.env":                       "prefix",
+		"unmonitor prod --envfile client.env":                   "prefix",
+		"acquire billing/a --until tomorrow 9:00":               "needs quotes",
+		"keep billing/a --until tomorrow 9:00":                  "needs quotes",
 		"show prod --envfile client.env":                        "prefix",
 		"force-release billing/prod --yes --envfile client.env": "'caddylock release KEY'",
 		"run billing/prod --addr lock1,lock2,lock3 -- true":     "pass --tls",
 	} {
 		r.expect("! caddylock "+command, remedy)
 	}
+	r.expect("caddylock status --envfile client.env", `operator\s+can\s+see\s+it`)
+}
+
+func TestTeamIsNotAskedToConfirmAForceReleaseThatItMayNotDo(t *testing.T) {
+	t.Parallel()
+	r := newTeamMember(t)
+	r.run("caddylock acquire billing/prod --lease 1h --envfile client.env")
+	// Opening /dev/ptmx gives the command a new terminal.
+	r.expect("caddylock force-release billing/prod --envfile client.env </dev/ptmx || echo exit $?", `\A.*'caddylock release KEY'\nexit 77$`)
 }
 
 func TestClusterOfInitAllowsAReservationOfTwoWeeks(t *testing.T) {

@@ -57,6 +57,9 @@ func (a *acquire) run(ctx context.Context, args []string) error {
 	if err := a.until.check(); err != nil {
 		return err
 	}
+	if _, err := cli.OneKey(args); err != nil && !a.flags.anyOf {
+		return a.until.mentionQuotes(err, args)
+	}
 	req, err := newRequest(a.flags, a.connection, args)
 	if err != nil {
 		return err

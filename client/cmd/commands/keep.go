@@ -63,7 +63,7 @@ func (k *keep) run(ctx context.Context, args []string) error {
 
 	key, token, err := keyAndToken(k.sys, args)
 	if err != nil {
-		return err
+		return k.until.mentionQuotes(err, args)
 	}
 	return k.connection.withClient(func(locks *client.Client) error {
 		var left time.Duration

@@ -64,6 +64,9 @@ func newUnmonitor(sys *cli.System) *cobra.Command {
 			}
 			return c.withClient(func(locks *client.Client) error {
 				err := private.Declare(locks, ctx, key, wire.MonitorOff)
+				if errors.Is(err, wire.CodeDenied) { // withClient adds the remedy.
+					return fmt.Errorf("cannot retire %q without the right to acquire it: %w", key, err)
+				}
 				if reason := refusalOfJob(err); reason != "" {
 					return cli.ExitErrorf(cli.ExitRefused, "cannot retire %q: %s", key, reason)
 				}

@@ -47,6 +47,14 @@ func (u *untilFlag) check() error {
 	return nil
 }
 
+// mentionQuotes adds a hint to an error in the arguments, because a word after the key may be part of the time.
+func (u *untilFlag) mentionQuotes(err error, args []string) error {
+	if !u.isSet() || len(args) < 2 {
+		return err
+	}
+	return fmt.Errorf(`%w; a time of several words needs quotes, as in --until "monday 9:00"`, err)
+}
+
 // lease returns the time from now to the end, within the bounds of the protocol.
 func (u *untilFlag) lease() time.Duration {
 	return min(max(minLease, time.Until(u.end).Round(time.Millisecond)), wire.MaxWait)

@@ -68,12 +68,13 @@ type forceRelease struct {
 
 func (f *forceRelease) run(ctx context.Context, args []string) error {
 	err := f.release(ctx, args)
-	isTeam := f.admin.pages != nil && f.admin.pages.token != ""
-	if isTeam && cli.Wraps[deniedError](err) {
+	if f.isTeam() && cli.Wraps[deniedError](err) {
 		return fmt.Errorf("%w; a team ends its own locks with '%s release KEY'", err, f.sys.Name)
 	}
 	return err
 }
+
+func (f *forceRelease) isTeam() bool { return f.admin.pages != nil && f.admin.pages.token != "" }
 
 func (f *forceRelease) release(ctx context.Context, args []string) error {
 	switch {
@@ -170,6 +171,8 @@ func (f *forceRelease) confirmHolders(ctx context.Context, key string) (*adminap
 		return nil, cli.ExitErrorf(cli.ExitRefused, "%q has %d holders, so nothing was changed; choose with --token, --exact --holder, or --all", key, lock.Holders)
 	case f.yes:
 		return lock, nil
+	case f.isTeam() && !lock.MayForceRelease:
+		return nil, cli.ExitErrorf(cli.ExitRefused, "%w %q", deniedError("this access token may not force-release"), key)
 	}
 	_, _ = f.sys.Stderr.WriteString(preview)
 	return lock, prompt.Confirm(ctx, f.sys, question)
