@@ -32,7 +32,9 @@ func startTeams(t *testing.T, nodes int) *reader {
 func TestTeamSeesItsOwnKeysAndNoOthers(t *testing.T) {
 	t.Parallel()
 	r := startTeams(t, 3)
+	r.run("mv cluster/teams/billing/ca.pem .") // The team has only its client.env.
 	r.expect(r.block(productionPage, "caddylock pools"), `(?s)"token".*held by +billing`)
+	r.run("mv ca.pem cluster/teams/billing")
 	r.expect("cd cluster/teams/billing\n"+r.block("docs/reference/admin-api.md", "client.env"), `"billing/invoices"`)
 
 	// The team search also waits for a key of billing, in a pool with one of its own.
