@@ -76,7 +76,7 @@ func (h *History) NoteOutcome(shard int, r *wire.Request, effects []lockcore.Eff
 }
 
 // noteEnd gives the end of a run to the monitor. The outcome is 0 if it is unknown. byJob is false if
-// another person ended the run, which says nothing about how the job normally ends.
+// another person ended the run, or the key was given back. Neither says how the job normally ends.
 func (o *observer) noteEnd(e *lockcore.Effect, outcome wire.Outcome, byJob bool) {
 	h := o.history
 	if !o.shard.Monitors(e.Key) {

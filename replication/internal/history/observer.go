@@ -134,7 +134,7 @@ func (o *observer) renewed(e *lockcore.Effect, outcome wire.Outcome) {
 }
 
 func (o *observer) recordRun(e *lockcore.Effect, end ending) {
-	o.noteEnd(e, end.outcome, !end.interrupted)
+	o.noteEnd(e, end.outcome, !end.interrupted && !end.givenBack)
 	if e.Token == o.lastRun {
 		return
 	}

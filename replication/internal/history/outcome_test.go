@@ -124,10 +124,14 @@ func TestExpiryIsAFailureOnlyIfTheClientWouldHaveRenewed(t *testing.T) {
 
 func TestExpiryOfADetachedJobIsAFailureIfItNormallyReleases(t *testing.T) {
 	t.Parallel()
-	// Each letter is a run: released, forced, manually released, run by a plain client, or expired. X is
-	// an expiry that fails. A slash is a restart.
-	for _, runs := range []string{"xxx", "rX", "rrXXrX", "xrXxx", "xfx", "xmx", "xpx", "r/X", "rrrrrrrrrrrrXXXXXXXXXXx"} {
-		for name, mark := range map[string]func(string) string{"acquire": wire.WithDetaching, "idempotent-http": wire.WithIndependence} {
+	// Each letter is a run: released, forced, manually released, run by a plain client, given back,
+	// cancelled, or expired. X is an expiry that fails. A slash is a restart.
+	for _, runs := range []string{"xxx", "rX", "rrXXrX", "xrXxx", "xfx", "xmx", "xpx", "xggx", "xcx", "rgX", "r/X", "rrrrrrrrrrrrXXXXXXXXXXx"} {
+		for name, mark := range map[string]func(string) string{
+			"acquire":         wire.WithDetaching,
+			"http":            func(random string) string { return wire.WithDetaching(wire.WithIndependence(random)) },
+			"idempotent-http": wire.WithIndependence,
+		} {
 			hosttest.Bubble(t, func(t *testing.T) {
 				s := newStage(t)
 				s.monitorJob()
@@ -156,12 +160,19 @@ func (s stage) runDetached(id string, end rune) {
 	caller := s.ConnectAsync()
 	caller.Send("H " + id + " 1").Take()
 	caller.Send("A#1 1 0 job").Take()
-	switch end {
-	case 'r':
+	isHTTP := strings.Contains(id, "http")
+	switch {
+	case end == 'c', end == 'g' && isHTTP:
+		caller.Send("C 1 job").Take()
+	case end == 'g', end == 'r' && isHTTP: // A DELETE can reuse the session of its acquire.
 		s.release(caller, "job")
-	case 'm':
+	case end == 'r':
+		command := s.ConnectAsync()
+		command.Send("H another-" + id + " 1").Take()
+		s.release(command, "job")
+	case end == 'm':
 		s.client("bob").Send(fmt.Sprintf("R+manual %d job", s.token("job"))).Take()
-	case 'f':
+	case end == 'f':
 		if _, err := s.Node.ForceRelease("job", s.token("job")); err != nil {
 			s.t.Fatal(err)
 		}

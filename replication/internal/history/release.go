@@ -8,10 +8,12 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
-// ending says how a client ended a hold. All fields but manual go into the [Record].
+// ending says how a client ended a hold. All fields but manual and givenBack go into the [Record].
 type ending struct {
 	// manual reports whether a person typed the release.
 	manual bool
+	// givenBack reports whether a detached job never got the key. See isGiveBack.
+	givenBack bool
 
 	outcome     wire.Outcome
 	keptFor     time.Duration
@@ -36,6 +38,7 @@ func (o *observer) released(e *lockcore.Effect, isRun bool, end ending) {
 		end.interrupted = end.manual && byOther
 	}
 
+	end.givenBack = isRun && isGiveBack(e)
 	recorded := e.Token == o.lastRun || e.Token == o.lastReleased
 	switch {
 	case isRun, e.Final: // A final release ends a run that took longer than its at-least time.
@@ -47,6 +50,18 @@ func (o *observer) released(e *lockcore.Effect, isRun bool, end ending) {
 		o.lastReleased = e.Token
 		o.recordHold(Released, e, end.complete)
 	}
+}
+
+// isGiveBack reports whether the release of a detached hold only undoes its acquire. The HTTP API does
+// that with a cancel, when its caller has left. "caddylock acquire" does it under its own client ID, as
+// when a second key is held, whereas the job's release comes from a new process.
+func isGiveBack(e *lockcore.Effect) bool {
+	if e.Conn == nil {
+		return true
+	}
+	sender := e.Conn.(shards.Receiver).Owner()
+	isHTTP := wire.IsIndependent(e.Owner.Client) // A DELETE can reuse the client ID of its acquire.
+	return !isHTTP && sender.Client == e.Owner.Client
 }
 
 // caller is equal for the commands of one person or script, although each has its own client ID and port.
