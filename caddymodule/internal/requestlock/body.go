@@ -39,6 +39,8 @@ type bodyBuffer struct {
 	length  int64 // -1 if unknown
 	visit   *visit
 	limiter *Limiter
+	// caller is whose share of max_buffered the body counts against.
+	caller string
 	// expectsContinue reports whether the caller has asked for 100 Continue.
 	expectsContinue bool
 	// The last read of source writes to arriving. That may happen in fill while a handler runs, so
@@ -54,9 +56,8 @@ type bodyBuffer struct {
 	// mu guards the fields below.
 	mu     sync.Mutex
 	chunks net.Buffers
-	// size is the number of bytes read, and charged is what the chunks add to account in the limiter's usage.
+	// size is the number of bytes read, and charged is what the chunks add to the limiter's usage.
 	size, charged int64
-	account       account
 	// err ended the source. It is io.EOF for a complete body.
 	err error
 	// stopped is set when the wait has ended, and consumed when a handler has read.
@@ -67,7 +68,7 @@ type bodyBuffer struct {
 // settle.
 func newBodyBuffer(v *visit, l *Limiter, caller string, r *http.Request) *bodyBuffer {
 	b := &bodyBuffer{
-		source: r.Body, length: r.ContentLength, visit: v, limiter: l, account: account{caller: caller},
+		source: r.Body, length: r.ContentLength, visit: v, limiter: l, caller: caller,
 		arriving: r.Trailer, trailer: r.Trailer.Clone(), arrived: make(chan struct{}), filled: make(chan struct{}),
 	}
 	b.expectsContinue = r.Header.Get("Expect") != "" || v.body() != nil && v.body().expectsContinue
@@ -256,6 +257,6 @@ func (b *bodyBuffer) settle() {
 func (b *bodyBuffer) credit(n int64) {
 	if n > 0 {
 		b.charged -= n
-		b.limiter.usage.returnBytes(b.account, n)
+		b.limiter.usage.returnBytes(b.caller, n)
 	}
 }

@@ -29,9 +29,9 @@ type usage struct {
 	// holds is in order of arrival.
 	holds list.List
 	lines map[string]*line
-	// buffered is the size of all body buffers, and bufferedBy the same for each account.
+	// buffered is the size of all body buffers, and bufferedBy the same for each caller.
 	buffered   int64
-	bufferedBy map[account]int64
+	bufferedBy map[string]int64
 	// meanHold is a moving average of how long a request keeps its slot.
 	meanHold time.Duration
 	reached  map[string]reached
@@ -48,7 +48,7 @@ func (l *Limiter) joinUsage() {
 	u, _, _ := usages.LoadOrNew(id, func() (caddy.Destructor, error) {
 		return &usage{
 			id: id, key: l.Key, counters: newCounters(id),
-			lines: make(map[string]*line), bufferedBy: make(map[account]int64), reached: make(map[string]reached),
+			lines: make(map[string]*line), bufferedBy: make(map[string]int64), reached: make(map[string]reached),
 		}, nil
 	})
 
@@ -120,34 +120,27 @@ func (u *usage) dropIfEmpty(l *line) {
 	}
 }
 
-// largeBody is the size above which a body counts as large.
-const largeBody = 10 << 20
+// A body of up to 1/smallBodyDivisor of max_buffered is small, and has a slightly larger share. Two
+// recordings would otherwise keep out every prompt from the same address.
+const (
+	smallBodyDivisor = 32
+	smallShareFactor = 5
+)
 
-// account is what has a share of max_buffered. A caller has one for its large bodies and one for the others,
-// because two recordings would otherwise keep out every prompt from the same address.
-type account struct {
-	caller string
-	large  bool
-}
-
-// takeBytes charges n more bytes of a body to its account, to max_buffered and to the memory of the
+// takeBytes charges n more bytes of a body to its caller, to max_buffered and to the memory of the
 // process. A caller's only body may exceed its share.
 func (u *usage) takeBytes(b *bodyBuffer, n int64) error {
 	limit := min(b.limiter.MaxBuffered, requestmemory.Room())
+	factor := int64(shareFactor)
+	if max(b.length, b.size) <= b.limiter.MaxBuffered/smallBodyDivisor {
+		factor = smallShareFactor
+	}
 
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	small, large := account{b.account.caller, false}, account{b.account.caller, true}
-	if b.account == small && max(b.length, b.size) > largeBody { // A body without a length turns out large on its way.
-		u.charge(small, -b.charged)
-		u.charge(large, b.charged)
-		b.account = large
-	}
-
-	free := limit - u.buffered - n
-	hasOthers := u.bufferedBy[small]+u.bufferedBy[large] > b.charged
-	exceedsShare := (u.bufferedBy[b.account]+n)/shareFactor > free
-	full := free < 0 || (hasOthers && exceedsShare)
+	own, free := u.bufferedBy[b.caller], limit-u.buffered-n
+	exceedsShare := own > b.charged && (own+n)/factor > free
+	full := free < 0 || exceedsShare
 	switch {
 	case full && limit < b.limiter.MaxBuffered:
 		return requestmemory.ErrFull
@@ -158,23 +151,19 @@ func (u *usage) takeBytes(b *bodyBuffer, n int64) error {
 		return err
 	}
 
-	u.charge(b.account, n)
+	u.buffered += n
+	u.bufferedBy[b.caller] += n
 	return nil
 }
 
-func (u *usage) returnBytes(a account, n int64) {
+func (u *usage) returnBytes(caller string, n int64) {
 	requestmemory.Return(n)
 
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.charge(a, -n)
-}
-
-// charge adds n bytes to an account and to the total. The caller holds mu.
-func (u *usage) charge(a account, n int64) {
-	u.buffered += n
-	u.bufferedBy[a] += n
-	if u.bufferedBy[a] == 0 {
-		delete(u.bufferedBy, a)
+	u.buffered -= n
+	u.bufferedBy[caller] -= n
+	if u.bufferedBy[caller] == 0 {
+		delete(u.bufferedBy, caller)
 	}
 }

@@ -17,21 +17,24 @@ type blanks struct{}
 
 func (blanks) Read(p []byte) (int, error) { return len(p), nil }
 
-func TestLargeAndSmallUploadsOfACallerHaveAShareEach(t *testing.T) {
+func TestSmallUploadsMayExceedTheirCallersShareALittle(t *testing.T) {
 	requestmemory.Process().ShareWith(replication.NewNode()) // It has no limit, whatever memory the machine has.
 	defer requestmemory.Process().ShareWith(nil)
 
+	const mib = 1.048576
 	type uploads struct {
 		caller           string
-		megabytes        int64
+		megabytes        float64
 		sent, wantToWait int
 	}
 	for name, all := range map[string][]uploads{
 		"small after large":              {{"a", 100, 2, 2}, {"a", 5, 4, 4}, {"b", 40, 1, 1}},
 		"large after small":              {{"a", 5, 4, 4}, {"a", 90, 2, 2}},
-		"small ones leave a quarter":     {{"a", 10, 21, 20}, {"b", 67, 1, 1}},
+		"medium ones leave a quarter":    {{"a", 10, 21, 20}, {"b", 67, 1, 1}},
 		"large ones leave a quarter":     {{"a", 20, 11, 10}, {"b", 67, 1, 1}},
-		"both leave a sixteenth":         {{"a", 100, 2, 2}, {"a", 5, 11, 10}, {"b", 16, 1, 1}, {"c", 5, 1, 0}},
+		"small ones leave a sixth":       {{"a", 100, 2, 2}, {"a", 5, 11, 4}, {"b", 44, 1, 1}, {"c", 5, 1, 0}},
+		"small after a full share":       {{"a", 192 * mib, 1, 1}, {"a", 5 * mib, 4, 4}, {"b", 30 * mib, 1, 1}},
+		"medium after large":             {{"a", 90 * mib, 2, 2}, {"a", 9 * mib, 6, 1}, {"b", 30 * mib, 1, 1}},
 		"only a lone body exceeds share": {{"a", 10, 20, 20}, {"a", 60, 1, 0}, {"b", 60, 1, 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -45,7 +48,7 @@ func TestLargeAndSmallUploadsOfACallerHaveAShareEach(t *testing.T) {
 				for _, u := range all {
 					for i := range u.sent {
 						announced := i%2 == 0
-						if got := canBuffer(t, l, u.caller, u.megabytes*1e6, announced); got != (i < u.wantToWait) {
+						if got := canBuffer(t, l, u.caller, int64(u.megabytes*1e6), announced); got != (i < u.wantToWait) {
 							t.Errorf("upload %d of %+v can wait: %t", i+1, u, got)
 						}
 					}
