@@ -10,6 +10,8 @@ import (
 const (
 	// maxOrdinaryLimit is the greatest "limit" that the commands and the status page ask for.
 	maxOrdinaryLimit = 1000
+	// maxViewerRequests limits a viewer's requests in a lane, including those that wait.
+	maxViewerRequests = 1000
 	// maxTurnWait is how long a request waits for its turn.
 	maxTurnWait = 30 * time.Second
 )
@@ -24,9 +26,8 @@ const (
 // The questions of peers take no turns. The asking node holds one for each, and two nodes would
 // otherwise wait for each other.
 type lane struct {
-	// turnsPerViewer and requestsPerViewer limit a viewer's requests, without and with those that wait.
-	turnsPerViewer, requestsPerViewer int
-	building                          turns
+	turnsPerViewer int
+	building       turns
 
 	mu     sync.Mutex
 	queues map[viewerID]*viewerQueue
@@ -46,8 +47,8 @@ type viewerQueue struct {
 
 // newLanes returns two lanes, so that a team's export does not delay its page and its commands.
 func newLanes() (ordinary, large *lane) {
-	ordinary = &lane{turnsPerViewer: 8, requestsPerViewer: 1000, building: make(turns, 12), queues: map[viewerID]*viewerQueue{}}
-	large = &lane{turnsPerViewer: 1, requestsPerViewer: 64, building: make(turns, 1), queues: map[viewerID]*viewerQueue{}}
+	ordinary = &lane{turnsPerViewer: 8, building: make(turns, 12), queues: map[viewerID]*viewerQueue{}}
+	large = &lane{turnsPerViewer: 1, building: make(turns, 1), queues: map[viewerID]*viewerQueue{}}
 	return ordinary, large
 }
 
@@ -75,8 +76,8 @@ func (l *lane) inTurn(serve serveFunc) serveFunc {
 		viewer := viewerID{v.operator.Name, v.operator.IsClient}
 		own, requests := l.join(viewer)
 		defer l.leave(viewer)
-		if requests > l.requestsPerViewer {
-			return errorf(http.StatusTooManyRequests, "limit of %d such requests at once reached; wait for your earlier ones", l.requestsPerViewer)
+		if requests > maxViewerRequests {
+			return errorf(http.StatusTooManyRequests, "limit of %d such requests at once reached; wait for your earlier ones", maxViewerRequests)
 		}
 
 		ctx, cancel := context.WithTimeout(r.Context(), maxTurnWait)

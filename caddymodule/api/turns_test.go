@@ -181,8 +181,8 @@ func TestRequestIsRefusedAtAFullQueueOrAfterItsWait(t *testing.T) {
 			}
 		}
 
-		readers := c.flood("", largeHistory, 64)
-		wantRefusal("limit of 64", 0)
+		readers := c.flood("", largeHistory, 1000)
+		wantRefusal("limit of 1000", 0)
 		readers[10].leave()
 		synctest.Wait()
 		wantRefusal("behind your earlier requests", maxTurnWait)
