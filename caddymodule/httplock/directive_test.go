@@ -123,6 +123,23 @@ func TestExampleSharesLimitThroughServers(t *testing.T) {
 	}
 }
 
+func TestCADataMayBeEmptyOnlyBesideACAFile(t *testing.T) {
+	l := newLab(t, "")
+	roots := filepath.Join(t.TempDir(), "ca.pem")
+	l.must(testca.WriteRoots(roots, testca.New()))
+	t.Setenv("LOCK_TLS_CA_DATA", "")
+	load := func(ca string) error {
+		return l.tryLoad("lock k {;servers " + ports.Free(t) + ";tls {;" + ca + ";ca_data {env.LOCK_TLS_CA_DATA};};}")
+	}
+
+	l.must(load("ca " + roots))
+	for ca, want := range map[string]string{"": "which is empty", "ca /no/such.pem": "/no/such.pem"} {
+		if err := load(ca); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("with %q: got %v, want %s", ca, err, want)
+		}
+	}
+}
+
 func TestExampleHandlesRefusalAndLogsToken(t *testing.T) {
 	l := newLab(t, "")
 	l.loadExample(3)

@@ -164,6 +164,9 @@ func (d *Directive) servers() (s requestlock.Servers, err error) {
 	if s.UseTLS {
 		s.TLSFiles = client.TLSFiles(*d.TLS)
 	}
+	if s.TLSFiles.CA != "" && caddy.NewReplacer().ReplaceKnown(s.TLSFiles.CAData, "") == "" {
+		s.TLSFiles.CAData = "" // A client.env of 0.6 or earlier names only the file.
+	}
 	for name, value := range map[string]*string{
 		"servers": &s.Addrs, "access_token": &s.AccessToken, "access_token_file": &s.AccessTokenFile,
 		"ca": &s.TLSFiles.CA, "ca_data": &s.TLSFiles.CAData,
