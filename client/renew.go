@@ -85,6 +85,9 @@ func (l *Lock) scheduleRetry(err error) {
 	if errors.Is(err, ErrRefused) {
 		pause = max(pause, (l.lostAt()-now)/10)
 	}
+	if limit := l.client.opts.maxRenewalInterval; limit != 0 {
+		pause = min(pause, int64(limit))
+	}
 	l.renewAt = now + pause
 }
 

@@ -220,3 +220,14 @@ func TestRefusedRenewalBacksOff(t *testing.T) {
 		fx.release(lock)
 	})
 }
+
+func TestRunRetriesARefusedRenewalWithinItsUsualInterval(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.intercept("", sequence(wire.OpKeep, denied, served))
+		fx.acquire(fx.client([]string{nodeA}, client.Supervising), "k", client.WithLease(time.Hour))
+		time.Sleep(15 * time.Minute)
+		keeps := fx.requests(wire.OpKeep)
+		checkEqual(t, "pause", keeps[1].at.Sub(keeps[0].at), keeps[2].at.Sub(keeps[1].at))
+	})
+}
