@@ -89,7 +89,7 @@ func photograph(ctx context.Context) error {
 		chromedp.EmulateViewport(width, height),
 		chromedp.Navigate(page),
 		chromedp.Sleep(loadTime),
-		chromedp.WaitVisible(chromedp.CSS("#longest tbody tr:nth-child(4)")))
+		chromedp.WaitVisible(chromedp.CSS("#longest tbody tr:nth-child(4):last-child"))) // A fifth row pushes the plots out.
 	if err != nil {
 		return fmt.Errorf("watching the page: %w", err)
 	}
