@@ -2,6 +2,7 @@ package docs
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -81,6 +82,20 @@ func TestTeamsLoginOpensOnlyThePageUntilItsTokenIsReplaced(t *testing.T) {
 		ask GET keys
 		. cluster/teams/billing/client.env
 		ask GET keys`), "^200 403 404 401 401 200")
+}
+
+func TestTeamGetsTheFingerprintOfOnlyItsOwnCluster(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("openssl"); err != nil {
+		t.Skip("the recipe needs OpenSSL")
+	}
+	r := startTeams(t, 1)
+	recipe := r.block("docs/operate/status-page.md", "-fingerprint")
+	want := r.run("openssl x509 -noout -fingerprint -sha256 -in cluster/nodes/*/node.pem")
+	r.expect("cp cluster/teams/billing/client.env .\n"+recipe, strings.TrimSpace(want))
+
+	r.run("caddylock init --dir other a; grep LOCK_TLS_CA_DATA other/teams/default/client.env >>client.env")
+	r.expect(strings.TrimSpace(recipe)+" || echo refused", "^refused$")
 }
 
 func TestAccessIsTakenAwayDownToNoOne(t *testing.T) {
