@@ -25,8 +25,11 @@ func Of[T any](quick, full T) T {
 	return quick
 }
 
-// Quick reports whether only the quick tests run.
-func Quick() bool { return os.Getenv("CADDYLOCK_FULL_TESTS") == "" }
+// Quick reports whether only the quick tests run. That is not so with -run, because a test that was asked
+// for by name must not seem to pass. Call it after the flags are parsed.
+func Quick() bool {
+	return os.Getenv("CADDYLOCK_FULL_TESTS") == "" && flag.Lookup("test.run").Value.String() == ""
+}
 
 // SkipIfQuick leaves a test to .ci/run. It is for tests that need more than Go, start real processes,
 // or take seconds.

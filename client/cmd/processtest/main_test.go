@@ -3,6 +3,7 @@
 package processtest
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -30,6 +31,7 @@ func TestMain(m *testing.M) {
 		caddycmd.Main()
 		return
 	}
+	flag.Parse()
 	if effort.Quick() {
 		fmt.Println("these tests start many processes; set CADDYLOCK_FULL_TESTS=ci to run them")
 		return
