@@ -82,7 +82,7 @@ type job struct {
 	backEnd         string
 	failedAt        []string
 	visits, lookups int
-	// outcome is that of the metrics. It is set at ended.
+	// outcome is the label that the metrics give the request. It is set when the request ends.
 	outcome string
 	ended   time.Time
 	// story has the back end and the time of each attempt, and of a refusal.

@@ -31,7 +31,7 @@ func TestNodesAgreeOnJobsAndFallSilent(t *testing.T) {
 			g, now := nodes[random.IntN(3)], time.UnixMilli(1+random.Int64N(20))
 			switch random.IntN(6) {
 			case 0:
-				_, _ = g.declare(Declaration{Key: "job", Interval: 1 + random.N[wire.Monitor](3)}, nil, now)
+				_, _ = g.declare(Declaration{Key: "job", Interval: 1 + wire.Monitor(random.Uint32N(3))}, nil, now)
 			case 1:
 				_, _ = g.retire("job", "", now)
 			case 2:
