@@ -79,13 +79,14 @@ func (h *History) longWait() time.Duration {
 	return lockcore.Forever
 }
 
-// Ignores reports whether the caller may leave out Observe for a single grant, release or new waiter.
-func (h *History) Ignores(shard int, e *lockcore.Effect) bool {
-	o := &h.observers[shard]
-	if e.Kind == lockcore.Released && o.shard.HasMonitored && o.isDetachedRun(e) {
-		return false
-	}
-	return h.Brief(e.Age) && !hasNote(e)
+// Ignores reports whether the caller may leave out Observe for a single grant, release or new waiter,
+// unless that is the end of a run.
+func (h *History) Ignores(e *lockcore.Effect) bool { return h.Brief(e.Age) && !hasNote(e) }
+
+// EndsRun reports whether e releases a monitored key. Every request passes here and through Ignores, so
+// each must stay small enough for the compiler to inline.
+func (h *History) EndsRun(shard int, e *lockcore.Effect) bool {
+	return e.Kind == lockcore.Released && h.observers[shard].shard.Monitors(e.Key)
 }
 
 // Brief reports whether a wait or hold is too short to matter.
@@ -107,7 +108,7 @@ func (h *History) Observe(shard int, effects []lockcore.Effect, cause shards.Cau
 			}
 			notable = notable || !h.Brief(e.Age) || e.Kind == lockcore.TimedOut || e.Kind == lockcore.Abandoned
 		case lockcore.Released:
-			notable = notable || !h.Ignores(shard, e)
+			notable = notable || !h.Ignores(e) || o.isDetachedRun(e)
 		case lockcore.Expired:
 			notable = true
 		case lockcore.Kept:

@@ -8,7 +8,7 @@ import (
 )
 
 // Monitors reports whether a key of this shard is monitored. The caller holds the mutex.
-func (s *Shard) Monitors(key []byte) bool { return s.monitored[string(key)] }
+func (s *Shard) Monitors(key []byte) bool { return len(s.monitored) > 0 && s.monitored[string(key)] }
 
 // CollectGrants brings LastGrants up to date. It does nothing without monitored keys.
 func (set *Set) CollectGrants() {
@@ -53,6 +53,5 @@ func (s *Shard) updateMonitored(key string) {
 	default:
 		delete(s.monitored, key)
 	}
-	s.HasMonitored = len(s.monitored) > 0
 	s.Table.Monitor(slices.Sorted(maps.Keys(s.monitored)))
 }

@@ -62,8 +62,6 @@ type Shard struct {
 	// instants can arrive out of order.
 	latest  lockcore.Instant
 	alarmAt lockcore.Instant
-	// HasMonitored reports whether any monitored key belongs to this shard.
-	HasMonitored bool
 	// entries wait for the journal.
 	entries       oplog.Encoded
 	keys, waiters quota.Credit
