@@ -137,11 +137,8 @@ func (c *Conn) commit(s *shards.Shard, at lockcore.Instant, r *wire.Request, eff
 		c.commitRefusal(s, at, r, effects)
 		return
 	}
-	if r.Outcome != 0 {
-		s.NoteOutcome(r.Key, r.Token, r.Outcome)
-	}
 	if r.Outcome != 0 || r.Manual {
-		c.server.NoteOutcome(s.Index(), new(*r), effects) // Passing r would move every request to the heap.
+		c.noteEnding(s, r, effects)
 	}
 
 	queued := last.Kind == lockcore.Queued // The effects are valid only until the shard is unlocked.
@@ -149,6 +146,14 @@ func (c *Conn) commit(s *shards.Shard, at lockcore.Instant, r *wire.Request, eff
 	if queued {
 		c.out.NoteDecision() // A client can ping to learn that it has its place.
 	}
+}
+
+// noteEnding passes on what r says about the end of a hold. The caller holds the shard's mutex.
+func (c *Conn) noteEnding(s *shards.Shard, r *wire.Request, effects []lockcore.Effect) {
+	if r.Outcome != 0 {
+		s.NoteOutcome(r.Key, r.Token, r.Outcome)
+	}
+	c.server.NoteOutcome(s.Index(), new(*r), effects) // Passing r would move every request to the heap.
 }
 
 // commitRefusal commits effects that end with the refusal of r, and reports a denial or a wrong token.
