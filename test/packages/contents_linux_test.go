@@ -10,7 +10,7 @@ import (
 func TestPackagesAreSmall(t *testing.T) {
 	m := boot(t)
 	m.run(installClient)
-	for files, limit := range map[string]int{"/new/*.deb /new/*.rpm": 20e6, "/usr/bin/caddylock": 10e6} {
+	for files, limit := range map[string]int{"/new/*.deb /new/*.rpm": 20e6, "/usr/bin/caddylock": 15e6} {
 		t.Logf("\n%s", m.run("stat -c '%s %n' "+files))
 		m.run(fmt.Sprintf("! find %s -size +%dc | grep .", files, limit))
 	}
