@@ -2,7 +2,12 @@ package replication_test
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
@@ -29,6 +34,43 @@ func TestRunningClusterSwitchesBetweenModes(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A node switches on another goroutine. Until that runs, it sees no active peer, and no other candidate.
+func TestStandbyThatEntersTheQuorumLateDoesNotBecomeActive(t *testing.T) {
+	t.Parallel()
+	for late := 1; late <= 2; late++ {
+		hosttest.Bubble(t, func(t *testing.T) {
+			var delay atomic.Int64
+			core, logs := observer.New(zap.InfoLevel)
+			nodes := hosttest.NewJournaledCluster(t, 3, nil)
+			nodes[late].Log = zap.New(core)
+			nodes[late].Go = func(f func()) { time.AfterFunc(time.Duration(delay.Load()), f) }
+			hosttest.StartAll(t, nodes)
+			h := hosttest.HoldLocks(t, nodes, 3)
+
+			delay.Store(int64(300 * time.Millisecond))
+			logs.TakeAll()
+			for _, n := range nodes {
+				n.Options.Quorum = true
+				n.MustReload()
+			}
+			nodes[late].AwaitStatus("runs quorum", func(s replication.Status) bool { return s.Replication == "quorum" })
+			delay.Store(0)
+			for _, line := range logs.All() {
+				event := line.ContextMap()["event"]
+				if event == "quorum-entered" {
+					break
+				}
+				if event == "became-active" {
+					t.Errorf("node %d became active before it entered the quorum", late)
+				}
+			}
+
+			hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
+			h.ExpectHeldAt(nodes[late])
+		})
+	}
 }
 
 // A rolling update waits for each restarted node, and relies on it while the next one is down.

@@ -37,6 +37,8 @@ type ClusterNode struct {
 	// Old is World.Old, and LogTail World.LogTail.
 	Old     bool
 	LogTail int
+	// Go starts the goroutines of the node, unless it is nil.
+	Go func(func())
 	// Dial connects to peers. The default uses the cluster's network.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
@@ -105,6 +107,9 @@ func (n *ClusterNode) Start() {
 	time.Sleep(time.Millisecond) // A new Raft ID comes from the clock, so virtual time must pass between starts.
 	world := RealWorld()
 	world.Old, world.SmallJournal, world.LogTail = n.Old, n.SmallJournal, n.LogTail
+	if n.Go != nil {
+		world.Runtime.Go = n.Go
+	}
 	n.Node = replication.NewNodeIn(world)
 	n.socks = make(map[net.Conn]struct{})
 	if err := n.Node.Start(context.Background(), n.Settings()); err != nil {

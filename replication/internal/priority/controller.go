@@ -131,9 +131,12 @@ func (c *Controller) step(event role.Event) {
 
 func (c *Controller) observe() role.Observed {
 	mono, wall := c.Env.Clock()
+	// The switch to a quorum runs on another goroutine. Until then the node must not take over, because a peer
+	// that has switched may have later locks, and no longer offers them.
+	awaitsPeers := c.awaitsPeers() || c.mayEnterQuorum()
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
-		Precedence: !c.isActive() && c.withholdsCopies(), AwaitsPeers: c.awaitsPeers(), WaitIsOver: c.wait.ended,
+		Precedence: !c.isActive() && c.withholdsCopies(), AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
 	}
 }
 
