@@ -54,33 +54,36 @@ func TestSavedLocksAreRestoredIfTheyFitBesideLaterGrants(t *testing.T) {
 		{"later writer", "/*", "/1", true, false},
 		{"later reader", "/1", "/*", true, false},
 	}
-	nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.FailureTimeout = time.Minute })
-	active, late := nodes[0], nodes[1]
-	late.Start()
-	active.Start()
-	hosttest.AwaitSettled(t, active, late)
-	active.Stop()
-	hosttest.AwaitSettled(t, late)
-	saver, tokens := late.Caller(), make(map[string]string)
-	for _, c := range cases {
-		tokens[c.key] = saver.Acquire("600"+c.saved, c.key)
-	}
-	saver.HangUp()
-	late.Stop()
-	active.StartAlone()
-	caller := active.Caller()
-	for _, c := range cases {
-		for limit := range strings.FieldsSeq(c.later) {
-			if token := caller.Acquire("600"+limit, c.key); c.released {
-				caller.Call("R " + token + " " + c.key)
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.NewCluster(t, 2, func(o *replication.Options) { o.FailureTimeout = time.Minute })
+		active, late := nodes[0], nodes[1]
+		late.Start()
+		active.Start()
+		hosttest.AwaitSettled(t, active, late)
+		active.Stop()
+		hosttest.AwaitSettled(t, late)
+		saver, tokens := late.Caller(), make(map[string]string)
+		for _, c := range cases {
+			tokens[c.key] = saver.Acquire("600"+c.saved, c.key)
+		}
+		saver.HangUp()
+		late.Stop()
+		time.Sleep(3 * time.Second) // A node that has not stored the last generation gets past it only by its clock.
+		active.StartAlone()
+		caller := active.Caller()
+		for _, c := range cases {
+			for limit := range strings.FieldsSeq(c.later) {
+				if token := caller.Acquire("600"+limit, c.key); c.released {
+					caller.Call("R " + token + " " + c.key)
+				}
 			}
 		}
-	}
-	late.Start()
-	hosttest.AwaitSettled(t, active, late)
-	for _, c := range cases {
-		if got := caller.Call("K " + tokens[c.key] + " 600 " + c.key); strings.HasPrefix(got, "K ") != c.restored {
-			t.Errorf("got %q, want restored = %t", got, c.restored)
+		late.Start()
+		hosttest.AwaitSettled(t, active, late)
+		for _, c := range cases {
+			if got := caller.Call("K " + tokens[c.key] + " 600 " + c.key); strings.HasPrefix(got, "K ") != c.restored {
+				t.Errorf("got %q, want restored = %t", got, c.restored)
+			}
 		}
-	}
+	})
 }
