@@ -30,7 +30,7 @@ func (cn *conn) askAbilities() *abilities {
 	if cn.abilities == nil {
 		tag := c.newTag()
 		cn.abilities = &abilities{tag: tag, asked: c.now(), answered: make(chan struct{})}
-		cn.appendRequest(&wire.Request{Op: wire.OpCan, Tag: tag, Key: []byte(c.ownAbilities())})
+		cn.appendRequest(&wire.Request{Op: wire.OpCan, Tag: tag, Key: []byte(ownAbilities)})
 	}
 	return cn.abilities
 }

@@ -56,10 +56,12 @@ func (c *Client) acquire(ctx context.Context, key string, wait time.Duration, op
 		return nil, acquireError(key, err)
 	}
 	l, err := c.acquireKey(ctx, key, o)
-	if err == nil {
-		l.enforceBounds(o.atMost)
+	if err != nil {
+		return nil, err
 	}
-	return l, err
+	l.enforceBounds(o.atMost)
+	c.declareJob(ctx, key, &o)
+	return l, nil
 }
 
 // acquireKey acquires key and reports the outcome to the hooks.

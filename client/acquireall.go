@@ -14,8 +14,8 @@ import (
 // cannot deadlock, whatever the order of their lists. While it waits for a key, it holds and renews
 // the earlier ones.
 //
-// The options apply to every key. The wait covers all keys together, and the times of [WithAtLeast]
-// and [WithAtMost] count from the last grant.
+// The options apply to every key, except for [WithMonitor]. The wait covers all keys together, and the
+// times of [WithAtLeast] and [WithAtMost] count from the last grant.
 //
 // AcquireAll fails like [Client.Acquire], and also if keys is empty or has a duplicate. If an
 // earlier key is lost during the wait, the error matches [ErrLost]. A failed call releases the keys
@@ -47,6 +47,8 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 	for _, l := range locks {
 		l.enforceBounds(o.atMost)
 	}
+	locks[len(locks)-1].reportDroppedNote()
+	c.declareJob(ctx, keys[0], &o)
 	return newMultiLock(ctx, locks), nil
 }
 

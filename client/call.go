@@ -107,6 +107,7 @@ func (cl *call) setReply(r *wire.Reply, received, notBefore int64) {
 		cl.result.sharedOnly = r.Place == 0 && string(r.Text) == wire.TextSharedOnly
 	case wire.KindWho:
 		cl.result.holder = &Holder{Name: string(r.Name), Token: r.Token, Holders: r.Holders, Age: r.Age, Waiting: r.Token == 0 && r.Holders > 0}
+		cl.result.holder.Note = cl.result.detailsOrZero().Note
 	}
 }
 

@@ -13,19 +13,18 @@ func init() {
 		Supervising:       supervising,
 		Manual:            manual,
 		PatientOnceQueued: patientOnceQueued,
-		WithNote:          withNote,
 		Borrow:            (*Client).borrow,
 		Blocker:           (*Client).blocker,
 		Waiting:           (*Client).waiting,
 		MaxLease:          (*Client).maxLease,
-		Declare:           (*Client).declare,
+		Retire:            (*Client).retire,
 	}
 }
 
-func asCommand(c settings.Credentials) Option {
+func asCommand(c settings.Credentials, w settings.Warner) Option {
 	return func(o *options) error {
 		o.unavailableAfterName = "--unavailable-after"
-		o.wantsDetails = true
+		o.command = w
 		return withCredentials(c)(o)
 	}
 }

@@ -1,13 +1,79 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"time"
 
+	"github.com/caddylock/caddylock/internal/jobs"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// declare implements [settings.CommandAPI.Declare].
+// WithMonitor declares the key as a job's. From then on, the server raises an alert if the job fails, or if
+// the key is not granted for this long. The command "caddylock unmonitor" retires the job. The interval
+// is from 1 to 2^31 seconds, and is rounded up to the second.
+//
+// [Client.Do] and [Client.DoAll] report whether the job has failed. Otherwise use [Lock.SetOutcome].
+// Of several keys, the first in the caller's list is declared. A pool cannot be monitored.
+//
+// The client declares the key after each grant, and waits for that at most 5 seconds or a third of the
+// lease. If the server refuses, is too old or does not answer, the acquire still succeeds, and the
+// client logs a warning. See [WithLogger].
+func WithMonitor(interval time.Duration) LockOption {
+	return func(o *lockOptions) error {
+		if interval < time.Second || interval > wire.MaxWait {
+			return fmt.Errorf("monitor interval of %s: must be from 1 to 2^31 seconds", interval)
+		}
+		o.monitor = wire.MonitorEvery(interval)
+		return nil
+	}
+}
+
+// declareJob applies WithMonitor after a grant. It only warns of a failure, because the job matters more
+// than its alert.
+func (c *Client) declareJob(ctx context.Context, key string, o *lockOptions) {
+	if o.monitor == 0 {
+		return
+	}
+	ctx, cancel := c.withTimeout(ctx, jobs.Patience(o.timeForJob(ctx)))
+	defer cancel()
+
+	err := c.declare(ctx, key, o.monitor)
+	if err == nil || errors.Is(err, context.Canceled) {
+		return
+	}
+	if c.opts.command != nil {
+		c.opts.command.NotDeclared(err)
+		return
+	}
+
+	reason := err.Error()
+	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.Op == wire.OpQuery {
+		reason = cmp.Or(jobs.Reason(refused.Code), reason)
+	}
+	c.opts.log.Warn("could not declare a job, so it may not be monitored", "key", key, "error", reason)
+}
+
+// timeForJob returns the shortest of the limits that run while a declaration waits for its answer.
+func (o *lockOptions) timeForJob(ctx context.Context) time.Duration {
+	left := o.lease
+	if o.atMost != 0 {
+		left = min(left, o.atMost)
+	}
+	if deadline, ok := ctx.Deadline(); ok {
+		left = min(left, time.Until(deadline))
+	}
+	return left
+}
+
+// retire implements [settings.CommandAPI.Retire].
+func (c *Client) retire(ctx context.Context, key string) error {
+	return c.declare(ctx, key, wire.MonitorOff)
+}
+
 func (c *Client) declare(ctx context.Context, key string, interval wire.Monitor) error {
 	ic := idempotentCall{op: wire.OpQuery, monitor: interval, key: key, client: c}
 	_, err := ic.runAsOp(ctx)

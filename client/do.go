@@ -18,7 +18,7 @@ import (
 // holder may have overlapped with fn, or with [ErrClosed] if the client was closed. An unanswered
 // release is not an error. It continues in the background, and at worst the lease expires.
 //
-// With [WithAtLeast], the server learns whether fn succeeded. See [Lock.SetOutcome].
+// With [WithAtLeast] or [WithMonitor], the server learns whether fn succeeded. See [Lock.SetOutcome].
 //
 // A loop around Do must pause after an error, because [ErrRefused] and [ErrClosed] are returned
 // immediately.

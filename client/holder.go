@@ -55,9 +55,12 @@ type Holder struct {
 	// acquire. Then Token is 0, Holders is the number of waiters, and Age is the time in the queue.
 	// Only a [HeldError] and [Client.Blocker] can have it set.
 	Waiting bool
+	// Note is the text of its [WithNote], or empty. Like the name, it proves nothing.
+	Note string
 }
 
-// String returns "free", or a phrase such as "held by nightly-sync on web3 for 4 min".
+// String returns "free", or a phrase such as "held by nightly-sync on web3 for 4 min". A note
+// follows in quotes, with control characters escaped.
 func (h Holder) String() string {
 	if h.Holders == 0 {
 		return "free"
@@ -67,9 +70,9 @@ func (h Holder) String() string {
 		name = wire.DisplayName(h.Name)
 	}
 	if h.Waiting {
-		return fmt.Sprintf("blocked by an earlier waiter: %s has waited for %s", name, formatAge(h.Age))
+		return fmt.Sprintf("blocked by an earlier waiter: %s has waited for %s%s", name, formatAge(h.Age), h.noteClause())
 	}
-	return fmt.Sprintf("held by %s for %s%s", name, formatAge(h.Age), h.others())
+	return fmt.Sprintf("held by %s for %s%s%s", name, formatAge(h.Age), h.others(), h.noteClause())
 }
 
 // others returns the end of a phrase that has named one holder.
@@ -164,7 +167,7 @@ func (e *HeldError) Error() string {
 	if e.pool {
 		holder = "too few members are free, or an earlier caller is next"
 	} else if e.own {
-		holder = heldByThisClient + e.Holder.others()
+		holder = heldByThisClient + e.Holder.others() + e.Holder.noteClause()
 	} else if e.Holder.Holders != 0 {
 		holder = e.Holder.String()
 	}
@@ -189,6 +192,7 @@ func (a *acquisition) heldError(ctx context.Context, cn *conn) error {
 	if a.opts.skipLookup {
 		return err
 	}
+	cn.askAbilities() // This makes the server add the note.
 	res := a.askWho(ctx, cn, a.opts.limit)
 	if res.code == wire.CodeBadLease && a.opts.limit != 0 {
 		res = a.askWho(ctx, cn, 0) // An older server can only name the holder.

@@ -155,8 +155,8 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 			return attempt{conn: cn}, err
 		}
 	}
-	if ic.op == wire.OpWho && ic.client.opts.wantsDetails {
-		cn.askAbilities() // The question names them, and its answer does not matter.
+	if ic.op == wire.OpWho {
+		cn.askAbilities() // This makes the server add the note. The answer does not matter.
 	}
 	if ic.why {
 		if confirmed, err := ic.client.confirmWhy(ctx, cn); !confirmed {

@@ -29,10 +29,12 @@ type Lock struct {
 	// deadlineGuessed reports whether the lease may have expired before the grant arrived. See
 	// startLease.
 	deadlineGuessed bool
-	// ofPool reports whether the key was granted as a member of a pool.
-	ofPool bool
+	// isJob reports whether the acquire used a pool or WithMonitor.
+	isJob bool
 	// borrowed reports whether another process acquired the lock, so that no renewal may shorten it.
 	borrowed bool
+	// noteDropped reports whether the server that granted the lock was too old for its note.
+	noteDropped bool
 
 	mu       sync.Mutex
 	lease    time.Duration
@@ -79,6 +81,8 @@ func (a *acquisition) newLock(ctx context.Context, res *result, owner *identity,
 		client: a.client, owner: owner, key: g.key, token: g.token,
 		lease: a.opts.lease, margin: a.opts.margin, autoRenew: a.opts.renew || a.opts.provisional, values: ctx,
 		limit: g.limit, grantedAt: res.received, bounds: a.opts.boundsFrom(res.received),
+		isJob:       a.opts.pool != nil || a.opts.monitor != 0,
+		noteDropped: a.opts.note != nil && a.call.req.Note == nil,
 	}
 	mayHaveWaited := a.call.req.Wait != wire.Try && a.opts.pool == nil // A pool grants only on arrival.
 	l.startLease(a.call.req.Lease, res.notBefore, res.received, mayHaveWaited)

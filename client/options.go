@@ -46,8 +46,8 @@ type options struct {
 	unavailableAfter time.Duration
 	detaching        bool
 	manual           bool
-	queued           *atomic.Bool // nil without settings.CommandAPI.PatientOnceQueued
-	wantsDetails     bool         // set by asCommand
+	queued           *atomic.Bool    // nil without settings.CommandAPI.PatientOnceQueued
+	command          settings.Warner // nil unless the client belongs to the command
 
 	// maxRenewalInterval limits the time between renewals, unless it is 0.
 	maxRenewalInterval time.Duration
@@ -87,8 +87,9 @@ func WithDialer(dial DialFunc) Option {
 // Logger returns the logger from [WithLogger], or one that discards everything.
 func (c *Client) Logger() *slog.Logger { return c.opts.log }
 
-// WithLogger logs new and lost connections, changes of the active node, lost locks, failed cleanups
-// and duplicate addresses. Successful requests are not logged. By default the client logs nothing.
+// WithLogger logs new and lost connections, changes of the active node, lost locks, failed cleanups,
+// failures of [WithMonitor] and duplicate addresses. Successful requests are not logged. By default the
+// client logs nothing.
 func WithLogger(log *slog.Logger) Option {
 	return func(o *options) error {
 		if log == nil {
@@ -152,7 +153,8 @@ type lockOptions struct {
 	wait   time.Duration // wire.Try, wire.Forever or a duration
 	// atLeast and atMost are 0 if they are not set.
 	atLeast, atMost time.Duration
-	limit           uint32 // as in wire.Request
+	limit           uint32       // as in wire.Request
+	monitor         wire.Monitor // 0 without WithMonitor
 	renew           bool
 	skipLookup      bool
 	// provisional marks a key that AcquireAll holds while it waits for others. It is always renewed,
@@ -166,8 +168,8 @@ type lockOptions struct {
 	// pool is nil unless the acquire is a pool's.
 	limitOf *func(key string) int
 	pool    *poolAcquisition
-	// note is nil without settings.CommandAPI.WithNote.
-	note *settings.Note
+	// note is nil without a note.
+	note *string
 }
 
 // LockOption configures [Client.Acquire], [Client.Do] and the other methods that acquire keys.

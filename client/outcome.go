@@ -10,8 +10,8 @@ import (
 
 // SetOutcome says how the job under the lock has ended: well if err is nil. The release tells the
 // server, which shows the outcome in its history if the lock has [WithAtLeast] or the key is monitored.
-// [Client.Do] and [Client.DoAll] set the outcome themselves for a lock with WithAtLeast, and
-// [Client.DoAny] and [Client.DoSome] always do.
+// [Client.Do] and [Client.DoAll] set the outcome themselves for a lock with WithAtLeast or [WithMonitor],
+// and [Client.DoAny] and [Client.DoSome] always do.
 //
 // The text of err is not sent. Its exit code is, if it has a method ExitCode like [os/exec.ExitError].
 func (l *Lock) SetOutcome(err error) { l.setOutcome(outcomeOf(err)) }
@@ -66,8 +66,8 @@ func (l *Lock) currentOutcome() wire.Outcome {
 	return l.outcome
 }
 
-// reportsOutcome reports whether a block under the lock is a job, which is scheduled or uses a pool.
-func (l *Lock) reportsOutcome() bool { return l.ofPool || l.isRun() }
+// reportsOutcome reports whether a block under the lock is scheduled, is monitored or uses a pool.
+func (l *Lock) reportsOutcome() bool { return l.isJob || l.isRun() }
 
 // beginRun makes a job count as failed until it returns, because it may panic or exceed its
 // at-most time. It asks for the servers' abilities now, so that the release need not wait for them.

@@ -121,6 +121,9 @@ func (c *Client) acquireMembers(ctx context.Context, keys []string, take int, op
 	if err != nil {
 		return nil, acquireError(name, err)
 	}
+	if o.monitor != 0 {
+		return nil, acquireError(name, errors.New("a pool cannot be monitored, because a job needs the same key in every run"))
+	}
 	o.pool = &poolAcquisition{keys: list.keys, take: take, members: slices.Clone(list.members)}
 	o.skipLookup = true // No single holder is in the way.
 
@@ -135,5 +138,6 @@ func (c *Client) acquireMembers(ctx context.Context, keys []string, take int, op
 		c.emitAcquire(ctx, l.key, began, l, nil)
 		l.enforceBounds(o.atMost)
 	}
+	o.pool.locks[0].reportDroppedNote()
 	return o.pool.locks, nil
 }

@@ -64,7 +64,6 @@ func (a *acquisition) grantedMembers(ctx context.Context, res *result, oldConns 
 			continue
 		}
 		l.toAbandon = a.toAbandon(oldConns, last).only(func(key string) bool { return key == l.key })
-		l.ofPool = true
 		p.locks = append(p.locks, l)
 	}
 

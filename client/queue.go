@@ -88,8 +88,9 @@ func (a *acquisition) prepareFor(ctx context.Context, cn *conn) error {
 	req.Offer = o.offer && o.pool == nil && slices.Contains(abilities, wire.AbilityOffer)
 	req.Bounded = o.bounded && slices.Contains(abilities, wire.AbilityQueue)
 	req.MaxQueue = o.maxQueue
-	if o.note != nil {
-		attachNote(req, o.note, slices.Contains(abilities, wire.AbilityNote))
+	req.Note = nil
+	if slices.Contains(abilities, wire.AbilityNote) { // The lock matters more than its note.
+		req.Note = o.note
 	}
 
 	switch {

@@ -70,7 +70,7 @@ func (a *acquisition) explainDenial(ctx context.Context, cn *conn, denial *Refus
 	patience := c.opts.pingTimeout
 	if a.opts.wait == wire.Try {
 		// No operator can remove a try, so the answer only improves a message of the command.
-		if !c.opts.wantsDetails {
+		if c.opts.command == nil {
 			return
 		}
 		patience = lookupTimeout

@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/campaign"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 // DefaultInterval is the default of [WithInterval].
@@ -18,7 +19,7 @@ const DefaultInterval = time.Second
 // Start is a separate candidate.
 type Election struct {
 	locks           *client.Client
-	key             string
+	key, note       string
 	lease, interval time.Duration
 	margin          *time.Duration // nil until New sets the default
 	onError         func(error)
@@ -39,12 +40,16 @@ func WithMargin(d time.Duration) Option { return func(e *Election) { e.margin = 
 // [Election.Run] and [Election.Start] after an error.
 func WithInterval(d time.Duration) Option { return func(e *Election) { e.interval = d } }
 
+// WithNote gives the candidate a note, such as its address. While it leads, [Election.Leader] returns the
+// text unchanged. See [client.WithNote] for the limits.
+func WithNote(text string) Option { return func(e *Election) { e.note = text } }
+
 // WithErrorHandler passes handle the errors after which [Election.Run] campaigns again, and all
 // errors of [Election.Start].
 func WithErrorHandler(handle func(error)) Option { return func(e *Election) { e.onError = handle } }
 
 // New returns the election for key, without contacting a server. It fails if the lease or the
-// interval is not positive, or if the margin is out of range.
+// interval is not positive, if the margin is out of range, or if the note is invalid.
 func New(locks *client.Client, key string, opts ...Option) (*Election, error) {
 	e := &Election{locks: locks, key: key, lease: client.DefaultLease, interval: DefaultInterval}
 	for _, opt := range opts {
@@ -63,6 +68,9 @@ func New(locks *client.Client, key string, opts ...Option) (*Election, error) {
 		return nil, fmt.Errorf("election %q: WithInterval(%s): must be positive", key, e.interval)
 	case *e.margin < 0 || *e.margin > maxMargin:
 		return nil, fmt.Errorf("election %q: WithMargin(%s): the margin must be from 0 to a quarter of the lease of %s", key, *e.margin, e.lease)
+	}
+	if err := wire.CheckNote(e.note); err != nil {
+		return nil, fmt.Errorf("election %q: invalid note: %w", key, err)
 	}
 	return e, nil
 }
@@ -114,7 +122,9 @@ func (e *Election) serveTerm(ctx context.Context, lead func(ctx context.Context)
 }
 
 func (e *Election) lockOptions() []client.LockOption {
-	return []client.LockOption{client.WithLease(e.lease), client.WithMargin(*e.margin), client.WithWait(campaign.Wait)}
+	return []client.LockOption{
+		client.WithLease(e.lease), client.WithMargin(*e.margin), client.WithWait(campaign.Wait), client.WithNote(e.note),
+	}
 }
 
 // isLasting reports whether another attempt would fail with err again. Unknown codes can pass,

@@ -20,6 +20,8 @@ type Leader struct {
 	Token uint64
 	// Age is how long the term has lasted.
 	Age time.Duration
+	// Note is the text of the leader's [WithNote]. It is empty without one, or if the server is too old.
+	Note string
 }
 
 // Leader returns the current leader, or [ErrNoLeader]. Under access rules it needs the "query"
@@ -32,7 +34,7 @@ func (e *Election) Leader(ctx context.Context) (Leader, error) {
 	case holder.Token == 0:
 		return Leader{}, ErrNoLeader
 	}
-	return Leader{Name: holder.Name, Token: holder.Token, Age: holder.Age}, nil
+	return Leader{Name: holder.Name, Token: holder.Token, Age: holder.Age, Note: holder.Note}, nil
 }
 
 // Observe yields the result of [Election.Leader] at once, and again whenever it changes. A vacancy

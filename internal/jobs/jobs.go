@@ -1,4 +1,4 @@
-// Package jobs has what the server, the command and the HTTP API share about the jobs that clients declare.
+// Package jobs has what the server, the Go client, the command and the HTTP API share about declared jobs.
 package jobs
 
 import (

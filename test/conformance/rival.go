@@ -96,7 +96,7 @@ func (p *play) prepareRival(s step) (r *rival, request string, err error) {
 	if request, err = p.vars.Expand(words...); err != nil {
 		return nil, "", err
 	}
-	if op, _, _ := strings.Cut(request, " "); len(op) != 1 {
+	if strings.IndexAny(request+" ", " +") != 1 {
 		return nil, "", errors.New("write a request without a tag")
 	}
 	var n *node

@@ -17,8 +17,8 @@ import (
 
 var (
 	commandVerbs = strings.Fields(`open open-env acquire run leave cancel release renew detach check watch
-		release-token renew-token query holder campaign resign fake close`)
-	timeFields = strings.Fields("lease margin interval wait at-least at-most block ping-interval ping-timeout dial-timeout unavailable-after")
+		release-token renew-token query holder campaign leader resign fake close`)
+	timeFields = strings.Fields("lease margin interval wait at-least at-most monitor block ping-interval ping-timeout dial-timeout unavailable-after")
 	// features are what a driver may lack.
 	features = strings.Fields("cancel exit-release election fake pools")
 	// plainer undoes the escapes that the protocol does not need, for readable transcripts.

@@ -32,7 +32,7 @@ type acquireFlags struct {
 	limit, conflictCode int
 	and                 []string
 	name                string
-	note                settings.Note
+	note                string
 	// monitor is 0 without the flag.
 	monitor time.Duration
 	// maxQueue counts only if the flag is set.
@@ -93,7 +93,7 @@ func (f *acquireFlags) check() error {
 	case f.set.Changed("name") && !isName(f.name):
 		return cli.UsageErrorf("--name is %q: it needs an ASCII letter or digit", f.name)
 	}
-	f.note.Text = fitNote(f.note.Text)
+	f.note = fitNote(f.note)
 	return f.checkPool()
 }
 
@@ -132,7 +132,7 @@ func (f *acquireFlags) keys(args []string, warn func(string)) ([]string, error) 
 }
 
 func (f *acquireFlags) options() []client.LockOption {
-	opts := append(f.sharing(), client.WithLease(f.lease))
+	opts := append(f.sharing(), client.WithLease(f.lease), client.WithNote(f.note))
 	switch {
 	case f.try:
 		opts = append(opts, client.WithoutWait())
@@ -143,9 +143,6 @@ func (f *acquireFlags) options() []client.LockOption {
 	}
 	if f.limitsQueue() {
 		opts = append(opts, client.WithMaxQueue(f.maxQueue))
-	}
-	if f.note.Text != "" {
-		opts = append(opts, private.WithNote(&f.note))
 	}
 	return append(opts, client.WithoutHolderLookup()) // The command asks itself, to get the details too.
 }

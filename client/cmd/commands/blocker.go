@@ -28,25 +28,27 @@ const (
 // blocker is the holder or the waiter that keeps an acquire from a key. It is zero if there is none.
 type blocker struct {
 	client.Holder
-	wire.Details
+	// Left is the remaining lease of a holder.
+	Left time.Duration
 }
 
 func blockerOf(ctx context.Context, locks *client.Client, key string, opts ...client.LockOption) (blocker, error) {
 	holder, details, err := private.Blocker(locks, ctx, key, opts...)
-	return blocker{holder, details}, err
+	return blocker{holder, details.Left}, err
 }
 
 // String returns a phrase such as `held by ana for 6 s so far; note: "demo"`.
 func (b blocker) String() string {
+	details := detailsText(wire.Details{Note: b.Note, Left: b.Left})
 	if b.Waiting {
-		return b.Holder.String() + detailsText(b.Details)
+		return client.Holder{Name: b.Name, Age: b.Age, Holders: b.Holders, Waiting: true}.String() + details
 	}
 
 	text := client.Holder{Name: b.Name, Age: b.Age, Holders: 1}.String() + " so far"
 	if b.Holders > 1 {
 		text += fmt.Sprintf(", and by %d more", b.Holders-1)
 	}
-	return text + detailsText(b.Details)
+	return text + details
 }
 
 // detailsText returns the end of a phrase that has named a blocker, or "" if there is nothing to add.

@@ -103,7 +103,7 @@ func (c *connection) newClient() (_ *client.Client, t target, err error) {
 	if t.token, err = c.accessTokenFor(t.addrs, t.tls); err != nil {
 		return nil, t, err
 	}
-	credentials := private.AsCommand(c.source().Follow(t.tls, t.token))
+	credentials := private.AsCommand(c.source().Follow(t.tls, t.token), c)
 	opts := []client.Option{credentials, client.WithUnavailableAfter(c.unavailableAfter), client.WithLogger(c.logger())}
 	locks, err := client.New(t.addrs, append(opts, c.options...)...)
 	return locks, t, err

@@ -19,20 +19,12 @@ func (f *acquireFlags) addMonitorFlag() {
 	f.set.Var(value, "monitor", "from now on, raise an alert if this job fails, or KEY is not granted for this long")
 }
 
-// declareJob runs after a grant. It only warns of a failure, because the job matters more than its alert. The keys
-// of --and are not declared, because other jobs take them too.
-func (r *request) declareJob(ctx context.Context, locks *client.Client) {
-	if r.flags.monitor == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, jobs.Patience(r.flags.lease))
-	defer cancel()
-
-	err := private.Declare(locks, ctx, r.keys[0], wire.MonitorEvery(r.flags.monitor))
+// NotDeclared implements [settings.Warner].
+func (c *connection) NotDeclared(err error) {
 	if reason := refusalOfJob(err); reason != "" {
-		r.connection.sys.PrintStderr("warning: --monitor has no effect, because " + reason)
-	} else if err != nil && !errors.Is(err, context.Canceled) {
-		r.connection.sys.PrintStderr(fmt.Sprintf("warning: no server has confirmed --monitor, so the job may not be monitored: %v", err))
+		c.sys.PrintStderr("warning: --monitor has no effect, because " + reason)
+	} else {
+		c.sys.PrintStderr(fmt.Sprintf("warning: no server has confirmed --monitor, so the job may not be monitored: %v", err))
 	}
 }
 
@@ -63,7 +55,7 @@ func newUnmonitor(sys *cli.System) *cobra.Command {
 				return err
 			}
 			return c.withClient(func(locks *client.Client) error {
-				err := private.Declare(locks, ctx, key, wire.MonitorOff)
+				err := private.Retire(locks, ctx, key)
 				if errors.Is(err, wire.CodeDenied) { // withClient adds the remedy.
 					return fmt.Errorf("cannot retire %q without the right to acquire it: %w", key, err)
 				}

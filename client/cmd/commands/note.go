@@ -7,7 +7,7 @@ import (
 )
 
 func (f *acquireFlags) addNoteFlag() {
-	f.set.StringVar(&f.note.Text, "note", "", "`text` that tells others why you hold the lock; it is shortened to its first line and 512 bytes")
+	f.set.StringVar(&f.note, "note", "", "`text` that tells others why you hold the lock; it is shortened to its first line and 512 bytes")
 }
 
 // fitNote shortens text to a note that the server accepts. A note is often a commit's message, whose form
@@ -24,9 +24,7 @@ func fitNote(text string) string {
 	return strings.ToValidUTF8(text[:wire.MaxNote-len(ellipsis)], "") + ellipsis // The cut may split a character.
 }
 
-// warnIfNoteDropped runs after a grant.
-func (r *request) warnIfNoteDropped() {
-	if r.flags.note.Dropped.Load() {
-		r.connection.sys.PrintStderr("warning: the lock has no note, because the server is too old for notes; upgrade it")
-	}
+// NoteDropped implements [settings.Warner].
+func (c *connection) NoteDropped() {
+	c.sys.PrintStderr("warning: the lock has no note, because the server is too old for notes; upgrade it")
 }

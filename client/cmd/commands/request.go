@@ -92,8 +92,6 @@ func (r *request) acquire(ctx context.Context, locks *client.Client, more ...cli
 	all, err := r.acquireWithinWait(ctx, locks, append(r.flags.options(), more...))
 	poolWait := stopWatch()
 	if err == nil {
-		r.warnIfNoteDropped()
-		r.declareJob(ctx, locks)
 		return all, nil
 	}
 	if errors.Is(err, errEnclosed) {
@@ -152,6 +150,9 @@ func (r *request) acquireWithinWait(ctx context.Context, locks *client.Client, o
 func (r *request) acquireOnce(ctx context.Context, locks *client.Client, opts []client.LockOption) (*client.MultiLock, error) {
 	if r.flags.isPool() {
 		return locks.AcquireSome(ctx, r.keys, r.flags.take, opts...)
+	}
+	if r.flags.monitor != 0 {
+		opts = append(opts, client.WithMonitor(min(r.flags.monitor, wire.MaxWait)))
 	}
 	return locks.AcquireAll(ctx, r.keys, opts...)
 }

@@ -39,7 +39,6 @@ func (r *run) reportUnusable(req *request, name string, cause error) {
 		if err != nil {
 			return err
 		}
-		req.declareJob(ctx, locks)
 		r.releaseAsFailed(locks, lock, cause)
 		return nil
 	})

@@ -3,7 +3,6 @@ package settings
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -20,8 +19,8 @@ var ErrMayExpectTLS = errors.New("no reply: it may expect TLS")
 // package's types of the same names, because this package cannot import it.
 type CommandAPI[Client, Option, LockOption, MultiLock, Holder, Waiting any] struct {
 	// AsCommand returns the option of every command. It installs the credentials, makes errors name flags
-	// instead of Go's options, and asks the servers for [wire.Details].
-	AsCommand func(Credentials) Option
+	// instead of Go's options, and passes warnings to the command instead of the log.
+	AsCommand func(Credentials, Warner) Option
 	// Detaching is for a command that exits while it holds its locks. The server then does not take the
 	// expiry of their leases for a crash, unless the job normally releases.
 	Detaching Option
@@ -34,8 +33,6 @@ type CommandAPI[Client, Option, LockOption, MultiLock, Holder, Waiting any] stru
 	// acquires, they all outlast any outage. The command cannot retry by itself, because a new acquire would
 	// lose the place in the queue.
 	PatientOnceQueued Option
-	// WithNote gives an acquire a note.
-	WithNote func(*Note) LockOption
 
 	// Borrow returns a handle for a lock that another process has acquired. The client renews the lock, and
 	// never shortens its lease. The caller must detach the handle, or closing the client releases the lock.
@@ -45,13 +42,14 @@ type CommandAPI[Client, Option, LockOption, MultiLock, Holder, Waiting any] stru
 	Waiting func(c *Client, ctx context.Context, key string) (Waiting, wire.Details, error)
 	// MaxLease returns the longest lease that the server allows the client, or 0 if the server does not say.
 	MaxLease func(c *Client, ctx context.Context) time.Duration
-	// Declare declares the job of a key, or retires it. A server that is too old refuses with the code old-peer.
-	Declare func(c *Client, ctx context.Context, key string, interval wire.Monitor) error
+	// Retire retires the job of a key. A server that is too old refuses with the code old-peer.
+	Retire func(c *Client, ctx context.Context, key string) error
 }
 
-// Note is the note of a command's acquires.
-type Note struct {
-	Text string
-	// Dropped reports whether the latest attempt went to a server that is too old for notes.
-	Dropped atomic.Bool
+// Warner learns of the options that had no effect on a successful AcquireAll or AcquireSome.
+type Warner interface {
+	// NoteDropped means that the server is too old for notes.
+	NoteDropped()
+	// NotDeclared means that no server has confirmed the declaration of a job.
+	NotDeclared(err error)
 }

@@ -28,10 +28,22 @@ func (c *call) campaign(locks *client.Client) error {
 	return nil
 }
 
+func (c *call) leader(locks *client.Client, key string) error {
+	leader, err := must(election.New(locks, key)).Leader(c.ctx)
+	if err != nil && !errors.Is(err, election.ErrNoLeader) {
+		return err
+	}
+	c.result("token", leader.Token)
+	c.result("name", leader.Name)
+	c.result("note", leader.Note)
+	return nil
+}
+
 func (c *call) electionOptions() []election.Option {
 	opts := []election.Option{
 		election.WithLease(c.duration("lease", client.DefaultLease)),
 		election.WithInterval(c.duration("interval", election.DefaultInterval)),
+		election.WithNote(c.fields.Get("note")),
 		election.WithErrorHandler(func(err error) {
 			c.result("message", err)
 			c.print("reported")

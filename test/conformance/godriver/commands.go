@@ -41,6 +41,8 @@ func (c *call) execute() error {
 		return c.run(locks)
 	case "campaign":
 		return c.campaign(locks)
+	case "leader":
+		return c.leader(locks, key)
 	case "fake":
 		c.result("addr", locktest.Start(locktest.WithPort(0)).Addr())
 		return nil
@@ -180,6 +182,7 @@ func (c *call) holder(locks *client.Client, key string) error {
 		c.result("holders", holder.Holders)
 		c.result("age", holder.Age.Milliseconds())
 		c.result("name", holder.Name)
+		c.result("note", holder.Note)
 	}
 	return err
 }

@@ -100,6 +100,7 @@ var outcomes = []struct {
 func (c *call) answer(err error) {
 	if e, ok := errors.AsType[*client.HeldError](err); ok {
 		c.result("holder", e.Holder.Name)
+		c.result("note", e.Holder.Note)
 	}
 	if e, ok := errors.AsType[*client.NotHeldError](err); ok {
 		c.result("code", string(e.Code))

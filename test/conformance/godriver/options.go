@@ -42,6 +42,10 @@ func (c *call) lockOptions() (opts []client.LockOption) {
 			opts = append(opts, client.Shared())
 		case field == "limit":
 			opts = append(opts, client.Limit(must(strconv.Atoi(value))))
+		case field == "note":
+			opts = append(opts, client.WithNote(value))
+		case field == "monitor":
+			opts = append(opts, client.WithMonitor(c.duration(field, 0)))
 		case field == "at-least":
 			opts = append(opts, client.WithAtLeast(c.duration(field, 0)))
 		case field == "at-most":

@@ -60,6 +60,9 @@ func (v Vars) MatchLine(patterns []string, line string) (_ Vars, ok bool) {
 		if pattern == "..." && i == len(patterns)-1 {
 			return v, true
 		}
+		if rest, ok := strings.CutSuffix(pattern, "..."); ok && i == len(patterns)-1 {
+			return v.Match(rest, strings.Join(words, " "))
+		}
 		n := 1 + strings.Count(v.Show(pattern), " ") // A key may have spaces.
 		if n > len(words) {
 			return nil, false
