@@ -2,54 +2,12 @@ package history
 
 import (
 	"cmp"
-	"math/bits"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
-
-const (
-	// levels is the number of levels. From one level to the next, records are four times as frequent.
-	levels = 7
-	// crowded is the count in one hour from which records are of the last level.
-	crowded = 1 << (2 * (levels - 1))
-	// crowdSlots is the number of counters for keys, and for clients.
-	crowdSlots = 2048
-)
-
-// crowd estimates how frequent a record is. It counts the records of this hour that have the same
-// kind, a similar length, and the same key or the same client.
-type crowd struct {
-	until         lockcore.Instant
-	keys, clients [crowdSlots]uint16
-}
-
-// count counts the record of an effect, and returns its level.
-func (c *crowd) count(now lockcore.Instant, kind Kind, e *lockcore.Effect) (level int) {
-	if now >= c.until {
-		*c = crowd{until: now.Add(time.Hour)}
-	}
-	class := hash(0, []byte{byte(kind), byte(roughly(e.Age))}) //nolint:gosec // it is at most 32
-	key := &c.keys[hash(class, e.Key)%crowdSlots]
-	client := &c.clients[hash(class, cmp.Or(e.Owner.Client, e.Owner.Addr))%crowdSlots]
-	// Stop at the last level, or one client's million keys would fill the counters of all keys.
-	if max(*key, *client) < crowded {
-		*key++
-		*client++
-	}
-	return (bits.Len16(max(*key, *client)) - 1) / 2
-}
-
-// hash continues an FNV-1a hash. It has no random seed, so that a simulation can be repeated.
-func hash[T string | []byte](sum uint32, text T) uint32 {
-	for i := range len(text) {
-		sum = (sum ^ uint32(text[i])) * 16777619
-	}
-	return sum ^ sum>>16
-}
 
 // archive keeps records within a number of bytes. When it is full, the level that takes the most
 // loses its oldest record.
@@ -135,7 +93,8 @@ type Query struct {
 	// Routine selects only the routine records, or only the others, unless it is nil.
 	Routine *bool
 	// Fold lets the newest of the records that are alike stand for them all. The latest notes keep their own
-	// rows, but take at most half of Limit, so that they leave room for older incidents.
+	// rows, but take at most half of Limit, so that they leave room for older incidents. The notes of
+	// a busy program get none of these rows.
 	Fold bool
 	// Before leaves out the records from this number on, unless it is 0.
 	Before uint64
@@ -178,20 +137,23 @@ func (h *History) Records(q Query) Page {
 	h.mu.Lock()
 	page := Page{Bytes: h.archive.bytes, ThinnedUntil: h.archive.thinnedUntil}
 	undone := slices.Clone(h.undone)
-	var all []*Record
-	for i := range h.archive.levels {
-		all = append(all, h.archive.levels[i].records...)
+	var byLevel [levels][]*Record
+	for i := range byLevel {
+		byLevel[i] = slices.Clone(h.archive.levels[i].records)
 	}
 	h.mu.Unlock()
 	if page.ThinnedUntil.Before(q.Since) {
 		page.ThinnedUntil = time.Time{}
 	}
-	all = slices.DeleteFunc(all, func(r *Record) bool { return !q.selects(r) })
+	for i := range byLevel {
+		byLevel[i] = slices.DeleteFunc(byLevel[i], func(r *Record) bool { return !q.selects(r) })
+	}
+	all := slices.Concat(byLevel[:]...)
 	slices.SortFunc(all, func(a, b *Record) int { return cmp.Compare(b.Number, a.Number) })
 	all = slices.CompactFunc(all, isSameDoubt)
 	markUnconfirmed(all, undone)
 	if q.Fold { // Before paging, or a later page would repeat what an earlier one has counted.
-		all, page.Repeats = fold(all, q.Limit/2)
+		all, page.Repeats = fold(all, q.Limit/2, busyPrograms(byLevel[:]))
 	}
 
 	all = slices.DeleteFunc(all, func(r *Record) bool { return q.Before != 0 && r.Number >= q.Before })

@@ -134,3 +134,17 @@ func TestOldLoadAndContentionAreForgotten(t *testing.T) {
 		t.Errorf("got %d keys and %d points, want none and those of the last day", len(day), len(points))
 	}
 }
+
+func TestBusyProgramLosesOneLevelInEachQuietHour(t *testing.T) {
+	t.Parallel()
+	e := &lockcore.Effect{Key: []byte("k"), Owner: &lockcore.Owner{Client: "shop"}}
+	for quiet, want := range map[time.Duration]int{time.Hour: levels - 2, 3 * time.Hour: levels - 4, 1000 * time.Hour: 0} {
+		c := new(crowd)
+		for range crowded {
+			c.count(0, Released, e, true)
+		}
+		if got := c.count(lockcore.Instant(quiet), Released, e, true); got != want {
+			t.Errorf("after %s: got level %d, want %d", quiet, got, want)
+		}
+	}
+}

@@ -42,6 +42,8 @@ type likeness struct {
 	limit   lockcore.Limit
 	length  int
 	noted   bool
+	// busy keeps the notes of busy programs from standing for other notes.
+	busy bool
 }
 
 // notedLikeness is the stricter likeness of the latest records that have a note.
@@ -64,9 +66,40 @@ func roughly(length time.Duration) int {
 	return bits.Len64(uint64(length/time.Second)) / 2 //nolint:gosec // lengths are positive
 }
 
+// busyLevel begins with the 64th record of its sort in an hour.
+const busyLevel = 3
+
+// busyPrograms returns the programs that have most of their notes at busyLevel or above. A note that is
+// repeated on one key counts once, because it takes only one row.
+func busyPrograms(byLevel [][]*Record) map[program]bool {
+	type keyNote struct{ key, note string }
+	seen := make(map[keyNote]bool)
+	lead := make(map[program]int)
+	busy := make(map[program]bool)
+
+	for level, records := range byLevel {
+		for _, r := range records {
+			note := keyNote{r.Key, r.Who.Note}
+			if r.Who.Note == "" || seen[note] {
+				continue
+			}
+			seen[note] = true
+
+			p := programOf(&r.Who)
+			if level >= busyLevel {
+				lead[p]++
+			} else {
+				lead[p]--
+			}
+			busy[p] = lead[p] > 0
+		}
+	}
+	return busy
+}
+
 // fold keeps the newest of the records that are alike. records are sorted, newest first. The first
-// maxNotes different notes each get a row.
-func fold(records []*Record, maxNotes int) (rows []*Record, repeats map[*Record]Repeats) {
+// maxNotes different notes each get a row, unless their program is busy.
+func fold(records []*Record, maxNotes int, busy map[program]bool) (rows []*Record, repeats map[*Record]Repeats) {
 	repeats = make(map[*Record]Repeats)
 	rowOf := make(map[likeness]*Record)
 	rowOfNote := make(map[notedLikeness]*Record)
@@ -79,13 +112,14 @@ func fold(records []*Record, maxNotes int) (rows []*Record, repeats map[*Record]
 		}
 
 		sort := sortOf(r)
+		sort.busy = sort.noted && busy[programOf(&r.Who)]
 		like := sort
 		like.key = r.Key
 		note := notedLikeness{like, r.Who.Note, callerOf(r.ReleasedBy)}
 
 		row, joins := cmp.Or(rowOfNote[note], rowOf[like]), false
 		switch {
-		case sort.noted && rowOfNote[note] == nil && len(rowOfNote) < maxNotes:
+		case sort.noted && !sort.busy && rowOfNote[note] == nil && len(rowOfNote) < maxNotes:
 			row = nil
 			rowOfNote[note] = r
 		case row == nil && r.isRoutine() && len(rowsOfSort[sort]) > maxRoutineKeys:

@@ -191,7 +191,7 @@ func (h *History) NoteDeadlock(circle []string, key string, waiter, holder *lock
 	}
 	mono, wall := h.env.Clock()
 	h.mu.Lock()
-	level := h.crowd.count(lockcore.Instant(mono), Deadlock, &lockcore.Effect{Key: []byte(key), Owner: waiter, Age: lasted})
+	level := h.crowd.count(lockcore.Instant(mono), Deadlock, &lockcore.Effect{Key: []byte(key), Owner: waiter, Age: lasted}, false)
 	number := h.archive.nextNumber(wall)
 	h.mu.Unlock()
 	h.keep(&Record{

@@ -148,7 +148,7 @@ func (o *observer) recordRun(e *lockcore.Effect, end ending) {
 }
 
 func (o *observer) recordHold(kind Kind, e *lockcore.Effect, complete func(*Record)) {
-	if r, level := o.newRecord(kind, e); r != nil {
+	if r, level := o.newRecord(kind, e, false); r != nil {
 		complete(r)
 		o.history.keep(r, level)
 	}
@@ -160,7 +160,7 @@ func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cau
 	if w != nil && !isRemoval(e, cause) && w.bursts[kind].absorb(now, e.Age) {
 		return
 	}
-	r, level := o.newRecord(kind, e)
+	r, level := o.newRecord(kind, e, false)
 	if r == nil {
 		return
 	}
@@ -183,12 +183,13 @@ func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cau
 }
 
 // newRecord returns the record of an effect with its level, or nil if there are too many like it.
-func (o *observer) newRecord(kind Kind, e *lockcore.Effect) (r *Record, level int) {
+// See [crowd] for byProgram.
+func (o *observer) newRecord(kind Kind, e *lockcore.Effect, byProgram bool) (r *Record, level int) {
 	h := o.history
 	mono, wall := h.env.Clock()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if level = h.crowd.count(lockcore.Instant(mono), kind, e); level == levels-1 {
+	if level = h.crowd.count(lockcore.Instant(mono), kind, e, byProgram); level == levels-1 {
 		if o.frequent++; o.frequent > maxFrequent {
 			h.archive.noteDropped(wall)
 			return nil, 0

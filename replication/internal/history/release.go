@@ -31,7 +31,7 @@ func (end ending) complete(r *Record) {
 func (o *observer) released(e *lockcore.Effect, isRun bool, end ending) {
 	if e.Conn != nil && (end.manual || hasNote(e)) {
 		sender := e.Conn.(shards.Receiver).Owner()
-		byOther := callerOf(sender) != callerOf(e.Owner)
+		byOther := !isSameCaller(sender, e.Owner)
 		if end.manual || byOther {
 			end.releasedBy = new(sender.Named())
 		}
@@ -44,11 +44,17 @@ func (o *observer) released(e *lockcore.Effect, isRun bool, end ending) {
 	case isRun, e.Final: // A final release ends a run that took longer than its at-least time.
 		o.recordRun(e, end)
 	case end.manual, hasNote(e) && !recorded:
+		// The names of commands and HTTP callers, such as "sh" or "http", do not tell programs apart.
+		// "caddylock run" reports an outcome, which a library does only for a run or a pool.
+		isLibrary := end.outcome == 0 && !end.manual && !isDetached(e)
 		if !end.outcome.Failed() {
 			end.outcome = 0 // Only a run has the result "ok".
 		}
 		o.lastReleased = e.Token
-		o.recordHold(Released, e, end.complete)
+		if r, level := o.newRecord(Released, e, isLibrary); r != nil {
+			end.complete(r)
+			o.history.keep(r, level)
+		}
 	}
 }
 
@@ -66,6 +72,12 @@ func isGiveBack(e *lockcore.Effect) bool {
 
 // caller is equal for the commands of one person or script, although each has its own client ID and port.
 type caller struct{ identity, name, machine string }
+
+// isSameCaller avoids parsing names if a client releases its own lock, which is the usual case.
+func isSameCaller(a, b *lockcore.Owner) bool {
+	isSameClient := a.Client == b.Client && a.Identity == b.Identity && a.Addr == b.Addr
+	return isSameClient || callerOf(a) == callerOf(b)
+}
 
 func callerOf(o *lockcore.Owner) caller {
 	if o == nil {
