@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
@@ -28,25 +29,31 @@ const batch = 64
 // BenchmarkPipelinedPairs measures the server's work per acquire and release, without system calls.
 // It corresponds to the end-to-end benchmark with 64 requests in flight. "recorded" adds the
 // replication log but sends nothing, "watched" adds a watcher of other keys, and "ruled" adds
-// access rules. The "journaled" cases write a journal to a temporary directory.
+// access rules. The "journaled" cases write a journal to a temporary directory. The "noted" cases give
+// each lock a note of that many bytes.
 func BenchmarkPipelinedPairs(b *testing.B) {
-	b.Run("alone", func(b *testing.B) { benchmarkPipelinedPairs(b, false, nil, nil) })
-	b.Run("recorded", func(b *testing.B) { benchmarkPipelinedPairs(b, true, nil, nil) })
+	b.Run("alone", func(b *testing.B) { benchmarkPipelinedPairs(b, "", false, nil, nil) })
+	b.Run("recorded", func(b *testing.B) { benchmarkPipelinedPairs(b, "", true, nil, nil) })
 	b.Run("watched", func(b *testing.B) {
-		benchmarkPipelinedPairs(b, false, func(e *replication.Event) bool { return strings.HasPrefix(e.Key, "other/") }, nil)
+		benchmarkPipelinedPairs(b, "", false, func(e *replication.Event) bool { return strings.HasPrefix(e.Key, "other/") }, nil)
 	})
 	b.Run("ruled", func(b *testing.B) {
 		all := access.Grant{Right: access.Acquire, Prefix: true}
-		benchmarkPipelinedPairs(b, false, nil, func(s *replication.Settings) { s.Options.Access = access.NewRules([]access.Grant{all}, nil) })
+		benchmarkPipelinedPairs(b, "", false, nil, func(s *replication.Settings) { s.Options.Access = access.NewRules([]access.Grant{all}, nil) })
 	})
+	for _, length := range []int{16, wire.MaxNote} {
+		b.Run(fmt.Sprint("noted-", length), func(b *testing.B) {
+			benchmarkPipelinedPairs(b, "+note="+strings.Repeat("n", length), false, nil, nil)
+		})
+	}
 	for _, mode := range []replication.JournalMode{replication.JournalOn, replication.JournalFsync} {
 		b.Run("journaled-"+mode.String(), func(b *testing.B) {
-			benchmarkPipelinedPairs(b, false, nil, func(s *replication.Settings) { s.Journal, s.Options.Journal = replication.JournalIn(b.TempDir()), mode })
+			benchmarkPipelinedPairs(b, "", false, nil, func(s *replication.Settings) { s.Journal, s.Options.Journal = replication.JournalIn(b.TempDir()), mode })
 		})
 	}
 }
 
-func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*replication.Event) bool, change func(*replication.Settings)) {
+func benchmarkPipelinedPairs(b *testing.B, facts string, records bool, wants func(*replication.Event) bool, change func(*replication.Settings)) {
 	n := testnode.Start(b, func(s *replication.Settings) {
 		s.Options.FailureTimeout = time.Hour // Under a profiler, the node would suspect a pause.
 		if change != nil {
@@ -65,7 +72,7 @@ func benchmarkPipelinedPairs(b *testing.B, records bool, wants func(*replication
 	b.Cleanup(c.Close)
 	var acquires []byte
 	for i := range batch {
-		acquires = fmt.Appendf(acquires, "A#%d 30 0 bench/key-%06d\n", i+1, i)
+		acquires = fmt.Appendf(acquires, "A#%d%s 30 0 bench/key-%06d\n", i+1, facts, i)
 	}
 	b.ReportAllocs()
 	for b.Loop() {
@@ -151,8 +158,10 @@ func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
 // handleBatch processes lines as if they had arrived in one read.
 func handleBatch(b *testing.B, c *session.Conn, sock *nodetest.ScriptedConn, lines []byte) {
 	sock.Input, sock.Output = lines, sock.Output[:0]
-	if !c.Step() || len(sock.Input) > 0 {
-		b.Fatal("the batch was malformed or did not fit into one read")
+	for len(sock.Input) > 0 {
+		if !c.Step() {
+			b.Fatal("the batch was malformed")
+		}
 	}
 }
 

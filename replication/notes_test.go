@@ -23,7 +23,7 @@ func expectNotes(t *testing.T, n *replication.Node, pairs ...string) {
 	}
 }
 
-func TestNotesSurviveAHandoffAndACrashOfAllNodes(t *testing.T) {
+func TestNotesSurviveRenewalsAHandoffAFailoverAndACrashOfAllNodes(t *testing.T) {
 	t.Parallel()
 	for mode, configure := range map[string]func(*replication.Options){
 		"async": func(*replication.Options) {}, "sync": func(o *replication.Options) { o.Sync = true }, "quorum": hosttest.WithQuorum,
@@ -37,6 +37,15 @@ func TestNotesSurviveAHandoffAndACrashOfAllNodes(t *testing.T) {
 				c.Send("A#1+note=demo 600 0 one", "A#2+note=read 600/* 0 doc", "A#3+note=slot 600/3 0 few", gpus+"A#4+take=2+note=fan 600 0 -")
 				c.ExpectLines("A#1", "A#2", "A#3", "G#4")
 				c.Acquire("600", "plain")
+				const address = "https://10.0.3.17:8080"
+				renew := "K " + nodetest.TokenOf(t, c.Call("A+note="+address+" 600 0 leader")) + " 600 leader"
+				expectLeader := func(n *hosttest.ClusterNode) {
+					t.Helper()
+					c := n.Caller()
+					c.Send("K 0 can facts details", renew, "K 0 who leader", "K 0 who g/1")
+					c.ExpectLines("F", "K ", "W+note="+address+"+", "W+note=fan+")
+				}
+				expectLeader(nodes[0])
 				token := c.Acquire("600", "later")
 				c.Expect("A#5+note=next 600 0 later\nP", "P")
 
@@ -49,14 +58,47 @@ func TestNotesSurviveAHandoffAndACrashOfAllNodes(t *testing.T) {
 				c.ExpectLines("R ", "A#5")
 				all := []string{"one", "demo", "doc", "read", "few", "slot", "g/0", "fan", "g/1", "fan", "plain", "", "later", "next"}
 				expectNotes(t, nodes[0].Node, all...)
+				expectLeader(nodes[0])
+
+				time.Sleep(time.Second) // With async, the standbys get the last decisions after the client.
+				nodes[0].Kill()
+				hosttest.AwaitSettled(t, nodes[1], nodes[2])
+				expectNotes(t, nodes[1].Node, all...)
+				expectLeader(nodes[1])
+				nodes[0].Start()
+				hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
 
 				for _, i := range []int{2, 1, 0} {
 					nodes[i].Kill()
 				}
 				expectNotes(t, hosttest.StartAll(t, nodes)[0].Node, all...)
+				expectLeader(nodes[0])
 			})
 		})
 	}
+}
+
+func TestWaiterForAPoolKeepsItsNoteAndSeesNoOtherWithoutTheRight(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.HostWithRules(t, hosttest.OfficeRules())
+		c := h.ConnectAs("backup")
+		token := nodetest.TokenOf(t, c.Call("A+note=secret 600 0 backup/0"))
+		c.Call("A+note=secret 600 0 backup/1")
+
+		waiter := h.ConnectAs("backup")
+		waiter.Call("K 0 can facts details")
+		const acquire = "L 1 backup/0\nL 1 backup/1\nA#1+take=1+note=mine 600 0 -"
+		why := waiter.Call(acquire + "\nQ+why backup/{0..1}")
+		if !strings.HasPrefix(why, "B 1 1 ") || strings.Contains(why, "secret") {
+			t.Errorf("got %q, want the place without the holder's note", why)
+		}
+
+		c.Call("R " + token + " backup/0")
+		waiter.ExpectLines("O#1")
+		waiter.Send(acquire)
+		waiter.ExpectLines("G#1")
+		expectNotes(t, h.Node, "backup/0", "mine")
+	})
 }
 
 func TestNoteSurvivesARestartFromTheStateFile(t *testing.T) {
