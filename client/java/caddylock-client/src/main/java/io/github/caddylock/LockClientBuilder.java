@@ -173,7 +173,11 @@ public final class LockClientBuilder {
     return this;
   }
 
-  /** Limits the dial, the TLS handshake and the first reply together, by default to 5 seconds. */
+  /**
+   * Limits the dial, the TLS handshake and the first reply together, by default to 5 seconds.
+   * Unless the server is silent, up to 30 seconds of the client's own work on the handshake do not
+   * count, because a new JVM with little CPU needs several seconds for it.
+   */
   public LockClientBuilder dialTimeout(Duration timeout) {
     dialTimeout = Durations.positive("dial timeout", timeout).toNanos();
     return this;

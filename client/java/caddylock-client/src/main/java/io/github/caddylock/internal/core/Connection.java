@@ -25,6 +25,9 @@ final class Connection implements Transport.Listener {
   private static final int MAX_GRANTS = 1024;
   private static final int MAX_REROUTED = 1024;
 
+  /** The time between checks of a dial that is overdue only because the client is slow. */
+  private static final long SLOW_DIAL_CHECK = 50 * Timer.MILLISECOND;
+
   final Link link;
   long number;
   boolean active;
@@ -42,6 +45,7 @@ final class Connection implements Transport.Listener {
   private final Set<Long> givenUp = new HashSet<>();
   private final Timer pinger;
   private final Timer silence;
+  private final long dialedAt;
 
   /** The tokens delivered last, which tell a duplicate reply from a stray grant. */
   private final long[] grants = new long[MAX_GRANTS];
@@ -76,6 +80,7 @@ final class Connection implements Transport.Listener {
     this.link = link;
     pinger = core.timer(this::ping);
     silence = core.timer(this::timedOut);
+    dialedAt = core.now();
     silence.after(core.settings.dialTimeout());
     transport = core.reactor.dial(link.address, this);
   }
@@ -206,6 +211,11 @@ final class Connection implements Transport.Listener {
   void drain() {
     draining = true;
     closeSoonIfDrained();
+  }
+
+  /** Returns how long the dial has waited for the network and the server. */
+  long dialWait() {
+    return core.now() - dialedAt - transport.ownTime();
   }
 
   boolean isClosed() {
@@ -356,11 +366,13 @@ final class Connection implements Transport.Listener {
   }
 
   private void timedOut() {
-    close(
-        greeted
-            ? "the server was silent for "
-                + Wire.time(core.settings.pingTimeout())
-                + " s after a ping"
-            : "no connection within " + Wire.time(core.settings.dialTimeout()) + " s");
+    if (greeted) {
+      String seconds = Wire.time(core.settings.pingTimeout());
+      close("the server was silent for " + seconds + " s after a ping");
+    } else if (dialWait() < core.settings.dialTimeout()) {
+      silence.after(SLOW_DIAL_CHECK);
+    } else {
+      close("no connection within " + Wire.time(core.settings.dialTimeout()) + " s");
+    }
   }
 }

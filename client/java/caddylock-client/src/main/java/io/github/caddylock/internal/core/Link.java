@@ -31,7 +31,6 @@ final class Link {
   private Connection watched;
 
   private Connection spare;
-  private long spareDue = Timer.NEVER;
   private long dialedAt;
   private long urgentDialAt;
   private long lastImmediateRedial = Timer.LONG_AGO;
@@ -50,11 +49,10 @@ final class Link {
   void hurry() {
     if (connection == null && watched == null && urgentDialAt < redial.due()) {
       dialAt(urgentDialAt);
-    } else if (connection == null && core.now() >= spareDue) {
+    } else if (connection == null && needsSpare()) {
       // An address may lead to several nodes, and a silent one must not use up an operation's time.
       // The first dial goes on, because the network may only be slow.
       endSpare();
-      spareDue = core.now() + SPARE_DIAL_TIME;
       spare = new Connection(core, this);
     }
   }
@@ -133,12 +131,17 @@ final class Link {
     return Objects.toString(cause.getMessage(), cause.toString());
   }
 
+  /** A dial that is busy with its own handshake gets no spare, which would only slow it down. */
+  private boolean needsSpare() {
+    Connection newest = spare != null ? spare : watched;
+    return !stopped && newest != null && newest.dialWait() >= SPARE_DIAL_TIME;
+  }
+
   private void endSpare() {
     if (spare != null) {
       spare.close("the dial was given up");
     }
     spare = null;
-    spareDue = Timer.NEVER;
   }
 
   private void backOff() {
@@ -155,7 +158,6 @@ final class Link {
   private void dial() {
     dialedAt = core.now();
     urgentDialAt = dialedAt + core.reactor.jitter(URGENT_REDIAL);
-    spareDue = dialedAt + SPARE_DIAL_TIME;
     watched = new Connection(core, this);
   }
 }

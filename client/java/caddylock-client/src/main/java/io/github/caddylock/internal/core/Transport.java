@@ -13,6 +13,14 @@ public interface Transport {
     return false;
   }
 
+  /**
+   * Returns the nanoseconds of the dial that the client's own computing explains. They do not count
+   * against the server. The result falls to 0 if the server goes silent in the TLS handshake.
+   */
+  default long ownTime() {
+    return 0;
+  }
+
   /** Receives the events of a transport, under the reactor's mutex. */
   interface Listener {
     /** Reports that lines may now be written. */

@@ -3,6 +3,7 @@ package io.github.caddylock.internal.net;
 import io.github.caddylock.internal.config.Addresses;
 import io.github.caddylock.internal.config.Settings;
 import io.github.caddylock.internal.config.Tls;
+import io.github.caddylock.internal.net.HandshakeClock.Phase;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -21,14 +22,16 @@ final class Dialer {
   private final String address;
   private final Tls tls;
   private final Settings settings;
+  private final HandshakeClock clock;
   private volatile SocketChannel socket;
   private volatile SSLContext context;
   private volatile boolean closed;
 
-  Dialer(String address, Settings settings, Tls tls) {
+  Dialer(String address, Settings settings, Tls tls, HandshakeClock clock) {
     this.address = address;
     this.tls = tls;
     this.settings = settings;
+    this.clock = clock;
   }
 
   /** Returns a connected stream that no longer blocks. */
@@ -41,10 +44,13 @@ final class Dialer {
     }
     settings.accessToken().reload();
     context = tls == null ? null : tls.context().reload();
-    ByteStream stream =
-        tls == null ? new ByteStream(socket) : TlsStream.handshake(socket, tls.newEngine(address));
+    ByteStream stream = tls == null ? new ByteStream(socket) : handshake();
     socket.configureBlocking(false);
     return stream;
+  }
+
+  long ownTime() {
+    return clock.ownTime();
   }
 
   boolean isOutdated() {
@@ -59,6 +65,15 @@ final class Dialer {
       }
     } catch (IOException ignored) {
       // The descriptor is freed nevertheless.
+    }
+  }
+
+  private TlsStream handshake() throws IOException {
+    clock.enter(Phase.COMPUTING);
+    try {
+      return TlsStream.handshake(socket, tls.newEngine(address), clock);
+    } finally {
+      clock.enter(Phase.NO_HANDSHAKE);
     }
   }
 

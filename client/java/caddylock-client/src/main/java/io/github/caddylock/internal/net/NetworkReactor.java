@@ -95,8 +95,8 @@ public final class NetworkReactor extends Reactor {
 
   @Override
   protected Transport dial(String address, Transport.Listener listener) {
-    SocketTransport transport =
-        new SocketTransport(this, new Dialer(address, settings, tls), listener);
+    Dialer dialer = new Dialer(address, settings, tls, new HandshakeClock(System::nanoTime));
+    SocketTransport transport = new SocketTransport(this, dialer, listener);
     afterUnlock(threads.create("dial", transport::connect)::start);
     return transport;
   }

@@ -90,6 +90,11 @@ final class SocketTransport implements Transport {
     return dialer.isOutdated();
   }
 
+  @Override
+  public long ownTime() {
+    return dialer.ownTime();
+  }
+
   void flush() {
     if (closed || writeFailed) {
       return;

@@ -1,5 +1,6 @@
 package io.github.caddylock.internal.net;
 
+import io.github.caddylock.internal.net.HandshakeClock.Phase;
 import java.io.EOFException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -24,14 +25,18 @@ final class TlsStream extends ByteStream {
   }
 
   /** Runs the handshake on a blocking socket. */
-  static TlsStream handshake(SocketChannel socket, SSLEngine engine) throws IOException {
+  static TlsStream handshake(SocketChannel socket, SSLEngine engine, HandshakeClock clock)
+      throws IOException {
     TlsStream stream = new TlsStream(socket, engine);
     ByteBuffer unused = ByteBuffer.allocate(READ_BUFFER); // A lock server never speaks first.
     try {
       engine.beginHandshake();
       stream.write(stream.nothing);
       while (engine.getHandshakeStatus() != SSLEngineResult.HandshakeStatus.NOT_HANDSHAKING) {
-        stream.read(unused);
+        clock.enter(Phase.AWAITING_SERVER);
+        stream.receive();
+        clock.enter(Phase.COMPUTING);
+        stream.unwrap(unused);
       }
     } catch (IOException failure) {
       boolean isCertificate = failure.getCause() instanceof GeneralSecurityException;
@@ -46,7 +51,15 @@ final class TlsStream extends ByteStream {
 
   @Override
   void read(ByteBuffer into) throws IOException {
+    receive();
+    unwrap(into);
+  }
+
+  private void receive() throws IOException {
     super.read(incoming);
+  }
+
+  private void unwrap(ByteBuffer into) throws IOException {
     incoming.flip();
     try {
       SSLEngineResult result;

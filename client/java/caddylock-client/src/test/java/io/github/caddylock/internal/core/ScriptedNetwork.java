@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.LongUnaryOperator;
 import java.util.function.UnaryOperator;
 
 /** A network in virtual time, on which the test plays the server. It answers hellos itself. */
@@ -33,6 +34,12 @@ final class ScriptedNetwork extends VirtualReactor {
 
   /** Returns the reply to a request, as for {@link #reply}, or null to leave it to the test. */
   UnaryOperator<String> server = request -> null;
+
+  /** How long a dial to a reachable address takes. */
+  long dialTime;
+
+  /** Returns the client's own part of a dial, given the dial's age. */
+  LongUnaryOperator ownTime = age -> 0;
 
   private Peer lastPeer;
   String lastTag;
@@ -77,24 +84,31 @@ final class ScriptedNetwork extends VirtualReactor {
   @Override
   protected Transport dial(String address, Transport.Listener listener) {
     dials.add(address + "@" + now() / Timer.MILLISECOND);
-    new Timer(
-            this,
-            hellos.containsKey(address)
-                ? listener::opened
-                : () -> listener.failed(new IOException("refused")))
-        .after(0);
     Peer peer = new Peer(address, listener);
     peers.add(peer);
+    if (hellos.containsKey(address)) {
+      peer.opening.after(dialTime);
+    } else {
+      new Timer(this, () -> listener.failed(new IOException("refused"))).after(0);
+    }
     return peer;
   }
 
   final class Peer implements Transport {
     private final String address;
     private final Listener listener;
+    private final Timer opening;
+    private final long dialedAt = now();
 
     Peer(String address, Listener listener) {
       this.address = address;
       this.listener = listener;
+      opening = new Timer(ScriptedNetwork.this, listener::opened);
+    }
+
+    @Override
+    public long ownTime() {
+      return ownTime.applyAsLong(now() - dialedAt);
     }
 
     @Override
@@ -122,6 +136,7 @@ final class ScriptedNetwork extends VirtualReactor {
 
     @Override
     public void close() {
+      opening.cancel();
       peers.remove(this);
     }
   }

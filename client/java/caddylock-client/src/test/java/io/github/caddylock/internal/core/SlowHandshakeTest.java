@@ -1,0 +1,51 @@
+package io.github.caddylock.internal.core;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.github.caddylock.Lock;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
+
+class SlowHandshakeTest extends ScriptedFixture {
+  SlowHandshakeTest() {
+    network.dialTime = 8 * Timer.SECOND;
+  }
+
+  @Test
+  void aDialThatComputesBeyondItsTimeoutSucceedsWithoutSpares() {
+    network.ownTime = age -> age;
+    CompletableFuture<Lock> lock = locks.acquireAsync("k", DEFAULTS);
+    pass(8000);
+    assertThat(lock).isNotDone();
+    network.reply("A# 7 k");
+    assertThat(lock).isCompleted();
+    assertThat(network.dials).filteredOn(dial -> dial.startsWith("a:1")).containsExactly("a:1@0");
+  }
+
+  @Test
+  void aSilentDialFailsAtTheTimeout() {
+    assertUnavailableAfter(5000);
+  }
+
+  @Test
+  void onlyTheClientsOwnTimeIsAddedToTheTimeout() {
+    network.ownTime = age -> Math.min(age, 2 * Timer.SECOND);
+    assertUnavailableAfter(7000);
+  }
+
+  @Test
+  void anOverdueDialFailsAsSoonAsTheServerIsSilent() {
+    network.ownTime = age -> age < 6 * Timer.SECOND ? age : 0;
+    assertUnavailableAfter(6000);
+  }
+
+  private void assertUnavailableAfter(long millis) {
+    CompletableFuture<Lock> lock = locks.acquireAsync("k", DEFAULTS);
+    pass(millis - 1);
+    assertThat(lock).isNotDone();
+    pass(1);
+    assertThatThrownBy(() -> lock.getNow(null))
+        .hasMessageContaining("a:1: no connection within 5 s");
+  }
+}
