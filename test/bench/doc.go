@@ -21,9 +21,10 @@
 //
 // # Other sections
 //
-// Three sections check the server without giving figures to the manual. They run only if -run names
+// Four sections check the product without giving figures to the manual. They run only if -run names
 // them, or is "all":
 //
+//	cold        Java's first TLS lock with a tenth of a core, which needs root for a cgroup
 //	cores       a model of the rates with more event loops than this machine can run
 //	neighbours  a client's latency while others misbehave
 //	soak        memory and descriptors during a long run

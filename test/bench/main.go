@@ -53,6 +53,7 @@ var sections = []section{
 	{"cores", "all", (*suite).cores},
 	{"growth", "all docs", (*suite).growth},
 	{"neighbours", "all", (*suite).neighbours},
+	{"cold", "all", (*suite).cold},
 	{"soak", "all", (*suite).soak},
 }
 
@@ -103,7 +104,8 @@ func parseFlags(args []string) (o options, err error) {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	names := flags.String("run", "docs", "comma-separated `names` to measure: "+strings.Join(sectionNames(), ", ")+".\n"+
 		"docs selects what the manual shows, and libraries and blocks its two tables of clients.\n"+
-		"all adds cores (a model of larger machines), neighbours (misbehaving clients) and soak (a long run)")
+		"all adds cold (a new JVM with little CPU), cores (a model of larger machines),\n"+
+		"neighbours (misbehaving clients) and soak (a long run)")
 	skipped := flags.String("skip", "", "comma-separated `names` to leave out")
 	loads := flags.String("loads", "1x1,64x1,8x64,contended64", "comma-separated `workloads`, named as in \"caddylock bench\"")
 	only := flags.String("only", "", "in the tables of rates, measure only the rows whose names match this regular `expression`")

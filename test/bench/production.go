@@ -55,7 +55,8 @@ func startInitialized(ctx context.Context, v *service) (err error) {
 		}
 	}
 
-	v.clientOptions, err = teamOptions(filepath.Join(dir, "teams", "default", "client.env"))
+	v.teamFile = filepath.Join(dir, "teams", "default", "client.env")
+	v.clientOptions, err = teamOptions(v.teamFile)
 	if err != nil {
 		return err
 	}

@@ -70,6 +70,8 @@ type service struct {
 	// clientOptions and etcdUser are the credentials for a service that needs some.
 	clientOptions []client.Option
 	etcdUser      string
+	// teamFile is the clients' environment file that "caddylock init" wrote, or "".
+	teamFile string
 }
 
 // start starts a service. It runs until it is stopped, or the section ends.
