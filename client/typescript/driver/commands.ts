@@ -3,6 +3,7 @@ import { Election, type Term } from "../src/election.js";
 import {
   ClientClosedError,
   type ClientOptions,
+  type Holder,
   type Keys,
   type Lock,
   LockClient,
@@ -58,10 +59,8 @@ export class Commands {
       const { token, leaseLeft, waiters } = await this.#client.query(key);
       return { token: token ?? 0, left: leaseLeft, waiters };
     },
-    holder: async ({ key = "" }) => {
-      const holder = await this.#client.holder(key);
-      return { token: 0, holders: 0, age: 0, ...holder, name: holder?.name ?? "" };
-    },
+    holder: async ({ key = "" }) => holderFields(await this.#client.holder(key)),
+    leader: async ({ key = "" }) => holderFields(await new Election(this.#client, key).leader()),
     close: async () => {
       await this.#client.close();
       if (process.getActiveResourcesInfo().includes("Timeout")) throw new Error("a timer remains");
@@ -107,6 +106,7 @@ export class Commands {
       lease: number(fields.lease),
       margin: number(fields.margin),
       interval: number(fields.interval),
+      note: fields.note,
       onError: (error) => this.print(id, "reported", { message: error }),
     });
     const resigned = aborted(this.#signal(id)).then(() => election.stop());
@@ -156,6 +156,11 @@ async function aborted(signal: AbortSignal): Promise<void> {
   if (!signal.aborted) await once(signal, "abort");
 }
 
+function holderFields(holder: Holder | null): Answer {
+  const { token = 0, holders = 0, age = 0, name, note } = holder ?? {};
+  return { token, holders, age, name: name ?? "", note: note ?? "" };
+}
+
 function number(text: string | undefined): number | undefined {
   return text === undefined ? undefined : Number(text);
 }
@@ -182,6 +187,8 @@ function lockOptions(fields: Fields, signal: AbortSignal): LockOptions {
     limit: number(fields.limit),
     atLeast: number(fields["at-least"]),
     atMost: number(fields["at-most"]),
+    note: fields.note,
+    monitor: number(fields.monitor),
     signal,
   };
 }

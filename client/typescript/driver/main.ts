@@ -34,7 +34,8 @@ createInterface({ input: process.stdin }).on("line", (line) => {
     (error) => {
       const outcome = OUTCOMES.find(([type]) => error instanceof type)?.[1] ?? "error";
       const holder = error.holder?.name ?? undefined;
-      print(id, outcome, { message: error.message, code: error.code, holder });
+      const note = error.holder?.note ?? undefined;
+      print(id, outcome, { message: error.message, code: error.code, holder, note });
     },
   );
 });

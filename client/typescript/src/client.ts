@@ -2,6 +2,7 @@ import { acquire } from "./core/acquire.js";
 import { Core } from "./core/core.js";
 import type { HeldLock } from "./core/lock.js";
 import { acquireMembers } from "./core/members.js";
+import { declareJob } from "./core/monitor.js";
 import { acquireAll, type HeldLocks } from "./core/multilock.js";
 import { type Outcome, Release } from "./core/release.js";
 import { Repeatable, refusal } from "./core/repeatable.js";
@@ -272,7 +273,9 @@ export class LockClient implements AsyncDisposable {
     session.warnIfSeconds("atMost", terms.atMost);
     session.beginCall();
     try {
+      const job = terms.monitor > 0 ? keyOfJob(key) : undefined;
       const lock = await this.#startAcquire(key, terms);
+      if (job) await declareJob(session, lock, job, terms);
       lock.handOut(terms.atMost);
       return lock;
     } catch (error) {
@@ -294,6 +297,12 @@ export class LockClient implements AsyncDisposable {
     const request = new Repeatable(this.#session, op, checkKey(key), args, callSignal(options));
     return this.#session.call(request.run());
   }
+}
+
+/** Returns the key that `monitor` declares. Other jobs may take the further keys of an array too. */
+function keyOfJob(key: Keys | Pool): string | undefined {
+  if (isPool(key)) throw new TypeError("a pool cannot be monitored; leave out monitor");
+  return Array.isArray(key) ? key[0] : checkKey(key);
 }
 
 /** Reports whether an error is the AbortError in which Node's APIs wrap the reason of a signal. */

@@ -11,7 +11,7 @@ import { unwatch, watch } from "./core/abort.js";
 import { ClientClosedError, LockError, LockRefusedError } from "./errors.js";
 import { settleResult } from "./input/callback.js";
 import { checkMargin, DEFAULT_LEASE, maxMargin } from "./input/terms.js";
-import { checkKey, checkOptions, describe, positiveTime } from "./input/values.js";
+import { checkKey, checkNote, checkOptions, describe, positiveTime } from "./input/values.js";
 import { clearTimeout, MAX_DELAY, setTimeout } from "./node/timers.js";
 import { quote } from "./text.js";
 import type { CallOptions, Holder, Lock } from "./types.js";
@@ -25,6 +25,11 @@ export interface ElectionOptions {
    * the maximum are a quarter of the lease.
    */
   margin?: number | undefined;
+  /**
+   * Tells the followers about this candidate while it leads, for example its address. It is one line
+   * of at most 512 bytes, which {@link Election.leader} returns unchanged. An older server drops it.
+   */
+  note?: string | undefined;
   /** The pause after an error. The default is 1,000. */
   interval?: number | undefined;
   /**
@@ -65,6 +70,7 @@ export class Election {
   readonly #key: string;
   readonly #lease: number;
   readonly #margin: number;
+  readonly #note: string;
   readonly #interval: number;
   readonly #onError: ElectionOptions["onError"];
   readonly #stop = new AbortController();
@@ -76,7 +82,7 @@ export class Election {
    * @throws TypeError or RangeError if the key or an option is invalid.
    */
   constructor(locks: LockClient, key: string, options: ElectionOptions = {}) {
-    checkOptions(options, ["lease", "margin", "interval", "onError"]);
+    checkOptions(options, ["lease", "margin", "interval", "onError", "note"]);
     if (typeof locks?.request !== "function") {
       throw new TypeError(`the first argument must be a LockClient, not ${describe(locks)}`);
     }
@@ -85,6 +91,7 @@ export class Election {
     this.#key = checkKey(key);
     this.#lease = positiveTime("lease", options.lease ?? DEFAULT_LEASE);
     this.#margin = checkMargin(options.margin ?? maxMargin(this.#lease), this.#lease);
+    this.#note = checkNote(options.note);
     this.#interval = Math.min(positiveTime("interval", options.interval ?? 1000), MAX_DELAY);
     this.#onError = options.onError;
   }
@@ -161,7 +168,13 @@ export class Election {
   /** Campaigns once, and serves the term. */
   async #attempt(lead: Lead): Promise<Failure | undefined> {
     const { signal } = this.#stop;
-    const options = { lease: this.#lease, margin: this.#margin, wait: CANDIDATE_WAIT, signal };
+    const options = {
+      lease: this.#lease,
+      margin: this.#margin,
+      note: this.#note,
+      wait: CANDIDATE_WAIT,
+      signal,
+    };
     let failedWhileHeld: boolean | undefined;
 
     try {

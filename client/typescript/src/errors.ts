@@ -114,6 +114,7 @@ const REFUSALS = new Map([
   ["too-many-keys", "the key limit of this client or of the server is reached"],
   ["too-many-waiters", "the waiter limit of the key, of this client or of the server is reached"],
   ["too-many-conns", "the connection limit of this client is reached"],
+  ["too-many-jobs", "the job limit of this client is reached; run 'caddylock unmonitor KEY'"],
   ["denied", "its access rules do not allow it, or an operator has removed it from a queue"],
   ["cert-revoked", "the client certificate was revoked"],
 ]);

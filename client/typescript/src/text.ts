@@ -10,8 +10,21 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** Returns a phrase such as "held by nightly-sync on web3 for 4 min". */
-export function describeHolder({ name, token, age, holders }: Holder): string {
+/** Returns a phrase such as "held by nightly-sync on web3 for 4 min", followed by any note. */
+export function describeHolder(holder: Holder): string {
+  const phrase = describeClient(holder);
+  return holder.note ? `${phrase}, note: ${quoteNote(holder.note)}` : phrase;
+}
+
+/** Also escapes the control characters that JSON allows, because another client wrote the note. */
+function quoteNote(note: string): string {
+  return quote(note).replace(
+    /[\p{Control}\p{Bidi_Control}\u2028\u2029]/gu,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
+function describeClient({ name, token, age, holders }: Holder): string {
   const who = name?.replace("@", " on ") ?? "an unnamed client";
   if (!token) return `blocked by an earlier waiter: ${who} has waited for ${describeAge(age)}`;
   const others = holders > 1 ? `, and by ${holders - 1} more` : "";

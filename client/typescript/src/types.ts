@@ -130,6 +130,20 @@ export interface LockOptions extends CallOptions {
   atLeast?: number | undefined;
   /** Releases the key this long after the grant. The lock then counts as lost. */
   atMost?: number | undefined;
+  /**
+   * Tells others why the key is held, as {@link Holder.note}: one line of at most 512 bytes. Each
+   * key of an array or a pool gets it. An older server grants the lock without it.
+   */
+  note?: string | undefined;
+  /**
+   * Declares a job: the server raises an alert if the key is not granted for this long, or if a
+   * callback of `request` fails. The minimum is 1,000. `caddylock unmonitor` retires the job.
+   *
+   * An array declares its first key, and a pool cannot be monitored. After the grant, the call waits
+   * for the declaration for at most 5 seconds or a third of the lease. A failed declaration causes
+   * only a warning for the client's `logger`.
+   */
+  monitor?: number | undefined;
   /** `false` saves the round trip that names the holder in a `LockTimeoutError`. */
   holderLookup?: boolean | undefined;
 }
@@ -253,4 +267,9 @@ export interface Holder {
   readonly holders: number;
   /** The milliseconds since its grant. */
   readonly age: number;
+  /**
+   * The note of its acquire, or `null`. The client always sets it. A `null` is not enumerable, so
+   * JSON, copies and deep comparisons leave it out.
+   */
+  readonly note?: string | null;
 }

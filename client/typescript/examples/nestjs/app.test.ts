@@ -58,6 +58,27 @@ test("the leader resigns when the application closes", async () => {
   assert.equal(await server.client().holder("billing/leader"), null);
 });
 
+test("a follower finds the leader's address, and later takes over with its own", async () => {
+  const server = new FakeLockServer();
+  const replica = async (url: string) => {
+    process.env.ADVERTISE_URL = url;
+    const service = new LeaderService(server.client());
+    delete process.env.ADVERTISE_URL;
+    service.onApplicationBootstrap();
+    await server.advance(0);
+    return service;
+  };
+  const first = await replica("https://10.0.3.17:8080");
+  const second = await replica("https://10.0.3.18:8080");
+
+  const urls = [await second.leaderUrl()];
+  for (const service of [first, second]) {
+    await service.onModuleDestroy();
+    urls.push(await second.leaderUrl());
+  }
+  assert.deepEqual(urls, ["https://10.0.3.17:8080", "https://10.0.3.18:8080", null]);
+});
+
 test("a leader that throws leads again", async (t) => {
   const app = await Test.createTestingModule({ imports: [AppModule] })
     .overrideProvider(LockClient)

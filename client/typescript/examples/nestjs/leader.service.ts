@@ -14,6 +14,7 @@ export class LeaderService implements OnApplicationBootstrap, OnModuleDestroy {
 
   constructor(locks: LockClient) {
     this.election = new Election(locks, "billing/leader", {
+      note: process.env.ADVERTISE_URL, // such as https://10.0.3.17:8080
       onError: (error) => Logger.error(error),
     });
   }
@@ -24,6 +25,12 @@ export class LeaderService implements OnApplicationBootstrap, OnModuleDestroy {
 
   onModuleDestroy(): Promise<void> {
     return this.election.stop();
+  }
+
+  /** Returns the address to which a follower forwards work, or null if none is known. */
+  async leaderUrl(): Promise<string | null> {
+    const leader = await this.election.leader();
+    return leader?.note ?? null;
   }
 
   async lead(term: Term): Promise<void> {

@@ -48,9 +48,14 @@ async function awaitGrant(table: LockTable, key: string, terms: Terms, reporter?
 
 /** The acquire of one key. */
 class KeyAcquisition extends Acquisition<HeldLock> {
-  protected request(wait: number): Request {
+  protected override prepare(connection: Connection): Promise<boolean> | undefined {
+    if (!this.terms.note || connection.can("note")) return undefined;
+    return this.requireAbilities(connection);
+  }
+
+  protected request(wait: number, facts: string): Request {
     const args = acquireArgs(this.lease, this.terms.limit, wait);
-    return { op: "A", tag: this.tag, args, key: this.key };
+    return { op: "A", tag: this.tag, args, key: this.key, facts };
   }
 
   protected granted(call: Call): HeldLock | undefined {

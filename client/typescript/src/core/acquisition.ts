@@ -5,7 +5,7 @@ import type { LockTable } from "./lock.js";
 import { MAX_OLD_CONNECTIONS, Operation } from "./operation.js";
 import type { Attempts } from "./replay.js";
 import { NO_REPLY } from "./router.js";
-import type { Reply, Request } from "./wire.js";
+import { formatNote, type Reply, type Request } from "./wire.js";
 
 /** A connection that breaks after an acquire has waited on it this long begins a new outage. */
 const STABLE_AFTER = 1000;
@@ -37,7 +37,7 @@ export abstract class Acquisition<Granted> extends Operation {
     this.lease = Math.max(terms.lease, terms.atLeast);
   }
 
-  protected abstract request(wait: number): Request;
+  protected abstract request(wait: number, facts: string): Request;
 
   /** Returns the result if the reply of a call is a grant. */
   protected abstract granted(call: Call): Granted | undefined;
@@ -87,7 +87,9 @@ export abstract class Acquisition<Granted> extends Operation {
   #send(connection: Connection): Call {
     const wait = Math.min(this.terms.wait, Math.max(0, this.waitUntil - this.clock.now()));
     connection.giveUp(this.oldConnections);
-    this.#call = connection.send(this.request(wait), this.wake);
+    const { note } = this.terms;
+    const facts = note && connection.can("note") ? formatNote(note) : "";
+    this.#call = connection.send(this.request(wait, facts), this.wake);
     this.#due = this.#call.sent + wait + this.session.settings.pingTimeout;
     this.waited = wait > 0;
     return this.#call;

@@ -137,6 +137,8 @@ export class Connection implements Receiver, Greeter {
 
   /** Sends a request, and calls wake when the call is done. On a closed connection it is done. */
   send(request: Request, wake: () => void): Call {
+    // The server adds a holder's note only after the client has named "details".
+    if (request.op === "W") this.askAbilities();
     const call = new Call(this, request, this.context.clock.now(), ++this.#sequence, wake);
     if (this.state === "open") this.pending.set(request.tag, call);
     else call.done = true;
@@ -154,17 +156,17 @@ export class Connection implements Receiver, Greeter {
     this.#transport.write(formatRequest(request));
   }
 
-  /** Asks what the server can do, unless this connection has done so before. */
+  /** Exchanges abilities with the server, unless this connection has done so before. */
   askAbilities(): Abilities {
     if (!this.#abilities) {
       this.#abilities = new Abilities(this.context.identity.nextTag(), this.context.clock.now());
-      this.post({ op: "K", tag: this.#abilities.tag, args: "0 can", key: "-" });
+      this.post({ op: "K", tag: this.#abilities.tag, args: "0 can", key: "facts details" });
     }
     return this.#abilities;
   }
 
   /** Reports whether the server has named an ability. */
-  can(ability: "outcome" | "pools"): boolean {
+  can(ability: "monitor" | "note" | "outcome" | "pools"): boolean {
     return this.#abilities?.names?.includes(ability) ?? false;
   }
 

@@ -4,7 +4,8 @@
 // a callback, or through a small interface that it declares.
 //
 //   assembly   core
-//   locks      members > multilock > acquire > acquisition > lock > lease > reporter, heldkeys
+//   locks      members, monitor > multilock > acquire > acquisition > lock > lease >
+//              reporter, heldkeys
 //   requests   release, cancel > repeatable > operation > session
 //   routing    replay > router > link > connection > abilities
 //   basics     context > identity, runtime, sleeper > clock, abort, wire, ring, churnmap

@@ -64,7 +64,8 @@ export class HeldLock implements Lock, Leased {
   #inBlock = false;
   /** Whether the release reports how a job has ended, as far as that is known by then. */
   #isRun = false;
-  readonly #ofPool: boolean;
+  /** Whether a callback is a job even without atLeast. */
+  readonly #isJob: boolean;
   #outcome: Outcome | undefined;
 
   constructor(
@@ -84,7 +85,7 @@ export class HeldLock implements Lock, Leased {
     this.#attempts = attempts;
     this.#owner = session.identity.id;
     this.#tag = tag;
-    this.#ofPool = ofPool;
+    this.#isJob = ofPool || terms.monitor > 0;
     table.byTag.set(tag, this);
     table.keys.add(this.key, terms.limit);
   }
@@ -209,9 +210,9 @@ export class HeldLock implements Lock, Leased {
     this.#session.beginTask();
   }
 
-  /** Begins a callback. With atLeast or a pool it is a job, whose release needs the abilities. */
+  /** Begins a callback. The release of a job reports its outcome, and so needs the abilities. */
   beginRun(): void {
-    if (this.lease.keepUntil === 0 && !this.#ofPool) return;
+    if (this.lease.keepUntil === 0 && !this.#isJob) return;
     this.#isRun = true;
     for (const connection of this.#session.router.usable) connection.askAbilities();
   }

@@ -74,12 +74,12 @@ class PoolAcquisition extends Acquisition<HeldLock[]> {
     return false;
   }
 
-  protected request(wait: number): Request {
+  protected request(wait: number, facts: string): Request {
     const { keys, take } = this.members;
     return {
       op: "A",
       tag: this.tag,
-      facts: take > 1 ? `+take=${take}` : "",
+      facts: take > 1 ? `+take=${take}${facts}` : facts,
       args: acquireArgs(this.lease, 1, wait),
       key: POOL_KEY,
       list: { keys, limit: this.terms.limit, take },

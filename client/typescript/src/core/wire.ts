@@ -74,8 +74,22 @@ export function formatMember(key: string, limit: number): string {
   return `L ${limit === Infinity ? "*" : limit} ${key}\n`;
 }
 
+export function formatNote(note: string): string {
+  return `+note=${note.replace(/[^!-~]|[%+]/gu, encodeURIComponent)}`;
+}
+
+/** Returns the note among the facts of a line. It skips one that cannot be decoded. */
+export function parseNote(line: string): string | null {
+  const encoded = /^\S*\+note=([^+ ]+)/.exec(line)?.[1];
+  try {
+    return encoded ? decodeURIComponent(encoded) : null;
+  } catch {
+    return null;
+  }
+}
+
 export function formatRequest({ op, tag, args, key, final, facts = "" }: Request): string {
-  if (op === "Q") return `Q#${tag} ${key}\n`;
+  if (op === "Q") return `Q#${tag}${facts} ${key}\n`;
   if (op === "W") return `K#${tag} 0 who${args} ${key}\n`;
   return `${op}#${final ? 10n ** 19n + BigInt(tag) : tag}${facts} ${args} ${key}\n`;
 }
@@ -127,6 +141,9 @@ export function parseMessage(line: string): Message | undefined {
     case "W": {
       const name = d === "-" ? null : d;
       const holder = { name, token: BigInt(a), holders: Number(b), age: parseTime(c) };
+      const note = parseNote(line);
+      // A holder without a note must equal a literal of the other four fields.
+      Object.defineProperty(holder, "note", { value: note, enumerable: note !== null });
       return { kind, tag, holder: holder.holders > 0 ? withJson(holder) : null, key: e };
     }
     case "E":

@@ -11,7 +11,7 @@ const TICK = 5;
 
 const TIME = "\\d+(\\.\\d+)?";
 const LIMIT = "(/(\\d+|\\*))?";
-const FACTS = "(\\+[a-z0-9-]+(=\\w+)?)*";
+const FACTS = "(\\+[a-z0-9-]+(=[!-*,-~]+)?)*";
 /** The requests of the official clients. The table trusts its input, so nothing else may reach it. */
 const REQUESTS = [
   "P(#\\d+)?",
@@ -21,7 +21,7 @@ const REQUESTS = [
   "K(#\\d+)? 0 ready -",
   `[RC]#\\d+${FACTS} \\d+ .+`,
   "L (\\d+|\\*) .+",
-  "Q(#\\d+)? .+",
+  `Q(#\\d+)?${FACTS} .+`,
 ];
 const REQUEST = new RegExp(`^(${REQUESTS.join("|")})$`, "s");
 const MALFORMED = "E malformed the fake serves only the tagged requests of client libraries\n";

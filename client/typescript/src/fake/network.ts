@@ -6,6 +6,8 @@ export class Peer {
   open = true;
   /** The client ID from the hello. */
   client = "";
+  /** Whether the client has named the ability "details". */
+  wantsDetails = false;
   /** The keys and limits of a pool, until its request arrives. */
   members = new Map<string, string>();
   onClose: (() => void) | undefined;

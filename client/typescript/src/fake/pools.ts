@@ -10,6 +10,7 @@ export interface Demand {
   readonly members: ReadonlyMap<string, string>;
   readonly take: number;
   readonly lease: string;
+  readonly note: string | null;
 }
 
 /** What the pools need of the table. */

@@ -1,5 +1,5 @@
 import { type Clock, Timer } from "../core/clock.js";
-import { formatTime, parseTime } from "../core/wire.js";
+import { formatNote, formatTime, parseNote, parseTime } from "../core/wire.js";
 import { nameInId } from "../input/name.js";
 import type { Peer } from "./network.js";
 import { type Demand, Pools } from "./pools.js";
@@ -11,6 +11,7 @@ interface Claim {
   readonly tag: string;
   readonly lease: number;
   readonly limit: number;
+  readonly note: string | null;
   readonly timer: Timer;
   token: string;
   since: number;
@@ -55,15 +56,17 @@ export class Table {
     } else if (peer.members.size > 0) {
       this.#servePool(peer, tag, line);
     } else if (second === "can") {
-      peer.send(`F#${tag} facts outcome pools`);
+      peer.wantsDetails = words.includes("details");
+      peer.send(`F#${tag} facts outcome pools note monitor`);
     } else if (op === "A") {
-      this.#acquire(this.#find(peer, tag, key) ?? this.#add(peer, tag, key, first), peer, second);
+      const claim = this.#find(peer, tag, key) ?? this.#add(peer, tag, key, first, parseNote(line));
+      this.#acquire(claim, peer, second);
     } else if (op === "Q") {
-      peer.send(`${head} ${this.#status(key)} ${key}`);
+      peer.send(`${head} ${start.includes("+monitor=") ? "0 0 0" : this.#status(key)} ${key}`);
     } else if (second === "ready") {
       peer.send(head.replace("K", "P"));
     } else if (second.startsWith("who")) {
-      peer.send(`W#${tag} ${this.#who(key, limitIn(second))} ${key}`);
+      peer.send(`W#${tag}${this.#who(peer, key, limitIn(second))} ${key}`);
     } else if (op === "R" || op === "K") {
       const code = this.#setLease(key, first, parseTime(second));
       peer.send(code ? `E#${tag} ${op} ${code} ${key}` : `${head} ${first} ${key}`);
@@ -85,7 +88,7 @@ export class Table {
 
     if (start.startsWith("A")) {
       const take = Number(/\+take=(\d+)/.exec(start)?.[1] ?? 1);
-      this.#pools.acquire({ peer, tag, members, take, lease: first }, wait);
+      this.#pools.acquire({ peer, tag, members, take, lease: first, note: parseNote(line) }, wait);
       return;
     }
 
@@ -100,9 +103,9 @@ export class Table {
     return hasRoom && this.#waiters(key).length === 0 ? holders.length : Infinity;
   }
 
-  #grantMember({ peer, tag, members, lease }: Demand, key: string): string {
+  #grantMember({ peer, tag, members, lease, note }: Demand, key: string): string {
     const terms = `${lease}/${members.get(key)}`;
-    const claim = this.#find(peer, tag, key) ?? this.#add(peer, tag, key, terms);
+    const claim = this.#find(peer, tag, key) ?? this.#add(peer, tag, key, terms, note);
     claim.token ||= String(++this.#lastToken);
     this.clock.set(claim.timer, this.clock.now() + claim.lease);
     return claim.token;
@@ -124,12 +127,12 @@ export class Table {
     return this.#of(key).find((claim) => claim.tag === tag && claim.peer.client === peer.client);
   }
 
-  #add(peer: Peer, tag: string, key: string, terms: string): Claim {
+  #add(peer: Peer, tag: string, key: string, terms: string, note: string | null): Claim {
     const lease = parseTime(terms.split("/")[0] ?? "");
     const limit = limitIn(terms);
     const since = this.clock.now();
     const timer = new Timer(() => this.#timeOut(claim));
-    const claim: Claim = { peer, key, tag, lease, limit, timer, token: "", since };
+    const claim: Claim = { peer, key, tag, lease, limit, note, timer, token: "", since };
     this.#claims.set(key, [...this.#of(key), claim]);
     return claim;
   }
@@ -190,14 +193,16 @@ export class Table {
     return `${tokens.at(-1) ?? 0} ${formatTime(left)} ${this.#waiters(key).length}`;
   }
 
-  #who(key: string, limit: number): string {
+  /** Returns the part of a W reply between its tag and its key. */
+  #who(asker: Peer, key: string, limit: number): string {
     const holders = this.#holders(key).sort((a, b) => a.since - b.since);
     const waiters = this.#waiters(key);
     const hasRoom = holders.every((claim) => holders.length < Math.min(limit, claim.limit));
     const claims = hasRoom && waiters.length > 0 ? waiters : holders;
     const [oldest] = claims;
-    if (!oldest) return "0 0 0 -";
+    if (!oldest) return " 0 0 0 -";
     const age = formatTime(this.clock.now() - oldest.since);
-    return `${oldest.token || 0} ${claims.length} ${age} ${nameInId(oldest.peer.client)}`;
+    const facts = asker.wantsDetails && oldest.note ? formatNote(oldest.note) : "";
+    return `${facts} ${oldest.token || 0} ${claims.length} ${age} ${nameInId(oldest.peer.client)}`;
   }
 }

@@ -1,7 +1,17 @@
-import { checkBoolean, checkOptions, describe, positiveTime, timeLimit } from "./values.js";
+import { MAX_TIME } from "../core/wire.js";
+import {
+  checkBoolean,
+  checkNote,
+  checkNumber,
+  checkOptions,
+  describe,
+  positiveTime,
+  timeLimit,
+} from "./values.js";
 
 export const DEFAULT_LEASE = 30_000;
 const MAX_LIMIT = 1_000_000;
+const MIN_MONITOR = 1000;
 
 const TRY_OPTIONS = [
   "lease",
@@ -12,6 +22,8 @@ const TRY_OPTIONS = [
   "renew",
   "atLeast",
   "atMost",
+  "note",
+  "monitor",
 ] as const;
 const ACQUIRE_OPTIONS = [...TRY_OPTIONS, "wait", "holderLookup"] as const;
 const REQUEST_OPTIONS = [...ACQUIRE_OPTIONS, "ifAvailable", "steal"] as const;
@@ -27,6 +39,9 @@ export interface Terms {
   readonly renew: boolean;
   readonly atLeast: number;
   readonly atMost: number;
+  readonly note: string;
+  /** It is 0 unless the acquire declares a job. */
+  readonly monitor: number;
   readonly holderLookup: boolean;
   readonly ifAvailable: boolean;
   readonly signal: AbortSignal | undefined;
@@ -73,6 +88,8 @@ function parseTerms(given: Given, ifAvailable: boolean): Terms {
     renew: checkBoolean("renew", renew),
     atLeast,
     atMost,
+    note: checkNote(given.note),
+    monitor: given.monitor === undefined ? 0 : checkMonitor(given.monitor),
     holderLookup: checkBoolean("holderLookup", holderLookup) && !ifAvailable,
     ifAvailable,
     signal: checkSignal(given.signal),
@@ -89,6 +106,14 @@ export function checkMargin(given: unknown, lease: number): number {
   if (margin <= Math.ceil(maxMargin(lease))) return margin;
   throw new RangeError(
     `margin (${margin}) must not exceed a quarter of the lease (${lease}); shorten the margin or lengthen the lease`,
+  );
+}
+
+function checkMonitor(given: unknown): number {
+  const time = checkNumber("monitor", given);
+  if (time >= MIN_MONITOR && time <= MAX_TIME) return time;
+  throw new RangeError(
+    `monitor must be from ${MIN_MONITOR} to ${MAX_TIME} milliseconds, not ${time}`,
   );
 }
 

@@ -4,6 +4,7 @@ import { MAX_TIME } from "../core/wire.js";
 import { quote } from "../text.js";
 
 const MAX_KEY_BYTES = 1024;
+const MAX_NOTE_BYTES = 512;
 
 /** The names that other lock libraries use for these options. */
 const SUGGESTIONS = new Map([
@@ -63,7 +64,7 @@ export function positiveTime(name: string, value: unknown): number {
   );
 }
 
-function checkNumber(name: string, value: unknown): number {
+export function checkNumber(name: string, value: unknown): number {
   if (typeof value === "number") return value;
   throw new TypeError(`${name} must be a number of milliseconds, not ${describe(value)}`);
 }
@@ -74,16 +75,29 @@ export function checkKey(key: unknown): string {
       `the key must be a non-empty string such as "jobs/1", not ${describe(key)}`,
     );
   }
-  if (key.length > MAX_KEY_BYTES / 3 && Buffer.byteLength(key) > MAX_KEY_BYTES) {
+  return checkLine("key", key, MAX_KEY_BYTES);
+}
+
+/** Returns the note unchanged, or "" if there is none. */
+export function checkNote(note: unknown): string {
+  if (note === undefined) return "";
+  if (typeof note !== "string") throw new TypeError(`note must be a string, not ${describe(note)}`);
+  return checkLine("note", note, MAX_NOTE_BYTES);
+}
+
+function checkLine(name: string, text: string, maxBytes: number): string {
+  if (text.length > maxBytes / 3 && Buffer.byteLength(text) > maxBytes) {
     throw new RangeError(
-      `the key has ${Buffer.byteLength(key)} bytes; use at most ${MAX_KEY_BYTES}`,
+      `the ${name} has ${Buffer.byteLength(text)} bytes; use at most ${maxBytes}`,
     );
   }
-  // UTF-8 cannot encode a lone surrogate, so different keys would become one.
-  if (/[\0\r\n\p{Surrogate}]/u.test(key)) {
-    throw new TypeError(`the key ${quote(key)} must not contain NUL, CR, LF or a lone surrogate`);
+  // UTF-8 cannot encode a lone surrogate, so different texts would become one.
+  if (/[\0\r\n\p{Surrogate}]/u.test(text)) {
+    throw new TypeError(
+      `the ${name} ${quote(text)} must not contain NUL, CR, LF or a lone surrogate`,
+    );
   }
-  return key;
+  return text;
 }
 
 /** Returns a copy of a list. It rejects an empty list, an invalid key and a duplicate. */

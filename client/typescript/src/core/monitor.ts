@@ -1,0 +1,64 @@
+// Declaring the job of a lock, so that the server raises an alert if it fails or does not run.
+
+import { LockRefusedError } from "../errors.js";
+import type { Terms } from "../input/terms.js";
+import { messageOf, quote } from "../text.js";
+import type { Connection } from "./connection.js";
+import type { HeldLock } from "./lock.js";
+import type { HeldLocks } from "./multilock.js";
+import { Repeatable } from "./repeatable.js";
+import type { Session } from "./session.js";
+import { formatTime, type Request } from "./wire.js";
+
+/** Limits the wait for a declaration, because the job matters more than its alert. */
+const DECLARE_TIMEOUT = 5000;
+const TOO_OLD = "the server is too old for declared jobs; upgrade caddylock on every node";
+
+/** Declares a key of a new lock. It rejects only if the call or the lock has ended meanwhile. */
+export async function declareJob(
+  session: Session,
+  lock: HeldLock | HeldLocks,
+  key: string,
+  terms: Terms,
+): Promise<void> {
+  await new Declaration(session, key, terms).send();
+  try {
+    terms.signal?.throwIfAborted();
+    lock.check();
+  } catch (error) {
+    await session.waitBriefly(lock.discard());
+    throw error;
+  }
+}
+
+class Declaration extends Repeatable {
+  readonly #facts: string;
+
+  constructor(session: Session, key: string, { monitor, lease, signal }: Terms) {
+    super(session, "Q", key, "", signal);
+    this.#facts = `+monitor=${formatTime(monitor)}`;
+    this.deadline = this.clock.now() + Math.min(DECLARE_TIMEOUT, lease / 3);
+  }
+
+  /** Retries until the deadline, and warns of a failure. It never rejects. */
+  async send(): Promise<void> {
+    try {
+      const reply = await this.run();
+      if (reply.kind === "E") throw new LockRefusedError(this.key, reply.code);
+    } catch (error) {
+      if (this.signal?.aborted || this.session.state !== "open") return;
+      this.session.log("warn", `could not monitor ${quote(this.key)}: ${messageOf(error)}`);
+    }
+  }
+
+  protected override async prepare(connection: Connection): Promise<boolean> {
+    if (!(await this.awaitAbilities(connection, this.attemptTimeout))) return false;
+    if (connection.can("monitor")) return true;
+    if (connection.active) throw new Error(TOO_OLD);
+    return false;
+  }
+
+  protected override request(tag: number, connection: Connection): Request {
+    return { ...super.request(tag, connection), facts: this.#facts };
+  }
+}
