@@ -33,6 +33,9 @@ import type {
   RequestOptions,
 } from "./types.js";
 
+/** @internal The installed fakes by their addresses. Each makes the clients of `fromEnv` itself. */
+export const installedFakes = new Map<string, (options: ClientOptions) => LockClient>();
+
 /**
  * A client of one lock server or cluster. One is enough for a process.
  *
@@ -92,6 +95,8 @@ export class LockClient implements AsyncDisposable {
    */
   static fromEnv(options: ClientOptions = {}): LockClient {
     const environment = readEnvironment(process.env, options);
+    const fake = installedFakes.get(environment.addresses.join());
+    if (fake) return fake(environment.options);
     return new LockClient(environment.addresses, environment.options, undefined, environment.names);
   }
 

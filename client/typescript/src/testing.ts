@@ -6,11 +6,15 @@
 
 import { LockClient } from "./client.js";
 import { MAX_TIME } from "./core/wire.js";
+import { install } from "./fake/install.js";
 import { Listener } from "./fake/listener.js";
 import { VirtualNetwork } from "./fake/network.js";
 import { Table } from "./fake/table.js";
 import { checkKey, describe, positiveTime } from "./input/values.js";
 import type { ClientOptions } from "./types.js";
+
+/** After an outage, every client has redialled within this time. */
+const RECOVERY_TIME = 5000;
 
 /**
  * A lock server in memory, whose time moves only by {@link advance}. It has no access rules and no
@@ -21,6 +25,7 @@ export class FakeLockServer implements AsyncDisposable {
   readonly #network = new VirtualNetwork((peer, line) => this.#table.serve(peer, line));
   readonly #table: Table = new Table(this.#network.clock);
   #listener: Listener | undefined;
+  #uninstall: (() => void) | undefined;
 
   /** Returns a real `LockClient` of this server. Use several to play several processes. */
   client(options: ClientOptions = {}): LockClient {
@@ -35,13 +40,7 @@ export class FakeLockServer implements AsyncDisposable {
    * From now on the server's time also follows the real time. Clients on the port keep their own
    * clocks, so they do not renew during {@link advance}, and notice {@link expire} when they renew.
    *
-   * Start workers with `spawn` or `fork`, because `spawnSync` blocks the event loop. If a module
-   * creates its client when it loads, import it afterwards:
-   *
-   * ```js
-   * process.env.LOCK_ADDR = await new FakeLockServer().listen();
-   * const app = await import("./app.js");
-   * ```
+   * Start workers with `spawn` or `fork`, because `spawnSync` blocks the event loop.
    */
   async listen(port = 0): Promise<string> {
     if (!Number.isInteger(port) || port < 0 || port > 65_535) {
@@ -60,8 +59,40 @@ export class FakeLockServer implements AsyncDisposable {
     }
   }
 
-  /** Undoes {@link listen}. The locks and the clients in memory stay. */
+  /**
+   * Serves code that makes its own client from the environment. The fake listens, so waits end in
+   * real time. It sets `LOCK_ADDR`, and turns off the variables for TLS and access tokens.
+   *
+   * `LockClient.fromEnv` then returns clients in memory, which notice {@link expire} at once. Their
+   * default for `unavailableAfter` is 300. Child processes use the port.
+   *
+   * If a module creates its client when it loads, import it afterwards:
+   *
+   * ```js
+   * await server.install();
+   * const app = await import("./app.js");
+   * ```
+   */
+  async install(): Promise<void> {
+    const address = await (this.#listener?.address ?? this.listen());
+    this.#uninstall?.();
+    this.#uninstall = install(address, (options) => this.client(options));
+  }
+
+  /**
+   * Prepares for the next test. It ends an outage, advances by 5 seconds, and expires all locks,
+   * even with `atLeast`. The clients stay usable, and an acquire that still waits gets its turn.
+   */
+  async reset(): Promise<void> {
+    this.reconnect();
+    await this.advance(RECOVERY_TIME);
+    for (const key of this.#table.keys()) await this.expire(key);
+  }
+
+  /** Undoes {@link listen} and {@link install}. The locks and the clients in memory stay. */
   async close(): Promise<void> {
+    this.#uninstall?.();
+    this.#uninstall = undefined;
     const listener = this.#listener;
     this.#listener = undefined;
     await listener?.close();

@@ -53,25 +53,13 @@ export interface LockEvent {
   readonly duration: number;
   /** `undefined` if the step succeeded. A `hold` has an error only if the lock was lost. */
   readonly error: unknown;
+  /** `true` if `tryAcquire` or `ifAvailable` found the key held. Then `error` is not a failure. */
+  readonly skipped?: boolean;
 }
 
 /**
  * Receives events, in the async context of the call that acquired. Its errors are only logged.
- * This hook makes OpenTelemetry spans:
- *
- * ```js
- * import { SpanStatusCode, trace } from "@opentelemetry/api";
- *
- * const tracer = trace.getTracer("caddylock");
- * const locks = LockClient.fromEnv({
- *   hook({ kind, key, start, duration, error }) {
- *     const span = tracer.startSpan(`lock ${kind}`, { startTime: new Date(start) });
- *     span.setAttribute("lock.key", key);
- *     if (error) span.setStatus({ code: SpanStatusCode.ERROR, message: String(error) });
- *     span.end(new Date(start + duration));
- *   },
- * });
- * ```
+ * There is an {@link https://github.com/caddylock/caddylock/blob/main/client/typescript/examples/telemetry/hook.js | adapter for OpenTelemetry}.
  */
 export type Hook = (event: LockEvent) => unknown;
 

@@ -50,6 +50,63 @@ test("a listening fake keeps its process running only during a call", async () =
   assert.equal(stdout, "granted\n");
 });
 
+test("install overrides a team's variables until close, also for a worker", async (t) => {
+  const team = {
+    LOCK_TLS: "true",
+    LOCK_TLS_CA: "missing.pem",
+    LOCK_ACCESS_TOKEN: "bad",
+    LOCK_ACCESS_TOKEN_FILE: "missing.token",
+  };
+  const original = process.env;
+  t.after(() => {
+    process.env = original;
+  });
+  process.env = { ...team };
+  const server = new FakeLockServer();
+  await server.install();
+  await server.install();
+  await LockClient.fromEnv().acquire("k", { note: "parent" });
+
+  const program = `
+    import { LockClient } from "${new URL("../src/index.js", import.meta.url)}";
+    console.log((await LockClient.fromEnv().holder("k")).note);`;
+  const args = ["--input-type=module", "-e", program];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 });
+  assert.equal(stdout, "parent\n");
+
+  await server.close();
+  assert.deepEqual(process.env, team);
+});
+
+test("a client of an installed fake notices a loss, an outage and its end quickly", async () => {
+  await using server = new FakeLockServer();
+  await server.install();
+  const locks = LockClient.fromEnv();
+  await server.close(); // stops the real time
+
+  const lock = await locks.acquire("k");
+  await server.expire("k");
+  assert.ok(lock.signal.aborted);
+
+  server.disconnect();
+  await Promise.all([assert.rejects(locks.query("k"), LockUnavailableError), server.advance(300)]);
+  server.reconnect();
+  await Promise.all([locks.query("k"), server.advance(300)]);
+});
+
+test("reset ends an outage and all locks", async () => {
+  const server = new FakeLockServer();
+  const locks = server.client();
+  const forgotten = await locks.acquire("a");
+  await locks.request("b", { atLeast: 3_600_000 }, () => {});
+  server.disconnect();
+  await server.advance(0);
+
+  await server.reset();
+  assert.ok(forgotten.signal.aborted);
+  assert.ok(await locks.tryAcquire(["a", "b"]));
+});
+
 test("a bad port, a busy port and a bad request fail, and the fake stays usable", async () => {
   await using first = new FakeLockServer();
   await using second = new FakeLockServer();

@@ -92,12 +92,10 @@ test("the tarball works in an empty project", async (t) => {
     writeFileSync(join(project, "first.mjs"), first);
     assert.match(run(project, "node first.mjs", server.address), /token \d{19}/);
   });
-  await t.test("the manual's test passes", () => {
-    writeFileSync(
-      join(project, "fake.mjs"),
-      manual.find((code) => code.includes("node:test")) ?? "",
-    );
-    assert.match(run(project, "node fake.mjs"), /pass 1/);
+  await t.test("the manual's tests pass", () => {
+    cpSync("examples/testing", join(project, "app"), { recursive: true });
+    writeFileSync(join(project, "app/package.json"), '{"type": "module"}');
+    assert.match(run(project, "node app/report.test.js"), /pass 5/);
   });
   await t.test("the types and the code work from ESM and CommonJS", () => {
     cpSync("test/consumer/tsconfig.json", join(project, "tsconfig.json"));

@@ -22,7 +22,7 @@ export function acquire(table: LockTable, key: string, terms: Terms): Promise<He
   }
   const reporter = session.settings.hook && new Reporter(session.settings, session.clock, key);
   const granted = awaitGrant(table, key, terms, reporter);
-  if (reporter) granted.catch((error) => reporter.emit("acquire", reporter.began, error));
+  if (reporter) granted.catch((error) => reporter.notGranted(error, terms.ifAvailable));
   return granted;
 }
 

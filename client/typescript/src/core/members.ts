@@ -32,7 +32,7 @@ export async function acquireMembers(
     for (const lock of locks) lock.check();
   } catch (error) {
     await session.waitBriefly(join(locks).discard());
-    reporter?.emit("acquire", reporter.began, error);
+    reporter?.notGranted(error, terms.ifAvailable);
     throw error;
   }
 

@@ -1,4 +1,5 @@
 import { AsyncResource } from "node:async_hooks";
+import { LockTimeoutError } from "../errors.js";
 import type { Settings } from "../input/settings.js";
 import { withJson } from "../json.js";
 import { messageOf } from "../text.js";
@@ -26,16 +27,21 @@ export class Reporter {
     this.emit("acquire", this.began);
   }
 
+  notGranted(error: unknown, ifAvailable: boolean): void {
+    this.emit("acquire", this.began, error, ifAvailable && error instanceof LockTimeoutError);
+  }
+
   ended(loss: Error | undefined): void {
     this.emit("hold", this.#grantedAt, loss);
   }
 
   /** Reports a step that ends now. The hook runs in a microtask, so it cannot disturb the step. */
-  emit(kind: LockEventKind, began: number, error?: unknown): void {
+  emit(kind: LockEventKind, began: number, error?: unknown, skipped = false): void {
     const { hook, log } = this.settings;
     const duration = this.clock.now() - began;
     const start = Date.now() - duration;
     const event: LockEvent = { kind, key: this.key, token: this.#token, start, duration, error };
+    if (skipped) Object.assign(event, { skipped });
     Promise.resolve()
       .then(() => this.#caller.runInAsyncScope(() => hook?.(withJson(event))))
       .catch((failure) => log("warn", `the hook failed: ${messageOf(failure)}`));

@@ -76,6 +76,11 @@ export class Table {
     }
   }
 
+  /** Returns the keys that have holders or waiters. */
+  keys(): string[] {
+    return [...this.#claims.keys()];
+  }
+
   /** Ends the leases of a key's holders. */
   expire(key: string): void {
     for (const holder of this.#holders(key)) this.#remove(holder);
