@@ -18,9 +18,9 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 )
 
-const historyHelp = `Tells what happened to KEY, to a pool, or to all keys, oldest first. The causes of a wait follow it, the greatest first: a holder, an earlier waiter, an outage, or unknown.
+const historyHelp = `Tells what happened to KEY, to a pool, or to all keys, oldest first. The causes of a wait follow it, the longest first: a holder, an earlier waiter, an outage, or unknown.
 
-A terminal gets sentences. A pipe gets a table with these events:
+On a terminal, it prints sentences. Redirected output is a table with these events:
 
   granted, timed-out, cancelled  a long wait ended
   skipped                        --try found a key that had been held for long
