@@ -4,7 +4,7 @@ import java.io.Serializable;
 import java.time.Duration;
 
 /**
- * The longest-standing holder of a key.
+ * The longest-standing holder of a key. {@link HolderDetails} adds its note.
  *
  * <p>In a {@link LockTimeoutException} it is the first waiter instead, if only that blocked a
  * shared acquire. Then the token is 0, and the other numbers describe the queue.

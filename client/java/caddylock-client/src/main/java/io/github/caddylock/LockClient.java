@@ -195,6 +195,12 @@ public interface LockClient extends AutoCloseable {
   /** Returns the longest-standing holder of a key, or nothing if the key is free. */
   Optional<Holder> holder(String key) throws InterruptedException;
 
+  /** Like {@link #holder}, with the holder's {@linkplain LockOptions#withNote note}. */
+  default Optional<HolderDetails> holderDetails(String key) throws InterruptedException {
+    throw new UnsupportedOperationException(
+        getClass().getName() + " does not implement holderDetails");
+  }
+
   /**
    * Releases a detached lock, or a lock of another process. It retries like {@link Held#release}.
    *

@@ -15,7 +15,9 @@ import java.time.Instant;
  *       .setStartTimestamp(event.start())
  *       .setAttribute("lock.key", event.key())
  *       .startSpan();
- *   if (event.error() != null) {
+ *   if (event.error() instanceof LockTimeoutException) {
+ *     span.setAttribute("lock.granted", false); // A skipped try is not an error.
+ *   } else if (event.error() != null) {
  *     span.recordException(event.error()).setStatus(StatusCode.ERROR);
  *   }
  *   span.end(event.start().plus(event.duration()));
@@ -23,7 +25,7 @@ import java.time.Instant;
  * }</pre>
  *
  * @param token the fencing token, or 0 for a failed acquire
- * @param error why the step failed, or null
+ * @param error why the step failed, or null; a try of a held key has a {@link LockTimeoutException}
  */
 public record LockEvent(
     Kind kind, String key, long token, Instant start, Duration duration, RuntimeException error) {

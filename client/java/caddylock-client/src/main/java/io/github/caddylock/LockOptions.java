@@ -1,6 +1,7 @@
 package io.github.caddylock;
 
 import io.github.caddylock.internal.config.Durations;
+import io.github.caddylock.internal.core.Notes;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
@@ -23,6 +24,8 @@ public final class LockOptions {
     boolean waitIsSet;
     Duration atLeast = Duration.ZERO;
     Duration atMost;
+    String note = "";
+    Duration monitor;
     int limit = 1;
     boolean renews = true;
     boolean looksUpHolder = true;
@@ -122,6 +125,36 @@ public final class LockOptions {
   }
 
   /**
+   * Gives each key of the lock a note, such as a reason or an address. Operators see it, and so do
+   * clients in {@link LockClient#holderDetails} and {@link LockTimeoutException}, so it must not be
+   * a secret. An empty note is none. A server that is too old grants the lock without it.
+   *
+   * @throws IllegalArgumentException if the note exceeds 512 bytes of UTF-8, or contains NUL, CR,
+   *     LF or an unpaired surrogate
+   */
+  public LockOptions withNote(String note) {
+    Notes.check(note);
+    return with(v -> v.note = note);
+  }
+
+  /**
+   * Declares the key as a job after each grant. The server then raises an alert if the key is not
+   * granted for this long, or if the task of {@link LockClient#withLock} fails. A {@code try} block
+   * cannot report a failure. The command {@code caddylock unmonitor} retires the job.
+   *
+   * <p>The acquire waits for the declaration for at most 5 seconds, or a third of the lease if that
+   * is shorter. If the declaration fails, the client logs a warning and returns the lock.
+   *
+   * <p>With several keys, the first in the caller's order is declared. A pool rejects this option.
+   *
+   * @throws IllegalArgumentException unless the interval is from 1 to 2^31 seconds
+   */
+  public LockOptions withMonitor(Duration interval) {
+    Durations.checkMonitor(interval);
+    return with(v -> v.monitor = interval);
+  }
+
+  /**
    * Leaves {@link LockTimeoutException#holder} empty, which saves a round trip after a failed
    * acquire.
    */
@@ -162,6 +195,16 @@ public final class LockOptions {
     return Optional.ofNullable(values.atMost);
   }
 
+  /** Returns the note, or an empty string. */
+  public String note() {
+    return values.note;
+  }
+
+  /** Returns the interval within which a monitored job must run, if there is one. */
+  public Optional<Duration> monitor() {
+    return Optional.ofNullable(values.monitor);
+  }
+
   /** Returns the number of tolerated holders, which is 1 for an exclusive lock. */
   public int limit() {
     return values.limit;
@@ -195,7 +238,7 @@ public final class LockOptions {
   @Override
   public String toString() {
     return ("LockOptions[lease=%s, wait=%s, atLeast=%s, atMost=%s, limit=%s, renews=%s, lookup=%s,"
-            + " releasesOnClose=%s, margin=%s]")
+            + " releasesOnClose=%s, margin=%s, note=%s, monitor=%s]")
         .formatted(fields().toArray());
   }
 
@@ -222,7 +265,9 @@ public final class LockOptions {
         renews(),
         looksUpHolder(),
         releasesOnClose(),
-        margin());
+        margin(),
+        note(),
+        values.monitor);
   }
 
   private LockOptions with(Consumer<Values> change) {
@@ -233,6 +278,8 @@ public final class LockOptions {
     copy.waitIsSet = values.waitIsSet;
     copy.atLeast = values.atLeast;
     copy.atMost = values.atMost;
+    copy.note = values.note;
+    copy.monitor = values.monitor;
     copy.limit = values.limit;
     copy.renews = values.renews;
     copy.looksUpHolder = values.looksUpHolder;

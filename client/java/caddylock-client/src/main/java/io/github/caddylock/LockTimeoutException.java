@@ -9,6 +9,9 @@ public final class LockTimeoutException extends LockException {
   private final String key;
   private final Holder holder;
 
+  /** It is null in an exception that an older release has serialized. */
+  private final String note;
+
   /** Creates the exception. The holder is null if it is unknown. */
   public LockTimeoutException(String key, Holder holder) {
     this(key, holder, false);
@@ -16,14 +19,20 @@ public final class LockTimeoutException extends LockException {
 
   /** Creates the exception. {@code own} says that the caller's client holds the key itself. */
   public LockTimeoutException(String key, Holder holder, boolean own) {
+    this(key, holder, own, "");
+  }
+
+  /** Creates the exception with the holder's note, which is empty if there is none. */
+  public LockTimeoutException(String key, Holder holder, boolean own, String note) {
     super(
         "\""
             + key
             + "\" was not granted within the wait"
             + (own ? ", because it is held by this client" : "")
-            + (holder == null ? "" : ": " + holder));
+            + (holder == null ? "" : ": " + new HolderDetails(holder, note)));
     this.key = key;
     this.holder = holder;
+    this.note = note;
   }
 
   /** Returns the key that was not granted. */
@@ -37,5 +46,10 @@ public final class LockTimeoutException extends LockException {
    */
   public Optional<Holder> holder() {
     return Optional.ofNullable(holder);
+  }
+
+  /** Returns the {@linkplain LockOptions#withNote note} of {@link #holder}, or an empty string. */
+  public String note() {
+    return note == null ? "" : note;
   }
 }

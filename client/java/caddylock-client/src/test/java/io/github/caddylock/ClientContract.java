@@ -65,6 +65,22 @@ abstract class ClientContract {
   }
 
   @Test
+  void everyFormOfALockCarriesItsNoteUnchanged() throws Exception {
+    String note = " 1+1 \"größe\" 🔒 %41\t\033 ";
+    LockOptions noted = LONG.withNote(note);
+    locks.acquire("one", noted.withMonitor(ofMinutes(1)));
+    locks.acquireAll(List.of("a", "b"), noted);
+    locks.acquireSome(List.of("x", "y"), 2, noted);
+    locks.acquire("plain", LONG);
+
+    for (String key : List.of("one", "a", "b", "x", "y")) {
+      assertEquals(note, rival.holderDetails(key).orElseThrow().note());
+    }
+    assertEquals("", rival.holderDetails("plain").orElseThrow().note());
+    assertThat(rival.holderDetails("free")).isEmpty();
+  }
+
+  @Test
   void aReleasePassesTheKeyOnWithAGreaterToken() throws Exception {
     String key = " größe 🔒 ";
     Lock first = locks.acquire(key);

@@ -4,6 +4,7 @@ import static java.lang.System.Logger.Level.ERROR;
 import static java.lang.System.Logger.Level.WARNING;
 
 import io.github.caddylock.Holder;
+import io.github.caddylock.HolderDetails;
 import io.github.caddylock.LockClient;
 import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockException;
@@ -107,6 +108,11 @@ public final class Election {
     return settings.locks().holder(settings.key());
   }
 
+  /** Like {@link #leader}, with the leader's {@linkplain Builder#note note}. */
+  public Optional<HolderDetails> leaderDetails() throws InterruptedException {
+    return settings.locks().holderDetails(settings.key());
+  }
+
   private void runFor(CompletableFuture<Void> outcome, LeaderTask<?> task) {
     try {
       campaign(task, true);
@@ -149,6 +155,15 @@ public final class Election {
      */
     public Builder margin(Duration margin) {
       this.margin = Durations.notNegative("margin", margin);
+      return this;
+    }
+
+    /**
+     * Sets the note that {@link Election#leaderDetails} returns while this candidate leads, such as
+     * its address. {@link LockOptions#withNote} has its limits.
+     */
+    public Builder note(String note) {
+      options = options.withNote(note);
       return this;
     }
 

@@ -3,6 +3,7 @@ package io.github.caddylock.internal;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.github.caddylock.Holder;
+import io.github.caddylock.HolderDetails;
 import io.github.caddylock.KeyStatus;
 import io.github.caddylock.Lock;
 import io.github.caddylock.LockClient;
@@ -160,9 +161,14 @@ public final class Client implements LockClient {
 
   @Override
   public Optional<Holder> holder(String key) throws InterruptedException {
+    return holderDetails(key).map(HolderDetails::holder);
+  }
+
+  @Override
+  public Optional<HolderDetails> holderDetails(String key) throws InterruptedException {
     Wire.checkKey(key);
     return Optional.ofNullable(
-        Pending.<Holder>call(reactor, outcome -> Requests.holder(core, key, outcome)));
+        Pending.<HolderDetails>call(reactor, outcome -> Requests.holder(core, key, outcome)));
   }
 
   @Override
@@ -251,14 +257,15 @@ public final class Client implements LockClient {
 
   private Wanted one(String key) {
     Wire.checkKey(key);
-    return (options, work, done) -> Acquisition.start(core, List.of(key), options, work, done);
+    return (options, work, done) -> Acquisition.start(core, List.of(key), key, options, work, done);
   }
 
   private Wanted all(Collection<String> keys) {
     List<String> sorted = new ArrayList<>(keys);
     Wire.checkKeys(sorted);
+    String first = sorted.get(0);
     sorted.sort(BYTE_ORDER);
-    return (options, work, done) -> Acquisition.start(core, sorted, options, work, done);
+    return (options, work, done) -> Acquisition.start(core, sorted, first, options, work, done);
   }
 
   private Wanted some(Collection<String> keys, int take) {

@@ -126,7 +126,7 @@ abstract class Handle implements Held {
     reactor.run(() -> grants.forEach(grant -> grant.onEnd(() -> ended.accept(grant))));
   }
 
-  /** Begins a task. With an at-least time or a pool it is a job, which reports its outcome. */
+  /** Begins a task. With an at-least time, a monitor or a pool, it reports its outcome. */
   void beginRun() {
     if (grants.get(0).reportsOutcome()) {
       reactor.run(() -> grants.forEach(Grant::beginRun));

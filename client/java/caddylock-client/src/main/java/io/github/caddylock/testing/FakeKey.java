@@ -14,7 +14,16 @@ import java.util.function.LongSupplier;
 final class FakeKey {
   /** An acquire. {@code onEnd} receives its token, or 0 after a timeout. */
   record Request(
-      Object session, String id, String clientName, long lease, int limit, Consumer<Long> onEnd) {}
+      Object session,
+      String id,
+      String clientName,
+      String note,
+      long lease,
+      int limit,
+      Consumer<Long> onEnd) {}
+
+  /** The fields of a W reply, and the note of the holder or waiter that they describe. */
+  record Blocker(String fields, String note) {}
 
   private record Hold(Request request, long since, Timer expiry) {}
 
@@ -100,23 +109,25 @@ final class FakeKey {
     return (holders.isEmpty() ? 0 : holders.lastKey()) + " " + Wire.time(left) + " " + queue.size();
   }
 
-  /** Returns the fields of a W reply. */
-  String blocker(int limit) {
+  Blocker blocker(int limit) {
     if (holders.isEmpty()) {
-      return "0 0 0 -";
+      return new Blocker("0 0 0 -", "");
     }
     if (admits(limit) && !queue.isEmpty()) {
       Waiting first = queue.get(0);
       String age = Wire.time(reactor.now() - first.since);
-      return "0 " + queue.size() + " " + age + " " + first.request.clientName;
+      String fields = "0 " + queue.size() + " " + age + " " + first.request.clientName;
+      return new Blocker(fields, first.request.note);
     }
     Hold oldest = holders.firstEntry().getValue();
-    return "%s %s %s %s"
-        .formatted(
-            holders.firstKey(),
-            holders.size(),
-            Wire.time(reactor.now() - oldest.since),
-            oldest.request.clientName);
+    String fields =
+        "%s %s %s %s"
+            .formatted(
+                holders.firstKey(),
+                holders.size(),
+                Wire.time(reactor.now() - oldest.since),
+                oldest.request.clientName);
+    return new Blocker(fields, oldest.request.note);
   }
 
   private void timeOut(Request request) {

@@ -22,7 +22,8 @@ import java.util.concurrent.TimeUnit;
 
 /**
  * A lock server in memory, with a clock that the test moves. Its clients run the real client's code
- * without sockets or threads. It has no limits or access rules, and is thread-safe.
+ * without sockets or threads. It keeps notes and accepts monitored jobs, but has no alerts, limits
+ * or access rules. It is thread-safe.
  *
  * <pre>{@code
  * try (FakeLockServer server = new FakeLockServer()) {
@@ -94,6 +95,9 @@ public final class FakeLockServer implements AutoCloseable {
    * Also serves on a loopback port, and returns the address for {@code LOCK_ADDR}. The fake's clock
    * then also follows real time, as the clients of that address do. They do not renew during {@link
    * #advance}, and see an outage as broken connections.
+   *
+   * <p>Call it also if the code under test waits for a held key with a {@link #client()}, so that
+   * the wait ends.
    *
    * @throws UncheckedIOException if the port is in use
    * @throws IllegalStateException if the server already listens on another port

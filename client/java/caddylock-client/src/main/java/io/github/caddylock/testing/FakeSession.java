@@ -1,6 +1,7 @@
 package io.github.caddylock.testing;
 
 import io.github.caddylock.LockOptions;
+import io.github.caddylock.internal.core.Notes;
 import io.github.caddylock.internal.core.Reactor;
 import io.github.caddylock.internal.core.Timer;
 import io.github.caddylock.internal.core.Transport;
@@ -29,6 +30,7 @@ final class FakeSession implements Transport {
   private final Set<FakeKey> requested = new HashSet<>();
   private final List<FakePools.Member> listed = new ArrayList<>();
   private String clientId = UUID.randomUUID().toString();
+  private boolean wantsDetails;
   private boolean closed;
 
   FakeSession(
@@ -77,7 +79,8 @@ final class FakeSession implements Transport {
       }
       case 'Q' -> {
         String[] fields = line.split(" ", 2);
-        reply(fields[0], keys.apply(fields[1]).status(), fields[1]);
+        boolean declares = fields[0].contains("+monitor=");
+        reply("Q" + tag(fields), declares ? "0 0 0" : keys.apply(fields[1]).status(), fields[1]);
       }
       case 'P', 'X' -> reply(line);
       default -> throw new IllegalArgumentException("unknown request");
@@ -89,12 +92,13 @@ final class FakeSession implements Transport {
     int limit = limitIn(fields[1]);
     long wait = waitIn(fields[2]);
     Consumer<Long> onEnd =
-        token -> reply(token == 0 ? "T" + tag(fields) : fields[0] + " " + token, fields[3]);
+        token -> reply(token == 0 ? "T" + tag(fields) : "A" + tag(fields) + " " + token, fields[3]);
     String id = clientId + (tag(fields).isEmpty() ? UUID.randomUUID() : tag(fields));
+    String note = Notes.fromFacts(fields[0]);
 
     FakeKey key = keys.apply(fields[3]);
     requested.add(key);
-    key.acquire(new FakeKey.Request(this, id, clientName(), lease, limit, onEnd), wait);
+    key.acquire(new FakeKey.Request(this, id, clientName(), note, lease, limit, onEnd), wait);
   }
 
   private void servePool(String[] fields) {
@@ -115,9 +119,10 @@ final class FakeSession implements Transport {
     }
 
     String id = clientId + tag(fields);
+    String note = Notes.fromFacts(fields[0]);
     BiConsumer<String, String> answer = (letter, rest) -> reply(letter + tag(fields), rest);
     pools.acquire(
-        new FakePools.Demand(this, id, clientName(), nanos(fields[1]), members, take, answer),
+        new FakePools.Demand(this, id, clientName(), note, nanos(fields[1]), members, take, answer),
         waitIn(fields[2]));
   }
 
@@ -145,9 +150,12 @@ final class FakeSession implements Transport {
 
   private void keep(String[] fields) {
     if (fields[2].startsWith("who")) {
-      reply("W" + tag(fields), keys.apply(fields[3]).blocker(limitIn(fields[2])), fields[3]);
+      FakeKey.Blocker blocker = keys.apply(fields[3]).blocker(limitIn(fields[2]));
+      String facts = wantsDetails ? Notes.toFact(blocker.note()) : "";
+      reply("W" + tag(fields) + facts, blocker.fields(), fields[3]);
     } else if (fields[2].equals("can")) {
-      reply("F" + tag(fields), "facts outcome pools");
+      wantsDetails = List.of(fields[3].split(" ")).contains("details");
+      reply("F" + tag(fields), "facts outcome pools note monitor");
     } else if (fields[2].equals("ready")) {
       reply("P" + tag(fields));
     } else {

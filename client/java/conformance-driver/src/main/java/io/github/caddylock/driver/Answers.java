@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.github.caddylock.Held;
 import io.github.caddylock.Holder;
+import io.github.caddylock.HolderDetails;
 import io.github.caddylock.KeyStatus;
 import io.github.caddylock.Lock;
 import io.github.caddylock.LockClientClosedException;
@@ -37,12 +38,13 @@ final class Answers {
         + field("waiters", status.waiters());
   }
 
-  static String of(Optional<Holder> found) {
-    Holder holder = found.orElse(new Holder("", 0, 0, Duration.ZERO));
+  static String of(Optional<HolderDetails> found) {
+    Holder holder = found.map(HolderDetails::holder).orElse(new Holder("", 0, 0, Duration.ZERO));
     return field("token", holder.token())
         + field("holders", holder.holders())
         + field("age", holder.age().toMillis())
-        + field("name", holder.name());
+        + field("name", holder.name())
+        + field("note", found.map(HolderDetails::note).orElse(""));
   }
 
   static String of(Exception failure) {
@@ -51,7 +53,9 @@ final class Answers {
 
   private static String outcome(Exception failure) {
     if (failure instanceof LockTimeoutException timeout) {
-      return "timeout" + timeout.holder().map(holder -> field("holder", holder.name())).orElse("");
+      return "timeout"
+          + timeout.holder().map(holder -> field("holder", holder.name())).orElse("")
+          + field("note", timeout.note());
     }
     if (failure instanceof LockNotHeldException notHeld) {
       return "not-held" + field("code", notHeld.isTaken() ? "taken" : "not-held");

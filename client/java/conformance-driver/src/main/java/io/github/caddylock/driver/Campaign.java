@@ -27,6 +27,9 @@ final class Campaign {
     if (command.has("interval")) {
       builder.interval(command.time("interval"));
     }
+    if (command.has("note")) {
+      builder.note(command.text("note"));
+    }
     election = builder.onError(e -> print("reported" + Answers.field("message", e))).build();
   }
 

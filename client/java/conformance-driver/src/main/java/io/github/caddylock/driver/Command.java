@@ -61,6 +61,8 @@ record Command(String id, String verb, Map<String, String> fields) {
             case "limit" -> options.withLimit(Integer.parseInt(text(name)));
             case "at-least" -> options.withAtLeast(time(name));
             case "at-most" -> options.withAtMost(time(name));
+            case "note" -> options.withNote(text(name));
+            case "monitor" -> options.withMonitor(time(name));
             default -> options;
           };
     }

@@ -8,6 +8,7 @@ import io.github.caddylock.LockClient;
 import io.github.caddylock.LockClientBuilder;
 import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockLostException;
+import io.github.caddylock.election.Election;
 import io.github.caddylock.testing.FakeLockServer;
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
@@ -87,7 +88,8 @@ public final class Driver {
       case "release-token" -> client.release(key, command.number("token"));
       case "renew-token" -> client.renew(key, command.number("token"), command.time("lease"));
       case "query" -> fields = Answers.of(client.query(key));
-      case "holder" -> fields = Answers.of(client.holder(key));
+      case "holder" -> fields = Answers.of(client.holderDetails(key));
+      case "leader" -> fields = Answers.of(Election.of(client, key).leaderDetails());
       case "close" -> close();
       default -> throw new UnsupportedOperationException("unknown verb " + command.verb());
     }

@@ -31,6 +31,15 @@ public final class Durations {
     return value.compareTo(MAX) > 0 ? MAX : Duration.ofMillis(value.plusNanos(999_999).toMillis());
   }
 
+  /** Rejects an interval that the server cannot monitor. */
+  public static void checkMonitor(Duration interval) {
+    Objects.requireNonNull(interval, "interval");
+    if (interval.toSeconds() < 1 || interval.compareTo(MAX) > 0) {
+      throw new IllegalArgumentException(
+          "the monitor interval is " + interval + "; write a duration from 1 to 2^31 seconds");
+    }
+  }
+
   /** Returns the longest margin. Renewals come earlier by the margin, and need time in between. */
   public static long maxMargin(long leaseNanos) {
     return leaseNanos / 4;

@@ -6,6 +6,8 @@ import java.util.Set;
 
 /** The question what the server behind one connection can do, and its answer. */
 final class Abilities {
+  static final String MONITOR = "monitor";
+  static final String NOTE = "note";
   static final String OUTCOME = "outcome";
   static final String POOLS = "pools";
 

@@ -11,6 +11,7 @@ import java.util.List;
 public final class Acquisition implements Cancellable {
   private final Core core;
   private final List<String> keys;
+  private final String jobKey;
   private final LockOptions options;
   private final Work work;
   private final long waitEnd;
@@ -29,9 +30,15 @@ public final class Acquisition implements Cancellable {
   private boolean ended;
 
   private Acquisition(
-      Core core, List<String> keys, LockOptions options, Work work, Outcome<List<Grant>> outcome) {
+      Core core,
+      List<String> keys,
+      String jobKey,
+      LockOptions options,
+      Work work,
+      Outcome<List<Grant>> outcome) {
     this.core = core;
     this.keys = keys;
+    this.jobKey = jobKey;
     this.options = options;
     this.work = work;
     this.outcome = outcome;
@@ -39,10 +46,15 @@ public final class Acquisition implements Cancellable {
     waitEnd = Waiter.endOfWait(core, options);
   }
 
-  /** Starts to acquire valid, sorted and distinct keys. */
+  /** Starts to acquire valid, sorted and distinct keys. A monitor applies to {@code jobKey}. */
   public static Cancellable start(
-      Core core, List<String> keys, LockOptions options, Work work, Outcome<List<Grant>> outcome) {
-    Acquisition acquisition = new Acquisition(core, keys, options, work, outcome);
+      Core core,
+      List<String> keys,
+      String jobKey,
+      LockOptions options,
+      Work work,
+      Outcome<List<Grant>> outcome) {
+    Acquisition acquisition = new Acquisition(core, keys, jobKey, options, work, outcome);
     if (acquisition.waitEnd > core.now()) {
       keys.forEach(key -> core.grants.warnOfOwnWait(key, options.limit()));
     }
@@ -117,7 +129,7 @@ public final class Acquisition implements Cancellable {
         next();
       }
     } else if (grants.size() == 1 || (options.renews() && options.atLeast().isZero())) {
-      succeed();
+      declareJob();
     } else {
       List<Grant> earlier = grants.subList(0, grants.size() - 1);
       Gathered aligned =
@@ -125,12 +137,35 @@ public final class Acquisition implements Cancellable {
               earlier.size(),
               (none, failure) -> {
                 if (failure == null) {
-                  succeed();
+                  declareJob();
                 } else {
                   fail(failure);
                 }
               });
       earlier.forEach(grant -> grant.alignWith(latest, aligned));
+    }
+  }
+
+  /**
+   * The caller waits for a declaration, because its release could overtake it on another
+   * connection.
+   */
+  private void declareJob() {
+    if (options.monitor().isEmpty()) {
+      succeed();
+    } else if (!ended) {
+      Declaration.start(core, jobKey, options, this::declared);
+    }
+  }
+
+  private void declared() {
+    Grant first = grants.get(0);
+    if (core.isClosing()) {
+      fail(new LockClientClosedException());
+    } else if (first.isHeld()) {
+      succeed();
+    } else {
+      fail(first.failure());
     }
   }
 

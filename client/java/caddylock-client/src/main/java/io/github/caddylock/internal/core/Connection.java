@@ -159,6 +159,9 @@ final class Connection implements Transport.Listener {
   }
 
   private Call send(Call call, String facts, String arguments) {
+    if (call.op() == 'W') {
+      abilities(); // The reply has the holder's note only after the client has named "details".
+    }
     pending.put(call.tag(), call);
     if (!rerouted.isEmpty()) {
       rerouted.remove(call.tag()); // A second grant on this connection would be stray.
@@ -172,20 +175,21 @@ final class Connection implements Transport.Listener {
   Call sendList(
       char op,
       long tag,
+      String facts,
       String arguments,
       Members members,
       int limit,
       BiConsumer<Call, Reply> onEnd) {
     members.keys().forEach(key -> write(Wire.member(key, limit)));
     Call call = new Call(this, op, tag, Members.KEY, members, core.now(), ++sequence, onEnd);
-    return send(call, op == 'A' && members.take() > 1 ? "+take=" + members.take() : "", arguments);
+    return send(call, facts, arguments);
   }
 
-  /** Asks what the server can do, unless this connection has done so before. */
+  /** Exchanges abilities with the server, unless this connection has done so before. */
   Abilities abilities() {
     if (abilities == null) {
       abilities = new Abilities(core.nextTag(), core.now());
-      write("K#" + abilities.tag + " 0 can -");
+      write("K#" + abilities.tag + " 0 can facts details");
     }
     return abilities;
   }

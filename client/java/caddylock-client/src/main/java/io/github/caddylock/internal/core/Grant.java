@@ -135,9 +135,9 @@ public final class Grant {
     }
   }
 
-  /** Reports whether the lock has an at-least time or is from a pool. It needs no mutex. */
+  /** Reports whether the lock is scheduled, monitored or from a pool. It needs no mutex. */
   public boolean reportsOutcome() {
-    return scheduled || ofPool;
+    return scheduled || ofPool || options.monitor().isPresent();
   }
 
   /** Makes the release report how the job has ended, as far as that is known by then. */

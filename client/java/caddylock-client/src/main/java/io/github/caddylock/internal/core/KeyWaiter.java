@@ -14,7 +14,7 @@ final class KeyWaiter extends Waiter<Grant> {
   @Override
   Call transmit(Connection connection, String wait) {
     String arguments = Wire.time(lease) + Wire.limitSuffix(options.limit()) + " " + wait + " ";
-    return connection.send('A', tag, arguments, key, this::ended);
+    return connection.send('A', tag, noteFor(connection), arguments, key, this::ended);
   }
 
   @Override
@@ -51,7 +51,8 @@ final class KeyWaiter extends Waiter<Grant> {
                 new LockTimeoutException(
                     key,
                     lookup == null ? null : lookup.holder,
-                    core.grants.exclude(key, options.limit())));
+                    core.grants.exclude(key, options.limit()),
+                    lookup == null ? "" : lookup.note));
     if (options.looksUpHolder()) {
       HolderLookup.start(core, connection, key, options.limit(), fail);
     } else {

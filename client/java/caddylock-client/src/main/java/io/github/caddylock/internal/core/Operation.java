@@ -31,7 +31,7 @@ abstract class Operation {
   long abilitiesTimeout;
 
   /** Whether an attempt fails without that answer. */
-  boolean needsAbilities;
+  private boolean needsAbilities;
 
   private final Timer timer;
 
@@ -58,6 +58,12 @@ abstract class Operation {
 
   /** Ends the operation early. It does nothing if the operation has ended. */
   abstract void abort(RuntimeException cause);
+
+  /** Makes each attempt wait for its server's abilities, and fail if they do not arrive. */
+  final void requireAbilities() {
+    abilitiesTimeout = core.settings.pingTimeout();
+    needsAbilities = true;
+  }
 
   final void start() {
     startOn(null);

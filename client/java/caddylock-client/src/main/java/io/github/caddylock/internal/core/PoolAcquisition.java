@@ -23,6 +23,12 @@ public final class PoolAcquisition {
   /** Starts the acquire. Its grants have the order of the list. */
   public static Cancellable start(
       Core core, Members members, LockOptions options, Work work, Outcome<List<Grant>> outcome) {
+    if (options.monitor().isPresent()) {
+      throw new IllegalArgumentException(
+          "a pool cannot be monitored, because a job needs the same key in every run; remove"
+              + " withMonitor");
+    }
+
     PoolAcquisition acquisition = new PoolAcquisition(core, members, work, outcome);
     PoolWaiter waiter = new PoolWaiter(core, members, options, work, acquisition::ended);
     waiter.start();

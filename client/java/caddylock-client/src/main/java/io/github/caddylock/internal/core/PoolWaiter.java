@@ -18,8 +18,7 @@ final class PoolWaiter extends Waiter<List<Grant>> {
       Core core, Members members, LockOptions options, Work work, Outcome<List<Grant>> outcome) {
     super(core, members.label(), options, work, endOfWait(core, options), outcome);
     this.members = members;
-    abilitiesTimeout = core.settings.pingTimeout();
-    needsAbilities = true;
+    requireAbilities();
   }
 
   @Override
@@ -37,7 +36,9 @@ final class PoolWaiter extends Waiter<List<Grant>> {
   @Override
   Call transmit(Connection connection, String wait) {
     String arguments = Wire.time(lease) + " " + wait + " ";
-    return connection.sendList('A', tag, arguments, members, options.limit(), this::ended);
+    String take = members.take() > 1 ? "+take=" + members.take() : "";
+    String facts = take + noteFor(connection);
+    return connection.sendList('A', tag, facts, arguments, members, options.limit(), this::ended);
   }
 
   @Override

@@ -16,14 +16,13 @@ final class PoolWithdrawal extends Withdrawal {
       Outcome<Void> outcome) {
     super(core, members.label(), target, lease, connections, outcome);
     this.members = members;
-    abilitiesTimeout = core.settings.pingTimeout();
-    needsAbilities = true;
+    requireAbilities();
   }
 
   @Override
   Call transmit(Connection connection, BiConsumer<Call, Reply> onEnd) {
     if (connection.abilities().include(Abilities.POOLS)) {
-      return connection.sendList('C', nextTag(), arguments(), members, 1, onEnd);
+      return connection.sendList('C', nextTag(), "", arguments(), members, 1, onEnd);
     }
 
     for (String member : members.keys()) {

@@ -51,6 +51,8 @@ final class Refusals {
       case "too-many-keys" -> "the key limit of this client or of the server is reached";
       case "too-many-waiters" -> "the waiter limit of the key, client or server is reached";
       case "too-many-conns" -> "the connection limit of this client is reached";
+      case "too-many-jobs" ->
+          "the job limit of this client is reached; retire a job with 'caddylock unmonitor KEY'";
       case "cert-revoked" -> "the client certificate was revoked";
       case "denied" ->
           reply.op == 'H'

@@ -23,6 +23,7 @@ final class Reply {
   boolean active;
   KeyStatus status;
   Holder holder;
+  String note = "";
 
   /** The tokens in the grant of a pool, by the indexes of their members. */
   SortedMap<Long, Long> tokens;
@@ -112,6 +113,7 @@ final class Reply {
   }
 
   private void readHolder() {
+    note = Notes.fromFacts(line.substring(0, position - 1));
     token = number();
     int holders = (int) number();
     Duration age = Wire.parseTime(word());

@@ -1,6 +1,6 @@
 package io.github.caddylock.internal.core;
 
-import io.github.caddylock.Holder;
+import io.github.caddylock.HolderDetails;
 import io.github.caddylock.KeyStatus;
 import io.github.caddylock.LockClientClosedException;
 import java.util.function.Consumer;
@@ -21,11 +21,11 @@ public final class Requests {
   }
 
   /** Asks for the holder of a key, which is null for a free key. */
-  public static Cancellable holder(Core core, String key, Outcome<Holder> outcome) {
+  public static Cancellable holder(Core core, String key, Outcome<HolderDetails> outcome) {
     Consumer<Reply> onReply =
         reply ->
             outcome.accept(
-                reply.holder,
+                reply.holder == null ? null : new HolderDetails(reply.holder, reply.note),
                 reply.isBadLease()
                     ? Refusals.of(reply, Refusals.TOO_OLD_FOR_HOLDER)
                     : Refusals.forToken(reply, 0));

@@ -36,6 +36,9 @@ abstract class Waiter<T> extends Operation {
     this.outcome = outcome;
     lease = Math.max(options.lease().toNanos(), options.atLeast().toNanos());
     tag = core.nextAcquireTag();
+    if (!options.note().isEmpty()) {
+      requireAbilities();
+    }
   }
 
   static long endOfWait(Core core, LockOptions options) {
@@ -105,6 +108,14 @@ abstract class Waiter<T> extends Operation {
       finish();
       decided(call, reply);
     }
+  }
+
+  /** Returns the note's fact. The lock matters more than its note, so an older server gets none. */
+  final String noteFor(Connection connection) {
+    if (options.note().isEmpty() || !connection.abilities().include(Abilities.NOTE)) {
+      return "";
+    }
+    return Notes.toFact(options.note());
   }
 
   final String leaseTooLong() {

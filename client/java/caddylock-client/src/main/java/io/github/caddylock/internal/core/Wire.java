@@ -29,19 +29,25 @@ public final class Wire {
     if (Objects.requireNonNull(key, "key").isEmpty()) {
       throw new IllegalArgumentException("the key is empty; write a name such as reports/daily");
     }
-    for (int i = 0; i < key.length(); ) {
-      int c = key.codePointAt(i);
-      // An unpaired surrogate would be sent as "?", and lock another key.
+    checkText("key", key, MAX_KEY);
+  }
+
+  /** Rejects a key or a note that is too long, or is not one line of valid Unicode. */
+  static void checkText(String name, String text, int maxBytes) {
+    for (int i = 0; i < text.length(); ) {
+      int c = text.codePointAt(i);
+      // An unpaired surrogate would be sent as "?", which is another key or note.
       if (c == 0 || c == '\r' || c == '\n' || Character.getType(c) == Character.SURROGATE) {
         throw new IllegalArgumentException(
-            "the key contains U+%04X; write it without NUL, CR, LF and unpaired surrogates"
-                .formatted(c));
+            "the %s contains U+%04X; write it without NUL, CR, LF and unpaired surrogates"
+                .formatted(name, c));
       }
       i += Character.charCount(c);
     }
-    if (key.length() > MAX_KEY / 3 && key.getBytes(UTF_8).length > MAX_KEY) {
+    if (text.length() > maxBytes / 3 && text.getBytes(UTF_8).length > maxBytes) {
       throw new IllegalArgumentException(
-          "the key is " + key.getBytes(UTF_8).length + " bytes long; write at most " + MAX_KEY);
+          "the %s is %s bytes long; write at most %s"
+              .formatted(name, text.getBytes(UTF_8).length, maxBytes));
     }
   }
 
