@@ -3,6 +3,7 @@ package io.github.caddylock.example;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.github.caddylock.LockClient;
+import io.github.caddylock.LockOptions;
 import io.github.caddylock.testserver.TestServer;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -55,6 +56,22 @@ class ReportApplicationTest {
   }
 
   @Test
+  void aFollowerFindsItsLeaderAndLaterPublishesItsOwnAddress() throws Exception {
+    String url = "https://10.0.3.17:8080";
+    var term = observer.acquire("billing/leader", LockOptions.defaults().withNote(url));
+    try (var follower = start("5m", tokens::add)) {
+      Leader leader = follower.getBean(Leader.class);
+      assertThat(leader.url()).contains(url);
+
+      term.close();
+      while (observer.holder("billing/leader").isEmpty()) {
+        LockSupport.parkNanos(Duration.ofMillis(10).toNanos());
+      }
+      assertThat(leader.url()).contains("https://10.0.3.18:8080");
+    }
+  }
+
+  @Test
   void shutdownKeepsTheLockUntilTheTaskEnds() throws Exception {
     var finish = new CompletableFuture<Void>();
     var application =
@@ -94,6 +111,7 @@ class ReportApplicationTest {
         .run(
             "--lock.addr=" + server.address(),
             "--report.cron=* * * * * *",
+            "--instance.url=https://10.0.3.18:8080",
             "--export.cron=-",
             "--report.at-least=" + atLeast,
             "--spring.main.banner-mode=off",
