@@ -38,7 +38,12 @@ func (c *Client) declareJob(ctx context.Context, key string, o *lockOptions) {
 	if o.monitor == 0 {
 		return
 	}
-	ctx, cancel := c.withTimeout(ctx, jobs.Patience(o.timeForJob(ctx)))
+	if c.harnessed() {
+		// The server answers a declaration from a timer, which never fires while a test's clock stands
+		// still. A test's server raises no alerts, so it does not need one.
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, jobs.Patience(o.timeForJob(ctx)))
 	defer cancel()
 
 	err := c.declare(ctx, key, o.monitor)

@@ -91,3 +91,24 @@ func ExampleElection_Observe() {
 	// blue leads
 	// the election has no leader
 }
+
+// A follower finds its leader's address.
+func ExampleWithNote() {
+	server := locktest.Start()
+	defer server.Close()
+	replica := func(address string) *election.Election {
+		scheduler, err := election.New(server.NewClient(), "billing/scheduler", election.WithNote(address))
+		if err != nil {
+			log.Fatal(err)
+		}
+		return scheduler
+	}
+
+	ctx := context.Background()
+	if _, err := replica("https://10.0.3.17:8080").Campaign(ctx); err != nil {
+		log.Fatal(err)
+	}
+	leader, err := replica("https://10.0.3.18:8080").Leader(ctx)
+	fmt.Println(leader.Note, err)
+	// Output: https://10.0.3.17:8080 <nil>
+}

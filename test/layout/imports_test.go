@@ -27,8 +27,8 @@ var dependencies = map[string][]string{
 	"lockcore":                     nil,
 	"lockcore/wire":                nil,
 	"lockcore/wire/input":          nil,
-	"client":                       {"client/internal", "internal/neterr", "lockcore/wire"},
-	"client/election":              {"client", "internal/campaign", "internal/neterr", "lockcore/wire"},
+	"client":                       {"client/internal", "internal/jobs", "internal/neterr", "lockcore/wire"},
+	"client/election":              {"client", "internal/campaign", "internal/jobs", "internal/neterr", "lockcore/wire"},
 	"client/locktest":              append([]string{"client"}, server...),
 	"client/fence":                 nil,
 	"replication":                  server,
@@ -57,7 +57,7 @@ var dependencies = map[string][]string{
 	},
 	"caddymodule/api":            append([]string{"internal/adminapi", "golang.org/x/text"}, server...),
 	"caddymodule/internal/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
-	"internal/load":              {"client", "internal/neterr", "lockcore/wire", "internal/eventloop", "golang.org/x/sys"},
+	"internal/load":              {"client", "internal/jobs", "internal/neterr", "lockcore/wire", "internal/eventloop", "golang.org/x/sys"},
 }
 
 func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {
