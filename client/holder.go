@@ -180,6 +180,10 @@ func (e *HeldError) Error() string {
 	return fmt.Sprintf("acquire %q: %s", e.Key, cmp.Or(holder, ErrHeld.Error()))
 }
 
+// Waited reports whether the acquire waited for the key. If not, it was a try, which metrics and traces
+// should count as skipped instead of failed.
+func (e *HeldError) Waited() bool { return e.waited }
+
 // Is reports whether target is ErrHeld.
 func (e *HeldError) Is(target error) bool { return target == ErrHeld }
 

@@ -2,6 +2,7 @@ package otelexample
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -18,16 +19,22 @@ import (
 	"github.com/caddylock/caddylock/client/locktest"
 )
 
+// newHook records a span and a duration for each event. The durations of the kind "acquire" are the
+// histogram of waits.
 func newHook(tracer trace.Tracer, seconds metric.Float64Histogram) client.Hook {
 	return func(ctx context.Context, e client.Event) {
+		held, isHeld := errors.AsType[*client.HeldError](e.Err)
+		skipped := isHeld && !held.Waited() // A try that finds its key held is routine.
+		failed := e.Err != nil && !skipped
+
 		_, span := tracer.Start(ctx, "lock."+string(e.Kind), trace.WithTimestamp(e.Start),
-			trace.WithAttributes(attribute.String("lock.key", e.Key)))
-		if e.Err != nil {
+			trace.WithAttributes(attribute.String("lock.key", e.Key), attribute.Bool("lock.skipped", skipped)))
+		if failed {
 			span.SetStatus(codes.Error, e.Err.Error())
 		}
 		span.End(trace.WithTimestamp(e.Start.Add(e.Duration)))
 		seconds.Record(ctx, e.Duration.Seconds(), metric.WithAttributes(
-			attribute.String("kind", string(e.Kind)), attribute.Bool("failed", e.Err != nil)))
+			attribute.String("kind", string(e.Kind)), attribute.Bool("failed", failed), attribute.Bool("skipped", skipped)))
 	}
 }
 
@@ -51,8 +58,16 @@ func TestHookRecordsSpansInTheCallersTrace(t *testing.T) {
 
 	_ = locks.Do(ctx, "k", func(ctx context.Context) error {
 		server.Advance(2 * time.Second)
-		_, err := locks.TryAcquire(ctx, "k")
-		return err
+		_, _ = locks.TryAcquire(ctx, "k")
+
+		waited := make(chan error)
+		go func() {
+			_, err := locks.Acquire(ctx, "k", client.WithWait(3*time.Second))
+			waited <- err
+		}()
+		server.AwaitWaiters("k", 1)
+		server.Advance(3 * time.Second)
+		return <-waited
 	})
 
 	var got []string
@@ -62,11 +77,11 @@ func TestHookRecordsSpansInTheCallersTrace(t *testing.T) {
 			t.Errorf("%s is not a child of the request", span.Name())
 		}
 	}
-	want := []string{"lock.acquire 0s Unset", "lock.acquire 0s Error", "lock.hold 2s Unset", "lock.release 0s Unset"}
+	want := []string{"lock.acquire 0s Unset", "lock.acquire 0s Unset", "lock.acquire 3s Error", "lock.hold 5s Unset", "lock.release 0s Unset"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got spans %q, want %q", got, want)
 	}
-	if want := []float64{0, 0, 2, 0}; !slices.Equal(seconds.values, want) {
+	if want := []float64{0, 0, 3, 5, 0}; !slices.Equal(seconds.values, want) {
 		t.Errorf("got durations %v, want %v", seconds.values, want)
 	}
 }
