@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddylock/caddylock/client/internal/harness"
 	"github.com/caddylock/caddylock/client/internal/settings"
 )
 
@@ -73,7 +74,14 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 //
 // Options override the variables. An unusable LOCK_NAME is ignored, and any other invalid variable
 // is an error. The files are checked, and read for each new connection, as with [WithTLSFiles].
+//
+// In a test, [github.com/caddylock/caddylock/client/locktest.NewForEnv] takes the place of the variables.
 func NewFromEnv(opts ...Option) (*Client, error) {
+	if newClient := harness.FromEnv.Load(); newClient != nil {
+		c, err := (*newClient)(opts)
+		return c.(*Client), err
+	}
+
 	o := defaultOptions()
 	addrs, fromEnv, err := readSettings(o.source())
 	if err != nil {

@@ -4,7 +4,7 @@
 //	server := locktest.New(t)
 //	locks := server.NewClient() // for the code under test
 //
-// Other processes, and code that creates its own client, need [WithPort]:
+// Code that calls [client.NewFromEnv] needs [NewForEnv], and other processes need [WithPort]:
 //
 //	t.Setenv("LOCK_ADDR", locktest.New(t, locktest.WithPort(0)).Addr())
 //
@@ -13,7 +13,7 @@
 // The server and its clients share a clock that stands still until [Server.Advance] moves it.
 // Leases, renewals, waits, at-least and at-most follow this clock. Requests take no time on it, so
 // results do not depend on the machine's speed. Context deadlines and the timers of the code under
-// test do not follow it.
+// test do not follow it. So a wait for a held key ends only with Advance, or with [WithSystemClock].
 //
 // The same holds inside a [testing/synctest] bubble, if the server is created there. To put the
 // locks on the bubble's clock instead, use [WithSystemClock].

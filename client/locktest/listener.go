@@ -8,7 +8,7 @@ import (
 )
 
 // WithPort makes the server also listen on a loopback port, for other processes and for code that
-// creates its own client. 0 picks a free port, which [Server.Addr] names.
+// [NewForEnv] does not reach. 0 picks a free port, which [Server.Addr] names.
 //
 // Such clients follow the system's clock, so the option implies [WithSystemClock], and does not work
 // in a synctest bubble. The server's methods do not wait for them. They learn of [Server.Lose] at

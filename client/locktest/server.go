@@ -2,6 +2,7 @@ package locktest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -98,10 +99,18 @@ func start(t testing.TB, opts []Option) *Server {
 func (s *Server) NewClient(opts ...client.Option) *client.Client { return s.newClient(false, opts...) }
 
 func (s *Server) newClient(spared bool, opts ...client.Option) *client.Client {
+	c, err := s.connect(spared, opts)
+	if err != nil {
+		s.fatalf("%v", err)
+	}
+	return c
+}
+
+func (s *Server) connect(spared bool, opts []client.Option) (*client.Client, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		s.fatalf("the server is closed")
+		return nil, errors.New("the server is closed")
 	}
 	e := &endpoint{clock: &s.clock, server: s, spared: spared}
 	if s.down && !spared {
@@ -112,10 +121,10 @@ func (s *Server) newClient(spared bool, opts ...client.Option) *client.Client {
 		client.WithDialer(e.dial), client.WithDialTimeout(never), client.WithPing(never, never),
 		harness.Option(e).(client.Option))...)
 	if err != nil {
-		s.fatalf("%v", err)
+		return nil, err
 	}
 	s.endpoints = append(s.endpoints, e)
-	return e.client
+	return e.client, nil
 }
 
 // Close closes all clients and stops the server. Later calls do nothing.

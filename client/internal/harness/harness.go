@@ -1,7 +1,10 @@
 // Package harness connects a client to package locktest, without adding to the client's API.
 package harness
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Timer is the part of [time.Timer] that a client uses.
 type Timer interface {
@@ -33,3 +36,6 @@ type Client interface {
 
 // Option returns the client.Option that installs h. Package client sets it.
 var Option func(h Harness) any
+
+// FromEnv replaces client.NewFromEnv while it is set. It takes a []client.Option and returns a *client.Client.
+var FromEnv atomic.Pointer[func(opts any) (any, error)]

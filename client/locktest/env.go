@@ -1,0 +1,24 @@
+package locktest
+
+import (
+	"testing"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/internal/harness"
+)
+
+// NewForEnv is like [New] with [WithSystemClock], for code that creates its own client. Until the test
+// ends, [client.NewFromEnv] ignores the LOCK_ variables and acts like [Server.NewClient]. So waits end by
+// themselves, and the code notices a loss or an outage at once.
+//
+// Like [testing.T.Setenv], it affects the whole process, and panics in a parallel test. It does not affect
+// a client that already exists. Other processes need [WithPort] instead.
+func NewForEnv(t testing.TB) *Server {
+	t.Setenv("LOCK_ADDR", addr) // Code that reads the variable itself must not reach a real server either.
+	s := New(t, WithSystemClock())
+
+	newClient := func(opts any) (any, error) { return s.connect(false, opts.([]client.Option)) }
+	previous := harness.FromEnv.Swap(&newClient)
+	t.Cleanup(func() { harness.FromEnv.Store(previous) })
+	return s
+}
