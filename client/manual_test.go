@@ -18,7 +18,9 @@ func TestManualSnippetsComeFromExamples(t *testing.T) {
 		return strings.ReplaceAll(string(text), "\t", "")
 	}
 	examples := readUnindented("example_kinds_test.go") + readUnindented("example_test.go") + readUnindented("fence/example_test.go")
+	examples += readUnindented("../docs/examples/testing/go/report_test.go")
 	manual := readUnindented("../docs/use/go-client.md") + readUnindented("../docs/use/fencing.md") + readUnindented("../README.md")
+	manual += readUnindented("../docs/use/testing.md")
 	snippets := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(manual, -1)
 	if len(snippets) == 0 {
 		t.Fatal("found no Go snippets in the manual")
