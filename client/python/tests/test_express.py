@@ -5,6 +5,7 @@ import itertools
 import pytest
 
 from caddylock._arguments import Members, Terms
+from caddylock._core.acquire import Acquire
 from caddylock._core.caller import Caller
 from caddylock._core.members import AcquireMembers
 from caddylock._core.operation import Group
@@ -22,6 +23,11 @@ class ExpressStage(Stage):
 def post(stage, step):
     stage.core.express.enrol()
     step()
+
+
+def acquire_in(stage: Stage, thread: int, **options: object) -> Acquire:
+    caller = Caller(None, None, thread, None)
+    return stage.start(Acquire(stage.core.holds, caller, b"k", Terms(options)))
 
 
 def release(stage, acquire):
@@ -61,6 +67,7 @@ EVENTS = {
     "a grant without a token": lambda stage, _: stage.reply("A -8 k"),
     "a repeated grant": lambda stage, _: stage.reply("A 7 k", to=0),
     "a second acquire": lambda stage, _: [stage.acquire()],
+    "an acquire of another thread": lambda stage, _: [acquire_in(stage, 2, limit=2)],
     "a release": release,
     "a release after the lease": release_after(lambda hold: setattr(hold.core, "now", 31)),
     "a release after a detach": release_after(lambda hold: setattr(hold, "fate", "detached")),
@@ -169,3 +176,47 @@ def test_a_plain_pair_is_never_listed_even_beside_an_ordinary_one():
     assert not stage.core.operations
     stage.reply("R 9 k")
     assert (done.reported, done.error) == (True, None)
+
+
+def test_the_holders_of_a_semaphore_are_never_listed_even_beside_an_ordinary_one() -> None:
+    stage = ExpressStage()
+    stage.hold(limit=8, lease=0.5)
+    acquires = {}
+    for token in 11, 12, 13:
+        acquires[token] = acquire_in(stage, thread=token, limit=8)
+        stage.reply(f"A {token} k")
+    for token in 12, 11, 13:
+        (done,) = release(stage, acquires[token])
+        assert (list(stage.core.holds), stage.core.operations) == ([7], {})
+        stage.reply(f"R {token} k")
+        assert (done.reported, done.error) == (True, None)
+
+
+@pytest.mark.parametrize("pause", [0, 1], ids=["unlisted", "listed"])
+@pytest.mark.parametrize(
+    ("holders", "held_limit", "limit", "warns"),
+    [
+        ([1], 1, 1, True),
+        ([1], 1, 2, True),
+        ([2, 1], 2, 1, True),
+        ([1, 1], 2, 2, True),
+        ([1, 2], 2, 2, False),
+        ([2], 1, 1, False),
+    ],
+)
+def test_only_a_thread_that_waits_for_itself_is_warned(
+    holders: list[int],
+    held_limit: int,
+    limit: int,
+    warns: bool,
+    pause: int,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    stage = ExpressStage()
+    for token, thread in enumerate(holders, 7):
+        acquire_in(stage, thread, limit=held_limit)
+        stage.reply(f"A {token} k")
+    stage.advance(pause)
+    assert not caplog.text
+    acquire_in(stage, 1, limit=limit)
+    assert ("waits for itself" in caplog.text) == warns

@@ -104,7 +104,7 @@ class Acquire(Acquisition, Request):
         holds, settings = self._table.by_key.get(self.key), self.core.settings
         if not holds or not self.terms.wait or settings.warned_of_reentry:
             return
-        own = [h.limit for h in holds if h.caller.flow == self.caller.flow and not h.fate]
+        own = [hold.limit for hold in self._table.held_by(self.caller.flow, self.key)]
         if len(own) >= min([self.terms.limit, *own]):
             settings.warned_of_reentry = True
             logging.getLogger("caddylock").warning(

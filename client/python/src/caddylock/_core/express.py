@@ -37,7 +37,8 @@ class Express:
         # of its success: the first word of a grant, or the whole reply to a release.
         self.acquires: dict[bytes, tuple[Acquire, Connection, int, float]] = {}
         self.releases: dict[bytes, tuple[ReleaseHold, Connection, int, float]] = {}
-        self.held: dict[bytes, Hold] = {}  # by key
+        # The locks are found by their key and their thread or task, so a key can have several.
+        self.held: dict[tuple[bytes, object], Hold] = {}
 
     def enrol(self) -> None:
         """Make all requests and locks ordinary. This may be repeated after an interruption."""
@@ -64,12 +65,13 @@ class Express:
         if type(operation) is Acquire:
             route = self._acquire(operation)
         elif type(operation) is ReleaseHold:
-            if self.held.get(operation.key) is not operation.hold:
+            slot = operation.key, operation.hold.caller.flow
+            if self.held.get(slot) is not operation.hold:
                 # This must not enrol. That would make the other locks ordinary, their releases
                 # would enrol in turn, and a busy client would never return to the shortcut.
                 operation.start()
                 return None
-            route = self._release(operation)
+            route = self._release(operation, slot)
         elif type(operation) is AcquireMembers:
             route = self._acquire_member(operation)
         if not route:
@@ -91,7 +93,11 @@ class Express:
 
     def _acquire(self, request: Acquire) -> Connection | None:
         core, key, terms = self._core, request.key, request.terms
-        if not _is_simple(request) or key in self.held or key in self._table.by_key:
+        # A caller that holds the key may wait for itself, and the ordinary path warns of that.
+        flow = request.caller.flow
+        if not _is_simple(request) or (key, flow) in self.held:
+            return None
+        if key in self._table.by_key and self._table.held_by(flow, key):
             return None
         if not (route := self._pick_route()):
             return None
@@ -115,7 +121,7 @@ class Express:
         route.write(request.line(tag, request.terms.wait))
         return route
 
-    def _release(self, request: ReleaseHold) -> Connection | None:
+    def _release(self, request: ReleaseHold, slot: tuple[bytes, object]) -> Connection | None:
         core, hold = self._core, request.hold
         if hold.fate or core.now >= hold.deadline or hold.caller.interrupted_at > -inf:
             return None
@@ -132,7 +138,7 @@ class Express:
         self.releases[line] = request, route, tag, core.now
         request.started = True
         hold.fate, hold.releaser = "released", self
-        del self.held[hold.key]
+        del self.held[slot]
         route.write(request.encode(tag) if is_job else line + b"\n")
         return route
 
@@ -163,8 +169,9 @@ class Express:
         if not grant:
             return False
         key, token = grant
+        slot = key, request.caller.flow
         fits = route is connection and token.isdigit() and len(token) <= 20
-        if not fits or self._core.now - sent > _MAX_STAY or key in self.held:
+        if not fits or self._core.now - sent > _MAX_STAY or slot in self.held:
             return False
         connection.last_echo = sent
         connection.grants.append(token)
@@ -173,7 +180,7 @@ class Express:
         if hold.renews:
             hold.renew_at = sent + hold.lease / 3
         # No call lies between these changes, so a signal handler cannot separate them.
-        request.holds, request.ended, self.held[key] = (hold,), True, hold
+        request.holds, request.ended, self.held[slot] = (hold,), True, hold
         del self.acquires[word]
         request.report()
         return True

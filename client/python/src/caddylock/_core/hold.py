@@ -195,6 +195,10 @@ class Holds(dict[int, Hold]):
         self[hold.token] = hold
         self.by_key.setdefault(hold.key, []).append(hold)
 
+    def held_by(self, flow: object, key: bytes) -> list[Hold]:
+        """Return the locks that a thread or task has on a key."""
+        return [h for h in self.by_key.get(key, ()) if h.caller.flow == flow and not h.fate]
+
     def remove(self, hold: Hold) -> bool:
         """Unlist a lock, and report whether it was listed."""
         if not self.pop(hold.token, None):
