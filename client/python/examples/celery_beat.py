@@ -22,10 +22,16 @@ app.conf.beat_schedule = {
 }
 
 
-@app.task(name="send_digest")
-def send_digest():
+@app.task(name="send_digest", bind=True)
+def send_digest(task):
     try:
-        with locks.lock("billing/digest", wait=0, at_least=timedelta(hours=1)) as lock:
+        with locks.lock(
+            "billing/digest",
+            wait=0,
+            at_least=timedelta(hours=1),
+            monitor=timedelta(hours=25),  # A failed or missed night raises an alert.
+            note=f"task {task.request.id}",  # The skipped copies log which one ran.
+        ) as lock:
             print(f"sending the digest with token {lock.token}")
     except LockTimeout as held:
         print(f"skipping the digest: {held}")

@@ -1,4 +1,7 @@
-"""Run "uvicorn fastapi_app:app" on several machines. One of them leads, and one exports."""
+"""Run "uvicorn fastapi_app:app" on several machines. One of them leads, and one exports.
+
+Set ADVERTISE_URL to each machine's own address, such as https://10.0.3.17:8080.
+"""
 
 import asyncio
 import logging
@@ -56,7 +59,7 @@ async def lead(term: AsyncTerm) -> None:
 @asynccontextmanager
 async def lifespan(app: FastAPI) -> AsyncIterator[dict[str, AsyncElection]]:
     locks = Client.from_env()
-    election = AsyncElection(locks, "billing/leader")
+    election = AsyncElection(locks, "billing/leader", note=os.environ.get("ADVERTISE_URL"))
     election.start(lead)  # If lead raises, this logs the error and campaigns again.
     stopping = asyncio.Event()
     job = asyncio.create_task(export_until(stopping, locks))
@@ -74,5 +77,6 @@ app = FastAPI(lifespan=lifespan)
 
 @app.get("/leader")
 async def leader(request: Request) -> str | None:
+    """Return the leader's address, to which a follower can forward work."""
     holder = await request.state.election.leader()
-    return holder.name if holder else None
+    return holder.note if holder else None

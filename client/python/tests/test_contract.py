@@ -190,3 +190,31 @@ async def test_a_caller_that_wants_two_members_holds_none_and_is_not_passed(lock
 async def test_the_largest_pool_is_granted(locks, options):
     keys = [f"{n:01024}" for n in range(256)]
     assert (await call(locks.acquire_some, keys, 128, **options)).keys == keys[:128]
+
+
+@pytest.mark.parametrize(
+    "note", [" 100%41 + größe=\t ", "é" * 256, ""], ids=["odd", "long", "none"]
+)
+async def test_every_key_of_every_form_has_its_note_unchanged(locks, rival, note):
+    for key in "abc":  # The last finds the abilities known, and takes the fast path.
+        await call(locks.acquire, key, note=note)
+    await call(locks.acquire_all, ["d", "e"], note=note)
+    await call(locks.acquire_any, ["f"], note=note)
+    await call(locks.acquire_some, ["g", "h"], 2, note=note)
+    assert {rival.holder(key).note for key in "abcdefgh"} == {note}
+
+
+async def test_a_timeout_gives_the_note_with_control_characters_escaped(locks, rival):
+    note = 'größe "x"\\\x1b\u2028'
+    with rival.lock("k", note=note), pytest.raises(LockTimeout) as caught:
+        await call(locks.acquire, "k", wait=0)
+    assert caught.value.holder.note == note
+    assert str(caught.value).endswith(r', note: "größe \"x\"\\\x1b\u2028"')
+
+
+async def test_a_job_is_declared_without_a_warning_but_not_on_a_pool(locks, caplog, monkeypatch):
+    monkeypatch.setattr("caddylock._core.declare._MAX_PATIENCE", PATIENCE)
+    await call(locks.acquire, "k", lease=LONG, monitor=timedelta(days=1))
+    assert "monitor" not in caplog.text
+    with pytest.raises(ValueError, match="monitor cannot watch a pool"):
+        locks.lock_any(["a", "b"], monitor=60)

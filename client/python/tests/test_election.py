@@ -314,10 +314,11 @@ async def test_the_fastapi_example_gives_up_both_keys_with_its_lifespan(
 ):
     monkeypatch.setenv("LOCK_ADDR", address)
     monkeypatch.syspath_prepend(PROJECT / "examples")
+    monkeypatch.setenv("ADVERTISE_URL", "https://web1.example:8080")
     import fastapi_app
 
     async with fastapi_app.lifespan(fastapi_app.app) as state:
         await eventually(lambda: rival.holder("billing/leader") and rival.holder("billing/export"))
         request = SimpleNamespace(state=SimpleNamespace(**state))
-        assert await fastapi_app.leader(request) == rival.holder("billing/leader").name
+        assert await fastapi_app.leader(request) == "https://web1.example:8080"
     assert (rival.holder("billing/leader"), rival.holder("billing/export")) == (None, None)

@@ -64,6 +64,8 @@ def test_two_machines_send_the_digest_once(program, address, tmp_path):
         machine(program, address, tmp_path / "b") as b,
     ):
         until(lambda: "skipping" in a() and "skipping" in b() and "sending the digest" in a() + b())
+        if program is CELERY:
+            until(lambda: ', note: "task ' in a() + b())
     assert (a() + b()).count("sending the digest") == 1
 
 

@@ -27,7 +27,7 @@ OUTCOMES = {
     caddylock.Refused: "refused",
     caddylock.Unavailable: "unavailable",
 }
-TIMES = {"lease", "margin", "wait", "at_least", "at_most", "block", "interval"}
+TIMES = {"lease", "margin", "wait", "at_least", "at_most", "block", "interval", "monitor"}
 TIMES |= {"ping_interval", "ping_timeout", "dial_timeout", "unavailable_after"}
 
 
@@ -50,7 +50,7 @@ def parse(line):
     for word in words:
         name, _, value = word.partition("=")
         name = name.replace("-", "_")
-        fields[name] = convert(name, unquote_plus(value))
+        fields[name] = convert(name, unquote_plus(value, errors="surrogateescape"))
     if verb in ("acquire", "run", "campaign"):
         fields["call"] = call
     return call, verb.replace("-", "_"), fields
@@ -62,7 +62,7 @@ def answer(call, outcome, **fields):
 
 
 def answer_result(call, result, outcome="ok"):
-    fields = {"token": 0, "holders": 0, "age": 0}
+    fields = {"token": 0, "holders": 0, "age": 0, "name": "", "note": ""}
     if isinstance(result, dict):
         fields = result
     elif hasattr(result, "tokens"):
@@ -86,6 +86,7 @@ def answer_error(call, error):
         message=error,
         code=getattr(error, "code", ""),
         holder=holder.name if holder else "",
+        note=holder.note if holder else "",
     )
 
 

@@ -53,6 +53,9 @@ class Commands(driver.Commands):
         else:
             await election.run(lead)
 
+    def leader(self, key):
+        return AsyncElection(self.client, key).leader()
+
     async def ending(self, call, stubborn):
         while True:
             try:

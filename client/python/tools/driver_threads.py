@@ -50,6 +50,11 @@ class Commands(driver.Commands):
         else:
             election.run(lead)
 
+    def leader(self, key):
+        from caddylock.election import Election
+
+        return Election(self.client, key).leader()
+
     def end_when_told(self, call):
         self.locks[call].lost.wait()
         self.leave(call)

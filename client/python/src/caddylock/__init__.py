@@ -26,7 +26,7 @@ Errors:
 
 The logger `caddylock` reports lost locks and failed cleanups as warnings, and broken connections
 and failovers as information. Until you configure `logging`, it prints only what no caller sees: a
-background leader's error, and threads that outlive their lock.
+background leader's error, threads that outlive their lock, and a `monitor` without effect.
 
 Exits, forks and signals:
 

@@ -37,6 +37,20 @@ class LockOptions(TypedDict, total=False):
     """Releases the key this long after the grant. The lock then counts as lost."""
     holder_lookup: bool
     """False saves the round trip that names the holder in a `LockTimeout`."""
+    note: str | None
+    """A reason or an address, which others see in `Holder.note` and in their `LockTimeout`.
+
+    It is one line of at most 512 bytes of UTF-8. An older server grants the lock without it.
+    """
+    monitor: Duration | None
+    """Makes the server raise an alert if a block fails, or the key is not granted for this long.
+
+    It is at least 1 second, and lasts until `caddylock unmonitor KEY`. Of several keys, the first
+    in your list is monitored. A pool cannot be monitored.
+
+    After the grant, the call waits for the server's confirmation for at most 5 seconds or a third
+    of the lease. Without one it still succeeds, and the logger `caddylock.unmonitored` warns.
+    """
 
 
 class Terms:
@@ -60,8 +74,12 @@ class Terms:
         self.limit = _limit(_flag("shared", options.get("shared", False)), options.get("limit"))
         self.renew = _flag("renew", options.get("renew", True))
         self.holder_lookup = _flag("holder_lookup", options.get("holder_lookup", True))
-        self.unbounded = least is None and most is None and not self.margin
-        self.fields = wire.terms(self.lease, self.limit, self.wait)  # as the fast path sends them
+        self.note = encode_note(options.get("note"))
+        self.monitor = _monitor(options.get("monitor"))
+        self.scheduled = bool(self.at_least or self.monitor)
+        self.plain = not self.scheduled and most is None and not self.margin
+        # The fast path sends this between the tag and the key.
+        self.fields = b"%b %b" % (self.note, wire.terms(self.lease, self.limit, self.wait))
 
 
 def terms_of(options: LockOptions) -> Terms:
@@ -83,12 +101,17 @@ def trying(options: LockOptions) -> LockOptions:
     return {"wait": 0, "holder_lookup": False, **options}
 
 
-def seconds(name: str, value: object, *, zero: str = "") -> float:
-    """Return a duration within the protocol's range. `zero` allows 0 and explains it."""
+def _in_seconds(name: str, value: object) -> float:
     if isinstance(value, timedelta):
         value = value.total_seconds()
     if isinstance(value, bool) or not isinstance(value, (int, float)):
         raise TypeError(f"{name} is {value!r}; write a number of seconds or a timedelta")
+    return value
+
+
+def seconds(name: str, value: object, *, zero: str = "") -> float:
+    """Return a duration within the protocol's range. `zero` allows 0 and explains it."""
+    value = _in_seconds(name, value)
     if value > 0:
         return max(wire.MIN_TIME, min(value, wire.MAX_TIME))
     if zero and value == 0:
@@ -111,6 +134,32 @@ def check_margin(value: object, lease: float) -> float:
             "write a shorter margin or a longer lease"
         )
     return min(margin, max_margin(lease))
+
+
+def encode_note(note: object) -> bytes:
+    """Return the fact that carries a note, or b"" for none."""
+    if note is None or note == "":
+        return b""
+    if not isinstance(note, str):
+        raise TypeError(f"note is {note!r}; write a str")
+    try:
+        encoded = note.encode()
+    except UnicodeEncodeError:
+        raise ValueError("the note is not valid Unicode; remove its surrogates") from None
+    if len(encoded) > wire.MAX_NOTE:
+        raise ValueError(f"the note is {len(encoded)} bytes long; use at most {wire.MAX_NOTE}")
+    if "\0" in note or "\r" in note or "\n" in note:
+        raise ValueError(f"the note {note!r} contains NUL, CR or LF; write one line of text")
+    return wire.note(encoded)
+
+
+def _monitor(value: object) -> float:
+    if value is None:
+        return 0.0
+    interval = _in_seconds("monitor", value)
+    if not 1 <= interval <= wire.MAX_TIME:
+        raise ValueError(f"monitor is {interval!r}; write from 1 to {wire.MAX_TIME:.0f} seconds")
+    return interval
 
 
 def _flag(name: str, value: object) -> bool:
@@ -160,8 +209,8 @@ def encode_key(key: object) -> bytes:
 
 
 def encode_keys(keys: Iterable[str]) -> list[bytes]:
-    """Return the keys sorted by their bytes, as the clients of all languages sort them."""
-    return sorted(_distinct(_listed(keys)))
+    """Return the keys in the caller's order."""
+    return _distinct(_listed(keys))
 
 
 class Members:
@@ -182,8 +231,10 @@ class Members:
         self.label = b"{%b}" % b",".join(shown)  # stands for the key in errors and events
 
 
-def members_of(keys: Iterable[str], take: int) -> Members:
+def members_of(keys: Iterable[str], take: int, options: LockOptions) -> Members:
     """Return the members of a pool. They are cached, because programs repeat their lists."""
+    if options.get("monitor") is not None:
+        raise ValueError("monitor cannot watch a pool, whose key varies; lock one key for the job")
     if not isinstance(keys, (str, bytes)):
         keys = tuple(keys)
     try:

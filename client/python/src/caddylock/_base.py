@@ -147,7 +147,7 @@ class BaseLock:
         for hold in self._holds:
             if hold.ending_at(now):  # The caller may have been kept from running since the grant.
                 self.check()
-        self._is_job = acquisition.terms.at_least or isinstance(acquisition, AcquireMembers)
+        self._is_job = acquisition.terms.scheduled or isinstance(acquisition, AcquireMembers)
         if block and self._is_job:
             self._begin_run()
         self._owes_release = block is None

@@ -8,6 +8,7 @@ class Peer(Protocol):
     """The server's side of a connection."""
 
     client_id: str
+    wants_details: bool
     members: dict[bytes, float]  # the keys and limits of a pool, until its request arrives
 
     def is_connected(self) -> bool:
@@ -33,6 +34,7 @@ class Claim:
     until: float
     since: float
     token: int = 0
+    note: bytes = b""  # as the protocol carries it
 
 
 @dataclass

@@ -15,6 +15,7 @@ class Demand:
     members: dict[bytes, float]
     take: int
     until: float
+    note: bytes
     offered: bool = False
 
 
@@ -81,6 +82,7 @@ class Pools:
         if not claim:
             limit = demand.members[key]
             claim = Claim(demand.peer, demand.tag, lease, limit, now, now, next(self._tokens))
+            claim.note = demand.note
             entry.holders.append(claim)
 
         claim.until = max(claim.until, now + lease)

@@ -16,6 +16,7 @@ class SocketPeer:
 
     def __init__(self, connection: socket.socket) -> None:
         self.client_id = ""
+        self.wants_details = False
         self.members: dict[bytes, float] = {}
         self._socket = connection
         self._connected = True

@@ -30,7 +30,8 @@ class Table:
     def execute(self, peer: Peer, line: bytes) -> None:
         """Execute one request. A malformed one raises ValueError."""
         head, _, rest = line.rstrip(b"\n").partition(b" ")
-        head, *facts = head.split(b"+")
+        facts = wire.facts(head)
+        head = head.partition(b"+")[0]
         op, tag = head[:1], head[2:]
         if op == b"H":
             peer.client_id = rest.partition(b" ")[0].decode()
@@ -40,19 +41,22 @@ class Table:
         elif (op, rest) == (b"K", b"0 ready -"):
             self.replies.append((peer, b"P%b\n" % head[1:]))
         elif op == b"K" and rest.startswith(b"0 can "):
-            self._reply(peer, tag, b"F", b"facts outcome pools")
+            peer.wants_details = b"details" in rest.split()
+            self._reply(peer, tag, b"F", b"facts outcome pools note monitor")
         elif op == b"L":
             limit, key = rest.split(b" ", 1)
             peer.members[key] = float(limit.replace(b"*", b"inf"))
             return
         elif peer.members:
-            take = next((int(fact[5:]) for fact in facts if fact.startswith(b"take=")), 1)
-            self._execute_on_pool(peer, op, tag, rest, take)
+            self._execute_on_pool(peer, op, tag, rest, facts)
         else:
-            self._execute_on_key(peer, op, tag, rest)
+            self._execute_on_key(peer, op, tag, rest, facts)
         self.replies += self._pools.settle(self.now)
 
-    def _execute_on_pool(self, peer: Peer, op: bytes, tag: bytes, rest: bytes, take: int) -> None:
+    def _execute_on_pool(
+        self, peer: Peer, op: bytes, tag: bytes, rest: bytes, facts: dict[bytes, bytes]
+    ) -> None:
+        take = int(facts.get(b"take", 1))
         members, peer.members = peer.members, {}
         if op == b"C":
             target, _ = rest.split(b" ")
@@ -70,7 +74,7 @@ class Table:
             self._reply(peer, tag, b"E A bad-lease", b"-")
             return
 
-        demand = Demand(peer, tag, members, take, self._end_of(wait))
+        demand = Demand(peer, tag, members, take, self._end_of(wait), facts.get(b"note", b""))
         grants = self._pools.acquire(demand, float(lease), self.now)
         if grants:
             self._reply(peer, tag, b"G", grants)
@@ -78,21 +82,23 @@ class Table:
     def _end_of(self, wait: bytes) -> float:
         return self.now + (0 if wait == b"try" else float(wait) or inf)
 
-    def _execute_on_key(self, peer: Peer, op: bytes, tag: bytes, rest: bytes) -> None:
+    def _execute_on_key(
+        self, peer: Peer, op: bytes, tag: bytes, rest: bytes, facts: dict[bytes, bytes]
+    ) -> None:
         *fields, key = rest.split(b" ", _FIELDS.get(op, 0))
         if len(fields) != _FIELDS.get(op):
             raise ValueError("unknown request or missing field")
 
         entry = self._entries.setdefault(key, Entry())
         if op == b"A":
-            answer = self._acquire(entry, peer, tag, *fields)
+            answer = self._acquire(entry, peer, tag, facts.get(b"note", b""), *fields)
         elif op == b"C":
             entry.cancel(peer, fields[0])
             answer = b"C " + fields[0]
         elif op == b"Q":
-            answer = self._status(entry)
+            answer = b"Q 0 0 0" if b"monitor" in facts else self._status(entry)
         elif fields[-1].startswith(b"who"):
-            answer = self._blocker(entry, float(fields[-1][4:].replace(b"*", b"inf") or 1))
+            answer = self._blocker(entry, peer, float(fields[-1][4:].replace(b"*", b"inf") or 1))
         else:
             answer = self._set_lease(entry, op, *fields)
         if answer:
@@ -103,14 +109,16 @@ class Table:
         mark = b"#" + tag if tag else b""
         self.replies.append((peer, b"%b%b%b %b\n" % (answer[:1], mark, answer[1:], key)))
 
-    def _acquire(self, entry: Entry, peer: Peer, tag: bytes, terms: bytes, wait: bytes) -> bytes:
+    def _acquire(
+        self, entry: Entry, peer: Peer, tag: bytes, note: bytes, terms: bytes, wait: bytes
+    ) -> bytes:
         lease, _, limit = terms.replace(b"*", b"inf").partition(b"/")
         if float(lease) > self._max_lease:
             return b"E A bad-lease"
         until = self._end_of(wait)
         claim = entry.find(peer, tag)
         if not claim:
-            claim = Claim(peer, tag, float(lease), float(limit or 1), until, self.now)
+            claim = Claim(peer, tag, float(lease), float(limit or 1), until, self.now, note=note)
             entry.waiters.append(claim)
         elif claim.token:
             claim.until = max(claim.until, self.now + claim.lease)
@@ -133,13 +141,14 @@ class Table:
         until = max((holder.until for holder in entry.holders), default=self.now)
         return b"Q %d %.3f %d" % (token, until - self.now, len(entry.waiters))
 
-    def _blocker(self, entry: Entry, limit: float) -> bytes:
+    def _blocker(self, entry: Entry, peer: Peer, limit: float) -> bytes:
         if not entry.holders:
             return b"W 0 0 0 -"
         claims = entry.waiters if entry.has_room(limit) and entry.waiters else entry.holders
         first = claims[0]
         name, age = _name_in(first.peer.client_id), self.now - first.since
-        return b"W %d %d %.3f %b" % (first.token, len(claims), age, name)
+        note = b"+note=" + first.note if first.note and peer.wants_details else b""
+        return b"W%b %d %d %.3f %b" % (note, first.token, len(claims), age, name)
 
     def _settle(self, key: bytes) -> None:
         entry = self._entries[key]

@@ -4,6 +4,7 @@ import logging
 
 _log = logging.getLogger("caddylock")
 unprotected = _log.getChild("unprotected")  # warns of work that outlives its block
+unmonitored = _log.getChild("unmonitored")  # warns of a job that may raise no alert
 
 
 class _Fallback(logging.Handler):
@@ -11,11 +12,12 @@ class _Fallback(logging.Handler):
 
     def emit(self, record: logging.LogRecord) -> None:
         configured = _log.handlers != [self] or not _log.propagate or logging.root.handlers
-        unseen = record.levelno >= logging.ERROR or record.name == unprotected.name
+        urgent = record.name in (unprotected.name, unmonitored.name)
+        unseen = record.levelno >= logging.ERROR or urgent
         if logging.lastResort and unseen and not configured:
             logging.lastResort.handle(record)
 
 
 def install() -> None:
-    """Print only errors and work that outlives its block, because no caller learns of those."""
+    """Print only errors, unprotected work and unmonitored jobs, which no caller learns of."""
     _log.addHandler(_Fallback(logging.WARNING))

@@ -36,13 +36,25 @@ class Holder:
     """The number of holders of the key, including this one."""
     age: float
     """The seconds since its grant."""
+    note: str = ""
+    """The `note` of its acquire, unchanged, or ""."""
 
     def __str__(self) -> str:
+        note = f", note: {_quote(self.note)}" if self.note else ""
+        return self._phrase() + note
+
+    def _phrase(self) -> str:
         name = self.name.replace("@", " on ") or "an unnamed client"
         if not self.token:
             return f"blocked by an earlier waiter: {name} has waited for {_format_age(self.age)}"
         others = f", and by {self.holders - 1} more" if self.holders > 1 else ""
         return f"held by {name} for {_format_age(self.age)}{others}"
+
+
+def _quote(text: str) -> str:
+    """Quote another client's text, so that it cannot control a terminal or forge a log line."""
+    escaped = "".join(repr(char)[1:-1] for char in text).replace('"', r"\"")
+    return f'"{escaped}"'
 
 
 def _format_age(age: float) -> str:

@@ -298,7 +298,7 @@ class Client(BaseClient):
         **options: Unpack[LockOptions],
     ) -> Scope[Lock]:
         """Like `lock`, for any free one of the keys. See `acquire_any`."""
-        return Scope(Lock, self, members_of(keys, 1), options, cancel)
+        return Scope(Lock, self, members_of(keys, 1, options), options, cancel)
 
     def lock_some(
         self,
@@ -309,7 +309,7 @@ class Client(BaseClient):
         **options: Unpack[LockOptions],
     ) -> Scope[MultiLock]:
         """Like `lock`, for any `take` of the keys. See `acquire_some`."""
-        return Scope(MultiLock, self, members_of(keys, take), options, cancel)
+        return Scope(MultiLock, self, members_of(keys, take, options), options, cancel)
 
     def try_lock(
         self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]
@@ -383,7 +383,7 @@ class Client(BaseClient):
         The keys form a pool, whose callers are served in order of arrival. The options apply to
         each key. The server prefers those with the fewest holders, and equal ones take turns.
         """
-        return Scope(Lock, self, members_of(keys, 1), options, cancel)._acquire()
+        return Scope(Lock, self, members_of(keys, 1, options), options, cancel)._acquire()
 
     def acquire_some(
         self,
@@ -394,7 +394,7 @@ class Client(BaseClient):
         **options: Unpack[LockOptions],
     ) -> MultiLock:
         """Like `acquire_any`, for up to 128 keys together. It holds none while it waits."""
-        return Scope(MultiLock, self, members_of(keys, take), options, cancel)._acquire()
+        return Scope(MultiLock, self, members_of(keys, take, options), options, cancel)._acquire()
 
     def release(self, key: str, token: int) -> None:
         """Release a lock that another process may have acquired, or raise `NotHeld`."""

@@ -385,13 +385,13 @@ class Client(BaseClient):
 
     def lock_any(self, keys: Iterable[str], **options: Unpack[LockOptions]) -> Scope[Lock]:
         """Like `lock`, for any free one of the keys. See `acquire_any`."""
-        return Scope(Lock, self, members_of(keys, 1), options)
+        return Scope(Lock, self, members_of(keys, 1, options), options)
 
     def lock_some(
         self, keys: Iterable[str], take: int, **options: Unpack[LockOptions]
     ) -> Scope[MultiLock]:
         """Like `lock`, for any `take` of the keys. See `acquire_some`."""
-        return Scope(MultiLock, self, members_of(keys, take), options)
+        return Scope(MultiLock, self, members_of(keys, take, options), options)
 
     def try_lock(self, key: str, **options: Unpack[LockOptions]) -> TryScope:
         """Like `lock`, but the block gets None if the key is held, and must test for that.
@@ -438,13 +438,13 @@ class Client(BaseClient):
         The keys form a pool, whose callers are served in order of arrival. The options apply to
         each key. The server prefers those with the fewest holders, and equal ones take turns.
         """
-        return await self._acquire(Lock, members_of(keys, 1), options)
+        return await self._acquire(Lock, members_of(keys, 1, options), options)
 
     async def acquire_some(
         self, keys: Iterable[str], take: int, **options: Unpack[LockOptions]
     ) -> MultiLock:
         """Like `acquire_any`, for up to 128 keys together. It holds none while it waits."""
-        return await self._acquire(MultiLock, members_of(keys, take), options)
+        return await self._acquire(MultiLock, members_of(keys, take, options), options)
 
     async def release(self, key: str, token: int) -> None:
         """Release a lock that another process may have acquired, or raise `NotHeld`."""

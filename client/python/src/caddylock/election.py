@@ -13,7 +13,15 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Generic, TypeVar
 
 from . import aio
-from ._arguments import Duration, LockOptions, check_margin, encode_key, max_margin, seconds
+from ._arguments import (
+    Duration,
+    LockOptions,
+    check_margin,
+    encode_key,
+    encode_note,
+    max_margin,
+    seconds,
+)
 from ._cancellation import Cancellation
 from ._decorators import reject_deferred
 from ._errors import AcquireCancelled, ClientClosed, LockError, Refused
@@ -128,6 +136,7 @@ class _BaseElection(Generic[_C, _W]):
         margin: Duration | None = None,
         interval: Duration = 1,
         on_error: Callable[[Exception], object] | None = None,
+        note: str | None = None,
     ) -> None:
         """Create the election for a key, without contacting a server.
 
@@ -138,6 +147,9 @@ class _BaseElection(Generic[_C, _W]):
 
         A leader that cannot renew is told to stop `margin` before its lease ends. The default is
         the longest margin, a quarter of the lease.
+
+        `note` is as in `LockOptions`. Pass this candidate's address, and followers find the
+        leader's in the result of `leader`.
         """
         if not isinstance(locks, self._client_type):
             raise TypeError(
@@ -147,11 +159,17 @@ class _BaseElection(Generic[_C, _W]):
         if on_error is not None:
             _check_plain_function("on_error", on_error)
         encode_key(key)
+        encode_note(note)
         self._locks: _C = locks
         self._key = key
         length = seconds("lease", lease)
         margin = max_margin(length) if margin is None else check_margin(margin, length)
-        self._options: LockOptions = {"lease": length, "margin": margin, "wait": _CANDIDATE_WAIT}
+        self._options: LockOptions = {
+            "lease": length,
+            "margin": margin,
+            "wait": _CANDIDATE_WAIT,
+            "note": note,
+        }
         self._interval = seconds("interval", interval)
         self._on_error = on_error
         self._stop = Cancellation()

@@ -33,7 +33,7 @@ _DEFAULTS: ClientOptions = {"ping_interval": 3600}  # Pings would only slow a lo
 class FakeServer:
     """An in-memory server for real clients. Any thread may use it.
 
-    It refuses leases above `max_lease`. It has no access rules and no other limits.
+    It refuses leases above `max_lease`. It has no access rules, no other limits and no alerts.
 
     Leases and waits run on its clock, so an acquire of a held key blocks until another thread or
     task releases it or calls `advance`. freezegun and time-machine do not affect any client.
@@ -177,6 +177,7 @@ class FakeServer:
 class _MemoryPeer:
     def __init__(self, connection: Connection) -> None:
         self.client_id = connection.core.identity.id
+        self.wants_details = True
         self.members: dict[bytes, float] = {}
         self._connection = connection
 

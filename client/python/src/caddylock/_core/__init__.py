@@ -5,7 +5,7 @@ a callback, or through a small protocol that it declares.
 
     assembly     core > express
     locks        members > acquire > renewal > release > hold > caller
-    requests     replay, queries > request > operation
+    requests     replay, queries, declare > request > operation
     routing      history, router > link > connection > abilities
     basics       context > identity > timers, wire
 

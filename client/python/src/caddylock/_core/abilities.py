@@ -23,7 +23,7 @@ class Abilities:
         if self._tag is None:
             self._tag = self._core.new_tag()
             self.asked_at = self._core.now
-            write(b"K#%d 0 can -\n" % self._tag)
+            write(b"K#%d 0 can facts details\n" % self._tag)
 
     def is_answered_by(self, reply: wire.Reply) -> bool:
         """Report whether a reply belongs to the question."""

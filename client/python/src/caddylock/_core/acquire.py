@@ -8,9 +8,11 @@ from math import inf
 
 from .._arguments import Terms
 from .._errors import TOO_LONG, AcquireCancelled, LockError, LockTimeout, Unavailable
+from .._logging import unmonitored
 from . import wire
 from .caller import Caller
 from .connection import Attempt, Connection
+from .declare import Declare
 from .history import Abandoned
 from .hold import Hold, Holds
 from .operation import Group, Operation
@@ -30,7 +32,9 @@ class Acquisition(Operation):
 
     terms: Terms
     caller: Caller
+    key: bytes  # the first that the caller has named
     holds: tuple[Hold, ...] = ()
+    declares = True  # False for one key of several
 
     def withdraw(self) -> list[Operation]:
         """End the operation, even after its success. Return the cleanups to start."""
@@ -58,6 +62,15 @@ class Acquisition(Operation):
             for hold in self.holds:
                 hold.release_at = self.core.now + self.terms.at_most
                 hold.schedule()
+        if self.terms.monitor and self.declares:
+            declare = Declare(self.core, self.key, self.terms)
+            self._after(declare, lambda: self._declared(declare.error))
+        else:
+            self.finish()
+
+    def _declared(self, error: LockError | None) -> None:
+        if error:
+            unmonitored.warning("the job runs, but may not be monitored: %s", error)
         self.finish()
 
 
@@ -65,7 +78,9 @@ class Acquire(Acquisition, Request):
     """Acquires one key. All attempts have one tag, so the server sees them as one acquire."""
 
     kind, verb = b"A", "acquire"
+    needs_abilities = True
     wait_until: float | None = None
+    _note = b""  # the fact, if the server of the current attempt takes it
     _tag = 0
     _began: float | None = None  # until the hook has been told
     _waits = False  # The current attempt may queue.
@@ -83,6 +98,8 @@ class Acquire(Acquisition, Request):
         self._table = table
         self.terms = terms
         self._provisional = provisional
+        if terms.note:
+            self.abilities_timeout = self.core.settings.ping_timeout
 
     @property
     def _lease(self) -> float:
@@ -129,6 +146,10 @@ class Acquire(Acquisition, Request):
         self._last = connection
         super()._send(connection)
 
+    def prepare(self, connection: Connection) -> None:
+        if self.terms.note:
+            self._note = self.terms.note if b"note" in connection.abilities.names else b""
+
     def encode(self, tag: int) -> bytes:
         wait = max(0, (self.wait_until or 0) - self.core.now)
         self._expect(wait)
@@ -136,7 +157,8 @@ class Acquire(Acquisition, Request):
 
     def line(self, tag: int, wait: float) -> bytes:
         """Return the line of an attempt with this wait."""
-        return b"A#%d %b %b\n" % (tag, wire.terms(self._lease, self.terms.limit, wait), self.key)
+        terms = wire.terms(self._lease, self.terms.limit, wait)
+        return b"A#%d%b %b %b\n" % (tag, self._note, terms, self.key)
 
     def read_grant(self, fields: bytes) -> tuple[bytes, bytes] | None:
         """Return the key and the unchecked token in a grant of one key, if that key was wanted."""
@@ -282,7 +304,8 @@ class AcquireAll(Acquisition):
         self.caller = caller
         self._table = table
         self.terms = terms
-        self._keys = keys
+        self.key = keys[0]
+        self._keys = sorted(keys)  # by their bytes, as in the clients of all languages
 
     def begin(self) -> None:
         if not self._step:
@@ -294,6 +317,7 @@ class AcquireAll(Acquisition):
         provisional = key != self._keys[-1]
         self._step = step = Acquire(self._table, self.caller, key, self.terms, provisional)
         step.wait_until = self._wait_until
+        step.declares = False
         self._after(step, lambda: self._acquired(step))
 
     def _acquired(self, step: Acquire) -> None:

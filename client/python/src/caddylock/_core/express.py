@@ -101,11 +101,13 @@ class Express:
             return None
         if not (route := self._pick_route()):
             return None
+        if terms.note and not _can(route, b"note"):
+            return None
         tag = core.new_acquire_tag()
         word = b"A#%d" % tag
         self.acquires[word] = request, route, tag, core.now
         request.started = True
-        route.write(b"%b %b %b\n" % (word, terms.fields, key))
+        route.write(b"%b%b %b\n" % (word, terms.fields, key))
         return route
 
     def _acquire_member(self, request: AcquireMembers) -> Connection | None:
@@ -190,7 +192,7 @@ def _is_simple(request: Acquire) -> bool:
     """Report whether an acquire is new, and its lock needs no timer or event within the stay."""
     if request.started or request.ended or request.caller.trace:
         return False
-    return request.terms.unbounded and request.terms.lease >= _MIN_LEASE
+    return request.terms.plain and request.terms.lease >= _MIN_LEASE
 
 
 def _can(route: Connection, ability: bytes) -> bool:

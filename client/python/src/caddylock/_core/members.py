@@ -21,7 +21,6 @@ _TOO_OLD = "the server is too old for pools; upgrade caddylock on every node"
 class AcquireMembers(Acquire):
     """One acquire of a pool. Its key only describes the pool, and is never sent."""
 
-    needs_abilities = True
     _interrupted = False  # A server may have stopped after it granted only some of the members.
 
     def __init__(self, table: Holds, caller: Caller, members: Members, terms: Terms) -> None:
@@ -39,11 +38,12 @@ class AcquireMembers(Acquire):
             self._move_on(connection)
 
     def prepare(self, connection: Connection) -> None:
+        super().prepare(connection)
         connection.write(wire.members(self.members.keys, self.terms.limit))
 
     def line(self, tag: int, wait: float) -> bytes:
         take = b"+take=%d" % self.members.take if self.members.take > 1 else b""
-        return b"A#%d%b %b -\n" % (tag, take, wire.terms(self._lease, 1, wait))
+        return b"A#%d%b%b %b -\n" % (tag, take, self._note, wire.terms(self._lease, 1, wait))
 
     def is_answered_by(self, reply: wire.Reply) -> bool:
         if reply.kind == b"G":

@@ -3,7 +3,7 @@
 from .._errors import TOO_OLD
 from .._state import Holder, Status
 from . import wire
-from .connection import Attempt
+from .connection import Attempt, Connection
 from .request import Probe, Request
 
 
@@ -31,6 +31,9 @@ class Who(Request):
     limit: float = 1
     """The limit of the acquire whose obstacle the server should name."""
 
+    def prepare(self, connection: Connection) -> None:
+        connection.abilities.ask(connection.write)  # The server then adds the holder's note.
+
     def encode(self, tag: int) -> bytes:
         return b"K#%d 0 who%b %b\n" % (tag, wire.limit(self.limit), self.key)
 
@@ -47,7 +50,8 @@ class Who(Request):
         if not self.reply or self.reply.kind != b"W" or self.reply.fields[1] == b"0":
             return None
         token, holders, age, name = self.reply.fields
-        return Holder("" if name == b"-" else name.decode(), int(token), int(holders), float(age))
+        shown = "" if name == b"-" else name.decode()
+        return Holder(shown, int(token), int(holders), float(age), self.reply.note())
 
 
 class Lookup(Probe, Who):

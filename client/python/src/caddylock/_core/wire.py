@@ -3,9 +3,11 @@
 import math
 import re
 from functools import lru_cache
+from urllib.parse import unquote
 
 MAX_LINE = 4096
 MAX_KEY = 1024
+MAX_NOTE = 512
 MAX_LIMIT = 1_000_000
 MAX_MEMBERS = 256
 MAX_TAKE = 128
@@ -19,7 +21,8 @@ _INTEGER = rb"(\d{1,20})"
 _TIME = rb"(\d+(?:\.\d{1,3})?)"
 _WORD = rb"([!-~]+)"
 _KEY = rb"(.*)"
-_HEAD = rb".(?:#(\d{1,20}))?(?:\+[!-~]+)?"  # the kind, the tag, and facts, which are skipped
+_HEAD = rb".(?:#(\d{1,20}))?(?:\+[!-~]+)?"  # the kind, the tag, and facts
+_ESCAPED_IN_NOTE = re.compile(rb"[%+]|[^!-~]")
 
 
 def _line(*fields: bytes) -> re.Pattern[bytes]:
@@ -58,9 +61,10 @@ class HandshakeError(ProtocolError):
 class Reply:
     """A parsed reply. `fields` lie between the tag and the key. `tag` is 0 if there is none."""
 
-    __slots__ = ("code", "fields", "key", "kind", "retryable", "tag")
+    __slots__ = ("_line", "code", "fields", "key", "kind", "retryable", "tag")
 
     def __init__(self, line: bytes) -> None:
+        self._line = line
         self.kind = kind = line[:1]
         found = _REPLIES[kind].fullmatch(line) if kind in _REPLIES else None
         if found is None or len(line) >= MAX_LINE:
@@ -79,6 +83,10 @@ class Reply:
             return self.fields[0 if self.code else 1]
         return self.kind
 
+    def note(self) -> str:
+        """Return the note among the facts, or ""."""
+        return unquote(facts(self._line).get(b"note", b""))
+
     def grants(self) -> dict[int, int]:
         """Return the tokens in the grant of a pool, by the indexes of their members."""
         pairs = (pair.split(b":") for pair in self.fields[0].split())
@@ -93,6 +101,18 @@ class Reply:
         op = self.op()
         own_key = self.key.partition(b" ")[2] if op == b"C" else self.key
         return op == (b"K" if kind == b"W" else kind) and own_key == key
+
+
+def facts(line: bytes) -> dict[bytes, bytes]:
+    """Return the values of the facts in a request or a reply, by their names."""
+    head = line.partition(b" ")[0]
+    parts = (fact.partition(b"=") for fact in head.split(b"+")[1:])
+    return {name: value for name, _, value in parts}
+
+
+def note(content: bytes) -> bytes:
+    """Format the fact that carries a note."""
+    return b"+note=" + _ESCAPED_IN_NOTE.sub(lambda found: b"%%%02X" % ord(found[0]), content)
 
 
 @lru_cache(maxsize=64)
