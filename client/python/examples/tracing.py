@@ -2,14 +2,16 @@
 
 from opentelemetry import trace
 
-from caddylock import Client, Event
+from caddylock import Client, Event, LockTimeout
 
 
 def record(event: Event) -> None:
     span = trace.get_tracer("caddylock").start_span(
         f"lock.{event.kind}", start_time=int(event.start * 1e9), attributes={"lock.key": event.key}
     )
-    if event.error:
+    if isinstance(event.error, LockTimeout):  # A held key is normal, as for a skipped try.
+        span.set_attribute("lock.granted", False)
+    elif event.error:
         span.set_status(trace.StatusCode.ERROR, str(event.error))
     span.end(int((event.start + event.duration) * 1e9))
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 
 import pytest
 
-from support import PROJECT, environment, run_program, until
+from support import PATIENCE, PROJECT, environment, run_program, until
 
 APSCHEDULER = """
 from apscheduler_job import scheduler
@@ -77,3 +77,31 @@ def test_the_manual_runs(address):
 
 def test_the_tracing_example_ends_a_span_each_for_acquire_hold_and_release(address):
     assert run_program(address, TRACING) == "3\n"
+
+
+def test_the_tracing_example_marks_a_loss_as_an_error_but_not_a_skipped_try() -> None:
+    program = """
+        from unittest import mock
+        from caddylock.testing import FakeServer
+        from tracing import record
+        server = FakeServer()
+        locks = server.client(hook=record)
+        with mock.patch("opentelemetry.trace.NonRecordingSpan.set_status") as set_status:
+            locks.acquire("k")
+            print(locks.try_acquire("k"), set_status.call_count)
+            server.lose("k")
+            print(set_status.call_count)
+    """
+    assert run_program("", program) == "None 0\n1\n"
+
+
+def test_the_metrics_example_counts_a_wait(address: str) -> None:
+    output = run_program(address, "import runpy; runpy.run_module('metrics', run_name='__main__')")
+    assert 'lock_wait_seconds_count{result="granted"} 1.0' in output
+
+
+@pytest.mark.parametrize("workers", ["0", "2"], ids=["one process", "xdist"])
+def test_the_example_tests_pass_with_a_teams_variables(workers: str, address: str) -> None:
+    team = {"LOCK_TLS": "true", "LOCK_TLS_CA": "missing.pem", "LOCK_ACCESS_TOKEN_FILE": "missing"}
+    command = [sys.executable, "-m", "pytest", "-n", workers, PROJECT / "examples/testing"]
+    subprocess.run(command, env=environment(address) | team, check=True, timeout=2 * PATIENCE)

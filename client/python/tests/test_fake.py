@@ -1,11 +1,12 @@
 """The controls of the fake server."""
 
 import asyncio
+import os
 import socket
 
 import pytest
 
-from caddylock import Client, LockLost, LockTimeout, Unavailable
+from caddylock import Client, LockLost, LockTimeout, Unavailable, aio
 from caddylock.testing import FakeServer
 from support import PATIENCE, run_program
 
@@ -77,3 +78,54 @@ def test_the_port_answers_untagged_requests_and_rejects_malformed_ones():
             peer.sendall(b"A 30 try k\r\nA 30 try k\nK 0 ready -\nplease\n")
             with peer.makefile() as replies:
                 assert [line.split()[0] for line in replies] == ["A", "T", "P", "E"]
+
+
+async def test_an_installed_fake_controls_an_asyncio_client_from_the_environment() -> None:
+    with FakeServer().install() as server:
+        async with aio.Client.from_env(unavailable_after=600) as locks:
+            lock = await locks.acquire("k")
+            server.advance(3600)
+            assert not await locks.try_acquire("k", wait=0.01)
+            server.lose("k")
+            assert not lock.held
+            with server.outage(), pytest.raises(Unavailable, match="fake server is down"):
+                await locks.acquire("k")
+
+
+def test_closing_an_installed_fake_restores_the_variables(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("LOCK_TLS", "true")
+    before = dict(os.environ)
+    with FakeServer().install():
+        assert "LOCK_TLS" not in os.environ
+    assert os.environ == before
+
+
+async def test_a_reset_leaves_neither_holders_nor_waiters() -> None:
+    server = FakeServer()
+    lock = server.client().acquire("k", at_least=60)
+    waiter = asyncio.create_task(server.aio_client().acquire("k", at_least=60))
+    await asyncio.sleep(0)
+    server.reset()
+    with pytest.raises(LockLost):
+        await waiter
+    assert not lock.held
+    assert server.client().try_acquire("k")
+
+
+def test_a_forked_worker_shares_the_locks_of_an_installed_fake() -> None:
+    program = """
+        import os
+        from caddylock import Client
+        from caddylock.testing import FakeServer
+        FakeServer().install()
+        locks = Client.from_env()
+        with locks.lock("parent") as lock:
+            if not os.fork():
+                print(lock.held, locks.try_acquire("parent"))
+                locks.acquire("k", lease=600, note="child").detach()
+                locks.close()
+                os._exit(0)
+            os.wait()
+        print(locks.holder("k").note)
+    """
+    assert run_program("", program) == "False None\nchild\n"

@@ -6,7 +6,7 @@ import os
 import threading
 import warnings
 import weakref
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from ._arguments import Members, Terms
@@ -27,6 +27,9 @@ if TYPE_CHECKING:
 # These errors of a release mean that the work may have run without the lock. After any other, the
 # client goes on trying or logs the failure.
 ENDED_EARLY = (LockLost, ClientClosed)
+
+# The fake servers that clients reach in memory, by the ID of their process and their address.
+installed_fakes: dict[tuple[int, str], Callable[[Settings], Runner]] = {}
 
 
 class BaseClient:
@@ -87,14 +90,15 @@ class BaseClient:
                 if runner.forked() or runner.core.closed:
                     del self._runners[other]
             if place not in self._runners:
-                self._runners[place] = self._new_runner()
+                fake = installed_fakes.get((os.getpid(), self._settings.addresses[0]))
+                self._runners[place] = fake(self._settings) if fake else self._new_runner()
             return self._runners[place]
 
     def _begin_close(self) -> list[Runner]:
         with self._mutex():
             self._closed = True
             _close_soon(self._runners)
-            return list(self._runners.values())
+            return [runner for runner in self._runners.values() if not runner.forked()]
 
     def _prepare(
         self, keys: list[bytes] | Members, terms: Terms, place: object, flow: object

@@ -183,6 +183,10 @@ class Table:
             self._settle(key)
         self.replies += self._pools.settle(now)
 
+    def held_keys(self) -> list[bytes]:
+        """Return the keys that have a holder."""
+        return [key for key, entry in self._entries.items() if entry.holders]
+
     def evict(self, key: bytes) -> None:
         """Remove all holders of a key."""
         if key not in self._entries or not self._entries[key].holders:

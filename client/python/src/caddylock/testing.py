@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
+import copy
+import os
 import threading
 from collections import deque
 from collections.abc import Callable, Generator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING
 
 from . import aio
 from ._arguments import Duration, encode_key, seconds
 from ._base import BaseClient
+from ._core import wire
 from ._core.connection import Connection
 from ._core.core import Close, Core
 from ._core.operation import Operation
 from ._core.release import RELEASE_TIMEOUT
+from ._fake_install import install
 from ._fake_port import Port, SocketPeer
 from ._fake_table import Table
 from ._io.runner import Runner
@@ -27,7 +31,8 @@ if TYPE_CHECKING:
 __all__ = ["FakeServer"]
 
 _OUTAGE = "the fake server is down"
-_DEFAULTS: ClientOptions = {"ping_interval": 3600}  # Pings would only slow a long advance down.
+_PING_INTERVAL = 3600  # Pings would only slow a long advance down.
+_DEFAULTS: ClientOptions = {"ping_interval": _PING_INTERVAL}
 
 
 class FakeServer:
@@ -36,7 +41,8 @@ class FakeServer:
     It refuses leases above `max_lease`. It has no access rules, no other limits and no alerts.
 
     Leases and waits run on its clock, so an acquire of a held key blocks until another thread or
-    task releases it or calls `advance`. freezegun and time-machine do not affect any client.
+    task releases it or calls `advance`. After `listen` or `install`, they also end in real time.
+    freezegun and time-machine do not affect any client.
     """
 
     def __init__(self, *, max_lease: Duration = 86400) -> None:
@@ -47,6 +53,7 @@ class FakeServer:
         self._stepping = False
         self._outages = 0
         self._port: Port | None = None
+        self._installs = ExitStack()
 
     def listen(self, port: int = 0) -> str:
         """Also serve on a loopback port, by default a free one. Return the address for LOCK_ADDR.
@@ -63,8 +70,29 @@ class FakeServer:
                 raise ValueError(f"the fake already listens on {self._port.number}; close it first")
             return f"127.0.0.1:{self._port.number}"
 
+    def install(self) -> Self:
+        """Serve every client that `from_env` creates from now on, with threads or asyncio.
+
+        This calls `listen`, sets LOCK_ADDR, and removes the variables for TLS and access tokens.
+        The clients of this process are in memory, so they notice `lose` and `outage` at once, and
+        renew during `advance`. Child processes use the port, also after a fork.
+        """
+        uninstall = install(self.listen(), lambda settings: _InstalledRunner(self, settings))
+        self._installs.callback(uninstall)
+        return self
+
+    def reset(self) -> None:
+        """Free every key, as `lose` does. Call it between tests that share the fake.
+
+        An acquire that still waits is granted, and loses its lock at once.
+        """
+        with self._mutex:
+            while keys := self._table.held_keys():
+                self.lose(wire.text(keys[0]))
+
     def close(self) -> None:
-        """Stop listening. The locks and the clients in memory are not affected."""
+        """Stop listening, and undo `install`. The locks and the clients in memory stay."""
+        self._installs.close()
         port, self._port = self._port, None
         if port:
             port.close()
@@ -222,6 +250,31 @@ class _Runner(Runner):
                 self.defer(operation)
                 return
         super().run(operation)
+
+
+class _InstalledRunner(_Runner):
+    """Runs an ordinary client in memory.
+
+    A forked child must not enter its copy of the fake, whose mutex another thread may have held.
+    """
+
+    def __init__(self, server: FakeServer, settings: Settings) -> None:
+        self._pid = os.getpid()
+        settings = copy.copy(settings)  # A forked child needs the original.
+        settings.ping_interval = _PING_INTERVAL
+        super().__init__(server, settings)
+
+    def forked(self) -> bool:
+        if self._pid == os.getpid():
+            return False
+        self.core.closed = True
+        for hold in self.core.holds.values():
+            hold.fate = "forked"
+        return True
+
+    def post(self, step: Callable[[], object]) -> None:
+        if not self.forked():
+            super().post(step)
 
 
 class _Faked(BaseClient):
