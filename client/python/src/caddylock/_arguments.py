@@ -79,7 +79,7 @@ class Terms:
         self.scheduled = bool(self.at_least or self.monitor)
         self.plain = not self.scheduled and most is None and not self.margin
         # The fast path sends this between the tag and the key.
-        self.fields = b"%b %b" % (self.note, wire.terms(self.lease, self.limit, self.wait))
+        self.fields = b"%b %b " % (self.note, wire.terms(self.lease, self.limit, self.wait))
 
 
 def terms_of(options: LockOptions) -> Terms:

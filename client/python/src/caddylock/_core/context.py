@@ -1,5 +1,7 @@
 """The state that every layer shares."""
 
+from math import floor
+
 from .._settings import Settings
 from .identity import Identity
 from .timers import Timers
@@ -24,5 +26,8 @@ class Context:
 
     def new_acquire_tag(self) -> int:
         """Return a tag from the clock. Copies of a process would count alike, and share grants."""
-        self._last_tag = max(self._last_tag + 1, int((self.now - self._created) * 1e9))
-        return self._last_tag
+        tag = floor((self.now - self._created) * 1e9)
+        if tag <= self._last_tag:  # Calling `max` would slow every acquire.
+            tag = self._last_tag + 1
+        self._last_tag = tag
+        return tag

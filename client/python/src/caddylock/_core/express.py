@@ -107,7 +107,7 @@ class Express:
         word = b"A#%d" % tag
         self.acquires[word] = request, route, tag, core.now
         request.started = True
-        route.write(b"%b%b %b\n" % (word, terms.fields, key))
+        route.write(b"".join((word, terms.fields, key, b"\n")))
         return route
 
     def _acquire_member(self, request: AcquireMembers) -> Connection | None:
