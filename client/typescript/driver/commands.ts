@@ -157,8 +157,8 @@ async function aborted(signal: AbortSignal): Promise<void> {
 }
 
 function holderFields(holder: Holder | null): Answer {
-  const { token = 0, holders = 0, age = 0, name, note } = holder ?? {};
-  return { token, holders, age, name: name ?? "", note: note ?? "" };
+  const { token = 0, holders = 0, age = 0, name, note = "" } = holder ?? {};
+  return { token, holders, age, name: name ?? "", note };
 }
 
 function number(text: string | undefined): number | undefined {

@@ -34,7 +34,7 @@ createInterface({ input: process.stdin }).on("line", (line) => {
     (error) => {
       const outcome = OUTCOMES.find(([type]) => error instanceof type)?.[1] ?? "error";
       const holder = error.holder?.name ?? undefined;
-      const note = error.holder?.note ?? undefined;
+      const note = error.holder?.note;
       print(id, outcome, { message: error.message, code: error.code, holder, note });
     },
   );

@@ -255,9 +255,6 @@ export interface Holder {
   readonly holders: number;
   /** The milliseconds since its grant. */
   readonly age: number;
-  /**
-   * The note of its acquire, or `null`. The client always sets it. A `null` is not enumerable, so
-   * JSON, copies and deep comparisons leave it out.
-   */
-  readonly note?: string | null;
+  /** The note of its acquire, if it has one. */
+  readonly note?: string;
 }

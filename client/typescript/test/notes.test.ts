@@ -21,14 +21,14 @@ test("every key of a lock has its note unchanged, in memory and on the port", as
   }
 });
 
-test("a holder has an enumerable note only if the lock has one", async () => {
+test("a holder has a note only if the lock has one", async () => {
   const locks = new FakeLockServer().client();
   const key = "k+note=x";
   const { token } = await locks.acquire(key, { note: "" });
   const literal: Holder = { name: locks.name, token, holders: 1, age: 0 };
   const holder = await locks.holder(key);
 
-  assert.equal(holder?.note, null);
+  assert.equal(holder?.note, undefined);
   assert.deepEqual(holder, literal);
   assert.equal(JSON.stringify(holder), JSON.stringify({ ...literal, token: `${token}` }));
   assert.match(new LockTimeoutError(key, literal).message, /for less than 1 s$/);

@@ -140,10 +140,9 @@ export function parseMessage(line: string): Message | undefined {
       return { kind, tag, token: a, remaining: parseTime(b), waiters: Number(c), key: d };
     case "W": {
       const name = d === "-" ? null : d;
-      const holder = { name, token: BigInt(a), holders: Number(b), age: parseTime(c) };
+      const fields = { name, token: BigInt(a), holders: Number(b), age: parseTime(c) };
       const note = parseNote(line);
-      // A holder without a note must equal a literal of the other four fields.
-      Object.defineProperty(holder, "note", { value: note, enumerable: note !== null });
+      const holder = note ? { ...fields, note } : fields;
       return { kind, tag, holder: holder.holders > 0 ? withJson(holder) : null, key: e };
     }
     case "E":
