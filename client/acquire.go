@@ -59,8 +59,11 @@ func (c *Client) acquire(ctx context.Context, key string, wait time.Duration, op
 	if err != nil {
 		return nil, err
 	}
+	if err := c.declareJob(ctx, key, &o, l); err != nil {
+		c.discard(ctx, l)
+		return nil, err
+	}
 	l.enforceBounds(o.atMost)
-	c.declareJob(ctx, key, &o)
 	return l, nil
 }
 

@@ -37,6 +37,9 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 	if err == nil {
 		err = alignWithLast(ctx, locks, o)
 	}
+	if err == nil {
+		err = c.declareJob(ctx, keys[0], &o, locks...)
+	}
 	if last := len(locks) - 1; err == nil && last > 0 { // a single key behaves as in Acquire
 		err = acquireError(sorted[last], firstErr(locks))
 	}
@@ -48,7 +51,6 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 		l.enforceBounds(o.atMost)
 	}
 	locks[len(locks)-1].reportDroppedNote()
-	c.declareJob(ctx, keys[0], &o)
 	return newMultiLock(ctx, locks), nil
 }
 

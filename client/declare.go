@@ -32,17 +32,27 @@ func WithMonitor(interval time.Duration) LockOption {
 	}
 }
 
-// declareJob applies WithMonitor after a grant. It only warns of a failure, because the job matters more
-// than its alert.
-func (c *Client) declareJob(ctx context.Context, key string, o *lockOptions) {
+// declareJob applies WithMonitor after a grant. It fails only if the call, the client or one of the
+// locks has ended meanwhile.
+func (c *Client) declareJob(ctx context.Context, key string, o *lockOptions, locks ...*Lock) error {
 	if o.monitor == 0 {
-		return
+		return nil
 	}
 	if c.harnessed() {
 		// The server answers a declaration from a timer, which never fires while a test's clock stands
 		// still. A test's server raises no alerts, so it does not need one.
-		return
+		return nil
 	}
+
+	c.declareOrWarn(ctx, key, o)
+	if c.closing.Load() {
+		return acquireError(key, ErrClosed)
+	}
+	return acquireError(key, cmp.Or(ctx.Err(), firstErr(locks)))
+}
+
+// declareOrWarn only warns of a failure, because the job matters more than its alert.
+func (c *Client) declareOrWarn(ctx context.Context, key string, o *lockOptions) {
 	ctx, cancel := context.WithTimeout(ctx, jobs.Patience(o.timeForJob(ctx)))
 	defer cancel()
 
@@ -62,7 +72,7 @@ func (c *Client) declareJob(ctx context.Context, key string, o *lockOptions) {
 	c.opts.log.Warn("could not declare a job, so it may not be monitored", "key", key, "error", reason)
 }
 
-// timeForJob returns the shortest of the limits that run while a declaration waits for its answer.
+// timeForJob returns the shortest of the job's time limits.
 func (o *lockOptions) timeForJob(ctx context.Context) time.Duration {
 	left := o.lease
 	if o.atMost != 0 {

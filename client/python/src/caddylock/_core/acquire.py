@@ -70,7 +70,7 @@ class Acquisition(Operation):
 
     def _declared(self, error: LockError | None) -> None:
         if error:
-            unmonitored.warning("the job runs, but may not be monitored: %s", error)
+            unmonitored.warning("the job may not be monitored: %s", error)
         self.finish()
 
 
