@@ -96,8 +96,16 @@ def test_closing_an_installed_fake_restores_the_variables(monkeypatch: pytest.Mo
     monkeypatch.setenv("LOCK_TLS", "true")
     before = dict(os.environ)
     with FakeServer().install():
-        assert "LOCK_TLS" not in os.environ
+        assert os.environ["LOCK_TLS"] == "false"
     assert os.environ == before
+
+
+async def test_an_installed_fake_wins_over_variables_that_are_loaded_later() -> None:
+    with FakeServer().install() as server:
+        os.environ.update(LOCK_ADDR="127.0.0.1:1", LOCK_ACCESS_TOKEN_FILE="missing.token")
+        async with aio.Client.from_env() as locks:
+            await locks.acquire("k")
+            assert server.client().holder("k")
 
 
 async def test_a_reset_leaves_neither_holders_nor_waiters() -> None:

@@ -33,7 +33,7 @@ import type {
   RequestOptions,
 } from "./types.js";
 
-/** @internal The installed fakes by their addresses. Each makes the clients of `fromEnv` itself. */
+/** @internal The installed fakes by their addresses. The last makes the clients of `fromEnv`. */
 export const installedFakes = new Map<string, (options: ClientOptions) => LockClient>();
 
 /**
@@ -94,9 +94,10 @@ export class LockClient implements AsyncDisposable {
    * @throws TypeError if a variable is invalid, or if other users can write a secret's file.
    */
   static fromEnv(options: ClientOptions = {}): LockClient {
+    // A test must not reach a real server, whatever variables it has loaded since.
+    const fake = [...installedFakes.values()].at(-1);
+    if (fake) return fake(options);
     const environment = readEnvironment(process.env, options);
-    const fake = installedFakes.get(environment.addresses.join());
-    if (fake) return fake(environment.options);
     return new LockClient(environment.addresses, environment.options, undefined, environment.names);
   }
 

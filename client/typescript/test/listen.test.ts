@@ -78,6 +78,14 @@ test("install overrides a team's variables until close, also for a worker", asyn
   assert.deepEqual(process.env, team);
 });
 
+test("an installed fake wins over variables that are loaded later", async () => {
+  await using server = new FakeLockServer();
+  await server.install();
+  Object.assign(process.env, { LOCK_ADDR: "127.0.0.1:1", LOCK_ACCESS_TOKEN_FILE: "missing.token" });
+  await LockClient.fromEnv().acquire("k");
+  assert.ok(await server.client().holder("k"));
+});
+
 test("a client of an installed fake notices a loss, an outage and its end quickly", async () => {
   await using server = new FakeLockServer();
   await server.install();

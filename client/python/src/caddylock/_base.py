@@ -55,6 +55,9 @@ class BaseClient:
         LOCK_ACCESS_TOKEN_FILE, LOCK_TLS, LOCK_TLS_CA, LOCK_TLS_CA_DATA, LOCK_TLS_CERT,
         LOCK_TLS_KEY and LOCK_TLS_SERVER_NAME.
         """
+        if installed_fakes:  # A test must not reach a real server, whatever it has loaded since.
+            _, address = next(reversed(installed_fakes))
+            return cls(address, **options)
         addresses, merged = from_environment(options)
         return cls(addresses, **merged)
 

@@ -73,7 +73,7 @@ class FakeServer:
     def install(self) -> Self:
         """Serve every client that `from_env` creates from now on, with threads or asyncio.
 
-        This calls `listen`, sets LOCK_ADDR, and removes the variables for TLS and access tokens.
+        This calls `listen`, sets LOCK_ADDR, and turns off the variables for TLS and tokens.
         The clients of this process are in memory, so they notice `lose` and `outage` at once, and
         renew during `advance`. Child processes use the port, also after a fork.
         """
