@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -68,12 +69,16 @@ type events struct {
 	ended chan struct{}
 }
 
+// openStream connects again as a browser does. Caddy's reload returns before the old HTTP server has
+// surely closed its listener, and that server drops the connections that it still gets.
 func openStream(t *testing.T, addr string) events {
 	t.Helper()
-	resp, err := http.Get("http://" + addr + "/events?kinds=notable")
-	if err != nil {
-		t.Fatal(err)
-	}
+	var resp *http.Response
+	poll.Until(t, "the event stream is open", func() bool {
+		var err error
+		resp, err = http.Get("http://" + addr + "/events?kinds=notable")
+		return err == nil
+	})
 	e := events{t, make(chan struct{})}
 	go func() {
 		defer close(e.ended)
