@@ -55,7 +55,9 @@ func checkBaseline(t *testing.T, mutants []*Mutant) {
 	}
 	r := newRunner(t, &Mutant{})
 	for pkg, functions := range byPackage {
-		if out := r.run(pkg, "-test.run=^("+strings.Join(functions, "|")+")$", "-test.skip=^TestFreshSeeds$"); out != "" {
+		// The runner's own timeout is for a single test. These are many, and .ci/release gives them a low priority.
+		out := r.run(pkg, "-test.run=^("+strings.Join(functions, "|")+")$", "-test.skip=^TestFreshSeeds$", "-test.timeout=1h")
+		if out != "" {
 			t.Errorf("%s\n%s", pkg, out)
 		}
 	}
