@@ -220,6 +220,32 @@ func TestProcessBackgroundCommandGetsTerminalAfterFg(t *testing.T) {
 	p.awaitOutput("got secret")
 }
 
+// The report of a stop can reach the wrapper after it has continued the command. A command that is
+// continued in the background stops again at once, so this test causes many such reports.
+func TestProcessLateReportOfStopIsNoCtrlZ(t *testing.T) {
+	p := newInteractiveShell(t)
+	script := p.script(`echo $$ >pid; echo begun $1 >>out; read word; echo got $word >>out`)
+	for round := range 10 {
+		p.enter(fmt.Sprintln(p.run, "sh", script, round, "&"))
+		p.awaitOutput(fmt.Sprint("begun ", round))
+		pid, err := strconv.Atoi(strings.TrimSpace(p.read("pid")))
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		p.enter(fmt.Sprintf("fg; echo code $? in %d >>out\n", round))
+		poll.Until(t, "the command has the terminal", func() bool {
+			for range 1000 {
+				_ = syscall.Kill(pid, syscall.SIGCONT)
+			}
+			foreground, err := unix.IoctlGetInt(int(p.keyboard.Fd()), unix.TIOCGPGRP)
+			return err == nil && foreground == pid
+		})
+		p.enter("secret\n")
+		p.awaitOutput(fmt.Sprint("got secret\ncode 0 in ", round))
+	}
+}
+
 func setWidth(t *testing.T, terminal *os.File, width uint16) {
 	t.Helper()
 	if err := unix.IoctlSetWinsize(int(terminal.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: width}); err != nil {

@@ -293,6 +293,8 @@ func (j *job) wantsTerminal() bool {
 // it. A command that was stopped in any other way stays stopped and keeps its lock.
 func (j *job) suspend(signals chan os.Signal) (suspended bool) {
 	switch {
+	case j.stopSignal.Load() == 0:
+		return false // The wrapper has continued the command since it stopped.
 	case j.wantsTerminal():
 		return true
 	case j.terminal.isForeground(j.pid):
@@ -324,8 +326,11 @@ func (j *job) suspend(signals chan os.Signal) (suspended bool) {
 	}
 }
 
-// mayResume reports whether a suspended command can continue.
-func (j *job) mayResume() bool { return !j.wantsTerminal() || j.mayLend() }
+// mayResume reports whether a suspended command can continue. It may have got the terminal while it
+// was stopping for the lack of it.
+func (j *job) mayResume() bool {
+	return !j.wantsTerminal() || j.terminal.isForeground(j.pid) || j.mayLend()
+}
 
 // resume continues the command. It first gives it the terminal, if the command needs it and the
 // wrapper can lend it.
