@@ -31,6 +31,7 @@ import (
 	"github.com/caddylock/caddylock/replication/revocation"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/testnode"
 )
 
@@ -61,11 +62,7 @@ func (c shopCertificate) Chains() [][]*x509.Certificate { return [][]*x509.Certi
 // runNode starts a node. At the end of the test, its connections must have left nothing behind.
 func runNode(t *testing.T, node *replication.Node, change func(*replication.Settings)) *replication.Node {
 	t.Helper()
-	t.Cleanup(func() {
-		if err := node.CheckIdle(); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Cleanup(func() { poll.UntilNil(t, node.CheckIdle) }) // A peer may be dialing the stopped node.
 	testnode.Run(t, node, change)
 	return node
 }

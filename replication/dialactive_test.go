@@ -29,6 +29,7 @@ import (
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // trio is a cluster in virtual time. Node 0 is active at first.
@@ -70,9 +71,7 @@ func startTrio(t *testing.T, mode string, change func(*replication.Options)) *tr
 			n.dead.Store(true)
 			n.Kill()
 			time.Sleep(5 * time.Second)
-			if err := n.CheckIdle(); err != nil {
-				t.Error(err)
-			}
+			poll.UntilNil(t, n.CheckIdle)
 		})
 	}
 	time.Sleep(5 * time.Second)
