@@ -297,11 +297,9 @@ func (h *host) crash(powerLoss bool) {
 	h.w.tracef("%s crashes (power loss: %t)", h.name, powerLoss)
 	if p != nil {
 		h.crashes++
-		h.disk.lossy = h.disk.lossy || h.options.Journal == replication.JournalOff
+		h.disk.lossy = h.disk.lossy || h.options.Journal == replication.JournalOff || p.hasUnstoredGeneration()
 		if p.term != nil && h.w.now-p.term.since < storingTime {
 			h.w.diskFailed = true
-			// A peer may have heard of the raised generation, and the disk cannot prove that it had no grants.
-			h.disk.lossy = h.disk.lossy || p.term.raised
 		}
 		if h.w.lagged && p.serving && len(p.node.Status().Synced) == 0 {
 			h.w.plan.unprotected = true
@@ -322,6 +320,21 @@ func (h *host) crash(powerLoss bool) {
 
 // storingTime is how long a newly active node may take to store its generation.
 const storingTime = 20 * time.Millisecond
+
+// hasUnstoredGeneration reports whether peers may have heard of a generation that the node's disk lacks.
+// After a crash, that disk cannot prove that the generation had no grants.
+func (p *process) hasUnstoredGeneration() bool {
+	w, disk := p.host.w, p.host.disk
+	if p.term == nil {
+		return p.role == role.Active && disk.hangs && len(w.hosts) > 1 && w.quorum == nil
+	}
+
+	workedUntil := w.now
+	if disk.hangs {
+		workedUntil = disk.hangsSince
+	}
+	return p.term.raised && workedUntil-p.term.since < storingTime
+}
 
 // powerOn restores power to the host, which then resets its stale connections.
 func (h *host) powerOn() {

@@ -248,5 +248,7 @@ var corpus = func() (seeds []uint64) {
 		// The simulator dropped the only acknowledgement of an idle standby.
 		1798316654629275994,
 		// A successor stepped down at once for a stale claim, and got the role back every millisecond.
-		1798316654629276345)
+		1798316654629276345,
+		// A node became active on a hanging disk, and crashed. The simulator wrongly rejected the doubt.
+		187872481325049)
 }()
