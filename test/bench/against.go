@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"slices"
 )
 
 // changesTitle is the title of the only table that a run with -against prints.
@@ -12,6 +13,12 @@ const changesTitle = "Before and after"
 // program can differ by some percent in all their turns.
 const maxSlowdown = 0.1
 
+// closerLook is the factor by which the turns of an entrant grow if it seems slower.
+const closerLook = 4
+
+// judged lists the figures that can fail a run. A latency cannot, because at full load it follows from the rate.
+var judged = []metric{perSecond, cpuMicros, bytesEach, corePct, waitMillis}
+
 // earlier returns u with the server of -against, if there is one and u is a lock server.
 func (s *suite) earlier(u setup) (before setup, ok bool) {
 	before = u
@@ -19,20 +26,31 @@ func (s *suite) earlier(u setup) (before setup, ok bool) {
 	return before, s.against != "" && !u.isPeer() && !u.before
 }
 
+// lookCloser adds turns if a median is worse by more than maxSlowdown. Among hundreds of figures, a few turns
+// make some look slow by chance, and hide others in a wide spread. The first turns still count.
+func (s *suite) lookCloser(e *entrant) {
+	seemsSlower := func(m metric) bool { return m.isWorseBy(ratioOf(e, e.before, m).median, maxSlowdown) }
+	if e.rounds < minTurns || !slices.ContainsFunc(judged, seemsSlower) {
+		return
+	}
+	e.rounds *= closerLook
+	e.before.rounds *= closerLook
+	s.playRounds(e, e.before)
+}
+
 // addChange compares an entrant's figures before and after the change. A clear slowdown fails the run.
-// A latency never does, because at full load it follows from the rate.
 func (s *suite) addChange(what string, e *entrant) {
 	if !e.measured() || !e.before.measured() {
 		return
 	}
 	t := s.table(changesTitle, "", "figure", s.against, "now", "ratio")
-	for _, m := range []metric{perSecond, cpuMicros, bytesEach, corePct, waitMillis, p99Micros} {
+	for _, m := range append(slices.Clone(judged), p99Micros) {
 		r := ratioOf(e, e.before, m)
 		if math.IsNaN(r.median) {
 			continue
 		}
 		t.add(s.section+": "+e.name+", "+what, string(m), short(e.before.median(m)), short(e.median(m)), r.String())
-		if m != p99Micros && r.losesBy(maxSlowdown) {
+		if slices.Contains(judged, m) && r.losesBy(maxSlowdown) {
 			s.fail(s.section+": "+e.name, what, fmt.Errorf("the figure %q is %s times that of %s", m, r.plain(), s.against))
 		}
 	}

@@ -46,10 +46,15 @@ func toHundredths(value float64) float64 { return math.Round(100*value) / 100 }
 
 // losesBy reports whether the first entrant is worse by more than a fraction, throughout the spread.
 func (r ratio) losesBy(fraction float64) bool {
-	if r.metric.moreIsBetter() {
-		return r.high < 1-fraction
+	return r.metric.isWorseBy(r.low, fraction) && r.metric.isWorseBy(r.high, fraction)
+}
+
+// isWorseBy reports whether a quotient of two figures shows a loss of more than a fraction.
+func (m metric) isWorseBy(quotient, fraction float64) bool {
+	if m.moreIsBetter() {
+		return quotient < 1-fraction
 	}
-	return r.low > 1/(1-fraction)
+	return quotient > 1/(1-fraction)
 }
 
 // String is like plain, but bold if the first entrant loses.

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/internal/load"
 )
 
 // measuredAs returns an entrant with one figure for each turn.
@@ -56,6 +58,44 @@ func TestOnlyAClearSlowdownFailsTheComparisonWithARelease(t *testing.T) {
 		s.addChange("a load", e)
 		if named := strings.Contains(strings.Join(s.notes, ""), "ours, a load"); named != c.fails || (s.failures > 0) != c.fails {
 			t.Errorf("%s %v: got %d failures and the notes %q, want a failure: %t", c.metric, c.now, s.failures, s.notes, c.fails)
+		}
+	}
+}
+
+// withRates returns an entrant whose turns have the first rates, and from then on the later one.
+func withRates(first []float64, later float64) *entrant {
+	e := &entrant{name: "ours", rounds: minTurns}
+	e.open = func() (turn, error) {
+		return func(*load.Histogram) (sample, error) {
+			if taken := len(e.samples); taken < len(first) {
+				return sample{perSecond: first[taken]}, nil
+			}
+			return sample{perSecond: later}, nil
+		}, nil
+	}
+	return e
+}
+
+func TestLoadThatSeemsSlowerIsJudgedOnMoreTurns(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name            string
+		first           []float64
+		later           float64
+		turns, failures int
+	}{
+		{"as fast", nil, 100, 5, 0},
+		{"slower", nil, 88, 20, 1},
+		{"slower by chance", []float64{80, 85, 89, 70, 75}, 100, 20, 0},
+		{"slower, with one lucky turn", []float64{105}, 80, 20, 1},
+	} {
+		e := withRates(c.first, c.later)
+		e.before = withRates(nil, 100)
+		s := &suite{ctx: t.Context(), options: options{against: "0.4"}}
+		s.alternate("a load", e)
+		if len(e.samples) != c.turns || len(e.before.samples) != c.turns || s.failures != c.failures {
+			t.Errorf("%s: got %d and %d turns with %d failures, want %d turns with %d",
+				c.name, len(e.samples), len(e.before.samples), s.failures, c.turns, c.failures)
 		}
 	}
 }

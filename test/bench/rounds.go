@@ -45,13 +45,12 @@ type entrant struct {
 	samples []sample
 }
 
-// alternate lets the entrants take turns, so that the machine's drift affects all alike. A different
-// one begins each round, and those with fewer rounds sit some out. what names the load in messages.
+// alternate lets the entrants take turns, so that the machine's drift affects all alike. what names the
+// load in messages.
 func (s *suite) alternate(what string, entrants ...*entrant) {
 	var all []*entrant
-	rounds := 0
 	for _, e := range entrants {
-		all, rounds = append(all, e), max(rounds, e.rounds)
+		all = append(all, e)
 		if e.before != nil {
 			all = append(all, e.before)
 		}
@@ -59,14 +58,9 @@ func (s *suite) alternate(what string, entrants ...*entrant) {
 	for _, e := range all {
 		e.err = s.warmUp(e)
 	}
-	for round := range rounds {
-		for i := range all {
-			e := all[(i+round)%len(all)]
-			if e.err != nil || s.ctx.Err() != nil || len(e.samples)*rounds > round*e.rounds {
-				continue
-			}
-			e.takeTurn()
-		}
+	s.playRounds(all...)
+	for _, e := range entrants {
+		s.lookCloser(e)
 	}
 	for _, e := range all {
 		if s.ctx.Err() != nil {
@@ -78,6 +72,24 @@ func (s *suite) alternate(what string, entrants ...*entrant) {
 	}
 	for _, e := range entrants {
 		s.addChange(what, e)
+	}
+}
+
+// playRounds gives each entrant the turns that it still lacks. A different one begins each round, and those
+// with fewer rounds sit some out.
+func (s *suite) playRounds(all ...*entrant) {
+	rounds := 0
+	for _, e := range all {
+		rounds = max(rounds, e.rounds)
+	}
+	for round := range rounds {
+		for i := range all {
+			e := all[(i+round)%len(all)]
+			if e.err != nil || s.ctx.Err() != nil || len(e.samples)*rounds > round*e.rounds {
+				continue
+			}
+			e.takeTurn()
+		}
 	}
 }
 
