@@ -194,6 +194,7 @@ func TestConnectionQuotaAllowsReconnect(t *testing.T) {
 			t.Errorf("other team: got %q, want a hello reply", got)
 		}
 		alive.HangUp()
+		synctest.Wait() // Otherwise the hello can overtake the hang-up. No time passes.
 		if got := h.ConnectAsync().Exchange(hello("anna", 1, 2)); len(got) != 1 || !strings.HasPrefix(got[0], "H lock/1 active") {
 			t.Errorf("reconnect right after a hang-up: got %q, want a hello reply", got)
 		}
