@@ -90,7 +90,18 @@ func (s *Shard) Declare(key []byte, identity string, interval wire.Monitor) (ver
 		s.Table.MonitorHolder(key)
 		g.Collect(s.Table, s.Time(), env.Wall())
 	}
+	if version != 0 { // The storage may already have taken the declaration, without that run.
+		version = g.requestStore()
+	}
 	return version, refusal
+}
+
+// requestStore asks for the current version to be stored at once, and returns it.
+func (g *LastGrants) requestStore() (version uint64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.signalUrgent()
+	return g.version
 }
 
 func (g *LastGrants) declare(job Declaration, rules *access.Rules, now time.Time) (version uint64, refusal wire.Code) {
