@@ -77,7 +77,11 @@ type image struct {
 }
 
 // image returns the files as they are now. The node goes on, because Kill would write its backlog.
-func (h *journalHost) image() image { return image{h.disk.Fork(), h.Storage.Copy()} }
+func (h *journalHost) image() image {
+	// A new bound reaches the storage last, so no crash leaves that ahead of the disk.
+	storage := h.Storage.Copy()
+	return image{h.disk.Fork(), storage}
+}
 
 // withoutPower drops all writes that were not synced.
 func (i image) withoutPower() image {
