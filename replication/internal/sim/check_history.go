@@ -35,18 +35,25 @@ func (p *process) openHistory() {
 	}
 
 	tellNode := parts.State.OnSet
-	decidingSince := ongoing
+	p.decidingSince = ongoing
 	parts.State.OnSet = func(s service.Status) {
 		tellNode(s)
 		if s.Mode == service.Deciding {
-			decidingSince = min(decidingSince, w.now)
-		} else if decidingSince != ongoing {
-			w.chronicle.endService(decidingSince, w.now)
-			decidingSince = ongoing
+			p.decidingSince = min(p.decidingSince, w.now)
+		} else {
+			p.stopDeciding()
 		}
 		if s.Mode != service.Frozen && !p.dead {
 			w.chronicle.followRole(p, s.Mode == service.Deciding)
 		}
+	}
+}
+
+// stopDeciding tells the chronicle that the process's service has ended, if it had begun.
+func (p *process) stopDeciding() {
+	if w := p.host.w; p.decidingSince != ongoing {
+		w.chronicle.endService(p.decidingSince, w.now)
+		p.decidingSince = ongoing
 	}
 }
 

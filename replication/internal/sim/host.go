@@ -113,6 +113,8 @@ type process struct {
 	diskJobs    int
 	// muted drops the replies of a step during which the power failed.
 	muted bool
+	// decidingSince is when the process began to decide, or ongoing if it does not.
+	decidingSince time.Duration
 }
 
 // world returns the hooks that run the node in the simulator.
@@ -268,6 +270,7 @@ func (p *process) end() {
 		return
 	}
 	p.dead, p.serving = true, false
+	p.stopDeciding()
 	p.host.w.chronicle.followRole(p, false)
 	p.term = nil
 	p.host.proc = nil

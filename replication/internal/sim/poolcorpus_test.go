@@ -45,6 +45,8 @@ var poolCorpus = map[uint64]Options{
 	5000000013: quorumWithPools,
 	// Two brief gaps followed each other after an election, and their 108 ms count as held.
 	5000000757: quorumWithPools,
+	// A node served for 0.1 ms and crashed. The simulator wrongly expected that to interrupt the outage.
+	245044195011343: quorumWithPools,
 	// A merge rejected a holder that had already ended. The simulator wrongly moved its end to the merge.
 	5000000225: sharedWithPools,
 	// Housekeeping stopped watching a pool before the record of its last waiter was complete.
