@@ -69,8 +69,8 @@ func Watch(tb testing.TB) {
 	})
 }
 
-// InBubble reports whether the caller runs in virtual time, which begins in the year 2000.
-func InBubble() bool { return time.Now().Year() == 2000 }
+// InBubble reports whether the caller runs in virtual time, which begins in the year 2000 in UTC.
+func InBubble() bool { return time.Now().UTC().Year() == 2000 }
 
 // FailFast skips the test under -failfast if another one has failed. Go itself still runs all tests
 // that have called Parallel, and each of them could wait for its timeout.
