@@ -22,11 +22,11 @@ type MonitoredKey struct {
 	// For a job that has never run, the time counts from when the monitoring began.
 	//
 	// Default: none. The alert CaddyLockJobDidNotRun then needs a number of seconds in the last line
-	// of its expr, such as `> 25 * 3600`.
+	// of its expr, such as `> 26 * 3600`.
 	Interval caddy.Duration `json:"interval,omitempty"`
 }
 
-const monitorExample = "monitor nightly-sync 25h"
+const monitorExample = "monitor nightly-sync 26h"
 
 // readMonitor reads a key and its optional interval.
 func readMonitor(d *caddyfile.Dispenser, a *App) error {

@@ -48,7 +48,7 @@ func (m *Monitor) validate(maxKeyBytes int) error {
 		case strings.HasSuffix(key, "*"):
 			return fmt.Errorf("monitor names %q, but a pattern cannot find a job that never ran; name each key", key)
 		case interval != 0 && interval < time.Second:
-			return fmt.Errorf("monitor has the interval %s for %q; write at least 1s, such as 25h", interval, key)
+			return fmt.Errorf("monitor has the interval %s for %q; write at least 1s, such as 26h", interval, key)
 		}
 	}
 	return nil

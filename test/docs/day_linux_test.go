@@ -99,7 +99,7 @@ func startDay(t *testing.T) *day {
 	}
 
 	printed := d.run(`caddylock init --team billing --team search --dir "$DIR" ` + strings.Join(d.nodes, " "))
-	d.run(`printf 'monitor billing/%s 25h\n' nightly-sync by-acquire by-http >>"$DIR/cluster.caddyfile"`)
+	d.run(`printf 'monitor billing/%s 26h\n' nightly-sync by-acquire by-http >>"$DIR/cluster.caddyfile"`)
 	d.servers = d.start(strings.Join(serverCommand.FindAllString(printed, -1), ""))
 	d.servers.succeed()
 
@@ -162,7 +162,7 @@ func (d *day) scriptFor(team *dayTeam, file string) string {
 		recipe := cronSchedule.ReplaceAllString(d.block("docs/"+match[1], match[2]), "")
 		recipe = strings.ReplaceAll(recipe, "/usr/local/bin/", "./")
 		if team.release != "" {
-			recipe = strings.ReplaceAll(recipe, " --monitor 25h", "") // Its command may lack the flag.
+			recipe = strings.ReplaceAll(recipe, " --monitor 26h", "") // Its command may lack the flag.
 		}
 		return envfileFlag.ReplaceAllString(recipe, "") // The variables lead through the tap.
 	})

@@ -13,7 +13,7 @@ import (
 func parseMonitor(text string) (wire.Monitor, error) {
 	interval, err := parseDuration(text)
 	if err == nil && interval < time.Second {
-		return 0, errors.New("write at least 1s, such as 25h")
+		return 0, errors.New("write at least 1s, such as 26h")
 	}
 	return wire.MonitorEvery(interval), err
 }

@@ -120,7 +120,7 @@ func TestTeamLogsInAndFindsItsReservation(t *testing.T) {
 	p.inspectOnEveryScreen("team-search")
 
 	p.show("jobs")
-	p.await("#jobs .empty", "--monitor 25h")
+	p.await("#jobs .empty", "--monitor 26h")
 	p.inspectOnEveryScreen("team-jobs")
 	p.wantCleanConsole()
 	if got := boxes.Load(); got != 2 {

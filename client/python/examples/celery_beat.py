@@ -29,7 +29,7 @@ def send_digest(task):
             "billing/digest",
             wait=0,
             at_least=timedelta(hours=1),
-            monitor=timedelta(hours=25),  # A failed or missed night raises an alert.
+            monitor=timedelta(hours=26),  # A failed or missed night raises an alert.
             note=f"task {task.request.id}",  # The skipped copies log which one ran.
         ) as lock:
             print(f"sending the digest with token {lock.token}")
