@@ -109,6 +109,8 @@ type RefusedError struct {
 	detail string
 	// sharedOnly reports whether the access rules would allow a shared lock.
 	sharedOnly bool
+	// advice, if set, follows the explanation and the code.
+	advice string
 }
 
 // Details of a bad-lease refusal.
@@ -126,6 +128,9 @@ const (
 
 // ownLockDenied is the detail if the server denies the renewal or release of the client's own lock.
 const ownLockDenied = "the client's credentials have expired, or its access rules have changed"
+
+// checkPrefix is the likely remedy for a denied acquire. The server's reply does not name the rule.
+const checkPrefix = "; check the key's prefix: a team's keys usually begin with its name, as in TEAM/KEY"
 
 var refusalTexts = map[wire.Code]string{
 	wire.CodeBadLease:       "the lease exceeds the max_lease of the server or of this client's quota",
@@ -153,7 +158,7 @@ func (e *RefusedError) Error() string {
 			`another client's lock requires the "release" right (denied)`
 	}
 	if text := e.explanation(); text != "" {
-		return fmt.Sprintf("refused by the lock server: %s (%s)", text, string(e.Code))
+		return fmt.Sprintf("refused by the lock server: %s (%s)%s", text, string(e.Code), e.advice)
 	}
 	return "refused by the lock server: " + string(e.Code)
 }

@@ -212,6 +212,10 @@ func (a *acquisition) refusedError(ctx context.Context, cn *conn, code wire.Code
 	err := &RefusedError{Op: wire.OpAcquire, Key: a.key, Code: code}
 	if code == wire.CodeDenied {
 		a.explainDenial(ctx, cn, err)
+		causeKnown := err.sharedOnly || err.detail != ""
+		if !causeKnown && a.client.opts.command == nil { // The command has its own advice.
+			err.advice = checkPrefix
+		}
 	}
 	if code != wire.CodeBadLease {
 		return err

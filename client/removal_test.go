@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,6 +30,9 @@ func TestRemovalIsToldFromADenialAlthoughTheServerIsSlow(t *testing.T) {
 
 		_, err := c.Acquire(t.Context(), "k")
 		checkIs(t, err, client.ErrRemoved, client.CodeDenied)
+		if strings.Contains(err.Error(), "prefix") {
+			t.Errorf("a removal blames the key: %v", err)
+		}
 	})
 }
 

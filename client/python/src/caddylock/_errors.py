@@ -119,6 +119,12 @@ _REFUSALS = {
     "cert-revoked": "the client certificate was revoked",
 }
 
+# The server's reply does not name the rule, so this is the likely remedy.
+ACQUIRE_DENIED = (
+    f"{_REFUSALS['denied']}; "
+    "check the key's prefix: a team's keys usually begin with its name, as in TEAM/KEY"
+)
+
 NOT_HELD = {
     "not-held": "the lease ran out, or the lock was released",
     "taken": "another token holds the key",

@@ -2,7 +2,7 @@ import { LockRefusedError, LockTimeoutError } from "../errors.js";
 import { secondsHint } from "../input/seconds.js";
 import type { Terms } from "../input/terms.js";
 import { quote } from "../text.js";
-import { Acquisition } from "./acquisition.js";
+import { ACQUIRE_DENIED, Acquisition } from "./acquisition.js";
 import { Cancel } from "./cancel.js";
 import type { Call, Connection } from "./connection.js";
 import { HeldLock, type LockTable } from "./lock.js";
@@ -69,6 +69,7 @@ class KeyAcquisition extends Acquisition<HeldLock> {
   protected async denied(connection: Connection, reply: Reply): Promise<Error> {
     // A refusal concerns only this attempt, so the earlier ones must still be cancelled.
     if (reply.kind === "E") {
+      if (reply.code === "denied") return new LockRefusedError(this.key, "denied", ACQUIRE_DENIED);
       const detail = reply.code === "bad-lease" ? await this.#explainLease(connection) : undefined;
       return new LockRefusedError(this.key, reply.code, detail);
     }

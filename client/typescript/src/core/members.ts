@@ -4,7 +4,7 @@ import { LockRefusedError, LockTimeoutError } from "../errors.js";
 import type { Members } from "../input/members.js";
 import { secondsHint } from "../input/seconds.js";
 import type { Terms } from "../input/terms.js";
-import { Acquisition } from "./acquisition.js";
+import { ACQUIRE_DENIED, Acquisition } from "./acquisition.js";
 import { Cancel } from "./cancel.js";
 import type { Call, Connection } from "./connection.js";
 import { HeldLock, type LockTable } from "./lock.js";
@@ -112,6 +112,7 @@ class PoolAcquisition extends Acquisition<HeldLock[]> {
     }
 
     const key = this.members.keys.includes(reply.key) ? reply.key : this.key;
+    if (reply.code === "denied") return new LockRefusedError(key, "denied", ACQUIRE_DENIED);
     const detail = reply.code === "bad-lease" ? this.explainAtLeast() : undefined;
     return new LockRefusedError(key, reply.code, detail);
   }

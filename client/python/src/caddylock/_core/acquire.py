@@ -7,7 +7,14 @@ from collections.abc import Callable
 from math import inf
 
 from .._arguments import Terms
-from .._errors import TOO_LONG, AcquireCancelled, LockError, LockTimeout, Unavailable
+from .._errors import (
+    ACQUIRE_DENIED,
+    TOO_LONG,
+    AcquireCancelled,
+    LockError,
+    LockTimeout,
+    Unavailable,
+)
 from .._logging import unmonitored
 from . import wire
 from .caller import Caller
@@ -226,6 +233,8 @@ class Acquire(Acquisition, Request):
         detail = lookup.too_old()
         if not detail and reply.code == "bad-lease" and self._lease > self.terms.lease:
             detail = f"at_least {TOO_LONG}"
+        if reply.code == "denied":
+            detail = ACQUIRE_DENIED
         holder = lookup.holder()
         waited = f"not granted within {self.terms.wait:g} s: " if self.terms.wait else ""
         message = f"{self.action()}: {waited}{holder or 'the key is held'}"

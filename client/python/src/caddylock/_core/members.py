@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from .._arguments import Members, Terms
-from .._errors import TOO_LONG, LockError, LockTimeout, rejection
+from .._errors import ACQUIRE_DENIED, TOO_LONG, LockError, LockTimeout, rejection
 from . import wire
 from .acquire import Acquire
 from .caller import Caller
@@ -95,6 +95,8 @@ class AcquireMembers(Acquire):
 
         if reply.key in self.members.keys:
             action += f": member {wire.text(reply.key)!r}"
+        if reply.code == "denied":
+            return rejection(action, reply.code, ACQUIRE_DENIED)
         too_long = reply.code == "bad-lease" and self._lease > self.terms.lease
         return rejection(action, reply.code, f"at_least {TOO_LONG}" if too_long else "")
 

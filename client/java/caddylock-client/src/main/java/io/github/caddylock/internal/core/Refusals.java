@@ -13,6 +13,13 @@ final class Refusals {
   static final String OVER_MAX_LEASE =
       " exceeds the max_lease of the server or of this client's quota";
 
+  private static final String DENIED =
+      "its access rules do not allow it, or an operator has removed it from a queue";
+
+  /** The server's reply does not name the rule, so this is the likely remedy. */
+  private static final String CHECK_PREFIX =
+      "check the key's prefix: a team's keys usually begin with its name, as in TEAM/KEY";
+
   private Refusals() {}
 
   /** Returns the failure in the reply to a release or renewal, or null. */
@@ -55,9 +62,11 @@ final class Refusals {
           "the job limit of this client is reached; retire a job with 'caddylock unmonitor KEY'";
       case "cert-revoked" -> "the client certificate was revoked";
       case "denied" ->
-          reply.op == 'H'
-              ? "the access token is unknown or has expired"
-              : "its access rules do not allow it, or an operator has removed it from a queue";
+          switch (reply.op) {
+            case 'H' -> "the access token is unknown or has expired";
+            case 'A' -> DENIED + "; " + CHECK_PREFIX;
+            default -> DENIED;
+          };
       default -> "see the error codes of the protocol";
     };
   }
