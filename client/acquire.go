@@ -105,7 +105,7 @@ var errUnconfirmed = errors.New("the grant was not confirmed")
 
 // acquireOnce runs one acquire and the confirmation of its grant as one operation.
 func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, began int64) (*Lock, error) {
-	if err := c.beginOp(); err != nil {
+	if err := c.beginCall(); err != nil {
 		return nil, err
 	}
 	defer c.endOp()

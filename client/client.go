@@ -83,6 +83,7 @@ func NewFromEnv(opts ...Option) (*Client, error) {
 	}
 
 	o := defaultOptions()
+	o.fromEnv = true
 	addrs, fromEnv, err := readSettings(o.source())
 	if err != nil {
 		return nil, fmt.Errorf("lock client: %w", err)
@@ -150,6 +151,15 @@ func (c *Client) beginOp() error {
 		return ErrClosed
 	}
 	return nil
+}
+
+// beginCall is like beginOp, for an operation that does not belong to a held lock. It keeps a test that
+// has replaced the environment's server from reaching the real one.
+func (c *Client) beginCall() error {
+	if c.opts.fromEnv && harness.FromEnv.Load() != nil {
+		return errOlderThanFake
+	}
+	return c.beginOp()
 }
 
 func (c *Client) endOp() {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/caddylock/caddylock/client/internal/harness"
@@ -15,6 +16,10 @@ func init() {
 		})
 	}
 }
+
+// errOlderThanFake matches no exported error, so that a test of an outage or a refusal cannot pass by it.
+var errOlderThanFake = errors.New("this client was created before locktest.NewForEnv, and would reach a real server; " +
+	"call NewFromEnv afterwards, or replace the client with the test server's NewClient()")
 
 // harnessed reports whether the client belongs to a server of package locktest.
 func (c *Client) harnessed() bool { return c.opts.harness != nil }

@@ -319,7 +319,7 @@ func (ic *idempotentCall) runAsOp(ctx context.Context) (result, error) {
 	if err := ctx.Err(); err != nil {
 		return result{}, err
 	}
-	if err := ic.client.beginOp(); err != nil {
+	if err := ic.client.beginCall(); err != nil {
 		return result{}, err
 	}
 	defer ic.client.endOp()

@@ -42,7 +42,7 @@ func (c *Client) releaseByToken(ctx context.Context, key string, token uint64, o
 	if err := checkKey(wire.OpRelease, key); err != nil {
 		return fmt.Errorf("release %q: %w", key, err)
 	}
-	if err := c.beginOp(); err != nil {
+	if err := c.beginCall(); err != nil {
 		return fmt.Errorf("release %q: %w", key, err)
 	}
 	defer c.endOp()

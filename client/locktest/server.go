@@ -24,10 +24,12 @@ const (
 	addr = "locktest.invalid:7301"
 	// never turns a timeout off.
 	never = wire.MaxWait
+	// maxLease is the max_lease that "caddylock init" writes.
+	maxLease = 14 * 24 * time.Hour
 )
 
-// Server is a single lock server with the default limits and no access rules. Its methods may be
-// called concurrently.
+// Server is a single lock server without access rules. It has the default limits, but allows leases of 14
+// days, as a cluster from "caddylock init" does. Its methods may be called concurrently.
 type Server struct {
 	t        testing.TB // nil after Start
 	node     *replication.Node
@@ -76,6 +78,7 @@ func start(t testing.TB, opts []Option) *Server {
 	}
 	s.node = replication.NewNodeIn(replication.World{Runtime: s.clock.runtime(), Observers: []replication.Observer{&s.activity}})
 	settings := replication.Settings{Options: config.DefaultOptions(), Storage: noStorage{}, Log: zap.NewNop()}
+	settings.Options.MaxLease = maxLease
 	// A single node needs no heartbeats, and each one would be a step of Advance.
 	settings.Options.Heartbeat, settings.Options.FailureTimeout = time.Minute, time.Hour
 	if err := s.node.Start(context.Background(), settings); err != nil {
