@@ -2,13 +2,16 @@
 
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
 from contextlib import contextmanager, suppress
+from pathlib import Path
 
 import pytest
 
+from caddylock import Client
 from support import PATIENCE, PROJECT, environment, run_program, until
 
 APSCHEDULER = """
@@ -105,3 +108,15 @@ def test_the_example_tests_pass_with_a_teams_variables(workers: str, address: st
     team = {"LOCK_TLS": "true", "LOCK_TLS_CA": "missing.pem", "LOCK_ACCESS_TOKEN_FILE": "missing"}
     command = [sys.executable, "-m", "pytest", "-n", workers, PROJECT / "examples/testing"]
     subprocess.run(command, env=environment(address) | team, check=True, timeout=2 * PATIENCE)
+
+
+def test_the_example_conftest_serves_an_application_that_a_plugin_has_loaded(
+    address: str, rival: Client, tmp_path: Path
+) -> None:
+    """pytest-django imports the models before conftest.py, as -p does here."""
+    shutil.copytree(PROJECT / "examples/testing", tmp_path, dirs_exist_ok=True)
+    test = "import report\ndef test_it(): report.locks.acquire('k', at_least=14 * 86400).release()"
+    (tmp_path / "test_longest.py").write_text(test)
+    command = [sys.executable, "-m", "pytest", "-p", "report"]
+    subprocess.run(command, cwd=tmp_path, env=environment(address), check=True, timeout=PATIENCE)
+    assert not rival.holder("billing/report")

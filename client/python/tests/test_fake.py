@@ -6,9 +6,9 @@ import socket
 
 import pytest
 
-from caddylock import Client, LockLost, LockTimeout, Unavailable, aio
+from caddylock import Client, LockLost, LockTimeout, Refused, Unavailable, aio
 from caddylock.testing import FakeServer
-from support import PATIENCE, run_program
+from support import LONG, PATIENCE, run_program
 
 
 @pytest.mark.parametrize("options", [{"lease": 60, "renew": False}, {"at_most": 60}])
@@ -120,13 +120,49 @@ async def test_a_reset_leaves_neither_holders_nor_waiters() -> None:
     assert server.client().try_acquire("k")
 
 
-def test_a_forked_worker_shares_the_locks_of_an_installed_fake() -> None:
-    program = """
+def test_an_earlier_client_from_the_environment_follows_each_installed_fake(
+    address: str, rival: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("LOCK_ADDR", address)
+    with Client.from_env() as locks:
+        job = locks.try_lock("job", at_least=LONG)(lambda: "ran")
+        held = locks.acquire("real", lease=LONG)
+        for _ in range(2):
+            with FakeServer().install() as server:
+                assert job() == "ran"
+                assert server.client().holder("job")
+                assert not rival.holder("job")
+                assert rival.holder("real")  # It has an explicit address.
+                held.renew()
+        assert locks.holder("real")
+
+
+async def test_an_earlier_asyncio_client_follows_an_installed_fake(
+    address: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("LOCK_ADDR", address)
+    async with aio.Client.from_env() as locks:
+        with FakeServer().install() as server:
+            await locks.acquire("k")
+            assert server.client().holder("k")
+    assert server.client().try_acquire("k")  # The close has reached the fake too.
+
+
+def test_an_installed_fake_keeps_an_explicit_limit() -> None:
+    with FakeServer(max_lease=60).install(), pytest.raises(Refused, match="max_lease"):
+        Client.from_env().acquire("k", at_least=61)
+
+
+@pytest.mark.parametrize("client", ["Client.from_env()", "earlier"])
+def test_a_forked_worker_shares_the_locks_of_an_installed_fake(client: str, address: str) -> None:
+    program = f"""
         import os
         from caddylock import Client
         from caddylock.testing import FakeServer
+        os.environ.update(LOCK_TLS="true", LOCK_ACCESS_TOKEN="s" * 32)
+        earlier = Client.from_env()
         FakeServer().install()
-        locks = Client.from_env()
+        locks = {client}
         with locks.lock("parent") as lock:
             if not os.fork():
                 print(lock.held, locks.try_acquire("parent"))
@@ -136,4 +172,4 @@ def test_a_forked_worker_shares_the_locks_of_an_installed_fake() -> None:
             os.wait()
         print(locks.holder("k").note)
     """
-    assert run_program("", program) == "False None\nchild\n"
+    assert run_program(address, program) == "False None\nchild\n"

@@ -137,3 +137,12 @@ def test_a_failing_hook_is_logged_and_harms_no_lock(caplog):
     with server.client(hook=lambda _: 1 / 0).lock("k"):
         server.advance(60)
     assert "ZeroDivisionError" in caplog.text
+
+
+@pytest.mark.parametrize("client", ["client", "aio_client"])
+@pytest.mark.parametrize("method", ["try_lock", "locked"])
+def test_testing_a_result_that_is_no_lock_warns_at_that_line(client: str, method: str) -> None:
+    locks = getattr(FakeServer(), client)()
+    with pytest.warns(RuntimeWarning, match=f"{method}.* always true.*try_acquire") as caught:
+        assert getattr(locks, method)("k")
+    assert [warning.filename for warning in caught] == [__file__]

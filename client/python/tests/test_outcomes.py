@@ -57,3 +57,25 @@ async def test_a_cancelled_coroutine_has_failed(outcomes):
 
     await asyncio.wait([asyncio.create_task(job())])
     assert outcomes == ["failed"]
+
+
+@pytest.mark.parametrize(
+    ("code", "expected"), [(0, "ok"), (None, "ok"), (1, "failed"), ("no disk", "failed")]
+)
+async def test_the_exit_code_decides_in_a_monitored_block(
+    outcomes: list[str], code: int | str | None, expected: str
+) -> None:
+    with pytest.raises(SystemExit), FakeServer().client().lock("k", monitor=60):
+        sys.exit(code)
+    with pytest.raises(SystemExit):
+        async with FakeServer().aio_client().lock("k", monitor=60):
+            sys.exit(code)
+    assert outcomes == [expected, expected]
+
+
+def test_an_exit_with_0_after_a_loss_is_no_success(outcomes: list[str]) -> None:
+    server = FakeServer()
+    with suppress(SystemExit), server.client().lock_all(["a", "b"], monitor=60):
+        server.lose("b")
+        sys.exit(0)
+    assert outcomes == ["failed"]

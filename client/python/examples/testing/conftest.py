@@ -1,11 +1,13 @@
 """Gives the tests a fake lock server. Each pytest-xdist worker has its own."""
 
+from datetime import timedelta
+
 import pytest
 
 from caddylock.testing import FakeServer
 
-# Import your application below this line, if it creates its client at import time.
-_server = FakeServer().install()
+# A cluster from `caddylock init` allows leases and at-least times of 14 days.
+_server = FakeServer(max_lease=timedelta(days=14)).install()
 
 
 @pytest.fixture(autouse=True)

@@ -48,6 +48,8 @@ class LockOptions(TypedDict, total=False):
     It is at least 1 second, and lasts until `caddylock unmonitor KEY`. Of several keys, the first
     in your list is monitored. A pool cannot be monitored.
 
+    `sys.exit(0)` in the block is a success, so a signal handler should exit with another code.
+
     After the grant, the call waits for the server's confirmation for at most 5 seconds or a third
     of the lease. Without one it still succeeds, and the logger `caddylock.unmonitored` warns.
     """

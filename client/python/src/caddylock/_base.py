@@ -35,6 +35,8 @@ installed_fakes: dict[tuple[int, str], Callable[[Settings], Runner]] = {}
 class BaseClient:
     """Settings, and a runner for each process and event loop that uses them."""
 
+    _follows_fakes = False  # It is from the environment, and no fake was installed at the time.
+
     def __init__(self, addresses: str | Iterable[str], **options: Unpack[ClientOptions]) -> None:
         """Create a client of one server, or of the nodes of one cluster. It connects on first use.
 
@@ -59,7 +61,9 @@ class BaseClient:
             _, address = next(reversed(installed_fakes))
             return cls(address, **options)
         addresses, merged = from_environment(options)
-        return cls(addresses, **merged)
+        client = cls(addresses, **merged)
+        client._follows_fakes = True
+        return client
 
     @property
     def name(self) -> str:
@@ -69,7 +73,7 @@ class BaseClient:
     def __repr__(self) -> str:
         return f"<caddylock client {self.name} of {', '.join(self._settings.addresses)}>"
 
-    def _new_runner(self) -> Runner:
+    def _new_runner(self, settings: Settings) -> Runner:
         raise NotImplementedError
 
     def _mutex(self) -> threading.RLock:
@@ -83,6 +87,13 @@ class BaseClient:
         return self._runner_at(self._place())
 
     def _runner_at(self, place: object) -> Runner:
+        settings = self._settings
+        if installed_fakes and self._follows_fakes:
+            # Each fake gets a runner of its own, so a lock that is held stays with its server.
+            (_, address), installation = next(reversed(installed_fakes.items()))
+            settings = settings.for_fake(address)
+            place = place, installation
+
         runner = self._runners.get(place)
         if runner and not self._closed and not runner.forked():
             return runner
@@ -93,8 +104,8 @@ class BaseClient:
                 if runner.forked() or runner.core.closed:
                     del self._runners[other]
             if place not in self._runners:
-                fake = installed_fakes.get((os.getpid(), self._settings.addresses[0]))
-                self._runners[place] = fake(self._settings) if fake else self._new_runner()
+                fake = installed_fakes.get((os.getpid(), settings.addresses[0]))
+                self._runners[place] = fake(settings) if fake else self._new_runner(settings)
             return self._runners[place]
 
     def _begin_close(self) -> list[Runner]:
@@ -244,7 +255,11 @@ class BaseLock:
         if self._caller.outcome != b"":
             return
         if isinstance(error, SystemExit) and error.code in (0, None):
-            return  # A finished job exits so, and so does the signal handler of an unfinished one.
+            # A finished job exits so, and so does the signal handler of an unfinished one. Only a
+            # success ends a monitored job's alert, so there the code decides, as under `run`.
+            if not self._acquisition.terms.monitor:
+                return
+            error = None
 
         if error is not None or self._taken_away():
             self._caller.outcome = b"failed"

@@ -3,6 +3,7 @@
 import inspect
 import re
 import string
+import warnings
 from collections.abc import Callable, Iterator
 from contextlib import AsyncContextDecorator, ContextDecorator
 from typing import Any
@@ -10,6 +11,29 @@ from typing import Any
 from ._arguments import encode_key
 
 _ADVICE = "name a parameter, as in 'orders/{order_id}', and write {{ or }} for a brace"
+
+
+def warn_of_truth_test(method: str, alternative: str) -> None:
+    """Warn the caller of a `__bool__`. In other libraries, such a method returns a boolean."""
+    message = (
+        f"the result of {method}() is always true, and holds no lock; "
+        f"test the result of try_acquire(), or {alternative}"
+    )
+    warnings.warn(message, RuntimeWarning, stacklevel=3)
+
+
+class Locked:
+    """The decorator that `locked` returns. Unlike a function, it notices `if locks.locked(key)`."""
+
+    def __init__(self, decorate: Callable[[Any], Any]) -> None:
+        self._decorate = decorate
+
+    def __call__(self, function: Any) -> Any:
+        return self._decorate(function)
+
+    def __bool__(self) -> bool:
+        warn_of_truth_test("locked", "ask holder() whether the key is held")
+        return True
 
 
 def is_async(function: object) -> bool:

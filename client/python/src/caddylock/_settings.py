@@ -1,6 +1,7 @@
 """The settings of a client, from arguments and environment variables."""
 
 import base64
+import copy
 import hashlib
 import logging
 import os
@@ -86,6 +87,14 @@ class Settings:
             logging.getLogger("caddylock").warning(
                 "sending the access token in cleartext to %s: use TLS", address
             )
+
+    def for_fake(self, address: str) -> "Settings":
+        """Return a copy with the address of a fake server, and without TLS or a token."""
+        settings = copy.copy(self)
+        settings.addresses = [address]
+        settings.tls = None
+        settings.access_token = _token_source({})
+        return settings
 
     def new_id(self) -> str:
         """Return a fresh client ID. Copies of a process may get the same random bytes."""

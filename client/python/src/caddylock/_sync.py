@@ -28,11 +28,12 @@ from ._core.operation import Operation
 from ._core.queries import Query, Who
 from ._core.release import Release
 from ._core.renewal import Renewal, RenewToken
-from ._decorators import is_async, key_builder, reject_deferred
+from ._decorators import Locked, is_async, key_builder, reject_deferred, warn_of_truth_test
 from ._errors import AcquireCancelled, LockError, LockTimeout
 from ._io.runner import Runner
 from ._io.threaded import ThreadEngine
 from ._scope import BaseScope, PairedExit, Visit, claim_visit
+from ._settings import Settings
 from ._state import Holder, Status
 
 if TYPE_CHECKING:
@@ -213,6 +214,10 @@ class TryScope(_Scope[Lock]):
 
     _tolerated = (LockTimeout,)
 
+    def __bool__(self) -> bool:
+        warn_of_truth_test("try_lock", "test the lock inside a with block")
+        return True
+
     if TYPE_CHECKING:
 
         def __enter__(self) -> Lock | None: ...
@@ -267,8 +272,8 @@ class Client(BaseClient):
     Every call that asks a server can raise `Unavailable`, `Refused` and `ClientClosed`.
     """
 
-    def _new_runner(self) -> Runner:
-        return ThreadEngine(self._settings)
+    def _new_runner(self, settings: Settings) -> Runner:
+        return ThreadEngine(settings)
 
     def lock(
         self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]
@@ -340,7 +345,7 @@ class Client(BaseClient):
                 function, lambda *a, **k: self.lock(build(*a, **k), cancel=cancel, **options)
             )
 
-        return decorate
+        return Locked(decorate)
 
     def acquire(
         self, key: str, *, cancel: Cancellation | None = None, **options: Unpack[LockOptions]

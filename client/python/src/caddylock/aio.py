@@ -71,13 +71,14 @@ from ._core.operation import Group, Operation
 from ._core.queries import Query, Who
 from ._core.release import Release
 from ._core.renewal import Renewal, RenewToken
-from ._decorators import is_async, key_builder
+from ._decorators import Locked, is_async, key_builder, warn_of_truth_test
 from ._errors import LockError, LockTimeout
 from ._interrupt import TaskBlock
 from ._io.looped import new_engine, start
 from ._io.runner import Runner
 from ._logging import unprotected
 from ._scope import BaseScope, PairedExit, Visit, claim_visit
+from ._settings import Settings
 from ._state import Holder, Status
 from ._work import after
 
@@ -295,6 +296,10 @@ class TryScope(_Scope[Lock]):
 
     _tolerated = (LockTimeout,)
 
+    def __bool__(self) -> bool:
+        warn_of_truth_test("try_lock", "test the lock inside an async with block")
+        return True
+
     if TYPE_CHECKING:
 
         async def __aenter__(self) -> Lock | None: ...
@@ -356,8 +361,8 @@ class Client(BaseClient):
     def _place(self) -> object:
         return asyncio.get_running_loop()
 
-    def _new_runner(self) -> Runner:
-        return new_engine(self._settings)
+    def _new_runner(self, settings: Settings) -> Runner:
+        return new_engine(settings)
 
     async def _acquire(
         self, kind: type[_L], keys: list[bytes] | Members, options: LockOptions
@@ -412,7 +417,7 @@ class Client(BaseClient):
             build = key_builder(key, function)
             return _decorate(function, lambda *a, **k: self.lock(build(*a, **k), **options))
 
-        return decorate
+        return Locked(decorate)
 
     async def acquire(self, key: str, **options: Unpack[LockOptions]) -> Lock:
         """Wait for the key and return its lock, which renews itself. See `LockOptions`.

@@ -71,7 +71,10 @@ class FakeServer:
             return f"127.0.0.1:{self._port.number}"
 
     def install(self) -> Self:
-        """Serve every client that `from_env` creates from now on, with threads or asyncio.
+        """Serve the clients of `from_env`, with threads or asyncio.
+
+        A client that `from_env` has made for a real server sends its new calls to the fake, until
+        `close`. The locks that it already holds stay on the real server.
 
         This calls `listen`, sets LOCK_ADDR, and turns off the variables for TLS and tokens.
         The clients of this process are in memory, so they notice `lose` and `outage` at once, and
@@ -282,8 +285,8 @@ class _Faked(BaseClient):
         super().__init__("localhost", **(_DEFAULTS | options))
         self._server = server
 
-    def _new_runner(self) -> Runner:
-        return _Runner(self._server, self._settings)
+    def _new_runner(self, settings: Settings) -> Runner:
+        return _Runner(self._server, settings)
 
 
 class _Client(_Faked, Client):
