@@ -33,8 +33,14 @@ import type {
   RequestOptions,
 } from "./types.js";
 
+type NewClient = (options: ClientOptions) => LockClient;
+
 /** @internal The installed fakes by their addresses. The last makes the clients of `fromEnv`. */
-export const installedFakes = new Map<string, (options: ClientOptions) => LockClient>();
+export const installedFakes = new Map<string, NewClient>();
+
+function installedFake(): NewClient | undefined {
+  return installedFakes.size > 0 ? [...installedFakes.values()].at(-1) : undefined;
+}
 
 /**
  * A client of one lock server or cluster. One is enough for a process.
@@ -56,8 +62,11 @@ export const installedFakes = new Map<string, (options: ClientOptions) => LockCl
 export class LockClient implements AsyncDisposable {
   /** The name under which others see this client, such as `nightly-sync@web3`. */
   readonly name: string;
-  readonly #core: Core;
-  readonly #session: Session;
+  readonly #ownCore: Core;
+  /** The options for a fake, if `fromEnv` has made this client for a real server. */
+  #optionsForFake: ClientOptions | undefined;
+  /** Each fake gets a core of its own, so a lock that is held stays with its server. */
+  readonly #fakeCores = new Map<NewClient, Core>();
 
   /**
    * Creates a client, which connects in the background.
@@ -82,8 +91,7 @@ export class LockClient implements AsyncDisposable {
   ) {
     const settings = parseSettings(addresses, options, names);
     this.name = nameInId(settings.id);
-    this.#core = new Core(settings, runtime ?? new NodeRuntime(settings.tls));
-    this.#session = this.#core.session;
+    this.#ownCore = new Core(settings, runtime ?? new NodeRuntime(settings.tls));
   }
 
   /**
@@ -95,10 +103,27 @@ export class LockClient implements AsyncDisposable {
    */
   static fromEnv(options: ClientOptions = {}): LockClient {
     // A test must not reach a real server, whatever variables it has loaded since.
-    const fake = [...installedFakes.values()].at(-1);
+    const fake = installedFake();
     if (fake) return fake(options);
-    const environment = readEnvironment(process.env, options);
-    return new LockClient(environment.addresses, environment.options, undefined, environment.names);
+    const { addresses, options: merged, names } = readEnvironment(process.env, options);
+    const client = new LockClient(addresses, merged, undefined, names);
+    client.#optionsForFake = { ...options, name: merged.name };
+    return client;
+  }
+
+  /** The core for a new call. A test may have installed a fake since the client was made. */
+  get #core(): Core {
+    const fake = installedFake();
+    const open = this.#ownCore.session.state === "open";
+    if (!fake || !this.#optionsForFake || !open) return this.#ownCore;
+
+    const core = this.#fakeCores.get(fake) ?? fake(this.#optionsForFake).#ownCore;
+    this.#fakeCores.set(fake, core);
+    return core;
+  }
+
+  get #session(): Session {
+    return this.#core.session;
   }
 
   /**
@@ -146,11 +171,12 @@ export class LockClient implements AsyncDisposable {
   ): Promise<Awaited<T>>;
   async request(key: Keys | Pool, second: unknown, third?: unknown): Promise<unknown> {
     const callback = checkCallback(third === undefined ? second : third);
+    const session = this.#session;
     const lock = await this.#acquire(key, requestTerms, third === undefined ? undefined : second);
     if (!lock) return settleResult(callback(null));
     let result: unknown;
     let outcome: Outcome = "failed";
-    this.#session.ref();
+    session.ref();
     lock.enter();
     lock.beginRun();
     try {
@@ -162,7 +188,7 @@ export class LockClient implements AsyncDisposable {
     } finally {
       lock.endRun(outcome);
       await lock.discard();
-      this.#session.unref();
+      session.unref();
     }
     if (lock.failure) throw lock.failure;
     return result;
@@ -251,8 +277,9 @@ export class LockClient implements AsyncDisposable {
    * other at once. It waits at most 5 seconds for the blocks and the servers, and never rejects.
    * The locks that are left then expire.
    */
-  close(): Promise<void> {
-    return this.#core.close();
+  async close(): Promise<void> {
+    const cores = [this.#ownCore, ...this.#fakeCores.values()];
+    await Promise.all(cores.map((core) => core.close()));
   }
 
   /** Closes the client at the end of `await using`. */

@@ -66,7 +66,9 @@ export class FakeLockServer implements AsyncDisposable {
    * `LockClient.fromEnv` then returns clients in memory, which notice {@link expire} at once. Their
    * default for `unavailableAfter` is 300. Child processes use the port.
    *
-   * If a module creates its client when it loads, import it afterwards:
+   * A client that `fromEnv` has made for a real server sends its new calls to the fake, until
+   * {@link close}. It keeps its connections and the locks that it already holds. So if a module
+   * takes a lock when it loads, import it afterwards:
    *
    * ```js
    * await server.install();

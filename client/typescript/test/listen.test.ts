@@ -6,7 +6,12 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { LockClient, LockTimeoutError, LockUnavailableError } from "../src/index.js";
+import {
+  ClientClosedError,
+  LockClient,
+  LockTimeoutError,
+  LockUnavailableError,
+} from "../src/index.js";
 import { FakeLockServer } from "../src/testing.js";
 
 const portOf = (address: string) => Number(address.split(":")[1]);
@@ -84,6 +89,37 @@ test("an installed fake wins over variables that are loaded later", async () => 
   Object.assign(process.env, { LOCK_ADDR: "127.0.0.1:1", LOCK_ACCESS_TOKEN_FILE: "missing.token" });
   await LockClient.fromEnv().acquire("k");
   assert.ok(await server.client().holder("k"));
+});
+
+test("an earlier client from the environment follows each installed fake", async (t) => {
+  await using cluster = new FakeLockServer();
+  const address = await cluster.listen();
+  const original = process.env;
+  t.after(() => {
+    process.env = original;
+  });
+  process.env = { LOCK_ADDR: address, LOCK_NAME: "early" };
+  await using locks = LockClient.fromEnv();
+  await using explicit = new LockClient(address);
+  const held = await locks.acquire("real", { lease: 3_600_000 });
+
+  const fakes = [new FakeLockServer(), new FakeLockServer()];
+  for (const fake of fakes) {
+    await using server = fake;
+    await server.install();
+    assert.ok(await locks.tryAcquire("job"));
+    assert.equal((await server.client().holder("job"))?.name, locks.name);
+    assert.equal(await explicit.holder("job"), null);
+    assert.equal(await locks.holder("real"), null);
+    await held.renew();
+  }
+  assert.ok(await locks.holder("real"));
+
+  await locks.close();
+  for (const fake of fakes) assert.equal(await fake.client().holder("job"), null);
+  await using later = new FakeLockServer();
+  await later.install();
+  await assert.rejects(locks.acquire("job"), ClientClosedError);
 });
 
 test("a client of an installed fake notices a loss, an outage and its end quickly", async () => {
