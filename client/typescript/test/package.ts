@@ -97,6 +97,16 @@ test("the tarball works in an empty project", async (t) => {
     writeFileSync(join(project, "app/package.json"), '{"type": "module"}');
     assert.match(run(project, "node app/report.test.js"), /pass 5/);
   });
+  await t.test("the manual's recipe for Jest keeps an earlier client from the real server", () => {
+    const program = `
+      const { before: beforeAll, afterEach, describe, it } = require("node:test");
+      describe("with the globals of Jest", () => {
+        ${examples("../../docs/use/testing.md").find((code) => code.includes("beforeAll"))}
+        for (const name of ["first", "next"]) it(name, () => sendReport(() => {}));
+      });`;
+    writeFileSync(join(project, "app/jest.cjs"), program);
+    assert.match(run(project, "node app/jest.cjs", server.address), /pass 2/);
+  });
   await t.test("the types and the code work from ESM and CommonJS", () => {
     cpSync("test/consumer/tsconfig.json", join(project, "tsconfig.json"));
     for (const name of ["use.mts", "use.cts"]) cpSync("test/consumer/use.ts", join(project, name));
