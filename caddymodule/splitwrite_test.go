@@ -49,11 +49,15 @@ func awaitRead(conn net.Conn) error {
 	return poll.Within(context.Background(), testTimeout, func() error { return checkAllRead(conn) })
 }
 
-// dialSplit returns a splitConn to addr.
+// dialSplit returns a splitConn to addr. Outside Linux it returns a plain connection, because the test
+// cannot see there what the server has read.
 func dialSplit(addr string, first int) (net.Conn, error) {
 	conn, err := net.DialTimeout("tcp", addr, dialTimeout)
 	if err != nil {
 		return nil, err
+	}
+	if runtime.GOOS != "linux" {
+		return conn, nil
 	}
 	return &splitConn{conn, first}, nil
 }
@@ -72,10 +76,6 @@ func wantLocksSplit(t *testing.T, addr string, config *tls.Config) {
 // withSplitConns calls use with a connection for each split point.
 func withSplitConns(t *testing.T, addr string, config *tls.Config, use func(*nodetest.Caller)) {
 	t.Helper()
-	if runtime.GOOS != "linux" {
-		t.Log("skipping split writes: they need Linux")
-		return
-	}
 	parts := []int{1}
 	if config != nil {
 		parts = append(parts, segment)

@@ -42,6 +42,9 @@ func (l *lab) loadExample(n int, oldnew ...string) {
 	l.must(l.loadSite("http://" + l.addr + replacer.Replace(examples[n][1])))
 }
 
+// aboutMachine matches the warnings that the machine causes, whatever the configuration is.
+var aboutMachine = regexp.MustCompile(`"event":"(file-limit-low|paused|clock-jumped)"`)
+
 func TestExampleAdmitsFourRequestsAndQueuesOthersInOrder(t *testing.T) {
 	inEachProtocol(t, "", func(t *testing.T, l *lab) {
 		l.loadExample(0)
@@ -70,8 +73,10 @@ func TestExampleAdmitsFourRequestsAndQueuesOthersInOrder(t *testing.T) {
 		for _, finish := range finishes[1:] {
 			finish()
 		}
-		if found := regexp.MustCompile(`"level":"(warn|error)".*"logger":"[a-z.]*lock.*`).FindString(l.log()); found != "" {
-			t.Errorf("the log has %s", found)
+		for _, line := range regexp.MustCompile(`"level":"(warn|error)".*"logger":"[a-z.]*lock.*`).FindAllString(l.log(), -1) {
+			if !aboutMachine.MatchString(line) {
+				t.Errorf("the log has %s", line)
+			}
 		}
 	})
 }

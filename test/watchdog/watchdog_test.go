@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 const childVariable = "CADDYLOCK_WATCHDOG_CHILD"
@@ -23,6 +24,25 @@ func inChild(t *testing.T, want string, flags ...string) bool {
 		t.Errorf("got %v, want a failure with %q:\n%s", err, want, out)
 	}
 	return false
+}
+
+// This test is not parallel, because it sets the zone of the process.
+func TestInBubbleIsTheSameInEveryZone(t *testing.T) {
+	// The watchdog's ticker reads the pointer time.Local, so only the zone behind it may change.
+	_ = time.Local.String() // Go loads the zone at its first use.
+	original := *time.Local
+	defer func() { *time.Local = original }()
+	for _, hours := range []int{-12, 0, 14} {
+		*time.Local = *time.FixedZone("", hours*60*60)
+		if InBubble() {
+			t.Errorf("UTC%+d: real time counts as virtual", hours)
+		}
+		synctest.Test(t, func(t *testing.T) {
+			if !InBubble() {
+				t.Errorf("UTC%+d: virtual time counts as real", hours)
+			}
+		})
+	}
 }
 
 func TestHangAfterFailureEndsWithTheMessage(t *testing.T) {
