@@ -166,23 +166,38 @@ names_packages() {
 	return 1
 }
 
+# is_quick succeeds if "go test" with these arguments runs only the quick tests, once. Any flag that is
+# not listed here may add work, as -run, -race and -count do.
+is_quick() {
+	[ -z "${CADDYLOCK_FULL_TESTS-}" ] || return 1
+	for arg; do
+		case $arg in
+		-v | -json | -failfast | -count=1 | -p | -p=*) ;;
+		-*) return 1 ;;
+		esac
+	done
+}
+
 # run_tests uses the toolchain and the settings of the build, because Go's cache keeps a package only
 # for the same ones. They are in the environment, so that they reach the tests that call Go. Vet is
-# off, because it would analyze all of Caddy before the first test. The timeout is ample for a slow
-# machine, and a later argument overrides it.
+# off, because it would analyze all of Caddy before the first test.
+#
+# The timeout applies to each package, without its compilation, and a later argument overrides it. The
+# quick tests of a package take less than a minute, so a machine may be ten times as slow.
 run_tests() {
 	choose_go
 	GOFLAGS="$XCADDY_FLAGS $(go env GOFLAGS)"
 	export GOFLAGS
+	if is_quick "$@"; then timeout=10m; else timeout=1h; fi
 	case " $* $GOFLAGS " in
-	*' -race '*) ;; # The race detector needs cgo.
+	*' -race '*) timeout=1h ;; # The race detector is slow, and needs cgo.
 	*) export CGO_ENABLED="${CGO_ENABLED:-0}" ;;
 	esac
 	if ! names_packages "$@"; then
 		cd "$here"
 		set -- ./... "$@"
 	fi
-	exec go test -vet=off -timeout=1h "$@"
+	exec go test -vet=off -timeout="$timeout" "$@"
 }
 
 case "${1-}" in

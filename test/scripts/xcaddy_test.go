@@ -109,18 +109,21 @@ func TestTestCommandHasTheSettingsOfTheBuildAndPassesArgumentsOn(t *testing.T) {
 	install(t, filepath.Join(dir, "xcaddy.sh"), script)
 	install(t, filepath.Join(dir, "bin", "go"), fakeGo)
 	pinned := regexp.MustCompile(`(?m)^GO=(.*)$`).FindStringSubmatch(script)[1]
-	for _, c := range []struct{ args, cgo, want string }{
-		{"", "0", "./..."},
-		{"-run Pool -v", "0", "./... -run Pool -v"},
-		{"-run . -v", "0", "./... -run . -v"},
-		{"-v ./lockcore", "0", "-v ./lockcore"},
-		{"-args ./file", "0", "./... -args ./file"},
-		{"-race ./client", "", "-race ./client"},
+	for _, c := range []struct{ args, tier, cgo, timeout, want string }{
+		{"", "", "0", "10m", "./..."},
+		{"", "ci", "0", "1h", "./..."},
+		{"-count=1 -p 2", "", "0", "10m", "./... -count=1 -p 2"},
+		{"-count=100", "", "0", "1h", "./... -count=100"},
+		{"-run Pool -v", "", "0", "1h", "./... -run Pool -v"},
+		{"-run . -v", "", "0", "1h", "./... -run . -v"},
+		{"-v ./lockcore", "", "0", "10m", "-v ./lockcore"},
+		{"-args ./file", "", "0", "1h", "./... -args ./file"},
+		{"-race ./client", "", "", "1h", "-race ./client"},
 	} {
 		cmd := exec.Command(filepath.Join(dir, "xcaddy.sh"), strings.Fields("test "+c.args)...)
-		cmd.Env = []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "INSTALLED=1.26.8", "FETCHES=1", "GOFLAGS=-x", "STATUS=3"}
+		cmd.Env = []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "INSTALLED=1.26.8", "FETCHES=1", "GOFLAGS=-x", "STATUS=3", "CADDYLOCK_FULL_TESTS=" + c.tier}
 		out, _ := cmd.CombinedOutput()
-		want := "go" + pinned + " cgo=" + c.cgo + " -trimpath -tags=nobadger,nomysql,nopgx -x: test -vet=off -timeout=1h " + c.want + "\n"
+		want := "go" + pinned + " cgo=" + c.cgo + " -trimpath -tags=nobadger,nomysql,nopgx -x: test -vet=off -timeout=" + c.timeout + " " + c.want + "\n"
 		if string(out) != want || cmd.ProcessState.ExitCode() != 3 {
 			t.Errorf("%q: got %q and %v, want %q and the status 3", c.args, out, cmd.ProcessState, want)
 		}
