@@ -89,9 +89,6 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if r.atMost != 0 && r.atLeast > r.atMost {
-		return cli.UsageErrorf("--at-least %s and --at-most %s contradict each other: --at-least must not be longer", r.atLeast, r.atMost)
-	}
 	path, err := supervisor.LookUp(argv[0])
 	if err != nil {
 		if token == 0 {

@@ -107,7 +107,6 @@ func TestProcessBadLockFlagsFailBeforeConnecting(t *testing.T) {
 		"--conflict-exit-code 0":         "needs --try or --wait",
 		"--try --conflict-exit-code 256": "from 0 to 255",
 		"--try --conflict-exit-code -1":  "from 0 to 255",
-		"--at-least 2m --at-most 1m":     "contradict",
 		"--at-least 5":                   "needs a unit",
 		"--at-most 0":                    "omit --at-most",
 		"-E 0":                           "did you mean --conflict-exit-code",

@@ -58,6 +58,14 @@ func TestProcessAtLeastOutlastsTheCommand(t *testing.T) {
 	s.match(77, "run long --at-least 25h -- echo ran", ".*at-least.*max_lease.*")
 }
 
+func TestProcessAtLeastMayExceedAtMost(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	s.match(0, "run ends --at-least 4h --at-most 1h -- true", "")
+	s.match(124, "run hangs --at-least 4h --at-most 10ms -- sleep 60", ".*exceeded --at-most 10ms.*")
+	s.match(0, "query ends hangs", `(\w+ held token=\d+ left=[34]h.*\n){2}`)
+}
+
 func TestProcessAtMostEndsGroupAndReleases(t *testing.T) {
 	s := newShell(t)
 	s.serve()
