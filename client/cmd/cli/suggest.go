@@ -47,7 +47,7 @@ var flagSynonyms = map[string][]string{
 var commandSynonyms = map[string][]string{
 	"acquire":       {"lock"},
 	"denials":       {"acllog", "denied", "refusals"},
-	"events":        {"monitor", "tail", "watch"},
+	"events":        {"tail", "watch"},
 	"force-release": {"break", "delete", "rm", "steal"},
 	"handoff":       {"failover", "promote"},
 	"history":       {"log", "past", "slowlog"},

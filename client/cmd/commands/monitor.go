@@ -14,9 +14,13 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
+// intervalValue parses the longest time between two runs of a job.
+func intervalValue(interval *time.Duration) *cli.DurationValue {
+	return &cli.DurationValue{Value: interval, Minimum: time.Second, Zero: "to retire a job, use the command unmonitor"}
+}
+
 func (f *acquireFlags) addMonitorFlag() {
-	value := &cli.DurationValue{Value: &f.monitor, Minimum: time.Second, Zero: "to retire a job, use the command unmonitor"}
-	f.set.Var(value, "monitor", "from now on, raise an alert if this job fails, or KEY is not granted for this long")
+	f.set.Var(intervalValue(&f.monitor), "monitor", "from now on, raise an alert if this job fails, or KEY is not granted for this long")
 }
 
 // NotDeclared implements [settings.Warner].
@@ -36,7 +40,66 @@ func refusalOfJob(err error) string {
 	return ""
 }
 
-const unmonitorHelp = `Retires the job that --monitor has declared for KEY, which ends its alerts and metrics.
+// explainJobError explains why the command could not monitor or retire a job. It returns nil for nil.
+func (c *connection) explainJobError(verb, key string, err error) error {
+	denied := errors.Is(err, wire.CodeDenied)
+	isOperator := c.sys.Getenv("LOCK_STATUS_USER") != ""
+	reason := refusalOfJob(err)
+	switch {
+	case denied && isOperator:
+		return fmt.Errorf("cannot %s %q: %w; an operator's login gives no right to acquire a key, so pass --envfile with the client.env of the job's team", verb, key, err)
+	case denied: // withClient adds the remedy.
+		return fmt.Errorf("cannot %s %q without the right to acquire it: %w", verb, key, err)
+	case reason != "":
+		return cli.ExitErrorf(cli.ExitRefused, "cannot %s %q: %s", verb, key, reason)
+	}
+	return err
+}
+
+const monitorHelp = `Declares the job of KEY before its first run. The job is overdue if it does not run
+for INTERVAL, so a cron line that never works raises an alert too.
+
+It needs the right to acquire KEY, and does not change the lock. It records no run,
+and repeating it postpones no alert. A later --monitor replaces the interval.
+
+` + cli.ExitHelp
+
+const monitorExample = `
+  caddylock monitor billing/report 26h --envfile client.env`
+
+func newMonitor(sys *cli.System) *cobra.Command {
+	var c *connection
+	cmd := sys.Subcommand("monitor KEY INTERVAL [flags]", "Declares a job before its first run", monitorHelp, monitorExample,
+		func(ctx context.Context, args []string) error {
+			key, interval, err := keyAndInterval(args)
+			if err != nil {
+				return err
+			}
+			return c.withClient(func(locks *client.Client) error {
+				err := private.Declare(locks, ctx, key, wire.MonitorEvery(interval))
+				return c.explainJobError("monitor", key, err)
+			})
+		})
+	c = addConnectionFlags(cmd, sys)
+	return cmd
+}
+
+func keyAndInterval(args []string) (key string, interval time.Duration, err error) {
+	if len(args) != 2 {
+		return "", 0, cli.UsageErrorf("expected a job's key and the longest time between its runs, such as 26h; to watch locks, use the command events")
+	}
+	err = intervalValue(&interval).Set(args[1])
+	if err != nil {
+		return "", 0, cli.UsageErrorf("invalid interval %q: %w", args[1], err)
+	}
+	if interval > wire.MaxWait {
+		return "", 0, cli.UsageErrorf("invalid interval %q: it must be at most 2^31 seconds", args[1])
+	}
+	key, err = cli.ParseKey(args[0])
+	return key, interval, err
+}
+
+const unmonitorHelp = `Retires the declared job of KEY, which ends its alerts and metrics.
 It needs the right to acquire KEY, and does not change the lock.
 
 First remove the job or its --monitor on all machines, or its next run declares it again.
@@ -48,7 +111,7 @@ const unmonitorExample = `
 
 func newUnmonitor(sys *cli.System) *cobra.Command {
 	var c *connection
-	cmd := sys.Subcommand("unmonitor KEY [flags]", "Retires a job that --monitor has declared", unmonitorHelp, unmonitorExample,
+	cmd := sys.Subcommand("unmonitor KEY [flags]", "Retires a declared job", unmonitorHelp, unmonitorExample,
 		func(ctx context.Context, args []string) error {
 			key, err := cli.OneKey(args)
 			if err != nil {
@@ -56,13 +119,7 @@ func newUnmonitor(sys *cli.System) *cobra.Command {
 			}
 			return c.withClient(func(locks *client.Client) error {
 				err := private.Retire(locks, ctx, key)
-				if errors.Is(err, wire.CodeDenied) { // withClient adds the remedy.
-					return fmt.Errorf("cannot retire %q without the right to acquire it: %w", key, err)
-				}
-				if reason := refusalOfJob(err); reason != "" {
-					return cli.ExitErrorf(cli.ExitRefused, "cannot retire %q: %s", key, reason)
-				}
-				return err
+				return c.explainJobError("retire", key, err)
 			})
 		})
 	c = addConnectionFlags(cmd, sys)

@@ -23,7 +23,7 @@ const (
 // Client returns the commands that connect to the lock port.
 func Client(sys *cli.System) []*cobra.Command {
 	return []*cobra.Command{
-		newRun(sys), newAcquire(sys), newRelease(sys), newKeep(sys), newQuery(sys), newUnmonitor(sys), newPing(sys), newBench(sys),
+		newRun(sys), newAcquire(sys), newRelease(sys), newKeep(sys), newQuery(sys), newMonitor(sys), newUnmonitor(sys), newPing(sys), newBench(sys),
 	}
 }
 

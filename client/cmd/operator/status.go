@@ -35,17 +35,22 @@ grants them but has a critical problem or a warning. A job's problems do not cou
 --check-jobs lists the monitored jobs that you may see instead, and exits with 1 if one
 of them is failing or overdue.
 
+With keys, it checks only those jobs, and also exits with 1 if one is not monitored.
+The error says what is wrong with each. It tries for 10 seconds before it exits with
+69, so that a restart raises no alarm.
+
 ` + cli.ExitHelp
 
 const statusExample = `
   caddylock status
   caddylock status --watch
   caddylock status --check >/dev/null
+  caddylock status --check-jobs billing/report billing/backup >/dev/null
   caddylock status --json --address 10.0.0.1:2019`
 
 func newStatus(sys *cli.System, caddy *Caddy) *cobra.Command {
 	s := &status{sys: sys}
-	cmd := sys.Subcommand("status [flags]", "Shows the cluster's health and the most contended keys", statusHelp, statusExample, s.run)
+	cmd := sys.Subcommand("status [--check-jobs [KEY...]] [flags]", "Shows the cluster's health and the most contended keys", statusHelp, statusExample, s.run)
 	cmd.Flags().BoolVar(&s.json, "json", false, "print a JSON object, without the keys")
 	cmd.Flags().BoolVarP(&s.watch, "watch", "w", false, "refresh every second, until Ctrl+C")
 	cmd.Flags().BoolVar(&s.check, "check", false, "exit with 69 if no locks are granted, and with 1 if the cluster has another fault")
@@ -62,14 +67,14 @@ type status struct {
 }
 
 func (s *status) run(ctx context.Context, args []string) error {
-	if len(args) > 0 {
+	if len(args) > 0 && !s.checkJobs {
 		return cli.UsageErrorf("unexpected argument %q; select the node with --address", args[0])
 	}
 	if s.check && s.watch {
 		return cli.UsageErrorf("--check gives one answer, so it cannot be combined with --watch")
 	}
 	if s.checkJobs {
-		return s.listJobs(ctx)
+		return s.listJobs(ctx, args)
 	}
 
 	screen := newScreen(s.sys)

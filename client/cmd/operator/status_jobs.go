@@ -3,6 +3,8 @@ package operator
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,12 +13,20 @@ import (
 	"github.com/caddylock/caddylock/internal/health"
 )
 
-// listJobs prints the monitored jobs, and returns the verdict of --check-jobs.
-func (s *status) listJobs(ctx context.Context) error {
+const (
+	// restartPatience is how long a check of named jobs looks for a node that serves. Cron mails every
+	// error, so the check must outlast a handoff or the restart of a single node.
+	restartPatience = 10 * time.Second
+	// notMonitored is the state of a named job that the server does not list.
+	notMonitored = "not monitored"
+)
+
+// listJobs prints the jobs that args names, or else all, and returns the verdict of --check-jobs.
+func (s *status) listJobs(ctx context.Context, args []string) error {
 	if s.check || s.watch {
 		return cli.UsageErrorf("--check-jobs gives one answer of its own, so it cannot be combined with --check or --watch")
 	}
-	state, err := s.fetch(ctx)
+	state, err := s.fetchJobs(ctx, args)
 	if err != nil {
 		return err
 	}
@@ -30,7 +40,52 @@ func (s *status) listJobs(ctx context.Context) error {
 	default:
 		err = screen.print(screen.table(jobRows(state.Monitored)...))
 	}
+	if len(args) > 0 {
+		return cmp.Or(err, s.checkNamedJobs(state.Monitored))
+	}
 	return cmp.Or(err, checkJobs(&state))
+}
+
+// fetchJobs returns the status with the jobs that args names, or else with all.
+func (s *status) fetchJobs(ctx context.Context, args []string) (adminapi.Status, error) {
+	if len(args) == 0 {
+		return s.fetch(ctx)
+	}
+	var named []adminapi.MonitoredKey
+	for _, arg := range args {
+		key, err := cli.ParseKey(arg)
+		if err != nil {
+			return adminapi.Status{}, err
+		}
+		named = append(named, adminapi.MonitoredKey{Key: adminapi.KeyOf(key), State: notMonitored, Severity: adminapi.Warning})
+	}
+
+	state, err := s.awaitService(ctx)
+	for i, job := range named {
+		found := slices.IndexFunc(state.Monitored, func(known adminapi.MonitoredKey) bool { return known.Raw() == job.Raw() })
+		if found >= 0 {
+			named[i] = state.Monitored[found]
+		}
+	}
+	state.Monitored = named
+	return state, err
+}
+
+// awaitService returns the status of a cluster that grants locks, or the last error after restartPatience.
+func (s *status) awaitService(ctx context.Context) (adminapi.Status, error) {
+	deadline := time.Now().Add(restartPatience)
+	for {
+		state, err := s.fetch(ctx)
+		if err == nil && !health.Serves(&state) {
+			err = checkHealth(&state)
+		}
+		code := cli.ExitCode(err)
+		mayBeRestart := code == cli.ExitUnavailable || code == cli.ExitOther // The latter covers a response that broke off.
+		if !mayBeRestart || time.Now().After(deadline) || !sleep(ctx, refresh) {
+			return state, err
+		}
+		s.admin.hasPage = false // Another node may be active by now.
+	}
 }
 
 func jobRows(jobs []adminapi.MonitoredKey) [][]cell {
@@ -62,4 +117,29 @@ func checkJobs(s *adminapi.Status) error {
 		return cli.ExitErrorf(cli.ExitNo, "failing or overdue: %s", strings.Join(troubled, ", "))
 	}
 	return nil
+}
+
+// checkNamedJobs returns an error with a sentence for each problem, because it is all that a team's mail has.
+func (s *status) checkNamedJobs(jobs []adminapi.MonitoredKey) error {
+	var sentences []string
+	for _, job := range jobs {
+		if job.State == notMonitored {
+			sentences = append(sentences, fmt.Sprintf("The job %s is not monitored, or you may not see it; check the key, or declare it with '%s monitor KEY INTERVAL'.",
+				cli.QuoteKey(job.Raw()), s.sys.Name))
+		}
+		for _, problem := range problemsOf(job) {
+			sentences = append(sentences, strings.TrimSuffix(problem.Summary, ".")+"; "+problem.Detail+".")
+		}
+	}
+	if sentences != nil {
+		return cli.ExitErrorf(cli.ExitNo, "%s", strings.Join(sentences, " "))
+	}
+	return nil
+}
+
+// problemsOf judges a job by itself, because a status has only the first few problems of each kind.
+func problemsOf(job adminapi.MonitoredKey) []adminapi.Problem {
+	alone := adminapi.Status{Monitored: []adminapi.MonitoredKey{job}}
+	health.Judge(&alone, nil, time.Now())
+	return slices.DeleteFunc(alone.Problems, func(problem adminapi.Problem) bool { return !problem.Job })
 }

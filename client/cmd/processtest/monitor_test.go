@@ -34,6 +34,28 @@ func TestProcessJobIsDeclaredCheckedAndRetired(t *testing.T) {
 	o.expectAdmin(0, "status --check", "job-overdue", "unmonitor KEY")
 }
 
+func TestProcessMonitorRecordsNoRunAndPostponesNoAlert(t *testing.T) {
+	effort.SkipIfQuick(t)
+	o := newOperator(t)
+	o.expectAdmin(1, "status --check-jobs report", "report is not monitored")
+	o.match(0, "monitor report 26h", "")
+	o.expectAdmin(0, "status --check-jobs report", "no run yet")
+
+	repeat := func() {
+		t.Helper()
+		before, _, _ := o.lock("status", "--check-jobs", "--json", "--address", o.admin)
+		o.match(0, "monitor report 26h", "")
+		after, _, _ := o.lock("status", "--check-jobs", "--json", "--address", o.admin)
+		if before == "" || after != before {
+			t.Errorf("a repeated declaration changed the job from %s to %s", before, after)
+		}
+	}
+	repeat()
+	o.match(1, "run report --at-least 1h -- false", "")
+	o.expectAdmin(1, "status --check-jobs report", "with exit code 1")
+	repeat()
+}
+
 func TestProcessJobRunsWithAWarningAtAnOlderServer(t *testing.T) {
 	effort.SkipIfQuick(t)
 	s := newShell(t)
@@ -41,6 +63,7 @@ func TestProcessJobRunsWithAWarningAtAnOlderServer(t *testing.T) {
 	old := s.serveWithoutAbilities()
 	stdout, stderr := s.want(0, "run", "job", "--addr", old, "--monitor", "1h", "--quiet", "--", "echo", "ran")
 	wantParts(t, stdout+stderr, "ran\n", "warning: --monitor has no effect, because the server is too old")
+	s.match(77, "monitor job 1h --addr "+old, ".*too old.*")
 	s.match(77, "unmonitor job --addr "+old, ".*too old.*")
 }
 
@@ -49,5 +72,8 @@ func TestProcessInvalidMonitorIsAUsageError(t *testing.T) {
 	s := newShell(t)
 	for flags, want := range map[string]string{"0": "unmonitor", "10ms": "at least 1s", "1h --or b": "the same key", "1h --token 1": "contradict"} {
 		s.match(64, "run a --monitor "+flags+" -- true", "(?s).*"+want+".*")
+	}
+	for args, want := range map[string]string{"a": "such as 26h", "a 0": "unmonitor", "26h a": "invalid interval", "a 600000h": "at most"} {
+		s.match(64, "monitor "+args, "(?s).*"+want+".*")
 	}
 }
