@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/caddylock/caddylock/internal/jobs"
@@ -79,7 +80,7 @@ func TestLatestDeclarationWinsAndTheOptionsWinOverAll(t *testing.T) {
 	})
 }
 
-func TestJobNeedsTheRightToAcquireAndEndsWithIt(t *testing.T) {
+func TestJobNeedsTheRightToAcquireAndIsQuietWithoutItsTeam(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := hosttest.HostWithRules(t, hosttest.OfficeRules())
@@ -89,12 +90,9 @@ func TestJobNeedsTheRightToAcquireAndEndsWithIt(t *testing.T) {
 		backup.Expect("Q+monitor=10 backup/\xff", "E Q bad-key backup/\xff")
 		janitor.Expect("Q+monitor=off backup/db", "E Q denied backup/db")
 
-		withoutTeam, withoutRight := hosttest.Teams(), access.NewRules(nil, []access.Client{hosttest.Team("backup")})
-		for _, rules := range []*access.Rules{withoutTeam, withoutRight} {
-			h.Options.Access = rules
-			h.Reload()
-			wantJobs(t, h)
-		}
+		h.Options.Access = hosttest.Teams()
+		h.Reload()
+		wantJobs(t, h)
 		h.Options.Access = hosttest.OfficeRules()
 		h.Reload()
 		wantJobs(t, h, "backup/db 10s")
@@ -199,5 +197,154 @@ func TestQuorumsJournalKeepsLastGrantOfDeclaredJob(t *testing.T) {
 			n.Start()
 		}
 		poll.Until(t, "the node knows the grant", func() bool { return !nodes[0].Node.Stats().Monitored[0].LastGrant.IsZero() })
+	})
+}
+
+func TestDeniedJobCanBeRetiredButNotByAnotherTeam(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.HostWithRules(t, hosttest.Teams())
+		declare(h.ConnectAs("team-a"), "10", "lost")
+		declare(h.Connect(), "10", "a/anonymous")
+		declare(h.Connect(), "10", "orphan")
+		h.Options.Access = access.NewRules(nil, []access.Client{
+			hosttest.Team("team-a", access.Grant{Right: access.Acquire, Key: "a/", Prefix: true}), hosttest.Team("team-b"),
+		})
+		h.Reload()
+		wantJobs(t, h, "a/anonymous 10s", "lost 10s", "orphan 10s")
+
+		a, b := h.ConnectAs("team-a"), h.ConnectAs("team-b")
+		for _, key := range []string{"lost", "a/anonymous", "unknown"} {
+			b.Expect("Q+monitor=off "+key, "E Q denied "+key)
+		}
+		h.Connect().Expect("Q+monitor=off orphan", "E Q denied orphan")
+		a.Expect("Q+monitor=99 lost", "E Q denied lost")
+		for i := range jobs.MaxPerIdentity - 1 {
+			declare(a, "10", fmt.Sprint("a/", i))
+		}
+		a.Expect("Q+monitor=10 a/more", "E Q too-many-jobs a/more")
+
+		for range 2 {
+			declare(a, "off", "lost")
+			declare(a, "off", "a/anonymous")
+			declare(b, "off", "orphan")
+		}
+		declare(a, "10", "a/more")
+		if got := len(jobsOf(h.Node)); got != jobs.MaxPerIdentity {
+			t.Errorf("got %d jobs, want %d", got, jobs.MaxPerIdentity)
+		}
+	})
+}
+
+func TestWaitsOfManyDeclarationsDoNotAddUp(t *testing.T) {
+	t.Parallel()
+	for fault, limit := range map[memstorage.Fault]time.Duration{memstorage.Stuck: 250 * time.Millisecond, memstorage.Fails: 0} {
+		hosttest.Bubble(t, func(t *testing.T) {
+			h := hosttest.StartedHost(t)
+			h.Storage.BreakAt("store", "last-grants", fault)
+			defer h.Storage.Repair()
+			declare(h.Connect(), "10", "first")
+
+			c := h.ConnectAsync()
+			for i := range 60 {
+				c.Send(fmt.Sprint("Q+monitor=10 job", i))
+			}
+			c.Send("A 1 0 unrelated")
+			time.Sleep(limit)
+			synctest.Wait()
+			c.Expect(t, append(hosttest.Times(60, "Q 0 0 0 job"), "A ")...)
+		})
+	}
+}
+
+func endRun(c *nodetest.Caller, outcome string) {
+	token := c.Acquire("60", "job")
+	c.Expect("R+outcome="+outcome+" "+token+" job", "R "+token+" job")
+}
+
+func TestChangesOfAJobReachThePeersAndTheStorageAtOnce(t *testing.T) {
+	t.Parallel()
+	for _, quorum := range []bool{false, true} {
+		hosttest.Bubble(t, func(t *testing.T) {
+			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) {
+				o.Quorum, o.Heartbeat, o.FailureTimeout = quorum, time.Second, 5*time.Second
+			}))
+			c, standby := nodes[0].Caller(), nodes[2]
+			for i, change := range []func(){
+				func() { declare(c, "10", "job") },
+				func() { endRun(c, "3") },
+				func() { endRun(c, "ok") },
+				func() { endRun(c, "unstarted") },
+				func() { declare(c, "off", "job") },
+			} {
+				before := []string{nodes[0].Storage.Get("last-grants"), standby.Storage.Get("last-grants")}
+				change()
+				time.Sleep(20 * time.Millisecond)
+				if nodes[0].Storage.Get("last-grants") == before[0] || standby.Storage.Get("last-grants") == before[1] {
+					t.Errorf("quorum=%t: a node has not stored change %d", quorum, i)
+				}
+			}
+		})
+	}
+}
+
+func TestFlappingJobNeitherWaitsNorFloodsTheStorage(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c, files := h.Connect(), make(map[string]bool)
+		declare(c, "10", "job")
+		for i := range 500 {
+			endRun(c, []string{"ok", "1"}[i%2])
+			time.Sleep(10 * time.Millisecond)
+			files[h.Storage.Get("last-grants")] = true
+		}
+		if len(files) > 17 {
+			t.Errorf("got %d versions of the file in 5s, want the declaration, a burst of 11, and one a second", len(files))
+		}
+
+		time.Sleep(time.Second)
+		h.Kill()
+		h.Start()
+		if !h.Node.Stats().Monitored[0].Failing() {
+			t.Error("the last failure was not stored")
+		}
+
+		h.Storage.BreakAt("store", "last-grants", memstorage.Stuck)
+		defer h.Storage.Repair()
+		began := time.Now()
+		endRun(h.Connect(), "ok")
+		if took := time.Since(began); took != 0 {
+			t.Errorf("the release waited %s for the storage", took)
+		}
+	})
+}
+
+func TestOnlyTheHoldersDeclarationStartsARun(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.HostWithRules(t, hosttest.Teams())
+		holder, other := h.ConnectAs("team-a"), h.ConnectAs("team-a")
+		wantRun := func(want time.Time) {
+			t.Helper()
+			if got := h.Node.Stats().Monitored[0].LastGrant; !got.Equal(want) {
+				t.Fatalf("got a run at %s, want %s", got, want)
+			}
+		}
+		declare(other, "10", "job")
+		endRun(holder, "unstarted")
+		wantRun(time.Time{})
+
+		briefRun := time.Now()
+		runJob(holder)
+		time.Sleep(time.Millisecond)
+		holder.Acquire("60", "job")
+		declare(holder, "10+outcome=unstarted", "job")
+		declare(other, "10", "job")
+		wantRun(briefRun)
+
+		time.Sleep(5 * time.Second)
+		declare(holder, "10", "job")
+		wantRun(time.Now())
 	})
 }

@@ -25,6 +25,7 @@ type question struct {
 	Denials  []access.Grant `json:"denials,omitempty"`
 	ReadOnly bool           `json:"read_only,omitempty"`
 	IsClient bool           `json:"is_client,omitempty"`
+	Name     string         `json:"name,omitempty"`
 }
 
 // answer has a Body if its Status is 200, and otherwise an Error.
@@ -56,7 +57,7 @@ func (v *view) ask(r *http.Request, peer *replication.Peer, into any) error {
 
 	ctx, cancel := context.WithTimeout(r.Context(), askTimeout)
 	defer cancel()
-	q, _ := json.Marshal(question{r.URL.EscapedPath(), r.URL.RawQuery, v.operator.Grants, v.operator.Denials, v.readOnly, v.operator.IsClient}) // Its fields cannot fail.
+	q, _ := json.Marshal(question{r.URL.EscapedPath(), r.URL.RawQuery, v.operator.Grants, v.operator.Denials, v.readOnly, v.operator.IsClient, v.operator.Name}) // Its fields cannot fail.
 	text, err := node.Ask(ctx, peer.Address, q)
 	if err != nil {
 		return err
@@ -105,7 +106,7 @@ func answerQuestion(ctx context.Context, n Node, text []byte) (body []byte, err 
 		return nil, fmt.Errorf("this node does not answer %q for its peers", q.Path)
 	}
 
-	operator := &access.Operator{Client: access.Client{Grants: q.Grants, Denials: q.Denials}, IsClient: q.IsClient}
+	operator := &access.Operator{Client: access.Client{Name: q.Name, Grants: q.Grants, Denials: q.Denials}, IsClient: q.IsClient}
 	r := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: path, RawQuery: q.Query}}
 	var response bodyWriter
 	err = serve(&view{node: n, operator: operator, readOnly: q.ReadOnly, local: true, forPeer: true}, &response, r.WithContext(ctx))

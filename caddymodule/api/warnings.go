@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/jobstate"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -47,18 +48,22 @@ func (v *view) monitored(keys []replication.MonitoredKey, now time.Time) []admin
 	list := []adminapi.MonitoredKey{}
 	for _, k := range keys {
 		if !v.Includes([]byte(k.Key)) {
-			continue
+			if !v.operator.IsClient || k.DeclaredBy == "" || k.DeclaredBy != v.operator.Name {
+				continue
+			}
+			// A team that has lost the key must learn that its job has stopped. It sees only what it has
+			// declared, because the runs may be another team's by now.
+			k = replication.MonitoredKey{Key: k.Key, Interval: k.Interval, Since: k.DeclaredAt, Declared: true}
 		}
 		m := adminapi.MonitoredKey{Key: adminapi.KeyOf(k.Key), Since: k.Since.Truncate(time.Millisecond), Interval: adminapi.Seconds(k.Interval)}
-		last := k.Since
 		if !k.LastGrant.IsZero() {
-			last, m.LastGrant = k.LastGrant, new(k.LastGrant.Truncate(time.Millisecond))
+			m.LastGrant = new(k.LastGrant.Truncate(time.Millisecond))
 		}
 		m.LastSuccess, m.LastFailure = k.LastSuccess, k.LastFailure
 		m.Failing, m.ExitCode = k.Failing(), k.ExitCode
 		m.Result = k.Result
 		m.Declared = k.Declared
-		m.Overdue = k.Interval > 0 && now.Sub(last) > k.Interval
+		m.Overdue = jobstate.IsOverdue(&m, now)
 		list = append(list, m)
 	}
 	return list

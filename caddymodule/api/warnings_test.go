@@ -50,6 +50,20 @@ func TestVisibleMonitoredKeysAreOverdueAfterTheirInterval(t *testing.T) {
 	}
 }
 
+func TestTeamSeesItsDeniedJobWithoutTheRunsOfOthers(t *testing.T) {
+	t.Parallel()
+	now := time.Now()
+	v := view{operator: &access.Operator{Client: access.Client{Name: "billing"}, IsClient: true}}
+	got := v.monitored([]replication.MonitoredKey{
+		{Key: "lost", Interval: time.Minute, DeclaredBy: "billing", DeclaredAt: now.Add(-time.Hour), LastGrant: now, LastFailure: now},
+		{Key: "foreign", DeclaredBy: "search"},
+		{Key: "anonymous"},
+	}, now)
+	if len(got) != 1 || !got[0].Overdue || got[0].LastGrant != nil || got[0].Failing {
+		t.Errorf("got %+v, want only the key lost, overdue and without runs", got)
+	}
+}
+
 func TestKeysAreSelectedByHolder(t *testing.T) {
 	s := newServer(t)
 	s.actAsOperator()

@@ -8,26 +8,13 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/jobstate"
 )
 
 func (j *judge) jobs() {
 	for i := range j.Monitored {
 		k := &j.Monitored[i]
-		switch {
-		case k.Overdue:
-			k.State = "overdue"
-		case k.Failing:
-			k.State = "failing"
-		case k.LastGrant == nil:
-			k.State = "no run yet"
-		case k.Result != "ok":
-			k.State = "outcome unknown"
-		case k.Interval == 0:
-			k.State = "ran"
-		default:
-			k.State = "on time"
-		}
-
+		k.State = jobstate.Name(k)
 		if k.Overdue {
 			j.overdueJob(k)
 		}

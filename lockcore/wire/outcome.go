@@ -11,9 +11,16 @@ const (
 	OutcomeOK Outcome = maxExitCode + 1 + iota
 	// OutcomeFailed is a failure without an exit code.
 	OutcomeFailed
+	_ // Nodes use this number for an expiry.
+	// OutcomeUnstarted says that no work has begun under the lock, so its grant is no run of a monitored job.
+	// It goes with a release or a declaration. Servers up to 0.7 skip it.
+	OutcomeUnstarted
 )
 
-const maxExitCode = 255
+const (
+	maxExitCode = 255
+	unstarted   = "unstarted"
+)
 
 // FailedWith returns the outcome of a job that failed with an exit code. It leaves out a code that is
 // not between 1 and 255.
@@ -25,7 +32,7 @@ func FailedWith(code int) Outcome {
 }
 
 // Failed reports whether the job is known to have failed.
-func (o Outcome) Failed() bool { return o != 0 && o != OutcomeOK }
+func (o Outcome) Failed() bool { return o.Result() == "failed" }
 
 // ExitCode returns the exit code of a failed job, or 0 if there is none.
 func (o Outcome) ExitCode() int {
@@ -35,10 +42,10 @@ func (o Outcome) ExitCode() int {
 	return int(o)
 }
 
-// Result returns "ok", "failed", or "" if the client did not say.
+// Result returns "ok", "failed", or "" if the client reported neither.
 func (o Outcome) Result() string {
 	switch o {
-	case 0:
+	case 0, OutcomeUnstarted:
 		return ""
 	case OutcomeOK:
 		return "ok"
@@ -53,6 +60,8 @@ func parseOutcome(value string) Outcome {
 		return OutcomeOK
 	case OutcomeFailed.Result():
 		return OutcomeFailed
+	case unstarted:
+		return OutcomeUnstarted
 	}
 
 	code, err := strconv.ParseUint(value, 10, 8)
@@ -64,6 +73,9 @@ func parseOutcome(value string) Outcome {
 
 func appendOutcome(dst []byte, o Outcome) []byte {
 	dst = append(append(dst, factMark), AbilityOutcome+"="...)
+	if o == OutcomeUnstarted {
+		return append(dst, unstarted...)
+	}
 	if o.ExitCode() == 0 {
 		return append(dst, o.Result()...)
 	}

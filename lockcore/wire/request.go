@@ -16,7 +16,7 @@ type Request struct {
 	Extend bool
 	// Why is the fact "why" of Q, which needs [AbilityWhy]. It asks about the client's own waiter, and gets [KindWhy].
 	Why bool
-	// Outcome is the fact "outcome" of R and of a final K, which needs [AbilityOutcome].
+	// Outcome is the fact "outcome" of R and of a final K, which needs [AbilityOutcome]. See also [OutcomeUnstarted].
 	Outcome Outcome
 	// Manual is the fact "manual" of R, which needs [AbilityFacts]. It says that a person typed the release.
 	Manual bool

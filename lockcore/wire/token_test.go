@@ -47,7 +47,7 @@ func TestTokensAreStringsInLogsAndJSON(t *testing.T) {
 			return err
 		}
 		// Only Go reads the JSON between nodes.
-		betweenNodes := strings.HasPrefix(name, "replication/")
+		betweenNodes := strings.HasPrefix(name, "replication/") || name == "internal/jobstate/runs.go"
 		ast.Inspect(file, func(n ast.Node) bool {
 			rounded := ""
 			switch n := n.(type) {

@@ -18,7 +18,7 @@ const (
 
 // server has everything that a node may depend on. Caddy is not part of it.
 var server = []string{
-	"internal", "lockcore", "replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys", "go.etcd.io/raft/v3", "google.golang.org/protobuf",
+	"internal", "lockcore", "replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys", "golang.org/x/time/rate", "go.etcd.io/raft/v3", "google.golang.org/protobuf",
 }
 
 // dependencies lists the trees that a package may depend on, even indirectly, besides the standard
@@ -35,7 +35,8 @@ var dependencies = map[string][]string{
 	"replication/internal/sim":     append([]string{"test/memdisk", "test/memstorage"}, server...),
 	"replication/access":           nil,
 	"internal/adminapi":            nil,
-	"internal/health":              {"internal/adminapi", "lockcore/wire"},
+	"internal/health":              {"internal/adminapi", "internal/jobstate", "lockcore/wire"},
+	"internal/jobstate":            {"internal/adminapi", "lockcore/wire"},
 	"internal/neterr":              nil,
 	"internal/arrivals":            nil,
 	"replication/journal":          nil,
@@ -50,7 +51,7 @@ var dependencies = map[string][]string{
 		"go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
 	},
 	"client/cmd/caddylock": {
-		"client", "lockcore/wire", "internal/adminapi", "internal/campaign", "internal/health", "internal/jobs", "internal/keypattern", "internal/load", "internal/eventloop",
+		"client", "lockcore/wire", "internal/adminapi", "internal/campaign", "internal/health", "internal/jobs", "internal/jobstate", "internal/keypattern", "internal/load", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
 		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/neterr", "internal/typo", "internal/version", "golang.org/x/text",
 		"packaging", "golang.org/x/crypto/bcrypt", "golang.org/x/crypto/blowfish", "golang.org/x/net/idna",

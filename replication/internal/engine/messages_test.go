@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/jobstate"
 	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/selfcheck"
@@ -65,9 +66,13 @@ var controlMessages = []struct {
 	{ControlMessage{Copy: &copies.Copy{Gap: copies.Gap{Reached: copies.Ancestor{Generation: 1}}}}, `{"Copy":{"Gap":{"Reached":{"Generation":1}}}}`},
 	{ControlMessage{Doubt: &copies.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2, Lasts: 3}, Stalled: true},
 		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2,"Lasts":3},"Stalled":true}`},
-	{ControlMessage{LastGrants: shards.GrantList{"d": {Token: 1, Time: 2, Since: 3}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},
-	{shards.LastGrant{End: shards.RunEnd{Token: 1, Time: 2, Outcome: 3}, Success: 4}, `{"T":0,"G":0,"S":0,"E":{"T":1,"G":2,"O":3},"K":4}`},
-	{shards.RunEnd{Token: 1, Time: 2, Releases: 3}, `{"T":1,"G":2,"O":0,"R":3}`},
+	{ControlMessage{LastGrants: shards.GrantList{"d": {Runs: jobstate.Runs{Grant: jobstate.Grant{Token: 1, Time: 2}, Since: 3}}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},
+	{jobstate.Runs{End: jobstate.End{Token: 1, Time: 2, Outcome: 3}, Success: 4}, `{"T":0,"G":0,"S":0,"E":{"T":1,"G":2,"O":3},"K":4}`},
+	{
+		jobstate.Runs{Previous: jobstate.Grant{Token: 1, Time: 2}, Unstarted: jobstate.Unstarted{Token: 3, Run: jobstate.Grant{Token: 4, Time: 5}}},
+		`{"T":0,"G":0,"S":0,"P":{"T":1,"G":2},"U":{"T":3,"R":{"T":4,"G":5}}}`,
+	},
+	{jobstate.End{Token: 1, Time: 2, Releases: 3}, `{"T":1,"G":2,"O":0,"R":3}`},
 	{shards.LastGrant{Job: shards.Declaration{Key: "k", Interval: 1, By: "b", Time: 3, Retired: 2}}, `{"T":0,"G":0,"S":0,"D":{"K":"k","I":1,"B":"b","G":3,"R":2}}`},
 	{ControlMessage{Profile: &selfcheck.Profile{Version: "v1", Certificates: []selfcheck.Certificate{{Name: "n", File: "f", CA: true, Served: true, From: time.Unix(1, 0).UTC(), Until: time.Unix(2, 0).UTC(), FileError: "e"}}}},
 		`{"Profile":{"Version":"v1","Certificates":[{"Name":"n","File":"f","CA":true,"Served":true,"From":"1970-01-01T00:00:01Z","Until":"1970-01-01T00:00:02Z","FileError":"e"}]}}`},

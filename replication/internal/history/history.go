@@ -108,7 +108,11 @@ func (h *History) Observe(shard int, effects []lockcore.Effect, cause shards.Cau
 			}
 			notable = notable || !h.Brief(e.Age) || e.Kind == lockcore.TimedOut || e.Kind == lockcore.Abandoned
 		case lockcore.Released:
-			notable = notable || !h.Ignores(e) || o.isDetachedRun(e)
+			if h.Ignores(e) && !o.isDetachedRun(e) {
+				o.noteEnd(e, 0, true)
+			} else {
+				notable = true
+			}
 		case lockcore.Expired:
 			notable = true
 		case lockcore.Kept:

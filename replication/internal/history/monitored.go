@@ -3,14 +3,14 @@ package history
 import (
 	"maps"
 
+	"github.com/caddylock/caddylock/internal/jobstate"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// Every hold of a monitored key is a run. The observer sees the end of a hold that is not brief. A
-// brief one is taken from the table afterwards, so that the release of a lock has no more to do. The
-// table keeps only the last of those, so the observer also sees every release of a detached job, which
-// decides what its next expiry means.
+// Package jobstate says which holds are runs, and the observer tells it of each end at once. The record of a
+// brief run is taken from the table afterwards, so that a busy key makes few records. That leaves out detached
+// jobs, because each of their releases decides what the next expiry means.
 
 // isDetachedRun reports whether e is about a detached hold of a monitored key.
 func (o *observer) isDetachedRun(e *lockcore.Effect) bool {
@@ -50,7 +50,6 @@ func (o *observer) takeGrant(grant lockcore.Held, held bool) bool {
 	}
 	if o.isNewRun(grant.Key, grant.Token) {
 		e := lockcore.Effect{Key: grant.Key, Owner: grant.Owner, Token: grant.Token, Limit: grant.Limit}
-		o.noteEnd(&e, 0, true)
 		o.recordHold(Run, &e, func(r *Record) { r.Until = r.Until.Add(-grant.Age) })
 	}
 	return true
@@ -66,13 +65,30 @@ func (h *History) NoteOutcome(shard int, r *wire.Request, effects []lockcore.Eff
 			continue
 		}
 
-		switch e.Kind {
-		case lockcore.Kept:
+		switch {
+		case e.Kind == lockcore.Kept:
 			o.renewed(e, r.Outcome)
-		case lockcore.Released:
+		case e.Kind == lockcore.Released && r.Outcome == wire.OutcomeUnstarted:
+			o.noteUnstarted(e)
+		case e.Kind == lockcore.Released:
 			o.released(e, o.isNewRun(e.Key, e.Token), ending{outcome: r.Outcome, manual: r.Manual})
 		}
 	}
+}
+
+func (o *observer) grantOf(e *lockcore.Effect) jobstate.Grant {
+	return jobstate.Grant{Token: e.Token, Time: o.history.env.Wall().Add(-e.Age).UnixMilli()}
+}
+
+// noteUnstarted keeps a released hold from counting as a run, for the monitor and the history.
+func (o *observer) noteUnstarted(e *lockcore.Effect) {
+	if !o.isNewRun(e.Key, e.Token) {
+		return
+	}
+	o.history.shards.LastGrants.Update(string(e.Key), func(r *jobstate.Runs) {
+		r.NoteGrant(o.grantOf(e))
+		r.NoteUnstarted(e.Token)
+	})
 }
 
 // noteEnd gives the end of a run to the monitor. The outcome is 0 if it is unknown. byJob is false if
@@ -82,7 +98,9 @@ func (o *observer) noteEnd(e *lockcore.Effect, outcome wire.Outcome, byJob bool)
 	if !o.shard.Monitors(e.Key) {
 		return
 	}
-	h.shards.LastGrants.NoteEnd(string(e.Key), e.Token, h.env.Wall(), outcome, byJob && isDetached(e))
+	h.shards.LastGrants.Update(string(e.Key), func(r *jobstate.Runs) {
+		r.NoteEnd(o.grantOf(e), h.env.Wall().UnixMilli(), outcome, byJob && isDetached(e))
+	})
 }
 
 // isDetached reports whether a holder has left the lease to its caller, as "caddylock acquire" and the

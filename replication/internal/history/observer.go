@@ -3,6 +3,7 @@ package history
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/internal/jobstate"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/shards"
@@ -96,7 +97,7 @@ func (o *observer) holdEnded(e *lockcore.Effect, cause *shards.Cause) {
 		o.noteEnd(e, 0, false)
 		o.recordHold(Forced, e, func(r *Record) { r.By = cause.ForcedBy.Name() })
 	case end == EndExpired:
-		o.noteEnd(e, shards.OutcomeExpired, true)
+		o.noteEnd(e, jobstate.OutcomeExpired, true)
 		o.recordHold(Expired, e, func(r *Record) {
 			if r.Waiters = e.Waiters; e.By() != nil {
 				r.ShortenedBy = new(e.By().Named())

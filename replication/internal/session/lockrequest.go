@@ -150,7 +150,7 @@ func (c *Conn) commit(s *shards.Shard, at lockcore.Instant, r *wire.Request, eff
 
 // noteEnding passes on what r says about the end of a hold. The caller holds the shard's mutex.
 func (c *Conn) noteEnding(s *shards.Shard, r *wire.Request, effects []lockcore.Effect) {
-	if r.Outcome != 0 {
+	if r.Outcome.Result() != "" {
 		s.NoteOutcome(r.Key, r.Token, r.Outcome)
 	}
 	c.server.NoteOutcome(s.Index(), new(*r), effects) // Passing r would move every request to the heap.

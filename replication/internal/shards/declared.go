@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/jobs"
+	"github.com/caddylock/caddylock/internal/jobstate"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/access"
 )
@@ -15,7 +16,7 @@ const (
 	// maxRetired is how many retirements of one identity a node remembers. A node that has missed more than
 	// that brings the oldest jobs back.
 	maxRetired = 5 * jobs.MaxPerIdentity
-	// never is the [LastGrant.Since] of a retired job. It changes nothing in a merge, in any release.
+	// never is the [jobstate.Runs.Since] of a retired job. It changes nothing in a merge, in any release.
 	never = math.MaxInt64
 )
 
@@ -41,14 +42,23 @@ func (d Declaration) continues(earlier Declaration) bool {
 	return d.Retired == 0 || d.Retired < earlier.Time
 }
 
-// isInForce reports whether the job is live, and its client may still acquire the key. Rules only hide a job,
-// so a mistake in them, or a node that gets them late, deletes no alert.
+// isInForce reports whether the job is live, and its client has not been removed. A job that has only lost its
+// right stays in force, because it has stopped running. A removal only hides a job, so a mistake in the rules,
+// or a node that gets them late, deletes no alert.
 func (d Declaration) isInForce(rules *access.Rules) bool {
-	if !d.isLive() || rules == nil {
-		return d.isLive()
+	return d.isLive() && (rules == nil || d.By == "" || rules.Knows(d.By))
+}
+
+// BelongsTo reports whether a named client may retire the job without a right to its key. It may if it has
+// declared the job. An anonymous job that the rules let no client run belongs to all, or none could retire it.
+func (d Declaration) BelongsTo(identity string, rules *access.Rules) bool {
+	if d.By != "" || !d.isLive() {
+		return d.By == identity
 	}
-	exists := d.By == "" || rules.Knows(d.By)
-	return exists && rules.Decide(d.By, access.Acquire|access.AcquireShared, []byte(d.Key)).Allowed
+	mayRun := func(name string) bool {
+		return rules.Decide(name, access.Acquire|access.AcquireShared, []byte(d.Key)).Allowed
+	}
+	return !mayRun("") && !slices.ContainsFunc(rules.Names(), mayRun)
 }
 
 // laterDeclaration gives the same result on every node. A retirement wins a tie.
@@ -74,43 +84,63 @@ func (g *LastGrants) Declared(rules *access.Rules) map[string]time.Duration {
 	return intervals
 }
 
-// Declare declares or retires the job of a key for an identity. It returns the version of LastGrants that has
+// Declare declares or retires the job of a key for a client. It returns the version of LastGrants that has
 // the change, or 0 if the job stays as it was. The caller holds the mutex, and the table may decide.
-func (s *Shard) Declare(key []byte, identity string, interval wire.Monitor) (version uint64, refusal wire.Code) {
+func (s *Shard) Declare(r *wire.Request, client, identity string) (version uint64, refusal wire.Code) {
 	g, env := &s.set.LastGrants, s.set.env
+	key, interval := r.Key, r.Monitor
 	if interval == wire.MonitorOff {
 		version, refusal = g.retire(string(key), identity, env.Wall())
 	} else {
-		version, refusal = g.declare(Declaration{Key: string(key), Interval: interval, By: identity}, env.Options().Access, env.Wall())
+		version, refusal = g.declare(Declaration{Key: string(key), Interval: interval, By: identity}, env.Wall())
 	}
 
 	wasMonitored := s.Monitors(key)
 	s.updateMonitored(string(key))
 	if !wasMonitored { // The grant that precedes a declaration is the job's first run.
 		s.Table.MonitorHolder(key)
-		g.Collect(s.Table, s.Time(), env.Wall())
 	}
+	g.Collect(s.Table, s.Time(), env.Wall())
+	if interval != wire.MonitorOff {
+		s.noteStart(r, client)
+	}
+
 	if version != 0 { // The storage may already have taken the declaration, without that run.
-		version = g.requestStore()
+		version = g.RequestStore()
 	}
 	return version, refusal
 }
 
-// requestStore asks for the current version to be stored at once, and returns it.
-func (g *LastGrants) requestStore() (version uint64) {
+// noteStart notes whether a job has started, if the client that declares it holds its key's last grant.
+func (s *Shard) noteStart(r *wire.Request, client string) {
+	s.set.LastGrants.Update(string(r.Key), func(runs *jobstate.Runs) {
+		holders := s.Table.HoldersAfter(s.Time(), r.Key, runs.Token-1, 1)
+		if len(holders) == 0 || holders[0].Owner.Client != client {
+			return
+		}
+		if r.Outcome == wire.OutcomeUnstarted {
+			runs.NoteUnstarted(holders[0].Token)
+		} else {
+			runs.NoteStart(jobstate.Grant{Token: holders[0].Token, Time: s.set.env.Wall().UnixMilli()})
+		}
+	})
+}
+
+// RequestStore asks for the current version to be stored at once, and returns it.
+func (g *LastGrants) RequestStore() (version uint64) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.signalUrgent()
+	signal(g.Urgent)
 	return g.version
 }
 
-func (g *LastGrants) declare(job Declaration, rules *access.Rules, now time.Time) (version uint64, refusal wire.Code) {
+func (g *LastGrants) declare(job Declaration, now time.Time) (version uint64, refusal wire.Code) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	id := digest(job.Key)
 	earlier := g.known[id].Job
 	isOwn := earlier.isLive() && earlier.By == job.By
-	if !isOwn && g.countJobs(job.By, rules) >= jobs.MaxPerIdentity {
+	if !isOwn && g.countJobs(job.By) >= jobs.MaxPerIdentity {
 		if g.configured[id] != "" {
 			return 0, "" // The key is monitored anyway.
 		}
@@ -119,7 +149,7 @@ func (g *LastGrants) declare(job Declaration, rules *access.Rules, now time.Time
 
 	// A repetition gets a new time too, so that it wins over an earlier change that this node has missed.
 	job.Time = max(now.UnixMilli(), earlier.Time+1)
-	g.mergeEntry(id, LastGrant{Since: now.UnixMilli(), Job: job})
+	g.mergeEntry(id, newEntry(now.UnixMilli(), job))
 	if job.Interval == earlier.Interval {
 		return 0, ""
 	}
@@ -139,17 +169,17 @@ func (g *LastGrants) retire(key, identity string, now time.Time) (version uint64
 	}
 
 	at := max(now.UnixMilli(), earlier.Time+1)
-	g.mergeEntry(id, LastGrant{Since: never, Job: Declaration{By: identity, Time: at, Retired: at}})
+	g.mergeEntry(id, newEntry(never, Declaration{By: identity, Time: at, Retired: at}))
 	if !earlier.isLive() {
 		return 0, ""
 	}
 	return g.version, ""
 }
 
-// countJobs counts an identity's jobs that are in force, because it cannot retire the others. The caller holds mu.
-func (g *LastGrants) countJobs(identity string, rules *access.Rules) (count int) {
+// countJobs counts an identity's live jobs. The caller holds mu.
+func (g *LastGrants) countJobs(identity string) (count int) {
 	for _, entry := range g.known {
-		if entry.Job.By == identity && entry.Job.isInForce(rules) {
+		if entry.Job.By == identity && entry.Job.isLive() {
 			count++
 		}
 	}
@@ -180,9 +210,9 @@ func (g *LastGrants) PruneRetired() {
 	}
 }
 
-func (g *LastGrants) signalUrgent() {
+func signal(c chan<- struct{}) {
 	select {
-	case g.Urgent <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

@@ -9,11 +9,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/jobstate"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 func emptyGrants() *LastGrants {
 	return &LastGrants{known: make(GrantList), changed: make(map[string]uint64)}
+}
+
+func failJob(g *LastGrants, token uint64, at time.Time) {
+	g.Update("job", func(r *jobstate.Runs) {
+		r.NoteEnd(jobstate.Grant{Token: token}, at.UnixMilli(), wire.OutcomeFailed, false)
+	})
 }
 
 func TestNodesAgreeOnJobsAndFallSilent(t *testing.T) {
@@ -31,11 +38,11 @@ func TestNodesAgreeOnJobsAndFallSilent(t *testing.T) {
 			g, now := nodes[random.IntN(3)], time.UnixMilli(1+random.Int64N(20))
 			switch random.IntN(6) {
 			case 0:
-				_, _ = g.declare(Declaration{Key: "job", Interval: 1 + wire.Monitor(random.Uint32N(3))}, nil, now)
+				_, _ = g.declare(Declaration{Key: "job", Interval: 1 + wire.Monitor(random.Uint32N(3))}, now)
 			case 1:
 				_, _ = g.retire("job", "", now)
 			case 2:
-				g.NoteEnd("job", token+1, now, wire.OutcomeFailed, false)
+				failJob(g, token+1, now)
 			case 3:
 				nodes[2].configure([]string{"job"}[:random.IntN(2)], now)
 			default:
@@ -57,8 +64,8 @@ func TestNodesAgreeOnJobsAndFallSilent(t *testing.T) {
 
 func TestStaleNodeRevivesNeitherAJobNorItsFailure(t *testing.T) {
 	g, job := emptyGrants(), Declaration{Key: "job", Interval: 1}
-	_, _ = g.declare(job, nil, time.Unix(100, 0))
-	g.NoteEnd("job", 1, time.Unix(100, 0), wire.OutcomeFailed, false)
+	_, _ = g.declare(job, time.Unix(100, 0))
+	failJob(g, 1, time.Unix(100, 0))
 	stale := maps.Clone(g.known)
 
 	behind := time.Unix(50, 0)
@@ -68,7 +75,7 @@ func TestStaleNodeRevivesNeitherAJobNorItsFailure(t *testing.T) {
 		t.Errorf("after the retirement: got %v", got)
 	}
 
-	_, _ = g.declare(job, nil, behind)
+	_, _ = g.declare(job, behind)
 	g.merge(stale)
 	if got := g.Of("job"); !got.Job.isLive() || got.End.Result() != "" {
 		t.Errorf("after a new declaration: got %+v", got)
@@ -78,7 +85,7 @@ func TestStaleNodeRevivesNeitherAJobNorItsFailure(t *testing.T) {
 func TestRetirementsDisplaceOnlyTheirIdentitysOldest(t *testing.T) {
 	g := emptyGrants()
 	declareAndRetire := func(key, identity string, second int64) {
-		_, _ = g.declare(Declaration{Key: key, Interval: 1, By: identity}, nil, time.Unix(second, 0))
+		_, _ = g.declare(Declaration{Key: key, Interval: 1, By: identity}, time.Unix(second, 0))
 		_, _ = g.retire(key, identity, time.Unix(second, 0))
 	}
 	declareAndRetire("other", "b", 1)
@@ -94,7 +101,7 @@ func TestRetirementsDisplaceOnlyTheirIdentitysOldest(t *testing.T) {
 func TestLongestKeysReachAPeerInSmallHeartbeats(t *testing.T) {
 	g, peer := emptyGrants(), emptyGrants()
 	for i := range 50 {
-		_, _ = g.declare(Declaration{Key: strings.Repeat("<", wire.MaxKey-i), Interval: 1}, nil, time.Unix(1, 0))
+		_, _ = g.declare(Declaration{Key: strings.Repeat("<", wire.MaxKey-i), Interval: 1}, time.Unix(1, 0))
 	}
 	var version uint64
 	for news := g.News(&version); news != nil; news = g.News(&version) {

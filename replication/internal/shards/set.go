@@ -48,7 +48,10 @@ func (set *Set) ExpiredAt() lockcore.Instant { return lockcore.Instant(set.expir
 func New(e *env.Env, state *service.State, ledger *quota.Ledger) *Set {
 	set := &Set{env: e, state: state, ledger: ledger}
 	set.Pools = Pools{set: set, byName: make(map[string]*pool)}
-	set.LastGrants = LastGrants{Urgent: make(chan struct{}, 1), known: make(GrantList), changed: make(map[string]uint64)}
+	set.LastGrants = LastGrants{
+		Urgent: make(chan struct{}, 1), Alerting: make(chan struct{}, 1),
+		known: make(GrantList), changed: make(map[string]uint64),
+	}
 	for i := range set.shards {
 		s := &set.shards[i]
 		s.set, s.index = set, i

@@ -49,7 +49,9 @@ func (s *Store) readLastGrants(ctx context.Context) {
 // SyncLastGrants reads the last grants of the monitored keys from the storage once, and then stores
 // them if they have changed. It logs a failure, which the next call retries.
 func (s *Store) SyncLastGrants(ctx context.Context) {
-	if err := s.syncLastGrants(ctx); err != nil && !errors.Is(err, context.Canceled) {
+	err := s.syncLastGrants(ctx)
+	s.shards.LastGrants.StoreFails.Store(err != nil)
+	if err != nil && !errors.Is(err, context.Canceled) {
 		s.env.RepeatLog().Warn("cannot keep the last grants of the monitored keys in the data directory: a restart may forget them",
 			zap.String("event", "last-grants-not-stored"), zap.Error(err))
 	}

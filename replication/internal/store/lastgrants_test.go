@@ -8,14 +8,15 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/caddylock/caddylock/internal/jobstate"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
 // sampleGrants has the keys "job" and "never".
 func sampleGrants() shards.GrantList {
 	return shards.GrantList{
-		"XoyZAiB6+utx": {Token: 1 << 62, Time: 946684860_123, Since: 946684800_000},
-		"ZJfks9e+0Wl5": {Since: 946684800_000},
+		"XoyZAiB6+utx": {Runs: jobstate.Runs{Grant: jobstate.Grant{Token: 1 << 62, Time: 946684860_123}, Since: 946684800_000}},
+		"ZJfks9e+0Wl5": {Runs: jobstate.Runs{Since: 946684800_000}},
 	}
 }
 

@@ -1,0 +1,62 @@
+package jobstate
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/caddylock/caddylock/lockcore/wire"
+)
+
+func TestNodesAgreeOnRunsInAnyOrder(t *testing.T) {
+	for seed := range uint64(500) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var nodes [3]Runs
+		for range 15 {
+			r, g := &nodes[random.IntN(3)], Grant{1 + random.Uint64N(6), random.Int64N(9)}
+			r.NoteGrant(g)
+			switch random.IntN(3) {
+			case 0:
+				r.NoteUnstarted(g.Token)
+			case 1:
+				r.NoteEnd(g, g.Time, wire.OutcomeOK+wire.Outcome(random.IntN(3)), false)
+			}
+		}
+
+		var forwards, backwards Runs
+		for i := range nodes {
+			forwards.Merge(nodes[i])
+			backwards.Merge(nodes[2-i])
+			backwards.Merge(nodes[2])
+		}
+		if forwards != backwards {
+			t.Fatalf("seed %d: got %+v and %+v", seed, forwards, backwards)
+		}
+	}
+}
+
+func TestSkipsKeepTheRunThatAnEarlierReleaseStored(t *testing.T) {
+	run := Grant{1, 100}
+	r := Runs{Grant: run}
+	for _, skip := range []Grant{{2, 200}, {3, 300}} {
+		olderPeer := Runs{Grant: skip}
+		r.Merge(olderPeer)
+		r.NoteUnstarted(skip.Token)
+		r.Merge(olderPeer)
+		if got := r.LastRun(); got != run {
+			t.Errorf("after the skip %v: got the run %v, want %v", skip, got, run)
+		}
+	}
+}
+
+func TestUnstartedHoldBecomesARunOnlyWithAReportedOutcome(t *testing.T) {
+	for outcome, isRun := range map[wire.Outcome]bool{0: false, OutcomeExpired: false, wire.OutcomeOK: true} {
+		r, hold := Runs{End: End{Token: 1, Outcome: OutcomeExpired}}, Grant{2, 200}
+		r.NoteGrant(hold)
+		r.NoteUnstarted(hold.Token)
+		r.NoteEnd(hold, 300, outcome, false)
+		r.NoteUnstarted(hold.Token)
+		if (r.LastRun() == hold) != isRun || r.IsFailing() == isRun {
+			t.Errorf("outcome %d: got %+v", outcome, r)
+		}
+	}
+}

@@ -1,0 +1,45 @@
+// Package jobstate has the rules that give a monitored job its state. It has no clock and no I/O.
+//
+//  1. The key is the job. Every grant of it starts a run, whether or not its holder declares the job.
+//  2. A holder can say that it has not started, as when it lacks another key. Its grant is then no run,
+//     until that holder declares the job or reports a success or a failure.
+//  3. A job is overdue if more than its interval has passed since its last run started. Before the
+//     first run, the time counts from when the monitoring began.
+//  4. A job is failing after a reported failure, until a reported success or an expiry.
+//  5. It is also failing after an expiry, until the next run ends. A success is not needed, because some
+//     clients never report one.
+//  6. A detached job has no client that renews its lease, and may let it expire on purpose. Its expiry is
+//     a failure only if it normally releases its key.
+package jobstate
+
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
+// IsOverdue applies rule 3.
+func IsOverdue(k *adminapi.MonitoredKey, now time.Time) bool {
+	last := k.Since
+	if k.LastGrant != nil {
+		last = *k.LastGrant
+	}
+	return k.Interval > 0 && now.Sub(last) > time.Duration(k.Interval)
+}
+
+// Name returns the state that users see.
+func Name(k *adminapi.MonitoredKey) string {
+	switch {
+	case k.Overdue:
+		return "overdue"
+	case k.Failing:
+		return "failing"
+	case k.LastGrant == nil:
+		return "no run yet"
+	case k.Result != "ok":
+		return "outcome unknown"
+	case k.Interval == 0:
+		return "ran"
+	}
+	return "on time"
+}
