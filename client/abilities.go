@@ -22,6 +22,15 @@ type abilities struct {
 	answered chan struct{}
 }
 
+// askAbilities asks on every usable connection, so that a later release need not wait to send its outcome.
+func (c *Client) askAbilities() {
+	if usable := c.router.usable.Load(); usable != nil {
+		for _, cn := range *usable {
+			cn.askAbilities()
+		}
+	}
+}
+
 // askAbilities sends the question, unless this connection has done so before. It does not block.
 func (cn *conn) askAbilities() *abilities {
 	c := cn.link.client

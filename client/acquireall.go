@@ -33,7 +33,7 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 	if err != nil {
 		return nil, acquireError(sorted[0], err)
 	}
-	locks, err := c.acquireInOrder(ctx, sorted, o)
+	locks, err := c.acquireInOrder(ctx, sorted, keys[0], o)
 	if err == nil {
 		err = alignWithLast(ctx, locks, o)
 	}
@@ -44,6 +44,9 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 		err = acquireError(sorted[last], firstErr(locks))
 	}
 	if err != nil {
+		for _, l := range locks {
+			l.setOutcome(wire.OutcomeUnstarted)
+		}
 		c.discard(ctx, locks...)
 		return nil, err
 	}
@@ -79,7 +82,7 @@ func checkSortedKeys(keys []string) error {
 }
 
 // acquireInOrder acquires the keys within one wait. It returns the granted locks even on failure.
-func (c *Client) acquireInOrder(ctx context.Context, keys []string, o lockOptions) (locks []*Lock, _ error) {
+func (c *Client) acquireInOrder(ctx context.Context, keys []string, jobKey string, o lockOptions) (locks []*Lock, _ error) {
 	ctx, interrupt := context.WithCancelCause(ctx)
 	defer interrupt(nil)
 	began := c.now()
@@ -87,6 +90,9 @@ func (c *Client) acquireInOrder(ctx context.Context, keys []string, o lockOption
 		step := o
 		step.wait = o.waitAfter(time.Duration(c.now() - began))
 		step.provisional = i < len(keys)-1
+		if i == 1 {
+			c.askAbilities() // From here on, a failure gives keys back.
+		}
 		l, err := c.acquireKey(ctx, key, step)
 		if err != nil {
 			if c.closing.Load() {
@@ -98,6 +104,9 @@ func (c *Client) acquireInOrder(ctx context.Context, keys []string, o lockOption
 		}
 		locks = append(locks, l)
 		l.onEnd(interrupt)
+		if key == jobKey && step.provisional {
+			c.declareUnstarted(ctx, key, &o)
+		}
 	}
 	return locks, nil
 }

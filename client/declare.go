@@ -51,6 +51,19 @@ func (c *Client) declareJob(ctx context.Context, key string, o *lockOptions, loc
 	return acquireError(key, cmp.Or(ctx.Err(), firstErr(locks)))
 }
 
+// declareUnstarted keeps a job from counting as running while it waits for its other keys. A try needs none of
+// that, because it starts or gives its keys back at once. declareJob reports any refusal later.
+func (c *Client) declareUnstarted(ctx context.Context, key string, o *lockOptions) {
+	if o.monitor == 0 || o.wait == wire.Try || c.harnessed() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, jobs.Patience(o.timeForJob(ctx)))
+	defer cancel()
+
+	ic := idempotentCall{op: wire.OpQuery, monitor: o.monitor, outcome: wire.OutcomeUnstarted, key: key, client: c}
+	_, _ = ic.runAsOp(ctx)
+}
+
 // declareOrWarn only warns of a failure, because the job matters more than its alert.
 func (c *Client) declareOrWarn(ctx context.Context, key string, o *lockOptions) {
 	ctx, cancel := context.WithTimeout(ctx, jobs.Patience(o.timeForJob(ctx)))

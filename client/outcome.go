@@ -76,12 +76,7 @@ func (l *Lock) beginRun() {
 		return
 	}
 	l.setOutcome(wire.OutcomeFailed)
-
-	if usable := l.client.router.usable.Load(); usable != nil {
-		for _, cn := range *usable {
-			cn.askAbilities()
-		}
-	}
+	l.client.askAbilities()
 }
 
 // endRun sets the outcome of a job that has returned err. A job that lost a lock has failed.

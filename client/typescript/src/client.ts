@@ -307,7 +307,7 @@ export class LockClient implements AsyncDisposable {
     session.beginCall();
     try {
       const job = terms.monitor > 0 ? keyOfJob(key) : undefined;
-      const lock = await this.#startAcquire(key, terms);
+      const lock = await this.#startAcquire(key, terms, job);
       if (job) await declareJob(session, lock, job, terms);
       lock.handOut(terms.atMost);
       return lock;
@@ -319,9 +319,9 @@ export class LockClient implements AsyncDisposable {
     }
   }
 
-  #startAcquire(key: Keys | Pool, terms: Terms): Promise<HeldLock | HeldLocks> {
+  #startAcquire(key: Keys | Pool, terms: Terms, job?: string): Promise<HeldLock | HeldLocks> {
     const { locks } = this.#core;
-    if (Array.isArray(key)) return acquireAll(locks, sortedKeys(key), terms);
+    if (Array.isArray(key)) return acquireAll(locks, sortedKeys(key), terms, job);
     if (isPool(key)) return acquireMembers(locks, parseMembers(key), terms);
     return acquire(locks, checkKey(key), terms);
   }

@@ -248,6 +248,7 @@ export class HeldLock implements Lock, Leased {
     const release = new Release(this.#session, this.key, this.wireToken, keepUntil, this.#owner);
     release.endsRun = this.#handedOut && this.lease.keepUntil !== 0;
     if (this.#isRun) release.outcome = this.failure ? "failed" : this.#outcome;
+    else if (!this.#handedOut) release.outcome = this.#outcome;
     if (keepUntil !== 0) release.oldConnections = this.lease.unanswered;
     return release;
   }

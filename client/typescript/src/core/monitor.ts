@@ -31,12 +31,17 @@ export async function declareJob(
   }
 }
 
+/** Keeps a job from counting as running while it waits for its other keys. It never rejects. */
+export function declareUnstarted(session: Session, key: string, terms: Terms): Promise<void> {
+  return new Declaration(session, key, terms, "+outcome=unstarted").sendQuietly();
+}
+
 class Declaration extends Repeatable {
   readonly #facts: string;
 
-  constructor(session: Session, key: string, { monitor, lease, signal }: Terms) {
+  constructor(session: Session, key: string, { monitor, lease, signal }: Terms, outcome = "") {
     super(session, "Q", key, "", signal);
-    this.#facts = `+monitor=${formatTime(monitor)}`;
+    this.#facts = `${outcome}+monitor=${formatTime(monitor)}`;
     this.deadline = this.clock.now() + Math.min(DECLARE_TIMEOUT, lease / 3);
   }
 
@@ -49,6 +54,11 @@ class Declaration extends Repeatable {
       if (this.signal?.aborted || this.session.state !== "open") return;
       this.session.log("warn", `could not monitor ${quote(this.key)}: ${messageOf(error)}`);
     }
+  }
+
+  /** Like send, but leaves the warning to the declaration at the job's start. */
+  async sendQuietly(): Promise<void> {
+    await this.run().catch(() => undefined);
   }
 
   protected override async prepare(connection: Connection): Promise<boolean> {

@@ -4,6 +4,7 @@ import type { CallOptions, MultiLock } from "../types.js";
 import { unwatch, watch } from "./abort.js";
 import { acquire } from "./acquire.js";
 import type { HeldLock, LockTable } from "./lock.js";
+import { declareUnstarted } from "./monitor.js";
 import type { Outcome } from "./release.js";
 
 /** Acquires all of the sorted keys within one wait, or none. */
@@ -11,6 +12,7 @@ export async function acquireAll(
   table: LockTable,
   keys: readonly string[],
   terms: Terms,
+  job?: string,
 ): Promise<HeldLocks> {
   const { session } = table;
   terms.signal?.throwIfAborted();
@@ -29,11 +31,15 @@ export async function acquireAll(
       const lock = await acquire(table, key, { ...terms, ...provisional, wait, signal });
       lock.onEnd = () => controller.abort(lock.reason);
       locks.push(lock);
+      if (key === job && key !== keys.at(-1) && terms.wait > 0) {
+        await declareUnstarted(session, key, { ...terms, signal });
+      }
     }
     if (!terms.renew || terms.atLeast > 0) await alignWithLast(locks, terms, signal);
     all.check();
     return all;
   } catch (error) {
+    for (const lock of locks) lock.endRun("unstarted");
     await session.waitBriefly(all.discard());
     throw error;
   } finally {

@@ -11,7 +11,7 @@ export const RELEASE_TIMEOUT = 5000;
 const OUTCOME_TIMEOUT = 500;
 
 /** How a scheduled job has ended. */
-export type Outcome = "ok" | "failed";
+export type Outcome = "ok" | "failed" | "unstarted";
 
 /** Releases the lock of a token, or makes its lease end at keepUntil if that is not 0. */
 export class Release extends Repeatable {

@@ -338,7 +338,12 @@ class AcquireAll(Acquisition):
         hold.listen(lambda: self.fail(hold.error(hold.ending_at(self.core.now))))
         if self.ended:
             return
-        if len(self.holds) < len(self._keys):
+        lacks_keys = len(self.holds) < len(self._keys)
+        if lacks_keys and hold.key == self.key and self.terms.monitor and self.terms.wait:
+            # The job does not run while it waits. Its second declaration reports any refusal.
+            declare = Declare(self.core, self.key, self.terms, unstarted=True)
+            self._after(declare, self._acquire_next)
+        elif lacks_keys:
             self._acquire_next()
         elif self.terms.at_least or not self.terms.renew:
             self._align_with(hold)
@@ -359,4 +364,6 @@ class AcquireAll(Acquisition):
             self._succeed()
 
     def withdraw(self) -> list[Operation]:
+        for hold in self.holds:
+            hold.unstarted = True
         return super().withdraw() + (self._step.withdraw() if self._step else [])

@@ -22,9 +22,10 @@ class Declare(Request):
     kind, verb = b"Q", "monitor"
     abilities_timeout = wire.MAX_TIME  # end_by applies instead
 
-    def __init__(self, core: Session, key: bytes, terms: Terms) -> None:
+    def __init__(self, core: Session, key: bytes, terms: Terms, unstarted: bool = False) -> None:
         super().__init__(core, key)
         self._interval = terms.monitor
+        self._outcome = b"+outcome=unstarted" if unstarted else b""
         self.end_by = core.now + min(_MAX_PATIENCE, terms.lease / 3, terms.at_most / 3)
 
     def _send(self, connection: Connection) -> None:
@@ -36,7 +37,8 @@ class Declare(Request):
             self._move_on(connection)
 
     def encode(self, tag: int) -> bytes:
-        return b"Q#%d+monitor=%b %b\n" % (tag, wire.time(self._interval), self.key)
+        interval = wire.time(self._interval)
+        return b"Q#%d%b+monitor=%b %b\n" % (tag, self._outcome, interval, self.key)
 
     def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
         self.finish(self.rejection(reply, _REASONS.get(reply.code, "")))

@@ -41,6 +41,7 @@ class Hold:
     failure: LockError | None = None  # of the renewals since the last successful one
     abandoned: Abandoned | None = None
     keep_until = -inf  # Every lease must reach this instant.
+    unstarted = False  # The acquire of several keys has failed, so the grant is no run of a job.
     renewals: tuple[Operation, ...] = ()  # Only the first is being sent.
     in_transit: tuple[Connection, ...] = ()  # They may still carry renewals.
     shortest_in_transit = inf

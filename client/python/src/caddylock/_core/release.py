@@ -158,7 +158,9 @@ class ReleaseHold(Release):
     def note_outcome(self) -> None:
         """Fix the outcome that every attempt reports, if the lock has one."""
         hold = self.hold
-        if hold.caller.outcome is not None:
+        if hold.unstarted:
+            self._outcome = b"unstarted"
+        elif hold.caller.outcome is not None:
             self._outcome = b"failed" if hold.taken_away() else hold.caller.outcome
         if self._outcome:
             self.abilities_timeout = _OUTCOME_TIMEOUT

@@ -73,6 +73,9 @@ public final class Acquisition implements Cancellable {
   }
 
   private void next() {
+    if (ended) {
+      return;
+    }
     // The at-least time counts from the last grant.
     LockOptions step =
         grants.size() == keys.size() - 1 ? options : options.withAtLeast(Duration.ZERO);
@@ -110,12 +113,7 @@ public final class Acquisition implements Cancellable {
       fail(failure); // The lease is only a guess, so another holder may have the key by now.
     } else {
       grants.remove(grant);
-      grant.discard(
-          (none, ignored) -> {
-            if (!ended) {
-              next();
-            }
-          });
+      grant.discard((none, ignored) -> next());
     }
   }
 
@@ -125,7 +123,9 @@ public final class Acquisition implements Cancellable {
     stepStart = work.trace.start();
     if (grants.size() < keys.size()) {
       latest.onEnd(() -> cancel(latest.failure()));
-      if (!ended) {
+      if (latest.key().equals(jobKey) && options.monitor().isPresent() && waitEnd > core.now()) {
+        Declaration.start(core, jobKey, options, true, this::next);
+      } else {
         next();
       }
     } else if (grants.size() == 1 || (options.renews() && options.atLeast().isZero())) {
@@ -154,7 +154,7 @@ public final class Acquisition implements Cancellable {
     if (options.monitor().isEmpty()) {
       succeed();
     } else if (!ended) {
-      Declaration.start(core, jobKey, options, this::declared);
+      Declaration.start(core, jobKey, options, false, this::declared);
     }
   }
 
@@ -193,6 +193,7 @@ public final class Acquisition implements Cancellable {
     if (grants.isEmpty()) {
       outcome.accept(null, cause);
     } else {
+      grants.forEach(grant -> grant.unstarted = keys.size() > 1);
       Grant.discardAll(grants, Bounded.failAfterCleanup(core.reactor, outcome, cause));
     }
   }

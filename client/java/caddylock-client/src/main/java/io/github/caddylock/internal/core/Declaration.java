@@ -14,21 +14,26 @@ final class Declaration extends Repeatable {
   private static final long MAX_PATIENCE = 5 * Timer.SECOND;
 
   private final long interval;
+  private final boolean unstarted;
   private final Runnable onEnd;
   private final Timer patience;
 
-  private Declaration(Core core, String key, long interval, Runnable onEnd) {
+  private Declaration(Core core, String key, long interval, boolean unstarted, Runnable onEnd) {
     super(core, 'Q', key);
     this.interval = interval;
+    this.unstarted = unstarted;
     this.onEnd = onEnd;
     patience = core.timer(() -> abort(new LockUnavailableException(Connection.LATE, null)));
     requireAbilities();
   }
 
-  /** Starts the declaration, and runs {@code onEnd} within a third of the lease. */
-  static void start(Core core, String key, LockOptions options, Runnable onEnd) {
+  /**
+   * Starts the declaration, and runs {@code onEnd} within a third of the lease. A job is unstarted
+   * while it waits for its other keys. It declares again at its start, and warns only then.
+   */
+  static void start(Core core, String key, LockOptions options, boolean unstarted, Runnable onEnd) {
     long interval = options.monitor().orElseThrow().toNanos();
-    Declaration declaration = new Declaration(core, key, interval, onEnd);
+    Declaration declaration = new Declaration(core, key, interval, unstarted, onEnd);
     declaration.patience.after(Math.min(MAX_PATIENCE, options.lease().toNanos() / 3));
     declaration.start();
   }
@@ -49,7 +54,7 @@ final class Declaration extends Repeatable {
 
   @Override
   String factsFor(Connection connection) {
-    return "+monitor=" + Wire.time(interval);
+    return (unstarted ? "+outcome=unstarted" : "") + "+monitor=" + Wire.time(interval);
   }
 
   @Override
@@ -68,7 +73,7 @@ final class Declaration extends Repeatable {
 
   @Override
   void failed(RuntimeException cause) {
-    if (!(cause instanceof LockClientClosedException)) {
+    if (!unstarted && !(cause instanceof LockClientClosedException)) {
       core.reactor.log(
           Level.WARNING,
           "could not declare the job \"%s\", so it may not be monitored: %s"

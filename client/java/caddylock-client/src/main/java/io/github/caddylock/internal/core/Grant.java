@@ -55,6 +55,10 @@ public final class Grant {
   private boolean toldClosed;
 
   private boolean releaseCalled;
+
+  /** Whether an acquire of several keys has failed, so that this grant is no run of a job. */
+  boolean unstarted;
+
   private volatile boolean scheduled;
 
   Grant(
@@ -353,10 +357,12 @@ public final class Grant {
     Release release = new Release(core, key, token, until, traced);
     release.outlastsRefusal = true;
     release.endsRun = delivered && scheduled;
-    if (run != Run.NONE && isTakenAway()) {
-      release.report(false);
+    if (unstarted) {
+      release.report("unstarted");
+    } else if (run != Run.NONE && isTakenAway()) {
+      release.report("failed");
     } else if (run == Run.SUCCEEDED || run == Run.FAILED) {
-      release.report(run == Run.SUCCEEDED);
+      release.report(run == Run.SUCCEEDED ? "ok" : "failed");
     }
     if (until != 0) {
       release.toGiveUp = lease.unansweredConnections; // A late renewal would extend the lease.

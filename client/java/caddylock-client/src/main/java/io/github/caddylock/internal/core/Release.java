@@ -39,8 +39,8 @@ final class Release extends Repeatable {
   }
 
   /** Makes the release tell the server how a scheduled job has ended. */
-  void report(boolean succeeded) {
-    facts = succeeded ? "+outcome=ok" : "+outcome=failed";
+  void report(String result) {
+    facts = "+outcome=" + result;
     abilitiesTimeout = OUTCOME_TIMEOUT;
   }
 
