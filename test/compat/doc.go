@@ -1,13 +1,17 @@
 // Package compat tests that the programs, configurations, stored data and nodes of earlier releases
-// keep working. releases.txt lists the releases, and each has a directory in testdata:
+// keep working. releases.txt lists the releases. The lists in testdata/all have the lines of all of them:
 //
-//   - api.go.txt declares its Go API, and apidiff compares the current API with it.
-//   - python, typescript and java have the APIs of these clients, for the step api of each
-//     client's check.sh.
-//   - offered.txt lists the features of its program: commands, flags, exit codes, environment
+//   - offered.txt has the features of the program: commands, flags, exit codes, environment
 //     variables, routes, JSON fields, metrics, protocol replies, and the answers of lock_api and of
 //     the directive lock.
-//   - adapt holds its Caddyfiles and the JSON that they adapt to.
+//   - python has the API of that client, for the step api of its check.sh.
+//   - modules.txt has the versions of the required Go modules, below which go.mod must not fall.
+//
+// Each release also has its own directory in testdata:
+//
+//   - api.go.txt declares its Go API, and apidiff compares the current API with it.
+//   - typescript and java have the APIs of these clients, unless an earlier release has the same.
+//   - adapt holds its new or changed Caddyfiles, and the JSON that they adapt to.
 //   - The files *locks.txt list the locks in its stored data.
 //
 // The archive data.zip in that directory has what the release has stored:
@@ -22,7 +26,7 @@
 // program, as nodes of one cluster and as client and server. They need CADDYLOCK_FULL_TESTS=1.
 // clients.sh runs the client tests of each release against the current clients.
 //
-// Never change or remove recorded files. To add the files of a release, run
+// Never change or remove a recorded promise. To add a release, run
 //
 //	test/compat/record NUMBER COMMIT
 package compat

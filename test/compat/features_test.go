@@ -155,19 +155,18 @@ func TestProcessKeepsRecordedFeatures(t *testing.T) {
 		writeFile(t, filepath.Join("testdata", *record, "offered.txt"), text)
 		return
 	}
-	for _, list := range recorded(t, "offered.txt") {
-		want := strings.Split(strings.TrimSuffix(readFile(t, list), "\n"), "\n")
-		// Some fields appear only after a while. The loop below reports those that never do.
-		_ = poll.Within(t.Context(), poll.Timeout, func() error {
-			if len(p.found.missing(want)) == 0 {
-				return nil
-			}
-			p.readOnlyRoutes()
-			p.events()
-			return errors.New("features are missing")
-		})
-		for _, line := range p.found.missing(want) {
-			t.Errorf("%s: missing feature: %s", filepath.Dir(list), line)
+
+	want := strings.Split(strings.TrimSuffix(readFile(t, "testdata/all/offered.txt"), "\n"), "\n")
+	// Some fields appear only after a while. The loop below reports those that never do.
+	_ = poll.Within(t.Context(), poll.Timeout, func() error {
+		if len(p.found.missing(want)) == 0 {
+			return nil
 		}
+		p.readOnlyRoutes()
+		p.events()
+		return errors.New("features are missing")
+	})
+	for _, line := range p.found.missing(want) {
+		t.Errorf("missing feature: %s", line)
 	}
 }
