@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -104,6 +105,39 @@ func TestAcquireOfHeldOrDetachedLockIsNotCancelled(t *testing.T) {
 		fx.release(held)
 		checkIs(t, c.Release(t.Context(), "detached", detached.Token()), nil)
 	})
+}
+
+func TestResentAcquireIsCancelledAfterAFailoverUnlessItsAtLeastTimeLasts(t *testing.T) {
+	t.Parallel()
+	nodes := []string{nodeA, nodeB}
+	const releaseAt = 2 * time.Second
+	for name, failoverAt := range map[string]time.Duration{
+		"during the release": releaseAt + 100*time.Millisecond,
+		"after the release":  releaseAt + 2*time.Second,
+	} {
+		for _, atLeast := range []time.Duration{time.Second, time.Minute} {
+			t.Run(fmt.Sprint(name, ", at least ", atLeast), func(t *testing.T) {
+				simulate(t, nodes, func(t *testing.T, fx *fixture) {
+					c := fx.client(nodes)
+					fx.intercept(nodeA, sequence(wire.OpAcquire, resetAfter, served))
+					lock := fx.acquire(c, "k", client.WithAtLeast(atLeast))
+					time.AfterFunc(failoverAt, func() { fx.activate(nodeB) })
+
+					time.Sleep(releaseAt)
+					fx.intercept(nodeA, func(*session, *wire.Request) action { return action{delay: 500 * time.Millisecond} })
+					fx.release(lock)
+					time.Sleep(50 * time.Second)
+
+					lasts := atLeast > releaseAt
+					token, _ := fx.holder("k")
+					checkEqual(t, "the key is held", token != 0, lasts)
+					cancelled := slices.ContainsFunc(fx.requests(wire.OpCancel), func(r request) bool { return string(r.Key) == "k" })
+					checkEqual(t, "the acquire was cancelled", cancelled, !lasts)
+					time.Sleep(time.Minute)
+				})
+			})
+		}
+	}
 }
 
 func TestAbandonedAcquiresAreCancelledAgainAfterReset(t *testing.T) {

@@ -10,6 +10,9 @@ import (
 // Supervising is the option of "caddylock run".
 var Supervising Option = supervising
 
+// Borrow returns the handle of a step under "caddylock run --token".
+var Borrow = (*Client).borrow
+
 // Suspend makes the client find that the machine was suspended for d.
 func (c *Client) Suspend(d time.Duration) { c.shiftClocks(d, d) }
 

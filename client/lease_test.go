@@ -65,6 +65,45 @@ func TestDeadlineCountsFromRequest(t *testing.T) {
 	})
 }
 
+func TestEveryKindOfHandleEndsWithTheServersLeaseAfterASlowReply(t *testing.T) {
+	t.Parallel()
+	for name, obtain := range map[string]func(*fixture, *client.Client) (*client.Lock, error){
+		"acquired": func(fx *fixture, c *client.Client) (*client.Lock, error) { return c.Acquire(fx.t.Context(), "k") },
+		"tried":    func(fx *fixture, c *client.Client) (*client.Lock, error) { return c.TryAcquire(fx.t.Context(), "k") },
+		"renewed": func(fx *fixture, c *client.Client) (*client.Lock, error) {
+			lock := fx.acquire(c, "k")
+			return lock, lock.Renew(fx.t.Context(), time.Minute)
+		},
+		"borrowed": func(fx *fixture, c *client.Client) (*client.Lock, error) {
+			step, err := client.Borrow(c, fx.t.Context(), "k", fx.hold("k", 10*time.Second))
+			if err != nil {
+				return nil, err
+			}
+			return step.Locks()[0], nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+				fx.intercept("", func(_ *session, r *wire.Request) action {
+					if r.Op == wire.OpCan {
+						return action{reply: fmt.Sprintf("F#%d %s", r.Tag, wire.AbilityExtend)}
+					}
+					return action{delay: 900 * time.Millisecond}
+				})
+				lock, err := obtain(fx, c)
+				if err != nil {
+					t.Fatal(err)
+				}
+
+				fx.blackhole(nodeA)
+				var end time.Time
+				fx.locked(func() { end = fx.table.locks["k"].end })
+				checkEqual(t, "time from the server's expiry to the handle's end", awaitEnd(t, lock).Sub(end), 0)
+			})
+		})
+	}
+}
+
 // The acquire waited, so only the server knows when the lease began.
 func TestLateGrantDoesNotOutliveItsLease(t *testing.T) {
 	t.Parallel()
