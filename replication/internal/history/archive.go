@@ -9,17 +9,33 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// archive keeps records within a number of bytes. When it is full, the level that takes the most
+// archive keeps records within a number of bytes. When it is full, the shelf that takes the most
 // loses its oldest record.
 type archive struct {
-	levels          [levels]shelf
+	shelves         []*shelf
 	bytes, maxBytes int
 	lastNumber      uint64
 	thinnedUntil    time.Time
 }
 
-// shelf has the records of one level, oldest first.
+// label says which records share a shelf, and so displace each other.
+//
+// The level alone is not enough. Every command and HTTP request is a new client, so a flood of them on
+// new keys counts as rare. Their names, such as "sh" or "http", do not tell the flood from a deploy either.
+// But a client cannot choose its identity, so a flood shrinks another team's shelf only to the size of its own.
+type label struct {
+	level    int
+	failed   bool
+	identity string
+}
+
+func labelOf(r *Record, level int) label {
+	return label{level: level, failed: r.Outcome.Failed(), identity: r.Who.Identity}
+}
+
+// shelf has the records of one label, oldest first. It is never empty.
 type shelf struct {
+	label
 	records []*Record
 	bytes   int
 }
@@ -35,8 +51,20 @@ func (a *archive) nextNumber(now time.Time) uint64 {
 	return number
 }
 
+// shelfFor returns the shelf with a label, and adds it if it is missing.
+func (a *archive) shelfFor(l label) *shelf {
+	for _, s := range a.shelves {
+		if s.label == l {
+			return s
+		}
+	}
+	s := &shelf{label: l}
+	a.shelves = append(a.shelves, s)
+	return s
+}
+
 func (a *archive) add(r *Record, level int) {
-	s, size := &a.levels[level], r.bytes()
+	s, size := a.shelfFor(labelOf(r, level)), r.bytes()
 	s.records = append(s.records, r)
 	s.bytes += size
 	a.bytes += size
@@ -45,17 +73,15 @@ func (a *archive) add(r *Record, level int) {
 
 func (a *archive) resize(maxBytes int) {
 	for a.maxBytes = maxBytes; a.bytes > maxBytes; {
-		s := &a.levels[0]
-		for i := range a.levels {
-			if a.levels[i].bytes >= s.bytes {
-				s = &a.levels[i]
-			}
-		}
+		s := slices.MaxFunc(a.shelves, func(x, y *shelf) int { return cmp.Compare(x.bytes, y.bytes) })
 		size := s.records[0].bytes()
 		a.noteDropped(s.records[0].Until)
 		s.records[0], s.records = nil, s.records[1:]
 		s.bytes -= size
 		a.bytes -= size
+		if len(s.records) == 0 {
+			a.shelves = slices.DeleteFunc(a.shelves, func(other *shelf) bool { return other == s })
+		}
 	}
 }
 
@@ -73,7 +99,7 @@ const routineLevel = 2
 func (h *History) keep(r *Record, level int) {
 	h.mu.Lock()
 	h.archive.add(r, level)
-	h.unsaved.records[level]++
+	h.unsaved.records[labelOf(r, level)]++
 	h.mu.Unlock()
 	if routine := level >= routineLevel && r.Kind <= AlreadyRan && wire.IsIndependent(r.Who.Client); !routine {
 		r.log(h.env.ClientLog())
@@ -138,8 +164,8 @@ func (h *History) Records(q Query) Page {
 	page := Page{Bytes: h.archive.bytes, ThinnedUntil: h.archive.thinnedUntil}
 	undone := slices.Clone(h.undone)
 	var byLevel [levels][]*Record
-	for i := range byLevel {
-		byLevel[i] = slices.Clone(h.archive.levels[i].records)
+	for _, s := range h.archive.shelves {
+		byLevel[s.level] = append(byLevel[s.level], s.records...)
 	}
 	h.mu.Unlock()
 	if page.ThinnedUntil.Before(q.Since) {

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -10,11 +11,13 @@ import (
 // unsaved is what the history has gained since the last batch.
 type unsaved struct {
 	// records and points count from the ends of their lists.
-	records [levels]int
+	records map[label]int
 	points  int
 	waits   summary
 	periods bool
 }
+
+func newUnsaved() unsaved { return unsaved{records: make(map[label]int), waits: make(summary)} }
 
 // batch is the content of one save. Its records are encoded later, outside the history's mutex.
 type batch struct {
@@ -34,7 +37,7 @@ func (h *History) takeBatch(whole bool) *batch {
 	defer h.mu.Unlock()
 	now, wall := h.env.Now(), h.env.Wall()
 	news := h.unsaved
-	h.unsaved = unsaved{waits: make(summary)}
+	h.unsaved = newUnsaved()
 
 	b := &batch{mark: mark{Time: stampOf(wall), KnownSince: stampOf(h.coverage.KnownSince), Thinned: stampOf(h.archive.thinnedUntil)}}
 	if now.Since(h.series.stepStart) >= time.Second {
@@ -43,16 +46,17 @@ func (h *History) takeBatch(whole bool) *batch {
 
 	if whole {
 		news = unsaved{points: maxPoints, periods: true}
-		for level, s := range h.archive.levels {
-			news.records[level] = len(s.records)
-		}
 		b.addWindow(&h.hour, now, wall)
 		b.addWindow(&h.day, now, wall)
 	}
 
-	for level, s := range h.archive.levels {
-		b.records[level] = slices.Clone(last(s.records, news.records[level]))
-		b.notable = b.notable || news.records[level] > 0
+	for _, s := range h.archive.shelves {
+		records := s.records
+		if !whole {
+			records = last(records, news.records[s.label])
+		}
+		b.records[s.level] = append(b.records[s.level], records...)
+		b.notable = b.notable || len(records) > 0
 	}
 	for _, p := range last(h.series.points, news.points) {
 		b.others = append(b.others, entry{Point: storePoint(p)})
@@ -84,6 +88,8 @@ func storePeriods(periods []Period) (stored []storedPeriod) {
 // entries yields the lines of the batch, the mark last.
 func (b *batch) entries(yield func(*entry) bool) {
 	for level, records := range b.records {
+		// Releases up to 0.7 have one shelf for each level, and drop its records in the file's order.
+		slices.SortFunc(records, func(x, y *Record) int { return cmp.Compare(x.Number, y.Number) })
 		for _, r := range records {
 			if !yield(&entry{Record: storeRecord(r, level)}) {
 				return

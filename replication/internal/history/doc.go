@@ -22,7 +22,8 @@
 //
 //  1. A brief hold without a wait, a note, a monitor or a manual release never reaches this package.
 //  2. Every part has a fixed limit, whatever the number of keys, clients and events.
-//  3. Frequent records displace other frequent records, and leave rare ones their share.
+//  3. Frequent records displace other frequent records, and leave rare ones their share. Each identity has
+//     its own shares, and so do its failed jobs.
 //  4. A shard's mutex is taken before the history's. Readers hold the history's only to copy.
 //  5. Only the saver's goroutine touches the disk, and it holds no mutex meanwhile.
 //  6. After a restart, the node's own periods cover only time whose records were saved.

@@ -7,11 +7,12 @@ import "time"
 func (h *History) NoteDoubt(since time.Time, cause string) {
 	since = since.Truncate(time.Millisecond)
 	number := uint64(max(1, since.UnixNano())) //nolint:gosec // it is positive
+	r := &Record{Number: number, Kind: Doubt, Span: Span{Until: since}, Cause: cause}
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.archive.add(&Record{Number: number, Kind: Doubt, Span: Span{Until: since}, Cause: cause}, 0)
-	h.unsaved.records[0]++
+	h.archive.add(r, 0)
+	h.unsaved.records[labelOf(r, 0)]++
 }
 
 func isSameDoubt(a, b *Record) bool {

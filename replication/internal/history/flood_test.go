@@ -1,6 +1,7 @@
 package history
 
 import (
+	"fmt"
 	"runtime"
 	"strconv"
 	"strings"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/service"
@@ -146,5 +148,60 @@ func TestBusyProgramLosesOneLevelInEachQuietHour(t *testing.T) {
 		if got := c.count(lockcore.Instant(quiet), Released, e, true); got != want {
 			t.Errorf("after %s: got level %d, want %d", quiet, got, want)
 		}
+	}
+}
+
+// hold records a noted hold of a new client, as an HTTP request or a command makes it.
+func (r *rig) hold(team, name, key string, kind Kind, outcome wire.Outcome) {
+	id := wire.ClientID(name, "host", fmt.Sprintf("%022d", r.archive.lastNumber))
+	e := &lockcore.Effect{Key: []byte(key), Owner: &lockcore.Owner{Identity: team, Client: id, Note: key}}
+	r.observers[0].recordHold(kind, e, ending{outcome: outcome}.complete)
+}
+
+// Each record of these floods has a new client and a new key, so it counts as rare.
+func TestFloodOfNewClientsAndKeysLeavesOtherTeamsRecordsAndFailedDeploys(t *testing.T) {
+	t.Parallel()
+	const maxHistory, failed = 64 << 10, wire.Outcome(3)
+	for name, flood := range map[string]struct {
+		team    string
+		kind    Kind
+		outcome wire.Outcome
+	}{
+		"releases":  {"shop", Released, 0},
+		"expiries":  {"shop", Expired, 0},
+		"failures":  {"shop", Released, failed},
+		"anonymous": {"", Released, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(maxHistory)
+			var kept []string
+			deploy := func(team string, outcome wire.Outcome) {
+				key := fmt.Sprint(team, "/deploy/", len(kept))
+				r.hold(team, "http", key, Released, outcome)
+				kept = append(kept, key)
+			}
+
+			for hour := range 3 {
+				deploy("billing", 0)
+				deploy("billing", failed)
+				if !flood.outcome.Failed() {
+					deploy(flood.team, failed)
+				}
+				for i := range 500 {
+					r.hold(flood.team, "http", fmt.Sprint("order/", hour, "/", i), flood.kind, flood.outcome)
+				}
+				r.pass(time.Hour)
+			}
+
+			for _, key := range append(kept, "order/2/499") {
+				if !r.has(key) {
+					t.Errorf("the flood displaced the record of %q", key)
+				}
+			}
+			page := r.Records(Query{Limit: 1})
+			if page.Bytes > maxHistory || page.Bytes < maxHistory*9/10 {
+				t.Errorf("got %d bytes of records, want a full archive within %d", page.Bytes, maxHistory)
+			}
+		})
 	}
 }

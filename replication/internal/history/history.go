@@ -52,7 +52,7 @@ type History struct {
 func New(e *env.Env, set *shards.Set, ledger *quota.Ledger) *History {
 	h := &History{
 		env: e, shards: set, ledger: ledger,
-		hour: hourWindow(), day: dayWindow(), unsaved: unsaved{waits: make(summary)},
+		hour: hourWindow(), day: dayWindow(), unsaved: newUnsaved(),
 		series: series{stepStart: e.Now()}, coverage: Coverage{Started: e.Wall()},
 	}
 	h.activeSince.Store(int64(lockcore.Never))

@@ -152,3 +152,21 @@ func TestFrequentJobWithOneNoteLeavesItsNamesakesTheirRows(t *testing.T) {
 		tm.expectDeploys("folded", replication.HistoryQuery{Fold: true, Limit: 100}, 3)
 	})
 }
+
+func TestFailedDeploysOutlastAFloodOfCommandsAndARestart(t *testing.T) {
+	onDisk(t, func(s stage, _ *memdisk.Dir) {
+		s.Options.MaxHistory = 64 << 10
+		s.Start()
+		tm := &team{stage: s}
+		for round := range 2 {
+			tm.deploy("sh", "prod", "R+outcome=3", 0)
+			for order := range 200 {
+				tm.deploy("sh", fmt.Sprint("order/", order), "R+outcome=ok", 0)
+			}
+			pass(5 * time.Second)
+			s.Kill()
+			s.Start()
+			tm.expectDeploys("after a restart", replication.HistoryQuery{Key: "prod", Limit: 100}, round+1)
+		}
+	})
+}

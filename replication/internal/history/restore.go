@@ -66,7 +66,7 @@ func (p *past) read(lines []byte) (damaged int) {
 	}
 
 	p.archive.noteDropped(p.mark.Thinned.time())
-	for _, s := range p.archive.levels {
+	for _, s := range p.archive.shelves {
 		for _, r := range s.records {
 			r.restoreSimilar(p.similar[r.Number])
 		}
@@ -122,9 +122,9 @@ func (h *History) prepend(p *past) {
 
 	p.archive.resize(h.archive.maxBytes)
 	p.archive.noteDropped(h.archive.thinnedUntil)
-	for level, s := range h.archive.levels {
+	for _, s := range h.archive.shelves {
 		for _, r := range s.records {
-			p.archive.add(r, level)
+			p.archive.add(r, s.level)
 		}
 	}
 	p.archive.lastNumber = h.archive.lastNumber
