@@ -2,14 +2,14 @@ package cli
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
 	"syscall"
 
+	"github.com/spf13/pflag"
+
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/client/internal/settings"
 )
 
 // Exit codes follow sysexits.h where it defines one.
@@ -106,7 +106,7 @@ func ExitCode(err error) int {
 
 // report prints err on one line and returns the exit code. It prints nothing for a closed pipe,
 // which is normal in a pipeline.
-func (s *System) report(err error) int {
+func (s *System) report(flags *pflag.FlagSet, err error) int {
 	if exit, ok := errors.AsType[*QuietExit](err); ok {
 		if exit.BeforeExit != nil {
 			exit.BeforeExit()
@@ -114,7 +114,7 @@ func (s *System) report(err error) int {
 		return exit.Code
 	}
 	if sig, ok := errors.AsType[*SignalError](err); err != nil && !(ok && sig.Signal == syscall.SIGPIPE) {
-		s.PrintStderr(err.Error() + tlsHint(err))
+		s.PrintStderr(err.Error() + s.connectionHint(flags, err))
 	}
 	return ExitCode(err)
 }
@@ -131,18 +131,4 @@ func signalOr(ctx context.Context, err error) error {
 func Wraps[E error](err error) bool {
 	_, ok := errors.AsType[E](err)
 	return ok
-}
-
-// tlsHint suggests a flag if err points to a wrong setting of TLS.
-func tlsHint(err error) string {
-	if errors.Is(err, settings.ErrMayExpectTLS) {
-		return "; for TLS, pass --tls, or the --envfile of your team"
-	}
-	if Wraps[x509.HostnameError](err) {
-		return "; set --server-name to a name in the certificate"
-	}
-	if Wraps[x509.UnknownAuthorityError](err) {
-		return "; set --ca to the certificate of the issuing CA"
-	}
-	return ""
 }

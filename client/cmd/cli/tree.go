@@ -55,10 +55,14 @@ func (s *System) readEnvFilesFirst(cmd *cobra.Command) {
 	}
 }
 
-// RejectUnknown returns the usage error for arguments that name no subcommand of cmd.
+// RejectUnknown returns the usage error for arguments that name no subcommand of cmd. Without arguments,
+// it first prints the help to standard error.
 func RejectUnknown(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
-		return UsageErrorf("missing command; choose from %s", strings.Join(names(cmd), ", "))
+		cmd.SetOut(cmd.ErrOrStderr())
+		cmd.HelpFunc()(cmd, nil)
+		cmd.Println()
+		return UsageErrorf("missing command; choose one from the list above")
 	}
 	if similar := slices.Compact(cmd.SuggestionsFor(args[0])); len(similar) > 0 {
 		return UsageErrorf("unknown command %q; did you mean %s?", args[0], strings.Join(similar, " or "))
@@ -101,7 +105,7 @@ func (s *System) WithExitCode(fn func(*cobra.Command, []string) error) func(*cob
 		s.running = strings.TrimSpace(strings.TrimPrefix(cmd.CommandPath(), s.root.CommandPath()))
 		defer s.surviveClosedPipes()()
 		s.warnOfTypos(cmd, args)
-		if code := s.report(fn(cmd, args)); code != ExitOK {
+		if code := s.report(cmd.Flags(), fn(cmd, args)); code != ExitOK {
 			return s.Exit(code)
 		}
 		return nil

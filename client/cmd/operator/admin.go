@@ -214,7 +214,7 @@ func (e deniedError) Error() string { return string(e) }
 // usually means that the address is a lock port. See TestPackageHTTPCallsALockReplyMalformed.
 func (a *adminClient) unreachable(err error) error {
 	if a.pages != nil {
-		return pageFailure(a.address, err)
+		return a.pages.failure(a.address, err)
 	}
 	if strings.HasPrefix(a.address, "unix/") && errors.Is(err, os.ErrPermission) {
 		return cli.ExitErrorf(cli.ExitUnavailable, "cannot connect to caddy at %s: permission denied; run this with sudo or as caddy's user", a.address)

@@ -48,7 +48,7 @@ const historyPage = 1000
 func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 	h := &history{sys: sys}
 	cmd := sys.Subcommand("history [KEY] [flags]", "Lists past waits, runs, expiries and forced releases", historyHelp, historyExample, h.run)
-	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h, 03:00, yesterday or 2025-01-31T22:00:00Z")
+	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h, 03:00, yesterday, monday or 2025-01-31T22:00:00Z")
 	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys")
 	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day")
 	cmd.Flags().BoolVar(&h.json, "json", false, "print a JSON object for each record, or one for --contended")

@@ -189,6 +189,9 @@ func (s *screen) lockTable(locks []adminapi.Lock) string {
 	}
 
 	rows := lockRows(locks)
+	if !s.fits(withoutEmptyColumns(rows)) {
+		dropSharedIdentity(rows, locks)
+	}
 	if lines.Len() == 0 {
 		return s.table(rows...)
 	}
@@ -196,6 +199,26 @@ func (s *screen) lockTable(locks []adminapi.Lock) string {
 		return s.table(noted...)
 	}
 	return s.table(rows...) + belowTable(lines.String())
+}
+
+// dropSharedIdentity makes room for the holders' names, if all holders have the same identity. A name
+// keeps its quotes, so it cannot pass for an identity.
+func dropSharedIdentity(rows [][]cell, locks []adminapi.Lock) {
+	var identities []string
+	for i := range locks {
+		for _, h := range holdsOf(&locks[i]) {
+			identities = append(identities, h.Holder.Identity)
+		}
+	}
+	identities = slices.Compact(identities)
+	if len(identities) != 1 || identities[0] == "" {
+		return
+	}
+
+	for _, row := range rows[1:] {
+		holder := &row[1]
+		holder.text = strings.TrimPrefix(holder.text, printable(identities[0])+":")
+	}
 }
 
 // withNoteColumn returns a copy of the rows that lockRows has made of the locks.

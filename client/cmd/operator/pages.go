@@ -46,6 +46,8 @@ type statusPages struct {
 	token string
 	// tls is nil for the system's CAs.
 	tls *tls.Config
+	// authorityHint explains a certificate that those CAs have not signed.
+	authorityHint string
 }
 
 // parsePages reads a list of URLs. from names its source in errors.
@@ -97,7 +99,7 @@ func nodeOf(page *url.URL) string {
 // newStatusPages reads the credentials and the TLS settings from the environment.
 func newStatusPages(sys *cli.System, pages []*url.URL) (_ *statusPages, err error) {
 	source := settings.Source{Getenv: sys.Getenv, Warn: func(message string) { sys.PrintStderr("warning: " + message) }}
-	p := &statusPages{user: input.Value(userVariable, sys.Getenv(userVariable))}
+	p := &statusPages{user: input.Value(userVariable, sys.Getenv(userVariable)), authorityHint: source.UnknownAuthorityHint()}
 	p.tls, err = source.TLS()
 	if err != nil {
 		return nil, err
@@ -170,7 +172,7 @@ const (
 func (p *statusPages) probe(ctx context.Context, page string) (usefulness, error) {
 	resp, err := p.send(ctx, page, http.MethodGet, "/lock/status")
 	if err != nil {
-		return noAnswer, pageFailure(page, err)
+		return noAnswer, p.failure(page, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 
@@ -219,16 +221,16 @@ func (p *statusPages) choose(ctx context.Context) (string, error) {
 	return p.urls[slices.Index(answers, best)], nil
 }
 
-// pageFailure explains why a page gave no response. It does not wrap err, because the usual hints for
+// failure explains why a page gave no response. It does not wrap err, because the usual hints for
 // certificates name flags that these commands lack.
-func pageFailure(page string, err error) error {
+func (p *statusPages) failure(page string, err error) error {
 	reason := err.Error()
 	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case invalid.Reason == x509.Expired:
 		reason += "; if this machine's clock is right, renew the certificate, with 'caddylock renew-certs' if init has issued it"
 	case cli.Wraps[x509.UnknownAuthorityError](err):
-		reason += "; set LOCK_TLS_CA to the certificate of the issuing CA"
+		reason += "; " + p.authorityHint
 	case cli.Wraps[tls.RecordHeaderError](err):
 		reason += "; the admin endpoint uses plain HTTP, so write it as host:port"
 	case strings.Contains(reason, "malformed HTTP"):

@@ -118,5 +118,5 @@ func TestDrainDoesNotRetryWithoutLoginOrRight(t *testing.T) {
 func TestExpiredCertificateOfAPageNamesTheRemedy(t *testing.T) {
 	t.Parallel()
 	expired := &tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}}
-	wantParts(t, pageFailure("https://a:7311", expired).Error(), "renew-certs")
+	wantParts(t, new(statusPages).failure("https://a:7311", expired).Error(), "renew-certs")
 }

@@ -66,6 +66,25 @@ func TestTableDropsEmptyColumnsFirst(t *testing.T) {
 	}
 }
 
+func TestNarrowListDropsAnIdentityThatAllHoldersShare(t *testing.T) {
+	t.Parallel()
+	list := func(width int, other adminapi.Owner) string {
+		ana := adminapi.Owner{Identity: "billing", ClientName: "ana-caddylock@web1"}
+		return (&screen{width: width}).lockTable([]adminapi.Lock{
+			{Key: adminapi.KeyOf("billing/environments/staging"), Hold: &adminapi.Hold{Holder: ana}, Waiters: 1},
+			{Key: adminapi.KeyOf("billing/report"), Hold: &adminapi.Hold{Holder: other}},
+		})
+	}
+	colleague := adminapi.Owner{Identity: "billing", ClientName: "bo"}
+	wantParts(t, list(80, colleague), `billing/environments/staging  "ana-caddylock@web1"`, ` "bo"`)
+	wantParts(t, list(80, adminapi.Owner{Identity: "billing"}), ` "ana-caddylock@web1"`, " billing ")
+	for _, width := range []int{0, 120} {
+		wantParts(t, list(width, colleague), `billing:"ana-caddylock@web1"`)
+	}
+	wantParts(t, list(80, adminapi.Owner{Identity: "search", ClientName: "bo"}), "staging  billin", `search:"bo"`)
+	wantParts(t, list(80, adminapi.Owner{ClientName: "bo"}), "staging  billin")
+}
+
 func TestFitEventShortensKey(t *testing.T) {
 	t.Parallel()
 	event := &adminapi.Event{Event: "released", LockEvent: &adminapi.LockEvent{

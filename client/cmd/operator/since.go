@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +23,7 @@ type sinceValue struct {
 var timeLayouts = []string{time.RFC3339, time.DateTime, "2006-01-02T15:04:05", "2006-01-02 15:04", "2006-01-02T15:04", time.DateOnly}
 
 var (
-	namedDay     = regexp.MustCompile(`^(today|yesterday)(?: +(?:at )?(.*))?$`)
+	namedDay     = regexp.MustCompile(`^(today|yesterday|(?:mon|tues|wednes|thurs|fri|satur|sun)day|mon|tue|wed|thu|fri|sat|sun)(?: +(?:at )?(.*))?$`)
 	startOfDate  = regexp.MustCompile(`^[0-9]{4}-`)
 	startOfClock = regexp.MustCompile(`(?i)^[0-9]{1,2}(:| ?[ap]m$)`)
 )
@@ -71,13 +72,26 @@ func (s *sinceValue) setTime(at time.Time) error {
 	return nil
 }
 
-// timeOnNamedDay returns a time of day of "today" or "yesterday".
+// timeOnNamedDay returns a time of day of "today", "yesterday" or a weekday. For a weekday, it is the
+// latest such time before now.
 func timeOnNamedDay(name, clock string, now time.Time) (time.Time, error) {
-	year, month, day := now.Date()
-	if name == "yesterday" {
-		day--
+	daysAgo := func(days int) (time.Time, error) {
+		return lastClockTime(clock, time.Date(now.Year(), now.Month(), now.Day()-days, 23, 59, 59, 0, now.Location()))
 	}
-	return lastClockTime(clock, time.Date(year, month, day, 23, 59, 59, 0, now.Location()))
+	switch name {
+	case "today":
+		return daysAgo(0)
+	case "yesterday":
+		return daysAgo(1)
+	}
+
+	weekday := slices.Index([]string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}, name[:3])
+	days := (int(now.Weekday()) - weekday + 7) % 7
+	at, err := daysAgo(days)
+	if err == nil && !at.Before(now) {
+		return daysAgo(days + 7)
+	}
+	return at, err
 }
 
 // lastClockTime returns the latest moment up to now at which the clock showed a time of day.

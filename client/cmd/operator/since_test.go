@@ -33,12 +33,13 @@ func TestTimeOfDayIsTheLatestInThePast(t *testing.T) {
 	}
 }
 
-func TestSinceTakesTodayAndYesterday(t *testing.T) {
+func TestSinceTakesNamesOfDays(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.Date(2030, 2, 1, 9, 0, 0, 0, time.Local)))
+		time.Sleep(time.Until(time.Date(2030, 2, 1, 9, 0, 0, 0, time.Local))) // a Friday
 		for text, want := range map[string]time.Duration{
 			"yesterday": 33 * time.Hour, "Today": 9 * time.Hour, "yesterday 03:00": 30 * time.Hour, "yesterday at 10pm": 11 * time.Hour,
+			"monday": 4*day + 9*time.Hour, "Wed 9am": 2 * day, "saturday at 09:00": 6 * day, "friday": 9 * time.Hour, "friday 10:00": 7*day - time.Hour,
 		} {
 			var since sinceValue
 			if err := since.Set(text); err != nil || since.ago != want {
@@ -46,6 +47,7 @@ func TestSinceTakesTodayAndYesterday(t *testing.T) {
 			}
 		}
 		wantParts(t, fmt.Sprint(new(sinceValue).Set("today 22:00")), "in the future")
+		wantParts(t, fmt.Sprint(new(sinceValue).Set("monday evening")), "a time of day")
 		wantParts(t, fmt.Sprint(new(sinceValue).Set("yesterday evening")), "a time of day")
 	})
 }

@@ -174,7 +174,11 @@ func (in *installation) testOwnCommands() {
 	in.expect(in.clientPath, "completion bash", 0, "__start_caddylock")
 	in.expect(in.clientPath, "completion tcsh", cli.ExitUsage, "choose from bash, fish")
 	in.expect(in.clientPath, "completion bash extra", cli.ExitUsage, `"extra"`)
-	in.expect(in.clientPath, "", cli.ExitUsage, "caddylock: missing command")
+	stdout, stderr, code := in.finish(in.command(in.clientPath))
+	wantParts(in.t, stderr, "Client Commands:\n", "caddylock: missing command")
+	if stdout != "" || code != cli.ExitUsage {
+		in.t.Errorf("without a command: got exit code %d and the output %q, want a usage error and none", code, stdout)
+	}
 	in.expect(in.clientPath, "lock run k --try -- true", cli.ExitUsage, `leave out "lock"`)
 	in.expect(in.clientPath, "lock status", cli.ExitUsage, `leave out "lock"`)
 	in.expect(in.clientPath, "reload --config Caddyfile", cli.ExitUsage, "'caddylock-server reload'")

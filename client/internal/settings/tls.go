@@ -56,6 +56,19 @@ func (f TLSFiles) withOneCA() TLSFiles {
 	return f
 }
 
+// UnknownAuthorityHint says which CAs the client trusts, and how to choose another.
+func (s Source) UnknownAuthorityHint() string {
+	files := s.tlsFiles().withOneCA()
+	trusted := "the system's CAs"
+	switch {
+	case files.CA != "":
+		trusted = "the CA in " + files.CA
+	case files.CAData != "":
+		trusted = "the CA in " + caData.variable
+	}
+	return fmt.Sprintf("this client trusts %s, so set %s to the certificate of the issuing CA, or get a current file for --envfile", trusted, s.label(caFile))
+}
+
 // LoadTLS reads the files into a configuration.
 func (s Source) LoadTLS(files TLSFiles) (_ *tls.Config, err error) {
 	config := &tls.Config{ServerName: files.ServerName, MinVersion: tls.VersionTLS12}

@@ -52,8 +52,10 @@ func Apply(environ []string, path string, warn func(string)) ([]string, error) {
 		return nil, err
 	}
 	for _, name := range pathVariables {
+		// An embedded CA needs no guess, and a ca.pem beside it may belong to another service.
+		isEmbedded := name == "LOCK_TLS_CA" && values["LOCK_TLS_CA_DATA"] != ""
 		if values[name] != "" {
-			values[name] = locate(values[name], path)
+			values[name] = locate(values[name], path, !isEmbedded)
 		}
 	}
 
@@ -105,9 +107,9 @@ func mayBeSecret(path string) bool {
 }
 
 // locate returns the path of a file that the environment file names. It looks in the folder of envFile
-// for a relative path. It also does so for a path that leads nowhere, because init writes the paths of the
-// operator's machine, and a team copies its folder elsewhere.
-func locate(named, envFile string) string {
+// for a relative path. With mayGuess, it also does so for a path that leads nowhere, because init writes
+// the paths of the operator's machine, and a team copies its folder elsewhere.
+func locate(named, envFile string, mayGuess bool) string {
 	dir, err := filepath.Abs(filepath.Dir(envFile))
 	if err != nil {
 		return named
@@ -117,7 +119,7 @@ func locate(named, envFile string) string {
 	if !filepath.IsAbs(named) {
 		candidates = append(candidates, filepath.Join(dir, named))
 	}
-	if _, err := os.Stat(named); err != nil {
+	if _, err := os.Stat(named); err != nil && mayGuess {
 		base := named[strings.LastIndexAny(named, `/\`)+1:] // The path may come from another system.
 		candidates = append(candidates, filepath.Join(dir, base))
 	}

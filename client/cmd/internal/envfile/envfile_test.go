@@ -94,13 +94,32 @@ func TestCopiedFolderFindsItsFiles(t *testing.T) {
 	}
 }
 
+func TestNeighbourDoesNotReplaceAnEmbeddedCA(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	beside, elsewhere := write(t, dir, "ca.pem", ""), write(t, t.TempDir(), "ca.pem", "")
+	for line, want := range map[string]string{
+		"LOCK_TLS_CA=/gone/ca.pem":                    "LOCK_TLS_CA=/gone/ca.pem",
+		"LOCK_TLS_CA=gone/ca.pem":                     "LOCK_TLS_CA=gone/ca.pem",
+		"LOCK_TLS_CA=ca.pem":                          "LOCK_TLS_CA=" + beside,
+		"LOCK_TLS_CA=" + elsewhere:                    "LOCK_TLS_CA=" + elsewhere,
+		"LOCK_TLS_CA=/gone/ca.pem\nLOCK_TLS_CA_DATA=": "LOCK_TLS_CA=" + beside,
+		"LOCK_TLS_CERT=/gone/ca.pem":                  "LOCK_TLS_CERT=" + beside,
+	} {
+		got, err := Apply(nil, write(t, dir, "client.env", "LOCK_TLS_CA_DATA=AAAA\n"+line), nil)
+		if !slices.Contains(got, want) {
+			t.Errorf("%q: got %q (%v), want %s", line, got, err, want)
+		}
+	}
+}
+
 func TestFileOfAnotherUserDoesNotReplaceAMissingOne(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.Chown(write(t, dir, "ca.pem", ""), 4711, 4711); err != nil {
 		t.Skip("only root can give a file away")
 	}
-	if got := locate("/gone/ca.pem", write(t, dir, "client.env", plain)); got != "/gone/ca.pem" {
+	if got := locate("/gone/ca.pem", write(t, dir, "client.env", plain), true); got != "/gone/ca.pem" {
 		t.Errorf("got %s", got)
 	}
 }
