@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/ports"
@@ -36,6 +37,8 @@ func TestConnectPageRuns(t *testing.T) {
 	r.expect(r.block(connectPage, "echo locked"), `\Alocked$`)
 	r.expect(r.block(connectPage, "set -a"), `\Abilling/hello free$`)
 	r.expect(`SECRET=$(cat client.env) bash -c 'caddylock query billing/hello --envfile <(printenv SECRET)'`, `\Abilling/hello free$`)
+	// GitLab's Docker executor lets all users write the file of a variable.
+	r.expect("install -m 666 client.env variable; SECRET=variable bash -c 'caddylock query billing/hello "+r.span(connectPage, "--envfile <(cat")+"'", `\Abilling/hello free$`)
 	// Docker passes each line as it is.
 	r.expect("IFS='\n'; env $(cat client.env) caddylock query billing/hello", `\Abilling/hello free$`)
 	r.expect(r.block("docs/reference/admin-api.md", "client.env"), `"keys"`)
@@ -46,6 +49,16 @@ func TestConnectPageRuns(t *testing.T) {
 	const status = `caddylock status --envfile "$DIR/operator/operator.env"`
 	r.run(status + `; sed -i 's/$/ /' "$DIR/operator/password"`)
 	r.expect(status+" || echo exit $?", "(?s)ends with a space.*^exit 77$")
+}
+
+func TestAnotherCABesideClientEnvCountsOnlyIfTheFileNamesIt(t *testing.T) {
+	t.Parallel()
+	r := newTeamMember(t)
+	r.run("caddylock init --dir other a; cp other/ca/ca.pem .; cp client.env named.env; echo LOCK_TLS_CA=ca.pem >>named.env")
+	for _, command := range []string{"caddylock ping", "caddylock ls"} {
+		r.run(command + " --envfile client.env")
+		r.expect(command+" --envfile named.env || echo exit $?", `trusts the CA in /.*/ca\.pem,.*\nexit 69$`)
+	}
 }
 
 func TestMistakesOfATeamNameTheirRemedy(t *testing.T) {
@@ -81,7 +94,8 @@ func TestClusterOfInitAllowsAReservationOfTwoWeeks(t *testing.T) {
 	t.Parallel()
 	r := newTeamMember(t)
 	const acquire = "caddylock acquire --envfile client.env "
-	r.run(acquire + "billing/a --until tomorrow; " + acquire + "billing/b --until monday; " + acquire + "billing/c --lease 336h")
+	weekday := time.Now().UTC().AddDate(0, 0, 4).Weekday().String() // Today's name would be ambiguous.
+	r.run(acquire + "billing/a --until tomorrow; " + acquire + "billing/b --until " + weekday + "; " + acquire + "billing/c --lease 336h")
 	r.expect(acquire+"billing/d --lease 337h || echo exit $?", "(?s)max_lease is.*^exit 77$")
 }
 
@@ -113,6 +127,9 @@ func TestCommandsOfTheGuidesRunForATeam(t *testing.T) {
 			r.expect(script, want)
 		}
 	}
+
+	r.run(r.span("docs/use/pools.md", "caddylock acquire"))
+	r.expect("caddylock run --any 'billing/gpu/{0..3}' --take 3 --envfile client.env -- printenv LOCK_KEYS", "^billing/gpu/0 billing/gpu/1 billing/gpu/3$")
 
 	const schedules = "docs/use/schedules.md"
 	r.expect(strings.TrimPrefix(r.block(schedules, "0 3 * * *"), "0 3 * * *"), "^under billing/")

@@ -40,14 +40,14 @@ func newProject(t *testing.T, on runner) *project {
 	if on.shell == gitLabPackaged.shell && os.Geteuid() != 0 {
 		t.Skip("only root can use su without a password")
 	}
-	if on.shell != gitHub.shell && exec.Command("setpriv", "--pdeathsig", "TERM", "true").Run() != nil {
+	if on.needsSetpriv && exec.Command("setpriv", "--pdeathsig", "TERM", "true").Run() != nil {
 		t.Skip("needs the setpriv of util-linux")
 	}
 	if signal.Ignored(syscall.SIGINT) { // Steps would inherit that from a test in the background.
 		signal.Notify(make(chan os.Signal, 1), syscall.SIGINT)
 	}
 	p := &project{reader: newTeamMember(t), runner: on}
-	p.install("migrate.sh", "#!/bin/sh")
+	p.install("migrate.sh", "#!/bin/sh\n: >migrated")
 	p.install("deploy.sh", "#!/bin/sh\n"+deployTool)
 	p.exports = p.recipe("runs-on").exports
 	if on.shell != gitHub.shell {
@@ -60,8 +60,12 @@ func newProject(t *testing.T, on runner) *project {
 // recipe returns the first pipeline of the page that contains part.
 func (p *project) recipe(part string) (found pipeline) {
 	p.t.Helper()
+	text := p.block(deploysPage, part)
+	if !p.runner.needsSetpriv {
+		text = strings.ReplaceAll(text, p.span(deploysPage, "setpriv --"), "")
+	}
 	var file yaml.Node
-	must(p.t, yaml.Unmarshal([]byte(p.block(deploysPage, part)), &file))
+	must(p.t, yaml.Unmarshal([]byte(text), &file))
 	found.collect(&file)
 	return found
 }
@@ -118,6 +122,7 @@ func TestPipelinesDeployAndLeaveNothingBehindWhenCancelled(t *testing.T) {
 			for _, part := range c.recipes {
 				p.cancelAtEachStage(p.recipe(part))
 			}
+			p.runDuringFreeze(p.recipe(c.recipes[1]))
 		})
 	}
 }
@@ -143,6 +148,18 @@ func (p *project) cancelAtEachStage(recipe pipeline) {
 	deploy.succeed()
 	p.step(recipe.cleanup).succeed()
 	p.expect("caddylock query billing/prod --envfile client.env", " free$")
+}
+
+// runDuringFreeze checks that a pipeline of several steps fails before its migration, and frees its key.
+func (p *project) runDuringFreeze(recipe pipeline) {
+	p.run(p.block(deploysPage, "acquire billing/freeze") + "rm migrated")
+	p.step(recipe.steps[0]).succeed()
+	check := p.step(recipe.steps[1])
+	if err := check.wait(); err == nil || !strings.Contains(check.printed(), "month-end close") {
+		p.t.Errorf("got %v and %q, want a failure and the note", err, check.printed())
+	}
+	p.step(recipe.cleanup).succeed()
+	p.expect("test ! -e migrated; caddylock query billing/prod --envfile client.env", " free$")
 }
 
 func TestCancelledGitHubStepWithoutExecStillDeploys(t *testing.T) {
@@ -201,7 +218,7 @@ func TestGitHubKillsADeployThatIgnoresSignals(t *testing.T) {
 func TestFreezeStopsAQueuedDeploy(t *testing.T) {
 	t.Parallel()
 	p := newProject(t, gitHub)
-	script := p.block(deploysPage, "--shared --try")
+	script := p.block(deploysPage, "--pass-secrets")
 	running := p.startDeploy([]string{script})
 	queued := p.step(script)
 	p.awaitTeamKey("billing/prod", 1, 1)
@@ -225,7 +242,7 @@ func TestHotfixPassesAQueuedDeploy(t *testing.T) {
 	p.run(holdProd)
 	ordinary := p.step(script)
 	p.repeat("caddylock pools --envfile client.env | grep '1 waiting'")
-	hotfix := p.step(strings.Replace(script, "--any", "", 1))
+	hotfix := p.step(p.block(deploysPage, "hotfix"))
 	p.awaitTeamKey("billing/prod", 1, 1)
 	p.run(releaseProd)
 

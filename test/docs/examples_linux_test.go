@@ -130,7 +130,11 @@ func TestLeaderExamplePassesOnWhenTheLeaderStops(t *testing.T) {
 	}
 
 	must(t, first.shell.Process.Signal(syscall.SIGTERM))
-	_ = first.wait() // Its exit code reports the signal.
+	err := first.wait()
+	accepted := fmt.Sprintf("\nSuccessExitStatus=%d\n", first.shell.ProcessState.ExitCode())
+	if !strings.Contains(readFile(t, repository, "docs/examples/leader.service"), accepted) {
+		t.Errorf("a stopped leader ends with %v, which the unit takes for a failure", err)
+	}
 	r.expect("caddylock query billing/scheduler --envfile client.env --who", `waiters=0 holders=1 name=(\S+-)?scheduler@`)
 	second.await("^leading$")
 }

@@ -71,6 +71,17 @@ func (r *reader) block(page, part string) string {
 	return ""
 }
 
+// span returns the first inline code of a page that begins with start.
+func (r *reader) span(page, start string) string {
+	r.t.Helper()
+	_, after, found := strings.Cut(readFile(r.t, repository, page), "`"+start)
+	if !found {
+		r.t.Fatalf("%s has no inline code that begins with %q", page, start)
+	}
+	rest, _, _ := strings.Cut(after, "`")
+	return start + rest
+}
+
 func (r *reader) save(name, text string) {
 	r.t.Helper()
 	must(r.t, os.WriteFile(filepath.Join(r.home, name), []byte(r.local.Replace(text)), 0o600))

@@ -20,6 +20,8 @@ type runner struct {
 	// shell runs the step in the file step.sh.
 	shell  string
 	cancel func(*process)
+	// needsSetpriv reports whether the page tells this runner's users to keep setpriv.
+	needsSetpriv bool
 }
 
 const (
@@ -34,19 +36,19 @@ var (
 		defer time.AfterFunc(7500*time.Millisecond, func() { _ = p.shell.Process.Signal(syscall.SIGTERM) }).Stop()
 		defer time.AfterFunc(10*time.Second, func() { _ = p.shell.Process.Kill() }).Stop()
 		_ = p.wait()
-	}}
+	}, false}
 	// gitLabOnHost follows helpers/process/killer_unix.go in gitlab-runner. TERM goes to the shell's group.
-	gitLabOnHost = runner{gitLabShell, func(p *process) { _ = syscall.Kill(-p.shell.Process.Pid, syscall.SIGTERM) }}
+	gitLabOnHost = runner{gitLabShell, func(p *process) { _ = syscall.Kill(-p.shell.Process.Pid, syscall.SIGTERM) }, true}
 	// gitLabPackaged is gitLabOnHost with --user, as the packages install it. su starts the shell in a new
 	// session, so TERM reaches only su.
-	gitLabPackaged = runner{`exec su -m -s /bin/bash root -c "PATH='$PATH'; "` + gitLabScript, gitLabOnHost.cancel}
+	gitLabPackaged = runner{`exec su -m -s /bin/bash root -c "PATH='$PATH'; "` + gitLabScript, gitLabOnHost.cancel, true}
 	// gitLabInDocker follows shells/bash.go in gitlab-runner. TERM goes to each process, the youngest first.
 	// The real runner also gives each a few seconds to exit.
 	gitLabInDocker = runner{gitLabShell, func(p *process) {
 		for _, pid := range slices.Backward(family(p.shell.Process.Pid)) {
 			_ = syscall.Kill(pid, syscall.SIGTERM)
 		}
-	}}
+	}, false}
 )
 
 // family returns a process and then its descendants.
