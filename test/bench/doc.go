@@ -7,6 +7,10 @@
 // a peer or a language that is missing, and says so. It is a separate module, so that users of caddylock
 // do not depend on the peers. benchmarks.md beside that page has the method, and -help lists the flags.
 //
+// With -against COMMIT, that commit's server takes turns in place of the peers, with its own Python,
+// TypeScript and Java clients. For a commit without pools, add -skip blocks,queues. The run fails if the
+// whole spread of a rate, a CPU time or a failover is more than a tenth worse.
+//
 // # Vocabulary
 //
 //   - setup: a product in one configuration. A service is a running setup, with a process for each
@@ -28,4 +32,7 @@
 //	cores       a model of the rates with more event loops than this machine can run
 //	neighbours  a client's latency while others misbehave
 //	soak        memory and descriptors during a long run
+//
+// The model of cores leaves out sockets. In it, the token counter limits a single node, and the standby
+// limits a cluster.
 package main
