@@ -21,8 +21,8 @@ type MonitoredKey struct {
 	// The longest expected time between two grants. After that, the key is reported as overdue.
 	// For a job that has never run, the time counts from when the monitoring began.
 	//
-	// Default: none. The alert CaddyLockJobDidNotRun then needs a number of seconds in the last line
-	// of its expr, such as `> 26 * 3600`.
+	// Default: none. The alert CaddyLockJobDidNotRun then needs a number of seconds, such as `26 * 3600`,
+	// in place of the term with `caddy_lock_grant_interval_seconds`.
 	Interval caddy.Duration `json:"interval,omitempty"`
 }
 

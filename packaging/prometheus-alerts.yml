@@ -318,28 +318,33 @@ groups:
             free. `caddylock status` names that waiter, and what blocks it.
 
       - alert: CaddyLockJobFailing
-        expr: max by (job, key) (caddy_lock_job_failing) == 1
+        # The two minutes bridge a restart, and a rare success of a frequent job. One failure of a
+        # job that runs every minute then counts for three minutes, which "for" outlasts.
+        expr: max_over_time((max by (job, key) (caddy_lock_job_failing))[2m:15s]) == 1
         for: 5m
         labels:
           severity: warning
         annotations:
           problem: job-failing
           summary: >-
-            The last run of the job with the key {{ $labels.key }} failed, or its lease expired.
+            A recent run of the job with the key {{ $labels.key }} failed, or its lease expired.
             `caddylock history KEY` shows where it ran.
 
       - alert: CaddyLockJobDidNotRun
+        # While no node answers, as in a restart, the last known delay stands for two minutes.
         expr: >-
+          last_over_time((
           time() - (max by (job, key) (caddy_lock_last_grant_timestamp_seconds > 0)
           or min by (job, key) (caddy_lock_monitored_since_timestamp_seconds))
-          > max by (job, key) (caddy_lock_grant_interval_seconds)
+          - max by (job, key) (caddy_lock_grant_interval_seconds)
+          )[2m:15s]) > 0
         for: 1m
         labels:
           severity: warning
         annotations:
           problem: job-overdue
           summary: >-
-            The job with the key {{ $labels.key }} has not run for {{ $value | humanizeDuration }}.
+            The job with the key {{ $labels.key }} is overdue by {{ $value | humanizeDuration }}.
             `caddylock history KEY` shows its last runs, and who held the key.
             `caddylock unmonitor KEY` retires a declared job that is gone for good.
 

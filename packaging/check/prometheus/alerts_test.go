@@ -255,12 +255,46 @@ func TestOnlyLastingSilenceOfASingleNodeFires(t *testing.T) {
 		data := scraped(t, `caddy_lock_role{job="lock", instance="a", role="active"} `+values)
 		var fired []string
 		for _, rule := range alerts(t) {
-			if strings.HasPrefix(rule.Alert, "CaddyLockNobody") && everFires(t, &rule, data) {
+			if strings.HasPrefix(rule.Alert, "CaddyLockNobody") && notifications(t, &rule, data) != nil {
 				fired = append(fired, rule.Alert)
 			}
 		}
 		if !slices.Equal(fired, want) {
 			t.Errorf("scrapes %q: got the alerts %q, want %q", values, fired, want)
+		}
+	}
+}
+
+func TestAlertOfAJobLastsAsLongAsItsTrouble(t *testing.T) {
+	const (
+		ofJob    = `{job="lock", instance="a", key="k"} `
+		failing  = "caddy_lock_job_failing" + ofJob
+		lastRun  = "caddy_lock_last_grant_timestamp_seconds" + ofJob
+		interval = "\ncaddy_lock_grant_interval_seconds" + ofJob
+	)
+	rules := alerts(t)
+	for name, c := range map[string]struct{ scrapes, want string }{
+		"one failure":                  {failing + "0x9 1 0x30", ""},
+		"one failure before a restart": {failing + "0x9 1 stale 0x30", ""},
+		"four of five runs fail":       {failing + strings.Repeat("1 1 1 1 0 ", 9), "firing"},
+		"failing through a restart":    {failing + "1x20 stale 1x20", "firing"},
+		"failing with rare scrapes":    {failing + strings.Repeat("1 _ _ ", 14), "firing"},
+		"failing, then mended":         {failing + "1x35 0x5", "firing resolved"},
+		"failing, then retired":        {failing + "1x35 stale", "firing resolved"},
+		"overdue through a restart":    {lastRun + "1x20 stale 1x20" + interval + "90x20 stale 90x20", "firing"},
+		"overdue, then run":            {lastRun + "1x39 2400" + interval + "90x40", "firing resolved"},
+		"overdue, then retired":        {lastRun + "1x35 stale" + interval + "90x35 stale", "firing resolved"},
+		"on time, then retired":        {lastRun + "0+60x20 stale" + interval + "61x20 stale", ""},
+		"late only between scrapes":    {lastRun + "-55+60x40" + interval + "90x40", ""},
+	} {
+		var sent []string
+		for _, rule := range rules {
+			if strings.HasPrefix(rule.Alert, "CaddyLockJob") {
+				sent = append(sent, notifications(t, &rule, scraped(t, c.scrapes))...)
+			}
+		}
+		if got := strings.Join(sent, " "); got != c.want {
+			t.Errorf("%s: Prometheus sends %q, want %q", name, got, c.want)
 		}
 	}
 }
@@ -324,19 +358,26 @@ func evaluate(t *testing.T, rule *rulefmt.Rule, data series, at time.Duration) p
 	return found
 }
 
-// everFires reports whether a rule's expression ever holds for as long as the rule demands.
-func everFires(t *testing.T, rule *rulefmt.Rule, data series) bool {
+// notifications returns "firing" and "resolved" in the order in which Prometheus would send them for a rule.
+func notifications(t *testing.T, rule *rulefmt.Rule, data series) (sent []string) {
 	t.Helper()
 	const step = 15 * time.Second
 	var pendingSince time.Duration
+	wasFiring := false
 	for at := time.Duration(0); at <= endOfData; at += step {
 		if len(evaluate(t, rule, data, at)) == 0 {
 			pendingSince = at + step
-		} else if at-pendingSince >= time.Duration(rule.For) {
-			return true
 		}
+		firing := at-pendingSince >= time.Duration(rule.For)
+		switch {
+		case firing && !wasFiring:
+			sent = append(sent, "firing")
+		case wasFiring && !firing:
+			sent = append(sent, "resolved")
+		}
+		wasFiring = firing
 	}
-	return false
+	return sent
 }
 
 var labelUsed = regexp.MustCompile(`\$labels\.(\w+)`)
