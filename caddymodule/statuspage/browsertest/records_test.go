@@ -124,12 +124,15 @@ func TestOnlyAReportedSuccessIsGreenAndNoJobColoursTheCluster(t *testing.T) {
 	job.Acquire("0.1", "killed")
 
 	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
-	p.await("#verdict[data-level=good]", "Healthy", "The job killed failed")
+	p.await("#verdict[data-level=good]", "Healthy, but 1 job needs attention", "The job killed failed")
 	p.inspectOnEveryScreen("failed-job")
 	p.show("jobs")
 	p.await("#jobs [data-id=good] .good", "on time")
 	p.await("#jobs [data-id=silent] .badge:not(.good)", "outcome unknown")
 	p.await("#jobs [data-id=killed]", "failing", "its lease expired")
+	job.Acquire("0.1", "good")
+	p.await("#light", "Healthy, but 2 jobs need attention")
+	p.await("title", "2 jobs need attention")
 	p.inspectOnEveryScreen("jobs")
 	p.wantCleanConsole()
 }

@@ -22,7 +22,7 @@ const light = find("#light");
  * between its warnings and its infos.
  * @param {api.Status} status
  */
-export function showHealth({ problems: all, active, peers }) {
+export function showHealth({ problems: all, active, peers, monitored }) {
 	const ofCluster = all.filter(({ job }) => !job);
 	const problems = [
 		...ofCluster.filter(({ severity }) => severity !== "info"),
@@ -31,13 +31,15 @@ export function showHealth({ problems: all, active, peers }) {
 	];
 	const critical = total(ofCluster.filter(({ severity }) => severity === "critical"));
 	const warnings = total(ofCluster.filter(({ severity }) => severity === "warning"));
+	const troubled = (monitored ?? []).filter(({ severity }) => severity).length;
+	const jobs = troubled && `${count(troubled, "job")} ${troubled === 1 ? "needs" : "need"} attention`;
 	if (critical + warnings === 0) {
 		const note = peers.length ? active && `${active} is active.` : "This node is active. It has no peers, so there is no failover.";
-		showVerdict({ level: "good", headline: "Healthy", note, problems });
+		showVerdict({ level: "good", headline: jobs ? `Healthy, but ${jobs}` : "Healthy", note, problems });
 		return;
 	}
 
-	const counts = [critical && count(critical, "critical problem"), warnings && count(warnings, "warning")];
+	const counts = [critical && count(critical, "critical problem"), warnings && count(warnings, "warning"), jobs];
 	showVerdict({ level: critical ? "bad" : "warning", headline: counts.filter(Boolean).join(", "), problems });
 }
 
