@@ -138,5 +138,5 @@ func TestCommandsOfTheGuidesRunForATeam(t *testing.T) {
 	r.expect(timer, "ana-nightly-sync") // It skips the job, and names the run from cron.
 	r.expect(r.block(schedules, "--check-jobs"), "billing/nightly-sync +on time")
 	r.expect(r.block(schedules, "caddylock unmonitor"), "^$")
-	r.expect(r.block(schedules, "--check-jobs"), "no job is monitored")
+	r.expect("caddylock status --check-jobs --envfile client.env", "no job is monitored")
 }
