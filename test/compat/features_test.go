@@ -146,6 +146,7 @@ func TestProcessKeepsRecordedFeatures(t *testing.T) {
 	p.insights()
 	p.pools()
 	p.reservations()
+	p.jobs()
 	p.fleet()
 	p.initFiles()
 	if *record != "" {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -123,6 +124,15 @@ func (f folder) as(envFile, args string) *exec.Cmd {
 	return cmd
 }
 
+// useAlone runs a command with a copy of an environment file, as on a machine that lacks the folder's CA file.
+func (f folder) useAlone(envFile, args string) {
+	f.t.Helper()
+	home := caddytest.NewHome(f.t)
+	text := readFile(f.t, filepath.Join(f.dir, envFile))
+	writeFile(f.t, home.Path("client.env"), strings.ReplaceAll(text, f.dir, "/does/not/exist"))
+	f.output(home.Command(append(strings.Fields("lock "+args), "--envfile", home.Path("client.env"))...))
+}
+
 // await repeats a command until it prints the text.
 func (f folder) await(envFile, args, text string) {
 	f.t.Helper()
@@ -194,6 +204,10 @@ func TestRecordedFolderRunsAClusterThroughItsUpgrade(t *testing.T) {
 		token := f.output(f.as(team, "acquire x/held --lease 10m --wait 1m"))
 		f.await(operator, "show x/held", token)
 		f.await(team, "acquire z/held --try", "denied")
+		if slices.Contains(since("0.7"), r) {
+			f.useAlone(team, "query x/held")
+			f.useAlone(team, "show x/held")
+		}
 
 		for _, args := range []string{"add-team z", "renew-certs", "upgrade-folder"} {
 			f.setUp(args)

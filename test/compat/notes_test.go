@@ -44,6 +44,7 @@ var situations = []situation{
 	{"reserved-state", "0.6", 1, reservationOptions + "journal off", stageStoppedReservations, checkKnowsTheNotes},
 	{"reserved-journal", "0.6", 1, reservationOptions, stageReservations, checkKnowsTheNotes},
 	{"reserved-quorum", "0.6", 3, reservationOptions + "replication quorum\nfailback_delay 1h", stageReservations, checkKnowsTheNotes},
+	{"jobs", "0.7", 1, options, stageJobs, checkKnowsTheJobs},
 }
 
 func TestRecordedNotesKeepTheirEffect(t *testing.T) {

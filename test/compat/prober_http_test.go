@@ -155,6 +155,7 @@ func (p *prober) lockAPI(site string) {
 		"POST k;Content-Type: image/png;x", "POST k;Origin: http://example.com",
 		"POST ?any=db/%7B1..2%7D&take=2", "POST ?any=db/1&any=db/2", "POST ?any=db/1&take=2",
 		"POST noted?lease=10m&name=ana@host&note=demo", "GET noted", "POST noted", "POST k?note=a%0Ab",
+		"POST nightly?monitor=25h", "POST k?monitor=x", "POST %FE?monitor=25h",
 	} {
 		request, rest, _ := strings.Cut(strings.Replace(line, "TOKEN", token, 1), ";")
 		method, path, _ := strings.Cut(request, " ")

@@ -37,7 +37,8 @@ func (p *prober) insights() {
 	p.request(node, http.MethodPost, "/lock/recover", "")
 }
 
-// history causes a long wait, a forced release, scheduled runs and an expiry, and records their reports.
+// history causes a long wait, a forced release, a colleague's release, scheduled runs and an expiry. It
+// records their reports.
 func (p *prober) history() {
 	holder, waiter := p.dial(), p.dial()
 	holder.Call("H holder.host.aaaaaaaaaaaaaaaaaaaaaa 1 " + accessToken)
@@ -45,6 +46,7 @@ func (p *prober) history() {
 	token := nodetest.TokenOf(p.t, holder.Call("A+note=demo 600 0 slow"))
 	waiter.Expect("A+note=next 600 0.02 slow", "T slow")
 	p.request(p.active, http.MethodDelete, "/lock/keys/slow?token=", token)
+	waiter.Call("R+manual " + holder.Acquire("600", "staging") + " staging")
 	holder.Call("R#10000000000000000000 " + holder.Acquire("600", "job") + " job")
 	holder.Call("R+final+outcome=ok " + holder.Acquire("600", "job") + " job")
 	holder.Call("R+final+outcome=3 " + holder.Acquire("600", "job") + " job")
@@ -54,7 +56,7 @@ func (p *prober) history() {
 		return strings.Contains(records, `"brief"`)
 	})
 
-	for _, route := range []string{"", "?limit=1", "?key=slow", "?prefix=jobs/*", "?fold=true&routine=false&local=true", "/contended", "/series"} {
+	for _, route := range []string{"", "?limit=1", "?key=slow", "?contains=low", "?prefix=jobs/*", "?fold=true&routine=false&local=true", "/contended", "/series"} {
 		p.request(p.active, http.MethodGet, "/lock/history"+route, "")
 	}
 	p.command("history")

@@ -192,6 +192,7 @@ func (p *prober) exitCodes() {
 	for _, variable := range []string{
 		"LOCK_ADDR=:::", "LOCK_ACCESS_TOKEN=short", "LOCK_TLS=perhaps", "LOCK_TLS_CA=/does/not/exist",
 		"LOCK_TLS_CERT=/does/not/exist", "LOCK_TLS_KEY=/does/not/exist", "LOCK_TLS_SERVER_NAME=elsewhere",
+		"LOCK_TLS_CA_DATA=!",
 	} {
 		cmd := p.lock("query free --unavailable-after 1ms")
 		cmd.Env = append(cmd.Env, variable)

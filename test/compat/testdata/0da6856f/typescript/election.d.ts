@@ -1,0 +1,19 @@
+export interface ElectionOptions {
+    lease?: number | undefined;
+    margin?: number | undefined;
+    note?: string | undefined;
+    interval?: number | undefined;
+    onError?: ((error: unknown) => unknown) | undefined;
+}
+export interface Term {
+    readonly token: bigint;
+    readonly signal: AbortSignal;
+    readonly held: boolean;
+}
+export declare class Election {
+    constructor(locks: LockClient, key: string, options?: ElectionOptions);
+    run(lead: (term: Term) => unknown): Promise<void>;
+    start(lead: (term: Term) => unknown): void;
+    stop(): Promise<void>;
+    leader(options?: CallOptions): Promise<Holder | null>;
+}
