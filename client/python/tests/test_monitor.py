@@ -37,7 +37,7 @@ def test_each_call_of_a_decorated_job_declares_it_and_reports_its_end(requests: 
 async def test_only_the_first_key_of_the_callers_list_is_declared(requests: list[str]) -> None:
     @FakeServer().aio_client().lock_all(["b", "c", "a"], monitor=60)
     async def job() -> None:
-        assert requests == ["Q+monitor=60 b"]
+        assert requests == ["Q+outcome=unstarted+monitor=60 b", "Q+monitor=60 b"]
 
     await job()
 
