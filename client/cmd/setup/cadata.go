@@ -28,9 +28,9 @@ func caDataLine(trusted string) string {
 	return caDataStart + base64.StdEncoding.EncodeToString([]byte(trusted))
 }
 
-// updateCAData copies each team's ca.pem into its client.env, and reports whether any has changed. A
-// client.env of an earlier release gets the line only if add is set.
-func (c *cluster) updateCAData(add bool) (changed bool, err error) {
+// updateCAData copies each team's ca.pem into its client.env, and reports whether it has replaced a copy.
+// A client.env of an earlier release gets the line only if add is set.
+func (c *cluster) updateCAData(add bool) (replaced bool, err error) {
 	for _, name := range c.glob(team{name: "*"}.envFile()) {
 		beside := path.Join(path.Dir(name), trustFile)
 		if !c.has(beside) {
@@ -47,13 +47,13 @@ func (c *cluster) updateCAData(add bool) (changed bool, err error) {
 
 		line := caDataLine(trusted)
 		text := caDataValue.ReplaceAllLiteralString(old, line)
+		replaced = replaced || text != old
 		if add && namesTrustFile.MatchString(text) {
 			text = withVariable(caDataStart, line)(text)
 		}
 		if text != old {
 			c.write(name, text)
-			changed = true
 		}
 	}
-	return changed, nil
+	return replaced, nil
 }

@@ -30,6 +30,28 @@ func TestClientEnvFollowsAChangeOfCA(t *testing.T) {
 	}
 }
 
+func TestOnlyANewCAAsksForARestartOfTheTeamsPrograms(t *testing.T) {
+	t.Parallel()
+	wantNoRestart := func(d desk, command string) {
+		if out := d.run(command, cli.ExitOK); strings.Contains(out, "restart") {
+			t.Errorf("%s asks for a restart:\n%s", command, out)
+		}
+	}
+	wantNoRestart(newEarlierDesk(t), "upgrade-folder")
+
+	d, next := newDesk(t, "init a --team x"), newDesk(t, "init b").files()
+	for name, text := range d.files() {
+		if strings.HasPrefix(name, "ca/") {
+			d.write(name, next[name])
+		} else if strings.HasSuffix(name, "/ca.pem") {
+			d.write(name, text+next[caFile])
+		}
+	}
+	d.run("upgrade-folder", cli.ExitOK, "3. Have the teams restart", "before a node gets a certificate")
+	d.run("renew-certs", cli.ExitOK, "must restart now")
+	wantNoRestart(d, "renew-certs")
+}
+
 func TestClientEnvGetsCADataOnlyFromAnUpgradeAndIfItUsesTheCA(t *testing.T) {
 	t.Parallel()
 	for trust, command := range map[string]string{

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"crypto"
+	"crypto/x509"
 	"encoding/pem"
 	"fmt"
 	"slices"
@@ -45,6 +46,7 @@ func prepareRenewal(f *folder, validity time.Duration) (string, error) {
 		return "", err
 	}
 
+	changesIssuer := slices.ContainsFunc(c.nodes, func(n node) bool { return c.hasOtherIssuer(n, ca) })
 	for _, n := range c.nodes {
 		if err := c.checkTrusts(n, ca); err != nil {
 			return "", err
@@ -67,10 +69,24 @@ func prepareRenewal(f *folder, validity time.Duration) (string, error) {
 	if hasNewCA {
 		report += "The teams' CAs have changed. Give them their new client.env now, or their clients may reject these certificates.\n"
 	}
+	if hasNewCA || changesIssuer {
+		report += "A program that started before its client.env had the new CA must restart now, or it loses its locks when it reconnects.\n"
+	}
 	if c.inPlace {
 		return report + "Running nodes serve them from now on.\n", nil
 	}
 	return report + "\nNext, give each node its files:\n" + c.applyCommands("reload", c.nodes), nil
+}
+
+// hasOtherIssuer reports whether a node has a certificate that the CA has not signed.
+func (c *cluster) hasOtherIssuer(n node, ca *authority) bool {
+	text, _ := c.read(n.file(certFile)) // keyOf reports the error.
+	block, _ := pem.Decode([]byte(text))
+	if block == nil {
+		return false
+	}
+	cert, err := x509.ParseCertificate(block.Bytes)
+	return err == nil && cert.CheckSignatureFrom(ca.pair.Leaf) != nil
 }
 
 // keyOf returns the key for a node's next certificate. It keeps the key unless the operator has deleted

@@ -46,7 +46,7 @@ func must(t *testing.T, err error) {
 }
 
 // run checks a command's exit code and output. A command that fails must change no file.
-func (d desk) run(line string, code int, want ...string) {
+func (d desk) run(line string, code int, want ...string) string {
 	d.t.Helper()
 	output, err := os.Create(filepath.Join(d.t.TempDir(), "output"))
 	must(d.t, err)
@@ -69,6 +69,7 @@ func (d desk) run(line string, code int, want ...string) {
 	if code != cli.ExitOK && !maps.Equal(before, d.files()) {
 		d.t.Errorf("%s failed, but changed the folder", line)
 	}
+	return string(printed)
 }
 
 func wantParts(t *testing.T, text string, parts ...string) {

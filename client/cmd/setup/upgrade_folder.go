@@ -55,7 +55,8 @@ func prepareUpgrade(f *folder, args []string) (string, error) {
 			}
 		}
 	}
-	if _, err := c.updateCAData(true); err != nil {
+	hasNewCA, err := c.updateCAData(true)
+	if err != nil {
 		return "", err
 	}
 
@@ -81,11 +82,16 @@ func prepareUpgrade(f *folder, args []string) (string, error) {
 	if onlyAlerts && advice == "" {
 		return report + "\nNext steps:\n1. Give Prometheus the new files in " + c.path("prometheus") + ".\n", err
 	}
-	return fmt.Sprintf(`%s%s
+	report = fmt.Sprintf(`%s%s
 Next steps:
 1. Apply the files to each node:
 %s2. Give the teams their new client.env, and Prometheus the new files in %s.
-`, report, advice, c.applyCommands("reload", c.nodes), c.path("prometheus")), err
+`, report, advice, c.applyCommands("reload", c.nodes), c.path("prometheus"))
+	if hasNewCA {
+		report += "3. Have the teams restart their running programs, which read the CAs in client.env only once.\n" +
+			"   Do so before a node gets a certificate from a new CA, or they lose their locks when they reconnect.\n"
+	}
+	return report, err
 }
 
 // withVariable returns a function that adds a line to an environment file, unless that has one with this start.
@@ -98,9 +104,23 @@ func withVariable(start, line string) func(string) string {
 	}
 }
 
+// lineBreak matches the end of a line with the white space around it, which editors and Git may change.
+const lineBreak = `\s*\n\s*`
+
+// compileLines compiles a pattern in which each line break and its indentation stand for any [lineBreak].
+func compileLines(pattern string) *regexp.Regexp {
+	return regexp.MustCompile(regexp.MustCompile(lineBreak).ReplaceAllLiteralString(pattern, lineBreak))
+}
+
 // firstSite matches the site of release 0.4, with any logins. A site with further directives does not
 // match, because the login would no longer protect them.
-var firstSite = regexp.MustCompile(`(?m)^(https://.* \{\n(?:\tbind .*\n)?)\tbasic_auth \{\n((?:\t\t.*\n)+)\t\}\n(?:\t#.*\n)*` + regexp.QuoteMeta(`	@metrics {
+var firstSite = compileLines(`(?m)^(https://.* \{(?:
+	bind .*\S)?)
+	basic_auth \{((?:
+		[^\s}].*)+)
+	\}(?:
+	#.*)*` + regexp.QuoteMeta(`
+	@metrics {
 		path /metrics
 		vars {http.auth.user.id} admin prometheus
 	}
@@ -115,14 +135,18 @@ var firstSite = regexp.MustCompile(`(?m)^(https://.* \{\n(?:\tbind .*\n)?)\tbasi
 
 // bearerMatcher is the line by which releases 0.5 and 0.6 recognize a team. Any visitor could send that
 // header, so replacing the line opens nothing, even in an edited site.
-const bearerMatcher = `@team header_regexp Authorization (?i)^bearer\s`
+var bearerMatcher = regexp.MustCompile(regexp.QuoteMeta(`@team header_regexp Authorization (?i)^bearer\s`) + `(\s*\n)`)
 
 func withCurrentSite(text string) string {
-	text = strings.ReplaceAll(text, bearerMatcher+"\n", "@team lock_client\n")
+	text = bearerMatcher.ReplaceAllString(text, "@team lock_client$1")
 	return firstSite.ReplaceAllStringFunc(text, func(site string) string {
 		parts := firstSite.FindStringSubmatch(site)
-		logins := strings.Split(strings.TrimSpace(parts[2]), "\n\t\t")
-		return parts[1] + siteDirectives(logins...) + "}"
+		logins := regexp.MustCompile(lineBreak).Split(strings.TrimSpace(parts[2]), -1)
+		body := "\n" + siteDirectives(logins...) + "}"
+		if strings.Contains(site, "\r\n") {
+			body = strings.ReplaceAll(body, "\n", "\r\n")
+		}
+		return parts[1] + body
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,6 +74,36 @@ func TestUpgradeKeepsLoginsEditedSitesAndPreviousFiles(t *testing.T) {
 	} {
 		if files[name] != want {
 			t.Errorf("%s: got\n%s\nwant\n%s", name, files[name], want)
+		}
+	}
+}
+
+func TestUpgradeIgnoresWhiteSpaceButKeepsARealEdit(t *testing.T) {
+	t.Parallel()
+	const caddyfile = "nodes/a/Caddyfile"
+	first := newEarlierDesk(t).files()[caddyfile]
+	current := withCurrentSite(first)
+	second := strings.Replace(current, "lock_client", `header_regexp Authorization (?i)^bearer\s`, 1)
+
+	for _, change := range [][]string{{"\n", "\r\n"}, {"\n", " \t\n"}, {"\n", " \r\n"}, {"\n", "\n\n"}, {"\t", "    "}} {
+		saved := strings.NewReplacer(change...).Replace
+		for _, old := range []string{first, second, current} {
+			got := withCurrentSite(saved(old))
+			mixesEnds := strings.Contains(got, "\r") && strings.Count(got, "\r\n") != strings.Count(got, "\n")
+			if mixesEnds || !slices.Equal(strings.Fields(got), strings.Fields(current)) {
+				t.Errorf("%q: got %q", change, got)
+			}
+		}
+
+		for _, edited := range []string{
+			strings.Replace(first, "\tbasic_auth {", "\trespond /private mine\n\tbasic_auth {", 1),
+			strings.Replace(first, "\t@metrics {", "\thandle /private {\n\t\trespond mine\n\t}\n\t@metrics {", 1),
+			strings.Replace(first, "\t\thandoff\n", "", 1),
+			strings.Replace(second, `bearer\s`, `bearer\smine`, 1),
+		} {
+			if got := withCurrentSite(saved(edited)); got != saved(edited) {
+				t.Errorf("%q: an edit became %q", change, got)
+			}
 		}
 	}
 }
