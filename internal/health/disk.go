@@ -1,5 +1,11 @@
 package health
 
+import (
+	"slices"
+
+	"github.com/caddylock/caddylock/internal/adminapi"
+)
+
 func (j *judge) doubt() {
 	d := j.Doubt
 	if d == nil {
@@ -12,13 +18,17 @@ func (j *judge) doubt() {
 	}
 
 	lost := "Locks may have been lost at " + timeText(d.Since)
+	var problem *adminapi.Problem
 	switch {
 	case j.Quorum != nil && d.Wait > 0:
-		j.report(locksInDoubt, "This node has lost its log, and does not vote until a majority has given it the locks.", d.Cause, end)
+		problem = j.report(locksInDoubt, "This node has lost its log, and does not vote until a majority has given it the locks.", d.Cause, end)
 	case d.Wait > 0:
-		j.report(locksInDoubt, lost+".", d.Cause, "this node grants nothing for another "+d.WaitText(), end)
+		problem = j.report(locksInDoubt, lost+".", d.Cause, "this node grants nothing for another "+d.WaitText(), end)
 	default:
-		j.report(locksInDoubt, lost+", so their keys can be granted again.", d.Cause, end)
+		problem = j.report(locksInDoubt, lost+", so their keys can be granted again.", d.Cause, end)
+	}
+	if !slices.ContainsFunc(j.Peers, func(p adminapi.Peer) bool { return isUnreachable(&p) }) {
+		problem.Advice = "Wait until the doubt ends. To accept the loss sooner, see 'caddylock recover'."
 	}
 }
 

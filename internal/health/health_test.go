@@ -125,11 +125,15 @@ var verdicts = map[string]struct {
 	"deaf active node":     {"clients-shut-out", "a: clients cannot connect", func(s *scene) { s.a.ShutsOutClients = true }},
 	"deaf standby":         {"peer-trouble", "", func(s *scene) { s.b.ShutsOutClients = true }},
 
-	"doubt":     {"locks-in-doubt", "granted again. damaged", func(s *scene) { s.Doubt = &adminapi.Doubt{Cause: "damaged"} }},
+	"doubt":     {"locks-in-doubt", "granted again. damaged Wait until the doubt ends", func(s *scene) { s.Doubt = &adminapi.Doubt{Cause: "damaged"} }},
 	"full disk": {"journal-fails storage-fails", "", func(s *scene) { s.Journal.Error, s.StorageError = "full", "full" }},
 	"stalled active node, seen by a standby": {"disk-stalled", "b: grants nothing", func(s *scene) {
 		s.followB()
 		s.b.Stalled = true
+	}},
+	"doubt while a node is down": {"locks-in-doubt peer-unreachable", "Start any node that is down", func(s *scene) {
+		s.Doubt = &adminapi.Doubt{}
+		s.c.Linked = false
 	}},
 	"doubt with an end": {"locks-in-doubt", "ends by itself at 2027-03-30 00:00:00", func(s *scene) { s.Doubt = &adminapi.Doubt{Until: now.Add(day)} }},
 	"failing audit log": {"audit-fails", "no space.*a: serving clients", func(s *scene) { s.AuditError = "no space" }},

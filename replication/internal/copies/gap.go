@@ -3,6 +3,7 @@ package copies
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // Gap says what a copy may lack. A node that is active with an open gap is in doubt, until the copies of
@@ -27,10 +28,17 @@ type Gap struct {
 	Have uint64 `json:"Have,omitempty"`
 	// Lost reports whether locks are missing that no peer can have.
 	Lost bool `json:"Lost,omitempty"`
+	// Lease is the longest lease of the locks that Missing and Lost stand for, or 0 if that is unknown. Only
+	// the node that has granted them knows it, after a power loss. It says nothing about the locks of Peers.
+	// A release before 0.8 drops it, so a doubt that has passed through such a node lasts for max_lease.
+	Lease time.Duration `json:"Lease,omitempty"`
 }
 
 // IsOpen reports whether the copy may lack anything.
 func (g Gap) IsOpen() bool { return len(g.Peers) > 0 || g.Missing != 0 || g.Lost }
+
+// isBounded reports whether Lease holds for every lock that the copy may lack.
+func (g Gap) isBounded() bool { return g.Lease > 0 && len(g.Peers) == 0 }
 
 // with returns the gap with further peers.
 func (g Gap) with(peers ...string) Gap {
@@ -49,7 +57,28 @@ func (g Gap) without(drop func(addr string) bool) Gap {
 func (g Gap) lacking(generation uint64) Gap {
 	g.Missing = max(g.Missing, generation)
 	g.Have = min(g.Have, g.Missing-1)
+	g.Lease = 0
 	return g
+}
+
+// losing returns the gap of a copy that has lost further locks, which no peer can have.
+func (g Gap) losing() Gap {
+	g.Lost = true
+	g.Lease = 0
+	return g
+}
+
+// leaseWith returns the Lease of two merged gaps. A side that knows none must lack only what the other one
+// would have brought without its power loss. That is the case for a standby, which keeps no journal.
+func (g Gap) leaseWith(other Gap) time.Duration {
+	isKnown := func(side, rest Gap) bool {
+		isOnlyBehind := !side.Lost && side.Reached.Generation == 0 && side.Missing <= rest.Missing
+		return side.Lease > 0 || isOnlyBehind
+	}
+	if !isKnown(g, other) || !isKnown(other, g) {
+		return 0
+	}
+	return max(g.Lease, other.Lease)
 }
 
 // Copy describes a node's copy of the locks. The JSON names are part of the peer protocol.
@@ -87,6 +116,7 @@ func (c Copy) gapWith(other Copy) Gap {
 	own, theirs := other.fill(c.Gap), c.fill(other.Gap)
 	merged := Gap{Missing: max(own.Missing, theirs.Missing), Have: max(own.Have, theirs.Have), Lost: own.Lost || theirs.Lost}
 	merged.Reached = cmp.Or(own.Reached, theirs.Reached)
+	merged.Lease = own.leaseWith(theirs)
 
 	// The node that knows of the later generation knows better who may have gone on from there.
 	switch cmp.Compare(max(own.Have, own.Missing), max(theirs.Have, theirs.Missing)) {

@@ -25,6 +25,7 @@ func (s *Standing) Found(offers []Offer, served, hadDoubt bool) {
 	if s.Doubt != nil {
 		reported = s.Gap.Missing != 0 // A doubt about absent peers does not count, because the founding ends it.
 	}
+	s.Gap.Lease = 0 // The doubt also stands for what the founding lacks.
 
 	switch own := offers[0].Origin; {
 	case own.SyncedShards > 0:
@@ -38,6 +39,7 @@ func (s *Standing) Found(offers []Offer, served, hadDoubt bool) {
 
 // JoinQuorum closes a gap that only lacked peers, because a founding compares all nodes.
 func (s *Standing) JoinQuorum() {
+	s.Gap.Lease = 0 // A founding does not merge the gaps, so another node may have lost longer leases.
 	if s.Doubt == nil || (s.Gap.Missing == 0 && !s.Gap.Lost) {
 		s.setGap(Gap{}, nil)
 	}

@@ -21,6 +21,8 @@ type Files struct {
 	Loss    *Doubt
 	Alone   bool
 	Reached Ancestor
+	// Lease is the longest lease of the lost decisions, or 0 if that is unknown.
+	Lease time.Duration
 }
 
 // Restore takes up the standing of the previous process. A wait begins again.
@@ -48,6 +50,9 @@ func (s *Standing) Start(f Files) {
 	if f.Loss != nil {
 		gap.Lost = gap.Lost || f.Alone
 		gap.Reached = f.Reached
+	}
+	if f.Lease > 0 && (!s.Gap.IsOpen() || s.Gap.isBounded()) {
+		gap.Lease = max(f.Lease, s.Gap.Lease)
 	}
 
 	s.setGap(gap, f.Loss)

@@ -67,7 +67,7 @@ func (v *View) Compare(peers ...*Peer) {
 	}
 	if v.needsWitness && len(peers) > 0 && len(gap.Peers) == 0 {
 		v.needsWitness = false
-		gap.Lost = true
+		gap = gap.losing()
 		report = v.NewDoubt("a standby may have taken over from this node, and has lost its data")
 	}
 	v.setGap(gap, report)
@@ -188,6 +188,7 @@ func (v *View) Follow(active *Peer, hasCopy bool) {
 	waives := v.WasRival && own.servesDespite(active.Copy.Gap)
 	if active.Doubt.Waits() && !v.wasAccepted(active.Doubt) && !waives {
 		own.Gap.Missing = max(own.Gap.Missing, active.Copy.Gap.Missing, 1)
+		own.Gap.Lease = 0
 		v.setGap(own.Gap, active.Doubt)
 	}
 }

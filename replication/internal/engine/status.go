@@ -157,7 +157,7 @@ func (b *Base) CompleteStatus(s *Status, addrs []string, peerStatus func(addr st
 	if err := b.Store.Err(); err != nil {
 		s.StorageError = err.Error()
 	}
-	s.Doubt = b.Store.Doubts.Current()
+	s.Doubt = b.Store.Doubts.Reported()
 
 	for _, addr := range addrs {
 		p, agreement := peerStatus(addr)

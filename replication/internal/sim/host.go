@@ -50,6 +50,8 @@ type host struct {
 	old bool
 	// rejectsFacts makes its heartbeats look like those of release 0.3, which cannot skip facts.
 	rejectsFacts bool
+	// dropsGapLease removes the lease from the gaps that this host sends and receives, as release 0.7 does.
+	dropsGapLease bool
 	// diskBusyUntil delays the disk work of a quorum's node, and tear waits for that work.
 	diskBusyUntil time.Duration
 	tear          *tear

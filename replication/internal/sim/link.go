@@ -170,6 +170,9 @@ func (e *linkEnd) send(frame []byte) {
 	if oplog.Kind(frame[0]) == oplog.Control && e.slot.t.p.host.rejectsFacts {
 		frame = bytes.ReplaceAll(frame, []byte(`"SkipsFacts":true`), []byte(`"SkipsFacts":false`))
 	}
+	if oplog.Kind(frame[0]) == oplog.Control && (e.slot.t.p.host.dropsGapLease || e.other.slot.t.p.host.dropsGapLease) {
+		frame = bytes.ReplaceAll(frame, []byte(`"Lease":`), []byte(`"Other":`))
+	}
 	size := len(frame) + 4
 	e.inFlight += size
 	e.cluster, e.message = e.readRaft(frame)

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -136,6 +137,33 @@ func TestFounderReportsLossThatOnlyItsPeerKnowsOf(t *testing.T) {
 			o.must(a.proc.serving, "a does not serve")
 			o.must(a.proc.node.Status().Doubt != nil, "the founder reports no loss")
 		})
+	}
+}
+
+func TestSurvivorsOfAFoundingServeAgainInTheirOldMode(t *testing.T) {
+	t.Parallel()
+	for victim := range 3 {
+		o := newOperated(t, 1, 3, 0)
+		for _, h := range o.hosts {
+			h.options.Sync = true
+		}
+		o.setMode(false, o.hosts...)
+		o.settle("after the switch")
+		o.runFor(5 * o.ft)
+
+		o.setMode(true, o.hosts...)
+		for end := o.now + o.ft; o.active() != nil; o.runFor(10 * time.Microsecond) {
+			o.must(o.now < end, "the switch does not begin")
+		}
+		o.hosts[victim].crash(false)
+		others := slices.Delete(slices.Clone(o.hosts), victim, victim+1)
+		if victim != 0 { // If the active node dies this early, a standby can still take over.
+			o.wantNoService(others...)
+		}
+
+		o.setMode(false, others...)
+		o.wantAllLocksAt(others[0])
+		o.hold(others[0])
 	}
 }
 

@@ -1,6 +1,10 @@
 package sim
 
-import "github.com/caddylock/caddylock/replication"
+import (
+	"time"
+
+	"github.com/caddylock/caddylock/replication"
+)
 
 func (s *story) journalIsEmptied(args []string) {
 	for _, name := range []string{"segment-0", "segment-1"} {
@@ -30,6 +34,15 @@ func (s *story) expectDoubt(args []string) {
 		s.fail("%s %s in doubt", args[0], got)
 	}
 }
+
+func (s *story) expectDoubtLength(args []string) {
+	doubt := s.running(args[0]).node.Status().Doubt
+	if doubt == nil || doubt.Lasts.Round(time.Minute) != s.duration(args[1]) {
+		s.fail("%s has the doubt %+v", args[0], doubt)
+	}
+}
+
+func (s *story) dropsGapLease(args []string) { s.node(args[0]).dropsGapLease = true }
 
 func (s *story) operatorRecovers(args []string) {
 	p := s.running(args[0])

@@ -79,9 +79,21 @@ func (d *Doubts) Gap() copies.Gap { return d.Standing().Gap }
 
 // Current returns the doubt with the rest of its wait, or nil. It ends a doubt whose time has passed.
 func (d *Doubts) Current() *copies.Doubt {
+	s := d.tick()
+	return s.Current()
+}
+
+// Reported is like Current, for the status. See [copies.Standing.Reported].
+func (d *Doubts) Reported() *copies.Doubt {
+	s := d.tick()
+	return s.Reported()
+}
+
+// tick returns a copy of the standing as of now.
+func (d *Doubts) tick() copies.Standing {
 	s := d.Standing()
 	if s.Doubt == nil {
-		return nil
+		return s
 	}
 
 	s.Now = d.env.Now()
@@ -89,7 +101,7 @@ func (d *Doubts) Current() *copies.Doubt {
 	if s.Doubt == nil {
 		d.Apply((*copies.Standing).Tick)
 	}
-	return s.Current()
+	return s
 }
 
 // New returns a doubt that begins now, and does not wait.

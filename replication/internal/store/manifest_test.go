@@ -66,6 +66,7 @@ func TestLargestManifestFitsIntoASlot(t *testing.T) {
 	longest.Lose(longest.NewDoubt(strings.Repeat("<", 1<<20)))
 	m.Doubt = longest.Doubt
 	m.UsedLease = math.MaxInt64
+	m.Gap.Lease = math.MaxInt64
 	m.Gap.Peers = slices.Repeat([]string{strings.Repeat("n", 260)}, lockcore.MaxPlaces)
 
 	slots, _, err := journal.ReadSlots(new(memdisk.Dir), manifestName)
