@@ -9,6 +9,7 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
 )
@@ -52,7 +53,7 @@ type quotaLimit struct {
 
 func (q *Quota) limits(o *replication.Options) []quotaLimit {
 	number := func(n int64) string { return fmt.Sprint(n) }
-	duration := func(n int64) string { return time.Duration(n).String() }
+	duration := func(n int64) string { return durations.Text(time.Duration(n)) }
 	return []quotaLimit{
 		{"max_keys", int64(q.MaxKeys), int64(o.MaxKeys), number},
 		{"max_waiters", int64(q.MaxWaiters), int64(o.MaxWaiters), number},

@@ -64,7 +64,7 @@ func TestRuleCredentialAndQuotaErrors(t *testing.T) {
 		{client(token + "\nmax_keys 0"), "option max_keys cannot be '0'; write a whole number above 0, such as 'max_keys 1000', or leave it out"},
 		{client(token + "\nmax_waiters -1"), "option max_waiters cannot be '-1'"},
 		{client(token + "\nmax_keys 20000000"), "access client 'backup' has the quota max_keys 20000000, more than the server-wide limit of 10000000; lower it, or raise max_keys in the global lock block"},
-		{client(token+"\nmax_lease 2h") + "\nmax_lease 1h", "has the quota max_lease 2h0m0s, more than the server-wide limit of 1h0m0s"},
+		{client(token+"\nmax_lease 2h") + "\nmax_lease 1h", "has the quota max_lease 2h, more than the server-wide limit of 1h"},
 		{twoTeams("quota {\nmax_keys 1\n}"), "option quota names no client; add a name or a pattern, such as 'quota team-* { … }'"},
 		{twoTeams("quota team-*"), "access quota 'team-*' has no limit; add max_keys, max_waiters, max_connections or max_lease"},
 		{twoTeams("quota team-* {\nmax_locks 1\n}"), "option quota 'team-*' has no option 'max_locks'; write one of max_keys, max_waiters, max_connections, max_lease"},

@@ -11,6 +11,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/replication/config"
 )
 
@@ -34,7 +35,7 @@ func appOption(name string) option.Option[App] {
 	case config.Number:
 		return option.Number(name, strconv.Itoa(value.Default), appField[int](name))
 	case config.Duration:
-		return option.Duration(name, durationText(cmp.Or(value.Default, time.Hour)), appField[caddy.Duration](name))
+		return option.Duration(name, durations.Text(cmp.Or(value.Default, time.Hour)), appField[caddy.Duration](name))
 	case config.Choice:
 		return option.Enum(name, value.Words, appField[string](name))
 	}
@@ -83,9 +84,4 @@ func appField[T any](name string) func(*App) *T {
 func jsonName(field reflect.StructField) string {
 	name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 	return name
-}
-
-// durationText writes a duration as an operator would: 24h, and not 24h0m0s.
-func durationText(d time.Duration) string {
-	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
 }

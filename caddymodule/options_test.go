@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/replication/config"
 )
 
@@ -78,7 +79,7 @@ func defaultText(name string) string {
 		return value.Words[0]
 	case config.Duration:
 		if value.Default > 0 {
-			return durationText(value.Default)
+			return durations.Text(value.Default)
 		}
 	}
 	return ""

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -70,7 +71,7 @@ func (a *App) resolve(maxClients int, log *zap.Logger) (settings, error) {
 func resolveTimeout(name string, configured caddy.Duration, fallback time.Duration) (time.Duration, error) {
 	timeout := cmp.Or(time.Duration(configured), fallback)
 	if timeout < minTimeout || timeout > maxTimeout {
-		return 0, fmt.Errorf("%s is %s; write a duration from %s to %s", name, timeout, minTimeout, maxTimeout)
+		return 0, fmt.Errorf("%s is %s; write a duration from %s to %s", name, durations.Text(timeout), durations.Text(minTimeout), durations.Text(maxTimeout))
 	}
 	return timeout, nil
 }

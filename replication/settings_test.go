@@ -214,7 +214,7 @@ func TestEveryDifferingSettingIsNamed(t *testing.T) {
 		if strings.Contains(got, "event_loop") || strings.Contains(got, "nightly") {
 			t.Errorf("got %q, want neither a local option nor a monitored key", got)
 		}
-		if !strings.Contains(got, "max_lease (1h0m0s there, 24h0m0s here)") || !strings.Contains(got, "max_keys (7 there, not set here)") {
+		if !strings.Contains(got, "max_lease (1h there, 24h here)") || !strings.Contains(got, "max_keys (7 there, not set here)") {
 			t.Errorf("got %q, want both nodes' values", got)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
 	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
@@ -39,7 +40,7 @@ func (d *Directive) fitNode(s *requestlock.Settings) error {
 	}
 	maxLease := lower(node.MaxLease, node.Access.QuotaOf(identity).MaxLease)
 	if time.Duration(d.Lease) > maxLease {
-		return fmt.Errorf("the lease of %s exceeds the max_lease of %s; shorten it", s.Lease, maxLease)
+		return fmt.Errorf("the lease of %s exceeds the max_lease of %s; shorten it", durations.Text(s.Lease), durations.Text(maxLease))
 	}
 	s.Lease = min(s.Lease, maxLease)
 	if d.MaxRequests == 0 {

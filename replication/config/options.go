@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/revocation"
@@ -173,7 +174,7 @@ func (o Options) Validate() error {
 	}
 	if o.FailureTimeout < 2*o.Heartbeat {
 		return fmt.Errorf("failure_timeout is %s, less than two heartbeats of %s; write at least %s, or a shorter heartbeat",
-			o.FailureTimeout, o.Heartbeat, 2*o.Heartbeat)
+			durations.Text(o.FailureTimeout), durations.Text(o.Heartbeat), durations.Text(2*o.Heartbeat))
 	}
 	return nil
 }

@@ -32,13 +32,13 @@ func TestOutOfRangeOptionErrorNamesRange(t *testing.T) {
 		{func(o *Options) { o.MaxKeyBytes = 1025 }, "from 1 to 1024"},
 		{func(o *Options) { o.MaxOutbox = 65535 }, "from 65536 to"},
 		{func(o *Options) { o.MaxLease = 999 * time.Microsecond }, "max_lease is 999µs; write a duration from 1ms to"},
-		{func(o *Options) { o.MaxLease = 876001 * time.Hour }, "max_lease is 876001h0m0s;"},
+		{func(o *Options) { o.MaxLease = 876001 * time.Hour }, "max_lease is 876001h; write a duration from 1ms to 36500d"},
 		{func(o *Options) { o.ReconnectGrace = -time.Second }, "reconnect_grace is -1s;"},
-		{func(o *Options) { o.ReconnectGrace = time.Hour + 1 }, "from 0s to 1h0m0s"},
+		{func(o *Options) { o.ReconnectGrace = time.Hour + 1 }, "from 0s to 1h"},
 		{func(o *Options) { o.ClientTimeout = 999 * time.Millisecond }, "client_timeout is 999ms;"},
-		{func(o *Options) { o.ClientTimeout = 25 * time.Hour }, "to 24h0m0s"},
+		{func(o *Options) { o.ClientTimeout = 25 * time.Hour }, "to 24h"},
 		{func(o *Options) { o.FailureTimeout = 9 * time.Millisecond }, "failure_timeout is 9ms;"},
-		{func(o *Options) { o.FailureTimeout = time.Hour + time.Second }, "to 1h0m0s"},
+		{func(o *Options) { o.FailureTimeout = time.Hour + time.Second }, "to 1h"},
 	} {
 		o := DefaultOptions()
 		c.change(&o)

@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -163,9 +164,17 @@ func (r Range[T]) Text(o *Options) string {
 
 func (r Range[T]) check(o *Options, name, kind string) error {
 	if value := *r.Field(o); value < r.Min || value > r.Max {
-		return fmt.Errorf("%s is %v; write a %s from %v to %v", name, value, kind, r.Min, r.Max)
+		return fmt.Errorf("%s is %s; write a %s from %s to %s", name, asTyped(value), kind, asTyped(r.Min), asTyped(r.Max))
 	}
 	return nil
+}
+
+// asTyped formats a number or a duration for a message.
+func asTyped(value any) string {
+	if d, ok := value.(time.Duration); ok {
+		return durations.Text(d)
+	}
+	return fmt.Sprint(value)
 }
 
 // Choice is one of several words. The first is the default, and what a zero [Options] has.

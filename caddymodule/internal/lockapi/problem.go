@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -81,7 +82,7 @@ func (h *Handler) explain(err error, r *http.Request) error {
 	switch p, ok := errors.AsType[*problem](err); {
 	case !ok:
 	case p.Detail == refusals[wire.CodeBadLease].detail:
-		p.Detail += fmt.Sprintf(". This node allows %s, unless the client's quota is lower", h.MaxLease)
+		p.Detail += fmt.Sprintf(". This node allows %s, unless the client's quota is lower", durations.Text(h.MaxLease))
 	case p.Status == http.StatusUnauthorized && r.Header.Get("Authorization") != "" && accessToken(r.Header) == "":
 		p.Detail = "the Authorization header does not begin with Bearer; send Authorization: Bearer and an access token"
 	}

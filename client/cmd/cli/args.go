@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
@@ -105,7 +106,7 @@ func (d *DurationValue) Set(text string) error {
 	case value < 0:
 		return errors.New("it must not be negative")
 	case value < d.Minimum:
-		return fmt.Errorf("it must be at least %s", d.Minimum)
+		return fmt.Errorf("it must be at least %s", durations.Text(d.Minimum))
 	}
 	*d.Value = value
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/until"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -133,9 +134,9 @@ func (r *request) conflict(ctx context.Context, locks *client.Client, key, poolW
 		reserved := r.reservedAmong(ctx, locks, r.keys)
 		return cli.ExitErrorf(f.conflictCode, "cannot have %s now: too few are free, or an earlier caller is next%s", f.describeDemand(key), reserved)
 	case poolWait != "":
-		return cli.ExitErrorf(f.conflictCode, "timed out after %s waiting for %s", f.wait, poolWait)
+		return cli.ExitErrorf(f.conflictCode, "timed out after %s waiting for %s", durations.Text(f.wait), poolWait)
 	case f.isPool():
-		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %s after %s", f.describeDemand(key), f.wait)
+		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %s after %s", f.describeDemand(key), durations.Text(f.wait))
 	}
 
 	b := r.refusedBy(ctx, locks, key)
@@ -145,9 +146,9 @@ func (r *request) conflict(ctx context.Context, locks *client.Client, key, poolW
 	case f.try:
 		return cli.ExitErrorf(f.conflictCode, "%q is held by another client", key)
 	case known:
-		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s; it is %s", key, f.wait, b)
+		return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s; it is %s", key, durations.Text(f.wait), b)
 	}
-	return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s", key, f.wait)
+	return cli.ExitErrorf(f.conflictCode, "timed out waiting for %q after %s", key, durations.Text(f.wait))
 }
 
 // queueFull returns the result for a key or pool whose queue has reached --max-queue.

@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/prompt"
+	"github.com/caddylock/caddylock/internal/durations"
 )
 
 const keepHelp = `Renews the lock KEY with TOKEN, so that it expires --lease from now. The token does
@@ -164,7 +165,7 @@ func queryAndRenew(ctx context.Context, sys *cli.System, locks *client.Client, k
 		return err
 	}
 	if denied {
-		sys.PrintStderr(fmt.Sprintf("warning: the lease now ends in %s, because this client may not query how long it was; upgrade the server, or pass --lease", lease))
+		sys.PrintStderr(fmt.Sprintf("warning: the lease now ends in %s, because this client may not query how long it was; upgrade the server, or pass --lease", durations.Text(lease)))
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/internal/neterr"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
@@ -165,7 +166,7 @@ func (s serverState) String() string {
 // probe queries one server, with a timeout.
 func (p *ping) probe(ctx context.Context, addr string, config *tls.Config) (serverState, error) {
 	timeout := cmp.Or(p.connection.unavailableAfter, dialTimeout) // 0 means a single attempt.
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %s", timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %s", durations.Text(timeout)))
 	defer cancel()
 	state, err := p.exchange(ctx, addr, config)
 	if config == nil && isDisconnect(err) && p.asksOwnNode() {

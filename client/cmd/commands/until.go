@@ -12,6 +12,7 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/until"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -120,5 +121,5 @@ func nameMaxLease(ctx context.Context, locks *client.Client, lease time.Duration
 		return err
 	}
 	latest := until.Format(time.Now().Add(limit))
-	return fmt.Errorf("%w; max_lease is %s, so the latest end is %s, unless an operator raises it", err, limit, latest)
+	return fmt.Errorf("%w; max_lease is %s, so the latest end is %s, unless an operator raises it", err, durations.Text(limit), latest)
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/internal/envfile"
 	"github.com/caddylock/caddylock/client/cmd/internal/prompt"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/durations"
 )
 
 const (
@@ -162,7 +163,7 @@ func (a *adminClient) get(ctx context.Context, path string, query url.Values, in
 	if err := a.locate(ctx); err != nil {
 		return err
 	}
-	timedOut := cli.ExitErrorf(cli.ExitUnavailable, "caddy at %s did not respond within %s", a.address, a.timeout)
+	timedOut := cli.ExitErrorf(cli.ExitUnavailable, "caddy at %s did not respond within %s", a.address, durations.Text(a.timeout))
 	ctx, cancel := context.WithTimeoutCause(ctx, a.timeout, timedOut)
 	defer cancel()
 	return a.do(ctx, http.MethodGet, path, query, into)

@@ -7,6 +7,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/replication/config"
@@ -124,6 +125,14 @@ func (a *Agreement) rulesDiffer(p *PeerAgreement) bool {
 	return a.difference(p, setting{accessSetting, a.env.Options().Access.Digest()}) != ""
 }
 
+// asTyped formats the value of a setting for a message. Nodes exchange durations in Go's own form.
+func asTyped(value string) string {
+	if d, err := time.ParseDuration(value); err == nil && d != 0 {
+		return durations.Text(d)
+	}
+	return value
+}
+
 // difference describes the peer's value of a setting. It returns "" if that is equal or unknown.
 func (a *Agreement) difference(p *PeerAgreement, own setting) string {
 	theirs, noRules := p.settings[own.name], (*access.Rules)(nil).Digest
@@ -131,7 +140,7 @@ func (a *Agreement) difference(p *PeerAgreement, own setting) string {
 	case theirs == own.value, theirs == "", own.value == "":
 		return ""
 	case own.name != accessSetting:
-		return fmt.Sprintf("a different %s (%.200s there, %s here)", own.name, theirs, own.value)
+		return fmt.Sprintf("a different %s (%.200s there, %s here)", own.name, asTyped(theirs), asTyped(own.value))
 	case p.secretDiffers, a.verify(theirs, accessSetting, p.Addr, own.value):
 		return "" // Marks made with an unknown secret cannot be compared.
 	case a.verify(theirs, accessSetting, p.Addr, noRules()):

@@ -77,7 +77,7 @@ var operatorStories = map[string]func(a, b, c *member){
 		time.Sleep(engine.SettingsTolerance)
 		a.logs("settings-differ")
 		a.sees(b, func(p replication.Peer) bool {
-			return strings.Contains(p.Differences, "long_wait (1m0s there, 1s here)")
+			return strings.Contains(p.Differences, "long_wait (1m there, 1s here)")
 		})
 		b.Options = a.Options
 		b.Reload()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/internal/durations"
 )
 
 const (
@@ -281,10 +282,10 @@ func (s *supervisor) finish() error {
 		return s.lossError(err, fmt.Sprint("exited with code ", s.job.code()))
 	case s.LeaveFor != 0:
 		if err != nil {
-			s.System.PrintStderr(fmt.Sprintf("warning: could not renew the lock after the command, so it may end in less than %s: %v", s.LeaveFor, err))
+			s.System.PrintStderr(fmt.Sprintf("warning: could not renew the lock after the command, so it may end in less than %s: %v", durations.Text(s.LeaveFor), err))
 		}
 	case err != nil && ctx.Err() != nil && !s.cancelled && s.ReleaseWithin > releaseTimeout:
-		s.System.PrintStderr(fmt.Sprintf("warning: could not release the lock yet; it expires with its lease unless a server answers within %s: %v", s.ReleaseWithin, err))
+		s.System.PrintStderr(fmt.Sprintf("warning: could not release the lock yet; it expires with its lease unless a server answers within %s: %v", durations.Text(s.ReleaseWithin), err))
 		s.awaitServer()
 	case err != nil:
 		s.System.PrintStderr(fmt.Sprintf("warning: could not release the lock, so it stays held until its lease expires: %v", err))
@@ -292,7 +293,7 @@ func (s *supervisor) finish() error {
 		s.Log.Info("lock released", "key", s.lock.Key())
 	}
 	if s.tooLong {
-		return cli.ExitErrorf(cli.ExitTooLong, "the command exceeded --at-most %s and was terminated", s.AtMost)
+		return cli.ExitErrorf(cli.ExitTooLong, "the command exceeded --at-most %s and was terminated", durations.Text(s.AtMost))
 	}
 	return &cli.QuietExit{Code: s.job.code(), BeforeExit: s.job.propagateInterrupt}
 }
@@ -368,5 +369,5 @@ func (c *Command) unconfirmedError(lost *client.LostError, outcome string) error
 		text += ": " + lost.Cause.Error()
 	}
 	return cli.ExitErrorf(cli.ExitNotHeld, "%s; the command %s, but the lock may still be held; to outlast a longer outage, pass a --lease above %s",
-		text, outcome, c.LeaveFor)
+		text, outcome, durations.Text(c.LeaveFor))
 }
