@@ -215,7 +215,7 @@ func TestValuesThatOnlyAConfigurationHas(t *testing.T) {
 
 		twoTeams("deny acquire {env.LOCK_TEST_PATTERN}"): {warning: "key:db?"},
 
-		"monitor 25h":         {warning: "write the key first, as in 'monitor nightly-sync 26h'"},
+		"monitor 25h":         {warning: "write the key first, as in 'monitor nightly-sync 25h'"},
 		"monitor 25h 26h":     {},
 		"monitor 2026":        {},
 		"max_history 10":      {warning: "it counts bytes"},
