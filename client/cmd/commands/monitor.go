@@ -20,7 +20,7 @@ func intervalValue(interval *time.Duration) *cli.DurationValue {
 }
 
 func (f *acquireFlags) addMonitorFlag() {
-	f.set.Var(intervalValue(&f.monitor), "monitor", "from now on, raise an alert if this job fails, or KEY is not granted for this long")
+	f.set.Var(intervalValue(&f.monitor), "monitor", "from now on, raise an alert if this job fails, or does not start for this long")
 }
 
 // NotDeclared implements [settings.Warner].
@@ -59,8 +59,9 @@ func (c *connection) explainJobError(verb, key string, err error) error {
 const monitorHelp = `Declares the job of KEY before its first run. The job is overdue if it does not run
 for INTERVAL, so a cron line that never works raises an alert too.
 
-It needs the right to acquire KEY, and does not change the lock. It records no run,
-and repeating it postpones no alert. A later --monitor replaces the interval.
+It needs the right to acquire KEY, and does not change the lock. Only a holder of KEY
+counts as a run, so repeating it postpones no alert. A later --monitor replaces the
+interval.
 
 ` + cli.ExitHelp
 
@@ -100,7 +101,8 @@ func keyAndInterval(args []string) (key string, interval time.Duration, err erro
 }
 
 const unmonitorHelp = `Retires the declared job of KEY, which ends its alerts and metrics.
-It needs the right to acquire KEY, and does not change the lock.
+It does not change the lock. It needs the right to acquire KEY, unless your team has
+declared the job.
 
 First remove the job or its --monitor on all machines, or its next run declares it again.
 
