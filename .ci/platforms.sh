@@ -70,6 +70,37 @@ step_targets() {
 	done
 }
 
+# overlay_without_linux DIR prints an overlay for Go that selects our files and branches for macOS. It
+# writes the changed files into DIR. The dependencies stay as they are, so Go does not compile them again.
+overlay_without_linux() {
+	local file replacement separator='' condition='^//go:build |runtime\.GOOS'
+	printf '{"Replace": {'
+	while read -r file; do
+		if [[ $file == *_linux.go || $file == *_linux_test.go ]]; then
+			replacement='' # Go then ignores the file.
+		elif grep -qE "$condition" "$file"; then
+			replacement=$1/$file
+			mkdir -p "${replacement%/*}"
+			sed -E "\#$condition# { s/linux/absent/g; s/darwin/linux/g; }" "$file" >"$replacement"
+		else
+			continue
+		fi
+		printf '%s\n"%s": "%s"' "$separator" "$PWD/$file" "$replacement"
+		separator=,
+	done < <(git ls-files --cached --others --exclude-standard '*.go')
+	printf '}}\n'
+}
+
+# The quick tests, with the code that other systems compile in place of the code for Linux.
+step_other_systems() {
+	[ "$(uname)" = Linux ] || return 0 # The step "test" of .ci/run has run that code.
+	need ps procps
+	overlay_without_linux "$scratch/overlay" >"$scratch/overlay.json"
+	use_desktop_settings
+	# In GOFLAGS, the overlay also reaches the programs that the tests build.
+	CADDYLOCK_FULL_TESTS='' GOFLAGS="$GOFLAGS -overlay=$scratch/overlay.json" ./xcaddy.sh test -count=1
+}
+
 # The command and the server under Wine: a lock, a kill, a restart, batch files, and init.
 step_windows() {
 	can_isolate || { not_checked 'Windows, because Wine needs root on Debian on amd64' && return; }

@@ -9,6 +9,23 @@ use_build_settings() {
 	export GOFLAGS GOTOOLCHAIN CGO_ENABLED=0
 }
 
+# use_desktop_settings gives the step settings that many users have, and most build machines lack. West
+# of Greenwich, virtual time begins in 1999. The limit is a hard one, because Go raises a soft one.
+use_desktop_settings() {
+	use_zone America/Los_Angeles
+	[[ $(ulimit -Hn) != unlimited && $(ulimit -Hn) -lt 4096 ]] || ulimit -n 4096
+	umask 002
+	# Go's cache of test results ignores these settings, but it keeps results apart by GODEBUG.
+	export GODEBUG=${GODEBUG:+$GODEBUG,}desktopsettings=1
+}
+
+# use_zone NAME sets the time zone. Go silently uses UTC if the system lacks the zone's file.
+use_zone() {
+	export TZ=$1
+	[ "$(date +%z)" != +0000 ] || install_packages tzdata
+	[ "$(date +%z)" != +0000 ] || not_checked "the tests in the zone $1, because tzdata is not installed"
+}
+
 # install_packages installs Debian packages if it can. The caller checks the result.
 install_packages() {
 	local -x DEBIAN_FRONTEND=noninteractive
