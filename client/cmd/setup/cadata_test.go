@@ -68,3 +68,8 @@ func TestClientEnvGetsCADataOnlyFromAnUpgradeAndIfItUsesTheCA(t *testing.T) {
 		}
 	}
 }
+
+func TestPrintedReloadAlsoAppliesAChangedCA(t *testing.T) {
+	t.Parallel()
+	newDesk(t, "init localhost").run("add-team x", cli.ExitOK, "caddy reload --config ", " --force\n")
+}

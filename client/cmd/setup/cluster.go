@@ -193,5 +193,9 @@ func (c *cluster) applyCommands(verb string, nodes []node) string {
 
 // serverCommand returns Caddy's command for a node that runs in place.
 func (c *cluster) serverCommand(verb string, n node) string {
-	return fmt.Sprintf("XDG_DATA_HOME=%s caddy %s --config %s", quote(c.absolute(n.dir())), verb, c.word(n.file(mainFile)))
+	command := fmt.Sprintf("XDG_DATA_HOME=%s caddy %s --config %s", quote(c.absolute(n.dir())), verb, c.word(n.file(mainFile)))
+	if verb == "reload" {
+		command += " --force" // Otherwise Caddy skips the reload if only a CA has changed.
+	}
+	return command
 }

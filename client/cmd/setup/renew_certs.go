@@ -73,7 +73,7 @@ func prepareRenewal(f *folder, validity time.Duration) (string, error) {
 		report += "A program that started before its client.env had the new CA must restart now, or it loses its locks when it reconnects.\n"
 	}
 	if c.inPlace {
-		return report + "Running nodes serve them from now on.\n", nil
+		return report + "Running nodes serve the new certificates from now on.\n", nil
 	}
 	return report + "\nNext, give each node its files:\n" + c.applyCommands("reload", c.nodes), nil
 }
