@@ -25,11 +25,11 @@ func (j *judge) jobs() {
 }
 
 func (j *judge) overdueJob(k *adminapi.MonitoredKey) {
-	last := "has not been granted since monitoring began at " + timeText(k.Since)
+	last := "no run is known since " + timeText(k.Since)
 	if k.LastGrant != nil {
-		last = "was last granted at " + timeText(*k.LastGrant)
+		last = "its last run started at " + timeText(*k.LastGrant)
 	}
-	j.reportJob(k, jobOverdue, "is overdue.", "its key "+last+", but is expected every "+adminapi.DurationText(k.Interval))
+	j.reportJob(k, jobOverdue, "is overdue.", last+", but one is expected every "+adminapi.DurationText(k.Interval))
 }
 
 func (j *judge) failingJob(k *adminapi.MonitoredKey) {

@@ -184,7 +184,7 @@ var verdicts = map[string]struct {
 		s.job(adminapi.MonitoredKey{LastGrant: &now, Failing: true, Result: "expired"})
 	}},
 	"job not yet due":    {"", "job: no run yet", func(s *scene) { s.job(adminapi.MonitoredKey{}) }},
-	"job that never ran": {"job-overdue", "has not been granted.*job: overdue", func(s *scene) { s.job(adminapi.MonitoredKey{Overdue: true}) }},
+	"job that never ran": {"job-overdue", "no run is known since.*job: overdue", func(s *scene) { s.job(adminapi.MonitoredKey{Overdue: true}) }},
 	"job that fails": {"job-failing", "exit code 127. no success.*job: failing", func(s *scene) {
 		s.job(adminapi.MonitoredKey{LastGrant: &now, Failing: true, ExitCode: 127})
 	}},

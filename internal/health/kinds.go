@@ -154,7 +154,7 @@ var (
 		"Read the job's own output. 'caddylock history KEY' shows where it ran.")
 	jobOverdue = warning("job-overdue",
 		"A monitored job has not started within its interval.",
-		"Check the job's scheduler. 'caddylock history KEY' shows its last runs, and who held the key.")
+		"Check the job's scheduler, rights and other keys. 'caddylock history KEY' shows its last runs, and who held the key.")
 	holdersDie = warning("holders-die",
 		"Over ten leases expired in 15 minutes while others waited.",
 		"Holders crash or forget to release. The log event 'lease-expired' names them.")
