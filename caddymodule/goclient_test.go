@@ -148,7 +148,12 @@ func (w *workload) lockExclusively(key string, inside *sync.Map) {
 		w.t.Errorf("tokens %d and %d hold %q at once", other, l.Token(), key)
 	}
 	inside.Delete(key)
-	if err := l.Release(w.t.Context()); err != nil {
+
+	// A release waits five seconds for a server, and then goes on in the background. A restart can take longer.
+	began := time.Now()
+	err = l.Release(w.t.Context())
+	outwaited := errors.Is(err, client.ErrUnavailable) && time.Since(began) >= 5*time.Second
+	if err != nil && !outwaited {
 		w.t.Error(err)
 	}
 }
