@@ -1,5 +1,6 @@
 """Gives the tests a fake lock server. Each pytest-xdist worker has its own."""
 
+from collections.abc import Iterator
 from datetime import timedelta
 
 import pytest
@@ -11,6 +12,7 @@ _server = FakeServer(max_lease=timedelta(days=14)).install()
 
 
 @pytest.fixture(autouse=True)
-def lock_server() -> FakeServer:
+def lock_server() -> Iterator[FakeServer]:
     _server.reset()
-    return _server
+    yield _server
+    _server.reset()  # The setup of the next class runs before this fixture.
