@@ -142,9 +142,10 @@ func (c *Conn) bufferedBytes() int {
 	return c.buffer.size
 }
 
-// retryBy ensures that retryBuffered runs at the given instant or earlier.
+// retryBy ensures that retryBuffered runs at the given instant or earlier. It leaves an alarm alone that is due
+// but has not fired, because setting it again would postpone it.
 func (c *Conn) retryBy(now, at lockcore.Instant) {
-	if b := &c.buffer; b.alarmAt <= now || at < b.alarmAt {
+	if b := &c.buffer; b.alarmAt == 0 || at < b.alarmAt {
 		b.alarmAt = at
 		c.server.Env.SetAlarm(&b.alarm, at.Until(now))
 	}

@@ -247,3 +247,20 @@ func TestBufferedExtensionDoesNotShorten(t *testing.T) {
 		return lock.Final && lock.Left.Seconds() > 600
 	})
 }
+
+// On a busy machine, a request often arrives between the time of an alarm and its call.
+func TestNewRequestDoesNotPostponeARetryThatIsDue(t *testing.T) {
+	t.Parallel()
+	h := newHarness(t)
+	c, conn := h.serve(nodetest.Pipe())
+	c.Expect("P", "P")
+
+	conn.requestMu.Lock()
+	defer conn.requestMu.Unlock()
+	due := h.Env.Now().Add(time.Hour)
+	conn.retryBy(h.Env.Now(), due)
+	conn.retryBy(due, due.Add(time.Second))
+	if late := conn.buffer.alarmAt.Since(due); late != 0 {
+		t.Errorf("the retry was postponed by %s", late)
+	}
+}
