@@ -318,10 +318,10 @@ groups:
             free. `caddylock status` names that waiter, and what blocks it.
 
       - alert: CaddyLockJobFailing
-        # The two minutes bridge a restart, and a rare success of a frequent job. One failure of a
-        # job that runs every minute then counts for three minutes, which "for" outlasts.
+        # The two minutes bridge a restart, and a rare success of a frequent job. They are a part of
+        # "for", so a failure that a success ends within five minutes still wakes no one.
         expr: max_over_time((max by (job, key) (caddy_lock_job_failing))[2m:15s]) == 1
-        for: 5m
+        for: 7m
         labels:
           severity: warning
         annotations:

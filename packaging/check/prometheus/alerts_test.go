@@ -276,6 +276,8 @@ func TestAlertOfAJobLastsAsLongAsItsTrouble(t *testing.T) {
 	for name, c := range map[string]struct{ scrapes, want string }{
 		"one failure":                  {failing + "0x9 1 0x30", ""},
 		"one failure before a restart": {failing + "0x9 1 stale 0x30", ""},
+		"one failure for four minutes": {failing + "0x9 1x3 0x30", ""},
+		"two failures":                 {failing + "0x9 1 0 0 1 0x30", ""},
 		"four of five runs fail":       {failing + strings.Repeat("1 1 1 1 0 ", 9), "firing"},
 		"failing through a restart":    {failing + "1x20 stale 1x20", "firing"},
 		"failing with rare scrapes":    {failing + strings.Repeat("1 _ _ ", 14), "firing"},
