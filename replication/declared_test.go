@@ -2,7 +2,9 @@ package replication_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -346,5 +348,41 @@ func TestOnlyTheHoldersDeclarationStartsARun(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		declare(holder, "10", "job")
 		wantRun(time.Now())
+	})
+}
+
+func TestOverlappingSharedHoldsAreRunsOnlyIfTheyStart(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.HostWithRules(t, hosttest.Teams())
+		callers := []*nodetest.Caller{h.ConnectAs("team-a"), h.ConnectAs("team-a"), h.ConnectAs("team-a")}
+		declare(callers[0], "10", "job")
+		var want time.Time
+		for seed := range uint64(60) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			time.Sleep(time.Second)
+			var tokens []string
+			for _, c := range callers {
+				tokens = append(tokens, strings.Fields(c.Call("A 60/* 0 job"))[1])
+				if random.IntN(2) == 0 {
+					h.Node.Stats() // This takes the grant from the table.
+				}
+			}
+
+			for _, i := range random.Perm(len(callers)) {
+				fact := "+outcome=unstarted"
+				switch random.IntN(10) {
+				case 0:
+					declare(callers[i], "10", "job")
+					want = time.Now()
+				case 1:
+					fact, want = "", time.Now()
+				}
+				callers[i].Expect("R"+fact+" "+tokens[i]+" job", "R "+tokens[i]+" job")
+			}
+			if got := h.Node.Stats().Monitored[0].LastGrant; !got.Equal(want) {
+				t.Fatalf("seed %d: got a run at %s, want %s", seed, got, want)
+			}
+		}
 	})
 }

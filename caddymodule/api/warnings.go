@@ -51,9 +51,11 @@ func (v *view) monitored(keys []replication.MonitoredKey, now time.Time) []admin
 			if !v.operator.IsClient || k.DeclaredBy == "" || k.DeclaredBy != v.operator.Name {
 				continue
 			}
-			// A team that has lost the key must learn that its job has stopped. It sees only what it has
-			// declared, because the runs may be another team's by now.
-			k = replication.MonitoredKey{Key: k.Key, Interval: k.Interval, Since: k.DeclaredAt, Declared: true}
+			// A team that has lost the key must learn that its job has stopped. A run after its last
+			// declaration may be another team's, so then it sees only what it has declared.
+			if k.LastGrant.After(k.DeclaredAt) {
+				k = replication.MonitoredKey{Key: k.Key, Interval: k.Interval, Since: k.DeclaredAt, Declared: true}
+			}
 		}
 		m := adminapi.MonitoredKey{Key: adminapi.KeyOf(k.Key), Since: k.Since.Truncate(time.Millisecond), Interval: adminapi.Seconds(k.Interval)}
 		if !k.LastGrant.IsZero() {

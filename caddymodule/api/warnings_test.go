@@ -56,11 +56,12 @@ func TestTeamSeesItsDeniedJobWithoutTheRunsOfOthers(t *testing.T) {
 	v := view{operator: &access.Operator{Client: access.Client{Name: "billing"}, IsClient: true}}
 	got := v.monitored([]replication.MonitoredKey{
 		{Key: "lost", Interval: time.Minute, DeclaredBy: "billing", DeclaredAt: now.Add(-time.Hour), LastGrant: now, LastFailure: now},
+		{Key: "failed", DeclaredBy: "billing", DeclaredAt: now, LastGrant: now, LastFailure: now},
 		{Key: "foreign", DeclaredBy: "search"},
 		{Key: "anonymous"},
 	}, now)
-	if len(got) != 1 || !got[0].Overdue || got[0].LastGrant != nil || got[0].Failing {
-		t.Errorf("got %+v, want only the key lost, overdue and without runs", got)
+	if len(got) != 2 || !got[1].Failing || !got[0].Overdue || got[0].LastGrant != nil || got[0].Failing {
+		t.Errorf("got %+v, want an overdue job without runs, and the team's own failure", got)
 	}
 }
 

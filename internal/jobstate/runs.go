@@ -16,23 +16,22 @@ type Runs struct {
 	// End is the run that gives the job its state, and Success the end of the last one that succeeded.
 	End     End   `json:"E,omitzero"`
 	Success int64 `json:"K,omitempty"`
-	// Previous is the grant before the last. It and Unstarted serve rule 2. Versions up to 0.7 drop both.
-	Previous  Grant     `json:"P,omitzero"`
-	Unstarted Unstarted `json:"U,omitzero"`
+
+	// The other fields serve rule 2, and versions up to 0.7 drop them. A node cannot simply forget a grant that
+	// was no run, because its journal and its peers would bring it back.
+
+	// Unstarted is the greatest token whose holder has said that it had not started.
+	Unstarted uint64 `json:"U,omitempty"`
+	// Started is the last grant that is known to be a run, with the time of its start.
+	Started Grant `json:"W,omitzero"`
+	// Previous is the grant before the last. A crash or an earlier release may have left it out of Started.
+	Previous Grant `json:"P,omitzero"`
 }
 
 // Grant is a grant of a job's key.
 type Grant struct {
 	Token uint64 `json:"T"`
 	Time  int64  `json:"G"`
-}
-
-// Unstarted describes the last grant whose holder said that it had not started. A node cannot simply forget
-// that grant, because its journal and its peers would bring it back.
-type Unstarted struct {
-	Token uint64 `json:"T"`
-	// Run is the last run up to that grant, with the time of its start. It is that grant once its holder starts.
-	Run Grant `json:"R,omitzero"`
 }
 
 // End says when and how the job under a token ended.
@@ -64,13 +63,11 @@ func (e End) Result() string {
 func (r *Runs) IsFailing() bool { return r.End.Outcome.Failed() }
 
 // LastRun returns the last grant that started a run, or zero.
-func (r *Runs) LastRun() Grant { return r.lastRunUpTo(r.Grant) }
-
-func (r *Runs) lastRunUpTo(g Grant) Grant {
-	if g.Token <= r.Unstarted.Token {
-		return r.Unstarted.Run
+func (r *Runs) LastRun() Grant {
+	if r.Token <= r.Unstarted {
+		return r.Started
 	}
-	return g
+	return r.Grant
 }
 
 // NoteGrant applies rule 1. It ignores a grant that it knows.
@@ -80,24 +77,31 @@ func (r *Runs) NoteGrant(g Grant) {
 	}
 }
 
-// NoteUnstarted applies rule 2 to a grant that has been noted. It ignores a repetition.
-func (r *Runs) NoteUnstarted(token uint64) {
-	if token == r.Token && token > r.Unstarted.Token {
-		r.Unstarted = Unstarted{Token: token, Run: r.lastRunUpTo(r.Previous)}
+// NoteUnstarted applies rule 2 to a grant that has been noted.
+//
+// The grant before it was a run if its hold has ended without saying otherwise. A shared hold may not have
+// ended yet, and then counts once it declares the job or ends.
+func (r *Runs) NoteUnstarted(token uint64, shared bool) {
+	hasEnded := !shared || r.Previous.Token == r.End.Token
+	if hasEnded && r.Unstarted < r.Previous.Token && r.Previous.Token < token {
+		r.NoteStart(r.Previous)
 	}
+	r.Unstarted = max(r.Unstarted, token)
 }
 
-// NoteStart notes that a holder works. That matters only if rule 2 has left its grant out.
+// NoteStart notes that a holder works.
 func (r *Runs) NoteStart(run Grant) {
-	if r.Unstarted.Run.Token < run.Token && run.Token <= r.Unstarted.Token {
-		r.Unstarted.Run = run
+	if run.Token > r.Started.Token {
+		r.Started = run
 	}
 }
 
 // NoteEnd applies rules 4 to 6 to the end of a hold. The outcome is 0 if it is unknown.
 func (r *Runs) NoteEnd(hold Grant, at int64, outcome wire.Outcome, detached bool) {
 	r.NoteGrant(hold) // A table remembers only its last grant, which may be a skip.
-	if outcome != 0 && outcome != OutcomeExpired {
+	isReported := outcome != 0 && outcome != OutcomeExpired
+	isRun := isReported || hold.Token != r.Unstarted || hold.Token == r.Started.Token
+	if isRun {
 		r.NoteStart(hold)
 	}
 
@@ -112,8 +116,7 @@ func (r *Runs) NoteEnd(hold Grant, at int64, outcome wire.Outcome, detached bool
 		outcome = 0
 	}
 
-	wasNoRun := hold.Token == r.Unstarted.Token && hold.Token != r.Unstarted.Run.Token
-	if outcome == 0 && (wasNoRun || hold.Token == r.End.Token || r.End.Result() == "failed") {
+	if outcome == 0 && (!isRun || hold.Token == r.End.Token || r.End.Result() == "failed") {
 		return
 	}
 	r.End = laterEnd(r.End, End{hold.Token, at, outcome, releases})
@@ -129,13 +132,8 @@ func (r *Runs) Merge(other Runs) {
 	r.Since = min(r.Since, other.Since)
 	r.End = laterEnd(r.End, other.End)
 	r.Success = max(r.Success, other.Success)
-
-	switch theirs := other.Unstarted; {
-	case theirs.Token > r.Unstarted.Token:
-		r.Unstarted = theirs
-	case theirs.Token == r.Unstarted.Token:
-		r.Unstarted.Run = laterGrant(r.Unstarted.Run, theirs.Run)
-	}
+	r.Unstarted = max(r.Unstarted, other.Unstarted)
+	r.Started = laterGrant(r.Started, other.Started)
 }
 
 func (r *Runs) mergeGrant(g Grant) {

@@ -16,7 +16,7 @@ func TestNodesAgreeOnRunsInAnyOrder(t *testing.T) {
 			r.NoteGrant(g)
 			switch random.IntN(3) {
 			case 0:
-				r.NoteUnstarted(g.Token)
+				r.NoteUnstarted(g.Token, false)
 			case 1:
 				r.NoteEnd(g, g.Time, wire.OutcomeOK+wire.Outcome(random.IntN(3)), false)
 			}
@@ -40,7 +40,7 @@ func TestSkipsKeepTheRunThatAnEarlierReleaseStored(t *testing.T) {
 	for _, skip := range []Grant{{2, 200}, {3, 300}} {
 		olderPeer := Runs{Grant: skip}
 		r.Merge(olderPeer)
-		r.NoteUnstarted(skip.Token)
+		r.NoteUnstarted(skip.Token, false)
 		r.Merge(olderPeer)
 		if got := r.LastRun(); got != run {
 			t.Errorf("after the skip %v: got the run %v, want %v", skip, got, run)
@@ -52,9 +52,9 @@ func TestUnstartedHoldBecomesARunOnlyWithAReportedOutcome(t *testing.T) {
 	for outcome, isRun := range map[wire.Outcome]bool{0: false, OutcomeExpired: false, wire.OutcomeOK: true} {
 		r, hold := Runs{End: End{Token: 1, Outcome: OutcomeExpired}}, Grant{2, 200}
 		r.NoteGrant(hold)
-		r.NoteUnstarted(hold.Token)
+		r.NoteUnstarted(hold.Token, false)
 		r.NoteEnd(hold, 300, outcome, false)
-		r.NoteUnstarted(hold.Token)
+		r.NoteUnstarted(hold.Token, false)
 		if (r.LastRun() == hold) != isRun || r.IsFailing() == isRun {
 			t.Errorf("outcome %d: got %+v", outcome, r)
 		}

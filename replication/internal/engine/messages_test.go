@@ -69,8 +69,8 @@ var controlMessages = []struct {
 	{ControlMessage{LastGrants: shards.GrantList{"d": {Runs: jobstate.Runs{Grant: jobstate.Grant{Token: 1, Time: 2}, Since: 3}}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},
 	{jobstate.Runs{End: jobstate.End{Token: 1, Time: 2, Outcome: 3}, Success: 4}, `{"T":0,"G":0,"S":0,"E":{"T":1,"G":2,"O":3},"K":4}`},
 	{
-		jobstate.Runs{Previous: jobstate.Grant{Token: 1, Time: 2}, Unstarted: jobstate.Unstarted{Token: 3, Run: jobstate.Grant{Token: 4, Time: 5}}},
-		`{"T":0,"G":0,"S":0,"P":{"T":1,"G":2},"U":{"T":3,"R":{"T":4,"G":5}}}`,
+		jobstate.Runs{Previous: jobstate.Grant{Token: 1, Time: 2}, Unstarted: 3, Started: jobstate.Grant{Token: 4, Time: 5}},
+		`{"T":0,"G":0,"S":0,"U":3,"W":{"T":4,"G":5},"P":{"T":1,"G":2}}`,
 	},
 	{jobstate.End{Token: 1, Time: 2, Releases: 3}, `{"T":1,"G":2,"O":0,"R":3}`},
 	{shards.LastGrant{Job: shards.Declaration{Key: "k", Interval: 1, By: "b", Time: 3, Retired: 2}}, `{"T":0,"G":0,"S":0,"D":{"K":"k","I":1,"B":"b","G":3,"R":2}}`},

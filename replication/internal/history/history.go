@@ -109,7 +109,7 @@ func (h *History) Observe(shard int, effects []lockcore.Effect, cause shards.Cau
 			notable = notable || !h.Brief(e.Age) || e.Kind == lockcore.TimedOut || e.Kind == lockcore.Abandoned
 		case lockcore.Released:
 			if h.Ignores(e) && !o.isDetachedRun(e) {
-				o.noteEnd(e, 0, true)
+				o.noteBriefRun(e)
 			} else {
 				notable = true
 			}

@@ -76,6 +76,13 @@ func (h *History) NoteOutcome(shard int, r *wire.Request, effects []lockcore.Eff
 	}
 }
 
+// noteBriefRun gives the end of a brief hold to the monitor, unless NoteOutcome has done so.
+func (o *observer) noteBriefRun(e *lockcore.Effect) {
+	if o.lastEnded[string(e.Key)] != e.Token {
+		o.noteEnd(e, 0, true)
+	}
+}
+
 func (o *observer) grantOf(e *lockcore.Effect) jobstate.Grant {
 	return jobstate.Grant{Token: e.Token, Time: o.history.env.Wall().Add(-e.Age).UnixMilli()}
 }
@@ -87,7 +94,7 @@ func (o *observer) noteUnstarted(e *lockcore.Effect) {
 	}
 	o.history.shards.LastGrants.Update(string(e.Key), func(r *jobstate.Runs) {
 		r.NoteGrant(o.grantOf(e))
-		r.NoteUnstarted(e.Token)
+		r.NoteUnstarted(e.Token, e.Limit.Shared())
 	})
 }
 

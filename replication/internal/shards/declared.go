@@ -18,6 +18,8 @@ const (
 	maxRetired = 5 * jobs.MaxPerIdentity
 	// never is the [jobstate.Runs.Since] of a retired job. It changes nothing in a merge, in any release.
 	never = math.MaxInt64
+	// maxStarting is how many holders of a shared key a declaration searches for its client.
+	maxStarting = 64
 )
 
 // Declaration is a client's latest word about a job. A retired job keeps its entry, so that a node that has
@@ -87,12 +89,12 @@ func (g *LastGrants) Declared(rules *access.Rules) map[string]time.Duration {
 // Declare declares or retires the job of a key for a client. It returns the version of LastGrants that has
 // the change, or 0 if the job stays as it was. The caller holds the mutex, and the table may decide.
 func (s *Shard) Declare(r *wire.Request, client, identity string) (version uint64, refusal wire.Code) {
-	g, env := &s.set.LastGrants, s.set.env
+	g, now := &s.set.LastGrants, s.set.env.Wall()
 	key, interval := r.Key, r.Monitor
 	if interval == wire.MonitorOff {
-		version, refusal = g.retire(string(key), identity, env.Wall())
+		version, refusal = g.retire(string(key), identity, now)
 	} else {
-		version, refusal = g.declare(Declaration{Key: string(key), Interval: interval, By: identity}, env.Wall())
+		version, refusal = g.declare(Declaration{Key: string(key), Interval: interval, By: identity}, now)
 	}
 
 	wasMonitored := s.Monitors(key)
@@ -100,9 +102,9 @@ func (s *Shard) Declare(r *wire.Request, client, identity string) (version uint6
 	if !wasMonitored { // The grant that precedes a declaration is the job's first run.
 		s.Table.MonitorHolder(key)
 	}
-	g.Collect(s.Table, s.Time(), env.Wall())
+	g.Collect(s.Table, s.Time(), now)
 	if interval != wire.MonitorOff {
-		s.noteStart(r, client)
+		s.noteStart(r, client, now)
 	}
 
 	if version != 0 { // The storage may already have taken the declaration, without that run.
@@ -111,17 +113,17 @@ func (s *Shard) Declare(r *wire.Request, client, identity string) (version uint6
 	return version, refusal
 }
 
-// noteStart notes whether a job has started, if the client that declares it holds its key's last grant.
-func (s *Shard) noteStart(r *wire.Request, client string) {
+// noteStart notes whether a job has started, if the client that declares it holds its key.
+func (s *Shard) noteStart(r *wire.Request, client string, now time.Time) {
 	s.set.LastGrants.Update(string(r.Key), func(runs *jobstate.Runs) {
-		holders := s.Table.HoldersAfter(s.Time(), r.Key, runs.Token-1, 1)
-		if len(holders) == 0 || holders[0].Owner.Client != client {
-			return
-		}
-		if r.Outcome == wire.OutcomeUnstarted {
-			runs.NoteUnstarted(holders[0].Token)
-		} else {
-			runs.NoteStart(jobstate.Grant{Token: holders[0].Token, Time: s.set.env.Wall().UnixMilli()})
+		for _, h := range s.Table.HoldersAfter(s.Time(), r.Key, runs.Started.Token, maxStarting) {
+			switch {
+			case h.Owner.Client != client:
+			case r.Outcome == wire.OutcomeUnstarted:
+				runs.NoteUnstarted(h.Token, h.Limit.Shared())
+			default:
+				runs.NoteStart(jobstate.Grant{Token: h.Token, Time: now.UnixMilli()})
+			}
 		}
 	})
 }
