@@ -108,7 +108,7 @@ func TestAddressBelongsToOneProcess(t *testing.T) {
 		{"tcp [::1]:PORT", "tcp :PORT", "[::1]:PORT", true},
 		{"tcp6 [::]:PORT", "tcp [::1]:PORT", "[::]:PORT", true},
 		{"tcp [::ffff:127.0.0.1]:PORT", "tcp4 127.0.0.1:PORT", "127.0.0.1:PORT", true},
-		{"unix DIR/lock.sock", "unix DIR/../NAME/lock.sock", "DIR/lock.sock", true},
+		{"unix DIR/lock.sock", "unix DIR/../NAME/lock.sock", filepath.Join("DIR", "lock.sock"), true},
 
 		{"tcp 127.0.0.1:PORT", "tcp 127.0.0.2:PORT", "", false},
 		{"tcp 127.0.0.1:PORT", "tcp [::1]:PORT", "", false},
@@ -187,6 +187,9 @@ func TestClaimEndsWithProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	release()
+	if runtime.GOOS == "windows" {
+		return // Windows cannot remove the file while it is locked, so it stays.
+	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
 		t.Errorf("the claim left %v behind, %v", left, err)
 	}

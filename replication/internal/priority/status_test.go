@@ -22,12 +22,20 @@ import (
 	"github.com/caddylock/caddylock/test/poll"
 )
 
+// awaitTick returns when the clock has advanced. On Windows it stands still for up to 16 ms.
+func awaitTick(t *testing.T) {
+	t.Helper()
+	began := time.Now()
+	poll.Until(t, "the clock has advanced", func() bool { return time.Since(began) > 0 })
+}
+
 func TestStandbyReportsMissingAndLostEntries(t *testing.T) {
 	t.Parallel()
 	h := hosttest.NewHost(t)
 	other := hosttest.StartSyncedStandby(t, h)
 	other.SendEntries(t, 5)
 	other.Announce(t, oplog.Position{Generation: hosttest.ActiveGeneration, Index: 7, LogID: 7})
+	awaitTick(t)
 
 	s := h.Node.Status()
 	active, this := s.Peers[0], s.Peers[1]
@@ -39,6 +47,7 @@ func TestStandbyReportsMissingAndLostEntries(t *testing.T) {
 	}
 
 	other.Events.Down(other, errors.New("reset"))
+	awaitTick(t)
 	other.Events.DialFailed(hosttest.PeerAddr, peer.Refused, syscall.ECONNREFUSED)
 	poll.Until(t, "the node is active", h.Node.Serving)
 	s = h.Node.Status()
@@ -81,6 +90,7 @@ func TestActiveNodeReportsStandbyLag(t *testing.T) {
 		t.Errorf("got %+v, want a standby in sync without lag", p)
 	}
 	h.Connect().Acquire("30", "k")
+	awaitTick(t)
 	if p := standby(); p.Missing != 1 || p.Behind <= 0 {
 		t.Errorf("got %+v, want a lag of 1 entry", p)
 	}
