@@ -78,4 +78,4 @@ def test_an_exit_with_0_after_a_loss_is_no_success(outcomes: list[str]) -> None:
     with suppress(SystemExit), server.client().lock_all(["a", "b"], monitor=60):
         server.lose("b")
         sys.exit(0)
-    assert outcomes == ["failed"]
+    assert outcomes == ["unstarted", "failed"]
