@@ -5,6 +5,9 @@
 #
 #	packaging/release.sh               builds for all targets
 #	packaging/release.sh linux/amd64   builds for the named targets
+#
+# GoReleaser would not do. Its free edition cannot take a server that xcaddy has built, and its .deb has
+# about 23 MB where the tests allow 20.
 set -euo pipefail
 
 TARGETS=(linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64)
