@@ -5,7 +5,6 @@ import type { Terms } from "../input/terms.js";
 import { messageOf, quote } from "../text.js";
 import type { Connection } from "./connection.js";
 import type { HeldLock } from "./lock.js";
-import type { HeldLocks } from "./multilock.js";
 import { Repeatable } from "./repeatable.js";
 import type { Session } from "./session.js";
 import { formatTime, type Request } from "./wire.js";
@@ -17,7 +16,7 @@ const TOO_OLD = "the server is too old for declared jobs; upgrade caddylock on e
 /** Declares a key of a new lock. It rejects only if the call or the lock has ended meanwhile. */
 export async function declareJob(
   session: Session,
-  lock: HeldLock | HeldLocks,
+  lock: Pick<HeldLock, "check" | "discard">,
   key: string,
   terms: Terms,
 ): Promise<void> {
