@@ -146,8 +146,9 @@ suites() {
 	local release commit language
 	while read -r release commit; do
 		echo "$release $commit go"
+		[ "$release" != 0.1 ] || continue # It had no other clients.
 		for language in python typescript java; do
-			[ ! -d "testdata/$commit/$language" ] || echo "$release $commit $language"
+			echo "$release $commit $language"
 		done
 	done <releases.txt
 }
