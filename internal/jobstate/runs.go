@@ -99,6 +99,10 @@ func (r *Runs) NoteStart(run Grant) {
 // NoteEnd applies rules 4 to 6 to the end of a hold. The outcome is 0 if it is unknown.
 func (r *Runs) NoteEnd(hold Grant, at int64, outcome wire.Outcome, detached bool) {
 	r.NoteGrant(hold) // A table remembers only its last grant, which may be a skip.
+	if hold.Token == r.Token {
+		hold = r.Grant // The age of a hold leaves out the outages of its node.
+	}
+
 	isReported := outcome != 0 && outcome != OutcomeExpired
 	isRun := isReported || hold.Token != r.Unstarted || hold.Token == r.Started.Token
 	if isRun {

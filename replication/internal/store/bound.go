@@ -93,11 +93,13 @@ func (s *Store) Run() {
 			return
 		case <-s.boundRequested:
 			s.advanceBound(true)
+			s.SyncLastGrants(s.env.Context) // Every case restarts the interval, which must not postpone this.
 		case <-time.After(RetryInterval):
 			s.Step()
 		case <-s.shards.LastGrants.Urgent:
 			s.Step()
 		case <-probe.C:
+			s.SyncLastGrants(s.env.Context)
 			s.probe()
 		}
 	}
