@@ -2,6 +2,7 @@ package httplock
 
 import (
 	"bufio"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -62,9 +63,12 @@ func TestWaitingRequestsAndBodiesCountInTheMemoryBudget(t *testing.T) {
 
 	conn := l.dial("POST / HTTP/1.1\nHOST\nContent-Length: 1000000\n\n" + strings.Repeat("x", 200<<10))
 	l.wantStatus(bufio.NewReader(conn), 429)
-	l.must(requestmemory.Take(199 << 10))
+
+	// This leaves room for half a request. The node's own use counts too, and can change by a connection.
+	rest := requestmemory.Room() - taken - requestmemory.Of(new(http.Request))/2
+	l.must(requestmemory.Take(rest))
 	l.get("/").want(429)
-	requestmemory.Return(199 << 10)
+	requestmemory.Return(rest)
 	l.awaitMetric("requests_total", 2, "memory")
 
 	calls := l.queue("k", 1, 1)
