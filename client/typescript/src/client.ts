@@ -278,8 +278,14 @@ export class LockClient implements AsyncDisposable {
    * The locks that are left then expire.
    */
   async close(): Promise<void> {
-    const cores = [this.#ownCore, ...this.#fakeCores.values()];
-    await Promise.all(cores.map((core) => core.close()));
+    const installed = new Set(installedFakes.values());
+    const closing = [this.#ownCore.close()];
+    for (const [fake, core] of this.#fakeCores) {
+      const closed = core.close();
+      // The time of a closed fake stands still, so the 5 seconds would never end.
+      if (installed.has(fake)) closing.push(closed);
+    }
+    await Promise.all(closing);
   }
 
   /** Closes the client at the end of `await using`. */

@@ -122,6 +122,26 @@ test("an earlier client from the environment follows each installed fake", async
   await assert.rejects(locks.acquire("job"), ClientClosedError);
 });
 
+test("an earlier client closes after a fake that was closed during an outage", async (t) => {
+  await using cluster = new FakeLockServer();
+  const original = process.env;
+  t.after(() => {
+    process.env = original;
+  });
+  process.env = { LOCK_ADDR: await cluster.listen() };
+  const locks = LockClient.fromEnv();
+  await locks.acquire("real");
+
+  const server = new FakeLockServer();
+  await server.install();
+  await locks.acquire("job");
+  server.disconnect();
+  await server.close();
+
+  await locks.close();
+  assert.equal(await cluster.client().holder("real"), null);
+});
+
 test("a client of an installed fake notices a loss, an outage and its end quickly", async () => {
   await using server = new FakeLockServer();
   await server.install();
