@@ -70,6 +70,22 @@ func TestManualInstallationKeepsWorking(t *testing.T) {
 	m.run("test -e /etc/systemd/system/multi-user.target.wants/caddylock.service")
 }
 
+// programOf returns the path of the job in a crontab line. For a shell with a quoted script, that is
+// the script's first command.
+func programOf(line string) string {
+	commands := strings.Split(line, " -- ") // One run may start another.
+	job := commands[len(commands)-1]
+	if _, script, ok := strings.Cut(job, " -c '"); ok {
+		job = script
+	}
+
+	program := strings.Fields(job)[0]
+	if strings.Contains(program, "/") {
+		return program
+	}
+	return "/usr/bin/" + program
+}
+
 // Each line of the docs and the help runs unchanged, except that it is due when cron starts.
 func TestCrontabLines(t *testing.T) {
 	m := boot(t)
@@ -80,13 +96,16 @@ func TestCrontabLines(t *testing.T) {
 		sed -nE 's|^ *([0-9*/,-]+ +){5}(.*lock run .*)|\2|p' | sort -u`, " -- ")
 	for line := range strings.SplitSeq(lines, "\n") {
 		t.Log(line)
-		_, job, _ := strings.Cut(line, " -- ")
 		m.run(fmt.Sprintf(`cd ~user; echo 'echo $LOCK_TOKEN >/tmp/token' | install -D /dev/stdin %s
 			crontab -u user - <<-'END'
 			@reboot %s && mv /tmp/token /tmp/done
 			END
-			rm -f /run/crond.reboot /tmp/done; systemctl reset-failed cron; systemctl restart cron`, strings.Fields(job)[0], line))
+			rm -f /run/crond.reboot /tmp/done; systemctl reset-failed cron; systemctl restart cron`, programOf(line), line))
 		m.await("grep '[0-9]' /tmp/done")
+
+		// The next line may have the same key, and would be skipped during the at-least time.
+		key := strings.Fields(line)[2]
+		m.run("caddylock force-release --yes " + key)
 	}
 }
 
