@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/ports"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 func TestOneUserCannotFillTheCommonQueue(t *testing.T) {
@@ -75,4 +78,21 @@ func TestWaitingRequestsAndBodiesCountInTheMemoryBudget(t *testing.T) {
 	finish()
 	l.next("/0").finish()
 	wantAll(calls, 200)
+}
+
+func TestRequestsCountInTheMemoryBudgetWhileNoServerAnswers(t *testing.T) {
+	l := newLab(t, "lock k {;servers "+ports.Free(t)+";}")
+	// This node only lends its budget, which has room for one request.
+	budget := requestmemory.Of(new(http.Request)) * 3 / 2
+	requestmemory.Process().ShareWith(testnode.Start(t, func(s *replication.Settings) { s.Options.Memory = budget }))
+	defer requestmemory.Process().ShareWith(nil)
+
+	a, b := l.get("/"), l.get("/")
+	select {
+	case <-a.done:
+		a.want(429)
+	case <-b.done:
+		b.want(429)
+	}
+	l.awaitMetric("requests_total", 1, "memory")
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
-	"github.com/caddylock/caddylock/test/ports"
 )
 
 // startWithLittleMemory starts the process under a "ulimit -d" of 320 MiB.
@@ -134,30 +133,5 @@ func TestProcessRefusesUploadsBeyondItsMemory(t *testing.T) {
 			close(work.end)
 			holder.ExpectLines("HTTP/1.1 200")
 		})
-	}
-}
-
-func TestProcessRefusesRequestsBeyondItsMemoryWhileNoServerAnswers(t *testing.T) {
-	effort.SkipIfQuick(t)
-	t.Parallel()
-	n := newSite(t, fmt.Sprintf("lock k {\nservers %s\n}\nrespond ok", ports.Free(t)))
-	n.startWithLittleMemory()
-
-	request := "GET / HTTP/1.1\r\nHost: 127.0.0.1\r\nCookie: " + strings.Repeat("x", 8<<10) + "\r"
-	var callers []*nodetest.Caller
-	for range 700 {
-		caller := nodetest.Dial(t, n.Addr)
-		caller.Send(request)
-		callers = append(callers, caller)
-	}
-
-	// A request waits for a server for only a few seconds, so none begins before all are connected and sent.
-	for _, caller := range callers {
-		caller.Send("\r")
-	}
-
-	slices.Reverse(callers) // The first ones wait for the server.
-	if !slices.ContainsFunc(callers, func(c *nodetest.Caller) bool { return strings.Contains(c.Receive(), " 429 ") }) {
-		t.Error("all requests waited for the server, want 429 for some")
 	}
 }
