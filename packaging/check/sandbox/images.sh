@@ -37,7 +37,11 @@ stand_in golang <<-END
 END
 
 mkdir -p "$HOME/alpine/bin"
-cp "$(command -v busybox)" "$HOME/alpine/bin"
+busybox=$(command -v busybox)
+cp "$busybox" "$HOME/alpine/bin"
+# A static busybox lists no libraries.
+mapfile -t libraries < <(ldd "$busybox" 2>/dev/null | grep -o '/[^ ]*')
+for library in "${libraries[@]}"; do install -D "$library" "$HOME/alpine$library"; done
 for program in sh cp echo sleep; do ln -s busybox "$HOME/alpine/bin/$program"; done
 stand_in alpine --platform "linux/$arch" <<<'ENV PATH=/usr/bin:/bin'
 
