@@ -222,6 +222,12 @@ final class Connection implements Transport.Listener {
     return core.now() - dialedAt - transport.ownTime();
   }
 
+  /** Reports whether the client's computing took longer than a dial may, and the server did not. */
+  boolean wasSlowItself() {
+    long timeout = core.settings.dialTimeout();
+    return transport.ownTime() >= timeout && dialWait() < timeout;
+  }
+
   boolean isClosed() {
     return closed;
   }

@@ -35,6 +35,7 @@ final class Link {
   private long urgentDialAt;
   private long lastImmediateRedial = Timer.LONG_AGO;
   private long lastReplacement = Timer.LONG_AGO;
+  private boolean warmedUp;
   private boolean stopped;
 
   Link(Core core, String address, long firstDial) {
@@ -98,6 +99,13 @@ final class Link {
       return;
     }
     endSpare();
+
+    if (!warmedUp && dial.wasSlowItself()) {
+      // The server limits the time of a handshake. The next one finds the cryptography loaded.
+      warmedUp = true;
+      dialAt(core.now());
+      return;
+    }
 
     if (failure == null || !describe(failure).equals(describe(cause))) {
       core.reactor.log(

@@ -56,6 +56,11 @@ final class ScriptedNetwork extends VirtualReactor {
   /** Breaks the connections, and answers all later hellos under the first ID with an error. */
   void reject(String code) {
     rejected.put(ids.get(0), code);
+    reset();
+  }
+
+  /** Breaks the connections and the dials. */
+  void reset() {
     run(() -> List.copyOf(peers).forEach(peer -> peer.listener.failed(new IOException("reset"))));
   }
 

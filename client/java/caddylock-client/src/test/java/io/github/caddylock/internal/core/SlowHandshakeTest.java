@@ -40,6 +40,31 @@ class SlowHandshakeTest extends ScriptedFixture {
     assertUnavailableAfter(6000);
   }
 
+  @Test
+  void aHandshakeThatIsTooSlowForTheServerIsRepeated() {
+    network.ownTime = age -> age;
+    CompletableFuture<Lock> lock = locks.acquireAsync("k", DEFAULTS);
+    pass(7000);
+    network.reset();
+    pass(8000);
+    assertThat(lock).isNotDone();
+    network.reply("A# 7 k");
+    assertThat(lock).isCompleted();
+  }
+
+  @Test
+  void aSecondHandshakeThatIsTooSlowIsReported() {
+    network.ownTime = age -> age;
+    CompletableFuture<Lock> lock = locks.acquireAsync("k", DEFAULTS);
+    pass(7000);
+    network.reset();
+    pass(7000);
+    assertThat(lock).isNotDone();
+    network.reset();
+    pass(200);
+    assertThatThrownBy(() -> lock.getNow(null)).hasMessageContaining("a:1: reset");
+  }
+
   private void assertUnavailableAfter(long millis) {
     CompletableFuture<Lock> lock = locks.acquireAsync("k", DEFAULTS);
     pass(millis - 1);
