@@ -73,26 +73,31 @@ const maxDigits = 20
 
 // number reads a 64-bit decimal without leading zeros, and the space after it, if any.
 func (s *scanner) number() (v uint64, ok bool) {
+	safe := s.rest[:min(len(s.rest), maxDigits-1)] // So few digits cannot overflow.
 	i := 0
 	// Read eight digits at a time. A token has 19, and reading them one by one would take a tenth
 	// of the time of a release.
-	for i < 16 && i+8 <= len(s.rest) {
-		eight, ok := eightDigits(binary.LittleEndian.Uint64(s.rest[i:]))
+	for i+8 <= len(safe) {
+		eight, ok := eightDigits(binary.LittleEndian.Uint64(safe[i : i+8]))
 		if !ok {
 			break
 		}
 		v = v*1e8 + eight
 		i += 8
 	}
-	for ; i < len(s.rest) && i <= maxDigits && isDigit(s.rest[i]); i++ {
+	for ; i < len(safe) && isDigit(safe[i]); i++ {
+		v = v*10 + uint64(safe[i]-'0')
+	}
+
+	if i == maxDigits-1 && i < len(s.rest) && isDigit(s.rest[i]) {
 		digit := uint64(s.rest[i] - '0')
-		next := v*10 + digit
-		if i == maxDigits-1 && (v > (1<<64-1)/10 || next < digit) {
+		if v > (1<<64-1-digit)/10 {
 			return 0, false
 		}
-		v = next
+		v = v*10 + digit
+		i++
 	}
-	if i == 0 || i > maxDigits || i > 1 && s.rest[0] == '0' {
+	if i == 0 || i > 1 && s.rest[0] == '0' {
 		return 0, false
 	}
 	return v, s.endNumber(i)
