@@ -15,7 +15,7 @@ import (
 // it.
 
 var (
-	refHead   = regexp.MustCompile(`(?s)^([HXARKCQP])(?:#([^ +]*))?(?:\+[a-z0-9-]+(?:=[!-*,-~]*)?)*(?: (.*))?$`)
+	refHead   = regexp.MustCompile(`(?s)^([HXARKCQPL])(?:#([^ +]*))?(?:\+[a-z0-9-]+(?:=[!-*,-~]*)?)*(?: (.*))?$`)
 	refExtend = regexp.MustCompile(`^K[^ ]*\+extend[ +]`)
 	refRaise  = regexp.MustCompile(`^K[^ ]*\+raise=([^ +]*)`)
 	refFinal  = regexp.MustCompile(`^[RK][^ ]*\+final[ +]`)
@@ -28,7 +28,7 @@ var (
 
 // refFields is how many fields each op has, the key included.
 var refFields = map[Op]int{
-	OpHello: 2, OpGiveUp: 1, OpAcquire: 3, OpRelease: 2, OpKeep: 3, OpCancel: 2, OpQuery: 1, OpPing: 0,
+	OpHello: 2, OpGiveUp: 1, OpAcquire: 3, OpRelease: 2, OpKeep: 3, OpCancel: 2, OpQuery: 1, OpPing: 0, OpList: 2,
 }
 
 // refMalformed stands for any Malformed error.
@@ -63,6 +63,9 @@ func refParse(line string) (r Request, err error) {
 		return r, refMalformed
 	}
 
+	if r.Op == OpList {
+		return refMember(r, fields[0], fields[1])
+	}
 	r, err = refRead(r, fields)
 	if raise := refRaise.FindStringSubmatch(line); raise != nil && err == nil && r.Op == OpKeep {
 		r.Limit, ok = refLimit(raise[1])
@@ -151,6 +154,19 @@ func refRefuse(r Request, lease, wait string) (Request, error) {
 	}
 	if r.Op != OpAcquire && r.Op != OpKeep {
 		r.Lease = 0
+	}
+	return r, nil
+}
+
+// refMember reads a member of a pool. Its line gets no reply, so it cannot be refused.
+func refMember(r Request, limit, key string) (Request, error) {
+	r.Key, r.Excluded = []byte(key), limit == "0"
+	ok := true
+	if !r.Excluded {
+		r.Limit, ok = refLimit(limit)
+	}
+	if !ok || key == "" || len(key) > 1024 || strings.ContainsAny(key, "\x00\r") {
+		return r, refMalformed
 	}
 	return r, nil
 }
