@@ -110,7 +110,6 @@ func benchmarkHandovers(b *testing.B, keys, waiters int, pause time.Duration) {
 	n := replication.NewNodeIn(world)
 	testnode.Run(b, n, func(s *replication.Settings) {
 		s.Options.MaxWaitersPerKey = waiters + 1
-		s.Options.ClientTimeout = time.Hour
 		s.Options.FailureTimeout = time.Hour
 	})
 	sock := new(nodetest.ScriptedConn)

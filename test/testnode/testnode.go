@@ -22,12 +22,14 @@ import (
 	"github.com/caddylock/caddylock/test/watchdog"
 )
 
-// Options returns the default options. In real time it raises the failure timeout, because a node that
-// gets no CPU for half of that time suspects a pause, and rejects requests.
+// Options returns the default options. In real time it raises the timeouts that a slow machine can reach.
 func Options() replication.Options {
 	options := replication.DefaultOptions()
 	if !watchdog.InBubble() {
+		// A node that gets no CPU for half of this time suspects a pause, and rejects requests.
 		options.FailureTimeout = 15 * time.Second
+		// A test that speaks the protocol itself does not ping while it waits.
+		options.ClientTimeout = time.Hour
 	}
 	return options
 }

@@ -105,9 +105,7 @@ func TestFinalReplyReachesClientThatStillSends(t *testing.T) {
 
 func TestClientThatNeverReadsDoesNotSlowOthers(t *testing.T) {
 	t.Parallel()
-	h := hosttest.NewHost(t)
-	h.Options.ClientTimeout = time.Hour // A ping that waits for the stuck client gets no reply.
-	h.Start()
+	h := hosttest.StartedHost(t)
 	other := nodetest.NewCaller(t, nodetest.DialTCP(t, h.Listen()))
 	flooding, sock := narrowPair(t)
 	h.Serve(sock)
