@@ -53,8 +53,10 @@ func TestPeerThatAnswersAFailedTLSHandshakeIsAlive(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			defer conn.Close()
 			c.serve(conn)
-			_ = conn.Close()
+			// Close would reset a connection with unread input, and Windows then discards the answer.
+			_ = conn.(*net.TCPConn).CloseWrite()
 
 			if got := n.awaitFailure(t); got.reason != c.want {
 				t.Errorf("got %v (%v), want %v", got.reason, got.err, c.want)
