@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/platform"
 )
 
 // otherUID is a user unrelated to the service.
@@ -38,9 +40,7 @@ func TestProcessAdminSocketRejectsOtherUsers(t *testing.T) {
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
 		t.Errorf("the socket has mode %#o, want access for the owner only", mode)
 	}
-	if os.Getuid() != 0 {
-		t.Skip("only root can try it as another user")
-	}
+	platform.SkipUnlessRootOver(t, otherUID)
 	if err := asOtherUser(dial); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("connecting as another user: got %v, want a permission error", err)
 	}

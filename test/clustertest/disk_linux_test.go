@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/realdisk"
 )
@@ -227,9 +228,7 @@ const nobody = 65534
 
 func TestProcessDataOfRootStopsTheStart(t *testing.T) {
 	effort.SkipIfQuick(t)
-	if os.Geteuid() != 0 {
-		t.Skip("running a node as another user needs root")
-	}
+	platform.SkipUnlessRootOver(t, nobody)
 	type setup struct {
 		journal string
 		killed  bool

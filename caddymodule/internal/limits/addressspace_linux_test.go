@@ -27,6 +27,13 @@ func TestLimitOnAddressesLowersTheBudget(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer syscall.Setrlimit(syscall.RLIMIT_AS, &before)
+	var applied syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_AS, &applied); err != nil {
+		t.Fatal(err)
+	}
+	if applied != limit {
+		t.Skip("this system ignores a limit on addresses, as qemu does")
+	}
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(-1))
 	defer func(cached func() []Memory) { rlimits = cached }(rlimits)
 	rlimits = readRlimits
