@@ -27,9 +27,9 @@ type member struct {
 	settings replication.Settings
 }
 
-// inBothEngines runs a test on three nodes, of which a is active.
+// inBothEngines runs a test on three nodes, of which a is active. No other test runs meanwhile,
+// because the heartbeats of many clusters in one process would overload a slow machine.
 func inBothEngines(t *testing.T, test func(t *testing.T, a, b, c *member)) {
-	t.Parallel()
 	for _, mode := range []string{"async", "quorum"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
