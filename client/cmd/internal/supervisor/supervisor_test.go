@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -260,4 +262,32 @@ func TestFullStderrDoesNotDelayKILL(t *testing.T) {
 	poll.Until(t, "the leftovers are killed", func() bool { return !f.alive() })
 	_ = read.Close()
 	<-done
+}
+
+// lostKeys is a lock whose release finds that two keys are lost.
+type lostKeys struct {
+	*fakeRun
+	firstReason error
+}
+
+func (l lostKeys) Release(context.Context) error {
+	return errors.Join(
+		&client.LostError{Key: "a", Token: 1, Reason: l.firstReason},
+		&client.LostError{Key: "b", Token: 2, Reason: client.ErrNotHeld},
+	)
+}
+
+func TestReleaseOfSeveralLostKeysNamesOnlyTheFirst(t *testing.T) {
+	for code, reason := range map[wire.Code]string{
+		wire.CodeTaken:   "the key is held by another token",
+		wire.CodeNotHeld: "its lease ran out, or it was released",
+	} {
+		f, w := newFakeRun(os.Stderr)
+		w.lock = lostKeys{f, &client.NotHeldError{Code: code}}
+
+		want := `lock on "a" (token 1) lost: ` + reason + "; the command exited with code 0"
+		if err := w.finish(); err == nil || err.Error() != want {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
 }
