@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
@@ -48,7 +49,7 @@ func (h *home) setJournal(mode string) {
 
 func (p *process) awaitEvent(event string) {
 	p.t.Helper()
-	poll.UntilNil(p.t, func() error {
+	caddytest.Await(p.t, func() error {
 		if !strings.Contains(p.Log(), `"event":"`+event+`"`) {
 			return fmt.Errorf("the log has no %s", event)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
@@ -34,7 +35,7 @@ func (p *process) countLogged(text, node string) int {
 
 func (p *process) wantLogged(text, node string) {
 	p.t.Helper()
-	poll.UntilNil(p.t, func() error {
+	caddytest.Await(p.t, func() error {
 		if p.countLogged(text, node) == 0 {
 			return fmt.Errorf("no log line about %s contains %s", node, text)
 		}

@@ -21,6 +21,10 @@ import (
 	"github.com/caddylock/caddylock/test/poll"
 )
 
+// hungAfter bounds the wait for a copy of all locks. That copy is slow by design under peakDuring, and
+// its time depends on the machine.
+const hungAfter = 2 * time.Minute
+
 // liveHeap returns the bytes that the last garbage collection found in use.
 func liveHeap() int64 {
 	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
@@ -148,7 +152,15 @@ func TestPeakMemoryOfFullNode(t *testing.T) {
 			grants := fillWithLocks(first, c, budget*9/10)
 			held := first.Node.Stats().Held
 			hasAll := func(n *hosttest.ClusterNode) {
-				poll.Until(t, n.Addr+" has all locks", func() bool { return n.Node.Stats().Held == held })
+				err := poll.Within(t.Context(), hungAfter, func() error {
+					if got := n.Node.Stats().Held; got != held {
+						return fmt.Errorf("%s has %d locks, want %d", n.Addr, got, held)
+					}
+					return nil
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
 			}
 			hasAll(last)
 

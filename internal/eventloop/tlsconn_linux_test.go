@@ -79,6 +79,9 @@ func TestTLSEcho(t *testing.T) {
 			go func() {
 				for rest := sent; len(rest) > 0; {
 					part := rest[:min(len(rest), 1+int(random.Uint64()%(40<<10)))]
+					// The deadlines detect a stall. The time for all parts depends on the machine.
+					_ = here.SetDeadline(time.Now().Add(patience))
+					_ = there.SetDeadline(time.Now().Add(patience))
 					_, _ = there.Write(part)
 					rest = rest[len(part):]
 				}

@@ -11,11 +11,21 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/platform"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
 // Timeout bounds every wait for a process. Only a hung test reaches it.
 const Timeout = 60 * time.Second
+
+// Await is like [poll.UntilNil], but ends the test after [Timeout]. It is for a wait that may include
+// the start of a process.
+func Await(tb testing.TB, check func() error) {
+	tb.Helper()
+	if err := poll.Within(context.Background(), Timeout, check); err != nil {
+		tb.Fatal(err)
+	}
+}
 
 // logTailBytes is how much of each home's log a failed test prints.
 const logTailBytes = 1 << 16

@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/executable"
 	"github.com/caddylock/caddylock/test/orphans"
-	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -182,7 +182,7 @@ func (p *process) succeed() string {
 func (p *process) await(want string) string {
 	p.t.Helper()
 	pattern := regexp.MustCompile("(?m)" + want)
-	poll.UntilNil(p.t, func() error {
+	caddytest.Await(p.t, func() error {
 		if printed := p.printed(); !pattern.MatchString(printed) {
 			return fmt.Errorf("%s\nprinted:\n%s\nwant a match of %s", p.shell, printed, want)
 		}
