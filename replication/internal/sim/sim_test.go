@@ -212,6 +212,8 @@ var corpus = func() (seeds []uint64) {
 		// Two active nodes, each first on its own list, outbid each other a thousand times a
 		// second. The same happened when only one listed the other.
 		20000044075, 20200001684, 20200005628,
+		// An operator ended a doubt while the peer was stopped, and the two nodes then ran in turns.
+		257325502512709,
 		// Two standbys made each other follow an active node that had crashed.
 		21000004024,
 		// A newly started node was paused while storing its generation, and decided before it

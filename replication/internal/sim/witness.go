@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
 )
 
 // witness is a client whose locks outlast the run. Each has a key of its own, so a lock that is missing
@@ -18,6 +19,9 @@ type witness struct {
 	locks []*witnessed
 	// released are the locks whose release was confirmed.
 	released []*witnessed
+	// recoveredApart is set when an operator ends a doubt while a peer is absent, until a node that the
+	// witness asks is linked with all its peers.
+	recoveredApart bool
 }
 
 // witnessed is a grant or a renewal that the witness was told of.
@@ -26,7 +30,8 @@ type witnessed struct {
 	token   uint64
 	renewal bool
 	// lacking is set once a running node lacked the lock when another ended, or began to serve without it. It
-	// is also set for the grant of a node in doubt, whose absent peers cannot know that it serves.
+	// is also set for the grant of a node whose absent peers cannot know that it serves: one that is in doubt,
+	// or whose doubt an operator has ended without them.
 	lacking bool
 	// keepers are the hosts whose process ended while it had the lock.
 	keepers []*host
@@ -84,7 +89,7 @@ func (c *witness) visit() {
 
 func (c *witness) acquire(p *process) {
 	c.asked++
-	l := newWitnessed(p, fmt.Sprint("jobs/", c.asked))
+	l := c.newWitnessed(p, fmt.Sprint("jobs/", c.asked))
 	c.ask(p.host, wire.Request{Op: wire.OpAcquire, Lease: firstLease, Wait: wire.Try, Key: []byte(l.key)}, func(r *wire.Reply) {
 		if r.Kind == wire.KindGranted {
 			c.record(l, p, r.Token)
@@ -93,7 +98,7 @@ func (c *witness) acquire(p *process) {
 }
 
 func (c *witness) renew(p *process, granted *witnessed) {
-	l := newWitnessed(p, granted.key)
+	l := c.newWitnessed(p, granted.key)
 	l.renewal = true
 	c.ask(p.host, wire.Request{Op: wire.OpKeep, Token: granted.token, Lease: renewedLease, Key: []byte(l.key)}, func(r *wire.Reply) {
 		switch {
@@ -112,8 +117,16 @@ func (c *witness) noteRefused(key string) {
 	}
 }
 
-func newWitnessed(from *process, key string) *witnessed {
-	return &witnessed{key: key, lacking: from.node.Status().Doubt != nil}
+func (c *witness) newWitnessed(from *process, key string) *witnessed {
+	if !from.missesPeer() {
+		c.recoveredApart = false
+	}
+	return &witnessed{key: key, lacking: from.node.Status().Doubt != nil || c.recoveredApart}
+}
+
+// missesPeer reports whether the node has no link with one of its peers.
+func (p *process) missesPeer() bool {
+	return slices.ContainsFunc(p.node.Status().Peers, func(peer replication.Peer) bool { return !peer.This && !peer.Linked })
 }
 
 // record allows for a node that has ended while its reply was on the way.
