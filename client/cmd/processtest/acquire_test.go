@@ -62,10 +62,11 @@ func TestProcessLossOfAllKeysIsPrintedOnce(t *testing.T) {
 	s.serve()
 	job := s.writeExecutable("job", `
 		$caddylock release a $LOCK_TOKEN; $caddylock release b $LOCK_TOKEN_2; $caddylock acquire a >/dev/null`)
-	// On a slow machine, a renewal finds the loss before the release does. The supervisor's tests have
-	// the exact words.
+	// On a slow machine, a renewal finds the loss before the release does.
+	const taken = `"a" \(token \d+\) lost: the key is held by another token`
+	const released = `"[ab]" \(token \d+\) lost: its lease ran out, or it was released`
 	s.match(79, "run a --and b --lease 1h -- "+job,
-		`caddylock run: lock on "[ab]" \(token \d+\) lost: [a-z, ]+; the command (exited with code 0|was terminated)`)
+		`caddylock run: lock on (`+taken+`|`+released+`); the command (exited with code 0|was terminated)`)
 }
 
 func TestProcessHoldersHaveNames(t *testing.T) {
