@@ -64,6 +64,10 @@ func stop(t *testing.T) {
 
 // plainConfig returns a Caddyfile that serves locks at addr without TLS. more adds global options.
 func plainConfig(addr string, lockOptions string, more ...string) string {
+	if !strings.Contains(lockOptions, "client_timeout") {
+		// A test that speaks the protocol itself does not ping while it waits.
+		lockOptions += "\nclient_timeout 1h"
+	}
 	return fmt.Sprintf(`{
 	admin off
 	lock {

@@ -249,7 +249,7 @@ func TestProcessValidatesAdaptsAndLists(t *testing.T) {
 		want string
 	}{
 		{[]string{"validate", "--config", path, "--adapter", "caddyfile"}, "Valid configuration"},
-		{[]string{"adapt", "--config", path, "--adapter", "caddyfile"}, `"lock":{"max_lease":3600000000000}`},
+		{[]string{"adapt", "--config", path, "--adapter", "caddyfile"}, `"lock":{"max_lease":3600000000000,"client_timeout":3600000000000}`},
 		{[]string{"list-modules"}, "layer4.handlers.lock_guard"},
 	} {
 		out, err := h.Command(c.args...).CombinedOutput()

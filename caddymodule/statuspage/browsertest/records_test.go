@@ -73,7 +73,7 @@ func TestEveryKindOfRecordIsTidyOnEveryScreen(t *testing.T) {
 		"semaphore": {"gpu", "/4", "limit 4"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "long_wait 100ms\nmonitor " + c.key + " 1h"})
+			cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "client_timeout 1h\nlong_wait 100ms\nmonitor " + c.key + " 1h"})
 			recordEverything(t, cluster, c.key, c.limit)
 			kinds := []string{
 				"outcome unknown", "succeeded", "exit code 127", "not renewed", "timed out", "skipped", "gave up",
