@@ -88,7 +88,8 @@ func TestProcessQueuedJobsRunInOrderAfterALongStop(t *testing.T) {
 
 	server.Stop()
 	s.wantExit(impatient, cli.ExitUnavailable)
-	notices := func() int { return strings.Count(s.read("log"), "no lock server available") }
+	// A job says "no lock server available" or, if its lookup times out first, "no lock server is active".
+	notices := func() int { return strings.Count(s.read("log"), "no lock server") }
 	poll.Until(t, "all jobs have reported the outage", func() bool { return notices() >= len(runs) })
 
 	s.serve()
