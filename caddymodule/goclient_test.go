@@ -163,7 +163,7 @@ func TestProcessRestartIsTransparentToClient(t *testing.T) {
 	h := newHome(t)
 	config := h.config("reconnect_grace 1m")
 	p := h.serve(config)
-	c := h.goClient(client.WithUnavailableAfter(testTimeout))
+	c := h.goClient(client.WithUnavailableAfter(time.Hour)) // serve detects a start that hangs.
 	kept, err := c.Acquire(t.Context(), "kept")
 	must(t, err)
 	var inside sync.Map
