@@ -100,7 +100,7 @@ func TestProcessQueuedJobsRunInOrderAfterALongStop(t *testing.T) {
 	if ofKey, ofPool := s.read("order-k"), s.read("order-g"); ofKey != order || ofPool != order {
 		t.Errorf("the key's jobs ran as %q and the pool's as %q, want %q", ofKey, ofPool, order)
 	}
-	wantParts(t, s.read("log"), "a queued command keeps waiting")
+	wantParts(t, s.read("log"), "no lock server available", "a queued command keeps waiting")
 	if got := notices(); got != len(runs) {
 		t.Errorf("%d jobs reported the outage %d times", len(runs), got)
 	}
