@@ -11,24 +11,22 @@
 #                              what the build has compiled; it tests all packages
 #                              unless they name some
 #
-# Needs only Go and git. If Go is older than the release below, the script fetches that release,
-# unless GOTOOLCHAIN is set. On Windows, run it in Git Bash; the programs end in .exe there.
+# Needs only Go and git. If Go is older than the release in packaging/toolchain.sh, the script fetches
+# that release, provided that GOTOOLCHAIN is "auto", which is Go's default. On Windows, run it in Git
+# Bash; the programs end in .exe there.
 set -eu
 
-# The server is built with this Go release or a newer one. .ci/vulnerabilities checks that it has no
-# known vulnerabilities.
-GO=1.27.5
 CADDY=v2.11.9
 CADDY_L4=v0.1.2
 XCADDY=v0.4.5
 # These are the flags with which that release of xcaddy compiles Caddy.
 XCADDY_FLAGS='-trimpath -tags=nobadger,nomysql,nopgx'
-OLDEST_GO=1.26
 MODULE=github.com/caddylock/caddylock
-UNSET="Unset it in the environment or with 'go env -u GOTOOLCHAIN'"
 
 # In Git Bash, only "pwd -W" prints a path that Go and git understand. Other shells reject the option.
 here=$(cd "$(dirname "$0")" && { pwd -W 2>/dev/null || pwd; })
+# shellcheck source=packaging/toolchain.sh
+. "$here/packaging/toolchain.sh"
 # Programs that are up to date run without Go.
 suffix=$(GOTOOLCHAIN=local go env GOEXE 2>/dev/null || true)
 caddy=$here/caddy$suffix
@@ -39,46 +37,14 @@ fail() {
 	exit 1
 }
 
-# release prints the Go release in use.
-release() { (cd / && go env GOVERSION | sed 's/^go//; s/[^0-9.].*//'); }
-
-# is_older succeeds if the first Go release is older than the second.
-is_older() {
-	[ "$1" != "$2" ] && [ "$(printf '%s\n%s\n' "$1" "$2" | sort -t. -k1,1n -k2,2n -k3,3n | head -n 1)" = "$1" ]
-}
-
-# go_is_chosen succeeds if the user has selected a toolchain, with the variable GOTOOLCHAIN or with
-# a release in Go's settings. The setting "local" is no choice, because many systems ship it.
-go_is_chosen() {
-	case "${GOTOOLCHAIN:-from $(go env GOTOOLCHAIN)}" in
-	auto | 'from ' | 'from local'* | 'from auto'* | 'from path'*) return 1 ;;
-	esac
-}
-
-# choose_go switches to release $GO if the installed Go is older.
+# choose_go keeps a Go that is newer than the pinned one.
 choose_go() {
 	command -v go >/dev/null 2>&1 ||
-		fail "Go is not installed. Install Go $GO or newer from https://go.dev/dl/ and try again."
-	if ! go_is_chosen && is_older "$(release)" "$GO" && [ "$(GOTOOLCHAIN=go$GO release)" = "$GO" ]; then
-		export GOTOOLCHAIN="go$GO"
+		fail "Go is not installed. Install Go $PINNED_GO or newer from https://go.dev/dl/ and try again."
+	if is_older "$(go_release)" "$PINNED_GO"; then
+		prefer_pinned_go
 	fi
-	have=$(release)
-	is_older "$have" "$OLDEST_GO" || return 0
-	if go_is_chosen; then
-		fail "GOTOOLCHAIN selects a Go release that is too old or unavailable: ${have:-see above}. $UNSET, and try again."
-	fi
-	fail "Go $have is too old. Install Go $GO or newer from https://go.dev/dl/ and try again."
-}
-
-# warn_of_old_go runs last, so that the build output does not bury the warning.
-warn_of_old_go() {
-	is_older "$have" "$GO" || return 0
-	if go_is_chosen; then
-		why="GOTOOLCHAIN selects it. $UNSET"
-	else
-		why="Go could not fetch a newer release, see above: install Go $GO or newer from https://go.dev/dl/"
-	fi
-	echo "xcaddy.sh: warning: this caddy is built with Go $have, which may have known vulnerabilities that Go $GO fixes. $why, and build again." >&2
+	check_go || exit 1
 }
 
 # up_to_date succeeds if both programs exist and ./caddy, which is built last, is newer than all
@@ -87,7 +53,7 @@ up_to_date() {
 	[ -x "$caddy" ] && [ -x "$caddylock" ] &&
 		[ -z "$(find "$here" -newer "$caddy" \
 			\( -name '*.go' ! -name '*_test.go' -o -name go.mod -o -name go.sum -o -name xcaddy.sh \
-			-o -path '*/statuspage/page/*' \) \
+			-o -name toolchain.sh -o -path '*/statuspage/page/*' \) \
 			-print | head -n 1)" ]
 }
 

@@ -7,12 +7,11 @@
 sandbox=$PWD/packaging/check/sandbox
 images=${scratch:?}/images
 
-# compile_for TARGET selects the Go release and the flags of packaging/release.sh, so that all steps
-# share one compilation of each target.
+# compile_for TARGET selects the flags of packaging/release.sh, so that all steps share one compilation
+# of each target.
 compile_for() {
-	GOTOOLCHAIN=go$(sed -n 's/^GO=//p' xcaddy.sh)
 	GOFLAGS="-trimpath -tags=$(sed -n 's/^TAGS=//p' packaging/release.sh)"
-	export GOTOOLCHAIN GOFLAGS CGO_ENABLED=0 GOOS=${1%/*} GOARCH=${1#*/}
+	export GOFLAGS CGO_ENABLED=0 GOOS=${1%/*} GOARCH=${1#*/}
 }
 
 # build_programs DIR builds both programs into DIR. It uses a copy, so ./caddy stays this machine's.

@@ -1,12 +1,15 @@
 # shellcheck shell=bash
 # What .ci/run and .ci/release share. Each defines its steps as functions named step_NAME.
 
+# shellcheck source=packaging/toolchain.sh
+. packaging/toolchain.sh
+
 # use_build_settings selects the Go release and the flags of xcaddy.sh. Go's cache keeps a package only
 # for the same ones, so the steps then share one compilation of Caddy.
 use_build_settings() {
+	prefer_pinned_go
 	GOFLAGS="$(sed -n "s/^XCADDY_FLAGS='\(.*\)'$/\1/p" xcaddy.sh) $(go env GOFLAGS)"
-	GOTOOLCHAIN=go$(sed -n 's/^GO=//p' xcaddy.sh)
-	export GOFLAGS GOTOOLCHAIN CGO_ENABLED=0
+	export GOFLAGS CGO_ENABLED=0
 }
 
 # use_desktop_settings gives the step settings that many users have, and most build machines lack. West
@@ -86,7 +89,10 @@ run_step() {
 	set +e
 	(
 		set -e
-		[ "$1" = test ] || use_build_settings # That step is the README's command, as a newcomer types it.
+		case $1 in
+		test | newcomer | surroundings) ;; # These run the README's commands, as a newcomer types them.
+		*) use_build_settings ;;
+		esac
 		"step_${1//-/_}"
 	)
 	code=$?
@@ -150,6 +156,8 @@ finish() {
 	local failed
 	printf '\n%s\n%-16s %5d s\n' "$(cat "$scratch/summary")" total "$SECONDS"
 	cat "$scratch"/*.not-checked 2>/dev/null || true
+	prefer_pinned_go
+	uses_pinned_go || echo "NOT CHECKED: the pinned Go, because the steps used Go $(go_release); $(go_remedy)"
 	failed=$(awk '$4 == "FAILED" { printf " %s", $1 }' "$scratch/summary")
 	[ -z "$failed" ] || { echo "FAILED. To repeat: $0$failed" && exit 1; }
 }

@@ -9,7 +9,7 @@
 FROM --platform=$BUILDPLATFORM golang:1 AS build-client
 ARG TARGETARCH
 # TOOLCHAIN can name an exact Go release, in the format of GOTOOLCHAIN.
-ARG TOOLCHAIN
+ARG TOOLCHAIN=auto
 # The base image sets GOTOOLCHAIN to "local", which would keep xcaddy.sh from fetching a newer Go.
 ENV GOTOOLCHAIN=$TOOLCHAIN CGO_ENABLED=0 GOARCH=$TARGETARCH
 WORKDIR /src

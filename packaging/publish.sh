@@ -3,7 +3,7 @@
 #
 #	packaging/publish.sh rehearse [PART…]   builds the parts, and only prints the commands that upload
 #	packaging/publish.sh upload [PART…]     runs those too; the commit must have its release's tag
-#	packaging/publish.sh check [PART…]      only checks that an upload has the tag and its credentials
+#	packaging/publish.sh check [PART…]      only checks that an upload has its tag, its Go and its credentials
 set -euo pipefail
 
 PARTS=(files images chart python typescript java)
@@ -43,6 +43,12 @@ check_npm() {
 	fi
 }
 
+# check_pinned_go fails if another Go would build the files. The images always get the pinned one.
+check_pinned_go() {
+	prefer_pinned_go
+	uses_pinned_go || fail "a release needs the pinned Go, not Go $(go_release); $(go_remedy)"
+}
+
 # check_upload PART… fails before the first upload, because registries do not take a version back.
 check_upload() {
 	local part variable missing=''
@@ -52,6 +58,7 @@ check_upload() {
 	[ -z "$missing" ] || fail "these secrets and variables are missing:$missing; $SEE"
 	[[ $version =~ ^[0-9.]+$ ]] || fail "version $version is not a release; the commit needs the tag v and the number in internal/version"
 	[[ " $* " != *' typescript '* ]] || check_npm
+	[[ " $* " != *' files '* ]] || check_pinned_go
 }
 
 # log_in COMMAND… runs the login command of docker or helm.
@@ -77,7 +84,7 @@ publish_files() {
 publish_images() {
 	local push=(docker buildx build --file packaging/Dockerfile --platform 'linux/amd64,linux/arm64' --push)
 	# With the Go release of the files, their scan covers the programs in the images too.
-	push+=(--build-arg "TOOLCHAIN=go$(sed -n 's/^GO=//p' xcaddy.sh)")
+	push+=(--build-arg "TOOLCHAIN=go$PINNED_GO")
 	log_in docker login
 	online docker buildx create --use
 	online "${push[@]}" --tag "$registry/caddylock:$number" .
@@ -173,6 +180,8 @@ for part; do
 done
 
 cd "$(dirname "$0")/.."
+# shellcheck source=packaging/toolchain.sh
+. packaging/toolchain.sh
 version=$(packaging/version.sh)
 number=${version%%[~+]*}
 registry=${REGISTRY:-registry.example.com/caddylock}

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the packages, tarballs, SBOMs and checksums of the last commit, and replaces dist/ with
-# them. The same commit gives the same bytes. Runs on Linux, and needs Go, git, GNU tar, gzip, xz
-# and ar.
+# them. The same commit and Go release give the same bytes. Runs on Linux, and needs Go, git, GNU tar,
+# gzip, xz and ar.
 #
 #	packaging/release.sh               builds for all targets
 #	packaging/release.sh linux/amd64   builds for the named targets
@@ -35,15 +35,18 @@ check_machine() {
 	[ -z "$(git -C "$repository" status --porcelain)" ] || say "warning: uncommitted changes are left out"
 }
 
-# pin_environment overrides the settings of this machine that would change the result.
+# pin_environment overrides the settings of this machine that would change the result, except the
+# user's choice of a Go release.
 pin_environment() {
-	GOTOOLCHAIN=go$(sed -n 's/^GO=//p' xcaddy.sh)
+	# shellcheck source=packaging/toolchain.sh
+	. packaging/toolchain.sh
+	prefer_pinned_go
+	check_go
 	SOURCE_DATE_EPOCH=$(git log -1 --no-show-signature --format=%ct)
 	VERSION=$(packaging/version.sh)
-	export GOTOOLCHAIN SOURCE_DATE_EPOCH VERSION TZ=UTC LC_ALL=C
+	export SOURCE_DATE_EPOCH VERSION TZ=UTC LC_ALL=C
 	export CGO_ENABLED=0 GOFLAGS="-trimpath -tags=$TAGS" GOAMD64=v1 GOARM64=v8.0 GOWORK=off
 	unset GOOS GOARCH GOEXPERIMENT GOFIPS140 GZIP TAR_OPTIONS XZ_OPT XZ_DEFAULTS "${!XCADDY_@}"
-	go version >/dev/null || fail "releases need $GOTOOLCHAIN; install it from https://go.dev/dl/"
 }
 
 # quietly runs a command, and shows its output only if it fails.
@@ -188,3 +191,4 @@ cd "$repository"
 rm -rf dist
 mv "$work/dist" dist
 ls -1sh dist/*
+warn_of_old_go

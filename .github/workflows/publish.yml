@@ -29,6 +29,14 @@ jobs:
         with:
           node-version: 24
           package-manager-cache: false
+      - &go
+        uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false
+      # setup-go sets GOTOOLCHAIN to "local", which would keep the scripts from fetching the pinned Go.
+      - &allow-pinned-go
+        run: echo GOTOOLCHAIN=auto >>"$GITHUB_ENV"
       - name: Check that the tag is the number in internal/version
         run: diff <(echo "v$(packaging/version.sh)") <(echo "$GITHUB_REF_NAME")
       - run: packaging/publish.sh check
@@ -53,11 +61,8 @@ jobs:
     steps:
       - *checkout
       - *node
-      - &go
-        uses: actions/setup-go@v6
-        with:
-          go-version: stable
-          cache: false
+      - *go
+      - *allow-pinned-go
       - run: packaging/publish.sh rehearse
 
   # Each part is a job, so that it sees only its own secrets, and can be repeated alone.
@@ -75,6 +80,7 @@ jobs:
     steps: &upload
       - *checkout
       - *go
+      - *allow-pinned-go
       - run: packaging/publish.sh upload ${{ matrix.part }}
         env:
           GH_REPO: ${{ github.repository }}

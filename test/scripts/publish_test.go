@@ -25,13 +25,12 @@ func checkVariables(t *testing.T) (names []string) {
 
 func TestPublishCheckNamesWhatIsMissing(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
+	dir := withFakeGo(t, "packaging/publish.sh")
 	script := filepath.Join(dir, "packaging/publish.sh")
-	install(t, script, source(t, "packaging/publish.sh"))
 	install(t, filepath.Join(dir, "packaging/version.sh"), "#!/bin/sh\necho \"${VERSION:-1.2.0}\"\n")
 	install(t, filepath.Join(dir, "packaging/nfpm/common.yaml"), "maintainer: A <a@example.com>\n")
-	install(t, filepath.Join(dir, "npm"), "#!/bin/sh\necho \"$NPM_WARNING\" >&2\n")
-	complete := []string{"PATH=" + dir + ":" + os.Getenv("PATH")}
+	install(t, filepath.Join(dir, "bin/npm"), "#!/bin/sh\necho \"$NPM_WARNING\" >&2\n")
+	complete := []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "INSTALLED=1.26.8", "DEFAULT=auto", "FETCHES=1"}
 	for _, name := range checkVariables(t) {
 		complete = append(complete, name+"=set")
 	}
@@ -43,6 +42,9 @@ func TestPublishCheckNamesWhatIsMissing(t *testing.T) {
 		{[]string{"REGISTRY_TOKEN=", "PYPI_TOKEN=", "MAVEN_USER="}, "missing: MAVEN_USER PYPI_TOKEN REGISTRY_TOKEN;"},
 		{[]string{"NPM_WARNING=This command requires you to be logged in"}, "trusted publisher"},
 		{[]string{"VERSION=1.2.0~rc.1"}, "is not a release"},
+		{[]string{"DEFAULT=local"}, "needs the pinned Go, not Go 1.26.8; set GOTOOLCHAIN=auto"},
+		{[]string{"FETCHES="}, "needs the pinned Go, not Go 1.26.8; install Go"},
+		{[]string{"DEFAULT=local", "INSTALLED=" + pinnedGo(t)}, ""},
 	} {
 		cmd := exec.Command(script, "check")
 		cmd.Env = slices.Concat(complete, c.changes)

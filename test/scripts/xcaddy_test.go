@@ -17,14 +17,16 @@ import (
 const fakeGo = `#!/bin/sh
 release=$INSTALLED
 chosen=${GOTOOLCHAIN:-$DEFAULT}
+[ "$*" != "env GOTOOLCHAIN" ] || { echo "$chosen"; exit; }
 case $chosen in
 go*) if [ -n "$FETCHES" ]; then release=${chosen#go}; else echo "go: download $chosen: forbidden" >&2; exit 1; fi ;;
 esac
 case "$*" in
 "env GOVERSION") echo "go$release" ;;
-"env GOTOOLCHAIN") echo "$chosen" ;;
 "env GOEXE") echo "$SUFFIX" ;;
 "env GOFLAGS") echo "$GOFLAGS" ;;
+version*) echo "$2: go$release" ;;
+"mod download"*) [ -n "$COPIED" ] && printf '{\n\t"Dir": "/copy",\n}\n' ;;
 test*) echo "go$release cgo=$CGO_ENABLED $GOFLAGS: $*"; exit "${STATUS:-0}" ;;
 build*) echo "$release" >"caddylock$SUFFIX" ;;
 install*) printf '#!/bin/sh\necho "%s" >"$4"\n' "$release" >"$GOBIN/xcaddy"; chmod +x "$GOBIN/xcaddy" ;;
@@ -38,7 +40,7 @@ func build(t *testing.T, dir string, environ []string) (release, output string) 
 	_ = os.Remove(filepath.Join(dir, "caddy"))
 	_ = os.Remove(filepath.Join(dir, "caddylock"))
 	cmd := exec.Command(filepath.Join(dir, "xcaddy.sh"))
-	cmd.Env = append([]string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), "DEFAULT=local"}, environ...)
+	cmd.Env = append([]string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir(), "DEFAULT=auto"}, environ...)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil {
 		t.Fatal(err)
@@ -55,10 +57,7 @@ func build(t *testing.T, dir string, environ []string) (release, output string) 
 
 func TestBuildUsesPinnedOrNewerGo(t *testing.T) {
 	t.Parallel()
-	dir, script := t.TempDir(), source(t, "xcaddy.sh")
-	install(t, filepath.Join(dir, "xcaddy.sh"), script)
-	install(t, filepath.Join(dir, "bin", "go"), fakeGo)
-	pinned := regexp.MustCompile(`(?m)^GO=(.*)$`).FindStringSubmatch(script)[1]
+	dir, pinned := withFakeGo(t, "xcaddy.sh"), pinnedGo(t)
 	for _, c := range []struct {
 		name       string
 		environ    []string
@@ -66,17 +65,18 @@ func TestBuildUsesPinnedOrNewerGo(t *testing.T) {
 		wantOutput string
 	}{
 		{"older Go", []string{"INSTALLED=1.26.8", "FETCHES=1"}, pinned, ""},
-		{"older Go with GOTOOLCHAIN=auto", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=auto"}, pinned, ""},
+		{"older Go with GOTOOLCHAIN=auto", []string{"INSTALLED=1.26.8", "FETCHES=1", "DEFAULT=local", "GOTOOLCHAIN=auto"}, pinned, ""},
 		{"much older Go", []string{"INSTALLED=1.21.0", "FETCHES=1"}, pinned, ""},
-		{"newer Go", []string{"INSTALLED=1.99.10"}, "1.99.10", ""},
-		{"the user selects", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=go1.26.10"}, "1.26.10", "GOTOOLCHAIN selects it"},
-		{"the user selects the installed Go", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=local"}, "1.26.8", "GOTOOLCHAIN selects it"},
-		{"Go's settings select a release", []string{"INSTALLED=1.26.8", "FETCHES=1", "DEFAULT=go1.26.10"}, "1.26.10", "go env -u GOTOOLCHAIN"},
-		{"the fetch fails", []string{"INSTALLED=1.26.8"}, "1.26.8", "warning: this caddy is built with Go 1.26.8, which may have known vulnerabilities that Go " + pinned + " fixes. Go could not fetch"},
-		{"the fetch fails and Go is too old", []string{"INSTALLED=1.25.9"}, "", "Go 1.25.9 is too old. Install Go " + pinned},
-		{"Go predates GOTOOLCHAIN", []string{"INSTALLED=1.20.1", "DEFAULT="}, "", "Go 1.20.1 is too old. Install Go " + pinned},
-		{"the user chooses one that is too old", []string{"INSTALLED=1.25.9", "GOTOOLCHAIN=local"}, "", "GOTOOLCHAIN selects a Go release that is too old or unavailable: 1.25.9. Unset it"},
-		{"the user chooses one that cannot be fetched", []string{"INSTALLED=1.26.8", "GOTOOLCHAIN=go1.26.10"}, "", "unavailable: see above. Unset it"},
+		{"newer Go", []string{"INSTALLED=1.99.10", "FETCHES=1"}, "1.99.10", ""},
+		{"the user selects", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=go1.26.10"}, "1.26.10", "set GOTOOLCHAIN=auto"},
+		{"the user selects the installed Go", []string{"INSTALLED=1.26.8", "FETCHES=1", "GOTOOLCHAIN=local"}, "1.26.8", "set GOTOOLCHAIN=auto"},
+		{"Go's settings forbid a download", []string{"INSTALLED=1.26.8", "FETCHES=1", "DEFAULT=local"}, "1.26.8", "warning: Go 1.26.8 may have known vulnerabilities; set GOTOOLCHAIN=auto to get Go " + pinned + "\n"},
+		{"Go's settings select a release", []string{"INSTALLED=1.26.8", "FETCHES=1", "DEFAULT=go1.26.10"}, "1.26.10", "set GOTOOLCHAIN=auto"},
+		{"the fetch fails", []string{"INSTALLED=1.26.8"}, "1.26.8", "warning: Go 1.26.8 may have known vulnerabilities; install Go " + pinned},
+		{"the fetch fails and Go is too old", []string{"INSTALLED=1.25.9"}, "", "Go 1.25.9 is too old; install Go " + pinned},
+		{"Go predates GOTOOLCHAIN", []string{"INSTALLED=1.20.1", "DEFAULT="}, "", "Go 1.20.1 is too old; install Go " + pinned},
+		{"the user chooses one that is too old", []string{"INSTALLED=1.25.9", "GOTOOLCHAIN=local"}, "", "Go 1.25.9 is too old; set GOTOOLCHAIN=auto"},
+		{"the user chooses one that cannot be fetched", []string{"INSTALLED=1.26.8", "GOTOOLCHAIN=go1.26.10"}, "", "the selected Go is unavailable; set GOTOOLCHAIN=auto"},
 	} {
 		release, output := build(t, dir, c.environ)
 		if release != c.release || !strings.Contains(output, c.wantOutput) || c.wantOutput == "" && strings.Contains(output, "warning") {
@@ -87,9 +87,7 @@ func TestBuildUsesPinnedOrNewerGo(t *testing.T) {
 
 func TestProgramsForWindowsEndInExe(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	install(t, filepath.Join(dir, "xcaddy.sh"), source(t, "xcaddy.sh"))
-	install(t, filepath.Join(dir, "bin", "go"), fakeGo)
+	dir := withFakeGo(t, "xcaddy.sh")
 	cmd := exec.Command(filepath.Join(dir, "xcaddy.sh"))
 	cmd.Env = []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "INSTALLED=1.99.0", "SUFFIX=.exe"}
 	out, err := cmd.CombinedOutput()
@@ -105,10 +103,7 @@ func TestProgramsForWindowsEndInExe(t *testing.T) {
 
 func TestTestCommandHasTheSettingsOfTheBuildAndPassesArgumentsOn(t *testing.T) {
 	t.Parallel()
-	dir, script := t.TempDir(), source(t, "xcaddy.sh")
-	install(t, filepath.Join(dir, "xcaddy.sh"), script)
-	install(t, filepath.Join(dir, "bin", "go"), fakeGo)
-	pinned := regexp.MustCompile(`(?m)^GO=(.*)$`).FindStringSubmatch(script)[1]
+	dir, pinned := withFakeGo(t, "xcaddy.sh"), pinnedGo(t)
 	for _, c := range []struct{ args, tier, cgo, timeout, want string }{
 		{"", "", "0", "10m", "./..."},
 		{"", "ci", "0", "1h", "./..."},
@@ -121,7 +116,7 @@ func TestTestCommandHasTheSettingsOfTheBuildAndPassesArgumentsOn(t *testing.T) {
 		{"-race ./client", "", "", "1h", "-race ./client"},
 	} {
 		cmd := exec.Command(filepath.Join(dir, "xcaddy.sh"), strings.Fields("test "+c.args)...)
-		cmd.Env = []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "INSTALLED=1.26.8", "FETCHES=1", "GOFLAGS=-x", "STATUS=3", "CADDYLOCK_FULL_TESTS=" + c.tier}
+		cmd.Env = []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "INSTALLED=1.26.8", "DEFAULT=auto", "FETCHES=1", "GOFLAGS=-x", "STATUS=3", "CADDYLOCK_FULL_TESTS=" + c.tier}
 		out, _ := cmd.CombinedOutput()
 		want := "go" + pinned + " cgo=" + c.cgo + " -trimpath -tags=nobadger,nomysql,nopgx -x: test -vet=off -timeout=" + c.timeout + " " + c.want + "\n"
 		if string(out) != want || cmd.ProcessState.ExitCode() != 3 {

@@ -11,7 +11,10 @@ repository=$(cd "$(dirname "$0")/../../.." && pwd)
 
 # The sandbox lacks the user's settings, so ask Go for its folders before entering.
 if [ $# = 2 ]; then
-	mapfile -t folders < <(GOTOOLCHAIN=go$(sed -n 's/^GO=//p' "$repository/xcaddy.sh") go env GOROOT GOMODCACHE GOCACHE)
+	# shellcheck source=packaging/toolchain.sh
+	. "$repository/packaging/toolchain.sh"
+	prefer_pinned_go
+	mapfile -t folders < <(go env GOROOT GOMODCACHE GOCACHE)
 	set -- "$@" "${folders[@]}"
 fi
 enter_sandbox "$@"
@@ -63,7 +66,7 @@ build_image() {
 	local name=localhost/$1:local root program
 	build --layers --platform "linux/$arch" --network host --file "$HOME/Dockerfile" --tag "$name" \
 		--volume /usr:/usr:ro --volume "$goroot:/host/go:ro" --volume "$modules:/host/modules" --volume "$cache:/host/cache" \
-		--ignorefile "$repository/packaging/Dockerfile.dockerignore" "${@:2}" "$repository"
+		--build-arg TOOLCHAIN=local --ignorefile "$repository/packaging/Dockerfile.dockerignore" "${@:2}" "$repository"
 	root=$(buildah mount "$(buildah from --pull-never --platform "linux/$arch" "$name")")
 	for program in "$root"/usr/bin/*; do
 		if [[ $("$goroot/bin/go" version -m "$program") != *GOARCH=$arch* ]]; then
