@@ -20,7 +20,21 @@ import java.util.concurrent.locks.Condition;
 public final class LockView implements java.util.concurrent.locks.Lock {
   private record Id(LockClient client, String key, int limit) {}
 
-  private record Hold(Lock lock, long count) {}
+  /** One grant of a key to one thread, which alone uses these fields. */
+  private static final class Hold {
+    final Lock lock;
+    long count = 1;
+
+    /** Whether isHeldByCurrentThread has returned false. The thread may then never unlock. */
+    boolean knownLost;
+
+    /** The lost hold that this one has replaced, or null. An outer caller may still unlock it. */
+    Hold replaced;
+
+    Hold(Lock lock) {
+      this.lock = lock;
+    }
+  }
 
   /** The holds of each thread. A thread without any has no map. */
   private static final ThreadLocal<Map<Id, Hold>> HOLDS = new ThreadLocal<>();
@@ -41,7 +55,8 @@ public final class LockView implements java.util.concurrent.locks.Lock {
    * Waits for the key. An interrupt only moves the thread to the end of the queue, and the thread
    * keeps its interrupt status.
    *
-   * @throws LockLostException if this thread locks again after it has lost the lock
+   * @throws LockLostException if this thread locks again after it has lost the lock, unless {@link
+   *     #isHeldByCurrentThread} has told it of the loss
    */
   @Override
   public void lock() {
@@ -75,10 +90,14 @@ public final class LockView implements java.util.concurrent.locks.Lock {
   public void unlock() {
     Hold hold = requireHold();
     if (hold.count > 1) {
-      HOLDS.get().put(id, new Hold(hold.lock, hold.count - 1));
+      hold.count--;
       return;
     }
-    HOLDS.get().remove(id);
+    if (hold.replaced == null) {
+      HOLDS.get().remove(id);
+    } else {
+      HOLDS.get().put(id, hold.replaced);
+    }
     if (HOLDS.get().isEmpty()) {
       HOLDS.remove();
     }
@@ -94,10 +113,17 @@ public final class LockView implements java.util.concurrent.locks.Lock {
     throw new UnsupportedOperationException("a distributed lock has no conditions");
   }
 
-  /** Reports whether this thread has locked the key and still holds it. */
+  /**
+   * Reports whether this thread has locked the key and still holds it. After false, the thread need
+   * not unlock, and its next lock acquires the key afresh.
+   */
   public boolean isHeldByCurrentThread() {
     Hold hold = hold();
-    return hold != null && hold.lock.isHeld();
+    if (hold == null) {
+      return false;
+    }
+    hold.knownLost = !hold.lock.isHeld();
+    return !hold.knownLost;
   }
 
   /**
@@ -125,9 +151,9 @@ public final class LockView implements java.util.concurrent.locks.Lock {
       throw new InterruptedException();
     }
     Hold hold = hold();
-    if (hold != null) {
+    if (hold != null && !hold.knownLost) {
       hold.lock.check();
-      HOLDS.get().put(id, new Hold(hold.lock, hold.count + 1));
+      hold.count++;
       return true;
     }
     Optional<Lock> granted = id.client.tryAcquire(id.key, waiting);
@@ -157,7 +183,11 @@ public final class LockView implements java.util.concurrent.locks.Lock {
     if (HOLDS.get() == null) {
       HOLDS.set(new HashMap<>());
     }
-    HOLDS.get().put(id, new Hold(lock, 1));
+    Hold hold = new Hold(lock);
+    hold.replaced = HOLDS.get().put(id, hold);
+    if (hold.replaced != null) {
+      hold.replaced.replaced = null; // Otherwise a pool's thread would keep every lock it has lost.
+    }
   }
 
   private Hold hold() {

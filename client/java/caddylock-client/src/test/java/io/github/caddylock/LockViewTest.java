@@ -74,12 +74,55 @@ class LockViewTest {
   @Test
   void aLossSurfacesAtUnlockAndTheViewStaysUsable() {
     view.lock();
-    server.forceRelease("k");
-    server.advance(ofSeconds(10));
-    assertFalse(view.isHeldByCurrentThread());
+    loseTheLock();
     assertThrows(LockLostException.class, view::lock);
+    assertThrows(LockLostException.class, view::tryLock);
+    assertFalse(view.isHeldByCurrentThread());
     assertThrows(LockLostException.class, view::unlock);
     assertTrue(view.tryLock());
+  }
+
+  @Test
+  void aThreadThatSkipsItsUnlocksAfterALossGetsTheKeyAgain() throws Exception {
+    for (boolean loses : new boolean[] {true, false, false, true, true, false}) {
+      view.lock();
+      view.lock();
+      assertEquals(view.token(), locks.query("k").token());
+      if (loses) {
+        loseTheLock();
+      }
+      unlockIfHeld();
+      assertEquals(!loses, locks.query("k").isHeld());
+      unlockIfHeld();
+      assertFalse(locks.query("k").isHeld());
+    }
+  }
+
+  @Test
+  void askingBeforeALossDoesNotHideIt() {
+    view.lock();
+    loseTheLock();
+    unlockIfHeld();
+    view.lock();
+    assertTrue(view.isHeldByCurrentThread());
+    loseTheLock();
+    assertThrows(LockLostException.class, view::lock);
+  }
+
+  @Test
+  void anOuterUnlockReportsItsLossAfterAnInnerCallHasLockedAfresh() throws Exception {
+    view.lock();
+    loseTheLock();
+    assertFalse(view.isHeldByCurrentThread());
+    Lock rival = server.client().acquire("k");
+    assertFalse(view.tryLock());
+    rival.close();
+
+    view.lock();
+    view.unlock();
+    assertFalse(locks.query("k").isHeld());
+    assertThrows(LockLostException.class, view::unlock);
+    assertThrows(IllegalMonitorStateException.class, view::unlock);
   }
 
   @Test
@@ -88,6 +131,17 @@ class LockViewTest {
     locks.close();
     assertFalse(server.client().asLock("k").tryLock());
     assertThrows(LockClientClosedException.class, view::unlock);
+  }
+
+  private void loseTheLock() {
+    server.forceRelease("k");
+    server.advance(ofSeconds(10));
+  }
+
+  private void unlockIfHeld() {
+    if (locks.asLock("k").isHeldByCurrentThread()) {
+      view.unlock();
+    }
   }
 
   private void awaitWaiter() throws InterruptedException {
