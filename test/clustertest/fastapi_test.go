@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -103,6 +104,18 @@ func (f *fastAPI) wantAllInUse(proxy *Node) {
 	if len(used) != len(f.addrs) {
 		f.t.Errorf("got answers from %v, want all of %v", used, f.addrs)
 	}
+}
+
+func TestThirdPartyFastAPIStreamHoldsItsKeyOnlyWhileItRuns(t *testing.T) {
+	needPrograms(t, "python3")
+	library, err := filepath.Abs("../../client/python/src")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := Start(t, Config{Size: 1}).Active()
+	app := exec.Command("python3", "-c", readFile(t, "testdata/fastapi_stream.py"), readFile(t, "../../docs/use/blocks.md"))
+	app.Env = append(app.Environ(), "PYTHONPATH="+library, "LOCK_ADDR="+server.Addr)
+	awaitSuccess(t, startProgram(t, t.TempDir(), app))
 }
 
 func TestThirdPartyFastAPIExceptionFailsNoOtherRequest(t *testing.T) {
