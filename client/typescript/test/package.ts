@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import { once } from "node:events";
 import {
   cpSync,
   mkdirSync,
@@ -11,6 +12,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { basename, join, resolve } from "node:path";
 import { test } from "node:test";
 import { startServer, temporaryDirectory } from "./support/server.js";
@@ -97,16 +99,6 @@ test("the tarball works in an empty project", async (t) => {
     writeFileSync(join(project, "app/package.json"), '{"type": "module"}');
     assert.match(run(project, "node app/report.test.js"), /pass 5/);
   });
-  await t.test("the manual's recipe for Jest keeps an earlier client from the real server", () => {
-    const program = `
-      const { before: beforeAll, afterEach, describe, it } = require("node:test");
-      describe("with the globals of Jest", () => {
-        ${examples("../../docs/use/testing.md").find((code) => code.includes("beforeAll"))}
-        for (const name of ["first", "next"]) it(name, () => sendReport(() => {}));
-      });`;
-    writeFileSync(join(project, "app/jest.cjs"), program);
-    assert.match(run(project, "node app/jest.cjs", server.address), /pass 2/);
-  });
   await t.test("the types and the code work from ESM and CommonJS", () => {
     cpSync("test/consumer/tsconfig.json", join(project, "tsconfig.json"));
     for (const name of ["use.mts", "use.cts"]) cpSync("test/consumer/use.ts", join(project, name));
@@ -119,4 +111,34 @@ test("the tarball works in an empty project", async (t) => {
     const same = 'm => console.log(m.LockError === require("caddylock").LockError)';
     assert.equal(run(project, `node -e 'import("caddylock").then(${same})'`), "true\n");
   });
+});
+
+test("the manual's recipe passes under Jest, and does not dial the real cluster", async (t) => {
+  using directory = temporaryDirectory();
+  const project = install(directory.path);
+  run(project, "npm install --prefer-offline --no-audit --ignore-scripts jest@30.5.2");
+
+  const application = `
+    const locks = require("caddylock").LockClient.fromEnv({ logger: console });
+    exports.sendReport = (send) => locks.request("k", { wait: 0, atLeast: 3_600_000 }, send);`;
+  const tests = `
+    ${examples("../../docs/use/testing.md").find((code) => code.includes("beforeAll"))}
+    test.each([1, 2])("test %i finds the key free", () => sendReport(() => {}));
+    test("the lock is lost", () =>
+      expect(sendReport(() => server.expire("k"))).rejects.toThrow(require("caddylock").LockLostError));`;
+  writeFileSync(join(project, "report.js"), application);
+  writeFileSync(join(project, "report.test.js"), tests);
+
+  const cluster = createServer((socket) => socket.resume()).listen(0, "127.0.0.1");
+  t.after(() => cluster.close());
+  await once(cluster, "listening");
+  const { port } = cluster.address() as AddressInfo;
+  const jest = "npx jest --json --testTimeout 60000 --cacheDirectory ../cache";
+  assert.match(run(project, jest, `127.0.0.1:${port}`), /"numPassedTests":3/);
+
+  // This process was blocked while Jest ran, so any dial still waits ahead of the probe.
+  const probe = connect(port, "127.0.0.1");
+  t.after(() => probe.destroy());
+  const [[first]] = await Promise.all([once(cluster, "connection"), once(probe, "connect")]);
+  assert.equal(first.remotePort, probe.localPort, "the application has dialled the real cluster");
 });
