@@ -29,7 +29,7 @@ to any command that connects:
 The file has lines of NAME=value, and only the LOCK_ variables count. The ones below
 override the environment, and flags override both. A path in the file is relative to
 the file's folder. If a path leads nowhere, a file of that name in the folder is used,
-except for a CA that the file has in LOCK_TLS_CA_DATA.
+except for a CA file whose certificates differ from LOCK_TLS_CA_DATA.
 
 Commands such as run and query connect to the lock servers:
   LOCK_ADDR               their addresses, separated by commas (--addr)

@@ -135,6 +135,13 @@ func (s Source) loadPair(certPath, keyPath string) (tls.Certificate, error) {
 	return tls.X509KeyPair(cert, key)
 }
 
+// HasSameCAs reports whether a PEM file has the same certificates as data, which is such a file in base64.
+func HasSameCAs(file, data string) bool {
+	stored, fileErr := loadCA(file)
+	embedded, dataErr := decodeCA(data)
+	return fileErr == nil && dataErr == nil && stored.Equal(embedded)
+}
+
 func loadCA(file string) (*x509.CertPool, error) {
 	pem, err := os.ReadFile(file)
 	if err != nil {

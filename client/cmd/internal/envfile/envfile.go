@@ -52,10 +52,12 @@ func Apply(environ []string, path string, warn func(string)) ([]string, error) {
 		return nil, err
 	}
 	for _, name := range pathVariables {
-		// An embedded CA needs no guess, and a ca.pem beside it may belong to another service.
-		isEmbedded := name == "LOCK_TLS_CA" && values["LOCK_TLS_CA_DATA"] != ""
+		var embedded string
+		if name == "LOCK_TLS_CA" {
+			embedded = values["LOCK_TLS_CA_DATA"]
+		}
 		if values[name] != "" {
-			values[name] = locate(values[name], path, !isEmbedded)
+			values[name] = locate(values[name], path, embedded)
 		}
 	}
 
@@ -107,26 +109,32 @@ func mayBeSecret(path string) bool {
 }
 
 // locate returns the path of a file that the environment file names. It looks in the folder of envFile
-// for a relative path. With mayGuess, it also does so for a path that leads nowhere, because init writes
-// the paths of the operator's machine, and a team copies its folder elsewhere.
-func locate(named, envFile string, mayGuess bool) string {
+// for a relative path. It also does so for a path that leads nowhere, because init writes the paths of
+// the operator's machine, and a team copies its folder elsewhere.
+//
+// If embeddedCA is set, that guess must have exactly its certificates. Any other ca.pem may belong to
+// another service, or still have a CA that the cluster has retired.
+func locate(named, envFile, embeddedCA string) string {
 	dir, err := filepath.Abs(filepath.Dir(envFile))
 	if err != nil {
 		return named
 	}
 
-	var candidates []string
-	if !filepath.IsAbs(named) {
-		candidates = append(candidates, filepath.Join(dir, named))
+	relative := filepath.Join(dir, named)
+	if !filepath.IsAbs(named) && settings.IsAsTrusted(relative, envFile) {
+		return relative
 	}
-	if _, err := os.Stat(named); err != nil && mayGuess {
-		base := named[strings.LastIndexAny(named, `/\`)+1:] // The path may come from another system.
-		candidates = append(candidates, filepath.Join(dir, base))
+	if _, err := os.Stat(named); err == nil {
+		return named
 	}
-	for _, path := range candidates {
-		if settings.IsAsTrusted(path, envFile) {
-			return path
-		}
+
+	base := named[strings.LastIndexAny(named, `/\`)+1:] // The path may come from another system.
+	guess := filepath.Join(dir, base)
+	if !settings.IsAsTrusted(guess, envFile) {
+		return named
 	}
-	return named
+	if embeddedCA != "" && !settings.HasSameCAs(guess, embeddedCA) {
+		return named
+	}
+	return guess
 }

@@ -1,6 +1,7 @@
 package envfile
 
 import (
+	"encoding/base64"
 	"maps"
 	"os"
 	"path/filepath"
@@ -8,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/testca"
 )
 
 const (
@@ -113,13 +116,53 @@ func TestNeighbourDoesNotReplaceAnEmbeddedCA(t *testing.T) {
 	}
 }
 
+// newRoot returns the certificate of a new CA as PEM.
+func newRoot(t *testing.T) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "ca.pem")
+	if err := testca.WriteRoots(path, testca.New()); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func TestNeighbourServesOnlyWithExactlyTheEmbeddedCAs(t *testing.T) {
+	t.Parallel()
+	first, second, foreign := newRoot(t), newRoot(t), newRoot(t)
+	dir := t.TempDir()
+	env := write(t, dir, "client.env", "LOCK_TLS_CA=/gone/ca.pem\nLOCK_TLS_CA_DATA="+base64.StdEncoding.EncodeToString([]byte(first+second)))
+	for name, test := range map[string]struct {
+		text   string
+		serves bool
+	}{
+		"a copy":                 {first + second, true},
+		"another order and CRLF": {strings.ReplaceAll(second+first, "\n", "\r\n"), true},
+		"a foreign CA":           {foreign, false},
+		"a missing CA":           {first, false},
+		"a further CA":           {first + second + foreign, false},
+	} {
+		want := write(t, dir, "ca.pem", test.text)
+		if !test.serves {
+			want = "/gone/ca.pem"
+		}
+		got, err := Apply(nil, env, nil)
+		if !slices.Contains(got, "LOCK_TLS_CA="+want) {
+			t.Errorf("%s: got %.80q (%v), want %s", name, got, err, want)
+		}
+	}
+}
+
 func TestFileOfAnotherUserDoesNotReplaceAMissingOne(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.Chown(write(t, dir, "ca.pem", ""), 4711, 4711); err != nil {
 		t.Skip("only root can give a file away")
 	}
-	if got := locate("/gone/ca.pem", write(t, dir, "client.env", plain), true); got != "/gone/ca.pem" {
+	if got := locate("/gone/ca.pem", write(t, dir, "client.env", plain), ""); got != "/gone/ca.pem" {
 		t.Errorf("got %s", got)
 	}
 }
