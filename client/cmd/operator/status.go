@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
@@ -33,11 +34,10 @@ The exit code is 0 whenever the node responds, even if it reports a problem. Wit
 grants them but has a critical problem or a warning. A job's problems do not count.
 
 --check-jobs lists the monitored jobs that you may see instead, and exits with 1 if one
-of them is failing or overdue.
+of them is failing or overdue. Standard error then has a line about each.
 
 With keys, it checks only those jobs, and also exits with 1 if one is not monitored.
-The error says what is wrong with each. It tries for 10 seconds before it exits with
-69, so that a restart raises no alarm.
+It tries for 10 seconds before it exits with 69, so that a restart raises no alarm.
 
 ` + cli.ExitHelp
 
@@ -56,12 +56,14 @@ func newStatus(sys *cli.System, caddy *Caddy) *cobra.Command {
 	cmd.Flags().BoolVar(&s.check, "check", false, "exit with 69 if no locks are granted, and with 1 if the cluster has another fault")
 	cmd.Flags().BoolVar(&s.checkJobs, "check-jobs", false, "list the monitored jobs, and exit with 1 if one is failing or overdue")
 	s.admin = addAdminFlags(cmd, sys, caddy)
+	s.flags = cmd.Flags()
 	return cmd
 }
 
 type status struct {
 	sys                *cli.System
 	admin              *adminClient
+	flags              *pflag.FlagSet
 	json, watch, check bool
 	checkJobs          bool
 }

@@ -3,9 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
@@ -40,10 +38,7 @@ func (s *status) listJobs(ctx context.Context, args []string) error {
 	default:
 		err = screen.print(screen.table(jobRows(state.Monitored)...))
 	}
-	if len(args) > 0 {
-		return cmp.Or(err, s.checkNamedJobs(state.Monitored))
-	}
-	return cmp.Or(err, checkJobs(&state))
+	return cmp.Or(err, s.alert(ctx, &state))
 }
 
 // fetchJobs returns the status with the jobs that args names, or else with all.
@@ -101,45 +96,4 @@ func jobRows(jobs []adminapi.MonitoredKey) [][]cell {
 		rows = append(rows, cells(cli.QuoteKey(job.Raw()), printable(job.State), every, last))
 	}
 	return rows
-}
-
-func checkJobs(s *adminapi.Status) error {
-	if !health.Serves(s) { // A node that is starting or cut off does not know the jobs' states.
-		return checkHealth(s)
-	}
-	var troubled []string
-	for _, job := range s.Monitored {
-		if job.Failing || job.Overdue {
-			troubled = append(troubled, cli.QuoteKey(job.Raw()))
-		}
-	}
-	if troubled != nil {
-		return cli.ExitErrorf(cli.ExitNo, "failing or overdue: %s", strings.Join(troubled, ", "))
-	}
-	return nil
-}
-
-// checkNamedJobs returns an error with a sentence for each problem, because it is all that a team's mail has.
-func (s *status) checkNamedJobs(jobs []adminapi.MonitoredKey) error {
-	var sentences []string
-	for _, job := range jobs {
-		if job.State == notMonitored {
-			sentences = append(sentences, fmt.Sprintf("The job %s is not monitored, or you may not see it; check the key, or declare it with '%s monitor KEY INTERVAL'.",
-				cli.QuoteKey(job.Raw()), s.sys.Name))
-		}
-		for _, problem := range problemsOf(job) {
-			sentences = append(sentences, strings.TrimSuffix(problem.Summary, ".")+"; "+problem.Detail+".")
-		}
-	}
-	if sentences != nil {
-		return cli.ExitErrorf(cli.ExitNo, "%s", strings.Join(sentences, " "))
-	}
-	return nil
-}
-
-// problemsOf judges a job by itself, because a status has only the first few problems of each kind.
-func problemsOf(job adminapi.MonitoredKey) []adminapi.Problem {
-	alone := adminapi.Status{Monitored: []adminapi.MonitoredKey{job}}
-	health.Judge(&alone, nil, time.Now())
-	return slices.DeleteFunc(alone.Problems, func(problem adminapi.Problem) bool { return !problem.Job })
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/health"
@@ -28,16 +30,24 @@ func statusJSON(role string, jobs ...adminapi.MonitoredKey) string {
 func checkJobsAt(t *testing.T, keys string, responses ...string) (code int, stderr string) {
 	t.Helper()
 	var requests atomic.Int32
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	return checkJobsWith(t, strings.Fields(keys), func(w http.ResponseWriter, _ *http.Request) {
 		turn := min(int(requests.Add(1)), len(responses))
 		_, _ = io.WriteString(w, responses[turn-1])
-	}))
+	})
+}
+
+func checkJobsWith(t *testing.T, args []string, respond http.HandlerFunc) (code int, stderr string) {
+	t.Helper()
+	node := httptest.NewServer(respond)
 	defer node.Close()
 
 	sys := cli.NewSystem("caddylock")
 	sys.Stdout, sys.Stderr = newOutputFile(t), newOutputFile(t)
-	s := status{sys: sys, admin: &adminClient{sys: sys, address: node.URL, timeout: time.Minute}}
-	err := s.listJobs(t.Context(), strings.Fields(keys))
+	cmd := new(cobra.Command)
+	s := status{sys: sys, admin: addAdminFlags(cmd, sys, nil), flags: cmd.Flags()}
+	s.admin.address = node.URL
+	s.admin.timeout = time.Minute
+	err := s.listJobs(t.Context(), args)
 	if err != nil {
 		sys.PrintStderr(err.Error())
 	}
@@ -67,7 +77,7 @@ func TestCheckOfJobsSaysWhichJobAndWhy(t *testing.T) {
 	}
 	response := statusJSON("active", jobs...)
 	for keys, want := range map[string]string{
-		"":          "failing or overdue: late, bad1",
+		"":          "bad9 failed",
 		"good bad9": "with exit code 9",
 		"late":      "late is overdue",
 		"good goo":  "goo is not monitored",
@@ -80,6 +90,69 @@ func TestCheckOfJobsSaysWhichJobAndWhy(t *testing.T) {
 	}
 	if code, stderr := checkJobsAt(t, "good", response); code != cli.ExitOK || stderr != "" {
 		t.Errorf("a healthy job: got exit code %d and %q, want a silent success", code, stderr)
+	}
+}
+
+// A mailer may reject a line of more than 998 bytes.
+func TestAlertHasAShortLineForEachJob(t *testing.T) {
+	t.Parallel()
+	var jobs []adminapi.MonitoredKey
+	var keys []string
+	for i := range 60 {
+		keys = append(keys, fmt.Sprint("billing/nightly-sync-", i))
+		jobs = append(jobs, adminapi.MonitoredKey{Key: adminapi.KeyOf(keys[i]), Failing: true, Overdue: i == 0})
+	}
+	for _, named := range []string{"", strings.Join(keys, " ")} {
+		_, stderr := checkJobsAt(t, named, statusJSON("active", jobs...))
+		lines := strings.Split(strings.TrimSpace(stderr), "\n")
+		if len(lines) != len(jobs)+1 {
+			t.Fatalf("got %d lines, want one for each of %d jobs and one command", len(lines), len(jobs))
+		}
+		for i, key := range keys {
+			if len(lines[i]) > 998 || !strings.Contains(lines[i], key+" failed") {
+				t.Errorf("got %q, want a short line about %s", lines[i], key)
+			}
+		}
+	}
+}
+
+func TestAlertNamesOnlyAHolderThatKeepsAJobFromRunning(t *testing.T) {
+	t.Parallel()
+	since := time.Date(2025, 1, 31, 3, 0, 0, 0, time.UTC)
+	hung := adminapi.Hold{Holder: adminapi.Owner{ClientName: "sync@web1", Address: "192.0.2.1:5"}, GrantedAt: since}
+	later := adminapi.Hold{GrantedAt: since.Add(time.Hour)}
+	done := adminapi.Hold{Finished: true}
+	shared := &adminapi.HoldList{Holds: []adminapi.Hold{done, hung, later}}
+	const blame = ` by "sync@web1" at 192.0.2.1:5 since 2025-01-31 03:00:00 UTC.`
+
+	for name, test := range map[string]struct {
+		overdue bool
+		lock    *adminapi.Lock
+		want    string
+	}{
+		"a hung job":                {true, &adminapi.Lock{Hold: &hung}, blame},
+		"several holders":           {true, &adminapi.Lock{Hold: &done, HoldList: shared}, blame},
+		"a finished run":            {true, &adminapi.Lock{Hold: &done}, ""},
+		"only waiters":              {true, &adminapi.Lock{}, ""},
+		"a failed lookup":           {true, nil, ""},
+		"a new run after a failure": {false, &adminapi.Lock{Hold: &hung}, ""},
+	} {
+		job := adminapi.MonitoredKey{Key: adminapi.KeyOf("sync"), Overdue: test.overdue, Failing: !test.overdue}
+		code, stderr := checkJobsWith(t, []string{"sync"}, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case !r.URL.Query().Has("key"):
+				_, _ = io.WriteString(w, statusJSON("active", job))
+			case test.lock == nil:
+				w.WriteHeader(http.StatusServiceUnavailable)
+			default:
+				_, _ = w.Write(cli.JSONLine(test.lock))
+			}
+		})
+		line, _, _ := strings.Cut(stderr, "\n")
+		problem, holder, _ := strings.Cut(line, "held")
+		if code != cli.ExitNo || !strings.Contains(problem, "The job sync") || holder != test.want {
+			t.Errorf("%s: got exit code %d and %q, want 1 and the holder %q", name, code, stderr, test.want)
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ func TestProcessJobIsDeclaredCheckedAndRetired(t *testing.T) {
 
 	o.match(1, "run report -- false", "")
 	o.match(127, "run missing --monitor 25h -- ./missing", ".*was not found")
-	o.expectAdmin(1, "status --check-jobs", "failing or overdue: missing, report")
+	o.expectAdmin(1, "status --check-jobs", "The job missing failed", "The job report failed")
 	o.expectAdmin(0, "status --check", "job-failing", "unmonitor KEY")
 
 	o.match(0, "unmonitor report", "")
