@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -28,11 +29,43 @@ func (r *reader) cronCommand(page, part string) string {
 	return ""
 }
 
-func TestReadmeReportsAFailedJob(t *testing.T) {
+func TestReadmeCrontabIsSilentUntilTheJobFails(t *testing.T) {
 	t.Parallel()
-	r := newReader(t)
-	r.startServer()
-	r.expect("set +e\n"+r.block("README.md", "-- false")+"echo exit $?", "(?s)report failed at .* with exit code 1.*^exit 1$")
+	r := newTeamMember(t)
+	check := r.cronCommand("README.md", "--check-jobs")
+	r.run(r.block("README.md", "caddylock monitor"))
+	r.expect(check, noOutput)
+	r.expect("! "+strings.Replace(check, "report", "repot", 1), "billing/repot is not monitored")
+
+	r.install("report", "#!/bin/sh")
+	r.expect(r.cronCommand("README.md", "caddylock run")+"; "+check, noOutput)
+	r.run(`caddylock force-release billing/report --yes --envfile "$DIR/operator/operator.env"`)
+
+	r.install("report", "#!/bin/sh\nexit 3")
+	r.run("! " + r.cronCommand("README.md", "caddylock run"))
+	r.expect(check+" || echo exit $?", "(?s)report failed at .* with exit code 3.*^exit 1$")
+}
+
+func TestAlertEndsWithACommandThatShowsTheRun(t *testing.T) {
+	t.Parallel()
+	r := newTeamMember(t)
+	r.run("mv client.env 'our team.env'")
+	for _, key := range []string{"billing/report", `"billing/ana's \$HOME; *"`} {
+		args := key + " --envfile 'our team.env'"
+		r.run("! caddylock run " + args + " --monitor 26h -- false")
+		_, command, _ := strings.Cut(r.run("! caddylock status --check-jobs "+args), "type: ")
+		r.expect(command, "failed")
+	}
+}
+
+func TestAlertNamesAReservationButNoFinishedRun(t *testing.T) {
+	t.Parallel()
+	r := newTeamMember(t)
+	r.run("caddylock run billing/done --at-least 1h --monitor 1s --envfile client.env -- true")
+	r.run("caddylock acquire billing/taken --lease 1h --monitor 1s --name ana --envfile client.env")
+	const awaitAlert = "while caddylock status --envfile client.env --check-jobs %s; do sleep 0.1; done"
+	r.expect(fmt.Sprintf(awaitAlert, "billing/taken"), `is overdue.* held by billing:"ana@.+ since \d`)
+	r.expect(fmt.Sprintf(awaitAlert, "billing/done"), `is overdue.* expected every \S+$`)
 }
 
 func TestTeamIsToldOnlyOfAJobInTrouble(t *testing.T) {
@@ -40,25 +73,16 @@ func TestTeamIsToldOnlyOfAJobInTrouble(t *testing.T) {
 	t.Parallel()
 	r := newTeamMember(t)
 	r.install("nightly-sync", "#!/bin/sh\nexit 3")
-	r.install("report", "#!/bin/sh")
-	r.install("curl", "#!/bin/sh\necho \"$@\"")
-	expectTold := func(want string) {
-		t.Helper()
-		r.expect(r.cronCommand(schedulesPage, "* caddylock status")+" || true", want)
-		r.expect(r.cronCommand(schedulesPage, "curl"), want)
-	}
+	check := r.cronCommand(schedulesPage, "* caddylock status")
 
-	expectTold("billing/nightly-sync is not monitored")
+	r.expect("! "+check, "billing/nightly-sync is not monitored")
 	r.expect(r.block(schedulesPage, "caddylock monitor"), "no run yet")
-	expectTold(noOutput)
+	r.expect(check, noOutput)
 	r.run("! " + r.cronCommand(schedulesPage, "caddylock run"))
-	expectTold("billing/nightly-sync failed at .* with exit code 3")
-
-	r.run(r.cronCommand("README.md", "caddylock run"))
-	r.expect(r.cronCommand("README.md", "--check-jobs"), noOutput)
+	r.expect("! "+check, "billing/nightly-sync failed at .* with exit code 3")
 
 	r.expect("! caddylock monitor other/job 26h --envfile client.env", "prefix")
-	r.expect(`! caddylock unmonitor billing/report --envfile "$DIR/operator/operator.env"`, "client.env of the job's team")
+	r.expect(`! caddylock unmonitor billing/nightly-sync --envfile "$DIR/operator/operator.env"`, "client.env of the job's team")
 }
 
 func TestCrontabLinesForOtherJobsRun(t *testing.T) {

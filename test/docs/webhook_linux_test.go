@@ -1,0 +1,79 @@
+package docs
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"unicode/utf8"
+)
+
+const (
+	// webhookPath has a character that ends a command for the shell, and one that does so for cron.
+	webhookPath = "/hooks/a%2Fb/slack?wait=true&thread_id=1"
+	// maxChatMessage is Discord's limit, in characters.
+	maxChatMessage = 2000
+)
+
+// startWebhook starts a webhook that rejects what Slack's or Discord's documentation rules out.
+// The channel has the message that it has accepted.
+func startWebhook(t *testing.T) (address string, _ <-chan string) {
+	t.Helper()
+	messages := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var payload map[string]any
+		body, _ := io.ReadAll(r.Body)
+		err := json.Unmarshal(body, &payload)
+		text, _ := payload["text"].(string)
+		switch {
+		case r.Method != http.MethodPost || r.RequestURI != webhookPath:
+			w.WriteHeader(http.StatusNotFound)
+		case err != nil || r.Header.Get("Content-Type") != "application/json":
+			w.WriteHeader(http.StatusBadRequest)
+		case text == "" || utf8.RuneCountInString(text) > maxChatMessage:
+			w.WriteHeader(http.StatusBadRequest)
+		default:
+			messages <- text
+			_, _ = io.WriteString(w, "ok")
+		}
+	}))
+	t.Cleanup(server.Close)
+	return server.URL + webhookPath, messages
+}
+
+func TestWebhookGetsTheTextOfTheMail(t *testing.T) {
+	t.Parallel()
+	r := newTeamMember(t)
+	if r.run("command -v jq >/dev/null && command -v curl || true") == "" {
+		t.Skip("jq or curl is not installed")
+	}
+	r.run(r.block(schedulesPage, "caddylock monitor"))
+	r.run("! caddylock run billing/failed --monitor 26h --envfile client.env -- false")
+
+	// Cron passes a variable on as it is, but cuts a command at the first %.
+	address, messages := startWebhook(t)
+	variable, _, _ := strings.Cut(r.block(schedulesPage, "curl"), "=https://")
+	r.env = append(r.env, variable+"="+address)
+	post, _, _ := strings.Cut(r.cronCommand(schedulesPage, "curl"), "%")
+	mail := "! " + r.cronCommand(schedulesPage, "* caddylock status")
+
+	r.expect(post, noOutput)
+	if len(messages) > 0 {
+		t.Fatalf("a healthy job caused the message %q", <-messages)
+	}
+
+	for _, keys := range []string{"billing/failed", `billing/failed 'billing/"a\b"'`, "$(seq -f billing/job%g 30)"} {
+		withKeys := strings.NewReplacer("billing/nightly-sync", keys)
+		want := strings.TrimSpace(r.run(withKeys.Replace(mail)))
+		want = want[max(0, len(want)-maxChatMessage):]
+		r.expect(withKeys.Replace(post), noOutput)
+		if len(messages) == 0 {
+			t.Fatalf("%s: got no message", keys)
+		}
+		if got := <-messages; got != want {
+			t.Errorf("%s: got %q, want %q", keys, got, want)
+		}
+	}
+}
