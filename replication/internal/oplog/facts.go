@@ -26,13 +26,6 @@ func AppendFact(buf []byte, name string, value []byte) []byte {
 	return appendBytes(buf, value)
 }
 
-// ReadFacts checks that buf has nothing but facts. The result aliases buf.
-func ReadFacts(buf []byte) (Facts, error) {
-	r := decoder{rest: buf}
-	facts := r.facts()
-	return facts, r.end()
-}
-
 // Get returns the value of the first fact with the name, and reports whether there is one.
 func (f Facts) Get(name string) (value []byte, ok bool) {
 	r := decoder{rest: f}

@@ -17,10 +17,9 @@ var twoFacts = []byte("+\x06colour\x03red+\x05empty\x00")
 
 func TestFactsAreFoundByName(t *testing.T) {
 	t.Parallel()
-	written := AppendFact(AppendFact(nil, "colour", []byte("red")), "empty", nil)
-	facts, err := ReadFacts(written)
-	if err != nil || !bytes.Equal(facts, twoFacts) {
-		t.Fatalf("got %q (%v), want %q", facts, err, twoFacts)
+	facts := Facts(AppendFact(AppendFact(nil, "colour", []byte("red")), "empty", nil))
+	if !bytes.Equal(facts, twoFacts) {
+		t.Fatalf("got %q, want %q", facts, twoFacts)
 	}
 
 	for name, want := range map[string]string{"colour": "red", "empty": ""} {
@@ -37,7 +36,8 @@ func TestDamagedFactsAreMalformed(t *testing.T) {
 	t.Parallel()
 	longName := AppendFact(nil, strings.Repeat("n", MaxFactName+1), nil)
 	for _, text := range []string{"x", "+", "+\x02a", "+\x01a", "+\x01a\x02b", "+\x01a\x00x", string(longName)} {
-		if _, err := ReadFacts([]byte(text)); !errors.Is(err, ErrMalformed) {
+		r := decoder{rest: []byte(text)}
+		if err := r.end(); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%q: got %v, want ErrMalformed", text, err)
 		}
 	}
