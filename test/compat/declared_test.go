@@ -14,6 +14,9 @@ import (
 	"github.com/caddylock/caddylock/test/poll"
 )
 
+// seededJobs is what seedJobs leaves.
+var seededJobs = []string{"declared: on time, exit code 0, every 2e+09", "failing: failing, exit code 3, every 2e+09"}
+
 // seedJobs declares and runs three jobs, of which one fails and one is retired. Their interval lasts for decades.
 func seedJobs(t *testing.T, node *clustertest.Node) {
 	t.Helper()
@@ -32,16 +35,16 @@ func seedJobs(t *testing.T, node *clustertest.Node) {
 type monitoredJob struct {
 	Key, State  string
 	Interval    float64
-	ExitCode    int       `json:"exit_code"`
+	ExitCode    int `json:"exit_code"`
+	Since       time.Time
 	LastGrant   time.Time `json:"last_grant"`
 	LastSuccess time.Time `json:"last_success"`
 	LastFailure time.Time `json:"last_failure"`
 }
 
-// awaitJobs waits until the node shows what seedJobs has left, and returns the times of the runs.
-func awaitJobs(t *testing.T, node *clustertest.Node) (times string) {
+// awaitJobs waits until the node shows these jobs, and returns the times of their runs.
+func awaitJobs(t *testing.T, node *clustertest.Node, want []string) (times string) {
 	t.Helper()
-	want := []string{"declared: on time, exit code 0, every 2e+09", "failing: failing, exit code 3, every 2e+09"}
 	poll.UntilNil(t, func() error {
 		var status struct{ Monitored []monitoredJob }
 		getJSON(t, node, "/lock/status", &status)
@@ -52,6 +55,9 @@ func awaitJobs(t *testing.T, node *clustertest.Node) (times string) {
 		for _, job := range status.Monitored {
 			got = append(got, fmt.Sprintf("%s: %s, exit code %d, every %g", job.Key, job.State, job.ExitCode, job.Interval))
 			times += fmt.Sprintln(job.Key, job.LastGrant.UTC(), job.LastSuccess.UTC(), job.LastFailure.UTC())
+			if job.LastGrant.IsZero() {
+				times += fmt.Sprintln(job.Key, "is expected since", job.Since.UTC())
+			}
 		}
 		if !slices.Equal(got, want) {
 			return fmt.Errorf("got the jobs %q, want %q", got, want)
@@ -64,14 +70,14 @@ func awaitJobs(t *testing.T, node *clustertest.Node) (times string) {
 func stageJobs(t *testing.T, cluster *clustertest.Cluster) string {
 	node := cluster.Nodes[0]
 	seedJobs(t, node)
-	times := awaitJobs(t, node)
+	times := awaitJobs(t, node, seededJobs)
 	node.Stop()
 	return times
 }
 
 func checkKnowsTheJobs(t *testing.T, cluster *clustertest.Cluster, want string) {
 	startAll(cluster)
-	if got := awaitJobs(t, cluster.Nodes[0]); got != want {
+	if got := awaitJobs(t, cluster.Nodes[0], seededJobs); got != want {
 		t.Errorf("got the runs\n%swant\n%s", got, want)
 	}
 }
@@ -86,6 +92,7 @@ func (p *prober) jobs() {
 	p.metrics(node)
 
 	single.converse("Q+monitor=60 k", "Q+monitor=off k", "Q+monitor=off unknown", "Q+monitor=off configured")
+	single.converse("A 30 try unused", "Q+monitor=60+outcome=unstarted unused", "R+outcome=unstarted TOKEN unused", "Q+monitor=off unused")
 	for _, args := range []string{"run nightly --monitor 25h -- true", "status --check-jobs", "unmonitor nightly", "unmonitor configured"} {
 		p.found.add("caddy lock %s: exit code %d", args, p.exitCode(single.lock(args)))
 	}
@@ -99,7 +106,7 @@ func TestRollingHandoffKeepsTheDeclaredJobs(t *testing.T) {
 			activate(t, cluster, cluster.Nodes[0])
 			seedJobs(t, cluster.Nodes[0])
 			activate(t, cluster, cluster.Nodes[1])
-			awaitJobs(t, cluster.Nodes[1])
+			awaitJobs(t, cluster.Nodes[1], seededJobs)
 		})
 	})
 }

@@ -45,6 +45,8 @@ var situations = []situation{
 	{"reserved-journal", "0.6", 1, reservationOptions, stageReservations, checkKnowsTheNotes},
 	{"reserved-quorum", "0.6", 3, reservationOptions + "replication quorum\nfailback_delay 1h", stageReservations, checkKnowsTheNotes},
 	{"jobs", "0.7", 1, options, stageJobs, checkKnowsTheJobs},
+	{"unstarted", "0.8", 1, options, stageUnstartedJobs, checkCountsOnlyRuns},
+	{"power-loss", "0.8", 2, powerLossOptions, stagePowerLoss, checkDoubtsForTheLease},
 }
 
 func TestRecordedNotesKeepTheirEffect(t *testing.T) {
