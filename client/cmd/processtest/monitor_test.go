@@ -3,11 +3,27 @@
 package processtest
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
+
+// expectAlert checks that --check-jobs prints exactly a line for each of troubles, and then a command.
+func (o *adminShell) expectAlert(keys string, troubles ...string) {
+	o.t.Helper()
+	args := append([]string{"status", "--check-jobs", "--address", o.admin}, strings.Fields(keys)...)
+	_, stderr, code := o.lock(args...)
+	lines := strings.Split(strings.TrimSpace(stderr), "\n")
+	if code != 1 || len(lines) != len(troubles)+1 {
+		o.t.Fatalf("got exit code %d and %q, want 1 and %d lines", code, stderr, len(troubles)+1)
+	}
+	for i, trouble := range troubles {
+		wantParts(o.t, lines[i], trouble)
+	}
+	wantParts(o.t, lines[len(troubles)], "history --address "+o.admin)
+}
 
 func TestProcessJobIsDeclaredCheckedAndRetired(t *testing.T) {
 	effort.SkipIfQuick(t)
@@ -19,7 +35,7 @@ func TestProcessJobIsDeclaredCheckedAndRetired(t *testing.T) {
 
 	o.match(1, "run report -- false", "")
 	o.match(127, "run missing --monitor 25h -- ./missing", ".*was not found")
-	o.expectAdmin(1, "status --check-jobs", "The job missing failed", "The job report failed")
+	o.expectAlert("", "The job missing failed", "The job report failed")
 	o.expectAdmin(0, "status --check", "job-failing", "unmonitor KEY")
 
 	o.match(0, "unmonitor report", "")
@@ -37,7 +53,7 @@ func TestProcessJobIsDeclaredCheckedAndRetired(t *testing.T) {
 func TestProcessMonitorRecordsNoRunAndPostponesNoAlert(t *testing.T) {
 	effort.SkipIfQuick(t)
 	o := newOperator(t)
-	o.expectAdmin(1, "status --check-jobs report", "report is not monitored")
+	o.expectAlert("report", "report is not monitored")
 	o.match(0, "monitor report 26h", "")
 	o.expectAdmin(0, "status --check-jobs report", "no run yet")
 
@@ -52,7 +68,7 @@ func TestProcessMonitorRecordsNoRunAndPostponesNoAlert(t *testing.T) {
 	}
 	repeat()
 	o.match(1, "run report --at-least 1h -- false", "")
-	o.expectAdmin(1, "status --check-jobs report", "with exit code 1")
+	o.expectAlert("report", "with exit code 1")
 	repeat()
 }
 
