@@ -62,6 +62,8 @@ type Controller struct {
 	// announcedSecured is the generation of the journal in the last heartbeats.
 	announcedSecured uint64
 	healing          healing
+	// standbyDue is when the successor of a handoff gives up waiting for a standby, or 0 if it does not wait.
+	standbyDue lockcore.Instant
 	// lostStandbys says when this active node lost each standby that may have taken over since.
 	lostStandbys map[string]lockcore.Instant
 	// peerAbilities has the last announcement of each live peer.
@@ -119,7 +121,8 @@ func (c *Controller) step(event role.Event) {
 			c.countTransition(&outputs[i])
 		}
 	}
-	c.Sender.SettleGate(c.machine.Role() == role.Verifying || c.own.savingAlone > 0)
+	c.checkStandbyWait()
+	c.Sender.SettleGate(c.machine.Role() == role.Verifying || c.own.savingAlone > 0 || c.standbyDue != 0)
 	c.checkCutOff()
 	c.State.SetInSync(c.Receiver.Follows(c.machine.Following()))
 	if c.machine.Role() != oldRole || c.machine.Following() != oldActive {

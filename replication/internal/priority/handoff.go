@@ -87,3 +87,44 @@ func (c *Controller) obstacle(addr string) string {
 	}
 	return "is stopping"
 }
+
+// awaitStandby delays the synchronous replies of a handoff's successor. Every standby has to join its new log
+// first, so a crash would otherwise lose the first grants. The bound is the one for a silent standby.
+func (c *Controller) awaitStandby() {
+	if c.expectsStandby() {
+		c.standbyDue = c.Env.Now().Add(c.Env.Options().FailureTimeout)
+		c.Sender.CloseGate()
+	}
+}
+
+// checkStandbyWait ends that delay once a standby is in sync, none can come, or the time is up.
+func (c *Controller) checkStandbyWait() {
+	if c.standbyDue == 0 {
+		return
+	}
+	if !c.expectsStandby() || c.standbyDue <= c.Env.Now() {
+		c.standbyDue = 0
+		c.checkAlone()
+	}
+}
+
+// expectsStandby reports whether synchronous replication has no standby in sync, but a peer can become one. A
+// peer that is stopping does not count, because its copy is about to go.
+func (c *Controller) expectsStandby() (expects bool) {
+	if !c.Env.Options().Sync {
+		return false
+	}
+
+	for _, addr := range c.otherPeers() {
+		switch l := c.links[addr]; {
+		case !c.machine.Live(addr), c.machine.PeerInfo(addr).Stopping:
+		case l == nil:
+			expects = true // Its link has just broken.
+		case l.InSync():
+			return false
+		case l.withheld == nil && !l.mode.InQuorum && c.Ledger.Memory.CopyFits(l.CopyLimit()):
+			expects = true
+		}
+	}
+	return expects
+}

@@ -200,7 +200,7 @@ func (c *Controller) announceSecured() {
 // checkAlone records which copies can make up for a loss of the active node's journal. None can if it has
 // no standby in sync. If only some peers are in sync, it records a place in its log that the others lack.
 func (c *Controller) checkAlone() {
-	if c.tables != promoted {
+	if c.tables != promoted || c.standbyDue != 0 {
 		return
 	}
 	inSync := c.Sender.CountInSync()

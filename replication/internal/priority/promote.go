@@ -50,6 +50,9 @@ func (c *Controller) promote(generation uint64, planned bool) {
 	}
 	c.Reconciler.NoteTakeover(c.lineage.At(base).Last())
 	c.beginGeneration(generation, base)
+	if planned {
+		c.awaitStandby()
+	}
 
 	if c.startup.joined {
 		c.takeOver(planned)
@@ -176,6 +179,7 @@ func (c *Controller) demote(wasRival bool) {
 	}
 	c.keepOwnCopy(wasRival)
 	c.startup.fromFiles = false
+	c.standbyDue = 0
 	clear(c.lostStandbys)
 	c.State.SetCutOffAt(0)
 	for _, l := range c.links {

@@ -218,6 +218,12 @@ func (s *Sender) relist() {
 	s.finishRound()
 }
 
+// CloseGate delays the replies to all decisions of a new log, until [Sender.SettleGate] no longer holds them.
+func (s *Sender) CloseGate() {
+	s.holding = true
+	s.gate.Advance(s.indexBase)
+}
+
 // SettleGate makes the gate match the followers that are left. With hold, it releases no reply until the
 // next call. The loss of a follower does not open the gate by itself, because that follower may have left
 // to take over. The caller must first find out whether this node is still active.
