@@ -99,6 +99,8 @@ cause: %s
 locks kept: %s, %s
 
 The holders of lost locks may believe that they hold those keys until they renew them, or until their leases end. Meanwhile the keys can have two holders.
+
+In an async or sync cluster, if this node stops before its absent peers are back, start this node first. Alone, such a peer can grant held keys and report nothing.
 `, heading, printable(r.Doubt.Cause), cli.Count(r.Held, "holder", "holders"), cli.Count(r.Waiting, "waiter", "waiters"))
 }
 

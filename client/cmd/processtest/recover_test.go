@@ -30,6 +30,12 @@ func TestProcessRecoverWithYes(t *testing.T) {
 	}
 }
 
+func TestProcessRecoverFromADoubtSaysWhichNodeToStartFirst(t *testing.T) {
+	admin, _ := adminEndpoint(t, http.StatusOK, `{"gone": [], "doubt": {"cause": "a peer is absent"}}`)
+	out, _ := newShell(t).want(0, "recover", "--yes", "--address", admin)
+	wantParts(t, out, "has accepted the loss", "start this node first")
+}
+
 func TestProcessRecoverExplainsErrors(t *testing.T) {
 	s := newShell(t)
 	for _, c := range []struct {

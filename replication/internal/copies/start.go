@@ -8,8 +8,11 @@ type Files struct {
 	Complete Lineage
 	// Generation is the last one in which the node decided or followed.
 	Generation uint64
-	// Peers may have later locks. It is empty for a new node, and for the last one to stop.
+	// Peers may have later locks. It is empty for a new node, and for the last one to stop if it returns
+	// within [LongestWait].
 	Peers []string
+	// StoppedLast reports whether the node was active until its planned stop, and no peer could take over.
+	StoppedLast bool
 	// Behind reports whether other nodes have gone on from the files, and GivenUp whether the node has
 	// removed its locks for that reason.
 	Behind, GivenUp bool
@@ -33,6 +36,8 @@ func (s *Standing) Restore(doubt *Doubt, gap Gap, accepted time.Time) {
 
 // Start adds what the files lack to the gap of the previous process.
 func (s *Standing) Start(f Files) {
+	s.stoppedLast = f.StoppedLast && !s.Gap.IsOpen()
+
 	gap := s.Gap
 	if f.GivenUp {
 		gap = Gap{} // The earlier gap has gone with the locks.

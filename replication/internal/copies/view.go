@@ -92,6 +92,7 @@ func (v *View) Promote(base oplog.Position) {
 			case !p.Heard, base.Before(p.completeAt()):
 			case p.Described && p.Copy.Merges && !v.Lineage.reaches(p.Copy.Lineage.At(p.Position).Last()):
 				diverged = append(diverged, p.Addr) // Its locks arrive only with its join.
+				v.stoppedLast = false
 			default:
 				contained = append(contained, p)
 			}
@@ -166,9 +167,13 @@ func (v *View) Join(p *Peer) {
 func (v *View) waiveWait(p *Peer) {
 	own := v.Describe()
 	wasRival := p.Described && p.Position.LogID != 0
+	served := own
+	if v.stoppedLast {
+		served.Gap.Peers = nil // The length of a planned stop must not cause a wait.
+	}
 
 	switch {
-	case p.Doubt.Waits() && !v.Doubt.Waits() && (own.servesDespite(p.Copy.Gap) || v.Doubt.SameLoss(p.Doubt)):
+	case p.Doubt.Waits() && !v.Doubt.Waits() && (served.servesDespite(p.Copy.Gap) || v.Doubt.SameLoss(p.Doubt)):
 		p.Doubt = p.Doubt.WithoutWait()
 	case v.Doubt.Waits() && !p.Doubt.Waits() && wasRival && p.Copy.servesDespite(own.Gap):
 		v.adopt(v.Doubt.WithoutWait(), own.Gap)

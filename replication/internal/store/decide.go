@@ -5,6 +5,9 @@ type evidence struct {
 	// locks and closed come from the manifest.
 	locks  lockState
 	closed bool
+	// recent reports whether the locks were saved less than [copies.LongestWait] ago. After that time, a peer
+	// may have given up waiting for this node, and served.
+	recent bool
 	// granted reports whether the node may have had any lock.
 	granted bool
 	// rebooted reports whether the machine has restarted since the manifest's boot.
@@ -79,7 +82,7 @@ func decide(e evidence) verdict {
 	v := verdict{source: e.bestSource()}
 	v.loss = e.lossOf(v.source)
 	isNew := e.locks == locksNone && v.source == fromNowhere
-	wasLast := e.closed && !e.isBehind(v.source)
+	wasLast := e.closed && e.recent && !e.isBehind(v.source)
 
 	switch {
 	case v.loss == lossPower: // The journal that lost them did not promise more.

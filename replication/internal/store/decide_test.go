@@ -5,10 +5,10 @@ import "testing"
 func allEvidence() (all []evidence) {
 	for _, locks := range lockStates {
 		for state := range journalWhole + 1 {
-			for bits := range 1 << 7 {
+			for bits := range 1 << 8 {
 				bit := func(n int) bool { return bits>>n&1 == 1 }
 				// A new field must not compile until it is varied here.
-				all = append(all, evidence{locks, bit(0), bit(1), bit(2), state, bit(3), bit(4), bit(5), bit(6)})
+				all = append(all, evidence{locks, bit(0), bit(1), bit(2), bit(3), state, bit(4), bit(5), bit(6), bit(7)})
 			}
 		}
 	}
@@ -35,7 +35,7 @@ func TestEveryStartKeepsTheRules(t *testing.T) {
 		hasCopy := e.stateFile || e.journal >= journalPartial
 		behind := e.outdated || e.locks == locksElsewhere && !hasCopy
 		lost := !hasOwnDecisions(e, v.source) || behind && !e.peers
-		mayBeTakenOver := e.peers && (behind || !e.closed) && (hasCopy || e.locks != locksNone)
+		mayBeTakenOver := e.peers && (behind || !e.closed || !e.recent) && (hasCopy || e.locks != locksNone)
 		sameBoot := e
 		sameBoot.rebooted = false
 
