@@ -239,8 +239,15 @@ groups:
             for that log, or fix the error that `caddylock status` shows. The node resumes by itself.
 
       - alert: CaddyLockLocksInDoubt
-        expr: caddy_lock_locks_in_doubt == 1
-        for: 1m
+        # The doubt after a power loss can end within a minute. While a peer is absent, the rule waits
+        # 30s longer, because that peer may be booting, and then ends the doubt.
+        expr: >-
+          caddy_lock_locks_in_doubt == 1
+          unless on (job, instance) (
+          caddy_lock_peer_up == 0
+          unless on (job, instance) caddy_lock_locks_in_doubt offset 30s == 1
+          )
+        for: 30s
         labels:
           severity: critical
         annotations:

@@ -245,6 +245,26 @@ func TestAlertsFireWhenTheyShould(t *testing.T) {
 	}
 }
 
+func TestDoubtOfAMinuteFiresUnlessAPeerIsStillStarting(t *testing.T) {
+	rules := alerts(t)
+	rule := rules[slices.IndexFunc(rules, func(r rulefmt.Rule) bool { return r.Alert == "CaddyLockLocksInDoubt" })]
+	for name, c := range map[string]struct {
+		doubt, peerUp string
+		fires         bool
+	}{
+		"a single node loses power":   {"_x9 1 0x30", "_x40", true},
+		"a cluster loses power":       {"_x9 1 0x30", "_x9 1x31", true},
+		"a peer starts a minute late": {"_x9 1 0x30", "_x9 0 1x30", false},
+		"a peer stays away longer":    {"_x9 1 1 0x29", "_x9 0 0 1x29", true},
+	} {
+		data := scraped(t, `caddy_lock_locks_in_doubt{job="lock", instance="a"} `+c.doubt+`
+			caddy_lock_peer_up{job="lock", instance="a", peer="b"} `+c.peerUp)
+		if sent := notifications(t, &rule, data); (sent != nil) != c.fires {
+			t.Errorf("%s: got the notifications %q, want an alert: %t", name, sent, c.fires)
+		}
+	}
+}
+
 func TestOnlyLastingSilenceOfASingleNodeFires(t *testing.T) {
 	for values, want := range map[string][]string{
 		"1x20 stale 1x20":   nil,
