@@ -1,6 +1,10 @@
 package sim
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/caddylock/caddylock/replication"
+)
 
 // These checks compare what the witness was told with what an operator sees: the locks that a node lists,
 // the doubt in its status, its metrics and its log. They hold for any number of hosts and in every mode.
@@ -8,6 +12,14 @@ import "slices"
 // keepsAllLocks reports whether the mode promises to keep every answered grant through the plan's faults.
 func (w *world) keepsAllLocks() bool {
 	return w.plan.lossless() || w.plan.class == quorumWild || w.plan.class == quorumSwitch || w.plan.class == quorumMistakes
+}
+
+// promise names the invariant behind keepsAllLocks.
+func (w *world) promise() string {
+	if w.plan.class == oneCrash {
+		return "sync-lossless"
+	}
+	return "no-loss"
 }
 
 // mayHaveLostLocks reports whether a fault has given the nodes a reason for a lasting doubt.
@@ -18,16 +30,10 @@ func (w *world) mayHaveLostLocks() bool {
 	if w.plan.class == quorumRoughSwitch {
 		return true // Amid partitions and crashes, a founding cannot merge every copy.
 	}
-	return w.untraceable() || slices.ContainsFunc(w.hosts, (*host).mayHaveForgotten)
+	return w.plan.class == quorumRecovery || w.memberLeft || slices.ContainsFunc(w.hosts, (*host).mayHaveForgotten)
 }
 
 func (h *host) mayHaveForgotten() bool { return h.disk.lossy }
-
-// untraceable reports whether locks may have gone without a trace, or on an operator's word: with a disk
-// that was replaced, with a node that was taken off the peers list, or with a quorum's majority.
-func (w *world) untraceable() bool {
-	return w.plan.class == quorumRecovery || w.memberLeft || slices.ContainsFunc(w.hosts, func(h *host) bool { return h.disk.tampered })
-}
 
 // noteKeptLocks notes which locks a process takes with it as it ends.
 func (w *world) noteKeptLocks(p *process) {
@@ -40,19 +46,47 @@ func (w *world) noteKeptLocks(p *process) {
 
 func (w *world) noteKeeper(l *witnessed, h *host) {
 	l.keepers = append(l.keepers, h)
+	l.unaware = slices.DeleteFunc(l.unaware, func(other *host) bool { return other == h })
+	if h.leavesNoTrace() || h.disk.erased {
+		w.noteGone(h)
+	}
 	for _, other := range w.processes() {
 		l.lacking = l.lacking || other.knewActive && !l.heldAt(other)
 	}
 }
 
-// noteLossReported notes that a node has told its operator of a loss. That covers the locks that a
-// running node lacks.
-func (w *world) noteLossReported() {
+// noteLossReported notes that a host has shown a doubt to its operator. That covers the locks that a running
+// node lacks, unless they outlast the doubt.
+func (w *world) noteLossReported(doubt *replication.Doubt, by *host) {
 	for _, p := range w.processes() {
 		for _, l := range w.witness.locks {
-			l.reported = l.reported || !l.heldAt(p)
+			if l.isCoveredBy(doubt, by) && !l.heldAt(p) {
+				l.reported = true
+			}
 		}
 	}
+}
+
+// isCoveredBy reports whether a host's doubt, which may be nil, lasts until the lock's lease has ended.
+func (l *witnessed) isCoveredBy(doubt *replication.Doubt, h *host) bool {
+	if doubt == nil {
+		return false
+	}
+
+	leaseLeft := l.askedAt + l.lease() - h.w.now
+	if h.w.chronicle.clocksDiffer {
+		return doubt.Lasts >= leaseLeft // The doubt's age is unknown.
+	}
+	if doubt.Waits() {
+		return doubt.Wait >= leaseLeft
+	}
+	return doubt.Since.Add(doubt.Lasts).Sub(h.wall()) >= leaseLeft
+}
+
+// wasLostBy reports whether the host was the last to end with the lock, on a disk that it still has.
+func (l *witnessed) wasLostBy(h *host) bool {
+	wasLast := len(l.keepers) > 0 && l.keepers[len(l.keepers)-1] == h
+	return wasLast && !l.untraceable && !slices.Contains(l.unaware, h)
 }
 
 // checkWitnessed checks a node that begins to serve. It may lack a lock only if the mode allows that, and
@@ -61,17 +95,25 @@ func (w *world) noteLossReported() {
 func (w *world) checkWitnessed(p *process) {
 	for _, l := range w.witness.locks {
 		if l.heldAt(p) {
+			l.untraceable = false // This node answers for the lock from now on.
 			continue
 		}
 
 		switch status := p.node.Status(); {
 		case w.keepsAllLocks():
-			w.fail("no-loss", "%s serves without %s", p.host.name, l)
-		case status.Doubt != nil, l.reported, l.refused, w.untraceable():
+			w.fail(w.promise(), "%s serves without %s", p.host.name, l)
+		case l.isCoveredBy(status.Doubt, p.host), l.reported, l.refused:
+		case status.Doubt != nil && l.wasLostBy(p.host):
+			w.fail("no-silent-loss", "%s serves without %s, which outlasts the doubt %+v", p.host.name, l, status.Doubt)
 		case l.lacking, !w.plan.singleActive(), w.quorum != nil:
 			l.lacking = true
+		case l.untraceable:
+			w.exempt(exemptUntraceable)
+		case slices.Contains(l.unaware, p.host):
+			w.exempt(exemptUnaware)
+			l.lacking = true
 		default:
-			w.fail("no-silent-loss", "%s serves without %s, and is not in doubt", p.host.name, l)
+			w.fail("no-silent-loss", "%s serves without %s, and has no doubt that lasts as long", p.host.name, l)
 		}
 	}
 
@@ -112,8 +154,8 @@ func (w *world) falseDoubt() string {
 // checkNoSilentLoss checks that every answered grant is held, or that its loss was reported. No node can
 // report a lock that its peers lacked if its own disk has forgotten it.
 func (w *world) checkNoSilentLoss(active *process) {
-	if slices.ContainsFunc(w.processes(), func(p *process) bool { return p.node.Status().Doubt != nil }) {
-		w.noteLossReported()
+	for _, p := range w.processes() {
+		w.noteLossReported(p.node.Status().Doubt, p.host)
 	}
 
 	for _, l := range w.witness.locks {
@@ -123,13 +165,17 @@ func (w *world) checkNoSilentLoss(active *process) {
 				w.count(sometimesMissingLockReturned)
 			}
 		case w.keepsAllLocks():
-			w.fail("no-loss", "%s lacks %s", active.host.name, l)
+			w.fail(w.promise(), "%s lacks %s", active.host.name, l)
 		case l.reported, l.refused:
 			w.count(sometimesLossReported)
-		case w.untraceable(), l.lacking && slices.ContainsFunc(l.keepers, (*host).mayHaveForgotten):
-			w.count(sometimesLossUnknowable)
+		case l.givenUp:
+			w.exempt(exemptRecovered)
+		case l.untraceable:
+			w.exempt(exemptUntraceable)
+		case l.lacking && slices.ContainsFunc(l.keepers, (*host).mayHaveForgotten):
+			w.exempt(exemptUnreplicated)
 		default:
-			w.fail("no-silent-loss", "%s lacks %s, and no node has reported a loss", active.host.name, l)
+			w.fail("no-silent-loss", "%s lacks %s, and no node reports a loss for as long as its lease", active.host.name, l)
 		}
 	}
 }

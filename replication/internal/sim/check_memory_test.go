@@ -23,6 +23,30 @@ func TestMemoryChecksCanFail(t *testing.T) {
 			s.w.checkWitnessed(s.running("b"))
 		}},
 		{"a grant stays lost after a partition", "no-silent-loss", wild, invent},
+		{"a grant is lost beside an erased disk that never had it", "no-silent-loss", wild, func(s *story) {
+			s.do("b dies")
+			invent(s)
+			s.do("the disk of b is lost")
+		}},
+		{"a grant is lost beside a removed node that never had it", "no-silent-loss", wild, func(s *story) {
+			invent(s)
+			s.node("b").member = false
+			s.w.memberLeft = true
+			s.do("b is stopped")
+		}},
+		{"a node lacks a grant of which only its peer is unaware", "no-silent-loss", crashes, func(s *story) {
+			invent(s)
+			s.do("b dies, then the disk of b is lost, then b starts")
+			s.w.checkWitnessed(s.running("a"))
+			s.w.witness.locks = nil
+		}},
+		{"a doubt ends before the lost lease", "no-silent-loss", crashes, func(s *story) {
+			s.do("a loses power, then b loses power")
+			s.do("a starts, then b starts")
+			s.w.settle("after the power loss")
+			s.do("a reports a doubt of 1m")
+			invent(s)
+		}},
 		{"a doubt has no fault behind it", "no-false-doubt", crashes, func(s *story) {
 			s.do("a loses power, then b loses power")
 			s.do("a starts, then b starts")
@@ -41,5 +65,28 @@ func TestMemoryChecksCanFail(t *testing.T) {
 				t.Errorf("got %v, want a violation of %s", err, c.invariant)
 			}
 		})
+	}
+}
+
+func TestErasedDiskExcusesOnlyTheLocksThatWentWithIt(t *testing.T) {
+	t.Parallel()
+	s := newStory(t, 1)
+	s.do("the cluster is a, b")
+	c := &s.w.witness
+	c.machine = s.newMachine("witness")
+	c.acquire(s.running("a"), func() {})
+	s.do("+ 100ms")
+	s.do("a cannot reach b")
+	c.acquire(s.running("a"), func() {})
+	s.do("+ 100ms")
+	s.do("a loses power, then the disk of a is lost")
+	s.do("+ 3s")
+
+	s.w.checkMemory()
+	if s.w.failure != nil || s.w.exemptions[exemptUntraceable] != 1 {
+		t.Errorf("got %v and the exemptions %v, want an untraceable lock", s.w.failure, s.w.exemptions)
+	}
+	if c.locks[0].untraceable {
+		t.Error("the lock that b has taken over is excused too")
 	}
 }

@@ -87,6 +87,9 @@ func (w *world) beginTerm(p *process, before, generation uint64) {
 	if p.takeovers = takeovers; planned || len(w.hosts) == 1 || p.host.options.Sync {
 		p.term.awaitWaiters()
 	}
+	if planned && w.plan.afterHandoff != nil && w.faultCounts[faultHandoff] > 0 {
+		w.crashSuccessor(p)
+	}
 	if h != nil {
 		w.checkHandoff(h, p)
 		return

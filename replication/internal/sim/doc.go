@@ -68,6 +68,7 @@
 //	check_handoff.go       a handoff loses nothing
 //	check_restart.go       a restart neither loses nor revives a lock
 //	check_memory.go        no grant is lost in silence, and no doubt is false
+//	exemption.go           the losses that this check accepts
 //	check_history.go       the nodes' histories account for every wait, and say nothing false
 //	chronicle.go           the truth for that check
 //	check_disk.go          a hanging disk holds up no engine

@@ -106,8 +106,7 @@ func (w *world) acceptLossSoon(p *process) {
 			}
 			_, _ = p.node.Recover(replication.RecoveryRequest{}) // A standby refuses, and a starting node needs two.
 			if p.node.Status().Doubt == nil {
-				w.noteLossReported()
-				w.witness.recoveredApart = !p.host.options.Quorum && p.missesPeer()
+				w.noteLossReported(doubt, p.host)
 			} else {
 				w.acceptLossSoon(p)
 			}

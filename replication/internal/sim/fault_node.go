@@ -150,6 +150,17 @@ func (w *world) crash(f *fault, h *host) {
 	w.restart(h, f.duration)
 }
 
+// crashSuccessor injects the plan's crash as soon as the successor of a handoff has answered a grant.
+func (w *world) crashSuccessor(p *process) {
+	crash := w.plan.afterHandoff
+	w.plan.afterHandoff = nil
+	w.witness.acquire(p, func() {
+		if !w.healed {
+			w.crash(crash, p.host)
+		}
+	})
+}
+
 // restart boots a host after d, unless it has left the cluster by then.
 func (w *world) restart(h *host, d time.Duration) {
 	if w.healed {
@@ -210,6 +221,7 @@ func (w *world) changePeers(f *fault, h *host) {
 			list = slices.DeleteFunc(list, func(addr string) bool { return addr == h.addr })
 			h.member = false
 			w.memberLeft = true
+			w.noteGone(h)
 		}
 	}
 	if slices.Equal(list, w.peers) {

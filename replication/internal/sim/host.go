@@ -38,6 +38,8 @@ type host struct {
 	// boots counts the processes started, and crashes those that ended without a planned stop.
 	boots, crashes int
 	powerLosses    uint64
+	// stoppedLastAt is the time of the planned stop of a node that was active until then, or 0.
+	stoppedLastAt time.Duration
 	// conflicts are the conflicts that the host's nodes have logged.
 	conflicts []conflict
 	// notRestored holds the keys of the latest stored-locks-lost event.
@@ -215,6 +217,8 @@ func (h *host) boot() {
 		h.peers = h.w.peers
 	}
 	h.pickRelease()
+	h.disk.onErase = func() { h.w.noteGone(h) }
+	h.w.noteUnaware(h)
 	h.boots++
 	p := &process{host: h}
 	h.proc = p
@@ -306,8 +310,9 @@ func (h *host) crash(powerLoss bool) {
 		if p.term != nil && h.w.now-p.term.since < storingTime {
 			h.w.diskFailed = true
 		}
-		if h.w.lagged && p.serving && len(p.node.Status().Synced) == 0 {
+		if h.w.plan.class == oneCrash && h.w.lagged && p.serving && len(p.node.Status().Synced) == 0 {
 			h.w.plan.unprotected = true
+			h.w.exempt(exemptUnprotected)
 		}
 		p.saveHistory(false)
 		p.end()
@@ -377,6 +382,9 @@ func (h *host) awaitStop(p *process, deadline time.Duration, then func()) {
 	if h.disk.hangs {
 		h.crash(false) // The node gives up its stop.
 	} else {
+		if p.role == role.Active {
+			h.stoppedLastAt = h.w.now
+		}
 		p.finishShutdown()
 		p.checkStopped()
 		p.saveHistory(true)

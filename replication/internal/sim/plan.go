@@ -21,8 +21,8 @@ const (
 	// restarts plans stop the whole cluster and start it in any order. An ended lock must not come
 	// back, and a lock may be lost only to a new holder.
 	restarts class = "restarts"
-	// oneCrash plans crash the active node once, under sync replication. No acknowledged grant may
-	// be lost.
+	// oneCrash plans crash the active node once, under sync replication. Some do so right after a
+	// handoff. No acknowledged grant may be lost.
 	oneCrash class = "one crash"
 	// outages plans have one fault at a time, which the mode promises to survive. No lock may be lost,
 	// and no doubt may remain.
@@ -45,6 +45,8 @@ type plan struct {
 	// length is the duration of the phase with faults.
 	length time.Duration
 	faults []fault
+	// afterHandoff is a crash that awaits the first grant after the operator's handoff, or nil.
+	afterHandoff *fault
 
 	// logTail is how many bytes of the log nodes keep. 0 selects the default, which no plan fills.
 	logTail   int
@@ -181,6 +183,10 @@ func (p *plan) testMemory() {
 		p.faults = append(p.faults,
 			fault{kind: faultIsolatePeers, at: at, duration: alone, variant: 1},
 			fault{kind: faultCrash, at: at + alone - r.between(time.Millisecond, alone), duration: r.between(0, alone)})
+	case p.class == oneCrash && r.chance(0.4):
+		crash := p.faults[0]
+		p.afterHandoff = &crash
+		p.faults = []fault{{kind: faultHandoff, at: crash.at, node: activeNode}}
 	case p.class == crashes, p.class == wild, p.class == quorumWild, p.class == quorumRoughSwitch:
 		p.addDiskFaults(r)
 	}

@@ -29,6 +29,7 @@ func (w *world) loseMajority() {
 	if w.chance(0.3) {
 		w.checkReplies()
 		q.unsafe = true // Together they are a majority of the old quorum.
+		w.exempt(exemptRecovered)
 	}
 	for _, h := range lost {
 		h.member, h.peers = true, w.peers
@@ -94,6 +95,7 @@ func (w *world) askToRecover(p *process) (accepted bool) {
 		return false
 	}
 	w.count(sometimesRecovered)
+	w.noteRecovered(p)
 	if q.recoveredFrom = old; p.position.Cluster != old || q.deposedBefore(old, p.position.Term, w.now) {
 		w.checkReplies()
 		q.replies.forget()

@@ -88,6 +88,7 @@ func runOnce(seed uint64, o Options) (result Result, err error) {
 		result = Result{
 			Steps: w.steps, Hash: w.hash, Faults: w.faultCounts, Sometimes: w.counts, Grants: w.history.grants,
 			Virtual: w.now.Seconds(), Trace: w.trace,
+			Runs: 1, Exempted: slices.Max(w.exemptions[:]), Exemptions: w.exemptions,
 		}
 		if w.failure != nil {
 			err = &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Pools: o.Pools, Class: string(w.plan.class), Err: w.failure, Trace: w.trace}

@@ -64,7 +64,6 @@ const (
 	sometimesHangNoticed
 	sometimesMissingLockReturned
 	sometimesLossReported
-	sometimesLossUnknowable
 	sometimesSemaphoreFull
 	sometimesLimitsDiffer
 	sometimesQueuedDespiteRoom
@@ -152,7 +151,6 @@ var sometimesNames = [numSometimes]string{
 	sometimesHangNoticed:                "hanging disk noticed",
 	sometimesMissingLockReturned:        "grant that a node lacked held in the end",
 	sometimesLossReported:               "lost grant reported",
-	sometimesLossUnknowable:             "grant lost with every trace of it",
 	sometimesSemaphoreFull:              "semaphore full",
 	sometimesLimitsDiffer:               "holders with different limits",
 	sometimesQueuedDespiteRoom:          "acquire that fits queued behind a waiter",
@@ -193,6 +191,9 @@ type Result struct {
 	Hash      uint64
 	Faults    [numFaultKinds]int
 	Sometimes [numSometimes]int
+	// Runs counts the runs, Exempted those that used any exemption, and Exemptions those that used each.
+	Runs, Exempted int
+	Exemptions     [numExemptions]int
 	// Grants counts the tokens issued. Virtual is the run's length in virtual seconds.
 	Grants  int
 	Virtual float64
@@ -205,6 +206,11 @@ func (r *Result) Add(o *Result) {
 	r.Steps += o.Steps
 	r.Grants += o.Grants
 	r.Virtual += o.Virtual
+	r.Runs += o.Runs
+	r.Exempted += o.Exempted
+	for i := range r.Exemptions {
+		r.Exemptions[i] += o.Exemptions[i]
+	}
 	for i := range r.Faults {
 		r.Faults[i] += o.Faults[i]
 	}
@@ -223,6 +229,10 @@ func (r *Result) Table() string {
 	b.WriteString("sometimes:\n")
 	for i, n := range r.Sometimes {
 		fmt.Fprintf(&b, "  %8d %s\n", n, sometimesNames[i])
+	}
+	fmt.Fprintf(&b, "%d of %d runs (%.1f%%) used an exemption:\n", r.Exempted, r.Runs, 100*float64(r.Exempted)/float64(max(1, r.Runs)))
+	for i, n := range r.Exemptions {
+		fmt.Fprintf(&b, "  %8d %s\n", n, exemptionNames[i])
 	}
 	return b.String()
 }

@@ -28,12 +28,15 @@ type storage struct {
 	// tampered is set once it may have done so without a trace. reportedLoss is set once a node has
 	// said that it is in doubt.
 	tampered, reportedLoss bool
+	// erased reports whether the disk was wiped or restored since its host last started. onErase is told of that.
+	erased  bool
+	onErase func()
 	// earlier holds the values before each write since the last power loss.
 	earlier []map[string]string
 }
 
 func newStorage() *storage {
-	s := &storage{journal: new(memdisk.Dir)}
+	s := &storage{journal: new(memdisk.Dir), onErase: func() {}}
 	s.values.IgnoresContext = true // Contexts do not follow the simulated time.
 	return s
 }
@@ -59,9 +62,12 @@ func (s *storage) setFull(full bool) {
 
 func (s *storage) noteFault(begins bool) {
 	s.lossy = s.lossy || begins
-	s.tampered = s.tampered || begins && len(s.values.Files()) == 0 // The node could note nothing at all.
+	s.tampered = s.tampered || (begins && s.isBlank()) // The node could note nothing at all.
 	s.applyFaults()
 }
+
+// isBlank reports whether no node has stored a generation here.
+func (s *storage) isBlank() bool { return len(s.values.Files()) == 0 }
 
 func (s *storage) applyFaults() {
 	s.values.Repair()
@@ -97,6 +103,8 @@ func (s *storage) replace(values map[string]string, journal *memdisk.Dir) {
 	s.journal = journal
 	s.lossy = true
 	s.tampered = true
+	s.erased = true
+	s.onErase()
 	s.setBroken(s.broken)
 }
 

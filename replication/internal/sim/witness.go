@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication"
 )
 
 // witness is a client whose locks outlast the run. Each has a key of its own, so a lock that is missing
@@ -19,9 +18,6 @@ type witness struct {
 	locks []*witnessed
 	// released are the locks whose release was confirmed.
 	released []*witnessed
-	// recoveredApart is set when an operator ends a doubt while a peer is absent, until a node that the
-	// witness asks is linked with all its peers.
-	recoveredApart bool
 }
 
 // witnessed is a grant or a renewal that the witness was told of.
@@ -29,10 +25,15 @@ type witnessed struct {
 	key     string
 	token   uint64
 	renewal bool
-	// lacking is set once a running node lacked the lock when another ended, or began to serve without it. It
-	// is also set for the grant of a node whose absent peers cannot know that it serves: one that is in doubt,
-	// or whose doubt an operator has ended without them.
+	// askedAt is the time of the request, from which the holder counts its lease.
+	askedAt time.Duration
+	// lacking is set once a running node lacked the lock when another ended, or began to serve without it.
 	lacking bool
+	// unaware are the hosts that have started with no way to know of the lock, and have not had it since.
+	unaware []*host
+	// untraceable reports whether a host has taken the lock with it, and givenUp whether the recovery of a
+	// quorum has left it behind.
+	untraceable, givenUp bool
 	// keepers are the hosts whose process ended while it had the lock.
 	keepers []*host
 	// reported is set once an operator was told of a loss that may include this lock.
@@ -51,6 +52,13 @@ const (
 func (l *witnessed) heldAt(p *process) bool {
 	held, _, _ := p.node.Lock(l.key)
 	return held.Token == l.token && (!l.renewal || held.Left > firstLease)
+}
+
+func (l *witnessed) lease() time.Duration {
+	if l.renewal {
+		return renewedLease
+	}
+	return firstLease
 }
 
 func (l *witnessed) String() string {
@@ -79,7 +87,7 @@ func (c *witness) visit() {
 		if len(c.locks) > 0 && c.w.chance(0.3) {
 			c.renew(p, pick(c.w.rand, c.locks...))
 		} else {
-			c.acquire(p)
+			c.acquire(p, func() {})
 		}
 		if len(c.locks) >= maxWitnessed || len(c.locks) > 1 && c.w.chance(0.15) {
 			c.releaseOldest(p.host)
@@ -87,19 +95,20 @@ func (c *witness) visit() {
 	}
 }
 
-func (c *witness) acquire(p *process) {
+// acquire asks for a new key, and calls granted if it gets it.
+func (c *witness) acquire(p *process, granted func()) {
 	c.asked++
-	l := c.newWitnessed(p, fmt.Sprint("jobs/", c.asked))
+	l := &witnessed{key: fmt.Sprint("jobs/", c.asked), askedAt: c.w.now}
 	c.ask(p.host, wire.Request{Op: wire.OpAcquire, Lease: firstLease, Wait: wire.Try, Key: []byte(l.key)}, func(r *wire.Reply) {
 		if r.Kind == wire.KindGranted {
 			c.record(l, p, r.Token)
+			granted()
 		}
 	})
 }
 
 func (c *witness) renew(p *process, granted *witnessed) {
-	l := c.newWitnessed(p, granted.key)
-	l.renewal = true
+	l := &witnessed{key: granted.key, renewal: true, askedAt: c.w.now}
 	c.ask(p.host, wire.Request{Op: wire.OpKeep, Token: granted.token, Lease: renewedLease, Key: []byte(l.key)}, func(r *wire.Reply) {
 		switch {
 		case r.Kind == wire.KindKept && slices.Contains(c.locks, granted):
@@ -117,21 +126,12 @@ func (c *witness) noteRefused(key string) {
 	}
 }
 
-func (c *witness) newWitnessed(from *process, key string) *witnessed {
-	if !from.missesPeer() {
-		c.recoveredApart = false
-	}
-	return &witnessed{key: key, lacking: from.node.Status().Doubt != nil || c.recoveredApart}
-}
-
-// missesPeer reports whether the node has no link with one of its peers.
-func (p *process) missesPeer() bool {
-	return slices.ContainsFunc(p.node.Status().Peers, func(peer replication.Peer) bool { return !peer.This && !peer.Linked })
-}
-
 // record allows for a node that has ended while its reply was on the way.
 func (c *witness) record(l *witnessed, from *process, token uint64) {
 	l.token = token
+	if q := c.w.quorum; q != nil && q.recoveredFrom != 0 {
+		l.givenUp = from.position.Cluster == q.recoveredFrom
+	}
 	c.locks = append(c.locks, l)
 	if from.dead {
 		c.w.noteKeeper(l, from.host)

@@ -52,6 +52,8 @@ type world struct {
 	diskFailed bool
 	// memberLeft is set once a node was taken off the peers list.
 	memberLeft bool
+	// exemptions has a 1 for each exemption that the run has used.
+	exemptions [numExemptions]int
 	// lagged is set once a standby was disconnected because it fell behind the log.
 	lagged bool
 	// oldWasActive is set once an old release was active. A merge there makes shared locks exclusive.
