@@ -84,7 +84,9 @@ func (w *world) checkGrant(p *process, key int, e *lockcore.Effect) (first bool)
 	}
 	if !first {
 		w.count(sometimesMergedIntoHigher)
-		if issued := w.history.issued[e.Token].limit; e.Limit != issued && (e.Limit.Shared() || !w.oldWasActive) {
+		// An old node gets shared locks as exclusive ones, also in the step before its term begins.
+		madeExclusive := !e.Limit.Shared() && (w.oldWasActive || p.host.old)
+		if issued := w.history.issued[e.Token].limit; e.Limit != issued && !madeExclusive {
 			w.fail("one-holder", "%s merges token %d with the limit %d, want %d", p.host.name, e.Token, e.Limit, issued)
 		}
 		return false

@@ -38,8 +38,8 @@ func playFile(t *testing.T, file string) {
 		effort.SkipUnlessFull(t, "makes hundreds of thousands of requests")
 		seeds = 1
 	}
-	if filepath.Base(file) == "copies.txt" {
-		effort.SkipIfQuick(t) // Its stories copy megabytes.
+	if name := filepath.Base(file); name == "copies.txt" || name == "stopped_last.txt" {
+		effort.SkipIfQuick(t) // Their stories copy megabytes, or last for minutes.
 	}
 	title, lines := "", []storyLine(nil)
 	runStory := func() {
