@@ -22,9 +22,19 @@ type abilities struct {
 	answered chan struct{}
 }
 
-// askAbilities asks on every usable connection, so that a later release need not wait to send its outcome.
-func (c *Client) askAbilities() {
-	if usable := c.router.usable.Load(); usable != nil {
+// expectOutcomes makes each connection ask for its server's abilities as soon as it is usable. A release
+// that had to ask would drop its outcome if the server stalled just then.
+func (r *router) expectOutcomes() {
+	if r.expectsOutcomes.Load() {
+		return
+	}
+	r.expectsOutcomes.Store(true)
+	r.askAbilities()
+}
+
+// askAbilities asks on every usable connection.
+func (r *router) askAbilities() {
+	if usable := r.usable.Load(); usable != nil {
 		for _, cn := range *usable {
 			cn.askAbilities()
 		}

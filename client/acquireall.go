@@ -91,7 +91,7 @@ func (c *Client) acquireInOrder(ctx context.Context, keys []string, jobKey strin
 		step.wait = o.waitAfter(time.Duration(c.now() - began))
 		step.provisional = i < len(keys)-1
 		if i == 1 {
-			c.askAbilities() // From here on, a failure gives keys back.
+			c.router.expectOutcomes() // From here on, a failure gives keys back.
 		}
 		l, err := c.acquireKey(ctx, key, step)
 		if err != nil {

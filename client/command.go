@@ -36,6 +36,7 @@ func detaching(o *options) error {
 }
 
 func supervising(o *options) error {
+	o.reportsOutcomes = true
 	o.maxRenewalInterval = DefaultLease/3 - maxMargin(DefaultLease)
 	return nil
 }

@@ -92,6 +92,9 @@ func (a *acquisition) newLock(ctx context.Context, res *result, owner *identity,
 		return nil, ErrClosed
 	}
 	a.client.count.acquired.Add(1)
+	if l.isJob || a.opts.atLeast != 0 {
+		a.client.router.expectOutcomes()
+	}
 	if dueSoon || a.client.harnessed() {
 		l.setTimer()
 	}

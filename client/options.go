@@ -38,6 +38,7 @@ type options struct {
 	exposedFiles     []string                         // warnings about secret files, kept until the logger is known
 	dial             DialFunc
 	harness          harness.Harness
+	reportsOutcomes  bool // the release of any lock has an outcome
 	fromEnv          bool // the addresses are from LOCK_ADDR
 	customDialer     bool // dial was set by WithDialer
 	log              *slog.Logger

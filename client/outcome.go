@@ -11,7 +11,8 @@ import (
 // SetOutcome says how the job under the lock has ended: well if err is nil. The release tells the
 // server, which shows the outcome in its history if the lock has [WithAtLeast] or the key is monitored.
 // [Client.Do] and [Client.DoAll] set the outcome themselves for a lock with WithAtLeast or [WithMonitor],
-// and [Client.DoAny] and [Client.DoSome] always do.
+// and [Client.DoAny] and [Client.DoSome] always do. For any other lock, the release may have to ask
+// whether the server takes outcomes, and goes without one if the answer takes over 500 ms.
 //
 // The text of err is not sent. Its exit code is, if it has a method ExitCode like [os/exec.ExitError].
 func (l *Lock) SetOutcome(err error) { l.setOutcome(outcomeOf(err)) }
@@ -70,13 +71,11 @@ func (l *Lock) currentOutcome() wire.Outcome {
 func (l *Lock) reportsOutcome() bool { return l.isJob || l.isRun() }
 
 // beginRun makes a job count as failed until it returns, because it may panic or exceed its
-// at-most time. It asks for the servers' abilities now, so that the release need not wait for them.
+// at-most time.
 func (l *Lock) beginRun() {
-	if !l.reportsOutcome() {
-		return
+	if l.reportsOutcome() {
+		l.setOutcome(wire.OutcomeFailed)
 	}
-	l.setOutcome(wire.OutcomeFailed)
-	l.client.askAbilities()
 }
 
 // endRun sets the outcome of a job that has returned err. A job that lost a lock has failed.

@@ -17,6 +17,8 @@ type router struct {
 	// usable holds the connections that get requests, or nil if there are none. Operations read it
 	// without mu.
 	usable atomic.Pointer[[]*conn]
+	// expectsOutcomes reports whether a release may have an outcome. See expectOutcomes.
+	expectsOutcomes atomic.Bool
 
 	mu         sync.Mutex
 	configured []*link // to the addresses passed to New
@@ -56,6 +58,7 @@ func (r *router) start(c *Client, addrs []string) {
 	defer r.mu.Unlock()
 	r.client, r.open = c, make(map[*conn]struct{})
 	r.changed, r.activeFound = make(chan struct{}), make(chan struct{})
+	r.expectsOutcomes.Store(c.opts.reportsOutcomes)
 	if len(addrs) == 1 {
 		addrs = append(addrs, addrs[0])
 	}
@@ -110,6 +113,9 @@ func (r *router) refresh() {
 		r.usable.Store(&best)
 	} else {
 		r.usable.Store(nil)
+	}
+	if r.expectsOutcomes.Load() {
+		r.askAbilities()
 	}
 	close(r.changed)
 	r.changed = make(chan struct{})

@@ -214,7 +214,7 @@ export class HeldLock implements Lock, Leased {
   beginRun(): void {
     if (this.lease.keepUntil === 0 && !this.#isJob) return;
     this.#isRun = true;
-    for (const connection of this.#session.router.usable) connection.askAbilities();
+    this.#session.router.expectOutcomes();
   }
 
   endRun(outcome: Outcome): void {

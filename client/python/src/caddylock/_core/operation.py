@@ -28,15 +28,6 @@ class Session(Context):
         self.operations: dict[Operation, None] = {}
         self.closing = False
 
-    def knows_abilities(self) -> bool:
-        """Report whether all usable connections have the answer. Any thread may call this."""
-        return all(connection.abilities.answered for connection in self.router.usable)
-
-    def ask_abilities(self) -> None:
-        """Ask the usable connections now, so that a later request need not wait for the answer."""
-        for connection in self.router.usable:
-            connection.abilities.ask(connection.write)
-
     def wake(self) -> None:
         """Go on closing. Each operation or lock that ends while `closing` asks for this call."""
         raise NotImplementedError

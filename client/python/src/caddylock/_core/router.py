@@ -38,6 +38,7 @@ class Router:
         self.usable: list[Connection] = []
         self.waiting: dict[Sleeper, None] = {}  # woken when the routes change
         self.actives_found = 0
+        self.expects_outcomes = False  # Any thread may read it.
         self._extra: Link | None = None  # leads to an address that only a server named
         self._extra_first_dial = -inf
         self._hint, self._hint_until = "", -inf
@@ -65,8 +66,22 @@ class Router:
         hinted = [c for c in standbys if c.address == self._hint]
         return hinted if hinted or self._core.now < self._hint_until else standbys
 
-    def _refresh(self) -> None:
+    def expect_outcomes(self) -> None:
+        """Make each connection ask for its server's abilities as soon as it is usable.
+
+        A release that had to ask would drop its outcome if the server stalled just then.
+        """
+        self.expects_outcomes = True
+        self._update_usable()
+
+    def _update_usable(self) -> None:
         self.usable = self._best()
+        if self.expects_outcomes:
+            for connection in self.usable:
+                connection.abilities.ask(connection.write)
+
+    def _refresh(self) -> None:
+        self._update_usable()
         for request in self.waiting:
             self._core.timers.set(request, self._core.now)
         self.waiting.clear()
@@ -74,7 +89,8 @@ class Router:
     def pick(self, turn: int, avoid: Connection | None) -> Connection | None:
         """Return a usable connection by round robin, or else ask all links to dial."""
         self._expire_generation()
-        self.usable = usable = self._best()
+        self._update_usable()
+        usable = self.usable
         if not usable:
             for link in self.links():
                 link.request_dial()

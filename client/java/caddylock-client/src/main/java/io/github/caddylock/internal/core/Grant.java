@@ -147,7 +147,7 @@ public final class Grant {
   /** Makes the release report how the job has ended, as far as that is known by then. */
   public void beginRun() {
     run = Run.RUNNING;
-    core.router.askAbilities();
+    core.router.expectOutcomes();
   }
 
   /** Records how the job has ended. */

@@ -40,6 +40,7 @@ final class Router {
   private final Timer waker;
   private final Timer hintExpiry;
   private List<Connection> usable = List.of();
+  private boolean expectsOutcomes;
 
   /** Acquires take their own turns, because a loop of acquire and release would always pair up. */
   private long acquireTurn;
@@ -66,8 +67,12 @@ final class Router {
     }
   }
 
-  /** Asks the usable connections now, so that a later request need not wait for the answer. */
-  void askAbilities() {
+  /**
+   * Makes each connection ask for its server's abilities as soon as it is usable. A release that
+   * had to ask would drop its outcome if the server stalled just then.
+   */
+  void expectOutcomes() {
+    expectsOutcomes = true;
     usable.forEach(Connection::abilities);
   }
 
@@ -373,6 +378,9 @@ final class Router {
 
   private void refresh() {
     usable = best();
+    if (expectsOutcomes) {
+      usable.forEach(Connection::abilities);
+    }
     waker.after(0);
   }
 

@@ -1,0 +1,75 @@
+//go:build unix
+
+package processtest
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/caddylock/caddylock/test/effort"
+	"github.com/caddylock/caddylock/test/poll"
+)
+
+// stallingRelay passes a server's replies on, except while a test holds stall.
+type stallingRelay struct {
+	stall sync.Mutex
+	// informed counts the connections that have been told the server's abilities.
+	informed atomic.Int32
+}
+
+func (r *stallingRelay) serve(conn net.Conn, addr string) {
+	defer func() { _ = conn.Close() }()
+	server, err := net.Dial("tcp", addr)
+	if err != nil {
+		return
+	}
+	go func() {
+		_, _ = io.Copy(server, conn)
+		_ = server.Close()
+	}()
+
+	for lines := bufio.NewScanner(server); lines.Scan(); {
+		r.stall.Lock()
+		_, _ = fmt.Fprintln(conn, lines.Text())
+		r.stall.Unlock()
+		if strings.HasPrefix(lines.Text(), "F#") {
+			r.informed.Add(1)
+		}
+	}
+}
+
+func TestProcessJobThatFailsDuringAStallIsFailing(t *testing.T) {
+	effort.SkipIfQuick(t)
+	o, relay := newOperator(t), new(stallingRelay)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = listener.Close() })
+	go func() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			go relay.serve(conn, o.addr)
+		}
+	}()
+
+	o.want(0, "monitor", "plain", "26h")
+	for key, flags := range map[string]string{"nightly": "--try --at-least 5m --monitor 26h --quiet", "plain": ""} {
+		relay.informed.Store(0)
+		script := "echo begun; until [ -e " + key + " ]; do sleep 0.05; done; exit 3"
+		run := o.startRun(key, append(strings.Fields(flags), "--addr", listener.Addr().String()), script)
+		poll.Until(t, "both connections know the abilities", func() bool { return relay.informed.Load() >= 2 })
+
+		relay.stall.Lock()
+		time.AfterFunc(time.Second, relay.stall.Unlock)
+		o.writeExecutable(key, "")
+		o.wantExit(run, 3)
+		o.expectAdmin(1, "status --check-jobs "+key, "with exit code 3")
+	}
+}
