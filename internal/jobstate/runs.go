@@ -59,6 +59,13 @@ func (e End) Result() string {
 	return e.Outcome.Result()
 }
 
+// Overrules reports whether e is the job's own report, and other is an end of the same run without one.
+func (e End) Overrules(other End) bool {
+	return e.Token == other.Token && isReported(e.Outcome) && !isReported(other.Outcome)
+}
+
+func isReported(outcome wire.Outcome) bool { return outcome != 0 && outcome != OutcomeExpired }
+
 // IsFailing reports whether rule 4 or 5 applies.
 func (r *Runs) IsFailing() bool { return r.End.Outcome.Failed() }
 
@@ -96,15 +103,14 @@ func (r *Runs) NoteStart(run Grant) {
 	}
 }
 
-// NoteEnd applies rules 4 to 6 to the end of a hold. The outcome is 0 if it is unknown.
+// NoteEnd applies rules 4 to 8 to the end of a hold. The outcome is 0 if it is unknown.
 func (r *Runs) NoteEnd(hold Grant, at int64, outcome wire.Outcome, detached bool) {
 	r.NoteGrant(hold) // A table remembers only its last grant, which may be a skip.
 	if hold.Token == r.Token {
 		hold = r.Grant // The age of a hold leaves out the outages of its node.
 	}
 
-	isReported := outcome != 0 && outcome != OutcomeExpired
-	isRun := isReported || hold.Token != r.Unstarted || hold.Token == r.Started.Token
+	isRun := isReported(outcome) || hold.Token != r.Unstarted || hold.Token == r.Started.Token
 	if isRun {
 		r.NoteStart(hold)
 	}
@@ -158,9 +164,15 @@ func laterGrant(a, b Grant) Grant {
 	return b
 }
 
-// laterEnd returns the end of the later run. Two nodes can each see an end of the same run, as when a
-// failover loses a release and the lease then expires. The first of those counts.
+// laterEnd returns the end that counts by rules 7 and 8.
 func laterEnd(a, b End) End {
+	switch {
+	case a.Overrules(b):
+		return a
+	case b.Overrules(a):
+		return b
+	}
+
 	order := cmp.Or(cmp.Compare(a.Token, b.Token), cmp.Compare(b.Time, a.Time), cmp.Compare(b.Outcome, a.Outcome), cmp.Compare(a.Releases, b.Releases))
 	if order > 0 {
 		return a

@@ -8,6 +8,7 @@ import (
 )
 
 func TestNodesAgreeOnRunsInAnyOrder(t *testing.T) {
+	outcomes := []wire.Outcome{0, wire.OutcomeOK, wire.OutcomeFailed, OutcomeExpired}
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var nodes [3]Runs
@@ -18,7 +19,7 @@ func TestNodesAgreeOnRunsInAnyOrder(t *testing.T) {
 			case 0:
 				r.NoteUnstarted(g.Token, false)
 			case 1:
-				r.NoteEnd(g, g.Time, wire.OutcomeOK+wire.Outcome(random.IntN(3)), false)
+				r.NoteEnd(g, g.Time, outcomes[random.IntN(len(outcomes))], false)
 			}
 		}
 
@@ -57,6 +58,38 @@ func TestUnstartedHoldBecomesARunOnlyWithAReportedOutcome(t *testing.T) {
 		r.NoteUnstarted(hold.Token, false)
 		if (r.LastRun() == hold) != isRun || r.IsFailing() == isRun {
 			t.Errorf("outcome %d: got %+v", outcome, r)
+		}
+	}
+}
+
+func TestLastStartedRunDecidesAndItsReportBeatsItsExpiry(t *testing.T) {
+	const ok, failed, expired = wire.OutcomeOK, wire.OutcomeFailed, OutcomeExpired
+	end := func(token uint64, outcome wire.Outcome) End { return End{Token: token, Outcome: outcome} }
+	for _, c := range []struct {
+		first, second End
+		want          string
+	}{
+		{end(2, ok), end(1, failed), "ok"},
+		{end(2, ok), end(1, expired), "ok"},
+		{end(2, failed), end(1, ok), "failed"},
+		{end(2, expired), end(1, ok), "expired"},
+		{end(1, ok), end(2, expired), "expired"},
+		{end(1, expired), end(1, ok), "ok"},
+		{end(1, expired), end(1, failed), "failed"},
+		{end(1, expired), end(1, 0), "expired"},
+		{end(1, ok), end(1, expired), "ok"},
+		{end(1, 0), end(1, expired), ""},
+		{end(1, 0), end(1, failed), "failed"},
+	} {
+		var alone, merged Runs
+		for at, e := range []End{c.first, c.second} {
+			var peer Runs
+			peer.NoteEnd(Grant{Token: e.Token}, int64(at), e.Outcome, false)
+			merged.Merge(peer)
+			alone.NoteEnd(Grant{Token: e.Token}, int64(at), e.Outcome, false)
+		}
+		if alone.End.Result() != c.want || merged.End.Result() != c.want {
+			t.Errorf("%+v: got %q on one node and %q from two", c, alone.End.Result(), merged.End.Result())
 		}
 	}
 }

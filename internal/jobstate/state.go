@@ -10,6 +10,11 @@
 //     clients never report one.
 //  6. A detached job has no client that renews its lease, and may let it expire on purpose. Its expiry is
 //     a failure only if it normally releases its key.
+//  7. Ends count in the order of their runs' grants. So among the runs of a shared key that have ended,
+//     the one that started last decides, even if another ends after it.
+//  8. Two nodes can see different ends of one run. A failover may lose its release, and a node that is cut
+//     off hears no renewals. The job's own report then counts, or else the first end. A node takes a
+//     report only from a holder, so a job that has lost its lock cannot undo the expiry.
 package jobstate
 
 import (

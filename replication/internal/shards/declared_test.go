@@ -114,3 +114,23 @@ func TestLongestKeysReachAPeerInSmallHeartbeats(t *testing.T) {
 		t.Errorf("the peer has %d jobs, want 50", got)
 	}
 }
+
+func TestOlderPeerThatKeepsAnOverruledExpiryIsToldOnlyOnce(t *testing.T) {
+	for _, configured := range [][]string{nil, {"job"}} {
+		g, run := emptyGrants(), jobstate.Grant{Token: 1}
+		g.configure(configured, time.Unix(1, 0))
+		_, _ = g.declare(Declaration{Key: "job", Interval: 1}, time.Unix(1, 0))
+		g.Update("job", func(r *jobstate.Runs) { r.NoteEnd(run, 2000, jobstate.OutcomeExpired, false) })
+		var sent uint64
+		olderPeer := g.News(&sent)
+
+		g.Update("job", func(r *jobstate.Runs) { r.NoteEnd(run, 3000, wire.OutcomeOK, false) })
+		if got := g.News(&sent)[digest("job")].End.Result(); got != "ok" {
+			t.Errorf("configured %q: sent the result %q, want ok", configured, got)
+		}
+		g.merge(olderPeer)
+		if news := g.News(&sent); news != nil {
+			t.Errorf("configured %q: answered with %+v", configured, news)
+		}
+	}
+}
