@@ -264,6 +264,23 @@ func endRun(c *nodetest.Caller, outcome string) {
 	c.Expect("R+outcome="+outcome+" "+token+" job", "R "+token+" job")
 }
 
+func TestSuccessAfterTheLeaseHasExpiredLeavesAJobFailing(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c := h.Connect()
+		declare(c, "10", "job")
+		for _, report := range []string{"R+outcome=ok %s job", "K+final+outcome=ok %s 60 job"} {
+			token := c.Acquire("1", "job")
+			time.Sleep(time.Second)
+			reply := c.Call(fmt.Sprintf(report, token))
+			if job := h.Node.Stats().Monitored[0]; !job.Failing() || !strings.Contains(reply, "not-held") {
+				t.Errorf("got %q and %+v, want not-held and a failing job", reply, job)
+			}
+		}
+	})
+}
+
 func TestChangesOfAJobReachThePeersAndTheStorageAtOnce(t *testing.T) {
 	t.Parallel()
 	for _, quorum := range []bool{false, true} {
@@ -274,6 +291,7 @@ func TestChangesOfAJobReachThePeersAndTheStorageAtOnce(t *testing.T) {
 			c, standby := nodes[0].Caller(), nodes[2]
 			for i, change := range []func(){
 				func() { declare(c, "10", "job") },
+				func() { declare(c, "20", "job") },
 				func() { endRun(c, "3") },
 				func() { endRun(c, "ok") },
 				func() { endRun(c, "unstarted") },

@@ -83,6 +83,22 @@ func TestRevokedCertificateIsDeniedEverything(t *testing.T) {
 	}
 }
 
+func TestRevokedCertificateCannotRetireItsOwnJob(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		ca, h := hosttest.NewCA(t), hosttest.HostWithRules(t, hosttest.OfficeRules())
+		c := connectWithSerial(h, ca, 7).Send("Q+monitor=10 backup/db")
+		time.Sleep(time.Second) // The reply waits for the storage.
+		c.Expect(t, "Q 0 0 0 backup/db")
+
+		h.Node.SetRevoked(ca.Revoke(7))
+		c.Send("Q+monitor=off backup/db").Expect(t, "E Q cert-revoked backup/db")
+		if got := h.Node.Stats().Monitored; len(got) != 1 {
+			t.Errorf("got the jobs %+v, want backup/db", got)
+		}
+	})
+}
+
 // A CA can lift a certificate hold.
 func TestReinstatedCertificateIsAccepted(t *testing.T) {
 	t.Parallel()
