@@ -29,6 +29,11 @@ const (
 	alertTolerance = time.Second
 
 	playedInterval = 15 * time.Second
+	// playedAtLeast outlasts most runs, so that a final renewal has their outcome. The others send a release.
+	playedAtLeast = 5 * time.Second
+	// exposedLease expires at a standby that is cut off for cutOffTime.
+	exposedLease = 6 * time.Second
+	cutOffTime   = 15 * time.Second
 	// busyKey is always held. It sorts between the keys of the jobs.
 	busyKey = "db"
 )
@@ -48,11 +53,18 @@ type playedJob struct {
 
 var jobActions = []string{"succeeds", "fails", "reports nothing", "skips", "waits", "runs after a wait", "hangs", "is killed", "is denied"}
 
+// jobFaults has the fault that needs a standby last.
+var jobFaults = []string{"restart", "stall", "restart", "cut-off standby"}
+
 type jobPlay struct {
 	*testing.T
 	random *rand.Rand
 	nodes  []*hosttest.ClusterNode
+	cables *hosttest.Cables
 	jobs   []*playedJob
+	// fault is that of the current round. exposed is the job whose run ends during that fault, or nil.
+	fault   string
+	exposed *playedJob
 }
 
 func TestAlertsAreTrueThroughRestartsAndFailovers(t *testing.T) {
@@ -60,7 +72,12 @@ func TestAlertsAreTrueThroughRestartsAndFailovers(t *testing.T) {
 	for seed := range effort.Of(4, 100) {
 		hosttest.BubbleRun(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
 			p := newJobPlay(t, seed)
-			for range 12 {
+			faults := jobFaults
+			if len(p.nodes) == 1 {
+				faults = faults[:len(faults)-1]
+			}
+			for round := range 12 {
+				p.fault = faults[round%len(faults)]
 				p.playRound()
 			}
 		})
@@ -75,6 +92,7 @@ func newJobPlay(t *testing.T, seed int) *jobPlay {
 		o.Sync, o.Quorum = mode == 2, mode == 3
 		o.Access, o.FailbackDelay = p.rules(), time.Hour
 	})
+	p.cables = hosttest.NewCables(p.nodes)
 	for _, n := range p.nodes {
 		n.Start()
 	}
@@ -90,7 +108,8 @@ func newJobPlay(t *testing.T, seed int) *jobPlay {
 }
 
 func (p *jobPlay) newClient() *client.Client {
-	return hosttest.NewLockClient(p.T, p.nodes, client.WithAccessToken(hosttest.AccessToken("team")))
+	token := client.WithAccessToken(hosttest.AccessToken("team"))
+	return hosttest.NewLockClient(p.T, p.nodes, token, p.cables.ClientDialer(), client.WithUnavailableAfter(time.Minute))
 }
 
 func (p *jobPlay) rules() *access.Rules {
@@ -109,12 +128,21 @@ func (p *jobPlay) playRound() {
 			j.action = jobActions[p.random.IntN(len(jobActions))]
 		}
 	}
+	// One job meets the fault. As under cron, its client is new.
+	exposed := p.jobs[p.random.IntN(len(p.jobs))]
+	if p.fault != "restart" || p.random.IntN(2) == 0 {
+		exposed.action = []string{"succeeds", "fails"}[p.random.IntN(2)]
+		p.wantError(exposed.locks.Close(p.Context()), nil)
+		exposed.locks = p.newClient()
+		p.exposed = exposed
+	}
+
 	for _, n := range p.nodes {
 		n.Options.Access = p.rules()
 		n.MustReload()
 	}
 	for _, j := range p.jobs {
-		p.takeTurn(j, j.action == "waits" || p.random.IntN(3) > 0)
+		p.takeTurn(j, j.action == "waits" || j == p.exposed || p.random.IntN(3) > 0)
 	}
 
 	p.checkAlerts()
@@ -134,6 +162,13 @@ func (p *jobPlay) takeTurn(j *playedJob, declares bool) {
 	opts := []client.LockOption{client.WithLease(time.Minute), client.WithoutHolderLookup()}
 	if declares {
 		opts = append(opts, client.WithMonitor(playedInterval))
+	}
+	if j.action != "is killed" && p.random.IntN(2) == 0 {
+		p.Logf("%s has an at-least time", j.key)
+		opts = append(opts, client.WithAtLeast(playedAtLeast))
+	}
+	if j == p.exposed && p.fault == "cut-off standby" {
+		opts = append(opts, client.WithLease(exposedLease))
 	}
 	j.stop = func() {}
 
@@ -173,6 +208,7 @@ func (p *jobPlay) takeTurn(j *playedJob, declares bool) {
 func (p *jobPlay) run(j *playedJob, lock *client.Lock) {
 	j.started = time.Now()
 	end := func() {
+		j.stop = func() {}
 		switch j.action {
 		case "succeeds":
 			j.failed = false
@@ -182,10 +218,14 @@ func (p *jobPlay) run(j *playedJob, lock *client.Lock) {
 			lock.SetOutcome(errors.New("the job failed"))
 		}
 		j.isKilled = false
-		p.wantError(lock.Release(p.Context()), nil)
+		err := lock.Release(p.Context())
+		goesOn := len(p.running()) < len(p.nodes) && errors.Is(err, client.ErrUnavailable)
+		if !goesOn { // In an outage, the release goes on in the background.
+			p.wantError(err, nil)
+		}
 	}
 
-	if j.action == "hangs" {
+	if j.action == "hangs" || j == p.exposed {
 		j.stop = end
 		return
 	}
@@ -207,8 +247,41 @@ func (p *jobPlay) wantError(got, want error) {
 	}
 }
 
-// injectFault stops or kills the active node or all nodes, and starts them again.
 func (p *jobPlay) injectFault() {
+	p.Logf("%s: %s", time.Now().UTC().Format(time.TimeOnly), p.fault)
+	switch p.fault {
+	case "restart":
+		p.restart()
+	case "stall":
+		p.cables.Stall(time.Duration(1+p.random.IntN(2)) * time.Second)
+		p.endExposedRun()
+	case "cut-off standby":
+		p.cutOffStandby()
+	}
+}
+
+func (p *jobPlay) endExposedRun() {
+	if p.exposed != nil {
+		p.Logf("%s ends during the fault", p.exposed.key)
+		p.exposed.stop()
+		p.exposed = nil
+	}
+}
+
+// cutOffStandby lets a standby miss a run's renewals and its end. Without a quorum, it sees the lease expire.
+func (p *jobPlay) cutOffStandby() {
+	active := slices.Index(p.nodes, p.awaitActive())
+	p.cables.Unplug(p.nodes[(active+1)%len(p.nodes)])
+	time.Sleep(cutOffTime)
+	p.endExposedRun()
+
+	p.cables.PlugIn()
+	p.awaitActive()
+	time.Sleep(4 * time.Second) // The clients reconnect.
+}
+
+// restart stops or kills the active node or all nodes, and starts them again.
+func (p *jobPlay) restart() {
 	victims, kills := p.nodes, p.random.IntN(3) > 0
 	if p.random.IntN(3) > 0 {
 		victims = []*hosttest.ClusterNode{p.awaitActive()}
@@ -222,6 +295,9 @@ func (p *jobPlay) injectFault() {
 		}
 	}
 
+	crashed := time.Now()
+	p.endExposedRun()
+
 	if len(victims) < len(p.nodes) {
 		p.awaitActive()
 		p.checkAlerts()
@@ -229,7 +305,6 @@ func (p *jobPlay) injectFault() {
 	for _, n := range victims {
 		n.Start()
 	}
-	crashed := time.Now()
 	p.awaitActive()
 	for _, j := range p.jobs {
 		if kills && len(victims) == 3 && crashed.Sub(j.started) <= store.RetryInterval {

@@ -221,7 +221,7 @@ func AwaitSettled(t *testing.T, active *ClusterNode, standbys ...*ClusterNode) {
 
 func NewLockClient(t *testing.T, nodes []*ClusterNode, options ...client.Option) *client.Client {
 	t.Helper()
-	c, err := client.New(nodes[0].Peers, append(options, nodes[0].ClientDialer())...)
+	c, err := client.New(nodes[0].Peers, append([]client.Option{nodes[0].ClientDialer()}, options...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
