@@ -94,16 +94,19 @@ func (e *Election) Campaign(ctx context.Context) (*Term, error) {
 //
 // After a lost term, an outage or any other error that can pass, Run pauses for one interval and
 // campaigns again. If lead returns while it is still the leader, Run resigns and returns the result
-// of lead. Run fails if ctx ends between terms, the client is closed, or the server refuses the
-// key, the lease or the credentials. For a candidate that outlives the errors of lead, use
-// [Election.Start].
+// of lead. If ctx ends between terms, the error matches the context's. Run also fails if the client is
+// closed, or the server refuses the key, the lease or the credentials. For a candidate that outlives
+// the errors of lead, use [Election.Start].
 func (e *Election) Run(ctx context.Context, lead func(ctx context.Context) error) error {
 	for ; ; e.pause(ctx) {
 		result, err := e.serveTerm(ctx, lead)
+		ended := ctx.Err()
 		switch {
 		case err == nil:
 			return result
-		case isLasting(err), ctx.Err() != nil:
+		case ended != nil && !errors.Is(err, ended):
+			return errors.Join(err, result, ended)
+		case ended != nil, isLasting(err):
 			return errors.Join(err, result)
 		case e.onError != nil:
 			e.onError(errors.Join(err, result))

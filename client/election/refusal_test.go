@@ -33,6 +33,8 @@ func (r refusal) serve(conn net.Conn) {
 			reply = "H lock/1 active - 1"
 		case op == "C":
 			reply = fmt.Sprintf("C%s %s k", tag, strings.Fields(reply)[1])
+		case strings.Contains(reply, " 0 can "):
+			reply = fmt.Sprintf("F%s facts", tag)
 		case strings.HasSuffix(reply, " k"):
 			reply = fmt.Sprintf("E%s %s %s k", tag, op, string(r.code))
 		}
@@ -40,12 +42,13 @@ func (r refusal) serve(conn net.Conn) {
 	}
 }
 
-func (r refusal) client(t *testing.T) *client.Client {
-	locks, err := client.New([]string{"lock.invalid"}, client.WithDialer(func(context.Context, string, string) (net.Conn, error) {
+func (r refusal) client(t *testing.T, opts ...client.Option) *client.Client {
+	dialer := client.WithDialer(func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
 		go r.serve(far)
 		return near, nil
-	}))
+	})
+	locks, err := client.New([]string{"lock.invalid"}, append(opts, dialer)...)
 	want(t, err, nil)
 	t.Cleanup(func() { _ = locks.Close(context.Background()) })
 	return locks
@@ -89,6 +92,20 @@ func TestRunAndObserveGoOnAfterRefusalsThatCanPass(t *testing.T) {
 			t.Errorf("Observe yielded %v, want one error", errs)
 		}
 		want(t, ctx.Err(), context.DeadlineExceeded)
+	})
+}
+
+func TestRunReturnsBothErrorsIfItsContextEndsDuringARefusal(t *testing.T) {
+	eachRefusal(t, []refusal{
+		{client.CodeTooManyKeys, false}, {client.CodeTooManyConns, true}, {client.CodeDenied, false},
+	}, func(t *testing.T, r refusal) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		locks := r.client(t, client.WithHook(func(context.Context, client.Event) { cancel() }))
+
+		err := newElection(t, locks).Run(ctx, nil)
+		want(t, err, r.code)
+		want(t, err, context.Canceled)
 	})
 }
 
