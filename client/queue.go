@@ -85,7 +85,8 @@ func (a *acquisition) prepareFor(ctx context.Context, cn *conn) error {
 	}
 
 	a.prepare()
-	req.Offer = o.offer && o.pool == nil && slices.Contains(abilities, wire.AbilityOffer)
+	// No waiter of a harness dies unnoticed, and its tests expect the next holder as soon as a release returns.
+	req.Offer = o.offer && o.pool == nil && !a.client.harnessed() && slices.Contains(abilities, wire.AbilityOffer)
 	req.Bounded = o.bounded && slices.Contains(abilities, wire.AbilityQueue)
 	req.MaxQueue = o.maxQueue
 	req.Note = nil

@@ -126,7 +126,8 @@ func (e *Election) serveTerm(ctx context.Context, lead func(ctx context.Context)
 
 func (e *Election) lockOptions() []client.LockOption {
 	return []client.LockOption{
-		client.WithLease(e.lease), client.WithMargin(*e.margin), client.WithWait(campaign.Wait), client.WithNote(e.note),
+		client.WithLease(e.lease), client.WithMargin(*e.margin), client.WithNote(e.note),
+		client.WithWait(campaign.Wait), client.WithOffer(),
 	}
 }
 
@@ -171,6 +172,6 @@ func (t *Term) Context() context.Context {
 	return client.ContextWithToken(t.lock.Context(), t.lock.Key(), t.Token())
 }
 
-// Resign ends the term, and the next candidate becomes the leader at once. The term has ended even
+// Resign ends the term, and the key is offered to the next candidate at once. The term has ended even
 // if Resign returns an error. See [client.Lock.Release].
 func (t *Term) Resign(ctx context.Context) error { return t.lock.Release(ctx) }

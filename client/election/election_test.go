@@ -63,6 +63,23 @@ func TestCandidatesLeadInOrderOfArrival(t *testing.T) {
 	})
 }
 
+func TestFakeServerNamesTheNextLeaderAsSoonAsTheLastHasResigned(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		observer := newElection(t, server.NewClient())
+		term := campaign(t, observer)
+		terms := make(chan *election.Term, 1)
+		for range 20 {
+			go func() { terms <- campaign(t, newElection(t, server.NewClient())) }()
+			server.AwaitWaiters("k", 1)
+
+			want(t, term.Resign(t.Context()), nil)
+			_, err := observer.Leader(t.Context())
+			term = <-terms
+			want(t, err, nil)
+		}
+	})
+}
+
 func TestDisconnectedLeaderIsReplacedAfterItsLease(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
 		locks, began := server.NewClient(), time.Now()

@@ -1,7 +1,10 @@
 // Package campaign tells an election's candidate from a waiter that is stuck.
 //
-// A candidate says that it expects a long wait by requesting one. Unlike a fact, that needs no question
-// before the acquire, and the nodes of all releases replicate and store it.
+// A candidate says that it expects a long wait by requesting one. Unlike a fact, the wait is replicated and
+// stored by the nodes of all releases.
+//
+// A candidate also asks for an offer. Otherwise one that has died together with the leader would be granted
+// the key, and the election would have no leader for a second lease.
 package campaign
 
 import "time"

@@ -139,7 +139,7 @@ func (f *acquireFlags) options() []client.LockOption {
 	case f.wait != 0:
 		opts = append(opts, client.WithWait(f.wait))
 	case f.candidate:
-		opts = append(opts, client.WithWait(campaign.Wait))
+		opts = append(opts, client.WithWait(campaign.Wait), client.WithOffer())
 	}
 	if f.limitsQueue() {
 		opts = append(opts, client.WithMaxQueue(f.maxQueue))

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -144,4 +145,23 @@ func TestProcessIgnoredSignalEndsNeitherWrapperNorCommand(t *testing.T) {
 	if _, stderr, code := s.finish(s.inShell("sh", script)); code != 3 {
 		t.Errorf("got exit code %d, want 3; stderr %q", code, stderr)
 	}
+}
+
+func TestProcessFrozenCandidateIsPassedOverAndLeadsLater(t *testing.T) {
+	effort.SkipIfQuick(t)
+	s := newShell(t)
+	s.serve()
+	release := s.block()
+	frozen := s.enqueue("k", 1, "run k --candidate --lease 1h -- echo frozen >>order")
+	next := s.enqueue("k", 2, "run k --candidate -- echo next >>order")
+	_ = frozen.Process.Signal(syscall.SIGSTOP)
+	poll.Until(t, "the first candidate is frozen", func() bool { return isStopped(frozen.Process.Pid) })
+
+	release()
+	poll.Until(t, "the next candidate has led", func() bool { return s.read("order") == "next\n" })
+	s.wantExit(next, 0)
+
+	_ = frozen.Process.Signal(syscall.SIGCONT)
+	s.wantExit(frozen, 0)
+	wantParts(t, s.read("order"), "next\nfrozen\n")
 }

@@ -8,6 +8,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import type { LockClient } from "./client.js";
 import { unwatch, watch } from "./core/abort.js";
+import { CANDIDATE_WAIT } from "./core/wire.js";
 import { ClientClosedError, LockError, LockRefusedError } from "./errors.js";
 import { settleResult } from "./input/callback.js";
 import { checkMargin, DEFAULT_LEASE, maxMargin } from "./input/terms.js";
@@ -57,9 +58,6 @@ interface Failure {
   /** "own" is an error of `lead` during its term. After a "lasting" one, no attempt can succeed. */
   readonly kind: "own" | "passing" | "lasting";
 }
-
-/** A wait of ten years tells the server that a waiter is a candidate, and is not stuck. */
-const CANDIDATE_WAIT = 3650 * 24 * 3_600_000;
 
 /** The calls of `lead` and `onError` from which the current code descends. */
 const callers = new AsyncLocalStorage<readonly { stop: AbortController; running: boolean }[]>();

@@ -79,7 +79,9 @@ class Terms:
         self.note = encode_note(options.get("note"))
         self.monitor = _monitor(options.get("monitor"))
         self.scheduled = bool(self.at_least or self.monitor)
-        self.plain = not self.scheduled and most is None and not self.margin
+        # Without an offer, a candidate that has died with its leader would get the key for a lease.
+        self.offer = self.wait == wire.CANDIDATE_WAIT
+        self.plain = not self.scheduled and most is None and not self.margin and not self.offer
         # The fast path sends this between the tag and the key.
         self.fields = b"%b %b " % (self.note, wire.terms(self.lease, self.limit, self.wait))
 

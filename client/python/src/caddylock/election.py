@@ -23,6 +23,7 @@ from ._arguments import (
     seconds,
 )
 from ._cancellation import Cancellation
+from ._core import wire
 from ._decorators import reject_deferred
 from ._errors import AcquireCancelled, ClientClosed, LockError, Refused
 from ._state import Holder
@@ -33,8 +34,6 @@ __all__ = ["AsyncElection", "AsyncTerm", "Election", "Term"]
 _C = TypeVar("_C", Client, aio.Client)
 _L = TypeVar("_L", Lock, aio.Lock)
 _W = TypeVar("_W")
-# A wait of ten years tells the server that a waiter is a candidate, and is not stuck.
-_CANDIDATE_WAIT = 3650 * 24 * 3600
 _log = logging.getLogger("caddylock")
 
 
@@ -167,7 +166,7 @@ class _BaseElection(Generic[_C, _W]):
         self._options: LockOptions = {
             "lease": length,
             "margin": margin,
-            "wait": _CANDIDATE_WAIT,
+            "wait": wire.CANDIDATE_WAIT,
             "note": note,
         }
         self._interval = seconds("interval", interval)

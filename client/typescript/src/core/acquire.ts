@@ -8,7 +8,14 @@ import type { Call, Connection } from "./connection.js";
 import { HeldLock, type LockTable } from "./lock.js";
 import type { Attempts } from "./replay.js";
 import { Reporter } from "./reporter.js";
-import { acquireArgs, codeOf, limitSuffix, type Reply, type Request } from "./wire.js";
+import {
+  acquireArgs,
+  CANDIDATE_WAIT,
+  codeOf,
+  limitSuffix,
+  type Reply,
+  type Request,
+} from "./wire.js";
 
 /** How long a failed acquire waits for the details of its error. */
 const LOOKUP_TIMEOUT = 500;
@@ -48,14 +55,21 @@ async function awaitGrant(table: LockTable, key: string, terms: Terms, reporter?
 
 /** The acquire of one key. */
 class KeyAcquisition extends Acquisition<HeldLock> {
-  protected override prepare(connection: Connection): Promise<boolean> | undefined {
-    if (!this.terms.note || connection.can("note")) return undefined;
-    return this.requireAbilities(connection);
+  /** Without an offer, a candidate that has died with its leader would get the key for a lease. */
+  get #wantsOffer(): boolean {
+    return this.terms.wait === CANDIDATE_WAIT;
   }
 
-  protected request(wait: number, facts: string): Request {
+  protected override prepare(connection: Connection): Promise<boolean> | undefined {
+    const lacksNote = this.terms.note && !connection.can("note");
+    const lacksOffer = this.#wantsOffer && !connection.can("offer");
+    return lacksNote || lacksOffer ? this.requireAbilities(connection) : undefined;
+  }
+
+  protected request(wait: number, facts: string, connection: Connection): Request {
     const args = acquireArgs(this.lease, this.terms.limit, wait);
-    return { op: "A", tag: this.tag, args, key: this.key, facts };
+    const offer = this.#wantsOffer && connection.can("offer") ? "+offer" : "";
+    return { op: "A", tag: this.tag, args, key: this.key, facts: offer + facts };
   }
 
   protected granted(call: Call): HeldLock | undefined {

@@ -42,7 +42,7 @@ export abstract class Acquisition<Granted> extends Operation {
     this.lease = Math.max(terms.lease, terms.atLeast);
   }
 
-  protected abstract request(wait: number, facts: string): Request;
+  protected abstract request(wait: number, facts: string, connection: Connection): Request;
 
   /** Returns the result if the reply of a call is a grant. */
   protected abstract granted(call: Call): Granted | undefined;
@@ -94,7 +94,7 @@ export abstract class Acquisition<Granted> extends Operation {
     connection.giveUp(this.oldConnections);
     const { note } = this.terms;
     const facts = note && connection.can("note") ? formatNote(note) : "";
-    this.#call = connection.send(this.request(wait, facts), this.wake);
+    this.#call = connection.send(this.request(wait, facts, connection), this.wake);
     this.#due = this.#call.sent + wait + this.session.settings.pingTimeout;
     this.waited = wait > 0;
     return this.#call;

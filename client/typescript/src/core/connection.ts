@@ -166,7 +166,7 @@ export class Connection implements Receiver, Greeter {
   }
 
   /** Reports whether the server has named an ability. */
-  can(ability: "monitor" | "note" | "outcome" | "pools"): boolean {
+  can(ability: "monitor" | "note" | "offer" | "outcome" | "pools"): boolean {
     return this.#abilities?.names?.includes(ability) ?? false;
   }
 

@@ -5,6 +5,8 @@ import type { Holder } from "../types.js";
 
 export const MAX_LINE = 4096;
 export const MAX_TIME = 2 ** 31 * 1000;
+/** A wait of ten years tells the server that a waiter is a candidate, and is not stuck. */
+export const CANDIDATE_WAIT = 3650 * 24 * 3_600_000;
 
 /** A request with a key. `W` stands for `K 0 who`. */
 export interface Request {
@@ -173,7 +175,7 @@ export function answers(reply: Reply, { op, key, list }: Request): boolean {
   if (list ? reply.tag === 0 : reply.key !== key) return false;
   if (reply.kind === "E" || reply.kind === "M") return reply.op === (op === "W" ? "K" : op);
   if (list && op === "A") return answersList(reply, list);
-  return op === (reply.kind === "T" ? "A" : reply.kind);
+  return op === (reply.kind === "T" || reply.kind === "O" ? "A" : reply.kind);
 }
 
 function answersList(reply: Reply, { keys, take }: MemberList): boolean {

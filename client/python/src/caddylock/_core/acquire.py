@@ -88,6 +88,7 @@ class Acquire(Acquisition, Request):
     needs_abilities = True
     wait_until: float | None = None
     _note = b""  # the fact, if the server of the current attempt takes it
+    _offer = b""  # likewise
     _tag = 0
     _began: float | None = None  # until the hook has been told
     _waits = False  # The current attempt may queue.
@@ -105,7 +106,7 @@ class Acquire(Acquisition, Request):
         self._table = table
         self.terms = terms
         self._provisional = provisional
-        if terms.note:
+        if terms.note or terms.offer:
             self.abilities_timeout = self.core.settings.ping_timeout
 
     @property
@@ -156,6 +157,8 @@ class Acquire(Acquisition, Request):
     def prepare(self, connection: Connection) -> None:
         if self.terms.note:
             self._note = self.terms.note if b"note" in connection.abilities.names else b""
+        if self.terms.offer:
+            self._offer = b"+offer" if b"offer" in connection.abilities.names else b""
 
     def encode(self, tag: int) -> bytes:
         wait = max(0, (self.wait_until or 0) - self.core.now)
@@ -165,7 +168,7 @@ class Acquire(Acquisition, Request):
     def line(self, tag: int, wait: float) -> bytes:
         """Return the line of an attempt with this wait."""
         terms = wire.terms(self._lease, self.terms.limit, wait)
-        return b"A#%d%b %b %b\n" % (tag, self._note, terms, self.key)
+        return b"A#%d%b%b %b %b\n" % (tag, self._offer, self._note, terms, self.key)
 
     def read_grant(self, fields: bytes) -> tuple[bytes, bytes] | None:
         """Return the key and the unchecked token in a grant of one key, if that key was wanted."""
@@ -202,7 +205,16 @@ class Acquire(Acquisition, Request):
         return Abandoned(self.key, self._tag, self._lease, self.give_up, self._last)
 
     def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
+        if reply.kind == b"O":  # The server takes silence on this connection for a dead client.
+            self.restart_search()
+            self._send(attempt.connection)
+            return
+
         self._decided = True
+        self._conclude(attempt, reply)
+
+    def _conclude(self, attempt: Attempt, reply: wire.Reply) -> None:
+        """Handle a grant, a timeout or a refusal."""
         if reply.kind == b"A":
             self._granted(int(reply.fields[0]), attempt.not_before)
             return

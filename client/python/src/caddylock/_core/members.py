@@ -62,13 +62,7 @@ class AcquireMembers(Acquire):
         super().discount_attempt()
         self._interrupted = self.members.take > 1
 
-    def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
-        if reply.kind == b"O":  # The server takes silence on this connection for a dead client.
-            self.restart_search()
-            self._send(attempt.connection)
-            return
-
-        self._decided = True
+    def _conclude(self, attempt: Attempt, reply: wire.Reply) -> None:
         if reply.kind == b"G":
             self._take(reply.grants(), attempt.sent)
         else:

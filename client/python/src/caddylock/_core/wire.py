@@ -13,6 +13,8 @@ MAX_MEMBERS = 256
 MAX_TAKE = 128
 MIN_TIME = 0.001
 MAX_TIME = float(2**31)
+# A wait of ten years tells the server that a waiter is a candidate, and is not stuck.
+CANDIDATE_WAIT = 3650 * 24 * 3600
 # A renewal with a tag from here on says that the holder leaves the lease to expire on purpose.
 FIRST_FINAL_TAG = 10**19
 FINAL_TAGS = 10**15
@@ -94,7 +96,7 @@ class Reply:
 
     def answers(self, kind: bytes, key: bytes) -> bool:
         """Report whether this fits a request whose success has the given kind and key."""
-        if self.kind == kind or (self.kind == b"T" and kind == b"A"):
+        if self.kind == kind or (self.kind in (b"T", b"O") and kind == b"A"):
             return self.key == key
         if self.kind not in (b"E", b"M"):
             return False

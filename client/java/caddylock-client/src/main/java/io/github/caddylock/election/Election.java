@@ -127,12 +127,9 @@ public final class Election {
 
   /** Collects the settings of an {@link Election}. It is not thread-safe. */
   public static final class Builder {
-    /** A wait of ten years tells the server that a waiter is a candidate, and is not stuck. */
-    private static final Duration CANDIDATE_WAIT = Duration.ofDays(3650);
-
     private final LockClient locks;
     private final String key;
-    private LockOptions options = LockOptions.defaults().withWait(CANDIDATE_WAIT);
+    private LockOptions options = LockOptions.defaults().withWait(Wire.CANDIDATE_WAIT);
     private Duration margin;
     private Duration interval = Duration.ofSeconds(1);
     private Consumer<? super Exception> onError;

@@ -8,6 +8,7 @@ import java.util.Set;
 final class Abilities {
   static final String MONITOR = "monitor";
   static final String NOTE = "note";
+  static final String OFFER = "offer";
   static final String OUTCOME = "outcome";
   static final String POOLS = "pools";
 

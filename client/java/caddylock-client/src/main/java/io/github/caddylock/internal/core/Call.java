@@ -29,7 +29,7 @@ record Call(
     }
     return reply.op == letter()
         && key.equals(reply.key)
-        && (reply.kind == op || "TME".indexOf(reply.kind) >= 0);
+        && (reply.kind == op || "TOME".indexOf(reply.kind) >= 0);
   }
 
   /** Stops waiting for the reply. */

@@ -6,15 +6,23 @@ import java.util.function.Consumer;
 
 /** The acquire of one key. */
 final class KeyWaiter extends Waiter<Grant> {
+  /** Without an offer, a candidate that has died with its leader would get the key for a lease. */
+  private final boolean wantsOffer;
+
   KeyWaiter(
       Core core, String key, LockOptions options, Work work, long waitEnd, Outcome<Grant> outcome) {
     super(core, key, options, work, waitEnd, outcome);
+    wantsOffer = Wire.CANDIDATE_WAIT.equals(options.maxWait().orElse(null));
+    if (wantsOffer) {
+      requireAbilities();
+    }
   }
 
   @Override
   Call transmit(Connection connection, String wait) {
     String arguments = Wire.time(lease) + Wire.limitSuffix(options.limit()) + " " + wait + " ";
-    return connection.send('A', tag, noteFor(connection), arguments, key, this::ended);
+    String offer = wantsOffer && connection.abilities().include(Abilities.OFFER) ? "+offer" : "";
+    return connection.send('A', tag, offer + noteFor(connection), arguments, key, this::ended);
   }
 
   @Override

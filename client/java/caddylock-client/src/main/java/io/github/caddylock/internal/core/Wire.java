@@ -16,6 +16,9 @@ public final class Wire {
   /** The greatest length of a line in bytes, including its LF. */
   public static final int MAX_LINE = 4096;
 
+  /** A wait of ten years tells the server that a waiter is a candidate, and is not stuck. */
+  public static final Duration CANDIDATE_WAIT = Duration.ofDays(3650);
+
   private static final long FIRST_FINAL_TAG = Long.parseUnsignedLong("10000000000000000000");
   private static final long FINAL_TAGS = 1_000_000_000_000_000L;
 
