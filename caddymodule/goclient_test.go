@@ -70,6 +70,22 @@ func (w *workload) awaitGrants(more int64) {
 	})
 }
 
+// wantGrantSoon fails the test unless a lock is granted within three seconds in which the server answers.
+// It counts its pauses instead of reading the clock, so a machine that stands still uses up only one.
+func (w *workload) wantGrantSoon(awaitAnswer func()) {
+	w.t.Helper()
+	const limit, pause = 3 * time.Second, 10 * time.Millisecond
+	before := w.granted.Load()
+	for range limit / pause {
+		time.Sleep(pause)
+		if w.granted.Load() > before {
+			return
+		}
+		awaitAnswer()
+	}
+	w.t.Errorf("the server has answered new connections for %s, but the client has got no lock", limit)
+}
+
 // finish stops the goroutines after their current round.
 func (w *workload) finish() {
 	close(w.stop)
@@ -172,6 +188,7 @@ func TestProcessRestartIsTransparentToClient(t *testing.T) {
 		w.awaitGrants(100)
 		p.Stop()
 		p = h.serve(config)
+		w.wantGrantSoon(func() { p.AwaitReady(h.addr) })
 	}
 	w.awaitGrants(100)
 	w.finish()

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"crypto/sha256"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -19,8 +20,10 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/client/fence"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
@@ -42,11 +45,34 @@ func (l *lab) loadExample(n int, oldnew ...string) {
 	l.must(l.loadSite("http://" + l.addr + replacer.Replace(examples[n][1])))
 }
 
-// aboutMachine matches the warnings that the machine causes, whatever the configuration is.
-var aboutMachine = regexp.MustCompile(`"event":"(file-limit-low|paused|clock-jumped)"`)
+// aboutMachine reports whether the machine has caused a warning, whatever the configuration is. A node
+// warns of a pause or of a jump of the clock only if that exceeds half of its failure timeout.
+func aboutMachine(line string, began time.Time) bool {
+	var warning struct {
+		Event string
+		Limit int
+	}
+	if json.Unmarshal([]byte(line), &warning) != nil {
+		return false
+	}
+	least := config.DefaultOptions().FailureTimeout / 2
+	elapsed := time.Since(began)
+	onWallClock := time.Since(began.Round(0))
+
+	switch warning.Event {
+	case "file-limit-low":
+		return warning.Limit < limits.RecommendedFiles
+	case "paused":
+		return elapsed > least
+	case "clock-jumped":
+		return elapsed+(onWallClock-elapsed).Abs() > least
+	}
+	return false
+}
 
 func TestExampleAdmitsFourRequestsAndQueuesOthersInOrder(t *testing.T) {
 	inEachProtocol(t, "", func(t *testing.T, l *lab) {
+		began := time.Now()
 		l.loadExample(0)
 		var finishes []func()
 		for range 4 {
@@ -73,8 +99,8 @@ func TestExampleAdmitsFourRequestsAndQueuesOthersInOrder(t *testing.T) {
 		for _, finish := range finishes[1:] {
 			finish()
 		}
-		for _, line := range regexp.MustCompile(`"level":"(warn|error)".*"logger":"[a-z.]*lock.*`).FindAllString(l.log(), -1) {
-			if !aboutMachine.MatchString(line) {
+		for _, line := range regexp.MustCompile(`.*"level":"(warn|error)".*"logger":"[a-z.]*lock.*`).FindAllString(l.log(), -1) {
+			if !aboutMachine(line, began) {
 				t.Errorf("the log has %s", line)
 			}
 		}
