@@ -33,7 +33,7 @@ func (t *Table) Check() error {
 		kept, t.locks.count, len(t.forgotten))
 	taken := t.locks.recountBytes()
 	c.assert(taken == t.locks.bytes, "no-leak: the locks take %d bytes, and %d are counted", taken, t.locks.bytes)
-	text := t.locks.recountText() + c.waiterText + c.holderNotes + c.waiterNotes
+	text := t.locks.recountText() - t.forgottenText() + c.waiterText + c.holderNotes + c.waiterNotes
 	c.assert(text == t.TextBytes(), "no-leak: the keys and owners have %d bytes, and %d are counted", text, t.TextBytes())
 	c.assert(len(t.acquires.m) == c.resendable, "no-leak: %d acquires indexed, %d wait", len(t.acquires.m), c.resendable)
 	c.assert(c.waiting == t.waiters, "no-leak: %d waiters counted, %d wait", t.waiters, c.waiting)

@@ -75,9 +75,18 @@ func (t *Table) Snapshot(now Instant, held func(*Held), waiting func(*Waiting)) 
 }
 
 // TextBytes returns at least the total length of the keys and of the owners' strings that
-// [Table.Snapshot] would pass to its callbacks. It visits no lock.
+// [Table.Snapshot] would pass to its callbacks. It visits no lock that is in use.
 func (t *Table) TextBytes() int {
-	return t.locks.textBytes + t.waiterText + t.holderNotes + t.waiterNotes
+	return t.locks.textBytes - t.forgottenText() + t.waiterText + t.holderNotes + t.waiterNotes
+}
+
+// forgottenText returns the total length of the keys that the last call has forgotten. They keep their
+// slots for as long as the table is idle, but no snapshot has them.
+func (t *Table) forgottenText() (bytes int) {
+	for _, l := range t.forgotten {
+		bytes += len(t.key(l))
+	}
+	return bytes
 }
 
 // snapshotGroup describes a shared key if slot is its oldest holder, and so describes it once.

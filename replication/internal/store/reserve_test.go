@@ -85,7 +85,10 @@ func TestReserveShrinksWhenTheLocksAreReleased(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		grown := h.fileSize("reserve")
 
-		for _, release := range releases {
+		for i, release := range releases {
+			if i == 800 { // The reserve shrinks to a little more than is allowed below, and must shrink again.
+				time.Sleep(2 * time.Second)
+			}
 			c.Call(release)
 		}
 		time.Sleep(2 * time.Second)
