@@ -31,6 +31,20 @@ func (s *suite) apart(measure func()) (err error) {
 	return err
 }
 
+// serverCore returns the number of a core that apart keeps free of callers.
+func serverCore() (string, error) {
+	var all unix.CPUSet
+	if err := unix.SchedGetaffinity(0, &all); err != nil {
+		return "", fmt.Errorf("reading the cores of this process: %w", err)
+	}
+	_, servers := halve(all)
+	core := 0
+	for !servers.IsSet(core) {
+		core++
+	}
+	return strconv.Itoa(core), nil
+}
+
 // halve splits a set of cores. If it has only one core, both halves get that core.
 func halve(all unix.CPUSet) (lower, upper unix.CPUSet) {
 	upper = all

@@ -11,6 +11,7 @@ import (
 // These let the command compile, so that it can say that it needs Linux.
 
 func (*suite) apart(func()) error                { return errors.ErrUnsupported }
+func serverCore() (string, error)                { return "", errors.ErrUnsupported }
 func endWithParent(*exec.Cmd)                    {}
 func (*process) freeze() error                   { return errors.ErrUnsupported }
 func (*process) cpuTime() (time.Duration, error) { return 0, errors.ErrUnsupported }

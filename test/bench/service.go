@@ -44,6 +44,8 @@ type setup struct {
 	// sites are the bodies of caddylock's HTTP sites.
 	sites  []string
 	useTLS bool
+	// core is the number of the only core that the processes get from their start, or "".
+	core string
 	// before selects the server of -against.
 	before bool
 }
@@ -134,6 +136,11 @@ func (s *suite) stopServices() {
 
 // run starts one of the service's processes.
 func (v *service) run(cmd *exec.Cmd) error {
+	if v.core != "" {
+		confined := exec.Command("env", append([]string{"-u", "GOMAXPROCS", "taskset", "-c", v.core}, cmd.Args...)...)
+		confined.Env, confined.Dir = cmd.Env, cmd.Dir
+		cmd = confined
+	}
 	p, err := startProcess(v.dir, cmd)
 	if err == nil {
 		v.processes = append(v.processes, p)

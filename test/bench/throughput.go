@@ -60,6 +60,24 @@ func (s *suite) servers() {
 	addLatencies(s.table("Latency", header(latencyHeader, s.loads)...), s.loads, plain[:2]...)
 }
 
+// oneCore measures servers that see a single core from their start, while the callers use other cores.
+func (s *suite) oneCore() {
+	core, err := serverCore()
+	if err != nil {
+		s.fail("the placement on cores", "one core", err)
+		return
+	}
+	rows := rowsOf(lockServer("caddylock, one core"), redisWith("Redis"), persistentRedis)
+	for _, r := range rows {
+		r.core = core
+	}
+
+	if err := s.apart(func() { s.compareOnAnyCores(s.loads, rows...) }); err != nil {
+		s.fail("the placement on cores", "one core", err)
+	}
+	addRates(s.table("One core", header(ratesHeader, s.loads)...), s.loads, rows...)
+}
+
 // rowsOf returns a row with the ordinary generator for each setup.
 func rowsOf(setups ...setup) (rows []*row) {
 	for _, u := range setups {
