@@ -289,6 +289,9 @@ func (a *App) Start() error {
 		return err
 	}
 	a.settings.memory.Log(&a.settings.options, a.settings.log)
+	if !a.settings.options.NoEventLoop {
+		limits.MakeRoomForEventLoop(a.settings.log)
+	}
 	if err := a.host.add(a); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 	"github.com/spf13/cobra"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/commands"
 	"github.com/caddylock/caddylock/client/cmd/operator"
@@ -22,6 +23,7 @@ func init() {
 		Usage: "<command>",
 		Short: cli.Summary,
 		CobraFunc: func(lock *cobra.Command) {
+			limits.OwnProcess() // Only Caddy's Main builds the commands.
 			cobra.OnInitialize(func() { confineValidate(lock.Root()) })
 			sys := cli.NewSystem(cmp.Or(os.Getenv(cli.NameVariable), cli.ProgramName()+" lock"))
 			sys.Exit = exitThroughCaddy

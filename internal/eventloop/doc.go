@@ -7,7 +7,7 @@
 // Servers use [Socket], which works on every platform and with any connection:
 //
 //	Socket ──► net.Conn                      before Attach, or without a loop
-//	   └─────► Conn ──► loop ──► epoll       Linux, two or more cores, a socket or TLS over one
+//	   └─────► Conn ──► loop ──► epoll       Linux, GOMAXPROCS above 1, a socket or TLS over one
 //
 // [Move] gives direct access to a [Conn], for callers that have their own fallback.
 //
