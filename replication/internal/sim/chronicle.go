@@ -33,8 +33,9 @@ type stay struct {
 	tag    uint64
 	// token is 0 for a waiter.
 	token uint64
-	// limits has each limit that a table gave it, and since when. A merge into an old node makes a share exclusive.
-	limits map[lockcore.Limit]time.Duration
+	// limits has the changes of its limit, oldest first. A merge into an old node makes a share exclusive, and a
+	// failover can undo that.
+	limits []limitChange
 	// in has the processes whose tables have it.
 	in []*process
 	// parkedIn is the process that had it when it ceased to be active.
@@ -46,15 +47,19 @@ type stay struct {
 // isUntagged reports whether s is a waiter that is never resent. A client can have several for one key.
 func (s *stay) isUntagged() bool { return s.token == 0 && s.tag == 0 }
 
-// limitAt returns the strictest limit that s has had up to some time.
+type limitChange struct {
+	since time.Duration
+	limit lockcore.Limit
+}
+
+// limitAt returns the strictest limit that the tables had for s at some time.
 func (s *stay) limitAt(at time.Duration) lockcore.Limit {
-	strictest := lockcore.Unlimited
-	for limit, since := range s.limits {
-		if since <= at {
-			strictest = min(strictest, limit)
+	for _, change := range slices.Backward(s.limits) {
+		if change.since <= at {
+			return change.limit
 		}
 	}
-	return strictest
+	return lockcore.Unlimited
 }
 
 const ongoing = time.Duration(math.MaxInt64 / 2)
@@ -88,15 +93,14 @@ func (c *chronicle) enter(p *process, key string, owner *lockcore.Owner, tag, to
 	s := c.find(key, owner, tag, token)
 	if s == nil || s.isUntagged() {
 		s = &stay{Span: spans.Span{From: p.host.w.now}, client: clientOf(owner.Client, owner.Addr), tag: tag, token: token}
-		s.limits = make(map[lockcore.Limit]time.Duration)
 		c.stays[key] = append(c.stays[key], s)
 	}
 	if s.token != 0 && s.Until != 0 && s.Until != ongoing {
 		c.revivals = append(c.revivals, spans.Span{From: s.Until, Until: p.host.w.now})
 	}
 	s.Until = ongoing
-	if _, known := s.limits[limit]; !known {
-		s.limits[limit] = p.host.w.now
+	if len(s.in) == 0 || limit < s.limitAt(p.host.w.now) {
+		s.limits = append(s.limits, limitChange{p.host.w.now, limit})
 	}
 	if !slices.Contains(s.in, p) {
 		s.in = append(s.in, p)
@@ -269,8 +273,8 @@ func (c *chronicle) withoutRoom(keys []string, limit lockcore.Limit, take int, w
 		for _, s := range c.stays[key] {
 			if s.token != 0 && s.From < within.Until && s.Until > within.From {
 				changes = append(changes, min(s.Until, within.Until))
-				for _, since := range s.limits {
-					changes = append(changes, min(max(since, within.From), within.Until))
+				for _, change := range s.limits {
+					changes = append(changes, min(max(change.since, within.From), within.Until))
 				}
 			}
 		}

@@ -57,6 +57,6 @@ var poolCorpus = map[uint64]Options{
 	84000001412: quorumWithPools,
 	// A node served for 0.3 ms between a pause and its stop, which the history rounds away.
 	84000001469: quorumWithPools,
-	// An old node merged a shared lock in the step in which it became active. The simulator wrongly expected its limit.
+	// An old node merged a shared lock as it became active, and crashed. The simulator had the wrong limit for it.
 	3233: sharedWithPools,
 }
