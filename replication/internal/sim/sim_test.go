@@ -241,7 +241,7 @@ var corpus = func() (seeds []uint64) {
 		// A power loss brought an old state file back, and the snapshot that outdated it was gone.
 		150045986122676,
 		// All standbys fell behind the short log just before the crash. The simulator wrongly reported a loss.
-		1798315907836073274,
+		1144,
 		// A node merged a share that had expired there, in the step in which it resumed. The simulator
 		// wrongly took that for a second grant.
 		1798315907836076441,
