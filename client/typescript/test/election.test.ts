@@ -34,6 +34,13 @@ function refusedTwice(code: string) {
   return stage.client;
 }
 
+test("the fake names a leader right after its start", async () => {
+  const election = new Election(new FakeLockServer().client({ name: "red" }), "k");
+  election.start((term) => once(term.signal, "abort"));
+  assert.match((await election.leader())?.name ?? "", /^red/);
+  await election.stop();
+});
+
 test("stop tells the work, waits for it, and then resigns", async () => {
   const server = new FakeLockServer();
   const red = new Election(server.client({ name: "red" }), "k");

@@ -55,9 +55,12 @@ async function awaitGrant(table: LockTable, key: string, terms: Terms, reporter?
 
 /** The acquire of one key. */
 class KeyAcquisition extends Acquisition<HeldLock> {
-  /** Without an offer, a candidate that has died with its leader would get the key for a lease. */
+  /**
+   * Without an offer, a candidate that has died with its leader would get the key for a lease. No
+   * client of the fake dies, and there the question would let a test's next call overtake this one.
+   */
   get #wantsOffer(): boolean {
-    return this.terms.wait === CANDIDATE_WAIT;
+    return this.terms.wait === CANDIDATE_WAIT && !this.session.runtime.instant;
   }
 
   protected override prepare(connection: Connection): Promise<boolean> | undefined {
