@@ -28,8 +28,12 @@ func (s *status) alert(ctx context.Context, state *adminapi.Status) error {
 
 	var lastKey string
 	for _, job := range state.Monitored {
-		if trouble := s.troubleOf(ctx, job); trouble != "" {
-			s.sys.PrintStderr(trouble)
+		trouble := s.troubleOf(ctx, job)
+		if trouble == "" {
+			continue
+		}
+		s.sys.PrintStderr(trouble)
+		if lastKey == "" || job.State != notMonitored { // A misspelt key has no runs to show.
 			lastKey = job.Raw()
 		}
 	}

@@ -81,6 +81,7 @@ func TestCheckOfJobsSaysWhichJobAndWhy(t *testing.T) {
 		"good bad9": "with exit code 9",
 		"late":      "late is overdue",
 		"good goo":  "goo is not monitored",
+		"late lost": " late\n",
 		"lost late": "lost is not monitored",
 	} {
 		code, stderr := checkJobsAt(t, keys, response)
