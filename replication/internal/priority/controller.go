@@ -52,6 +52,9 @@ type Controller struct {
 	tables tableState
 	// owesGrants reports whether this node was a rival, and the active node still lacks its locks.
 	owesGrants bool
+	// owesNotice reports whether the clients must be told when this node next decides. A demotion detaches
+	// their waiters, and only that notice makes a client that has stayed connected resend them.
+	owesNotice bool
 	startup    startup
 	wait       peerWait
 	own        ownCopy

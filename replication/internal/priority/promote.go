@@ -153,6 +153,9 @@ func (c *Controller) thaw(paused bool) {
 	}
 	if c.tables == promoted {
 		c.resume(paused)
+		if c.owesNotice {
+			c.announceActive()
+		}
 	} else if c.startup.stored {
 		c.openTables(true)
 	}
@@ -193,7 +196,9 @@ func (c *Controller) demote(wasRival bool) {
 
 // announceActive tells the clients that this node decides, if it does and they have a choice.
 func (c *Controller) announceActive() {
-	if c.hasPeers() && c.State.Mode() == service.Deciding {
+	decides := c.State.Mode() == service.Deciding
+	c.owesNotice = !decides
+	if c.hasPeers() && decides {
 		c.Clients.AnnounceActive(c.config.Advertise, c.Shards.Tokens.Generation())
 	}
 }
