@@ -99,7 +99,7 @@ func NewNodeIn(w World) *Node {
 	}
 	n.relaysIn.State, n.relaysIn.ServeClient = n.state, n.serveRelayed
 	n.relaysIn.Answer = n.answer
-	n.shards.OnDemote = n.history.SettlePools
+	n.shards.OnDemote = n.history.NoteDemotion
 	n.shards.OnUndo = n.history.NoteUndone
 	n.trail.OnFull = n.history.NoteAuditFull
 	n.state.OnLapse = n.history.NotePause

@@ -26,6 +26,6 @@
 //   - A node records what it has decided, even if a failover or a merge undoes that decision. A quorum's
 //     leader marks such records as unconfirmed.
 //   - After a change of the active node, only the few most telling records of a deep queue explain a wait.
-//     Time that they do not cover is unknown.
+//     Time that they do not cover is unknown. The same holds if a node steps down and becomes active again.
 //   - A holder that a merge removes leaves no trace, so its part of a wait is unknown.
 package past

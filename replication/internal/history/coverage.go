@@ -131,6 +131,13 @@ func (h *History) NoteStatus(s service.Status) {
 	}
 }
 
+// NoteDemotion is called before the tables become copies. They may be emptied then, and the past of their
+// keys is forgotten. So the earlier time counts as unseen, even if the node stays frozen until it is active again.
+func (h *History) NoteDemotion() {
+	h.SettlePools()
+	h.activeSince.Store(int64(lockcore.Never))
+}
+
 // NoteAuditFull follows the audit trail. While that is full, the active node takes no requests.
 func (h *History) NoteAuditFull(full bool) {
 	h.mu.Lock()

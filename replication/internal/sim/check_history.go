@@ -34,6 +34,14 @@ func (p *process) openHistory() {
 		}
 	}
 
+	tellHistory := parts.Shards.OnDemote
+	parts.Shards.OnDemote = func() {
+		tellHistory()
+		if w.quorum != nil && p.reign != nil {
+			w.chronicle.stepDowns = append(w.chronicle.stepDowns, stepDown{p.reign, w.now})
+		}
+	}
+
 	tellNode := parts.State.OnSet
 	p.decidingSince = ongoing
 	parts.State.OnSet = func(s service.Status) {
@@ -231,7 +239,7 @@ func (c *chronicle) refute(a *answer, cause *adminapi.Cause, complete bool) span
 			return !complete || !slices.ContainsFunc(c.grants, func(at time.Duration) bool { return s.From+blur < at && at < s.Until-blur })
 		})
 	}
-	return overlooked.Minus(c.evictedHolds(membersOf(a.wants))...)
+	return overlooked.Minus(c.evictedHolds(membersOf(a.wants))...).Minus(c.earlierTerms(recorded)...)
 }
 
 // withoutHold returns the times at which a cause blames a holder, and lists no hold of that client.

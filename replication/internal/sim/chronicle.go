@@ -20,6 +20,8 @@ type chronicle struct {
 	grants []time.Duration
 	// reigns has the times for which each process was active.
 	reigns []*spans.Span
+	// stepDowns are the ends of the terms of a quorum's leaders.
+	stepDowns []stepDown
 	// revivals are the times in which a holder was missing from all tables, before it came back.
 	revivals []spans.Span
 	// clocksDiffer is set once a node's clocks have left virtual time.
@@ -241,6 +243,22 @@ func (c *chronicle) undisputed(until time.Duration) spans.Set {
 		return nil
 	}
 	return spans.Of(current...).Minus(others...).Minus(c.revivals...)
+}
+
+// stepDown is the end of a leader's term. Its reign goes on if it stays frozen until it is elected again.
+type stepDown struct {
+	reign *spans.Span
+	at    time.Duration
+}
+
+// earlierTerms returns the part of a reign after which its leader has stepped down, and then made a record.
+func (c *chronicle) earlierTerms(recorded time.Duration) (terms []spans.Span) {
+	for _, s := range c.stepDowns {
+		if s.at < recorded && recorded < s.reign.Until {
+			terms = append(terms, spans.Span{From: s.reign.From, Until: s.at})
+		}
+	}
+	return terms
 }
 
 // poolFollowed narrows undisputed for the record of a pool. A node learns the members from a waiter's request.

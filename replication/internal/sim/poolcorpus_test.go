@@ -59,4 +59,8 @@ var poolCorpus = map[uint64]Options{
 	84000001469: quorumWithPools,
 	// An old node merged a shared lock as it became active, and crashed. The simulator had the wrong limit for it.
 	3233: sharedWithPools,
+	// A node took its role back on a broken disk, resumed after a jump of its clock, and did not tell its waiters.
+	9104002371: sharedWithPools,
+	// A leader rebuilt its tables in a failed handoff, and blamed a waiter for the time of a forgotten holder.
+	9104000787: quorumWithPools,
 }
