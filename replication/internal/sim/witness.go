@@ -152,7 +152,7 @@ func (c *witness) releaseOldest(h *host) {
 func (c *witness) leave() {
 	c.locks, c.released = nil, nil
 	active := c.w.active()
-	if active == nil {
+	if active == nil || c.w.failure != nil {
 		return
 	}
 
