@@ -70,6 +70,6 @@ func TestProcessJobThatFailsDuringAStallIsFailing(t *testing.T) {
 		time.AfterFunc(time.Second, relay.stall.Unlock)
 		o.writeExecutable(key, "")
 		o.wantExit(run, 3)
-		o.expectAdmin(1, "status --check-jobs "+key, "with exit code 3")
+		o.expectAlert(key, "with exit code 3")
 	}
 }
