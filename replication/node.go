@@ -165,7 +165,7 @@ func (n *observers) Observe(shard int, effects []lockcore.Effect, cause shards.C
 		n.trail.Observe(shard, effects, cause)
 	}
 	switch {
-	case !routine, !n.history.Ignores(&effects[0]), n.history.EndsRun(shard, &effects[0]):
+	case !routine, cause.MergedToken != 0, !n.history.Ignores(&effects[0]), n.history.EndsRun(shard, &effects[0]):
 		n.history.Observe(shard, effects, cause)
 	case len(effects) == 2:
 		n.history.ObserveHandover(shard, effects, &cause)

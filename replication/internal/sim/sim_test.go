@@ -194,6 +194,8 @@ var corpus = func() (seeds []uint64) {
 		seeds = append(seeds, seed+1)
 	}
 	return append(seeds,
+		// A merge replaced a holder with a single grant, and the history blamed a waiter for that holder's time.
+		9104003808,
 		// Two nodes with different peers lists shared a place, a generation and a millisecond.
 		5885476998100, 6000016581,
 		// The last node that knew of a generation died just after another node had started.
