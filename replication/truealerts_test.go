@@ -62,8 +62,9 @@ type jobPlay struct {
 	nodes  []*hosttest.ClusterNode
 	cables *hosttest.Cables
 	jobs   []*playedJob
-	// fault is that of the current round. exposed is the job whose run ends during that fault, or nil.
-	fault   string
+	// fault is the entry of jobFaults that the current round injects.
+	fault string
+	// exposed is the job whose run ends during that fault, or nil.
 	exposed *playedJob
 }
 
