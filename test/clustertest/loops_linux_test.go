@@ -32,7 +32,9 @@ func TestClustersWithChangingLoops(t *testing.T) {
 	})
 
 	t.Run("the other tests pass", func(t *testing.T) {
-		tests := exec.CommandContext(t.Context(), patched, "-test.timeout=15m")
+		// The patch sets GOMAXPROCS and the number of loops, which are all that the skipped test looks at.
+		const skip = "-test.skip=^TestProcessOnOneCoreRaisesGOMAXPROCSOnlyForAnEventLoop$"
+		tests := exec.CommandContext(t.Context(), patched, "-test.timeout=15m", skip)
 		tests.Env = append(tests.Environ(), "CADDYLOCK_FULL_TESTS=ci", "CADDYLOCK_BINARY=")
 		if out, err := tests.CombinedOutput(); err != nil {
 			t.Errorf("%v\n%s", err, out)
