@@ -119,7 +119,8 @@ func TestRecordsOfVanishedUpstreamsAreDropped(t *testing.T) {
 	}
 }
 
-// In the worst case, each proxy sends requests to the broken upstream whenever its judge admits it.
+// Requests arrive at the proxies in turns, so each proxy meets every return of the broken upstream. Real
+// proxies can fail a few more, because they also ask their judges between two answers.
 func TestBrokenUpstreamFailsAtMost27Of60SlowRequestsAtThreeProxies(t *testing.T) {
 	const working, answerTime = 3, 5 * time.Second
 	proxies := []*court{newCourt(t), newCourt(t), newCourt(t)}
