@@ -85,6 +85,8 @@ suite_python() {
 	# The tests turn warnings into errors, and their rivals take keys without releasing them.
 	sed -i 's/"-Werror", /&"-Wignore:unreleased lock", /' tests/support.py
 	export PYTEST_ADDOPTS="-W 'ignore:unreleased lock'"
+	# The tests of 0.6 to 0.9 call this private method by its former name.
+	sed -i 's/\.core\.ask_abilities/.core.router.expect_outcomes/' tests/*.py
 	run "$root/client/python/.venv-test/bin/python" -m pytest -q -rfE --continue-on-collection-errors ||
 		failures '^[A-Z]{5,6} tests/([^ []+(\[[^]]*\])?).*'
 	require_passes '[0-9]+ passed'

@@ -108,7 +108,7 @@ def test_an_event_at_any_point_has_its_ordinary_effect(event, monkeypatch):
 
 def begin_job(stage: Stage, **options: object) -> AcquireMembers:
     """Acquire a member of a pool for a block that succeeds, once the abilities are known."""
-    post(stage, stage.core.ask_abilities)
+    post(stage, stage.core.router.expect_outcomes)
     stage.advance(0)
     for question in range(len(stage.sent)):
         stage.reply("F pools outcome", to=question)

@@ -247,9 +247,9 @@ class BaseLock:
         """Make the release tell the server how a scheduled or a pool's block has ended."""
         if self._caller.outcome is None:
             self._caller.outcome = b""
-            core = self._runner.core
-            if not core.router.expects_outcomes:
-                self._runner.post(core.ask_abilities)
+            router = self._runner.core.router
+            if not router.expects_outcomes:
+                self._runner.post(router.expect_outcomes)
 
     def _end_run(self, error: BaseException | None) -> None:
         """Record how such a block has ended, unless the lock has an outcome."""

@@ -28,10 +28,6 @@ class Session(Context):
         self.operations: dict[Operation, None] = {}
         self.closing = False
 
-    def ask_abilities(self) -> None:
-        """Ask on all present and future connections, so that no release waits for the answer."""
-        self.router.expect_outcomes()
-
     def wake(self) -> None:
         """Go on closing. Each operation or lock that ends while `closing` asks for this call."""
         raise NotImplementedError
