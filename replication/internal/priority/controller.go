@@ -65,7 +65,7 @@ type Controller struct {
 	// announcedSecured is the generation of the journal in the last heartbeats.
 	announcedSecured uint64
 	healing          healing
-	// standbyDue is when the successor of a handoff gives up waiting for a standby, or 0 if it does not wait.
+	// standbyDue is when a new generation gives up waiting for a standby, or 0 if it does not wait.
 	standbyDue lockcore.Instant
 	// lostStandbys says when this active node lost each standby that may have taken over since.
 	lostStandbys map[string]lockcore.Instant

@@ -88,7 +88,7 @@ func (c *Controller) obstacle(addr string) string {
 	return "is stopping"
 }
 
-// awaitStandby delays the synchronous replies of a handoff's successor. Every standby has to join its new log
+// awaitStandby delays the synchronous replies of a new generation. Every standby has to join the new log
 // first, so a crash would otherwise lose the first grants. The bound is the one for a silent standby.
 func (c *Controller) awaitStandby() {
 	if c.expectsStandby() {

@@ -165,7 +165,12 @@ func (c *Controller) thaw(paused bool) {
 // every grant belongs to exactly one generation.
 func (c *Controller) bumpGeneration(generation uint64) {
 	c.freeze()
+	hadStandby := c.Sender.CountInSync() > 0
 	c.beginGeneration(generation, c.Sender.EndLog())
+	if hadStandby {
+		c.awaitStandby()
+	}
+
 	c.Store.RequestBound()
 	c.thaw(false)
 	c.announceActive()

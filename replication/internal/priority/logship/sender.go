@@ -219,9 +219,10 @@ func (s *Sender) relist() {
 }
 
 // CloseGate delays the replies to all decisions of a new log, until [Sender.SettleGate] no longer holds them.
+// Replies that still wait for an entry of the previous log go on waiting.
 func (s *Sender) CloseGate() {
 	s.holding = true
-	s.gate.Advance(s.indexBase)
+	s.gate.Advance(min(s.gate.Acked(), s.indexBase))
 }
 
 // SettleGate makes the gate match the followers that are left. With hold, it releases no reply until the
