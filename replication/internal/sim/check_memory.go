@@ -47,6 +47,9 @@ func (w *world) noteKeptLocks(p *process) {
 func (w *world) noteKeeper(l *witnessed, h *host) {
 	l.keepers = append(l.keepers, h)
 	l.unaware = slices.DeleteFunc(l.unaware, func(other *host) bool { return other == h })
+	if l.from.host == h {
+		l.unrecorded = w.isUnrecorded(l)
+	}
 	if h.leavesNoTrace() || h.disk.erased {
 		w.noteGone(h)
 	}
@@ -95,7 +98,7 @@ func (l *witnessed) wasLostBy(h *host) bool {
 func (w *world) checkWitnessed(p *process) {
 	for _, l := range w.witness.locks {
 		if l.heldAt(p) {
-			l.untraceable = false // This node answers for the lock from now on.
+			l.untraceable, l.unrecorded = false, false // This node answers for the lock from now on.
 			continue
 		}
 
@@ -109,6 +112,8 @@ func (w *world) checkWitnessed(p *process) {
 			l.lacking = true
 		case l.untraceable:
 			w.exempt(exemptUntraceable)
+		case l.unrecorded:
+			w.exempt(exemptUnrecorded)
 		case slices.Contains(l.unaware, p.host):
 			w.exempt(exemptUnaware)
 			l.lacking = true
@@ -172,6 +177,8 @@ func (w *world) checkNoSilentLoss(active *process) {
 			w.exempt(exemptRecovered)
 		case l.untraceable:
 			w.exempt(exemptUntraceable)
+		case l.unrecorded:
+			w.exempt(exemptUnrecorded)
 		case l.lacking && slices.ContainsFunc(l.keepers, (*host).mayHaveForgotten):
 			w.exempt(exemptUnreplicated)
 		default:

@@ -34,6 +34,17 @@ func TestMemoryChecksCanFail(t *testing.T) {
 			s.w.memberLeft = true
 			s.do("b is stopped")
 		}},
+		{"a grant is lost beside an unwritable manifest that names its generation", "no-silent-loss", wild, func(s *story) {
+			invent(s)
+			l, a := s.w.witness.locks[0], s.running("a")
+			l.from, l.generation = a, a.generation
+			s.do("a is reloaded with journal off")
+			s.do("+ 1s")
+			s.do("the disk of a fails, then b dies")
+			s.do("+ 1s")
+			s.do("a logs served-not-stored")
+			l.unrecorded = s.w.isUnrecorded(l)
+		}},
 		{"a node lacks a grant of which only its peer is unaware", "no-silent-loss", crashes, func(s *story) {
 			invent(s)
 			s.do("b dies, then the disk of b is lost, then b starts")
@@ -88,5 +99,42 @@ func TestErasedDiskExcusesOnlyTheLocksThatWentWithIt(t *testing.T) {
 	}
 	if c.locks[0].untraceable {
 		t.Error("the lock that b has taken over is excused too")
+	}
+}
+
+func TestUnwritableManifestExcusesOnlyTheLocksOfAnUnrecordedGeneration(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		beforeCrash string
+		excused     bool
+	}{
+		"the disk stays broken":         {"+ 1s", true},
+		"the manifest is written later": {"the disk of a works again", false},
+		"a peer records the generation": {"b starts", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStory(t, 1)
+			s.do("options replication sync, journal off")
+			s.do("the cluster is a, b")
+			witness := &s.w.witness
+			witness.machine = s.newMachine("witness")
+			witness.acquire(s.running("a"), func() {})
+			s.do("+ 100ms")
+			s.do("a dies, then b dies")
+			s.do("a starts")
+			s.do("the disk of a fails")
+			s.do("+ 61s")
+
+			witness.acquire(s.running("a"), func() {})
+			s.do(c.beforeCrash)
+			s.do("+ 3s")
+			s.do("a dies")
+			if witness.locks[0].unrecorded {
+				t.Error("the lock of the first generation is excused")
+			}
+			if got := witness.locks[1].unrecorded; got != c.excused {
+				t.Errorf("the lock of the second generation is excused: %t, want %t", got, c.excused)
+			}
+		})
 	}
 }

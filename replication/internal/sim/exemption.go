@@ -1,9 +1,12 @@
 package sim
 
 import (
+	"bytes"
+	"encoding/json"
 	"slices"
 
 	"github.com/caddylock/caddylock/replication/internal/copies"
+	"github.com/caddylock/caddylock/replication/journal"
 )
 
 // exemption is a reason for which a check accepts the loss of a lock. README.md explains each.
@@ -12,6 +15,7 @@ type exemption int
 const (
 	exemptUntraceable exemption = iota
 	exemptUnreplicated
+	exemptUnrecorded
 	exemptUnaware
 	exemptRecovered
 	exemptUnprotected
@@ -21,6 +25,7 @@ const (
 var exemptionNames = [numExemptions]string{
 	exemptUntraceable:  "untraceable lock",
 	exemptUnreplicated: "unreplicated lock",
+	exemptUnrecorded:   "unrecorded lock",
 	exemptUnaware:      "unaware host",
 	exemptRecovered:    "recovered quorum",
 	exemptUnprotected:  "no standby in sync",
@@ -45,6 +50,34 @@ func (w *world) noteGone(h *host) {
 
 // leavesNoTrace reports whether the cluster will never learn from the host's disk what its process has held.
 func (h *host) leavesNoTrace() bool { return !h.member || h.old || h.disk.isBlank() }
+
+// isUnrecorded reports whether no manifest names the lock's generation, because the node that answered could not
+// write its own. That node may serve only if its manifest already says that its journal is incomplete.
+func (w *world) isUnrecorded(l *witnessed) bool {
+	if !l.from.manifestFailed || l.from.host.disk.manifest().Locks != "incomplete" {
+		return false
+	}
+
+	return !slices.ContainsFunc(w.hosts, func(h *host) bool {
+		m := h.disk.manifest()
+		return max(m.Followed, m.Lineage.Last().Generation) >= l.generation
+	})
+}
+
+// storedManifest has the fields of a manifest that tell a restart what it may lack.
+type storedManifest struct {
+	Locks    string
+	Followed uint64
+	Lineage  copies.Lineage
+}
+
+// manifest reads the manifest regardless of the disk's faults. A missing or damaged one is empty.
+func (s *storage) manifest() (m storedManifest) {
+	_, value, _ := journal.ReadSlots(s.journal.Clone(), "manifest")
+	_, text, _ := bytes.Cut(value, []byte("\n"))
+	_ = json.Unmarshal(text, &m)
+	return m
+}
 
 // noteUnaware marks the locks of which a starting host cannot know. If its disk was erased, that is all of them.
 // If it was the last to stop and returns within its peers' longest wait, it is those granted since its stop.

@@ -86,6 +86,8 @@ type process struct {
 	merging uint64
 	// knewActive is set once the node has been active or has known an active node.
 	knewActive bool
+	// manifestFailed is set once the node has warned that it cannot write its manifest.
+	manifestFailed bool
 	// pauseUnnoticed is set from the end of a long pause until the node detects the pause.
 	pauseUnnoticed bool
 	term           *term

@@ -98,6 +98,8 @@ func (w *world) observeLog(p *process, event, addr string, fields []zapcore.Fiel
 		p.host.notRestored = keysOf(fields)
 	case "locks-in-doubt":
 		w.acceptLossSoon(p)
+	case "served-not-stored":
+		p.manifestFailed = true
 	case "paused":
 		p.pauseUnnoticed = false
 	case "handoff-started":

@@ -63,4 +63,6 @@ var poolCorpus = map[uint64]Options{
 	9104002371: sharedWithPools,
 	// A leader rebuilt its tables in a failed handoff, and blamed a waiter for the time of a forgotten holder.
 	9104000787: quorumWithPools,
+	// A node crashed twice on a full disk that refused its manifest too, which leaves an unrecorded lock.
+	9104002463: quorumWithPools,
 }

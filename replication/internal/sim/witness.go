@@ -25,6 +25,9 @@ type witnessed struct {
 	key     string
 	token   uint64
 	renewal bool
+	// from is the process that answered, and generation the one that it had then.
+	from       *process
+	generation uint64
 	// askedAt is the time of the request, from which the holder counts its lease.
 	askedAt time.Duration
 	// lacking is set once a running node lacked the lock when another ended, or began to serve without it.
@@ -34,6 +37,8 @@ type witnessed struct {
 	// untraceable reports whether a host has taken the lock with it, and givenUp whether the recovery of a
 	// quorum has left it behind.
 	untraceable, givenUp bool
+	// unrecorded reports whether the process that answered has ended while no manifest named its generation.
+	unrecorded bool
 	// keepers are the hosts whose process ended while it had the lock.
 	keepers []*host
 	// reported is set once an operator was told of a loss that may include this lock.
@@ -129,6 +134,7 @@ func (c *witness) noteRefused(key string) {
 // record allows for a node that has ended while its reply was on the way.
 func (c *witness) record(l *witnessed, from *process, token uint64) {
 	l.token = token
+	l.from, l.generation = from, from.generation
 	if q := c.w.quorum; q != nil && q.recoveredFrom != 0 {
 		l.givenUp = from.position.Cluster == q.recoveredFrom
 	}
