@@ -54,9 +54,17 @@ func (cn *conn) askAbilities() *abilities {
 	return cn.abilities
 }
 
-// take keeps r if it is the answer. An older server refuses the question, and so names nothing. a may
-// be nil. conn.mu must be held.
-func (a *abilities) take(r *wire.Reply) {
+// forgetAbilities drops the answer that a node gave before its promotion. cn.mu must be held.
+func (cn *conn) forgetAbilities() {
+	if cn.abilities != nil && cn.abilities.tag == 0 {
+		cn.abilities = nil
+	}
+}
+
+// takeAbilities keeps r if it is the answer. An older server refuses the question, and so names nothing.
+// cn.mu must be held.
+func (cn *conn) takeAbilities(r *wire.Reply) {
+	a := cn.abilities
 	if a == nil || a.tag == 0 || a.tag != r.Tag {
 		return
 	}
@@ -64,17 +72,34 @@ func (a *abilities) take(r *wire.Reply) {
 		a.names = strings.Fields(string(r.Text))
 	}
 	a.tag = 0
+	cn.link.client.router.outcomesTaken.Store(slices.Contains(a.names, wire.AbilityOutcome))
 	close(a.answered)
 }
 
 // can reports whether the server has named an ability in time. Use it for a fact that a request can
 // do without.
 func (cn *conn) can(ctx context.Context, ability string) bool {
+	names, _ := cn.abilitiesInTime(ctx)
+	return slices.Contains(names, ability)
+}
+
+// takesOutcomes reports whether to send an outcome on cn. A node that has just taken over may answer
+// late, and then the latest answer of any node decides. A node that is too old after all refuses the
+// question before it closes the connection, so the next attempt has no outcome.
+func (cn *conn) takesOutcomes(ctx context.Context) bool {
+	if names, answered := cn.abilitiesInTime(ctx); answered {
+		return slices.Contains(names, wire.AbilityOutcome)
+	}
+	return cn.link.client.router.outcomesTaken.Load()
+}
+
+// abilitiesInTime waits for the server's abilities, until abilitiesTimeout after the question.
+func (cn *conn) abilitiesInTime(ctx context.Context) (names []string, answered bool) {
 	c := cn.link.client
 	a := cn.askAbilities()
 	select {
 	case <-a.answered:
-		return slices.Contains(a.names, ability)
+		return a.names, true
 	default:
 	}
 
@@ -88,5 +113,5 @@ func (cn *conn) can(ctx context.Context, ability string) bool {
 
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
-	return slices.Contains(a.names, ability)
+	return a.names, a.tag == 0
 }

@@ -20,7 +20,7 @@ const generationTimeout = 15 * time.Second
 func (r *router) shouldRetry(cn *conn, res *result) bool {
 	switch {
 	case res.kind == wire.KindMoved:
-		r.redirected(cn, res.addr)
+		r.redirected(cn, res)
 	case res.isRetryable():
 		r.noteError(cn, res.code)
 	case rejectsCredentials(res.code) && !cn.creds.equal(r.client.opts.readCredentials()):
@@ -39,19 +39,28 @@ func (r *router) replaceOutdated(cn *conn) {
 	r.refresh()
 }
 
-// redirected records that the server behind cn redirected a request to addr.
-func (r *router) redirected(cn *conn, addr string) {
+// redirected records that the server behind cn redirected a request.
+func (r *router) redirected(cn *conn, res *result) {
 	r.client.count.redirects.Add(1)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if res.addr != cn.link.addr && res.seq <= cn.promotedSeq {
+		return // The caller has woken up late, and the server has been promoted since its reply.
+	}
 	cn.markInactive()
-	cn.link.err = fmt.Errorf("not the active node: redirected to %s", addr)
+	cn.link.err = fmt.Errorf("not the active node: redirected to %s", res.addr)
+	r.follow(cn, res.addr)
+	r.refresh()
+}
+
+// follow directs requests to addr, which the server behind cn has named as active. If cn was opened to
+// that address, the address may lead to another node by now, so follow dials it again. Meanwhile the
+// hint keeps requests from the standbys, which could be frozen. r.mu must be held.
+func (r *router) follow(cn *conn, addr string) {
 	if addr == cn.link.addr {
 		r.replaceNow(cn)
-	} else {
-		r.hint(addr)
 	}
-	r.refresh()
+	r.hint(addr)
 }
 
 // hasActive reports whether a link is connected to an active node of the newest generation. r.mu
@@ -94,12 +103,15 @@ func (r *router) noteGeneration(addr string, generation uint64) (stale []*conn) 
 	return stale
 }
 
-// confirmGeneration records that a node reported itself active in a generation. r.mu must be held.
-func (r *router) confirmGeneration(generation uint64) {
-	r.seenGeneration = max(r.seenGeneration, generation)
+// confirmActive records that the node behind cn has reported itself active. It returns stale connections
+// like noteGeneration. r.mu must be held.
+func (r *router) confirmActive(cn *conn) (stale []*conn) {
+	stale = append(r.noteGeneration(cn.link.addr, cn.generation), r.tieLosers(cn)...)
+	r.seenGeneration = max(r.seenGeneration, cn.generation)
 	if r.seenGeneration >= r.generation {
 		r.reportedActive = ""
 	}
+	return stale
 }
 
 // noteUnreachable falls back to the newest confirmed generation if a newer one was only reported to
@@ -222,20 +234,21 @@ func (r *router) handleNotice(cn *conn, msg notice) {
 	r.mu.Lock()
 	namesItself := msg.addr == cn.link.addr
 	outdated := msg.generation < r.generation
-	var stale []*conn
-	if !outdated {
-		stale = r.noteGeneration(msg.addr, msg.generation)
+	promoted := namesItself && cn.standby && !outdated && !cn.draining.Load()
+	cn.standby = !namesItself
+	if promoted {
+		r.promoteAndUnlock(cn, msg.generation)
+		return
 	}
+
 	if !namesItself {
 		// A server that names another node is not active, even if its generation is outdated.
 		cn.markInactive()
 	}
-	switch {
-	case outdated:
-	case namesItself:
-		r.replaceNow(cn)
-	default:
-		r.hint(msg.addr)
+	var stale []*conn
+	if !outdated {
+		stale = r.noteGeneration(msg.addr, msg.generation)
+		r.follow(cn, msg.addr)
 	}
 	r.refresh()
 	moved := !namesItself || msg.generation != cn.generation
@@ -248,17 +261,26 @@ func (r *router) handleNotice(cn *conn, msg notice) {
 	}
 }
 
+// promoteAndUnlock goes on using the connection to a standby that has become active. A new one would
+// cost a lookup and a TLS handshake, for all clients at once. If only the address has moved to the
+// active node, the standby redirects the next request, and that replaces the connection.
+//
+// The pending acquires stay, because the node executes the requests that it has buffered. A resend on
+// the same connection would get two replies with one tag. r.mu must be held.
+func (r *router) promoteAndUnlock(cn *conn, generation uint64) {
+	cn.active, cn.generation, cn.link.err = true, generation, nil
+	cn.mu.Lock()
+	cn.seenActive, cn.promotedSeq = true, cn.lastSeq
+	cn.forgetAbilities()
+	cn.mu.Unlock()
+	r.adoptAndUnlock(cn, r.confirmActive(cn))
+}
+
 // markActive records that a server thought to be a standby has executed a request.
 func (r *router) markActive(cn *conn) {
 	r.mu.Lock()
 	cn.active, cn.generation = true, r.generation
-	change := r.claimReplay(cn)
-	r.wakeIfActive(cn)
-	r.refresh()
-	r.mu.Unlock()
-	if change != 0 {
-		r.client.startReplay(cn, change)
-	}
+	r.adoptAndUnlock(cn, nil)
 }
 
 // markInactive records that the server is not active. router.mu must be held.

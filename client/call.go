@@ -61,6 +61,7 @@ type result struct {
 	left    time.Duration
 	waiters int
 	addr    string
+	seq     uint64 // of a redirected call
 	holder  *Holder
 	waiting *Waiting
 	details *wire.Details
@@ -99,7 +100,7 @@ func (cl *call) setReply(r *wire.Reply, received, notBefore int64) {
 	}
 	switch r.Kind {
 	case wire.KindMoved:
-		cl.result.addr = string(r.Addr)
+		cl.result.addr, cl.result.seq = string(r.Addr), cl.seq
 	case wire.KindCan:
 		cl.result.canExtend = r.Can(wire.AbilityExtend)
 	case wire.KindWhy:

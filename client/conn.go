@@ -90,6 +90,11 @@ type conn struct {
 	// active and generation are the server's role and generation, as it reported them.
 	active     bool
 	generation uint64
+	// standby reports whether the server's hello or latest notice said that it is not active. Unlike
+	// active, it ignores replies, because they can overtake the notice of a promotion.
+	standby bool
+	// promotedSeq is the value of lastSeq at that notice.
+	promotedSeq uint64
 	// replayedFor is the value of router.activeChanges for which a replay last started here.
 	replayedFor uint64
 

@@ -95,7 +95,7 @@ func (cn *conn) exchangeHello() (r wire.Reply, copied bool, err error) {
 // noteRole records what the reply to the hello says about the cluster.
 func (cn *conn) noteRole(r *wire.Reply) {
 	cn.active = r.Role == wire.RoleActive
-	cn.seenActive = cn.active
+	cn.seenActive, cn.standby = cn.active, !cn.active
 	cn.generation = r.Generation
 	if !cn.active && string(r.Active) != "?" && string(r.Active) != "-" {
 		cn.notices = append(cn.notices, notice{addr: string(r.Active), generation: r.Generation})

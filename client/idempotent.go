@@ -145,7 +145,7 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 		return attempt{}, err
 	}
 
-	reports := ic.outcome != 0 && cn.can(ctx, wire.AbilityOutcome)
+	reports := ic.outcome != 0 && cn.takesOutcomes(ctx)
 	manual := ic.op == wire.OpRelease && ic.client.opts.manual && cn.can(ctx, wire.AbilityFacts)
 	if ic.owner != nil && ic.owner.copied.Load() {
 		return attempt{}, &LostError{Key: ic.key, Token: ic.token, Reason: ErrCopied}

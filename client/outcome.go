@@ -12,7 +12,7 @@ import (
 // server, which shows the outcome in its history if the lock has [WithAtLeast] or the key is monitored.
 // [Client.Do] and [Client.DoAll] set the outcome themselves for a lock with WithAtLeast or [WithMonitor],
 // and [Client.DoAny] and [Client.DoSome] always do. For any other lock, the release may have to ask
-// whether the server takes outcomes, and goes without one if the answer takes over 500 ms.
+// whether the server takes outcomes, and goes without one if no server has answered after 500 ms.
 //
 // The text of err is not sent. Its exit code is, if it has a method ExitCode like [os/exec.ExitError].
 func (l *Lock) SetOutcome(err error) { l.setOutcome(outcomeOf(err)) }

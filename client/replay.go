@@ -126,7 +126,13 @@ func (cn *conn) barrier() bool {
 	cl.req.Target = cl.req.Tag
 	cl.sent = c.now()
 	cl.deadline = cl.sent + int64(releaseTimeout)
-	return cn.roundTrip(c.lifetime, cl) && !cl.result.isRetryable()
+	if !cn.roundTrip(c.lifetime, cl) {
+		return false
+	}
+	if cl.result.kind == wire.KindMoved {
+		c.router.redirected(cn, &cl.result) // An idle client has no other request that would find out.
+	}
+	return !cl.result.isRetryable()
 }
 
 const (

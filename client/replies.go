@@ -89,7 +89,7 @@ func (cn *conn) handleLine(line []byte, at int64) error {
 	}
 	cl := cn.findCall(r)
 	if cl == nil {
-		cn.abilities.take(r)
+		cn.takeAbilities(r)
 		return cn.handleUnmatched(r)
 	}
 	if !answers(r, &cl.req) {

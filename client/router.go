@@ -19,6 +19,8 @@ type router struct {
 	usable atomic.Pointer[[]*conn]
 	// expectsOutcomes reports whether a release may have an outcome. See expectOutcomes.
 	expectsOutcomes atomic.Bool
+	// outcomesTaken reports whether the server that last named its abilities takes outcomes.
+	outcomesTaken atomic.Bool
 
 	mu         sync.Mutex
 	configured []*link // to the addresses passed to New
@@ -32,8 +34,8 @@ type router struct {
 	// generation is the newest known generation, and generationAt is when it was last seen.
 	generation   uint64
 	generationAt time.Time
-	// seenGeneration is the newest generation in which a node said in its own hello that it is
-	// active. While generation is newer than that, reportedActive is the address reported for it.
+	// seenGeneration is the newest generation in which a node has called itself active.
+	// While generation is newer than that, reportedActive is the address reported for it.
 	seenGeneration uint64
 	reportedActive string
 	// lastGeneration and lastActive identify the latest active node that the client was connected
@@ -158,30 +160,30 @@ func (r *router) connected(cn *conn) {
 	cn.noAcquires = c.closing.Load()
 	var stale []*conn
 	if cn.active {
-		stale = append(r.noteGeneration(cn.link.addr, cn.generation), r.tieLosers(cn)...)
-		r.confirmGeneration(cn.generation)
+		stale = r.confirmActive(cn)
 	} else if len(cn.notices) > 0 && cn.notices[0].generation >= r.generation {
 		stale = r.noteGeneration(cn.notices[0].addr, cn.notices[0].generation)
 		r.hint(cn.notices[0].addr)
 	}
-	change := r.claimReplay(cn)
-	r.wakeIfActive(cn)
-	r.refresh()
-	r.unlockAndLog()
 	c.count.connects.Add(1)
-	c.opts.log.Debug("connected to a lock server",
+	r.logLater(slog.LevelDebug, "connected to a lock server",
 		"addr", cn.link.addr, "active", cn.active, "generation", cn.generation)
-	closeStale(stale)
-	if change != 0 {
-		c.startReplay(cn, change)
-	}
+	r.adoptAndUnlock(cn, stale)
 }
 
-// wakeIfActive ends the backoff of all operations if cn leads to an active node. r.mu must be held.
-func (r *router) wakeIfActive(cn *conn) {
+// adoptAndUnlock routes requests by the new role of cn, and closes the stale connections. For an active
+// node it also ends the backoff of all operations, and starts a replay if one is due. r.mu must be held.
+func (r *router) adoptAndUnlock(cn *conn, stale []*conn) {
+	change := r.claimReplay(cn)
 	if cn.active {
 		close(r.activeFound)
 		r.activeFound = make(chan struct{})
+	}
+	r.refresh()
+	r.unlockAndLog()
+	closeStale(stale)
+	if change != 0 {
+		r.client.startReplay(cn, change)
 	}
 }
 

@@ -55,6 +55,8 @@ export class Pool {
   readonly connections = new Set<Connection>();
   /** The tokens delivered last. They distinguish a duplicate reply from a stray grant. */
   readonly recentGrants = new Ring<string>(MAX_RECENT_GRANTS);
+  /** Whether the server that last named its abilities takes outcomes. */
+  outcomesTaken = false;
 
   constructor(
     /** Reports whether a token belongs to one of the client's locks. */
@@ -96,6 +98,8 @@ export class Connection implements Receiver, Greeter {
   /** The server's role and generation, as far as the client knows. */
   active = false;
   generation = 0;
+  /** What the hello or the latest notice said. A reply can overtake the notice of a promotion. */
+  standby = false;
   /** A draining connection gets no new requests, and closes after its last reply. */
   draining = false;
   readonly pending = new ChurnMap<number, Call>();
@@ -170,6 +174,15 @@ export class Connection implements Receiver, Greeter {
     return this.#abilities?.names?.includes(ability) ?? false;
   }
 
+  /**
+   * Reports whether to send an outcome. A node that has just taken over may answer late, and then
+   * the latest answer of any node decides. A node that is too old refuses the question before it
+   * closes the connection.
+   */
+  takesOutcomes(): boolean {
+    return this.#abilities?.names ? this.can("outcome") : this.pool.outcomesTaken;
+  }
+
   /** Sends a request once, and returns its reply if that arrives in time. */
   async roundTrip(request: Request, timeout: number, signal?: AbortSignal) {
     const sleeper = new Sleeper(this.context.clock, signal);
@@ -191,6 +204,17 @@ export class Connection implements Receiver, Greeter {
       this.#givenUp.add(number);
       this.#transport.write(`X ${number}\n`);
     }
+  }
+
+  /**
+   * Goes on with a standby that has become active, and that executes the pending acquires. If only
+   * the address has moved to the active node, a redirect replaces the connection.
+   */
+  promote(generation: number): void {
+    this.active = true;
+    this.generation = generation;
+    this.link.error = undefined;
+    if (this.#abilities?.names) this.#abilities = undefined;
   }
 
   markInactive(): void {
@@ -266,6 +290,7 @@ export class Connection implements Receiver, Greeter {
       this.#handleHello(message, now);
     } else if ("tag" in message && message.tag === this.#abilities?.tag) {
       this.#abilities.learn(message);
+      this.pool.outcomesTaken = this.can("outcome");
     } else if ("key" in message) {
       this.#handleReply(message, now);
     } else if (message.kind === "notice") {
@@ -281,6 +306,7 @@ export class Connection implements Receiver, Greeter {
       this.state = "open";
       this.context.identity.endHello(this);
       this.active = message.active;
+      this.standby = !message.active;
       this.generation = message.generation;
       this.#nextPing = now + this.context.settings.pingInterval;
       this.context.clock.set(this.#timer, this.#nextPing);

@@ -96,6 +96,8 @@ export abstract class Operation extends Sleeper {
       await this.sleep(due);
       for (const watchers of wakers) watchers.delete(this.wake);
     }
+    // A promotion that arrives together with the answer makes the connection ask again.
+    if (connection.askAbilities() !== abilities) return this.awaitAbilities(connection, timeout);
     return abilities.names !== undefined;
   }
 

@@ -7,7 +7,7 @@ import { formatTime, isNotHeld, type Reply, type Request } from "./wire.js";
 
 /** How long a caller waits for a release. */
 export const RELEASE_TIMEOUT = 5000;
-/** A release goes without its outcome if the server's abilities take longer than this. */
+/** How long a release with an outcome waits for the server's abilities. */
 const OUTCOME_TIMEOUT = 500;
 
 /** How a scheduled job has ended. */
@@ -57,7 +57,7 @@ export class Release extends Repeatable {
   }
 
   override request(tag: number, connection: Connection): Request {
-    const facts = this.outcome && connection.can("outcome") ? `+outcome=${this.outcome}` : "";
+    const facts = this.outcome && connection.takesOutcomes() ? `+outcome=${this.outcome}` : "";
     if (this.keepUntil === 0) {
       return { op: "R", tag, args: this.token, key: this.key, final: this.endsRun, facts };
     }

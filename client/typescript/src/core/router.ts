@@ -38,7 +38,7 @@ export class Router implements LinkObserver {
   /** The newest known generation, and when it was last seen. */
   #generation = 0;
   #generationAt = 0;
-  /** The newest generation in which a node called itself active in its hello. */
+  /** The newest generation in which a node called itself active. */
   #confirmedGeneration = 0;
   /** The address that another node reported for a generation newer than that. */
   #reportedActive = "";
@@ -114,7 +114,7 @@ export class Router implements LinkObserver {
     );
   }
 
-  /** Registers a new connection, and the address of the active node from its hello. */
+  /** Applies the reply to a hello, or the notice of a promotion. */
   connected(connection: Connection, activeAddress: string): void {
     const { generation, link } = connection;
     if (connection.active) {
@@ -177,8 +177,17 @@ export class Router implements LinkObserver {
       return;
     }
     const namesItself = address === connection.link.address;
+    const current = generation >= this.#generation;
+    const promoted = namesItself && connection.standby && current && !connection.draining;
+    connection.standby = !namesItself;
+    if (promoted) {
+      connection.promote(generation);
+      this.connected(connection, "-");
+      return;
+    }
+
     if (!namesItself) connection.markInactive();
-    if (generation >= this.#generation) {
+    if (current) {
       this.#noteGeneration(connection, address, generation);
       this.#move(connection, address);
     }
@@ -210,7 +219,8 @@ export class Router implements LinkObserver {
 
   #move(from: Connection, address: string): void {
     if (address === from.link.address) from.link.replaceNow(from);
-    else this.#followHint(address);
+    // During a dial, no request may go to a standby that could be frozen.
+    this.#followHint(address);
   }
 
   #current(): Connection[] {

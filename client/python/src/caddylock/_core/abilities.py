@@ -8,7 +8,7 @@ from .timers import Sleeper
 
 
 class Abilities:
-    """A question that a connection asks at most once, and its answer."""
+    """A question that is asked at most once, and its answer."""
 
     def __init__(self, core: Context) -> None:
         self._core = core

@@ -65,6 +65,7 @@ class Pool:
         self.on_copy = on_copy  # called when another process turns out to use the client's ID
         self.connections: dict[Connection, None] = {}
         self.changed: dict[Connection, None] = {}  # new, closed, or with lines to write
+        self.outcomes_taken = False  # by the server that last named its abilities
 
 
 class Attempt:
@@ -97,6 +98,8 @@ class Connection:
         self.number = 0
         self.greeted = False
         self.active = False
+        # What the hello or the latest notice said. A reply can overtake the notice of a promotion.
+        self.standby = False
         self.generation = 0
         # epoch counts the times that the server said that it is not active. Replies to attempts
         # from an earlier epoch do not show that it is active again.
@@ -182,6 +185,7 @@ class Connection:
             self._deliver(attempt, reply)
         elif self.abilities.is_answered_by(reply):
             self.abilities.learn(reply)
+            self._pool.outcomes_taken = b"outcome" in self.abilities.names
         elif reply.kind == b"P" and self._ping and reply.tag == self._ping[0]:
             self.last_echo, self._ping = max(self.last_echo, self._ping[1]), None
         elif reply.kind == b"A" and reply.fields[0] not in self.grants:
@@ -196,6 +200,7 @@ class Connection:
             self._accepted_as = identity.id
             role, address, generation = reply.fields
             self.greeted, self.active, self.generation = True, role == b"active", int(generation)
+            self.standby = not self.active
             self._next_ping = self.core.now + self.core.settings.ping_interval
             self.core.timers.set(self, self._next_ping)
             self.link.connected(self, wire.text(address))
@@ -236,6 +241,26 @@ class Connection:
         settings = self.core.settings
         tls = settings.tls.current() if settings.tls else None
         return self.tls is not tls or self._access_token != settings.access_token.current()
+
+    def takes_outcomes(self) -> bool:
+        """Report whether to send an outcome.
+
+        A node that has just taken over may answer late, and then the latest answer of any node
+        decides. A node that is too old refuses the question before it closes the connection.
+        """
+        if self.abilities.answered:
+            return b"outcome" in self.abilities.names
+        return self._pool.outcomes_taken
+
+    def promote(self, generation: int) -> None:
+        """Go on with a standby that has become active, and that executes the pending acquires.
+
+        If only the address has moved to the active node, a redirect replaces the connection.
+        """
+        self.active, self.generation = True, generation
+        self.link.error = ""
+        if self.abilities.answered:
+            self.abilities = Abilities(self.core)
 
     def mark_inactive(self) -> None:
         """Record that the server is not active."""

@@ -21,7 +21,7 @@ RELEASE_TIMEOUT = 5.0
 _KEPT_AFTER_INTERRUPT = RELEASE_TIMEOUT + 2.0
 # By default a server keeps a silent waiter for client_timeout plus reconnect_grace.
 _WAITER_EXPIRY = 20.0
-_OUTCOME_TIMEOUT = 0.5  # A release goes without its outcome if the abilities take longer.
+_OUTCOME_TIMEOUT = 0.5  # A release with an outcome waits this long for the abilities.
 
 
 class _Cleanup(Request):
@@ -166,7 +166,7 @@ class ReleaseHold(Release):
             self.abilities_timeout = _OUTCOME_TIMEOUT
 
     def prepare(self, connection: Connection) -> None:
-        reports = self._outcome and b"outcome" in connection.abilities.names
+        reports = self._outcome and connection.takes_outcomes()
         self._facts = b"+outcome=" + self._outcome if reports else b""
 
     def _end_of_unseen_work(self) -> float:

@@ -106,7 +106,7 @@ class Router:
             self._generation, self._confirmed, self._reported = newest, newest, ""
 
     def connected(self, connection: Connection, active_address: str) -> None:
-        """Apply the reply to a hello."""
+        """Apply the reply to a hello, or the notice of a promotion."""
         generation = connection.generation
         if connection.active:
             self._note_generation(connection, connection.address, generation)
@@ -154,9 +154,17 @@ class Router:
             connection.link.replace(connection, keep_using=True)
             return
         elsewhere = address != connection.address
+        current = generation >= self._generation
+        promoted = connection.standby and not elsewhere and current and not connection.draining
+        connection.standby = elsewhere
+        if promoted:
+            connection.promote(generation)
+            self.connected(connection, "-")
+            return
+
         if elsewhere:
             connection.mark_inactive()
-        if generation >= self._generation:
+        if current:
             self._note_generation(connection, address, generation)
             self._move(connection, address)
         self._refresh()
@@ -180,8 +188,7 @@ class Router:
     def _move(self, connection: Connection, address: str) -> None:
         if address == connection.address:
             connection.link.replace(connection, keep_using=False)
-        else:
-            self._follow(address)
+        self._follow(address)  # During a dial, no request may go to a standby that could be frozen.
 
     def _follow(self, address: str) -> None:
         if self._active():

@@ -33,6 +33,9 @@ final class Connection implements Transport.Listener {
   boolean active;
   long generation;
 
+  /** What the hello or the latest notice said. A reply can overtake the notice of a promotion. */
+  boolean standby;
+
   /** Whether the server has shown that it knows neither limits nor holder lookups. */
   boolean tooOld;
 
@@ -194,6 +197,16 @@ final class Connection implements Transport.Listener {
     return abilities;
   }
 
+  /**
+   * Reports whether to send an outcome. A node that has just taken over may answer late, and then
+   * the latest answer of any node decides. A node that is too old refuses the question before it
+   * closes the connection.
+   */
+  boolean takesOutcomes() {
+    Abilities own = abilities();
+    return own.areKnown() ? own.include(Abilities.OUTCOME) : core.router.outcomesTaken;
+  }
+
   /** Makes the server ignore requests that are still in transit on other connections. */
   void giveUp(List<Long> others) {
     for (long other : others) {
@@ -240,6 +253,19 @@ final class Connection implements Transport.Listener {
     return !pending.isEmpty();
   }
 
+  /**
+   * Goes on with a standby that has become active, and that executes the pending acquires. If only
+   * the address has moved to the active node, a redirect replaces the connection.
+   */
+  void promote(long newGeneration) {
+    active = true;
+    generation = newGeneration;
+    link.failure = null;
+    if (abilities != null && abilities.areKnown()) {
+      abilities = null;
+    }
+  }
+
   void markInactive() {
     active = false;
     inactiveThrough = sequence;
@@ -279,6 +305,7 @@ final class Connection implements Transport.Listener {
       greeted = true;
       core.identity.endTurn(this);
       active = reply.active;
+      standby = !active;
       generation = reply.generation;
       silence.cancel();
       pinger.after(core.settings.pingInterval());
@@ -300,6 +327,7 @@ final class Connection implements Transport.Listener {
       }
     } else if (abilities != null && reply.tag == abilities.tag) {
       abilities.learn(reply);
+      core.router.outcomesTaken = abilities.include(Abilities.OUTCOME);
     } else if (reply.op == 0) {
       core.router.noticed(this, reply.address, reply.generation);
     } else {

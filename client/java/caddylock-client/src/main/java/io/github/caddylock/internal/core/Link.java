@@ -81,6 +81,15 @@ final class Link {
     }
   }
 
+  /** Like {@link #replace}, but the old connection gets no more requests. */
+  void replaceNow(Connection old) {
+    replace(old);
+    old.drain();
+    if (connection == old) {
+      connection = null;
+    }
+  }
+
   /** Redials at once, but only once in each interval, in case the server drops every connection. */
   void disconnected(Connection ended) {
     if (watched != ended) {

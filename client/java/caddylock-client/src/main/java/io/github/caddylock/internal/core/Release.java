@@ -10,7 +10,7 @@ final class Release extends Repeatable {
   /** How long a caller waits for a release. */
   static final long TIMEOUT = 5 * Timer.SECOND;
 
-  /** A release goes without the job's outcome if the server's abilities take longer than this. */
+  /** How long a release with an outcome waits for the server's abilities. */
   private static final long OUTCOME_TIMEOUT = 500 * Timer.MILLISECOND;
 
   private final long token;
@@ -71,7 +71,7 @@ final class Release extends Repeatable {
 
   @Override
   String factsFor(Connection connection) {
-    return !facts.isEmpty() && connection.abilities().include(Abilities.OUTCOME) ? facts : "";
+    return !facts.isEmpty() && connection.takesOutcomes() ? facts : "";
   }
 
   @Override

@@ -165,6 +165,8 @@ final class Replay {
               countDown();
             } else if (reply != null && reply.isError()) {
               later(Operation.RETRY_INTERVAL, () -> send(op, target, key, leaseEnd));
+            } else if (reply != null) {
+              core.router.turnedAway(active, reply); // An idle client would not find out otherwise.
             }
           });
     }

@@ -33,6 +33,9 @@ final class Router {
 
   final int configuredLinks;
 
+  /** Whether the server that last named its abilities takes outcomes. */
+  boolean outcomesTaken;
+
   private final Core core;
   private final Generations generations;
   private final List<Link> links = new ArrayList<>();
@@ -119,16 +122,21 @@ final class Router {
     fresh.link.connected(fresh);
     open.add(fresh);
     core.reactor.log(Level.DEBUG, "connected to the lock server " + fresh.link.address);
+    applyRole(fresh, activeAddress);
+  }
+
+  /** Applies the reply to a hello, or the notice of a promotion. */
+  private void applyRole(Connection source, String activeAddress) {
     List<Connection> stale = new ArrayList<>();
-    if (fresh.active) {
-      stale.addAll(report(fresh.link.address, fresh.generation));
-      stale.addAll(busy(other -> losesTie(other, fresh)));
-      generations.confirm(fresh.generation);
-      foundActive(fresh);
+    if (source.active) {
+      stale.addAll(report(source.link.address, source.generation));
+      stale.addAll(busy(other -> losesTie(other, source)));
+      generations.confirm(source.generation);
+      foundActive(source);
     } else if (!activeAddress.equals("?")
         && !activeAddress.equals("-")
-        && fresh.generation >= generations.newest()) {
-      stale.addAll(report(activeAddress, fresh.generation));
+        && source.generation >= generations.newest()) {
+      stale.addAll(report(activeAddress, source.generation));
       hint(activeAddress);
     }
     refresh();
@@ -177,7 +185,7 @@ final class Router {
 
   /** Replaces a connection whose credentials have been renewed since its handshake. */
   void replaceOutdated(Connection connection) {
-    follow(connection, connection.link.address);
+    connection.link.replaceNow(connection);
     refresh();
   }
 
@@ -188,11 +196,20 @@ final class Router {
       return;
     }
     boolean namesOther = !address.equals(connection.link.address);
+    boolean current = generation >= generations.newest();
+    boolean promoted = !namesOther && connection.standby && current && connection.isInUse();
+    connection.standby = namesOther;
+    if (promoted) {
+      connection.promote(generation);
+      applyRole(connection, "-");
+      return;
+    }
+
     if (namesOther) {
       connection.markInactive();
     }
     List<Connection> stale = report(address, generation);
-    if (generation >= generations.newest()) {
+    if (current) {
       follow(connection, address);
     }
     refresh();
@@ -298,16 +315,10 @@ final class Router {
   }
 
   private void follow(Connection connection, String address) {
-    Link link = connection.link;
-    if (!address.equals(link.address)) {
-      hint(address);
-      return;
+    if (address.equals(connection.link.address)) {
+      connection.link.replaceNow(connection);
     }
-    link.replace(connection);
-    connection.drain();
-    if (link.connection == connection) {
-      link.connection = null;
-    }
+    hint(address); // During a dial, no request may go to a standby that could be frozen.
   }
 
   /** Directs requests to an address that a server named, unless an active node is connected. */
