@@ -4,6 +4,7 @@ package selfcheck
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -101,11 +102,21 @@ func (s *Check) check(p *pings, cfg *config.Cluster) {
 	case p.lastOK.IsZero(), s.env.Stopped():
 	case s.turnedAway() != turnedAway:
 		p.lastOK = time.Now() // The node is only full, as its successor would be a moment later.
+	case resolverFailed(err):
+		// Open connections still work, and the successor's name would not resolve either. A node that
+		// had failed before stays so until a ping succeeds.
+		p.lastOK = time.Now()
 	case time.Since(p.lastOK) > p.tolerance(timeout) && !s.failing.Load():
 		p.outages, p.lastOutage = p.recentOutages()+1, time.Now()
 		s.env.Log().Warn("this node does not answer at its own address", zap.String("event", "own-address-silent"), zap.Error(err))
 		s.failing.Store(true)
 	}
+}
+
+// resolverFailed reports whether a lookup ended without saying whether the name exists.
+func resolverFailed(err error) bool {
+	lookup, ok := errors.AsType[*net.DNSError](err)
+	return ok && !lookup.IsNotFound
 }
 
 func ping(ctx context.Context, cfg *config.Cluster, timeout time.Duration) (err error) {
