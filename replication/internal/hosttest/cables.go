@@ -2,8 +2,10 @@ package hosttest
 
 import (
 	"context"
+	"maps"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -13,16 +15,19 @@ import (
 // Cables causes faults on the connections of a cluster and its clients.
 type Cables struct {
 	network network
+	// resolverSilent makes every dial time out in the lookup of its name.
+	resolverSilent atomic.Bool
 
 	mu           sync.Mutex
 	socks        map[string][]net.Conn // by the address of either end
+	clientConns  map[string]int        // by the address of the node
 	unplugged    string
 	stalledUntil time.Time
 }
 
 // NewCables connects nodes that are not started yet.
 func NewCables(nodes []*ClusterNode) *Cables {
-	c := &Cables{network: nodes[0].network, socks: make(map[string][]net.Conn)}
+	c := &Cables{network: nodes[0].network, socks: make(map[string][]net.Conn), clientConns: make(map[string]int)}
 	for _, n := range nodes {
 		n.Dial = func(ctx context.Context, addr string) (net.Conn, error) { return c.dial(ctx, n.Addr, addr) }
 	}
@@ -36,11 +41,27 @@ func (c *Cables) ClientDialer() client.Option {
 		if err != nil {
 			return nil, err
 		}
+
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.clientConns[addr]++
 		return stallingConn{sock, c}, nil
 	})
 }
 
+// ClientConns returns how many connections the clients have opened to each address so far.
+func (c *Cables) ClientConns() map[string]int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.clientConns)
+}
+
 func (c *Cables) dial(ctx context.Context, from, to string) (net.Conn, error) {
+	if c.resolverSilent.Load() {
+		<-ctx.Done()
+		return nil, &net.DNSError{Name: to, Err: ctx.Err().Error(), UnwrapErr: ctx.Err(), IsTimeout: true}
+	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.unplugged == from || c.unplugged == to {
@@ -72,6 +93,9 @@ func (c *Cables) PlugIn() {
 	defer c.mu.Unlock()
 	c.unplugged = ""
 }
+
+// SilenceResolver keeps the nodes and the clients from opening connections. Those that are open go on working.
+func (c *Cables) SilenceResolver() { c.resolverSilent.Store(true) }
 
 // Stall keeps the clients' requests from the nodes for a time. It returns at once.
 func (c *Cables) Stall(d time.Duration) {
