@@ -4,8 +4,8 @@ import "time"
 
 // Unheard is a [Conn] that knows whether its client may be on the other side of a partition.
 type Unheard interface {
-	// Unheard reports whether the node is cut off from a peer, and has not heard from the client since. The
-	// connection must end if that lasts.
+	// Unheard reports whether the node is cut off from a peer, and has not heard from the client since. That
+	// must not last for ever, because it postpones expiries.
 	Unheard() bool
 }
 
@@ -16,7 +16,7 @@ const expiryRetry = 250 * time.Millisecond
 //
 // A node that is cut off from everyone hears no renewals, because the holder sends them to the node that has
 // taken over. A grant to the waiter would reach nobody, but its greater token would evict that holder in the
-// merge. So the lease runs on until the waiter sends a ping or loses its connection.
+// merge. So the lease runs on until the waiter is heard or loses its connection.
 func (t *Table) postponeExpiry(now Instant, l, holder *lock) bool {
 	if holder.lease.final() || t.waitersInLine(l) == 0 || !t.queue(l).front().unheard() {
 		return false

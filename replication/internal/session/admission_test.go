@@ -201,6 +201,24 @@ func TestConnectionQuotaAllowsReconnect(t *testing.T) {
 	})
 }
 
+func TestPlainWaiterGivesWayAtTheConnectionQuota(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := limitedHost(t, 64, teamRules(hosttest.QuotaFor("anna", access.Quota{MaxConnections: 1})))
+		waiter := h.ConnectWithCertificate(hosttest.Certificate{Name: "anna"})
+		waiter.Send("A 600 0 anna/k", "A 30 0 anna/k").Expect(t, "A ")
+		time.Sleep(time.Minute)
+		if waiter.IsDisconnected() {
+			t.Fatal("the waiter was disconnected before another client needed its place")
+		}
+
+		h.ConnectWithCertificate(hosttest.Certificate{Name: "anna"}).Send("A 30 0 anna/other").Expect(t, "A ")
+		if !waiter.IsDisconnected() {
+			t.Error("the identity has two connections, want one")
+		}
+	})
+}
+
 // A client that was asked to reconnect briefly has two connections.
 func TestConnectionQuotaAllowsReplacement(t *testing.T) {
 	t.Parallel()

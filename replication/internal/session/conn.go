@@ -24,6 +24,8 @@ type Conn struct {
 	supervised bool
 	// isRemoteClient is set by a hello that came over the network. The node's own probes send none.
 	isRemoteClient atomic.Bool
+	// knowsPings is set by the first hello or ping. Until then the client is plain, and may wait in silence.
+	knowsPings atomic.Bool
 	// wakeup makes a waiting handler check its condition again.
 	wakeup chan struct{}
 

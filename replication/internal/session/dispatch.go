@@ -52,6 +52,7 @@ func (c *Conn) dispatch(now lockcore.Instant, line []byte) bool {
 	}
 	switch code, invalid := err.(wire.Code); {
 	case r.Op == wire.OpPing:
+		c.knowsPings.Store(true)
 		c.out.Add(&wire.Reply{Kind: wire.KindPong, Tag: r.Tag})
 	case c.greeting == helloRejected:
 		c.refuse(&r, wire.CodeNeedHello)
@@ -96,6 +97,7 @@ func (c *Conn) hello(now lockcore.Instant, r *wire.Request) bool {
 		c.refuse(r, wire.CodeClientInUse)
 	default:
 		c.greeting = named
+		c.knowsPings.Store(true)
 		c.noteHello(now)
 		c.out.Add(c.server.helloReply(r.Tag))
 	}

@@ -15,6 +15,7 @@
 //
 //   - handler: the goroutine in [Server.Serve]. An event loop usually reads in its place, and hands
 //     back whenever something has to be waited for.
+//   - plain client: one that has sent neither H nor P, such as a person with nc.
 //   - batch: the requests of one read. Their replies and log entries are sent together.
 //   - buffered request: one that waits until this node or another one may decide.
 //

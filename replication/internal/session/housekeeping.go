@@ -42,9 +42,10 @@ type Supervised interface {
 // errSilent is worded for a person who types the protocol by hand.
 const errSilent wire.Malformed = "nothing was heard for too long while an acquire waited; send P every 5 seconds"
 
-// closeIfSilent closes a connection that waits for a lock but has stopped sending pings.
+// closeIfSilent closes a connection that waits for a lock but has stopped sending pings. It leaves a plain
+// client to TCP keepalive.
 func (c *Conn) closeIfSilent(now lockcore.Instant) {
-	if c.supervised {
+	if c.supervised || !c.knowsPings.Load() {
 		return
 	}
 	if c.lastReadAt().Add(c.options().ClientTimeout) <= now && !c.aborted.Load() && c.hasWaiters() {

@@ -52,6 +52,7 @@ func TestTimedOutConnectionGetsNoGrant(t *testing.T) {
 	holder := h.connect()
 	client, server := nodetest.Pipe()
 	waiter, conn := h.serve(client, slowToEnd{server})
+	waiter.Expect("P", "P")
 	token := holder.Acquire("30", "k")
 	waiter.Send("A 30 0 k")
 	poll.Until(t, "the acquire waits", func() bool { return strings.HasSuffix(holder.Call("Q k"), " 1 k") })

@@ -38,7 +38,8 @@ func (r *Registry) admit(e *entry, identity string, now lockcore.Instant) (evict
 	}
 	atLimit := func() bool { return o.Access != nil && g.conns.Len() >= r.allowance(identity, g, o).Limit }
 	if atLimit() {
-		// Clients ping three times per timeout, so a live one is never silent for half of it.
+		// Clients ping three times per timeout, so a live one is never silent for half of it. A plain
+		// client may be, but its silence must not keep the others out.
 		evicted = r.evictSilent(g, now, o.ClientTimeout/2)
 	}
 	if atLimit() || !e.gate.Admit(identity, o.Access != nil) {
