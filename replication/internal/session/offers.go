@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/caddylock/caddylock/internal/campaign"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -10,6 +11,13 @@ import (
 const offerSilence = lockcore.OfferTime - HousekeepingInterval
 
 const errOfferIgnored wire.Malformed = "nothing was heard after an offer; answer O at once, on the same connection"
+
+// mayMissOffer reports whether an offer goes to the candidate for one key, which loses only its place if it stays
+// silent. Its program may just be busy, and needs the connection to renew its other locks. Unlike a proxy or the
+// user of a pool, it rarely has more waiters in the same queue.
+func mayMissOffer(offer *lockcore.Effect) bool {
+	return offer.Take == 0 && campaign.IsCandidate(offer.Wait)
+}
 
 // noteOffer starts the time of offerSilence, unless it runs already.
 func (c *Conn) noteOffer() {
