@@ -12,8 +12,10 @@ from types import SimpleNamespace
 import pytest
 
 from caddylock import ClientClosed, LockLost, Refused, Unavailable
+from caddylock._core.wire import CANDIDATE_WAIT
 from caddylock.election import AsyncElection, Election
 from caddylock.testing import FakeServer
+from stage import Stage
 from support import PATIENCE, PROJECT, environment, eventually, run_program, until
 
 BRIEF = 0.001
@@ -31,6 +33,15 @@ def refuse_twice(server, monkeypatch, code):
     monkeypatch.setattr(
         server._table, "_acquire", lambda *args: refusals.pop() if refusals else acquire(*args)
     )
+
+
+@pytest.mark.parametrize(("lease", "asks"), [(29.999, True), (30, False)])
+def test_a_candidate_asks_for_offers_only_with_a_short_lease(lease: float, asks: bool) -> None:
+    stage = Stage("a,b")
+    stage.acquire(lease=lease, wait=CANDIDATE_WAIT)
+    if asks:
+        stage.reply("F facts offer")
+    assert ["+offer" in line for line in stage.lines() if line.startswith("A")] == [asks]
 
 
 def test_stop_tells_the_work_waits_for_it_and_then_resigns(server):

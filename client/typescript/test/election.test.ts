@@ -35,10 +35,22 @@ function refusedTwice(code: string) {
 }
 
 test("the fake names a leader right after its start", async () => {
-  const election = new Election(new FakeLockServer().client({ name: "red" }), "k");
-  election.start((term) => once(term.signal, "abort"));
-  assert.match((await election.leader())?.name ?? "", /^red/);
-  await election.stop();
+  for (const lease of [undefined, 15_000]) {
+    const election = new Election(new FakeLockServer().client({ name: "red" }), "k", { lease });
+    election.start((term) => once(term.signal, "abort"));
+    assert.match((await election.leader())?.name ?? "", /^red/);
+    await election.stop();
+  }
+});
+
+test("a candidate asks for offers only with a lease below 30 seconds", async () => {
+  for (const lease of [29_999, 30_000, undefined]) {
+    const stage = new Stage();
+    stage.intercept = (line) =>
+      line.includes(" 0 can ") ? `F${line.slice(1, line.indexOf(" "))} facts offer` : undefined;
+    await new Election(stage.client, "k", { lease }).run(() => {});
+    assert.equal(stage.requests("A")[0]?.line.includes("+offer"), lease === 29_999);
+  }
 });
 
 test("stop tells the work, waits for it, and then resigns", async () => {

@@ -12,6 +12,10 @@ from ._core import wire
 Duration: TypeAlias = float | timedelta
 """A number of seconds, or a timedelta."""
 
+# A candidate asks for offers only with a shorter lease, because a busy event loop misses them.
+# From this lease on, the server drops a dead candidate before its dead leader's lease ends.
+_OFFER_BELOW_LEASE = 30
+
 
 class LockOptions(TypedDict, total=False):
     """The keyword arguments of `lock`, `acquire` and their forms for several keys."""
@@ -80,7 +84,7 @@ class Terms:
         self.monitor = _monitor(options.get("monitor"))
         self.scheduled = bool(self.at_least or self.monitor)
         # Without an offer, a candidate that has died with its leader would get the key for a lease.
-        self.offer = self.wait == wire.CANDIDATE_WAIT
+        self.offer = self.wait == wire.CANDIDATE_WAIT and self.lease < _OFFER_BELOW_LEASE
         self.plain = not self.scheduled and most is None and not self.margin and not self.offer
         # The fast path sends this between the tag and the key.
         self.fields = b"%b %b " % (self.note, wire.terms(self.lease, self.limit, self.wait))

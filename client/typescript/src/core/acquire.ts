@@ -19,6 +19,11 @@ import {
 
 /** How long a failed acquire waits for the details of its error. */
 const LOOKUP_TIMEOUT = 500;
+/**
+ * A candidate asks for offers only with a shorter lease, because a busy event loop misses them.
+ * From this lease on, the server drops a dead candidate before its dead leader's lease ends.
+ */
+const OFFER_BELOW_LEASE = 30_000;
 const OWN_LOCK = "it is held by this client, and locks are not reentrant";
 
 /** Acquires one key, and reports that to the hook. */
@@ -60,7 +65,8 @@ class KeyAcquisition extends Acquisition<HeldLock> {
    * client of the fake dies, and there the question would let a test's next call overtake this one.
    */
   get #wantsOffer(): boolean {
-    return this.terms.wait === CANDIDATE_WAIT && !this.session.runtime.instant;
+    const { wait, lease } = this.terms;
+    return wait === CANDIDATE_WAIT && lease < OFFER_BELOW_LEASE && !this.session.runtime.instant;
   }
 
   protected override prepare(connection: Connection): Promise<boolean> | undefined {
