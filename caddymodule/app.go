@@ -81,7 +81,7 @@ type App struct {
 	ReconnectGrace caddy.Duration `json:"reconnect_grace,omitempty"`
 
 	// How long a waiting client may stay silent, or any client may leave replies unread, before it
-	// is disconnected. Default: 15s.
+	// is disconnected. A client that has sent neither H nor P may wait in silence. Default: 15s.
 	ClientTimeout caddy.Duration `json:"client_timeout,omitempty"`
 
 	// How long a client may use one connection before it is asked to reconnect. It keeps its locks

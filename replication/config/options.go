@@ -45,7 +45,7 @@ type Options struct {
 	// ReconnectGrace is how long a resendable acquire keeps its place without a connection.
 	ReconnectGrace time.Duration
 	// ClientTimeout is how long a client may stay silent while it waits for a lock, and how long
-	// it may leave its replies unread.
+	// it may leave its replies unread. A client that has sent neither H nor P may wait in silence.
 	ClientTimeout time.Duration
 	// MaxConnectionAge is how long a client may use one connection; 0 means no limit.
 	MaxConnectionAge time.Duration
