@@ -43,6 +43,7 @@ func (c *Controller) Reconfigure(cfg config.Cluster) {
 		c.step(&role.HandoffRequested{})
 		c.WaitWhile(c.Env.Context, c.Env.Options().FailureTimeout, c.handoffUndecided)
 	}
+	gainsPeers := !c.hasPeers() && len(cfg.Peers) > 1
 	c.config = cfg
 	c.Agreement.Configure(cfg)
 	for addr, failure := range c.dialErrors {
@@ -52,7 +53,7 @@ func (c *Controller) Reconfigure(cfg config.Cluster) {
 		}
 	}
 	if mustRejoin {
-		c.rejoin()
+		c.rejoin(gainsPeers)
 		return
 	}
 	c.Sender.Configure(cfg.Peers)
@@ -62,7 +63,7 @@ func (c *Controller) Reconfigure(cfg config.Cluster) {
 }
 
 // rejoin starts over as a new member that keeps its copy of the locks.
-func (c *Controller) rejoin() {
+func (c *Controller) rejoin(gainsPeers bool) {
 	for _, l := range c.sortedLinks() {
 		c.Reconciler.ReportConflicts(&l.merge)
 		l.Close(engine.ErrReconfigured)
@@ -70,6 +71,11 @@ func (c *Controller) rejoin() {
 	clear(c.links)
 	if c.isActive() {
 		c.demote(true)
+		if gainsPeers {
+			// A single node has sent no notice. Without this one, a client that connected during its start
+			// would take the next for a standby's promotion, and would not resend its waiters.
+			c.Clients.AnnounceActive(c.config.Advertise, c.Shards.Tokens.Generation())
+		}
 	}
 	c.Sender.DropAll()
 	c.Sender.Configure(c.config.Peers)
