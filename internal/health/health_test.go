@@ -121,9 +121,12 @@ var verdicts = map[string]struct {
 	"own rules stand out":  {"nodes-differ", "differently from all other nodes", func(s *scene) { s.b.Differences, s.c.Differences = "rules", "rules" }},
 	"other list and rules": {"peer-trouble nodes-differ", "attention. list See", func(s *scene) { s.b.Error, s.b.Differences = "list; rules", "rules" }},
 	"half upgraded":        {"versions-differ", "a runs v1\nb runs v2", func(s *scene) { s.b.Version = "v2" }},
-	"old peer":             {"shared-locks-blocked copy-withheld", "b runs.*shared locks are refused.*b: no copy", func(s *scene) { s.b.BlocksShared, s.b.CopyWithheld = true, true }},
-	"deaf active node":     {"clients-shut-out", "a: clients cannot connect", func(s *scene) { s.a.ShutsOutClients = true }},
-	"deaf standby":         {"peer-trouble", "", func(s *scene) { s.b.ShutsOutClients = true }},
+	"0.10 beside 0.1": {"versions-differ", "a runs v0.10.0\nb runs v0.1.0", func(s *scene) {
+		s.Version, s.a.Version, s.b.Version, s.c.Version = "v0.10.0", "v0.10.0", "v0.1.0", "v0.10.0"
+	}},
+	"old peer":         {"shared-locks-blocked copy-withheld", "b runs.*shared locks are refused.*b: no copy", func(s *scene) { s.b.BlocksShared, s.b.CopyWithheld = true, true }},
+	"deaf active node": {"clients-shut-out", "a: clients cannot connect", func(s *scene) { s.a.ShutsOutClients = true }},
+	"deaf standby":     {"peer-trouble", "", func(s *scene) { s.b.ShutsOutClients = true }},
 
 	"doubt":     {"locks-in-doubt", "granted again. damaged Wait until the doubt ends", func(s *scene) { s.Doubt = &adminapi.Doubt{Cause: "damaged"} }},
 	"full disk": {"journal-fails storage-fails", "", func(s *scene) { s.Journal.Error, s.StorageError = "full", "full" }},

@@ -27,6 +27,9 @@ var copies = []struct{ files, before string }{
 	{"*.md", mavenVersion},
 	{"*.md", `target/caddylock-client-`},
 	{"README.md", `npm install \./caddylock-`},
+	{"tutorial.md", `, version v`},
+	// A bare * would also match the previous package. apt takes the last file, and 0.9 sorts after 0.10.
+	{"upgrading.md", `apt install \./caddylock_`},
 }
 
 func TestManifestsHaveTheNumber(t *testing.T) {

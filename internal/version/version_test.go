@@ -13,9 +13,11 @@ func TestEveryKindOfBuildNamesItsRelease(t *testing.T) {
 		"v0.0.0-20261217114811-679bee5120fe":   dev + "+679bee5120fe",
 		"v0.3.1-0.20261217114811-679bee5120fe": dev + "+679bee5120fe",
 		"v0.0.0-20261217114811-679bee5120fe+dirty": dev,
-		"v1.2.0+dirty": dev,
-		"v1.2.0-rc.1":  "v1.2.0-rc.1",
-		"v1.2.0":       "v1.2.0",
+		"v0.10.1-0.20261217114811-679bee5120fe":    dev + "+679bee5120fe",
+		"v0.10.0":                                  "v0.10.0",
+		"v1.2.0+dirty":                             dev,
+		"v1.2.0-rc.1":                              "v1.2.0-rc.1",
+		"v1.2.0":                                   "v1.2.0",
 	} {
 		own := &debug.Module{Path: module, Version: recorded}
 		other := &debug.Module{Path: "example.com/other", Version: "v9.9.9"}

@@ -14,6 +14,7 @@ journal: ""
 # The image that packaging/Dockerfile builds.
 image:
   repository: caddylock
+  # Quote a tag such as "0.10", which YAML would read as the number 0.1.
   tag: local
   # "sha256:…" pins the image, and replaces the tag.
   digest: ""
