@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/caddylock/caddylock/internal/version"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/platform"
 )
@@ -49,6 +50,18 @@ func since(number string) []*release {
 
 // before returns the releases that precede the one with this number.
 func before(number string) []*release { return releases[:len(releases)-len(since(number))] }
+
+func TestReleasesAscendToTheCurrentNumber(t *testing.T) {
+	t.Parallel()
+	later := version.Number
+	for _, r := range slices.Backward(releases) {
+		number := r.number + ".0"
+		if sortable(number) >= sortable(later) {
+			t.Errorf("release %s does not precede %s; sort releases.txt, or raise the number in internal/version", r.number, later)
+		}
+		later = number
+	}
+}
 
 // eachRelease runs a parallel subtest for each release.
 func eachRelease(t *testing.T, list []*release, test func(t *testing.T, r *release)) {
