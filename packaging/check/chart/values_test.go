@@ -180,6 +180,11 @@ func TestAlertsAreTheSharedRulesForOneJob(t *testing.T) {
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("apart from the job, got %q, want %q", got, want)
 	}
+	for i, group := range shared.Groups {
+		if !reflect.DeepEqual(o.rules.Spec.Groups[i].Interval, group.Interval) {
+			t.Errorf("the chart changes the interval of the group %s", group.Name)
+		}
+	}
 }
 
 // expressions maps the names of alerts to their expressions.

@@ -1,6 +1,7 @@
 package prometheus
 
 import (
+	"cmp"
 	"math"
 	"os"
 	"regexp"
@@ -19,8 +20,8 @@ import (
 
 var promParser = parser.NewParser(parser.Options{})
 
-// alerts reads the rules as Prometheus does.
-func alerts(t *testing.T) (rules []rulefmt.Rule) {
+// ruleGroups reads the rules as Prometheus does.
+func ruleGroups(t *testing.T) []rulefmt.RuleGroup {
 	t.Helper()
 	file, err := os.ReadFile("../../prometheus-alerts.yml")
 	if err != nil {
@@ -33,7 +34,12 @@ func alerts(t *testing.T) (rules []rulefmt.Rule) {
 	if groups == nil {
 		t.FailNow()
 	}
-	for _, g := range groups.Groups {
+	return groups.Groups
+}
+
+func alerts(t *testing.T) (rules []rulefmt.Rule) {
+	t.Helper()
+	for _, g := range ruleGroups(t) {
 		rules = append(rules, g.Rules...)
 	}
 	return rules
@@ -245,9 +251,24 @@ func TestAlertsFireWhenTheyShould(t *testing.T) {
 	}
 }
 
+func isDoubt(rule rulefmt.Rule) bool { return rule.Alert == "CaddyLockLocksInDoubt" }
+
+func TestOnlyTheDoubtOverridesTheOperatorsInterval(t *testing.T) {
+	for _, group := range ruleGroups(t) {
+		for _, rule := range group.Rules {
+			if group.Interval != 0 && !isDoubt(rule) {
+				t.Errorf("%s has the interval %s, want none", rule.Alert, group.Interval)
+			}
+		}
+	}
+}
+
 func TestDoubtOfAMinuteFiresUnlessAPeerIsStillStarting(t *testing.T) {
-	rules := alerts(t)
-	rule := rules[slices.IndexFunc(rules, func(r rulefmt.Rule) bool { return r.Alert == "CaddyLockLocksInDoubt" })]
+	const defaultInterval = time.Minute
+	groups := ruleGroups(t)
+	group := groups[slices.IndexFunc(groups, func(g rulefmt.RuleGroup) bool { return slices.ContainsFunc(g.Rules, isDoubt) })]
+	rule := group.Rules[slices.IndexFunc(group.Rules, isDoubt)]
+	interval := cmp.Or(time.Duration(group.Interval), defaultInterval)
 	for name, c := range map[string]struct {
 		doubt, peerUp string
 		fires         bool
@@ -259,8 +280,10 @@ func TestDoubtOfAMinuteFiresUnlessAPeerIsStillStarting(t *testing.T) {
 	} {
 		data := scraped(t, `caddy_lock_locks_in_doubt{job="lock", instance="a"} `+c.doubt+`
 			caddy_lock_peer_up{job="lock", instance="a", peer="b"} `+c.peerUp)
-		if sent := notifications(t, &rule, data); (sent != nil) != c.fires {
-			t.Errorf("%s: got the notifications %q, want an alert: %t", name, sent, c.fires)
+		for first := time.Duration(0); first < interval; first += 5 * time.Second {
+			if sent := notificationsAt(t, &rule, data, first, interval); (sent != nil) != c.fires {
+				t.Errorf("%s, evaluated from %s on: got the notifications %q, want an alert: %t", name, first, sent, c.fires)
+			}
 		}
 	}
 }
@@ -381,12 +404,17 @@ func evaluate(t *testing.T, rule *rulefmt.Rule, data series, at time.Duration) p
 }
 
 // notifications returns "firing" and "resolved" in the order in which Prometheus would send them for a rule.
-func notifications(t *testing.T, rule *rulefmt.Rule, data series) (sent []string) {
+func notifications(t *testing.T, rule *rulefmt.Rule, data series) []string {
 	t.Helper()
-	const step = 15 * time.Second
-	var pendingSince time.Duration
+	return notificationsAt(t, rule, data, 0, 15*time.Second)
+}
+
+// notificationsAt is like notifications, for a rule that is evaluated at first and then at every step.
+func notificationsAt(t *testing.T, rule *rulefmt.Rule, data series, first, step time.Duration) (sent []string) {
+	t.Helper()
+	pendingSince := first
 	wasFiring := false
-	for at := time.Duration(0); at <= endOfData; at += step {
+	for at := first; at <= endOfData; at += step {
 		if len(evaluate(t, rule, data, at)) == 0 {
 			pendingSince = at + step
 		}
