@@ -22,6 +22,8 @@ func (j *judge) doubt() {
 	switch {
 	case j.Quorum != nil && d.Wait > 0:
 		problem = j.report(locksInDoubt, "This node has lost its log, and does not vote until a majority has given it the locks.", d.Cause, end)
+		// Only a majority can remove a voter, so a change of peers would not help.
+		problem.Advice = "Start any node that is down, because it may have the locks. To accept the loss, see 'caddylock recover'."
 	case d.Wait > 0:
 		problem = j.report(locksInDoubt, lost+".", d.Cause, "this node grants nothing for another "+d.WaitText(), end)
 	default:

@@ -134,8 +134,13 @@ var verdicts = map[string]struct {
 		s.followB()
 		s.b.Stalled = true
 	}},
-	"doubt while a node is down": {"locks-in-doubt peer-unreachable", "Start any node that is down", func(s *scene) {
+	"doubt while a node is down": {"locks-in-doubt peer-unreachable", "Start any node that is down.*gone for good, remove it from peers", func(s *scene) {
 		s.Doubt = &adminapi.Doubt{}
+		s.c.Linked = false
+	}},
+	"lost log while a voter is down": {"locks-in-doubt peer-unreachable", `may have the locks\. To accept`, func(s *scene) {
+		s.quorum(3)
+		s.Doubt = &adminapi.Doubt{Wait: hour}
 		s.c.Linked = false
 	}},
 	"doubt with an end": {"locks-in-doubt", "ends by itself at 2027-03-30 00:00:00", func(s *scene) { s.Doubt = &adminapi.Doubt{Until: now.Add(day)} }},

@@ -54,7 +54,7 @@ var (
 		"Give all nodes the same peers and replication, or stop all active nodes but one.")
 	locksInDoubt = critical("locks-in-doubt",
 		"The node may have forgotten locks.",
-		"Start any node that is down, because it may have the locks. To accept the loss, see 'caddylock recover'.")
+		"Start any node that is down, because it may have the locks. If it is gone for good, remove it from peers. To accept the loss, see 'caddylock recover'.")
 	diskStalled = critical("disk-stalled",
 		"A node takes no part in grants because of its disk.",
 		"Repair the disk, or free space on it. The node resumes by itself.")
