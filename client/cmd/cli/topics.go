@@ -67,6 +67,9 @@ TERM, and KILL after --grace. Processes that outlive the command get --grace to 
 and are then terminated in the same way. Only then is the lock released. If another
 client releases the lock, run notices within 3 seconds, whatever --lease says.
 
+To leave a service running without the lock, start it with setsid, as in
+"setsid ./app >app.log 2>&1 &". nohup is not enough.
+
 With --token, run checks the lock first, and does not release it. While the command
 runs, and once more at its end, run renews the lock for --lease. A lock that has more
 time left keeps that time.

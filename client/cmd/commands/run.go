@@ -28,7 +28,8 @@ const runHelp = `Waits for the lock KEY, runs a command, and releases the lock w
 ended. It renews the lease meanwhile, and exits with the command's code.
 
 The command gets LOCK_KEY and the fencing token LOCK_TOKEN. If the lock is lost, run
-terminates the command and exits with 79.
+terminates the command and exits with 79. It also terminates the processes that the
+command leaves behind, so start a service with setsid.
 
 ` + cli.ExitHelp + `
   caddylock help jobs        Signals, outages and the command's variables`
@@ -38,7 +39,8 @@ const runExample = `
   caddylock run encoders --limit 5 -- ./encode.sh
   caddylock run --any 'gpu/{0..3}' -- sh -c 'train --device "${LOCK_KEY#gpu/}"'
   caddylock run staging --token "$token" -- ./deploy.sh
-  # Hourly, on only one of the machines that have this line in a crontab.
+  # Hourly, on only one of the machines that have these lines in a crontab.
+  PATH=/usr/local/bin:/usr/bin:/bin
   0 * * * * caddylock run job --envfile client.env --try --at-least 5m -- ./job`
 
 func newRun(sys *cli.System) *cobra.Command {
