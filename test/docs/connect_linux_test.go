@@ -20,7 +20,7 @@ func newTeamMember(t *testing.T) *reader {
 	node := ports.FreeWithOffset(t, pageOffset)
 	r.setUp("init --team billing", node)
 	r.local = strings.NewReplacer("/etc/billing", r.home+"/etc", "sudo ", "", "lock1,lock2,lock3", node,
-		"/usr/local/bin", r.home, "/usr/bin/caddylock", r.home+"/caddylock")
+		"/usr/local/bin", r.home)
 	r.run(`mv "$DIR"/teams/billing/client.env .; rm "$DIR"/teams/billing/ca.pem` + "\n" + r.block(connectPage, "sudo install"))
 	return r
 }
@@ -132,7 +132,7 @@ func TestCommandsOfTheGuidesRunForATeam(t *testing.T) {
 	r.expect("caddylock run --any 'billing/gpu/{0..3}' --take 3 --envfile client.env -- printenv LOCK_KEYS", "^billing/gpu/0 billing/gpu/1 billing/gpu/3$")
 
 	const schedules = "docs/use/schedules.md"
-	r.expect(strings.TrimPrefix(r.block(schedules, "0 3 * * *"), "0 3 * * *"), "^under billing/")
+	r.expect(r.cronCommand(schedules, "0 3 * * *"), "^under billing/")
 	_, unit, _ := strings.Cut(r.block(schedules, "ExecStart="), "ExecStart=")
 	timer, _, _ := strings.Cut(unit, "\n")
 	r.expect(timer, "ana-nightly-sync") // It skips the job, and names the run from cron.

@@ -149,7 +149,7 @@ func (d *day) work(team *dayTeam) {
 var (
 	recipeComment = regexp.MustCompile(`(?m)^# recipe (\S+) (.*)$`)
 	outputComment = regexp.MustCompile(`(?m)^# > (.*)$`)
-	cronSchedule  = regexp.MustCompile(`^([\d*/]+ ){5}`)
+	cronSchedule  = regexp.MustCompile(`^PATH=.*\n([\d*/]+ ){5}`)
 	envfileFlag   = regexp.MustCompile(` --envfile \S*client\.env`)
 )
 

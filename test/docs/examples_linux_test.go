@@ -120,6 +120,7 @@ func TestLeaderExamplePassesOnWhenTheLeaderStops(t *testing.T) {
 	r := newTeamMember(t)
 	r.install("scheduler", "#!/bin/sh\necho leading\nread never\n")
 	service := exampleCommand(t, "leader.service", `^ExecStart=(.*)$`)
+	service = strings.Replace(service, "env -i", "env -i PATH=/usr/local/bin:/usr/bin", 1) // Unlike cron, systemd searches both.
 
 	first := r.start(service)
 	first.await("^leading$")

@@ -53,7 +53,7 @@ func newQuickReader(t *testing.T) *reader {
 		env: []string{"HOME=" + home, "PATH=" + home + ":/usr/bin:/bin", "LOCK_ADDR=" + locks, "CADDY_ADMIN=" + admin},
 		local: strings.NewReplacer(
 			"127.0.0.1:7301", locks, ":7301", locks, ":7443", strings.TrimPrefix(ports.Free(t), "127.0.0.1"),
-			"lock1,lock2,lock3", locks, "/usr/local/bin", home, "/usr/bin/caddylock", filepath.Join(home, "caddylock"),
+			"lock1,lock2,lock3", locks, "/usr/local/bin", home,
 			"/etc/caddy", filepath.Join(home, "etc"), "sudo ", "", "sleep 10", "true"),
 	}
 }

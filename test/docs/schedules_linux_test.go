@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -15,14 +16,19 @@ const (
 	noOutput      = `\A\z`
 )
 
-var crontabLine = regexp.MustCompile(`(?m)^(?:[\d*-]+ ){5}(.*)`)
+var (
+	crontabLine = regexp.MustCompile(`(?m)^(?:[\d*-]+ ){5}(.*)`)
+	crontabPath = regexp.MustCompile(`(?m)^PATH=.*`)
+)
 
-// cronCommand returns the command of a page's first crontab line that contains part.
+// cronCommand returns the command of a page's first crontab line that contains part. The command gets
+// the PATH of its own code block, or else cron's, which lacks /usr/local/bin.
 func (r *reader) cronCommand(page, part string) string {
 	r.t.Helper()
 	for _, line := range crontabLine.FindAllStringSubmatch(readFile(r.t, repository, page), -1) {
 		if strings.Contains(line[0], part) {
-			return line[1]
+			path := cmp.Or(crontabPath.FindString(r.block(page, line[0])), "PATH=/usr/bin:/bin")
+			return "(" + path + "; " + line[1] + ")"
 		}
 	}
 	r.t.Fatalf("%s has no crontab line with %q", page, part)

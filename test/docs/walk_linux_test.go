@@ -51,8 +51,18 @@ func TestConfigurationPageRuns(t *testing.T) {
 	t.Parallel()
 	const page = "docs/reference/configuration.md"
 	r := newReader(t)
-	r.save("Caddyfile", merge(r.block(page, "layer4"), r.block(page, "max_lease")))
+	r.save("Caddyfile", merge(r.block(page, "layer4"), r.block(page, "max_lease 1h")))
 	r.expect(r.block(page, "caddy start"), "^Valid configuration$")
+}
+
+func TestJSONConfigurationServesWithItsOption(t *testing.T) {
+	t.Parallel()
+	const page = "docs/reference/configuration.md"
+	r := newReader(t)
+	r.save("caddy.json", r.block(page, `"apps"`))
+	r.expect(r.block(page, "--config caddy.json"), `^\S+ active$`)
+	r.expect("caddylock acquire a --lease 1h", `^\d+$`)
+	r.expect("! caddylock acquire b --lease 2h", "max_lease")
 }
 
 func TestAccessPageRuns(t *testing.T) {

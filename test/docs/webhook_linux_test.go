@@ -54,7 +54,8 @@ func TestWebhookGetsTheTextOfTheMail(t *testing.T) {
 
 	// Cron passes a variable on as it is, but cuts a command at the first %.
 	address, messages := startWebhook(t)
-	variable, _, _ := strings.Cut(r.block(schedulesPage, "curl"), "=https://")
+	before, _, _ := strings.Cut(r.block(schedulesPage, "curl"), "=https://")
+	variable := before[strings.LastIndex(before, "\n")+1:]
 	r.env = append(r.env, variable+"="+address)
 	post, _, _ := strings.Cut(r.cronCommand(schedulesPage, "curl"), "%")
 	mail := "! " + r.cronCommand(schedulesPage, "* caddylock status")

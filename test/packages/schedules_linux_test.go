@@ -24,10 +24,11 @@ func bootWithJob(t *testing.T) *machine {
 // Ten copies of the line stand for ten machines whose clocks differ by up to a second.
 func TestCronRunsJobOnceAndSilently(t *testing.T) {
 	m := bootWithJob(t)
-	line := strings.Join(strings.Fields(commands(t, "use/schedules.md", "Cron"))[5:], " ")
-	m.run(`for i in {0..9}; do
+	path, job, _ := strings.Cut(strings.TrimSpace(commands(t, "use/schedules.md", "Cron")), "\n")
+	line := strings.Join(strings.Fields(job)[5:], " ")
+	m.run(`{ echo ` + path + `; for i in {0..9}; do
 			echo "@reboot sleep 0.$i; ` + line + ` >>/tmp/mail 2>&1 && echo >>/tmp/done"
-		done | crontab -u user -
+		done; } | crontab -u user -
 		rm -f /run/crond.reboot; systemctl restart cron`)
 	m.await("test $(wc -l </tmp/done) = 10")
 	m.run(ranOnce + "; diff /dev/null /tmp/mail")
