@@ -97,8 +97,13 @@ func (r *Recorder) writeNextSnapshot(run uint64) {
 	snapshot := r.files.NewSnapshot()
 	r.addHead(snapshot)
 	r.writeMu.Unlock()
+
+	r.compaction.begin()
 	items, _ := r.finishSnapshot(snapshot) // Commit returns the error.
+	r.compaction.progress()
 	current, err := r.commitSnapshot(snapshot, run)
+	r.compaction.end()
+
 	r.env.AwaitLock(&r.writeMu)
 	r.compacting = false
 	if current && r.filesRun == run && r.check(err) {

@@ -34,7 +34,7 @@
 //     Otherwise a start after a crash would take the outdated journal for the truth. For the same reason,
 //     it grants nothing while it can neither delete a state file nor mark it as used.
 //   - After a crash on a full disk, it starts in doubt with the locks from when the disk filled.
-//   - It notices a hanging disk up to two seconds after a write has taken the failure timeout. Pings are
+//   - It notices a hanging disk up to two seconds after one call has taken the failure timeout. Pings are
 //     answered meanwhile, unless they follow a waiting reply. After the handoff, the node never sends the
 //     waiting replies, and clients get their grants by resending to the successor.
 //   - A stop gives up on a hanging disk half a second after shutdown_timeout. Linux keeps the dead process

@@ -45,13 +45,14 @@ func (r *Recorder) Stalled() bool { return r.stale.Load() || r.hangs() }
 
 // hangs reports whether a write hangs, or a snapshot for which the next write has to wait.
 func (r *Recorder) hangs() bool {
-	return r.writeMu.hangs() || r.compactMu.hangs() && (r.overfull.Load() || r.unopened.Load())
+	awaitsSnapshot := r.overfull.Load() || r.unopened.Load()
+	return r.writeMu.hangs() || (awaitsSnapshot && r.compaction.hangs())
 }
 
 // snapshotTime is how long a healthy disk may take for each lock of a snapshot.
 const snapshotTime = 20 * time.Microsecond
 
-// watchDisk notices a write that takes longer than the failure timeout. The caller holds mu.
+// watchDisk notices a call to the disk that takes longer than the failure timeout. The caller holds mu.
 func (r *Recorder) watchDisk() {
 	now, limit := r.env.Now(), r.env.Options().FailureTimeout
 	snapshotLimit := limit + time.Duration(r.shards.Items())*snapshotTime
@@ -60,51 +61,75 @@ func (r *Recorder) watchDisk() {
 	}
 
 	r.writeMu.watch(now, limit)
-	r.compactMu.watch(now, snapshotLimit)
+	r.compaction.watch(now, snapshotLimit)
 	if r.hangs() {
 		r.env.RepeatLog().Error("the disk does not answer: this node grants no locks", zap.String("event", "disk-stalled"), zap.String("directory", r.dir.Path("")))
 		r.OnChange()
 	}
 }
 
-// watchedMutex notices a holder that does not return. Its holders do not read a clock.
-type watchedMutex struct {
-	mu sync.Mutex
-	// turn is odd while the mutex is held. overdue is the last turn that took too long.
+// noteProgress notes that a call to the disk has returned.
+func (r *Recorder) noteProgress() {
+	r.writeMu.progress()
+	if waiter := r.onProgress.Load(); waiter != nil {
+		(*waiter)()
+	}
+}
+
+// hangWatch notices work that makes no progress. The work does not read a clock.
+type hangWatch struct {
+	// turn is odd during the work, and grows with its progress. overdue is the last turn that took too long.
 	turn, overdue atomic.Uint64
 	// seen is the turn at the last call of watch, and seenAt when it was first seen.
 	seen   uint64
 	seenAt lockcore.Instant
 }
 
-func (m *watchedMutex) Lock() {
-	m.mu.Lock()
-	m.turn.Add(1)
-}
+func (w *hangWatch) begin() { w.turn.Add(1) }
+func (w *hangWatch) end()   { w.turn.Add(1) }
 
-func (m *watchedMutex) Unlock() {
-	m.turn.Add(1)
-	m.mu.Unlock()
-}
-
-// watch is called regularly by one goroutine. It notes a holder that has exceeded the limit.
-func (m *watchedMutex) watch(now lockcore.Instant, limit time.Duration) {
-	if turn := m.turn.Load(); turn != m.seen {
-		m.seen, m.seenAt = turn, now
-	} else if turn%2 == 1 && now.Since(m.seenAt) >= limit*9/10 { // Calls at whole seconds vary a little.
-		m.overdue.Store(turn)
+// progress restarts the time, unless the work is overdue already. A disk whose every sync exceeds the limit
+// would otherwise count as healthy between two of them.
+func (w *hangWatch) progress() {
+	if !w.hangs() {
+		w.turn.Add(2)
 	}
 }
 
-func (m *watchedMutex) hangs() bool {
-	turn := m.turn.Load()
-	return turn%2 == 1 && turn == m.overdue.Load()
+// watch is called regularly by one goroutine. It notes a turn that has exceeded the limit.
+func (w *hangWatch) watch(now lockcore.Instant, limit time.Duration) {
+	if turn := w.turn.Load(); turn != w.seen {
+		w.seen, w.seenAt = turn, now
+	} else if turn%2 == 1 && now.Since(w.seenAt) >= limit*9/10 { // Calls at whole seconds vary a little.
+		w.overdue.Store(turn)
+	}
+}
+
+func (w *hangWatch) hangs() bool {
+	turn := w.turn.Load()
+	return turn%2 == 1 && turn == w.overdue.Load()
+}
+
+// watchedMutex notices a holder that makes no progress.
+type watchedMutex struct {
+	mu sync.Mutex
+	hangWatch
+}
+
+func (m *watchedMutex) Lock() {
+	m.mu.Lock()
+	m.begin()
+}
+
+func (m *watchedMutex) Unlock() {
+	m.end()
+	m.mu.Unlock()
 }
 
 func (m *watchedMutex) TryLock() bool {
 	if !m.mu.TryLock() {
 		return false
 	}
-	m.turn.Add(1)
+	m.begin()
 	return true
 }

@@ -88,7 +88,7 @@ func (s *Store) Open(ctx context.Context, dir journal.Dir, budget journal.Budget
 }
 
 func (s *Store) readDir(f *Found, dir journal.Dir, budget journal.Budget) error {
-	slots, err := f.read(dir)
+	slots, err := f.read(WithProgress(dir, s.Journal.noteProgress))
 	if err != nil {
 		s.env.Log().Error("cannot read the journal: this node does not start; check the owner and permissions of its files",
 			zap.String("event", "journal-not-read"), zap.Error(err))

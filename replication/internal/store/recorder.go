@@ -50,6 +50,8 @@ type Recorder struct {
 	size           atomic.Int64
 	// lastSync is how long the disk took for the last batch, in nanoseconds.
 	lastSync atomic.Int64
+	// onProgress is the argument of a running [Store.WatchManifest], or nil.
+	onProgress atomic.Pointer[func()]
 
 	mu    sync.Mutex
 	phase phase
@@ -85,7 +87,10 @@ type Recorder struct {
 	budget     journal.Budget
 	spare      []byte
 
-	compactMu  watchedMutex
+	// compaction watches a snapshot that is written without writeMu. The progress of other writes does not
+	// count for it.
+	compaction hangWatch
+	compactMu  sync.Mutex
 	maintainMu sync.Mutex
 }
 
@@ -107,7 +112,7 @@ func (r *Recorder) useDir(dir journal.Dir, slots *journal.Slots, budget journal.
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.dir = dir
-	r.files = journal.NewFiles(dir)
+	r.files = journal.NewFiles(WithProgress(dir, r.noteProgress))
 	r.manifest.slots = slots
 	r.budget = budget
 	r.onDisk = hasJournal

@@ -193,6 +193,14 @@ func (s *Store) AwaitManifest() {
 	_ = s.Journal.flushManifest() // It logs the failure, and the next maintenance tries again.
 }
 
+// WatchManifest is AwaitManifest for a caller that times the disk itself. It calls progress meanwhile, as
+// [WithProgress] does. Only one call may run at a time.
+func (s *Store) WatchManifest(progress func()) {
+	s.Journal.onProgress.Store(&progress)
+	defer s.Journal.onProgress.Store(nil)
+	s.AwaitManifest()
+}
+
 // The methods below do not block. The manifest gets their changes soon.
 
 // SetLineage describes the locks on which this node decides. It is saved with their generation.
