@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"time"
+
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/copies"
@@ -36,7 +38,19 @@ func (e *Engine) journalStatus() store.JournalStatus {
 	return status
 }
 
-// diskFailing reports whether the journal has returned an error, or a write exceeds the failure timeout.
+// diskFailing reports whether the journal has returned an error, or a call to the disk exceeds the failure
+// timeout.
 func (e *Engine) diskFailing() bool {
-	return e.raftLog.Err() != nil || e.raftLog.WritingFor() > e.timeout()
+	return e.raftLog.Err() != nil || e.raftLog.LongestCall() > e.timeout()
+}
+
+// syncTime estimates how long a voter takes for one sync. Nodes often share their storage, so this node's own
+// disk is a good guess. A leader's rounds also show it slow followers and links. The limit is the failure
+// timeout, because a slower disk counts as failed.
+func (e *Engine) syncTime() time.Duration {
+	took := e.raftLog.SyncTime()
+	if e.lead != nil {
+		took = max(took, e.lead.roundTime)
+	}
+	return min(took, e.timeout())
 }

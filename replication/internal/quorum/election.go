@@ -3,8 +3,10 @@ package quorum
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
 )
@@ -12,31 +14,63 @@ import (
 // election schedules this node's campaigns. Raft alone would let a random node campaign after a random
 // delay. Here the heartbeats show which voters have no leader, and the best of them campaigns at once.
 type election struct {
-	// from is when the best voter may campaign, or 0 while no election is possible.
-	from lockcore.Instant
-	// at is when this node campaigns. Each better voter delays it by a quarter of the failure timeout.
+	// possibleSince is when this node became able to campaign, or 0 while it is not.
+	possibleSince lockcore.Instant
+	// began is when the last campaign of this node or the last term began, and terms counts those terms.
+	// Both are 0 while this node knows a leader.
+	began lockcore.Instant
+	terms int
+	// at is when this node campaigns, or 0.
 	at lockcore.Instant
 }
 
-// postponeElection delays the next campaign, so that a running election has time to finish.
-func (e *Engine) postponeElection() { e.election.from = e.now.Add(e.timeout() / 2) }
+const (
+	// electionSyncs is how many syncs in a row an election can take. The candidate stores its term and then
+	// the voters store their votes, and each may have to finish another write first.
+	electionSyncs = 4
+	// maxDoublings lets the time for an election grow to that of electionSyncs on the slowest working disks.
+	maxDoublings = 3
+	// troubledTerms is the number of terms without a leader from which the node warns.
+	troubledTerms = 3
+)
+
+// electionTime returns how long a running election is left to finish. A new campaign voids its votes, so too
+// short a time would elect nobody. This node cannot see that only the others' disks are slow, or the links. So
+// the time also doubles with each term that has brought no leader.
+func (e *Engine) electionTime() time.Duration {
+	doublings := min(max(e.election.terms-1, 0), maxDoublings)
+	return (e.timeout()/2)<<doublings + electionSyncs*e.syncTime()
+}
 
 func (e *Engine) evaluateElection() {
 	if e.soft.RaftState == raft.StateFollower && e.soft.Lead != raft.None && !e.stillLeads(e.peerWithID(e.soft.Lead)) {
 		_ = e.raft.ForgetLeader() // Raft ignores candidates while it knows a leader. It returns no errors.
 		return
 	}
-	rank, possible := e.campaignRank()
-	if !possible || e.soft.Lead != raft.None || e.stopping {
-		if e.election.at = 0; e.soft.Lead != raft.None || e.election.from <= e.now {
-			e.election.from = 0
-		}
+	if e.soft.Lead != raft.None {
+		e.election = election{}
 		return
 	}
-	e.election.from = cmp.Or(e.election.from, e.now)
-	e.election.at = e.election.from + lockcore.Instant(rank)*lockcore.Instant(e.timeout()/4)
+	rank, possible := e.campaignRank()
+	if !possible || e.stopping {
+		e.election.possibleSince, e.election.at = 0, 0
+		return
+	}
+	if e.election.terms >= troubledTerms {
+		e.Env.RepeatLog().Warn("elections keep failing because the votes do not arrive in time; check the voters' disks and the network between them",
+			zap.String("event", "quorum-elections-failing"), zap.Int("elections", e.election.terms-1), zap.Duration("own_sync_time", e.raftLog.SyncTime()))
+	}
+
+	e.election.possibleSince = cmp.Or(e.election.possibleSince, e.now)
+	from := e.election.possibleSince
+	if e.election.began != 0 {
+		from = max(from, e.election.began.Add(e.electionTime()))
+	}
+	// Each better voter gets the time to finish a write, store its term, and ask for this node's vote.
+	headStart := e.timeout()/4 + 2*e.syncTime()
+	e.election.at = from + lockcore.Instant(rank)*lockcore.Instant(headStart)
 	if e.election.at <= e.now {
-		e.postponeElection()
+		e.election.began = e.now
 		_ = e.raft.Campaign() // It returns no errors.
 	}
 }

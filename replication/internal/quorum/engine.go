@@ -116,7 +116,7 @@ func New(node *engine.Parts, p Parts) *Engine {
 	e.alarm.Func, e.roundAlarm.Func = e.tick, e.Flush
 	e.raftLog = raftlog.New(raftlog.Parts{
 		Env: node.Env, Shards: node.Shards, Batcher: &e.batcher, Dir: node.Dir, Budget: p.Budget, Mutex: &e.Mu, Listener: logListener{e},
-		BeforeRewrite: node.Store.AwaitManifest,
+		BeforeRewrite: node.Store.WatchManifest,
 	})
 	return e
 }
@@ -207,7 +207,8 @@ func (e *Engine) handleReady(rd raft.Ready) {
 	}
 	if rd.HardState != nil && rd.GetTerm() != e.term {
 		e.term, e.unsettled = rd.GetTerm(), true
-		e.postponeElection()
+		e.election.terms++
+		e.election.began = e.now
 	}
 	if e.lead != nil && (e.soft.RaftState != raft.StateLeader || e.term != e.lead.term) {
 		e.endLeadership() // This comes first, because the entries in rd may be another leader's.

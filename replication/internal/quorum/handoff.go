@@ -58,7 +58,7 @@ func (e *Engine) evaluateHandoff() {
 		e.view.moves.Handoffs.Add(e.now.Since(h.began))
 		e.handoffs.current = nil
 		e.log.HandoffDone(e.activePeer().addr)
-	case h.deadline <= e.now, e.lead != nil && (e.lead != h.from || !e.present(h.to)):
+	case h.deadline <= e.now, e.lead != nil && (e.lead != h.from || !e.present(h.to) || h.to.status.Failing):
 		e.failHandoff()
 	case e.lead != nil && !h.transferred && e.drained():
 		h.transferred = true
@@ -134,11 +134,16 @@ func (e *Engine) obstacle(p *peerState) string {
 	return ""
 }
 
+// handoffSyncs is how many syncs in a row a handoff can take: two for the leader's last rounds, the election, and
+// two for the successor's first entry and first round.
+const handoffSyncs = 2 + electionSyncs + 2
+
 func (e *Engine) beginHandoff(to *peerState) {
 	limit := e.timeout()
 	if e.stopping {
 		limit = min(limit, engine.MaxStopHandoff)
 	}
+	limit += handoffSyncs * e.syncTime()
 	e.handoffs.current = &handoff{to: to, began: e.now, deadline: e.now.Add(limit), from: e.lead, heldOffBefore: e.handoffs.holdOffs.Until(e.config.Advertise)}
 	e.log.HandoffStarted(to.addr)
 	e.evaluateService() // Freeze the tables now, so that no decision follows the check in drained.
@@ -210,7 +215,8 @@ func (e *Engine) chooseSuccessor(to string) (*peerState, error) {
 func (e *Engine) AwaitHandoff(ctx context.Context) (active string, err error) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
-	e.WaitWhile(ctx, 2*e.timeout(), func() bool { return e.running && (e.handoffs.current != nil || e.view.active == "") })
+	limit := 2*e.timeout() + handoffSyncs*e.syncTime()
+	e.WaitWhile(ctx, limit, func() bool { return e.running && (e.handoffs.current != nil || e.view.active == "") })
 	switch {
 	case !e.running:
 		return "", env.ErrStopped

@@ -28,8 +28,9 @@ type leadership struct {
 	// for them, or 0 if it is not waiting.
 	expected     int
 	delayedUntil lockcore.Instant
-	// lastRoundAt is when the last round began.
+	// lastRoundAt is when the last round began, and roundTime is how long the last committed one took.
 	lastRoundAt lockcore.Instant
+	roundTime   time.Duration
 	// appliedAtTick and appliedAtLastTick are the applied index at the latest Raft tick and at the one
 	// before it. A follower is in sync if it has the entries up to appliedAtLastTick.
 	appliedAtTick, appliedAtLastTick uint64

@@ -97,6 +97,7 @@ func (e *Engine) batchCommitted() {
 		return
 	}
 	e.roundInFlight.Store(false)
+	l.roundTime = e.now.Since(l.lastRoundAt)
 	l.expected = l.round.requests + e.batcher.Requests()
 	e.unsettled = e.unsettled || e.State.Mode() != service.Deciding || e.stopping
 	if l.round.doubted {

@@ -40,8 +40,13 @@ type disk struct {
 	// inFlight has the responses that are held until the running write or rewrite has finished.
 	inFlight []*pb.Message
 	writing  bool
-	// writingSince is when the running write began.
-	writingSince lockcore.Instant
+	// A write can take several calls to the disk. callBegan is when the running write began its current one,
+	// and longestCall is its longest finished one. callMu guards both.
+	callMu      sync.Mutex
+	callBegan   lockcore.Instant
+	longestCall time.Duration
+	// lastLongestCall is longestCall of the last finished write.
+	lastLongestCall time.Duration
 
 	// lastWrite is how long the last write and its sync took.
 	lastWrite time.Duration
@@ -147,8 +152,13 @@ func (l *Log) startWrite(work func() error, done func()) {
 
 // newWrite is like startWrite, but returns the write for the caller to run.
 func (l *Log) newWrite(work func() error, done func()) (run func()) {
-	l.writing, l.writingSince = true, l.Env.Now()
+	l.writing = true
+	l.callMu.Lock()
+	l.callBegan, l.longestCall = l.Env.Now(), 0
+	l.callMu.Unlock()
+
 	return l.newWork(work, func(err error) {
+		l.lastLongestCall = l.LongestCall()
 		l.writing, l.size = false, l.files.Size()+l.Budget.SnapshotBytes()
 		if err != nil {
 			l.fail(err)
@@ -214,13 +224,28 @@ func (l *Log) Writable() bool {
 	return !l.needsRewrite && (l.snapshotting == nil || !l.snapshotting.rewrites)
 }
 
-// WritingFor returns how long the running write has taken so far, or 0 if none is running.
-func (l *Log) WritingFor() time.Duration {
+// noteProgress notes that a call to the disk has returned. It runs without the log's mutex.
+func (l *Log) noteProgress() {
+	l.callMu.Lock()
+	defer l.callMu.Unlock()
+	now := l.Env.Now()
+	l.longestCall = max(l.longestCall, now.Since(l.callBegan))
+	l.callBegan = now
+}
+
+// LongestCall returns the longest time that the running write has waited for one call to the disk, including
+// the current call. It returns 0 if no write is running.
+func (l *Log) LongestCall() time.Duration {
 	if !l.writing {
 		return 0
 	}
-	return l.Env.Now().Since(l.writingSince)
+	l.callMu.Lock()
+	defer l.callMu.Unlock()
+	return max(l.longestCall, l.Env.Now().Since(l.callBegan))
 }
+
+// SyncTime estimates how long the disk takes for one sync, from the last write and the running one.
+func (l *Log) SyncTime() time.Duration { return max(l.lastLongestCall, l.LongestCall()) }
 
 // Status describes the journal.
 func (l *Log) Status() store.JournalStatus {

@@ -26,8 +26,8 @@ type Parts struct {
 	Mutex    sync.Locker
 	Listener Listener
 	// BeforeRewrite is called without the mutex before a new journal replaces the locks on the disk. It may
-	// block, so that a doubt about those locks is saved first.
-	BeforeRewrite func()
+	// block, so that a doubt about those locks is saved first. It calls progress whenever the disk answers.
+	BeforeRewrite func(progress func())
 }
 
 // Listener receives the results of the log's disk work. The log calls it with the mutex held.
@@ -77,7 +77,7 @@ type Log struct {
 // New returns a log. Call Restore or Reset before using it.
 func New(p Parts) *Log {
 	l := &Log{Parts: p, replayer: store.Replayer{Shards: p.Shards}}
-	l.files = journal.NewFiles(p.Dir)
+	l.files = journal.NewFiles(store.WithProgress(p.Dir, l.noteProgress))
 	return l
 }
 

@@ -67,7 +67,7 @@ func (l *Log) beginRewrite() {
 	job.rewrites, l.needsRewrite = true, false
 	l.inFlight, l.responses, l.pending, l.mustSync = append(l.inFlight, l.responses...), nil, nil, false
 	l.startWrite(func() error {
-		l.BeforeRewrite()
+		l.BeforeRewrite(l.noteProgress)
 		l.files.Restart()
 		job.file = l.files.NewSnapshot()
 		return nil
