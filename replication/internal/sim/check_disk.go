@@ -14,11 +14,18 @@ func (h *host) accessDisk(op, name string) {
 	}
 	p.checkEngineUnlocked(op, name)
 	p.await(func() bool { return !h.disk.hangs || p.dead || h.w.failure != nil })
+	if h.disk.syncTime > 0 && !p.skipsSyncTime && h.disk.syncs(op, name) {
+		h.w.tracef("%s waits for its disk: %s %s", h.name, op, name)
+		p.sleep(h.w.between(h.disk.syncTime*9/10, h.disk.syncTime))
+	}
 }
 
 // awaitLock implements env.Runtime.Await.
 func (p *process) awaitLock(tryLock func() bool) {
 	p.checkEngineUnlocked("lock", "a mutex that is held over disk accesses")
+	if p.host.disk.syncTime > 0 && !p.skipsSyncTime && len(p.blocked) > 0 {
+		p.letOthersPass() // Go does not let a goroutine take a mutex again and again while others starve.
+	}
 	p.await(tryLock)
 }
 

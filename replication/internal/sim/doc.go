@@ -51,6 +51,7 @@
 //	witness.go             the client whose locks outlast the run
 //	pooljob.go             clients that wait for pools
 //	outage.go              faults that must cost no lock
+//	lasting.go             conditions that stay, under which grants must resume
 //	fault.go               the kinds of fault and their schedule
 //	fault_node.go          crashes, stops, reloads, pauses and clock jumps
 //	fault_disk.go          hanging, full and damaged disks, and the operator who accepts a loss

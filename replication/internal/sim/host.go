@@ -81,6 +81,12 @@ type process struct {
 	// running is the current step if it can block, and blocked are the steps that wait.
 	running *coroutine
 	blocked []*coroutine
+	// sleeping counts the blocked steps that wait for a slow sync. retryDue reports whether the timeline has
+	// the next attempt of the others.
+	sleeping int
+	retryDue bool
+	// skipsSyncTime is set during the start and the last phase of a stop, which must be single steps.
+	skipsSyncTime bool
 	stepContext
 	// merging is the token of the other node's grant that caused the current decision, or 0.
 	merging uint64
@@ -228,6 +234,7 @@ func (h *host) boot() {
 	p.log = h.w.logger(p)
 	p.node = replication.NewNodeIn(p.world())
 	p.openHistory()
+	p.skipsSyncTime = true
 	p.call(func() {
 		switch err := p.node.Start(context.Background(), h.settings(p.log)); {
 		case errors.Is(err, memstorage.ErrBroken) || h.w.quorum != nil && errors.Is(err, syscall.ENOSPC):
@@ -236,6 +243,7 @@ func (h *host) boot() {
 			h.w.fail("start", "%s: %v", h.name, err)
 		}
 	})
+	p.skipsSyncTime = false
 	p.housekeep()
 }
 
@@ -377,16 +385,19 @@ const shutdownTimeout = 5 * time.Second
 
 // awaitStop completes a stop once the node is ready or the deadline has passed.
 func (h *host) awaitStop(p *process, deadline time.Duration, then func()) {
-	if (p.node.Leaving() || h.disk.hangs) && h.mono() < deadline || p.mayBlock() && !h.disk.hangs {
+	waitsForDisk := h.disk.hangs || p.sleeping > 0
+	waits := (p.node.Leaving() || waitsForDisk) && h.mono() < deadline
+	if waits || (p.isBusy() && !waitsForDisk) {
 		h.newTimer(10*time.Millisecond, func() { p.call(func() { h.awaitStop(p, deadline, then) }) })
 		return
 	}
-	if h.disk.hangs {
+	if waitsForDisk {
 		h.crash(false) // The node gives up its stop.
 	} else {
 		if p.role == role.Active {
 			h.stoppedLastAt = h.w.now
 		}
+		p.skipsSyncTime = true
 		p.finishShutdown()
 		p.checkStopped()
 		p.saveHistory(true)

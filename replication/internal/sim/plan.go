@@ -31,6 +31,9 @@ const (
 	crashes class = "crashes"
 	// wild plans may contain every kind of fault.
 	wild class = "wild"
+	// lasting plans have a condition that stays, such as slow disks, and one event, in any mode. Grants must
+	// resume and the roles must come to rest before anything is repaired.
+	lasting class = "lasting"
 )
 
 // plan is the configuration and the fault schedule of a run, derived from its seed.
@@ -47,6 +50,8 @@ type plan struct {
 	faults []fault
 	// afterHandoff is a crash that awaits the first grant after the operator's handoff, or nil.
 	afterHandoff *fault
+	// ordeal replaces the faults in the class lasting.
+	ordeal ordeal
 
 	// logTail is how many bytes of the log nodes keep. 0 selects the default, which no plan fills.
 	logTail   int
@@ -90,6 +95,9 @@ type plan struct {
 
 // lossless reports whether every lock must survive the plan's faults.
 func (p *plan) lossless() bool {
+	if p.class == lasting {
+		return p.options.Quorum || p.options.Sync || !p.ordeal.losesActive()
+	}
 	return p.class == calm || p.class == planned || p.class == outages || p.class == oneCrash && !p.unprotected
 }
 

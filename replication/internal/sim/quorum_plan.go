@@ -27,6 +27,9 @@ const (
 
 // quorum reports whether the plan is for a quorum run.
 func (p *plan) quorum() bool {
+	if p.class == lasting {
+		return p.options.Quorum
+	}
 	return slices.Contains([]class{quorumWild, quorumSwitch, quorumRoughSwitch, quorumRecovery, quorumMistakes}, p.class)
 }
 

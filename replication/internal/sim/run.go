@@ -22,6 +22,8 @@ type Options struct {
 	NoJournal bool
 	// Quorum selects the seed's run with quorum replication, which ignores Shared and NoJournal.
 	Quorum bool
+	// Lasting selects the seed's run of the class lasting. The seed then selects the mode too.
+	Lasting bool
 	// CheckHistory returns an error if the history of a key in a quorum run is not linearizable. It may be nil.
 	CheckHistory func([]Operation) error
 }
@@ -61,6 +63,9 @@ func Run(seed uint64, o Options) (Result, error) {
 }
 
 func (o *Options) plan(seed uint64) plan {
+	if o.Lasting {
+		return newLastingPlan(seed)
+	}
 	if o.Quorum {
 		p := newQuorumPlan(seed)
 		p.testMemory()
@@ -139,9 +144,12 @@ func (w *world) run() {
 
 func (w *world) runFaults() {
 	w.boot()
-	if w.quorum != nil {
+	switch {
+	case w.plan.class == lasting:
+		w.runLasting()
+	case w.quorum != nil:
 		w.runQuorumFaults()
-	} else {
+	default:
 		if w.plan.class != wild {
 			w.settle("start")
 		}

@@ -72,8 +72,8 @@ func runSeeds(t *testing.T, runs []Options, next func() (seed uint64, ok bool)) 
 func report(t *testing.T, err error) {
 	t.Helper()
 	if f := new(Failure); errors.As(err, &f) {
-		t.Errorf("%v\nreplay: go test ./replication/internal/sim -run Fresh -sim.seed %d -sim.shared=%t -sim.quorum=%t -sim.pools=%t\n%s",
-			f, f.Seed, f.Shared, f.Quorum, f.Pools, tail(f.Trace))
+		t.Errorf("%v\nreplay: go test ./replication/internal/sim -run Fresh -sim.seed %d -sim.class %q -sim.shared=%t -sim.quorum=%t -sim.pools=%t\n%s",
+			f, f.Seed, f.Class, f.Shared, f.Quorum, f.Pools, tail(f.Trace))
 	}
 }
 
@@ -90,6 +90,8 @@ func runAll(seed uint64, runs []Options) (sum Result, err error) {
 // freshRuns returns the runs of a fresh seed that the flags select.
 func freshRuns() []Options {
 	switch {
+	case *flagClass == string(lasting):
+		return []Options{lastingRun}
 	case *flagQuorum || strings.HasPrefix(*flagClass, string(quorumWild)):
 		return []Options{quorumWithPools}
 	case *flagClass != "":
@@ -167,7 +169,10 @@ func TestFreshSeeds(t *testing.T) {
 
 // replay runs one seed and prints its whole trace.
 func replay(t *testing.T, seed uint64) {
-	result, err := Run(seed, Options{Trace: true, Shared: *flagShared, Quorum: *flagQuorum, Pools: *flagPools, CheckHistory: linearizable})
+	result, err := Run(seed, Options{
+		Trace: true, Shared: *flagShared, Quorum: *flagQuorum, Pools: *flagPools, Lasting: *flagClass == string(lasting),
+		CheckHistory: linearizable,
+	})
 	for _, line := range result.Trace {
 		fmt.Fprintln(os.Stdout, line)
 	}

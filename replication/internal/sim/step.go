@@ -1,9 +1,11 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"iter"
 	"slices"
+	"time"
 )
 
 // A step usually runs to its end at one instant. One that may have to wait for a disk runs as a coroutine,
@@ -16,6 +18,9 @@ type coroutine struct {
 	yield  func(struct{}) bool
 	// scheduled reports whether the timeline has its next attempt to go on.
 	scheduled bool
+	// stuck reports whether its last attempt to go on has got nowhere. since is when its wait began.
+	stuck bool
+	since time.Duration
 	stepContext
 }
 
@@ -47,10 +52,13 @@ func (p *process) call(f func()) {
 // task returns a task that runs f as a step of the node.
 func (p *process) task(f func()) task { return task{run: func() { p.call(f) }} }
 
-// mayBlock reports whether the next step needs a coroutine. With non-blocking sockets, a connection can
-// wait for the goroutine that writes the journal even if the disk is healthy.
-func (p *process) mayBlock() bool {
-	return p.host.disk.hangs || len(p.blocked) > 0 || p.host.w.net.socketRoom > 0 && p.goroutines > p.diskJobs
+// mayBlock reports whether the next step needs a coroutine.
+func (p *process) mayBlock() bool { return p.host.disk.hangs || p.host.disk.syncTime > 0 || p.isBusy() }
+
+// isBusy reports whether the next step may have to wait for another one. With non-blocking sockets, a
+// connection can wait for the goroutine that writes the journal even if the disk is healthy.
+func (p *process) isBusy() bool {
+	return len(p.blocked) > 0 || (p.host.w.net.socketRoom > 0 && p.goroutines > p.diskJobs)
 }
 
 // errAbandoned unwinds a step of a dead process.
@@ -82,19 +90,74 @@ func (p *process) advance(c *coroutine) {
 
 	if blocks {
 		p.blocked = append(p.blocked, c)
+	}
+	switch waitsLong := p.host.w.plan.class == lasting; {
+	case waitsLong && !c.stuck:
+		p.retryInOrder()
+	case !waitsLong && blocks:
 		p.wakeBlocked()
 	}
 }
 
+// sleep blocks the running step for d.
+func (p *process) sleep(d time.Duration) {
+	w := p.host.w
+	end := w.now + d
+	w.after(d, p.retryInOrder)
+
+	p.sleeping++
+	p.await(func() bool { return w.now >= end || p.dead })
+	p.sleeping--
+}
+
+// letOthersPass blocks the running step until the blocked ones have tried to go on.
+func (p *process) letOthersPass() {
+	attempts := 0
+	p.await(func() bool {
+		attempts++
+		return attempts > 1 || p.dead
+	})
+}
+
+// retryInOrder lets each blocked step try once to go on. It replaces wakeBlocked where steps wait for seconds,
+// because polling would take too long. The oldest step goes first, as at a mutex of Go after such a wait.
+func (p *process) retryInOrder() {
+	if p.retryDue || len(p.blocked) == 0 {
+		return
+	}
+
+	p.retryDue = true
+	p.host.soon(func() {
+		p.retryDue = false
+		slices.SortStableFunc(p.blocked, func(a, b *coroutine) int { return cmp.Compare(a.since, b.since) })
+		for _, c := range slices.Clone(p.blocked) {
+			if p.dead {
+				return
+			}
+			c.stuck = true
+			p.advance(c)
+			if !c.stuck {
+				p.host.w.steps++
+				p.host.w.afterStep(p)
+			}
+		}
+	})
+}
+
 // await blocks the running step until ready returns true.
 func (p *process) await(ready func() bool) {
+	since := p.host.w.now
 	for !ready() {
 		if p.running == nil {
 			panic(p.host.name + " blocks although nothing can hold it up")
 		}
+		p.running.since = since
 		if !p.running.yield(struct{}{}) {
 			panic(errAbandoned)
 		}
+	}
+	if p.running != nil {
+		p.running.stuck = false
 	}
 }
 

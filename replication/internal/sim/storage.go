@@ -23,6 +23,8 @@ type storage struct {
 	// hangs blocks every access, since hangsSince.
 	hangs      bool
 	hangsSince time.Duration
+	// syncTime is the longest time of a sync, or 0 if a sync takes no time.
+	syncTime time.Duration
 	// lossy is set once the disk may have lost or missed a decision.
 	lossy bool
 	// tampered is set once it may have done so without a trace. reportedLoss is set once a node has
@@ -45,9 +47,18 @@ func newStorage() *storage {
 func (s *storage) watch(access func(op, name string)) {
 	s.journal.Before(access)
 	s.values.BeforeWrite = func() {
-		access("write", "the storage")
+		access("store", "the storage")
 		s.earlier = append(s.earlier, s.values.Files())
 	}
+}
+
+// syncs reports whether an access includes a sync on a real disk.
+func (s *storage) syncs(op, name string) bool {
+	if op == "rename" || op == "remove" {
+		_, exists := s.journal.Files()[name]
+		return exists
+	}
+	return op == "sync" || op == "store"
 }
 
 func (s *storage) setBroken(broken bool) {

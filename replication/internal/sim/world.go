@@ -31,7 +31,7 @@ type world struct {
 	checkHistory func([]Operation) error
 	// confirmedEnds holds the tokens whose release a node has confirmed to the client.
 	confirmedEnds map[uint64]bool
-	// onSend and onLog let a story observe frames and log events. They are nil in a seeded run.
+	// onSend and onLog let a story or a class observe frames and log events. They may be nil.
 	onSend func(e *linkEnd, frame []byte)
 	onLog  func(h *host, event string)
 
@@ -206,6 +206,7 @@ func (w *world) heal() {
 		h.disk.setBroken(false)
 		h.disk.setFull(false)
 		h.setHanging(false)
+		h.disk.syncTime = 0
 		h.restartIfDamaged()
 		h.options.Access = w.hosts[0].options.Access // Differing rules would prevent the failback.
 		h.peers = w.peers
