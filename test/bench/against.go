@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// changesTitle is the title of the only table that a run with -against prints.
+// changesTitle is the title of the table that a run with -against prints in place of all others but the fleet's.
 const changesTitle = "Before and after"
 
 // maxSlowdown is the fraction by which a figure may be worse than with -against. Two processes of one

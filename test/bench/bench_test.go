@@ -154,6 +154,7 @@ func TestBadFlagsAreExplained(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
 		"-run nod": "write some of all, blocks, busy", "-only (": "-only: ", "-loads 8": "-loads: ", "-rounds 0": "above 0", "-locks 5": "at least 1000",
+		"-clients 0": "above 0", "-quota 0": "from 1 to 100",
 		"node": "with -run", "-run go -skip libraries": "nothing to measure", "-server no-such-commit": "neither the file",
 	} {
 		if err := run(t.Context(), strings.Fields(args), os.Stdout); err == nil || !strings.Contains(err.Error(), want) {

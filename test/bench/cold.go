@@ -27,9 +27,9 @@ func (s *suite) firstJavaLock() (time.Duration, error) {
 	if _, err := output(s.ctx, s.root, script, "tools"); err != nil {
 		return 0, fmt.Errorf("%w, because its tools are missing: %w", errMissing, err)
 	}
-	group, err := newSmallCgroup()
+	group, err := newCgroup(10)
 	if err != nil {
-		return 0, fmt.Errorf("%w, because a CPU quota needs root: %w", errMissing, err)
+		return 0, err
 	}
 	defer func() { _ = os.Remove(group) }()
 
@@ -75,21 +75,4 @@ func askDriver(w *worker, command string) error {
 		}
 	}
 	return fmt.Errorf("%s: %w\n%s", command, cmp.Or(w.messages.Err(), io.EOF), w.logged())
-}
-
-// newSmallCgroup returns the directory of a new cgroup that may run for 10 ms in every 100 ms.
-func newSmallCgroup() (string, error) {
-	parent, quota := "/sys/fs/cgroup/cpu", "cpu.cfs_quota_us"
-	if _, err := os.Stat("/sys/fs/cgroup/cgroup.controllers"); err == nil { // Only version 2 has this file.
-		parent, quota = "/sys/fs/cgroup", "cpu.max"
-	}
-	group, err := os.MkdirTemp(parent, "caddylock-bench")
-	if err != nil {
-		return "", err
-	}
-	if err := os.WriteFile(filepath.Join(group, quota), []byte("10000"), 0o600); err != nil {
-		_ = os.Remove(group)
-		return "", err
-	}
-	return group, nil
 }

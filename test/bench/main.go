@@ -38,6 +38,7 @@ var sections = []section{
 	{"memory", "all docs", (*suite).memory},
 	{"idle", "all docs", (*suite).idle},
 	{"failover", "all docs", (*suite).failover},
+	{"fleet", "all docs", (*suite).fleet},
 	{"go", "all docs libraries", (*suite).goLibraries},
 	{"python", "all docs libraries", func(s *suite) { s.librariesOf("python") }},
 	{"typescript", "all docs libraries", func(s *suite) { s.librariesOf("typescript") }},
@@ -49,7 +50,7 @@ var sections = []section{
 	{"queues", "all docs", (*suite).queues},
 	{"http", "all docs", (*suite).http},
 	{"overload", "all docs", (*suite).overload},
-	{"fleet", "all docs", (*suite).fleet},
+	{"proxies", "all docs", (*suite).proxies},
 	{"distant", "all docs", (*suite).distant},
 	{"cores", "all", (*suite).cores},
 	{"growth", "all docs", (*suite).growth},
@@ -64,6 +65,7 @@ type options struct {
 	loads           []load.Workload
 	only            *regexp.Regexp
 	rounds, locks   int
+	clients, quota  int
 	slice, soakTime time.Duration
 	server, against string
 }
@@ -109,10 +111,12 @@ func parseFlags(args []string) (o options, err error) {
 		"neighbours (misbehaving clients) and soak (a long run)")
 	skipped := flags.String("skip", "", "comma-separated `names` to leave out")
 	loads := flags.String("loads", "1x1,64x1,8x64,contended64", "comma-separated `workloads`, named as in \"caddylock bench\"")
-	only := flags.String("only", "", "in the tables of rates, measure only the rows whose names match this regular `expression`")
+	only := flags.String("only", "", "in the tables of rates and in fleet, measure only the rows whose names match this regular `expression`")
 	flags.IntVar(&o.rounds, "rounds", 11, fmt.Sprintf("turns of each service; a turn of seconds is repeated at most %d times", minTurns))
 	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "length of a turn")
 	flags.IntVar(&o.locks, "locks", 1_000_000, "held locks in memory and growth; renewals has a tenth as many, and idle a hundredth as many waiters")
+	flags.IntVar(&o.clients, "clients", 2000, "clients in fleet")
+	flags.IntVar(&o.quota, "quota", 100, "`percent` of a core that each node may use in fleet; less than 100 needs root")
 	flags.DurationVar(&o.soakTime, "soak", 20*time.Minute, "length of soak")
 	flags.StringVar(&o.server, "server", "", "measure this Caddy `binary or commit` instead of the working tree; a relative path begins at the repository")
 	flags.StringVar(&o.against, "against", "", "compare with this Caddy `binary or commit` in place of the peers, and fail if a load is clearly slower")
@@ -120,8 +124,10 @@ func parseFlags(args []string) (o options, err error) {
 	switch {
 	case flags.NArg() > 0:
 		return o, fmt.Errorf("unexpected argument %q; select measurements with -run", flags.Arg(0))
-	case o.rounds < 1 || o.slice <= 0 || o.soakTime <= 0:
-		return o, errors.New("-rounds, -slice and -soak must be above 0")
+	case o.rounds < 1 || o.slice <= 0 || o.soakTime <= 0 || o.clients < 1:
+		return o, errors.New("-rounds, -slice, -soak and -clients must be above 0")
+	case o.quota < 1 || o.quota > 100:
+		return o, fmt.Errorf("-quota is %d; write a percentage from 1 to 100", o.quota)
 	case o.locks < 1000:
 		return o, fmt.Errorf("-locks is %d; write at least 1000", o.locks)
 	}
@@ -198,7 +204,7 @@ func run(ctx context.Context, args []string, out io.Writer) (err error) {
 		fmt.Fprintf(os.Stderr, "%s took %.0f s\n", section.name, time.Since(began).Seconds())
 	}
 	if s.against != "" {
-		s.tables = slices.DeleteFunc(s.tables, func(t *table) bool { return t.title != changesTitle })
+		s.tables = slices.DeleteFunc(s.tables, func(t *table) bool { return t.title != changesTitle && t.title != fleetTitle })
 	}
 	s.print(out, s.describeMachine())
 	if s.failures > 0 {

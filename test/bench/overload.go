@@ -38,8 +38,8 @@ func (s *suite) overload() {
 		overloadRow{name: "one proxy, `limit 4`", proxies: 1})
 }
 
-// fleet measures how several proxies spread requests over the free back ends.
-func (s *suite) fleet() {
+// proxies measures how several proxies spread requests over the free back ends.
+func (s *suite) proxies() {
 	const ms = time.Millisecond
 	s.compareWithHAProxy("four back ends with one slot, answers of 20 to 400 ms",
 		startBackEnds(4, 1, 20*ms, 400*ms, 50*ms, 30*ms, 200*ms, 40*ms, 100*ms),

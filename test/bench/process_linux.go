@@ -18,6 +18,9 @@ func endWithParent(cmd *exec.Cmd) {
 // freeze stops the process without closing its connections.
 func (p *process) freeze() error { return p.Cmd.Process.Signal(syscall.SIGSTOP) }
 
+// reload makes Caddy load its configuration again.
+func (p *process) reload() error { return p.Cmd.Process.Signal(syscall.SIGUSR1) }
+
 // cpuTime returns the CPU time of all threads. It reads the clock of clock_getcpuclockid(3), because
 // /proc/PID/stat counts in steps of 10 ms.
 func (p *process) cpuTime() (time.Duration, error) {

@@ -35,8 +35,11 @@ func startInitialized(ctx context.Context, v *service) (err error) {
 	if err != nil {
 		return err
 	}
-	dir := filepath.Join(v.dir, "c") // It is short, because it holds the paths of Unix sockets.
-	args := append([]string{"lock", "init", "--dir", dir, "--replication", v.replication}, v.addrs...)
+	dir := v.initDir()
+	args := append([]string{"lock", "init", "--dir", dir}, v.addrs...)
+	if v.replication != "" {
+		args = append(args, "--replication", v.replication)
+	}
 	if _, err := output(ctx, v.dir, v.executable, args...); err != nil {
 		return err
 	}
@@ -62,6 +65,9 @@ func startInitialized(ctx context.Context, v *service) (err error) {
 	}
 	return v.awaitStandbys(ctx)
 }
+
+// initDir returns the folder of "caddylock init". Its name is short, because it holds Unix sockets.
+func (v *service) initDir() string { return filepath.Join(v.dir, "c") }
 
 // addrsWithPages returns free addresses for nodes. The ports of their status pages are free too.
 func addrsWithPages(n int) ([]string, error) {

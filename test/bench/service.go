@@ -72,6 +72,8 @@ type service struct {
 	// clientOptions and etcdUser are the credentials for a service that needs some.
 	clientOptions []client.Option
 	etcdUser      string
+	// cgroups are the directories of the processes' CPU quotas.
+	cgroups []string
 	// teamFile is the clients' environment file that "caddylock init" wrote, or "".
 	teamFile string
 }
@@ -168,6 +170,9 @@ func (v *service) stop() {
 	v.disconnect()
 	for _, p := range v.processes {
 		p.kill()
+	}
+	for _, group := range v.cgroups {
+		_ = os.Remove(group)
 	}
 	_ = os.RemoveAll(v.dir)
 }

@@ -1,0 +1,200 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+const (
+	fleetTitle = "A fleet"
+	// fleetPatience is how long the clients of a fleet may take for one step.
+	fleetPatience = 2 * time.Minute
+)
+
+// A disruption happens to the active node of a fleet. It returns when the clients should call, with the
+// node that will serve them and the time of its signal.
+type disruption func(*suite, *service) (serving *process, began time.Time, err error)
+
+// fleetCost is what one disruption has cost.
+type fleetCost struct {
+	failedCalls, lostLocks, lostPlaces, connections int
+	pause, serverCPU, clientCPU                     time.Duration
+}
+
+// fleet measures what maintenance and a crash cost many clients with TLS.
+func (s *suite) fleet() {
+	core, err := serverCore()
+	if err != nil {
+		s.fail("the placement on cores", "a fleet", err)
+		return
+	}
+	for _, r := range []struct {
+		name, replication string
+		disrupt           disruption
+	}{
+		{"handoff", "quorum", takeoverAfter(syscall.SIGTERM)},
+		{"`kill -9`", "quorum", takeoverAfter(syscall.SIGKILL)},
+		{"reload with a new certificate", "quorum", reloadWithNewCertificate},
+		{"restart of a single node", "", restartActive},
+	} {
+		if !s.only.MatchString(r.name) {
+			continue
+		}
+		u := setup{name: r.name, product: initialized, replication: r.replication, core: core}
+		s.addFleetRow(u, s.root, r.disrupt)
+		if before, ok := s.earlier(u); ok {
+			s.addFleetRow(before, cmp.Or(s.beforeRoot, s.root), r.disrupt)
+		}
+	}
+}
+
+// addFleetRow measures the Go client of a source tree. Any loss at today's cluster fails the run.
+func (s *suite) addFleetRow(u setup, tree string, disrupt disruption) {
+	program := filepath.Join(s.dir, "clients-of-"+filepath.Base(tree))
+	_, err := output(s.ctx, tree, "go", "build", "-o", program, filepath.Join(s.root, "test", "bench", "fleetclients", "main.go"))
+	if err != nil {
+		s.fail(u.name, "building the clients", err)
+		return
+	}
+	var c fleetCost
+	placementErr := s.apart(func() { c, err = s.measureFleet(u, program, disrupt) })
+	if err := errors.Join(err, placementErr); err != nil {
+		s.fail(u.name, "a fleet", err)
+		return
+	}
+
+	t := s.table(fleetTitle, fmt.Sprintf("%d clients, %d%% of a core", s.clients, s.quota),
+		"failed calls", "lost locks", "lost places", "new connections", "pause, s", "server's CPU, s", "clients' CPU, s")
+	t.add(u.name, strconv.Itoa(c.failedCalls), strconv.Itoa(c.lostLocks), strconv.Itoa(c.lostPlaces), strconv.Itoa(c.connections),
+		short(c.pause.Seconds()), short(c.serverCPU.Seconds()), short(c.clientCPU.Seconds()))
+	if u.nodes() > 1 && !u.before && c.failedCalls+c.lostLocks+c.lostPlaces > 0 {
+		s.fail(u.name, "a fleet", errors.New("the clients lost calls, locks or places"))
+	}
+}
+
+func (s *suite) measureFleet(u setup, program string, disrupt disruption) (c fleetCost, err error) {
+	defer s.stopServices()
+	v, err := s.start(u)
+	if err != nil {
+		return c, err
+	}
+	w, err := newWorker(s.dir, exec.Command("sh", "-aec", `. "$1"; exec "$2" "$3"`, "sh", v.teamFile, program, strconv.Itoa(s.clients)))
+	if err != nil {
+		return c, err
+	}
+	defer w.stop()
+	defer w.kill() // The clients may be in the middle of a step.
+	if _, err := w.fleetStep("connect"); err != nil {
+		return c, err
+	}
+	if err := v.throttle(s.quota); err != nil {
+		return c, err
+	}
+
+	before, err := cpuTimes(append([]*process{w.process}, v.processes...)...)
+	if err != nil {
+		return c, err
+	}
+	serving, began, err := disrupt(s, v)
+	if err != nil {
+		return c, err
+	}
+	if _, err := w.fleetStep("call"); err != nil {
+		return c, err
+	}
+	c.pause = time.Since(began)
+	after, err := cpuTimes(w.process, serving)
+	if err != nil {
+		return c, err
+	}
+	c.serverCPU, c.clientCPU = after[serving]-before[serving], after[w.process]-before[w.process]
+
+	counts, err := w.fleetStep("release")
+	if err != nil {
+		return c, err
+	}
+	_, err = fmt.Sscan(counts, &c.failedCalls, &c.lostLocks, &c.lostPlaces, &c.connections)
+	return c, err
+}
+
+// fleetStep has the command fleetclients take a step, and returns its counts.
+func (w *worker) fleetStep(step string) (string, error) {
+	if _, err := fmt.Fprintln(w.input, step); err != nil {
+		return "", err
+	}
+	fields, err := w.receive(fleetPatience)
+	if err != nil {
+		return "", fmt.Errorf("waiting for the clients to %s: %w", step, err)
+	}
+	return fields[0], nil
+}
+
+func cpuTimes(processes ...*process) (times map[*process]time.Duration, err error) {
+	times = map[*process]time.Duration{}
+	for _, p := range processes {
+		times[p], err = p.cpuTime()
+		if err != nil {
+			return nil, err
+		}
+	}
+	return times, nil
+}
+
+// takeoverAfter signals the active node, and waits until another is active.
+func takeoverAfter(signal syscall.Signal) disruption {
+	return func(s *suite, v *service) (*process, time.Time, error) {
+		return s.awaitLogged(v.processes[1:], `"event":"became-active"`, func() error { return v.active().Cmd.Process.Signal(signal) })
+	}
+}
+
+func reloadWithNewCertificate(s *suite, v *service) (*process, time.Time, error) {
+	if _, err := output(s.ctx, v.dir, v.executable, "lock", "renew-certs", "--dir", v.initDir()); err != nil {
+		return nil, time.Time{}, err
+	}
+	return s.awaitLogged(v.processes[:1], "successfully reloaded config", v.active().reload)
+}
+
+// awaitLogged calls cause, and returns the first of the nodes that logs a text after that.
+func (s *suite) awaitLogged(nodes []*process, text string, cause func() error) (node *process, began time.Time, err error) {
+	known := map[*process]int{}
+	for _, p := range nodes {
+		known[p] = strings.Count(p.logged(), text)
+	}
+	began = time.Now()
+	if err := cause(); err != nil {
+		return nil, began, err
+	}
+	err = nodes[0].await(s.ctx, func(context.Context) error {
+		for _, node = range nodes {
+			if strings.Count(node.logged(), text) > known[node] {
+				return nil
+			}
+		}
+		return fmt.Errorf("no node has logged %s", text)
+	})
+	return node, began, err
+}
+
+// restartActive stops the node and starts it again, without waiting until it listens.
+func restartActive(s *suite, v *service) (*process, time.Time, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, patience)
+	defer cancel()
+	began, old := time.Now(), v.active().Cmd
+	if err := stopActive(ctx, v); err != nil {
+		return nil, began, err
+	}
+	p, err := startProcess(v.dir, &exec.Cmd{Path: old.Path, Args: old.Args, Env: old.Env})
+	if err != nil {
+		return nil, began, err
+	}
+	v.processes[0] = p
+	return p, began, v.throttle(s.quota)
+}
