@@ -100,7 +100,11 @@ func startDay(t *testing.T) *day {
 
 	printed := d.run(`caddylock init --team billing --team search --dir "$DIR" ` + strings.Join(d.nodes, " "))
 	d.run(`printf 'monitor billing/%s 26h\n' nightly-sync by-acquire by-http >>"$DIR/cluster.caddyfile"`)
-	d.servers = d.start(strings.Join(serverCommand.FindAllString(printed, -1), ""))
+	starts := serverCommand.FindAllString(printed, -1)
+	for i, node := range d.nodes {
+		starts[i] = strings.TrimSpace(starts[i]) + " --pidfile '" + d.nodeDir(node) + "/pid'"
+	}
+	d.servers = d.start(strings.Join(starts, "\n"))
 	d.servers.succeed()
 
 	// Another node may win the first election, and its failback would move the clients.
