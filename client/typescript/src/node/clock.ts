@@ -55,7 +55,10 @@ export class NodeClock extends Clock {
     this.#immediate = setImmediate(() => {
       while (this.nextDue <= now) this.fireNext();
       this.#expiring = this.#watching = false;
-      this.#rearm();
+      // A Node timer would cost another turn. With turns of 4 s, the pings would then be so far
+      // apart that the server closes the connection.
+      if (!this.#stopped && this.nextDue <= this.now()) this.#expire();
+      else this.#rearm();
     });
   }
 }
