@@ -16,10 +16,11 @@ import (
 type election struct {
 	// possibleSince is when this node became able to campaign, or 0 while it is not.
 	possibleSince lockcore.Instant
-	// began is when the last campaign of this node or the last term began, and terms counts those terms.
-	// Both are 0 while this node knows a leader.
-	began lockcore.Instant
-	terms int
+	// running reports whether a term or a campaign of this node has begun since it last knew a leader.
+	// began is when the latest one did, and terms counts those terms.
+	running bool
+	began   lockcore.Instant
+	terms   int
 	// at is when this node campaigns, or 0.
 	at lockcore.Instant
 }
@@ -63,14 +64,14 @@ func (e *Engine) evaluateElection() {
 
 	e.election.possibleSince = cmp.Or(e.election.possibleSince, e.now)
 	from := e.election.possibleSince
-	if e.election.began != 0 {
+	if e.election.running {
 		from = max(from, e.election.began.Add(e.electionTime()))
 	}
 	// Each better voter gets the time to finish a write, store its term, and ask for this node's vote.
 	headStart := e.timeout()/4 + 2*e.syncTime()
 	e.election.at = from + lockcore.Instant(rank)*lockcore.Instant(headStart)
 	if e.election.at <= e.now {
-		e.election.began = e.now
+		e.election.running, e.election.began = true, e.now
 		_ = e.raft.Campaign() // It returns no errors.
 	}
 }

@@ -208,7 +208,7 @@ func (e *Engine) handleReady(rd raft.Ready) {
 	if rd.HardState != nil && rd.GetTerm() != e.term {
 		e.term, e.unsettled = rd.GetTerm(), true
 		e.election.terms++
-		e.election.began = e.now
+		e.election.running, e.election.began = true, e.now
 	}
 	if e.lead != nil && (e.soft.RaftState != raft.StateLeader || e.term != e.lead.term) {
 		e.endLeadership() // This comes first, because the entries in rd may be another leader's.
