@@ -23,7 +23,7 @@ func (r *router) shouldRetry(cn *conn, res *result) bool {
 		r.redirected(cn, res)
 	case res.isRetryable():
 		r.noteError(cn, res.code)
-	case rejectsCredentials(res.code) && !cn.creds.equal(r.client.opts.readCredentials()):
+	case rejectsCredentials(res.code) && cn.isOutdated():
 		r.replaceOutdated(cn)
 	default:
 		return false
@@ -31,7 +31,10 @@ func (r *router) shouldRetry(cn *conn, res *result) bool {
 	return true
 }
 
-// replaceOutdated replaces a connection whose credentials have been renewed since its handshake.
+// isOutdated reports whether the client's credentials have been renewed since the handshake. It may read files.
+func (cn *conn) isOutdated() bool { return !cn.creds.equal(cn.link.client.opts.readCredentials()) }
+
+// replaceOutdated replaces a connection that is outdated.
 func (r *router) replaceOutdated(cn *conn) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

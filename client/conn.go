@@ -57,6 +57,8 @@ type conn struct {
 	pingAt  int64
 	// unexecuted counts the replies that said "not ready" or redirected, and had no pending call.
 	unexecuted uint64
+	// denials counts those that rejected the credentials.
+	denials uint64
 	// abilities is nil until a request needs to know them.
 	abilities *abilities
 	// noAcquires is set when the client closes.

@@ -95,7 +95,10 @@ func (cn *conn) exchangeHello() (r wire.Reply, copied bool, err error) {
 // noteRole records what the reply to the hello says about the cluster.
 func (cn *conn) noteRole(r *wire.Reply) {
 	cn.active = r.Role == wire.RoleActive
-	cn.seenActive, cn.standby = cn.active, !cn.active
+	cn.seenActive = cn.active
+	// A single node that starts also says "standby ?", and later serves without a notice.
+	mayBeSingle := string(r.Active) == "?" && cn.link.client.router.oneAddress
+	cn.standby = !cn.active && !mayBeSingle
 	cn.generation = r.Generation
 	if !cn.active && string(r.Active) != "?" && string(r.Active) != "-" {
 		cn.notices = append(cn.notices, notice{addr: string(r.Active), generation: r.Generation})

@@ -41,14 +41,23 @@ func (c *Client) startReplay(cn *conn, change uint64) {
 
 // replay sends the requests once, and reports whether the server has executed them all.
 func (c *Client) replay(cn *conn, releases []pastRelease) bool {
-	before := cn.countUnexecuted()
-	return c.cancelAbandoned(cn) == nil && c.replayReleases(cn, releases) && cn.barrier() && cn.countUnexecuted() == before
+	unexecutedBefore, denialsBefore := cn.countRefusals()
+	if c.cancelAbandoned(cn) != nil || !c.replayReleases(cn, releases) || !cn.barrier() {
+		return false
+	}
+
+	unexecuted, denials := cn.countRefusals()
+	if denials != denialsBefore && cn.isOutdated() {
+		c.router.replaceOutdated(cn) // The next connection starts its own replay.
+		return false
+	}
+	return unexecuted == unexecutedBefore
 }
 
-func (cn *conn) countUnexecuted() uint64 {
+func (cn *conn) countRefusals() (unexecuted, denials uint64) {
 	cn.mu.Lock()
 	defer cn.mu.Unlock()
-	return cn.unexecuted
+	return cn.unexecuted, cn.denials
 }
 
 func (r *router) isActive(cn *conn) bool {

@@ -151,6 +151,9 @@ func (cn *conn) handleUnmatched(r *wire.Reply) error {
 	if isRetryable(r.Kind, r.Code) {
 		cn.unexecuted++
 	}
+	if r.Kind == wire.KindError && rejectsCredentials(r.Code) {
+		cn.denials++
+	}
 	if r.Kind != wire.KindGranted || slices.Contains(cn.grants[:], r.Token) || c.locks.holds(string(r.Key), r.Token) {
 		return nil
 	}

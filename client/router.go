@@ -14,6 +14,8 @@ import (
 // router tracks the links and the active node, and decides which connections get requests.
 type router struct {
 	client *Client
+	// oneAddress reports whether New got a single address.
+	oneAddress bool
 	// usable holds the connections that get requests, or nil if there are none. Operations read it
 	// without mu.
 	usable atomic.Pointer[[]*conn]
@@ -61,7 +63,8 @@ func (r *router) start(c *Client, addrs []string) {
 	r.client, r.open = c, make(map[*conn]struct{})
 	r.changed, r.activeFound = make(chan struct{}), make(chan struct{})
 	r.expectsOutcomes.Store(c.opts.reportsOutcomes)
-	if len(addrs) == 1 {
+	r.oneAddress = len(addrs) == 1
+	if r.oneAddress {
 		addrs = append(addrs, addrs[0])
 	}
 	for _, addr := range addrs {

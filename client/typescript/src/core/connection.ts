@@ -306,7 +306,9 @@ export class Connection implements Receiver, Greeter {
       this.state = "open";
       this.context.identity.endHello(this);
       this.active = message.active;
-      this.standby = !message.active;
+      // A single node that starts also says "standby ?", and later serves without a notice.
+      const mayBeSingle = message.address === "?" && this.context.settings.addresses.length === 1;
+      this.standby = !message.active && !mayBeSingle;
       this.generation = message.generation;
       this.#nextPing = now + this.context.settings.pingInterval;
       this.context.clock.set(this.#timer, this.#nextPing);

@@ -99,6 +99,8 @@ export class Replay {
     while (missed.length > 0) {
       const replies = await this.#send(connection, missed);
       if (replies.some((reply) => !reply || reply.kind === "M")) return;
+      // After a denial of outdated credentials, the next connection starts its own replay.
+      if (connection.draining) return;
       missed = missed.filter((_, i) => codeOf(replies[i]) === "not-ready");
       if (missed.length > 0) await new Sleeper(clock).sleep(clock.now() + jitter(RETRY_INTERVAL));
       missed = missed.filter(({ expires }) => expires > clock.now());

@@ -200,7 +200,9 @@ class Connection:
             self._accepted_as = identity.id
             role, address, generation = reply.fields
             self.greeted, self.active, self.generation = True, role == b"active", int(generation)
-            self.standby = not self.active
+            # A single node that starts also says "standby ?", and later serves without a notice.
+            may_be_single = address == b"?" and len(self.core.settings.addresses) == 1
+            self.standby = not self.active and not may_be_single
             self._next_ping = self.core.now + self.core.settings.ping_interval
             self.core.timers.set(self, self._next_ping)
             self.link.connected(self, wire.text(address))

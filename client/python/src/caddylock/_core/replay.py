@@ -42,9 +42,10 @@ class Replay:
 
     def _answered(self, repeat: _Repeat) -> None:
         connection, core = self._connection, self._core
+        if repeat.reply and repeat.reply.retryable:
+            core.router.declined(connection, repeat.reply)  # An idle client has no other request.
         if repeat.reply and repeat.reply.kind == b"M":
             connection.replayed_for = 0  # The replay starts over if this node becomes active again.
-            core.router.declined(connection, repeat.reply)  # An idle client has no other request.
         elif (not repeat.reply or repeat.reply.retryable) and core.now < repeat.lease_end:
             self._lines.append(repeat.line)
             core.timers.set(self, core.now + RETRY_INTERVAL)

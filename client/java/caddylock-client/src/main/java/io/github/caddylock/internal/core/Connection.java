@@ -305,7 +305,9 @@ final class Connection implements Transport.Listener {
       greeted = true;
       core.identity.endTurn(this);
       active = reply.active;
-      standby = !active;
+      // A single node that starts also says "standby ?", and later serves without a notice.
+      boolean mayBeSingle = reply.address.equals("?") && core.settings.addresses().size() == 1;
+      standby = !active && !mayBeSingle;
       generation = reply.generation;
       silence.cancel();
       pinger.after(core.settings.pingInterval());
