@@ -28,6 +28,8 @@ type ControlMessage struct {
 	Secured *oplog.Position `json:"Secured,omitempty"`
 	// Stalled reports whether the sender's disk keeps it from granting.
 	Stalled bool `json:"Stalled,omitempty"`
+	// QuickIn is the generation that a standby follows, if its disk has stored that quickly.
+	QuickIn uint64 `json:"QuickIn,omitempty"`
 	// Settings goes with the first heartbeat on a link, and the first after each change.
 	Settings map[string]string `json:"Settings,omitempty"`
 	// Profile does so too.

@@ -65,6 +65,8 @@ type Controller struct {
 	// announcedSecured is the generation of the journal in the last heartbeats.
 	announcedSecured uint64
 	healing          healing
+	// yieldedIn is the last generation that this node tried to leave because of its slow disk.
+	yieldedIn uint64
 	// standbyDue is when a new generation gives up waiting for a standby, or 0 if it does not wait.
 	standbyDue lockcore.Instant
 	// lostStandbys says when this active node lost each standby that may have taken over since.
@@ -200,6 +202,7 @@ func (c *Controller) tick() {
 	c.extendClockLease(before)
 	c.checkReachable()
 	c.checkWithholding()
+	c.yieldToQuickerDisk()
 	c.retryPostponed()
 	c.retryWithheld()
 	c.Sender.DropStalled()

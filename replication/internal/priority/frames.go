@@ -31,6 +31,8 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.Copy = c.unsentCopy(l)
 		if msg.Heartbeat.Active == c.config.Advertise {
 			msg.Secured = c.Store.Journal.Secured()
+		} else if c.Store.Journal.FollowsQuickly(c.followed.Generation) {
+			msg.QuickIn = c.followed.Generation
 		}
 		c.CompleteHeartbeat(&msg, &l.agreement)
 		msg.Abilities, msg.ModeMessage = c.abilities(), c.modeMessage()
@@ -139,7 +141,7 @@ func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 		l.peer.Heard = true
 		c.wait.metAt = cmp.Or(c.wait.metAt, c.Env.Now(), 1)
 		l.mergesSaved, l.mergesJournals = msg.MergesSaved, msg.MergesJournals
-		l.mode, l.stalled = msg.ModeMessage, msg.Stalled
+		l.mode, l.stalled, l.quickIn = msg.ModeMessage, msg.Stalled, msg.QuickIn
 		c.checkQuorum()
 		c.heardAbilities(l, msg.Abilities)
 		c.heardCopy(l, msg)

@@ -32,6 +32,7 @@ type link struct {
 	// These come from the peer's heartbeats.
 	peer                                 copies.Peer
 	mergesSaved, mergesJournals, stalled bool
+	quickIn                              uint64
 	mode                                 engine.ModeMessage
 	agreement                            engine.PeerAgreement
 }

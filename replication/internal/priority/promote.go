@@ -180,9 +180,10 @@ func (c *Controller) bumpGeneration(generation uint64) {
 func (c *Controller) demote(wasRival bool) {
 	c.State.Set(service.Status{Mode: service.Frozen})
 	c.Shards.Suspend()
-	if wasRival || c.fitness.Stalled {
+	diskIsLate := c.fitness.Stalled || c.Store.Journal.BeginsSlowly(c.Shards.Tokens.Generation())
+	if wasRival || diskIsLate {
 		// A rival lacks the decisions of the waiting replies. The successor of a handoff has them, but a
-		// grant that waits for a hanging disk could leave after its lease has ended there.
+		// grant that waits for a slow or hanging disk could leave after its lease has ended there.
 		c.Clients.DropDelayed()
 	}
 	c.keepOwnCopy(wasRival)

@@ -185,6 +185,7 @@ func (w *world) checkProgress() {
 	lastGrant, lastMove := w.now, w.now
 	takeovers, handoffs := 0, 0
 	var successor *host
+	yielded := false
 
 	defer func() { w.onLog = nil }()
 	w.onLog = func(h *host, event string) {
@@ -201,6 +202,11 @@ func (w *world) checkProgress() {
 				handoffs++
 			}
 			lastMove = w.now
+		case "disk-slow":
+			if o := &w.plan.ordeal; o.condition != oneSlowDisk || h.index != o.node || yielded {
+				w.fail("slow-is-alive", "%s yields although no disk is faster, or for the second time", h.name)
+			}
+			successor, yielded = nil, true
 		case "disk-stalled":
 			w.fail("slow-is-alive", "%s reports that its disk hangs, although every call returns in time", h.name)
 		}

@@ -112,7 +112,7 @@ func (r *Recorder) flushManifest() error {
 
 // saveManifest is flushManifest for a caller that holds writeMu.
 func (r *Recorder) saveManifest() error {
-	if err := r.manifest.save(); err != nil {
+	if err := r.manifest.save(r.env.Now); err != nil {
 		r.env.RepeatLog().Warn("cannot write the manifest: the next start may not know what this node has done since; repair the disk before a restart",
 			zap.String("event", "served-not-stored"), zap.Error(err))
 		return err

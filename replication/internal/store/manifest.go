@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/journal"
@@ -130,6 +131,8 @@ type manifestFile struct {
 	// found is what the next start would find.
 	found   manifest
 	unsaved bool
+	// saveTime is how long the disk took to store found.
+	saveTime time.Duration
 }
 
 // reset takes up the manifest of a start. The next save writes it, which also repairs a damaged slot.
@@ -154,6 +157,13 @@ func (f *manifestFile) onDisk() (m manifest, upToDate bool) {
 	return f.found, !f.unsaved
 }
 
+// lastSave returns the manifest on the disk, and how long its save took.
+func (f *manifestFile) lastSave() (manifest, time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.found, f.saveTime
+}
+
 // change changes the manifest in memory, for a caller that saves it next.
 func (f *manifestFile) change(apply func(*manifest)) (changed bool) {
 	f.mu.Lock()
@@ -173,12 +183,12 @@ func (f *manifestFile) update(apply func(*manifest)) {
 }
 
 // save puts the changes so far on the disk. The caller holds the recorder's writeMu.
-func (f *manifestFile) save() error {
+func (f *manifestFile) save(now func() lockcore.Instant) error {
 	if _, upToDate := f.onDisk(); upToDate {
 		return nil
 	}
 
-	m := f.get()
+	m, began := f.get(), now()
 	if f.slots != nil {
 		if err := f.slots.Write(m.encode()); err != nil {
 			f.noteFailedWrite(m)
@@ -188,7 +198,7 @@ func (f *manifestFile) save() error {
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.found = m
+	f.found, f.saveTime = m, now().Since(began)
 	f.unsaved = !reflect.DeepEqual(m, f.current)
 	return nil
 }
