@@ -27,5 +27,6 @@ func (c *Controller) yieldToQuickerDisk() {
 
 	c.yieldedIn = generation
 	c.Env.Log().Warn("the disk is slow: handing off to a node with a faster one", zap.String("event", "disk-slow"), zap.String("peer", successor.Addr()))
-	c.step(&role.HandoffRequested{Keep: slowDiskHoldOff})
+	drainLeft := c.machine.PeerInfo(c.config.Advertise).HeldOff
+	c.step(&role.HandoffRequested{Keep: max(slowDiskHoldOff, drainLeft)})
 }

@@ -91,6 +91,8 @@ const (
 	// startSyncs is the same for a start. In a new quorum, the founder and then the others write up to two
 	// journals of five syncs each, before an election and the first rounds.
 	startSyncs = 4*5 + 8
+	// slowDiskHoldOff is how long a node that has yielded to a faster disk gets no failback.
+	slowDiskHoldOff = 10 * time.Minute
 )
 
 // longestOutage bounds the time between two grants. Besides the syncs or round trips, it allows for the

@@ -102,6 +102,8 @@ func (w *world) observeLog(p *process, event, addr string, fields []zapcore.Fiel
 		p.manifestFailed = true
 	case "paused":
 		p.pauseUnnoticed = false
+	case "disk-slow":
+		w.noFailbackUntil = max(w.noFailbackUntil, w.now+slowDiskHoldOff)
 	case "handoff-started":
 		p.handoff = &handoff{to: addr, generation: p.termGeneration()}
 		w.handoffStarted(p, addr)
