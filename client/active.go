@@ -74,6 +74,16 @@ func (r *router) hasActive() bool {
 	})
 }
 
+// hasMovedOn reports whether another node has taken over since cn learned its generation, and gets the
+// requests. A redial can then wait. The node behind cn is probably stopping, and the handshakes of a whole
+// fleet would be wasted on it.
+func (r *router) hasMovedOn(cn *conn) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	next := r.pick(0, nil)
+	return cn.generation < r.generation && next != nil && next.link.addr != cn.link.addr
+}
+
 // replaceNow drains cn without waiting for its replacement. r.mu must be held.
 func (r *router) replaceNow(cn *conn) {
 	notify(cn.replace)

@@ -86,6 +86,8 @@ func (l *link) run() {
 		case wasReplaced:
 			l.backOff(lastReplacement, minRedialInterval)
 			lastReplacement = time.Now()
+		case l.client.router.hasMovedOn(cn):
+			l.backOff(time.Now(), redialInterval)
 		case time.Since(lastImmediateRedial) >= redialInterval:
 			lastImmediateRedial = time.Now()
 		default:

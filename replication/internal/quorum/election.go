@@ -29,14 +29,14 @@ const (
 	// electionSyncs is how many syncs in a row an election can take. The candidate stores its term and then
 	// the voters store their votes, and each may have to finish another write first.
 	electionSyncs = 4
-	// maxDoublings lets the time for an election grow to that of electionSyncs on the slowest working disks.
+	// maxDoublings gives an election enough time for electionSyncs on the slowest working disks.
 	maxDoublings = 3
 	// troubledTerms is the number of terms without a leader from which the node warns.
 	troubledTerms = 3
 )
 
 // electionTime returns how long a running election is left to finish. A new campaign voids its votes, so too
-// short a time would elect nobody. This node cannot see that only the others' disks are slow, or the links. So
+// short a time would elect no leader. This node cannot see that only the others' disks are slow, or the links. So
 // the time also doubles with each term that has brought no leader.
 func (e *Engine) electionTime() time.Duration {
 	doublings := min(max(e.election.terms-1, 0), maxDoublings)

@@ -13,6 +13,7 @@ export interface LinkObserver extends ServerObserver {
   connected(connection: Connection, activeAddress: string): void;
   disconnected(connection: Connection): void;
   dialFailed(link: Link): void;
+  hasMovedOn(connection: Connection): boolean;
 }
 
 /** Maintains a connection to one address. */
@@ -107,7 +108,8 @@ export class Link implements Dialer {
     if (this.#stopped) return;
     const now = this.context.clock.now();
     if (connection === this.#newest) {
-      const immediate = now - this.#lastImmediateRedial >= REDIAL_INTERVAL;
+      const allowed = now - this.#lastImmediateRedial >= REDIAL_INTERVAL;
+      const immediate = allowed && !this.observer.hasMovedOn(connection);
       if (immediate) this.#lastImmediateRedial = now;
       this.dialAt(immediate ? now : now + jitter(REDIAL_INTERVAL));
     }

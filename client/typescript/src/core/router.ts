@@ -138,6 +138,15 @@ export class Router implements LinkObserver {
     this.#refresh();
   }
 
+  /**
+   * Reports whether another node has taken over since a connection learned its generation. A redial
+   * can then wait. A fleet would waste its handshakes on a node that is stopping.
+   */
+  hasMovedOn({ link, generation }: Connection): boolean {
+    const servedElsewhere = this.#best().some((other) => other.link.address !== link.address);
+    return generation < this.#generation && servedElsewhere;
+  }
+
   dialFailed(link: Link): void {
     this.#noteUnreachable(link.address);
     if (link === this.#extra && link.failedDials >= MAX_EXTRA_DIALS) this.#dropExtra();

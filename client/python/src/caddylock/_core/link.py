@@ -23,6 +23,7 @@ class LinkObserver(RoleObserver, Protocol):
     def connected(self, connection: Connection, active_address: str) -> None: ...
     def disconnected(self, connection: Connection) -> None: ...
     def dial_failed(self, link: Link) -> None: ...
+    def has_moved_on(self, connection: Connection) -> bool: ...
 
 
 class Link:
@@ -125,7 +126,9 @@ class Link:
             self._observer.dial_failed(self)
         else:
             self.connection = None
-            if now - self._last_quick_redial >= REDIAL_INTERVAL:
+            if self._observer.has_moved_on(connection):
+                self._dial_at = now + jitter(REDIAL_INTERVAL)
+            elif now - self._last_quick_redial >= REDIAL_INTERVAL:
                 self._dial_at = self._last_quick_redial = now
             _log.info("connection to %s lost: %s", self.address, self.error)
             self._observer.disconnected(connection)

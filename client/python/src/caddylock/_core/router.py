@@ -237,6 +237,14 @@ class Router:
             self._generation_at = self._core.now
         self._refresh()
 
+    def has_moved_on(self, connection: Connection) -> bool:
+        """Report whether another node has taken over since a connection learned its generation.
+
+        A redial can then wait. A fleet would waste its handshakes on a node that is stopping.
+        """
+        served_elsewhere = any(other.address != connection.address for other in self._best())
+        return connection.generation < self._generation and served_elsewhere
+
     def all_refused_since(self, start: float) -> bool:
         """Report whether every address has rejected the client's credentials since an instant."""
         if self._connections():

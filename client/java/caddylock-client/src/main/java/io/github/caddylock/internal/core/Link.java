@@ -95,7 +95,9 @@ final class Link {
     if (watched != ended) {
       return;
     }
-    if (core.now() - lastImmediateRedial >= REDIAL) {
+    if (core.router.hasMovedOn(ended)) {
+      dialAt(core.now() + core.reactor.jitter(REDIAL));
+    } else if (core.now() - lastImmediateRedial >= REDIAL) {
       lastImmediateRedial = core.now();
       dialAt(lastImmediateRedial);
     } else {

@@ -161,6 +161,15 @@ final class Router {
         "lost a connection to the lock server " + link.address + ": " + Link.describe(cause));
   }
 
+  /**
+   * Reports whether another node has taken over since a connection learned its generation. A redial
+   * can then wait. A fleet would waste its handshakes on a node that is stopping.
+   */
+  boolean hasMovedOn(Connection ended) {
+    return ended.generation < generations.newest()
+        && best().stream().anyMatch(other -> !other.link.address.equals(ended.link.address));
+  }
+
   void dialFailed(Link link) {
     dropHint(link.address);
     generations.unreachable(link.address);
