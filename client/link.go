@@ -152,10 +152,7 @@ func (l *link) connect() (*conn, error) {
 	defer cancel()
 	decided := make(chan struct{})
 	defer close(decided)
-	select {
-	case <-l.dialRequest: // this dial satisfies the request
-	default:
-	}
+	l.clearDialRequest()
 
 	first := l.startDial(ctx, l.client.opts.dialTimeout, decided)
 	var spare <-chan dialResult
@@ -245,6 +242,14 @@ func (l *link) dialError(ctx context.Context, err error) error {
 func (l *link) drain() {
 	if l.conn != nil {
 		l.conn.draining.Store(true)
+	}
+}
+
+// clearDialRequest drops a request that a dial has satisfied.
+func (l *link) clearDialRequest() {
+	select {
+	case <-l.dialRequest:
+	default:
 	}
 }
 

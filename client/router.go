@@ -159,6 +159,7 @@ func (r *router) connected(cn *conn) {
 	r.mu.Lock()
 	cn.link.drain()
 	cn.link.conn, cn.link.err = cn, nil
+	cn.link.clearDialRequest()
 	r.open[cn] = struct{}{}
 	cn.noAcquires = c.closing.Load()
 	var stale []*conn
