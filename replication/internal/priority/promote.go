@@ -148,6 +148,7 @@ func (c *Controller) freeze() {
 
 // thaw ends a freeze. Tables that still wait for the storage are opened by activateAfterStart.
 func (c *Controller) thaw(paused bool) {
+	c.checkCutOff() // The loss of a standby can end a freeze, and the first expiry must already know of it.
 	if paused {
 		c.Clients.ExpectReconnects()
 	}
