@@ -201,6 +201,8 @@ func (s *site) loseAndRestore() {
 	s.desk.run("rm -r ~user/cluster")
 	s.follow("Restore")
 
+	// The next lock shows that the loss has been noticed only if the lost node was the active one.
+	s.desk.await(asTeam("search", "caddylock status | grep '^lock-a.example.com:7301 is active'"))
 	lost := s.nodes[0]
 	lost.ip("link set lan down")
 	s.desk.run(asTeam("search", "caddylock run search/index --wait 30s -- true; caddylock status; caddylock ls"), "2 of 3 voters", "billing/held")
