@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"os"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -59,7 +58,8 @@ func wantVanishedWaiterEnded(t *testing.T, holder *nodetest.Caller, config *tls.
 	}
 
 	// The test shortens the server's times, but does not turn keepalive on.
-	accepted := otherEndOf(t, socket)
+	accepted, err := socketBetween(socket.RemoteAddr().(*net.TCPAddr).Port, socket.LocalAddr().(*net.TCPAddr).Port)
+	must(t, err)
 	shorten := func(option int) (before int) {
 		before, err := unix.GetsockoptInt(accepted, unix.IPPROTO_TCP, option)
 		must(t, errors.Join(err, unix.SetsockoptInt(accepted, unix.IPPROTO_TCP, option, 1)))
@@ -73,30 +73,6 @@ func wantVanishedWaiterEnded(t *testing.T, holder *nodetest.Caller, config *tls.
 	poll.Until(t, "the waiter is gone", func() bool { return strings.HasSuffix(holder.Call("Q k"), " 0 k") })
 	holder.Release(token, "k")
 	holder.ExpectHolder(nodetest.Free, "k")
-}
-
-// otherEndOf returns the descriptor with which this process serves a connection.
-func otherEndOf(t *testing.T, socket *net.TCPConn) int {
-	port := func(addr unix.Sockaddr, _ error) int {
-		switch addr := addr.(type) {
-		case *unix.SockaddrInet4:
-			return addr.Port
-		case *unix.SockaddrInet6:
-			return addr.Port
-		}
-		return 0
-	}
-	client, server := socket.LocalAddr().(*net.TCPAddr), socket.RemoteAddr().(*net.TCPAddr)
-	files, err := os.ReadDir("/proc/self/fd")
-	must(t, err)
-	for _, file := range files {
-		fd, _ := strconv.Atoi(file.Name())
-		if port(unix.Getpeername(fd)) == client.Port && port(unix.Getsockname(fd)) == server.Port {
-			return fd
-		}
-	}
-	t.Fatalf("no socket serves %s", client)
-	return -1
 }
 
 // vanish makes a socket drop all packets, like a machine without power.

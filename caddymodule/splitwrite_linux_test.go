@@ -31,6 +31,15 @@ func checkAllRead(conn net.Conn) error {
 
 // queuedBytes returns the length of a queue of this process's socket between two ports.
 func queuedBytes(local, remote int, queue uint) (int, error) {
+	fd, err := socketBetween(local, remote)
+	if err != nil {
+		return 0, err
+	}
+	return unix.IoctlGetInt(fd, queue)
+}
+
+// socketBetween returns the descriptor of this process's socket between two ports.
+func socketBetween(local, remote int) (int, error) {
 	entries, err := os.ReadDir("/proc/self/fd")
 	if err != nil {
 		return 0, err
@@ -38,7 +47,7 @@ func queuedBytes(local, remote int, queue uint) (int, error) {
 	for _, entry := range entries {
 		fd, _ := strconv.Atoi(entry.Name())
 		if socketPort(unix.Getsockname(fd)) == local && socketPort(unix.Getpeername(fd)) == remote {
-			return unix.IoctlGetInt(fd, queue)
+			return fd, nil
 		}
 	}
 	return 0, fmt.Errorf("this process has no socket from port %d to port %d", local, remote)
