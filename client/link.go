@@ -17,6 +17,9 @@ const (
 	redialInterval = 3 * time.Second
 	// minRedialInterval replaces redialInterval when an operation needs a connection.
 	minRedialInterval = 200 * time.Millisecond
+	// movedOnDelay is the time before the first redial of a node that a takeover has left behind. It is
+	// below the default failure timeout, after which that node would replace a successor that hangs.
+	movedOnDelay = time.Second
 	// spareDialTime is how long a dial may be silent before a spare one begins beside it, and how
 	// long the spare one may take.
 	spareDialTime = time.Second
@@ -87,7 +90,7 @@ func (l *link) run() {
 			l.backOff(lastReplacement, minRedialInterval)
 			lastReplacement = time.Now()
 		case l.client.router.hasMovedOn(cn):
-			l.backOff(time.Now(), redialInterval)
+			l.backOff(time.Now(), movedOnDelay)
 		case time.Since(lastImmediateRedial) >= redialInterval:
 			lastImmediateRedial = time.Now()
 		default:

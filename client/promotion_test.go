@@ -44,3 +44,27 @@ func TestRedirectFromBeforePromotionIsIgnored(t *testing.T) {
 		checkEqual(t, "duration of the query", <-took, 0)
 	})
 }
+
+func TestFormerNodeServesAtOnceWhenItReplacesAHangingSuccessor(t *testing.T) {
+	t.Parallel()
+	const failureTimeout = 2 * time.Second
+	nodes := []string{nodeA, nodeB}
+	simulate(t, nodes, func(t *testing.T, fx *fixture) {
+		c := fx.client(nodes)
+		fx.hold("busy", time.Hour)
+		waiter := fx.acquireAsync(t.Context(), c, "busy")
+
+		// The successor's notice comes first, so the client closes the connection on which it waits.
+		fx.activateSilently(nodeB)
+		fx.announce(nodeB, nodeB, 0)
+		synctest.Wait()
+		fx.blackhole(nodeB)
+		time.Sleep(failureTimeout)
+
+		fx.activate(nodeA)
+		synctest.Wait()
+		checkEqual(t, "duration of a query", fx.timeQuery(c), 0)
+		fx.free("busy")
+		fx.release(fx.awaitGrant(waiter))
+	})
+}

@@ -5,6 +5,11 @@ import type { Context } from "./context.js";
 const REDIAL_INTERVAL = 3000;
 /** Replaces REDIAL_INTERVAL while an operation needs a connection. */
 export const MIN_REDIAL_INTERVAL = 200;
+/**
+ * The time before the first redial of a node that a takeover has left behind. It is below the
+ * default failure timeout, after which that node would replace a successor that hangs.
+ */
+const MOVED_ON_DELAY = 1000;
 /** A dial that is silent for this long gets a spare one beside it. */
 const SPARE_DIAL_TIME = 1000;
 
@@ -108,10 +113,14 @@ export class Link implements Dialer {
     if (this.#stopped) return;
     const now = this.context.clock.now();
     if (connection === this.#newest) {
-      const allowed = now - this.#lastImmediateRedial >= REDIAL_INTERVAL;
-      const immediate = allowed && !this.observer.hasMovedOn(connection);
-      if (immediate) this.#lastImmediateRedial = now;
-      this.dialAt(immediate ? now : now + jitter(REDIAL_INTERVAL));
+      if (this.observer.hasMovedOn(connection)) {
+        this.dialAt(now + jitter(MOVED_ON_DELAY));
+      } else if (now - this.#lastImmediateRedial >= REDIAL_INTERVAL) {
+        this.#lastImmediateRedial = now;
+        this.dialAt(now);
+      } else {
+        this.dialAt(now + jitter(REDIAL_INTERVAL));
+      }
     }
     if (connection === this.connection) {
       this.connection = undefined;

@@ -13,6 +13,9 @@ from .timers import jitter
 REDIAL_INTERVAL = 3.0
 MIN_REDIAL_INTERVAL = 0.2  # applies while a request needs a connection
 _SPARE_DIAL_TIME = 1.0  # A dial that is silent for this long gets a spare one beside it.
+# The time before the first redial of a node that a takeover has left behind. It is below the
+# default failure timeout, after which that node would replace a successor that hangs.
+_MOVED_ON_DELAY = 1.0
 
 _log = logging.getLogger("caddylock")
 
@@ -127,7 +130,7 @@ class Link:
         else:
             self.connection = None
             if self._observer.has_moved_on(connection):
-                self._dial_at = now + jitter(REDIAL_INTERVAL)
+                self._dial_at = now + jitter(_MOVED_ON_DELAY)
             elif now - self._last_quick_redial >= REDIAL_INTERVAL:
                 self._dial_at = self._last_quick_redial = now
             _log.info("connection to %s lost: %s", self.address, self.error)

@@ -10,6 +10,12 @@ final class Link {
 
   private static final long REDIAL = 3 * Timer.SECOND;
 
+  /**
+   * The time before the first redial of a node that a takeover has left behind. It is below the
+   * default failure timeout, after which that node would replace a successor that hangs.
+   */
+  private static final long MOVED_ON_DELAY = Timer.SECOND;
+
   /** A dial that is silent for this long gets a spare one beside it. */
   private static final long SPARE_DIAL_TIME = Timer.SECOND;
 
@@ -96,7 +102,7 @@ final class Link {
       return;
     }
     if (core.router.hasMovedOn(ended)) {
-      dialAt(core.now() + core.reactor.jitter(REDIAL));
+      dialAt(core.now() + core.reactor.jitter(MOVED_ON_DELAY));
     } else if (core.now() - lastImmediateRedial >= REDIAL) {
       lastImmediateRedial = core.now();
       dialAt(lastImmediateRedial);
