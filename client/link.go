@@ -41,8 +41,10 @@ type link struct {
 	dialRequest chan struct{} // signalled when an operation needs a connection
 
 	// Guarded by router.mu.
-	conn     *conn // nil while the link is down
-	err      error // the last failure
+	conn *conn // nil while the link is down
+	err  error // the last failure
+	// failedAt is when a dial last failed. A broken connection does not count, because an operation
+	// that used it has already counted a failed attempt.
 	failedAt time.Time
 }
 

@@ -198,7 +198,7 @@ func (r *router) disconnected(cn *conn, err error) {
 	l := cn.link
 	current := l.conn == cn
 	if current {
-		l.conn, l.err, l.failedAt = nil, err, time.Now()
+		l.conn, l.err = nil, err
 		if l.addr == r.hintAddr {
 			r.hintAddr = ""
 		}

@@ -27,6 +27,10 @@ export class Link implements Dialer {
   connection: Connection | undefined;
   /** The last failure since the link was connected. */
   error: Error | undefined;
+  /**
+   * When a dial last failed. A broken connection does not count, because an operation that used it
+   * has already counted a failed attempt.
+   */
   failedAt = -Infinity;
   /** Counts the consecutive failed dials. */
   failedDials = 0;
@@ -132,6 +136,7 @@ export class Link implements Dialer {
   dialFailed(connection: Connection, error: Error): void {
     if (this.#stopped || connection === this.#spare) return;
     this.#closeSpare();
+    this.failedAt = this.context.clock.now();
     this.failedDials++;
     // The pause counts from the failure. Node cannot exit during a dial, so dials that time out
     // must not follow each other directly.
@@ -150,7 +155,6 @@ export class Link implements Dialer {
       this.context.log("info", `${event} to the lock server ${this.address}: ${error.message}`);
     }
     this.error = error;
-    this.failedAt = this.context.clock.now();
   }
 
   #dial(): void {

@@ -41,6 +41,8 @@ class Link:
         self.address = address
         self.connection: Connection | None = None
         self.error: Exception | str = ""
+        # When a dial last failed. A broken connection does not count, because a request that used
+        # it has already counted a failed attempt.
         self.failed_at = -inf
         self.failed_dials = 0
         self._dialling: Connection | None = None
@@ -119,10 +121,11 @@ class Link:
         if self._stopped or connection not in (self._dialling, self.connection):
             return
         now, repeated = self.core.now, str(self.error) == str(connection.error)
-        self.error, self.failed_at = connection.error, now
+        self.error = connection.error
         if connection is self._dialling:
             self._dialling = None
             self._close_spare()
+            self.failed_at = now
             self.failed_dials += 1
             if not repeated:
                 _log.info("cannot connect to %s: %s", self.address, self.error)

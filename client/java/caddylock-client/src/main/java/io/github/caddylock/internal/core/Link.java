@@ -27,7 +27,12 @@ final class Link {
   /** The last failure of a dial, connection or request, or null. */
   Exception failure;
 
+  /**
+   * When a dial last failed. A broken connection does not count, because an operation that used it
+   * has already counted a failed attempt.
+   */
   long failedAt = Timer.LONG_AGO;
+
   int failedDials;
 
   private final Core core;

@@ -152,7 +152,6 @@ final class Router {
     }
     link.connection = null;
     link.failure = cause;
-    link.failedAt = core.now();
     dropHint(link.address);
     generations.seen(ended.generation);
     refresh();
