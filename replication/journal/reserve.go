@@ -52,7 +52,7 @@ func (f *Files) NewLastSnapshot(size int64) *Snapshot {
 		s.file, s.err = openWithSpace(f.dir, firstSnapshotFile, size)
 		s.commit = func() error { return nil }
 	}
-	s.writeHeader()
+	s.begin()
 	return s
 }
 

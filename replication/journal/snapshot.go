@@ -1,7 +1,9 @@
 package journal
 
 import (
+	"bufio"
 	"encoding/binary"
+	"io"
 )
 
 const (
@@ -10,6 +12,10 @@ const (
 	magic1      = magicPrefix + "1\n"
 )
 
+// snapshotBuffer is how many bytes of small records share a write. A snapshot has a record for each shard,
+// however few locks there are, and on some storage each write takes as long as a sync.
+const snapshotBuffer = 256 << 10
+
 // Snapshot is a snapshot that is being written. It may be used concurrently with its [Files], but
 // there can be only one at a time. Only the Commit of a journal's first snapshot must not overlap
 // with their use. End it with Commit or Abandon.
@@ -17,6 +23,7 @@ type Snapshot struct {
 	dir   Dir
 	epoch epoch
 	file  File
+	out   *bufio.Writer
 	size  int64
 	err   error
 	// commit gives the finished file its name.
@@ -33,30 +40,36 @@ func (f *Files) NewSnapshot() *Snapshot {
 	if s.file, s.err = f.dir.Open(newSnapshotFile); s.err == nil {
 		s.err = s.file.Truncate(0)
 	}
-	s.writeHeader()
+	s.begin()
 	return s
 }
 
-func (s *Snapshot) writeHeader() {
+// begin starts the content at the file's first byte, with the header.
+func (s *Snapshot) begin() {
+	s.out = bufio.NewWriterSize(io.NewOffsetWriter(s.file, 0), snapshotBuffer)
 	s.write(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32([]byte(magic), s.epoch.seed), s.epoch.number))
 }
 
-// Add writes a record from [NewRecord].
+// Add adds a record from [NewRecord]. The record may reach the file only at Finish.
 func (s *Snapshot) Add(record []byte) { s.write(s.epoch.frame(record)) }
 
 func (s *Snapshot) write(data []byte) {
 	if s.err == nil {
-		_, s.err = s.file.WriteAt(data, s.size)
+		_, s.err = s.out.Write(data)
 		s.size += int64(len(data))
 	}
 }
 
-// Size returns the bytes written so far.
+// Size returns the bytes added so far.
 func (s *Snapshot) Size() int64 { return s.size }
 
 // Finish waits until the content is on the disk. The previous snapshot is still the valid one.
 func (s *Snapshot) Finish() error {
-	if s.Add(NewRecord(nil)); s.err == nil {
+	s.Add(NewRecord(nil))
+	if s.err == nil {
+		s.err = s.out.Flush()
+	}
+	if s.err == nil {
 		s.err = s.file.Sync()
 	}
 	return s.err
