@@ -31,7 +31,8 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.Copy = c.unsentCopy(l)
 		if msg.Heartbeat.Active == c.config.Advertise {
 			msg.Secured = c.Store.Journal.Secured()
-		} else if c.Store.Journal.FollowsQuickly(c.followed.Generation) {
+		} else if !msg.Heartbeat.Unreachable && c.Store.Journal.FollowsQuickly(c.followed.Generation) {
+			// This invites a slow active node to yield. An unreachable node would hand the role straight back.
 			msg.QuickIn = c.followed.Generation
 		}
 		c.CompleteHeartbeat(&msg, &l.agreement)
