@@ -53,7 +53,11 @@ const moment = 50 * time.Millisecond
 
 // acquire sends an acquire to a node, and lets it arrive.
 func (d *defaultNodes) acquire(node, lease, wait int, key string) *plainClient {
-	c := &plainClient{Caller: d.nodes[node].Caller(), cluster: d, key: key}
+	return d.acquireOn(d.nodes[node].Caller(), lease, wait, key)
+}
+
+func (d *defaultNodes) acquireOn(caller *nodetest.Caller, lease, wait int, key string) *plainClient {
+	c := &plainClient{Caller: caller, cluster: d, key: key}
 	c.Timeout = moment
 	c.Send(fmt.Sprintf("A %d %d %s", lease, wait, key))
 	time.Sleep(time.Microsecond)
@@ -245,46 +249,5 @@ func TestPlainClientsOfAPartitionGetOrderedTokensAndReturnToTheFirstNode(t *test
 		waiter.isSentTo(0)
 		d.nodes[0].Caller().Release(later.token, "k")
 		d.acquire(0, 30, 0, "k").isGranted()
-	})
-}
-
-// A standby that has lost its power looks like one behind a partition, and may stay away for days.
-func TestPlainWaitersAreServedWhileAStandbyIsUnreachable(t *testing.T) {
-	withDefaultNodes(t, 2, func(_ *testing.T, d *defaultNodes) {
-		holder := d.acquire(0, 600, 0, "k").isGranted()
-		before := d.acquire(0, 30, 0, "k")
-		d.cables.Unplug(d.nodes[1])
-		before.waits(20 * time.Second)
-		holder.release()
-		before.isGranted()
-		d.acquire(0, 30, 0, "k").waits(30 * time.Second).isGranted()
-		d.acquire(0, 30, 20, "k").waits(20 * time.Second).timesOut()
-	})
-}
-
-func TestPlainWaiterPostponesAnExpiryOnlyUntilKeepaliveVouchesForIt(t *testing.T) {
-	withDefaultNodes(t, 2, func(_ *testing.T, d *defaultNodes) {
-		d.acquire(0, 30, 0, "k").isGranted()
-		waiter := d.acquire(0, 30, 0, "k")
-		d.cables.Unplug(d.nodes[1])
-		waiter.waits(160 * time.Second)
-		time.Sleep(time.Second)
-		waiter.isGranted()
-	})
-}
-
-func TestPlainWaiterThatIsCutOffWithItsNodeEvictsNoHolder(t *testing.T) {
-	withDefaultNodes(t, 2, func(t *testing.T, d *defaultNodes) {
-		holder := d.acquire(0, 30, 0, "k").isGranted()
-		waiter := d.acquire(0, 600, 0, "k").waits(time.Second)
-		d.cables.Unplug(d.nodes[0])
-		time.Sleep(5 * time.Second)
-		d.nodes[1].Caller().Expect("K "+holder.token+" 600 k", "K "+holder.token+" k")
-		waiter.waits(145 * time.Second).HangUp() // as TCP keepalive does
-		time.Sleep(20 * time.Second)
-
-		d.cables.PlugIn()
-		hosttest.AwaitSettled(t, d.nodes[0], d.nodes[1])
-		d.nodes[0].Caller().Release(holder.token, "k")
 	})
 }

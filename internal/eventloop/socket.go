@@ -158,6 +158,20 @@ func (s *Socket) Addrs() (local, remote net.Addr) {
 	return s.conn.LocalAddr(), s.conn.RemoteAddr()
 }
 
+// SinceAck returns how long ago the other machine last acknowledged data or a keepalive probe. That is known
+// only for TCP on Linux, and for a simulated connection that has its own SinceAck.
+func (s *Socket) SinceAck() (age time.Duration, known bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.state == released {
+		return 0, false
+	}
+	if own, ok := s.conn.(interface{ SinceAck() time.Duration }); ok {
+		return own.SinceAck(), true
+	}
+	return sinceAck(s.conn)
+}
+
 // SetDeadline bounds reads and writes. It does not undo Interrupt.
 func (s *Socket) SetDeadline(t time.Time) {
 	s.mu.Lock()

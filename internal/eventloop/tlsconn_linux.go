@@ -64,17 +64,21 @@ func (wouldBlockError) Temporary() bool { return true }
 
 // moveTLS implements Move for a TLS connection.
 func moveTLS(above *tls.Conn, below *net.Conn) Conn {
-	bottom := *below
-	if detector, ok := bottom.(truncationDetector); ok {
-		bottom = detector.Conn
-	}
-	moved := moveSocket(bottom)
+	moved := moveSocket(withoutDetector(*below))
 	if moved == nil {
 		return nil
 	}
 	s := &tlsConn{fdConn: moved, tls: above}
 	*below = rawConn{s}
 	return s
+}
+
+// withoutDetector returns the socket that [DetectTruncation] may have wrapped.
+func withoutDetector(below net.Conn) net.Conn {
+	if detector, ok := below.(truncationDetector); ok {
+		return detector.Conn
+	}
+	return below
 }
 
 func (s *tlsConn) Serve(ready func() (more bool)) {
