@@ -190,12 +190,17 @@ func TestRealKeepaliveVouchesForAPlainWaiter(t *testing.T) {
 
 	holder, waiter := nodes[0].Caller(), nodes[0].Caller()
 	token := holder.Acquire("3600", "k")
+	began := time.Now()
 	waiter.Send("A 30 0 k")
 	waiter.Acquire("3600", "other") // The node has read the first acquire.
 	cables.Unplug(nodes[1])
+	nodes[1].Kill() // Unplug cannot close a socket that has moved to an event loop.
 	// At this expiry, the acknowledgement of the last reply is too old to count.
 	holder.Expect("K "+token+" 16 k", "K "+token+" k")
 
 	waiter.Timeout = 150 * time.Second // Without the age, the grant takes 160.
 	waiter.ReceiveGrant("k")
+	if took := time.Since(began); took < 19*time.Second {
+		t.Errorf("the grant came after %s, before an answer to a probe could count", took)
+	}
 }
