@@ -4,6 +4,7 @@ import (
 	"crypto/x509"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
@@ -24,6 +25,7 @@ func openAtStandby(t *testing.T, mode string, certificate access.Certificate) *k
 	nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 3, func(o *replication.Options) {
 		o.Quorum, o.Access = mode == "quorum", hosttest.Teams()
 	}))
+	synctest.Wait() // The standby has read the active node's announcement.
 	sock := nodes[1].Node.Connect(replication.Caller{Certificate: certificate})
 	c := &keptConn{nodetest.NewCaller(t, sock), t, nodes[0], nodes[1]}
 
