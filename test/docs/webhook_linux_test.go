@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -43,21 +44,29 @@ func startWebhook(t *testing.T) (address string, _ <-chan string) {
 	return server.URL + webhookPath, messages
 }
 
-func TestWebhookGetsTheTextOfTheMail(t *testing.T) {
-	t.Parallel()
-	r := newTeamMember(t)
+// webhookCommand returns the manual's command for a new webhook, as cron runs it, and that webhook's messages.
+func (r *reader) webhookCommand() (string, <-chan string) {
+	r.t.Helper()
 	if r.run("command -v jq >/dev/null && command -v curl || true") == "" {
-		t.Skip("jq or curl is not installed")
+		r.t.Skip("jq or curl is not installed")
 	}
-	r.run(r.block(schedulesPage, "caddylock monitor"))
-	r.run("! caddylock run billing/failed --monitor 26h --envfile client.env -- false")
 
 	// Cron passes a variable on as it is, but cuts a command at the first %.
-	address, messages := startWebhook(t)
+	address, messages := startWebhook(r.t)
 	before, _, _ := strings.Cut(r.block(schedulesPage, "curl"), "=https://")
 	variable := before[strings.LastIndex(before, "\n")+1:]
 	r.env = append(r.env, variable+"="+address)
 	post, _, _ := strings.Cut(r.cronCommand(schedulesPage, "curl"), "%")
+	return post, messages
+}
+
+func TestWebhookGetsTheTextOfTheMail(t *testing.T) {
+	t.Parallel()
+	r := newTeamMember(t)
+	post, messages := r.webhookCommand()
+	r.run(r.block(schedulesPage, "caddylock monitor"))
+	r.run("! caddylock run billing/failed --monitor 26h --envfile client.env -- false")
+
 	mail := "! " + r.cronCommand(schedulesPage, "* caddylock status")
 
 	r.expect(post, noOutput)
@@ -76,5 +85,24 @@ func TestWebhookGetsTheTextOfTheMail(t *testing.T) {
 		if got := <-messages; got != want {
 			t.Errorf("%s: got %q, want %q", keys, got, want)
 		}
+	}
+}
+
+func TestWebhookPingsNoChat(t *testing.T) {
+	t.Parallel()
+	r := newTeamMember(t)
+	post, messages := r.webhookCommand()
+	r.expect(strings.Replace(post, "billing/nightly-sync", "'billing/<!channel>' billing/@everyone billing/@here", 1), noOutput)
+	if len(messages) == 0 {
+		t.Fatal("got no message")
+	}
+	got := <-messages
+	for _, want := range []string{"billing/&lt;!channel>", "billing/@ everyone", "billing/@ here"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got %q, want it to contain %q", got, want)
+		}
+	}
+	if ping := regexp.MustCompile("<|@everyone|@here").FindString(got); ping != "" {
+		t.Errorf("got %q, in which %q can ping a chat", got, ping)
 	}
 }
