@@ -4,11 +4,13 @@ import (
 	"bufio"
 	"fmt"
 	"net"
-	"os"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -46,45 +48,71 @@ func TestReadmeDialogueGetsItsReplies(t *testing.T) {
 	}
 }
 
-// startReadmeNode starts a node with the README's Caddyfile, on a machine of its own.
-func startReadmeNode(t *testing.T, addr, first, second string) (*reader, *process) {
+// newReadmeMachine returns a reader on the machine of the node self. Its only variable of Caddy or
+// caddylock moves the admin endpoint, because all machines of the test share their ports.
+func newReadmeMachine(t *testing.T, self, first, second, secret string) *reader {
 	t.Helper()
 	r := newReader(t)
-	r.env = append(r.env, "LOCK_SECRET=the-secret-of-both-nodes", "LOCK_ADDR="+addr)
+	r.env = slices.DeleteFunc(r.env, func(variable string) bool { return strings.HasPrefix(variable, "LOCK_") })
 	r.local = strings.NewReplacer(
-		"advertise 10.0.0.1:7301", "advertise "+addr, "10.0.0.1:7301", first, "10.0.0.2:7301", second, ":7301", addr)
+		"advertise 10.0.0.1:7301", "advertise "+self, "10.0.0.1:7301", first, "10.0.0.2:7301", second, ":7301", self,
+		"=SECRET", "="+secret, "sleep 10", "read line")
 	r.save("Caddyfile", r.block("README.md", "layer4"))
-	return r, r.start("exec caddy run")
+	return r
 }
 
+// The test types only the README's commands, so it fails if the page leaves out a step.
 func TestReadmeClusterServesWithOneLiveNode(t *testing.T) {
 	t.Parallel()
-	for name, signal := range map[string]os.Signal{"handoff": os.Interrupt, "failover": os.Kill} {
+	for name, signal := range map[string]syscall.Signal{"handoff": syscall.SIGINT, "failover": syscall.SIGKILL} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			first, second := ports.Free(t), ports.Free(t)
-			onFirst, active := startReadmeNode(t, first, first, second)
-			onFirst.repeat("caddylock ping | grep 'active$'")
-			token := fencingToken.FindString(typeLine(t, first, "A 3600 0 held"))
+			r := newReader(t)
+			if r.run("command -v openssl || true") == "" {
+				t.Skip("openssl is not installed")
+			}
+			secret := strings.TrimSpace(r.run(r.span("README.md", "openssl ")))
+			startNode, job := r.block("README.md", "./caddy run"), r.block("README.md", "./caddylock run")
+			export, ping, _ := strings.Cut(r.block("README.md", "export "), "\n")
+			export += "\n"
 
-			// The standby joins after the grant, so its copy has the lock once it is in sync.
-			onSecond, _ := startReadmeNode(t, second, first, second)
-			onSecond.repeat("caddylock status | grep '^" + second + " .*  in sync'")
+			first, second := ports.Free(t), ports.Free(t)
+			onFirst := newReadmeMachine(t, first, first, second, secret)
+			active := onFirst.start(startNode)
+			active.await("became-active")
+			holder := onFirst.start(export + job)
+			token := holder.await(fencingToken.String())
+
+			// The standby joins after the grant, so its copy has the lock once it is ready.
+			onSecond := newReadmeMachine(t, second, first, second, secret)
+			onSecond.start(startNode)
+			onSecond.repeat(export + ping)
+			onSecond.expect(export+ping, "^"+first+" active\n"+second+" standby")
 			if got := typeLine(t, second, "A 30 5 free"); !strings.HasPrefix(got, "M") || !strings.Contains(got, first) {
 				t.Errorf("the standby answers %q, want M with %s", got, first)
 			}
+			waiter := onFirst.start(export + job)
+			onFirst.repeat(export + r.span("README.md", "./caddylock ls") + " | grep -E '^deploy/prod .* 1( |$)'")
 
-			must(t, active.shell.Process.Signal(signal))
-			_ = active.wait()
-			if signal == os.Interrupt {
+			must(t, syscall.Kill(-active.shell.Process.Pid, signal))
+			if signal == syscall.SIGINT {
 				active.await("handoff-done")
 			}
-			onSecond.repeat("caddylock query held | grep token=" + token)
-			if got := typeLine(t, second, "A 30 0.1 held"); got != "T held" {
-				t.Errorf("an acquire of the held key got %q, want a timeout", got)
+			poll.UntilNil(t, func() error {
+				if got := typeLine(t, second, "A 30 0.1 deploy/prod"); got != "T deploy/prod" {
+					return fmt.Errorf("an acquire of the held key got %q, want a timeout", got)
+				}
+				return nil
+			})
+			if printed := waiter.printed(); strings.Contains(printed, "locked with") {
+				t.Fatalf("the waiter runs beside the holder:\n%s", printed)
 			}
-			if got := typeLine(t, second, "A 30 5 free"); fencingToken.FindString(got) <= token {
-				t.Errorf("an acquire of a free key got %q, want a token above %s", got, token)
+
+			holder.enter("")
+			holder.succeed()
+			waiter.enter("")
+			if got := fencingToken.FindString(waiter.succeed()); got <= token {
+				t.Errorf("the waiter got the token %q, want one above %s", got, token)
 			}
 		})
 	}
