@@ -10,9 +10,10 @@ import (
 )
 
 // underLoad makes a change while workers compete for a lock. No run may fail or overlap another.
-func (n *namespace) underLoad(change func()) {
+// Two workers dial the Service, and the third dials addresses.
+func (n *namespace) underLoad(addresses string, change func()) {
 	n.t.Helper()
-	n.run("apply", "--filename=testdata/load.yaml")
+	n.pipe(strings.ReplaceAll(read(n.t, "testdata/load.yaml"), "ADDRESSES", addresses), "apply")
 	n.run("wait", "--for=condition=Ready", "pod/load", timeout)
 	n.awaitRuns(10)
 	change()

@@ -111,11 +111,21 @@ func (n *namespace) awaitRollout() {
 	n.run("rollout", "status", "statefulset/caddylock", timeout)
 }
 
+// printedAddresses returns the value of LOCK_ADDR in the notes of the installed chart.
+func (n *namespace) printedAddresses() string {
+	n.t.Helper()
+	notes := sandbox.Run(n.t, exec.Command("helm", "get", "notes", "caddylock", "--namespace", n.name))
+	_, rest, found := strings.Cut(notes, "LOCK_ADDR=")
+	if !found {
+		n.t.Fatalf("the notes set no LOCK_ADDR:\n%s", notes)
+	}
+	return strings.Fields(rest)[0]
+}
+
 func (n *namespace) helmTest() {
 	n.t.Helper()
 	// The cluster's DNS may still have the address of a replaced pod, or none for a new one.
-	peers := strings.Fields(n.get("configmap/caddylock", ".data.peers"))[1:]
-	sandbox.AwaitOutput(n.t, "active", n.inServer(0, "caddylock ping --ready --addr="+strings.Join(peers, ",")))
+	sandbox.AwaitOutput(n.t, "active", n.inServer(0, "caddylock ping --ready --addr="+n.printedAddresses()))
 	sandbox.Run(n.t, exec.Command("helm", "test", "caddylock", "--namespace", n.name, "--logs", timeout))
 }
 

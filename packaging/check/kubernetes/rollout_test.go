@@ -17,7 +17,7 @@ func TestChartRollsUnderLoad(t *testing.T) {
 	n.install()
 	n.helmTest()
 	wantHeld := n.hold()
-	n.underLoad(func() {
+	n.underLoad(n.printedAddresses(), func() {
 		for _, upgrade := range []struct{ change, mode string }{
 			{"--set=config.lock=max_lease 2h", "async"},
 			{quorum, "quorum"},
@@ -44,7 +44,7 @@ func TestPlainManifestUpgradesUnderLoadAndMovesToTheChart(t *testing.T) {
 	sandbox.AwaitOutput(t, "standby", n.inServer(1, "caddylock ping --ready"))
 	sandbox.AwaitOutput(t, "standby", n.inServer(2, "caddylock ping --ready"))
 	wantHeld := n.hold()
-	n.underLoad(func() {
+	n.underLoad("caddylock:7301", func() {
 		n.pipe(manifest, "apply")
 		n.awaitRollout()
 	})

@@ -25,6 +25,7 @@ func TestFullChartAppliesRulesAndServesRenewedCertificate(t *testing.T) {
 	n.helmTest()
 	wantHeld := n.hold()
 	sandbox.Run(t, n.inServer(2, "caddylock acquire jobs/a"))
+	sandbox.Run(t, n.inServer(2, "caddylock acquire jobs/b --server-name= --addr="+n.printedAddresses()))
 	n.wantFailure("exit status 77", n.inServer(0, "caddylock acquire other"))
 	n.wantFailure("exit status 69", n.inServer(0, "caddylock ping --cert= --key="))
 

@@ -1,4 +1,4 @@
-# Three workers that compete for one key through the Service.
+# Three workers that compete for one key. The test fills in the addresses of the third.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -11,12 +11,11 @@ spec:
     - name: load
       image: localhost/caddylock-client:local
       securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-      env: [{name: LOCK_ADDR, value: "caddylock:7301"}]
       command: [sh, -c]
       args:
         - |
           job='echo begin $LOCK_TOKEN; sleep 0.2; echo end $LOCK_TOKEN'
-          for worker in 1 2 3; do
-            while :; do caddylock run load -- sh -c "$job" || echo "failed $?"; done &
+          for addr in caddylock:7301 caddylock:7301 ADDRESSES; do
+            while :; do LOCK_ADDR=$addr caddylock run load -- sh -c "$job" || echo "failed $?"; done &
           done
           wait
