@@ -237,6 +237,7 @@ func (a *App) Provision(ctx caddy.Context) error {
 	s.storage, s.log = ctx.Storage(), log
 	if a.Audit {
 		s.audit = auditLog(log, s.cluster.Advertise)
+		reportUnloggedAudit(s.audit, log)
 	}
 	s.memory = limits.ReadMemory()
 	s.options.Memory, s.options.MemoryFrom = s.memory.ForClients(), s.memory.Source

@@ -2,7 +2,9 @@ package caddymodule
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -77,5 +79,41 @@ func TestAuditTrailUsesSeparateFile(t *testing.T) {
 	text, err := os.ReadFile(mainLog)
 	if err != nil || strings.Contains(string(text), "lock.audit") || !strings.Contains(string(text), `"logger":"lock"`) {
 		t.Errorf("want lock lines but no audit lines in the main log, got (%v)\n%s", err, text)
+	}
+}
+
+func TestAuditWithoutALogIsReportedAndStillStarts(t *testing.T) {
+	const trail = "log trail {\ninclude lock.audit\noutput file TRAIL\n"
+	for name, c := range map[string]struct {
+		main, other, option string
+		reports             int
+	}{
+		"the main log takes it":          {"", "", "audit", 0},
+		"its own log takes it":           {"level WARN\nexclude lock.audit", trail + "}", "audit", 0},
+		"its own log has a lower level":  {"level ERROR", trail + "level DEBUG\n}", "audit", 0},
+		"audit is off":                   {"level WARN", "", "", 0},
+		"the main log has WARN":          {"level WARN", "", "audit", 1},
+		"the main log has ERROR":         {"level ERROR", "", "audit", 1},
+		"the main log excludes it":       {"exclude lock.audit", "", "audit", 1},
+		"its own log has WARN":           {"exclude lock.audit", trail + "level WARN\n}", "audit", 1},
+		"its own log discards its lines": {"exclude lock.audit", "log trail {\ninclude lock.audit\noutput discard\n}", "audit", 1},
+		"its own log misspells its name": {"exclude lock.audit", "log trail {\ninclude lock.audits\noutput file TRAIL\n}", "audit", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			logs, addr := platform.LogDir(t), ports.Free(t)
+			mainLog := filepath.Join(logs, "main.log")
+			other := strings.ReplaceAll(c.other, "TRAIL", filepath.Join(logs, "trail.log"))
+			run(t, fmt.Sprintf("{\nadmin off\nlog {\noutput file %s\n%s\n}\n%s\nlock {\n%s\n}\nlayer4 {\n%s {\nroute {\nlock\n}\n}\n}\n}\n",
+				mainLog, c.main, other, c.option, addr))
+			nodetest.Dial(t, addr).Acquire("30", "k")
+
+			text, err := os.ReadFile(mainLog)
+			if !errors.Is(err, fs.ErrNotExist) { // Caddy may create the file only for its first line.
+				must(t, err)
+			}
+			if got := strings.Count(string(text), "audit-unlogged"); got != c.reports {
+				t.Errorf("got %d reports, want %d:\n%s", got, c.reports, text)
+			}
+		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
 	"github.com/caddylock/caddylock/internal/durations"
+	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -81,4 +82,12 @@ func resolveTimeout(name string, configured caddy.Duration, fallback time.Durati
 func auditLog(log *zap.Logger, advertise string) *zap.Logger {
 	hostname, _ := os.Hostname()
 	return log.Named("audit").With(zap.String("node", cmp.Or(advertise, hostname)))
+}
+
+// reportUnloggedAudit reports a trail whose lines no log takes. The line is an error, so that it passes the
+// level that drops the trail.
+func reportUnloggedAudit(trail, log *zap.Logger) {
+	if !logline.IsTaken(trail, zap.InfoLevel) {
+		log.Error("audit is on, but no log takes its lines; give lock.audit a log with the level INFO", zap.String("event", "audit-unlogged"))
+	}
 }

@@ -36,6 +36,21 @@ func (c wrappedCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	return c.write(c.Core, entry, fields)
 }
 
+func (c wrappedCore) unwrap() zapcore.Core { return c.Core }
+
+// IsTaken reports whether any output takes the lines of log at a level. Unlike log.Check, it sees the
+// filters on the logger's name behind [Wrap] and [Printable].
+func IsTaken(log *zap.Logger, level zapcore.Level) bool {
+	core := log.Core()
+	for {
+		wrapper, ok := core.(interface{ unwrap() zapcore.Core })
+		if !ok {
+			return core.Check(zapcore.Entry{LoggerName: log.Name(), Level: level}, nil) != nil
+		}
+		core = wrapper.unwrap()
+	}
+}
+
 // Write writes an entry to core. Unlike core.Write it calls Check first, because core may consist
 // of several cores with their own filters. It returns an error if any of them fails.
 func Write(core zapcore.Core, entry zapcore.Entry, fields []zapcore.Field) error {
