@@ -129,6 +129,7 @@ func (ls *Links) establish(hs *handshake, c caller, proof string) (*Link, error)
 		}
 		if err == errAddressTaken {
 			ls.logRejected(hs.cfg, hs.conn, c, rejectedHere(codeTaken))
+			ls.checkForClone(hs.cfg, c.self, c.incarnation)
 		}
 		return nil, err
 	}

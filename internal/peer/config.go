@@ -36,7 +36,7 @@ type Config struct {
 	// Redial is the pause after a failed dial, give or take 20%. The default is 500 ms.
 	Redial time.Duration
 	// Timeout bounds a dial with its handshake, an accepted handshake, and a stuck write. The
-	// default is 2 s.
+	// default is 2 s. See also [ExtraTime].
 	Timeout time.Duration
 	// NoEventLoop reads each new link on a goroutine of its own.
 	NoEventLoop bool

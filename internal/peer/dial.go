@@ -28,6 +28,7 @@ type dialler struct {
 
 	dialEpoch uint64 // the slot's epoch when the last dial began
 	outage    outage
+	extraTime time.Duration // what the next connect may take beyond Config.Timeout
 }
 
 func newDialler(ls *Links, s *slot) *dialler {
@@ -138,14 +139,18 @@ func (d *dialler) sleep(pause time.Duration, wake <-chan struct{}) {
 // attempt dials once and serves the resulting link to its end. It reports whether there was a link.
 func (d *dialler) attempt() bool {
 	cfg := d.links.config.Load()
-	ctx, cancel := context.WithTimeout(d.ctx, cfg.Timeout)
-	defer cancel()
-	conn, err := d.connect(ctx, cfg)
+	dialCtx, cancelDial := context.WithTimeout(d.ctx, cfg.Timeout+d.extraTime)
+	defer cancelDial()
+	conn, err := d.connect(dialCtx, cfg)
+	d.extraTime = ExtraTime(err)
 	if err != nil {
 		d.connectionFailed(cfg, err)
 		return false
 	}
 	defer closeNow(conn)
+
+	ctx, cancel := context.WithTimeout(dialCtx, cfg.Timeout) // The handshake needs no extra time.
+	defer cancel()
 	l, err := d.authenticate(ctx, conn, cfg)
 	if err != nil {
 		if d.needsTLS(ctx, cfg, conn, err) {
@@ -154,7 +159,7 @@ func (d *dialler) attempt() bool {
 		d.handshakeFailed(cfg, err)
 		return false
 	}
-	cancel()
+	cancelDial()
 	l.run()
 	return true
 }

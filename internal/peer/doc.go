@@ -56,10 +56,12 @@
 // Both nodes dial while they have no link, so two links may come up at once. Both sides apply the
 // same rule. The second link replaces the first if the first has ended, if it has received no
 // frame for twice [Config.Redial], or if the same node dialled both. Otherwise the link dialled by
-// the node with the smaller address stays. A node begins no handshake while it has a link.
+// the node with the smaller address stays. A node dials no link while it has one.
 //
 // If the first link is live and the second has another incarnation, two nodes share one address.
-// The second link is rejected and logged, so the working node keeps its link.
+// The second link is rejected and logged, so the working node keeps its link. If the address does not
+// lead to the second node, that one is a clone. Its dials are rejected from then on, also while there
+// is no link, until a dial of the address reaches it.
 //
 // # Invariants
 //

@@ -16,7 +16,7 @@ import (
 // Reasons why a new link cannot replace the registered one.
 var (
 	errDuplicate    = errors.New("already linked to this peer")
-	errAddressTaken = errors.New("another node with this peer's address is linked")
+	errAddressTaken = errors.New("another node has this peer's address")
 )
 
 // handshake is one side of the exchange that authenticates a connection.
@@ -45,31 +45,11 @@ func (hs *handshake) send(line string) error {
 // dial runs the dialler's side and returns the authenticated peer's incarnation. It calls
 // beginProof before it sends its own proof, and stops if that fails.
 func (hs *handshake) dial(addr string, beginProof func() error) (incarnation string, err error) {
-	helloLine := markRelay(hello{
-		lowest: lowestVersion, highest: highestVersion,
-		self: hs.cfg.Self, target: addr, incarnation: hs.incarnation, nonce: newRandom(),
-	}.String(), hs.relay)
-	// After a reset, the read can still find the TLS alert with which the peer closed the connection.
-	err = hs.send(helloLine)
-	if err != nil && !neterr.IsReset(err) && !errors.Is(err, syscall.EPIPE) {
-		return "", fmt.Errorf("greeting the peer: %w", err)
-	}
-	answerLine, err := readLine(hs.in)
-	if errors.Is(err, errLineTooLong) {
-		err = errNotPeer
-	}
-	if err != nil {
-		return "", fmt.Errorf("waiting for the peer's greeting: %w", err)
-	}
-	a, err := parseAnswer(answerLine)
+	c, err := hs.call(addr)
 	switch {
 	case err != nil:
-		return "", dialError(err)
-	case a.version < lowestVersion || a.version > highestVersion:
-		return "", rejectedByPeer(codeVersion)
-	case a.incarnation == hs.incarnation:
-		return "", peerIsSelf
-	case hs.relay && !isRelay(answerLine):
+		return "", err
+	case hs.relay && !isRelay(c.answerLine):
 		return "", ErrNoRelays
 	case len(hs.cfg.Secrets) == 0:
 		return "", noSecret
@@ -77,7 +57,43 @@ func (hs *handshake) dial(addr string, beginProof func() error) (incarnation str
 	if err := beginProof(); err != nil {
 		return "", err
 	}
-	return a.incarnation, hs.exchangeProofs(helloLine, answerLine)
+	return c.incarnation, hs.exchangeProofs(c.helloLine, c.answerLine)
+}
+
+// callee is the dialler's record of an acceptor.
+type callee struct {
+	answer
+	helloLine, answerLine string
+}
+
+// call is the dialler's first step. It sends the hello and reads the answer, which proves nothing yet.
+func (hs *handshake) call(addr string) (c callee, err error) {
+	c.helloLine = markRelay(hello{
+		lowest: lowestVersion, highest: highestVersion,
+		self: hs.cfg.Self, target: addr, incarnation: hs.incarnation, nonce: newRandom(),
+	}.String(), hs.relay)
+	// After a reset, the read can still find the TLS alert with which the peer closed the connection.
+	err = hs.send(c.helloLine)
+	if err != nil && !neterr.IsReset(err) && !errors.Is(err, syscall.EPIPE) {
+		return c, fmt.Errorf("greeting the peer: %w", err)
+	}
+	c.answerLine, err = readLine(hs.in)
+	if errors.Is(err, errLineTooLong) {
+		err = errNotPeer
+	}
+	if err != nil {
+		return c, fmt.Errorf("waiting for the peer's greeting: %w", err)
+	}
+	c.answer, err = parseAnswer(c.answerLine)
+	switch {
+	case err != nil:
+		return c, dialError(err)
+	case c.version < lowestVersion || c.version > highestVersion:
+		return c, rejectedByPeer(codeVersion)
+	case c.incarnation == hs.incarnation:
+		return c, peerIsSelf
+	}
+	return c, nil
 }
 
 // exchangeProofs sends the dialler's proof and verifies the acceptor's.

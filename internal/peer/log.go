@@ -41,7 +41,7 @@ var explanations = map[refusal]struct{ dialler, acceptor string }{
 	codeSecret:      {"the secrets differ", "the secrets differ"},
 	codeBusy:        {"too many concurrent handshakes", "too many concurrent handshakes"},
 	codeLoading:     {"it is still loading its locks", "this node is still loading its locks"},
-	codeTaken:       {"another node with the same address is connected", "another node with the same address is connected"},
+	codeTaken:       {"another node has the same address", "another node has the same address"},
 }
 
 // rejectedByPeer describes a refusal that this node received. A later release may send new codes.

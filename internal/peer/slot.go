@@ -27,6 +27,7 @@ type slot struct {
 	link       *Link    // the link registered last, until its Down has returned
 	epoch      uint64   // grows with each registered link
 	shortLinks int      // see maxShortLinks
+	clones     []string // the incarnations that claim the address but do not listen there, oldest first
 }
 
 // listed reports whether the peer is in the current configuration.
@@ -45,6 +46,9 @@ func (ls *Links) register(l *Link, self string) error {
 	cfg := ls.config.Load()
 	if s == nil || !s.listed() || cfg.Self != self {
 		return errReconfigured
+	}
+	if err := s.admit(l); err != nil {
+		return err
 	}
 	if old := s.link; old != nil {
 		if err := l.supersedes(old, cfg); err != nil {

@@ -76,6 +76,7 @@ func (d *Dialer) run(ctx context.Context, r *outgoing, config peer.Config) {
 			d.failed = r
 		}
 	}
+	config.Timeout += peer.ExtraTime(r.earlier)
 	conn, err := peer.DialRelay(ctx, config, r.addr)
 	if err != nil {
 		select {
