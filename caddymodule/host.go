@@ -227,6 +227,7 @@ func (h *host) nodeSettings(apps []*App) replication.Settings {
 		Audit:   s.audit,
 
 		TurnedAway: gate.Dropped,
+		Listens:    newest(apps).otherListens,
 	}
 }
 

@@ -62,6 +62,16 @@ func (a *App) warnOfNoServer(ctx caddy.Context) {
 	}
 }
 
+// otherListens is [replication.Settings.Listens].
+func (a *App) otherListens(ctx context.Context, addr string) bool {
+	conn, err := dialTCP(ctx, addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	return !listeners.IsOwn(ctx, conn, a.servers)
+}
+
 // startedHandler logs the lock addresses once all apps have started.
 type startedHandler struct{ app *App }
 

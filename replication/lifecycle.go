@@ -30,6 +30,10 @@ type Settings struct {
 	// TurnedAway counts the connections that a limit of the process kept from reaching the node. It
 	// may be nil.
 	TurnedAway func() uint64
+	// Listens reports whether another process accepts TCP connections at addr. A node asks that about each peer
+	// of its last cluster that Cluster.Peers lacks, and grants nothing while one listens. If it is nil, the node
+	// tries Cluster.Dial, and cannot tell an address that now leads to itself.
+	Listens func(ctx context.Context, addr string) bool
 	// Log must not block, because the node logs while it holds mutexes.
 	Log *zap.Logger
 	// Audit receives the audit trail, unless it is nil. If it blocks for long, clients wait.
@@ -45,8 +49,8 @@ const (
 	stopped
 )
 
-// CheckReload returns an error if Reconfigure must not be called with these settings, because a
-// cluster with quorum replication could lose its majority. The error says what to do instead.
+// CheckReload returns an error if Reconfigure must not be called with these settings, because the node would
+// leave a cluster that still runs, or a quorum could lose its majority. The error says what to do instead.
 func (n *Node) CheckReload(s Settings) error {
 	n.env.AwaitLock(&n.lifecycleMu)
 	defer n.lifecycleMu.Unlock()
@@ -81,6 +85,10 @@ func (n *Node) configure(s Settings) {
 	n.env.SetLog(s.Log)
 	n.answerer.Store(&s.Answer)
 	n.turnedAwayEarly.Store(&s.TurnedAway)
+	if s.Listens == nil {
+		s.Listens = canDial(s.Cluster)
+	}
+	n.listensAt.Store(&s.Listens)
 	n.trail.Configure(s.Audit, old.Access, s.Options.Access)
 	n.ledger.Configure(&s.Options)
 	n.store.Configure(s.Storage, s.Prefix)

@@ -68,6 +68,10 @@ func (n *Node) restoreQuorum(found *store.Found) (q *quorum.Engine, formed bool)
 func (n *Node) startEngine(ctx context.Context, found *store.Found, restored *quorum.Engine) {
 	cfg := n.clusterConfig
 	peers := slices.DeleteFunc(slices.Clone(cfg.Peers), func(addr string) bool { return addr == cfg.Advertise })
+	if len(peers) == 0 && restored == nil {
+		peers = n.priority.FindRunningPeers(ctx, cfg.Advertise) // The node has lost no locks that one of these still has.
+	}
+
 	var memory store.Memory
 	if restored == nil {
 		memory = n.store.Load(found, peers)

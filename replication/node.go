@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"context"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -55,6 +56,8 @@ type Node struct {
 	incidents     incidentSamples
 	// turnedAwayEarly is Settings.TurnedAway.
 	turnedAwayEarly atomic.Pointer[func() uint64]
+	// listensAt is Settings.Listens, or its default.
+	listensAt atomic.Pointer[func(context.Context, string) bool]
 	// answerer is Settings.Answer.
 	answerer atomic.Pointer[Answerer]
 
@@ -110,7 +113,7 @@ func NewNodeIn(w World) *Node {
 	n.priority = priority.New(n.parts, priority.Parts{
 		Sender:     logship.NewSender(e, log, n.shards, &n.ledger.Memory, &n.state.Gate),
 		Receiver:   logship.NewReceiver(e, log, n.shards, &n.ledger.Memory),
-		Reconciler: n.reconciler, OnEnterQuorum: n.enterQuorum, ActOld: w.Old,
+		Reconciler: n.reconciler, OnEnterQuorum: n.enterQuorum, Listens: n.listens, ActOld: w.Old,
 	})
 	n.setEngine(n.priority)
 	n.state.RecheckClock = func() { n.engine().RecheckClock() }
@@ -148,6 +151,30 @@ func (n *Node) turnedAwayByProcess() uint64 {
 		return early()
 	}
 	return 0
+}
+
+// listens is [priority.Parts.Listens].
+func (n *Node) listens(ctx context.Context, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, n.env.Options().FailureTimeout)
+	defer cancel()
+	return (*n.listensAt.Load())(ctx, addr)
+}
+
+// canDial returns the default of Settings.Listens.
+func canDial(cfg Cluster) func(context.Context, string) bool {
+	dial := cfg.Dial
+	if dial == nil {
+		dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		}
+	}
+	return func(ctx context.Context, addr string) bool {
+		conn, err := dial(ctx, addr)
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err == nil
+	}
 }
 
 // observers passes the shards' decisions to the parts that follow them.

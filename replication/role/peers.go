@@ -98,9 +98,10 @@ func (m *Machine) live(p *peer) bool {
 }
 
 // liveAnywhere reports whether the peer is live, or a reachable peer reaches it.
-func (m *Machine) liveAnywhere(p *peer) bool { return m.live(p) || m.reachedByOthers(p.addr) }
+func (m *Machine) liveAnywhere(p *peer) bool { return m.live(p) || m.ReachedByOthers(p.addr) }
 
-func (m *Machine) reachedByOthers(addr string) bool {
+// ReachedByOthers reports whether a reachable peer reaches the node at addr, which need not be listed.
+func (m *Machine) ReachedByOthers(addr string) bool {
 	return slices.ContainsFunc(m.peers, func(q *peer) bool {
 		return q.addr != addr && m.reaches(q) && slices.Contains(q.last.Hears, addr)
 	})

@@ -97,6 +97,10 @@ func TestChartScalesWithoutRestarts(t *testing.T) {
 		wantHeld()
 	}
 	sandbox.Await(t, func() error {
+		// The manual's step, because the list may have arrived while the other pods still ran.
+		if _, err := sandbox.Output(n.inServer(0, "caddy reload --config /etc/caddy/Caddyfile --adapter caddyfile")); err != nil {
+			return err
+		}
 		status, err := sandbox.Output(n.inServer(0, "caddylock status"))
 		if strings.Contains(status, "caddylock-1") {
 			return fmt.Errorf("a removed pod is still a peer:\n%s", status)

@@ -1,6 +1,7 @@
 package hosttest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -31,6 +32,8 @@ type ClusterNode struct {
 	Storage *memstorage.Storage
 	Log     *zap.Logger
 	Node    *replication.Node
+	// Advertise is the node's name if that is not Addr.
+	Advertise string
 	// Journal is nil unless the test gives the node one. SmallJournal is World.SmallJournal.
 	Journal      replication.JournalDir
 	SmallJournal int64
@@ -96,8 +99,9 @@ func (n *ClusterNode) Settings() replication.Settings {
 		log = zaptest.NewLogger(n.T, zaptest.Level(zapcore.DebugLevel)).Named(n.Addr)
 	}
 	settings := replication.Settings{Options: n.Options, Storage: n.Storage, Journal: n.Journal, Log: log}
+	settings.Cluster.Dial = n.Dial
 	if n.Peers != nil {
-		settings.Cluster = replication.Cluster{Advertise: n.Addr, Peers: n.Peers, Secrets: []string{"a secret of this test"}, Dial: n.Dial}
+		settings.Cluster = replication.Cluster{Advertise: cmp.Or(n.Advertise, n.Addr), Peers: n.Peers, Secrets: []string{"a secret of this test"}, Dial: n.Dial}
 	}
 	return settings
 }

@@ -49,8 +49,8 @@ func (n *ClusterNode) LoseDisk() {
 	n.Journal, n.Storage = new(memdisk.Dir), new(memstorage.Storage)
 }
 
-// reload applies the node's settings as the plugin does.
-func (n *ClusterNode) reload() error {
+// Reload applies the node's settings as the plugin does.
+func (n *ClusterNode) Reload() error {
 	err := n.Node.CheckReload(n.Settings())
 	if err == nil {
 		n.Node.Reconfigure(n.Settings())
@@ -60,7 +60,7 @@ func (n *ClusterNode) reload() error {
 
 func (n *ClusterNode) MustReload() {
 	n.T.Helper()
-	if err := n.reload(); err != nil {
+	if err := n.Reload(); err != nil {
 		n.T.Fatal(err)
 	}
 }

@@ -92,8 +92,8 @@ func TestPlannedStopIsNotLoggedAsFailure(t *testing.T) {
 	})
 }
 
-// A node whose peers were removed from its configuration serves alone. Nodes that still list it
-// learn the reason.
+// A node that was reconfigured without its peers, despite the refusal, leaves the locks to them. Nodes that
+// still list it learn the reason.
 func TestNodeThatLeftClusterRejectsFormerPeers(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
@@ -107,15 +107,18 @@ func TestNodeThatLeftClusterRejectsFormerPeers(t *testing.T) {
 		}
 		hosttest.AwaitSettled(t, a, b)
 		settings := a.Settings()
-		settings.Cluster = replication.Cluster{}
+		settings.Cluster = replication.Cluster{Dial: a.Dial}
 		a.Node.Reconfigure(settings)
-		poll.Until(t, "both nodes serve", func() bool { return a.Node.Serving() && b.Node.Serving() })
+		poll.Until(t, "the former peer serves", b.Node.Serving)
 		poll.Until(t, "the former peer logs the rejection", func() bool {
 			return logs[1].FilterMessage("a peer rejected this node: this node is not in its peers list").Len() == 1
 		})
 		poll.Until(t, "the former peer logs that it is alone", func() bool {
 			return logs[1].FilterMessageSnippet("no peer is reachable").Len() == 1
 		})
+		if a.Node.Serving() {
+			t.Error("both nodes serve")
+		}
 		if n := logs[0].FilterMessageSnippet("at its own address").Len(); n != 0 {
 			t.Errorf("got %d self-check warnings from a node without an address, want 0", n)
 		}

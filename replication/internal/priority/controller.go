@@ -1,6 +1,7 @@
 package priority
 
 import (
+	"context"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -23,6 +24,8 @@ type Parts struct {
 	Reconciler *reconcile.Reconciler
 	// OnEnterQuorum runs on its own goroutine when [Controller.Detach] is likely to succeed.
 	OnEnterQuorum func()
+	// Listens reports whether another process accepts connections at addr. It takes at most the failure timeout.
+	Listens func(ctx context.Context, addr string) bool
 	// ActOld makes the node behave like a release without shared locks, for tests.
 	ActOld bool
 }
@@ -46,6 +49,8 @@ type Controller struct {
 	links  map[string]*link
 	// dialErrors explain the missing links.
 	dialErrors map[string]dialFailure
+	// formerDials has the results of the dials to former peers, since the node last knew an active node.
+	formerDials map[string]*formerPeer
 	// finalHeartbeat announces a planned stop on links that come up after Stop.
 	finalHeartbeat *role.Heartbeat
 
@@ -84,6 +89,7 @@ func New(node *engine.Parts, p Parts) *Controller {
 	c := &Controller{
 		Parts: p, peerAbilities: make(map[string]engine.Abilities), links: make(map[string]*link),
 		dialErrors: make(map[string]dialFailure), lostStandbys: make(map[string]lockcore.Instant),
+		formerDials: make(map[string]*formerPeer),
 	}
 	c.Base.Parts, c.Tick, c.alarm.Func = node, c.tick, c.tick
 	c.startup.activated = make(chan struct{})
@@ -119,6 +125,7 @@ func (c *Controller) step(event role.Event) {
 	for ; len(c.pending) > 0; c.pending = c.pending[1:] {
 		c.transitions.notePredecessor(c.machine)
 		outputs := c.machine.Step(c.observe(), c.pending[0])
+		c.rememberPeers() // Before the outputs, so that it needs no write of its own when they store a generation.
 		c.forgetDead()
 		c.awaitRivalGrants()
 		for i := range outputs {
@@ -126,6 +133,7 @@ func (c *Controller) step(event role.Event) {
 			c.countTransition(&outputs[i])
 		}
 	}
+	c.dialFormerPeers()
 	c.checkStandbyWait()
 	c.Sender.SettleGate(c.machine.Role() == role.Verifying || c.own.savingAlone > 0 || c.standbyDue != 0)
 	c.checkCutOff()

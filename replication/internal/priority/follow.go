@@ -15,6 +15,7 @@ import (
 func (c *Controller) redirect(addr string, generation uint64) {
 	c.followed = copies.Source{Addr: addr, Generation: generation}
 	c.wait.ended = false
+	clear(c.formerDials)
 	c.setService(service.Status{Mode: service.Redirecting, Active: addr, Generation: generation})
 	c.Clients.AnnounceActive(addr, generation)
 	c.Env.Go(func() { c.Store.Follow(generation) })

@@ -22,13 +22,19 @@ func (c *Controller) startMachine(lastGeneration uint64) {
 	c.configureTransport()
 }
 
-// CheckReload implements [engine.Engine]. It rejects a switch to a quorum that the node could not join.
-func (c *Controller) CheckReload(_ config.Cluster, o *config.Options) error {
+// CheckReload implements [engine.Engine]. It rejects the loss of all peers while one runs, and a switch to a
+// quorum that the node could not join.
+func (c *Controller) CheckReload(cfg config.Cluster, o *config.Options) error {
 	c.Mu.Lock()
-	running := c.machine != nil
-	c.Mu.Unlock()
-	if !running || c.Env.Options().Quorum {
+	if c.machine == nil {
+		c.Mu.Unlock()
 		return nil
+	}
+	err := c.checkKeepsPeers(cfg)
+	c.Mu.Unlock()
+
+	if err != nil || c.Env.Options().Quorum {
+		return err
 	}
 	return c.CheckQuorumDir(o)
 }
@@ -64,6 +70,7 @@ func (c *Controller) Reconfigure(cfg config.Cluster) {
 
 // rejoin starts over as a new member that keeps its copy of the locks.
 func (c *Controller) rejoin(gainsPeers bool) {
+	c.rememberPeers() // The node need not dial a removed peer that it has seen go.
 	for _, l := range c.sortedLinks() {
 		c.Reconciler.ReportConflicts(&l.merge)
 		l.Close(engine.ErrReconfigured)
@@ -80,7 +87,7 @@ func (c *Controller) rejoin(gainsPeers bool) {
 	c.Sender.DropAll()
 	c.Sender.Configure(c.config.Peers)
 	c.setService(service.Status{Mode: service.Buffering})
-	c.startMachine(max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration()))
+	c.startMachine(max(c.machine.Generation(), c.Shards.Tokens.GreatestGeneration(), c.startup.floor))
 }
 
 func (c *Controller) roleConfig() role.Config {

@@ -16,6 +16,8 @@ type startup struct {
 	// since. Only then do earlier releases send it the locks of their journals.
 	fromFiles bool
 
+	// floor is the generation that the node's first one must exceed, also if it is reloaded before that.
+	floor uint64
 	// ctx bounds the storing of the first generation, and stored reports whether that is over.
 	ctx    context.Context
 	stored bool
@@ -23,7 +25,8 @@ type startup struct {
 	activated chan struct{}
 }
 
-// Start joins the cluster, with the result of [store.Store.Load]. A single node decides when Start returns.
+// Start joins the cluster, with the result of [store.Store.Load]. A single node decides when Start returns,
+// unless a former peer runs.
 func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store.Memory) {
 	ctx, cancel := context.WithTimeout(ctx, c.Store.StartTimeout())
 	defer cancel()
@@ -38,7 +41,7 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store
 	position.SyncingGeneration = position.Generation // No running log continues this copy.
 	c.Receiver.Reset(position)
 
-	single, floor := !c.hasPeers(), memory.Floor
+	single, floor := !c.hasPeers() && !c.formerPeerListens(), memory.Floor
 	c.startup.ctx = ctx
 	if !single {
 		c.startup.ctx = c.Env.Context // The node may become active much later.
@@ -46,6 +49,7 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store
 	if !single && floor > 0 {
 		floor++ // This node's decisions must rank above what peers saved in the same generation.
 	}
+	c.startup.floor = floor
 	c.startMachine(floor)
 	c.Mu.Unlock()
 

@@ -29,6 +29,8 @@ func (c *Controller) Status() engine.Status {
 	var addrs []string
 	if c.hasPeers() {
 		addrs, s.IsCopy = c.config.Peers, !c.isActive()
+	} else if c.describeWait() != "" {
+		addrs = []string{c.config.Advertise} // Its row has the reason for the wait.
 	}
 	if s.IsCopy {
 		s.Waiting = c.machine.PeerInfo(s.Active).Waiting

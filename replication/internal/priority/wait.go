@@ -21,6 +21,7 @@ import (
 //	rejects the handshake              until it accepts      the same
 //	has a name that does not resolve   no longer than usual  until it does; LongestWait once it has met a peer
 //	does not list this node            until it does         the same
+//	is no longer listed, but listens   see formerpeers.go    has no such peer
 //
 // A peer that rejects the handshake is alive, and may be active. With a bound on that wait, a standby that
 // restarts with a wrong secret would serve beside the active node, and without its locks.
@@ -31,8 +32,13 @@ type peerWait struct {
 	began lockcore.Instant
 	// metAt is when the first heartbeat of any peer arrived, or 0.
 	metAt lockcore.Instant
-	// ended reports whether an operator has ended the wait, and logged whether the log has named its peers.
-	ended, logged bool
+	// settled reports whether the node has been active since, or has followed a linked node and has no former
+	// peer to wait for.
+	settled bool
+	// ended reports whether an operator has ended the wait.
+	ended bool
+	// logged is the reason of the last wait that the log has named.
+	logged string
 }
 
 // dialFailure is the result of the last dial of a peer without a link.
@@ -47,16 +53,45 @@ type awaited struct {
 	reason string
 	// left is 0 if only the peers or an operator can end the wait.
 	left time.Duration
-	// alive reports whether the peers have answered, so that one of them may be serving clients.
-	alive bool
+	kind waitKind
+}
+
+// waitKind says what the node knows of the peers that it waits for. Unless they are absent, one of them may be
+// serving clients.
+type waitKind uint8
+
+const (
+	forAbsent waitKind = iota
+	forRejecting
+	forLeftOut
+)
+
+// waitTexts has the advice in the status for each kind, and the cause that a recovery shows before the peers.
+var waitTexts = [...]struct{ advice, cause string }{
+	forAbsent: {
+		"to serve without their locks, run 'caddylock recover'",
+		"the latest locks may be on a node that is absent: ",
+	},
+	forRejecting: {
+		"correct the cause that its log names; use 'caddylock recover' only if no peer serves clients",
+		"the handshake fails with a node that runs, and that may go on granting the same keys: ",
+	},
+	forLeftOut: {
+		"list that node in peers and reload, or stop it; use 'caddylock recover' only if the two may grant the same keys",
+		"peers lacks a node that runs, and that may go on granting the same keys: ",
+	},
 }
 
 func (c *Controller) waitLeft(wait time.Duration) time.Duration {
 	return c.wait.began.Add(wait).Until(c.Env.Now())
 }
 
-// awaitedAbsent returns the wait of a starting node for the peers that it cannot reach.
-func (c *Controller) awaitedAbsent() awaited {
+// awaitedUnlinked returns the wait of a starting node for the peers that it does not list or cannot reach.
+func (c *Controller) awaitedUnlinked() awaited {
+	if wait := c.awaitedFormer(); len(wait.peers) > 0 {
+		return wait
+	}
+
 	// The crash of a followed node is a failover. But a node that stops before it has sent its copy saves its
 	// locks, so it counts as absent.
 	failsOver := c.followed.Addr != "" && !c.machine.PeerInfo(c.followed.Addr).Stopping
@@ -92,16 +127,16 @@ func (c *Controller) awaitsPeers() bool {
 	if isNew && len(c.dialErrors) < len(c.config.Peers)-1 && c.waitLeft(c.Env.Options().FailureTimeout*5/4) > 0 {
 		return true
 	}
-	return len(c.awaitedAbsent().peers) > 0
+	return c.awaitsFirstDial() || len(c.awaitedUnlinked().peers) > 0
 }
 
 // awaitedPeers returns the wait that keeps this node from becoming active.
 func (c *Controller) awaitedPeers() awaited {
 	rejecting := c.machine.HeldBackBy()
 	if len(rejecting) == 0 || c.machine.Following() != "" {
-		return c.awaitedAbsent()
+		return c.awaitedUnlinked()
 	}
-	return awaited{peers: rejecting, reason: "its handshake with a peer that may be active has failed", alive: true}
+	return awaited{peers: rejecting, reason: "its handshake with a peer that may be active has failed", kind: forRejecting}
 }
 
 // describeWait says why the node does not become active, or returns "".
@@ -115,24 +150,27 @@ func (c *Controller) describeWait() string {
 	if wait.left > 0 {
 		bound = " up to " + wait.left.Round(time.Second).String()
 	}
-	advice := "to serve without their locks, run 'caddylock recover'"
-	if wait.alive {
-		advice = "correct the cause that its log names; use 'caddylock recover' only if no peer serves clients"
-	}
-	return fmt.Sprintf("%s, and it waits%s for %s; %s", wait.reason, bound, strings.Join(wait.peers, ", "), advice)
+	return fmt.Sprintf("%s, and it waits%s for %s; %s", wait.reason, bound, strings.Join(wait.peers, ", "), waitTexts[wait.kind].advice)
 }
 
-// logWait reports the wait for absent peers once it has lasted longer than an ordinary start.
+// logWait reports each wait for unlinked peers once the start has lasted longer than an ordinary one.
 func (c *Controller) logWait() {
-	if c.wait.logged || c.waitLeft(c.Env.Options().FailureTimeout) > 0 {
+	if c.waitLeft(c.Env.Options().FailureTimeout) > 0 {
+		return
+	}
+	wait := c.awaitedUnlinked()
+	if len(wait.peers) == 0 || wait.reason == c.wait.logged {
 		return
 	}
 
-	if wait := c.awaitedAbsent(); len(wait.peers) > 0 {
-		c.wait.logged = true
-		c.Env.Log().Warn("not serving clients yet: waiting for the peers that may have the locks", zap.String("event", "awaiting-peers"),
-			zap.Strings("peers", wait.peers), zap.Duration("wait", wait.left), zap.String("detail", wait.reason))
+	c.wait.logged = wait.reason
+	if wait.kind == forLeftOut {
+		c.Env.Log().Error("not serving clients: peers lacks a node of this cluster that still runs; list it and reload, stop it, or run 'caddylock recover' to serve beside it",
+			zap.String("event", "peer-left-out"), zap.Strings("peers", wait.peers))
+		return
 	}
+	c.Env.Log().Warn("not serving clients yet: waiting for the peers that may have the locks", zap.String("event", "awaiting-peers"),
+		zap.Strings("peers", wait.peers), zap.Duration("wait", wait.left), zap.String("detail", wait.reason))
 }
 
 // endWait lets the node go on without the peers that it waits for. It describes the wait, or returns nil if
@@ -148,11 +186,7 @@ func (c *Controller) endWait(dryRun bool) *copies.Doubt {
 		return nil
 	}
 
-	cause := "the latest locks may be on a node that is absent: "
-	if wait.alive {
-		cause = "the handshake fails with a node that runs, and that may go on granting the same keys: "
-	}
-	described := c.Store.Doubts.New(cause + strings.Join(wait.peers, ", "))
+	described := c.Store.Doubts.New(waitTexts[wait.kind].cause + strings.Join(wait.peers, ", "))
 	described.Wait = wait.left
 	if !dryRun {
 		c.wait.ended = true

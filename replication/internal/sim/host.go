@@ -198,7 +198,7 @@ func (p *process) spawn(f func()) {
 }
 
 func (h *host) settings(log *zap.Logger) replication.Settings {
-	s := replication.Settings{Options: h.options, Storage: &h.disk.values, Prefix: "node-", Log: log}
+	s := replication.Settings{Options: h.options, Storage: &h.disk.values, Prefix: "node-", Log: log, Listens: h.findsListener}
 	if h.old || h.w.plan.noJournal {
 		h.disk.lossy, h.disk.tampered = true, true
 	} else {
@@ -209,6 +209,15 @@ func (h *host) settings(log *zap.Logger) replication.Settings {
 	}
 	s.Cluster = replication.Cluster{Advertise: h.addr, Peers: h.peers, Secrets: []string{cmp.Or(h.secret, "secret")}}
 	return s
+}
+
+// findsListener is Settings.Listens. It takes no time, because a start is a single step.
+func (h *host) findsListener(_ context.Context, addr string) bool {
+	target := h.w.hostAt(addr)
+	if target == nil || target.proc == nil || target.dialFault == peer.Unresolved {
+		return false
+	}
+	return !h.w.partitioned(&h.machine, &target.machine)
 }
 
 // boot starts a node, unless the host is powered off or already runs one.

@@ -62,6 +62,8 @@ type manifest struct {
 	Closed bool `json:"Closed,omitempty"`
 	// Alone reports whether the node was last active without a standby in sync.
 	Alone bool `json:"Alone,omitempty"`
+	// Peers are the other nodes that this one has met in its cluster. A quorum has its members in its log instead.
+	Peers []string `json:"Peers,omitempty"`
 	// Reached is a place in the node's log that some standbys have received, but another peer has not.
 	Reached copies.Ancestor `json:"Reached,omitzero"`
 	// StateFile is the generation of the state file that is at least as recent as the journal, or 0. Any
@@ -98,8 +100,17 @@ func (m *manifest) handOver() {
 	m.StateFile = 0
 }
 
+// crowded is a size of the JSON that only just fits into a slot. It takes the longest names, lineage and doubt at
+// once. Such a manifest leaves out the peers, because a failed write would lose more.
+const crowded = 15 << 10
+
 func (m *manifest) encode() []byte {
 	text, _ := json.Marshal(m) // It fails only after the year 9999.
+	if len(text) > crowded {
+		shorter := *m
+		shorter.Peers = nil
+		text, _ = json.Marshal(&shorter)
+	}
 	return append([]byte(manifestMagic), text...)
 }
 

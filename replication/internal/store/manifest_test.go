@@ -36,6 +36,18 @@ func TestManifestOfVersion1StaysReadable(t *testing.T) {
 	}
 }
 
+func TestManifestWithPeersStaysReadable(t *testing.T) {
+	t.Parallel()
+	sample := manifestMagic + `{"Floor":9,"Locks":"elsewhere","Peers":["b:7301","c:7301"]}`
+	want := manifest{Floor: 9, Locks: locksElsewhere, Peers: []string{"b:7301", "c:7301"}}
+	if got, err := decodeManifest([]byte(sample)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if got := string(want.encode()); got != sample {
+		t.Errorf("got %q, want %q", got, sample)
+	}
+}
+
 func TestManifestSkipsUnknownFieldsAndRejectsWhatItCouldMisread(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]error{
@@ -68,6 +80,7 @@ func TestLargestManifestFitsIntoASlot(t *testing.T) {
 	m.UsedLease = math.MaxInt64
 	m.Gap.Lease = math.MaxInt64
 	m.Gap.Peers = slices.Repeat([]string{strings.Repeat("n", 260)}, lockcore.MaxPlaces)
+	m.Peers = m.Gap.Peers
 
 	slots, _, err := journal.ReadSlots(new(memdisk.Dir), manifestName)
 	must(t, errors.Join(err, slots.Write(m.encode())))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -216,6 +217,17 @@ func (s *Store) SetAlone(alone bool) (changed bool) {
 	return true
 }
 
+// SetPeers notes the other nodes that this one has met in its cluster. They are saved with the next change, or
+// by the housekeeping.
+func (s *Store) SetPeers(addrs []string) {
+	if !slices.Equal(s.Peers(), addrs) {
+		s.manifest.change(func(m *manifest) { m.Peers = addrs })
+	}
+}
+
+// Peers returns the last value of SetPeers, also from an earlier process. The caller must not change it.
+func (s *Store) Peers() []string { return s.manifest.get().Peers }
+
 // SetReached notes how far the standbys in sync have got, while another peer is not in sync.
 func (s *Store) SetReached(a copies.Ancestor) { s.manifest.update(func(m *manifest) { m.Reached = a }) }
 
@@ -233,7 +245,7 @@ func (s *Store) EndedQuorum() uint64 { return s.manifest.get().EndedQuorum }
 func (s *Store) JoinQuorum(id uint64) {
 	s.manifest.update(func(m *manifest) {
 		m.handOver()
-		m.Quorum = id
+		m.Quorum, m.Peers = id, nil
 	})
 	s.Journal.replaced.Store(true)
 	s.Doubts.Apply((*copies.Standing).JoinQuorum)
