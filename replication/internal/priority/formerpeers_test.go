@@ -246,3 +246,27 @@ func TestNodeThatLeftAQuorumAndItsStoppedPeersServesAlone(t *testing.T) {
 		holder.ExpectHeldAt(a)
 	})
 }
+
+// Each restart within one second takes a later generation, so the stored one gets ahead of the clock.
+func TestTokensGrowAfterAReloadOfAWaitingNode(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 2, nil))
+		a, b := nodes[0], nodes[1]
+		for range 10 {
+			waysToApply["restart"](t, a, a.Peers)
+			hosttest.AwaitSettled(t, a, b)
+		}
+		before := a.Node.Status().Generation
+		b.Stop()
+		a.Stop()
+
+		b.Start()
+		b.Peers = nil
+		b.MustReload()
+		poll.Until(t, "b serves", b.Node.Serving)
+		if after := b.Node.Status().Generation; after <= before {
+			t.Errorf("got the generation %d after %d", after, before)
+		}
+	})
+}
