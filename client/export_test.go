@@ -1,7 +1,9 @@
 package client
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -12,6 +14,26 @@ var Supervising Option = supervising
 
 // Borrow returns the handle of a step under "caddylock run --token".
 var Borrow = (*Client).borrow
+
+// DialNetwork is the default dialer.
+var DialNetwork = dialNetwork
+
+// WithLookupTime replaces the default dialer with one that spends d on the lookup, and then calls dial.
+func WithLookupTime(d time.Duration, dial DialFunc) Option {
+	return func(o *options) error {
+		o.customDialer = false
+		o.dial = func(ctx context.Context, network, addr string, lookedUp func()) (net.Conn, error) {
+			select {
+			case <-time.After(d):
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			}
+			lookedUp()
+			return dial(ctx, network, addr)
+		}
+		return nil
+	}
+}
 
 // Suspend makes the client find that the machine was suspended for d.
 func (c *Client) Suspend(d time.Duration) { c.shiftClocks(d, d) }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/caddylock/caddylock/client/internal/socket"
@@ -159,17 +160,36 @@ func (l *link) connect() (*conn, error) {
 	defer close(decided)
 	l.clearDialRequest()
 
-	first := l.startDial(ctx, l.client.opts.dialTimeout, decided)
-	var spare <-chan dialResult
+	opts, began := &l.client.opts, time.Now()
+	first := l.startDial(ctx, began, opts.dialTimeout, decided)
+	var spare, extended <-chan dialResult
 	var requests <-chan struct{} // nil until a spare dial is due
-	var due <-chan time.Time
+	var due, lookupDue <-chan time.Time
 	if !l.client.harnessed() { // A harness's dialer waits for the end of an outage.
 		due = time.After(spareDialTime)
+	}
+	if !opts.dialTimeoutSet && !opts.customDialer {
+		lookupDue = time.After(slowLookup)
 	}
 
 	for {
 		select {
-		case res := <-first:
+		case res := <-first.result:
+			if res.err == nil || extended == nil {
+				return res.conn, res.err
+			}
+			if opts.unavailableAfterSet {
+				l.client.router.dialFailed(l, res.err) // Operations do not wait for the extended dial.
+			} else {
+				l.client.count.dialFailures.Add(1)
+			}
+		case <-lookupDue:
+			// A net.Dialer divides its time among the host's IP addresses, so the first dial cannot have
+			// a later deadline just in case. The extended dial joins the running lookup.
+			if !first.lookedUp.Load() {
+				extended = l.startDial(ctx, began, opts.dialTimeout+lookupGrace, decided).result
+			}
+		case res := <-extended:
 			return res.conn, res.err
 		case res := <-spare:
 			if res.err == nil {
@@ -181,9 +201,15 @@ func (l *link) connect() (*conn, error) {
 		case <-requests:
 			requests = nil
 			due = time.After(spareDialTime)
-			spare = l.startDial(ctx, spareDialTime, decided)
+			spare = l.startDial(ctx, time.Now(), spareDialTime, decided).result
 		}
 	}
+}
+
+// runningDial is a dial in the background.
+type runningDial struct {
+	result   chan dialResult
+	lookedUp atomic.Bool // the lookup of the host's name has ended
 }
 
 type dialResult struct {
@@ -192,16 +218,20 @@ type dialResult struct {
 }
 
 // startDial dials in the background, so that a dialer that is slow to stop cannot delay the winner.
-// Once decided is closed, it discards its result and counts as failed.
-func (l *link) startDial(ctx context.Context, timeout time.Duration, decided <-chan struct{}) <-chan dialResult {
-	result := make(chan dialResult)
+// The timeout counts from began. Once decided is closed, the dial discards its result and counts as failed.
+func (l *link) startDial(ctx context.Context, began time.Time, timeout time.Duration, decided <-chan struct{}) *runningDial {
+	d := &runningDial{result: make(chan dialResult)}
 	l.client.goroutines.Go(func() {
-		ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no connection within %s", timeout))
+		timedOut := fmt.Errorf("no connection within %s", timeout)
+		ctx, cancel := context.WithDeadlineCause(ctx, began.Add(timeout), timedOut)
 		defer cancel()
-		cn, err := l.dial(ctx)
+		cn, err := l.dial(ctx, func() { d.lookedUp.Store(true) })
+		if errors.Is(err, timedOut) && !d.lookedUp.Load() {
+			err = errLookupTimeout
+		}
 
 		select {
-		case result <- dialResult{cn, err}:
+		case d.result <- dialResult{cn, err}:
 		case <-decided:
 			l.client.count.dialFailures.Add(1)
 			if cn != nil {
@@ -209,13 +239,13 @@ func (l *link) startDial(ctx context.Context, timeout time.Duration, decided <-c
 			}
 		}
 	})
-	return result
+	return d
 }
 
 // dial opens one connection and completes its handshake.
-func (l *link) dial(ctx context.Context) (*conn, error) {
+func (l *link) dial(ctx context.Context, lookedUp func()) (*conn, error) {
 	l.client.count.dials.Add(1)
-	raw, err := l.client.opts.dial(ctx, l.network, l.target)
+	raw, err := l.client.opts.dial(ctx, l.network, l.target, lookedUp)
 	if err != nil {
 		return nil, l.dialError(ctx, err)
 	}

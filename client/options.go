@@ -36,7 +36,7 @@ type options struct {
 	tls              *settings.Renewable[*tls.Config] // nil without TLS
 	accessToken      *settings.Renewable[string]      // nil without a token
 	exposedFiles     []string                         // warnings about secret files, kept until the logger is known
-	dial             DialFunc
+	dial             lookupDialFunc
 	harness          harness.Harness
 	reportsOutcomes  bool // the release of any lock has an outcome
 	fromEnv          bool // the addresses are from LOCK_ADDR
@@ -51,6 +51,9 @@ type options struct {
 	queued           *atomic.Bool    // nil without settings.CommandAPI.PatientOnceQueued
 	command          settings.Warner // nil unless the client belongs to the command
 
+	// dialTimeoutSet and unavailableAfterSet report whether the program chose these times. A slow lookup
+	// extends only the defaults.
+	dialTimeoutSet, unavailableAfterSet bool
 	// maxRenewalInterval limits the time between renewals, unless it is 0.
 	maxRenewalInterval time.Duration
 	// unavailableAfterName is what errors call the option that sets unavailableAfter.
@@ -60,7 +63,7 @@ type options struct {
 func defaultOptions() *options {
 	return &options{
 		name:             programName(),
-		dial:             new(net.Dialer).DialContext,
+		dial:             dialNetwork,
 		log:              slog.New(slog.DiscardHandler),
 		pingInterval:     DefaultPingInterval,
 		pingTimeout:      DefaultPingTimeout,
@@ -81,7 +84,7 @@ func WithDialer(dial DialFunc) Option {
 		if dial == nil {
 			return errors.New("WithDialer needs a function")
 		}
-		o.dial, o.customDialer = dial, true
+		o.dial, o.customDialer = withoutLookup(dial), true
 		return nil
 	}
 }
@@ -119,14 +122,15 @@ func WithPing(interval, timeout time.Duration) Option {
 }
 
 // WithDialTimeout limits the total time for the dial, the TLS handshake and the server's first
-// reply. The default is 5 seconds. While an operation waits for a silent dial, the client makes another
-// one each second, in case the address leads to several nodes.
+// reply. The default is 5 seconds, or 8 if the lookup of the host's name takes more than a second. While
+// an operation waits for a silent dial, the client makes another one each second, in case the address
+// leads to several nodes.
 func WithDialTimeout(d time.Duration) Option {
 	return func(o *options) error {
 		if d <= 0 {
 			return fmt.Errorf("WithDialTimeout(%s): must be positive", d)
 		}
-		o.dialTimeout = d
+		o.dialTimeout, o.dialTimeoutSet = d, true
 		return nil
 	}
 }
@@ -144,7 +148,7 @@ func WithUnavailableAfter(d time.Duration) Option {
 		if d < 0 {
 			return fmt.Errorf("WithUnavailableAfter(%s): must not be negative", d)
 		}
-		o.unavailableAfter = d
+		o.unavailableAfter, o.unavailableAfterSet = d, true
 		return nil
 	}
 }

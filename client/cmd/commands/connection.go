@@ -54,6 +54,16 @@ func (c *connection) patienceFor(d time.Duration) time.Duration {
 	return max(c.unavailableAfter, d)
 }
 
+// patienceOptions passes patienceFor(d) to a client. It leaves the default unset, because the client extends
+// only that for a slow lookup.
+func (c *connection) patienceOptions(d time.Duration) []client.Option {
+	patience := c.patienceFor(d)
+	if patience == client.DefaultUnavailableAfter && !c.limitsPatience() {
+		return nil
+	}
+	return []client.Option{client.WithUnavailableAfter(patience)}
+}
+
 // limitsPatience reports whether the user has passed --unavailable-after.
 func (c *connection) limitsPatience() bool {
 	return c.flags != nil && c.flags.Changed("unavailable-after")
@@ -104,7 +114,7 @@ func (c *connection) newClient() (_ *client.Client, t target, err error) {
 		return nil, t, err
 	}
 	credentials := private.AsCommand(c.source().Follow(t.tls, t.token), c)
-	opts := []client.Option{credentials, client.WithUnavailableAfter(c.unavailableAfter), client.WithLogger(c.logger())}
+	opts := append(c.patienceOptions(0), credentials, client.WithLogger(c.logger()))
 	locks, err := client.New(t.addrs, append(opts, c.options...)...)
 	return locks, t, err
 }

@@ -50,7 +50,8 @@ func newRequest(f *acquireFlags, c *connection, args []string) (*request, error)
 // withClient calls fn with a client for this request. program is what will run under the lock, or "".
 func (r *request) withClient(program string, fn func(*client.Client) error) error {
 	c := r.connection
-	c.options = append(c.naming(program), client.WithHook(r.observe), client.WithUnavailableAfter(c.patienceFor(r.flags.wait)))
+	c.options = append(c.naming(program), client.WithHook(r.observe))
+	c.options = append(c.options, c.patienceOptions(r.flags.wait)...)
 	if r.detaches {
 		c.options = append(c.options, private.Detaching)
 	} else {
