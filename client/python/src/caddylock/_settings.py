@@ -46,7 +46,10 @@ class ClientOptions(TypedDict, total=False):
     unavailable_after: Duration
     """How long a call looks for a usable server."""
     dial_timeout: Duration
-    """Limits the dial, the TLS handshake and the first reply together."""
+    """Limits the dial, the TLS handshake and the first reply together.
+
+    A slow lookup of the host's name adds 3 seconds to the default.
+    """
     ping_interval: Duration
     """The time between pings. Keep it well below the server's client_timeout."""
     ping_timeout: Duration
@@ -69,6 +72,9 @@ class Settings:
             "unavailable_after", options.get("unavailable_after", 5), zero="0"
         )
         self.dial_timeout = seconds("dial_timeout", options.get("dial_timeout", 5))
+        # A slow lookup extends only the defaults.
+        self.unavailable_after_set = "unavailable_after" in options
+        self.dial_timeout_set = "dial_timeout" in options
         self.ping_interval = seconds("ping_interval", options.get("ping_interval", 5))
         self.ping_timeout = seconds("ping_timeout", options.get("ping_timeout", 5))
         self.hook = check_hook(options.get("hook"))

@@ -11,6 +11,7 @@ from .._errors import rejection
 from . import wire
 from .abilities import Abilities
 from .context import Context
+from .dial import DialTime
 
 _MAX_HELLOS = 10
 _MAX_GRANTS = 1024
@@ -38,6 +39,7 @@ class Dialler(Protocol):
 
     def connected(self, connection: Connection, active_address: str) -> None: ...
     def disconnected(self, connection: Connection) -> None: ...
+    def dial_overdue(self, connection: Connection, reason: str) -> None: ...
     def replace(self, connection: Connection, *, keep_using: bool) -> None: ...
 
 
@@ -106,7 +108,7 @@ class Connection:
         self.epoch = 0
         self.draining = False  # It gets no new requests, and closes after its last reply.
         self.replayed_for = 0
-        self.dial_deadline = core.now + core.settings.dial_timeout
+        self.dial_time = DialTime(core)
         self._hellos = 0
         self._accepted_as = ""
         self._access_token = ""
@@ -123,7 +125,7 @@ class Connection:
         self._ping: tuple[int, float] | None = None  # the oldest one without a reply
         self._next_ping = self._silence_deadline = inf
         pool.connections[self] = pool.changed[self] = None
-        core.timers.set(self, self.dial_deadline)
+        core.timers.set(self, self.dial_time.slice_end)
 
     def write(self, line: bytes) -> None:
         """Queue a line for the runner."""
@@ -290,9 +292,7 @@ class Connection:
         if self.error:
             return
         if not self.greeted:
-            core.timers.set(self, self.dial_deadline)
-            if core.now >= self.dial_deadline:
-                self.close(f"no connection within {settings.dial_timeout:g} s")
+            self._time_dial()
         elif core.now >= self._silence_deadline:
             self.close(f"the server was silent for {settings.ping_timeout:g} s after a ping")
         elif self.draining and not self.pending:
@@ -301,6 +301,19 @@ class Connection:
             if core.now >= self._next_ping:
                 self._send_ping()
             core.timers.set(self, min(self._next_ping, self._silence_deadline))
+
+    def _time_dial(self) -> None:
+        core, time = self.core, self.dial_time
+        if core.now < time.slice_end:
+            core.timers.set(self, time.slice_end)
+            return
+
+        time.end_slice()
+        core.timers.set(self, time.slice_end)
+        if time.is_over():
+            self.close(time.reason())
+        elif time.enters_grace():
+            self.link.dial_overdue(self, time.reason())
 
     def _send_ping(self) -> None:
         core, tag = self.core, self.core.new_tag()

@@ -120,18 +120,14 @@ class Link:
         """Plan the next dial. The first break in a redial interval is redialled at once."""
         if self._stopped or connection not in (self._dialling, self.connection):
             return
-        now, repeated = self.core.now, str(self.error) == str(connection.error)
-        self.error = connection.error
+        now = self.core.now
         if connection is self._dialling:
             self._dialling = None
             self._close_spare()
-            self.failed_at = now
             self.failed_dials += 1
-            if not repeated:
-                _log.info("cannot connect to %s: %s", self.address, self.error)
-            self._observer.dial_failed(self)
+            self._report_failed_dial(connection.error)
         else:
-            self.connection = None
+            self.connection, self.error = None, connection.error
             if self._observer.has_moved_on(connection):
                 self._dial_at = now + jitter(_MOVED_ON_DELAY)
             elif now - self._last_quick_redial >= REDIAL_INTERVAL:
@@ -139,6 +135,18 @@ class Link:
             _log.info("connection to %s lost: %s", self.address, self.error)
             self._observer.disconnected(connection)
         self._schedule(self._dial_at)
+
+    def dial_overdue(self, connection: Connection, reason: str) -> None:
+        """Keep a dial that goes on for a slow lookup from extending a time that the program set."""
+        if connection is self._dialling and self.core.settings.unavailable_after_set:
+            self._report_failed_dial(reason)
+
+    def _report_failed_dial(self, error: Exception | str) -> None:
+        repeated = str(error) == str(self.error)
+        self.error, self.failed_at = error, self.core.now
+        if not repeated:
+            _log.info("cannot connect to %s: %s", self.address, error)
+        self._observer.dial_failed(self)
 
     def stop(self, reason: str) -> None:
         """Close the link's connections and stop dialling."""

@@ -54,6 +54,7 @@ class Channel:
             family = socket.AF_INET if ip.version == 4 else socket.AF_INET6
             self._connect([(family, (host, int(port)))])
             return
+        self._connection.dial_time.looking_up = True
         try:
             threading.Thread(
                 target=self._resolve, args=(host, port), name="caddylock-dns", daemon=True
@@ -68,6 +69,7 @@ class Channel:
             reason = f"cannot resolve the host: {error}"
             self._runner.post(lambda: self._connection.close(reason))
         else:
+            self._connection.dial_time.looking_up = False
             self._runner.post(lambda: self._connect([(item[0], item[4]) for item in found]))
 
     def _connect(self, targets: list[_Target]) -> None:
@@ -76,7 +78,7 @@ class Channel:
             return
         (family, target), *self._targets = targets
         if self._targets:  # A silent IP address must leave time for the host's other ones.
-            share = (self._connection.dial_deadline - self._core.now) / len(targets)
+            share = self._connection.dial_time.left() / len(targets)
             self._core.timers.set(self, self._core.now + share)
         try:
             self._socket = sock = socket.socket(family)

@@ -1,0 +1,110 @@
+"""The time that a dial may take, in virtual time."""
+
+import socket
+import threading
+
+import pytest
+
+from caddylock import Client, Unavailable
+from stage import Stage
+
+PAST_SILENT_NAME_SERVER = 5.01
+LOOKUP_FAILED = "timed out looking up the host's name"
+
+
+class SlowStage(Stage):
+    """Each dial spends some time on its lookup, and then meets a server that is up or silent."""
+
+    def __init__(self, lookup, *, silent=False, **options):
+        self.lookup, self.silent = lookup, silent
+        super().__init__(**options)
+
+    def serve(self, connection):
+        if connection.number or connection.error:
+            super().serve(connection)
+        else:
+            connection.dial_time.looking_up = True
+            self.core.timers.set(Lookup(self, connection), self.core.now + self.lookup)
+
+    def block(self, seconds):
+        """Play a turn of an event loop in which the program has a long step."""
+        self.core.now += seconds
+        self.advance(0)
+
+
+class Lookup:
+    def __init__(self, stage, connection):
+        self.stage, self.connection = stage, connection
+
+    def wake(self):
+        self.connection.dial_time.looking_up = False
+        if not self.stage.silent:
+            Stage.serve(self.stage, self.connection)
+
+
+def test_the_first_call_outlasts_a_slow_lookup():
+    stage = SlowStage(PAST_SILENT_NAME_SERVER)
+    acquire = stage.acquire()
+    stage.advance(PAST_SILENT_NAME_SERVER)
+    stage.reply("A 7 k")
+    assert acquire.holds
+
+
+def test_the_client_connects_after_a_slow_lookup_although_a_call_gives_up():
+    stage = SlowStage(PAST_SILENT_NAME_SERVER, unavailable_after=0)
+    acquire = stage.acquire()
+    stage.advance(PAST_SILENT_NAME_SERVER)
+    assert isinstance(acquire.error, Unavailable)
+    assert stage.core.router.usable
+
+
+@pytest.mark.parametrize(
+    ("lookup", "options", "after", "text"),
+    [
+        (3600, {}, 8, LOOKUP_FAILED),
+        (2, {}, 8, "no connection within 8 s"),
+        (0.9, {}, 5, "no connection within 5 s"),
+        (3600, {"dial_timeout": 5}, 5, LOOKUP_FAILED),
+        (3600, {"unavailable_after": 5}, 5, LOOKUP_FAILED),
+    ],
+)
+def test_only_a_slow_lookup_extends_only_the_default_times(lookup, options, after, text):
+    stage = SlowStage(lookup, silent=True, **options)
+    acquire = stage.acquire()
+    stage.advance(after - 0.125)
+    assert not acquire.ended
+    stage.advance(0.125)
+    assert text in str(acquire.error)
+
+
+def test_a_dial_outlasts_long_steps_of_the_program_but_not_forever():
+    stage = SlowStage(0, silent=True)
+    dial = next(iter(stage.core.pool.connections))
+    for _ in range(9):
+        stage.block(4)
+    assert not dial.error
+    stage.block(4)
+    assert dial.error == "no connection within 5 s"
+
+
+def test_late_timers_do_not_add_up():
+    stage = SlowStage(0, silent=True)
+    dial = next(iter(stage.core.pool.connections))
+    for _ in range(10):
+        stage.block(dial.dial_time.slice_end - stage.core.now + 0.125)
+    assert dial.error
+    assert stage.core.now == 5.125
+
+
+def test_an_error_names_a_lookup_that_hangs(monkeypatch):
+    done = threading.Event()
+
+    def hang(*_, **__):
+        done.wait()
+        raise socket.gaierror("unknown")
+
+    monkeypatch.setattr(socket, "getaddrinfo", hang)
+    with Client("lock.test", dial_timeout=0.05, unavailable_after=0) as locks:
+        with pytest.raises(Unavailable, match=LOOKUP_FAILED):
+            locks.query("k")
+    done.set()
