@@ -75,7 +75,10 @@ export interface ClientOptions {
   accessTokenFile?: string | undefined;
   /** How long a call looks for a usable server. The default is 5,000. */
   unavailableAfter?: number | undefined;
-  /** Limits the dial, the TLS handshake and the first reply together. The default is 5,000. */
+  /**
+   * Limits the dial, the TLS handshake and the first reply together. The default is 5,000, or 8,000
+   * if the lookup of the host's name is slow.
+   */
   dialTimeout?: number | undefined;
   /** The time between pings, well below the server's `client_timeout`. The default is 5,000. */
   pingInterval?: number | undefined;

@@ -23,3 +23,19 @@ test("a timer that falls due while the event loop is blocked fires in the next t
   }
   clock.stop();
 });
+
+test("a ping's deadline that passes in a step waits until the sockets have been read", async () => {
+  const clock = new NodeClock();
+  let turn = 0;
+  const turns: number[] = [];
+  const deadline = new Timer(() => turns.push(turn));
+  clock.beforeTimers = () => {
+    clock.beforeTimers = () => {};
+    clock.set(deadline, clock.now() + 1);
+    while (clock.now() <= deadline.due);
+  };
+  clock.set(new Timer(() => turns.push(turn)), clock.now());
+  for (; turns.length < 2; turn++) await setImmediate();
+  assert.equal(Number(turns[1]) - Number(turns[0]), 1);
+  clock.stop();
+});

@@ -69,6 +69,22 @@ const PROGRAMS = {
     const signal = AbortSignal.timeout(100);
     await assert.rejects(slow.acquire("k", { wait: long, signal }), { name: "TimeoutError" });
     lock.check();`,
+  "a due ping leaves before the program's next step": `
+    const { Socket } = await import("node:net");
+    const busy = LockClient.fromEnv({ pingInterval: 100, pingTimeout: 1e6 });
+    await busy.query("k");
+    await locks.close();
+    const { write } = Socket.prototype;
+    let pings = 0;
+    Socket.prototype.write = function (text) {
+      if (text.includes("P#")) pings++;
+      return write.call(this, text);
+    };
+    await new Promise(setImmediate);
+    for (const end = performance.now() + 110; performance.now() < end; );
+    pings = 0;
+    await new Promise(setImmediate);
+    assert.ok(pings > 0);`,
   "one signal aborts 1,000 waiters without a warning": `
     await locks.acquire("k");
     const controller = new AbortController();

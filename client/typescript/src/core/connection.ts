@@ -4,6 +4,7 @@ import { Abilities } from "./abilities.js";
 import { ChurnMap } from "./churnmap.js";
 import { Timer } from "./clock.js";
 import type { Context } from "./context.js";
+import { DialTime } from "./dialtime.js";
 import type { Greeter } from "./identity.js";
 import { Ring } from "./ring.js";
 import { handshakeErrors, type Receiver, type Transport } from "./runtime.js";
@@ -37,6 +38,7 @@ export interface Dialer {
   connected(connection: Connection, activeAddress: string): void;
   disconnected(connection: Connection, error: Error): void;
   dialFailed(connection: Connection, error: Error): void;
+  dialOverdue(connection: Connection, error: Error): void;
   replace(connection: Connection): void;
   replaceNow(connection: Connection): void;
 }
@@ -106,6 +108,7 @@ export class Connection implements Receiver, Greeter {
 
   readonly #transport: Transport;
   readonly #timer = new Timer(() => this.#tick());
+  readonly #dialTime: DialTime;
   readonly #givenUp = new Set<number>();
   /**
    * The tags of the acquires that a notice took off this connection. Their grants are not stray,
@@ -133,7 +136,8 @@ export class Connection implements Receiver, Greeter {
     readonly link: Dialer,
     private readonly observer: ServerObserver,
   ) {
-    context.clock.set(this.#timer, context.clock.now() + context.settings.dialTimeout);
+    this.#dialTime = new DialTime(context);
+    context.clock.set(this.#timer, this.#dialTime.sliceEnd);
     pool.connections.add(this);
     this.#tlsContext = context.settings.tls?.context();
     this.#transport = context.runtime.dial(link.address, this);
@@ -230,6 +234,12 @@ export class Connection implements Receiver, Greeter {
       this.#rerouted.add(call.request.tag);
       this.#finish(call);
     }
+  }
+
+  /** Sends a due ping ahead of its timer, which must wait until the replies have been read. */
+  pingIfDue(): void {
+    const now = this.context.clock.now();
+    if (this.state === "open" && !this.#isDrained() && now >= this.#nextPing) this.#ping(now);
   }
 
   close(error: Error): void {
@@ -385,8 +395,8 @@ export class Connection implements Receiver, Greeter {
     const { clock, settings } = this.context;
     const now = clock.now();
     if (this.state === "dialing") {
-      this.close(new Error(`no connection within ${settings.dialTimeout} ms`));
-    } else if (this.draining && this.pending.size === 0) {
+      this.#timeDial();
+    } else if (this.#isDrained()) {
       this.close(new Error("the connection was replaced"));
     } else if (now >= this.#silenceDeadline) {
       this.close(new Error(`the server was silent for ${settings.pingTimeout} ms after a ping`));
@@ -394,6 +404,18 @@ export class Connection implements Receiver, Greeter {
       if (now >= this.#nextPing) this.#ping(now);
       clock.set(this.#timer, Math.min(this.#nextPing, this.#silenceDeadline));
     }
+  }
+
+  #timeDial(): void {
+    const time = this.#dialTime;
+    time.endSlice(this.#transport.lookingUp ?? false);
+    this.context.clock.set(this.#timer, time.sliceEnd);
+    if (time.over) this.close(time.error());
+    else if (time.entersGrace) this.link.dialOverdue(this, time.error());
+  }
+
+  #isDrained(): boolean {
+    return this.draining && this.pending.size === 0;
   }
 
   #ping(now: number): void {

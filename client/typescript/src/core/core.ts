@@ -57,6 +57,10 @@ export class Core implements Hooks {
     return this.locks.byTag.size > 0;
   }
 
+  sendDuePings(): void {
+    for (const connection of this.#pool.connections) connection.pingIfDue();
+  }
+
   recheck(key: string): void {
     for (const lock of this.locks.byTag.values()) if (lock.key === key) lock.lease.renewSoon();
   }

@@ -136,11 +136,22 @@ export class Link implements Dialer {
   dialFailed(connection: Connection, error: Error): void {
     if (this.#stopped || connection === this.#spare) return;
     this.#closeSpare();
-    this.failedAt = this.context.clock.now();
     this.failedDials++;
     // The pause counts from the failure. Node cannot exit during a dial, so dials that time out
     // must not follow each other directly.
     this.dialAt(this.context.clock.now() + jitter(REDIAL_INTERVAL));
+    this.#reportFailedDial(error);
+  }
+
+  /** Keeps a dial that goes on for a slow lookup from extending a time that the program set. */
+  dialOverdue(connection: Connection, error: Error): void {
+    if (connection === this.#newest && this.context.settings.unavailableAfterSet) {
+      this.#reportFailedDial(error);
+    }
+  }
+
+  #reportFailedDial(error: Error): void {
+    this.failedAt = this.context.clock.now();
     this.#noteFailure("cannot connect", error);
     this.observer.dialFailed(this);
   }

@@ -12,6 +12,8 @@ export const handshakeErrors = new WeakSet<Error>();
 
 /** The sending side of a connection. */
 export interface Transport {
+  /** Whether the dial is waiting for the lookup of the host's name. */
+  readonly lookingUp?: boolean;
   /** Queues text. The writes of one turn of the event loop may leave together. */
   write(text: string): void;
   /** Sends the queued text if that is possible without waiting, and closes the connection. */
@@ -29,6 +31,8 @@ export interface Receiver {
 export interface Hooks {
   /** Reports whether a sleep of the machine could end a lock. */
   holdsLocks(): boolean;
+  /** Timers are due, but a step of the program may block the event loop before they fire. */
+  sendDuePings(): void;
   /** The locks of a key may have ended at the server. */
   recheck(key: string): void;
   /** The event loop is empty, and can still run new work. */

@@ -33,6 +33,9 @@ export interface Settings {
   readonly accessToken: (() => string) | undefined;
   readonly unavailableAfter: number;
   readonly dialTimeout: number;
+  /** Whether the program chose these two times. A slow lookup extends only the defaults. */
+  readonly unavailableAfterSet: boolean;
+  readonly dialTimeoutSet: boolean;
   readonly pingInterval: number;
   readonly pingTimeout: number;
   readonly log: (level: keyof Logger, message: string) => void;
@@ -58,6 +61,8 @@ export function parseSettings(list: unknown, options: unknown, names: OptionName
     accessToken: parseAccessToken(given, origin),
     unavailableAfter: timeLimit("unavailableAfter", given.unavailableAfter ?? DEFAULT_TIME),
     dialTimeout: positiveTime("dialTimeout", given.dialTimeout ?? DEFAULT_TIME),
+    unavailableAfterSet: given.unavailableAfter !== undefined,
+    dialTimeoutSet: given.dialTimeout !== undefined,
     pingInterval: positiveTime("pingInterval", given.pingInterval ?? DEFAULT_TIME),
     pingTimeout: positiveTime("pingTimeout", given.pingTimeout ?? DEFAULT_TIME),
     log,

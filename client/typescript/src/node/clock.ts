@@ -9,6 +9,8 @@ const LOOK_INTERVAL = 1000;
 export class NodeClock extends Clock {
   /** Reports whether the clock must notice a sleep even if nobody reads it. */
   watchful = () => false;
+  /** Runs as soon as timers are due. They fire later, after the sockets have been read. */
+  beforeTimers = () => {};
 
   readonly #time = new SleepAwareTime(() => this.#rearm());
   #timeout: NodeJS.Timeout | undefined;
@@ -52,6 +54,7 @@ export class NodeClock extends Clock {
   #expire(): void {
     this.#expiring = true;
     const now = this.now();
+    this.beforeTimers();
     this.#immediate = setImmediate(() => {
       while (this.nextDue <= now) this.fireNext();
       this.#expiring = this.#watching = false;

@@ -37,6 +37,7 @@ export class NodeRuntime implements Runtime {
     if (clients.size === 0) process.on("beforeExit", beforeExit).on("exit", atExit);
     clients.add(hooks);
     this.clock.watchful = () => hooks.holdsLocks();
+    this.clock.beforeTimers = () => hooks.sendDuePings();
     return () => {
       clients.delete(hooks);
       if (clients.size === 0) process.off("beforeExit", beforeExit).off("exit", atExit);

@@ -4,6 +4,7 @@ import * as tls from "node:tls";
 import { handshakeErrors, type Receiver, type Transport } from "../core/runtime.js";
 import { endpointOf } from "../input/addresses.js";
 import type { TlsSettings } from "../input/tls.js";
+import { sharedLookup } from "./lookup.js";
 import { nextTick } from "./timers.js";
 
 const READ_BUFFER_BYTES = 64 * 1024;
@@ -12,6 +13,8 @@ const { checkServerIdentity } = tls;
 
 /** A TCP, TLS or Unix connection that does not keep the process running. */
 export class SocketTransport implements Transport {
+  lookingUp = false;
+
   readonly #socket: net.Socket;
   #queued = "";
   #accepted = false;
@@ -30,7 +33,7 @@ export class SocketTransport implements Transport {
       if (this.#accepted && !this.#answered && !wasClosed(cause)) handshakeErrors.add(error);
       receiver.close(error);
     };
-    this.#socket = connect(address, secure, { buffer, callback })
+    this.#socket = connect(address, secure, { buffer, callback }, this.#lookUp)
       .setNoDelay()
       .unref()
       .once("connect", () => {
@@ -52,6 +55,14 @@ export class SocketTransport implements Transport {
     this.#socket.destroy();
   }
 
+  readonly #lookUp: net.LookupFunction = (host, options, callback) => {
+    this.lookingUp = true;
+    sharedLookup(host, options, (...result) => {
+      this.lookingUp = false;
+      callback(...result);
+    });
+  };
+
   readonly #flush = (): void => {
     if (this.#queued !== "" && this.#socket.writable) this.#socket.write(this.#queued);
     this.#queued = "";
@@ -72,13 +83,14 @@ function connect(
   address: string,
   secure: TlsSettings | undefined,
   onread: net.OnReadOpts,
+  lookup: net.LookupFunction,
 ): net.Socket {
   try {
     const endpoint = endpointOf(address);
     if (!endpoint) throw new Error("not an address");
     // A hosts file lists localhost without the dot. Other names keep it, or search domains apply.
     if ("host" in endpoint) endpoint.host = endpoint.host.replace(/(?<=^localhost)\.$/i, "");
-    const options = { ...endpoint, onread };
+    const options = { ...endpoint, onread, lookup };
     if (!secure) return net.connect(options);
     // Neither SNI nor certificates have the dot at the end of an absolute name.
     const name = (secure.servername || ("host" in endpoint ? endpoint.host : "")).replace(

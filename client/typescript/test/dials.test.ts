@@ -1,0 +1,139 @@
+// The time that a dial may take, and the lookups that dials share.
+
+import assert from "node:assert/strict";
+import dns from "node:dns";
+import { test } from "node:test";
+import { Timer } from "../src/core/clock.js";
+import type { Receiver, Transport } from "../src/core/runtime.js";
+import { VirtualClock } from "../src/fake/clock.js";
+import { VirtualNetwork } from "../src/fake/network.js";
+import { Table } from "../src/fake/table.js";
+import { type ClientOptions, LockClient, LockUnavailableError } from "../src/index.js";
+import { SocketTransport } from "../src/node/socket.js";
+
+const PAST_SILENT_NAME_SERVER = 5010;
+const LOOKUP_FAILED = /timed out looking up the host's name/;
+
+/** A clock whose timers can fire late. */
+class BlockableClock extends VirtualClock {
+  #blocked = 0;
+
+  override now(): number {
+    return super.now() + this.#blocked;
+  }
+
+  /** Plays a turn of the event loop in which the program has a long step. */
+  block(time: number): void {
+    this.#blocked += time;
+    while (this.nextDue <= this.now()) this.fireNext();
+  }
+}
+
+/** Each dial spends some time on its lookup, and then meets a server that is up or silent. */
+class SlowNetwork extends VirtualNetwork {
+  override readonly clock = new BlockableClock();
+  readonly table = new Table(this.clock);
+  closedDials = 0;
+
+  constructor(
+    private readonly lookupTime: number,
+    private readonly server: "up" | "silent",
+  ) {
+    super((peer, line) => this.table.serve(peer, line));
+  }
+
+  override dial(address: string, receiver: Receiver): Transport {
+    let inner: Transport | undefined;
+    const lookup = new Timer(() => {
+      transport.lookingUp = false;
+      if (this.server === "up") inner = super.dial(address, receiver);
+    });
+    const transport = {
+      lookingUp: true,
+      write: (text: string) => inner?.write(text),
+      close: () => {
+        this.closedDials++;
+        this.clock.clear(lookup);
+        inner?.close();
+      },
+    };
+    this.clock.set(lookup, this.clock.now() + this.lookupTime);
+    return transport;
+  }
+}
+
+test("the first call outlasts a slow lookup", async () => {
+  const network = new SlowNetwork(PAST_SILENT_NAME_SERVER, "up");
+  const lock = new LockClient("a", {}, network).acquire("k");
+  await network.clock.advance(PAST_SILENT_NAME_SERVER);
+  assert.ok((await lock).held);
+});
+
+test("the client connects after a slow lookup although a call gives up", async () => {
+  const network = new SlowNetwork(PAST_SILENT_NAME_SERVER, "up");
+  const client = new LockClient("a", { unavailableAfter: 0 }, network);
+  const failed = assert.rejects(client.acquire("k"), LockUnavailableError);
+  await network.clock.advance(PAST_SILENT_NAME_SERVER);
+  await failed;
+  assert.ok((await client.acquire("k")).held);
+});
+
+const LIMITS: [lookup: number, options: ClientOptions, after: number, message: RegExp][] = [
+  [1e6, {}, 8000, LOOKUP_FAILED],
+  [2000, {}, 8000, /no connection within 8000 ms/],
+  [900, {}, 5000, /no connection within 5000 ms/],
+  [1e6, { dialTimeout: 5000 }, 5000, LOOKUP_FAILED],
+  [1e6, { unavailableAfter: 5000 }, 5000, LOOKUP_FAILED],
+];
+
+for (const [lookup, options, after, message] of LIMITS) {
+  test(`a lookup of ${lookup} ms with ${JSON.stringify(options)} fails at ${after}`, async () => {
+    const network = new SlowNetwork(lookup, "silent");
+    const call = new LockClient("a", options, network).acquire("k");
+    const failedAt = assert.rejects(call, message).then(() => network.clock.now());
+    await network.clock.advance(10_000);
+    assert.equal(await failedAt, after);
+  });
+}
+
+test("a dial outlasts long steps of the program, but not forever", () => {
+  const network = new SlowNetwork(0, "silent");
+  new LockClient("a", {}, network);
+  for (let turn = 0; turn < 9; turn++) network.clock.block(4000);
+  assert.equal(network.closedDials, 0);
+  network.clock.block(4000);
+  assert.equal(network.closedDials, 2);
+});
+
+test("late timers do not add up", () => {
+  const network = new SlowNetwork(0, "silent");
+  const { clock } = network;
+  new LockClient("a", {}, network);
+  while (network.closedDials === 0) clock.block(clock.nextDue - clock.now() + 100);
+  assert.equal(clock.now(), 5100);
+});
+
+test("dials share the running lookup of a name, and keep no result", async (t) => {
+  const lookups: { host: string; fail: (error: Error) => void }[] = [];
+  t.mock.method(dns, "lookup", (host: string, _: unknown, fail: (error: Error) => void) => {
+    lookups.push({ host, fail });
+  });
+  const failures: Promise<Error>[] = [];
+  const dial = (address: string) => {
+    const receiver: Receiver = { onOpen() {}, onData() {}, close() {} };
+    failures.push(new Promise((resolve) => Object.assign(receiver, { close: resolve })));
+    return new SocketTransport(address, undefined, receiver);
+  };
+  const hosts = () => lookups.map(({ host }) => host);
+
+  const transports = ["a.test:1", "a.test:2", "b.test:1"].map(dial);
+  assert.deepEqual(hosts(), ["a.test", "b.test"]);
+  assert.ok(transports.every(({ lookingUp }) => lookingUp));
+
+  for (const { fail } of lookups) fail(new Error("unknown"));
+  for (const failure of failures) assert.equal((await failure).message, "unknown");
+  assert.ok(transports.every(({ lookingUp }) => !lookingUp));
+
+  dial("a.test:1").close();
+  assert.deepEqual(hosts(), ["a.test", "b.test", "a.test"]);
+});
