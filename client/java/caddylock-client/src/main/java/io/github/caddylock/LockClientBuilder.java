@@ -37,6 +37,8 @@ public final class LockClientBuilder {
   private long pingTimeout = DEFAULT_TIME;
   private long dialTimeout = DEFAULT_TIME;
   private long unavailableAfter = DEFAULT_TIME;
+  private boolean dialTimeoutSet;
+  private boolean unavailableAfterSet;
   private boolean shortenLeasesAtExit = true;
   private Logger logger;
   private boolean tls;
@@ -174,12 +176,14 @@ public final class LockClientBuilder {
   }
 
   /**
-   * Limits the dial, the TLS handshake and the first reply together, by default to 5 seconds.
-   * Unless the server is silent, up to 30 seconds of the client's own work on the handshake do not
-   * count, because a new JVM with little CPU needs several seconds for it.
+   * Limits the dial, the TLS handshake and the first reply together, by default to 5 seconds, or to
+   * 8 if the lookup of the host's name is slow. Unless the server is silent, up to 30 seconds of
+   * the client's own work on the handshake do not count, because a new JVM with little CPU needs
+   * several seconds for it.
    */
   public LockClientBuilder dialTimeout(Duration timeout) {
     dialTimeout = Durations.positive("dial timeout", timeout).toNanos();
+    dialTimeoutSet = true;
     return this;
   }
 
@@ -189,6 +193,7 @@ public final class LockClientBuilder {
    */
   public LockClientBuilder unavailableAfter(Duration time) {
     unavailableAfter = Durations.notNegative("unavailable-after time", time).toNanos();
+    unavailableAfterSet = true;
     return this;
   }
 
@@ -253,7 +258,9 @@ public final class LockClientBuilder {
             pingTimeout,
             dialTimeout,
             unavailableAfter,
-            hook);
+            hook,
+            dialTimeoutSet,
+            unavailableAfterSet);
     return Client.open(settings, tls ? loadTls(warn) : null, log, shortenLeasesAtExit);
   }
 

@@ -28,6 +28,12 @@ final class Connection implements Transport.Listener {
   /** The time between checks of a dial that is overdue only because the client is slow. */
   private static final long SLOW_DIAL_CHECK = 50 * Timer.MILLISECOND;
 
+  /**
+   * A slow lookup earns its dial this much more time. A lookup takes 5 seconds if the first name
+   * server is silent, which is the whole default timeout.
+   */
+  private static final long LOOKUP_GRACE = 3 * Timer.SECOND;
+
   final Link link;
   long number;
   boolean active;
@@ -409,10 +415,32 @@ final class Connection implements Transport.Listener {
     if (greeted) {
       String seconds = Wire.time(core.settings.pingTimeout());
       close("the server was silent for " + seconds + " s after a ping");
-    } else if (dialWait() < core.settings.dialTimeout()) {
-      silence.after(SLOW_DIAL_CHECK);
     } else {
-      close("no connection within " + Wire.time(core.settings.dialTimeout()) + " s");
+      dialTimedOut();
     }
+  }
+
+  private void dialTimedOut() {
+    long timeout = core.settings.dialTimeout();
+    boolean extended =
+        transport.lookup() != Transport.Lookup.QUICK && !core.settings.dialTimeoutSet();
+    long limit = extended ? timeout + LOOKUP_GRACE : timeout;
+    long waited = dialWait();
+
+    if (waited < timeout) {
+      silence.after(SLOW_DIAL_CHECK);
+    } else if (waited < limit) {
+      silence.after(limit - waited);
+      link.dialOverdue(this, new IOException(describeTimeout(timeout)));
+    } else {
+      close(describeTimeout(limit));
+    }
+  }
+
+  private String describeTimeout(long time) {
+    if (transport.lookup() == Transport.Lookup.RUNNING) {
+      return "timed out looking up the host's name";
+    }
+    return "no connection within " + Wire.time(time) + " s";
   }
 }

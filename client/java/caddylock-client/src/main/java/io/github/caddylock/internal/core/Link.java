@@ -129,14 +129,25 @@ final class Link {
       return;
     }
 
+    failedDials++;
+    backOff();
+    reportFailedDial(cause);
+  }
+
+  /** Keeps a dial that goes on for a slow lookup from extending a time that the program set. */
+  void dialOverdue(Connection dial, Exception cause) {
+    if (dial == watched && core.settings.unavailableAfterSet()) {
+      reportFailedDial(cause);
+    }
+  }
+
+  private void reportFailedDial(Exception cause) {
     if (failure == null || !describe(failure).equals(describe(cause))) {
       core.reactor.log(
           Level.INFO, "cannot connect to the lock server " + address + ": " + describe(cause));
     }
     failure = cause;
     failedAt = core.now();
-    failedDials++;
-    backOff();
     core.router.dialFailed(this);
   }
 

@@ -21,6 +21,23 @@ public interface Transport {
     return 0;
   }
 
+  /** Returns how the lookup of the host's name has gone so far. */
+  default Lookup lookup() {
+    return Lookup.QUICK;
+  }
+
+  /** The state of a dial's lookup. A dial that needs none counts as quick. */
+  enum Lookup {
+    RUNNING,
+    QUICK,
+    SLOW;
+
+    /** Returns the state of a lookup that has ended after this many nanoseconds. */
+    public static Lookup endedAfter(long time) {
+      return time > Timer.SECOND ? SLOW : QUICK;
+    }
+  }
+
   /** Receives the events of a transport, under the reactor's mutex. */
   interface Listener {
     /** Reports that lines may now be written. */

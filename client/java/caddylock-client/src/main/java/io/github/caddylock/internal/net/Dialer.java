@@ -3,6 +3,7 @@ package io.github.caddylock.internal.net;
 import io.github.caddylock.internal.config.Addresses;
 import io.github.caddylock.internal.config.Settings;
 import io.github.caddylock.internal.config.Tls;
+import io.github.caddylock.internal.core.Transport.Lookup;
 import io.github.caddylock.internal.net.HandshakeClock.Phase;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -25,6 +26,7 @@ final class Dialer {
   private final HandshakeClock clock;
   private volatile SocketChannel socket;
   private volatile SSLContext context;
+  private volatile Lookup lookup = Lookup.QUICK;
   private volatile boolean closed;
 
   Dialer(String address, Settings settings, Tls tls, HandshakeClock clock) {
@@ -51,6 +53,10 @@ final class Dialer {
 
   long ownTime() {
     return clock.ownTime();
+  }
+
+  Lookup lookup() {
+    return lookup;
   }
 
   boolean isOutdated() {
@@ -99,11 +105,15 @@ final class Dialer {
   }
 
   /** The JDK's message for a cached failure is only the name. */
-  private static InetAddress[] resolve(String host) throws IOException {
+  private InetAddress[] resolve(String host) throws IOException {
+    long began = System.nanoTime();
+    lookup = Lookup.RUNNING;
     try {
       return InetAddress.getAllByName(host);
     } catch (UnknownHostException unknown) {
       throw new IOException("cannot resolve the host", unknown);
+    } finally {
+      lookup = Lookup.endedAfter(System.nanoTime() - began);
     }
   }
 

@@ -95,6 +95,11 @@ final class SocketTransport implements Transport {
     return dialer.ownTime();
   }
 
+  @Override
+  public Lookup lookup() {
+    return dialer.lookup();
+  }
+
   void flush() {
     if (closed || writeFailed) {
       return;

@@ -38,6 +38,9 @@ final class ScriptedNetwork extends VirtualReactor {
   /** How long a dial to a reachable address takes. */
   long dialTime;
 
+  /** How much of that time is the lookup. */
+  long lookupTime;
+
   /** Returns the client's own part of a dial, given the dial's age. */
   LongUnaryOperator ownTime = age -> 0;
 
@@ -114,6 +117,11 @@ final class ScriptedNetwork extends VirtualReactor {
     @Override
     public long ownTime() {
       return ownTime.applyAsLong(now() - dialedAt);
+    }
+
+    @Override
+    public Lookup lookup() {
+      return now() - dialedAt < lookupTime ? Lookup.RUNNING : Lookup.endedAfter(lookupTime);
     }
 
     @Override
