@@ -115,7 +115,7 @@ function checkArrival(thisNode) {
 export function nodeLink(node, hash = "") {
 	const page = pages.get(node);
 	if (!page) {
-		return element("span", { className: "address" }, node);
+		return element("span", { className: "address" }, node || "no address");
 	}
 	const url = new URL(page);
 	url.searchParams.set("node", node);

@@ -67,7 +67,7 @@ func peerRows(s *adminapi.Status) [][]cell {
 	}
 
 	for _, p := range s.Peers {
-		row := cells(printable(cmp.Or(p.Address, "this node")), roleText(p.Role), "", printable(p.State))
+		row := cells(printable(cmp.Or(p.Address, "no address")), roleText(p.Role), "", printable(p.State))
 		if p.Role == "active" {
 			row[1].colour = green
 		}

@@ -39,8 +39,8 @@ func (a *adminClient) tellIfOtherServer(ctx context.Context) {
 // A single node names no address, so every port of this machine counts as its own.
 func isAddressOf(status *adminapi.Status, addr string) bool {
 	isLocal := !input.IsElsewhere(addr)
-	if isLocal && status.Node == "" {
-		return true
+	if len(status.Peers) == 0 || status.Peers[0].Address == "" {
+		return isLocal
 	}
 	isDefault := isLocal && strings.HasSuffix(addr, ":"+input.DefaultPort)
 	return isDefault || slices.ContainsFunc(status.Peers, func(p adminapi.Peer) bool { return p.Address == addr })
