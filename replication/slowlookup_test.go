@@ -2,6 +2,7 @@ package replication_test
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -26,7 +27,7 @@ func silentNameServer(nodes []*hosttest.ClusterNode) *atomic.Bool {
 			case <-time.After(5 * time.Second):
 				return dial(ctx, addr)
 			case <-ctx.Done():
-				return nil, &net.DNSError{UnwrapErr: ctx.Err(), Err: "no answer", IsTimeout: ctx.Err() == context.DeadlineExceeded}
+				return nil, &net.DNSError{UnwrapErr: ctx.Err(), Err: "no answer", IsTimeout: errors.Is(ctx.Err(), context.DeadlineExceeded)}
 			}
 		}
 	}
