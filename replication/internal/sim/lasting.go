@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -9,7 +10,8 @@ import (
 )
 
 // The other classes repair their faults before the cluster must settle, so they cannot see a livelock that
-// ends with its cause. In the class lasting, the cluster must get through one event while a condition stays.
+// ends with its cause. In the class lasting, the cluster must get through two or three events while a
+// condition stays. It settles after each, so a later event meets what an earlier one has left in the nodes.
 
 // condition is a fault that stays.
 type condition string
@@ -21,7 +23,7 @@ const (
 	nodeGone    condition = "a node is gone"
 )
 
-// change is the event that the cluster must get through.
+// change is an event that the cluster must get through.
 type change string
 
 const (
@@ -29,14 +31,20 @@ const (
 	activeLeaves  change = "handoff"
 	activeStops   change = "stop"
 	activeCrashes change = "crash"
-	firstReturns  change = "return"
+	activeReturns change = "return"
 	allRestart    change = "restart of all"
 )
+
+// losesActive reports whether the active node ends without a handoff while its peers go on.
+func (c change) losesActive() bool { return c == activeCrashes || c == activeReturns }
+
+// endsActive reports whether the peers must go on without the active node.
+func (c change) endsActive() bool { return c == activeStops || c.losesActive() }
 
 // ordeal is the part of a plan that only the class lasting has.
 type ordeal struct {
 	condition condition
-	change    change
+	changes   []change
 	// node is the index of the host that has the slow disk, or is gone.
 	node int
 	// delay is the longest time of one sync, or of one round trip.
@@ -64,25 +72,26 @@ func newLastingPlan(seed uint64) plan {
 
 	o := &p.ordeal
 	o.condition = pick(r, oneSlowDisk, slowDisks, slowDisks, slowLinks, nodeGone)
-	o.change = pick(r, firstStart, activeLeaves, activeStops, activeCrashes, firstReturns, allRestart)
+	o.changes = []change{pick(r, firstStart, activeLeaves, activeStops, activeCrashes, activeReturns, allRestart)}
 	o.node = r.IntN(3)
 	o.delay = ft * time.Duration(10+r.IntN(80)) / 100 // From nine tenths on, a sync may count as hanging.
+	for range 1 + r.IntN(2) {
+		o.changes = append(o.changes, pick(r, activeLeaves, activeStops, activeCrashes, activeReturns, allRestart))
+	}
+
 	switch o.condition {
 	case slowLinks:
 		o.delay /= 2 // A new link takes two round trips, and its dial has one failure timeout.
 	case nodeGone:
 		o.delay, o.node = 0, max(o.node, 1)
-		// The first start of a quorum needs all nodes, and a majority must survive the event.
-		p.options.Quorum = p.options.Quorum && o.change != firstStart
-		if p.options.Quorum && o.change != activeLeaves && o.change != allRestart {
+		// The first start of a quorum needs all nodes, and a majority must survive each event.
+		p.options.Quorum = p.options.Quorum && o.changes[0] != firstStart
+		if p.options.Quorum && slices.ContainsFunc(o.changes, change.endsActive) {
 			p.nodes = 5
 		}
 	}
 	return p
 }
-
-// losesActive reports whether the active node may end without a handoff while its peers go on.
-func (o *ordeal) losesActive() bool { return o.change == activeCrashes || o.change == firstReturns }
 
 const (
 	// takeoverSyncs is how many syncs in a row can precede a successor's first reply: nine for its journal,
@@ -98,9 +107,9 @@ const (
 // longestOutage bounds the time between two grants. Besides the syncs or round trips, it allows for the
 // detection of a failure and the pause between two requests, and for nodes that start late and wait for a peer.
 // For a takeover with syncs of a second, it is the 20 seconds that a holder with the default lease survives.
-func (p *plan) longestOutage() time.Duration {
+func (p *plan) longestOutage(c change) time.Duration {
 	o, ft := &p.ordeal, p.options.FailureTimeout
-	if o.change == firstStart || o.change == allRestart {
+	if c == firstStart || c == allRestart {
 		return 4*ft + startSyncs*o.delay
 	}
 	return 2*ft + takeoverSyncs*o.delay
@@ -109,31 +118,65 @@ func (p *plan) longestOutage() time.Duration {
 // runLasting is the phase with faults of the class lasting.
 func (w *world) runLasting() {
 	o, ft := &w.plan.ordeal, w.plan.options.FailureTimeout
-	if o.change != firstStart {
+	if o.changes[0] != firstStart {
 		w.settle("start")
 		w.witness.visit()
 		w.runFor(ft)
 	}
-	if o.change == firstReturns {
-		w.hosts[0].crash(false)
-		w.runFor(ft)
-	}
-
 	w.tracef("from now on: %+v", *o)
 	w.beginCondition()
-	if o.change != firstStart {
-		before := w.between(2*ft, 3*ft)
-		w.witness.visitAround(before)
-		w.runFor(before)
+
+	for i, c := range o.changes {
+		if i > 0 {
+			w.regroup()
+		}
+		if c != firstStart {
+			before := w.between(2*ft, 3*ft)
+			w.witness.visitAround(before)
+			w.runFor(before)
+		}
+		w.makeChange(c)
+		w.checkProgress(c)
+		if w.failure != nil {
+			w.failure = fmt.Errorf("%w (%d nodes, %s, journal %s: %s, %s, %q)", w.failure, w.plan.nodes,
+				w.plan.options.Replication(), w.plan.options.Journal, o.condition, o.delay, o.changes[:i+1])
+			return
+		}
+	}
+}
+
+// regroup starts the node that the last event has ended, and waits until the standbys are in sync. The
+// condition stays.
+func (w *world) regroup() {
+	o := &w.plan.ordeal
+	expected := slices.Clone(w.hosts)
+	if o.condition == nodeGone {
+		expected = slices.Delete(expected, o.node, o.node+1)
+	}
+	for _, h := range expected {
+		if h.proc == nil {
+			h.powerOn()
+			h.boot()
+			w.checkProgress(activeReturns)
+		}
 	}
 
-	w.tracef("event: %s", o.change)
-	w.makeChange()
-	w.checkProgress()
-	if w.failure != nil {
-		w.failure = fmt.Errorf("%w (%d nodes, %s, journal %s: %s, %s, %s)", w.failure, w.plan.nodes,
-			w.plan.options.Replication(), w.plan.options.Journal, o.condition, o.delay, o.change)
+	if o.condition == oneSlowDisk && w.plan.options.Quorum {
+		expected = slices.Delete(expected, o.node, o.node+1) // The others commit without it, so it may always lag.
 	}
+	w.until("slow-is-alive", w.plan.longestOutage(allRestart), func() string {
+		active := w.active()
+		if active == nil {
+			return "no node is active"
+		}
+		synced := active.proc.node.Status().Synced
+		for _, h := range expected {
+			if h != active && !slices.Contains(synced, h.addr) {
+				return h.name + " is not in sync"
+			}
+		}
+		return ""
+	})
 }
 
 func (w *world) beginCondition() {
@@ -157,17 +200,35 @@ func (w *world) beginCondition() {
 	}
 }
 
-func (w *world) makeChange() {
-	first := w.hosts[0]
-	switch w.plan.ordeal.change {
+func (w *world) makeChange(c change) {
+	if c == firstStart {
+		return
+	}
+
+	// A failback can come at any time, because its delay begins anew whenever a slow standby lags.
+	w.until("slow-is-alive", w.plan.longestOutage(activeLeaves), func() string {
+		if w.active() == nil {
+			return "no node is active"
+		}
+		return ""
+	})
+	if w.failure != nil {
+		return
+	}
+
+	active := w.active()
+	w.tracef("event: %s", c)
+	switch c {
 	case activeLeaves:
-		first.requestHandoff("", 0)
+		active.requestHandoff("", 0)
 	case activeStops:
-		first.stop(nil)
+		active.stop(nil)
 	case activeCrashes:
-		first.crash(w.chance(0.5))
-	case firstReturns:
-		first.boot()
+		active.crash(w.chance(0.5))
+	case activeReturns:
+		active.crash(false)
+		w.runFor(w.plan.options.FailureTimeout)
+		active.boot()
 	case allRestart:
 		if w.chance(0.5) {
 			w.stopAndWait(w.hosts...)
@@ -182,8 +243,8 @@ func (w *world) makeChange() {
 
 // checkProgress runs the cluster until its roles have come to rest. Meanwhile it asks for a new key once a
 // second, and checks that the grants keep coming.
-func (w *world) checkProgress() {
-	options, outage := &w.plan.options, w.plan.longestOutage()
+func (w *world) checkProgress(c change) {
+	options, outage := &w.plan.options, w.plan.longestOutage(c)
 	lastGrant, lastMove := w.now, w.now
 	takeovers, handoffs := 0, 0
 	var successor *host
@@ -193,7 +254,9 @@ func (w *world) checkProgress() {
 	w.onLog = func(h *host, event string) {
 		switch event {
 		case "became-active":
-			if successor != nil && h.index >= successor.index {
+			// A node that has yielded at an earlier event still takes over in a failover, and hands the role on.
+			handsOn := successor == w.hosts[w.plan.ordeal.node] && w.noFailbackUntil > w.now
+			if successor != nil && h.index >= successor.index && !handsOn {
 				w.fail("slow-is-alive", "%s takes over after %s, which is no failback", h.name, successor.name)
 			}
 			successor = h
@@ -214,8 +277,12 @@ func (w *world) checkProgress() {
 		}
 	}
 
-	// A failback may follow once a standby is in sync, after a delay that its crash has doubled.
-	rest := 2*options.FailbackDelay + options.FailureTimeout + takeoverSyncs*w.plan.ordeal.delay
+	// A failback may follow once a standby is in sync, after a delay that each of its crashes has doubled.
+	crashes := 1
+	for _, h := range w.hosts {
+		crashes = max(crashes, h.crashes)
+	}
+	rest := options.FailbackDelay<<crashes + options.FailureTimeout + takeoverSyncs*w.plan.ordeal.delay
 	for asked := 0; w.failure == nil && lastGrant < lastMove+rest; asked++ {
 		if h := w.active(); h != nil {
 			request := wire.Request{Op: wire.OpAcquire, Lease: time.Second, Wait: wire.Try, Key: fmt.Append(nil, "jobs/progress/", asked)}

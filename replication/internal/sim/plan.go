@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
@@ -31,7 +32,7 @@ const (
 	crashes class = "crashes"
 	// wild plans may contain every kind of fault.
 	wild class = "wild"
-	// lasting plans have a condition that stays, such as slow disks, and one event, in any mode. Grants must
+	// lasting plans have a condition that stays, such as slow disks, and a few events, in any mode. Grants must
 	// resume and the roles must come to rest before anything is repaired.
 	lasting class = "lasting"
 )
@@ -96,7 +97,7 @@ type plan struct {
 // lossless reports whether every lock must survive the plan's faults.
 func (p *plan) lossless() bool {
 	if p.class == lasting {
-		return p.options.Quorum || p.options.Sync || !p.ordeal.losesActive()
+		return p.options.Quorum || p.options.Sync || !slices.ContainsFunc(p.ordeal.changes, change.losesActive)
 	}
 	return p.class == calm || p.class == planned || p.class == outages || p.class == oneCrash && !p.unprotected
 }
