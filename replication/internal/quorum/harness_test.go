@@ -118,6 +118,8 @@ type host struct {
 	disk *memdisk.Dir
 	// diskTime is how long each piece of disk work takes.
 	diskTime time.Duration
+	// clockOrigin is when the monotonic clock of the next start reads 0.
+	clockOrigin time.Duration
 	// rules are the access rules for the next start. They may be nil.
 	rules *access.Rules
 	// ignoresRules makes the host neither send nor read OtherRules, like an earlier release.
@@ -132,6 +134,7 @@ type host struct {
 func (h *host) start() {
 	w := h.w
 	var node *replication.Node
+	origin := h.clockOrigin
 	after := func(d time.Duration, f func()) env.Timer {
 		return w.after(d, func() {
 			if h.node == node {
@@ -141,7 +144,7 @@ func (h *host) start() {
 	}
 	node = replication.NewNodeIn(replication.World{
 		Runtime: env.Runtime{
-			Clock:     func() (time.Duration, time.Time) { return w.now, time.Unix(946684800, 0).Add(w.now) },
+			Clock:     func() (time.Duration, time.Time) { return w.now - origin, time.Unix(946684800, 0).Add(w.now) },
 			AfterFunc: after, Go: func(f func()) { after(0, f) }, Disk: func(f func()) { after(h.diskTime, f) }, Simulated: true,
 		},
 		NewTransport: func(events peer.Handler) engine.Transport {

@@ -112,6 +112,8 @@ type process struct {
 	goroutines int
 	// nextDelay is how late its next goroutine starts. Only stories set it.
 	nextDelay time.Duration
+	// onSpawn runs when the node starts a goroutine, unless it is nil. It sees the node in the middle of a step.
+	onSpawn func()
 	// closing receives a value for each connection that the node interrupts during shutdown.
 	closing chan struct{}
 
@@ -184,6 +186,9 @@ func (p *process) Observe(_ int, effects []lockcore.Effect, cause shards.Cause) 
 
 // spawn runs a goroutine of the node.
 func (p *process) spawn(f func()) {
+	if p.onSpawn != nil {
+		p.onSpawn()
+	}
 	p.goroutines++
 	run := func() {
 		p.call(f)
