@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddylock/caddylock/client/internal/lookup"
 	"github.com/caddylock/caddylock/client/internal/socket"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
@@ -169,7 +170,7 @@ func (l *link) connect() (*conn, error) {
 		due = time.After(spareDialTime)
 	}
 	if !opts.dialTimeoutSet && !opts.customDialer {
-		lookupDue = time.After(slowLookup)
+		lookupDue = time.After(lookup.Slow)
 	}
 
 	for {
@@ -187,7 +188,7 @@ func (l *link) connect() (*conn, error) {
 			// A net.Dialer divides its time among the host's IP addresses, so the first dial cannot have
 			// a later deadline just in case. The extended dial joins the running lookup.
 			if !first.lookedUp.Load() {
-				extended = l.startDial(ctx, began, opts.dialTimeout+lookupGrace, decided).result
+				extended = l.startDial(ctx, began, opts.dialTimeout+lookup.Grace, decided).result
 			}
 		case res := <-extended:
 			return res.conn, res.err
@@ -227,7 +228,7 @@ func (l *link) startDial(ctx context.Context, began time.Time, timeout time.Dura
 		defer cancel()
 		cn, err := l.dial(ctx, func() { d.lookedUp.Store(true) })
 		if errors.Is(err, timedOut) && !d.lookedUp.Load() {
-			err = errLookupTimeout
+			err = lookup.ErrTimeout
 		}
 
 		select {

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/internal/lookup"
 	"github.com/caddylock/caddylock/internal/durations"
 	"github.com/caddylock/caddylock/internal/neterr"
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -117,7 +118,7 @@ func (p *ping) distinctServers(ctx context.Context, addrs []string, config *tls.
 
 	requests := "H " + rand.Text() + " 1\nP\n"
 	for _, addr := range addrs {
-		conn, err := dialOne(ctx, addr, config)
+		conn, err := dialOne(ctx, new(net.Dialer), addr, config)
 		if err != nil {
 			continue
 		}
@@ -166,13 +167,19 @@ func (s serverState) String() string {
 // probe queries one server, with a timeout.
 func (p *ping) probe(ctx context.Context, addr string, config *tls.Config) (serverState, error) {
 	timeout := cmp.Or(p.connection.unavailableAfter, dialTimeout) // 0 means a single attempt.
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %s", durations.Text(timeout)))
+	grace := lookup.Grace
+	if p.connection.limitsPatience() {
+		grace = 0
+	}
+	ctx, lookedUp, cancel := lookup.WithTimeout(ctx, timeout, grace, fmt.Errorf("no answer within %s", durations.Text(timeout)))
 	defer cancel()
-	state, err := p.exchange(ctx, addr, config)
+
+	dialer := lookup.Dialer(lookedUp)
+	state, err := p.exchange(ctx, dialer, addr, config)
 	if config == nil && isDisconnect(err) && p.asksOwnNode() {
 		// A ping carries no secret, and the attempt in plain text has not verified the server either.
 		config = &tls.Config{InsecureSkipVerify: true} // #nosec G402
-		state, err = p.exchange(ctx, addr, config)
+		state, err = p.exchange(ctx, dialer, addr, config)
 	}
 	if err != nil && ctx.Err() != nil {
 		return serverState{}, context.Cause(ctx)
@@ -185,8 +192,8 @@ func (p *ping) asksOwnNode() bool {
 	return len(p.connection.addrs) == 0 && p.sys.Getenv("LOCK_ADDR") == "" && !p.connection.source().TLSChosen()
 }
 
-func (p *ping) exchange(ctx context.Context, addr string, config *tls.Config) (serverState, error) {
-	conn, err := dialOne(ctx, addr, config)
+func (p *ping) exchange(ctx context.Context, dialer *net.Dialer, addr string, config *tls.Config) (serverState, error) {
+	conn, err := dialOne(ctx, dialer, addr, config)
 	if err != nil {
 		return serverState{}, err
 	}
@@ -207,12 +214,12 @@ func (p *ping) exchange(ctx context.Context, addr string, config *tls.Config) (s
 	return state, nil
 }
 
-func dialOne(ctx context.Context, addr string, config *tls.Config) (net.Conn, error) {
+func dialOne(ctx context.Context, dialer *net.Dialer, addr string, config *tls.Config) (net.Conn, error) {
 	network, address := input.SplitNetwork(addr)
 	if config == nil {
-		return new(net.Dialer).DialContext(ctx, network, address)
+		return dialer.DialContext(ctx, network, address)
 	}
-	return (&tls.Dialer{Config: config}).DialContext(ctx, network, address)
+	return (&tls.Dialer{NetDialer: dialer, Config: config}).DialContext(ctx, network, address)
 }
 
 // readState reads the replies up to the one to P. A server that is not accepting clients sends an
