@@ -22,6 +22,9 @@ func (s *System) connectionHint(flags *pflag.FlagSet, err error) string {
 		flags.Visit(func(flag *pflag.Flag) { source.Flags[flag.Name] = flag.Value.String() })
 		return "; " + source.UnknownAuthorityHint()
 	case ExitCode(err) == ExitUnavailable && Wraps[*net.OpError](err) && s.usesDefaultAddress(flags):
+		if s.Getenv("LOCK_ADDR") != "" {
+			return "; LOCK_ADDR names only the lock port, so run this command on a node's machine, or pass an --envfile that has LOCK_STATUS_URL"
+		}
 		return "; no address was given, so pass --envfile if you meant your team's cluster"
 	}
 	return ""

@@ -63,3 +63,11 @@ func TestUnknownAuthorityNamesTheTrustedCA(t *testing.T) {
 		}
 	}
 }
+
+func TestOperatorCommandExplainsThatLockAddrIsNotItsAddress(t *testing.T) {
+	t.Parallel()
+	hint := hintFor(t, WithCode(ExitUnavailable, &net.OpError{Op: "dial"}), "address", "LOCK_ADDR=a")
+	if !strings.Contains(hint, "LOCK_ADDR names only the lock port") {
+		t.Errorf("got the hint %q", hint)
+	}
+}
