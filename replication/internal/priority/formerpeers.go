@@ -79,7 +79,7 @@ func (c *Controller) checkKeepsPeers(next config.Cluster) error {
 	for _, addr := range append(c.otherPeers(), c.machine.Unlisted()...) {
 		if c.runs(addr) {
 			return fmt.Errorf("peers lists no other node, but %s still runs, and both nodes would grant the same keys; "+
-				"list it in peers, or stop it first; to serve beside it, restart this node with the new configuration and run 'caddylock recover'", addr)
+				"list it in peers, or stop it first; to let both grant, restart this node with the new configuration and see 'caddylock recover'", addr)
 		}
 	}
 	return nil
@@ -186,7 +186,7 @@ func (c *Controller) awaitsFirstDial() bool {
 // awaitedFormer returns the wait for the former peers that listen, or else for those that have just gone.
 func (c *Controller) awaitedFormer() awaited {
 	running := awaited{reason: "its peers list lacks a node of its cluster that still runs", kind: forLeftOut}
-	gone := awaited{reason: "its peers list lacks a node that has only just stopped, and that may have the latest locks"}
+	gone := awaited{reason: "its peers list lacks a node that has only just stopped, and that may have the latest locks", kind: forLeftOutAndGone}
 	for _, addr := range c.formerPeers() {
 		p := c.formerPeer(addr)
 		if left := p.awaitedUntil.Until(c.Env.Now()); p.listens {

@@ -56,14 +56,14 @@ type awaited struct {
 	kind waitKind
 }
 
-// waitKind says what the node knows of the peers that it waits for. Unless they are absent, one of them may be
-// serving clients.
+// waitKind says what the node knows of the peers that it waits for.
 type waitKind uint8
 
 const (
 	forAbsent waitKind = iota
 	forRejecting
 	forLeftOut
+	forLeftOutAndGone
 )
 
 // waitTexts has the advice in the status for each kind, and the cause that a recovery shows before the peers.
@@ -77,8 +77,12 @@ var waitTexts = [...]struct{ advice, cause string }{
 		"the handshake fails with a node that runs, and that may go on granting the same keys: ",
 	},
 	forLeftOut: {
-		"list that node in peers and reload, or stop it; use 'caddylock recover' only if the two may grant the same keys",
+		"list that node in peers and reload; to go on without its locks, stop it, or use 'caddylock recover', after which both grant the same keys",
 		"peers lacks a node that runs, and that may go on granting the same keys: ",
+	},
+	forLeftOutAndGone: {
+		"list that node in peers, reload, and start it; to serve without its locks, run 'caddylock recover'",
+		"the latest locks may be on a node that peers lacks: ",
 	},
 }
 
@@ -165,7 +169,7 @@ func (c *Controller) logWait() {
 
 	c.wait.logged = wait.reason
 	if wait.kind == forLeftOut {
-		c.Env.Log().Error("not serving clients: peers lacks a node of this cluster that still runs; list it and reload, stop it, or run 'caddylock recover' to serve beside it",
+		c.Env.Log().Error("not serving clients: peers lacks a node of this cluster that still runs; list it and reload; to go on without its locks, stop it or see 'caddylock recover'",
 			zap.String("event", "peer-left-out"), zap.Strings("peers", wait.peers))
 		return
 	}
