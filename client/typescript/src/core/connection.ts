@@ -239,7 +239,12 @@ export class Connection implements Receiver, Greeter {
   /** Sends a due ping ahead of its timer, which must wait until the replies have been read. */
   pingIfDue(): void {
     const now = this.context.clock.now();
-    if (this.state === "open" && !this.#isDrained() && now >= this.#nextPing) this.#ping(now);
+    if (this.state !== "open" || this.#isDrained() || now < this.#nextPing) return;
+
+    this.#ping(now);
+    // The timer must not stay due. After a long step it would fire before the reply has been read.
+    const due = Math.min(this.#nextPing, this.#silenceDeadline);
+    if (due > now) this.context.clock.set(this.#timer, due);
   }
 
   close(error: Error): void {
