@@ -12,7 +12,7 @@ import (
 const largeFiles = 1 << 20
 
 // Start restores the saved locks and joins the cluster. A single node grants locks when Start
-// returns, unless its [Status] has a reason not to. A node of a cluster may still be loading its locks,
+// returns, unless its [Status] has a reason not to, or it last ran in a cluster: see Settings.Listens. A node of a cluster may still be loading its locks,
 // and tells its peers so. Start fails if the journal cannot be read, if access
 // to a file is denied, or if a quorum's journal cannot be written. Other failures are logged.
 func (n *Node) Start(ctx context.Context, s Settings) error {

@@ -1,6 +1,7 @@
 package priority
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,18 +20,22 @@ import (
 //     the link to a removed peer for as long as that peer lives.
 //   - A node that starts or joins again does not become active while something listens at the address of a
 //     former peer. Only TCP can tell, because a wrong file may lack the secret and the certificates too.
-//   - If nothing has listened there, the node does not wait, because one live node must be enough. If the
+//   - If nothing listens there at the start, the node goes on, because one live node must be enough. If the
 //     listener goes later, it may only be restarting, so the node waits as for any absent peer.
 //
 // A node that is active or follows a linked node forgets each former peer that no node reaches.
+
+// startDials is the number of heartbeats for which a starting node repeats a failed dial. Nodes that restart
+// together dial each other before they listen, and each would take the other for gone.
+const startDials = 2
 
 // formerPeer has the results of the dials to a former peer.
 type formerPeer struct {
 	// dialling reports whether a dial is under way, and nextDial is when the next one may begin.
 	dialling bool
 	nextDial lockcore.Instant
-	// dialled reports whether any dial has ended, and listens whether the last one has connected.
-	dialled, listens bool
+	// known reports whether the dials tell if the peer runs, and listens whether the last one has connected.
+	known, listens bool
 	// awaitedUntil is the end of the wait for a peer that has stopped listening.
 	awaitedUntil lockcore.Instant
 }
@@ -113,6 +118,10 @@ func (c *Controller) metRenamedPeer() bool {
 // FindRunningPeers returns the remembered peers at whose addresses something listens. Call it before Start
 // if the node lists no peers. It takes at most the failure timeout.
 func (c *Controller) FindRunningPeers(ctx context.Context, self string) (running []string) {
+	c.Mu.Lock()
+	c.beginStartDials()
+	c.Mu.Unlock()
+
 	remembered := slices.DeleteFunc(slices.Clone(c.Store.Peers()), func(addr string) bool { return addr == self })
 	listens := make([]bool, len(remembered))
 	var dials sync.WaitGroup
@@ -132,9 +141,17 @@ func (c *Controller) FindRunningPeers(ctx context.Context, self string) (running
 	return running
 }
 
-// formerPeerListens reports whether FindRunningPeers has found any.
-func (c *Controller) formerPeerListens() bool {
-	return slices.ContainsFunc(c.Store.Peers(), func(addr string) bool { return c.formerPeer(addr).listens })
+// beginStartDials begins the time of startDials, unless it has begun.
+func (c *Controller) beginStartDials() {
+	c.startup.redialsUntil = cmp.Or(c.startup.redialsUntil, c.Env.Now().Add(startDials*c.Env.Options().Heartbeat))
+}
+
+// formerPeerMayRun reports whether FindRunningPeers has left any remembered peer that is not known to be gone.
+func (c *Controller) formerPeerMayRun() bool {
+	return slices.ContainsFunc(c.Store.Peers(), func(addr string) bool {
+		p := c.formerPeer(addr)
+		return addr != c.config.Advertise && (p.listens || !p.known)
+	})
 }
 
 func (c *Controller) formerPeer(addr string) *formerPeer {
@@ -172,15 +189,16 @@ func (c *Controller) dialFormerPeers() {
 func (c *Controller) noteDial(p *formerPeer, listens bool) {
 	now, o := c.Env.Now(), c.Env.Options()
 	p.dialling, p.nextDial = false, now.Add(o.Heartbeat)
-	p.dialled, p.listens = true, listens
+	p.listens = listens
+	p.known = p.known || listens || now >= c.startup.redialsUntil
 	if listens {
 		p.awaitedUntil = now.Add(copies.LongestWait(o.FailureTimeout))
 	}
 }
 
-// awaitsFirstDial reports whether the node does not know yet if a former peer runs.
-func (c *Controller) awaitsFirstDial() bool {
-	return slices.ContainsFunc(c.formerPeers(), func(addr string) bool { return !c.formerPeer(addr).dialled })
+// awaitsDials reports whether the node does not know yet if a former peer runs.
+func (c *Controller) awaitsDials() bool {
+	return slices.ContainsFunc(c.formerPeers(), func(addr string) bool { return !c.formerPeer(addr).known })
 }
 
 // awaitedFormer returns the wait for the former peers that listen, or else for those that have just gone.

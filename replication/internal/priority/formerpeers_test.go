@@ -29,7 +29,7 @@ func silence(n *node) {
 	}
 }
 
-func TestNodeWithoutPeersServesAtItsStartIfItsFormerPeersAreGone(t *testing.T) {
+func TestNodeWithoutPeersServesWithinTheFailureTimeoutIfItsFormerPeersAreGone(t *testing.T) {
 	t.Parallel()
 	for _, silent := range []bool{false, true} {
 		for survivor := range 3 {
@@ -38,17 +38,17 @@ func TestNodeWithoutPeersServesAtItsStartIfItsFormerPeersAreGone(t *testing.T) {
 				for _, n := range nodes {
 					n.Kill()
 				}
-				n, limit := nodes[survivor], time.Millisecond
+				n := nodes[survivor]
 				if silent {
 					silence(n)
-					limit += n.Options.FailureTimeout
 				}
 
 				n.Peers = nil
-				began := time.Now()
+				due := time.Now().Add(n.Options.FailureTimeout + time.Millisecond)
 				n.Start()
-				if took := time.Since(began); !n.Node.Serving() || took > limit {
-					t.Errorf("serves: %t after %v of virtual time, want it within %v", n.Node.Serving(), took, limit)
+				time.Sleep(time.Until(due))
+				if late := time.Since(due); !n.Node.Serving() || late > 0 {
+					t.Errorf("serves: %t, %v of virtual time after the failure timeout", n.Node.Serving(), late)
 				}
 			})
 		}
@@ -62,6 +62,7 @@ func TestNodeThatHasServedAloneHasForgottenItsPeers(t *testing.T) {
 		a, b := nodes[0], nodes[1]
 		b.Stop()
 		waysToApply["restart"](t, a, nil)
+		poll.Until(t, "a serves", a.Node.Serving)
 		b.Peers = nil
 		b.LoseDisk()
 		b.Start()

@@ -3,6 +3,7 @@ package priority
 import (
 	"context"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
@@ -16,6 +17,8 @@ type startup struct {
 	// since. Only then do earlier releases send it the locks of their journals.
 	fromFiles bool
 
+	// redialsUntil is the time before which a failed dial does not show that a former peer is gone.
+	redialsUntil lockcore.Instant
 	// floor is the generation that the node's first one must exceed, also if it is reloaded before that.
 	floor uint64
 	// ctx bounds the storing of the first generation, and stored reports whether that is over.
@@ -26,13 +29,14 @@ type startup struct {
 }
 
 // Start joins the cluster, with the result of [store.Store.Load]. A single node decides when Start returns,
-// unless a former peer runs.
+// unless it must still dial a former peer.
 func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store.Memory) {
 	ctx, cancel := context.WithTimeout(ctx, c.Store.StartTimeout())
 	defer cancel()
 
 	c.Mu.Lock()
 	c.config = cfg
+	c.beginStartDials()
 	c.Agreement.Configure(cfg)
 	c.Sender.Configure(cfg.Peers)
 	c.own = ownCopy{Memory: memory, onDisk: memory.Saved != nil}
@@ -41,7 +45,7 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store
 	position.SyncingGeneration = position.Generation // No running log continues this copy.
 	c.Receiver.Reset(position)
 
-	single, floor := !c.hasPeers() && !c.formerPeerListens(), memory.Floor
+	single, floor := !c.hasPeers() && !c.formerPeerMayRun(), memory.Floor
 	c.startup.ctx = ctx
 	if !single {
 		c.startup.ctx = c.Env.Context // The node may become active much later.

@@ -77,7 +77,7 @@ var waitTexts = [...]struct{ advice, cause string }{
 		"the handshake fails with a node that runs, and that may go on granting the same keys: ",
 	},
 	forLeftOut: {
-		"list that node in peers and reload; to go on without its locks, stop it, or use 'caddylock recover', after which both grant the same keys",
+		"list that node in peers and reload; to go on without its locks, stop it and wait, or use 'caddylock recover', after which both grant the same keys",
 		"peers lacks a node that runs, and that may go on granting the same keys: ",
 	},
 	forLeftOutAndGone: {
@@ -131,7 +131,7 @@ func (c *Controller) awaitsPeers() bool {
 	if isNew && len(c.dialErrors) < len(c.config.Peers)-1 && c.waitLeft(c.Env.Options().FailureTimeout*5/4) > 0 {
 		return true
 	}
-	return c.awaitsFirstDial() || len(c.awaitedUnlinked().peers) > 0
+	return c.awaitsDials() || len(c.awaitedUnlinked().peers) > 0
 }
 
 // awaitedPeers returns the wait that keeps this node from becoming active.

@@ -227,6 +227,29 @@ func TestNewNodeInTheListDoesNotReplaceARunningPeer(t *testing.T) {
 	})
 }
 
+func TestNodesThatRestartTogetherWithoutPeersWaitForEachOther(t *testing.T) {
+	t.Parallel()
+	for first := range 2 {
+		hosttest.BubbleRun(t, fmt.Sprint("node ", first, " first"), func(t *testing.T) {
+			nodes, holder := startWithLocks(t, 2, nil)
+			right := nodes[0].Peers
+			for _, n := range nodes {
+				n.Stop()
+				n.Peers = nil
+			}
+			nodes[first].Start()
+			nodes[1-first].Start()
+			watchGrants(t, nodes, holder, 2*longestWait(nodes[0]))
+
+			for _, n := range nodes {
+				n.Peers = right
+				n.MustReload()
+			}
+			expectWhole(t, nodes, holder)
+		})
+	}
+}
+
 func TestNodeThatWasStoppedLastWaitsForAPeerThatServesAlone(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
@@ -236,6 +259,7 @@ func TestNodeThatWasStoppedLastWaitsForAPeerThatServesAlone(t *testing.T) {
 		b.Stop()
 		a.Peers, b.Peers = nil, nil
 		a.Start()
+		poll.Until(t, "a serves", a.Node.Serving)
 		b.Start()
 
 		time.Sleep(2 * longestWait(b))
