@@ -27,6 +27,15 @@ class BlockableClock extends VirtualClock {
     this.#blocked += time;
     while (this.nextDue <= this.now()) this.fireNext();
   }
+
+  /** Plays two long steps, between which Node finds timers due. Only those fire afterwards. */
+  blockTwice(time: number, between: () => void): void {
+    this.#blocked += time;
+    const found = this.now();
+    between();
+    this.#blocked += time;
+    while (this.nextDue <= found) this.fireNext();
+  }
 }
 
 /** Each dial spends some time on its lookup, and then meets a server that is up or silent. */
@@ -103,6 +112,17 @@ test("a dial outlasts long steps of the program, but not forever", () => {
   assert.equal(network.closedDials, 0);
   network.clock.block(4000);
   assert.equal(network.closedDials, 2);
+});
+
+test("a server does not look silent if a long step follows an early ping", async () => {
+  const network = new SlowNetwork(0, "up");
+  new LockClient("a", {}, network);
+  await network.clock.advance(1);
+  network.clock.blockTwice(6000, () => {
+    for (const client of network.clients) client.sendDuePings();
+  });
+  assert.equal(network.peers.size, 2);
+  assert.equal(network.closedDials, 0);
 });
 
 test("late timers do not add up", () => {
