@@ -71,9 +71,10 @@ func (p *Peer) NeedsStandbyCopy(own Lineage, keepsJournal bool, quorum uint64) b
 	return own.isRelated(theirs) && theirs.bypasses(last.Generation)
 }
 
-// remembers reports whether the peer has ever had or followed any locks.
+// remembers reports whether the peer has ever had or followed any locks. For an earlier release that rests on
+// [Peer.Guess].
 func (p *Peer) remembers() bool {
-	return !p.Described || p.Copy.Lineage.Last().Generation != 0 || p.Copy.Gap.IsOpen()
+	return p.Copy.Lineage.Last().Generation != 0 || p.Copy.Gap.IsOpen()
 }
 
 // completeAt returns the last position at which the peer's copy was complete.

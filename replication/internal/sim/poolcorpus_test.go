@@ -49,6 +49,8 @@ var poolCorpus = map[uint64]Options{
 	245044195011343: quorumWithPools,
 	// A merge rejected a holder that had already ended. The simulator wrongly moved its end to the merge.
 	5000000225: sharedWithPools,
+	// A successor lost its data and returned with an old release. It still counted as a witness, so no doubt began.
+	69389887281210: sharedWithPools,
 	// Housekeeping stopped watching a pool before the record of its last waiter was complete.
 	131889292033456: quorumWithPools,
 	// An active node crashed just after it had raised its generation. The simulator wrongly rejected the doubt.
