@@ -9,8 +9,8 @@ import (
 // dials all the time, so it would get the link as soon as the real peer restarts, and then keep that one out.
 //
 // A second claim to an address does not prove a clone. The peer may have restarted before its old link has
-// timed out, or moved to another machine. So this node dials the address, and sees who answers. If nobody
-// does, as behind a firewall that lets only the peer dial, it concludes nothing.
+// timed out, or moved to another machine. So this node dials the address, and sees which process answers.
+// If none does, as behind a firewall that lets only the peer dial, it concludes nothing.
 
 // maxClones bounds the clones that a slot remembers, because each restart of a clone adds one.
 const maxClones = 16

@@ -13,7 +13,7 @@ import (
 	"github.com/caddylock/caddylock/test/poll"
 )
 
-// lookUp waits as a lookup that takes some time does, and fails as that of a [net.Dialer].
+// lookUp plays a slow lookup. It fails with the error that a [net.Dialer] would return.
 func lookUp(ctx context.Context, takes time.Duration) error {
 	select {
 	case <-time.After(takes):

@@ -9,7 +9,7 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
-// The client waits for a slow lookup only if nobody has set its patience.
+// The client waits for a slow lookup only if the user has not set its patience.
 func TestPatienceIsSetOnlyByFlagOrLongerWait(t *testing.T) {
 	for _, test := range []struct {
 		args    []string
