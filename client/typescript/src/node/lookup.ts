@@ -9,7 +9,7 @@ const running = new Map<string, Callback[]>();
 /**
  * Is like dns.lookup, but joins a running lookup of the same name. Node runs only two lookups at
  * once, and cannot cancel one. So with a slow name server, the lookups of abandoned dials would
- * queue up before those of new dials, and before the program's own.
+ * delay new dials and the program's own lookups.
  */
 export const sharedLookup: LookupFunction = (host, options, callback) => {
   const key = JSON.stringify([host, options]);
