@@ -64,6 +64,8 @@ func (v *View) Compare(peers ...*Peer) {
 	gap := v.unheard(own.Gap, func(p *Peer) bool { return p.Compared })
 	if slices.ContainsFunc(peers, (*Peer).remembers) {
 		v.needsWitness = false
+	} else if slices.ContainsFunc(peers, v.mayHideLoss) {
+		v.needsWitness = true
 	}
 	if v.needsWitness && len(peers) > 0 && len(gap.Peers) == 0 {
 		v.needsWitness = false
@@ -71,6 +73,12 @@ func (v *View) Compare(peers ...*Peer) {
 		report = v.NewDoubt("a standby may have taken over from this node, and has lost its data")
 	}
 	v.setGap(gap, report)
+}
+
+// mayHideLoss reports whether a peer that remembers nothing may have granted the later locks that the gap
+// expects from it. An earlier release looks new also if it cannot read its files.
+func (v *View) mayHideLoss(p *Peer) bool {
+	return !p.Described && !v.stoppedLast && slices.Contains(v.Gap.Peers, p.Addr)
 }
 
 // unheard returns the gap with only the listed peers that heard does not select.

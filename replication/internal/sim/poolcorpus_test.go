@@ -51,6 +51,8 @@ var poolCorpus = map[uint64]Options{
 	5000000225: sharedWithPools,
 	// A successor lost its data and returned with an old release. It still counted as a witness, so no doubt began.
 	69389887281210: sharedWithPools,
+	// The same happened to a rival. Its return ended the doubt of a node that had crashed during the partition.
+	60241011897957: sharedWithPools,
 	// Housekeeping stopped watching a pool before the record of its last waiter was complete.
 	131889292033456: quorumWithPools,
 	// An active node crashed just after it had raised its generation. The simulator wrongly rejected the doubt.
