@@ -2,10 +2,13 @@ package compat
 
 import (
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -77,6 +80,41 @@ func crashBoth(t *testing.T, cluster *clustertest.Cluster, clients mixedCallers,
 		node.Start()
 		cluster.AwaitInSync()
 	}
+}
+
+// These releases do not describe their copies, so the current node has to guess whether one has lost its data.
+func TestRollingCrashedNodeStaysInDoubtOnlyIfItsEarlierStandbyReturnsEmpty(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, before("0.4"), func(t *testing.T, r *release) {
+		config := clustertest.Config{Size: 2, Binaries: []string{"", r.program(t)}, Options: "failback_delay 1h\nreplication sync"}
+		cluster := clustertest.Start(t, config)
+		current, old := cluster.Nodes[0], cluster.Nodes[1]
+		activate(t, cluster, current)
+		token := nodetest.Dial(t, current.Addr).Acquire("600", "held")
+		restartBoth := func() {
+			current.Kill()
+			current.Start()
+			cluster.AwaitActive(current)
+			old.Start()
+			cluster.AwaitInSync()
+			wantHeld(t, current, heldLock{"held", token})
+		}
+
+		poll.Until(t, "the standby has stored its generation", func() bool {
+			found, _ := filepath.Glob(filepath.Join(old.DataDir(), "caddylock", "*", "node", "generation"))
+			return len(found) > 0
+		})
+		old.Kill()
+		restartBoth()
+		wantNoDoubt(t, current)
+
+		old.Kill()
+		if err := os.RemoveAll(old.DataDir()); err != nil {
+			t.Fatal(err)
+		}
+		restartBoth()
+		awaitInStatus(t, current, "has lost its data")
+	})
 }
 
 // activate hands off to a node, unless it is active already.

@@ -17,6 +17,17 @@ type Peer struct {
 
 	// Compared reports whether this node's gap takes the peer's copy into account.
 	Compared bool
+
+	// firstSeen is the greatest generation that the peer knew at its first heartbeat. Release 0.1 tells no more
+	// about its files, and its later heartbeats repeat what it has heard.
+	firstSeen uint64
+}
+
+// Hear notes a heartbeat, and the greatest generation that its sender knows.
+func (p *Peer) Hear(seen uint64) {
+	if !p.Heard {
+		p.Heard, p.firstSeen = true, seen
+	}
 }
 
 // Guess describes the copy of a peer whose release does not. stored is the generation that it knew before
@@ -71,10 +82,9 @@ func (p *Peer) NeedsStandbyCopy(own Lineage, keepsJournal bool, quorum uint64) b
 	return own.isRelated(theirs) && theirs.bypasses(last.Generation)
 }
 
-// remembers reports whether the peer has ever had or followed any locks. For an earlier release that rests on
-// [Peer.Guess].
+// remembers reports whether the peer has ever had or followed any locks.
 func (p *Peer) remembers() bool {
-	return p.Copy.Lineage.Last().Generation != 0 || p.Copy.Gap.IsOpen()
+	return p.Copy.Lineage.Last().Generation != 0 || p.Copy.Gap.IsOpen() || (!p.Described && p.firstSeen != 0)
 }
 
 // completeAt returns the last position at which the peer's copy was complete.

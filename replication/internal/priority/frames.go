@@ -139,7 +139,7 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 
 func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 	if msg.Heartbeat != nil {
-		l.peer.Heard = true
+		l.peer.Hear(msg.Heartbeat.Seen)
 		c.wait.metAt = cmp.Or(c.wait.metAt, c.Env.Now(), 1)
 		l.mergesSaved, l.mergesJournals = msg.MergesSaved, msg.MergesJournals
 		l.mode, l.stalled, l.quickIn = msg.ModeMessage, msg.Stalled, msg.QuickIn
