@@ -36,8 +36,8 @@
 // # Invariants
 //
 //  1. one-active: once links have been stable for the failure timeout, exactly one node is active.
-//     It is the live candidate of the highest priority, except during a failback delay or hold-off,
-//     or while that candidate gets no copy.
+//     It is the live candidate of the highest priority, except during a failback delay, a hold-off or
+//     a takeover on a slow disk, or while that candidate gets no copy.
 //  2. A node that becomes active takes a generation above all that it knows. Two nodes never have
 //     both the same generation and the same place.
 //

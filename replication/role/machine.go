@@ -38,6 +38,9 @@ type Observed struct {
 	AwaitsPeers bool
 	// WaitIsOver reports whether an operator has ended the wait for the peers that reject this node.
 	WaitIsOver bool
+	// BeginsSlowly reports whether the active node's first replies still wait for a slow disk. A failback waits
+	// too, because the next node would begin again, and the clients would sit through both pauses at once.
+	BeginsSlowly bool
 }
 
 func (o *Observed) pulse() Pulse { return Pulse{o.Now, o.Wall} }

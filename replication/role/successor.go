@@ -33,7 +33,7 @@ func (m *Machine) automaticSuccessor() string {
 		return ""
 	case m.stopping || m.place() < 0:
 		return m.Successor()
-	case m.noFailbackUntil > m.at.Now && !m.unreachable:
+	case (m.noFailbackUntil > m.at.Now || m.at.BeginsSlowly) && !m.unreachable:
 		return ""
 	}
 	return m.succession().Due()

@@ -153,6 +153,7 @@ func (c *Controller) observe() role.Observed {
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
 		Precedence: !c.isActive() && c.withholdsCopies(), AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
+		BeginsSlowly: c.isActive() && c.Store.Journal.BeginsSlowly(c.Shards.Tokens.Generation()),
 	}
 }
 
