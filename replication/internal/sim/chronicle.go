@@ -198,6 +198,9 @@ func (c *chronicle) note(p *process, e *lockcore.Effect) {
 // followRole takes over the tables of a node that has become active, and drops those of one that no longer is.
 func (c *chronicle) followRole(p *process, active bool) {
 	if active == (p.reign != nil) {
+		if slices.ContainsFunc(c.stepDowns, func(s stepDown) bool { return s.reign == p.reign }) {
+			c.followHolders(p)
+		}
 		return
 	}
 	if active {
@@ -216,6 +219,24 @@ func (c *chronicle) followRole(p *process, active bool) {
 			if slices.Contains(s.in, p) {
 				s.leave(p)
 				s.parkedIn = p
+			}
+		}
+	}
+}
+
+// followHolders takes over the holders of a leader that is elected again within its reign. It has taken back
+// its uncommitted decisions meanwhile, which causes no effect.
+func (c *chronicle) followHolders(p *process) {
+	held := map[*stay]bool{}
+	p.node.Walk(func(h *lockcore.Held) {
+		c.enter(p, string(h.Key), h.Owner, h.Tag, h.Token, h.Limit)
+		held[c.find(string(h.Key), h.Owner, h.Tag, h.Token)] = true
+	}, func(*lockcore.Waiting) {})
+
+	for _, stays := range c.stays {
+		for _, s := range stays {
+			if s.token != 0 && !held[s] && slices.Contains(s.in, p) {
+				s.leave(p)
 			}
 		}
 	}

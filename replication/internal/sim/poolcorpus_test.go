@@ -53,6 +53,8 @@ var poolCorpus = map[uint64]Options{
 	69389887281210: sharedWithPools,
 	// The same happened to a rival. Its return ended the doubt of a node that had crashed during the partition.
 	60241011897957: sharedWithPools,
+	// A leader took back a grant, and was elected again. The simulator wrongly kept that holder.
+	121450293271055: quorumWithPools,
 	// Housekeeping stopped watching a pool before the record of its last waiter was complete.
 	131889292033456: quorumWithPools,
 	// An active node crashed just after it had raised its generation. The simulator wrongly rejected the doubt.
