@@ -123,7 +123,7 @@ func WithPing(interval, timeout time.Duration) Option {
 
 // WithDialTimeout limits the total time for the dial, the TLS handshake and the server's first
 // reply. The default is 5 seconds, or 8 if the lookup of the host's name takes more than a second. While
-// an operation waits for a silent dial, the client makes another one each second, in case the address
+// an operation waits for a silent dial, the client starts up to two more beside it, in case the address
 // leads to several nodes.
 func WithDialTimeout(d time.Duration) Option {
 	return func(o *options) error {

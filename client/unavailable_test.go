@@ -245,14 +245,33 @@ func TestOnlyErrorsThatTheOptionDelaysNameIt(t *testing.T) {
 
 func TestSilentNodeBehindOneAddressDoesNotFailACall(t *testing.T) {
 	t.Parallel()
-	for silentDials := range 10 {
+	// Each of the two links has a dial and two spares, and any one of the six is enough.
+	for answered := range 6 {
 		simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 			fx.onConnect(func(l *fakeLink) {
-				if l.index < silentDials {
+				if l.index != answered {
 					l.blackhole()
 				}
 			})
 			fx.release(fx.acquire(fx.client([]string{nodeA}), "k"))
 		})
 	}
+}
+
+func TestDialAtLateServerGetsTwoSparesAndKeepsThem(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.setDialMode(nodeA, dialBlackholed)
+		start := time.Now()
+		c := fx.client([]string{nodeA}, client.WithDialTimeout(time.Minute), client.WithUnavailableAfter(time.Minute))
+		_, err := c.Query(fx.timeout(50*time.Second), "k")
+		checkIs(t, err, context.DeadlineExceeded)
+
+		var began []time.Duration
+		for _, at := range fx.dialsTo(nodeA) {
+			began = append(began, at.Sub(start))
+		}
+		checkEqual(t, "starts of the dials", fmt.Sprint(began), "[0s 0s 1s 1s 3s 3s]")
+		checkEqual(t, "dials that still wait", len(fx.openLinks(nodeA)), 6)
+	})
 }
