@@ -64,7 +64,7 @@ func TestManualInstallationKeepsWorking(t *testing.T) {
 	stillHeld := m.hold()
 	m.run("apt-get remove -y caddylock; systemctl is-enabled caddylock; test $(" + mainPID + ") = " + pid)
 
-	m.follow("Replacing a manual installation")
+	m.run(asUser(commands(t, "operate/deployment.md", "Replacing a manual installation")))
 	m.run(runsInstalledBinary)
 	m.run(stillHeld)
 	m.run("test -e /etc/systemd/system/multi-user.target.wants/caddylock.service")
