@@ -2,6 +2,8 @@ package docs
 
 import (
 	"bufio"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"slices"
@@ -45,6 +47,36 @@ func TestReadmeDialogueGetsItsReplies(t *testing.T) {
 		if want := fencingToken.ReplaceAllString(shown, token); got != want {
 			t.Fatalf("%s: got %q, want %q", request, got, want)
 		}
+	}
+}
+
+func TestReadmeTakesLockOverTLS(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	r.env = slices.DeleteFunc(r.env, func(variable string) bool { return strings.HasPrefix(variable, "LOCK_") })
+	_, port, err := net.SplitHostPort(ports.FreeWithOffset(t, pageOffset))
+	must(t, err)
+	r.local = strings.NewReplacer("7302", port)
+
+	// The shell pauses before the last line, which stops the node.
+	lines := strings.Replace(r.block("README.md", "caddylock init"), "./caddy stop", "read line\n./caddy stop", 1)
+	trial := r.start(lines)
+	trial.await("^locked$")
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(r.run("cat trial/ca/ca.pem")))
+	conn, err := tls.Dial("tcp", "localhost:"+port, &tls.Config{RootCAs: roots})
+	must(t, err)
+	must(t, conn.Close())
+
+	trial.enter("")
+	trial.succeed()
+}
+
+// A newcomer reads all of the README, so a new sentence must replace an old one.
+func TestReadmeHasAtMost1500Words(t *testing.T) {
+	t.Parallel()
+	if got := len(strings.Fields(readFile(t, repository, "README.md"))); got > 1500 {
+		t.Errorf("README.md has %d words; move some to the manual", got)
 	}
 }
 
