@@ -10,8 +10,8 @@ export const MIN_REDIAL_INTERVAL = 200;
  * default failure timeout, after which that node would replace a successor that hangs.
  */
 const MOVED_ON_DELAY = 1000;
-/** A dial that is silent for this long gets a spare one beside it. */
-const SPARE_DIAL_TIME = 1000;
+/** For each spare that a dial may get: how long the dial or spare before it must have been silent. */
+const SPARE_DELAYS = [1000, 2000] as const;
 
 /** Is also told when a link gains, loses or fails to get a connection. */
 export interface LinkObserver extends ServerObserver {
@@ -38,7 +38,8 @@ export class Link implements Dialer {
   readonly #timer = new Timer(() => this.#dial());
   /** The newest connection, unless it has ended or its replacement is scheduled. */
   #newest: Connection | undefined;
-  #spare: Connection | undefined;
+  /** The spares of the current dial, including those that have failed. */
+  readonly #spares = new Set<Connection>();
   #spareDue = Infinity;
   #earliestDial = 0;
   #lastImmediateRedial = -Infinity;
@@ -67,10 +68,9 @@ export class Link implements Dialer {
       this.dialAt(Math.min(this.#timer.due, this.#earliestDial));
     } else if (this.#newest?.state === "dialing" && now >= this.#spareDue) {
       // An address may lead to several nodes, and a silent one must not use up an operation's time.
-      // The first dial goes on, because the network may only be slow.
-      this.#closeSpare();
-      this.#spareDue = now + SPARE_DIAL_TIME;
-      this.#spare = new Connection(this.context, this.pool, this, this.observer);
+      // But the node may only be busy, so the spares are few, and none replaces an earlier dial.
+      this.#spares.add(new Connection(this.context, this.pool, this, this.observer));
+      this.#spareDue = now + (SPARE_DELAYS[this.#spares.size] ?? Infinity);
     }
   }
 
@@ -94,15 +94,16 @@ export class Link implements Dialer {
     this.context.clock.clear(this.#timer);
     if (this.connection) this.connection.draining = true;
     this.#newest?.close(reason);
-    this.#closeSpare();
+    this.#closeSpares();
   }
 
   connected(connection: Connection, activeAddress: string): void {
-    if (connection === this.#spare) {
-      this.#spare = this.#newest;
+    if (this.#newest && this.#spares.has(connection)) {
+      this.#spares.delete(connection);
+      this.#spares.add(this.#newest);
       this.#newest = connection;
     }
-    this.#closeSpare();
+    this.#closeSpares();
 
     if (this.connection) this.connection.draining = true;
     this.connection = connection;
@@ -134,8 +135,8 @@ export class Link implements Dialer {
   }
 
   dialFailed(connection: Connection, error: Error): void {
-    if (this.#stopped || connection === this.#spare) return;
-    this.#closeSpare();
+    if (this.#stopped || this.#spares.has(connection)) return;
+    this.#closeSpares();
     this.failedDials++;
     // The pause counts from the failure. Node cannot exit during a dial, so dials that time out
     // must not follow each other directly.
@@ -156,9 +157,9 @@ export class Link implements Dialer {
     this.observer.dialFailed(this);
   }
 
-  #closeSpare(): void {
-    this.#spare?.close(new Error("the dial was given up"));
-    this.#spare = undefined;
+  #closeSpares(): void {
+    for (const spare of this.#spares) spare.close(new Error("the dial was given up"));
+    this.#spares.clear();
   }
 
   #noteFailure(event: string, error: Error): void {
@@ -172,7 +173,7 @@ export class Link implements Dialer {
     if (this.#stopped) return;
     this.context.clock.clear(this.#timer);
     this.#earliestDial = this.context.clock.now() + jitter(MIN_REDIAL_INTERVAL);
-    this.#spareDue = this.context.clock.now() + SPARE_DIAL_TIME;
+    this.#spareDue = this.context.clock.now() + SPARE_DELAYS[0];
     this.#newest = new Connection(this.context, this.pool, this, this.observer);
   }
 }

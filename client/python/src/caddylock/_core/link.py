@@ -12,7 +12,8 @@ from .timers import jitter
 
 REDIAL_INTERVAL = 3.0
 MIN_REDIAL_INTERVAL = 0.2  # applies while a request needs a connection
-_SPARE_DIAL_TIME = 1.0  # A dial that is silent for this long gets a spare one beside it.
+# For each spare that a dial may get: how long the dial or spare before it must have been silent.
+_SPARE_DELAYS = (1.0, 2.0)
 # The time before the first redial of a node that a takeover has left behind. It is below the
 # default failure timeout, after which that node would replace a successor that hangs.
 _MOVED_ON_DELAY = 1.0
@@ -46,8 +47,8 @@ class Link:
         self.failed_at = -inf
         self.failed_dials = 0
         self._dialling: Connection | None = None
-        self._spare: Connection | None = None
-        self._spare_due = inf
+        self._spares: list[Connection] = []  # of the current dial, including those that failed
+        self._newest_dial_began = -inf
         self._stopped = self._replacing = False
         self._last_quick_redial = self._last_replacement = -inf
         self._dial_at = self._earliest_dial = first_dial
@@ -63,7 +64,7 @@ class Link:
             return
         self._dial_at = now + jitter(REDIAL_INTERVAL)
         self._earliest_dial = now + jitter(MIN_REDIAL_INTERVAL)
-        self._spare_due = now + _SPARE_DIAL_TIME
+        self._newest_dial_began = now
         self._dialling = Connection(self.core, self._pool, self, self._observer)
 
     def _schedule(self, at: float) -> None:
@@ -78,16 +79,20 @@ class Link:
             self._schedule(self._earliest_dial)
 
         # An address may lead to several nodes, and a silent one must not use up a request's time.
-        # The first dial goes on, because the network may only be slow.
-        if self._dialling and self.core.now >= self._spare_due:
-            self._close_spare()
-            self._spare_due = self.core.now + _SPARE_DIAL_TIME
-            self._spare = Connection(self.core, self._pool, self, self._observer)
+        # But the node may only be busy, so the spares are few, and none replaces an earlier dial.
+        if self._needs_spare():
+            self._newest_dial_began = self.core.now
+            self._spares.append(Connection(self.core, self._pool, self, self._observer))
 
-    def _close_spare(self) -> None:
-        if self._spare:
-            self._spare.close("the dial was given up")
-        self._spare = None
+    def _needs_spare(self) -> bool:
+        if not self._dialling or len(self._spares) == len(_SPARE_DELAYS):
+            return False
+        return self.core.now >= self._newest_dial_began + _SPARE_DELAYS[len(self._spares)]
+
+    def _close_spares(self) -> None:
+        for spare in self._spares:
+            spare.close("the dial was given up")
+        self._spares = []
 
     def replace(self, connection: Connection, *, keep_using: bool) -> None:
         """Open a new connection in place of one."""
@@ -104,9 +109,10 @@ class Link:
 
     def connected(self, connection: Connection, active_address: str) -> None:
         """Adopt a connection whose hello has succeeded."""
-        if connection is self._spare:
-            self._dialling, self._spare = self._spare, self._dialling
-        self._close_spare()
+        if self._dialling and connection in self._spares:
+            self._spares[self._spares.index(connection)] = self._dialling
+            self._dialling = connection
+        self._close_spares()
 
         if self.connection:
             self.connection.drain()
@@ -123,7 +129,7 @@ class Link:
         now = self.core.now
         if connection is self._dialling:
             self._dialling = None
-            self._close_spare()
+            self._close_spares()
             self.failed_dials += 1
             self._report_failed_dial(connection.error)
         else:
@@ -151,7 +157,7 @@ class Link:
     def stop(self, reason: str) -> None:
         """Close the link's connections and stop dialling."""
         self._stopped = True
-        for connection in (self._dialling, self._spare, self.connection):
+        for connection in (self._dialling, *self._spares, self.connection):
             if connection:
                 connection.close(reason)
         self.connection = None

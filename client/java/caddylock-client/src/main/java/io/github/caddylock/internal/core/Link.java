@@ -1,6 +1,8 @@
 package io.github.caddylock.internal.core;
 
 import java.lang.System.Logger.Level;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Objects;
 
 /** Keeps one connection to an address up. */
@@ -16,8 +18,8 @@ final class Link {
    */
   private static final long MOVED_ON_DELAY = Timer.SECOND;
 
-  /** A dial that is silent for this long gets a spare one beside it. */
-  private static final long SPARE_DIAL_TIME = Timer.SECOND;
+  /** For each spare that a dial may get: how long the dial or spare before it must be silent. */
+  private static final long[] SPARE_DELAYS = {Timer.SECOND, 2 * Timer.SECOND};
 
   final String address;
 
@@ -41,7 +43,9 @@ final class Link {
   /** The connection whose end causes the next dial. It is null between dials. */
   private Connection watched;
 
-  private Connection spare;
+  /** The spares of the current dial, including those that have failed. */
+  private final List<Connection> spares = new ArrayList<>();
+
   private long dialedAt;
   private long urgentDialAt;
   private long lastImmediateRedial = Timer.LONG_AGO;
@@ -63,18 +67,17 @@ final class Link {
       dialAt(urgentDialAt);
     } else if (connection == null && needsSpare()) {
       // An address may lead to several nodes, and a silent one must not use up an operation's time.
-      // The first dial goes on, because the network may only be slow.
-      endSpare();
-      spare = new Connection(core, this);
+      // But the node may only be busy, so the spares are few, and none replaces an earlier dial.
+      spares.add(new Connection(core, this));
     }
   }
 
   void connected(Connection fresh) {
-    if (fresh == spare) {
-      spare = watched;
+    if (spares.contains(fresh)) {
+      spares.set(spares.indexOf(fresh), watched);
       watched = fresh;
     }
-    endSpare();
+    endSpares();
 
     if (connection != null) {
       connection.drain();
@@ -117,10 +120,10 @@ final class Link {
   }
 
   void dialFailed(Connection dial, Exception cause) {
-    if (stopped || dial == spare) {
+    if (stopped || spares.contains(dial)) {
       return;
     }
-    endSpare();
+    endSpares();
 
     if (!warmedUp && dial.wasSlowItself()) {
       // The server limits the time of a handshake. The next one finds the cryptography loaded.
@@ -155,7 +158,7 @@ final class Link {
   void stop() {
     stopped = true;
     redial.cancel();
-    endSpare();
+    endSpares();
     Connection last = watched;
     if (last != null && last == connection) {
       core.timer(() -> last.close(Connection.SUPERSEDED)).after(0);
@@ -174,15 +177,18 @@ final class Link {
 
   /** A dial that is busy with its own handshake gets no spare, which would only slow it down. */
   private boolean needsSpare() {
-    Connection newest = spare != null ? spare : watched;
-    return !stopped && newest != null && newest.dialWait() >= SPARE_DIAL_TIME;
+    if (stopped || watched == null || spares.size() == SPARE_DELAYS.length) {
+      return false;
+    }
+    Connection newest = spares.isEmpty() ? watched : spares.get(spares.size() - 1);
+    return newest.dialWait() >= SPARE_DELAYS[spares.size()];
   }
 
-  private void endSpare() {
-    if (spare != null) {
+  private void endSpares() {
+    for (Connection spare : spares) {
       spare.close("the dial was given up");
     }
-    spare = null;
+    spares.clear();
   }
 
   private void backOff() {
