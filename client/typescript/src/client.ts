@@ -91,7 +91,10 @@ export class LockClient implements AsyncDisposable {
   ) {
     const settings = parseSettings(addresses, options, names);
     this.name = nameInId(settings.id);
-    this.#ownCore = new Core(settings, runtime ?? new NodeRuntime(settings.tls));
+    this.#ownCore = new Core(
+      settings,
+      runtime ?? new NodeRuntime(settings.tls, settings.dialTimeout),
+    );
   }
 
   /**

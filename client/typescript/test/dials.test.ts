@@ -1,4 +1,4 @@
-// The time that a dial may take, and the lookups that dials share.
+// The time that a dial may take, the lookups that dials share, and names with several addresses.
 
 import assert from "node:assert/strict";
 import dns from "node:dns";
@@ -10,6 +10,7 @@ import { VirtualNetwork } from "../src/fake/network.js";
 import { Table } from "../src/fake/table.js";
 import { type ClientOptions, LockClient, LockUnavailableError } from "../src/index.js";
 import { SocketTransport } from "../src/node/socket.js";
+import { testAddresses } from "./support/addresses.js";
 
 const PAST_SILENT_NAME_SERVER = 5010;
 const LOOKUP_FAILED = /timed out looking up the host's name/;
@@ -157,3 +158,6 @@ test("dials share the running lookup of a name, and keep no result", async (t) =
   dial("a.test:1").close();
   assert.deepEqual(hosts(), ["a.test", "b.test", "a.test"]);
 });
+
+test("a name with several IP addresses", (t) =>
+  testAddresses(t, "test/consumer", process.execPath));

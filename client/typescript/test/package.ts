@@ -15,6 +15,7 @@ import {
 import { type AddressInfo, connect, createServer } from "node:net";
 import { basename, join, resolve } from "node:path";
 import { test } from "node:test";
+import { testAddresses } from "./support/addresses.js";
 import { startServer, temporaryDirectory } from "./support/server.js";
 
 function run(cwd: string, command: string, LOCK_ADDR = ""): string {
@@ -111,6 +112,17 @@ test("the tarball works in an empty project", async (t) => {
     const same = 'm => console.log(m.LockError === require("caddylock").LockError)';
     assert.equal(run(project, `node -e 'import("caddylock").then(${same})'`), "true\n");
   });
+});
+
+test("Bun and Deno reach a name with several IP addresses", async (t) => {
+  using directory = temporaryDirectory();
+  const project = install(directory.path);
+  run(project, "npm install --prefer-offline --no-audit bun@1.5.0 deno@2.9.6");
+  cpSync("test/consumer/addresses.mjs", join(project, "addresses.mjs"));
+
+  const programs = join(project, "node_modules/.bin");
+  await t.test("Bun", (t) => testAddresses(t, project, join(programs, "bun")));
+  await t.test("Deno", (t) => testAddresses(t, project, join(programs, "deno"), "run", "-A"));
 });
 
 test("the manual's recipe passes under Jest, and does not dial the real cluster", async (t) => {

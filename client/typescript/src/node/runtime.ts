@@ -22,10 +22,13 @@ export class NodeRuntime implements Runtime {
   /** The only handle of the client that ever keeps the process running. */
   readonly #anchor = setInterval(() => {}, MAX_DELAY).unref();
 
-  constructor(private readonly tls: TlsSettings | undefined) {}
+  constructor(
+    private readonly tls: TlsSettings | undefined,
+    private readonly dialTimeout: number,
+  ) {}
 
   dial(address: string, receiver: Receiver): Transport {
-    return new SocketTransport(address, this.tls, receiver);
+    return new SocketTransport(address, this.tls, receiver, this.dialTimeout);
   }
 
   keepAlive(on: boolean): void {

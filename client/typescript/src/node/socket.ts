@@ -8,6 +8,10 @@ import { sharedLookup } from "./lookup.js";
 import { nextTick } from "./timers.js";
 
 const READ_BUFFER_BYTES = 64 * 1024;
+/** The time for each IP address of a host, unless the dial is short or the program has set more. */
+const ATTEMPT_TIME = 1000;
+/** A short dial is divided into this many attempts, so that it still passes silent addresses. */
+const ATTEMPTS_IN_A_DIAL = 5;
 // This is a copy, because programs replace the function to turn the check off for other libraries.
 const { checkServerIdentity } = tls;
 
@@ -20,7 +24,12 @@ export class SocketTransport implements Transport {
   #accepted = false;
   #answered = false;
 
-  constructor(address: string, secure: TlsSettings | undefined, receiver: Receiver) {
+  constructor(
+    address: string,
+    secure: TlsSettings | undefined,
+    receiver: Receiver,
+    dialTimeout = Infinity,
+  ) {
     const buffer = Buffer.allocUnsafe(READ_BUFFER_BYTES);
     const decoder = new StringDecoder();
     const callback = (length: number) => {
@@ -33,7 +42,7 @@ export class SocketTransport implements Transport {
       if (this.#accepted && !this.#answered && !wasClosed(cause)) handshakeErrors.add(error);
       receiver.close(error);
     };
-    this.#socket = connect(address, secure, { buffer, callback }, this.#lookUp)
+    this.#socket = connect(address, secure, { buffer, callback }, this.#lookUp, dialTimeout)
       .setNoDelay()
       .unref()
       .once("connect", () => {
@@ -78,19 +87,31 @@ function wasClosed(error: NodeJS.ErrnoException): boolean {
   return error instanceof ClosedByServer || error.code === "ECONNRESET" || error.code === "EPIPE";
 }
 
+/**
+ * Returns how long a dial waits for one IP address of a host before it tries the next. Node abandons
+ * each address but the last after 250 ms, which is too soon for a distant server or a busy event
+ * loop. If the last address has no route, as is common with IPv6, then every dial would fail.
+ */
+function attemptTime(dialTimeout: number): number {
+  const own = Math.min(ATTEMPT_TIME, Math.ceil(dialTimeout / ATTEMPTS_IN_A_DIAL));
+  return Math.max(own, net.getDefaultAutoSelectFamilyAttemptTimeout());
+}
+
 /** Opens a socket. It reports every failure as an event, including those that Node throws. */
 function connect(
   address: string,
   secure: TlsSettings | undefined,
   onread: net.OnReadOpts,
   lookup: net.LookupFunction,
+  dialTimeout: number,
 ): net.Socket {
   try {
     const endpoint = endpointOf(address);
     if (!endpoint) throw new Error("not an address");
     // A hosts file lists localhost without the dot. Other names keep it, or search domains apply.
     if ("host" in endpoint) endpoint.host = endpoint.host.replace(/(?<=^localhost)\.$/i, "");
-    const options = { ...endpoint, onread, lookup };
+    const autoSelectFamilyAttemptTimeout = attemptTime(dialTimeout);
+    const options = { ...endpoint, onread, lookup, autoSelectFamilyAttemptTimeout };
     if (!secure) return net.connect(options);
     // Neither SNI nor certificates have the dot at the end of an absolute name.
     const name = (secure.servername || ("host" in endpoint ? endpoint.host : "")).replace(
