@@ -118,6 +118,7 @@ func (v *service) putLeaderFirst(ctx context.Context, client *clientv3.Client) e
 func (v *service) etcdClient(addrs ...string) (*clientv3.Client, error) {
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints: addrs, DialTimeout: patience, Logger: zap.NewNop(),
+		DialKeepAliveTime: 10 * time.Second, DialKeepAliveTimeout: callTimeout, // gRPC allows no shorter interval.
 		TLS: v.clientTLS(), Username: v.etcdUser, Password: v.etcdUser,
 	})
 	if err == nil {

@@ -8,8 +8,13 @@ import (
 	"time"
 )
 
-// enoughPairs is the number of pairs that shows that a caller is being served.
-const enoughPairs = 20
+const (
+	// enoughPairs is the number of pairs that shows that a caller is being served.
+	enoughPairs = 20
+	// callTimeout is how long a peer's caller waits for a reply before it tries again. etcd can drop a
+	// request while its leader changes, and reports that only after seven seconds.
+	callTimeout = time.Second
+)
 
 // An event makes another node of a service active, and returns when the old one has stopped serving.
 type event func(context.Context, *service) error
@@ -44,9 +49,9 @@ func (s *suite) failover() {
 		events []event
 	}{
 		{setup{name: "`replication async`", product: caddylock, replication: "async"}, caddylockClient, []event{killActive, stopActive, freezeActive}},
-		{setup{name: "Redis Sentinel", product: sentinel, replication: "async"}, sentinelClient, []event{killActive, sentinelHandoff}},
+		{setup{name: "Redis Sentinel", product: sentinel, replication: "async"}, withCallTimeout(sentinelClient), []event{killActive, sentinelHandoff}},
 		{setup{name: "`replication quorum`", product: caddylock, replication: "quorum"}, caddylockClient, []event{killActive, stopActive, freezeActive}},
-		{setup{name: "etcd", product: etcd, replication: "quorum"}, etcdMutexes, []event{killActive, stopActive}},
+		{setup{name: "etcd", product: etcd, replication: "quorum"}, withCallTimeout(etcdMutexes), []event{killActive, stopActive}},
 	}
 	columns := []string{"`kill -9`", "handoff", "frozen"}
 	cells := make([][]string, len(clusters))
@@ -58,8 +63,8 @@ func (s *suite) failover() {
 				continue
 			}
 			rounds := s.fewRounds()
-			if c.product != caddylock || what == "frozen" {
-				rounds = 1 // These take seconds, and timeouts decide them.
+			if what == "frozen" {
+				rounds = 1 // It takes seconds, and failure_timeout decides it.
 			}
 			e := s.freshEntrant(c.setup, rounds, func(v *service) (sample, error) { return s.outage(v, c.library, c.events[column]) })
 			entrants, rowOf[e] = append(entrants, e), i
@@ -73,6 +78,28 @@ func (s *suite) failover() {
 	for i, c := range clusters {
 		t.add(c.name, cells[i]...)
 	}
+}
+
+// withCallTimeout makes each acquire and each release of a library fail after callTimeout.
+func withCallTimeout(open library) library {
+	return func(v *service) (lockFunc, error) {
+		acquire, err := open(v)
+		return func(ctx context.Context, key string) (heldLock, error) {
+			ctx, cancel := context.WithTimeout(ctx, callTimeout)
+			defer cancel()
+			lock, err := acquire(ctx, key)
+			return timedLock{lock}, err
+		}, err
+	}
+}
+
+// A timedLock gives up its release after callTimeout.
+type timedLock struct{ heldLock }
+
+func (l timedLock) Release(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return l.heldLock.Release(ctx)
 }
 
 // outage returns the longest time that one of a client's busy callers went without a pair.

@@ -70,7 +70,7 @@ func (s *suite) idle() {
 }
 
 // cost returns a measurement of how much a burden adds to the RSS, without a forced garbage collection.
-// If window is above 0, it then measures the CPU time for that long.
+// If window is above 0, it then measures the CPU time in several windows of that length.
 func (s *suite) cost(add burden, n int, window time.Duration) func(*service) (sample, error) {
 	return func(v *service) (sample, error) {
 		before, err := v.active().residentBytes()
@@ -88,14 +88,29 @@ func (s *suite) cost(add burden, n int, window time.Duration) func(*service) (sa
 		if err != nil || window == 0 {
 			return result, err
 		}
-		sleep(s.ctx, s.slice)
-		rest, err := v.timed(func() (float64, time.Duration, error) {
-			sleep(s.ctx, window)
-			return float64(window.Microseconds()), window, nil
-		})
-		result[corePct] = 100 * rest[cpuMicros]
+		result[corePct], err = idlePercent(s.ctx, v.cpuTime, window, s.fewRounds())
 		return result, err
 	}
+}
+
+// idlePercent returns the percentage of a core that a service uses in the median of several windows. A
+// single window can contain a garbage collection that the burden has started.
+func idlePercent(ctx context.Context, cpuTime func() (time.Duration, error), window time.Duration, windows int) (float64, error) {
+	before, err := cpuTime()
+	if err != nil {
+		return 0, err
+	}
+	var percents []float64
+	for range windows {
+		sleep(ctx, window)
+		after, err := cpuTime()
+		if err != nil {
+			return 0, err
+		}
+		percents = append(percents, 100*float64(after-before)/float64(window))
+		before = after
+	}
+	return median(percents), nil
 }
 
 // burst runs a load and leaves its connections open, to show that the server calms down afterwards.

@@ -71,9 +71,13 @@ type discardLogger struct{}
 
 func (discardLogger) Printf(context.Context, string, ...any) {}
 
-// sentinelClient uses the failover client of go-redis, which asks the sentinels for the master.
+// sentinelClient uses the failover client of go-redis, which asks the sentinels for the master. With its
+// default of five tries at a dial, it would give up during a failover, and then dial only once a second.
 func sentinelClient(v *service) (lockFunc, error) {
-	c := redis.NewFailoverClient(&redis.FailoverOptions{MasterName: masterName, SentinelAddrs: v.addrs})
+	c := redis.NewFailoverClient(&redis.FailoverOptions{
+		MasterName: masterName, SentinelAddrs: v.addrs, ContextTimeoutEnabled: true,
+		DialerRetries: int(patience / retryDelay), DialerRetryTimeout: retryDelay,
+	})
 	v.closeLater(c.Close)
 	return redislockOn(c), nil
 }
