@@ -10,7 +10,8 @@
 // With -against COMMIT, that commit's server takes turns in place of the peers, with its own Python,
 // TypeScript and Java clients. For a commit without pools, add -skip blocks,queues. The run fails if the
 // whole spread of a rate, a CPU time or a failover is more than a tenth worse. The section fleet also
-// builds that commit's Go client, and prints its rows beside today's.
+// builds that commit's Go client, and prints its rows beside today's. In a rush, that client also meets
+// today's server.
 //
 // # Vocabulary
 //

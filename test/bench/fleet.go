@@ -23,41 +23,59 @@ const (
 // node that will serve them and the time of its signal.
 type disruption func(*suite, *service) (serving *process, began time.Time, err error)
 
-// fleetCost is what one disruption has cost.
-type fleetCost struct {
-	failedCalls, lostLocks, lostPlaces, connections int
-	pause, serverCPU, clientCPU                     time.Duration
+// fleetEvent is a row of the fleet's table.
+type fleetEvent struct {
+	name, replication string
+	disrupt           disruption
+	// resets makes a firewall reset all connections of the clients after the disruption.
+	resets bool
 }
 
-// fleet measures what maintenance and a crash cost many clients with TLS.
+// causesRush reports whether every client needs new handshakes.
+func (e fleetEvent) causesRush() bool { return e.resets || e.replication == "" }
+
+// fleetCost is what one disruption has cost.
+type fleetCost struct {
+	failedCalls, lostLocks, lostPlaces, dials, connections int
+	nodeTrouble
+	pause, serverCPU, clientCPU time.Duration
+}
+
+// nodeTrouble is what the nodes have logged. stalls counts their pauses and failed self-checks.
+type nodeTrouble struct{ takeovers, stalls int }
+
+// fleet measures what maintenance, a crash and a reset cost many clients with TLS.
 func (s *suite) fleet() {
 	core, err := serverCore()
 	if err != nil {
 		s.fail("the placement on cores", "a fleet", err)
 		return
 	}
-	for _, r := range []struct {
-		name, replication string
-		disrupt           disruption
-	}{
-		{"handoff", "quorum", takeoverAfter(syscall.SIGTERM)},
-		{"`kill -9`", "quorum", takeoverAfter(syscall.SIGKILL)},
-		{"reload with a new certificate", "quorum", reloadWithNewCertificate},
-		{"restart of a single node", "", restartActive},
+	for _, e := range []fleetEvent{
+		{name: "handoff", replication: "quorum", disrupt: takeoverAfter(syscall.SIGTERM)},
+		{name: "`kill -9`", replication: "quorum", disrupt: takeoverAfter(syscall.SIGKILL)},
+		{name: "reload with a new certificate", replication: "quorum", disrupt: reloadWithNewCertificate},
+		{name: "reset of all connections", replication: "quorum", disrupt: keepActive, resets: true},
+		{name: "restart of a single node", disrupt: restartActive},
 	} {
-		if !s.only.MatchString(r.name) {
+		if !s.only.MatchString(e.name) {
 			continue
 		}
-		u := setup{name: r.name, product: initialized, replication: r.replication, core: core}
-		s.addFleetRow(u, s.root, r.disrupt)
+		u := setup{name: e.name, product: initialized, replication: e.replication, core: core}
+		s.addFleetRow(u, s.root, e)
+		if s.beforeRoot != "" && e.causesRush() {
+			mixed := u
+			mixed.name += ", with the clients of " + s.against
+			s.addFleetRow(mixed, s.beforeRoot, e)
+		}
 		if before, ok := s.earlier(u); ok {
-			s.addFleetRow(before, cmp.Or(s.beforeRoot, s.root), r.disrupt)
+			s.addFleetRow(before, cmp.Or(s.beforeRoot, s.root), e)
 		}
 	}
 }
 
-// addFleetRow measures the Go client of a source tree. Any loss at today's cluster fails the run.
-func (s *suite) addFleetRow(u setup, tree string, disrupt disruption) {
+// addFleetRow measures the Go client of a source tree. Harm at today's cluster fails the run.
+func (s *suite) addFleetRow(u setup, tree string, e fleetEvent) {
 	program := filepath.Join(s.dir, "clients-of-"+filepath.Base(tree))
 	_, err := output(s.ctx, tree, "go", "build", "-o", program, filepath.Join(s.root, "test", "bench", "fleetclients", "main.go"))
 	if err != nil {
@@ -65,28 +83,35 @@ func (s *suite) addFleetRow(u setup, tree string, disrupt disruption) {
 		return
 	}
 	var c fleetCost
-	placementErr := s.apart(func() { c, err = s.measureFleet(u, program, disrupt) })
+	placementErr := s.apart(func() { c, err = s.measureFleet(u, program, e) })
 	if err := errors.Join(err, placementErr); err != nil {
 		s.fail(u.name, "a fleet", err)
 		return
 	}
 
 	t := s.table(fleetTitle, fmt.Sprintf("%d clients, %d%% of a core", s.clients, s.quota),
-		"failed calls", "lost locks", "lost places", "new connections", "pause, s", "server's CPU, s", "clients' CPU, s")
-	t.add(u.name, strconv.Itoa(c.failedCalls), strconv.Itoa(c.lostLocks), strconv.Itoa(c.lostPlaces), strconv.Itoa(c.connections),
-		short(c.pause.Seconds()), short(c.serverCPU.Seconds()), short(c.clientCPU.Seconds()))
-	if u.nodes() > 1 && !u.before && c.failedCalls+c.lostLocks+c.lostPlaces > 0 {
+		"failed calls", "lost locks", "lost places", "dials", "new connections", "takeovers", "stalls", "pause, s", "server's CPU, s", "clients' CPU, s")
+	t.add(u.name, strconv.Itoa(c.failedCalls), strconv.Itoa(c.lostLocks), strconv.Itoa(c.lostPlaces), strconv.Itoa(c.dials), strconv.Itoa(c.connections),
+		strconv.Itoa(c.takeovers), strconv.Itoa(c.stalls), short(c.pause.Seconds()), short(c.serverCPU.Seconds()), short(c.clientCPU.Seconds()))
+	switch {
+	case u.nodes() == 1 || u.before:
+	case e.resets: // The reset lasts as long as a call waits for a server, so calls fail and waiters leave.
+		if c.lostLocks+c.takeovers+c.stalls > 0 {
+			s.fail(u.name, "a fleet", errors.New("the clients lost locks, or their rush disturbed the nodes"))
+		}
+	case c.failedCalls+c.lostLocks+c.lostPlaces > 0:
 		s.fail(u.name, "a fleet", errors.New("the clients lost calls, locks or places"))
 	}
 }
 
-func (s *suite) measureFleet(u setup, program string, disrupt disruption) (c fleetCost, err error) {
+func (s *suite) measureFleet(u setup, program string, e fleetEvent) (c fleetCost, err error) {
 	defer s.stopServices()
 	v, err := s.start(u)
 	if err != nil {
 		return c, err
 	}
-	w, err := newWorker(s.dir, exec.Command("sh", "-aec", `. "$1"; exec "$2" "$3"`, "sh", v.teamFile, program, strconv.Itoa(s.clients)))
+	w, err := newWorker(s.dir, exec.Command("sh", "-aec", `. "$1"; shift; exec "$@"`, "sh", v.teamFile,
+		program, fmt.Sprint("-clients=", s.clients), fmt.Sprint("-firewall=", e.resets)))
 	if err != nil {
 		return c, err
 	}
@@ -99,13 +124,19 @@ func (s *suite) measureFleet(u setup, program string, disrupt disruption) (c fle
 		return c, err
 	}
 
+	troubleBefore := v.trouble()
 	before, err := cpuTimes(append([]*process{w.process}, v.processes...)...)
 	if err != nil {
 		return c, err
 	}
-	serving, began, err := disrupt(s, v)
+	serving, began, err := e.disrupt(s, v)
 	if err != nil {
 		return c, err
+	}
+	if e.resets {
+		if _, err := w.fleetStep("reset"); err != nil {
+			return c, err
+		}
 	}
 	if _, err := w.fleetStep("call"); err != nil {
 		return c, err
@@ -121,8 +152,25 @@ func (s *suite) measureFleet(u setup, program string, disrupt disruption) (c fle
 	if err != nil {
 		return c, err
 	}
-	_, err = fmt.Sscan(counts, &c.failedCalls, &c.lostLocks, &c.lostPlaces, &c.connections)
+	for p, now := range v.trouble() {
+		if earlier, ok := troubleBefore[p]; ok { // The start of a new process is no takeover.
+			c.takeovers += now.takeovers - earlier.takeovers
+		}
+		c.stalls += now.stalls - troubleBefore[p].stalls
+	}
+	_, err = fmt.Sscan(counts, &c.failedCalls, &c.lostLocks, &c.lostPlaces, &c.dials, &c.connections)
 	return c, err
+}
+
+// trouble returns what each node has logged since its start.
+func (v *service) trouble() map[*process]nodeTrouble {
+	trouble := map[*process]nodeTrouble{}
+	for _, p := range v.processes {
+		log := p.logged()
+		count := func(event string) int { return strings.Count(log, `"event":"`+event+`"`) }
+		trouble[p] = nodeTrouble{takeovers: count("became-active"), stalls: count("paused") + count("own-address-silent")}
+	}
+	return trouble
 }
 
 // fleetStep has the command fleetclients take a step, and returns its counts.
@@ -153,6 +201,10 @@ func takeoverAfter(signal syscall.Signal) disruption {
 	return func(s *suite, v *service) (*process, time.Time, error) {
 		return s.awaitLogged(v.processes[1:], `"event":"became-active"`, func() error { return v.active().Cmd.Process.Signal(signal) })
 	}
+}
+
+func keepActive(_ *suite, v *service) (*process, time.Time, error) {
+	return v.active(), time.Now(), nil
 }
 
 func reloadWithNewCertificate(s *suite, v *service) (*process, time.Time, error) {

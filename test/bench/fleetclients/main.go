@@ -1,22 +1,24 @@
 // Command fleetclients runs the clients of the benchmark's section fleet. It is one file that needs only package
 // client, so that it also builds in the tree of an earlier commit.
 //
-// Its argument is the number of clients, and the LOCK_ variables name the servers. It reads the steps "connect",
-// "call" and "release". After each it prints the failed calls, lost locks, lost places and new connections.
+// The LOCK_ variables name the servers. It reads the steps "connect", "call" and "release", and with -firewall also
+// "reset". After each it prints the failed calls, lost locks, lost places, dials and new connections.
 package main
 
 import (
 	"bufio"
 	"context"
+	"flag"
 	"fmt"
 	"log"
 	"math"
+	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -31,9 +33,12 @@ const (
 	retryPause = 100 * time.Millisecond
 	// stepTime ends the calls and the releases, because an overloaded node may never catch up with the handshakes.
 	stepTime = 45 * time.Second
+	// resetTime is how long the firewall rejects all connections.
+	resetTime = 5 * time.Second
 )
 
 type fleet struct {
+	options []client.Option
 	clients []*client.Client
 	// held has each client's lock, and blocker is the lock for which the waiters wait.
 	held    []*client.Lock
@@ -44,24 +49,76 @@ type fleet struct {
 
 	failedCalls, lostLocks atomic.Int64
 	lostPlaces             int
-	firstConnects          uint64
+	// firstDials and firstConnects are the counts after the step "connect".
+	firstDials, firstConnects uint64
 }
 
 func main() {
-	size := must(strconv.Atoi(os.Args[len(os.Args)-1]))
-	f := &fleet{clients: make([]*client.Client, size), held: make([]*client.Lock, size), tokens: make([]uint64, min(size-1, maxWaiters))}
+	size := flag.Int("clients", 1, "number of clients")
+	hasFirewall := flag.Bool("firewall", false, "dial through a firewall that can reset all connections")
+	flag.Parse()
+
+	f := &fleet{clients: make([]*client.Client, *size), held: make([]*client.Lock, *size), tokens: make([]uint64, min(*size-1, maxWaiters))}
 	steps := map[string]func(context.Context){"connect": f.connect, "call": f.call, "release": f.release}
+	if *hasFirewall {
+		wall := new(firewall)
+		f.options = append(f.options, client.WithDialer(wall.dial))
+		steps["reset"] = wall.reset
+	}
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		steps[input.Text()](context.Background())
-		fmt.Printf("bench\t%d %d %d %d\n", f.failedCalls.Load(), f.lostLocks.Load(), f.lostPlaces, f.connects()-f.firstConnects)
+		dials, connects := f.totals()
+		fmt.Printf("bench\t%d %d %d %d %d\n", f.failedCalls.Load(), f.lostLocks.Load(), f.lostPlaces, dials-f.firstDials, connects-f.firstConnects)
 	}
+}
+
+// firewall stands between the clients and all nodes.
+type firewall struct {
+	mu        sync.Mutex
+	rejecting bool
+	conns     []*net.TCPConn
+}
+
+func (w *firewall) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	w.mu.Lock()
+	rejecting := w.rejecting
+	w.mu.Unlock()
+	if rejecting {
+		return nil, syscall.ECONNREFUSED
+	}
+
+	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.conns = append(w.conns, conn.(*net.TCPConn))
+	return conn, nil
+}
+
+// reset resets every connection, and returns when the firewall lets new ones pass again.
+func (w *firewall) reset(context.Context) {
+	w.mu.Lock()
+	w.rejecting = true
+	conns := w.conns
+	w.mu.Unlock()
+	for _, conn := range conns {
+		_ = conn.SetLinger(0) // The client may have closed it already.
+		_ = conn.Close()
+	}
+
+	time.Sleep(resetTime)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.rejecting = false
 }
 
 // connect returns when each client has all its connections and a lock, and the waiters are in the queue.
 func (f *fleet) connect(ctx context.Context) {
 	connections := max(2, len(strings.Split(os.Getenv("LOCK_ADDR"), ","))) // A single address gets two.
 	f.each(gently, func(i int) {
-		f.clients[i] = must(client.NewFromEnv())
+		f.clients[i] = must(client.NewFromEnv(f.options...))
 		f.held[i] = must(f.clients[i].Acquire(ctx, fmt.Sprint("held/", i)))
 		for f.clients[i].Stats().Connections < connections {
 			time.Sleep(time.Millisecond)
@@ -77,7 +134,7 @@ func (f *fleet) connect(ctx context.Context) {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	f.firstConnects = f.connects()
+	f.firstDials, f.firstConnects = f.totals()
 }
 
 func (f *fleet) wait(ctx context.Context, c *client.Client, place int) {
@@ -134,11 +191,13 @@ func countLostPlaces(tokens []uint64) (lost int) {
 	return lost
 }
 
-func (f *fleet) connects() (sum uint64) {
+func (f *fleet) totals() (dials, connects uint64) {
 	for _, c := range f.clients {
-		sum += c.Stats().Connects
+		stats := c.Stats()
+		dials += stats.Dials
+		connects += stats.Connects
 	}
-	return sum
+	return dials, connects
 }
 
 // each calls act with the index of every client, for atOnce of them at a time.
