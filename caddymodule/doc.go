@@ -6,13 +6,14 @@
 //
 //   - [App] (lock) holds the options of one configuration. Two exist during a reload.
 //   - [Handler] (layer4.handlers.lock) passes connections to the node.
-//   - [Guard] (layer4.handlers.lock_guard) limits connections before their TLS handshake.
+//   - [Guard] (layer4.handlers.lock_guard) limits connections before their TLS handshake, and paces the handshakes.
 //   - [Matcher] (layer4.matchers.lock) recognizes the lock protocol.
 //   - [ClientMatcher] (http.matchers.lock_client) recognizes a client at the status page.
 //   - [Admin] (admin.api.lock) adds routes to the admin endpoint.
 //
-// Two things outlive configurations, and the process has one of each. The host owns the node and
-// tracks the running apps. The gate counts connections, each of which has a slot in it.
+// Three things outlive configurations, and the process has one of each. The host owns the node and
+// tracks the running apps. The gate counts connections, each of which has a slot in it. The queue of
+// handshakes shares out the cores.
 //
 // # Files
 //
@@ -43,6 +44,7 @@
 //	claims.go            when addresses are claimed against other processes
 //	matcher.go, guard.go, handler.go
 //	                     the layer4 modules, in the order that a connection passes them
+//	pace.go              making the guard's connections wait for their turn
 //	conn.go              a layer4 connection as the node sees it
 //	frontend.go          how HTTP handlers use the node
 //	admin*.go            admin routes
@@ -59,6 +61,7 @@
 //	load                 the public API of the load generator
 //	internal/admission   the gate, which limits and evicts connections
 //	internal/claim       exclusive claims on listen addresses
+//	internal/handshake   the queue in which TLS handshakes take turns
 //	internal/inflight    the HTTP requests that an exit waits for
 //	internal/limits      open file and memory limits
 //	internal/listeners   analysis of Caddy's servers and routes

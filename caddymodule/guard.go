@@ -26,8 +26,9 @@ func init() {
 	caddy.RegisterModule(new(Guard))
 }
 
-// Guard keeps silent and unauthenticated clients from exhausting the server's connections. Put it
-// first in its route, before `tls`. It protects the handlers that follow in the same route:
+// Guard keeps silent and unauthenticated clients from exhausting the server's connections, and a rush
+// of TLS handshakes from exhausting its processor. Put it first in its route, before `tls`. It protects
+// the handlers that follow in the same route:
 //
 //	route {
 //		lock_guard
@@ -42,6 +43,9 @@ func init() {
 //
 // With access rules, a connection stays pending until its client is known to have some right, and
 // evictions start with the address that has the most pending connections.
+//
+// Each core computes one handshake at a time. If more arrive, the newest goes first, and one whose
+// client has left is dropped.
 type Guard struct {
 	// How long a connection may take to reach the lock handler. From 100ms to 10m. Default: 10s.
 	HandshakeTimeout caddy.Duration `json:"handshake_timeout,omitempty"`
@@ -103,7 +107,7 @@ func (g *Guard) Handle(cx *layer4.Connection, next layer4.Handler) error {
 	if err := cx.SetDeadline(time.Now().Add(g.timeout)); err != nil {
 		return nil // The connection is already closed.
 	}
-	if err := next.Handle(cx); err != nil {
+	if err := handlePaced(cx, next); err != nil {
 		g.logFailure(cx, s, err)
 	}
 	// The deadline must not affect later routes.

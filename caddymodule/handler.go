@@ -76,11 +76,12 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 
 // Handle serves the connection until it closes, which may be many reloads later.
 func (h *Handler) Handle(cx *layer4.Connection, _ layer4.Handler) error {
-	if _, isUDP := cx.LocalAddr().(*net.UDPAddr); isUDP {
+	if isUDP(cx) {
 		h.log.Warn("locks are not served over UDP; listen on tcp or unix",
 			zap.String("event", "udp-not-served"), clientAddr(cx))
 		return nil
 	}
+	endPacing(cx)
 	s, guarded := cx.GetVar(slotVar).(*admission.Slot)
 	if !guarded {
 		if s = gate.Admit(cx.Conn, h.limit); s == nil {
@@ -100,6 +101,11 @@ func (h *Handler) Handle(cx *layer4.Connection, _ layer4.Handler) error {
 			zap.String("event", "guard-made-room"), zap.Int("most", s.Limit()), clientAddr(cx))
 	}
 	return nil
+}
+
+func isUDP(cx *layer4.Connection) bool {
+	_, ok := cx.LocalAddr().(*net.UDPAddr)
+	return ok
 }
 
 func clientAddr(cx *layer4.Connection) zap.Field {

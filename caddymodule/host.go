@@ -226,8 +226,9 @@ func (h *host) nodeSettings(apps []*App) replication.Settings {
 		Log:     newest(apps).logQueue.Logger(s.log),
 		Audit:   s.audit,
 
-		TurnedAway: gate.Dropped,
-		Listens:    newest(apps).otherListens,
+		TurnedAway:   gate.Dropped,
+		AdmittedLate: handshakes.AdmittedLate,
+		Listens:      newest(apps).otherListens,
 	}
 }
 

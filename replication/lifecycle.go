@@ -30,6 +30,9 @@ type Settings struct {
 	// TurnedAway counts the connections that a limit of the process kept from reaching the node. It
 	// may be nil.
 	TurnedAway func() uint64
+	// AdmittedLate counts the connections that reached the node after they had waited behind other
+	// handshakes. While it grows, a slow answer at the node's own address is no failure. It may be nil.
+	AdmittedLate func() uint64
 	// Listens reports whether another process accepts TCP connections at addr. A node asks that about each peer
 	// of its last cluster that Cluster.Peers lacks, and grants nothing while one listens. If it is nil, the node
 	// tries Cluster.Dial, and cannot tell an address that now leads to itself.
@@ -85,6 +88,7 @@ func (n *Node) configure(s Settings) {
 	n.env.SetLog(s.Log)
 	n.answerer.Store(&s.Answer)
 	n.turnedAwayEarly.Store(&s.TurnedAway)
+	n.admittedLate.Store(&s.AdmittedLate)
 	if s.Listens == nil {
 		s.Listens = canDial(s.Cluster)
 	}
@@ -136,7 +140,7 @@ func (n *Node) housekeep() {
 	// The history comes after the pools. They have just stopped watching the members of pools without waiters,
 	// so the record of a last waiter must be completed now, before the holds that explain it end unseen.
 	n.history.Housekeep()
-	n.ledger.Reached.Set(quota.OpenFiles, n.turnedAwayByProcess())
+	n.ledger.Reached.Set(quota.OpenFiles, readCounter(&n.turnedAwayEarly))
 	n.ledger.LogReached(n.env.Wall(), n.env.Log())
 	n.shards.CollectGrants()
 	n.shards.LastGrants.PruneRetired()

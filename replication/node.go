@@ -54,8 +54,8 @@ type Node struct {
 
 	journalBudget journal.Budget
 	incidents     incidentSamples
-	// turnedAwayEarly is Settings.TurnedAway.
-	turnedAwayEarly atomic.Pointer[func() uint64]
+	// turnedAwayEarly is Settings.TurnedAway, and admittedLate is Settings.AdmittedLate.
+	turnedAwayEarly, admittedLate atomic.Pointer[func() uint64]
 	// listensAt is Settings.Listens, or its default.
 	listensAt atomic.Pointer[func(context.Context, string) bool]
 	// answerer is Settings.Answer.
@@ -97,7 +97,7 @@ func NewNodeIn(w World) *Node {
 	})
 	n.parts = &engine.Parts{
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Hub: n.hub, Store: n.store, Clients: n.sessions,
-		Agreement: engine.NewAgreement(e), SelfCheck: selfcheck.New(e, n.turnedAway),
+		Agreement: engine.NewAgreement(e), SelfCheck: selfcheck.New(e, n.arrivals),
 		NewTransport: w.NewTransport, ServeRelay: n.relaysIn.Serve,
 	}
 	n.relaysIn.State, n.relaysIn.ServeClient = n.state, n.serveRelayed
@@ -144,11 +144,17 @@ func (n *Node) Serve(conn net.Conn) error {
 	return err
 }
 
-func (n *Node) turnedAway() uint64 { return n.sessions.Conns.TurnedAway() + n.turnedAwayByProcess() }
+func (n *Node) arrivals() selfcheck.Arrivals {
+	return selfcheck.Arrivals{
+		TurnedAway:   n.sessions.Conns.TurnedAway() + readCounter(&n.turnedAwayEarly),
+		AdmittedLate: readCounter(&n.admittedLate),
+	}
+}
 
-func (n *Node) turnedAwayByProcess() uint64 {
-	if early := *n.turnedAwayEarly.Load(); early != nil {
-		return early()
+// readCounter reads a counter of the Settings, which may be nil.
+func readCounter(setting *atomic.Pointer[func() uint64]) uint64 {
+	if count := *setting.Load(); count != nil {
+		return count()
 	}
 	return 0
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -23,17 +24,25 @@ const outageMemory = 10 * time.Minute
 
 // Check is one node's self-check. The engines ask it at every tick. Its methods may be called concurrently.
 type Check struct {
-	env        *env.Env
-	turnedAway func() uint64
-	config     atomic.Pointer[config.Cluster]
-	profile    atomic.Pointer[Profile]
-	failing    atomic.Bool
+	env      *env.Env
+	arrivals func() Arrivals
+	config   atomic.Pointer[config.Cluster]
+	profile  atomic.Pointer[Profile]
+	failing  atomic.Bool
 }
 
-// New returns a check that needs Configure. turnedAway counts the connections that were evicted
-// or rejected because of a limit.
-func New(e *env.Env, turnedAway func() uint64) *Check {
-	s := &Check{env: e, turnedAway: turnedAway}
+// Arrivals counts what has happened to new connections. It tells a busy node from an unreachable one.
+type Arrivals struct {
+	// TurnedAway counts the connections that were evicted or rejected because of a limit.
+	TurnedAway uint64
+	// AdmittedLate counts the connections that got in after they had waited behind other handshakes. Those that
+	// got in at once prove nothing, because they may have come through another listener.
+	AdmittedLate uint64
+}
+
+// New returns a check that needs Configure.
+func New(e *env.Env, arrivals func() Arrivals) *Check {
+	s := &Check{env: e, arrivals: arrivals}
 	s.SetCertificates(nil)
 	return s
 }
@@ -93,15 +102,20 @@ func (s *Check) Run() {
 }
 
 func (s *Check) check(p *pings, cfg *config.Cluster) {
-	timeout, turnedAway := s.env.Options().FailureTimeout, s.turnedAway()
+	timeout, before := s.env.Options().FailureTimeout, s.arrivals()
 	err := ping(s.env.Context, cfg, timeout/2)
+	after := s.arrivals()
 	switch {
 	case err == nil:
 		p.lastOK = time.Now()
 		s.failing.Store(false)
 	case p.lastOK.IsZero(), s.env.Stopped():
-	case s.turnedAway() != turnedAway:
+	case after.TurnedAway != before.TurnedAway:
 		p.lastOK = time.Now() // The node is only full, as its successor would be a moment later.
+	case timedOut(err) && after.AdmittedLate != before.AdmittedLate:
+		// The ping has waited in a rush, which would follow the node's role to its successor. A closed listener or
+		// a bad certificate causes another error, or lets no client in.
+		p.lastOK = time.Now()
 	case resolverFailed(err):
 		// Open connections still work, and the successor's name would not resolve either. A node that
 		// had failed before stays so until a ping succeeds.
@@ -111,6 +125,10 @@ func (s *Check) check(p *pings, cfg *config.Cluster) {
 		s.env.Log().Warn("this node does not answer at its own address", zap.String("event", "own-address-silent"), zap.Error(err))
 		s.failing.Store(true)
 	}
+}
+
+func timedOut(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // resolverFailed reports whether a lookup ended without saying whether the name exists.

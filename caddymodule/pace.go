@@ -1,0 +1,49 @@
+package caddymodule
+
+import (
+	"github.com/mholt/caddy-l4/layer4"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/handshake"
+)
+
+// handshakes is the queue of all guards. It is global because they share the process's cores.
+var handshakes handshake.Queue
+
+// paceVar is the connection variable in which Guard passes a pacedConn to Handler.
+const paceVar = "lock_pace"
+
+// pacedConn is a [handshake.Conn] in the place of a layer4 connection's socket.
+type pacedConn struct {
+	*handshake.Conn
+	cx *layer4.Connection
+}
+
+// handlePaced calls next, and makes a TLS handshake on cx wait for its turn.
+func handlePaced(cx *layer4.Connection, next layer4.Handler) error {
+	// layer4 needs its own type beneath a UDP connection. A guard in an earlier route may have been here.
+	if isUDP(cx) || cx.GetVar(paceVar) != nil {
+		return next.Handle(cx)
+	}
+	paced := pacedConn{handshakes.Pace(cx.Conn), cx}
+	defer paced.EndTurn()
+	cx.Conn = paced.Conn
+	cx.SetVar(paceVar, paced)
+
+	// A matcher may have read the hello already.
+	if err := paced.Observe(cx.MatchingBytes()); err != nil {
+		return err
+	}
+	return next.Handle(cx)
+}
+
+// endPacing puts the socket back, so that an event loop can take it. cx may be a later layer, such as TLS.
+func endPacing(cx *layer4.Connection) {
+	paced, ok := cx.GetVar(paceVar).(pacedConn)
+	if !ok {
+		return
+	}
+	socket := paced.Admit()
+	if paced.cx.Conn == paced.Conn { // Otherwise another handler, such as throttle, has put its own layer there.
+		paced.cx.Conn = socket
+	}
+}
