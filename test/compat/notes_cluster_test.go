@@ -17,17 +17,42 @@ func stageUnfinishedMerge(t *testing.T, cluster *clustertest.Cluster) string {
 	activate(t, cluster, first)
 	rival.Stop()
 	first.Stop()
-	for _, node := range cluster.Nodes {
+	serveAlone := func(node *clustertest.Node) {
 		node.Write(cluster.Config(node, node.Addr))
 		node.Start()
 		awaitReply(t, node, "A 0.001 try probe", "A ")
 	}
+	serveAlone(first)
+	first.Kill() // The rival would wait for a former peer that listens.
+	serveAlone(rival)
 	return nodetest.Dial(t, rival.Addr).Acquire(forYears, "rival")
 }
 
 func checkFinishesTheMerge(t *testing.T, cluster *clustertest.Cluster, token string) {
 	startAll(cluster)
 	wantHeld(t, cluster.Active(), heldLock{"rival", token})
+}
+
+// stageStoppedCluster stops the standby, and then the active node with its lock.
+func stageStoppedCluster(t *testing.T, cluster *clustertest.Cluster) string {
+	active, standby := cluster.Nodes[0], cluster.Nodes[1]
+	activate(t, cluster, active)
+	token := nodetest.Dial(t, active.Addr).Acquire("600", "held")
+	standby.Stop()
+	active.Stop()
+	return token
+}
+
+// checkWaitsForTheLeftOutPeer starts the standby with a file that lacks the active node, which only its data names.
+func checkWaitsForTheLeftOutPeer(t *testing.T, cluster *clustertest.Cluster, token string) {
+	active, standby := cluster.Nodes[0], cluster.Nodes[1]
+	active.Start()
+	awaitReply(t, active, "A 0.001 try probe", "A ")
+	standby.Write(cluster.Config(standby, standby.Addr))
+	standby.Start()
+	awaitInStatus(t, standby, "list that node in peers")
+	wantNoGrant(t, standby)
+	wantHeld(t, active, heldLock{"held", token})
 }
 
 // stageHandOver stops the active node, and then its successor, which has granted a lock meanwhile.

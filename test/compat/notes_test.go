@@ -2,6 +2,7 @@ package compat
 
 import (
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -47,6 +48,7 @@ var situations = []situation{
 	{"jobs", "0.7", 1, options, stageJobs, checkKnowsTheJobs},
 	{"unstarted", "0.8", 1, options, stageUnstartedJobs, checkCountsOnlyRuns},
 	{"power-loss", "0.8", 2, powerLossOptions, stagePowerLoss, checkDoubtsForTheLease},
+	{"left-out", "0.11", 2, "failback_delay 1h", stageStoppedCluster, checkWaitsForTheLeftOutPeer},
 }
 
 func TestRecordedNotesKeepTheirEffect(t *testing.T) {
@@ -58,21 +60,23 @@ func TestRecordedNotesKeepTheirEffect(t *testing.T) {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
-			eachRelease(t, since(s.since), func(t *testing.T, r *release) { s.restore(t, r.unpack(t, "notes/"+s.name)) })
+			eachRelease(t, since(s.since), func(t *testing.T, r *release) { s.restore(t, r) })
 		})
 	}
 }
 
-func (s situation) newCluster(t *testing.T) *clustertest.Cluster {
+// newCluster gives the nodes the same addresses in every run if their data names them. A quorum's log does, and
+// a manifest can. At any other address, the node of another test could pass for a former peer.
+func (s situation) newCluster(t *testing.T, manifestHasPeers bool) *clustertest.Cluster {
 	config := clustertest.Config{Size: s.nodes, Options: s.options + "\nreconnect_grace 1h"}
-	if strings.Contains(s.options, "quorum") {
-		config.Addrs = ports.Fixed(t) // A quorum's log names the addresses of its members.
+	if strings.Contains(s.options, "quorum") || (manifestHasPeers && s.nodes > 1) {
+		config.Addrs = ports.Fixed(t)[:s.nodes]
 	}
 	return clustertest.New(t, config)
 }
 
 func (s situation) record(t *testing.T, dir string) {
-	cluster := s.newCluster(t)
+	cluster := s.newCluster(t, true)
 	startAll(cluster)
 	staged := s.stage(t, cluster)
 	for _, node := range cluster.Running() {
@@ -85,8 +89,9 @@ func (s situation) record(t *testing.T, dir string) {
 	writeFile(t, filepath.Join(dir, "staged.txt"), staged)
 }
 
-func (s situation) restore(t *testing.T, dir string) {
-	cluster := s.newCluster(t)
+func (s situation) restore(t *testing.T, r *release) {
+	dir := r.unpack(t, "notes/"+s.name)
+	cluster := s.newCluster(t, slices.Contains(since("0.11"), r))
 	for i, node := range cluster.Nodes {
 		replaceDir(t, node.DataDir(), filepath.Join(dir, strconv.Itoa(i+1)))
 	}
