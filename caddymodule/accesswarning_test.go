@@ -67,3 +67,25 @@ func TestRulesLoadWithAWarningAfterAccessIsTakenAway(t *testing.T) {
 		}
 	}
 }
+
+func TestRuleInWindows1252LoadsWithAWarningThatNamesTheEncoding(t *testing.T) {
+	t.Parallel()
+	warningsFor := func(rule string) []observer.LoggedEntry {
+		core, logs := observer.New(zap.WarnLevel)
+		_, err := adaptApp(t, twoTeams(rule)).resolve(1e6, zap.New(core))
+		must(t, err)
+		return logs.All()
+	}
+
+	if warnings := warningsFor("deny acquire café/*"); len(warnings) != 0 {
+		t.Errorf("UTF-8: got the warnings %v, want none", warnings)
+	}
+	warnings := warningsFor("deny acquire caf\xe9/*")
+	if len(warnings) != 1 {
+		t.Fatalf("got the warnings %v, want one", warnings)
+	}
+	fields := warnings[0].ContextMap()
+	if fields["key"] != "caf\ufffd/*" || !strings.Contains(fields["advice"].(string), "Windows-1252") {
+		t.Errorf("got %v, want the rule's key and the encoding", fields)
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -67,7 +68,7 @@ func InPrefix(prefix string) string {
 
 // InRule checks the key of an access rule, including the * that makes it a prefix.
 func InRule(key string) string {
-	if advice := first(key, comment, joinedComment, remark, conjunction, variable, identity, negation, rulePattern, directory); advice != "" {
+	if advice := first(key, encoding, comment, joinedComment, remark, conjunction, variable, identity, negation, rulePattern, directory); advice != "" {
 		return advice
 	}
 	if stem, isPrefix := strings.CutSuffix(key, "*"); isPrefix {
@@ -78,11 +79,13 @@ func InRule(key string) string {
 
 // InName checks a login, or the name of a client or an operator.
 func InName(name string) string {
-	return first(name, comment, remark, conjunction, variable, list, nameList, character, decomposed)
+	return first(name, encoding, comment, remark, conjunction, variable, list, nameList, character, decomposed)
 }
 
 // InField checks the value of a certificate's field, which often has commas and spaces.
-func InField(value string) string { return first(value, comment, variable, character, decomposed) }
+func InField(value string) string {
+	return first(value, encoding, comment, variable, character, decomposed)
+}
 
 // InSecret checks a secret whose placeholders are expanded. The advice never quotes it.
 func InSecret(secret string) string {
@@ -178,6 +181,15 @@ func character(text string) string {
 		return "it begins or ends with a space, which makes it a different value; remove the space"
 	}
 	return ""
+}
+
+// encoding finds text from a file that is not in UTF-8. The parsers of the Caddyfile and of JSON replace each
+// invalid byte with U+FFFD, whereas a placeholder keeps it. ContainsRune finds both.
+func encoding(text string) string {
+	if !strings.ContainsRune(text, utf8.RuneError) {
+		return ""
+	}
+	return "it has a character that was not written in UTF-8, so it does not match the same text from a client; the file is probably in Windows-1252 (ANSI), so save it as UTF-8"
 }
 
 // decomposed finds text that differs from the Unicode form that keyboards produce. File names from
