@@ -133,7 +133,7 @@ func (c *Controller) FindRunningPeers(ctx context.Context, self string) (running
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	for i, addr := range remembered {
-		c.noteDial(c.formerPeer(addr), listens[i])
+		c.noteDial(c.trackFormerPeer(addr), listens[i])
 		if listens[i] {
 			running = append(running, addr)
 		}
@@ -154,7 +154,16 @@ func (c *Controller) formerPeerMayRun() bool {
 	})
 }
 
-func (c *Controller) formerPeer(addr string) *formerPeer {
+// formerPeer returns the results of the dials to addr so far.
+func (c *Controller) formerPeer(addr string) formerPeer {
+	if p := c.formerDials[addr]; p != nil {
+		return *p
+	}
+	return formerPeer{}
+}
+
+// trackFormerPeer returns the entry in which the dials to addr are noted, and adds it if it is missing.
+func (c *Controller) trackFormerPeer(addr string) *formerPeer {
 	if c.formerDials[addr] == nil {
 		c.formerDials[addr] = new(formerPeer)
 	}
@@ -168,7 +177,7 @@ func (c *Controller) dialFormerPeers() {
 	}
 
 	for _, addr := range c.formerPeers() {
-		p := c.formerPeer(addr)
+		p := c.trackFormerPeer(addr)
 		if p.dialling || p.nextDial > c.Env.Now() {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/poll"
@@ -148,6 +149,23 @@ func TestManifestShowsThatANodeIsNotNew(t *testing.T) {
 		h.Storage.BreakAt("store", "generation", memstorage.Fails)
 		h.start().Connect().Acquire("600", "k")
 		h.image().expectLoss(t)
+	})
+}
+
+func TestPlannedStopEndsWithAManifestThatNamesTheStateFile(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := newJournalHost(t, replication.JournalOn).start()
+		h.grantAndRelease()
+		h.MustStop()
+
+		_, manifest, err := journal.ReadSlots(h.image().withoutPower().disk, "manifest")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.Contains(string(manifest), `"StateFile":`) {
+			t.Errorf("the manifest on the disk names no state file: %s", manifest)
+		}
 	})
 }
 

@@ -126,7 +126,10 @@ func (s *Store) Close() {
 	s.Journal.seal()
 	s.Journal.discardRetired()
 	s.Journal.Close()
-	if s.hasManifest() {
+
+	// Save has noted the state file, and whether this node stopped last, only in memory.
+	written := s.writeManifest()
+	if written {
 		exportNotes(s.Journal.dir, s.manifest.get())
 	}
 }

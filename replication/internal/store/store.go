@@ -91,13 +91,18 @@ func (s *Store) Start() {
 	s.env.AwaitLock(&s.mu)
 	defer s.mu.Unlock()
 	s.Journal.maintain()
-	if s.hasManifest() {
+	written := s.writeManifest()
+	if written {
 		s.notes.removeImported(s.Journal.dir)
 	}
 }
 
-// hasManifest reports whether the next start would find the manifest as it is now.
-func (s *Store) hasManifest() bool { return s.Journal.flushManifest() == nil && s.Journal.dir != nil }
+// writeManifest puts the changes of the manifest on the disk. It returns false if the write fails, or if the
+// node has no directory, because the next start then does not find them.
+func (s *Store) writeManifest() (written bool) {
+	err := s.Journal.flushManifest()
+	return err == nil && s.Journal.dir != nil
+}
 
 var errLastCopy = errors.New("no journal has its locks yet")
 
@@ -113,7 +118,11 @@ func (s *Store) Activate(ctx context.Context, generation uint64) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	storeErr := s.writeBound(ctx, generation)
-	if s.manifest.get().StateFile == 0 || s.env.Stopped() || s.hasManifest() {
+	if s.manifest.get().StateFile == 0 || s.env.Stopped() {
+		return
+	}
+	written := s.writeManifest()
+	if written {
 		return
 	}
 
@@ -145,8 +154,10 @@ func (s *Store) Follow(generation uint64) {
 		m.Closed = false
 		m.Locks = cmp.Or(m.Locks, locksElsewhere)
 	})
+	written := s.writeManifest()
+
 	// Without a manifest, a greater bound would outdate a state file that is still needed.
-	mayStore := s.hasManifest() || s.manifest.get().StateFile == 0
+	mayStore := written || s.manifest.get().StateFile == 0
 	if mayStore && generation > s.bound {
 		_ = s.writeBound(s.env.Context, generation)
 	}
