@@ -77,7 +77,8 @@ var waitTexts = [...]struct{ advice, cause string }{
 		"the handshake fails with a node that runs, and that may go on granting the same keys: ",
 	},
 	forLeftOut: {
-		"list that node in peers and reload; to go on without its locks, stop it and wait, or use 'caddylock recover', after which both grant the same keys",
+		"if that address was reused, or this node's data is a copy or is left over from another cluster, leave that node alone and run 'caddylock recover'; " +
+			"if it serves the same clients, list it in peers and reload, or stop it and wait, because after 'caddylock recover' both would grant the same keys",
 		"peers lacks a node that runs, and that may go on granting the same keys: ",
 	},
 	forLeftOutAndGone: {
@@ -169,7 +170,7 @@ func (c *Controller) logWait() {
 
 	c.wait.logged = wait.reason
 	if wait.kind == forLeftOut {
-		c.Env.Log().Error("not serving clients: peers lacks a node of this cluster that still runs; list it and reload; to go on without its locks, stop it or see 'caddylock recover'",
+		c.Env.Log().Error("not serving clients: peers lacks a node of this cluster that still runs; if it serves the same clients, list it and reload, or stop it; if its address was reused or this node's data is from another cluster, see 'caddylock recover'",
 			zap.String("event", "peer-left-out"), zap.Strings("peers", wait.peers))
 		return
 	}

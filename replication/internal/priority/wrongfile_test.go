@@ -168,7 +168,13 @@ func playWrongFile(t *testing.T, size int, victims []int, file, way string) {
 	}
 	if way != "reload" {
 		for _, i := range victims {
-			expectWaysOut(t, troubleOf(nodes[i]), right, nodes[i])
+			trouble := troubleOf(nodes[i])
+			expectWaysOut(t, trouble, right, nodes[i])
+			for _, want := range []string{"address was reused", "data is a copy", "both would grant the same keys"} {
+				if !strings.Contains(trouble, want) {
+					t.Errorf("%q lacks %q", trouble, want)
+				}
+			}
 		}
 		lines := logs.FilterField(zap.String("event", "peer-left-out")).All()
 		if len(lines) < len(victims) {
