@@ -51,7 +51,7 @@ func (m *Machine) promote(planned bool) {
 	m.following = ""
 	m.fetching, m.fetchFailed = "", nil
 	m.offered, m.ready = nil, false
-	m.delisted = false
+	m.delisted, m.delistingLogged = false, false
 	m.log.BecameActive(m.cfg.Self)
 	m.emit(Output{Kind: Promote, Generation: m.generation, Planned: planned})
 }

@@ -117,8 +117,9 @@ func (e DialFailed) apply(m *Machine) {
 
 func (e Delisted) apply(m *Machine) {
 	if p := m.peer(e.Peer); p != nil && !p.linked {
-		if e.Peer == m.following && !m.delisted {
-			m.delisted = true
+		m.delisted = m.delisted || e.Peer == m.following
+		if m.delisted && !m.delistingLogged {
+			m.delistingLogged = true
 			m.note(true, "taken-off-list", "not serving clients: the active node removed this node from its peers list; stop this node, or list it again", e.Peer)
 		}
 		m.dialFailed(p, false, true)

@@ -45,7 +45,9 @@ func (m *Machine) receiveHeartbeat(p *peer, h *Heartbeat) {
 		return
 	}
 
-	m.delisted = false
+	if p.addr == m.following { // Another peer may still list this node, or keep an old link to it.
+		m.delisted, m.delistingLogged = false, false
+	}
 	m.seen = max(m.seen, h.Generation, h.Seen)
 	m.holdOffs.Hear(p.addr, h, m.at.Now, p.addr == m.following)
 	if h.Answers != 0 && h.Answers == p.asked {

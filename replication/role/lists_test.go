@@ -267,3 +267,58 @@ func TestSecondDelistingIsLogged(t *testing.T) {
 	b.step(Delisted{Peer: "a"})
 	b.expectEvents("warn taken-off-list a")
 }
+
+// leftOut returns the last of three nodes. It follows a, and has a link to b, whose list lacks it.
+func leftOut(t *testing.T) *node {
+	c := started(t, "c", "a", "b", "c")
+	c.linked("a", "b")
+	c.heartbeatFrom("a", Heartbeat{Role: Active, Generation: 7})
+	c.heartbeatFrom("b", Heartbeat{Generation: 7, Active: "a", Peers: []string{"a", "b"}})
+	c.expect("redirect a 7", "join a 7")
+	return c
+}
+
+// rejectedFor lets time pass while a peer answers each dial by saying that it does not list the node.
+func (n *node) rejectedFor(d time.Duration, by string) {
+	for range d / heartbeat {
+		n.step(Delisted{Peer: by})
+		n.run(heartbeat)
+	}
+}
+
+func TestHeartbeatOfAStandbyDoesNotEndADelisting(t *testing.T) {
+	c := leftOut(t)
+	c.step(LinkDown{Peer: "a"})
+	c.step(Delisted{Peer: "a"})
+	c.heartbeatFrom("b", Heartbeat{Generation: 7, Active: "a", Hears: []string{"a", "c"}, Peers: []string{"a", "b"}})
+	c.crashed("b")
+	c.rejectedFor(3*timeout, "a")
+	c.expect("buffer")
+
+	c.crashed("a")
+	c.expectRole(Active)
+}
+
+func TestNodeStaysStandbyAfterAHandoffToAPeerThatRejectsIt(t *testing.T) {
+	c := leftOut(t)
+	c.crashed("b")
+	c.step(Delisted{Peer: "b"})
+	c.heartbeatFrom("a", Heartbeat{Generation: 9, Active: "b", Hears: []string{"b", "c"}, Stopping: true})
+	c.crashed("a")
+	c.events = nil
+	c.rejectedFor(3*timeout, "b")
+	c.expect("redirect b 9", "join b 9", "buffer")
+	c.expectEvents("warn taken-off-list b")
+
+	c.run(timeout + heartbeat) // The successor's machine has vanished.
+	c.expectRole(Active)
+}
+
+// The standby remembers this node and waits for it, so otherwise neither would serve.
+func TestNodeThatOnlyAStandbyRejectsTakesOverAfterACrash(t *testing.T) {
+	c := leftOut(t)
+	c.crashed("b")
+	c.step(Delisted{Peer: "b"})
+	c.crashed("a")
+	c.expectRole(Active)
+}

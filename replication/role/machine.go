@@ -66,8 +66,15 @@ type Machine struct {
 	stopping, unreachable, addressSilent bool
 	// stopWithin is how long each handoff may take while the node stops.
 	stopWithin time.Duration
-	// delisted reports whether the followed node has removed this one from its peers list.
+	// delisted reports whether a node that this one followed has rejected it, usually because its peers list
+	// lacks this node. Only a heartbeat from the followed node ends that. Meanwhile this node does not take over
+	// while any peer rejects it, because the cluster goes on without it.
+	//
+	// A rejection by a standby alone does not count. That standby may remember this node and wait for it, so
+	// neither would take over from a crashed active node.
 	delisted bool
+	// delistingLogged reports whether the log has said so.
+	delistingLogged bool
 
 	// lastTick is the reading from which a pause is measured.
 	lastTick Pulse

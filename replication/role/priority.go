@@ -82,7 +82,7 @@ func (m *Machine) blocked() bool {
 //   - This node is starting, and a peer rejects it, so that peer's role is unknown. A node that loads more
 //     than 1 MiB of locks listens meanwhile, and rejects its peers so that they wait for it.
 //   - This node is starting, and only absent peers can have the latest locks.
-//   - The node that it followed has removed it from the list.
+//   - The node that it followed has removed it from the list, and a peer still rejects it.
 func (m *Machine) eligible() bool {
 	if m.at.AwaitsPeers { // The peer that had the locks has gone again before this node could fetch them.
 		return false

@@ -54,6 +54,9 @@ func (m *Machine) follow() {
 func (m *Machine) startFollowing(best claim) {
 	m.following, m.generation = best.addr, best.generation
 	m.offered, m.ready = nil, false
+	if p := m.peer(best.addr); p != nil && m.rejected(p) {
+		m.delisted = true // After a handoff, the only peer that names the successor may stop before the next dial.
+	}
 	m.log.Following(best.addr)
 	m.emit(Output{Kind: Redirect, Peer: best.addr, Generation: best.generation})
 	m.emit(Output{Kind: Join, Peer: best.addr, Generation: best.generation})
