@@ -106,6 +106,9 @@ func (w *world) checkWitnessed(p *process) {
 		case w.keepsAllLocks():
 			w.fail(w.promise(), "%s serves without %s", p.host.name, l)
 		case l.isCoveredBy(status.Doubt, p.host), l.reported, l.refused:
+		case status.Doubt != nil && l.hasUnrecordedLease(p.host):
+			w.exempt(exemptUnrecordedLease)
+			l.reported = true
 		case status.Doubt != nil && l.wasLostBy(p.host):
 			w.fail("no-silent-loss", "%s serves without %s, which outlasts the doubt %+v", p.host.name, l, status.Doubt)
 		case l.lacking, !w.plan.singleActive(), w.quorum != nil:

@@ -51,6 +51,7 @@
 //	witness.go             the client whose locks outlast the run
 //	pooljob.go             clients that wait for pools
 //	outage.go              faults that must cost no lock
+//	leftout.go             a running node that peers lists lack
 //	lasting.go             conditions that stay, under which grants must resume
 //	fault.go               the kinds of fault and their schedule
 //	fault_node.go          crashes, stops, reloads, pauses and clock jumps

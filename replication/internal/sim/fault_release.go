@@ -5,13 +5,14 @@ import (
 	"strings"
 )
 
-// pickRelease decides whether a restarting host runs an old release, which has no shared locks. It
-// never rolls back a host whose state file that release cannot read.
+// pickRelease decides whether a restarting host runs an old release, which has no shared locks. As the
+// manual demands, it rolls a host back only after a planned stop that has stored its state. It never rolls
+// back a host whose state file that release cannot read.
 func (h *host) pickRelease() {
 	if !h.w.plan.rollbacks || h.boots == 0 {
 		return
 	}
-	h.old = h.w.chance(0.6)
+	h.old = h.w.chance(0.6) && (h.old || h.stoppedCleanly)
 	for _, file := range h.disk.values.Files() {
 		h.old = h.old && !strings.HasPrefix(file, "caddylock state 2\n")
 	}

@@ -50,6 +50,9 @@ type host struct {
 	standalone bool
 	// old reports whether the node acts like a release without shared locks.
 	old bool
+	// stoppedCleanly reports whether the host is down after a planned stop that has stored its state, and has
+	// had no fault since.
+	stoppedCleanly bool
 	// rejectsFacts makes its heartbeats look like those of release 0.3, which cannot skip facts.
 	rejectsFacts bool
 	// dropsGapLease removes the lease from the gaps that this host sends and receives, as release 0.7 does.
@@ -94,6 +97,10 @@ type process struct {
 	knewActive bool
 	// manifestFailed is set once the node has warned that it cannot write its manifest.
 	manifestFailed bool
+	// stateFailed is set once the node has said that it cannot write its state file.
+	stateFailed bool
+	// storedLease is the longest lease that the manifest named after the power loss that ended the process, or 0.
+	storedLease time.Duration
 	// pauseUnnoticed is set from the end of a long pause until the node detects the pause.
 	pauseUnnoticed bool
 	term           *term
@@ -239,6 +246,7 @@ func (h *host) boot() {
 		h.peers = h.w.peers
 	}
 	h.pickRelease()
+	h.stoppedCleanly = false
 	h.disk.onErase = func() { h.w.noteGone(h) }
 	h.w.noteUnaware(h)
 	h.boots++
@@ -328,6 +336,7 @@ func (p *process) dropConnections(powerLoss bool) {
 func (h *host) crash(powerLoss bool) {
 	p := h.proc
 	h.w.tracef("%s crashes (power loss: %t)", h.name, powerLoss)
+	h.stoppedCleanly = false
 	if p != nil {
 		h.crashes++
 		h.disk.lossy = h.disk.lossy || h.options.Journal == replication.JournalOff || p.hasUnstoredGeneration()
@@ -349,6 +358,9 @@ func (h *host) crash(powerLoss bool) {
 		h.powerLosses++
 		h.loseStorageWrites()
 		h.disk.lossy = h.disk.lossy || h.options.Journal != replication.JournalFsync
+		if p != nil {
+			p.storedLease = h.disk.manifest().UsedLease
+		}
 	}
 }
 
@@ -413,6 +425,7 @@ func (h *host) awaitStop(p *process, deadline time.Duration, then func()) {
 		}
 		p.skipsSyncTime = true
 		p.finishShutdown()
+		h.stoppedCleanly = !p.stateFailed
 		p.checkStopped()
 		p.saveHistory(true)
 		h.w.tracef("%s has stopped", h.name)

@@ -100,6 +100,8 @@ func (w *world) observeLog(p *process, event, addr string, fields []zapcore.Fiel
 		w.acceptLossSoon(p)
 	case "served-not-stored":
 		p.manifestFailed = true
+	case "state-not-stored":
+		p.stateFailed = true
 	case "paused":
 		p.pauseUnnoticed = false
 	case "disk-slow":

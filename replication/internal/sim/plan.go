@@ -28,6 +28,9 @@ const (
 	// outages plans have one fault at a time, which the mode promises to survive. No lock may be lost,
 	// and no doubt may remain.
 	outages class = "outages"
+	// leftOut plans take a running node off one peers list or all, and then restart the other nodes. Only one
+	// node may be active at a time, and no lock may be lost.
+	leftOut class = "left out"
 	// crashes plans kill and restart processes and machines. Only one node may be active at a time.
 	crashes class = "crashes"
 	// wild plans may contain every kind of fault.
@@ -99,7 +102,7 @@ func (p *plan) lossless() bool {
 	if p.class == lasting {
 		return p.options.Quorum || p.options.Sync || !slices.ContainsFunc(p.ordeal.changes, change.losesActive)
 	}
-	return p.class == calm || p.class == planned || p.class == outages || p.class == oneCrash && !p.unprotected
+	return p.class == calm || p.class == planned || p.class == outages || p.class == leftOut || (p.class == oneCrash && !p.unprotected)
 }
 
 // singleActive reports whether at most one node may be active at a time.
@@ -186,6 +189,8 @@ func (p *plan) testMemory() {
 		p.class, p.faults = outages, nil
 		p.spares, p.logTail = 0, 0
 		p.nodeDrift, p.clientDrift = false, false
+	case p.class == calm && r.chance(0.5):
+		p.class, p.nodes, p.logTail = leftOut, pick(r, 3, 3, 4), 0
 	case p.class == wild && r.chance(0.2):
 		// The first node is cut off, and killed after it has granted alone.
 		at, alone := r.between(p.length/4, p.length/2), 4*p.options.FailureTimeout

@@ -71,4 +71,6 @@ var poolCorpus = map[uint64]Options{
 	9104000787: quorumWithPools,
 	// A node crashed twice on a full disk that refused its manifest too, which leaves an unrecorded lock.
 	9104002463: quorumWithPools,
+	// The simulator rolled a node back after a crash, which the manual does not allow.
+	173847618912750: sharedWithPools,
 }

@@ -156,6 +156,9 @@ func (w *world) runFaults() {
 		if w.plan.class == outages {
 			w.runOutages()
 		}
+		if w.plan.class == leftOut {
+			w.runLeftOut()
+		}
 		w.runFor(w.startupTime() + w.plan.length - w.now)
 	}
 }

@@ -259,5 +259,7 @@ var corpus = func() (seeds []uint64) {
 		// A successor stepped down at once for a stale claim, and got the role back every millisecond.
 		1798316654629276345,
 		// A node became active on a hanging disk, and crashed. The simulator wrongly rejected the doubt.
-		187872481325049)
+		187872481325049,
+		// The power failed before the manifest had the first long lease, which leaves an unrecorded lease.
+		900000174)
 }()
