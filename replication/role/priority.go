@@ -11,7 +11,8 @@ import (
 // order of the addresses decides. It also decides between two connected active nodes with different lists.
 // Two that only share a follower may outbid each other's generation once per failure_timeout.
 //
-// A peer that was removed from the list is tracked while it lives, because it may be the active node.
+// A peer that was removed from the list is tracked while it lives, because it may be the active node. It
+// has its place in the order of the addresses too, or it and this node could each rank itself first.
 //
 // Tokens contain the node's place in the list, so a node whose place changes takes a new generation before
 // its next grant. While the lists differ, two nodes can have the same place. If they are also partitioned,
@@ -26,7 +27,7 @@ func (m *Machine) order() []string {
 	}
 	for _, p := range m.peers {
 		if m.live(p) && !slices.Equal(p.last.Peers, m.cfg.Peers) {
-			return slices.Sorted(slices.Values(m.cfg.Peers))
+			return slices.Sorted(slices.Values(slices.Concat(m.cfg.Peers, m.Unlisted())))
 		}
 	}
 	return m.cfg.Peers
