@@ -121,6 +121,7 @@ func TestOneNodeServesWhenTheActiveOneEndsAndAStandbyLeavesOutTheOther(t *testin
 					hosttest.BubbleRun(t, name, func(t *testing.T) {
 						nodes, holder := startWithLocks(t, 3, nil)
 						right, timeout := nodes[0].Peers, nodes[0].Options.FailureTimeout
+						time.Sleep(2 * time.Second) // The housekeeping saves the peers that a node has met once a second.
 						apply(t, nodes[wrong], wrongList(right, nodes[3-wrong].Addr))
 						watchGrants(t, nodes, holder, 2*timeout)
 						hosttest.AwaitSettled(t, nodes[0], nodes[1:]...)
