@@ -27,8 +27,10 @@ need_server() {
 	export CADDYLOCK_TEST_SERVER
 }
 
+jdk_version() { javac -version 2>&1 | sed -n 's/^javac \([0-9]*\).*/\1/p'; }
+
 step_tools() {
-	jdk=$(javac -version 2>&1 | sed -n 's/^javac \([0-9]*\).*/\1/p')
+	jdk=$(jdk_version)
 	[ "${jdk:-0}" -ge 17 ] || fail 'The Java client needs JDK 17 or newer.'
 	maven --version 2>&1 | grep -Eq 'Apache Maven (3\.([89]|[1-9][0-9])|[4-9])' ||
 		fail 'The Java client needs Maven 3.8 or newer.'
@@ -139,11 +141,16 @@ code_block() {
 	' "$1" || fail "$1 has no $2 block with '$3'"
 }
 
-# run_example PAGE builds an empty project from the page's dependencies and program, and runs it.
-run_example() {
+# new_project PAGE POM sets project to a new folder, whose POM also has the page's dependencies.
+new_project() {
 	project=$(mktemp -d "$scratch/project.XXXXXX")
 	code_block "$1" xml '<dependency>' >"$project/dependencies"
-	sed "/<dependencies>/r $project/dependencies" test-support/consumer-pom.xml >"$project/pom.xml"
+	sed "/<dependencies>/r $project/dependencies" "$2" >"$project/pom.xml"
+}
+
+# run_example PAGE builds an empty project from the page's dependencies and program, and runs it.
+run_example() {
+	new_project "$1" test-support/consumer-pom.xml
 	program=$(code_block "$1" java 'void main')
 	class=$(printf '%s\n' "$program" | sed -n 's/^[a-z ]*class \([A-Za-z0-9]*\).*/\1/p')
 	printf '%s\n' "$program" >"$project/$class.java"
@@ -152,10 +159,57 @@ run_example() {
 	grep -E '[0-9]{15}' "$project/output" || fail "the example of $1 printed no token"
 }
 
-# start_server sets address. The server exits when this script's end closes descriptor 3.
+# Runs the manual's recipe for Kotlin, as it is printed, with the real coroutines.
+run_kotlin_recipe() {
+	new_project README.md test-support/kotlin-pom.xml
+	mkdir "$project/src"
+	cp test-support/RecipeChecks.kt "$project/src"
+	code_block ../../docs/use/blocks.md kotlin 'LockClient.locked' >"$project/src/Recipe.kt"
+	maven --quiet -Dmaven.repo.local="$repository" -f "$project" kotlin:compile dependency:copy-dependencies
+	LOCK_ADDR=$address java -cp "$project/target/classes:$project/target/dependency/*" RecipeChecksKt
+}
+
+# run_linked MODULES [VARIABLE=VALUE...] runs the README's example with TLS, in a runtime from jlink
+# that has these modules and what they require. Its output goes to $scratch/linked.
+run_linked() {
+	runtime=$scratch/runtime-$1
+	[ -d "$runtime" ] || jlink --module-path "$client_jar" --add-modules "$1" --output "$runtime" || exit
+	shift
+	env LOCK_ADDR="$address" LOCK_TLS_CA="$scratch/ca.pem" "$@" \
+		"$runtime/bin/java" -cp "$scratch/report" Report >"$scratch/linked" 2>&1
+}
+
+expect_linked() {
+	grep -qE "$1" "$scratch/linked" || fail "a runtime from jlink did not print '$1': $(cat "$scratch/linked")"
+}
+
+# The modules that the manual names are enough for TLS, and the errors name the one that is missing.
+check_jlink() {
+	client_jar=$(echo "$repository"/io/github/caddylock/caddylock-client/*/*[0-9].jar)
+	code_block README.md java 'void main' >"$scratch/Report.java"
+	javac -cp "$client_jar" -d "$scratch/report" "$scratch/Report.java"
+	start_server -tls "$scratch"
+	set -- LOCK_TLS_CERT="$scratch/client.pem" LOCK_TLS_KEY="$scratch/client.key"
+
+	modules=io.github.caddylock
+	if [ "$(jdk_version)" -lt 22 ]; then
+		run_linked $modules || true
+		expect_linked 'handshake failed, and this Java runtime lacks the module jdk.crypto.ec'
+		run_linked $modules "$@" || true
+		expect_linked 'client.key, because this Java runtime lacks the module jdk.crypto.ec'
+		modules=$modules,jdk.crypto.ec
+	fi
+	run_linked $modules "$@" || fail "$(cat "$scratch/linked")"
+	expect_linked 'token [0-9]{15}'
+}
+
+# start_server [FLAG...] sets address. The server exits when the next server or this script's end
+# closes descriptor 3.
 start_server() {
+	exec 3>&-
+	rm -f "$scratch/input" "$scratch/output"
 	mkfifo "$scratch/input" "$scratch/output"
-	"$CADDYLOCK_TEST_SERVER" <"$scratch/input" >"$scratch/output" &
+	"$CADDYLOCK_TEST_SERVER" "$@" <"$scratch/input" >"$scratch/output" &
 	exec 3>"$scratch/input"
 	read -r address <"$scratch/output"
 }
@@ -177,6 +231,8 @@ step_package() {
 	start_server
 	run_example README.md
 	run_example ../../docs/use/shedlock.md
+	run_kotlin_recipe
+	check_jlink
 }
 
 require_entry() {

@@ -10,6 +10,7 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyException;
 import java.security.KeyFactory;
+import java.security.NoSuchAlgorithmException;
 import java.security.PrivateKey;
 import java.security.PublicKey;
 import java.security.Signature;
@@ -97,6 +98,9 @@ final class Pem {
       checkPair(key, publicKey);
       return key;
     } catch (GeneralSecurityException | IllegalArgumentException e) {
+      if (e instanceof NoSuchAlgorithmException && Tls.lacksCurves()) {
+        throw new KeyException("cannot read " + file + ", because " + Tls.NO_CURVES, e);
+      }
       throw new KeyException(file + " is damaged or does not match the client certificate", e);
     }
   }

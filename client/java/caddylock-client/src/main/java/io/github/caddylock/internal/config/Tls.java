@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
+import java.security.Security;
 import java.security.cert.Certificate;
 import java.util.List;
 import java.util.function.Consumer;
@@ -23,6 +24,14 @@ import javax.net.ssl.TrustManagerFactory;
  * @param serverName the name in the servers' certificates, or null for the host of each address
  */
 public record Tls(Reloading<SSLContext> context, String serverName) {
+  /** Explains a failure if {@link #lacksCurves} is true. */
+  public static final String NO_CURVES = "this Java runtime lacks the module jdk.crypto.ec";
+
+  /** Reports whether elliptic curves are missing. Before Java 22, jlink omits them by default. */
+  public static boolean lacksCurves() {
+    return Security.getProviders("KeyFactory.EC") == null;
+  }
+
   /** Like {@link #load}, but a reload gives a new context if the files have changed. */
   public static Reloading<SSLContext> follow(
       Path ca, String caData, Path certificate, Path key, Consumer<String> warn) {

@@ -1,5 +1,6 @@
 package io.github.caddylock.internal.net;
 
+import io.github.caddylock.internal.config.Tls;
 import io.github.caddylock.internal.net.HandshakeClock.Phase;
 import java.io.EOFException;
 import java.io.IOException;
@@ -39,14 +40,18 @@ final class TlsStream extends ByteStream {
         stream.unwrap(unused);
       }
     } catch (IOException failure) {
-      boolean isCertificate = failure.getCause() instanceof GeneralSecurityException;
-      String problem =
-          isCertificate
-              ? "cannot verify the server's TLS certificate: "
-              : "the TLS handshake failed, and the server may not speak TLS: ";
-      throw new IOException(problem + failure.getMessage(), failure);
+      throw new IOException(explain(failure) + ": " + failure.getMessage(), failure);
     }
     return stream;
+  }
+
+  /** Names the likely cause of a failed handshake. */
+  private static String explain(IOException failure) {
+    if (failure.getCause() instanceof GeneralSecurityException) {
+      return "cannot verify the server's TLS certificate";
+    }
+    String cause = Tls.lacksCurves() ? Tls.NO_CURVES : "the server may not speak TLS";
+    return "the TLS handshake failed, and " + cause;
   }
 
   @Override
