@@ -289,8 +289,10 @@ func (n *node) rejectedFor(d time.Duration, by string) {
 func TestHeartbeatOfAStandbyDoesNotEndADelisting(t *testing.T) {
 	c := leftOut(t)
 	c.step(LinkDown{Peer: "a"})
-	c.step(Delisted{Peer: "a"})
-	c.heartbeatFrom("b", Heartbeat{Generation: 7, Active: "a", Hears: []string{"a", "c"}, Peers: []string{"a", "b"}})
+	for range 2 * timeout / heartbeat { // From now on, only b says that a is active.
+		c.rejectedFor(heartbeat, "a")
+		c.heartbeatFrom("b", Heartbeat{Generation: 7, Active: "a", Hears: []string{"a", "c"}, Peers: []string{"a", "b"}})
+	}
 	c.crashed("b")
 	c.rejectedFor(3*timeout, "a")
 	c.expect("buffer")
