@@ -19,9 +19,7 @@ type Conn struct {
 	net.Conn
 	queue *Queue
 
-	// seen has the bytes so far while the hello is incomplete.
-	seen     []byte
-	progress progress
+	hello helloFinder
 	// waited reports whether the hello found all cores taken.
 	waited bool
 	// ahead delivers the byte that follows the hello. It is nil unless a read of that byte is outstanding.
@@ -70,15 +68,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 // Observe treats data as the next bytes from the client, and blocks as Read does. Call it with any bytes that
 // were read before Pace.
 func (c *Conn) Observe(data []byte) error {
-	if c.progress != incomplete {
-		return nil
-	}
-	c.seen = append(c.seen, data...)
-	c.progress = findHello(c.seen)
-	if c.progress != incomplete {
-		c.seen = nil
-	}
-	if c.progress == complete {
+	if c.hello.add(data) {
 		c.err = c.takeTurn()
 	}
 	return c.err
@@ -140,7 +130,7 @@ func (c *Conn) EndTurn() {
 // to use from now on, which is the original one unless a read of it is still outstanding.
 func (c *Conn) Admit() net.Conn {
 	c.EndTurn()
-	c.progress, c.seen = absent, nil
+	c.hello = helloFinder{done: true}
 	if c.ahead != nil {
 		return c
 	}

@@ -5,15 +5,6 @@ import (
 	"encoding/binary"
 )
 
-// progress is what the first bytes of a connection show about its hello.
-type progress uint8
-
-const (
-	incomplete progress = iota
-	complete
-	absent
-)
-
 const (
 	// A TLS record begins with its type, two bytes of version and two of length.
 	handshakeRecord  = "\x16"
@@ -27,53 +18,71 @@ const (
 	proxy2HeaderSize = 16
 )
 
-// findHello tells whether the first bytes of a connection contain a whole record of a TLS handshake. It skips
-// a PROXY header, because the handler for that may come after the guard. It validates nothing, and decides
-// within 128 KiB.
-func findHello(seen []byte) progress {
-	start, p := skipProxyHeader(seen)
-	if p != complete {
-		return p
-	}
-	record := seen[start:]
-	if !mayBeginWith(record, handshakeRecord) {
-		return absent
-	}
-	_, p = frameSize(record, recordHeaderSize)
-	return p
+// helloFinder finds the end of a connection's first record, if that belongs to a TLS handshake. It skips a
+// PROXY header, because the handler for that may come after the guard. It validates nothing.
+type helloFinder struct {
+	// head has the first bytes until they include the record's header. A PROXY header limits it to about 64 KiB.
+	head     []byte
+	received int
+	// end is the number of bytes up to the end of the record, or 0 while that is unknown.
+	end int
+	// done reports whether the record has ended, or there is none.
+	done bool
 }
 
-// skipProxyHeader returns the size of the PROXY header, which is 0 if there is none.
-func skipProxyHeader(seen []byte) (size int, p progress) {
+// add takes the next bytes from the client. It returns true once, for the bytes that complete the hello.
+func (f *helloFinder) add(data []byte) (completes bool) {
+	if f.done {
+		return false
+	}
+	f.received += len(data)
+	if f.end == 0 {
+		f.head = append(f.head, data...)
+		f.readHead()
+	}
+	if f.end == 0 || f.received < f.end {
+		return false
+	}
+	f.done = true
+	return true
+}
+
+// readHead sets end or done, if the bytes so far decide that.
+func (f *helloFinder) readHead() {
+	start, known := proxyHeaderSize(f.head)
+	if !known || len(f.head) < start {
+		return
+	}
+	record := f.head[start:]
+	if !mayBeginWith(record, handshakeRecord) {
+		f.head, f.done = nil, true
+	} else if size, known := frameSize(record, recordHeaderSize); known {
+		f.head, f.end = nil, start+size
+	}
+}
+
+// proxyHeaderSize returns the size of the PROXY header, which is 0 if there is none.
+func proxyHeaderSize(head []byte) (size int, known bool) {
 	switch {
-	case mayBeginWith(seen, proxy2Prefix):
-		return frameSize(seen, proxy2HeaderSize)
-	case !mayBeginWith(seen, proxy1Prefix):
-		return 0, complete
+	case mayBeginWith(head, proxy2Prefix):
+		return frameSize(head, proxy2HeaderSize)
+	case mayBeginWith(head, proxy1Prefix):
+		size = bytes.IndexByte(head, '\n') + 1
+		return size, size > 0 || len(head) >= proxy1MaxSize
 	}
-	if end := bytes.IndexByte(seen, '\n'); end >= 0 {
-		return end + 1, complete
-	}
-	if len(seen) >= proxy1MaxSize {
-		return 0, absent
-	}
-	return 0, incomplete
+	return 0, true
 }
 
 // frameSize returns the size of a frame whose header ends with the length of its body.
-func frameSize(seen []byte, headerSize int) (size int, p progress) {
-	if len(seen) < headerSize {
-		return 0, incomplete
+func frameSize(head []byte, headerSize int) (size int, known bool) {
+	if len(head) < headerSize {
+		return 0, false
 	}
-	size = headerSize + int(binary.BigEndian.Uint16(seen[headerSize-2:]))
-	if len(seen) < size {
-		return 0, incomplete
-	}
-	return size, complete
+	return headerSize + int(binary.BigEndian.Uint16(head[headerSize-2:])), true
 }
 
-// mayBeginWith reports whether seen and prefix agree for as far as both reach.
-func mayBeginWith(seen []byte, prefix string) bool {
-	n := min(len(seen), len(prefix))
-	return string(seen[:n]) == prefix[:n]
+// mayBeginWith reports whether head and prefix agree for as far as both reach.
+func mayBeginWith(head []byte, prefix string) bool {
+	n := min(len(head), len(prefix))
+	return string(head[:n]) == prefix[:n]
 }

@@ -1,6 +1,7 @@
 package handshake
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,27 +15,28 @@ const (
 
 func TestHelloIsCompleteWithItsLastByte(t *testing.T) {
 	for _, header := range []string{"", proxyLine, proxyBinary} {
-		whole := header + hello
+		whole := []byte(header + hello)
+		var bytewise helloFinder
 		for n := range len(whole) {
-			if got := findHello([]byte(whole[:n])); got != incomplete {
-				t.Errorf("%q: got %d, want incomplete", whole[:n], got)
+			if got, want := bytewise.add(whole[n:n+1]), n == len(whole)-1; got != want {
+				t.Errorf("header %q, byte %d: completes = %t, want %t", header, n, got, want)
 			}
-		}
-		for _, seen := range []string{whole, whole + "more"} {
-			if got := findHello([]byte(seen)); got != complete {
-				t.Errorf("%q: got %d, want complete", seen, got)
+			var f helloFinder
+			if f.add(whole[:n]) || !f.add(slices.Concat(whole[n:], []byte("more"))) || f.add(whole) {
+				t.Errorf("header %q, split at %d: want only the second part to complete the hello", header, n)
 			}
 		}
 	}
 }
 
 func TestOtherProtocolsHaveNoHello(t *testing.T) {
-	for _, seen := range []string{
+	for _, first := range []string{
 		"A", "P\n", "\r\nP\n", "GET / HTTP/1.1\r\n", "\x17\x03\x03\x00\x00", proxyLine + "A", proxyBinary + "A", proxyLine + proxyLine,
 		"PROXY " + strings.Repeat("x", proxy1MaxSize),
 	} {
-		if got := findHello([]byte(seen)); got != absent {
-			t.Errorf("%q: got %d, want absent", seen, got)
+		var f helloFinder
+		if f.add([]byte(first)) || f.add([]byte(hello)) || f.head != nil {
+			t.Errorf("%q: found a hello, or kept %d bytes", first, len(f.head))
 		}
 	}
 }
