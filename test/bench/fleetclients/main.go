@@ -46,6 +46,8 @@ type fleet struct {
 	// tokens has the token of each waiter in the order of the queue, or 0 if its acquire failed.
 	tokens  []uint64
 	waiters sync.WaitGroup
+	// endWaits makes the waiters give up.
+	endWaits context.CancelFunc
 
 	failedCalls, lostLocks atomic.Int64
 	lostPlaces             int
@@ -126,10 +128,12 @@ func (f *fleet) connect(ctx context.Context) {
 	})
 
 	f.blocker = must(f.clients[0].Acquire(ctx, queueKey))
+	waitCtx, endWaits := context.WithCancel(ctx)
+	f.endWaits = endWaits
 	for place := range f.tokens {
 		// A node tells its oldest connections first, so the front of the queue is told last.
 		c := f.clients[(len(f.tokens)-place)*(len(f.clients)-1)/len(f.tokens)]
-		f.waiters.Go(func() { f.wait(ctx, c, place) })
+		f.waiters.Go(func() { f.wait(waitCtx, c, place) })
 		for must(c.Query(ctx, queueKey)).Waiters <= place {
 			time.Sleep(time.Millisecond)
 		}
@@ -166,6 +170,7 @@ func (f *fleet) call(ctx context.Context) {
 func (f *fleet) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
+	context.AfterFunc(ctx, f.endWaits)
 	f.each(gently, func(i int) { f.giveBack(ctx, f.held[i]) })
 	f.giveBack(ctx, f.blocker)
 	f.waiters.Wait()
@@ -173,7 +178,7 @@ func (f *fleet) release(ctx context.Context) {
 }
 
 func (f *fleet) giveBack(ctx context.Context, lock *client.Lock) {
-	if lock.Release(ctx) != nil {
+	if ctx.Err() != nil || lock.Release(ctx) != nil {
 		f.lostLocks.Add(1)
 	}
 }
