@@ -26,9 +26,8 @@ func init() {
 	caddy.RegisterModule(new(Guard))
 }
 
-// Guard keeps silent and unauthenticated clients from exhausting the server's connections, and a rush
-// of TLS handshakes from exhausting its processor. Put it first in its route, before `tls`. It protects
-// the handlers that follow in the same route:
+// Guard keeps silent clients and a rush of TLS handshakes from exhausting the server. Put it
+// first in its route, before `tls`. It protects the handlers that follow in the same route:
 //
 //	route {
 //		lock_guard
