@@ -61,6 +61,11 @@ func (s *suite) fleet() {
 		if !s.only.MatchString(e.name) {
 			continue
 		}
+		if e.resets && s.quota == 100 {
+			// The clients' one core would have to keep up with the handshakes of three nodes, and is the limit then.
+			s.fail(e.name, "a fleet", fmt.Errorf("%w, because it needs a -quota below 100", errMissing))
+			continue
+		}
 		u := setup{name: e.name, product: initialized, replication: e.replication, core: core}
 		s.addFleetRow(u, s.root, e)
 		if s.beforeRoot != "" && e.causesRush() {
