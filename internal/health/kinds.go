@@ -63,7 +63,7 @@ var (
 		repairAudit+" Meanwhile, 'caddylock handoff --for 1h' lets another node serve.")
 	noActiveNode = critical("no-active-node",
 		"The node knows no active node, or does not run.",
-		"Start any node that is down. If a handshake fails, correct the secret or certificate. If peers lacks a running node, list it. Otherwise the log of the first node in peers says what it waits for. Do not recover while a peer may be active.")
+		"Start any node that is down. If a handshake fails, correct the secret or certificate. If peers lacks a running node of this cluster, list it. Otherwise the log of the first node in peers says what it waits for. Do not recover while a peer may serve the same clients.")
 	notServing = critical("not-serving",
 		"A node has served no requests for ten seconds, and no other problem says why.",
 		"Read that node's log, and check its disk and its links to the peers. If that does not help, restart it.")

@@ -77,8 +77,9 @@ var waitTexts = [...]struct{ advice, cause string }{
 		"the handshake fails with a node that runs, and that may go on granting the same keys: ",
 	},
 	forLeftOut: {
-		"if that address was reused, or this node's data is a copy or is left over from another cluster, leave that node alone and run 'caddylock recover'; " +
-			"if it serves the same clients, list it in peers and reload, or stop it and wait, because after 'caddylock recover' both would grant the same keys",
+		"if that address was reused, run 'caddylock recover'; " +
+			"if this node's data is a copy or is left over from another cluster, stop this node and delete its data; " +
+			"if the other node serves the same clients, list it in peers and reload, or stop it and wait, because after 'caddylock recover' both would grant the same keys",
 		"peers lacks a node that runs, and that may go on granting the same keys: ",
 	},
 	forLeftOutAndGone: {
