@@ -227,7 +227,7 @@ func (h *host) nodeSettings(apps []*App) replication.Settings {
 		Audit:   s.audit,
 
 		TurnedAway:   gate.Dropped,
-		AdmittedLate: handshakes.AdmittedLate,
+		AdmittedLate: newest(apps).lateArrivalsAt(member.cluster.Advertise),
 		Listens:      newest(apps).otherListens,
 	}
 }

@@ -1,8 +1,13 @@
 package caddymodule
 
 import (
+	"net"
+	"slices"
+	"sync"
+
 	"github.com/mholt/caddy-l4/layer4"
 
+	"github.com/caddylock/caddylock/caddymodule/internal/claim"
 	"github.com/caddylock/caddylock/caddymodule/internal/handshake"
 )
 
@@ -42,8 +47,55 @@ func endPacing(cx *layer4.Connection) {
 	if !ok {
 		return
 	}
-	socket := paced.Admit()
+	socket, late := paced.Finish()
+	if late {
+		lateArrivals.add(portIn(socket.LocalAddr().String()))
+	}
 	if paced.cx.Conn == paced.Conn { // Otherwise another handler, such as throttle, has put its own layer there.
 		paced.cx.Conn = socket
 	}
+}
+
+// lateArrivals counts the connections that reached the lock handler after they had waited for their turn.
+var lateArrivals portCounts
+
+// lateArrivalsAt returns [replication.Settings.AdmittedLate]. Only the listener at the advertised port counts,
+// because a rush at another one must not hide its failure. If that port is forwarded, any may be behind it.
+func (a *App) lateArrivalsAt(advertise string) func() uint64 {
+	port := portIn(advertise)
+	hasPort := func(addr claim.Address) bool { return portIn(addr.Address) == port }
+	if !slices.ContainsFunc(a.addrs, hasPort) {
+		port = anyPort
+	}
+	return func() uint64 { return lateArrivals.count(port) }
+}
+
+const anyPort = "*"
+
+// portCounts counts connections by their local port. The zero value is ready to use.
+type portCounts struct {
+	mu     sync.Mutex
+	byPort map[string]uint64
+}
+
+func (c *portCounts) add(port string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byPort == nil {
+		c.byPort = make(map[string]uint64)
+	}
+	c.byPort[port]++
+	c.byPort[anyPort]++
+}
+
+func (c *portCounts) count(port string) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byPort[port]
+}
+
+// portIn returns the port of an address, or "" if it has none.
+func portIn(addr string) string {
+	_, port, _ := net.SplitHostPort(addr)
+	return port
 }

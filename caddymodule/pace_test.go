@@ -76,6 +76,49 @@ func sendFirst(t *testing.T, addr, first string) *net.TCPConn {
 	return conn
 }
 
+// admittedLate returns the count that the node gets.
+func admittedLate() uint64 {
+	h := currentHost()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.nodeSettings(h.apps).AdmittedLate()
+}
+
+func TestOnlyTheAdvertisedListenerShowsThatTheNodeIsBusy(t *testing.T) {
+	first, second, forwarded := ports.Free(t), ports.Free(t), ports.Free(t)
+	for name, c := range map[string]struct {
+		advertise string
+		want      uint64
+	}{"this listener": {first, 1}, "another listener": {second, 0}, "a forwarded port": {forwarded, 1}} {
+		t.Run(name, func(t *testing.T) {
+			config := runRoutes(t, newAuthority(t), first+" "+second, "advertise "+c.advertise, guardedTLS)
+			turns, before := occupyCores(t), admittedLate()
+			late := nodetest.NewCaller(t, beginTLS(nodetest.DialTCP(t, first), config))
+			awaitWaitingHellos(t, 1)
+			turns[0].End()
+			late.Expect("P", "P")
+			if got := admittedLate() - before; got != c.want {
+				t.Errorf("the node learns of %d late connections, want %d", got, c.want)
+			}
+		})
+	}
+}
+
+func TestProxyBehindTheGuardPassesOnTheEndOfAReply(t *testing.T) {
+	addr, upstream := ports.Free(t), ports.Free(t)
+	listener, err := net.Listen("tcp", upstream)
+	must(t, err)
+	defer listener.Close()
+	runRoutes(t, newAuthority(t), addr, "", "route {\nlock_guard\nsubroute {\n@lock lock\nroute @lock {\nlock\n}\nroute {\nproxy "+upstream+"\n}\n}\n}")
+
+	client := nodetest.NewCaller(t, sendFirst(t, addr, "GET / HTTP/1.0\r\n\r\n"))
+	served, err := listener.Accept()
+	must(t, err)
+	defer served.Close()
+	must(t, served.(*net.TCPConn).CloseWrite())
+	client.ExpectClosed()
+}
+
 func TestHandshakeWaitsForItsTurnOnEveryKindOfRoute(t *testing.T) {
 	for name, c := range map[string]struct{ routes, first string }{
 		"as in the manual":           {routes: guardedTLS},
@@ -96,14 +139,14 @@ func TestHandshakeWaitsForItsTurnOnEveryKindOfRoute(t *testing.T) {
 			connected := nodetest.NewCaller(t, beginTLS(sendFirst(t, addr, c.first), config))
 			connected.Expect("P", "P")
 
-			turns, lateBefore := occupyCores(t), handshakes.AdmittedLate()
+			turns, lateBefore := occupyCores(t), admittedLate()
 			late := nodetest.NewCaller(t, beginTLS(sendFirst(t, addr, c.first), config))
 			awaitWaitingHellos(t, 1)
 			wantLocks(connected)
 
 			turns[0].End()
 			wantLocks(late)
-			if got := currentHost().nodeSettings(currentHost().apps).AdmittedLate() - lateBefore; got != 1 {
+			if got := admittedLate() - lateBefore; got != 1 {
 				t.Errorf("the node learns of %d late connections, want 1", got)
 			}
 		})

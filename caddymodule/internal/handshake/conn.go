@@ -1,6 +1,7 @@
 package handshake
 
 import (
+	"errors"
 	"net"
 	"runtime"
 	"sync/atomic"
@@ -9,7 +10,8 @@ import (
 
 // maxTurn ends the turn of a handshake that waits for something, such as a certificate that Caddy is still
 // fetching. It is about what a slow answer takes to compute, so such a handshake delays the others no more
-// than any other. An answer that needs longer goes on without its turn, and the next one waits for its core.
+// than any other. An answer that needs longer goes on without its turn. With a key as slow as RSA-4096, several
+// can then share a core.
 const maxTurn = 2 * time.Millisecond
 
 // Conn is a server's connection whose hello waits for a turn. The turn ends at the next write or read.
@@ -76,14 +78,17 @@ func (c *Conn) Observe(data []byte) error {
 
 func (c *Conn) takeTurn() error {
 	turn, begun := c.queue.Join()
-	if begun {
-		// A handshake that never blocks would end its turn before the next one even ran. The rush would then wait
-		// in Go's scheduler, oldest first and ahead of the open connections. So let the others reach the queue.
-		runtime.Gosched()
-	} else if err := c.await(turn); err != nil {
-		turn.End()
-		return err
+	if !begun {
+		if err := c.await(turn); err != nil {
+			turn.End()
+			return err
+		}
 	}
+
+	// Let all other work go first: the open connections, and the new hellos on their way to the queue. An answer
+	// never blocks, so it would otherwise be done before the next hello even ran. The rush would then wait in Go's
+	// scheduler, which serves the oldest first.
+	runtime.Gosched()
 	c.turn.Store(&limitedTurn{turn, time.AfterFunc(maxTurn, turn.End)})
 	return nil
 }
@@ -126,16 +131,22 @@ func (c *Conn) EndTurn() {
 	}
 }
 
-// Admit records that the handshake is over, if there was one. Call it at most once. It returns the connection
-// to use from now on, which is the original one unless a read of it is still outstanding.
-func (c *Conn) Admit() net.Conn {
+// CloseWrite closes the sending side, if the original connection can do that.
+func (c *Conn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
+// Finish records that the handshake is over, if there was one. It returns the connection to use from now on,
+// which is the original one unless a read of it is still outstanding. late reports whether a handshake has gone
+// on after a wait for its turn.
+func (c *Conn) Finish() (conn net.Conn, late bool) {
 	c.EndTurn()
 	c.hello = helloFinder{done: true}
 	if c.ahead != nil {
-		return c
+		return c, false
 	}
-	if c.waited {
-		c.queue.admittedLate.Add(1)
-	}
-	return c.Conn
+	return c.Conn, c.waited
 }

@@ -216,21 +216,21 @@ func TestBytesAfterAWaitingHelloArriveInOrder(t *testing.T) {
 				if _, err := io.ReadFull(p.server, got); err != nil || string(got) != "more" {
 					t.Errorf("read %q, %v; want more", got, err)
 				}
-				if p.server.Admit() != p.socket || r.AdmittedLate() != 1 {
-					t.Errorf("Admit kept the wrapper, or counted %d late connections", r.AdmittedLate())
+				if conn, late := p.server.Finish(); conn != p.socket || !late {
+					t.Errorf("got %T and late = %t, want the socket and true", conn, late)
 				}
 			})
 		})
 	}
 }
 
-func TestAdmitKeepsTheWrapperWhileItReadsAhead(t *testing.T) {
+func TestFinishKeepsTheWrapperWhileItReadsAhead(t *testing.T) {
 	bubble(t, func(t *testing.T, r rig) {
 		turns := r.occupy()
 		p := r.dial(hello)
 		turns[0].End()
 		<-p.result
-		conn := p.server.Admit()
+		conn, _ := p.server.Finish()
 		p.send("x")
 		got := make([]byte, 1)
 		if _, err := conn.Read(got); err != nil || string(got) != "x" {
@@ -243,8 +243,8 @@ func TestConnectionThatNeverWaitedIsNotLate(t *testing.T) {
 	bubble(t, func(t *testing.T, r rig) {
 		p := r.dial(hello)
 		<-p.result
-		if p.server.Admit() != p.socket || r.AdmittedLate() != 0 {
-			t.Errorf("Admit kept the wrapper, or counted %d late connections", r.AdmittedLate())
+		if conn, late := p.server.Finish(); conn != p.socket || late {
+			t.Errorf("got %T and late = %t, want the socket and false", conn, late)
 		}
 		r.wantCounts(0, 0)
 	})

@@ -4,7 +4,6 @@ import (
 	"container/list"
 	"runtime"
 	"sync"
-	"sync/atomic"
 )
 
 // Queue gives out one turn for each core, the newest request first. The zero value is ready to use. A
@@ -15,8 +14,6 @@ type Queue struct {
 	// waiting has the turns that have not begun, the newest at the back. The limit on pending connections
 	// bounds its length.
 	waiting list.List
-
-	admittedLate atomic.Uint64
 }
 
 // Turn is a handshake's place in a Queue, and then its right to compute.
@@ -72,6 +69,3 @@ func (q *Queue) Counts() (running, waiting int) {
 	defer q.mu.Unlock()
 	return q.running, q.waiting.Len()
 }
-
-// AdmittedLate counts the connections that had to wait for their turn, and then completed their handshake.
-func (q *Queue) AdmittedLate() uint64 { return q.admittedLate.Load() }

@@ -35,8 +35,8 @@ type Check struct {
 type Arrivals struct {
 	// TurnedAway counts the connections that were evicted or rejected because of a limit.
 	TurnedAway uint64
-	// AdmittedLate counts the connections that got in after they had waited behind other handshakes. Those that
-	// got in at once prove nothing, because they may have come through another listener.
+	// AdmittedLate counts the connections that got in after they had waited behind other handshakes. If others
+	// get in at once, then no rush explains a slow ping.
 	AdmittedLate uint64
 }
 
