@@ -78,17 +78,17 @@ func (c *Conn) Observe(data []byte) error {
 
 func (c *Conn) takeTurn() error {
 	turn, begun := c.queue.Join()
-	if !begun {
-		if err := c.await(turn); err != nil {
-			turn.End()
-			return err
-		}
+	if begun {
+		// A handshake that never blocks would end its turn before the next one even ran. The rush would then wait
+		// in Go's scheduler, oldest first and ahead of the open connections. So let the others reach the queue.
+		//
+		// A hello that has waited does not yield. That would answer the open connections sooner, but a large rush
+		// then spends the processor on reading new hellos, and takes longer to end.
+		runtime.Gosched()
+	} else if err := c.await(turn); err != nil {
+		turn.End()
+		return err
 	}
-
-	// Let all other work go first: the open connections, and the new hellos on their way to the queue. An answer
-	// never blocks, so it would otherwise be done before the next hello even ran. The rush would then wait in Go's
-	// scheduler, which serves the oldest first.
-	runtime.Gosched()
 	c.turn.Store(&limitedTurn{turn, time.AfterFunc(maxTurn, turn.End)})
 	return nil
 }
