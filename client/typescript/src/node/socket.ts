@@ -47,6 +47,7 @@ export class SocketTransport implements Transport {
       .unref()
       .once("connect", () => {
         this.#accepted = true;
+        this.#socket.unref(); // Node forgets the first call when it tries another IP address.
       })
       .once(secure ? "secureConnect" : "connect", () => receiver.onOpen())
       .on("error", fail)

@@ -7,7 +7,7 @@ import net from "node:net";
 import process from "node:process";
 import { LockClient } from "caddylock";
 
-const { addresses, step = 0, attemptTime, dialTimeout } = JSON.parse(process.argv[2]);
+const { addresses, step = 0, attemptTime, dialTimeout, leavesOpen } = JSON.parse(process.argv[2]);
 if (attemptTime) net.setDefaultAutoSelectFamilyAttemptTimeout(attemptTime);
 
 // A long step follows the start of each attempt. The runtime then runs its timers before it sees
@@ -24,4 +24,4 @@ dns.lookup = (_host, { all }, callback) => {
 const port = process.env.LOCK_ADDR.split(":")[1];
 const locks = new LockClient(`lock.test:${port}`, { dialTimeout, unavailableAfter: 30_000 });
 await locks.request("k", (lock) => console.log(`token ${lock.token}`));
-await locks.close();
+if (!leavesOpen) await locks.close();

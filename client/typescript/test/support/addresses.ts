@@ -24,6 +24,10 @@ const CASES = {
     step: 1100,
     attemptTime: 60_000,
   },
+  "a program exits although it has connected through the second address": {
+    addresses: [UNREACHABLE, SERVER],
+    leavesOpen: true,
+  },
   "a silent first address is passed": { addresses: [SILENT, SERVER] },
   "a silent first address is passed within a short dial timeout": {
     addresses: [SILENT, SERVER],
@@ -72,7 +76,7 @@ export async function testAddresses(
     await t.test(name, { skip }, async (t) => {
       if (hasSilent) await silence(t, port);
       const args = [...flags, "addresses.mjs", JSON.stringify(given)];
-      const { stdout } = await promisify(execFile)(runtime, args, { cwd, env });
+      const { stdout } = await promisify(execFile)(runtime, args, { cwd, env, timeout: 120_000 });
       assert.match(stdout, /token \d{19}/);
     });
   }
