@@ -258,6 +258,16 @@ func TestSilentNodeBehindOneAddressDoesNotFailACall(t *testing.T) {
 	}
 }
 
+func TestCallOutlastsASilenceOfAlmostFourSeconds(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.setDialMode(nodeA, dialBlackholed)
+		time.AfterFunc(3900*time.Millisecond, func() { fx.setDialMode(nodeA, dialAccepted) })
+		_, err := fx.client([]string{nodeA}).Query(t.Context(), "k")
+		checkIs(t, err, nil)
+	})
+}
+
 func TestDialAtLateServerGetsTwoSparesAndKeepsThem(t *testing.T) {
 	t.Parallel()
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
@@ -271,7 +281,7 @@ func TestDialAtLateServerGetsTwoSparesAndKeepsThem(t *testing.T) {
 		for _, at := range fx.dialsTo(nodeA) {
 			began = append(began, at.Sub(start))
 		}
-		checkEqual(t, "starts of the dials", fmt.Sprint(began), "[0s 0s 1s 1s 3s 3s]")
+		checkEqual(t, "starts of the dials", fmt.Sprint(began), "[0s 0s 1s 1s 4s 4s]")
 		checkEqual(t, "dials that still wait", len(fx.openLinks(nodeA)), 6)
 	})
 }

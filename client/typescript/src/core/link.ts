@@ -11,7 +11,7 @@ export const MIN_REDIAL_INTERVAL = 200;
  */
 const MOVED_ON_DELAY = 1000;
 /** For each spare that a dial may get: how long the dial or spare before it must have been silent. */
-const SPARE_DELAYS = [1000, 2000] as const;
+const SPARE_DELAYS = [1000, 3000] as const;
 
 /** Is also told when a link gains, loses or fails to get a connection. */
 export interface LinkObserver extends ServerObserver {

@@ -13,7 +13,7 @@ from .timers import jitter
 REDIAL_INTERVAL = 3.0
 MIN_REDIAL_INTERVAL = 0.2  # applies while a request needs a connection
 # For each spare that a dial may get: how long the dial or spare before it must have been silent.
-_SPARE_DELAYS = (1.0, 2.0)
+_SPARE_DELAYS = (1.0, 3.0)
 # The time before the first redial of a node that a takeover has left behind. It is below the
 # default failure timeout, after which that node would replace a successor that hangs.
 _MOVED_ON_DELAY = 1.0

@@ -19,7 +19,7 @@ final class Link {
   private static final long MOVED_ON_DELAY = Timer.SECOND;
 
   /** For each spare that a dial may get: how long the dial or spare before it must be silent. */
-  private static final long[] SPARE_DELAYS = {Timer.SECOND, 2 * Timer.SECOND};
+  private static final long[] SPARE_DELAYS = {Timer.SECOND, 3 * Timer.SECOND};
 
   final String address;
 
