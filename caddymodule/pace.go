@@ -59,8 +59,9 @@ func endPacing(cx *layer4.Connection) {
 // lateArrivals counts the connections that reached the lock handler after they had waited for their turn.
 var lateArrivals portCounts
 
-// lateArrivalsAt returns [replication.Settings.AdmittedLate]. Only the listener at the advertised port counts,
-// because a rush at another one must not hide its failure. If that port is forwarded, any may be behind it.
+// lateArrivalsAt returns [replication.Settings.AdmittedLate]. Only the advertised port counts, because a rush at
+// another one must not hide its failure. If that port is forwarded, any may be behind it. After proxy_protocol,
+// a connection has the balancer's port, so it counts only if the balancer uses the same one.
 func (a *App) lateArrivalsAt(advertise string) func() uint64 {
 	port := portIn(advertise)
 	hasPort := func(addr claim.Address) bool { return portIn(addr.Address) == port }

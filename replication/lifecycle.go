@@ -30,7 +30,7 @@ type Settings struct {
 	// TurnedAway counts the connections that a limit of the process kept from reaching the node. It
 	// may be nil.
 	TurnedAway func() uint64
-	// AdmittedLate counts the connections that reached the node at its advertised address after they had
+	// AdmittedLate counts the connections that reached the node at its advertised port after they had
 	// waited behind other handshakes. While it grows, a slow answer there is no failure. It may be nil.
 	AdmittedLate func() uint64
 	// Listens reports whether another process accepts TCP connections at addr. A node asks that about each peer

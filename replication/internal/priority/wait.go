@@ -171,7 +171,7 @@ func (c *Controller) logWait() {
 
 	c.wait.logged = wait.reason
 	if wait.kind == forLeftOut {
-		c.Env.Log().Error("not serving clients: peers lacks a node of this cluster that still runs; if it serves the same clients, list it and reload, or stop it; if its address was reused or this node's data is from another cluster, see 'caddylock recover'",
+		c.Env.Log().Error("not serving clients: peers lacks a node of this cluster that still runs; if it serves the same clients, list it and reload, or stop it; if its address was reused, see 'caddylock recover'; if this node's data is from another cluster, stop this node and delete its data",
 			zap.String("event", "peer-left-out"), zap.Strings("peers", wait.peers))
 		return
 	}
