@@ -50,7 +50,7 @@ func checkWaitsForTheLeftOutPeer(t *testing.T, cluster *clustertest.Cluster, tok
 	awaitReply(t, active, "A 0.001 try probe", "A ")
 	standby.Write(cluster.Config(standby, standby.Addr))
 	standby.Start()
-	awaitInStatus(t, standby, "list that node in peers")
+	awaitInStatus(t, standby, "its peers list lacks a node of its cluster that still runs")
 	wantNoGrant(t, standby)
 	wantHeld(t, active, heldLock{"held", token})
 }
