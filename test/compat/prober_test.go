@@ -60,6 +60,8 @@ func probe(t *testing.T) *prober {
 	p.protocol()
 	seedLocks(t, p.active)
 	seedSharedLocks(t, p.active)
+	// The commands end some of those waits, and the history keeps only a wait that has lasted for long_wait.
+	time.Sleep(time.Second)
 	p.commands()
 	p.exitCodes()
 	p.routes()
