@@ -38,6 +38,8 @@ const (
 )
 
 type fleet struct {
+	// giveUp ends the context of all steps, and so the waits.
+	giveUp  context.CancelFunc
 	options []client.Option
 	clients []*client.Client
 	// held has each client's lock, and blocker is the lock for which the waiters wait.
@@ -46,8 +48,6 @@ type fleet struct {
 	// tokens has the token of each waiter in the order of the queue, or 0 if its acquire failed.
 	tokens  []uint64
 	waiters sync.WaitGroup
-	// endWaits makes the waiters give up.
-	endWaits context.CancelFunc
 
 	failedCalls, lostLocks atomic.Int64
 	lostPlaces             int
@@ -61,6 +61,9 @@ func main() {
 	flag.Parse()
 
 	f := &fleet{clients: make([]*client.Client, *size), held: make([]*client.Lock, *size), tokens: make([]uint64, min(*size-1, maxWaiters))}
+	ctx, giveUp := context.WithCancel(context.Background())
+	defer giveUp()
+	f.giveUp = giveUp
 	steps := map[string]func(context.Context){"connect": f.connect, "call": f.call, "release": f.release}
 	if *hasFirewall {
 		wall := new(firewall)
@@ -68,7 +71,7 @@ func main() {
 		steps["reset"] = wall.reset
 	}
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
-		steps[input.Text()](context.Background())
+		steps[input.Text()](ctx)
 		dials, connects := f.totals()
 		fmt.Printf("bench\t%d %d %d %d %d\n", f.failedCalls.Load(), f.lostLocks.Load(), f.lostPlaces, dials-f.firstDials, connects-f.firstConnects)
 	}
@@ -128,12 +131,10 @@ func (f *fleet) connect(ctx context.Context) {
 	})
 
 	f.blocker = must(f.clients[0].Acquire(ctx, queueKey))
-	waitCtx, endWaits := context.WithCancel(ctx)
-	f.endWaits = endWaits
 	for place := range f.tokens {
 		// A node tells its oldest connections first, so the front of the queue is told last.
 		c := f.clients[(len(f.tokens)-place)*(len(f.clients)-1)/len(f.tokens)]
-		f.waiters.Go(func() { f.wait(waitCtx, c, place) })
+		f.waiters.Go(func() { f.wait(ctx, c, place) })
 		for must(c.Query(ctx, queueKey)).Waiters <= place {
 			time.Sleep(time.Millisecond)
 		}
@@ -170,7 +171,7 @@ func (f *fleet) call(ctx context.Context) {
 func (f *fleet) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
-	context.AfterFunc(ctx, f.endWaits)
+	context.AfterFunc(ctx, f.giveUp)
 	f.each(gently, func(i int) { f.giveBack(ctx, f.held[i]) })
 	f.giveBack(ctx, f.blocker)
 	f.waiters.Wait()
