@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -38,11 +37,9 @@ type routeConfig struct {
 }
 
 type handlerConfig struct {
-	Handler        string         `json:"handler"`
-	Policies       []policyConfig `json:"connection_policies"`
-	Routes         []routeConfig  `json:"routes"`
-	Allow          []string       `json:"allow"`
-	FallbackPolicy string         `json:"fallback_policy"`
+	Handler  string         `json:"handler"`
+	Policies []policyConfig `json:"connection_policies"`
+	Routes   []routeConfig  `json:"routes"`
 }
 
 // paths returns the guarantees of each path that leads to a lock handler.
@@ -99,7 +96,7 @@ func followHandlers(handlers []json.RawMessage, p path, found *[]path) []path {
 		case "tls":
 			p.tls, p.verified = true, p.verified || h.requiresCertificate()
 		case "proxy_protocol":
-			p.proxied = p.proxied || len(h.Allow) > 0 || !strings.EqualFold(h.FallbackPolicy, "ignore") && h.FallbackPolicy != ""
+			p.proxied = true // The handler also uses a header from outside its "allow" ranges.
 		case "subroute":
 			var out []path
 			for _, through := range followRoutes(h.Routes, []path{p}, found) {

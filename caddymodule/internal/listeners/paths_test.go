@@ -7,7 +7,7 @@ import (
 	"github.com/mholt/caddy-l4/layer4"
 )
 
-// A trusted PROXY header can claim any source address, which defeats remote_ip.
+// A PROXY header can claim any source address, which defeats remote_ip.
 func TestRemoteIPMatcherRestrictsClients(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -18,7 +18,7 @@ func TestRemoteIPMatcherRestrictsClients(t *testing.T) {
 		{"", `"10.1.2.3","10.1.2.4/32","127.0.0.1"`, false},
 		{"", `"127.0.0.1","10.0.0.0/8"`, true},
 		{"", `"127.0.0.1/1"`, true},
-		{`{"handler":"proxy_protocol"},`, `"127.0.0.1"`, false},
+		{`{"handler":"proxy_protocol"},`, `"127.0.0.1"`, true},
 		{`{"handler":"proxy_protocol","allow":["10.0.0.0/8"]},`, `"127.0.0.1"`, true},
 		{`{"handler":"proxy_protocol","fallback_policy":"USE"},`, `"127.0.0.1"`, true},
 	} {
