@@ -27,5 +27,6 @@
 //     leader marks such records as unconfirmed.
 //   - After a change of the active node, only the few most telling records of a deep queue explain a wait.
 //     Time that they do not cover is unknown. The same holds if a node steps down and becomes active again.
-//   - A holder that a merge removes leaves no trace, so its part of a wait is unknown.
+//   - A holder that a merge removes leaves no trace, so its part of a wait is unknown. Or that part goes
+//     to an earlier waiter that needed more than the other holders had left, such as two members of a pool.
 package past

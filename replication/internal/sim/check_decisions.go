@@ -38,7 +38,7 @@ func (w *world) decided(p *process, e *lockcore.Effect) {
 		w.decidedInQuorum(p, key, e)
 		return
 	}
-	w.restartModel.noteEnd(e)
+	w.restartModel.noteEnd(p.host, e)
 	merged := false
 	if e.Kind == lockcore.Granted {
 		if merged = !w.checkGrant(p, key, e); merged {

@@ -233,6 +233,11 @@ func (c *chronicle) refute(a *answer, cause *adminapi.Cause, complete bool) span
 	case adminapi.PartHeld:
 		return times.Minus(full...).Over(roomBlur).Plus(withoutHold(cause)...)
 	case adminapi.PartBehind:
+		// A holder that a merge removes leaves no trace, so its member of a pool seems to have had room. The
+		// history then blames an earlier waiter that wanted several members. That waiter must still have been ahead.
+		if a.IsForPool() {
+			overlooked = overlooked.Minus(c.evictedHolds(membersOf(a.wants))...)
+		}
 		return times.Minus(c.timeBehind(a, cause.Who)...).Plus(overlooked...)
 	case adminapi.PartOutage:
 		return slices.DeleteFunc(times, func(s spans.Span) bool {

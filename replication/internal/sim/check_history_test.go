@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/spans"
+	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 )
 
 // stalledQuorum lets carl wait for anna, for bert, and for a quorum that has lost its majority. The lease of
@@ -123,6 +126,44 @@ func TestCheckOfTheHistoryFindsBriefBlameOnTheWrongJob(t *testing.T) {
 	} {
 		if err == nil {
 			t.Errorf("blame on %s passes", name)
+		}
+	}
+}
+
+// In each case, anna holds the keys for two seconds, while bert and then carl wait. Carl's record blames a waiter.
+func TestCheckOfTheHistoryExcusesBlameOnAWaiterOnlyForAnEvictedHolderOfAPool(t *testing.T) {
+	t.Parallel()
+	pool, key := shards.Wants{Key: "gpu{0..1}", Take: 1}, shards.Wants{Key: "gpu0"}
+	for name, test := range map[string]struct {
+		wants   shards.Wants
+		evicted bool
+		blamed  string
+		excused bool
+	}{
+		"an evicted holder of a pool":          {pool, true, "bert", true},
+		"a holder that was not evicted":        {pool, false, "bert", false},
+		"an evicted holder of a key":           {key, true, "bert", false},
+		"a waiter that was never in the queue": {pool, true, "dora", false},
+	} {
+		waited := spans.Span{Until: 2 * time.Second}
+		exclusive := []limitChange{{limit: lockcore.Exclusive}}
+		c := newChronicle()
+		c.reigns = []*spans.Span{{Until: ongoing}}
+		c.stays["gpu0"] = []*stay{{Span: waited, client: "anna", token: 1, limits: exclusive, evicted: test.evicted}}
+		c.stays["gpu1"] = []*stay{{Span: waited, client: "anna", token: 2, limits: exclusive}}
+		c.stays[test.wants.Key] = append(c.stays[test.wants.Key], &stay{Span: waited, client: "bert"})
+		c.requests[test.wants.Key] = []time.Duration{0}
+
+		a := answer{wants: test.wants}
+		a.Who.Client, a.Wants = "carl", &adminapi.Wants{Take: test.wants.Take}
+		a.From, a.Until = epoch, epoch.Add(waited.Until)
+		a.ID = uint64(a.Until.UnixNano()) //nolint:gosec // it is a time
+		wrong := c.refute(&a, &adminapi.Cause{
+			Reason: adminapi.PartBehind, Who: &adminapi.Owner{Client: test.blamed},
+			Times: []adminapi.Stretch{{From: a.From, Until: a.Until}},
+		}, true)
+		if excused := len(wrong) == 0; excused != test.excused {
+			t.Errorf("%s: got the wrong times %v, want the blame excused: %t", name, wrong, test.excused)
 		}
 	}
 }

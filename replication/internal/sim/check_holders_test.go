@@ -136,7 +136,7 @@ var holderViolations = []struct {
 		s.w.checkRestored()
 	}},
 	{"a restart revives the second holder", "no-return", func(s semaphoreScene) {
-		s.w.plan.class, s.w.restartModel.freed[s.model().held[1].token] = restarts, true
+		s.w.plan.class, s.w.restartModel.freedBy[s.model().held[1].token] = restarts, s.node("b")
 		s.w.checkNoneRevived(s.a)
 	}},
 }
@@ -149,6 +149,31 @@ func TestChecksDetectViolationsAmongHolders(t *testing.T) {
 			c.cause(s)
 			if err := s.w.failure; err == nil || !strings.HasPrefix(err.Error(), c.invariant) {
 				t.Errorf("got %v, want a violation of %s", err, c.invariant)
+			}
+		})
+	}
+}
+
+func TestNodeInDoubtMayReviveOnlyALockThatAnotherHostEnded(t *testing.T) {
+	t.Parallel()
+	for endedBy, wantFailure := range map[string]bool{"a": true, "b": false} {
+		t.Run("ended by "+endedBy, func(t *testing.T) {
+			s := newStory(t, 1)
+			s.do("the cluster is a, b")
+			s.do("a is stopped")
+			s.do("b is stopped")
+			s.do("a starts")
+			s.do("+ 61s")
+			s.do("a serves in doubt")
+			s.do("anna dials a")
+			s.do("anna> A#1 60 0 orders/1")
+
+			a := s.running("a")
+			token := a.term.keys[sceneKey].held[0].token
+			s.w.plan.class, s.w.restartModel.freedBy[token] = restarts, s.node(endedBy)
+			s.w.checkNoneRevived(a)
+			if err := s.w.failure; (err != nil) != wantFailure {
+				t.Errorf("got the failure %v, want one: %t", err, wantFailure)
 			}
 		})
 	}

@@ -14,8 +14,9 @@ type restartModel struct {
 	// that clients have withdrawn.
 	ended     map[uint64]bool
 	cancelled map[keyedAcquire]bool
-	// freed holds the tokens that a node has had, and has released or let expire.
-	freed map[uint64]bool
+	// freedBy holds the tokens that a node has had, and has released or let expire, with the host of the
+	// last node that did.
+	freedBy map[uint64]*host
 	// saved holds the locks that the last node to stop has saved.
 	saved *inventory
 }
@@ -26,7 +27,7 @@ type keyedAcquire struct {
 }
 
 func newRestartModel() restartModel {
-	return restartModel{freed: map[uint64]bool{}, ended: map[uint64]bool{}, cancelled: map[keyedAcquire]bool{}}
+	return restartModel{freedBy: map[uint64]*host{}, ended: map[uint64]bool{}, cancelled: map[keyedAcquire]bool{}}
 }
 
 // noteCancel records a withdrawn acquire, whether or not it held the key.
@@ -36,11 +37,11 @@ func (r *restartModel) noteCancel(e *lockcore.Effect) {
 	}
 }
 
-// noteEnd records the token of an effect that ends a lock.
-func (r *restartModel) noteEnd(e *lockcore.Effect) {
+// noteEnd records the token of an effect with which a host ends a lock.
+func (r *restartModel) noteEnd(h *host, e *lockcore.Effect) {
 	switch {
 	case e.Kind == lockcore.Released, e.Kind == lockcore.Expired:
-		r.ended[e.Token], r.freed[e.Token] = true, true
+		r.ended[e.Token], r.freedBy[e.Token] = true, h
 	case e.Kind == lockcore.Refused && e.Op != lockcore.OpAcquire:
 		r.ended[e.Token] = true
 	}
@@ -52,16 +53,23 @@ func (w *world) checkNotRevived(p *process, key string, token uint64, by acquire
 	if w.plan.class != restarts {
 		return
 	}
-	if w.restartModel.freed[token] {
+	if w.restartModel.freedBy[token] != nil {
 		w.fail("no-return", "%s holds %s with token %d for %s again after the lock had ended", p.host.name, key, token, by.client)
 	}
 }
 
 // checkNoneRevived runs checkNotRevived on every lock of a node that has just become active.
+//
+// A node that has waited in vain for a peer serves from its own older copy, and reports a doubt. That copy
+// lacks the peer's last releases, as it lacks the peer's last grants. So a node in doubt may hold a lock
+// that another host has ended, but none that it has ended itself.
 func (w *world) checkNoneRevived(p *process) {
-	inv := takeInventory(p)
+	inv, inDoubt := takeInventory(p), p.node.Status().Doubt != nil
 	for _, key := range inv.keys {
 		for _, held := range inv.held[key] {
+			if inDoubt && w.restartModel.freedBy[held.token] != p.host {
+				continue
+			}
 			w.checkNotRevived(p, key, held.token, held.acquire)
 		}
 	}

@@ -73,4 +73,8 @@ var poolCorpus = map[uint64]Options{
 	9104002463: quorumWithPools,
 	// The simulator rolled a node back after a crash, which the manual does not allow.
 	173847618912750: sharedWithPools,
+	// A merge removed the holder of a pool's member, and its time went to an earlier waiter that wanted two.
+	77133698563480: quorumWithPools,
+	// A node served in doubt from its older copy, with a lock that its stopped peer had released.
+	77133698565601: sharedWithPools,
 }
