@@ -1,6 +1,9 @@
 package docs
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -18,7 +21,28 @@ func newOwnCaddy(t *testing.T, options string) (r *reader, export string) {
 	return r, r.block("docs/start/install.md", "storage export")
 }
 
-func TestImportOfAnExportRestoresCertificatesAndKeepsLaterLocks(t *testing.T) {
+// addSite writes the files that Caddy keeps for a site into a folder of the reader. They have about their
+// real sizes, which differ from site to site, and no two lines are equal.
+func (r *reader) addSite(folder string, site int) {
+	r.t.Helper()
+	host := fmt.Sprintf("site%d.example.com", site)
+	prefix := "certificates/acme/" + host + "/" + host
+	for name, size := range map[string]int{
+		prefix + ".crt": 2800 + 37*site, prefix + ".key": 227, prefix + ".json": 150 + site, "ocsp/" + host: 503,
+	} {
+		var text []byte
+		for line := 0; len(text) < size; line++ {
+			text = fmt.Appendf(text, "%d %s\n", line, name)
+		}
+		path := filepath.Join(r.home, folder, name)
+		must(r.t, os.MkdirAll(filepath.Dir(path), 0o700))
+		must(r.t, os.WriteFile(path, text[:size], 0o600))
+	}
+}
+
+// Caddy does not pad its archive to tar's records of 10 KiB. "tar --delete" then damages it at most sizes,
+// and still succeeds, unless it is told the blocking factor.
+func TestImportOfAnExportRestoresEveryByteOfTheSitesAndKeepsLaterLocks(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ option, folder, leftOut string }{
 		"default storage": {folder: ".local/share/caddy"},
@@ -27,17 +51,26 @@ func TestImportOfAnExportRestoresCertificatesAndKeepsLaterLocks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r, export := newOwnCaddy(t, c.option)
-			certificate := c.folder + "/certificates/site.crt"
-			r.run("mkdir -p " + c.folder + "/certificates; echo certified >" + certificate)
 			r.run("caddylock acquire before --lease 1h")
-			r.run(strings.TrimSuffix(export, c.leftOut))
-			if got := r.run("tar --list --file storage.tar"); strings.Contains(got, "lock/") {
-				t.Errorf("the export still has files of the node:\n%s", got)
+			const mostSites = 12
+			for site := 1; site <= mostSites; site++ {
+				r.addSite(c.folder, site)
+				r.addSite("original", site)
+				r.run(strings.TrimSuffix(export, c.leftOut))
+				if got := r.run("tar --list --file storage.tar"); strings.Contains(got, "lock/") {
+					t.Errorf("the export of %d sites still has files of the node:\n%s", site, got)
+				}
+
+				if site == mostSites {
+					r.run("caddylock acquire after --lease 1h")
+				}
+				r.run("cd " + c.folder + "; rm -r certificates ocsp")
+				r.run("caddy storage import --config Caddyfile --input storage.tar")
+				for _, part := range []string{"/certificates", "/ocsp"} {
+					r.run("diff --recursive --brief original" + part + " " + c.folder + part)
+				}
 			}
 
-			r.run("caddylock acquire after --lease 1h; rm " + certificate)
-			r.run("caddy storage import --config Caddyfile --input storage.tar")
-			r.expect("cat "+certificate, "^certified$")
 			r.run("caddy stop")
 			r.repeat("caddy start") // It fails until the old process has left the data directory.
 			for _, key := range []string{"before", "after"} {
