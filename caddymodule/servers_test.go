@@ -22,18 +22,18 @@ func layer4Block(addr string) string {
 // The kernel would split the connections between two servers at one address.
 func TestConflictingAddressesAreRejected(t *testing.T) {
 	freshDirs(t)
-	const example = "beside-https.caddyfile"
+	const advice = "either of them; use another port for locks"
 	const site = "www.example.com {\n}\n"
 	for _, c := range []struct {
 		what, config string
 		want         []string
 	}{
-		{"HTTPS", "{\n" + layer4Block(":443") + "}\n" + site, []string{"locks are served at :443", "the web server srv0 listens at :443", example}},
+		{"HTTPS", "{\n" + layer4Block(":443") + "}\n" + site, []string{"locks are served at :443", "the web server srv0 listens at :443", advice}},
 		{"HTTPS in another spelling", "{\n" + layer4Block("0.0.0.0:443") + "}\n" + site, []string{"0.0.0.0:443", "the web server srv0 listens at :443"}},
 		{"HTTPS in a range", "{\n" + layer4Block(":440-450") + "}\n" + site, []string{":440-450", "srv0 listens at :443"}},
-		{"HTTPS at another port", "{\nhttps_port 8443\n" + layer4Block(":8443") + "}\n" + site, []string{"srv0 listens at :8443", example}},
+		{"HTTPS at another port", "{\nhttps_port 8443\n" + layer4Block(":8443") + "}\n" + site, []string{"srv0 listens at :8443", advice}},
 		{"HTTPS at one address", "{\n" + layer4Block("127.0.0.1:443") + "}\n" + site[:len(site)-2] + "bind localhost\n}\n", []string{"127.0.0.1:443", "localhost:443"}},
-		{"redirects", "{\n" + layer4Block(":80") + "}\n" + site, []string{"locks are served at :80", "redirect from HTTP to HTTPS", example}},
+		{"redirects", "{\n" + layer4Block(":80") + "}\n" + site, []string{"locks are served at :80", "redirect from HTTP to HTTPS", advice}},
 		{"redirects at another port", "{\nhttp_port 8080\n" + layer4Block(":8080") + "}\n" + site, []string{"locks are served at :8080", "redirect from HTTP to HTTPS"}},
 		{"the default admin endpoint", "{\n" + layer4Block("127.0.0.1:2019") + "}\n", []string{"127.0.0.1:2019", "the admin endpoint listens at localhost:2019"}},
 		{"the admin endpoint of this machine", "{\n" + layer4Block(":2019") + "}\n", []string{":2019", "the admin endpoint listens at localhost:2019"}},
@@ -43,6 +43,9 @@ func TestConflictingAddressesAreRejected(t *testing.T) {
 		{"locks with TLS", "{\n" + layer4Block(":7301") + "layer4 {\n:7301 {\nroute {\ntls\nlock\n}\n}\n}\n}\n", []string{"locks are served at :7301", "listens at :7301"}},
 	} {
 		_, err := validateWithLog(t, c.config)
+		if err != nil && strings.Contains(err.Error(), "beside-https") {
+			t.Errorf("locks beside %s: %v, want no advice to share a site's port", c.what, err)
+		}
 		for _, want := range c.want {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("locks beside %s: %v, want %q", c.what, err, want)
@@ -78,6 +81,26 @@ func TestNonConflictingAddressesAreAccepted(t *testing.T) {
 	} {
 		if _, err := validateWithLog(t, config); err != nil {
 			t.Errorf("%s: %v", what, err)
+		}
+	}
+}
+
+// If this test fails after an upgrade of caddy-l4, try beside-https.caddyfile with 50 visitors at once. If
+// their handshakes succeed, remove the warning here and in the manual.
+func TestOnlyLockInAListenerWrapperLogsTheFaultOfCaddyL4(t *testing.T) {
+	freshDirs(t)
+	const otherWrapper = "servers {\nlistener_wrappers {\nlayer4 {\n@ssh ssh\nroute @ssh {\necho\n}\n}\ntls\n}\n}\n"
+	for what, c := range map[string]struct {
+		config   string
+		warnings int
+	}{
+		"two routes in a wrapper":  {configFile(t, "../packaging/caddyfiles/beside-https.caddyfile"), 1},
+		"a port of its own":        {"{\n" + layer4Block("127.0.0.1:7301") + "}\n:8080 {\n}\n", 0},
+		"a wrapper without a lock": {"{\n" + otherWrapper + layer4Block("127.0.0.1:7301") + "}\n:8080 {\n}\n", 0},
+	} {
+		log, err := validateWithLog(t, c.config)
+		if err != nil || strings.Count(log, "give locks a port of their own") != c.warnings {
+			t.Errorf("%s: %v, want %d warnings, with the log\n%s", what, err, c.warnings, log)
 		}
 	}
 }

@@ -65,8 +65,7 @@ func Bindings(ctx caddy.Context, locks []Server) (found []Binding) {
 			if name == "remaining_auto_https_redirects" {
 				description = "the redirect from HTTP to HTTPS, which 'auto_https disable_redirects' turns off,"
 			}
-			add(Server{App: "http", Name: name, Listen: parseListen(streamAddresses(server))}, description,
-				"use another port for locks, or share this one as packaging/caddyfiles/beside-https.caddyfile does")
+			add(Server{App: "http", Name: name, Listen: parseListen(streamAddresses(server))}, description, "use another port for locks")
 		}
 	}
 	for _, addr := range parseListen(adminListen(ctx)) {
