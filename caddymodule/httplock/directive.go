@@ -148,6 +148,7 @@ func (d *Directive) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("lock %s: %w", d.Key, err)
 	}
 	awaitRequestsAtExit(ctx)
+	d.limiter.WarnOfCache(d.Key)
 
 	warn := func(advice string) {
 		option.Warn(log, option.Oddity{Path: fmt.Sprintf("lock %q", d.Key), Advice: advice})

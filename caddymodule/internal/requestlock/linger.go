@@ -3,6 +3,8 @@ package requestlock
 import (
 	"net/http"
 	"time"
+
+	"go.uber.org/zap"
 )
 
 // lingering is the part of a response that lets its handlers outlast the caller. Many back ends work on
@@ -15,6 +17,18 @@ type lingering struct {
 
 	callerLeft bool
 	timer      *time.Timer
+}
+
+// WarnOfCache warns if the requests of the directive with this key linger behind a cache. Call it only in
+// Provision.
+//
+// When a caller leaves, cache-handler 0.16 lends its buffer to the next caller, while the lingering request
+// still writes to it. Dropping that late answer is no remedy, because retries then get an empty 200 or a 499.
+func (l *Limiter) WarnOfCache(key string) {
+	if l.Linger > 0 && l.Place.FollowsCache(key) {
+		warn("a cache runs first, and can give the answer for a caller that has left to another caller; "+
+			"write 'linger off', and do not use hold_until_answered", zap.String("key", key))
+	}
 }
 
 // allowLingering applies the settings of a limiter that the request has passed.
