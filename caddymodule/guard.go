@@ -38,13 +38,13 @@ func init() {
 // A connection is pending until it completes the TLS handshake and reaches the `lock` handler,
 // which it must do within `handshake_timeout`. At most half of `max_connections` may be pending.
 // Beyond that, each new connection evicts the oldest pending one, so silent clients cannot lock
-// others out.
+// others out. Put the guard after `proxy_protocol`, which would otherwise clear that timeout.
 //
 // With access rules, a connection stays pending until its client is known to have some right, and
 // evictions start with the address that has the most pending connections.
 //
-// Each core computes one handshake at a time. If more arrive, the newest goes first, and one whose
-// client has left is dropped.
+// At most GOMAXPROCS handshakes compute at a time. If more arrive, the newest goes first, and one
+// whose client has left is dropped.
 type Guard struct {
 	// How long a connection may take to reach the lock handler. From 100ms to 10m. Default: 10s.
 	HandshakeTimeout caddy.Duration `json:"handshake_timeout,omitempty"`

@@ -22,7 +22,7 @@ type Conn struct {
 	queue *Queue
 
 	hello helloFinder
-	// waited reports whether the hello found all cores taken.
+	// waited reports whether the hello found no room for its turn.
 	waited bool
 	// ahead delivers the byte that follows the hello. It is nil unless a read of that byte is outstanding.
 	ahead chan byteRead

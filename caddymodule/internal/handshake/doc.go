@@ -10,7 +10,7 @@
 //
 // # Invariants
 //
-//  1. No more turns run than there are cores, and a hello waits only while that many run.
+//  1. At most GOMAXPROCS turns run, and a hello waits only while that many run.
 //  2. The newest hello gets the next turn, because its client will wait longest. So a peer that dials
 //     during a rush does not wait for the clients that came before it.
 //  3. A hello leaves the queue when its connection ends or reaches its deadline.

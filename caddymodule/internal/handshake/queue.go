@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// Queue gives out one turn for each core, the newest request first. The zero value is ready to use. A
+// Queue lets GOMAXPROCS turns run at once, the newest request first. That is usually one for each core,
+// but a server with an event loop raises it to two on a single core. The zero value is ready to use. A
 // Queue and its turns are safe for concurrent use.
 type Queue struct {
 	mu      sync.Mutex
@@ -27,7 +28,7 @@ type Turn struct {
 	running bool
 }
 
-// Join returns a new turn, which has already begun if a core is free. The caller must end it.
+// Join returns a new turn, which has already begun if there is room for it. The caller must end it.
 func (q *Queue) Join() (t *Turn, begun bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -53,7 +54,8 @@ func (t *Turn) End() {
 	}
 }
 
-// beginTurns fills the free cores. Their number can change with the container's limit. The caller holds mu.
+// beginTurns begins as many waiting turns as there is room for. It reads GOMAXPROCS each time, because a
+// start or a reload can raise it for the event loop. The caller holds mu.
 func (q *Queue) beginTurns() {
 	for q.waiting.Len() > 0 && q.running < runtime.GOMAXPROCS(0) {
 		t := q.waiting.Remove(q.waiting.Back()).(*Turn)
