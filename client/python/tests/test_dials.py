@@ -96,6 +96,61 @@ def test_late_timers_do_not_add_up():
     assert stage.core.now == 5.125
 
 
+class SilentStage(Stage):
+    """No dial gets an answer. The server accepts each after a time."""
+
+    def __init__(self, accepts_after, **options):
+        self.accepts_after = accepts_after
+        super().__init__(**options)
+
+    def serve(self, connection):
+        if not connection.error:
+            self.dials.append(self.core.now)
+            self.core.timers.set(Acceptance(connection), self.core.now + self.accepts_after)
+
+
+class Acceptance:
+    def __init__(self, connection):
+        self.connection = connection
+
+    def wake(self):
+        self.connection.dial_time.accepted = True
+
+
+@pytest.mark.parametrize(("accepts_after", "later_dials"), [(0, 3), (4, 18), (3600, 18)])
+def test_only_a_round_that_the_server_had_time_to_answer_ends_the_spares(
+    accepts_after, later_dials
+):
+    stage = SilentStage(accepts_after, unavailable_after=60)
+    stage.acquire()
+    stage.advance(4.9)
+    assert len(stage.dials) == 6
+    stage.advance(15)
+    assert len(stage.dials) == 6 + later_dials
+
+
+def test_a_dial_that_the_server_closes_while_the_program_is_blocked_is_not_unanswered():
+    stage = SilentStage(0, unavailable_after=60)
+    stage.acquire()
+    dials = list(stage.core.pool.connections)
+    stage.core.now += 11
+    stage.advance(0)
+    for dial in dials:
+        dial.close("the server closed the connection")
+    stage.dials.clear()
+    stage.advance(4.9)
+    assert len(stage.dials) == 6
+
+
+def test_calls_fail_after_five_seconds_while_a_link_stands_aside():
+    stage = SilentStage(0)
+    for _ in range(30):
+        stage.advance(0.75)
+        acquire = stage.acquire()
+        stage.advance(5.25)
+        assert isinstance(acquire.error, Unavailable)
+
+
 def test_an_error_names_a_lookup_that_hangs(monkeypatch):
     done = threading.Event()
 

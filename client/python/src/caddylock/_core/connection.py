@@ -48,6 +48,7 @@ class RoleObserver(Protocol):
 
     def notice(self, connection: Connection, address: str, generation: int) -> None: ...
     def mark_active(self, connection: Connection) -> None: ...
+    def wake_waiting(self) -> None: ...
 
 
 class Shortcut(Protocol):
@@ -119,6 +120,7 @@ class Connection:
         # The tags of the acquires that a notice took off this connection. Their grants are not
         # stray, because the resend collects the same token, or the cancellation frees it.
         self.rerouted: set[int] = set()
+        self.forgotten_renewals: set[int] = set()  # tags that are unanswered, but not pending
         # A server replies in the order of its decisions, so it decided every further reply
         # after the newest answered request was sent.
         self.last_echo = -inf
@@ -151,6 +153,11 @@ class Connection:
             if other is not self and other.number not in self._given_up:
                 self._given_up.add(other.number)
                 self.write(b"X %d\n" % other.number)
+
+    def forget(self, attempt: Attempt) -> None:
+        """Stop waiting for the reply to an attempt."""
+        if self.pending.pop(attempt.tag, None) and attempt.request.kind == b"K":
+            self.forgotten_renewals.add(attempt.tag)
 
     def receive(self, data: bytes) -> None:
         """Process bytes from the server."""
@@ -185,6 +192,14 @@ class Connection:
             self._handle_hello(reply)
         elif attempt := self.pending.get(reply.tag) if reply.tag else self._oldest_match(reply):
             self._deliver(attempt, reply)
+        else:
+            self._handle_unmatched(reply)
+
+    def _handle_unmatched(self, reply: wire.Reply) -> None:
+        if reply.tag in self.forgotten_renewals:
+            self.forgotten_renewals.remove(reply.tag)
+            if not self.forgotten_renewals:
+                self._observer.wake_waiting()
         elif self.abilities.is_answered_by(reply):
             self.abilities.learn(reply)
             self._pool.outcomes_taken = b"outcome" in self.abilities.names

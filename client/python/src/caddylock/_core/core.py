@@ -88,7 +88,9 @@ class Core(Session):
             return
         self._close_by = min(self._close_by, self.now + RELEASE_TIMEOUT)
         self.closing = True
+        self.router.wake_waiting()
         for operation in list(self.operations):
+            operation.hurry()
             if not operation.survives_close and not operation.ended:
                 operation.fail(ClientClosed(CLOSED))
         # A thread adds its block and then checks the lock. With the opposite order here, either

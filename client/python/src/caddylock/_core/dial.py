@@ -21,13 +21,18 @@ class DialTime:
         self._slice = core.settings.dial_timeout / _SLICES
         self._used, self._allowed = 0, _SLICES
         self.slice_end = core.now + self._slice
-        self.looking_up = False  # The runner sets it.
+        self.looking_up = self.accepted = False  # The runner sets them.
+        # Whether the dial was waiting for the server's answer at half of its time. That leaves out
+        # a refused or lost dial, a slow lookup and a blocked program.
+        self.unanswered = False
 
     def end_slice(self) -> None:
         """Count the slice that is over, and begin the next."""
         self._used += 1
         # A slight delay shortens the next slice, so that an idle program gives up on time.
         self.slice_end = max(self.slice_end + self._slice, self._core.now + self._slice / 2)
+        if self._used == _SLICES // 2:
+            self.unanswered = self.accepted
         slow_lookup = self.looking_up and self._used == _SLOW_LOOKUP_SLICES
         if slow_lookup and not self._core.settings.dial_timeout_set:
             self._allowed += _GRACE_SLICES

@@ -45,6 +45,7 @@ class Hold:
     renewals: tuple[Operation, ...] = ()  # Only the first is being sent.
     in_transit: tuple[Connection, ...] = ()  # They may still carry renewals.
     shortest_in_transit = inf
+    in_transit_since = -inf  # when the last of those renewals ended
 
     def __init__(self, holds: Holds, caller: Caller, key: bytes, token: int, terms: Terms) -> None:
         self._holds = holds
@@ -78,6 +79,16 @@ class Hold:
         self._holds.add(self)
         self.schedule()
         return guessed
+
+    def patience_with_renewals(self) -> float:
+        """Return when to give up the connections that may still carry renewals.
+
+        Their server may only be slow, so they get as long as a ping. The lock matters more than a
+        connection, so they get at most half of its time.
+        """
+        now = self.core.now
+        half_time = now + (self.deadline - self.margin - now) / 2
+        return min(self.in_transit_since + self.core.settings.ping_timeout, half_time)
 
     def renewal_interval(self) -> float:
         """Return the pause that leaves two thirds of the lease for an outage, before the margin."""

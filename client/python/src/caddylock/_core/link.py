@@ -17,6 +17,9 @@ _SPARE_DELAYS = (1.0, 3.0)
 # The time before the first redial of a node that a takeover has left behind. It is below the
 # default failure timeout, after which that node would replace a successor that hangs.
 _MOVED_ON_DELAY = 1.0
+# A link stands aside for this many dial timeouts. By default, that is about the time that a holder
+# has to come back.
+_STAND_ASIDE_TIMEOUTS = 4
 
 _log = logging.getLogger("caddylock")
 
@@ -31,7 +34,12 @@ class LinkObserver(RoleObserver, Protocol):
 
 
 class Link:
-    """Maintains a connection to one address."""
+    """Maintains a connection to one address.
+
+    A server that accepts a dial and leaves it unanswered is probably busy with a rush of clients.
+    So after such a round the link starts no spares, and one of the two links to a single address
+    stands aside. Every client then gets a first connection before any gets a second.
+    """
 
     def __init__(
         self, core: Context, pool: Pool, observer: LinkObserver, address: str, first_dial: float
@@ -43,9 +51,12 @@ class Link:
         self.connection: Connection | None = None
         self.error: Exception | str = ""
         # When a dial last failed. A broken connection does not count, because a request that used
-        # it has already counted a failed attempt.
+        # it has already counted a failed attempt. The link keeps failing while it stands aside.
         self.failed_at = -inf
         self.failed_dials = 0
+        self.twin: Link | None = None  # the other link to a single address
+        self._unanswered = False  # The server accepted the last round, and did not answer.
+        self._aside_until = -inf
         self._dialling: Connection | None = None
         self._spares: list[Connection] = []  # of the current dial, including those that failed
         self._newest_dial_began = -inf
@@ -59,8 +70,9 @@ class Link:
         if self._stopped or self._dialling or (self.connection and not self._replacing):
             return
         now = self.core.now
-        if now < self._dial_at:
-            self.core.timers.set(self, self._dial_at)
+        due = max(self._dial_at, self._aside_until)
+        if now < due:
+            self.core.timers.set(self, due)
             return
         self._dial_at = now + jitter(REDIAL_INTERVAL)
         self._earliest_dial = now + jitter(MIN_REDIAL_INTERVAL)
@@ -85,7 +97,7 @@ class Link:
             self._spares.append(Connection(self.core, self._pool, self, self._observer))
 
     def _needs_spare(self) -> bool:
-        if not self._dialling or len(self._spares) == len(_SPARE_DELAYS):
+        if not self._dialling or self._unanswered or len(self._spares) == len(_SPARE_DELAYS):
             return False
         return self.core.now >= self._newest_dial_began + _SPARE_DELAYS[len(self._spares)]
 
@@ -117,7 +129,7 @@ class Link:
         if self.connection:
             self.connection.drain()
         self.connection, self._dialling, self._replacing = connection, None, False
-        self.error, self.failed_dials = "", 0
+        self.error, self.failed_dials, self._unanswered = "", 0, False
         self._dial_at = self._earliest_dial - MIN_REDIAL_INTERVAL + jitter(REDIAL_INTERVAL)
         _log.debug("connected to %s", self.address)
         self._observer.connected(connection, active_address)
@@ -131,6 +143,10 @@ class Link:
             self._dialling = None
             self._close_spares()
             self.failed_dials += 1
+            self._unanswered = connection.dial_time.unanswered
+            if self._unanswered and self._twin_suffices():
+                timeout = self.core.settings.dial_timeout
+                self._aside_until = now + jitter(_STAND_ASIDE_TIMEOUTS * timeout)
             self._report_failed_dial(connection.error)
         else:
             self.connection, self.error = None, connection.error
@@ -142,6 +158,28 @@ class Link:
             self._observer.disconnected(connection)
         self._schedule(self._dial_at)
 
+    def _stands_aside(self) -> bool:
+        return self.core.now < self._aside_until
+
+    def _twin_suffices(self) -> bool:
+        """Report whether the twin has the active node, or keeps a dial waiting at the busy server.
+
+        A connection to a standby does not do, because the address may also lead to the active node.
+        """
+        twin = self.twin
+        if not twin:
+            return False
+        if twin.connection:
+            return twin.connection.active
+        return twin._unanswered and not twin._stands_aside()
+
+    def recall(self) -> None:
+        """Start over, if the link stands aside for a twin that no longer suffices."""
+        if self._stands_aside() and not self._twin_suffices():
+            self._aside_until = self.failed_at = self.core.now
+            self._unanswered = False
+            self._schedule(self._dial_at)
+
     def dial_overdue(self, connection: Connection, reason: str) -> None:
         """Keep a dial that goes on for a slow lookup from extending a time that the program set."""
         if connection is self._dialling and self.core.settings.unavailable_after_set:
@@ -149,7 +187,7 @@ class Link:
 
     def _report_failed_dial(self, error: Exception | str) -> None:
         repeated = str(error) == str(self.error)
-        self.error, self.failed_at = error, self.core.now
+        self.error, self.failed_at = error, max(self.core.now, self._aside_until)
         if not repeated:
             _log.info("cannot connect to %s: %s", self.address, error)
         self._observer.dial_failed(self)

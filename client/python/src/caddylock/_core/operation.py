@@ -100,6 +100,9 @@ class Operation:
         """Finish without a reply."""
         self.finish(error)
 
+    def hurry(self) -> None:
+        """Stop sparing connections, because the client is closing."""
+
     def disown(self) -> None:
         """Stop, if the work belongs to the ID that the client has just given up."""
 

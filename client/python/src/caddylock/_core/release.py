@@ -13,7 +13,7 @@ from .connection import Attempt, Connection
 from .history import Abandoned
 from .hold import Hold, Holds
 from .operation import Group, Session
-from .request import LATE, Request
+from .request import FIRST_ATTEMPT_TIMEOUT, LATE, Request
 
 RELEASE_TIMEOUT = 5.0
 # An interrupt may end only a block's wait for work elsewhere. That work gets as long as a closing
@@ -119,6 +119,7 @@ class ReleaseHold(Release):
         self._free_at = max(hold.keep_until, self._end_of_unseen_work())
         if self._free_at > now:
             self.kind, self.give_up = b"K", hold.in_transit
+            self.give_up_at = hold.patience_with_renewals()
             self.prefer = hold.in_transit[-1] if hold.in_transit else None
         elif hold.abandoned:
             self._to_abandon = hold.abandoned
@@ -220,7 +221,12 @@ class ReleaseAll(Group):
 
 
 class Cancel(_Cleanup):
-    """Removes an acquire from the server, whether it waits there or was granted."""
+    """Removes an acquire from the server, whether it waits there or was granted.
+
+    A late attempt costs its connection, because the acquire may still be in transit there. A redial
+    would add to the load of a slow server, so the attempt gets as long as a ping. A client that is
+    closing has no such time, and must still free the key behind a half-open connection.
+    """
 
     kind, verb = b"C", "cancel the acquire of"
     outlasts_refusal = True
@@ -228,9 +234,23 @@ class Cancel(_Cleanup):
     def __init__(self, core: Session, acquire: Abandoned) -> None:
         super().__init__(core, acquire.key)
         self._target = acquire.tag
-        self.prefer = acquire.last
+        self.prefer = self._acquired_on = acquire.last
         self.give_up = (*acquire.unanswered, acquire.last) if acquire.last else acquire.unanswered
         self.end_by = core.now + _WAITER_EXPIRY + acquire.lease
+        if not core.closing:
+            self.attempt_timeout = max(FIRST_ATTEMPT_TIMEOUT, core.settings.ping_timeout)
+
+    def _use(self, connection: Connection) -> None:
+        # An attempt on any other connection would end the acquire's with an X.
+        if self._acquired_on and self._acquired_on in self.core.router.usable:
+            connection = self._acquired_on
+        super()._use(connection)
+
+    def hurry(self) -> None:
+        self.attempt_timeout = FIRST_ATTEMPT_TIMEOUT
+        if self.current:
+            self.reply_by = self.current.sent + FIRST_ATTEMPT_TIMEOUT
+            self._sleep(self.reply_by)
 
     def encode(self, tag: int) -> bytes:
         return b"C#%d %d %b\n" % (tag, self._target, self.key)

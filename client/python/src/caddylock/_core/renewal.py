@@ -64,7 +64,7 @@ class Renewal(RenewToken):
             self.attempt_timeout = max(wire.MIN_TIME, min(self.attempt_timeout, hold.lease / 6))
             # A shorter renewal that arrived after this one would shorten the lease unnoticed.
             if self.lease > hold.shortest_in_transit:
-                self.give_up = hold.in_transit
+                self.give_up, self.give_up_at = hold.in_transit, hold.patience_with_renewals()
             self._began = self.core.now
             super().begin()
 
@@ -124,6 +124,7 @@ class Renewal(RenewToken):
         hold = self._hold
         if self.in_transit:
             hold.in_transit = (hold.in_transit + self.in_transit)[-MAX_IN_TRANSIT:]
+            hold.in_transit_since = self.core.now
             hold.shortest_in_transit = min(hold.shortest_in_transit, self.lease)
         hold.renewals = tuple(other for other in hold.renewals if other is not self)
         if hold.renewals:

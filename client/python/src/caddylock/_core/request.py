@@ -10,6 +10,7 @@ from .connection import Attempt, Connection
 from .operation import Operation, Session
 from .timers import jitter
 
+FIRST_ATTEMPT_TIMEOUT = 1.0
 RETRY_INTERVAL = 0.2
 MAX_IN_TRANSIT = 256
 LATE = "timed out waiting for a reply"
@@ -26,7 +27,7 @@ class Request(Operation):
 
     kind = b""  # of the reply that means success
     verb = ""  # for error messages
-    attempt_timeout = 1.0
+    attempt_timeout = FIRST_ATTEMPT_TIMEOUT
     search_timeout: float | None = None  # None stands for the setting unavailable_after.
     outlasts_refusal = False  # It goes on although every server refuses the client.
     abilities_timeout = 0.0  # An attempt waits this long after the question for the abilities.
@@ -35,6 +36,7 @@ class Request(Operation):
     end_by = inf
     prefer: Connection | None = None  # for the first attempt
     give_up: tuple[Connection, ...] = ()  # before each attempt
+    give_up_at = -inf  # Until then, a renewal waits for the replies of earlier ones instead.
     in_transit: tuple[Connection, ...] = ()  # They carry attempts whose replies will not be seen.
     attempts = 0  # that a server may have executed
     current: Attempt | None = None
@@ -90,6 +92,10 @@ class Request(Operation):
         """Send an attempt, or first wait for the server's abilities if they matter."""
         abilities = connection.abilities
         self._stop_asking()
+        if self.give_up and self._awaits_earlier_renewals(connection):
+            self.core.router.waiting[self] = None
+            self._sleep(self.give_up_at)
+            return
         if not self.abilities_timeout:
             self._send(connection)
             return
@@ -110,6 +116,19 @@ class Request(Operation):
         else:
             self._send(connection)
 
+    def _awaits_earlier_renewals(self, connection: Connection) -> bool:
+        """Report whether an X on the connection would end another that may only be slow."""
+        if self.core.now >= self.give_up_at or self.core.closing:
+            return False
+        others = (c for c in self._to_give_up() if c is not connection and not c.error)
+        return any(other.address == connection.address for other in others)
+
+    def _to_give_up(self) -> tuple[Connection, ...]:
+        """Return `give_up`. A renewal leaves out the connections that have answered."""
+        if self.kind != b"K":
+            return self.give_up
+        return tuple(c for c in self.give_up if c.error or c.forgotten_renewals)
+
     def _stop_asking(self) -> None:
         if self._asked:
             self._asked.abilities.waiting.pop(self, None)
@@ -119,7 +138,7 @@ class Request(Operation):
         core, tag = self.core, self.new_tag()
         self.attempts += 1
         if self.give_up:
-            connection.give_up(self.give_up)
+            connection.give_up(self._to_give_up())
             connection.rerouted.discard(tag)  # A second grant on this connection would be stray.
         self.prepare(connection)
 
@@ -243,7 +262,7 @@ class Request(Operation):
         self._sleep(now)
 
     def _forget(self, attempt: Attempt) -> None:
-        attempt.connection.pending.pop(attempt.tag, None)
+        attempt.connection.forget(attempt)
         self.in_transit = (*self.in_transit, attempt.connection)[-MAX_IN_TRANSIT:]
 
     def end(self) -> None:

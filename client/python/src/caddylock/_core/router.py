@@ -35,6 +35,9 @@ class Router:
         if len(addresses) == 1:  # One broken connection must not stall all requests.
             addresses = addresses * 2
         self.configured = [Link(core, pool, self, address, core.now) for address in addresses]
+        if len(core.settings.addresses) == 1:
+            first, second = self.configured
+            first.twin, second.twin = second, first
         self.usable: list[Connection] = []
         self.waiting: dict[Sleeper, None] = {}  # woken when the routes change
         self.actives_found = 0
@@ -82,6 +85,12 @@ class Router:
 
     def _refresh(self) -> None:
         self._update_usable()
+        for link in self.configured:
+            link.recall()
+        self.wake_waiting()
+
+    def wake_waiting(self) -> None:
+        """Wake the requests that wait for a connection."""
         for request in self.waiting:
             self._core.timers.set(request, self._core.now)
         self.waiting.clear()

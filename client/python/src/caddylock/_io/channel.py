@@ -131,6 +131,7 @@ class Channel:
             if code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
                 raise OSError(code, os.strerror(code))
             self._connected, self._targets = True, []
+            self._connection.dial_time.accepted = True
             if settings.tls:
                 name = settings.server_name or _addresses.split(self._connection.address)[0]
                 self._connection.tls = context = settings.tls.current()
