@@ -72,6 +72,73 @@ class SlowNetwork extends VirtualNetwork {
   }
 }
 
+/** No dial gets an answer. The server accepts each after a time. */
+class SilentNetwork extends VirtualNetwork {
+  override readonly clock = new BlockableClock();
+  dials: Receiver[] = [];
+
+  constructor(private readonly acceptsAfter: number) {
+    super(() => {});
+  }
+
+  override dial(_address: string, receiver: Receiver): Transport {
+    const { clock } = this;
+    const acceptedAt = clock.now() + this.acceptsAfter;
+    this.dials.push(receiver);
+    return {
+      get accepted() {
+        return clock.now() >= acceptedAt;
+      },
+      write: () => {},
+      close: () => {},
+    };
+  }
+}
+
+for (const [acceptsAfter, laterDials] of [
+  [0, 3],
+  [4000, 18],
+  [Infinity, 18],
+] as const) {
+  test(`${laterDials} dials follow a round that is accepted after ${acceptsAfter} ms`, async () => {
+    const network = new SilentNetwork(acceptsAfter);
+    new LockClient("a", { unavailableAfter: 60_000 }, network).acquire("k").catch(() => {});
+    await network.clock.advance(4900);
+    assert.equal(network.dials.length, 6);
+    await network.clock.advance(15_000);
+    assert.equal(network.dials.length, 6 + laterDials);
+  });
+}
+
+test("a dial that the server closes while the program is blocked is not unanswered", async () => {
+  const network = new SilentNetwork(0);
+  new LockClient("a", { unavailableAfter: 60_000 }, network).acquire("k").catch(() => {});
+  const first = network.dials;
+  network.clock.block(11_000);
+  await network.clock.advance(0);
+  network.dials = [];
+  for (const dial of first.slice(0, 2)) dial.close(new Error("the server closed the connection"));
+  for (let step = 0; step < 49; step++) {
+    network.clock.block(100);
+    await network.clock.advance(0);
+  }
+  assert.equal(network.dials.length, 6);
+});
+
+test("calls fail after five seconds while a link stands aside", async () => {
+  const network = new SilentNetwork(0);
+  const client = new LockClient("a", {}, network);
+  for (let call = 0; call < 30; call++) {
+    let failure: unknown;
+    client.acquire("k").catch((error) => {
+      failure = error;
+    });
+    await network.clock.advance(5250);
+    assert.ok(failure instanceof LockUnavailableError, `call ${call}`);
+    await network.clock.advance(750);
+  }
+});
+
 test("the first call outlasts a slow lookup", async () => {
   const network = new SlowNetwork(PAST_SILENT_NAME_SERVER, "up");
   const lock = new LockClient("a", {}, network).acquire("k");

@@ -1,6 +1,6 @@
 import { messageOf, quote } from "../text.js";
-import type { Connection } from "./connection.js";
-import { Repeatable } from "./repeatable.js";
+import type { Call, Connection } from "./connection.js";
+import { FIRST_ATTEMPT_TIMEOUT, Repeatable } from "./repeatable.js";
 import type { Attempts } from "./replay.js";
 import { NO_REPLY } from "./router.js";
 import type { Session } from "./session.js";
@@ -10,9 +10,11 @@ const WAITER_EXPIRY = 20_000;
 
 /** Removes an acquire from the server, whether it waits there or was granted. */
 export class Cancel extends Repeatable {
+  readonly #acquiredOn: Connection | undefined;
+
   constructor(session: Session, { key, tag, lease, oldConnections, last }: Attempts) {
     super(session, "C", key, String(tag));
-    this.preferred = last;
+    this.preferred = this.#acquiredOn = last;
     this.oldConnections = last ? [...oldConnections, last.number] : oldConnections;
     this.searchTimeout = Infinity;
     this.deadline = this.clock.now() + WAITER_EXPIRY + lease;
@@ -29,9 +31,26 @@ export class Cancel extends Repeatable {
     }
   }
 
-  protected override handleLate(connection: Connection): void {
-    super.handleLate(connection);
-    connection.close(new Error(NO_REPLY));
-    this.oldConnections = [...this.oldConnections, connection.number];
+  /** An attempt on any other connection would end the acquire's with an X. */
+  protected override pick(): Connection | undefined {
+    const picked = super.pick();
+    return picked && (this.session.router.usable.find((c) => c === this.#acquiredOn) ?? picked);
+  }
+
+  /**
+   * A late attempt costs its connection, because the acquire may still be in transit there. A redial
+   * would add to the load of a slow server, so the attempt gets as long as a ping. A client that is
+   * closing has no such time, and must still free the key behind a half-open connection.
+   */
+  protected override replyDue({ sent }: Call): number {
+    const { state, settings } = this.session;
+    return sent + Math.max(FIRST_ATTEMPT_TIMEOUT, state === "open" ? settings.pingTimeout : 0);
+  }
+
+  protected override handleLate(call: Call): void {
+    super.handleLate(call);
+    if (this.clock.now() < this.replyDue(call)) return; // Only the operation's deadline has passed.
+    call.connection.close(new Error(NO_REPLY));
+    this.oldConnections = [...this.oldConnections, call.connection.number];
   }
 }

@@ -49,6 +49,7 @@ export interface ServerObserver {
   handleRetryable(connection: Connection, reply: Reply): void;
   replaceOutdated(connection: Connection): void;
   markActive(connection: Connection): void;
+  wakeWatchers(): void;
 }
 
 /** What the connections of one client share. */
@@ -105,10 +106,12 @@ export class Connection implements Receiver, Greeter {
   /** A draining connection gets no new requests, and closes after its last reply. */
   draining = false;
   readonly pending = new ChurnMap<number, Call>();
+  /** The tags of the unanswered renewals that are no longer pending. */
+  readonly forgottenRenewals = new Set<number>();
+  readonly dialTime: DialTime;
 
   readonly #transport: Transport;
   readonly #timer = new Timer(() => this.#tick());
-  readonly #dialTime: DialTime;
   readonly #givenUp = new Set<number>();
   /**
    * The tags of the acquires that a notice took off this connection. Their grants are not stray,
@@ -136,8 +139,8 @@ export class Connection implements Receiver, Greeter {
     readonly link: Dialer,
     private readonly observer: ServerObserver,
   ) {
-    this.#dialTime = new DialTime(context);
-    context.clock.set(this.#timer, this.#dialTime.sliceEnd);
+    this.dialTime = new DialTime(context);
+    context.clock.set(this.#timer, this.dialTime.sliceEnd);
     pool.connections.add(this);
     this.#tlsContext = context.settings.tls?.context();
     this.#transport = context.runtime.dial(link.address, this);
@@ -197,7 +200,10 @@ export class Connection implements Receiver, Greeter {
   }
 
   forget(call: Call): void {
-    if (!call.done) this.pending.delete(call.request.tag);
+    if (call.done) return;
+    const { op, tag } = call.request;
+    this.pending.delete(tag);
+    if (op === "K") this.forgottenRenewals.add(tag);
   }
 
   /** Makes the server ignore the requests that are still in transit on other connections. */
@@ -354,6 +360,8 @@ export class Connection implements Receiver, Greeter {
     if (!call) {
       if (reply.kind === "A" && !this.#rerouted.has(reply.tag)) {
         this.#releaseStray(reply.key, reply.token);
+      } else if (this.forgottenRenewals.delete(reply.tag) && this.forgottenRenewals.size === 0) {
+        this.observer.wakeWatchers();
       }
       return;
     }
@@ -391,7 +399,7 @@ export class Connection implements Receiver, Greeter {
   }
 
   #finish(call: Call): void {
-    this.forget(call);
+    this.pending.delete(call.request.tag);
     call.done = true;
     call.wake();
   }
@@ -412,8 +420,8 @@ export class Connection implements Receiver, Greeter {
   }
 
   #timeDial(): void {
-    const time = this.#dialTime;
-    time.endSlice(this.#transport.lookingUp ?? false);
+    const time = this.dialTime;
+    time.endSlice(this.#transport);
     this.context.clock.set(this.#timer, time.sliceEnd);
     if (time.over) this.close(time.error());
     else if (time.entersGrace) this.link.dialOverdue(this, time.error());

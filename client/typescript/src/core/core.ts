@@ -22,6 +22,7 @@ import { RELEASE_TIMEOUT } from "./release.js";
 import type { Hooks, Runtime } from "./runtime.js";
 import { Session } from "./session.js";
 import { Sleeper } from "./sleeper.js";
+import type { Request } from "./wire.js";
 
 /** Assembles one client, and ends it at a close or an exit. */
 export class Core implements Hooks {
@@ -76,6 +77,7 @@ export class Core implements Hooks {
     for (const connection of this.#pool.connections) {
       for (const { request } of connection.pending.values()) {
         const { op, tag, key, list } = request;
+        if (op === "C") this.#repeatElsewhere(request, connection);
         if (op !== "A") continue;
         connection.post({ op: "C", tag: identity.nextTag(), args: `${tag}`, key, list });
       }
@@ -91,6 +93,14 @@ export class Core implements Hooks {
     }
     this.session.state = "closed";
     this.session.router.close();
+  }
+
+  /** Repeats an unanswered cancellation, because its connection may be half-open. */
+  #repeatElsewhere(cancellation: Request, silent: Connection): void {
+    const { identity, router } = this.session;
+    const other = router.usable.find((connection) => connection !== silent);
+    other?.giveUp([silent.number]);
+    other?.post({ ...cancellation, tag: identity.nextTag() });
   }
 
   close(): Promise<void> {

@@ -1,4 +1,5 @@
 import type { Context } from "./context.js";
+import type { Transport } from "./runtime.js";
 
 /** The dial timeout has this many slices. */
 const SLICES = 10;
@@ -13,6 +14,11 @@ const GRACE_SLICES = 6;
  */
 export class DialTime {
   sliceEnd: number;
+  /**
+   * Whether the dial was waiting for the server's answer at half of its time. That leaves out a
+   * refused or lost dial, a slow lookup and a blocked program.
+   */
+  unanswered = false;
 
   readonly #slice: number;
   #used = 0;
@@ -25,10 +31,11 @@ export class DialTime {
   }
 
   /** Counts the slice that is over, and begins the next. */
-  endSlice(lookingUp: boolean): void {
+  endSlice({ lookingUp = false, accepted = false }: Transport): void {
     const { clock, settings } = this.context;
     this.#used++;
     this.#lookingUp = lookingUp;
+    if (this.#used === SLICES / 2) this.unanswered = accepted;
     // A slight delay shortens the next slice, so that an idle program gives up on time.
     this.sliceEnd = Math.max(this.sliceEnd + this.#slice, clock.now() + this.#slice / 2);
     const slowLookup = lookingUp && this.#used === SLOW_LOOKUP_SLICES;

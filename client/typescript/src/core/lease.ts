@@ -43,13 +43,14 @@ export class Lease {
   keepUntil = 0;
   /** The end of atMost. */
   endAt = Infinity;
-  /** The connections on which a renewal may still be in transit. */
-  unanswered: readonly number[] = [];
   /** Resolves when the current renewal has ended. */
   renewing: Promise<unknown> | undefined;
 
-  /** The shortest length among the renewals in transit. */
+  /** The connections on which a renewal may still be in transit. */
+  #unanswered: readonly number[] = [];
+  /** The shortest length among those renewals, and when the last of them ended. */
   #unansweredLength = Infinity;
+  #unansweredAt = -Infinity;
   #renewAt = Infinity;
   /** Why the last renewal failed, unless it succeeded. */
   #failure: unknown;
@@ -138,6 +139,18 @@ export class Lease {
     await request;
   }
 
+  /**
+   * Makes a request take effect after the unanswered renewals. Their server may only be slow, so
+   * their connections get as long as a ping. The lock matters more than a connection, so they get at
+   * most half of its time.
+   */
+  overtake(request: Repeatable): void {
+    const { clock, settings } = this.session;
+    const halfTime = (clock.now() + this.expiry.lostAt) / 2;
+    request.oldConnections = this.#unanswered;
+    request.giveUpAt = Math.min(this.#unansweredAt + settings.pingTimeout, halfTime);
+  }
+
   #marginOf(length: number): number {
     return Math.min(this.terms.margin, maxMargin(length));
   }
@@ -169,11 +182,11 @@ export class Lease {
     this.#renewal = renewal;
     // A shorter renewal in transit could arrive later, and shorten the lease unnoticed.
     const overtaking = requested > this.#unansweredLength;
-    if (overtaking) renewal.oldConnections = this.unanswered;
+    if (overtaking) this.overtake(renewal);
     try {
       await renewal.send();
       if (overtaking) {
-        this.unanswered = [];
+        this.#unanswered = [];
         this.#unansweredLength = Infinity;
       }
       this.length = length;
@@ -192,7 +205,8 @@ export class Lease {
       throw error;
     } finally {
       if (renewal.unanswered.length > 0) {
-        this.unanswered = [...this.unanswered, ...renewal.unanswered].slice(-MAX_OLD_CONNECTIONS);
+        this.#unanswered = [...this.#unanswered, ...renewal.unanswered].slice(-MAX_OLD_CONNECTIONS);
+        this.#unansweredAt = this.session.clock.now();
         this.#unansweredLength = Math.min(this.#unansweredLength, requested);
       }
     }

@@ -12,6 +12,11 @@ export const MIN_REDIAL_INTERVAL = 200;
 const MOVED_ON_DELAY = 1000;
 /** For each spare that a dial may get: how long the dial or spare before it must have been silent. */
 const SPARE_DELAYS = [1000, 3000] as const;
+/**
+ * A link stands aside for this many dial timeouts. By default, that is about the time that a holder
+ * has to come back.
+ */
+const STAND_ASIDE_TIMEOUTS = 4;
 
 /** Is also told when a link gains, loses or fails to get a connection. */
 export interface LinkObserver extends ServerObserver {
@@ -21,7 +26,13 @@ export interface LinkObserver extends ServerObserver {
   hasMovedOn(connection: Connection): boolean;
 }
 
-/** Maintains a connection to one address. */
+/**
+ * Maintains a connection to one address.
+ *
+ * A server that accepts a dial and leaves it unanswered is probably busy with a rush of clients. So
+ * after such a round the link starts no spares, and one of the two links to a single address stands
+ * aside. Every client then gets a first connection before any gets a second.
+ */
 export class Link implements Dialer {
   /** The connection that takes requests. It is undefined while the link is down. */
   connection: Connection | undefined;
@@ -29,11 +40,13 @@ export class Link implements Dialer {
   error: Error | undefined;
   /**
    * When a dial last failed. A broken connection does not count, because an operation that used it
-   * has already counted a failed attempt.
+   * has already counted a failed attempt. The link keeps failing while it stands aside.
    */
   failedAt = -Infinity;
   /** Counts the consecutive failed dials. */
   failedDials = 0;
+  /** The other link to a single address. */
+  twin: Link | undefined;
 
   readonly #timer = new Timer(() => this.#dial());
   /** The newest connection, unless it has ended or its replacement is scheduled. */
@@ -41,6 +54,9 @@ export class Link implements Dialer {
   /** The spares of the current dial, including those that have failed. */
   readonly #spares = new Set<Connection>();
   #spareDue = Infinity;
+  /** Whether the server accepted the last round of dials and left it unanswered. */
+  #unanswered = false;
+  #asideUntil = -Infinity;
   #earliestDial = 0;
   #lastImmediateRedial = -Infinity;
   #lastReplacement = -Infinity;
@@ -62,7 +78,7 @@ export class Link implements Dialer {
 
   /** Asks a link that is down to dial as soon as it may. */
   requestDial(): void {
-    if (this.connection) return;
+    if (this.connection || this.#standsAside()) return;
     const now = this.context.clock.now();
     if (this.error && !this.#newest) {
       this.dialAt(Math.min(this.#timer.due, this.#earliestDial));
@@ -109,6 +125,7 @@ export class Link implements Dialer {
     this.connection = connection;
     this.error = undefined;
     this.failedDials = 0;
+    this.#unanswered = false;
     this.observer.connected(connection, activeAddress);
     this.context.log("debug", `connected to the lock server ${this.address}`);
   }
@@ -138,10 +155,37 @@ export class Link implements Dialer {
     if (this.#stopped || this.#spares.has(connection)) return;
     this.#closeSpares();
     this.failedDials++;
+    const { clock, settings } = this.context;
+    this.#unanswered = connection.dialTime.unanswered;
+    if (this.#unanswered && this.#twinSuffices()) {
+      this.#asideUntil = clock.now() + jitter(STAND_ASIDE_TIMEOUTS * settings.dialTimeout);
+    }
     // The pause counts from the failure. Node cannot exit during a dial, so dials that time out
     // must not follow each other directly.
-    this.dialAt(this.context.clock.now() + jitter(REDIAL_INTERVAL));
+    this.dialAt(Math.max(clock.now() + jitter(REDIAL_INTERVAL), this.#asideUntil));
     this.#reportFailedDial(error);
+  }
+
+  /** Starts over, if the link stands aside for a twin that no longer suffices. */
+  recall(): void {
+    if (!this.#standsAside() || this.#twinSuffices()) return;
+    this.#asideUntil = this.failedAt = this.context.clock.now();
+    this.#unanswered = false;
+    this.dialAt(this.#earliestDial);
+  }
+
+  #standsAside(): boolean {
+    return this.context.clock.now() < this.#asideUntil;
+  }
+
+  /**
+   * Reports whether the twin has the active node, or keeps a dial waiting at the busy server. A
+   * connection to a standby does not do, because the address may also lead to the active node.
+   */
+  #twinSuffices(): boolean {
+    const { twin } = this;
+    if (!twin) return false;
+    return twin.connection ? twin.connection.active : twin.#unanswered && !twin.#standsAside();
   }
 
   /** Keeps a dial that goes on for a slow lookup from extending a time that the program set. */
@@ -152,7 +196,7 @@ export class Link implements Dialer {
   }
 
   #reportFailedDial(error: Error): void {
-    this.failedAt = this.context.clock.now();
+    this.failedAt = Math.max(this.context.clock.now(), this.#asideUntil);
     this.#noteFailure("cannot connect", error);
     this.observer.dialFailed(this);
   }
@@ -173,7 +217,7 @@ export class Link implements Dialer {
     if (this.#stopped) return;
     this.context.clock.clear(this.#timer);
     this.#earliestDial = this.context.clock.now() + jitter(MIN_REDIAL_INTERVAL);
-    this.#spareDue = this.context.clock.now() + SPARE_DELAYS[0];
+    this.#spareDue = this.#unanswered ? Infinity : this.context.clock.now() + SPARE_DELAYS[0];
     this.#newest = new Connection(this.context, this.pool, this, this.observer);
   }
 }

@@ -249,7 +249,7 @@ export class HeldLock implements Lock, Leased {
     release.endsRun = this.#handedOut && this.lease.keepUntil !== 0;
     if (this.#isRun) release.outcome = this.failure ? "failed" : this.#outcome;
     else if (!this.#handedOut) release.outcome = this.#outcome;
-    if (keepUntil !== 0) release.oldConnections = this.lease.unanswered;
+    if (keepUntil !== 0) this.lease.overtake(release);
     return release;
   }
 

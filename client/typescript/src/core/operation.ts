@@ -73,6 +73,7 @@ export abstract class Operation extends Sleeper {
   /** Waits until pick may have another result. */
   protected async awaitRoute(): Promise<void> {
     const now = this.clock.now();
+    if (now >= this.deadline) throw this.session.router.unavailable();
     const instants = [this.#retryAt, this.#searchStart + this.searchTimeout, now + RETRY_INTERVAL];
     this.session.router.watchers.add(this.wake);
     await this.sleep(Math.min(...instants.filter((instant) => instant > now)));
@@ -104,7 +105,7 @@ export abstract class Operation extends Sleeper {
   /** Like awaitAbilities, but closes a connection that does not answer. */
   protected async requireAbilities(connection: Connection): Promise<boolean> {
     const answered = await this.awaitAbilities(connection, this.session.settings.pingTimeout);
-    if (!answered) connection.close(new Error(NO_REPLY));
+    if (!answered && this.clock.now() < this.deadline) connection.close(new Error(NO_REPLY));
     return answered;
   }
 

@@ -6,7 +6,7 @@ import type { Session } from "./session.js";
 import { isNotHeld, type Reply, type Request } from "./wire.js";
 
 /** How long the first attempt waits for a reply before the client tries the next connection. */
-const FIRST_ATTEMPT_TIMEOUT = 1000;
+export const FIRST_ATTEMPT_TIMEOUT = 1000;
 const MAX_LATE_ATTEMPTS = 8;
 
 /**
@@ -18,6 +18,8 @@ const MAX_LATE_ATTEMPTS = 8;
 export class Repeatable extends Operation {
   /** The connections to give up before each attempt. */
   oldConnections: readonly number[] = [];
+  /** Until this instant, a renewal waits for the replies of earlier ones instead. */
+  giveUpAt = -Infinity;
   /** The connections on which an attempt may still be in transit. */
   readonly unanswered: number[] = [];
   /** When the answered attempt was sent. */
@@ -46,13 +48,14 @@ export class Repeatable extends Operation {
       for (;;) {
         const connection = this.preferred ?? this.pick();
         this.preferred = undefined;
-        if (connection) {
+        if (connection && !this.#awaitsEarlierRenewals(connection)) {
           const preparing = this.prepare(connection);
           if (preparing && !this.mayUse(connection, await preparing)) continue;
 
           const call = this.#send(connection);
-          const due = Math.min(call.sent + this.attemptTimeout, this.deadline);
-          while (!this.#calls.some(isDone) && this.#mayWait(call, due)) await this.sleep(due);
+          while (!this.#calls.some(isDone) && this.#mayWait(call)) {
+            await this.sleep(this.replyDue(call));
+          }
         } else {
           await this.awaitRoute();
         }
@@ -73,7 +76,12 @@ export class Repeatable extends Operation {
     this.attempts += delta;
   }
 
-  protected handleLate(connection: Connection): void {
+  /** Returns when an attempt becomes late. */
+  protected replyDue(call: Call): number {
+    return call.sent + this.attemptTimeout;
+  }
+
+  protected handleLate({ connection }: Call): void {
     const doubled = Math.min(2 * this.attemptTimeout, this.session.settings.pingTimeout);
     this.attemptTimeout = Math.max(this.attemptTimeout, doubled);
     connection.link.error = new Error(NO_REPLY);
@@ -83,7 +91,7 @@ export class Repeatable extends Operation {
   #send(connection: Connection): Call {
     if (this.#calls.length > MAX_LATE_ATTEMPTS) this.#dropOldest();
     this.countAttempt(1);
-    connection.giveUp(this.oldConnections);
+    connection.giveUp(this.#toGiveUp());
     const call = connection.send(
       this.request(this.session.identity.nextTag(), connection),
       this.wake,
@@ -92,10 +100,26 @@ export class Repeatable extends Operation {
     return call;
   }
 
-  #mayWait(call: Call, due: number): boolean {
+  /** Reports whether an X on the connection would end another that may only be slow. */
+  #awaitsEarlierRenewals(connection: Connection): boolean {
+    if (this.oldConnections.length === 0 || this.clock.now() >= this.giveUpAt) return false;
+    const { router, state } = this.session;
+    const others = this.#toGiveUp().flatMap((number) => router.find(number) ?? []);
+    const { address } = connection.link;
+    return state === "open" && others.some((c) => c !== connection && c.link.address === address);
+  }
+
+  /** Returns oldConnections. A renewal leaves out the connections that have answered. */
+  #toGiveUp(): readonly number[] {
+    if (this.op === "C" || this.oldConnections.length === 0) return this.oldConnections;
+    const { router } = this.session;
+    return this.oldConnections.filter((n) => router.find(n)?.forgottenRenewals.size !== 0);
+  }
+
+  #mayWait(call: Call): boolean {
     this.throwIfStopped();
-    if (this.clock.now() < due) return true;
-    this.handleLate(call.connection);
+    if (this.clock.now() < Math.min(this.replyDue(call), this.deadline)) return true;
+    this.handleLate(call);
     return false;
   }
 

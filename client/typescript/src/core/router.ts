@@ -52,6 +52,8 @@ export class Router implements LinkObserver {
     const { addresses } = context.settings;
     const all = addresses.length === 1 ? [...addresses, ...addresses] : addresses;
     this.configured = all.map((address) => new Link(context, pool, this, address));
+    const [first, second] = this.configured;
+    if (addresses.length === 1 && first && second) [first.twin, second.twin] = [second, first];
   }
 
   get links(): readonly Link[] {
@@ -205,9 +207,18 @@ export class Router implements LinkObserver {
     if (!namesItself || generation !== connection.generation) connection.rerouteAcquires();
   }
 
+  wakeWatchers(): void {
+    for (const wake of this.watchers) wake();
+  }
+
+  /** Returns the open connection with this number, if there is one. */
+  find(number: number): Connection | undefined {
+    return [...this.pool.connections].find((c) => c.number === number && c.state === "open");
+  }
+
   /** Wakes all operations, so that they notice that the client is closing. */
   wakeAll(): void {
-    for (const wake of this.watchers) wake();
+    this.wakeWatchers();
     for (const { pending } of this.pool.connections) {
       for (const call of pending.values()) call.wake();
     }
@@ -243,7 +254,8 @@ export class Router implements LinkObserver {
   #refresh(): void {
     this.#usable = this.#best();
     if (this.#expectsOutcomes) this.#askAbilities();
-    for (const wake of this.watchers) wake();
+    for (const link of this.configured) link.recall();
+    this.wakeWatchers();
   }
 
   #best(): Connection[] {

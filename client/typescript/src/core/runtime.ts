@@ -14,6 +14,8 @@ export const handshakeErrors = new WeakSet<Error>();
 export interface Transport {
   /** Whether the dial is waiting for the lookup of the host's name. */
   readonly lookingUp?: boolean;
+  /** Whether the other side has accepted the connection. */
+  readonly accepted?: boolean;
   /** Queues text. The writes of one turn of the event loop may leave together. */
   write(text: string): void;
   /** Sends the queued text if that is possible without waiting, and closes the connection. */

@@ -18,10 +18,10 @@ const { checkServerIdentity } = tls;
 /** A TCP, TLS or Unix connection that does not keep the process running. */
 export class SocketTransport implements Transport {
   lookingUp = false;
+  accepted = false;
 
   readonly #socket: net.Socket;
   #queued = "";
-  #accepted = false;
   #answered = false;
 
   constructor(
@@ -39,14 +39,14 @@ export class SocketTransport implements Transport {
     };
     const fail = (cause: Error) => {
       const error = this.#answered ? cause : explain(cause, secure);
-      if (this.#accepted && !this.#answered && !wasClosed(cause)) handshakeErrors.add(error);
+      if (this.accepted && !this.#answered && !wasClosed(cause)) handshakeErrors.add(error);
       receiver.close(error);
     };
     this.#socket = connect(address, secure, { buffer, callback }, this.#lookUp, dialTimeout)
       .setNoDelay()
       .unref()
       .once("connect", () => {
-        this.#accepted = true;
+        this.accepted = true;
         this.#socket.unref(); // Node forgets the first call when it tries another IP address.
       })
       .once(secure ? "secureConnect" : "connect", () => receiver.onOpen())
