@@ -48,12 +48,19 @@ final class Connection implements Transport.Listener {
   /** The change of the active node for which a replay last started here. */
   long replayedFor;
 
+  /**
+   * Whether the dial was waiting for the server's answer at half of its time. That leaves out a
+   * refused or lost dial, a slow lookup and a slow client.
+   */
+  boolean dialUnanswered;
+
   private final Core core;
   private final Transport transport;
   private final Map<Long, Call> pending = new LinkedHashMap<>();
   private final Set<Long> givenUp = new HashSet<>();
   private final Timer pinger;
   private final Timer silence;
+  private final Timer halfTime;
   private final long dialedAt;
 
   /** The tokens delivered last, which tell a duplicate reply from a stray grant. */
@@ -64,6 +71,9 @@ final class Connection implements Transport.Listener {
    * because the resend collects the same token, or the cancellation frees it.
    */
   private final Set<Long> rerouted = new HashSet<>();
+
+  /** The tags of the unanswered renewals that are no longer pending. */
+  private final Set<Long> forgottenRenewals = new HashSet<>();
 
   private Abilities abilities;
   private ClientId id;
@@ -91,6 +101,8 @@ final class Connection implements Transport.Listener {
     silence = core.timer(this::timedOut);
     dialedAt = core.now();
     silence.after(core.settings.dialTimeout());
+    halfTime = core.timer(this::noteHalfTime);
+    halfTime.after(core.settings.dialTimeout() / 2);
     transport = core.reactor.dial(link.address, this);
   }
 
@@ -131,6 +143,7 @@ final class Connection implements Transport.Listener {
     closed = true;
     pinger.cancel();
     silence.cancel();
+    halfTime.cancel();
     transport.close();
     core.identity.closed(this);
     if (abilities != null) {
@@ -225,9 +238,16 @@ final class Connection implements Transport.Listener {
     }
   }
 
+  /** Stops waiting for the reply to a call. */
   void forget(Call call) {
-    pending.remove(call.tag());
-    closeSoonIfDrained();
+    if (call.op() == 'K' && pending.containsKey(call.tag())) {
+      forgottenRenewals.add(call.tag());
+    }
+    remove(call);
+  }
+
+  boolean hasForgottenRenewals() {
+    return !forgottenRenewals.isEmpty();
   }
 
   /** Closes the connection once no reply is pending. */
@@ -289,11 +309,16 @@ final class Connection implements Transport.Listener {
     failCalls(call -> call.op() == 'A');
   }
 
+  private void remove(Call call) {
+    pending.remove(call.tag());
+    closeSoonIfDrained();
+  }
+
   /** Ends the chosen calls without a reply, so that their operations resend them. */
   private void failCalls(Predicate<Call> chosen) {
     for (Call call : List.copyOf(pending.values())) {
       if (pending.get(call.tag()) == call && chosen.test(call)) {
-        forget(call);
+        remove(call);
         call.onEnd().accept(call, null);
       }
     }
@@ -316,6 +341,7 @@ final class Connection implements Transport.Listener {
       standby = !active && !mayBeSingle;
       generation = reply.generation;
       silence.cancel();
+      halfTime.cancel();
       pinger.after(core.settings.pingInterval());
       core.router.connected(this, reply.address);
     } else if (reply.isClientInUse() && core.identity.provesCopy(number)) {
@@ -342,6 +368,9 @@ final class Connection implements Transport.Listener {
       Call call = reply.tag != 0 ? pending.get(reply.tag) : oldestAnsweredBy(reply);
       if (call == null) {
         releaseIfStray(reply);
+        if (forgottenRenewals.remove(reply.tag) && forgottenRenewals.isEmpty()) {
+          core.router.wakeSearching();
+        }
       } else if (call.isAnsweredBy(reply)) {
         deliver(call, reply);
       } else {
@@ -355,7 +384,7 @@ final class Connection implements Transport.Listener {
   }
 
   private void deliver(Call call, Reply reply) {
-    forget(call);
+    remove(call);
     if (reply.kind == 'A') {
       grants[nextGrant] = reply.token;
       nextGrant = (nextGrant + 1) % MAX_GRANTS;
@@ -409,6 +438,12 @@ final class Connection implements Transport.Listener {
     write("P#" + tag);
     pinger.after(core.settings.pingInterval());
     silence.at(Math.min(silence.due(), core.now() + core.settings.pingTimeout()));
+  }
+
+  /** A process that was paused until the timeout has had no chance to read an answer. */
+  private void noteHalfTime() {
+    boolean awaitsServer = id != null || transport.awaitsHandshake();
+    dialUnanswered = awaitsServer && core.now() - dialedAt < core.settings.dialTimeout();
   }
 
   private void timedOut() {

@@ -53,6 +53,7 @@ public final class Core {
   private boolean renewsUntilHalt;
 
   private boolean closing;
+  private boolean hurried;
   private boolean closed;
   private boolean outage;
 
@@ -119,6 +120,7 @@ public final class Core {
       return;
     }
     exiting = shortenLeases;
+    hurry();
     if (exiting && !closing) {
       shortenLeases();
     }
@@ -156,6 +158,11 @@ public final class Core {
 
   boolean isExiting() {
     return exiting;
+  }
+
+  /** Reports whether a close or the JVM's exit has begun, which leaves no time for a ping. */
+  boolean isHurried() {
+    return hurried;
   }
 
   boolean isClosing() {
@@ -205,6 +212,7 @@ public final class Core {
 
   private void beginClose() {
     closing = true;
+    hurry();
     // Waiters go first, so that the releases do not grant them anything.
     abort(operation -> !operation.isCleanup, LockClientClosedException::new);
     grants.all().forEach(Grant::tellClosed);
@@ -213,6 +221,11 @@ public final class Core {
       exitingSince = Timer.NEVER;
       grants.all().forEach(grant -> grant.lease.restoreAfterExit());
     }
+  }
+
+  private void hurry() {
+    hurried = true;
+    operations.forEach(Operation::hurry);
   }
 
   private boolean outlivesClose() {

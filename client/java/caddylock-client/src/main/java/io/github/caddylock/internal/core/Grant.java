@@ -365,7 +365,7 @@ public final class Grant {
       release.report(run == Run.SUCCEEDED ? "ok" : "failed");
     }
     if (until != 0) {
-      release.toGiveUp = lease.unansweredConnections; // A late renewal would extend the lease.
+      lease.overtake(release); // A late renewal would extend the lease.
     }
     return release;
   }

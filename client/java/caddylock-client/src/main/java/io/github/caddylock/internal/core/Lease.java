@@ -16,7 +16,7 @@ import java.util.List;
  */
 final class Lease {
   /** The connections on which a renewal may still be in transit. */
-  final List<Long> unansweredConnections = new ArrayList<>();
+  private final List<Long> unansweredConnections = new ArrayList<>();
 
   private final Core core;
   private final Grant grant;
@@ -27,6 +27,7 @@ final class Lease {
   private final List<Renewal> renewals = new ArrayList<>();
 
   private long shortestUnanswered = Timer.NEVER;
+  private long lastUnanswered = Timer.LONG_AGO;
   private long length;
   private boolean automatic;
   private boolean guessed;
@@ -133,6 +134,17 @@ final class Lease {
   }
 
   /**
+   * Makes a request take effect after the unanswered renewals. Their server may only be slow, so
+   * their connections get as long as a ping. The lock matters more than a connection, so they get
+   * at most half of its time.
+   */
+  void overtake(Repeatable request) {
+    long halfTime = core.now() + (left() - margin) / 2;
+    request.toGiveUp = List.copyOf(unansweredConnections);
+    request.giveUpAt = Math.min(lastUnanswered + core.settings.pingTimeout(), halfTime);
+  }
+
+  /**
    * Returns the longest lease to request. Only a lease that the client renews is safe to shorten.
    */
   private long cap() {
@@ -229,7 +241,7 @@ final class Lease {
           Math.max(Timer.MILLISECOND, Math.min(attemptTimeout, Math.min(length, cap()) / 6));
       if (requested > shortestUnanswered) {
         // A shorter renewal could arrive later and cut the lease unnoticed.
-        toGiveUp = List.copyOf(unansweredConnections);
+        overtake(this);
       }
       schedule();
       start();
@@ -291,6 +303,7 @@ final class Lease {
     private void end(RuntimeException failure) {
       for (long number : unanswered) {
         remember(unansweredConnections, number);
+        lastUnanswered = core.now();
         shortestUnanswered = Math.min(shortestUnanswered, requested);
       }
       renewals.remove(this);

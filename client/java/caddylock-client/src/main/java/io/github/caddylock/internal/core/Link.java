@@ -5,7 +5,13 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 
-/** Keeps one connection to an address up. */
+/**
+ * Keeps one connection to an address up.
+ *
+ * <p>A server that accepts a dial and leaves it unanswered is probably busy with a rush of clients.
+ * So after such a round the link starts no spares, and one of the two links to a single address
+ * stands aside. Every client then gets a first connection before any gets a second.
+ */
 final class Link {
   /** The time between dials while an operation needs a connection. */
   static final long URGENT_REDIAL = 200 * Timer.MILLISECOND;
@@ -21,7 +27,16 @@ final class Link {
   /** For each spare that a dial may get: how long the dial or spare before it must be silent. */
   private static final long[] SPARE_DELAYS = {Timer.SECOND, 3 * Timer.SECOND};
 
+  /**
+   * A link stands aside for this many dial timeouts. By default, that is about the time that a
+   * holder has to come back.
+   */
+  private static final int STAND_ASIDE_TIMEOUTS = 4;
+
   final String address;
+
+  /** The other link to a single address, or null. */
+  Link twin;
 
   /** The connection for new requests, or null while the link is down. */
   Connection connection;
@@ -31,7 +46,7 @@ final class Link {
 
   /**
    * When a dial last failed. A broken connection does not count, because an operation that used it
-   * has already counted a failed attempt.
+   * has already counted a failed attempt. The link keeps failing while it stands aside.
    */
   long failedAt = Timer.LONG_AGO;
 
@@ -46,6 +61,10 @@ final class Link {
   /** The spares of the current dial, including those that have failed. */
   private final List<Connection> spares = new ArrayList<>();
 
+  /** Whether the server accepted the last round of dials and left it unanswered. */
+  private boolean unanswered;
+
+  private long asideUntil = Timer.LONG_AGO;
   private long dialedAt;
   private long urgentDialAt;
   private long lastImmediateRedial = Timer.LONG_AGO;
@@ -63,6 +82,9 @@ final class Link {
 
   /** Dials as soon as allowed, if the link is down. */
   void hurry() {
+    if (standsAside()) {
+      return;
+    }
     if (connection == null && watched == null && urgentDialAt < redial.due()) {
       dialAt(urgentDialAt);
     } else if (connection == null && needsSpare()) {
@@ -85,6 +107,7 @@ final class Link {
     connection = fresh;
     failure = null;
     failedDials = 0;
+    unanswered = false;
   }
 
   /** Dials a successor for a connection that is still open. */
@@ -133,8 +156,41 @@ final class Link {
     }
 
     failedDials++;
+    unanswered = dial.dialUnanswered;
+    if (unanswered && twinSuffices()) {
+      long time = STAND_ASIDE_TIMEOUTS * core.settings.dialTimeout();
+      asideUntil = core.now() + core.reactor.jitter(time);
+    }
     backOff();
     reportFailedDial(cause);
+  }
+
+  /** Starts over, if the link stands aside for a twin that no longer suffices. */
+  void recall() {
+    if (standsAside() && !twinSuffices()) {
+      asideUntil = core.now();
+      failedAt = asideUntil;
+      unanswered = false;
+      backOff();
+    }
+  }
+
+  private boolean standsAside() {
+    return core.now() < asideUntil;
+  }
+
+  /**
+   * Reports whether the twin has the active node, or keeps a dial waiting at the busy server. A
+   * connection to a standby does not do, because the address may also lead to the active node.
+   */
+  private boolean twinSuffices() {
+    if (twin == null) {
+      return false;
+    }
+    if (twin.connection != null) {
+      return twin.connection.active;
+    }
+    return twin.unanswered && !twin.standsAside();
   }
 
   /** Keeps a dial that goes on for a slow lookup from extending a time that the program set. */
@@ -150,7 +206,7 @@ final class Link {
           Level.INFO, "cannot connect to the lock server " + address + ": " + describe(cause));
     }
     failure = cause;
-    failedAt = core.now();
+    failedAt = Math.max(core.now(), asideUntil);
     core.router.dialFailed(this);
   }
 
@@ -177,7 +233,7 @@ final class Link {
 
   /** A dial that is busy with its own handshake gets no spare, which would only slow it down. */
   private boolean needsSpare() {
-    if (stopped || watched == null || spares.size() == SPARE_DELAYS.length) {
+    if (stopped || unanswered || watched == null || spares.size() == SPARE_DELAYS.length) {
       return false;
     }
     Connection newest = spares.isEmpty() ? watched : spares.get(spares.size() - 1);
@@ -192,7 +248,7 @@ final class Link {
   }
 
   private void backOff() {
-    dialAt(dialedAt + core.reactor.jitter(REDIAL));
+    dialAt(Math.max(dialedAt + core.reactor.jitter(REDIAL), asideUntil));
   }
 
   private void dialAt(long instant) {

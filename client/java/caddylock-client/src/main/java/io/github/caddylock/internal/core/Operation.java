@@ -59,6 +59,19 @@ abstract class Operation {
   /** Ends the operation early. It does nothing if the operation has ended. */
   abstract void abort(RuntimeException cause);
 
+  /** Returns the connection to use in place of the picked one, or null to wait. */
+  Connection reconsider(Connection picked) {
+    return picked;
+  }
+
+  /** Stops sparing connections, because the client is closing or the JVM is about to end. */
+  void hurry() {}
+
+  /** Brings forward the instant at which the running attempt is late. */
+  final void expectReplyBy(long instant) {
+    timer.at(Math.min(timer.due(), instant));
+  }
+
   /** Makes each attempt wait for its server's abilities, and fail if they do not arrive. */
   final void requireAbilities() {
     abilitiesTimeout = core.settings.pingTimeout();
@@ -141,8 +154,14 @@ abstract class Operation {
   }
 
   /** Sends an attempt, or first waits for the server's abilities if they matter. */
-  private void attempt(Connection connection) {
+  private void attempt(Connection picked) {
     stopAsking();
+    Connection connection = reconsider(picked);
+    if (connection == null) {
+      core.router.searching.add(this);
+      searchAfter(RETRY_INTERVAL);
+      return;
+    }
     if (abilitiesTimeout == 0) {
       use(connection);
       return;

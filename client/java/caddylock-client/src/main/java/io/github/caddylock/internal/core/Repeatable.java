@@ -10,6 +10,8 @@ import java.util.function.BiConsumer;
  * reply to the first, because the server may only be slow.
  */
 abstract class Repeatable extends Operation {
+  static final long FIRST_ATTEMPT_TIMEOUT = Timer.SECOND;
+
   private static final int MAX_PENDING = 9;
 
   /** The connections on which an attempt may still be in transit. */
@@ -18,14 +20,17 @@ abstract class Repeatable extends Operation {
   /** The connections to give up before each attempt. */
   List<Long> toGiveUp = List.of();
 
+  /** Until this instant, a renewal waits for the replies of earlier ones instead. */
+  long giveUpAt = Timer.LONG_AGO;
+
   /** It doubles with each late attempt, to spare a slow server. */
-  long attemptTimeout = Timer.SECOND;
+  long attemptTimeout = FIRST_ATTEMPT_TIMEOUT;
 
   /** The number of attempts that a server may have executed. */
   int attempts;
 
   /** The attempt whose timeout is running, or null. */
-  private Call current;
+  Call current;
 
   private final char op;
   private final List<Call> pending = new ArrayList<>(1);
@@ -60,13 +65,26 @@ abstract class Repeatable extends Operation {
     attempts += delta;
   }
 
+  /** Waits if an X on the picked connection would end another that may only be slow. */
+  @Override
+  Connection reconsider(Connection picked) {
+    if (toGiveUp.isEmpty() || core.now() >= giveUpAt || core.isHurried()) {
+      return picked;
+    }
+    boolean wouldEnd =
+        stillToGiveUp().stream()
+            .flatMap(number -> core.router.find(number).stream())
+            .anyMatch(other -> other != picked && other.link.address.equals(picked.link.address));
+    return wouldEnd ? null : picked;
+  }
+
   @Override
   final long send(Connection connection) {
     if (pending.size() == MAX_PENDING) {
       forget(pending.remove(MAX_PENDING - 1));
     }
     countAttempt(1);
-    connection.giveUp(toGiveUp);
+    connection.giveUp(stillToGiveUp());
     current = transmit(connection, this::ended);
     pending.add(current);
     return attemptTimeout;
@@ -92,6 +110,16 @@ abstract class Repeatable extends Operation {
       pending.forEach(this::forget);
       failed(cause);
     }
+  }
+
+  /** Returns toGiveUp. A renewal leaves out the connections that have answered. */
+  private List<Long> stillToGiveUp() {
+    if (op != 'K' || toGiveUp.isEmpty()) {
+      return toGiveUp;
+    }
+    return toGiveUp.stream()
+        .filter(old -> core.router.find(old).map(Connection::hasForgottenRenewals).orElse(true))
+        .toList();
   }
 
   private void ended(Call call, Reply reply) {

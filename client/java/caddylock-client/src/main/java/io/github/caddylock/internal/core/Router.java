@@ -13,6 +13,7 @@ import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.StringJoiner;
 import java.util.function.Predicate;
@@ -68,6 +69,10 @@ final class Router {
     for (int i = 0; i < configuredLinks; i++) {
       links.add(new Link(core, addresses.get(i % addresses.size()), core.now()));
     }
+    if (addresses.size() == 1) {
+      links.get(0).twin = links.get(1);
+      links.get(1).twin = links.get(0);
+    }
   }
 
   /**
@@ -77,6 +82,10 @@ final class Router {
   void expectOutcomes() {
     expectsOutcomes = true;
     usable.forEach(Connection::abilities);
+  }
+
+  boolean isUsable(Connection connection) {
+    return usable.contains(connection);
   }
 
   boolean hasUsable() {
@@ -104,6 +113,15 @@ final class Router {
       links.forEach(Link::hurry);
     }
     return pick(operation, avoid);
+  }
+
+  void wakeSearching() {
+    waker.after(0);
+  }
+
+  /** Returns the open connection with this number, if there is one. */
+  Optional<Connection> find(long number) {
+    return open.stream().filter(connection -> connection.number == number).findAny();
   }
 
   long linksFailedSince(long instant) {
@@ -400,7 +418,8 @@ final class Router {
     if (expectsOutcomes) {
       usable.forEach(Connection::abilities);
     }
-    waker.after(0);
+    links.forEach(Link::recall);
+    wakeSearching();
   }
 
   /**

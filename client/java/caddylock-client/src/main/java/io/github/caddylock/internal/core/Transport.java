@@ -21,6 +21,11 @@ public interface Transport {
     return 0;
   }
 
+  /** Reports whether the dial is in its TLS handshake, and the next step is the server's. */
+  default boolean awaitsHandshake() {
+    return false;
+  }
+
   /** Returns how the lookup of the host's name has gone so far. */
   default Lookup lookup() {
     return Lookup.QUICK;

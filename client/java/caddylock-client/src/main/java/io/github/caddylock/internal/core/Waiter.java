@@ -137,7 +137,7 @@ abstract class Waiter<T> extends Operation {
     if (needsWithdrawal()) {
       Outcome<Void> cleaned =
           awaitsCleanup ? Bounded.failAfterCleanup(core.reactor, outcome, cause) : Core.IGNORE;
-      withdrawal(cleaned).startOn(last);
+      withdrawal(cleaned).follow(last);
     }
     if (!awaitsCleanup) {
       outcome.accept(null, cause);

@@ -3,13 +3,20 @@ package io.github.caddylock.internal.core;
 import java.lang.System.Logger.Level;
 import java.util.List;
 
-/** Removes a failed acquire from the server, whether it waits there or was granted. */
+/**
+ * Removes a failed acquire from the server, whether it waits there or was granted.
+ *
+ * <p>A late attempt costs its connection, because the acquire may still be in transit there. A
+ * redial would add to the load of a slow server, so the attempt gets as long as a ping. A client
+ * that is closing has no such time, and must still free the key behind a half-open connection.
+ */
 class Withdrawal extends Repeatable {
   /** How long a server keeps a silent waiter by default. */
   private static final long WAITER_EXPIRY = 20 * Timer.SECOND;
 
   private final long target;
   private final Outcome<Void> outcome;
+  private Connection acquiredOn;
 
   Withdrawal(
       Core core,
@@ -26,6 +33,29 @@ class Withdrawal extends Repeatable {
     advice = "";
     isCleanup = true;
     outlastsRefusal = true;
+    if (!core.isHurried()) {
+      attemptTimeout = Math.max(FIRST_ATTEMPT_TIMEOUT, core.settings.pingTimeout());
+    }
+  }
+
+  /** Starts on the connection that carries the acquire, which may be null. */
+  void follow(Connection carrier) {
+    acquiredOn = carrier;
+    startOn(carrier);
+  }
+
+  /** An attempt on any other connection would end the acquire's with an X. */
+  @Override
+  Connection reconsider(Connection picked) {
+    return acquiredOn != null && core.router.isUsable(acquiredOn) ? acquiredOn : picked;
+  }
+
+  @Override
+  void hurry() {
+    attemptTimeout = FIRST_ATTEMPT_TIMEOUT;
+    if (current != null) {
+      expectReplyBy(current.sent() + FIRST_ATTEMPT_TIMEOUT);
+    }
   }
 
   @Override

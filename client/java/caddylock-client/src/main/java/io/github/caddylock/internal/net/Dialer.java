@@ -55,6 +55,10 @@ final class Dialer {
     return clock.ownTime();
   }
 
+  boolean awaitsHandshake() {
+    return clock.awaitsServer();
+  }
+
   Lookup lookup() {
     return lookup;
   }

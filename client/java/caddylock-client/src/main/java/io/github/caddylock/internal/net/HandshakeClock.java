@@ -39,6 +39,10 @@ final class HandshakeClock {
     phaseStart = now;
   }
 
+  synchronized boolean awaitsServer() {
+    return phase == Phase.AWAITING_SERVER;
+  }
+
   /**
    * Returns how long the client has computed. It returns 0 while the server is silent, so that a
    * slow client does not report a frozen node late.

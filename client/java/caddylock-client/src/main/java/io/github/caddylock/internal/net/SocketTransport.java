@@ -96,6 +96,11 @@ final class SocketTransport implements Transport {
   }
 
   @Override
+  public boolean awaitsHandshake() {
+    return dialer.awaitsHandshake();
+  }
+
+  @Override
   public Lookup lookup() {
     return dialer.lookup();
   }

@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.LongPredicate;
 import java.util.function.LongUnaryOperator;
 import java.util.function.UnaryOperator;
 
@@ -43,6 +44,9 @@ final class ScriptedNetwork extends VirtualReactor {
 
   /** Returns the client's own part of a dial, given the dial's age. */
   LongUnaryOperator ownTime = age -> 0;
+
+  /** Whether a dial of this age waits for the server's part of the handshake. */
+  LongPredicate awaitsHandshake = age -> false;
 
   private Peer lastPeer;
   String lastTag;
@@ -117,6 +121,11 @@ final class ScriptedNetwork extends VirtualReactor {
     @Override
     public long ownTime() {
       return ownTime.applyAsLong(now() - dialedAt);
+    }
+
+    @Override
+    public boolean awaitsHandshake() {
+      return awaitsHandshake.test(now() - dialedAt);
     }
 
     @Override

@@ -65,6 +65,38 @@ class SlowHandshakeTest extends ScriptedFixture {
     assertThatThrownBy(() -> lock.getNow(null)).hasMessageContaining("a:1: reset");
   }
 
+  @Test
+  void aRoundThatTheServerLeavesUnansweredIsFollowedByOneDial() {
+    network.awaitsHandshake = age -> true;
+    assertThat(dialsOfSecondRound()).isEqualTo(1);
+  }
+
+  @Test
+  void aRoundThatReachesTheServerLateIsFollowedBySpares() {
+    network.awaitsHandshake = age -> age > 4 * Timer.SECOND;
+    assertThat(dialsOfSecondRound()).isEqualTo(3);
+  }
+
+  @Test
+  void aRoundInWhichTheJvmPausesIsFollowedBySpares() {
+    network.awaitsHandshake = age -> true;
+    network.pause = 6 * Timer.SECOND;
+    assertThat(dialsOfRound()).isEqualTo(3);
+  }
+
+  private long dialsOfSecondRound() {
+    pass(4999);
+    return dialsOfRound();
+  }
+
+  private long dialsOfRound() {
+    network.dials.clear();
+    pass(1);
+    locks.acquireAsync("k", DEFAULTS);
+    pass(4900);
+    return network.dials.stream().filter(dial -> dial.startsWith("a:1")).count();
+  }
+
   private void assertUnavailableAfter(long millis) {
     CompletableFuture<Lock> lock = locks.acquireAsync("k", DEFAULTS);
     pass(millis - 1);
