@@ -13,9 +13,6 @@ const (
 	// stableAfter separates outages. If a connection breaks after an acquire has waited on it for
 	// this long, the acquire gets a fresh timeout for finding a server.
 	stableAfter = time.Second
-	// waiterExpiry is how long a server keeps a silent waiter by default: client_timeout plus
-	// reconnect_grace.
-	waiterExpiry = 20 * time.Second
 	// maxOldConns limits how many connections an acquire or a lock remembers to give up.
 	maxOldConns = 256
 )
@@ -315,56 +312,4 @@ func (a *acquisition) timedOut(ctx context.Context, cn *conn) error {
 	}
 	a.client.count.timedOut.Add(1)
 	return a.heldError(ctx, cn)
-}
-
-// cancel removes a failed acquire from the server, whether it waits there or was granted. It
-// returns cause, and does nothing if cause is nil.
-func (a *acquisition) cancel(ctx context.Context, cause error) error {
-	if cause == nil || a.conn == nil && len(a.oldConns) == 0 && !a.opts.pool.mayHoldSome() {
-		return cause
-	}
-	a.client.abandon(a.toAbandon(a.oldConns, a.conn))
-	ic := a.client.newCancellation(a.key, a.call.req.Tag)
-	ic.prefer, ic.oldConns = a.conn, a.oldConns
-	ic.members = a.call.req.Members
-	if a.conn != nil {
-		ic.oldConns = append(ic.oldConns, a.conn.number)
-	}
-	if !errors.Is(cause, ErrUnavailable) {
-		cleanupCtx, cancel := cleanupContext(ctx)
-		defer cancel()
-		if _, err := ic.run(cleanupCtx); !isContextError(err) {
-			return cause
-		}
-	}
-	later, lease := ic, a.opts.firstLease() // a copy, so that ic escapes to the heap only on this path
-	a.client.background(func() { later.retryCancel(lease) })
-	return cause
-}
-
-// newCancellation returns the call that cancels the acquire with the given tag.
-func (c *Client) newCancellation(key string, tag uint64) idempotentCall {
-	ic := idempotentCall{
-		op: wire.OpCancel, key: key, target: tag,
-		client: c, attemptTimeout: firstAttemptTimeout, closeIfLate: true,
-	}
-	ic.searchTimeout, ic.duringClose, ic.outlastsRefusal = noLimit, true, true
-	return ic
-}
-
-// cleanupContext returns the context for cleaning up after an operation. It ignores the
-// cancellation of ctx but keeps its deadline.
-func cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
-	return withoutCancelWithin(ctx, cleanupTimeout)
-}
-
-// retryCancel retries a cancellation until both the waiter and any lease granted to it must have
-// expired.
-func (ic *idempotentCall) retryCancel(lease time.Duration) {
-	ctx, cancel := context.WithTimeout(ic.client.lifetime, waiterExpiry+lease)
-	defer cancel()
-	if _, err := ic.run(ctx); err != nil {
-		ic.client.opts.log.Warn("could not cancel an acquire: if granted, it will expire with its lease",
-			"key", ic.key, "error", err)
-	}
 }

@@ -153,7 +153,7 @@ func (l *Lock) renewInstead(ctx context.Context, release *idempotentCall) {
 	defer cancel()
 	if l.beginRenewal(ctx) == nil {
 		// Earlier renewals may still be in transit, and would extend the lease if they came later.
-		release.oldConns = l.unansweredConns
+		l.overtake(release)
 		<-l.renewing
 	}
 }

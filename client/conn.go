@@ -50,6 +50,8 @@ type conn struct {
 	// the back of the queue. A resend on this connection removes the tag, because the server may then
 	// grant both attempts, and nothing would collect the second token.
 	rerouted map[uint64]struct{}
+	// forgottenRenewals holds the tags of the unanswered renewals that are no longer pending.
+	forgottenRenewals map[uint64]struct{}
 	// lastEcho is the send time of the newest request that has a reply.
 	lastEcho int64
 	// pingTag and pingAt describe the oldest unanswered ping. pingTag is 0 if there is none.
@@ -115,6 +117,8 @@ func newConn(l *link, raw, sock net.Conn, creds credentials) *conn {
 		wakeMonitor: make(chan struct{}, 1),
 		closed:      make(chan struct{}),
 		replace:     make(chan struct{}, 1),
+
+		forgottenRenewals: make(map[uint64]struct{}),
 	}
 }
 
@@ -149,6 +153,9 @@ func (cn *conn) removePending(cl *call) (removed bool) {
 	removed = cn.pending[cl.req.Tag] == cl
 	if removed {
 		delete(cn.pending, cl.req.Tag)
+	}
+	if removed && cl.req.Op == wire.OpKeep {
+		cn.forgottenRenewals[cl.req.Tag] = struct{}{}
 	}
 	return removed
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/caddylock/caddylock/client/internal/settings"
@@ -25,17 +26,32 @@ type handshakeError struct{ error }
 
 func (e handshakeError) Unwrap() error { return e.error }
 
-// handshake runs the TLS handshake, if configured, and the hello.
-func (l *link) handshake(ctx context.Context, raw net.Conn) (*conn, error) {
+// watchedConn sets a flag during each read. That tells a silent server from a client that is slow in its
+// own part of TLS.
+type watchedConn struct {
+	net.Conn
+	reading *atomic.Bool
+}
+
+func (w watchedConn) Read(p []byte) (int, error) {
+	w.reading.Store(true)
+	defer w.reading.Store(false)
+	return w.Conn.Read(p)
+}
+
+// handshake runs the TLS handshake, if configured, and the hello. It sets awaitsAnswer while it waits for
+// the server.
+func (l *link) handshake(ctx context.Context, raw net.Conn, awaitsAnswer *atomic.Bool) (*conn, error) {
 	sock, creds := raw, l.client.opts.readCredentials()
 	if creds.tls != nil {
-		tlsConn := tls.Client(raw, l.withServerName(creds.tls))
+		tlsConn := tls.Client(watchedConn{raw, awaitsAnswer}, l.withServerName(creds.tls))
 		if err := tlsConn.HandshakeContext(ctx); err != nil {
 			return nil, explainExpiry(explainTLSError(err), creds.tls)
 		}
 		sock = tlsConn
 	}
 	cn := newConn(l, raw, sock, creds)
+	awaitsAnswer.Store(true)
 	err := cn.hello()
 	switch {
 	case creds.tls != nil:

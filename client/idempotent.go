@@ -51,8 +51,12 @@ type idempotentCall struct {
 	prefer *conn
 	// oldConns are the connections to give up before each attempt.
 	oldConns []uint64
-	// closeIfLate reports whether a late attempt closes its connection and adds it to oldConns.
-	closeIfLate bool
+	// giveUpAt is when a renewal stops waiting for earlier ones, and gives up their connections.
+	giveUpAt int64
+	// acquiredOn is the connection that carries the acquire to cancel, or nil.
+	acquiredOn *conn
+	// interrupted is the attempt of a cancellation that was pending when its context ended.
+	interrupted attempt
 	// lateAttempts have passed their deadline and are still pending.
 	lateAttempts []attempt
 	// attempts counts the attempts that a server may have executed.
@@ -130,14 +134,26 @@ func (ic *idempotentCall) nextConn(ctx context.Context) (*conn, error) {
 		ic.prefer = nil
 		return cn, nil
 	}
-	return ic.pick(ctx, ic.client)
+	cn, err := ic.pick(ctx, ic.client)
+	if err == nil && ic.acquiredOn != nil && ic.client.router.isUsable(ic.acquiredOn) {
+		return ic.acquiredOn, nil // An attempt on any other connection would end this one with an X.
+	}
+	return cn, err
 }
 
 // tryOnce sends one attempt and returns the first attempt to finish, which may be an earlier one.
 // If none finishes in time, the call of the returned attempt is nil.
 func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
+	if ic.interrupted.call != nil {
+		return ic.awaitCancellation(ctx, ic.interrupted)
+	}
+
 	tag := ic.client.newTag()
 	cn, err := ic.nextConn(ctx)
+	oldConns := ic.oldConns
+	if err == nil && ic.op == wire.OpKeep && len(oldConns) > 0 {
+		oldConns, err = ic.awaitEarlierRenewals(ctx, cn)
+	}
 	if err == errLateResult {
 		return ic.takeLateResult(), nil
 	}
@@ -194,15 +210,23 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 		ic.firstSent = att.call.sent
 	}
 	ic.countAttempt(1)
-	if cn.send(ctx, att.call, ic.oldConns) != nil {
+	if cn.send(ctx, att.call, oldConns) != nil {
 		ic.countAttempt(-1)
 		ic.client.freeCall(att.call)
 		return attempt{conn: cn}, ctx.Err()
 	}
+	if ic.op == wire.OpCancel {
+		return ic.awaitCancellation(ctx, att)
+	}
+	return ic.await(ctx, att)
+}
+
+// await is the part of tryOnce that follows the sending of att.
+func (ic *idempotentCall) await(ctx context.Context, att attempt) (attempt, error) {
 	event, err := att.call.wait(ctx, ic.lateResults)
 	switch {
-	case err != nil && !cn.forget(att.call):
-		ic.unanswered = append(ic.unanswered, cn.number)
+	case err != nil && !att.conn.forget(att.call):
+		ic.unanswered = append(ic.unanswered, att.conn.number)
 		ic.client.freeCall(att.call)
 		return attempt{}, err
 	case err != nil || event == eventDone:
@@ -228,6 +252,9 @@ func (ic *idempotentCall) newCall(tag uint64) *call {
 		cl.req.Tag = wire.FinalTag(tag)
 	}
 	cl.deadline = cl.sent + int64(ic.attemptTimeout)
+	if ic.op == wire.OpCancel {
+		cl.deadline = noLimit // awaitCancellation has its own timer.
+	}
 	cl.staysPending = true
 	return cl
 }
@@ -237,12 +264,6 @@ func (ic *idempotentCall) newCall(tag uint64) *call {
 func (ic *idempotentCall) handleLate(att attempt) attempt {
 	ic.attemptTimeout = max(ic.attemptTimeout, min(2*ic.attemptTimeout, ic.client.opts.pingTimeout))
 	ic.client.router.noteError(att.conn, errLate)
-	if ic.closeIfLate {
-		att.conn.close(errLate)
-		ic.oldConns = append(ic.oldConns, att.conn.number)
-		att.call.drain(true)
-		return att
-	}
 	if ic.addLate(att) {
 		return att
 	}

@@ -124,7 +124,7 @@ func WithPing(interval, timeout time.Duration) Option {
 // WithDialTimeout limits the total time for the dial, the TLS handshake and the server's first
 // reply. The default is 5 seconds, or 8 if the lookup of the host's name takes more than a second. While
 // an operation waits for a silent dial, the client starts up to two more beside it, in case the address
-// leads to several nodes.
+// leads to several nodes. If the server accepts them and does not answer, only one dial at a time follows.
 func WithDialTimeout(d time.Duration) Option {
 	return func(o *options) error {
 		if d <= 0 {

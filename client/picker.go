@@ -129,14 +129,15 @@ func (r *router) refusedSince(start time.Time) bool {
 }
 
 // timedOut reports whether p has passed its timeout with at least one failed attempt or dial per
-// configured link. r.mu must be held.
+// configured link. A link that stands aside counts as failed. r.mu must be held.
 func (r *router) timedOut(p *serverPicker) bool {
 	if time.Since(p.searchStart) < p.searchTimeout {
 		return false
 	}
 	failures := p.failures
 	for _, l := range r.links() {
-		if l.conn == nil && !l.failedAt.Before(p.searchStart) {
+		failedSince := l.conn == nil && !l.failedAt.Before(p.searchStart)
+		if failedSince || l.asideEnded != nil {
 			failures++
 		}
 	}

@@ -13,10 +13,12 @@ import (
 // renewals is the state of a lock that has been renewed. Most locks never need it.
 type renewals struct {
 	renewing chan struct{} // a semaphore, full during a renewal
-	// unansweredConns are the connections on which a renewal may still be in transit, and
-	// unansweredLease is the shortest lease among those renewals. Both are guarded by renewing.
+	// unansweredConns are the connections on which a renewal may still be in transit. unansweredLease
+	// is the shortest lease among those renewals, and unansweredAt is when the last of them ended. All
+	// three are guarded by renewing.
 	unansweredConns []uint64
 	unansweredLease time.Duration
+	unansweredAt    int64
 	// renewalErr is the last failure since the last successful renewal, or errLate while the first
 	// attempt has no result. It is guarded by Lock.mu.
 	renewalErr error
@@ -246,11 +248,11 @@ func (l *Lock) requestLease(ctx context.Context, r renewal) error {
 }
 
 // sendRenewal runs ic. If a shorter renewal is still in transit, it could arrive later and shorten
-// the lease unnoticed, so sendRenewal first gives up its connection.
+// the lease unnoticed, so this one must overtake it.
 func (l *Lock) sendRenewal(ctx context.Context, ic *idempotentCall) (result, error) {
 	overtaking := ic.lease > l.unansweredLease
 	if overtaking {
-		ic.oldConns = l.unansweredConns
+		l.overtake(ic)
 	}
 	ic.searchTimeout = l.client.opts.unavailableAfter
 	ic.attemptTimeout = max(time.Millisecond, min(firstAttemptTimeout, l.currentLease()/6))
@@ -270,6 +272,7 @@ func (l *Lock) noteUnanswered(ic *idempotentCall) {
 	if l.unansweredConns == nil || ic.lease < l.unansweredLease {
 		l.unansweredLease = ic.lease
 	}
+	l.unansweredAt = l.client.now()
 	l.unansweredConns = append(l.unansweredConns, ic.unanswered...)
 	l.unansweredConns = l.unansweredConns[max(0, len(l.unansweredConns)-maxOldConns):]
 }

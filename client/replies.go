@@ -90,6 +90,7 @@ func (cn *conn) handleLine(line []byte, at int64) error {
 	cl := cn.findCall(r)
 	if cl == nil {
 		cn.takeAbilities(r)
+		delete(cn.forgottenRenewals, r.Tag)
 		return cn.handleUnmatched(r)
 	}
 	if !answers(r, &cl.req) {

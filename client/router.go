@@ -86,6 +86,12 @@ func (r *router) pick(turn uint64, avoid *conn) *conn {
 	return cn
 }
 
+// isUsable reports whether cn gets requests.
+func (r *router) isUsable(cn *conn) bool {
+	usable := r.usable.Load()
+	return usable != nil && slices.Contains(*usable, cn)
+}
+
 // logLater queues a log line for unlockAndLog. Logging under r.mu could deadlock, because a log
 // handler may use the client.
 func (r *router) logLater(level slog.Level, message string, args ...any) {
@@ -122,6 +128,7 @@ func (r *router) refresh() {
 	if r.expectsOutcomes.Load() {
 		r.askAbilities()
 	}
+	r.recallLinks()
 	close(r.changed)
 	r.changed = make(chan struct{})
 }
@@ -158,7 +165,7 @@ func (r *router) connected(cn *conn) {
 	c := cn.link.client
 	r.mu.Lock()
 	cn.link.drain()
-	cn.link.conn, cn.link.err = cn, nil
+	cn.link.conn, cn.link.err, cn.link.unanswered = cn, nil, false
 	cn.link.clearDialRequest()
 	r.open[cn] = struct{}{}
 	cn.noAcquires = c.closing.Load()
