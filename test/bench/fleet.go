@@ -17,6 +17,8 @@ const (
 	fleetTitle = "A fleet"
 	// fleetPatience is how long the clients of a fleet may take for one step.
 	fleetPatience = 2 * time.Minute
+	// nodePause is how long a node pauses. A ping has more time.
+	nodePause = 2 * time.Second
 )
 
 // A disruption happens to the active node of a fleet. It returns when the clients should call, with the
@@ -29,14 +31,16 @@ type fleetEvent struct {
 	disrupt           disruption
 	// resets makes a firewall reset all connections of the clients after the disruption.
 	resets bool
+	// loaded makes the clients call with short deadlines, from before the disruption until long after it.
+	loaded bool
 }
 
-// causesRush reports whether every client needs new handshakes.
+// causesRush reports whether the clients may all need new handshakes.
 func (e fleetEvent) causesRush() bool { return e.resets || e.replication == "" }
 
 // fleetCost is what one disruption has cost.
 type fleetCost struct {
-	failedCalls, lostLocks, lostPlaces, dials, connections int
+	failedCalls, notBack, lostLocks, lostPlaces, dials, connections int
 	nodeTrouble
 	pause, serverCPU, clientCPU time.Duration
 }
@@ -44,7 +48,7 @@ type fleetCost struct {
 // nodeTrouble is what the nodes have logged. stalls counts their pauses and failed self-checks.
 type nodeTrouble struct{ takeovers, stalls int }
 
-// fleet measures what maintenance, a crash and a reset cost many clients with TLS.
+// fleet measures what maintenance, a crash, a reset and a pause cost many clients with TLS.
 func (s *suite) fleet() {
 	core, err := serverCore()
 	if err != nil {
@@ -57,11 +61,9 @@ func (s *suite) fleet() {
 		{name: "reload with a new certificate", replication: "quorum", disrupt: reloadWithNewCertificate},
 		{name: "reset of all connections", replication: "quorum", disrupt: keepActive, resets: true},
 		{name: "restart of a single node", disrupt: restartActive},
+		{name: "pause of a single node, under short deadlines", disrupt: pauseActive, loaded: true},
 	} {
-		if !s.only.MatchString(e.name) {
-			continue
-		}
-		if e.resets && s.quota == 100 {
+		if e.resets && s.quota == 100 && s.only.MatchString(e.name) {
 			// The clients' one core would have to keep up with the handshakes of three nodes, and is the limit then.
 			s.fail(e.name, "a fleet", fmt.Errorf("%w, because it needs a -quota below 100", errMissing))
 			continue
@@ -81,6 +83,9 @@ func (s *suite) fleet() {
 
 // addFleetRow measures the Go client of a source tree. Harm at today's cluster fails the run.
 func (s *suite) addFleetRow(u setup, tree string, e fleetEvent) {
+	if !s.only.MatchString(u.name) {
+		return
+	}
 	program := filepath.Join(s.dir, "clients-of-"+filepath.Base(tree))
 	_, err := output(s.ctx, tree, "go", "build", "-o", program, filepath.Join(s.root, "test", "bench", "fleetclients", "main.go"))
 	if err != nil {
@@ -95,10 +100,15 @@ func (s *suite) addFleetRow(u setup, tree string, e fleetEvent) {
 	}
 
 	t := s.table(fleetTitle, fmt.Sprintf("%d clients, %d%% of a core", s.clients, s.quota),
-		"failed calls", "lost locks", "lost places", "dials", "new connections", "takeovers", "stalls", "pause, s", "server's CPU, s", "clients' CPU, s")
-	t.add(u.name, strconv.Itoa(c.failedCalls), strconv.Itoa(c.lostLocks), strconv.Itoa(c.lostPlaces), strconv.Itoa(c.dials), strconv.Itoa(c.connections),
-		strconv.Itoa(c.takeovers), strconv.Itoa(c.stalls), short(c.pause.Seconds()), short(c.serverCPU.Seconds()), short(c.clientCPU.Seconds()))
+		"failed calls", "not back", "lost locks", "lost places", "dials", "new connections", "takeovers", "stalls", "pause, s", "server's CPU, s", "clients' CPU, s")
+	t.add(u.name, strconv.Itoa(c.failedCalls), strconv.Itoa(c.notBack), strconv.Itoa(c.lostLocks), strconv.Itoa(c.lostPlaces),
+		strconv.Itoa(c.dials), strconv.Itoa(c.connections), strconv.Itoa(c.takeovers), strconv.Itoa(c.stalls),
+		short(c.pause.Seconds()), short(c.serverCPU.Seconds()), short(c.clientCPU.Seconds()))
 	switch {
+	case e.loaded && tree == s.root && !u.before:
+		if c.lostLocks+c.lostPlaces+c.connections > 0 {
+			s.fail(u.name, "a fleet", errors.New("the clients lost locks, places or connections"))
+		}
 	case u.nodes() == 1 || u.before:
 	case e.resets: // The reset lasts as long as a call waits for a server, so calls fail and waiters leave.
 		if c.lostLocks+c.takeovers+c.stalls > 0 {
@@ -127,6 +137,12 @@ func (s *suite) measureFleet(u setup, program string, e fleetEvent) (c fleetCost
 	}
 	if err := v.throttle(s.quota); err != nil {
 		return c, err
+	}
+
+	if e.loaded {
+		if _, err := w.fleetStep("load"); err != nil {
+			return c, err
+		}
 	}
 
 	troubleBefore := v.trouble()
@@ -163,7 +179,7 @@ func (s *suite) measureFleet(u setup, program string, e fleetEvent) (c fleetCost
 		}
 		c.stalls += now.stalls - troubleBefore[p].stalls
 	}
-	_, err = fmt.Sscan(counts, &c.failedCalls, &c.lostLocks, &c.lostPlaces, &c.dials, &c.connections)
+	_, err = fmt.Sscan(counts, &c.failedCalls, &c.notBack, &c.lostLocks, &c.lostPlaces, &c.dials, &c.connections)
 	return c, err
 }
 
@@ -210,6 +226,15 @@ func takeoverAfter(signal syscall.Signal) disruption {
 
 func keepActive(_ *suite, v *service) (*process, time.Time, error) {
 	return v.active(), time.Now(), nil
+}
+
+func pauseActive(_ *suite, v *service) (*process, time.Time, error) {
+	began := time.Now()
+	if err := v.active().freeze(); err != nil {
+		return nil, began, err
+	}
+	time.Sleep(nodePause)
+	return v.active(), began, v.active().thaw()
 }
 
 func reloadWithNewCertificate(s *suite, v *service) (*process, time.Time, error) {

@@ -18,6 +18,8 @@ func endWithParent(cmd *exec.Cmd) {
 // freeze stops the process without closing its connections.
 func (p *process) freeze() error { return p.Cmd.Process.Signal(syscall.SIGSTOP) }
 
+func (p *process) thaw() error { return p.Cmd.Process.Signal(syscall.SIGCONT) }
+
 // reload makes Caddy load its configuration again.
 func (p *process) reload() error { return p.Cmd.Process.Signal(syscall.SIGUSR1) }
 

@@ -14,6 +14,7 @@ func (*suite) apart(func()) error                { return errors.ErrUnsupported 
 func serverCore() (string, error)                { return "", errors.ErrUnsupported }
 func endWithParent(*exec.Cmd)                    {}
 func (*process) freeze() error                   { return errors.ErrUnsupported }
+func (*process) thaw() error                     { return errors.ErrUnsupported }
 func (*process) reload() error                   { return errors.ErrUnsupported }
 func (*process) cpuTime() (time.Duration, error) { return 0, errors.ErrUnsupported }
 func (*process) residentBytes() (float64, error) { return 0, errors.ErrUnsupported }

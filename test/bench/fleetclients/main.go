@@ -1,8 +1,9 @@
 // Command fleetclients runs the clients of the benchmark's section fleet. It is one file that needs only package
 // client, so that it also builds in the tree of an earlier commit.
 //
-// The LOCK_ variables name the servers. It reads the steps "connect", "call" and "release", and with -firewall also
-// "reset". After each it prints the failed calls, lost locks, lost places, dials and new connections.
+// The LOCK_ variables name the servers. It reads the steps "connect", "load", "call" and "release", and with -firewall
+// also "reset". After each it prints the failed calls, clients that are not back, lost locks, lost places, dials and
+// new connections.
 package main
 
 import (
@@ -32,9 +33,15 @@ const (
 	// retryPause keeps a call that fails at once from taking the whole core.
 	retryPause = 100 * time.Millisecond
 	// stepTime ends the calls and the releases, because an overloaded node may never catch up with the handshakes.
-	stepTime = 45 * time.Second
+	stepTime = time.Minute
 	// resetTime is how long the firewall rejects all connections.
 	resetTime = 5 * time.Second
+
+	// In the step "load", each client makes a call with loadDeadline in every loadInterval. loadTime is longer than a
+	// lease, so that a collapse costs locks.
+	loadInterval = 2 * time.Second
+	loadDeadline = 250 * time.Millisecond
+	loadTime     = 40 * time.Second
 )
 
 type fleet struct {
@@ -48,9 +55,10 @@ type fleet struct {
 	// tokens has the token of each waiter in the order of the queue, or 0 if its acquire failed.
 	tokens  []uint64
 	waiters sync.WaitGroup
+	loading sync.WaitGroup
 
-	failedCalls, lostLocks atomic.Int64
-	lostPlaces             int
+	failedCalls, notBack, lostLocks atomic.Int64
+	lostPlaces                      int
 	// firstDials and firstConnects are the counts after the step "connect".
 	firstDials, firstConnects uint64
 }
@@ -64,7 +72,7 @@ func main() {
 	ctx, giveUp := context.WithCancel(context.Background())
 	defer giveUp()
 	f.giveUp = giveUp
-	steps := map[string]func(context.Context){"connect": f.connect, "call": f.call, "release": f.release}
+	steps := map[string]func(context.Context){"connect": f.connect, "load": f.load, "call": f.call, "release": f.release}
 	if *hasFirewall {
 		wall := new(firewall)
 		f.options = append(f.options, client.WithDialer(wall.dial))
@@ -73,7 +81,8 @@ func main() {
 	for input := bufio.NewScanner(os.Stdin); input.Scan(); {
 		steps[input.Text()](ctx)
 		dials, connects := f.totals()
-		fmt.Printf("bench\t%d %d %d %d %d\n", f.failedCalls.Load(), f.lostLocks.Load(), f.lostPlaces, dials-f.firstDials, connects-f.firstConnects)
+		fmt.Printf("bench\t%d %d %d %d %d %d\n",
+			f.failedCalls.Load(), f.notBack.Load(), f.lostLocks.Load(), f.lostPlaces, dials-f.firstDials, connects-f.firstConnects)
 	}
 }
 
@@ -152,6 +161,32 @@ func (f *fleet) wait(ctx context.Context, c *client.Client, place int) {
 	f.giveBack(ctx, lock)
 }
 
+// load starts calls with short deadlines, evenly spread, and returns when each client has made one.
+func (f *fleet) load(ctx context.Context) {
+	began := time.Now()
+	for i, c := range f.clients {
+		first := loadInterval * time.Duration(i) / time.Duration(len(f.clients))
+		f.loading.Go(func() {
+			for at := first; at < loadTime; at += loadInterval {
+				time.Sleep(time.Until(began.Add(at)))
+				f.callBriefly(ctx, c, fmt.Sprintf("brief/%d/%s", i, at))
+			}
+		})
+	}
+	time.Sleep(loadInterval)
+}
+
+func (f *fleet) callBriefly(ctx context.Context, c *client.Client, key string) {
+	ctx, cancel := context.WithTimeout(ctx, loadDeadline)
+	defer cancel()
+	lock, err := c.Acquire(ctx, key)
+	if err != nil {
+		f.failedCalls.Add(1)
+		return
+	}
+	_ = lock.Release(ctx) // The client goes on after the deadline.
+}
+
 // call gets each client a second lock. Each attempt has its own key, because a failed one may hold it.
 func (f *fleet) call(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stepTime)
@@ -164,11 +199,13 @@ func (f *fleet) call(ctx context.Context) {
 			f.failedCalls.Add(1)
 			time.Sleep(retryPause)
 		}
+		f.notBack.Add(1)
 	})
 }
 
 // release finds out which locks and places have lasted.
 func (f *fleet) release(ctx context.Context) {
+	f.loading.Wait()
 	ctx, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
 	context.AfterFunc(ctx, f.giveUp)
