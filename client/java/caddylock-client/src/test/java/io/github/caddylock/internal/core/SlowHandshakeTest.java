@@ -93,7 +93,9 @@ class SlowHandshakeTest extends ScriptedFixture {
     network.dials.clear();
     pass(1);
     locks.acquireAsync("k", DEFAULTS);
-    pass(4900);
+    for (int step = 0; step < 49; step++) {
+      pass(100); // After a pause, the clock no longer stops at each timer.
+    }
     return network.dials.stream().filter(dial -> dial.startsWith("a:1")).count();
   }
 
