@@ -85,8 +85,8 @@ func TestNonConflictingAddressesAreAccepted(t *testing.T) {
 	}
 }
 
-// If this test fails after an upgrade of caddy-l4, try beside-https.caddyfile with 50 visitors at once. If
-// their handshakes succeed, remove the warning here and in the manual.
+// A test binary need not list its modules, and an unknown caddy-l4 counts as faulty. Package listeners
+// tests the other versions.
 func TestOnlyLockInAListenerWrapperLogsTheFaultOfCaddyL4(t *testing.T) {
 	freshDirs(t)
 	const otherWrapper = "servers {\nlistener_wrappers {\nlayer4 {\n@ssh ssh\nroute @ssh {\necho\n}\n}\ntls\n}\n}\n"
