@@ -6,12 +6,21 @@ import "time"
 // that a holder has to come back.
 const standAsideTimeouts = 4
 
+// beginRound reports whether the link's next round of dials may have spares.
+func (r *router) beginRound(l *link) (hasSpares bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l.awaited = false
+	return !l.sparesSpent
+}
+
 // roundFailed records how a round of dials has failed. If the link must now stand aside, it returns the
 // channel for standAside.
 func (r *router) roundFailed(l *link, unanswered bool) (asideEnded <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	l.unanswered = unanswered
+	l.sparesSpent = unanswered && (l.sparesSpent || l.awaited)
 	if unanswered && r.twinSuffices(l) {
 		l.asideEnded = make(chan struct{})
 	}
@@ -34,21 +43,21 @@ func (r *router) twinSuffices(l *link) bool {
 	return false
 }
 
-// recallLinks makes a link that stands aside start over, if its twin no longer suffices. r.mu must be held.
+// recallLinks recalls a link that stands aside for a twin that no longer suffices. r.mu must be held.
 func (r *router) recallLinks() {
 	for _, l := range r.configured {
 		if l.asideEnded != nil && !r.twinSuffices(l) {
-			close(l.asideEnded)
-			l.asideEnded, l.unanswered = nil, false
+			l.recall()
 		}
 	}
 }
 
-// wasUnanswered reports whether the server left the last round of l unanswered.
-func (r *router) wasUnanswered(l *link) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return l.unanswered
+// recall makes the link start over, if it stands aside. router.mu must be held.
+func (l *link) recall() {
+	if l.asideEnded != nil {
+		close(l.asideEnded)
+		l.asideEnded, l.unanswered, l.sparesSpent = nil, false, false
+	}
 }
 
 // standAside waits until the link may dial again.

@@ -154,6 +154,8 @@ func (l *Lock) renewInstead(ctx context.Context, release *idempotentCall) {
 	if l.beginRenewal(ctx) == nil {
 		// Earlier renewals may still be in transit, and would extend the lease if they came later.
 		l.overtake(release)
+		// The last attempt must get its reply while the caller still waits.
+		release.giveUpAt = min(release.giveUpAt, l.client.now()+int64(releaseTimeout-firstAttemptTimeout))
 		<-l.renewing
 	}
 }

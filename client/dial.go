@@ -41,8 +41,8 @@ func (l *link) connect() (_ *conn, unanswered bool, _ error) {
 	var requests <-chan struct{} // nil until a spare dial is due
 	var due, lookupDue <-chan time.Time
 	halfTime := time.After(opts.dialTimeout / 2)
-	// A harness's dialer waits for the end of an outage.
-	if !l.client.harnessed() && !l.client.router.wasUnanswered(l) {
+	hasSpares := l.client.router.beginRound(l)
+	if hasSpares && !l.client.harnessed() { // A harness's dialer waits for the end of an outage.
 		due = time.After(spareDelays[0])
 	}
 	if !opts.dialTimeoutSet && !opts.customDialer {

@@ -126,7 +126,7 @@ func TestOnlyUnansweredRoundEndsTheSpares(t *testing.T) {
 					options = test.options(fx)
 				}
 				c := fx.client([]string{nodeA}, options...)
-				keepCalling(fx.timeout(20*time.Second), c)
+				keepCalling(fx.timeout(19900*time.Millisecond), c)
 
 				time.Sleep(4900 * time.Millisecond)
 				checkEqual(t, "dials of the first round", c.Stats().Dials, 6)
@@ -135,6 +135,22 @@ func TestOnlyUnansweredRoundEndsTheSpares(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFirstCallGetsSparesAfterUnansweredRoundsOfIdleClient(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		fx.setDialMode(nodeA, dialBlackholed)
+		c := fx.client([]string{nodeA})
+		time.Sleep(10500 * time.Millisecond)
+		checkEqual(t, "waiting dials of the idle client", len(fx.openLinks(nodeA)), 1)
+
+		keepCalling(fx.timeout(6400*time.Millisecond), c)
+		time.Sleep(4400 * time.Millisecond)
+		checkEqual(t, "waiting dials of the first call", len(fx.openLinks(nodeA)), 6)
+		time.Sleep(2 * time.Second)
+		checkEqual(t, "waiting dials afterwards", len(fx.openLinks(nodeA)), 1)
+	})
 }
 
 func TestOneDialAlwaysWaitsAtSilentServer(t *testing.T) {

@@ -260,19 +260,18 @@ func (l *Lock) sendRenewal(ctx context.Context, ic *idempotentCall) (result, err
 	if err == nil && overtaking {
 		l.unansweredConns = nil
 	}
-	l.noteUnanswered(ic)
+	if len(ic.unanswered) > 0 {
+		l.noteUnanswered(ic)
+		l.unansweredAt = l.client.now()
+	}
 	return res, err
 }
 
 // noteUnanswered records the connections on which an attempt of ic may still be in transit.
 func (l *Lock) noteUnanswered(ic *idempotentCall) {
-	if len(ic.unanswered) == 0 {
-		return
-	}
 	if l.unansweredConns == nil || ic.lease < l.unansweredLease {
 		l.unansweredLease = ic.lease
 	}
-	l.unansweredAt = l.client.now()
 	l.unansweredConns = append(l.unansweredConns, ic.unanswered...)
 	l.unansweredConns = l.unansweredConns[max(0, len(l.unansweredConns)-maxOldConns):]
 }

@@ -165,7 +165,8 @@ func (r *router) connected(cn *conn) {
 	c := cn.link.client
 	r.mu.Lock()
 	cn.link.drain()
-	cn.link.conn, cn.link.err, cn.link.unanswered = cn, nil, false
+	cn.link.conn, cn.link.err = cn, nil
+	cn.link.unanswered, cn.link.sparesSpent = false, false
 	cn.link.clearDialRequest()
 	r.open[cn] = struct{}{}
 	cn.noAcquires = c.closing.Load()

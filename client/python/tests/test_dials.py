@@ -142,6 +142,17 @@ def test_a_dial_that_the_server_closes_while_the_program_is_blocked_is_not_unans
     assert len(stage.dials) == 6
 
 
+def test_the_first_call_gets_spares_after_the_unanswered_rounds_of_an_idle_client():
+    stage = SilentStage(0, unavailable_after=60)
+    stage.advance(10.5)
+    assert len(stage.core.pool.connections) == 1
+    stage.acquire()
+    stage.advance(4.4)
+    assert len(stage.core.pool.connections) == 6
+    stage.advance(2)
+    assert len(stage.core.pool.connections) == 1
+
+
 def test_calls_fail_after_five_seconds_while_a_link_stands_aside():
     stage = SilentStage(0)
     for _ in range(30):

@@ -125,6 +125,18 @@ test("a dial that the server closes while the program is blocked is not unanswer
   assert.equal(network.dials.length, 6);
 });
 
+test("the first call gets spares after the unanswered rounds of an idle client", async () => {
+  const network = new SilentNetwork(0);
+  const client = new LockClient("a", { unavailableAfter: 60_000 }, network);
+  await network.clock.advance(7000);
+  network.dials = [];
+  client.acquire("k").catch(() => {});
+  await network.clock.advance(4900);
+  assert.equal(network.dials.length, 6);
+  await network.clock.advance(10_000);
+  assert.equal(network.dials.length, 6 + 2);
+});
+
 test("calls fail after five seconds while a link stands aside", async () => {
   const network = new SilentNetwork(0);
   const client = new LockClient("a", {}, network);

@@ -142,13 +142,17 @@ export class Lease {
   /**
    * Makes a request take effect after the unanswered renewals. Their server may only be slow, so
    * their connections get as long as a ping. The lock matters more than a connection, so they get at
-   * most half of its time.
+   * most half of its time. A request that must be answered sooner passes its own limit.
    */
-  overtake(request: Repeatable): void {
+  overtake(request: Repeatable, limit = Infinity): void {
     const { clock, settings } = this.session;
     const halfTime = (clock.now() + this.expiry.lostAt) / 2;
     request.oldConnections = this.#unanswered;
-    request.giveUpAt = Math.min(this.#unansweredAt + settings.pingTimeout, halfTime);
+    request.giveUpAt = Math.min(
+      this.#unansweredAt + settings.pingTimeout,
+      halfTime,
+      clock.now() + limit,
+    );
   }
 
   #marginOf(length: number): number {

@@ -31,7 +31,8 @@ export interface LinkObserver extends ServerObserver {
  *
  * A server that accepts a dial and leaves it unanswered is probably busy with a rush of clients. So
  * after such a round the link starts no spares, and one of the two links to a single address stands
- * aside. Every client then gets a first connection before any gets a second.
+ * aside. Every client then gets a first connection before any gets a second. But the address may
+ * also lead to a silent node, so the first operation that waits still gets a round with spares.
  */
 export class Link implements Dialer {
   /** The connection that takes requests. It is undefined while the link is down. */
@@ -56,6 +57,9 @@ export class Link implements Dialer {
   #spareDue = Infinity;
   /** Whether the server accepted the last round of dials and left it unanswered. */
   #unanswered = false;
+  /** Whether an operation has waited for the current round, and for one of the unanswered ones. */
+  #awaited = false;
+  #sparesSpent = false;
   #asideUntil = -Infinity;
   #earliestDial = 0;
   #lastImmediateRedial = -Infinity;
@@ -78,9 +82,12 @@ export class Link implements Dialer {
 
   /** Asks a link that is down to dial as soon as it may. */
   requestDial(): void {
-    if (this.connection || this.#standsAside()) return;
+    if (this.connection) return;
     const now = this.context.clock.now();
-    if (this.error && !this.#newest) {
+    this.#awaited = true;
+    if (this.#standsAside()) {
+      if (!this.#sparesSpent) this.#startOver();
+    } else if (this.error && !this.#newest) {
       this.dialAt(Math.min(this.#timer.due, this.#earliestDial));
     } else if (this.#newest?.state === "dialing" && now >= this.#spareDue) {
       // An address may lead to several nodes, and a silent one must not use up an operation's time.
@@ -125,7 +132,7 @@ export class Link implements Dialer {
     this.connection = connection;
     this.error = undefined;
     this.failedDials = 0;
-    this.#unanswered = false;
+    this.#unanswered = this.#sparesSpent = false;
     this.observer.connected(connection, activeAddress);
     this.context.log("debug", `connected to the lock server ${this.address}`);
   }
@@ -157,6 +164,7 @@ export class Link implements Dialer {
     this.failedDials++;
     const { clock, settings } = this.context;
     this.#unanswered = connection.dialTime.unanswered;
+    this.#sparesSpent = this.#unanswered && (this.#sparesSpent || this.#awaited);
     if (this.#unanswered && this.#twinSuffices()) {
       this.#asideUntil = clock.now() + jitter(STAND_ASIDE_TIMEOUTS * settings.dialTimeout);
     }
@@ -168,9 +176,12 @@ export class Link implements Dialer {
 
   /** Starts over, if the link stands aside for a twin that no longer suffices. */
   recall(): void {
-    if (!this.#standsAside() || this.#twinSuffices()) return;
+    if (this.#standsAside() && !this.#twinSuffices()) this.#startOver();
+  }
+
+  #startOver(): void {
     this.#asideUntil = this.failedAt = this.context.clock.now();
-    this.#unanswered = false;
+    this.#unanswered = this.#sparesSpent = false;
     this.dialAt(this.#earliestDial);
   }
 
@@ -217,7 +228,8 @@ export class Link implements Dialer {
     if (this.#stopped) return;
     this.context.clock.clear(this.#timer);
     this.#earliestDial = this.context.clock.now() + jitter(MIN_REDIAL_INTERVAL);
-    this.#spareDue = this.#unanswered ? Infinity : this.context.clock.now() + SPARE_DELAYS[0];
+    this.#awaited = false;
+    this.#spareDue = this.#sparesSpent ? Infinity : this.context.clock.now() + SPARE_DELAYS[0];
     this.#newest = new Connection(this.context, this.pool, this, this.observer);
   }
 }

@@ -13,7 +13,8 @@ import { Cancel } from "./cancel.js";
 import { ChurnMap } from "./churnmap.js";
 import { HeldKeys } from "./heldkeys.js";
 import { Lease, type Leased } from "./lease.js";
-import { logFailedRelease, type Outcome, Release } from "./release.js";
+import { logFailedRelease, type Outcome, RELEASE_TIMEOUT, Release } from "./release.js";
+import { FIRST_ATTEMPT_TIMEOUT } from "./repeatable.js";
 import { type Attempts, toGiveUp } from "./replay.js";
 import type { Reporter } from "./reporter.js";
 import type { Session } from "./session.js";
@@ -249,7 +250,7 @@ export class HeldLock implements Lock, Leased {
     release.endsRun = this.#handedOut && this.lease.keepUntil !== 0;
     if (this.#isRun) release.outcome = this.failure ? "failed" : this.#outcome;
     else if (!this.#handedOut) release.outcome = this.#outcome;
-    if (keepUntil !== 0) this.lease.overtake(release);
+    if (keepUntil !== 0) this.lease.overtake(release, RELEASE_TIMEOUT - FIRST_ATTEMPT_TIMEOUT);
     return release;
   }
 

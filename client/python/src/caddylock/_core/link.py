@@ -39,6 +39,8 @@ class Link:
     A server that accepts a dial and leaves it unanswered is probably busy with a rush of clients.
     So after such a round the link starts no spares, and one of the two links to a single address
     stands aside. Every client then gets a first connection before any gets a second.
+
+    The address may also lead to a silent node, so the first request still gets a round with spares.
     """
 
     def __init__(
@@ -56,6 +58,8 @@ class Link:
         self.failed_dials = 0
         self.twin: Link | None = None  # the other link to a single address
         self._unanswered = False  # The server accepted the last round, and did not answer.
+        self._awaited = False  # A request has waited for the current round.
+        self._spares_spent = False  # A request has waited for one of the unanswered rounds.
         self._aside_until = -inf
         self._dialling: Connection | None = None
         self._spares: list[Connection] = []  # of the current dial, including those that failed
@@ -76,7 +80,7 @@ class Link:
             return
         self._dial_at = now + jitter(REDIAL_INTERVAL)
         self._earliest_dial = now + jitter(MIN_REDIAL_INTERVAL)
-        self._newest_dial_began = now
+        self._newest_dial_began, self._awaited = now, False
         self._dialling = Connection(self.core, self._pool, self, self._observer)
 
     def _schedule(self, at: float) -> None:
@@ -87,6 +91,9 @@ class Link:
         """Dial as soon as allowed, if the link is down."""
         if self.connection or self._stopped:
             return
+        self._awaited = True
+        if self._stands_aside() and not self._spares_spent:
+            self._start_over()
         if self._earliest_dial < self._dial_at:
             self._schedule(self._earliest_dial)
 
@@ -97,7 +104,7 @@ class Link:
             self._spares.append(Connection(self.core, self._pool, self, self._observer))
 
     def _needs_spare(self) -> bool:
-        if not self._dialling or self._unanswered or len(self._spares) == len(_SPARE_DELAYS):
+        if not self._dialling or self._spares_spent or len(self._spares) == len(_SPARE_DELAYS):
             return False
         return self.core.now >= self._newest_dial_began + _SPARE_DELAYS[len(self._spares)]
 
@@ -129,7 +136,8 @@ class Link:
         if self.connection:
             self.connection.drain()
         self.connection, self._dialling, self._replacing = connection, None, False
-        self.error, self.failed_dials, self._unanswered = "", 0, False
+        self.error, self.failed_dials = "", 0
+        self._unanswered = self._spares_spent = False
         self._dial_at = self._earliest_dial - MIN_REDIAL_INTERVAL + jitter(REDIAL_INTERVAL)
         _log.debug("connected to %s", self.address)
         self._observer.connected(connection, active_address)
@@ -144,6 +152,7 @@ class Link:
             self._close_spares()
             self.failed_dials += 1
             self._unanswered = connection.dial_time.unanswered
+            self._spares_spent = self._unanswered and (self._spares_spent or self._awaited)
             if self._unanswered and self._twin_suffices():
                 timeout = self.core.settings.dial_timeout
                 self._aside_until = now + jitter(_STAND_ASIDE_TIMEOUTS * timeout)
@@ -176,9 +185,12 @@ class Link:
     def recall(self) -> None:
         """Start over, if the link stands aside for a twin that no longer suffices."""
         if self._stands_aside() and not self._twin_suffices():
-            self._aside_until = self.failed_at = self.core.now
-            self._unanswered = False
-            self._schedule(self._dial_at)
+            self._start_over()
+
+    def _start_over(self) -> None:
+        self._aside_until = self.failed_at = self.core.now
+        self._unanswered = self._spares_spent = False
+        self._schedule(self._dial_at)
 
     def dial_overdue(self, connection: Connection, reason: str) -> None:
         """Keep a dial that goes on for a slow lookup from extending a time that the program set."""

@@ -119,7 +119,9 @@ class ReleaseHold(Release):
         self._free_at = max(hold.keep_until, self._end_of_unseen_work())
         if self._free_at > now:
             self.kind, self.give_up = b"K", hold.in_transit
-            self.give_up_at = hold.patience_with_renewals()
+            # The last attempt must get its reply while the caller still waits.
+            last_attempt = now + RELEASE_TIMEOUT - FIRST_ATTEMPT_TIMEOUT
+            self.give_up_at = min(hold.patience_with_renewals(), last_attempt)
             self.prefer = hold.in_transit[-1] if hold.in_transit else None
         elif hold.abandoned:
             self._to_abandon = hold.abandoned

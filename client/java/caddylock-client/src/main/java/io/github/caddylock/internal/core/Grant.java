@@ -366,6 +366,9 @@ public final class Grant {
     }
     if (until != 0) {
       lease.overtake(release); // A late renewal would extend the lease.
+      // The last attempt must get its reply while the caller still waits.
+      long lastAttempt = core.now() + Release.TIMEOUT - Repeatable.FIRST_ATTEMPT_TIMEOUT;
+      release.giveUpAt = Math.min(release.giveUpAt, lastAttempt);
     }
     return release;
   }

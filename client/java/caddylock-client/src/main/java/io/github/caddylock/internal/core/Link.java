@@ -10,7 +10,8 @@ import java.util.Objects;
  *
  * <p>A server that accepts a dial and leaves it unanswered is probably busy with a rush of clients.
  * So after such a round the link starts no spares, and one of the two links to a single address
- * stands aside. Every client then gets a first connection before any gets a second.
+ * stands aside. Every client then gets a first connection before any gets a second. But the address
+ * may also lead to a silent node, so the first operation that waits still gets a round with spares.
  */
 final class Link {
   /** The time between dials while an operation needs a connection. */
@@ -64,6 +65,12 @@ final class Link {
   /** Whether the server accepted the last round of dials and left it unanswered. */
   private boolean unanswered;
 
+  /** Whether an operation has waited for the current round. */
+  private boolean awaited;
+
+  /** Whether an operation has waited for one of the unanswered rounds. */
+  private boolean sparesSpent;
+
   private long asideUntil = Timer.LONG_AGO;
   private long dialedAt;
   private long urgentDialAt;
@@ -82,10 +89,12 @@ final class Link {
 
   /** Dials as soon as allowed, if the link is down. */
   void hurry() {
+    awaited = true;
     if (standsAside()) {
-      return;
-    }
-    if (connection == null && watched == null && urgentDialAt < redial.due()) {
+      if (!sparesSpent) {
+        startOver();
+      }
+    } else if (connection == null && watched == null && urgentDialAt < redial.due()) {
       dialAt(urgentDialAt);
     } else if (connection == null && needsSpare()) {
       // An address may lead to several nodes, and a silent one must not use up an operation's time.
@@ -108,6 +117,7 @@ final class Link {
     failure = null;
     failedDials = 0;
     unanswered = false;
+    sparesSpent = false;
   }
 
   /** Dials a successor for a connection that is still open. */
@@ -157,6 +167,7 @@ final class Link {
 
     failedDials++;
     unanswered = dial.dialUnanswered;
+    sparesSpent = unanswered && (sparesSpent || awaited);
     if (unanswered && twinSuffices()) {
       long time = STAND_ASIDE_TIMEOUTS * core.settings.dialTimeout();
       asideUntil = core.now() + core.reactor.jitter(time);
@@ -168,11 +179,16 @@ final class Link {
   /** Starts over, if the link stands aside for a twin that no longer suffices. */
   void recall() {
     if (standsAside() && !twinSuffices()) {
-      asideUntil = core.now();
-      failedAt = asideUntil;
-      unanswered = false;
-      backOff();
+      startOver();
     }
+  }
+
+  private void startOver() {
+    asideUntil = core.now();
+    failedAt = asideUntil;
+    unanswered = false;
+    sparesSpent = false;
+    backOff();
   }
 
   private boolean standsAside() {
@@ -233,7 +249,7 @@ final class Link {
 
   /** A dial that is busy with its own handshake gets no spare, which would only slow it down. */
   private boolean needsSpare() {
-    if (stopped || unanswered || watched == null || spares.size() == SPARE_DELAYS.length) {
+    if (stopped || sparesSpent || watched == null || spares.size() == SPARE_DELAYS.length) {
       return false;
     }
     Connection newest = spares.isEmpty() ? watched : spares.get(spares.size() - 1);
@@ -260,6 +276,7 @@ final class Link {
 
   private void dial() {
     dialedAt = core.now();
+    awaited = false;
     urgentDialAt = dialedAt + core.reactor.jitter(URGENT_REDIAL);
     watched = new Connection(core, this);
   }

@@ -68,30 +68,39 @@ class SlowHandshakeTest extends ScriptedFixture {
   @Test
   void aRoundThatTheServerLeavesUnansweredIsFollowedByOneDial() {
     network.awaitsHandshake = age -> true;
-    assertThat(dialsOfSecondRound()).isEqualTo(1);
+    assertThat(sparesOfSecondRound()).isZero();
   }
 
   @Test
   void aRoundThatReachesTheServerLateIsFollowedBySpares() {
     network.awaitsHandshake = age -> age > 4 * Timer.SECOND;
-    assertThat(dialsOfSecondRound()).isEqualTo(3);
+    assertThat(sparesOfSecondRound()).isEqualTo(2);
   }
 
   @Test
   void aRoundInWhichTheJvmPausesIsFollowedBySpares() {
     network.awaitsHandshake = age -> true;
+    locks.acquireAsync("first", DEFAULTS);
     network.pause = 6 * Timer.SECOND;
-    assertThat(dialsOfRound()).isEqualTo(3);
+    assertThat(sparesOfNextRound()).isEqualTo(2);
   }
 
-  private long dialsOfSecondRound() {
+  @Test
+  void aRoundForWhichNoCallHasWaitedIsFollowedBySpares() {
+    network.awaitsHandshake = age -> true;
     pass(4999);
-    return dialsOfRound();
+    assertThat(sparesOfNextRound()).isEqualTo(2);
   }
 
-  private long dialsOfRound() {
-    network.dials.clear();
+  private long sparesOfSecondRound() {
+    locks.acquireAsync("first", DEFAULTS);
+    pass(4999);
+    return sparesOfNextRound();
+  }
+
+  private long sparesOfNextRound() {
     pass(1);
+    network.dials.clear();
     locks.acquireAsync("k", DEFAULTS);
     for (int step = 0; step < 49; step++) {
       pass(100); // After a pause, the clock no longer stops at each timer.
