@@ -254,7 +254,16 @@ func (in *installation) testIgnoredSignals() {
 	}
 }
 
+// localSSH stands in for ssh. It runs its last argument here, and finds the team's file in this folder.
+const localSSH = `#!/bin/sh
+for command; do :; done
+echo "LOCK_NAME=deploy" >client.env
+exec sh -c "$(echo "$command" | sed 's|/etc/billing/||')"
+`
+
 func (in *installation) testManual() {
+	in.writeExecutable("ssh", localSSH)
+	in.writeExecutable("deploy.sh", "#!/bin/sh\necho deployed with token ${LOCK_TOKEN:?}\n")
 	page, err := os.ReadFile("../../../docs/use/command-line.md")
 	in.must(err)
 	script := `set -e; PATH="$PWD:$PATH"` + "\n"
@@ -265,5 +274,5 @@ func (in *installation) testManual() {
 	if code != 0 || stderr != "" || !in.isFree("billing/prod") {
 		in.t.Errorf("got exit code %d and stderr %q, want success and a released lock", code, stderr)
 	}
-	wantParts(in.t, stdout, "locked with token", "billing/prod held")
+	wantParts(in.t, stdout, "locked with token", "deployed with token", "billing/prod held")
 }
