@@ -207,7 +207,7 @@ class Acquire(Acquisition, Request):
     def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
         if reply.kind == b"O":  # The server takes silence on this connection for a dead client.
             self.restart_search()
-            self._send(attempt.connection)
+            self._use(attempt.connection)  # After a promotion, it must ask for the abilities again.
             return
 
         self._decided = True

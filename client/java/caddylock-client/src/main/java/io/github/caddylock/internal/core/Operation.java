@@ -154,7 +154,7 @@ abstract class Operation {
   }
 
   /** Sends an attempt, or first waits for the server's abilities if they matter. */
-  private void attempt(Connection picked) {
+  final void attempt(Connection picked) {
     stopAsking();
     Connection connection = reconsider(picked);
     if (connection == null) {

@@ -103,7 +103,7 @@ abstract class Waiter<T> extends Operation {
       retry(connection);
     } else if (reply.kind == 'O') {
       resetSearch();
-      use(connection); // The server takes silence on this connection for a dead client.
+      attempt(connection); // The server takes silence on this connection for a dead client.
     } else {
       finish();
       decided(call, reply);
