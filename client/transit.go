@@ -19,7 +19,7 @@ func (l *Lock) overtake(ic *idempotentCall) {
 	ic.giveUpAt = min(l.unansweredAt+int64(l.client.opts.pingTimeout), now+(l.currentExpiry().lostAt-now)/2)
 }
 
-// awaitEarlierRenewals returns those of ic.oldConns that may still carry a renewal. If an X on cn would end
+// awaitEarlierRenewals returns the old connections that may still carry a renewal. If an X on cn would end
 // one of them, it first waits for their replies, until ic.giveUpAt or until the client closes.
 func (ic *idempotentCall) awaitEarlierRenewals(ctx context.Context, cn *conn) ([]uint64, error) {
 	c := ic.client
