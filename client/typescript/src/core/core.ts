@@ -19,6 +19,7 @@ import { quote } from "../text.js";
 import { type Connection, Pool } from "./connection.js";
 import { LockTable } from "./lock.js";
 import { RELEASE_TIMEOUT } from "./release.js";
+import { FIRST_ATTEMPT_TIMEOUT } from "./repeatable.js";
 import type { Hooks, Runtime } from "./runtime.js";
 import { Session } from "./session.js";
 import { Sleeper } from "./sleeper.js";
@@ -72,12 +73,15 @@ export class Core implements Hooks {
   }
 
   atExit(): void {
-    const { identity, router } = this.session;
+    const { clock, identity, router } = this.session;
     // Cancel first, so that the released keys do not pass to this client's own waiters.
     for (const connection of this.#pool.connections) {
-      for (const { request } of connection.pending.values()) {
+      for (const { request, sent } of connection.pending.values()) {
         const { op, tag, key, list } = request;
-        if (op === "C") this.#repeatElsewhere(request, connection);
+        // An aborted call waits just this long for its cancellation. Its timer uses a sum too, while
+        // a difference could be rounded to less than the timeout.
+        const late = clock.now() >= sent + FIRST_ATTEMPT_TIMEOUT;
+        if (op === "C" && late) this.#repeatElsewhere(request, connection);
         if (op !== "A") continue;
         connection.post({ op: "C", tag: identity.nextTag(), args: `${tag}`, key, list });
       }
@@ -95,7 +99,10 @@ export class Core implements Hooks {
     this.session.router.close();
   }
 
-  /** Repeats an unanswered cancellation, because its connection may be half-open. */
+  /**
+   * Repeats a late cancellation, because its connection may be half-open. The X also discards the
+   * releases in transit there, so a fresh cancellation must not cause one.
+   */
   #repeatElsewhere(cancellation: Request, silent: Connection): void {
     const { identity, router } = this.session;
     const other = router.usable.find((connection) => connection !== silent);
