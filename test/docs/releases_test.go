@@ -10,7 +10,7 @@ import (
 const releasesPage = "docs/reference/releases.md"
 
 // releaseName matches the ways in which the manual speaks of a release, but not a figure such as "0.7 s".
-var releaseName = regexp.MustCompile(`\b0\.\d+ (?:or|and) (?:earlier|later)|\b(?i:release|releases before|since|node of) 0\.\d+`)
+var releaseName = regexp.MustCompile(`\b0\.\d+ (?:or|and) (?:earlier|later)|\b(?i:release|releases before|since|node of|clients of) 0\.\d+`)
 
 func TestReleasesPageListsEveryRecordedRelease(t *testing.T) {
 	t.Parallel()
