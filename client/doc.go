@@ -32,8 +32,9 @@
 // # Connections
 //
 // All goroutines share one connection to each address, or two if there is only one address. The
-// client redials a broken connection every 3 seconds, or sooner if an operation needs it. It sends
-// requests to the active node and follows redirects.
+// client redials a broken connection. It sends requests to the active node and follows redirects.
+// The manual's page docs/reference/clients.md has a table of a connection's times, with their
+// defaults and reasons.
 //
 // # Invariants
 //
@@ -62,6 +63,20 @@ package client
 // A call is one attempt on one connection. To give up a connection is to send X with its number,
 // after which the server ignores requests still in transit on it. A hint is an address that a
 // server named as active. A replay repeats recent releases and cancellations at a new active node.
+//
+// A link reconnects in these terms (link.go, dial.go and aside.go):
+//
+//   - A round is one try of a link to connect: a first dial and its spares. It ends when any of them
+//     succeeds or the first fails. A failed round is unanswered if the server had accepted the first
+//     dial, and still owed its answer at half of the dial timeout. Such a server is probably busy.
+//   - A spare is a further dial that joins a silent one while an operation waits, because the address
+//     may also lead to a live node. Once an operation has waited for an unanswered round, the link
+//     starts no spares while its rounds stay unanswered.
+//   - A twin is the other link of a client that has a single address, and therefore two links to it.
+//   - A link stands aside when it stops dialling for a while, so that a busy server can give every
+//     client a first connection. It does so after an unanswered round, if its twin has the active node
+//     or keeps a dial waiting at that server. It is recalled early when that no longer holds, or when
+//     an operation needs a connection and none has waited for the link's unanswered rounds.
 //
 // The lock order is router.mu, conn.mu, lockSet.mu. No mutex is held while logging or calling a
 // hook.
