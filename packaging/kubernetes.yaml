@@ -1,4 +1,6 @@
-# A cluster of three lock servers. Clients in the same namespace dial caddylock:7301.
+# A cluster of three lock servers. Give clients every server, with your namespace for NAMESPACE:
+#   LOCK_ADDR=caddylock-0.caddylock-nodes.NAMESPACE.svc:7301,caddylock-1.caddylock-nodes.NAMESPACE.svc:7301,caddylock-2.caddylock-nodes.NAMESPACE.svc:7301
+# The Service caddylock:7301 works too, but its clients notice a failover later.
 # docs/operate/kubernetes.md says what to change in your copy before you apply it.
 # packaging/helm/plain-manifest.sh generates this file from the chart.
 apiVersion: policy/v1
