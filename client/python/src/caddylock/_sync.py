@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
+from math import inf
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from ._arguments import (
@@ -22,6 +23,7 @@ from ._arguments import (
 )
 from ._base import ENDED_EARLY, BaseClient, BaseLock, OneKey, SeveralKeys, raise_failure
 from ._cancellation import Cancellation
+from ._clock import lease_clock
 from ._core.acquire import Acquisition
 from ._core.caller import Block
 from ._core.operation import Operation
@@ -44,6 +46,11 @@ _R = TypeVar("_R")
 _O = TypeVar("_O", bound=Operation)
 _L = TypeVar("_L", bound="_Handle")
 
+# A waiter leaves the client's thread this long to log a loss, because the program may then exit.
+_HEAD_START = 0.05
+_MAX_PAUSE = 86400.0  # The systems limit the timeout of a wait.
+_wait_clock = lease_clock()  # The clock of a fake server would never end a timeout.
+
 
 def _run(runner: Runner, operation: _O) -> _O:
     try:
@@ -62,25 +69,42 @@ def _run_until_cancelled(runner: Runner, acquisition: Acquisition, cancel: Cance
 
 
 class _LostEvent(threading.Event):
-    def __init__(self, is_lost: Callable[[], bool]) -> None:
+    def __init__(self, is_lost: Callable[[], bool], time_left: Callable[[], float]) -> None:
         super().__init__()
         self._is_lost = is_lost
+        self._time_left = time_left
 
     def is_set(self) -> bool:
         return super().is_set() or self._is_lost()
 
     def wait(self, timeout: float | None = None) -> bool:
-        return self.is_set() or super().wait(timeout) or self.is_set()
+        # The client's thread may be stuck in a log handler or short of memory. So a waiter also
+        # wakes by itself when the lock would end without another renewal.
+        end = inf if timeout is None else _wait_clock() + timeout
+        while not self.is_set():
+            left = max(0, end - _wait_clock())
+            next_look = min(max(0, self._time_left()) + _HEAD_START, _MAX_PAUSE)
+            if super().wait(min(left, next_look)):
+                break
+            if left <= next_look:
+                return self.is_set()
+        return True
 
 
 class _Handle(BaseLock):
     @functools.cached_property
     def lost(self) -> threading.Event:
         """An event that is set when the lock is lost or the client closes."""
-        event = _LostEvent(self._taken_away)
+        event = _LostEvent(self._taken_away, self._time_left)
         for hold in self._holds:
             hold.listen(event.set)
         return event
+
+    def _time_left(self) -> float:
+        """Return the seconds until the clock alone ends the lock, unless it is renewed."""
+        holds = [hold for hold in self._holds if hold.fate not in ("released", "detached")]
+        ends = [min(hold.deadline - hold.margin, hold.release_at) for hold in holds]
+        return min(ends, default=inf) - self._runner.clock()
 
     def release(self) -> None:
         """End the lock and release it. A second call does nothing.
