@@ -25,7 +25,7 @@ async def eventually(condition):
 
 
 def environment(address):
-    path = os.pathsep.join(str(PROJECT / name) for name in ("src", "examples", "tests"))
+    path = os.pathsep.join(str(PROJECT / name) for name in ("src", "examples", "tests", "tools"))
     return os.environ | {"LOCK_ADDR": address, "PYTHONPATH": path, "PYTHONUNBUFFERED": "1"}
 
 

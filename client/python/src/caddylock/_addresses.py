@@ -6,6 +6,7 @@ import re
 import socket
 from collections.abc import Iterable, Iterator
 
+from ._logging import reporting
 from ._text import normalize, unquote
 
 DEFAULT_PORT = "7301"
@@ -21,7 +22,10 @@ def parse(given: str | Iterable[str]) -> list[str]:
             address = _path(word) if word.startswith(_PATHS) else _tcp(word.strip("\"'"))
             server = address if is_unix(address) else address.lower()
             if server in distinct:
-                logging.getLogger("caddylock").warning("ignoring the duplicate address %s", address)
+                with reporting():
+                    logging.getLogger("caddylock").warning(
+                        "ignoring the duplicate address %s", address
+                    )
             distinct.setdefault(server, address)
     if not distinct:
         raise ValueError(f"no address given; {_ADVICE}")

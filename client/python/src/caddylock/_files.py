@@ -10,6 +10,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Generic, TypeVar
 
+from ._logging import reporting
+
 _T = TypeVar("_T")
 
 _log = logging.getLogger("caddylock")
@@ -37,7 +39,8 @@ class Reloaded(Generic[_T]):
             self._warned = False
         except ValueError as error:
             if not self._warned:
-                _log.warning("using the last good credentials: %s", error)
+                with reporting():
+                    _log.warning("using the last good credentials: %s", error)
             self._warned = True
         return self._value
 
@@ -74,7 +77,8 @@ def check_private(path: Path) -> None:
     readers = 0o044 if info.st_uid == os.geteuid() else 0o004
     # Kubernetes mounts secrets as links to readable files, in containers without other users.
     if _rights_of_others(info) & readers and not path.is_symlink():
-        _log.warning("others can read a secret; run chmod 600 %s", word)
+        with reporting():
+            _log.warning("others can read a secret; run chmod 600 %s", word)
 
 
 def _rights_of_others(info: os.stat_result) -> int:

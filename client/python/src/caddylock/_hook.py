@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from ._errors import LockError
+from ._logging import reporting
 
 EventKind: TypeAlias = Literal["acquire", "renew", "hold", "release"]
 
@@ -56,4 +57,5 @@ class Trace:
         try:
             self._context.copy().run(self._hook, event)
         except Exception:
-            logging.getLogger("caddylock").exception("the hook failed on %s of %r", kind, key)
+            with reporting():
+                logging.getLogger("caddylock").exception("the hook failed on %s of %r", kind, key)

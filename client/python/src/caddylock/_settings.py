@@ -18,6 +18,7 @@ from . import _addresses, _clock, _tls
 from ._arguments import Duration, seconds
 from ._files import Reloaded, absolute, check_private
 from ._hook import Event, check_hook
+from ._logging import reporting
 from ._text import decode, token_of, value_of
 from ._tls import TLS
 
@@ -90,9 +91,10 @@ class Settings:
                     "set TLS(server_name=...) or LOCK_TLS_SERVER_NAME"
                 )
         elif self.access_token.current() and not self.tls and _addresses.is_elsewhere(address):
-            logging.getLogger("caddylock").warning(
-                "sending the access token in cleartext to %s: use TLS", address
-            )
+            with reporting():
+                logging.getLogger("caddylock").warning(
+                    "sending the access token in cleartext to %s: use TLS", address
+                )
 
     def for_fake(self, address: str) -> "Settings":
         """Return a copy with the address of a fake server, and without TLS or a token."""

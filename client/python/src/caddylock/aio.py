@@ -76,7 +76,7 @@ from ._errors import LockError, LockTimeout
 from ._interrupt import TaskBlock
 from ._io.looped import new_engine, start
 from ._io.runner import Runner
-from ._logging import unprotected
+from ._logging import reporting, unprotected
 from ._scope import BaseScope, PairedExit, Visit, claim_visit
 from ._settings import Settings
 from ._state import Holder, Status
@@ -187,7 +187,8 @@ class _Handle(BaseLock):
         if self.held:
             keys = ", ".join(map(repr, self.tokens))
             message = "the block of %s has left jobs running in threads; %s"
-            unprotected.warning(message, keys, consequence)
+            with reporting():
+                unprotected.warning(message, keys, consequence)
 
     def _stop_renewing(self, block: Block) -> None:
         for hold in self._holds:

@@ -26,6 +26,7 @@ from ._cancellation import Cancellation
 from ._core import wire
 from ._decorators import reject_deferred
 from ._errors import AcquireCancelled, ClientClosed, LockError, Refused
+from ._logging import reporting
 from ._state import Holder
 from ._sync import Client, Lock
 
@@ -184,9 +185,13 @@ class _BaseElection(Generic[_C, _W]):
         if self._on_error:
             self._on_error(error)
         elif attempt.failed_while_held:
-            _log.error("the leader of %r failed, and campaigns again", self._key, exc_info=error)
+            with reporting():
+                _log.error(
+                    "the leader of %r failed, and campaigns again", self._key, exc_info=error
+                )
         else:
-            _log.warning("the election for %r goes on after an error: %s", self._key, error)
+            with reporting():
+                _log.warning("the election for %r goes on after an error: %s", self._key, error)
         return True
 
     @contextmanager
@@ -196,7 +201,8 @@ class _BaseElection(Generic[_C, _W]):
             yield
         except Exception as error:
             if not isinstance(error, ClientClosed):
-                _log.exception("this process has left the election for %r", self._key)
+                with reporting():
+                    _log.exception("this process has left the election for %r", self._key)
             raise
 
 

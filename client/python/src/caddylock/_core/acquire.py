@@ -15,7 +15,7 @@ from .._errors import (
     LockTimeout,
     Unavailable,
 )
-from .._logging import unmonitored
+from .._logging import reporting, unmonitored
 from . import wire
 from .caller import Caller
 from .connection import Attempt, Connection
@@ -77,7 +77,8 @@ class Acquisition(Operation):
 
     def _declared(self, error: LockError | None) -> None:
         if error:
-            unmonitored.warning("the job may not be monitored: %s", error)
+            with reporting():
+                unmonitored.warning("the job may not be monitored: %s", error)
         self.finish()
 
 
@@ -132,11 +133,12 @@ class Acquire(Acquisition, Request):
         own = [hold.limit for hold in self._table.held_by(self.caller.flow, self.key)]
         if len(own) >= min([self.terms.limit, *own]):
             settings.warned_of_reentry = True
-            logging.getLogger("caddylock").warning(
-                "%s: this thread or task holds the key and waits for itself: %s",
-                self.action(),
-                _NOT_REENTRANT,
-            )
+            with reporting():
+                logging.getLogger("caddylock").warning(
+                    "%s: this thread or task holds the key and waits for itself: %s",
+                    self.action(),
+                    _NOT_REENTRANT,
+                )
 
     def _emit(self, error: LockError | None) -> None:
         began, self._began = self._began, None
@@ -188,6 +190,9 @@ class Acquire(Acquisition, Request):
     def wake(self) -> None:
         if not self._decided:
             super().wake()
+
+    def can_resume(self) -> bool:
+        return not (self.ended or self._decided)
 
     def late(self, attempt: Attempt) -> None:
         attempt.connection.close(LATE)  # The server may still answer pings.
@@ -332,6 +337,10 @@ class AcquireAll(Acquisition):
         if not self._step:
             self._wait_until = self.core.now + self.terms.wait
             self._acquire_next()
+
+    def can_resume(self) -> bool:
+        step = self._step
+        return step.started and step.can_resume() if step else super().can_resume()
 
     def _acquire_next(self) -> None:
         key = self._keys[len(self.holds)]

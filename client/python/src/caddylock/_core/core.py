@@ -7,6 +7,7 @@ from collections.abc import Callable
 from math import inf
 
 from .._errors import CLOSED, ClientClosed
+from .._logging import reporting
 from .._settings import Settings
 from . import wire
 from .caller import Block
@@ -41,7 +42,8 @@ class Core(Session):
 
     def become_new_client(self) -> None:
         """Leave the ID, with its locks and their cleanup, to the other process that uses it."""
-        _log.warning("%s, such as a copy from a snapshot: taking a new one", _COPIED)
+        with reporting():
+            _log.warning("%s, such as a copy from a snapshot: taking a new one", _COPIED)
         self.identity.replace()
         for hold in list(self.holds.values()):
             hold.end("copied")
@@ -54,7 +56,8 @@ class Core(Session):
     def renew_all(self) -> None:
         """Find the locks that expired during a pause that only the wall clock has seen."""
         if self.holds:
-            _log.warning("this machine was suspended or its clock jumped: renewing all locks")
+            with reporting():
+                _log.warning("this machine was suspended or its clock jumped: renewing all locks")
         for hold in self.holds.values():
             hold.renew_at = self.now
             hold.schedule()
@@ -72,6 +75,8 @@ class Core(Session):
             if operation.ended:
                 operation.end()
             operation.start()
+        for hold in self.holds.values():
+            hold.renewals = tuple(renewal for renewal in hold.renewals if not renewal.ended)
         sleepers: list[Sleeper] = [
             self,
             self.identity,
@@ -120,7 +125,10 @@ class Core(Session):
             return
         self.closing = self.closed = True
         if keys := ", ".join(repr(wire.text(hold.key)) for hold in self.holds.values()):
-            _log.warning("closing under running blocks: %s stay locked until the lease ends", keys)
+            with reporting():
+                _log.warning(
+                    "closing under running blocks: %s stay locked until the lease ends", keys
+                )
         for hold in list(self.holds.values()):
             hold.end("closed")
         for operation in list(self.operations):

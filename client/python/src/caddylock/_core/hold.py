@@ -17,6 +17,7 @@ from .._errors import (
     Refused,
     ReleasedByClose,
 )
+from .._logging import reporting
 from . import wire
 from .caller import Caller
 from .connection import Connection
@@ -46,6 +47,7 @@ class Hold:
     in_transit: tuple[Connection, ...] = ()  # They may still carry renewals.
     shortest_in_transit = inf
     in_transit_since = -inf  # when the last of those renewals ended
+    _end_reported = False
 
     def __init__(self, holds: Holds, caller: Caller, key: bytes, token: int, terms: Terms) -> None:
         self._holds = holds
@@ -172,17 +174,22 @@ class Hold:
             self.failure = self._cause()
         for renewal in self.renewals:
             renewal.finish(self.error(self.fate))
-        if self._holds.remove(self):
+        # The report comes first, because a holder may exit as soon as it is told. The lock stays
+        # listed until then, so that `Core.recover` finds it after an exception.
+        if self.token in self._holds and not self._end_reported:
+            self._end_reported = True
             self._report_end()
         self._notify()
         self._listeners = []
+        self._holds.remove(self)
         if core.closing:
             core.timers.set(core, core.now)
 
     def _report_end(self) -> None:
         loss = self.error(self.fate) if self.fate in LOSSES else None
         if loss:
-            logging.getLogger("caddylock").warning("%s", loss)
+            with reporting():
+                logging.getLogger("caddylock").warning("%s", loss)
         if self.granted_at is not None:
             self.caller.emit("hold", self.key, self.token, self.core.now - self.granted_at, loss)
 
@@ -211,10 +218,9 @@ class Holds(dict[int, Hold]):
         """Return the locks that a thread or task has on a key."""
         return [h for h in self.by_key.get(key, ()) if h.caller.flow == flow and not h.fate]
 
-    def remove(self, hold: Hold) -> bool:
-        """Unlist a lock, and report whether it was listed."""
+    def remove(self, hold: Hold) -> None:
+        """Unlist a lock, if it is listed."""
         if not self.pop(hold.token, None):
-            return False
+            return
         if others := [other for other in self.by_key.pop(hold.key, ()) if other is not hold]:
             self.by_key[hold.key] = others
-        return True

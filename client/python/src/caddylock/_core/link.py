@@ -6,6 +6,7 @@ import logging
 from math import inf
 from typing import Protocol
 
+from .._logging import reporting
 from .connection import Connection, Pool, RoleObserver
 from .context import Context
 from .timers import jitter
@@ -139,7 +140,8 @@ class Link:
         self.error, self.failed_dials = "", 0
         self._unanswered = self._spares_spent = False
         self._dial_at = self._earliest_dial - MIN_REDIAL_INTERVAL + jitter(REDIAL_INTERVAL)
-        _log.debug("connected to %s", self.address)
+        with reporting():
+            _log.debug("connected to %s", self.address)
         self._observer.connected(connection, active_address)
 
     def disconnected(self, connection: Connection) -> None:
@@ -163,7 +165,8 @@ class Link:
                 self._dial_at = now + jitter(_MOVED_ON_DELAY)
             elif now - self._last_quick_redial >= REDIAL_INTERVAL:
                 self._dial_at = self._last_quick_redial = now
-            _log.info("connection to %s lost: %s", self.address, self.error)
+            with reporting():
+                _log.info("connection to %s lost: %s", self.address, self.error)
             self._observer.disconnected(connection)
         self._schedule(self._dial_at)
 
@@ -201,7 +204,8 @@ class Link:
         repeated = str(error) == str(self.error)
         self.error, self.failed_at = error, max(self.core.now, self._aside_until)
         if not repeated:
-            _log.info("cannot connect to %s: %s", self.address, error)
+            with reporting():
+                _log.info("cannot connect to %s: %s", self.address, error)
         self._observer.dial_failed(self)
 
     def stop(self, reason: str) -> None:

@@ -73,6 +73,13 @@ class Operation:
     def wake(self) -> None:
         """Do any work that is due."""
 
+    def can_resume(self) -> bool:
+        """Report whether `start` and `wake` still lead to an outcome after any exception.
+
+        That is not certain once the operation depends on the callback of another.
+        """
+        return not (self.started or self.ended)
+
     def report(self, error: LockError | None = None) -> None:
         """Tell the caller the outcome, unless it has one."""
         if not self.reported:

@@ -8,6 +8,7 @@ from math import inf
 
 from .._arguments import DEFAULT_TERMS
 from .._errors import NOT_HELD, LockError
+from .._logging import reporting
 from . import wire
 from .connection import Attempt, Connection
 from .history import Abandoned
@@ -35,9 +36,10 @@ class _Cleanup(Request):
         self.finish(error)
 
     def _warn(self, cause: object) -> None:
-        logging.getLogger("caddylock").warning(
-            "%r may stay locked until its lease expires: %s", wire.text(self.key), cause
-        )
+        with reporting():
+            logging.getLogger("caddylock").warning(
+                "%r may stay locked until its lease expires: %s", wire.text(self.key), cause
+            )
 
 
 class Release(_Cleanup):

@@ -7,6 +7,7 @@ from math import inf
 
 from .._arguments import max_margin
 from .._errors import NOT_HELD, LockError, LockReleased, Refused
+from .._logging import reporting
 from . import wire
 from .connection import Attempt
 from .hold import Hold
@@ -103,7 +104,8 @@ class Renewal(RenewToken):
         hold, now = self._hold, self.core.now
         hold.failure = error
         if now >= hold.renew_at:
-            logging.getLogger("caddylock").warning("could not %s", error)
+            with reporting():
+                logging.getLogger("caddylock").warning("could not %s", error)
             pause = min(RETRY_INTERVAL, hold.lease / 10 + wire.MIN_TIME)
             if isinstance(error, Refused):  # A refusal is likely to recur.
                 pause = max(pause, (hold.deadline - now) / 10)

@@ -183,6 +183,9 @@ class Request(Operation):
         else:
             self._sleep(self.reply_by)
 
+    def can_resume(self) -> bool:
+        return not self.ended
+
     def overdue(self) -> None:
         """Let the caller go."""
         self.report(self.core.router.unavailable(self.action()))

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from math import inf
 
 from .._errors import ClientRefused, Refused, Unavailable
+from .._logging import reporting
 from . import wire
 from .connection import Connection, Pool
 from .context import Context
@@ -111,7 +112,10 @@ class Router:
         if self._active() or self._core.now - self._generation_at < _GENERATION_TIMEOUT:
             return
         if newest := max((c.generation for c in self._connections() if c.active), default=0):
-            _log.warning("falling back to an older active lock server: the newer is unreachable")
+            with reporting():
+                _log.warning(
+                    "falling back to an older active lock server: the newer is unreachable"
+                )
             self._generation, self._confirmed, self._reported = newest, newest, ""
 
     def connected(self, connection: Connection, active_address: str) -> None:
@@ -151,7 +155,8 @@ class Router:
         if generation <= self._generation:
             return
         if self._generation:
-            _log.info("%s to %s (generation %d)", _MOVED, address, generation)
+            with reporting():
+                _log.info("%s to %s (generation %d)", _MOVED, address, generation)
         self._generation, self._reported = generation, address
         for other in list(self._pool.connections):
             if other is not source and other.address != address and other.pending:

@@ -81,6 +81,7 @@ class Engine(Runner):
         if self._mid_step:
             core.recover()
             core.pool.changed.update(dict.fromkeys(self._channels))
+            self._fire_timers()  # Holders must be told also if every read fails.
         self._mid_step = True
         # Replies come before timers, so that a pause of this process does not look like silence.
         for key, _ in events:

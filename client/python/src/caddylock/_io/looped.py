@@ -17,7 +17,7 @@ from .._core.operation import Operation
 from .._core.release import RELEASE_TIMEOUT
 from .._core.wire import MAX_TIME
 from .._settings import Settings
-from .engine import Engine, Events
+from .engine import Engine
 from .runner import Runner
 from .threaded import ThreadEngine
 
@@ -63,14 +63,10 @@ class LoopEngine(Engine):
         self.close()
 
     def _start_queued(self) -> None:
-        if self.core.timers.due <= self.clock():
-            self._poll()
-        else:
-            self._turn(())
+        self._turn(reads=self.core.timers.due <= self.clock())
 
     def _poll(self) -> None:
-        if not self._disposed:
-            self._turn(self.selector.select(0))
+        self._turn(reads=True)
 
     def _clear_timer(self) -> None:
         self._timer_due = inf
@@ -79,18 +75,19 @@ class LoopEngine(Engine):
         self._clear_timer()
         self._poll()
 
-    def _turn(self, events: Events) -> None:
+    def _turn(self, *, reads: bool) -> None:
         if self._disposed:
             return
         try:
-            self._step(events)
-        except BaseException:
-            self._ring()  # The next step recovers.
+            self._step(self.selector.select(0) if reads else ())
+            if self.core.closed:
+                self._leave_loop()
+            elif self._due() < self._timer_due:
+                self._set_timer()
+        except BaseException:  # The next turn recovers, and sets the timer again.
+            self._clear_timer()
+            self._ring()
             raise
-        if self.core.closed:
-            self._leave_loop()
-        elif self._due() < self._timer_due:
-            self._set_timer()
 
     def _set_timer(self) -> None:
         if self._timer:

@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import logging
 import select
+import sys
 import threading
 import time
 from contextlib import suppress
 from functools import partial
 from math import inf
 from types import BuiltinFunctionType
+from typing import Any
 
 from .._core.operation import Operation
 from .._core.request import Request
+from .._errors import Unavailable
+from .._logging import reporting
 from .._settings import Settings
 from .engine import Engine
 from .relay import Relay
@@ -35,6 +39,8 @@ class ThreadEngine(Engine):
         self._mutex = threading.RLock()  # guards the core, and only its owner can release it
         self._entered: set[int] = set()  # the threads that hold the mutex or wait for it
         self._relay = Relay()
+        self._callers: dict[Operation, threading.Lock] = {}  # the gate at which each one waits
+        self._failed = False  # An exception has ended a turn, and no later turn has made up for it.
         self._last_direct = self._asleep_until = -inf
         # Windows has no poll, and under gevent a switch to the thread is cheaper than its poll.
         self._may_go_direct = isinstance(getattr(select, "poll", None), BuiltinFunctionType)
@@ -49,19 +55,49 @@ class ThreadEngine(Engine):
 
     def _serve(self) -> None:
         self._ident = threading.get_ident()
+        # Every caller and every lease depends on this thread, so it outlives any exception. Under
+        # gevent, that includes those of signals. Only the `kill` of gevent or eventlet ends it,
+        # because that function waits for the end.
+        kill: Any = getattr(sys.modules.get("greenlet"), "GreenletExit", ())
         while not self.core.closed:
             try:
-                self._turn()
-            except (Exception, KeyboardInterrupt, SystemExit):  # Under gevent, signals arrive here.
-                if not self._disposed:
-                    logging.getLogger("caddylock").exception("unexpected error: reconnecting")
-                    time.sleep(_PAUSE_AFTER_ERROR)
-                    self._ring()
+                try:
+                    self._turn()
+                except kill:
+                    raise
+                except BaseException:
+                    self._pause_after_error()
+            except kill:
+                raise
+            except BaseException:  # The pause and its report need memory too.
+                pass
         self._dispose()
+        self._rescue_callers()
         self._relay.run()
 
+    def _pause_after_error(self) -> None:
+        if not self._disposed:
+            self._failed = True
+            time.sleep(_PAUSE_AFTER_ERROR)
+            with reporting():
+                logging.getLogger("caddylock").exception("unexpected error: reconnecting")
+
+    def _rescue_callers(self) -> None:
+        """Fail or restart the operations that a failed turn may have dropped."""
+        if not self._failed:
+            return
+        for operation, gate in self._callers.copy().items():
+            if not operation.reported and (self.core.closed or not operation.can_resume()):
+                self._queue.append(operation.orphan)
+                operation.report(Unavailable("an unexpected error has interrupted the lock client"))
+            if operation.reported:
+                self._relay.due.append(gate)
+            elif not operation.started:
+                self._queue.append(operation)
+        self._failed = False
+
     def _turn(self) -> None:
-        timeout = 0 if self._queue else self._time_to_sleep()
+        timeout = 0 if self._queue or self._failed else self._time_to_sleep()
         if not self._has_requests() and self.clock() < self._last_direct + _STAND_BACK:
             self._poll(self._bell.fileno(), min(timeout, _STAND_BACK) * 1000)
             timeout = 0
@@ -71,6 +107,7 @@ class ThreadEngine(Engine):
         self._entered.add(threading.get_ident())
         with self._mutex:
             self._step(events)
+            self._rescue_callers()
             self._asleep_until = self._due()
         self._entered.discard(threading.get_ident())
         self._wake_callers()
@@ -115,10 +152,14 @@ class ThreadEngine(Engine):
         operation.on_report = partial(self._wake, gate)
         if operation.reported:
             return
-        self.submit(operation)
         timeout = SIGNAL_CHECK if ident == self._main_ident else -1
-        while not gate.acquire(True, timeout) and not operation.reported:
-            pass
+        try:
+            self._callers[operation] = gate
+            self.submit(operation)
+            while not gate.acquire(True, timeout) and not operation.reported:
+                pass
+        finally:
+            self._callers.pop(operation, None)
         self._relay.pass_on()
 
     def _finish_directly(self, operation: Operation, ident: int) -> bool:
