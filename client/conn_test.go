@@ -256,3 +256,26 @@ func TestScanSendsOneEventToDueCallsOnly(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyPendingRenewalCountsAsForgotten(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		op            wire.Op
+		pending, want bool
+	}{
+		{wire.OpKeep, true, true},
+		{wire.OpKeep, false, false},
+		{wire.OpQuery, true, false},
+	} {
+		withIdleConn(t, func(t *testing.T, c *Client, cn *conn) {
+			cl := c.newCall(test.op, c.newTag(), "k")
+			if test.pending {
+				cn.pending[cl.req.Tag] = cl
+			}
+			cn.removePending(cl)
+			if got := cn.hasForgottenRenewals(); got != test.want {
+				t.Errorf("%c with pending=%t: got %t, want %t", test.op, test.pending, got, test.want)
+			}
+		})
+	}
+}

@@ -2,8 +2,9 @@ package client_test
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -77,146 +78,130 @@ func TestCloseWithEndedContextFreesAbandonedAcquireBehindHalfOpenConnection(t *t
 	}
 }
 
-// keepCalling has a call wait for a server until ctx ends.
-func keepCalling(ctx context.Context, c *client.Client) {
-	go func() {
-		for ctx.Err() == nil {
-			_, _ = c.Query(ctx, "k")
-		}
-	}()
+// abort cancels an acquire of "k" that the server has granted but not answered. It returns the acquire's connection
+// as soon as the client has sent the cancellation, to which cancellations applies.
+func (fx *fixture) abort(c *client.Client, cancellations hook, opts ...client.LockOption) *session {
+	ctx, cancel := context.WithCancel(fx.t.Context())
+	fx.intercept("", once(wire.OpAcquire, action{dropReply: true}))
+	fx.acquireAsync(ctx, c, "k", append([]client.LockOption{client.WithLease(time.Hour)}, opts...)...)
+	time.Sleep(100 * time.Millisecond) // A new call does not watch its context yet.
+
+	fx.intercept("", cancellations)
+	cancel()
+	synctest.Wait()
+	return fx.requests(wire.OpAcquire)[0].session
 }
 
-// slowCache delays the client's first step of a TLS handshake.
-type slowCache struct{}
-
-func (slowCache) Put(string, *tls.ClientSessionState) {}
-
-func (slowCache) Get(string) (*tls.ClientSessionState, bool) {
-	time.Sleep(4 * time.Second)
-	return nil, false
-}
-
-func TestOnlyUnansweredRoundEndsTheSpares(t *testing.T) {
-	t.Parallel()
-	const withSpares, oneAtATime = 18, 3 // dials in the three rounds that follow the first
-	for name, test := range map[string]struct {
-		mode    dialMode
-		options func(fx *fixture) []client.Option
-		want    int
-	}{
-		"silent server": {dialBlackholed, nil, oneAtATime},
-		"silent server with TLS": {dialBlackholed, func(fx *fixture) []client.Option {
-			fx.nodes[nodeA].tls, _ = selfSigned(fx.t, "a.test")
-			return []client.Option{client.WithTLS(&tls.Config{InsecureSkipVerify: true})}
-		}, oneAtATime},
-		"lost dials": {dialHangs, nil, withSpares},
-		"slow lookup": {dialBlackholed, func(fx *fixture) []client.Option {
-			return []client.Option{client.WithLookupTime(4*time.Second, fx.dial), client.WithDialTimeout(5 * time.Second)}
-		}, withSpares},
-		"slow client": {dialBlackholed, func(fx *fixture) []client.Option {
-			fx.nodes[nodeA].tls, _ = selfSigned(fx.t, "a.test")
-			return []client.Option{client.WithTLS(&tls.Config{InsecureSkipVerify: true, ClientSessionCache: slowCache{}})}
-		}, withSpares},
-	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-				fx.setDialMode(nodeA, test.mode)
-				var options []client.Option
-				if test.options != nil {
-					options = test.options(fx)
-				}
-				c := fx.client([]string{nodeA}, options...)
-				keepCalling(fx.timeout(19900*time.Millisecond), c)
-
-				time.Sleep(4900 * time.Millisecond)
-				checkEqual(t, "dials of the first round", c.Stats().Dials, 6)
-				time.Sleep(15 * time.Second)
-				checkEqual(t, "dials of the next three", int(c.Stats().Dials)-6, test.want)
-			})
-		})
+// checkGivenUp checks which connections the client has named in an X.
+func (fx *fixture) checkGivenUp(want ...*session) {
+	fx.t.Helper()
+	synctest.Wait()
+	got, wanted := map[uint64]bool{}, map[uint64]bool{}
+	for _, r := range fx.requests(wire.OpGiveUp) {
+		got[r.N] = true
+	}
+	for _, s := range want {
+		wanted[s.number] = true
+	}
+	if !maps.Equal(got, wanted) {
+		fx.t.Errorf("got an X for the connections %v, want %v", slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(wanted)))
 	}
 }
 
-func TestFirstCallGetsSparesAfterUnansweredRoundsOfIdleClient(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		fx.setDialMode(nodeA, dialBlackholed)
-		c := fx.client([]string{nodeA})
-		time.Sleep(10500 * time.Millisecond)
-		checkEqual(t, "waiting dials of the idle client", len(fx.openLinks(nodeA)), 1)
-
-		keepCalling(fx.timeout(6400*time.Millisecond), c)
-		time.Sleep(4400 * time.Millisecond)
-		checkEqual(t, "waiting dials of the first call", len(fx.openLinks(nodeA)), 6)
-		time.Sleep(2 * time.Second)
-		checkEqual(t, "waiting dials afterwards", len(fx.openLinks(nodeA)), 1)
+func TestCancellationThatGetsNotReadyStaysOnItsConnection(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		fx.abort(c, sequence(wire.OpCancel, notReady, notReady, notReady, notReady, served))
+		time.Sleep(time.Second)
+		fx.checkIdle("after the fifth cancellation")
+		fx.checkGivenUp()
 	})
 }
 
-func TestOneDialAlwaysWaitsAtSilentServer(t *testing.T) {
+func TestRedirectedCancellationGoesToActiveNode(t *testing.T) {
 	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		fx.setDialMode(nodeA, dialBlackholed)
-		keepCalling(fx.timeout(105*time.Second), fx.client([]string{nodeA}))
-		time.Sleep(5 * time.Second)
-		for range 1000 {
-			time.Sleep(100 * time.Millisecond)
-			synctest.Wait()
-			if waiting := len(fx.openLinks(nodeA)); waiting < 1 || waiting > 2 {
-				t.Fatalf("got %d waiting dials, want 1, or 2 when the second link returns", waiting)
+	nodes := []string{nodeA, nodeB}
+	simulate(t, nodes, func(t *testing.T, fx *fixture) {
+		acquiredOn := fx.abort(fx.client(nodes), func(s *session, r *wire.Request) action {
+			if r.Op == wire.OpCancel && s.node.addr == nodeA {
+				fx.activateSilently(nodeB)
 			}
-		}
-	})
-}
-
-func TestCallsFailAfterFiveSecondsWhileLinkStandsAside(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		fx.setDialMode(nodeA, dialBlackholed)
-		c := fx.client([]string{nodeA})
-		for range 30 {
-			time.Sleep(700 * time.Millisecond)
-			start := time.Now()
-			_, err := c.Query(t.Context(), "k")
-			checkIs(t, err, client.ErrUnavailable)
-			checkEqual(t, "time until the error", time.Since(start), 5*time.Second)
-		}
-	})
-}
-
-// standAside returns a client that has had two unanswered dials, and whose third reaches the node at 5 seconds.
-func standAside(fx *fixture) *client.Client {
-	fx.setDialMode(nodeA, dialBlackholed)
-	c := fx.client([]string{nodeA})
-	fx.setDialMode(nodeA, dialAccepted)
-	time.Sleep(6 * time.Second)
-	return c
-}
-
-func TestSecondConnectionStandsAsideForAboutFourDialTimeouts(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		c := standAside(fx)
-		time.Sleep(14 * time.Second)
-		checkEqual(t, "connections after 20 s", c.Stats().Connections, 1)
-		time.Sleep(10 * time.Second)
-		checkEqual(t, "connections after 30 s", c.Stats().Connections, 2)
-	})
-}
-
-func TestSecondConnectionReturnsAtOnceIfFirstDoesNotServe(t *testing.T) {
-	t.Parallel()
-	for name, spoil := range map[string]func(*fixture){
-		"broken":  func(fx *fixture) { fx.reset(nodeA) },
-		"standby": func(fx *fixture) { fx.activate(nodeB) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
-				standAside(fx)
-				spoil(fx)
-				synctest.Wait()
-				checkEqual(t, "connections to the address", len(fx.openLinks(nodeA)), 2)
-			})
+			return action{}
 		})
+		fx.checkIdle("after the redirect")
+		checkEqual(t, "cancellations at the standby", fx.cancellationsAt(nodeA), 1)
+		fx.checkGivenUp(acquiredOn)
+	})
+}
+
+func (fx *fixture) cancellationsAt(addr string) (n int) {
+	for _, r := range fx.requests(wire.OpCancel) {
+		if r.session.node.addr == addr {
+			n++
+		}
 	}
+	return n
+}
+
+func TestCallersDeadlineDoesNotShortenPauseBetweenCancellations(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		ctx, cancel := context.WithCancel(fx.timeout(time.Second))
+		fx.hold("k", 5*time.Second)
+		fx.acquireAsync(ctx, c, "k")
+		fx.intercept("", sequence(wire.OpCancel, notReady, notReady, notReady, served))
+		time.Sleep(900 * time.Millisecond)
+		cancel()
+
+		time.Sleep(150 * time.Millisecond)
+		checkEqual(t, "cancellations just after the deadline", fx.cancellationsAt(nodeA), 3)
+		time.Sleep(5 * time.Second)
+	})
+}
+
+func TestCancellationGetsASecondDespiteShorterPingTimeout(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA}, client.WithPing(time.Second, 100*time.Millisecond))
+		fx.abort(c, once(wire.OpCancel, action{delay: 900 * time.Millisecond}))
+		time.Sleep(2 * time.Second)
+		checkEqual(t, "dials", len(fx.allDials()), 2)
+	})
+}
+
+func TestCloseGivesCancellationASecondFromItsSending(t *testing.T) {
+	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
+		acquiredOn := fx.abort(c, once(wire.OpCancel, action{ignore: true}))
+		sent := time.Now()
+		time.Sleep(600 * time.Millisecond)
+		checkIs(t, c.Close(t.Context()), nil)
+		checkEqual(t, "time until the end of Close", time.Since(sent), time.Second)
+		fx.checkGivenUp(acquiredOn)
+	})
+}
+
+func TestCancellationGivesUpEachConnectionOnWhichItWasLate(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		var log logRecorder
+		c := fx.client([]string{nodeA}, client.WithPing(time.Second, 3*time.Second), logTo(log.add))
+		fx.abort(c, times(2, wire.OpCancel, action{ignore: true}))
+		time.Sleep(6 * time.Second)
+		fx.checkIdle("after two ping timeouts")
+		checkEqual(t, "logged losses", log.count("connection to a lock server lost"), 2)
+		if sent := fx.requests(wire.OpCancel); len(sent) == 3 {
+			fx.checkGivenUp(sent[0].session, sent[1].session)
+		} else {
+			t.Errorf("got %d cancellations, want 3", len(sent))
+		}
+	})
+}
+
+func TestCancellationThatOutlastsTheLeaseLeavesNoRequestPending(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA}, client.WithPing(time.Second, time.Hour))
+		fx.abort(c, sequence(wire.OpCancel, ignored), client.WithLease(time.Second))
+		time.Sleep(time.Minute)
+		synctest.Wait()
+		checkLeftovers(t, c)
+	})
 }
