@@ -48,6 +48,21 @@ func TestManifestWithPeersStaysReadable(t *testing.T) {
 	}
 }
 
+// A node that later leaves the quorum would otherwise look for the peers of its earlier cluster.
+func TestJoiningAQuorumForgetsThePeersAlsoAfterARestart(t *testing.T) {
+	t.Parallel()
+	dir := new(memdisk.Dir)
+	s, _ := journalingStore(t, dir)
+	s.SetPeers([]string{"b:7301", "c:7301"})
+	s.JoinQuorum(21)
+	s.Settle(t.Context())
+
+	restarted, _ := journalingStore(t, dir.Clone())
+	if m := restarted.manifest.get(); m.Quorum != 21 || m.Peers != nil {
+		t.Errorf("got quorum %d and the peers %q, want 21 and none", m.Quorum, m.Peers)
+	}
+}
+
 func TestManifestSkipsUnknownFieldsAndRejectsWhatItCouldMisread(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]error{
