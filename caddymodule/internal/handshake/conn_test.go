@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,6 +83,36 @@ func TestEachCoreComputesOneHandshakeWithoutWaiting(t *testing.T) {
 			t.Error("a further hello did not wait")
 		}
 		r.wantCounts(cores, 1)
+	})
+}
+
+// Each handshake ends without blocking, so only its yield lets another hello arrive during its turn.
+func TestRushOnOneCoreWaitsInTheQueueAndNotInTheScheduler(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	bubble(t, func(t *testing.T, r rig) {
+		const hellos = 200
+		var handshakes sync.WaitGroup
+		var queued atomic.Int32
+		for range hellos {
+			client, socket := net.Pipe()
+			defer client.Close()
+			server := r.Pace(socket)
+			handshakes.Go(func() {
+				if err := server.Observe([]byte(hello)); err != nil {
+					t.Error(err)
+				}
+				server.EndTurn()
+				if server.waited {
+					queued.Add(1)
+				}
+			})
+		}
+		handshakes.Wait()
+
+		// Go's scheduler sometimes resumes a goroutine that has yielded before the others have run.
+		if got := queued.Load(); got < hellos/2 {
+			t.Errorf("%d of %d hellos waited in the queue, want most", got, hellos)
+		}
 	})
 }
 
