@@ -203,6 +203,22 @@ def test_a_handler_that_raises_a_base_exception_does_not_hide_a_loss(socket_path
     run_program(socket_path, START, program)
 
 
+def test_a_lookup_does_not_wait_for_the_start_of_its_thread(address):
+    program = """
+        import asyncio, os, socket, threading
+        from caddylock import aio
+        host, port = os.environ['LOCK_ADDR'].split(':')
+        found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
+        socket.getaddrinfo = lambda *_, **__: found
+        threading.Thread._bootstrap = lambda _: None  # So ends a thread that finds no memory.
+        async def main():
+            async with aio.Client('locks.test') as locks, locks.lock('k'):
+                pass
+        asyncio.run(main())
+    """
+    run_program(address, program)
+
+
 @pytest.mark.parametrize("delivery", ["in a turn", "in the pause after an error"])
 def test_gevents_kill_ends_the_clients_greenlet(socket_path, delivery):
     program = f"""

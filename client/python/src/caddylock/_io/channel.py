@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+import _thread
 import os
 import socket
 import ssl
-import threading
 from contextlib import suppress
 from selectors import EVENT_READ, EVENT_WRITE, BaseSelector
 from typing import Any, cast
@@ -56,9 +56,8 @@ class Channel:
             return
         self._connection.dial_time.looking_up = True
         try:
-            threading.Thread(
-                target=self._resolve, args=(host, port), name="caddylock-dns", daemon=True
-            ).start()
+            # `Thread.start` would wait forever for a thread that runs out of memory as it begins.
+            _thread.start_new_thread(self._resolve, (host, port))
         except RuntimeError:  # An exiting interpreter starts no threads.
             self._resolve(host, port)
 
