@@ -51,6 +51,9 @@ type adminClient struct {
 	guessed bool
 	// attended reports whether a person reads standard error.
 	attended bool
+	// poolsCut reports whether the server has left some pools out of a list. A pool that is not listed may
+	// then still exist and have waiters.
+	poolsCut bool
 }
 
 // addAdminFlags declares the flags that select the admin endpoint.

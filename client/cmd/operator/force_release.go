@@ -128,6 +128,8 @@ func (f *forceRelease) releaseOne(ctx context.Context, key, token string) error 
 		next = cli.Count(released.Waiters, "waiter", "waiters") + ", and the first connected one gets the lock"
 	} else if pools := f.admin.poolsOf(ctx, key); pools != nil {
 		next = "it returns to the pool " + pools[0]
+	} else if f.admin.poolsCut {
+		next = "no waiters of its own"
 	}
 	return newScreen(f.sys).print(fmt.Sprintf("force-released %s, held by %s; %s\n", cli.QuoteKey(key), ownerText(&released.Holder), next))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -21,6 +22,8 @@ member with that prefix.
 
 The server stores no pools. The active node knows one from its first caller until it
 has been unused for ten minutes, or for a day after a job has failed.
+
+The server cuts a very long list. If PREFIX matches no pool in it, the exit code is 70.
 
 ` + cli.ExitHelp
 
@@ -55,14 +58,15 @@ func (p *pools) run(ctx context.Context, args []string) error {
 		return err
 	}
 
-	if all.More {
-		p.sys.PrintStderr("warning: the server lists only its first " + maxPools + " pools")
-	}
 	name := poolNameOf(prefix)
 	selected := slices.DeleteFunc(all.Pools, func(pool adminapi.Pool) bool {
 		hasPrefix := func(m adminapi.PoolMember) bool { return strings.HasPrefix(m.Raw(), prefix) }
 		return pool.Name != name && !slices.ContainsFunc(pool.Members, hasPrefix)
 	})
+
+	if len(selected) == 0 && all.More {
+		return p.admin.unlistedPool(prefix)
+	}
 
 	screen := newScreen(p.sys)
 	if p.json {
@@ -82,10 +86,24 @@ func (p *pools) run(ctx context.Context, args []string) error {
 	return screen.print(strings.Join(texts, "\n"))
 }
 
+// pools fetches the list of pools. It warns once if the list is cut, because whatever the command then says
+// about pools and their waiters may be incomplete.
 func (a *adminClient) pools(ctx context.Context) (all adminapi.Pools, err error) {
 	err = a.get(ctx, "/lock/pools", url.Values{"limit": {maxPools}}, &all)
+	if all.More && !a.poolsCut {
+		a.poolsCut = true
+		a.sys.PrintStderr("warning: the server lists only its first " + cli.Count(len(all.Pools), "pool", "pools") + ", so other pools and their waiters are missing here")
+	}
 	return all, err
 }
+
+// unlistedPool returns the error for a name or prefix that matches no pool of a cut list.
+func (a *adminClient) unlistedPool(text string) error {
+	return cli.ExitErrorf(cli.ExitOther, "cannot tell whether a pool matches %q, because the list is cut; '%s ls' shows the held members and the queues", text, a.sys.Name)
+}
+
+// poolNameEnd matches the end of the name of a pool with several members.
+var poolNameEnd = regexp.MustCompile(`\{(\d+\.\.\d+|[^{}]*,[^{}]*|\d+ keys #\w+)\}$`)
 
 // poolNamed returns the pool whose name is key, or nil if there is none or the server cannot tell.
 func (a *adminClient) poolNamed(ctx context.Context, key string) *adminapi.Pool {
@@ -119,13 +137,26 @@ func (a *adminClient) keyOrPool(ctx context.Context, args []string) (string, err
 		return "", err
 	}
 	name := poolNameOf(key)
-	if name == key || a.poolNamed(ctx, name) == nil {
+	if name == key || !a.knowsPool(ctx, name) {
 		return key, nil
 	}
 	if _, err := a.lock(ctx, key); err == nil {
 		return key, nil
 	}
 	return name, nil
+}
+
+// knowsPool reports whether the server knows a pool with this name. Beyond the end of a cut list, it finds
+// only a pool that has waiters.
+func (a *adminClient) knowsPool(ctx context.Context, name string) bool {
+	if a.poolNamed(ctx, name) != nil {
+		return true
+	}
+	if !a.poolsCut {
+		return false
+	}
+	lock, err := a.lock(ctx, name)
+	return err == nil && len(lock.Queue) > 0 && lock.Queue[0].IsForPool()
 }
 
 // poolsOf describes the pools that have this member, each as in "gpu/{0..3}, with 2 waiters". Only the first

@@ -57,6 +57,9 @@ func (s *show) run(ctx context.Context, args []string) error {
 			}
 			return screen.print(screen.describePool(pool))
 		}
+		if err != nil && s.admin.poolsCut && poolNameEnd.MatchString(key) { // Its members may all be held.
+			return s.admin.unlistedPool(key)
+		}
 	}
 
 	if err == nil && s.all {
