@@ -125,3 +125,24 @@ func TestPageShowsFailuresOfAMember(t *testing.T) {
 	p.await("#members tbody tr:first-child", "gpu/0", "2 of 3 recent jobs failed", "last at")
 	p.inspectOnEveryScreen("members")
 }
+
+func TestPageSaysThatTheListOfPoolsIsCut(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1})
+	c := newClient(t, cluster)
+	for _, members := range [][]string{{"a/0", "a/1"}, {"z/0", "z/1"}} {
+		hold(t, c, members[0])
+		go func() { _, _ = c.AcquireSome(t.Context(), members, 2) }()
+	}
+
+	p := open(t, startBrowser(t), cluster.urls[cluster.Nodes[0]], desktop)
+	p.await("#pools", "a/{0..1}", "z/{0..1}")
+	p.editResponses("pools", "body.pools.length = 1; body.more = true")
+	p.await("#pools h2", "only the first 1")
+	p.await("#longest tbody", "pool: 1 of 2 in use", "pool: not listed")
+	p.inspectOnEveryScreen("cut-pools")
+	p.wantCleanConsole()
+
+	p.run(`location.hash = "key=z%2F1"`)
+	p.await("#key .state", "This key is free.", "cut after 1 pool,")
+	p.inspectOnEveryScreen("unlisted-member")
+}

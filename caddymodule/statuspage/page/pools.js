@@ -17,6 +17,8 @@ const membersArea = find("#members");
 
 /** @type {api.Pool[]} */
 let pools = [];
+// Whether the server has left out some pools. A key may then be a pool, or a member, without being listed.
+let isCut = false;
 
 /**
  * poolOf returns the pool whose name is a key, if there is one.
@@ -44,7 +46,8 @@ const usage = (pool) => inUse(pool) + (pool.waiters ? `, ${number(pool.waiters)}
 export function holderOrPool(lock) {
 	const pool = !lock.holder && poolOf(lock);
 	if (!pool) {
-		return heldBy(lock);
+		const mayBePool = isCut && !lock.holder && looksLikePool(lock.key);
+		return mayBePool ? badge("pool: not listed") : heldBy(lock);
 	}
 	const [first] = pool.members.flatMap(({ holders }) => holders);
 	const holders = pool.members.reduce((sum, member) => sum + member.holder_count, 0);
@@ -57,7 +60,8 @@ export function holderOrPool(lock) {
  */
 export function poolsNote({ key }) {
 	const own = pools.filter(({ members }) => members.some((member) => member.key === key));
-	return own.flatMap((pool) => [" This key is a member of the pool ", keyLink({ key: pool.name }), `, with ${count(pool.waiters, "waiter")}.`]);
+	const notes = own.flatMap((pool) => [" This key is a member of the pool ", keyLink({ key: pool.name }), `, with ${count(pool.waiters, "waiter")}.`]);
+	return isCut ? [...notes, ` The list of pools is cut after ${count(pools.length, "pool")}, so a pool's members or waiters may be missing here.`] : notes;
 }
 
 /**
@@ -66,8 +70,9 @@ export function poolsNote({ key }) {
  */
 export function showPools(response) {
 	pools = response.pools;
+	isCut = response.more;
 	section.hidden = pools.length === 0;
-	setChildren(find("h2", section), response.more ? `The first ${pools.length} pools` : "Pools");
+	setChildren(find("h2", section), isCut ? `Pools: only the first ${number(pools.length)}` : "Pools");
 	showItems(find("ul", section), pools, ({ name }) => name, () => element("li", {}), (item, pool) => setChildren(item,
 		keyLink({ key: pool.name }),
 		element("span", {}, usage(pool)),
