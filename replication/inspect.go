@@ -3,6 +3,7 @@ package replication
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 
 	"github.com/caddylock/caddylock/replication/internal/service"
@@ -55,8 +56,18 @@ func (n *Node) ContendedAmong(limit int, filter func(key []byte) bool) (byWait, 
 // Pools returns up to limit of the pools that this node has recently served, those with waiters first, and
 // reports whether there are more. Unless may is nil, it must include every member of a pool.
 func (n *Node) Pools(may KeyFilter, limit int) (pools []Pool, more bool) {
-	return n.shards.Pools.List(may, limit)
+	for p := range n.AllPools(may) {
+		if len(pools) == limit {
+			return pools, true
+		}
+		pools = append(pools, p)
+	}
+	return pools, false
 }
+
+// AllPools is like Pools, but reads one pool at a time, so that the caller can stop when it has enough. Pools
+// may overlap, so a list of them can take far more memory than their locks.
+func (n *Node) AllPools(may KeyFilter) iter.Seq[Pool] { return n.shards.Pools.All(may) }
 
 // PoolMembers returns the keys of the pool with this name, or nil if the node has not recently served it.
 func (n *Node) PoolMembers(name string) []string { return n.shards.Pools.Members(name) }

@@ -52,9 +52,15 @@ func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, q replica
 	own.More = own.More || len(records) > q.Limit
 
 	// The asking node works out the causes itself. They can double an answer, which must arrive within askTimeout.
-	if !v.forPeer {
-		v.explain(r, own, q, pages)
+	// It also cuts the page itself, because its merge would skip the records that a peer had cut off.
+	if v.forPeer {
+		return
 	}
+	v.explain(r, own, q, pages)
+
+	fit := fitting(own.Records, q.Limit)
+	own.More = own.More || len(fit) < len(own.Records)
+	own.Records = fit
 }
 
 // addPeersContention adds up the rankings of all nodes in own.

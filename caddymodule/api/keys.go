@@ -36,15 +36,17 @@ func serveKeys(v *view, w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return nil // The client is gone.
 	}
-	page := adminapi.Page{Source: source(v.node), Keys: locksOf(locks), More: more}
+	page := adminapi.Page{Source: source(v.node), Keys: locksOf(locks)}
 	if len(locks) == 0 {
 		page.Warning = typo.InPrefix(l.Prefix)
 	}
 	for i := range page.Keys {
 		v.addHolds(&page.Keys[i], 0, holdsPerListedKey)
 	}
-	if more {
-		page.After = cursor.EncodeToString([]byte(locks[len(locks)-1].Key))
+	page.Keys = fitting(page.Keys, l.Limit)
+	page.More = more || len(page.Keys) < len(locks)
+	if page.More {
+		page.After = cursor.EncodeToString([]byte(locks[len(page.Keys)-1].Key))
 	}
 	return writeJSON(w, page)
 }
@@ -116,7 +118,7 @@ func serveKey(v *view, w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	detail := adminapi.Detail{
-		Source: source(v.node), Lock: lockOf(&lock), Queue: v.waitersOf(queue),
+		Source: source(v.node), Lock: lockOf(&lock), Queue: fitting(v.waitersOf(queue), maxOrdinaryLimit),
 		MayForceRelease: v.mayForceRelease(key), MayRemoveWaiters: v.mayRemoveWaiters(key),
 	}
 	v.addHolds(&detail.Lock, after, limit)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"iter"
 	"net/http"
 	"slices"
 
@@ -17,7 +18,7 @@ const (
 
 // poolNode is a [Node] that knows pools.
 type poolNode interface {
-	Pools(may replication.KeyFilter, limit int) (pools []replication.Pool, more bool)
+	AllPools(may replication.KeyFilter) iter.Seq[replication.Pool]
 }
 
 var _ poolNode = (*replication.Node)(nil)
@@ -33,19 +34,51 @@ func servePools(v *view, w http.ResponseWriter, r *http.Request) error {
 	}
 
 	pools, more := v.pools(limit)
-	response := adminapi.Pools{Source: source(v.node), Pools: make([]adminapi.Pool, len(pools)), More: more}
-	for i := range pools {
-		response.Pools[i] = v.poolOf(&pools[i])
-	}
-	return writeJSON(w, response)
+	return writeJSON(w, adminapi.Pools{Source: source(v.node), Pools: pools, More: more})
 }
 
-// pools returns the pools of which the operator may see every member.
-func (v *view) pools(limit int) (pools []replication.Pool, more bool) {
-	if node, ok := v.node.(poolNode); ok {
-		return node.Pools(v, limit)
+// pools returns the first pools of which the operator may see every member, and reports whether limit or
+// maxListBytes has left some out. It never leaves out the first.
+func (v *view) pools(limit int) (pools []adminapi.Pool, more bool) {
+	pools = []adminapi.Pool{}
+	node, ok := v.node.(poolNode)
+	if !ok {
+		return pools, false
 	}
-	return nil, false
+
+	total := 0
+	for p := range node.AllPools(v) {
+		if len(pools) == limit {
+			return pools, true
+		}
+
+		pool := v.poolOf(&p)
+		size := poolBytes(pool)
+		if size > maxListBytes {
+			// With one holder for each member, a pool fits whatever its keys and notes are.
+			for i := range pool.Members {
+				m := &pool.Members[i]
+				m.Holders = m.Holders[:min(len(m.Holders), 1)]
+			}
+			size = poolBytes(pool)
+		}
+
+		total += size
+		if total > maxListBytes && len(pools) > 0 {
+			return pools, true
+		}
+		pools = append(pools, pool)
+	}
+	return pools, false
+}
+
+// poolBytes is like jsonBytes. It encodes one member at a time, because a whole pool can take 10 MB.
+func poolBytes(pool adminapi.Pool) (size int) {
+	for i := range pool.Members {
+		size += jsonBytes(&pool.Members[i])
+	}
+	pool.Members = nil
+	return size + jsonBytes(&pool)
 }
 
 // maxIdlePools is the most idle pools in the status.

@@ -77,8 +77,8 @@ type History struct {
 	Outages []Stretch `json:"outages,omitempty"`
 	// Warning says why the key or the prefix looks like a mistake, if it selects nothing.
 	Warning string `json:"warning,omitempty"`
-	// More reports whether the limit left out older records. Pass Before as the parameter "before"
-	// to get them.
+	// More reports whether older records were left out, because of the limit or their size. Pass Before
+	// as the parameter "before" to get them.
 	More   bool   `json:"more"`
 	Before uint64 `json:"before,string,omitempty"`
 	// ThinnedUntil is the end of the newest record that was dropped for lack of memory. It is absent

@@ -74,7 +74,7 @@ type Hold struct {
 type Detail struct {
 	Source
 	Lock
-	// Queue lists the first 1000 waiters in order of arrival.
+	// Queue lists the first 1000 waiters in order of arrival, or as many as fit 4 MiB.
 	Queue []Waiter `json:"queue"`
 	// MayForceRelease reports whether the requester may force-release the lock on the active node.
 	MayForceRelease bool `json:"may_force_release"`

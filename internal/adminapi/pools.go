@@ -6,7 +6,7 @@ import "time"
 type Pools struct {
 	Source
 	Pools []Pool `json:"pools"`
-	// More reports whether the limit has left some out.
+	// More reports whether some were left out, because of the limit or to keep the response within 4 MiB.
 	More bool `json:"more"`
 }
 
@@ -34,7 +34,7 @@ type PoolMember struct {
 	// Limit is how many holders the pool's latest caller allowed, or 0 for any number.
 	Limit       int `json:"limit"`
 	HolderCount int `json:"holder_count"`
-	// Holders lists the 8 oldest holders.
+	// Holders lists the 8 oldest holders, or only the oldest if the pool would not fit a response otherwise.
 	Holders []Hold `json:"holders"`
 	// Failures is nil unless a job has recently failed on this member.
 	Failures *Failures `json:"failures,omitempty"`

@@ -97,6 +97,32 @@ func TestNumberOfPoolsIsBounded(t *testing.T) {
 	})
 }
 
+// countingFilter includes every key, and counts them.
+type countingFilter struct{ keys int }
+
+func (f *countingFilter) Includes([]byte) bool {
+	f.keys++
+	return true
+}
+
+func TestListOfPoolsReadsNoPoolBeyondItsEnd(t *testing.T) {
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.StartedHost(t)
+		c := h.ConnectAs("")
+		for n := range 10 {
+			c.Call(fmt.Sprintf("L 1 %d/a\nL 1 %[1]d/b\nA#1%[1]d 600 0 -", n))
+		}
+
+		var read countingFilter
+		for range h.Node.AllPools(&read) {
+			break
+		}
+		if read.keys != 2 {
+			t.Errorf("the node looked at %d members, want the 2 of the first pool", read.keys)
+		}
+	})
+}
+
 func TestUnfinishedListOfAClientWithoutRightsTakesLittleMemory(t *testing.T) {
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := hosttest.HostWithRules(t, access.NewRules(nil, nil))

@@ -1,7 +1,9 @@
 package shards
 
 import (
+	"bytes"
 	"cmp"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -38,56 +40,60 @@ type PoolMember struct {
 	Failures Failures
 }
 
-// List describes up to limit pools, those with waiters first and then by name, and reports whether there
-// are more. Unless may is nil, it must include every member of a pool. The result is no consistent snapshot.
-func (ps *Pools) List(may KeyFilter, limit int) (pools []Pool, more bool) {
-	pools, more = ps.outlines(may, limit)
-	for i := range pools {
-		p := &pools[i]
-		lock, queue := ps.set.Queue(p.Name, maxPoolWaiters)
-		p.Waiters = lock.Waiters
-		p.Waited = lock.Waited
-		p.Queue = queue
-
-		for j := range p.Members {
-			m := &p.Members[j]
-			page := ps.set.Holders(m.Key, 0, maxPoolHolders)
-			m.Holders = page.Newest.Holders
-			m.Oldest = page.Locks
-			m.Failures = ps.failuresOf(m.Key)
+// All describes the pools, those with waiters first and then by name. Unless may is nil, it must include every
+// member of a pool. The result is no consistent snapshot.
+//
+// Pools may overlap, so their descriptions together can be far larger than the tables. All therefore reads a
+// pool only when the caller asks for it.
+func (ps *Pools) All(may KeyFilter) iter.Seq[Pool] {
+	return func(yield func(Pool) bool) {
+		for _, p := range ps.sorted() {
+			if p.isWithin(may) && !yield(ps.describe(p)) {
+				return
+			}
 		}
 	}
-	return pools, more
 }
 
-// outlines is List without the holders and waiters.
-func (ps *Pools) outlines(may KeyFilter, limit int) (pools []Pool, more bool) {
+// sorted returns the pools in the order of All.
+func (ps *Pools) sorted() []*pool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	var waited, others []*pool
 	for _, p := range ps.byName {
-		switch {
-		case !p.isWithin(may):
-		case p.watched:
+		if p.watched {
 			waited = append(waited, p)
-		default:
+		} else {
 			others = append(others, p)
 		}
 	}
 
-	byName := func(a, b *pool) int { return cmp.Compare(string(a.name), string(b.name)) }
+	byName := func(a, b *pool) int { return bytes.Compare(a.name, b.name) }
 	slices.SortFunc(waited, byName)
 	slices.SortFunc(others, byName)
-	all := slices.Concat(waited, others)
+	return slices.Concat(waited, others)
+}
 
-	for _, p := range all[:min(len(all), limit)] {
-		outline := Pool{Name: string(p.name)}
-		for _, key := range slices.SortedFunc(slices.Values(p.keys), compareMembers) {
-			outline.Members = append(outline.Members, PoolMember{Key: key, Limit: p.limits[key]})
-		}
-		pools = append(pools, outline)
+// describe reads a pool's members, holders and waiters. The caller holds no mutex.
+func (ps *Pools) describe(p *pool) Pool {
+	members := make([]PoolMember, len(p.keys))
+	ps.mu.Lock()
+	for i, key := range p.keys {
+		members[i] = PoolMember{Key: key, Limit: p.limits[key]}
 	}
-	return pools, len(all) > limit
+	ps.mu.Unlock()
+	slices.SortFunc(members, func(a, b PoolMember) int { return compareMembers(a.Key, b.Key) })
+
+	name := string(p.name)
+	lock, queue := ps.set.Queue(name, maxPoolWaiters)
+	for i := range members {
+		m := &members[i]
+		page := ps.set.Holders(m.Key, 0, maxPoolHolders)
+		m.Holders = page.Newest.Holders
+		m.Oldest = page.Locks
+		m.Failures = ps.failuresOf(m.Key)
+	}
+	return Pool{Name: name, Members: members, Waiters: lock.Waiters, Waited: lock.Waited, Queue: queue}
 }
 
 // compareMembers orders keys by their text, and then by the numbers at their ends.
