@@ -106,6 +106,13 @@ func answerQuestion(ctx context.Context, n Node, text []byte) (body []byte, err 
 		return nil, fmt.Errorf("this node does not answer %q for its peers", q.Path)
 	}
 
+	if path == "/pools" {
+		if !poolAnswers.take(ctx) {
+			return nil, errorf(http.StatusTooManyRequests, "the asking node gave up while other lists of pools were built")
+		}
+		defer poolAnswers.release()
+	}
+
 	operator := &access.Operator{Client: access.Client{Name: q.Name, Grants: q.Grants, Denials: q.Denials}, IsClient: q.IsClient}
 	r := &http.Request{Method: http.MethodGet, URL: &url.URL{Path: path, RawQuery: q.Query}}
 	var response bodyWriter

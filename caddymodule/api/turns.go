@@ -23,8 +23,8 @@ const (
 //   - One of the turns that all viewers share, until the response is encoded. Building a response takes
 //     several times the memory of its text, but does not depend on the reader.
 //
-// The questions of peers take no turns. The asking node holds one for each, and two nodes would
-// otherwise wait for each other.
+// The questions of peers take no turns in a lane. The asking node holds one for each, and two nodes would
+// otherwise wait for each other. See also poolAnswers.
 type lane struct {
 	turnsPerViewer int
 	building       turns
@@ -32,6 +32,11 @@ type lane struct {
 	mu     sync.Mutex
 	queues map[viewerID]*viewerQueue
 }
+
+// poolAnswers limits the lists of pools that this process builds for its peers at once. Each open status page
+// of a standby asks for that list, so the lanes of all nodes together could overwhelm the active one. An
+// answer asks no other node, so these turns cannot deadlock.
+var poolAnswers = make(turns, 2)
 
 // viewerID names an operator or a client.
 type viewerID struct {

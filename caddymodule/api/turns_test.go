@@ -188,3 +188,26 @@ func TestRequestIsRefusedAtAFullQueueOrAfterItsWait(t *testing.T) {
 		wantRefusal("behind your earlier requests", maxTurnWait)
 	})
 }
+
+// This test is not parallel, because all nodes of the process share the turns.
+func TestPeersQuestionsForPoolsTakeTurns(t *testing.T) {
+	node := testnode.Start(t, nil)
+	gaveUp, cancel := context.WithCancel(t.Context())
+	cancel()
+	wantStatus := func(path string, want int) {
+		t.Helper()
+		var a answer
+		if err := json.Unmarshal(Answer(gaveUp, node, []byte(`{"path": "`+path+`"}`)), &a); err != nil || a.Status != want {
+			t.Errorf("%s: got status %d (%v), want %d", path, a.Status, err, want)
+		}
+	}
+
+	for range cap(poolAnswers) + 1 { // Each answer returns its turn.
+		wantStatus("/pools", http.StatusOK)
+	}
+	for poolAnswers.take(gaveUp) {
+		defer poolAnswers.release()
+	}
+	wantStatus("/pools", http.StatusTooManyRequests)
+	wantStatus("/status", http.StatusOK)
+}
