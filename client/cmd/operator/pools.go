@@ -67,6 +67,9 @@ func (p *pools) run(ctx context.Context, args []string) error {
 	if len(selected) == 0 && all.More {
 		return p.admin.unlistedPool(prefix)
 	}
+	if len(selected) == 0 && all.WaitersIncomplete { // A standby has answered from its copy.
+		return cli.ExitErrorf(cli.ExitUnavailable, "only the active node knows the pools, and it did not answer this standby; try again, or ask it with --address")
+	}
 
 	screen := newScreen(p.sys)
 	if p.json {

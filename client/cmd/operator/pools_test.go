@@ -101,3 +101,13 @@ func TestCutListOfPoolsNeverPassesForTheWholeList(t *testing.T) {
 		})
 	}
 }
+
+func TestStandbyWithoutAnAnswerDoesNotReportThatThereIsNoPool(t *testing.T) {
+	t.Parallel()
+	a := clientOf(newPage(t, http.StatusOK, `{"role":"standby","waiters_incomplete":true,"pools":[]}`).URL)
+	err := (&pools{sys: a.sys, admin: a, json: true}).run(t.Context(), []string{"gpu/"})
+	if err == nil || cli.ExitCode(err) != cli.ExitUnavailable {
+		t.Fatalf("got %v, want the active node reported as unavailable", err)
+	}
+	wantParts(t, err.Error(), "only the active node knows")
+}
