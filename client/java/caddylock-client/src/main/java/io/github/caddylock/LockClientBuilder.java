@@ -241,7 +241,7 @@ public final class LockClientBuilder {
    */
   public LockClient build() {
     Logger log = logger != null ? logger : System.getLogger(LockClient.class.getPackageName());
-    Consumer<String> warn = message -> log.log(Level.WARNING, message);
+    Consumer<String> warn = message -> warn(log, message);
     Reloading<String> token =
         accessTokenFile == null
             ? Reloading.fixed(accessToken)
@@ -262,6 +262,15 @@ public final class LockClientBuilder {
             dialTimeoutSet,
             unavailableAfterSet);
     return Client.open(settings, tls ? loadTls(warn) : null, log, shortenLeasesAtExit);
+  }
+
+  /** A file is also read again in the middle of a dial or a reply, which must go on. */
+  private static void warn(Logger log, String message) {
+    try {
+      log.log(Level.WARNING, message);
+    } catch (RuntimeException | Error unreported) {
+      // There is no other place for the message.
+    }
   }
 
   private Tls loadTls(Consumer<String> warn) {

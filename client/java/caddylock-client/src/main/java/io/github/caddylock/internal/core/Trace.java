@@ -69,7 +69,11 @@ public final class Trace {
     try {
       hook.accept(event);
     } catch (Throwable failure) {
-      reactor.log(Level.WARNING, "the hook of the lock client threw " + failure);
+      try {
+        reactor.log(Level.WARNING, "the hook of the lock client threw " + failure);
+      } catch (OutOfMemoryError unreported) {
+        // The message needs memory too.
+      }
     }
   }
 }
