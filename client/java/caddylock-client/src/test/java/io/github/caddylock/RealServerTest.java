@@ -83,6 +83,28 @@ class RealServerTest extends ClientContract {
     }
   }
 
+  /** What a callback leaves in its thread, such as a class loader, must end with an idle worker. */
+  @Test
+  void aCallbackRunsOnAWorkerAndInheritsNoThreadLocal() throws Exception {
+    ThreadLocal<String> local = new InheritableThreadLocal<>();
+    local.set("of the caller");
+    try (LockClient fresh = newClient("fresh")) {
+      Lock first = rival.acquire("k");
+      CompletableFuture<String> seen = new CompletableFuture<>();
+      fresh
+          .acquireAsync("k", LONG)
+          .thenAccept(
+              lock -> {
+                lock.release();
+                seen.complete(Thread.currentThread().getName() + " " + local.get());
+              });
+      first.release();
+      assertEquals("caddylock-worker null", seen.get());
+    } finally {
+      local.remove();
+    }
+  }
+
   @Test
   void aCallbackCanCloseTheClient() throws Exception {
     Lock first = rival.acquire("k");

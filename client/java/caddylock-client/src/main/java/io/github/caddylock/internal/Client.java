@@ -22,7 +22,6 @@ import io.github.caddylock.internal.core.Outcome;
 import io.github.caddylock.internal.core.PoolAcquisition;
 import io.github.caddylock.internal.core.Reactor;
 import io.github.caddylock.internal.core.Requests;
-import io.github.caddylock.internal.core.Timer;
 import io.github.caddylock.internal.core.Wire;
 import io.github.caddylock.internal.core.Work;
 import io.github.caddylock.internal.net.NetworkReactor;
@@ -37,6 +36,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BiFunction;
 
 /** Validates the callers' arguments and passes their calls to the core. */
 public final class Client implements LockClient {
@@ -51,6 +51,9 @@ public final class Client implements LockClient {
    */
   private static final Comparator<String> BYTE_ORDER =
       (a, b) -> Arrays.compareUnsigned(a.getBytes(UTF_8), b.getBytes(UTF_8));
+
+  /** The core ends the exit's wait a second earlier, unless its I/O thread has failed. */
+  private static final long EXIT_LIMIT = Core.CLOSE_TIMEOUT + Core.CLEANUP_TIMEOUT;
 
   private final Reactor reactor;
   private final Core core;
@@ -68,33 +71,41 @@ public final class Client implements LockClient {
   /** Starts a client on the network. {@code tls} is null for cleartext. */
   public static LockClient open(
       Settings settings, Tls tls, Logger logger, boolean shortenLeasesAtExit) {
-    NetworkReactor reactor = NetworkReactor.start(settings, tls, logger);
-    Core core = reactor.get(() -> new Core(reactor, settings));
-    Thread hook =
-        new Thread(
-            () ->
-                Pending.finish(reactor, Timer.NEVER, done -> core.exit(shortenLeasesAtExit, done)),
-            "caddylock-exit");
-    unlessExiting(() -> Runtime.getRuntime().addShutdownHook(hook));
-    return new Client(
-        reactor,
-        core,
-        settings.id().name(),
-        () -> {
-          unlessExiting(() -> Runtime.getRuntime().removeShutdownHook(hook));
-          reactor.stop();
-        });
+    NetworkReactor reactor = new NetworkReactor(settings, tls, logger);
+    Runnable free = reactor::stop;
+    try {
+      Core core = reactor.get(() -> new Core(reactor, settings));
+      Thread hook =
+          new Thread(
+              () ->
+                  Pending.await(reactor, EXIT_LIMIT, done -> core.exit(shortenLeasesAtExit, done)),
+              "caddylock-exit");
+      Runnable removeHook = () -> Runtime.getRuntime().removeShutdownHook(hook);
+      Runnable afterClose =
+          () -> {
+            unlessExiting(removeHook);
+            reactor.stop();
+          };
+      Client client = new Client(reactor, core, settings.id().name(), afterClose);
+      unlessExiting(() -> Runtime.getRuntime().addShutdownHook(hook));
+      free = afterClose;
+      reactor.start(core::recover); // It comes last, so that a failed build has dialled nothing.
+      return client;
+    } catch (RuntimeException | Error failure) {
+      free.run();
+      throw failure;
+    }
   }
 
   @Override
   public Lock acquire(String key, LockOptions options) throws InterruptedException {
-    return new Handle.Single(reactor, await(one(key), options));
+    return await(one(key), options, Handle.Single::new);
   }
 
   @Override
   public MultiLock acquireAll(Collection<String> keys, LockOptions options)
       throws InterruptedException {
-    return new Handle.Several(reactor, await(all(keys), options));
+    return await(all(keys), options, Handle.Several::new);
   }
 
   @Override
@@ -106,7 +117,7 @@ public final class Client implements LockClient {
   public <T, E extends Exception> T withLock(
       String key, LockOptions options, LockTask<Lock, T, E> task) throws E, InterruptedException {
     Objects.requireNonNull(task, "task");
-    Handle.Single lock = new Handle.Single(reactor, await(one(key), forBlock(options)));
+    Handle.Single lock = await(one(key), forBlock(options), Handle.Single::new);
     return Scope.run(lock, lock, task);
   }
 
@@ -115,13 +126,13 @@ public final class Client implements LockClient {
       Collection<String> keys, LockOptions options, LockTask<MultiLock, T, E> task)
       throws E, InterruptedException {
     Objects.requireNonNull(task, "task");
-    Handle.Several locks = new Handle.Several(reactor, await(all(keys), forBlock(options)));
+    Handle.Several locks = await(all(keys), forBlock(options), Handle.Several::new);
     return Scope.run(locks, locks, task);
   }
 
   @Override
   public Lock acquireAny(Collection<String> keys, LockOptions options) throws InterruptedException {
-    return new Handle.Single(reactor, await(some(keys, 1), options));
+    return await(some(keys, 1), options, Handle.Single::new);
   }
 
   @Override
@@ -132,7 +143,7 @@ public final class Client implements LockClient {
   @Override
   public MultiLock acquireSome(Collection<String> keys, int take, LockOptions options)
       throws InterruptedException {
-    return new Handle.Several(reactor, await(some(keys, take), options));
+    return await(some(keys, take), options, Handle.Several::new);
   }
 
   @Override
@@ -140,7 +151,7 @@ public final class Client implements LockClient {
       Collection<String> keys, LockOptions options, LockTask<Lock, T, E> task)
       throws E, InterruptedException {
     Objects.requireNonNull(task, "task");
-    Handle.Single lock = new Handle.Single(reactor, await(some(keys, 1), forBlock(options)));
+    Handle.Single lock = await(some(keys, 1), forBlock(options), Handle.Single::new);
     return Scope.run(lock, lock, task);
   }
 
@@ -149,7 +160,7 @@ public final class Client implements LockClient {
       Collection<String> keys, int take, LockOptions options, LockTask<MultiLock, T, E> task)
       throws E, InterruptedException {
     Objects.requireNonNull(task, "task");
-    Handle.Several locks = new Handle.Several(reactor, await(some(keys, take), forBlock(options)));
+    Handle.Several locks = await(some(keys, take), forBlock(options), Handle.Several::new);
     return Scope.run(locks, locks, task);
   }
 
@@ -201,7 +212,10 @@ public final class Client implements LockClient {
   /** Closes the client within a limit of real time, which also passes for the fake. */
   public void close(long limit) {
     long start = System.nanoTime();
-    Pending.poll(reactor, core::close, () -> core.pollClose(System.nanoTime() - start >= limit));
+    Runnable step = () -> core.pollClose(System.nanoTime() - start >= limit);
+    while (!Pending.poll(reactor, core::close, step)) {
+      // A recovery has ended the call, but not the closing.
+    }
     if (reactor.get(core::isClosed)) {
       afterClose.run();
     }
@@ -218,20 +232,37 @@ public final class Client implements LockClient {
     LockFuture future = new LockFuture(work);
     work.offerThrough(future);
     Outcome<List<Grant>> outcome =
-        (grants, failure) ->
-            reactor.callBack(work.delivery(() -> complete(future, work, grants, failure)));
-    Cancellable running = reactor.get(() -> wanted.acquire(options, work, outcome));
-    future.whenEndedWithoutLock(
-        () -> reactor.run(() -> running.cancel(new CancellationException())));
-    return future;
+        (grants, failure) -> {
+          Handle.Single lock = failure == null ? new Handle.Single(reactor, grants) : null;
+          reactor.callBack(work.delivery(() -> complete(future, work, lock, failure)));
+        };
+    try {
+      Cancellable running =
+          reactor.get(() -> wanted.acquire(options, work, reactor.track(outcome)));
+      future.whenEndedWithoutLock(
+          () -> {
+            work.abandon();
+            reactor.run(() -> running.cancel(new CancellationException()));
+          });
+      return future;
+    } catch (Error failure) {
+      work.abandon();
+      throw failure;
+    }
   }
 
-  private List<Grant> await(Wanted wanted, LockOptions options) throws InterruptedException {
+  private <H> H await(
+      Wanted wanted, LockOptions options, BiFunction<Reactor, List<Grant>, H> handle)
+      throws InterruptedException {
     check(options);
     Work work = new Work(core, Thread.currentThread());
     try {
-      return Pending.call(
-          reactor, outcome -> wanted.acquire(options, work, outcome), this::discard);
+      return handle.apply(
+          reactor,
+          Pending.call(reactor, outcome -> wanted.acquire(options, work, outcome), this::discard));
+    } catch (RuntimeException | Error | InterruptedException failure) {
+      work.abandon();
+      throw failure;
     } finally {
       work.trace.flush();
     }
@@ -242,12 +273,12 @@ public final class Client implements LockClient {
   }
 
   private void complete(
-      LockFuture future, Work work, List<Grant> grants, RuntimeException failure) {
+      LockFuture future, Work work, Handle.Single lock, RuntimeException failure) {
     work.trace.flush();
     if (failure != null) {
       future.completeExceptionally(failure);
-    } else if (!future.deliver(new Handle.Single(reactor, grants))) {
-      discard(grants);
+    } else if (!future.deliver(lock)) {
+      discard(lock.grants);
     }
   }
 

@@ -1,15 +1,20 @@
 package io.github.caddylock.internal;
 
+import io.github.caddylock.internal.core.Reactor;
+import io.github.caddylock.internal.core.Timer;
 import java.lang.System.Logger.Level;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 
 /** Releases the lock of a task: at once, or when the future that it returned has completed. */
 final class Ending implements AutoCloseable {
+  private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
   private final Handle handle;
   private CompletableFuture<?> rest;
 
@@ -30,7 +35,7 @@ final class Ending implements AutoCloseable {
     } else if (result instanceof Future<?> future) {
       endedNormally = () -> hasValue(future);
       if (!future.isDone()) {
-        rest = CompletableFuture.runAsync(() -> await(future), Ending::startDaemon);
+        watch(future);
       }
     } else {
       endedNormally = () -> true;
@@ -41,7 +46,7 @@ final class Ending implements AutoCloseable {
   @Override
   public void close() {
     if (rest == null || rest.isDone()) {
-      handle.endRun(endedNormally);
+      endRun();
       handle.close();
       return;
     }
@@ -55,8 +60,36 @@ final class Ending implements AutoCloseable {
     }
   }
 
+  private void watch(Future<?> future) {
+    try {
+      rest = CompletableFuture.runAsync(() -> await(future), Ending::startDaemon);
+    } catch (OutOfMemoryError noThread) {
+      rest = new CompletableFuture<>();
+      poll(future);
+    }
+  }
+
+  private void poll(Future<?> future) {
+    if (future.isDone()) {
+      rest.complete(null);
+      return;
+    }
+    Reactor reactor = handle.reactor;
+    Timer timer = new Timer(reactor, () -> reactor.callBack(() -> poll(future)));
+    reactor.run(() -> timer.after(POLL_NANOS));
+  }
+
+  private void endRun() {
+    try {
+      handle.endRun(endedNormally);
+    } catch (Error failure) {
+      handle.abandon();
+      throw failure;
+    }
+  }
+
   private void releaseAfterFuture() {
-    handle.endRun(endedNormally);
+    endRun();
     handle.releaseAsync().exceptionally(this::warn);
   }
 

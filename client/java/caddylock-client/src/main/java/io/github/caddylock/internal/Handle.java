@@ -69,6 +69,9 @@ abstract class Handle implements Held {
   public void release() {
     try {
       Pending.finish(reactor, Core.CLEANUP_TIMEOUT, onAll(Grant::release));
+    } catch (Error failure) {
+      abandon();
+      throw failure;
     } finally {
       work.trace.flush();
     }
@@ -76,6 +79,15 @@ abstract class Handle implements Held {
 
   @Override
   public CompletableFuture<Void> releaseAsync() {
+    try {
+      return startRelease();
+    } catch (Error failure) {
+      abandon();
+      throw failure;
+    }
+  }
+
+  private CompletableFuture<Void> startRelease() {
     CompletableFuture<Void> future = new CompletableFuture<>();
     Outcome<Void> outcome =
         (none, failure) ->
@@ -87,7 +99,7 @@ abstract class Handle implements Held {
                     future.completeExceptionally(failure);
                   }
                 });
-    reactor.run(() -> onAll(Grant::release).accept(outcome));
+    reactor.run(() -> onAll(Grant::release).accept(reactor.track(outcome)));
     return future;
   }
 
@@ -120,10 +132,22 @@ abstract class Handle implements Held {
     Consumer<Grant> ended =
         grant -> {
           if (!called.getAndSet(true)) {
-            listener.accept(grant);
+            try {
+              listener.accept(grant);
+            } catch (Error failure) {
+              called.set(false); // The recovery calls again.
+              throw failure;
+            }
           }
         };
     reactor.run(() -> grants.forEach(grant -> grant.onEnd(() -> ended.accept(grant))));
+  }
+
+  /** Leaves the release to the I/O thread. It allocates nothing, not even an iterator. */
+  void abandon() {
+    for (int i = 0; i < grants.size(); i++) {
+      grants.get(i).abandon();
+    }
   }
 
   /** Begins a task. With an at-least time, a monitor or a pool, it reports its outcome. */

@@ -33,7 +33,7 @@ final class Pending<T> implements Outcome<T> {
       throw new InterruptedException();
     }
     Pending<T> pending = new Pending<>(reactor);
-    Cancellable running = reactor.get(() -> operation.apply(pending));
+    Cancellable running = reactor.get(() -> operation.apply(reactor.track(pending)));
     try {
       pending.done.await();
     } catch (InterruptedException interrupted) {
@@ -58,16 +58,30 @@ final class Pending<T> implements Outcome<T> {
    */
   static void finish(Reactor reactor, long patience, Consumer<Outcome<Void>> operation) {
     Pending<Void> pending = new Pending<>(reactor);
-    reactor.run(() -> operation.accept(pending));
+    reactor.run(() -> operation.accept(reactor.track(pending)));
     if (pending.awaitDespiteInterrupts(patience)) {
       pending.result();
     }
   }
 
-  /** Runs an operation that cannot fail, and {@code step} until it ends, despite interrupts. */
-  static void poll(Reactor reactor, Consumer<Outcome<Void>> operation, Runnable step) {
+  /** Runs an operation, and waits for at most {@code limit} or until an interrupt. */
+  static void await(Reactor reactor, long limit, Consumer<Outcome<Void>> operation) {
     Pending<Void> pending = new Pending<>(reactor);
     reactor.run(() -> operation.accept(pending));
+    try {
+      pending.done.await(limit, TimeUnit.NANOSECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+    }
+  }
+
+  /**
+   * Runs an operation, and {@code step} until it ends, despite interrupts. It reports whether the
+   * operation succeeded.
+   */
+  static boolean poll(Reactor reactor, Consumer<Outcome<Void>> operation, Runnable step) {
+    Pending<Void> pending = new Pending<>(reactor);
+    reactor.run(() -> operation.accept(reactor.track(pending)));
     boolean interrupted = false;
     while (pending.done.getCount() > 0) {
       reactor.run(step);
@@ -80,6 +94,7 @@ final class Pending<T> implements Outcome<T> {
     if (interrupted) {
       Thread.currentThread().interrupt();
     }
+    return pending.failure == null;
   }
 
   @Override

@@ -3,6 +3,7 @@ package io.github.caddylock.internal;
 import io.github.caddylock.Held;
 import io.github.caddylock.LockException;
 import io.github.caddylock.LockTask;
+import io.github.caddylock.internal.core.Tasks;
 import io.github.caddylock.internal.core.Timer;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -12,7 +13,7 @@ import java.util.concurrent.locks.ReentrantLock;
  * Runs a task under a lock, and interrupts it if the lock ends first. The interrupt may end only
  * the task's wait for work elsewhere, so the release learns of it and keeps the key a while.
  */
-final class Scope {
+final class Scope extends Tasks.Task {
   /** The running scopes of each thread. An interrupt cuts all of them short. */
   private static final ThreadLocal<List<Scope>> OPEN =
       ThreadLocal.withInitial(CopyOnWriteArrayList::new);
@@ -23,6 +24,7 @@ final class Scope {
   private final Handle handle;
   private volatile long cutShortAt = Timer.NEVER;
   private boolean left;
+  private boolean told;
   private boolean interrupted;
 
   private Scope(Handle handle) {
@@ -31,8 +33,16 @@ final class Scope {
 
   static <L extends Held, T, E extends Exception> T run(
       Handle handle, L lock, LockTask<L, T, E> task) throws E, InterruptedException {
-    Scope scope = new Scope(handle);
-    try (Ending ending = new Ending(handle)) {
+    Scope scope;
+    Ending ending;
+    try {
+      scope = new Scope(handle);
+      ending = new Ending(handle);
+    } catch (Error failure) {
+      handle.abandon();
+      throw failure;
+    }
+    try (ending) {
       try {
         handle.beginRun();
         handle.check();
@@ -62,27 +72,51 @@ final class Scope {
 
   private void enter() {
     nested.add(this);
+    handle.reactor.tasks.add(this);
     // An interrupt closes the channel on which the task blocks, so it counts as the user's code.
     handle.onEnd(grant -> handle.reactor.callBack(this::interrupt));
   }
 
-  private void interrupt() {
+  @Override
+  protected boolean checkLocks() {
+    for (int i = 0; i < handle.grants.size(); i++) {
+      if (handle.grants.get(i).checkEnd()) {
+        cutShortAt = handle.reactor.now();
+        return true;
+      }
+    }
+    return false;
+  }
+
+  @Override
+  public void interrupt() {
     mutex.lock();
     try {
-      if (left) {
+      handle.reactor.tasks.remove(this);
+      if (left || told) {
         return;
       }
-      for (Scope scope : nested) {
-        scope.cutShortAt = scope.handle.reactor.get(scope.handle.reactor::now);
-      }
-
-      // An interrupt from elsewhere must outlast the scope.
-      if (!thread.isInterrupted()) {
-        interrupted = true;
-        thread.interrupt();
+      told = true;
+      try {
+        noteCutShort();
+      } finally {
+        // An interrupt from elsewhere must outlast the scope.
+        if (!thread.isInterrupted()) {
+          interrupted = true;
+          thread.interrupt();
+        }
       }
     } finally {
       mutex.unlock();
+    }
+  }
+
+  private void noteCutShort() {
+    if (cutShortAt != Timer.NEVER && nested.size() == 1) {
+      return; // The loop needs memory, and a full heap takes long to refuse it.
+    }
+    for (Scope scope : nested) {
+      scope.cutShortAt = scope.handle.reactor.get(scope.handle.reactor::now);
     }
   }
 
@@ -95,8 +129,9 @@ final class Scope {
       }
       left = true;
 
-      nested.remove(this);
       handle.work.setInterruptedAt(cutShortAt);
+      handle.reactor.tasks.remove(this);
+      nested.remove(this);
       return interrupted;
     } finally {
       mutex.unlock();

@@ -100,10 +100,10 @@ final class Connection implements Transport.Listener {
     pinger = core.timer(this::ping);
     silence = core.timer(this::timedOut);
     dialedAt = core.now();
-    silence.after(core.settings.dialTimeout());
     halfTime = core.timer(this::noteHalfTime);
-    halfTime.after(core.settings.dialTimeout() / 2);
     transport = core.reactor.dial(link.address, this);
+    silence.after(core.settings.dialTimeout());
+    halfTime.after(core.settings.dialTimeout() / 2);
   }
 
   @Override

@@ -128,6 +128,28 @@ public final class Core {
   }
 
   /**
+   * Restores order after an error, such as a full heap, has cut a step short. That step may have
+   * lost a timer, a reply or half a request. So the client keeps only its locks: it replaces the
+   * connections, and fails the running calls. If this fails too, the caller repeats it.
+   */
+  public void recover() {
+    grants.all().forEach(Grant::finishTelling);
+    router.close();
+    identity.dropTurns();
+    if (!closed) {
+      router.reopen();
+    }
+    abort(operation -> true, Core::failedStep);
+    for (Grant grant : grants.all()) {
+      grant.restartTimers(failedStep());
+    }
+    reactor.failCallers(Core::failedStep);
+    quietCheck.after(0);
+    reactor.log(
+        Level.WARNING, "the lock client ran out of memory or met another error, and reconnects");
+  }
+
+  /**
    * Makes all operations fail as unavailable at once. The fake needs that, because its clock stands
    * still.
    */
@@ -268,6 +290,11 @@ public final class Core {
               + left.stream().limit(MAX_NAMED_KEYS).map(Grant::key).toList()
               + (left.size() > MAX_NAMED_KEYS ? " and others" : ""));
     }
+  }
+
+  private static RuntimeException failedStep() {
+    return new LockUnavailableException(
+        "the lock client ran out of memory or met another error; try again", null);
   }
 
   private static RuntimeException stagedOutage() {

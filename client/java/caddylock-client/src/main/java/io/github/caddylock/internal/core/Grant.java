@@ -27,6 +27,13 @@ public final class Grant {
     FAILED
   }
 
+  static {
+    // A class whose first use meets a full heap stays unusable, and a loss needs these.
+    LockLostException.Reason.values();
+    Kind.values();
+    Level.values();
+  }
+
   final Lease lease;
   volatile boolean ofPool;
 
@@ -55,6 +62,11 @@ public final class Grant {
   private boolean toldClosed;
 
   private boolean releaseCalled;
+
+  /** Whether the lease was seen to be over. A late reply to a renewal does not undo that. */
+  private boolean overdue;
+
+  private volatile boolean abandoned;
 
   /** Whether an acquire of several keys has failed, so that this grant is no run of a job. */
   boolean unstarted;
@@ -117,19 +129,21 @@ public final class Grant {
    */
   public RuntimeException failure() {
     isHeld();
-    return switch (state) {
-      case HELD -> toldClosed ? new LockClientClosedException() : null;
-      case LOST -> new LockLostException(key, token, lossReason, lossCause);
-      case RELEASED ->
-          toldClosed
-              ? new LockClientClosedException()
-              : new IllegalStateException("the lock on \"" + key + "\" was released or detached");
-    };
+    // A switch would need a class of its own, which a full heap could break.
+    if (state == State.LOST) {
+      return new LockLostException(key, token, lossReason, lossCause);
+    }
+    if (toldClosed) {
+      return new LockClientClosedException();
+    }
+    return state == State.HELD
+        ? null
+        : new IllegalStateException("the lock on \"" + key + "\" was released or detached");
   }
 
   /**
    * Calls the listener under the mutex if the lock is lost or the client closes, or now if that has
-   * happened.
+   * happened. The listener must ignore further calls.
    */
   public void onEnd(Runnable listener) {
     if (isHeld()) {
@@ -158,6 +172,26 @@ public final class Grant {
   /** Reports whether a loss or the client's close has ended the lock. */
   public boolean isTakenAway() {
     return !isHeld() && (state == State.LOST || toldClosed);
+  }
+
+  /**
+   * Looks at the clock, and reports whether the holder must stop. It allocates nothing, so it
+   * leaves the rest of a loss to a later step.
+   */
+  public boolean checkEnd() {
+    if (state != State.HELD) {
+      return state == State.LOST || toldClosed;
+    }
+    overdue |= lease.isOver();
+    return overdue || toldClosed || heldTooLongAt <= core.now();
+  }
+
+  /**
+   * Makes the next renewal release the lock instead, because an error has kept the holder from
+   * releasing it. It needs no mutex and no memory.
+   */
+  public void abandon() {
+    abandoned = true;
   }
 
   /** Requests a new lease. */
@@ -225,7 +259,7 @@ public final class Grant {
 
   /** Reports whether the lease runs. It reads the clock, because the timers may be late. */
   boolean isLeased() {
-    if (state == State.HELD && lease.isOver()) {
+    if (state == State.HELD && (overdue || lease.isOver())) {
       lose(LockLostException.Reason.LEASE_OVER, lease.obstacle());
     } else if (state == State.HELD && heldTooLongAt <= core.now()) {
       heldTooLong();
@@ -289,6 +323,33 @@ public final class Grant {
     return false;
   }
 
+  void releaseIfAbandoned() {
+    if (work.isAbandoned()) {
+      delivered = false;
+    } else if (!abandoned) {
+      return;
+    }
+    releaseCalled = false;
+    release(Core.IGNORE);
+  }
+
+  /** Tells the holder what a failed step may have left untold. */
+  void finishTelling() {
+    if (!isLeased()) {
+      lease.stop();
+      finishEnd();
+    } else if (core.isClosing()) {
+      tellClosed();
+    }
+  }
+
+  void restartTimers(RuntimeException cause) {
+    lease.restart(cause);
+    if (atMost != null && state == State.HELD) {
+      atMost.at(heldTooLongAt);
+    }
+  }
+
   void leaveToLease() {
     end(State.RELEASED);
   }
@@ -316,23 +377,27 @@ public final class Grant {
       return false;
     }
     state = next;
-    core.grants.remove(this);
-    if (atMost != null) {
-      atMost.cancel();
-    }
     lease.stop();
     trace(Kind.HOLD, acquiredAt, next == State.LOST ? failure() : null);
-    if (next == State.LOST) {
-      tellListeners();
-    }
-    endListeners.clear();
+    finishEnd();
     return true;
   }
 
-  private void tellListeners() {
-    List<Runnable> listeners = List.copyOf(endListeners);
+  /** The grant leaves the client's set last, so that a recovery finds a holder who was not told. */
+  private void finishEnd() {
+    if (atMost != null) {
+      atMost.cancel();
+    }
+    if (state == State.LOST) {
+      tellListeners();
+    }
     endListeners.clear();
-    listeners.forEach(Runnable::run);
+    core.grants.remove(this);
+  }
+
+  private void tellListeners() {
+    List.copyOf(endListeners).forEach(Runnable::run);
+    endListeners.clear();
   }
 
   /** Returns until when the key must stay locked after a release, or 0. */

@@ -24,6 +24,9 @@ final class Grants {
 
   void remove(Grant grant) {
     Set<Grant> holders = byKey.get(grant.key());
+    if (holders == null) {
+      return;
+    }
     holders.remove(grant);
     if (holders.isEmpty()) {
       byKey.remove(grant.key());

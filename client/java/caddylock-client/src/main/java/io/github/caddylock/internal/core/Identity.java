@@ -68,6 +68,12 @@ final class Identity {
     return List.copyOf(connections);
   }
 
+  /** Forgets the hellos of connections that are all closed. */
+  void dropTurns() {
+    waiting.clear();
+    nextTurn();
+  }
+
   void endTurn(Connection connection) {
     if (inTurn == connection) {
       nextTurn();

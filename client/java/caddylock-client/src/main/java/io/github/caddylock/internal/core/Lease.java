@@ -186,6 +186,14 @@ final class Lease {
     }
   }
 
+  /** Drops the renewals, which a failed step may have left stuck, and schedules a new one. */
+  void restart(RuntimeException cause) {
+    while (!renewals.isEmpty()) {
+      renewals.get(0).cancel(cause);
+    }
+    renewBy(automatic ? core.now() : Timer.NEVER);
+  }
+
   private void schedule() {
     if (!stopped) {
       long lostAt = deadline - margin;
@@ -194,6 +202,7 @@ final class Lease {
   }
 
   private void tick() {
+    grant.releaseIfAbandoned();
     if (grant.isLeased()) {
       renew(length, (none, failure) -> retryAfter(failure));
     }

@@ -243,6 +243,13 @@ final class Link {
     }
   }
 
+  /** Dials again after {@link #stop}. */
+  void restart() {
+    stopped = false;
+    startOver();
+    dialAt(urgentDialAt);
+  }
+
   static String describe(Exception cause) {
     return Objects.toString(cause.getMessage(), cause.toString());
   }

@@ -2,8 +2,9 @@ package io.github.caddylock.internal.core;
 
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
-import java.util.Iterator;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.locks.ReentrantLock;
@@ -14,8 +15,12 @@ import java.util.function.Supplier;
  * fake.
  */
 public abstract class Reactor {
+  /** The running tasks. They need no mutex. */
+  public final Tasks tasks = new Tasks();
+
   // A monitor would pin virtual threads before Java 24.
   private final ReentrantLock mutex = new ReentrantLock();
+  private final Set<Outcome<?>> callers = new HashSet<>();
   private List<Runnable> deferred;
 
   final TreeSet<Timer> timers = new TreeSet<>();
@@ -37,6 +42,14 @@ public abstract class Reactor {
   /** Logs a message without blocking. */
   public abstract void log(Level level, String message);
 
+  /** Learns that an error has cut a step short. It must not allocate. */
+  protected void stepFailed() {}
+
+  /** Reports whether a lack of memory or threads caused a failure. The JDK wraps some of them. */
+  public static boolean isOutOfMemory(Throwable failure) {
+    return failure instanceof OutOfMemoryError || failure.getCause() instanceof OutOfMemoryError;
+  }
+
   /** Reports whether a lock is held, whose holder must learn of a sleep of the machine. */
   protected final boolean leasesRun() {
     return leasesRun;
@@ -52,6 +65,9 @@ public abstract class Reactor {
     mutex.lock();
     try {
       action.run();
+    } catch (Error failure) {
+      stepFailed();
+      throw failure;
     } finally {
       unlock();
     }
@@ -62,6 +78,9 @@ public abstract class Reactor {
     mutex.lock();
     try {
       return action.get();
+    } catch (Error failure) {
+      stepFailed();
+      throw failure;
     } finally {
       unlock();
     }
@@ -73,6 +92,29 @@ public abstract class Reactor {
       deferred = new ArrayList<>();
     }
     deferred.add(action);
+  }
+
+  /**
+   * Wraps the outcome of a call, so that {@link Core#recover} can end the call even if a failed
+   * step has dropped its operation. The caller holds the mutex.
+   */
+  public final <T> Outcome<T> track(Outcome<T> outcome) {
+    Outcome<T> tracked =
+        new Outcome<>() {
+          @Override
+          public void accept(T value, RuntimeException failure) {
+            if (callers.contains(this)) {
+              outcome.accept(value, failure);
+              callers.remove(this);
+            }
+          }
+        };
+    callers.add(tracked);
+    return tracked;
+  }
+
+  final void failCallers(Supplier<RuntimeException> cause) {
+    List.copyOf(callers).forEach(caller -> caller.accept(null, cause.get()));
   }
 
   /** Returns when the next timer is due, or {@link Timer#NEVER}. */
@@ -90,25 +132,28 @@ public abstract class Reactor {
   private void unlock() {
     try {
       settle();
+    } catch (Error failure) {
+      stepFailed();
+      throw failure;
     } finally {
       List<Runnable> actions = deferred;
       deferred = null;
       mutex.unlock();
       if (actions != null) {
-        runAll(actions.iterator());
+        runAll(actions, 0);
       }
     }
   }
 
   /** Continues after an exception, because the other actions may wake callers. */
-  private static void runAll(Iterator<Runnable> actions) {
+  private static void runAll(List<Runnable> actions, int next) {
     try {
-      while (actions.hasNext()) {
-        actions.next().run();
+      while (next < actions.size()) {
+        actions.get(next++).run();
       }
     } finally {
-      if (actions.hasNext()) {
-        runAll(actions);
+      if (next < actions.size()) {
+        runAll(actions, next);
       }
     }
   }

@@ -311,6 +311,13 @@ final class Router {
     hintExpiry.cancel();
   }
 
+  /** Dials again after {@link #close}. */
+  void reopen() {
+    open.clear();
+    hinted = "";
+    links.forEach(Link::restart);
+  }
+
   /**
    * Records a generation. If it is new, returns the busy connections to other nodes, which may
    * never reply.

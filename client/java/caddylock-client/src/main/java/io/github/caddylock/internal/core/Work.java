@@ -26,6 +26,7 @@ public final class Work {
   private final Set<Callback> callbacks = ConcurrentHashMap.newKeySet();
   private volatile int sweepAt = MIN_SWEEP;
   private volatile boolean fetched;
+  private volatile boolean abandoned;
   private volatile long interruptedAt = Timer.NEVER;
   private volatile Offer offer = closers -> false;
 
@@ -60,6 +61,15 @@ public final class Work {
   /** Records that the work goes on in unknown threads, and no longer in the acquiring one. */
   public void handOver() {
     owner = null;
+  }
+
+  /** Records that the acquire has failed, so that a lock that it leaves behind is released. */
+  public void abandon() {
+    abandoned = true;
+  }
+
+  boolean isAbandoned() {
+    return abandoned;
   }
 
   /** Records, at the end of a task, when the client interrupted it, or {@link Timer#NEVER}. */

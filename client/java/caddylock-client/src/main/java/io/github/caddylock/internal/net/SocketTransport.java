@@ -14,7 +14,7 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
 
-/** Buffers the lines of one socket. All methods but {@link #connect} need the reactor's mutex. */
+/** Buffers the lines of one socket. All methods but the two that dial need the reactor's mutex. */
 final class SocketTransport implements Transport {
   private static final int WRITE_BUFFER = 16 << 10;
 
@@ -41,6 +41,15 @@ final class SocketTransport implements Transport {
     this.reactor = reactor;
     this.dialer = dialer;
     this.listener = listener;
+  }
+
+  /** Starts the thread that calls {@link #connect}, or fails the dial. */
+  void startDial(Thread thread) {
+    try {
+      thread.start();
+    } catch (OutOfMemoryError noThread) {
+      reactor.run(() -> fail(new IOException("cannot start a thread for the dial", noThread)));
+    }
   }
 
   /** Dials on the current thread. */
@@ -80,8 +89,9 @@ final class SocketTransport implements Transport {
       }
     } catch (IOException broken) {
       // The connection is ending anyway.
+    } finally {
+      dialer.close();
     }
-    dialer.close();
     reactor.wake(); // A registered socket stays open until the selector runs.
   }
 
@@ -125,7 +135,11 @@ final class SocketTransport implements Transport {
     if (!closed && key.isWritable()) {
       flush();
     }
-    return closed ? 0 : read();
+    if (closed) {
+      key.cancel(); // If closing has failed, the socket would be ready forever.
+      return 0;
+    }
+    return read();
   }
 
   private void register(ByteStream connected) {

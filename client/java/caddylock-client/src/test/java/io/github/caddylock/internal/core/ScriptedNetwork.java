@@ -48,6 +48,12 @@ final class ScriptedNetwork extends VirtualReactor {
   /** Whether a dial of this age waits for the server's part of the handshake. */
   LongPredicate awaitsHandshake = age -> false;
 
+  /** Runs at each reading of the clock, each write and each message, and may throw. */
+  Runnable fault = () -> {};
+
+  /** Whether a step has failed. */
+  boolean damaged;
+
   private Peer lastPeer;
   String lastTag;
 
@@ -83,11 +89,18 @@ final class ScriptedNetwork extends VirtualReactor {
 
   @Override
   public long now() {
+    fault.run();
     return super.now() + pause;
   }
 
   @Override
+  protected void stepFailed() {
+    damaged = true;
+  }
+
+  @Override
   public void log(Level level, String message) {
+    fault.run();
     if (level == Level.WARNING) {
       warnings.add(message);
     }
@@ -135,6 +148,7 @@ final class ScriptedNetwork extends VirtualReactor {
 
     @Override
     public void write(String line) {
+      fault.run();
       if (line.startsWith("H")) {
         String id = line.split(" ")[1];
         ids.add(id);
