@@ -4,6 +4,7 @@ import io.github.caddylock.Lock;
 import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockException;
 import io.github.caddylock.LockRefusedException;
+import io.github.caddylock.internal.core.Reactor;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -73,7 +74,7 @@ final class Candidate {
       settings.locks().<Void, E>withLock(settings.key(), settings.options(), l -> serve(l, task));
       return false;
     } catch (Exception | Error e) {
-      if (outlastsTask()) {
+      if (outlasts(e)) {
         Thread.interrupted(); // An interrupt that the task has left behind would end the pause.
       } else if (e instanceof Error || !canPass(e)) {
         if (background && e instanceof LockRefusedException refused) {
@@ -82,8 +83,18 @@ final class Candidate {
         throw e;
       }
 
-      settings.onError().accept(e instanceof Exception plain ? plain : new ExecutionException(e));
+      report(e);
       return true;
+    }
+  }
+
+  private void report(Throwable e) {
+    try {
+      settings.onError().accept(e instanceof Exception plain ? plain : new ExecutionException(e));
+    } catch (RuntimeException | Error failure) {
+      if (!background || !Reactor.isOutOfMemory(failure)) {
+        throw failure;
+      }
     }
   }
 
@@ -100,9 +111,13 @@ final class Candidate {
     }
   }
 
-  /** Reports whether the task has failed with no caller to react, so the candidate must go on. */
-  private boolean outlastsTask() {
-    return background && taskFailure == TaskFailure.WHILE_HELD && !stopped.getAsBoolean();
+  /**
+   * Reports whether the task or the heap has failed with no caller to react, so the candidate must
+   * go on.
+   */
+  private boolean outlasts(Throwable e) {
+    boolean mayPass = taskFailure == TaskFailure.WHILE_HELD || Reactor.isOutOfMemory(e);
+    return background && mayPass && !stopped.getAsBoolean();
   }
 
   /** Reports whether another attempt may do better. That includes unknown codes. */

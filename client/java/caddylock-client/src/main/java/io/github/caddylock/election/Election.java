@@ -81,8 +81,9 @@ public final class Election {
 
   /**
    * Like {@link #run}, on a new daemon thread. If the task throws, the candidate resigns, reports
-   * the error, pauses and campaigns again. A failure of the returned future is also logged.
-   * Cancelling the future does not stop the candidate.
+   * the error, pauses and campaigns again. It does so after an {@link OutOfMemoryError} too. A
+   * failure of the returned future is also logged. Cancelling the future does not stop the
+   * candidate.
    */
   public CompletableFuture<Void> start(LeaderTask<?> task) {
     Objects.requireNonNull(task, "task");
@@ -120,8 +121,11 @@ public final class Election {
     } catch (LockClientClosedException e) {
       outcome.completeExceptionally(e);
     } catch (Exception | Error e) {
-      LOG.log(ERROR, "this process has left the election for \"" + settings.key() + "\"", e);
-      outcome.completeExceptionally(e);
+      try {
+        LOG.log(ERROR, "this process has left the election for \"" + settings.key() + "\"", e);
+      } finally {
+        outcome.completeExceptionally(e);
+      }
     }
   }
 
@@ -190,7 +194,11 @@ public final class Election {
 
     private void log(Exception e) {
       Throwable ofTask = e instanceof LockException ? null : e;
-      LOG.log(WARNING, "an error in the election for \"" + key + "\": " + e, ofTask);
+      try {
+        LOG.log(WARNING, "an error in the election for \"" + key + "\": " + e, ofTask);
+      } catch (RuntimeException | Error unreported) {
+        // A broken log must not end the campaign.
+      }
     }
   }
 }
