@@ -41,6 +41,12 @@ public final class NetworkReactor extends Reactor {
   /** The time between attempts while threads or memory are lacking. */
   private static final long TROUBLE_SLEEP = TimeUnit.MILLISECONDS.toNanos(50);
 
+  /**
+   * The bytes that must be free before a recovery. On less, each of its allocations could cost a
+   * collection and delay the interrupts, and a class that it uses first could break for good.
+   */
+  private static final int RECOVERY_ROOM = 256 << 10;
+
   private static final long AWAKE = -1;
 
   final Selector selector;
@@ -62,6 +68,9 @@ public final class NetworkReactor extends Reactor {
 
   /** Whether a step has failed, so that the core must recover. */
   private volatile boolean damaged;
+
+  /** It is a volatile field, so that no compiler removes the allocation. */
+  private volatile byte[] room;
 
   private volatile boolean stopped;
 
@@ -217,6 +226,10 @@ public final class NetworkReactor extends Reactor {
       }
     }
 
+    if (damaged) {
+      room = new byte[RECOVERY_ROOM];
+      room = null;
+    }
     long sleep = get(this::turn);
     if (threads.isStarved()) {
       sleep = Math.min(sleep, TROUBLE_SLEEP);
