@@ -99,6 +99,24 @@ def test_a_forked_child_starts_anew_and_leaves_the_parent_alone(address, patch):
     assert run_program(address, patch, START, program) == "None\n"
 
 
+def test_a_greenlet_that_waits_for_a_loss_sleeps_on_in_a_forked_child(address):
+    program = """
+        from unittest import mock
+        lock = locks.acquire('parent', lease=600)
+        looks = mock.Mock(wraps=lock._time_left)
+        lock.lost._time_left = looks
+        with mock.patch('caddylock._sync._MAX_PAUSE', 0.001):
+            waiter = gevent.spawn(lock.lost.wait)
+            until(lambda: looks.called)
+            if not (child := os.fork()):
+                looks.reset_mock()
+                until(lambda: waiter.dead or looks.call_count > 10)
+                os._exit(waiter.dead)
+            assert os.waitpid(child, 0)[1] == 0
+    """
+    run_program(address, GEVENT, START, program)
+
+
 def test_greenlets_take_turns_and_can_be_killed(address, rival):
     program = """
         work = locks.lock('k')(gevent.sleep)

@@ -81,13 +81,13 @@ class _LostEvent(threading.Event):
         # The client's thread may be stuck in a log handler or short of memory. So a waiter also
         # wakes by itself when the lock would end without another renewal.
         end = inf if timeout is None else _wait_clock() + timeout
-        while not self.is_set():
+        lost = self.is_set()
+        while not lost:
             left = max(0, end - _wait_clock())
             next_look = min(max(0, self._time_left()) + _HEAD_START, _MAX_PAUSE)
-            if super().wait(min(left, next_look)):
-                break
             if left <= next_look:
-                return self.is_set()
+                return super().wait(left) or self.is_set()
+            lost = super().wait(next_look) or (self._time_left() <= 0 and self.is_set())
         return True
 
 
@@ -102,6 +102,8 @@ class _Handle(BaseLock):
 
     def _time_left(self) -> float:
         """Return the seconds until the clock alone ends the lock, unless it is renewed."""
+        if self._runner.forked():  # A copy of the parent's waiting greenlet must sleep on.
+            return inf
         holds = [hold for hold in self._holds if hold.fate not in ("released", "detached")]
         ends = [min(hold.deadline - hold.margin, hold.release_at) for hold in holds]
         return min(ends, default=inf) - self._runner.clock()
