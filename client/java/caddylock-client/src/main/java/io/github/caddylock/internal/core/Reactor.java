@@ -42,7 +42,7 @@ public abstract class Reactor {
   /** Logs a message without blocking. */
   public abstract void log(Level level, String message);
 
-  /** Learns that an error has cut a step short. It must not allocate. */
+  /** Learns that a lack of memory has cut a step short. It must not allocate. */
   protected void stepFailed() {}
 
   /** Reports whether a lack of memory or threads caused a failure. The JDK wraps some of them. */
@@ -66,8 +66,7 @@ public abstract class Reactor {
     try {
       action.run();
     } catch (Error failure) {
-      stepFailed();
-      throw failure;
+      throw noted(failure);
     } finally {
       unlock();
     }
@@ -79,8 +78,7 @@ public abstract class Reactor {
     try {
       return action.get();
     } catch (Error failure) {
-      stepFailed();
-      throw failure;
+      throw noted(failure);
     } finally {
       unlock();
     }
@@ -129,12 +127,19 @@ public abstract class Reactor {
     }
   }
 
+  /** Another error, such as one caller's full stack, must not fail the calls of all others. */
+  private Error noted(Error failure) {
+    if (isOutOfMemory(failure)) {
+      stepFailed();
+    }
+    return failure;
+  }
+
   private void unlock() {
     try {
       settle();
     } catch (Error failure) {
-      stepFailed();
-      throw failure;
+      throw noted(failure);
     } finally {
       List<Runnable> actions = deferred;
       deferred = null;

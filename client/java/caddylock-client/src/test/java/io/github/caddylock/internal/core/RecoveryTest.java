@@ -1,12 +1,14 @@
 package io.github.caddylock.internal.core;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.github.caddylock.Lock;
 import io.github.caddylock.LockLostException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -28,6 +30,17 @@ class RecoveryTest {
       }
     } while (story.points >= point);
     assertThat(point).isGreaterThan(100);
+  }
+
+  @Test
+  void aCallersStackOverflowCausesNoRecovery() {
+    ScriptedNetwork network = new ScriptedNetwork();
+    Runnable overflow =
+        () -> {
+          throw new StackOverflowError();
+        };
+    assertThrows(StackOverflowError.class, () -> network.run(overflow));
+    assertThat(network.damaged).isFalse();
   }
 
   private static final class Story extends ScriptedFixture {
