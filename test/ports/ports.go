@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,8 +23,12 @@ const (
 	fixed = 3
 )
 
-// fixedTimeout is how long Fixed waits for other tests to give up its ports.
+// fixedTimeout is how long Fixed waits for another process to give up its ports.
 const fixedTimeout = 3 * time.Minute
+
+// fixedTurn is held by the test of this process that has the ports of Fixed. The wait for it has no
+// timeout, because the queue grows with each recorded release, and is no sign of a stuck port.
+var fixedTurn sync.Mutex
 
 // next cycles through the ports, so that a late client of one test does not reach the server of the
 // next test.
@@ -63,6 +68,9 @@ func FreeWithOffset(tb testing.TB, offset uint32) string {
 // waits until no other test has them.
 func Fixed(tb testing.TB) (addrs []string) {
 	tb.Helper()
+	fixedTurn.Lock()
+	tb.Cleanup(fixedTurn.Unlock) // It runs after the markers have closed.
+
 	deadline := time.Now().Add(fixedTimeout)
 	for port := uint32(first + count - fixed); port < first+count; port++ {
 		for err := reserve(tb, port); err != nil; err = reserve(tb, port) {
