@@ -319,7 +319,7 @@ func TestCloseDoesNotWaitForLinkThatStandsAside(t *testing.T) {
 	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 		fx.setDialMode(nodeA, dialBlackholed)
 		c := fx.client([]string{nodeA})
-		time.Sleep(9 * time.Second) // The twin's round is unanswered by now, so its end recalls nobody.
+		time.Sleep(9 * time.Second) // The twin's round is unanswered by now, so its end recalls no link.
 		start := time.Now()
 		checkIs(t, c.Close(t.Context()), nil)
 		checkEqual(t, "time of Close", time.Since(start), 0)

@@ -56,8 +56,8 @@ class ThreadEngine(Engine):
     def _serve(self) -> None:
         self._ident = threading.get_ident()
         # Every caller and every lease depends on this thread, so it outlives any exception. Under
-        # gevent, that includes those of signals. Only the `kill` of gevent or eventlet ends it,
-        # because that function waits for the end.
+        # gevent, even a signal's exception can arrive here. Only the `kill` of gevent or eventlet
+        # ends the thread, because that function waits for its end.
         kill: Any = getattr(sys.modules.get("greenlet"), "GreenletExit", ())
         while not self.core.closed:
             try:
