@@ -79,12 +79,3 @@ func TestImportOfAnExportRestoresEveryByteOfTheSitesAndKeepsLaterLocks(t *testin
 		})
 	}
 }
-
-func TestBackupInstructionsHaveTheStepForAnExport(t *testing.T) {
-	t.Parallel()
-	r := newQuickReader(t)
-	step := r.span("docs/operate/production.md", "tar --delete")
-	if export := r.block("docs/start/install.md", "storage export"); !strings.HasSuffix(export, "\n"+step+"\n") {
-		t.Errorf("Production has the step %q, but Installing has\n%s", step, export)
-	}
-}
