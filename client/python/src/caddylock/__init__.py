@@ -41,6 +41,9 @@ Exits, forks and signals:
   reply. Other calls may raise `RuntimeError` there. `close` does not wait for the blocks of its
   own thread or task. They release their locks if they end within its 5 seconds.
 - Under gevent, call `monkey.patch_all()` first. A greenlet that never yields starves the renewals.
+- With `--preload`, gunicorn patches for gevent only after it has imported your application. A
+  client with TLS that you create during that import then fails every call as `Unavailable`. So
+  call `monkey.patch_all()` yourself, in the application's first line.
 
 A client connects on first use.
 
