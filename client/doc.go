@@ -67,8 +67,12 @@ package client
 // A link reconnects in these terms (link.go, dial.go and aside.go):
 //
 //   - A round is one try of a link to connect: a first dial and its spares. It ends when any of them
-//     succeeds or the first fails. A failed round is unanswered if the server had accepted the first
-//     dial, and still owed its answer at half of the dial timeout. Such a server is probably busy.
+//     succeeds, or when the first fails and the round has no extended dial. A failed round is unanswered
+//     if the server had accepted the first dial, and still owed its answer at half of the dial timeout.
+//     Such a server is probably busy.
+//   - An extended dial, with a later deadline, joins a round whose lookup is slow, unless the user has
+//     set the dial timeout or a dialer. The round then ends when any dial succeeds or the extended
+//     one fails.
 //   - A spare is a further dial that joins a silent one while an operation waits, because the address
 //     may also lead to a live node. Once an operation has waited for an unanswered round, the link
 //     starts no spares while its rounds stay unanswered.
