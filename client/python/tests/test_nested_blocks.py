@@ -5,14 +5,16 @@ manual. Java's NestedBlocksTest is the twin of this test.
 """
 
 import asyncio
-import sys
 from dataclasses import dataclass
 from math import inf
 from random import Random
+from types import SimpleNamespace
 
-from caddylock import LockError, aio, testing
+import pytest
 
-SEEDS = 500
+from caddylock import LockError, _tasks, aio, testing
+
+SEEDS = 300
 STEPS = 16
 MAX_DEPTH = 3
 
@@ -20,13 +22,13 @@ LEASE = 30
 KEPT_AFTER_INTERRUPT = 7
 CLOSE_TIMEOUT = 5
 
-# Python 3.10 cannot count cancellations, so an inner block's `LockLost` can replace an outer one's.
-COUNTS_CANCELLATIONS = sys.version_info >= (3, 11)
 
-
+@pytest.mark.parametrize("as_on_python_3_10", [False, True])
 async def test_only_an_interrupted_block_keeps_its_key_and_every_lost_block_learns_of_its_loss(
-    monkeypatch,
+    monkeypatch, as_on_python_3_10
 ):
+    if as_on_python_3_10:
+        monkeypatch.setattr(_tasks, "sys", SimpleNamespace(version_info=(3, 10)))
     # Without a limit in real time, only the fake's clock ends a close's wait for the blocks.
     monkeypatch.setattr(testing._Runner, "_limit_close", lambda _: None)
     for seed in range(SEEDS):
@@ -148,8 +150,7 @@ class Story:
                 return
             self.compute(self.random.choice([0, self.random.randint(1, 9)]))
             raise
-        if COUNTS_CANCELLATIONS:
-            assert not [block.key for block in self.open if block.owed_an_interrupt]
+        assert not [block.key for block in self.open if block.owed_an_interrupt]
 
     async def run_loop(self):
         """Let the client cancel the task, which it can do only while the task awaits."""

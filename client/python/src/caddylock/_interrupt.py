@@ -7,7 +7,6 @@ Reliance: The frames of tasks and `gc.get_referents` show a suspended generator.
 import asyncio
 import gc
 import inspect
-import sys
 import threading
 from collections.abc import Callable
 from contextlib import suppress
@@ -15,7 +14,8 @@ from types import FrameType
 from typing import Any
 
 from ._core.caller import Block
-from ._work import Work, cancellations
+from ._tasks import cancel, cancellations, uncancel
+from ._work import Work
 
 _RECHECK = 0.02  # A generator gives no sign when it resumes.
 _AWAITING = inspect.CO_ASYNC_GENERATOR | inspect.CO_COROUTINE
@@ -58,7 +58,7 @@ class TaskBlock(Block):
             self._earlier_cancellations = cancellations(self._task)
         if self._task:
             self.work.interrupt(self._task)
-            self._interrupted = self._task.cancel()
+            self._interrupted = cancel(self._task)
         elif frame:
             self._loop.call_later(_RECHECK, self.interrupt)
 
@@ -70,8 +70,7 @@ class TaskBlock(Block):
         self.work.close()
 
         if interrupted and self._task:
-            if sys.version_info >= (3, 11):
-                return self._task.uncancel() <= self._earlier_cancellations
+            return uncancel(self._task) <= self._earlier_cancellations
         return interrupted
 
 

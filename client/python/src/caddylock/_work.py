@@ -24,6 +24,8 @@ from functools import cache, wraps
 from math import inf
 from typing import Any, cast
 
+from ._tasks import cancellations
+
 # The work of the blocks around the running code. A task inherits it from its creator.
 _enclosing: ContextVar[tuple[Work, ...]] = ContextVar("caddylock.work", default=())
 
@@ -111,13 +113,6 @@ class Work:
         """
         cancelled = self._interrupted or isinstance(error, asyncio.CancelledError)
         return self._cancelled() if cancelled and not self._given_up else []
-
-
-def cancellations(task: asyncio.Task[Any] | None) -> int:
-    """Return the number of a task's pending cancellations, which Python 3.10 does not count."""
-    if sys.version_info >= (3, 11) and task:
-        return task.cancelling()
-    return 0
 
 
 def after(jobs: list[Future[Any]], callback: Callable[[], object]) -> None:

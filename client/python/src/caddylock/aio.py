@@ -27,9 +27,9 @@ A block in an asynchronous generator is cancelled only while it awaits, because 
 cancellation would hit the consumer. Call `lock.check()` after each `yield` to stop at once. The
 body of an `asynccontextmanager` is cancelled as usual.
 
-Python 3.10 cannot count cancellations. There, `LockLost` replaces a cancellation that arrives
-together with a loss. And the lock of a cancelled block is also renewed for a job whose timeout the
-block had caught.
+Python 3.10 cannot count cancellations. There, `LockLost` replaces a cancellation by the program
+that arrives together with a loss. And the lock of a cancelled block is also renewed for a job whose
+timeout the block had caught.
 """
 
 from __future__ import annotations
