@@ -59,4 +59,18 @@ class HookTest extends ScriptedFixture {
     assertTrue(grantedAfter(0, DEFAULTS).join().isHeld());
     assertThat(network.warnings).singleElement().asString().contains("broken");
   }
+
+  @Test
+  void aFailingHookHarmsNoLockIfItsMessageRunsOutOfMemory() {
+    hook =
+        event -> {
+          network.fault =
+              () -> {
+                network.fault = () -> {};
+                throw new OutOfMemoryError();
+              };
+          throw new AssertionError("broken");
+        };
+    assertThat(grantedAfter(0, DEFAULTS)).isCompletedWithValueMatching(Lock::isHeld);
+  }
 }

@@ -49,13 +49,29 @@ final class ScriptedNetwork extends VirtualReactor {
   LongPredicate awaitsHandshake = age -> false;
 
   /** Runs at each reading of the clock, each write and each message, and may throw. */
-  Runnable fault = () -> {};
+  volatile Runnable fault = () -> {};
 
   /** Whether a step has failed. */
-  boolean damaged;
+  volatile boolean damaged;
+
+  /** How many of the next dials, and of the next closes of a connection, run out of memory. */
+  int failingDials;
+
+  int failingCloses;
+
+  boolean answersHellos = true;
 
   private Peer lastPeer;
   String lastTag;
+
+  /** A {@link #server} that grants, renews and releases every key, with the token 7. */
+  static String agree(String request) {
+    if (request.contains(" can ")) {
+      return "F# outcome";
+    }
+    String key = request.substring(request.lastIndexOf(' ') + 1);
+    return "AKR".indexOf(request.charAt(0)) < 0 ? null : request.charAt(0) + "# 7 " + key;
+  }
 
   /** Answers the last request. "#" stands for its tag. */
   void reply(String line) {
@@ -108,6 +124,10 @@ final class ScriptedNetwork extends VirtualReactor {
 
   @Override
   protected Transport dial(String address, Transport.Listener listener) {
+    if (failingDials > 0) {
+      failingDials--;
+      throw new OutOfMemoryError();
+    }
     dials.add(address + "@" + now() / Timer.MILLISECOND);
     Peer peer = new Peer(address, listener);
     peers.add(peer);
@@ -156,7 +176,9 @@ final class ScriptedNetwork extends VirtualReactor {
             rejected.containsKey(id)
                 ? "E H " + rejected.get(id) + " -"
                 : "H lock/1 " + hellos.get(address);
-        new Timer(ScriptedNetwork.this, () -> listener.received(reply)).after(0);
+        if (answersHellos) {
+          new Timer(ScriptedNetwork.this, () -> listener.received(reply)).after(0);
+        }
       } else if (!line.startsWith("P")) {
         lastPeer = this;
         lastTag = line.split("[ +]")[0].substring(1);
@@ -174,6 +196,10 @@ final class ScriptedNetwork extends VirtualReactor {
     public void close() {
       opening.cancel();
       peers.remove(this);
+      if (failingCloses > 0) {
+        failingCloses--;
+        throw new OutOfMemoryError();
+      }
     }
   }
 }
