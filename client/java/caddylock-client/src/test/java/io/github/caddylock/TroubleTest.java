@@ -98,6 +98,12 @@ class TroubleTest {
   }
 
   @Test
+  void withoutAThreadForTheDialACallFailsWithThatReason() throws Exception {
+    run("dialWithoutThread");
+    expect("cannot start a thread for the dial");
+  }
+
+  @Test
   void aLockWhoseReleaseFailsInAFullHeapIsNotRenewedForever() throws Exception {
     run("releaseInFullHeap");
     expect("the release failed", "a rival got the key");
@@ -118,7 +124,7 @@ class TroubleTest {
   }
 
   @Test
-  void aFailedBuildAndACloseLeaveNoThread() throws Exception {
+  void aFailedBuildLeavesNoThreadOrClientAndACloseNoThread() throws Exception {
     run("failedBuildsAndClose");
     expect("no thread after a failed build", "no thread after a failed build");
     expect("no thread after close");

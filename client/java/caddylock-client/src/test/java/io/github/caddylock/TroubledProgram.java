@@ -6,6 +6,8 @@ import static java.time.Duration.ofMinutes;
 import static java.time.Duration.ofSeconds;
 
 import io.github.caddylock.election.Election;
+import java.lang.ref.Reference;
+import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -150,6 +152,15 @@ final class TroubledProgram {
     say("released after the work");
   }
 
+  static void dialWithoutThread() throws Exception {
+    System.setProperty(REFUSED, "caddylock-dial");
+    try {
+      LockClient.builder().addresses(address).unavailableAfter(ofMillis(1)).build().query("k");
+    } catch (LockUnavailableException expected) {
+      say(expected.getCause().getMessage());
+    }
+  }
+
   static void releaseInFullHeap() throws Exception {
     connect();
     LockTask<Lock, Void, RuntimeException> task =
@@ -194,10 +205,14 @@ final class TroubledProgram {
   static void failedBuildsAndClose() throws Exception {
     for (String refused : List.of("caddylock-io", "caddylock-spare")) {
       System.setProperty(REFUSED, refused);
+      TestLogger logger = new TestLogger(message -> {});
+      Reference<TestLogger> partOfClient = new WeakReference<>(logger);
       try {
-        LockClient.connect(address);
+        LockClient.builder().addresses(address).logger(logger).build();
       } catch (OutOfMemoryError expected) {
         awaitNoThread();
+        logger = null;
+        Eventually.assertCollected(partOfClient);
         say("no thread after a failed build");
       }
     }
