@@ -111,8 +111,8 @@ public interface LockClient extends AutoCloseable {
    * time short, and never exceed an at-most time. One last renewal sets them, so a {@code
    * max_lease} below 7 seconds leaves the key to its lease.
    *
-   * <p>If the lock of an enclosing task also ends while this task runs, the interrupt belongs to
-   * that outer task. This method then neither clears it nor replaces the task's exception.
+   * <p>If the lock of an enclosing task ends while this task runs, the outer task must learn of it.
+   * So this method neither clears the interrupt for that lock, nor replaces the task's exception.
    *
    * <p>If the task returns an unfinished {@code CompletionStage} or {@code Future}, this method
    * returns it at once, and the lock is released soon after it completes. That work is not

@@ -57,6 +57,9 @@ class NestedBlocksTest {
     /** Whether the lock was lost, or its client closed, before the block released it. */
     private boolean ended;
 
+    /** Whether no wait has thrown an interrupt since that end, so that the thread still has it. */
+    private boolean hasInterruptPending;
+
     /** Whether the program has caught no interrupt since that end. */
     private boolean owedAnInterrupt;
 
@@ -113,6 +116,9 @@ class NestedBlocksTest {
       try {
         block.client.withLock(block.key, options, lock -> run(block, lock));
       } catch (InterruptedException | LockException failure) {
+        if (block.lock == null) { // The acquire is a wait too.
+          open.forEach(outer -> outer.hasInterruptPending = false);
+        }
         compare();
         if (!open.isEmpty() && random.nextInt(3) == 0) {
           throw failure;
@@ -184,6 +190,7 @@ class NestedBlocksTest {
         return;
       }
 
+      open.forEach(block -> block.hasInterruptPending = false);
       InterruptedException interrupt = new InterruptedException();
       if (random.nextBoolean()) {
         caught(interrupt);
@@ -258,13 +265,15 @@ class NestedBlocksTest {
         if (!block.ended && !block.released && !block.lock.isHeld()) {
           say(block.key + " has ended");
           block.ended = true;
+          block.hasInterruptPending = true;
           block.owedAnInterrupt = true;
           open.forEach(each -> each.keptUntil = now + KEPT_AFTER_INTERRUPT);
         }
       }
-      if (open.stream().noneMatch(block -> block.ended)) {
-        assertFalse(Thread.currentThread().isInterrupted(), "an interrupt has outlived its block");
-      }
+      assertEquals(
+          open.stream().anyMatch(block -> block.hasInterruptPending),
+          Thread.currentThread().isInterrupted(),
+          "is the thread interrupted?");
       for (Block block : all) {
         boolean held = !query(block.key).leaseLeft().isZero();
         assertEquals(now < block.freeAt, held, () -> "is " + block.key + " held at " + now + "?");
