@@ -84,9 +84,21 @@ class Story:
 
     async def nest(self):
         block = Block(f"k{self.steps}", self.random.choice(self.clients))
-        try:
+
+        async def enter():
             async with block.client.lock(block.key, **self.draw_options(block)) as block.lock:
                 await self.run(block)
+
+        async def generator():
+            self.say("begins a generator")
+            yield await enter()
+
+        try:
+            if self.random.randrange(4):
+                await enter()
+            else:
+                async for _ in generator():
+                    pass
         except (asyncio.CancelledError, LockError, WorkError) as failure:
             self.compare()
             if self.open and self.random.randrange(3) == 0:

@@ -14,7 +14,7 @@ from types import FrameType
 from typing import Any
 
 from ._core.caller import Block
-from ._tasks import cancel, cancellations, uncancel
+from ._tasks import cancel, cancellations, own_cancellations, uncancel
 from ._work import Work
 
 _RECHECK = 0.02  # A generator gives no sign when it resumes.
@@ -55,7 +55,8 @@ class TaskBlock(Block):
             return
         if frame := self._generator:
             self._task = next((t for t in asyncio.all_tasks() if frame in _frames(t)), None)
-            self._earlier_cancellations = cancellations(self._task)
+            # An outer block's cancellation may have come first, and must still pass this block.
+            self._earlier_cancellations = cancellations(self._task) - own_cancellations(self._task)
         if self._task:
             self.work.interrupt(self._task)
             self._interrupted = cancel(self._task)
