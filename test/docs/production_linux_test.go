@@ -8,7 +8,7 @@ import (
 func TestOperatorsCrontabIsSilentUntilACertificateEndsOrTheClusterStops(t *testing.T) {
 	t.Parallel()
 	r := startTeams(t, 1)
-	r.run(`cp -R cluster/operator .; sed -i "s|=/.*/operator/|=$HOME/operator/|" operator/operator.env`)
+	r.run("mv cluster/operator .") // On another machine, the paths in operator.env lead nowhere.
 	check := strings.Replace(r.cronCommand(productionPage, "--check"), "/srv", r.home, 1)
 	r.expect(check, noOutput)
 
