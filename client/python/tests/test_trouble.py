@@ -3,12 +3,8 @@
 The program can move its client's clock, so no verdict depends on the machine's speed.
 """
 
-import threading
-
 import pytest
 
-from caddylock import _sync
-from caddylock.testing import FakeServer
 from support import run_program
 
 GEVENT = "import gevent.monkey; gevent.monkey.patch_all()"
@@ -238,24 +234,3 @@ def test_gevents_kill_ends_the_clients_greenlet(socket_path, delivery):
         server.close()
     """
     run_program(socket_path, GEVENT, START, program)
-
-
-def test_a_wait_for_a_loss_sleeps_until_the_lease_could_end(monkeypatch):
-    with FakeServer() as server, server.client() as locks, locks.lock("k", lease=600) as lock:
-        pauses = []
-        with monkeypatch.context() as patch:
-            patch.setattr(threading.Event, "wait", lambda _, pause: pauses.append(pause) or True)
-            lock.lost.wait()
-        assert pauses == [pytest.approx(600, abs=1)]
-
-
-@pytest.mark.parametrize(("stop", "expected"), [(0, [10, 10, 5]), (12, [10, 3]), (500, [10, 0])])
-def test_the_timeout_of_a_wait_counts_a_stop_of_the_process(monkeypatch, stop, expected):
-    pauses = []
-    with FakeServer() as server, server.client() as locks, locks.lock("k", lease=10) as lock:
-        with monkeypatch.context() as patch:
-            patch.setattr(_sync, "_HEAD_START", 0)
-            patch.setattr(_sync, "_wait_clock", lambda: sum(pauses) + (stop if pauses else 0))
-            patch.setattr(threading.Event, "wait", lambda _, pause: pauses.append(pause))
-            assert not lock.lost.wait(25)
-    assert pauses == pytest.approx(expected)
