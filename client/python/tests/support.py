@@ -24,6 +24,19 @@ async def eventually(condition):
     await asyncio.to_thread(until, condition)
 
 
+def fail_once(monkeypatch, owner, name, *, afterwards=False, error=MemoryError):
+    """Make the next call of a method raise an error, before or after its work."""
+    original = getattr(owner, name)
+
+    def fail(*arguments):
+        monkeypatch.setattr(owner, name, original)
+        if afterwards:
+            original(*arguments)
+        raise error
+
+    monkeypatch.setattr(owner, name, fail)
+
+
 def environment(address):
     path = os.pathsep.join(str(PROJECT / name) for name in ("src", "examples", "tests", "tools"))
     return os.environ | {"LOCK_ADDR": address, "PYTHONPATH": path, "PYTHONUNBUFFERED": "1"}
