@@ -90,6 +90,14 @@ def test_renewals_run_one_at_a_time():
     assert stage.lines()[2:] == ["K#3 7 50 k"]
 
 
+def test_a_loss_is_logged_before_the_holder_is_told(caplog):
+    stage, logs_when_told = Stage(), []
+    stage.hold(renew=False).listen(lambda: logs_when_told.append(caplog.text))
+    stage.advance(30)
+    (log,) = logs_when_told
+    assert "was lost" in log
+
+
 def test_a_margin_brings_the_renewal_forward_and_shrinks_with_the_lease():
     stage = Stage()
     hold = stage.hold(margin=6)

@@ -162,6 +162,15 @@ def test_a_holder_that_finds_its_lease_over_before_the_timers_do_is_still_told(r
     assert not stage.core.holds
 
 
+def test_a_forked_child_logs_no_loss_of_its_parents_unlisted_lock(caplog):
+    stage = ExpressStage()
+    stage.hold()
+    (hold,) = stage.core.express.forget()
+    hold.fate = "forked"
+    hold.wake()  # The child has called `detach`.
+    assert "forked process" not in caplog.text
+
+
 def test_a_plain_pair_is_never_listed_even_beside_an_ordinary_one():
     stage = ExpressStage()
     ordinary = stage.hold(key=b"old", lease=0.5)

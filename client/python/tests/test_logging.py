@@ -25,15 +25,32 @@ def test_a_mock_of_the_logger_gets_the_plain_call():
     warning.assert_called_once_with("ignoring the duplicate address %s", "a:1")
 
 
+def break_handler(monkeypatch, error):
+    handler = mock.Mock(level=0, handle=mock.Mock(side_effect=error))
+    monkeypatch.setattr(logging.getLogger("caddylock"), "handlers", [handler])
+
+
 @pytest.mark.parametrize("prints", [True, False])
 def test_an_error_of_a_handler_is_printed_unless_logging_is_told_not_to(
     capsys, monkeypatch, prints
 ):
-    handler = mock.Mock(level=0, handle=mock.Mock(side_effect=OSError("the service is down")))
-    monkeypatch.setattr(logging.getLogger("caddylock"), "handlers", [handler])
+    break_handler(monkeypatch, OSError("the service is down"))
     monkeypatch.setattr(logging, "raiseExceptions", prints)
     warn_of_a_duplicate()
     assert ("the service is down" in capsys.readouterr().err) == prints
+
+
+def test_an_error_of_a_handler_is_dropped_if_standard_error_fails_too(monkeypatch):
+    break_handler(monkeypatch, OSError("the service is down"))
+    with mock.patch("sys.stderr", write=mock.Mock(side_effect=BrokenPipeError)) as stderr:
+        warn_of_a_duplicate()
+    stderr.write.assert_called_once()
+
+
+def test_a_keyboard_interrupt_inside_a_handler_reaches_the_program(monkeypatch):
+    break_handler(monkeypatch, KeyboardInterrupt)
+    with pytest.raises(KeyboardInterrupt):
+        warn_of_a_duplicate()
 
 
 def test_every_call_of_a_logger_is_guarded():
