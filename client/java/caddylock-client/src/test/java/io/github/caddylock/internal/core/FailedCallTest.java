@@ -73,12 +73,15 @@ class FailedCallTest {
 
   @ParameterizedTest
   @ValueSource(booleans = {false, true})
-  void aReleaseOfTwoKeysThatThrowsLeavesNoLock(boolean async) {
+  void aReleaseOfTwoKeysThatThrowsLeavesNoLockAndIsNoLoss(boolean async) {
     atEachPoint(
         run -> {
           MultiLock held = run.locks.acquireAll(List.of("a", "b"), LockOptions.defaults());
+          List<LockLostException> losses = new ArrayList<>();
+          held.onLost(losses::add);
           run.failAndRecover(async ? held::releaseAsync : held::release);
           run.assertNoLock();
+          assertThat(losses).isEmpty();
         });
   }
 

@@ -129,9 +129,10 @@ class ThreadsTest {
   @Test
   void afterTheStopEachCallbackRunsOnItsCallersThread() {
     threads.stop();
+    threads.add(callback);
     callBack(callback);
     callBack(callback);
-    assertThat(runners).containsExactly(Thread.currentThread(), Thread.currentThread());
+    assertThat(runners).hasSize(3).containsOnly(Thread.currentThread());
   }
 
   @Test
