@@ -28,7 +28,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Lets memory run out at each point of a call in turn. The call must end, and the client must not
- * go on renewing a lock that nobody will release.
+ * go on renewing a lock that its caller cannot release.
  */
 @Timeout(120)
 class FailedCallTest {
