@@ -19,6 +19,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class FakeLockServerTest extends ClientContract {
   private final FakeLockServer server = new FakeLockServer();
@@ -56,6 +58,18 @@ class FakeLockServerTest extends ClientContract {
     assertThat(losses).isEmpty();
     pass(ofSeconds(10));
     assertThat(losses).extracting(LockLostException::key).containsExactly("a");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"a", "b"})
+  void severalKeysAreNoLongerHeldWhenOneIsLost(String key) throws Exception {
+    MultiLock both = locks.acquireAll(List.of("a", "b"), LockOptions.defaults());
+    assertTrue(both.isHeld());
+    server.forceRelease(key);
+    pass(ofSeconds(10));
+    assertThat(both.locks()).filteredOn(Lock::isHeld).hasSize(1);
+    assertFalse(both.isHeld());
+    assertEquals(key, assertThrows(LockLostException.class, both::check).key());
   }
 
   @Test
