@@ -32,7 +32,7 @@ public interface Held extends AutoCloseable {
    * earlier release or detach it does nothing.
    *
    * <p>An interrupted thread waits for at most a second and keeps its interrupt status. The release
-   * continues in the background.
+   * continues in the background, and a loss that the client already knows is still thrown.
    *
    * @throws LockLostException if the lock was lost, even if only this request reveals that
    * @throws LockClientClosedException if the client was closed while the lock was held
