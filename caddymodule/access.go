@@ -186,7 +186,7 @@ func (c *AccessClient) hasCredential() bool { return len(c.Certificates)+len(c.T
 // validName matches the names of clients and operators. Client names are replicated to peers.
 var validName = regexp.MustCompile(`^[!-~]{1,64}$`)
 
-var errInvalidName = errors.New("has an invalid name; use 1 to 64 visible characters without spaces")
+var errInvalidName = errors.New("has an invalid name; use 1 to 64 visible ASCII characters without spaces")
 
 // RulesIn returns the access rules in a Caddy JSON configuration without loading it, or nil if it
 // has none. Access tokens and operator logins are replaced by dummies, because their placeholders

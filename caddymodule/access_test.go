@@ -207,7 +207,8 @@ func TestAccessBlockErrors(t *testing.T) {
 		{client("token_sha256 " + accessToken), "access client 'backup' has a token_sha256 that is not a SHA-256 hash; write 64 hexadecimal digits, as 'caddylock access-token' prints them beside a token"},
 		{client("token_sha256 {env.LOCK_TEST_EMPTY}"), "token_sha256 has {env.LOCK_TEST_EMPTY}, which is empty"},
 		{"access {\nallow query *\nclient x {\n" + known + "}\nclient x {\n" + known + "}\n}", "access has the client 'x' twice; merge the two blocks"},
-		{"access {\nclient \"two words\" {\n" + known + "}\n}", "access client 'two words' has an invalid name; use 1 to 64 visible characters without spaces"},
+		{"access {\nclient \"two words\" {\n" + known + "}\n}", "access client 'two words' has an invalid name; use 1 to 64 visible ASCII characters without spaces"},
+		{"access {\nclient büro {\n" + known + "}\n}", "access client 'büro' has an invalid name; use 1 to 64 visible ASCII characters"},
 	} {
 		err := validateCaddyfile(appConfig(c.options))
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), accessToken) {

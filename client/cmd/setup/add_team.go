@@ -104,7 +104,7 @@ var (
 
 func (t team) check() error {
 	if !teamName.MatchString(t.name) {
-		return cli.UsageErrorf("%q is no name for a team; use up to 64 letters, digits, dots, hyphens and underscores", t.name)
+		return cli.UsageErrorf("%q is no name for a team; use up to 64 ASCII letters, digits, dots, hyphens and underscores", t.name)
 	}
 	if t.name == "anonymous" {
 		return cli.UsageErrorf(`"anonymous" stands for clients without a team; choose another name`)

@@ -193,6 +193,7 @@ func TestBadArgumentsWriteNothing(t *testing.T) {
 		"init a --replication sync":     "single node",
 		"init a b --replication raft":   "quorum, sync or async",
 		"init a --team ../x":            "no name for a team",
+		"init a --team büro":            "use up to 64 ASCII letters",
 		"init a --team x --team X":      "already has the team",
 		"init a --valid-for 30":         "unit",
 		"add-team x":                    "has no cluster",
