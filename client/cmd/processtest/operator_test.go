@@ -55,10 +55,7 @@ func (o *adminShell) addWaiter(key string) {
 	if err := cmd.Start(); err != nil {
 		o.t.Fatal(err)
 	}
-	poll.Until(o.t, "the client is queued", func() bool {
-		held, _ := o.want(0, "query", key)
-		return slices.Contains(strings.Fields(held), "waiters=1")
-	})
+	o.awaitWaiter(key)
 }
 
 func wantParts(t *testing.T, text string, parts ...string) {

@@ -146,6 +146,15 @@ func (s *shell) isFree(key string) bool {
 	return out == key+" free\n"
 }
 
+// awaitWaiter waits until one client is in the key's queue.
+func (s *shell) awaitWaiter(key string) {
+	s.t.Helper()
+	poll.Until(s.t, "the client is queued", func() bool {
+		held, _ := s.want(0, "query", key)
+		return slices.Contains(strings.Fields(held), "waiters=1")
+	})
+}
+
 // startRun starts "caddylock run" and waits until the script prints "begun".
 func (s *shell) startRun(key string, flags []string, script string) *exec.Cmd {
 	s.t.Helper()

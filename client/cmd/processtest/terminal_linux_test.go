@@ -52,13 +52,20 @@ func (s *shell) onTerminal(script string) (cmd *exec.Cmd, keyboard *os.File) {
 
 func (s *shell) startOnTerminal(cmd *exec.Cmd) (keyboard *os.File) {
 	s.t.Helper()
-	keyboard, theirs := newTerminal(s.t)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs, theirs, theirs
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	keyboard = s.attachTerminal(cmd)
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { _ = cmd.Process.Kill() })
+	return keyboard
+}
+
+// attachTerminal makes cmd start in a session of its own, in the foreground of a new terminal.
+func (s *shell) attachTerminal(cmd *exec.Cmd) (keyboard *os.File) {
+	s.t.Helper()
+	keyboard, theirs := newTerminal(s.t)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = theirs, theirs, theirs
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	return keyboard
 }
 
