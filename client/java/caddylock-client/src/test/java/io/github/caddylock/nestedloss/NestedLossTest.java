@@ -95,8 +95,24 @@ class NestedLossTest {
   void noSecondInterruptFollowsAnInterruptedException() {
     assertAll(
         (row, result) ->
-            row.order() != Order.FOREIGN_BOTH && result.fromInner() instanceof InterruptedException,
+            row.order() != Order.FOREIGN_BOTH
+                && result.fromInner() instanceof InterruptedException
+                && !losesOuterLockInInnerCleanup(row),
         (row, result) -> !result.cleanupWasCut());
+  }
+
+  /** The outer task may catch that exception, because it took it for the job's failure. */
+  @Test
+  void anOuterInterruptOutlastsAnEarlierInterruptedException() {
+    assertAll(
+        (row, result) ->
+            result.fromInner() instanceof InterruptedException && losesOuterLockInInnerCleanup(row),
+        (row, result) -> result.cleanupWasCut());
+  }
+
+  private static boolean losesOuterLockInInnerCleanup(Case row) {
+    boolean innerEndsFirst = row.order() == Order.INNER_OUTER || row.order() == Order.AT_MOST_OUTER;
+    return innerEndsFirst && row.pace() == Pace.LINGERS;
   }
 
   @Test
