@@ -3,10 +3,13 @@
 import asyncio
 import re
 import threading
+from contextlib import suppress
 
 import anyio
 import pytest
 
+from caddylock import LockLost
+from caddylock.testing import FakeServer
 from support import PATIENCE, PROJECT, eventually, until
 
 # FastAPI imports a deprecated module.
@@ -57,6 +60,24 @@ async def test_six_streams_take_turns_although_one_caller_leaves(page):
     assert answers[1:] == [b"abc"] * 5
     assert [len(tokens) for tokens in streams] == [1] * 6
     assert len(set.union(*streams)) == 6
+
+
+async def test_a_stream_ends_at_a_loss_although_its_generator_drops_the_cancellation(page):
+    server, generated = FakeServer(), []
+
+    async def generate():
+        server.lose("billing/gpu")
+        with suppress(asyncio.CancelledError):
+            await asyncio.sleep(PATIENCE)
+        for word in "abc":
+            generated.append(word)
+            yield word
+
+    async with page["locks"]:
+        page.update(generate=generate, locks=server.aio_client())
+        with pytest.raises(LockLost):
+            await get(page["app"], "/chat")
+    assert generated == ["a"]
 
 
 async def test_the_dependency_serves_more_waiters_than_there_are_threads(page, rival):
