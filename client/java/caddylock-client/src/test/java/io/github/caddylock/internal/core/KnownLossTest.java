@@ -1,6 +1,7 @@
 package io.github.caddylock.internal.core;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.github.caddylock.Lock;
@@ -40,6 +41,18 @@ class KnownLossTest extends ScriptedFixture {
     Thread.currentThread().interrupt();
     LockLostException lost = assertThrows(LockLostException.class, lock::close);
     assertThat(lost.reason()).isEqualTo(LockLostException.Reason.LEASE_OVER);
+    assertThat(Thread.currentThread().isInterrupted()).isTrue();
+  }
+
+  @Test
+  void aSecondCloseOnAnInterruptedThreadDoesNotThrowTheLossAgain() throws Exception {
+    Lock lock = locks.acquire("k");
+    silenceTheServer();
+    pass(LEASE_MILLIS);
+    Thread.currentThread().interrupt();
+    assertThrows(LockLostException.class, lock::close);
+
+    assertDoesNotThrow(lock::close);
     assertThat(Thread.currentThread().isInterrupted()).isTrue();
   }
 
