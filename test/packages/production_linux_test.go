@@ -56,6 +56,7 @@ func (m *machine) ip(args string) {
 func (m *machine) connect(number int) {
 	m.t.Helper()
 	m.ip(fmt.Sprintf("address add 10.73.0.%d/24 dev lan", number))
+	m.ip(fmt.Sprintf("address add fd73::%d/64 dev lan nodad", number))
 	m.ip("link set lan up")
 	m.run("echo '" + hosts + "' >>/etc/hosts")
 }
@@ -72,6 +73,17 @@ func (s *site) fail(heading string, want ...string) {
 	s.t.Helper()
 	script := strings.TrimSpace(commands(s.t, "operate/production.md", heading))
 	s.desk.run(asUser(script+" || echo 'it has failed'"), append(want, "it has failed")...)
+}
+
+// installOn follows "Install the package" with other hosts than the page's.
+func (s *site) installOn(names string) {
+	s.t.Helper()
+	const listed = "lock-a.example.com lock-b.example.com lock-c.example.com"
+	before, after, found := strings.Cut(commands(s.t, "operate/production.md", "Install the package"), listed)
+	if !found {
+		s.t.Fatalf("the loop that installs the package does not list %s", listed)
+	}
+	s.desk.run(asUser(before + names + after))
 }
 
 // deploy follows that section, and waits until all nodes vote.
@@ -135,7 +147,7 @@ func TestProductionSingleNodeKeepsLocksWhenItGetsPeers(t *testing.T) {
 	}
 	s.desk.run(installClient)
 	s.desk.run(asUser("caddylock init lock-c.example.com"))
-	s.follow("Install the package")
+	s.installOn("lock-c.example.com")
 
 	s.nodes[2].hold()
 	s.fail("Deploy", "a lock server is in use")
@@ -147,6 +159,19 @@ func TestProductionSingleNodeKeepsLocksWhenItGetsPeers(t *testing.T) {
 	s.follow("Install the package")
 	s.deploy()
 	s.desk.run(asTeam("default", "caddylock keep held --unavailable-after 30s "+token))
+}
+
+// These nodes' folders are not named like their hosts, and only scp wants an IPv6 address in brackets.
+func TestProductionInstallsOnIPv6AddressAndOtherPort(t *testing.T) {
+	s := newSite(t)
+	for range 3 {
+		s.addMachine()
+	}
+	s.desk.run(installClient)
+	s.desk.run(asUser("caddylock init --team billing lock-a.example.com:7400 '[fd73::2]' '[fd73::3]:7400'"))
+	s.installOn("lock-a.example.com fd73::2 fd73::3")
+	s.deploy()
+	s.follow("Take a lock", "locked\n")
 }
 
 // addAlerts adds the printed lines, first with an indentation that hides the rules from Prometheus.
@@ -220,9 +245,10 @@ func (s *site) change() {
 	before := first.run(certificate)
 
 	s.addMachine()
-	for _, heading := range []string{"Changing an option", "Adding a team", "Adding a node", "Renewing the certificates", "Install the package"} {
+	for _, heading := range []string{"Changing an option", "Adding a team", "Adding a node", "Renewing the certificates"} {
 		s.follow(heading)
 	}
+	s.installOn("lock-d.example.com")
 	s.deploy()
 	s.follow("Add the alerts")
 
