@@ -28,7 +28,9 @@ type suite struct {
 
 func TestPostgres(t *testing.T) {
 	s := testDatabase(t, startPostgres(t))
+	execute(t, s.db, "CREATE TABLE orders (id TEXT PRIMARY KEY, status TEXT)")
 	t.Run("the manual's examples reject a stale token", s.testExamples)
+	t.Run("the manual's script and Python's example fence each other", s.testScript)
 	t.Run("the JDBC guard reports a transaction that its work has aborted", s.testAbortedInJDBC)
 	t.Run("a lock outside the transaction loses no increment", s.testFrameworks)
 }
@@ -166,7 +168,6 @@ func writeTwice(t *testing.T, name string, h holder, token uint64) (admitted uin
 }
 
 func (s *suite) testExamples(t *testing.T) {
-	execute(t, s.db, "CREATE TABLE orders (id TEXT PRIMARY KEY, status TEXT)")
 	for _, name := range []string{"psycopg", "java", "pg"} {
 		example, resource := s.holders[name].(*program), "orders/"+name
 		shipped := func() string {
