@@ -28,7 +28,6 @@ type suite struct {
 
 func TestPostgres(t *testing.T) {
 	s := testDatabase(t, startPostgres(t))
-	execute(t, s.db, "CREATE TABLE orders (id TEXT PRIMARY KEY, status TEXT)")
 	t.Run("the manual's examples reject a stale token", s.testExamples)
 	t.Run("the manual's script and Python's example fence each other", s.testScript)
 	t.Run("the JDBC guard reports a transaction that its work has aborted", s.testAbortedInJDBC)
@@ -167,7 +166,14 @@ func writeTwice(t *testing.T, name string, h holder, token uint64) (admitted uin
 	return admitted
 }
 
+// createOrders creates the table of the manual's examples, until the test ends.
+func (s *suite) createOrders(t *testing.T, idType string) {
+	execute(t, s.db, "CREATE TABLE orders (id "+idType+" PRIMARY KEY, status TEXT)")
+	t.Cleanup(func() { execute(t, s.db, "DROP TABLE orders") })
+}
+
 func (s *suite) testExamples(t *testing.T) {
+	s.createOrders(t, "TEXT")
 	for _, name := range []string{"psycopg", "java", "pg"} {
 		example, resource := s.holders[name].(*program), "orders/"+name
 		shipped := func() string {

@@ -42,13 +42,14 @@ func (s *suite) shipByScript(t *testing.T, token uint64) (status int, output str
 func (s *suite) testScript(t *testing.T) {
 	python := s.holders["psycopg"].(*program)
 	shipped := func() string {
-		return fmt.Sprint(s.queryInt(t, "SELECT count(*) FROM orders WHERE status = 'shipped' AND id = '42'"))
+		return fmt.Sprint(s.queryInt(t, "SELECT count(*) FROM orders WHERE status = 'shipped' AND id = 42"))
 	}
-	execute(t, s.db, "INSERT INTO orders VALUES ('42', 'paid')")
+	s.createOrders(t, "INT")
+	execute(t, s.db, "INSERT INTO orders VALUES (42, 'paid')")
 	expect(t, "Python with the later token", python.ship("42", base+34), "done")
 
 	// Both recipes write the same status, so only another one shows a stale write.
-	execute(t, s.db, "UPDATE orders SET status = 'returned' WHERE id = '42'")
+	execute(t, s.db, "UPDATE orders SET status = 'returned' WHERE id = 42")
 	if status, output := s.shipByScript(t, base+33); status != 3 || !strings.Contains(output, "stale fencing token") {
 		t.Errorf("the stale script exited with %d and printed %q, want 3 and its refusal", status, output)
 	}
