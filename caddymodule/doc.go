@@ -7,6 +7,7 @@
 //   - [App] (lock) holds the options of one configuration. Two exist during a reload.
 //   - [Handler] (layer4.handlers.lock) passes connections to the node.
 //   - [Guard] (layer4.handlers.lock_guard) limits connections before their TLS handshake, and paces the handshakes.
+//   - handOver (layer4.handlers.lock_hand_over) protects the visitors of a site that shares its port with locks.
 //   - [Matcher] (layer4.matchers.lock) recognizes the lock protocol.
 //   - [ClientMatcher] (http.matchers.lock_client) recognizes a client at the status page.
 //   - [Admin] (admin.api.lock) adds routes to the admin endpoint.

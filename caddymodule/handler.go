@@ -71,7 +71,10 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 	if err := app.addServers(ctx); err != nil {
 		return err
 	}
-	return app.claimServers(listeners.Find(ctx))
+	if err := app.claimServers(listeners.Find(ctx)); err != nil {
+		return err
+	}
+	return protectVisitors(ctx)
 }
 
 // Handle serves the connection until it closes, which may be many reloads later.

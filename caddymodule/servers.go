@@ -10,7 +10,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
-	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/internal/logline"
 )
 
@@ -41,13 +40,6 @@ func (a *App) addServers(ctx caddy.Context) error {
 			return err
 		}
 		a.warnOfOpenListener(server, log)
-		if server.HasFaultyWrapper() {
-			option.Warn(log, option.Oddity{
-				Path: "listener_wrappers of the web server " + server.Name,
-				Advice: "as a listener wrapper, caddy-l4 0.1.2 can mix up the first bytes of visitors that arrive together, " +
-					"so TLS handshakes fail, or a site without TLS answers the wrong visitor; give locks a port of their own",
-			})
-		}
 	}
 	return nil
 }

@@ -85,26 +85,6 @@ func TestNonConflictingAddressesAreAccepted(t *testing.T) {
 	}
 }
 
-// A test binary need not list its modules, and an unknown caddy-l4 counts as faulty. Package listeners
-// tests the other versions.
-func TestOnlyLockInAListenerWrapperLogsTheFaultOfCaddyL4(t *testing.T) {
-	freshDirs(t)
-	const otherWrapper = "servers {\nlistener_wrappers {\nlayer4 {\n@ssh ssh\nroute @ssh {\necho\n}\n}\ntls\n}\n}\n"
-	for what, c := range map[string]struct {
-		config   string
-		warnings int
-	}{
-		"two routes in a wrapper":  {configFile(t, "../packaging/caddyfiles/beside-https.caddyfile"), 1},
-		"a port of its own":        {"{\n" + layer4Block("127.0.0.1:7301") + "}\n:8080 {\n}\n", 0},
-		"a wrapper without a lock": {"{\n" + otherWrapper + layer4Block("127.0.0.1:7301") + "}\n:8080 {\n}\n", 0},
-	} {
-		log, err := validateWithLog(t, c.config)
-		if err != nil || strings.Count(log, "give locks a port of their own") != c.warnings {
-			t.Errorf("%s: %v, want %d warnings, with the log\n%s", what, err, c.warnings, log)
-		}
-	}
-}
-
 // The system would pick a new port at every start.
 func TestAddressWithoutPortIsRejected(t *testing.T) {
 	freshDirs(t)

@@ -162,9 +162,6 @@ func TestLocksBesideHTTPS(t *testing.T) {
 	wantLocks(nodetest.Dial(t, addr))
 	wantLocksSplit(t, addr, config)
 	wantLocksSplit(t, addr, nil)
-	if raceDetector {
-		return // caddy-l4 0.1.2 reads its statistics of a connection while HTTP uses it
-	}
 	for _, first := range []int{0, 1, segment} {
 		wantPage(t, addr, first, &tls.Config{RootCAs: roots, ServerName: "www.example.com"}, "HTTP/2.0 Hello")
 	}
