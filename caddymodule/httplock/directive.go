@@ -148,7 +148,6 @@ func (d *Directive) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("lock %s: %w", d.Key, err)
 	}
 	awaitRequestsAtExit(ctx)
-	d.limiter.WarnOfCache(d.Key)
 
 	warn := func(advice string) {
 		option.Warn(log, option.Oddity{Path: fmt.Sprintf("lock %q", d.Key), Advice: advice})
@@ -194,6 +193,13 @@ func (d *Directive) Cleanup() error {
 
 // ServeHTTP implements [caddyhttp.MiddlewareHandler].
 func (d *Directive) ServeHTTP(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
+	if requestlock.NeedsDetaching(w, r) {
+		return requestlock.ServeDetached(w, r, func(w http.ResponseWriter) error { return d.serve(w, r, next) })
+	}
+	return d.serve(w, r, next)
+}
+
+func (d *Directive) serve(w http.ResponseWriter, r *http.Request, next caddyhttp.Handler) error {
 	w, end := d.track(w, r)
 	defer end()
 	return d.limiter.ServeHTTP(w, r, next)

@@ -3,8 +3,6 @@ package requestlock
 import (
 	"net/http"
 	"time"
-
-	"go.uber.org/zap"
 )
 
 // lingering is the part of a response that lets its handlers outlast the caller. Many back ends work on
@@ -19,17 +17,9 @@ type lingering struct {
 	timer      *time.Timer
 }
 
-// WarnOfCache warns if the requests of the directive with this key linger behind a cache. Call it only in
-// Provision.
-//
-// When a caller leaves, cache-handler 0.16 lends its buffer to the next caller, while the lingering request
-// still writes to it. Dropping that late answer is no remedy, because retries then get an empty 200 or a 499.
-func (l *Limiter) WarnOfCache(key string) {
-	if l.Linger > 0 && l.Place.FollowsCache(key) {
-		warn("a cache runs first, and can give the answer for a caller that has left to another caller; "+
-			"write 'linger off', and do not use hold_until_answered", zap.String("key", key))
-	}
-}
+// hideDeadline keeps a gRPC server from answering at the caller's deadline. That answer would free the slot while
+// the server's handler works on. The caller's own library still ends the call on time.
+func hideDeadline(r *http.Request) { delete(r.Header, "Grpc-Timeout") }
 
 // allowLingering applies the settings of a limiter that the request has passed.
 func (w *response) allowLingering(l *Limiter) {

@@ -78,6 +78,9 @@ func serveVisit(l *Limiter, w http.ResponseWriter, r *http.Request, next caddyht
 
 	err := v.pass(l, &v.response, r, next)
 	started, aborted := v.response.finish()
+	if v.isAbandoned() {
+		return errAbandoned
+	}
 	if aborted != nil && started {
 		panic(http.ErrAbortHandler) // The caller must not take a part of an answer for the whole.
 	}
@@ -100,7 +103,9 @@ func serveVisit(l *Limiter, w http.ResponseWriter, r *http.Request, next caddyht
 func (v *visit) end(r *http.Request) {
 	v.ended = true
 	_, _ = v.response.finish() // in case of a panic
-	setFencing(r, nil)         // Error routes run without the lock.
+	if !v.isAbandoned() {
+		setFencing(r, nil) // Error routes run without the lock.
+	}
 
 	if !v.startsOver() {
 		v.release()
@@ -134,6 +139,9 @@ func (v *visit) pass(l *Limiter, w http.ResponseWriter, r *http.Request, next ca
 
 	setFencing(r, v.lockOn(h))
 	v.response.allowLingering(l)
+	if l.Linger > 0 {
+		hideDeadline(r)
+	}
 	v.response.delaysEnd = v.response.delaysEnd || l.Wait == 0
 	if h.upstreams != nil {
 		return v.serveUpstreams(h, w, r, next)

@@ -25,8 +25,6 @@ type Place struct {
 	Detached bool
 	// proxied reports whether a reverse_proxy answers every request before the handler's route.
 	proxied bool
-	// cached reports whether a cache may get a request before the handler's route.
-	cached bool
 }
 
 // PlaceOf returns the place of the handler that is being provisioned.
@@ -59,9 +57,6 @@ func (p *Place) enter(block caddyhttp.RouteList) {
 	if p.proxiesBefore(isSubroute) {
 		p.proxied = true
 	}
-	if p.cachesBefore(isSubroute) {
-		p.cached = true
-	}
 
 	// Caddy drops the JSON of each route when it has provisioned the route's handlers.
 	own := slices.IndexFunc(block, func(route caddyhttp.Route) bool { return route.HandlersRaw != nil })
@@ -76,9 +71,6 @@ func (p *Place) enter(block caddyhttp.RouteList) {
 		excludesOwn := route.Terminal || route.Group != "" && route.Group == block[own].Group
 		if !excludesOwn && len(rewritesOf(&route)) > 0 {
 			p.rewriters = append(p.rewriters, &block[i])
-		}
-		if !excludesOwn && slices.ContainsFunc(route.Handlers, isCache) {
-			p.cached = true
 		}
 	}
 }
