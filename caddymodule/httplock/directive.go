@@ -41,7 +41,7 @@ type Directive struct {
 	Key string `json:"key,omitempty"`
 
 	// Put a digest of each placeholder's value in the key, so that a secret stays out of logs.
-	// Default: false.
+	// Default: only for those whose names suggest a credential, such as a cookie or `X-Api-Key`.
 	Hash bool `json:"hash,omitempty"`
 
 	// How many requests may hold a key at once, up to 1000000. Default: 1.
@@ -154,12 +154,6 @@ func (d *Directive) Provision(ctx caddy.Context) error {
 	}
 	if advice := typo.InKey(settings.Key.Example()); advice != "" {
 		warn(advice)
-	}
-	if name := settings.Key.ExposedSecret(); name != "" {
-		warn("{" + name + "} looks like a secret, and keys appear in the log, the history and the journal; add the option hash")
-	}
-	if settings.Place.FollowsProxy(d.Key) {
-		warn("a reverse_proxy answers every request first, so nothing is limited; write lock above the reverse_proxy")
 	}
 	if !settings.Place.MatchBeforeRewrites() {
 		warn("a rewrite runs first, so the matcher sees only the rewritten request; " +

@@ -162,19 +162,14 @@ func TestEverySpellingOfAPathHasOneKey(t *testing.T) {
 	}
 }
 
-func TestLoadingWarnsOfHiddenRequestsAndExposedSecrets(t *testing.T) {
+func TestLoadingWarnsOfRewritesThatHideRequestsOrChangeKeys(t *testing.T) {
 	l := newLab(t, "")
 	for directives, want := range map[string]string{
 		"@v1 `path('/v1/*')`;lock @v1 k;uri strip_prefix /v1":             "inside a route block",
 		"lock /v1/* k;request_header /v1/* A b;uri strip_prefix /v1":      "inside a route block",
 		"lock /v1/* k;uri strip_prefix /v1":                               "",
-		"lock k/{header.Authorization}":                                   "add the option hash",
-		"lock k/{header.X-Api-Key}":                                       "add the option hash",
 		"uri query -a;route {;@a query a=1;lock @a k;}":                   "inside a route block",
 		"handle_path /b/* {;vars a b;};handle {;@a query a=1;lock @a k;}": "",
-		"lock k/{cookie.id}":                                              "add the option hash",
-		"lock k/{header.Authorization} {;hash;}":                          "",
-		"lock k/{http.auth.user.id}":                                      "",
 
 		"@a not path /free/*;lock @a k;uri strip_prefix /v1":           "inside a route block",
 		"@a not path /free/*;route {;lock @a k;uri strip_prefix /v1;}": "",
@@ -219,21 +214,9 @@ func TestLoadingWarnsOfHiddenRequestsAndExposedSecrets(t *testing.T) {
 		"uri strip_prefix /a;@a path /a/* /b/*;lock @a t/{path.0}":         "",
 		"rewrite * /index.php;lock /api/* t/{path.0}":                      "",
 		"lock /api/* t/{path.0}":                                           "",
-
-		"route {;reverse_proxy BACKEND;lock k;}":                 "above the reverse_proxy",
-		"route {;reverse_proxy BACKEND;lock /v1/* k;}":           "above the reverse_proxy",
-		"route {;reverse_proxy /v1/* BACKEND;lock /v1/* k;}":     "above the reverse_proxy",
-		"route {;reverse_proxy BACKEND;route {;lock k;};}":       "above the reverse_proxy",
-		"route {;route {;reverse_proxy BACKEND;};lock /v1/* k;}": "above the reverse_proxy",
-		"route {;lock a;reverse_proxy BACKEND;lock k;}":          "above the reverse_proxy",
-		"route {;lock k;reverse_proxy BACKEND;}":                 "",
-		"route {;reverse_proxy /free BACKEND;lock k;}":           "",
-		"forward_auth BACKEND {;uri /login;};lock k":             "",
-		"forward_auth BACKEND {;uri /login;};lock /v1/* k":       "",
-		"handle_errors {;lock k;}":                               "",
 	} {
 		before := len(l.log())
-		l.load(strings.ReplaceAll(directives, "BACKEND", l.backend))
+		l.load(directives)
 		if log := l.log()[before:]; !strings.Contains(log, want) || strings.Contains(log, "option-unusual") != (want != "") {
 			t.Errorf("%s: got the log\n%s\nwant the warning %q", directives, log, want)
 		}

@@ -1,7 +1,9 @@
 package httplock
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -10,6 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
+	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/poll"
 )
@@ -119,4 +122,67 @@ func TestKeyWithoutRoomForItsQueueStaysOneKey(t *testing.T) {
 	finish()
 	l.next("/second").finish()
 	second.want(200)
+}
+
+// digestOf returns what a key has in place of a secret.
+func digestOf(secret string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(secret)))[:32] }
+
+func TestKeyHasOnlyADigestOfACredential(t *testing.T) {
+	const secret = "s3cr3t"
+	l := newLab(t, "")
+	digest := digestOf(secret)
+	for template, want := range map[string]string{
+		"k/{header.X-Api-Key}":          "k/" + digest,
+		"k/{header.X-Api-Key} {;hash;}": "k/" + digest,
+		"k/{header.Authorization}":      "k/" + digest,
+		"k/{header.X-Auth-Key}":         "k/" + digest,
+		"k/{cookie.id}":                 "k/" + digest,
+		"k/{query.access_token}":        "k/" + digest,
+		"k/{vars.sessionID}":            "k/" + digest,
+
+		"k/{header.X-Tenant}":                             "k/acme",
+		"k/{header.Idempotency-Key}":                      "k/42",
+		"k/{header.X-Tenant}/{header.X-Api-Key}":          "k/acme/" + digest,
+		"k/{header.X-Tenant}/{header.X-Api-Key} {;hash;}": "k/" + digestOf("acme") + "/" + digest,
+	} {
+		l.load("vars sessionID {query.access_token};lock " + template)
+		_, finish := l.hold("/?access_token="+secret, "X-Api-Key", secret, "Authorization", secret, "X-Auth-Key", secret,
+			"Cookie", "id="+secret, "X-Tenant", "acme", "Idempotency-Key", "42")
+		if running := requestlock.Running(); len(running) != 1 || running[0].Key != want {
+			t.Fatalf("%s: got %+v, want the key %s", template, running, want)
+		}
+		l.awaitKey(want, 1, 0)
+		finish()
+		l.awaitKey(want, 0, 0)
+	}
+	if log := l.log(); strings.Contains(log, secret) || strings.Contains(log, "option-unusual") {
+		t.Error("the log has the secret, or a warning")
+	}
+}
+
+func TestEverySpellingOfAHostHasOneKey(t *testing.T) {
+	t.Parallel()
+	for name, want := range map[string]string{
+		"host": "a.example", "hostport": "a.example:8443", "host.labels.1": "a", "tls.server_name": "a.example", "header.X-Forwarded-Host": "a.example",
+	} {
+		template, err := requestkey.Parse("site/{http.request."+name+"}", false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		hosts := []string{"a.example", "A.Example", "A.EXAMPLE."}
+		if name == "host.labels.1" {
+			hosts = hosts[:2] // Caddy counts the empty label after a last dot.
+		}
+		for _, host := range hosts {
+			r, repl := httptest.NewRequest("GET", "https://"+host+":8443/", nil), caddy.NewReplacer()
+			r.TLS.ServerName = host
+			r.Header.Set("X-Forwarded-Host", host)
+			if got, err := template.Key(caddyhttp.PrepareRequest(r, repl, nil, new(caddyhttp.Server)), repl, false); got != "site/"+want {
+				t.Errorf("{%s} for %s: got %q and %v, want site/%s", name, host, got, err, want)
+			}
+		}
+	}
+	if got, _ := keyFor("u/{a}", "Ann.", ""); got != "u/Ann." {
+		t.Errorf("got %q, want another value as it is", got)
+	}
 }

@@ -134,6 +134,8 @@ func (d *Directive) checkCombinations(s *requestlock.Settings) error {
 		return errors.New("shared means no limit; write either shared or limit")
 	case s.Wait == 0 && d.MaxQueue != 0:
 		return errors.New("with 'wait try' no request queues; remove max_queue, or wait for a duration")
+	case s.Place.FollowsProxy(d.Key):
+		return errors.New("a reverse_proxy answers every request first, so nothing would be limited; write lock above the reverse_proxy")
 	case d.PerUpstream && !s.Place.LeadsToPolicy("lock"):
 		return errors.New("per_upstream limits nothing on its own; add 'lb_policy lock' to a reverse_proxy that follows in the same block")
 	case d.HoldUntilAnswered && s.Linger == 0:

@@ -67,3 +67,38 @@ func TestTLSMismatchLetsNoRequestPass(t *testing.T) {
 		c.want(http.StatusInternalServerError)
 	}
 }
+
+func TestOnlyALockThatCanNeverRunIsRefused(t *testing.T) {
+	l := newLab(t, "")
+	for directives, refused := range map[string]bool{
+		"route {;PROXY;lock k;}":                             true,
+		"route {;PROXY;lock /v1/* k;}":                       true,
+		"route {;reverse_proxy /v1/* BACKEND;lock /v1/* k;}": true,
+		"route {;PROXY;route {;lock k;};}":                   true,
+		"route {;route {;PROXY;};lock /v1/* k;}":             true,
+		"route {;lock a;PROXY;lock k;}":                      true,
+		"invoke a;};&(a) {;route {;PROXY;lock k;}":           true,
+
+		"PROXY;lock k":           false, // Caddy sorts the lock first.
+		"route {;lock k;PROXY;}": false,
+		"route {;reverse_proxy /free BACKEND;lock k;}":            false,
+		"route {;handle /free {;PROXY;};lock k;}":                 false,
+		"handle /free {;PROXY;};handle {;lock k;}":                false,
+		"route {;respond maintenance 503;lock k;}":                false,
+		"forward_auth BACKEND {;uri /login;};lock k":              false,
+		"forward_auth BACKEND {;uri /login;};lock /v1/* k":        false,
+		"handle_errors {;lock k;}":                                false,
+		"route {;PROXY;};handle_errors {;route {;lock k;};}":      false,
+		"PROXY {;handle_response {;route {;lock k;};};}":          false,
+		"route {;invoke a;PROXY;};};&(a) {;route {;lock k;}":      false,
+		"route {;PROXY;};};http://other.test:PORT {;lock k":       false,
+		"route {;PROXY;};};:PORT {;route {;lock k;}":              false,
+		"route {;PROXY {;handle_response {;vars a b;};};lock k;}": false,
+	} {
+		_, port, _ := strings.Cut(l.addr, ":")
+		err := l.tryLoad(strings.NewReplacer("PROXY", "reverse_proxy "+l.backend, "BACKEND", l.backend, "PORT", port).Replace(directives))
+		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "write lock above the reverse_proxy") {
+			t.Errorf("%s: got %v, want a refusal: %t", directives, err, refused)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -29,23 +30,34 @@ func (t *Template) Key(r *http.Request, repl *caddy.Replacer, shorten bool) (str
 			return "", caddyhttp.Error(http.StatusInternalServerError,
 				fmt.Errorf("the lock's key needs {%s}, which no earlier handler has set", f.name))
 		}
-		if values[i] = caddy.ToString(value); isMissing(r, f.name, value, values[i]) {
+		values[i] = caddy.ToString(value)
+		if f.isHost {
+			values[i] = canonicalHost(values[i])
+		}
+		if isMissing(r, f.name, value, values[i]) {
 			return "", caddyhttp.Error(http.StatusBadRequest,
 				fmt.Errorf("the lock's key needs {%s}, which is empty in this request", f.name))
 		}
 	}
-	if t.hash {
-		return t.join(values, appendDigest), nil
-	}
-	if key := t.join(values, appendEscaped); len(key) <= maxKey && !shorten {
+	key := t.join(values, appendValue)
+	fits := len(key) <= maxKey && !shorten
+	if fits || !slices.ContainsFunc(t.fields, field.isReadable) {
 		return key, nil
 	}
 	return t.join(values, appendShortened), nil
 }
 
+func (f field) isReadable() bool { return !f.hashed }
+
+// canonicalHost returns one spelling for all that reach a host: in lower case, and without a last dot. The host
+// may have a port.
+func canonicalHost(host string) string {
+	return strings.ToLower(strings.Replace(strings.TrimSuffix(host, "."), ".:", ":", 1))
+}
+
 // ShortQueueKey stands in for key plus [QueueSuffix] where a server finds that too long.
 func (t *Template) ShortQueueKey(key string) string {
-	return string(appendDigest([]byte(t.prefix+"%#"), key, 0)) + QueueSuffix
+	return string(appendDigest([]byte(t.prefix+"%#"), key)) + QueueSuffix
 }
 
 // isMissing reports whether the request has no value for a placeholder. Caddy gives some missing
@@ -57,20 +69,27 @@ func isMissing(r *http.Request, name string, value any, text string) bool {
 	return strings.HasPrefix(name, "http.request.tls.client.") && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0 || text == "[]")
 }
 
-func (t *Template) join(values []string, appendValue func(key []byte, value string, separator byte) []byte) string {
+func (t *Template) join(values []string, appendField func(key []byte, value string, f field) []byte) string {
 	key := append(make([]byte, 0, 128), t.prefix...)
 	for i, f := range t.fields {
-		key = append(appendValue(key, values[i], f.separator), f.after...)
+		key = append(appendField(key, values[i], f), f.after...)
 	}
 	return string(key)
 }
 
+func appendValue(key []byte, value string, f field) []byte {
+	if f.hashed {
+		return appendDigest(key, value)
+	}
+	return appendEscaped(key, value, f)
+}
+
 // appendEscaped percent-escapes the separator, and all else but letters, digits and the punctuation
 // of IDs and addresses.
-func appendEscaped(key []byte, value string, separator byte) []byte {
+func appendEscaped(key []byte, value string, f field) []byte {
 	for value != "" {
 		r, size := utf8.DecodeRuneInString(value)
-		if isAlphanumeric(r) || r != rune(separator) && strings.ContainsRune("-_.@+:=", r) {
+		if isAlphanumeric(r) || r != rune(f.separator) && strings.ContainsRune("-_.@+:=", r) {
 			key = append(key, value[:size]...)
 		} else {
 			for i := range size {
@@ -84,12 +103,12 @@ func appendEscaped(key []byte, value string, separator byte) []byte {
 
 func isAlphanumeric(r rune) bool { return unicode.IsLetter(r) || unicode.IsDigit(r) }
 
-func appendDigest(key []byte, value string, _ byte) []byte {
+func appendDigest(key []byte, value string) []byte {
 	digest := sha256.Sum256([]byte(value))
 	return hex.AppendEncode(key, digest[:digestBytes])
 }
 
 // appendShortened marks the digest with %%, so that it differs from every escaped value.
-func appendShortened(key []byte, value string, _ byte) []byte {
-	return appendDigest(append(key, "%%"...), value, 0)
+func appendShortened(key []byte, value string, _ field) []byte {
+	return appendDigest(append(key, "%%"...), value)
 }

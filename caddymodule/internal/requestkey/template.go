@@ -32,7 +32,6 @@ const maxKey = wire.MaxKey - len(QueueSuffix)
 type Template struct {
 	prefix string
 	fields []field
-	hash   bool
 }
 
 // field is a placeholder that depends on the request, and the fixed text after it.
@@ -41,15 +40,24 @@ type field struct {
 	// separator is the byte of after that marks the end of the value, so the value must not contain
 	// it. It is 0 in the last field.
 	separator byte
+	// hashed puts a digest of the value in the key. isHost reports whether the value is a host name.
+	hashed, isHost bool
 }
+
+// credentialName matches the names of placeholders that usually carry credentials. Keys appear in lists, logs and
+// the journal, so they get only a digest of those. A change here makes old and new proxies use different keys.
+var credentialName = regexp.MustCompile(`(?i)authorization|cookie|token|secret|passw|session|jwt|(api|auth|access|subscription)[-_]?key`)
+
+// hostName matches the names of placeholders that carry a host name, or a part of one.
+var hostName = regexp.MustCompile(`^http\.request\.(host|hostport|host\.labels\..*|tls\.server_name|header\.(?i:(x-forwarded-)?host))$`)
 
 // syntax matches an escaped brace, a placeholder, or a stray brace.
 var syntax = regexp.MustCompile(`\\[{}]|\{[^{}]+\}|[{}]`)
 
-// Parse parses a template, and expands the placeholders that are the same for all requests. With
-// hash, keys contain a digest of each value. Errors are sentences without a subject.
+// Parse parses a template, and expands the placeholders that are the same for all requests. Keys
+// contain a digest of each credential, and with hash of each value. Errors are sentences without a subject.
 func Parse(text string, hash bool) (*Template, error) {
-	t := &Template{hash: hash}
+	t := new(Template)
 	done := 0
 	for _, span := range syntax.FindAllStringIndex(text, -1) {
 		t.addText(text[done:span[0]])
@@ -59,6 +67,11 @@ func Parse(text string, hash bool) (*Template, error) {
 		done = span[1]
 	}
 	t.addText(text[done:])
+	for i := range t.fields {
+		f := &t.fields[i]
+		f.hashed = hash || credentialName.MatchString(f.name)
+		f.isHost = hostName.MatchString(f.name)
+	}
 	if err := t.findSeparators(); err != nil {
 		return nil, err
 	}
@@ -198,17 +211,4 @@ func (t *Template) String() string {
 		text.WriteString("{" + f.name + "}" + f.after)
 	}
 	return text.String()
-}
-
-// secretName matches the names of placeholders that usually carry credentials.
-var secretName = regexp.MustCompile(`(?i)authorization|cookie|token|secret|passw|session|jwt|api[-_]?key`)
-
-// ExposedSecret returns the name of a placeholder that seems to put a credential into the key, or "".
-func (t *Template) ExposedSecret() string {
-	for _, f := range t.fields {
-		if !t.hash && secretName.MatchString(f.name) {
-			return f.name
-		}
-	}
-	return ""
 }
