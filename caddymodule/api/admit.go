@@ -26,7 +26,7 @@ func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operat
 	admit := h.config.Admit
 	if admit == (Admit{}) {
 		if len(rules.Operators()) == 0 {
-			return access.Administrator, nil
+			return h.identifyWithoutOperators(rules, r)
 		}
 		admit.Operators = true
 	}
@@ -50,6 +50,20 @@ func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operat
 		failures = append(failures, errors.New("the request has no valid access token or certificate of a client; ask the operator for a current one"))
 	}
 	return nil, errors.Join(failures...)
+}
+
+// identifyWithoutOperators gives all rights to the sender of r, unless a stranger would get around the rules.
+func (h *Handler) identifyWithoutOperators(rules *access.Rules, r *http.Request) (*access.Operator, error) {
+	if rules == nil || h.config.IsStranger == nil || !h.config.IsStranger(r) {
+		return access.Administrator, nil
+	}
+
+	anonymous := access.Operator{Client: *rules.Identify(new(access.Credentials))}
+	if anonymous.MayOnAllKeys(access.Query) {
+		return access.Administrator, nil
+	}
+	return nil, errors.New("the access rules hide keys from strangers, and the request has no login; put basic_auth before lock_status, " +
+		"give lock_status the option 'admit clients', or open the page at localhost on the node's own machine")
 }
 
 func credentialsOf(r *http.Request) *access.Credentials {

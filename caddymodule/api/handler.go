@@ -66,6 +66,9 @@ type Config struct {
 	Operator func(operators access.Operators, r *http.Request) (*access.Operator, error)
 	// Admit says who may use the API. Default: the operators, or everyone if the rules define none.
 	Admit Admit
+	// IsStranger reports whether the sender of r is unknown. Where Admit's default admits everyone, a stranger
+	// is denied if the rules hide any key from anonymous clients. Default: no one is a stranger.
+	IsStranger func(r *http.Request) bool
 }
 
 // Handler serves the paths listed in the package documentation. Mount it with [http.StripPrefix].

@@ -29,10 +29,10 @@ func init() {
 // Handler serves the status page and its API. It is the last handler of its route and expects the
 // page at /. To mount it elsewhere, strip the prefix with `handle_path`.
 //
-// Unless `admit` is set or the access rules define operators, every visitor sees all keys, holders and
-// tokens, so protect the route.
+// Without access rules, every visitor sees all keys, holders and tokens, so protect the route.
 type Handler struct {
-	// Who has access. Default: the operators, or every visitor if the access rules define none.
+	// Who has access. Default: the operators. If the access rules define none, it is every visitor that has
+	// logged in or is on this machine, and all others if anonymous clients may query all keys.
 	Admit api.Admit `json:"admit,omitzero"`
 
 	// Allow visitors to force-release locks. Operators are limited to the keys that the access
@@ -67,12 +67,13 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 		}
 	}
 	h.api = api.New(api.Config{
-		Node:     caddymodule.RunningNode,
-		Log:      func() *zap.Logger { return caddy.Log().Named("lock") },
-		ReadOnly: !h.ForceRelease,
-		User:     user,
-		Operator: operator,
-		Admit:    h.Admit,
+		Node:       caddymodule.RunningNode,
+		Log:        func() *zap.Logger { return caddy.Log().Named("lock") },
+		ReadOnly:   !h.ForceRelease,
+		User:       user,
+		Operator:   operator,
+		Admit:      h.Admit,
+		IsStranger: isStranger,
 	})
 	events, err := ctx.App("events")
 	if err != nil {
