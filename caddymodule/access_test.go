@@ -284,3 +284,15 @@ func TestUntrustedCAIsRejectedAfterMaxConnectionAge(t *testing.T) {
 		t.Error("the client reconnected with a certificate from the untrusted CA")
 	}
 }
+
+// A template leaves null where its variable is missing.
+func TestNullInPlaceOfAccessRulesIsRejected(t *testing.T) {
+	for options, rejected := range map[string]bool{
+		`{"access": null}`: true, `{"Access":  null }`: true, `{"access": {}}`: false, `{}`: false, `{"max_keys": null}`: false,
+	} {
+		err := new(App).UnmarshalJSON([]byte(options))
+		if (err != nil) != rejected || rejected && !strings.Contains(err.Error(), "access is null") {
+			t.Errorf("%s: got %v, want an error: %t", options, err, rejected)
+		}
+	}
+}

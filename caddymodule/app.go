@@ -2,6 +2,7 @@ package caddymodule
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -341,6 +342,12 @@ func (h stoppingHandler) Handle(context.Context, caddy.Event) error {
 // without a unit means nanoseconds, as everywhere in Caddy's JSON. Below one millisecond it is
 // rejected, because its unit was probably forgotten.
 func (a *App) UnmarshalJSON(data []byte) (err error) {
+	// A template leaves null where its variable is missing.
+	var written struct{ Access json.RawMessage }
+	if json.Unmarshal(data, &written) == nil && string(written.Access) == "null" {
+		return errors.New("access is null, which would let every client take any lock; write the rules, or leave it out")
+	}
+
 	type plain App // has no UnmarshalJSON
 	a.oddities, err = option.DecodeJSON(data, (*plain)(a))
 	return err
