@@ -4,12 +4,13 @@
 //   - offered.txt has the features of the program: commands, flags, exit codes, environment
 //     variables, routes, JSON fields, metrics, protocol replies, and the answers of lock_api and of
 //     the directive lock.
+//   - api.go.txt declares the API of the Go client in the last release, and apidiff compares the
+//     current API with it.
 //   - python has the API of that client, for the step api of its check.sh.
 //   - modules.txt has the versions of the required Go modules, below which go.mod must not fall.
 //
 // Each release also has its own directory in testdata:
 //
-//   - api.go.txt declares its Go API, and apidiff compares the current API with it.
 //   - typescript and java have the APIs of these clients, unless an earlier release has the same.
 //   - adapt holds its new or changed Caddyfiles, and the JSON that they adapt to.
 //   - The files *locks.txt list the locks in its stored data.

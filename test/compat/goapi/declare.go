@@ -24,15 +24,14 @@ type writer struct {
 	strings.Builder
 	module  string
 	offered []types.Object
-	omit    *regexp.Regexp
 	// queue has the objects to declare, including those that are done.
 	queue   []types.Object
 	imports map[string]bool
 }
 
 // declare returns the source of a record.
-func declare(module string, offered []types.Object, omit *regexp.Regexp) ([]byte, error) {
-	w := &writer{module: module, offered: offered, omit: omit, queue: slices.Clone(offered), imports: map[string]bool{}}
+func declare(module string, offered []types.Object) ([]byte, error) {
+	w := &writer{module: module, offered: offered, queue: slices.Clone(offered), imports: map[string]bool{}}
 	for i := 0; i < len(w.queue); i++ {
 		w.object(w.queue[i])
 	}
@@ -146,7 +145,7 @@ func (w *writer) definedType(name string, t types.Type) {
 	}
 	for method := range types.NewMethodSet(types.NewPointer(t)).Methods() {
 		f := method.Obj()
-		if !f.Exported() || w.omit.MatchString(qualifiedName(name)+"."+f.Name()) {
+		if !f.Exported() {
 			continue
 		}
 		receiver := name

@@ -17,7 +17,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 
 	"golang.org/x/exp/apidiff"
@@ -60,9 +59,8 @@ func goList(dir string, args ...string) (string, error) {
 }
 
 // Record returns the record of some packages, such as "client/fence", and of single names, such as
-// "replication/role.Role". It leaves out what the module lacks, and the names and methods that match
-// omit, which sees them as "client.Lock" and "client.Lock.Release".
-func (m *Module) Record(offered []string, omit *regexp.Regexp) ([]byte, error) {
+// "replication/role.Role". It leaves out what the module lacks.
+func (m *Module) Record(offered []string) ([]byte, error) {
 	var objects []types.Object
 	for _, entry := range offered {
 		dir, only, _ := strings.Cut(entry, ".")
@@ -71,12 +69,12 @@ func (m *Module) Record(offered []string, omit *regexp.Regexp) ([]byte, error) {
 			continue
 		}
 		for _, name := range pkg.Scope().Names() {
-			if token.IsExported(name) && (only == "" || only == name) && !omit.MatchString(dir+"."+name) {
+			if token.IsExported(name) && (only == "" || only == name) {
 				objects = append(objects, pkg.Scope().Lookup(name))
 			}
 		}
 	}
-	return declare(m.path, objects, omit)
+	return declare(m.path, objects)
 }
 
 // Breaks lists the changes since a record that would break a user's program.
@@ -91,7 +89,7 @@ func (m *Module) Breaks(record []byte) (breaks []string, err error) {
 			offered = append(offered, qualifiedName(name))
 		}
 	}
-	source, err := m.Record(offered, regexp.MustCompile(`^$`))
+	source, err := m.Record(offered)
 	if err != nil {
 		return nil, err
 	}

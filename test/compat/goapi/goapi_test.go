@@ -3,7 +3,6 @@ package goapi
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -27,7 +26,6 @@ type Storage interface{ Load() }
 type Node struct{ _ func() }
 func (*Node) Status() part.Status { return part.Status{} }
 func (Node) Name() string { return "" }
-func (*Node) Hook() {}
 func New(Options, part.Rules) *Node { return nil }
 -- part/a.go
 package part
@@ -57,7 +55,7 @@ func load(t *testing.T, source string) *Module {
 
 func TestOnlyBreakingChangesAreReported(t *testing.T) {
 	effort.SkipIfQuick(t)
-	record, err := load(t, released).Record([]string{"facade", "part.Rules", "later"}, regexp.MustCompile(`Node\.Hook$`))
+	record, err := load(t, released).Record([]string{"facade", "part.Rules", "later"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +66,6 @@ func TestOnlyBreakingChangesAreReported(t *testing.T) {
 	}{
 		"additions":             {edits: []string{"Keys int", "Keys, More int", "var ErrLost", "var ErrNew, ErrLost"}},
 		"return in a loop":      {edits: []string{`return ""`, `for range func(func() bool) {} { return "a" }; return ""`}},
-		"omitted method goes":   {edits: []string{"func (*Node) Hook() {}", ""}},
 		"rename with an alias":  {edits: []string{"type Node struct", "type Node = Server; type Server struct"}},
 		"move behind an alias":  {edits: []string{"m/part", "m/internal/engine", "-- part", "-- internal/engine", "Config", "Settings"}, suffix: keepRules},
 		"named type moves":      {edits: []string{"m/part", "m/engine", "-- part", "-- engine"}, want: "part.Rules: removed"},
