@@ -44,15 +44,11 @@ func startInitialized(ctx context.Context, v *service) (err error) {
 		return err
 	}
 
+	if err := appendOnce(filepath.Join(dir, "cluster.caddyfile"), v.options); err != nil {
+		return err
+	}
 	for _, addr := range v.addrs {
 		home := filepath.Join(dir, "nodes", strings.Replace(addr, ":", "_", 1))
-		settings := filepath.Join(home, "cluster.caddyfile")
-		if _, err := os.Stat(settings); err != nil { // Up to release 0.4, each node has its own.
-			settings = filepath.Join(dir, "cluster.caddyfile")
-		}
-		if err := appendOnce(settings, v.options); err != nil {
-			return err
-		}
 		if err := v.run(caddytest.RunCommand(v.executable, home, filepath.Join(home, "Caddyfile"))); err != nil {
 			return err
 		}

@@ -11,15 +11,7 @@ source=$PWD/build/$commit
 next=$source.$$
 trap 'rm -rf "$next"' EXIT
 
-# Release 0.1 has the package at another path.
 package=./test/clustertest
-git -C ../.. cat-file -e "$commit:$package" 2>/dev/null || package=./caddymodule/clustertest
-
-# replace FILE writes standard input to a file of that package, without disturbing another build.
-replace() {
-	cat >"$next"
-	mv "$next" "$source/$package/$1"
-}
 
 if [ ! -f "$source/go.mod" ]; then
 	mkdir -p "$next/$commit"
@@ -28,9 +20,9 @@ if [ ! -f "$source/go.mod" ]; then
 	mv "$next/$commit" build 2>/dev/null || [ -f "$source/go.mod" ]
 	rm -r "$next"
 fi
-replace compat_test.go <testdata/callers_test.go
-# Releases 0.1 and 0.2 wait for three times as many grants as the current callers.
-git -C ../.. show "$commit:$package/callers.go" | sed -E 's/^(const enough[A-Za-z]*) = 100$/\1 = 32/' | replace callers.go
+# The rename keeps another build from reading half a file.
+cp testdata/callers_test.go "$next"
+mv "$next" "$source/$package/compat_test.go"
 
 # Go skips the linker if the output is up to date.
 [ ! -f "$source/caddy.test" ] || cp "$source/caddy.test" "$next"

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/clustertest"
-	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 )
@@ -100,43 +99,20 @@ func (p *prober) jobs() {
 
 func TestRollingHandoffKeepsTheDeclaredJobs(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, since("0.7"), func(t *testing.T, r *release) {
-		eachOrder(t, r, func(t *testing.T, from, to string) {
-			cluster := clustertest.Start(t, clustertest.Config{Size: 2, Binaries: []string{from, to}, Options: options + "\nfailback_delay 1h"})
-			activate(t, cluster, cluster.Nodes[0])
-			seedJobs(t, cluster.Nodes[0])
-			activate(t, cluster, cluster.Nodes[1])
-			awaitJobs(t, cluster.Nodes[1], seededJobs)
-		})
+	eachOrder(t, func(t *testing.T, from, to string) {
+		cluster := clustertest.Start(t, clustertest.Config{Size: 2, Binaries: []string{from, to}, Options: options + "\nfailback_delay 1h"})
+		activate(t, cluster, cluster.Nodes[0])
+		seedJobs(t, cluster.Nodes[0])
+		activate(t, cluster, cluster.Nodes[1])
+		awaitJobs(t, cluster.Nodes[1], seededJobs)
 	})
 }
 
 func TestRollingBackKeepsTheDeclaredJobs(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, since("0.7"), func(t *testing.T, r *release) {
-		program := r.program(t)
-		cluster := clustertest.Start(t, singleNode(""))
-		times := stageJobs(t, cluster)
-		cluster.Nodes[0].Binary = program
-		checkKnowsTheJobs(t, cluster, times)
-	})
-}
-
-func TestRollingEarlierNodeIgnoresADeclaredJobWhoseGrantsStillCount(t *testing.T) {
-	effort.SkipIfQuick(t)
-	t.Parallel()
-	eachMode(t, since("0.6")[:1], func(t *testing.T, r *release, mode string) {
-		config := clustertest.Config{Size: 3, Binaries: []string{"", r.program(t)}, Options: "failback_delay 1h\nreplication " + mode}
-		cluster := clustertest.Start(t, config)
-		current, earlier := cluster.Nodes[0], cluster.Nodes[1]
-		activate(t, cluster, current)
-		nodetest.Dial(t, current.Addr).Expect("Q+monitor=3600 job", "Q 0 0 0 job")
-
-		activate(t, cluster, earlier)
-		nodetest.Dial(t, earlier.Addr).Acquire("3600", "job")
-		poll.Until(t, "the current node knows of the run", func() bool {
-			status, _ := current.AdminRequest(clustertest.Timeout, http.MethodGet, "/lock/status", "")
-			return strings.Contains(status, `"last_grant":"`)
-		})
-	})
+	program := lastRelease.program(t)
+	cluster := clustertest.Start(t, singleNode(""))
+	times := stageJobs(t, cluster)
+	cluster.Nodes[0].Binary = program
+	checkKnowsTheJobs(t, cluster, times)
 }

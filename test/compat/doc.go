@@ -1,11 +1,10 @@
-// Package compat tests that the programs, configurations, stored data and nodes of earlier releases
-// keep working. releases.txt lists the releases. The lists in testdata/all have the lines of all of them:
+// Package compat tests that the programs and nodes of the last release keep working, and that the stored
+// data of every release opens. releases.txt lists the releases. testdata/all has what the last one offers:
 //
 //   - offered.txt has the features of the program: commands, flags, exit codes, environment
 //     variables, routes, JSON fields, metrics, protocol replies, and the answers of lock_api and of
 //     the directive lock.
-//   - api.go.txt declares the API of the Go client in the last release, and apidiff compares the
-//     current API with it.
+//   - api.go.txt declares the API of the Go client, and apidiff compares the current API with it.
 //   - python has the API of that client, for the step api of its check.sh.
 //   - modules.txt has the versions of the required Go modules, below which go.mod must not fall.
 //
@@ -23,11 +22,10 @@
 //     manifest or another small file, the history, or the queue of a pool.
 //   - folders has what init wrote, for packaged nodes and for a trial on one machine.
 //
-// The TestRolling tests build each release from the Git history and run it with the current
+// The TestRolling tests build the last release from the Git history and run it with the current
 // program, as nodes of one cluster and as client and server. They need CADDYLOCK_FULL_TESTS=1.
-// clients.sh runs the client tests of each release against the current clients.
 //
-// Never change or remove a recorded promise. To add a release, run
+// Never change or remove recorded data. To add a release, run
 //
 //	test/compat/record NUMBER COMMIT
 package compat

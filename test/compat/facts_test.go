@@ -7,21 +7,11 @@ import (
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
-func TestRollingEarlierServerNamesNoAbilitiesAndKeepsTheConnection(t *testing.T) {
-	t.Parallel()
-	eachRelease(t, before("0.4"), func(t *testing.T, r *release) {
-		node := clustertest.Start(t, singleNode(r.program(t))).Nodes[0]
-		c := nodetest.Dial(t, node.Addr)
-		c.Expect("K#1 0 can facts", "E#1 K bad-lease facts")
-		c.Acquire("30", "k")
-	})
-}
-
 // The earlier node gets the lease in an entry, and returns it to the restarted current one.
 func TestRollingFinalLeasePassesThroughAnEarlierNode(t *testing.T) {
 	t.Parallel()
-	eachMode(t, releases, func(t *testing.T, r *release, mode string) {
-		config := clustertest.Config{Size: 2, Binaries: []string{"", r.program(t)}, Options: "failback_delay 1h\nreplication " + mode}
+	eachMode(t, func(t *testing.T, mode string) {
+		config := clustertest.Config{Size: 2, Binaries: []string{"", lastRelease.program(t)}, Options: "failback_delay 1h\nreplication " + mode}
 		if mode == "quorum" {
 			config.Size = 3
 		}

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,15 +22,7 @@ type features map[string]bool
 func (f features) add(format string, args ...any) { f[fmt.Sprintf(format, args...)] = true }
 
 func (f features) missing(list []string) []string {
-	return slices.DeleteFunc(slices.Clone(list), func(line string) bool { return f[line] || f[corrected[line]] })
-}
-
-// corrected maps a wrong result of an earlier release to the right one.
-var corrected = map[string]string{
-	// No client repeats a request after 413, although this one succeeds when the key is free.
-	"directive /upload, key held | status 413": "directive /upload, key held | status 429",
-	// A reply with facts made the clients of those same releases drop their connections.
-	"protocol R#5+outcome=3+unknown=1 TOKEN facts | R#5+outcome=3+unknown=1 … facts": "protocol R#5+outcome=3+unknown=1 TOKEN facts | R#5 … facts",
+	return slices.DeleteFunc(slices.Clone(list), func(line string) bool { return f[line] })
 }
 
 // addJSON adds the fields of a JSON document with their types. It skips null fields, which a later
@@ -133,6 +124,9 @@ func (f features) addMetrics(text string) {
 	}
 }
 
+// offeredFeatures is the record of the features. Each release replaces it.
+const offeredFeatures = "testdata/all/offered.txt"
+
 // The script test/compat/record sets this flag, and names the program in CADDYLOCK_BINARY.
 var record = flag.String("compat.record", "", "record into this directory of testdata instead of checking")
 
@@ -153,11 +147,11 @@ func TestProcessKeepsRecordedFeatures(t *testing.T) {
 		// A node reports an idle time only if its start was slow, or if a kill came at the right moment.
 		maps.DeleteFunc(p.found, func(line string, _ bool) bool { return strings.Contains(line, " .idle[]") })
 		text := strings.Join(slices.Sorted(maps.Keys(p.found)), "\n") + "\n"
-		writeFile(t, filepath.Join("testdata", *record, "offered.txt"), text)
+		writeFile(t, offeredFeatures, text)
 		return
 	}
 
-	want := strings.Split(strings.TrimSuffix(readFile(t, "testdata/all/offered.txt"), "\n"), "\n")
+	want := strings.Split(strings.TrimSuffix(readFile(t, offeredFeatures), "\n"), "\n")
 	// Some fields appear only after a while. The loop below reports those that never do.
 	_ = poll.Within(t.Context(), poll.Timeout, func() error {
 		if len(p.found.missing(want)) == 0 {

@@ -2,13 +2,10 @@ package compat
 
 import (
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/test/clustertest"
-	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -21,8 +18,8 @@ func replace(cluster *clustertest.Cluster, node *clustertest.Node, program strin
 // The cluster is upgraded node by node, and then one node is rolled back.
 func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 	t.Parallel()
-	eachMode(t, releases, func(t *testing.T, r *release, mode string) {
-		program := r.program(t)
+	eachMode(t, func(t *testing.T, mode string) {
+		program := lastRelease.program(t)
 		cluster := clustertest.Start(t, clustertest.Config{
 			Options: "failback_delay 100ms\nreplication " + mode, Binaries: []string{program, program, program},
 		})
@@ -30,10 +27,7 @@ func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 		cluster.AwaitActive(cluster.Nodes[0])
 		cluster.AwaitInSync()
 		clients := startMixedCallers(t, program, cluster.Addrs()...)
-		var shared []heldLock
-		if r != firstRelease {
-			shared = holdLocks(t, cluster.Active())
-		}
+		shared := holdLocks(t, cluster.Active())
 		for _, node := range cluster.Nodes {
 			replace(cluster, node, "")
 			clients.awaitGrants()
@@ -49,13 +43,13 @@ func TestRollingUpgradeFromAnEarlierCommit(t *testing.T) {
 // An old and a new node hand off to each other. Then each crashes, as standby and as active node.
 func TestRollingMixedClusterHandsOffAndFailsOver(t *testing.T) {
 	t.Parallel()
-	eachMode(t, releases, func(t *testing.T, r *release, mode string) {
-		config := clustertest.Config{Size: 2, Binaries: []string{r.program(t)}, Options: "failback_delay 1h\nreplication " + mode}
+	eachMode(t, func(t *testing.T, mode string) {
+		config := clustertest.Config{Size: 2, Binaries: []string{lastRelease.program(t)}, Options: "failback_delay 1h\nreplication " + mode}
 		if mode == "quorum" {
 			config.Size = 3
 		}
 		cluster := clustertest.Start(t, config)
-		clients := startMixedCallers(t, r.program(t), cluster.Addrs()...)
+		clients := startMixedCallers(t, lastRelease.program(t), cluster.Addrs()...)
 		old, current := cluster.Nodes[0], cluster.Nodes[1]
 		activate(t, cluster, old)
 		for _, next := range []*clustertest.Node{current, old} {
@@ -82,41 +76,6 @@ func crashBoth(t *testing.T, cluster *clustertest.Cluster, clients mixedCallers,
 	}
 }
 
-// These releases do not describe their copies, so the current node has to guess whether one has lost its data.
-func TestRollingCrashedNodeStaysInDoubtOnlyIfItsEarlierStandbyReturnsEmpty(t *testing.T) {
-	t.Parallel()
-	eachRelease(t, before("0.4"), func(t *testing.T, r *release) {
-		config := clustertest.Config{Size: 2, Binaries: []string{"", r.program(t)}, Options: "failback_delay 1h\nreplication sync"}
-		cluster := clustertest.Start(t, config)
-		current, old := cluster.Nodes[0], cluster.Nodes[1]
-		activate(t, cluster, current)
-		token := nodetest.Dial(t, current.Addr).Acquire("600", "held")
-		restartBoth := func() {
-			current.Kill()
-			current.Start()
-			cluster.AwaitActive(current)
-			old.Start()
-			cluster.AwaitInSync()
-			wantHeld(t, current, heldLock{"held", token})
-		}
-
-		poll.Until(t, "the standby has stored its generation", func() bool {
-			found, _ := filepath.Glob(filepath.Join(old.DataDir(), "caddylock", "*", "node", "generation"))
-			return len(found) > 0
-		})
-		old.Kill()
-		restartBoth()
-		wantNoDoubt(t, current)
-
-		old.Kill()
-		if err := os.RemoveAll(old.DataDir()); err != nil {
-			t.Fatal(err)
-		}
-		restartBoth()
-		awaitInStatus(t, current, "has lost its data")
-	})
-}
-
 // activate hands off to a node, unless it is active already.
 func activate(t *testing.T, cluster *clustertest.Cluster, node *clustertest.Node) {
 	t.Helper()
@@ -139,10 +98,8 @@ func activate(t *testing.T, cluster *clustertest.Cluster, node *clustertest.Node
 // The command line of either commit works with a server of the other.
 func TestRollingCommandLineWorksAcrossCommits(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, releases, func(t *testing.T, r *release) {
-		t.Run("earlier server", func(t *testing.T) { runCommands(t, r.program(t), "") })
-		t.Run("earlier command line", func(t *testing.T) { runCommands(t, "", r.program(t)) })
-	})
+	t.Run("earlier server", func(t *testing.T) { runCommands(t, lastRelease.program(t), "") })
+	t.Run("earlier command line", func(t *testing.T) { runCommands(t, "", lastRelease.program(t)) })
 }
 
 func runCommands(t *testing.T, server, cli string) {

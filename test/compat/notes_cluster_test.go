@@ -157,24 +157,22 @@ func checkLeavesTheEndedQuorum(t *testing.T, cluster *clustertest.Cluster, token
 
 func TestRollingHandoffPassesOnTheDoubtAndTheLastGrants(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, since("0.3"), func(t *testing.T, r *release) {
-		eachOrder(t, r, func(t *testing.T, from, to string) {
-			cluster := clustertest.New(t, clustertest.Config{
-				Size: 2, Binaries: []string{from, to}, Options: "monitor job\nfailback_delay 1h",
-			})
-			first, second := cluster.Nodes[0], cluster.Nodes[1]
-			first.Start()
-			awaitReply(t, first, "A 0.001 try probe", "A ")
-			loseJournal(t, first)
-			first.Start()
-			awaitReply(t, first, "A 0.001 try probe", "A ")
-			began, _ := awaitDoubt(t, first)
-			granted := runJob(t, first)
-
-			second.Start()
-			activate(t, cluster, second)
-			wantDoubtSince(t, second, began)
-			wantLastGrant(t, second, granted)
+	eachOrder(t, func(t *testing.T, from, to string) {
+		cluster := clustertest.New(t, clustertest.Config{
+			Size: 2, Binaries: []string{from, to}, Options: "monitor job\nfailback_delay 1h",
 		})
+		first, second := cluster.Nodes[0], cluster.Nodes[1]
+		first.Start()
+		awaitReply(t, first, "A 0.001 try probe", "A ")
+		loseJournal(t, first)
+		first.Start()
+		awaitReply(t, first, "A 0.001 try probe", "A ")
+		began, _ := awaitDoubt(t, first)
+		granted := runJob(t, first)
+
+		second.Start()
+		activate(t, cluster, second)
+		wantDoubtSince(t, second, began)
+		wantLastGrant(t, second, granted)
 	})
 }

@@ -84,15 +84,13 @@ func checkServesThePool(t *testing.T, cluster *clustertest.Cluster, grant string
 
 func TestRollingHandoffKeepsTheMembersAndTheQueueOfAPool(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, since("0.4"), func(t *testing.T, r *release) {
-		eachOrder(t, r, func(t *testing.T, from, to string) {
-			cluster := clustertest.Start(t, clustertest.Config{
-				Size: 2, Binaries: []string{from, to}, Options: "failback_delay 1h\nreconnect_grace 1h\nclient_timeout 10m",
-			})
-			activate(t, cluster, cluster.Nodes[0])
-			grant := seedPool(t, cluster.Nodes[0])
-			activate(t, cluster, cluster.Nodes[1])
-			wantPoolServed(t, cluster.Nodes[1], grant)
+	eachOrder(t, func(t *testing.T, from, to string) {
+		cluster := clustertest.Start(t, clustertest.Config{
+			Size: 2, Binaries: []string{from, to}, Options: "failback_delay 1h\nreconnect_grace 1h\nclient_timeout 10m",
 		})
+		activate(t, cluster, cluster.Nodes[0])
+		grant := seedPool(t, cluster.Nodes[0])
+		activate(t, cluster, cluster.Nodes[1])
+		wantPoolServed(t, cluster.Nodes[1], grant)
 	})
 }

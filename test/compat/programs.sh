@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Runs the ordinary programs in programs/ with a release and with the current code, and compares what
-# they print. Without arguments, it takes the last release and all clients.
+# Runs the ordinary programs in programs/ with the last release and with the current code, and compares
+# what they print. Without arguments, it takes all clients.
 #
-#	test/compat/programs.sh [RELEASE] [command|go|python|typescript|java...]
+#	test/compat/programs.sh [command|go|python|typescript|java...]
 #
 # Needs Linux, the Git history, and the languages. The results stay in test/compat/build/programs.
 set -euo pipefail
@@ -91,21 +91,12 @@ compare() {
 	esac
 }
 
-# is_before A B reports whether release A is older than B.
-is_before() { [ "$1" != "$2" ] && printf '%s\n' "$1" "$2" | sort -CV; }
-
-release=$(awk 'END { print $1 }' releases.txt)
-clients=()
-for word; do
-	case $word in
-	command | go | python | typescript | java) clients+=("$word") ;;
-	*) release=$word ;;
-	esac
+read -r release commit < <(tail -n 1 releases.txt)
+clients=("$@")
+[ $# != 0 ] || clients=(command go python typescript java)
+for client in "${clients[@]}"; do
+	[ -d "$programs/$client" ] || fail "'$client' is not a client"
 done
-[ ${#clients[@]} != 0 ] || clients=(command go python typescript java)
-commit=$(awk -v release="$release" '$1 "" == release { print $2 }' releases.txt)
-[ -n "$commit" ] || fail "'$release' is neither a release nor a client"
-! is_before "$release" 0.3 || fail 'the programs need release 0.3 or later'
 git cat-file -e "$commit^{commit}" 2>/dev/null || fail "this clone lacks commit $commit; run git fetch --unshallow"
 
 unset "${!LOCK_@}"
@@ -128,9 +119,8 @@ for client in "${clients[@]}"; do
 	for source in "$programs/$client"/*; do
 		name=${source##*/}
 		name=${name%.*}
-		since=$(grep -rhoP 'Needs release \K\d+\.\d+' "$source") || since=$release
-		if is_before "$release" "$since"; then
-			echo "$client/$name: skipped, because it needs $since"
+		if grep -rqF "Not in release $release." "$source"; then
+			echo "$client/$name: skipped, because $release lacks what it uses"
 			continue
 		fi
 

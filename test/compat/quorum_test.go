@@ -36,44 +36,16 @@ func awaitInStatus(t *testing.T, node *clustertest.Node, text string) {
 	})
 }
 
-// The cluster keeps its mode until the last node is upgraded, whichever node is active.
-func TestRollingSwitchToQuorumWaitsForAnEarlierNode(t *testing.T) {
-	t.Parallel()
-	cluster := clustertest.Start(t, clustertest.Config{
-		Binaries: []string{firstRelease.program(t)}, Options: "replication sync\nfailback_delay 1h",
-	})
-	clients := startMixedCallers(t, firstRelease.program(t), cluster.Addrs()...)
-	old := cluster.Nodes[0]
-	for _, node := range cluster.Others(old) {
-		writeMode(cluster, node, "sync", "quorum")
-		node.Reload()
-	}
-	for range 2 {
-		awaitInStatus(t, cluster.Nodes[1], "waiting for "+old.Addr+`"`)
-		clients.awaitGrants()
-		cluster.Active().HandOff()
-		cluster.AwaitInSync()
-	}
-	writeMode(cluster, old, "sync", "quorum")
-	replace(cluster, old, "")
-	cluster.AwaitReplication("quorum")
-	clients.awaitGrants()
-	clients.wantFlawless()
-}
-
-// Release 0.2 leaves a quorum without committing its end, and ignores the end that later ones commit.
 func TestRollingMixedQuorumSwitchesToSync(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, since("0.2"), func(t *testing.T, r *release) {
-		eachOrder(t, r, func(t *testing.T, leader, follower string) {
-			cluster := clustertest.Start(t, clustertest.Config{
-				Binaries: []string{leader, follower, follower}, Options: "replication quorum\nfailback_delay 1ms",
-			})
-			cluster.AwaitActive(cluster.Nodes[0])
-			clients := startMixedCallers(t, r.program(t), cluster.Addrs()...)
-			switchMode(cluster, "quorum", "sync")
-			clients.awaitGrants()
-			clients.wantFlawless()
+	eachOrder(t, func(t *testing.T, leader, follower string) {
+		cluster := clustertest.Start(t, clustertest.Config{
+			Binaries: []string{leader, follower, follower}, Options: "replication quorum\nfailback_delay 1ms",
 		})
+		cluster.AwaitActive(cluster.Nodes[0])
+		clients := startMixedCallers(t, lastRelease.program(t), cluster.Addrs()...)
+		switchMode(cluster, "quorum", "sync")
+		clients.awaitGrants()
+		clients.wantFlawless()
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/caddylock/caddylock/test/platform"
 )
 
-// release is a commit whose nodes and clients must work with the current ones.
+// release is a commit whose stored data the current code must open.
 type release struct {
 	number, commit string
 	// build compiles the release once, and returns the path of its program.
@@ -28,8 +28,8 @@ var releaseList string
 
 var (
 	releases = parseReleases(releaseList)
-	// firstRelease knows neither shared locks, nor the journal, nor the quorum.
-	firstRelease = releases[0]
+	// lastRelease is the one whose nodes and clients must work with the current ones.
+	lastRelease = releases[len(releases)-1]
 )
 
 const repository = "../.."
@@ -47,9 +47,6 @@ func parseReleases(list string) (all []*release) {
 func since(number string) []*release {
 	return releases[slices.IndexFunc(releases, func(r *release) bool { return r.number == number }):]
 }
-
-// before returns the releases that precede the one with this number.
-func before(number string) []*release { return releases[:len(releases)-len(since(number))] }
 
 func TestReleasesAscendToTheCurrentNumber(t *testing.T) {
 	t.Parallel()
@@ -73,32 +70,26 @@ func eachRelease(t *testing.T, list []*release, test func(t *testing.T, r *relea
 	}
 }
 
-// eachMode runs a parallel subtest for each replication mode of each release.
-func eachMode(t *testing.T, list []*release, test func(t *testing.T, r *release, mode string)) {
-	eachRelease(t, list, func(t *testing.T, r *release) {
-		modes := []string{"async", "sync"}
-		if r != firstRelease {
-			modes = append(modes, "quorum")
-		}
-		for _, mode := range modes {
-			t.Run(mode, func(t *testing.T) {
-				t.Parallel()
-				test(t, r, mode)
-			})
-		}
-	})
+// eachMode runs a parallel subtest for each replication mode.
+func eachMode(t *testing.T, test func(t *testing.T, mode string)) {
+	for _, mode := range []string{"async", "sync", "quorum"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			test(t, mode)
+		})
+	}
 }
 
-// eachOrder runs two parallel subtests, which get the release's program and the current one in
+// eachOrder runs two parallel subtests, which get the last release's program and the current one in
 // either order.
-func eachOrder(t *testing.T, r *release, test func(t *testing.T, first, second string)) {
+func eachOrder(t *testing.T, test func(t *testing.T, first, second string)) {
 	t.Run("the earlier release first", func(t *testing.T) {
 		t.Parallel()
-		test(t, r.program(t), "")
+		test(t, lastRelease.program(t), "")
 	})
 	t.Run("the current code first", func(t *testing.T) {
 		t.Parallel()
-		test(t, "", r.program(t))
+		test(t, "", lastRelease.program(t))
 	})
 }
 

@@ -60,16 +60,14 @@ func checkKnowsTheNotes(t *testing.T, cluster *clustertest.Cluster, _ string) {
 
 func TestRollingHandoffKeepsTheNotes(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, since("0.6"), func(t *testing.T, r *release) {
-		eachOrder(t, r, func(t *testing.T, from, to string) {
-			cluster := clustertest.Start(t, clustertest.Config{
-				Size: 2, Binaries: []string{from, to}, Options: reservationOptions + "failback_delay 1h\nreconnect_grace 1h",
-			})
-			activate(t, cluster, cluster.Nodes[0])
-			reserve(t, cluster.Nodes[0], "k")
-			activate(t, cluster, cluster.Nodes[1])
-			awaitNotes(t, cluster.Nodes[1], "k")
+	eachOrder(t, func(t *testing.T, from, to string) {
+		cluster := clustertest.Start(t, clustertest.Config{
+			Size: 2, Binaries: []string{from, to}, Options: reservationOptions + "failback_delay 1h\nreconnect_grace 1h",
 		})
+		activate(t, cluster, cluster.Nodes[0])
+		reserve(t, cluster.Nodes[0], "k")
+		activate(t, cluster, cluster.Nodes[1])
+		awaitNotes(t, cluster.Nodes[1], "k")
 	})
 }
 
@@ -95,8 +93,8 @@ func (p *prober) reservations() {
 // The earlier node gets one lock in a snapshot or from its log, and the other in an entry.
 func TestRollingLockWithANoteOutlastsAnEarlierNode(t *testing.T) {
 	t.Parallel()
-	eachMode(t, releases, func(t *testing.T, r *release, mode string) {
-		config := clustertest.Config{Size: 2, Binaries: []string{"", r.program(t)}, Options: "failback_delay 1h\nreplication " + mode}
+	eachMode(t, func(t *testing.T, mode string) {
+		config := clustertest.Config{Size: 2, Binaries: []string{"", lastRelease.program(t)}, Options: "failback_delay 1h\nreplication " + mode}
 		if mode == "quorum" {
 			config.Size = 3
 		}
@@ -120,16 +118,14 @@ func TestRollingLockWithANoteOutlastsAnEarlierNode(t *testing.T) {
 
 func TestRollingBackKeepsALockWithANote(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, releases, func(t *testing.T, r *release) {
-		program := r.program(t)
-		cluster := clustertest.Start(t, singleNode(""))
-		node := cluster.Nodes[0]
-		token := nodetest.TokenOf(t, nodetest.Dial(t, node.Addr).Call("A+note=demo 3000 0 k"))
+	program := lastRelease.program(t)
+	cluster := clustertest.Start(t, singleNode(""))
+	node := cluster.Nodes[0]
+	token := nodetest.TokenOf(t, nodetest.Dial(t, node.Addr).Call("A+note=demo 3000 0 k"))
 
-		node.Stop()
-		node.Binary = program
-		startAll(cluster)
-		wantHeld(t, node, heldLock{"k", token})
-		wantNoDoubt(t, node)
-	})
+	node.Stop()
+	node.Binary = program
+	startAll(cluster)
+	wantHeld(t, node, heldLock{"k", token})
+	wantNoDoubt(t, node)
 }

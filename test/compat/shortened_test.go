@@ -13,7 +13,7 @@ import (
 )
 
 // shortenLease takes the key "job" with a waiter, and shortens the lease under another identity. That
-// adds an entry to the replication log which releases 0.1 and 0.2 take for the removal of a waiter.
+// adds an entry to the replication log which has the encoding of a waiter's removal.
 func shortenLease(t *testing.T, n *clustertest.Node) (token string) {
 	t.Helper()
 	token = nodetest.TokenOf(t, nodetest.Dial(t, n.Addr).Call("A 3000 0 job"))
@@ -42,36 +42,6 @@ func wantShortened(t *testing.T, n *clustertest.Node, token string) {
 	if log := n.Log(); strings.Contains(log, "malformed") || strings.Contains(log, "damaged") {
 		t.Errorf("the node could not read something:\n%s", log)
 	}
-}
-
-// monitorMost makes a current node monitor as many keys as it can, so that its heartbeats are long.
-func monitorMost(n *clustertest.Node, base string) string {
-	if n.Binary != "" {
-		return base
-	}
-	var lines strings.Builder
-	for i := range 499 {
-		fmt.Fprintf(&lines, "monitor job-%d\n", i)
-	}
-	return strings.Replace(base, "insecure_peers", lines.String()+"monitor job\ninsecure_peers", 1)
-}
-
-func TestRollingEarlierNodeIgnoresLastGrantsAndWhoShortenedALease(t *testing.T) {
-	t.Parallel()
-	eachMode(t, releases, func(t *testing.T, r *release, mode string) {
-		config := clustertest.Config{
-			Size: 2, Binaries: []string{"", r.program(t)}, Configure: monitorMost,
-			Options: "failback_delay 1h\nreconnect_grace 1h\nreplication " + mode + "\n" + options,
-		}
-		if mode == "quorum" {
-			config.Size = 3
-		}
-		cluster := clustertest.Start(t, config)
-		activate(t, cluster, cluster.Nodes[0])
-		token := shortenLease(t, cluster.Nodes[0])
-		activate(t, cluster, cluster.Nodes[1])
-		wantShortened(t, cluster.Nodes[1], token)
-	})
 }
 
 func TestJournalWithAShortenedLeaseIsRestored(t *testing.T) {

@@ -15,29 +15,25 @@ import (
 // journal across an upgrade after a crash.
 func TestRollingStateFileWorksAcrossCommits(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, releases, func(t *testing.T, r *release) {
-		program := r.program(t)
-		cluster := clustertest.Start(t, singleNode(program))
-		node := cluster.Nodes[0]
-		seedLocks(t, node)
-		if r != firstRelease {
-			seedSharedLocks(t, node)
-		}
-		want := locksOf(t, node)
-		replace := func(end func(), next string) {
-			end()
-			node.Binary = next
-			node.Start()
-			wantLocks(t, cluster, "after the program was replaced", want)
-		}
-		for _, next := range []string{"", program, "", program} {
-			replace(node.Stop, next)
-		}
-		for i := 0; i < 2 && r != firstRelease; i++ {
-			replace(node.Kill, "")
-			replace(node.Stop, program)
-		}
-	})
+	program := lastRelease.program(t)
+	cluster := clustertest.Start(t, singleNode(program))
+	node := cluster.Nodes[0]
+	seedLocks(t, node)
+	seedSharedLocks(t, node)
+	want := locksOf(t, node)
+	replace := func(end func(), next string) {
+		end()
+		node.Binary = next
+		node.Start()
+		wantLocks(t, cluster, "after the program was replaced", want)
+	}
+	for _, next := range []string{"", program, "", program} {
+		replace(node.Stop, next)
+	}
+	for range 2 {
+		replace(node.Kill, "")
+		replace(node.Stop, program)
+	}
 }
 
 func wantLocks(t *testing.T, cluster *clustertest.Cluster, when, want string) {

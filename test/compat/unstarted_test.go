@@ -63,11 +63,9 @@ func checkCountsOnlyRuns(t *testing.T, cluster *clustertest.Cluster, want string
 
 func TestRollingBackTakesNoSkipForARun(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, since("0.8"), func(t *testing.T, r *release) {
-		program := r.program(t)
-		cluster := clustertest.Start(t, singleNode(""))
-		times := stageUnstartedJobs(t, cluster)
-		cluster.Nodes[0].Binary = program
-		checkCountsOnlyRuns(t, cluster, times)
-	})
+	program := lastRelease.program(t)
+	cluster := clustertest.Start(t, singleNode(""))
+	times := stageUnstartedJobs(t, cluster)
+	cluster.Nodes[0].Binary = program
+	checkCountsOnlyRuns(t, cluster, times)
 }

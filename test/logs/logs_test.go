@@ -28,8 +28,8 @@ func TestManualListsEachLineWithItsEvent(t *testing.T) {
 	doctable.Check(t, repository+"docs/reference/logs.md", "log lines", slices.CompactFunc(rows, slices.Equal))
 }
 
-// Programs match the event field, so a name in caddymodule/testdata/log-events.txt must never be removed.
-// test/compat/record adds the names of each release.
+// Programs match the event field, so the names of the last release must stay. test/compat/record writes them
+// to caddymodule/testdata/log-events.txt.
 func TestLogEventNamesAreStable(t *testing.T) {
 	t.Parallel()
 	page := readFile(t, "docs/reference/logs.md")

@@ -39,7 +39,9 @@ func TestPlainManifestUpgradesUnderLoadAndMovesToTheChart(t *testing.T) {
 	local := strings.NewReplacer("registry.example.com/caddylock:1", serverImage, "cpu: 500m", "cpu: 10m")
 	manifest := local.Replace(read(t, "../../kubernetes.yaml"))
 	n.createSecret("caddylock", "secret")
-	n.pipe(local.Replace(read(t, "testdata/kubernetes-0.4.yaml")), "apply")
+	// With another checksum, the upgrade replaces the pods even if the manifest has not changed.
+	earlier := strings.Replace(read(t, "testdata/last-release.yaml"), `checksum/config: "`, `checksum/config: "0`, 1)
+	n.pipe(local.Replace(earlier), "apply")
 	n.awaitRollout()
 	sandbox.AwaitOutput(t, "standby", n.inServer(1, "caddylock ping --ready"))
 	sandbox.AwaitOutput(t, "standby", n.inServer(2, "caddylock ping --ready"))

@@ -10,7 +10,6 @@ END
 	echo "$?: $(kill "$(cat pid)" && echo lives)"
 done
 
-# Differs from release 0.4: it terminated the daemon, which 0.3 and 0.5 leave running.
 # > 0: lives
 # > 1: lives
 # > 129: lives

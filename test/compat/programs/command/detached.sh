@@ -8,7 +8,6 @@ END
 until [ -s result ]; do sleep 0.1; done
 cat result
 
-# Differs from release 0.4: it exited with 75, where 0.3 and 0.5 queue.
 # > first
 # > second
 # > follow-up: 0

@@ -9,5 +9,4 @@ kill $!
 wait
 kill "$(cat pid)" || echo 'the daemon has ended'
 
-# Differs from release 0.3: it left the daemon of a stopped command running.
 # > the daemon has ended

@@ -35,6 +35,5 @@ async def main():
 
 asyncio.run(main())
 
-# Differs from release 0.4: it kept the key while the thread ran, where 0.3 and 0.5 free it.
 # > poll freed
 # > fail freed

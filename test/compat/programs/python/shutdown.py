@@ -28,6 +28,5 @@ async def main():
 
 asyncio.run(main())
 
-# Differs from release 0.3: it freed the key of an interrupted block at once, not after 7 seconds.
 # > still held
 # > taken over

@@ -24,7 +24,6 @@ for (const [name, result] of Object.entries(results)) {
 }
 await locks.close();
 
-// Differs from release 0.4: it refused results that 0.3 and 0.5 return.
 // > rows returned
 // > page returned
 // > socket returned
