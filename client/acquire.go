@@ -121,7 +121,7 @@ func (c *Client) acquireOnce(ctx context.Context, key string, o lockOptions, beg
 	l, err := a.run(ctx)
 	switch {
 	case err != nil:
-		return nil, a.explainDeadline(err)
+		return nil, c.explainDoubt(a.explainDeadline(err))
 	case l.owner.copied.Load(): // leaveToCopy may have missed the lock
 		_ = l.lose(ErrCopied)
 		return nil, errUnconfirmed

@@ -22,7 +22,8 @@ func (r *router) shouldRetry(cn *conn, res *result) bool {
 	case res.kind == wire.KindMoved:
 		r.redirected(cn, res)
 	case res.isRetryable():
-		r.noteError(cn, res.code)
+		r.noteError(cn, res.details.Explain(res.code))
+		r.askAbilities() // The next reply then has its details.
 	case rejectsCredentials(res.code) && cn.isOutdated():
 		r.replaceOutdated(cn)
 	default:

@@ -17,6 +17,7 @@ func init() {
 		Blocker:           (*Client).blocker,
 		Waiting:           (*Client).waiting,
 		MaxLease:          (*Client).maxLease,
+		Doubt:             (*Client).doubt,
 		Declare:           (*Client).declare,
 		Retire:            (*Client).retire,
 	}

@@ -350,5 +350,5 @@ func (ic *idempotentCall) runAsOp(ctx context.Context) (result, error) {
 	if err == nil && res.kind == wire.KindError {
 		err = ic.refusal(&res)
 	}
-	return res, err
+	return res, ic.client.explainDoubt(err)
 }

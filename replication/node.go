@@ -93,6 +93,7 @@ func NewNodeIn(w World) *Node {
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Trail: n.trail, Denials: n.denials,
 		Journal: n.store.Journal, Flush: func() { n.engine().Flush() }, NoteOutcome: n.history.NoteOutcome,
 		ClientsReturned: func() { n.priority.LookForRivals() },
+		DoubtWait:       n.store.Doubts.Wait,
 		SendHeartbeats:  func() { n.engine().SendHeartbeats() },
 	})
 	n.parts = &engine.Parts{

@@ -17,6 +17,7 @@ const MaxNote = 512
 const (
 	factLeft     = "left"
 	factMaxLease = "max-lease"
+	factDoubt    = "doubt"
 )
 
 const wantNote Malformed = "expected +note=<text>, one line of up to 512 bytes of UTF-8, percent-encoded"
@@ -41,10 +42,12 @@ type Details struct {
 	Left time.Duration
 	// MaxLease in F is the longest lease that the node allows this client.
 	MaxLease time.Duration
+	// Doubt may be set in an E with [CodeNotReady].
+	Doubt Doubt
 }
 
 // detailFacts has the values of those facts as they were sent.
-type detailFacts struct{ note, left, maxLease []byte }
+type detailFacts struct{ note, left, maxLease, doubt []byte }
 
 func (f *detailFacts) parse(fact []byte) {
 	switch name, value, _ := bytes.Cut(fact, []byte{'='}); string(name) {
@@ -54,6 +57,8 @@ func (f *detailFacts) parse(fact []byte) {
 		f.left = value
 	case factMaxLease:
 		f.maxLease = value
+	case factDoubt:
+		f.doubt = value
 	}
 }
 
@@ -61,6 +66,7 @@ func (f *detailFacts) parse(fact []byte) {
 func (f *detailFacts) decode() *Details {
 	note, _ := parseNote(f.note)
 	d := Details{Note: note, Left: max(0, parseTime(f.left)), MaxLease: max(0, parseTime(f.maxLease))}
+	d.Doubt = Doubt(max(0, parseTime(f.doubt)))
 	if d == (Details{}) {
 		return nil
 	}
@@ -96,6 +102,9 @@ func appendDetails(dst []byte, d *Details) []byte {
 	}
 	if d.MaxLease > 0 {
 		dst = appendTime(append(dst, "+"+factMaxLease+"="...), d.MaxLease)
+	}
+	if d.Doubt > 0 {
+		dst = appendTime(append(dst, "+"+factDoubt+"="...), time.Duration(d.Doubt))
 	}
 	return dst
 }

@@ -92,7 +92,7 @@ type Reply struct {
 	// Key is the request's key. H, X and P have none, so an M or E that answers them has "-" in its
 	// place, which is parsed as an empty key.
 	Key []byte
-	// Details may be set in W, B and F.
+	// Details may be set in W, B, F and E.
 	Details *Details
 }
 

@@ -48,7 +48,7 @@ func ParseReply(line []byte, r *Reply) error {
 	if malformed != "" {
 		var known facts
 		tag, known, malformed = s.headWithFacts(line)
-		if r.Kind == KindWho || r.Kind == KindWhy || r.Kind == KindCan {
+		if r.Kind == KindWho || r.Kind == KindWhy || r.Kind == KindCan || r.Kind == KindError {
 			r.Details = known.details.decode()
 		}
 	}

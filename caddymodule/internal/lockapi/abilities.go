@@ -16,7 +16,7 @@ type abilities struct{ known, pools, notes, why, monitor bool }
 
 // attemptIfAble is like attempt, but first exchanges abilities if the request depends on them.
 func (s *session) attemptIfAble(ctx context.Context, r wire.Request, giveUpAt time.Time) (wire.Reply, error) {
-	depends := r.Members != nil || r.Note != nil || r.Monitor != 0 || r.Op == wire.OpWho
+	depends := r.Members != nil || r.Note != nil || r.Monitor != 0 || r.Op == wire.OpWho || s.notReady
 	if depends {
 		if reply, err := s.learnAbilities(ctx, giveUpAt); err != nil {
 			return reply, err

@@ -70,6 +70,8 @@ type session struct {
 	unanswered bool
 	// interrupted reports whether any attempt has failed.
 	interrupted bool
+	// notReady reports whether a node has turned the request away. Further attempts then ask for details.
+	notReady bool
 }
 
 // sessionFor returns the session for a request. An acquire with an Idempotency-Key gets a new one,
@@ -108,6 +110,8 @@ func clientID(q *request) string {
 func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 	began := time.Now()
 	wait, lastServed := r.Wait, began
+	var doubt wire.Doubt
+	s.notReady = false
 	for sent, pause := began, time.Duration(0); ; sent = time.Now() {
 		if wait != wire.Forever {
 			r.Wait = max(0, wait-sent.Sub(began))
@@ -122,6 +126,10 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 		}
 
 		s.interrupted = true
+		s.notReady = s.notReady || errors.Is(err, wire.CodeNotReady)
+		if !errors.Is(err, errOverdue) { // A node in doubt buffers the last attempt beyond the patience.
+			doubt, _ = errors.AsType[wire.Doubt](err)
+		}
 		// A waiter has been served until now, unless the node only turned it away.
 		if now := time.Now(); r.Wait > 0 && s.greeted && (reply.Kind == 0 || now.Sub(sent) > patience) {
 			lastServed = now
@@ -133,6 +141,8 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 		switch unserved := time.Since(lastServed); {
 		case errors.Is(err, wire.CodeTooManyConns) && unserved >= quotaPatience && !s.unanswered:
 			return reply, refusal(wire.CodeTooManyConns)
+		case unserved >= patience && doubt > 0:
+			return reply, newProblem(http.StatusServiceUnavailable, wire.CodeNotReady, "%v", doubt)
 		case ctx.Err() != nil, unserved >= patience, errors.Is(err, replication.ErrStopped):
 			return reply, err
 		case errors.Is(err, wire.CodeClientInUse):
@@ -237,7 +247,7 @@ func (s *session) errorOf(reply *wire.Reply) error {
 	case reply.Op == 0:
 		return wire.Malformed(reply.Text)
 	case code == wire.CodeNotReady, code == wire.CodeClientInUse, code == wire.CodeTooManyConns:
-		return code
+		return reply.Details.Explain(code)
 	case code == wire.CodeDenied && reply.Op == wire.OpHello:
 		return newProblem(http.StatusUnauthorized, code, "the access token is unknown; check the Authorization header")
 	case code == wire.CodeDenied && s.from.accessToken == "" && s.caller.Certificate == nil:

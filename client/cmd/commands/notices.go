@@ -36,13 +36,15 @@ func noticeDelay(f *acquireFlags, c *connection) time.Duration {
 	return noticeInLog
 }
 
-// printNotices says what keeps the request waiting, until ctx ends. It prints one line for each key, and
-// one for each outage. It asks a server only when it has something to say, because thousands may wait.
+// printNotices says what keeps the request waiting, until ctx ends. It prints one line for each key, one
+// for each outage, and one for a server in doubt. It asks a server only when it has something to say, because
+// thousands may wait.
 func (r *request) printNotices(ctx context.Context, locks *client.Client) {
 	keys := r.awaitedKeys()
 	awaited := func() string { return keys[min(int(r.granted.Load()), len(keys)-1)] }
 	toldOfKey := make(map[string]bool)
 	toldOfOutage := false
+	toldOfDoubt := false
 
 	for pause := r.noticeAfter; ; pause = noticeInterval {
 		select {
@@ -51,6 +53,15 @@ func (r *request) printNotices(ctx context.Context, locks *client.Client) {
 		case <-time.After(pause):
 		}
 		key := awaited()
+		if doubt := private.Doubt(locks); doubt != nil {
+			if !toldOfDoubt {
+				r.connection.sys.PrintStderr(fmt.Sprintf("waiting for %q; %v", key, doubt))
+			}
+			toldOfDoubt = true
+			toldOfOutage = true
+			continue
+		}
+
 		served := locks.Stats().Active > 0
 		if served && toldOfKey[key] && !toldOfOutage {
 			continue
@@ -87,6 +98,8 @@ func (r *request) describeWait(ctx context.Context, locks *client.Client, key st
 	switch {
 	case waiting.Place > 0:
 		return "waiting for " + waiting.Description, true
+	case private.Doubt(locks) != nil: // It has a notice of its own.
+		return "", false
 	case isOutage && r.outlastsOutages():
 		return fmt.Sprintf("waiting for %q; %v; a queued command keeps waiting", key, unavailable), false
 	case isOutage:

@@ -140,10 +140,14 @@ type serverState struct {
 	active string
 	// behind reports whether the server said that it is not in sync.
 	behind bool
+	// doubt is set if the server grants nothing because it may have lost locks.
+	doubt wire.Doubt
 }
 
 func (s serverState) checkReady(addr string) error {
 	switch {
+	case s.doubt > 0:
+		return fmt.Errorf("%s: %w", addr, s.doubt)
 	case s.role == 0:
 		return fmt.Errorf("%s is not ready; see 'caddylock status' on that node if that lasts", addr)
 	case s.behind && s.role == wire.RoleActive:
@@ -202,7 +206,7 @@ func (p *ping) exchange(ctx context.Context, dialer *net.Dialer, addr string, co
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	requests := "H " + rand.Text() + " 1\n"
 	if p.ready {
-		requests += "K#1 0 ready -\n"
+		requests += "K#2 0 can facts details\nK#1 0 ready -\n"
 	}
 	if _, err := io.WriteString(conn, requests+"P\n"); err != nil {
 		return serverState{}, fmt.Errorf("sending the ping: %w", err)
@@ -238,6 +242,9 @@ func readState(lines *bufio.Reader) (state serverState, err error) {
 		case r.Tag != 0:
 			// An earlier release does not know the question, and answers bad-lease or M.
 			state.behind = r.Code == wire.CodeNotReady
+			if r.Details != nil {
+				state.doubt = r.Details.Doubt
+			}
 		case r.Kind == wire.KindMoved && r.Op == 0: // A notice may come at any time.
 		case r.Kind == wire.KindError:
 			return serverState{}, nil

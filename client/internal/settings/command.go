@@ -42,6 +42,8 @@ type CommandAPI[Client, Option, LockOption, MultiLock, Holder, Waiting any] stru
 	Waiting func(c *Client, ctx context.Context, key string) (Waiting, wire.Details, error)
 	// MaxLease returns the longest lease that the server allows the client, or 0 if the server does not say.
 	MaxLease func(c *Client, ctx context.Context) time.Duration
+	// Doubt returns an error with a [wire.Doubt] if that is why no server is active. It sends nothing.
+	Doubt func(c *Client) error
 	// Declare declares the job of a key that the client does not hold. It fails like Retire.
 	Declare func(c *Client, ctx context.Context, key string, interval wire.Monitor) error
 	// Retire retires the job of a key. A server that is too old refuses with the code old-peer.

@@ -109,6 +109,7 @@ func (c *Conn) answerReady(r *wire.Request, ready bool) {
 	reply := wire.Reply{Kind: wire.KindPong, Tag: r.Tag}
 	if !ready { // This is an answer, so it does not count as a refusal.
 		reply = wire.Reply{Kind: wire.KindError, Tag: r.Tag, Op: r.Op, Code: wire.CodeNotReady, Key: r.Key}
+		reply.Details = c.detailsOf(reply.Code)
 	}
 	c.out.Add(&reply)
 }

@@ -4,7 +4,7 @@ import type { Connection, Pool } from "./connection.js";
 import type { Context } from "./context.js";
 import { Link, type LinkObserver, MIN_REDIAL_INTERVAL } from "./link.js";
 import { handshakeErrors } from "./runtime.js";
-import { type Reply, rejectsCredentials } from "./wire.js";
+import { describeNotReady, type Reply, rejectsCredentials } from "./wire.js";
 
 /** How long operations wait for a connection to a hinted address before they try other servers. */
 const HINT_TIMEOUT = 1000;
@@ -166,7 +166,8 @@ export class Router implements LinkObserver {
   /** Records that a server redirected a request or was not ready. */
   handleRetryable(connection: Connection, reply: Reply): void {
     if (reply.kind !== "M") {
-      connection.link.error = new Error("the server is not ready (not-ready)");
+      connection.link.error = new Error(describeNotReady(reply));
+      this.#askAbilities(); // The next reply then has its details.
       return;
     }
     connection.link.error = new Error(`not the active node: redirected to ${reply.address}`);

@@ -49,7 +49,7 @@ export type Reply = { tag: number; key: string } & (
   | { kind: "G"; tokens: ReadonlyMap<number, string> }
   | { kind: "Q"; token: string; remaining: number; waiters: number }
   | { kind: "W"; holder: Holder | null }
-  | { kind: "E"; op: string; code: string }
+  | { kind: "E"; op: string; code: string; doubt: number }
   | { kind: "M"; op: string; address: string }
 );
 
@@ -88,6 +88,21 @@ export function parseNote(line: string): string | null {
   } catch {
     return null;
   }
+}
+
+/** Returns how much longer a server grants nothing because it may have lost locks, or 0. */
+function parseDoubt(line: string): number {
+  return parseTime(/^\S*\+doubt=(\d+(?:\.\d+)?)[+ ]/.exec(line)?.[1] ?? "0");
+}
+
+/** Explains the code not-ready. */
+export function describeNotReady(reply: Reply): string {
+  if (reply.kind !== "E" || reply.doubt === 0) return "the server is not ready (not-ready)";
+  return (
+    "the server may have lost locks, and grants nothing for another " +
+    `${Math.ceil(reply.doubt / 1000)}s, until they have expired; ` +
+    "'caddylock recover' on it ends the wait (not-ready)"
+  );
 }
 
 export function formatRequest({ op, tag, args, key, final, facts = "" }: Request): string {
@@ -148,7 +163,8 @@ export function parseMessage(line: string): Message | undefined {
       return { kind, tag, holder: holder.holders > 0 ? withJson(holder) : null, key: e };
     }
     case "E":
-      return a ? { kind, tag, op: a, code: b, key: keyOf(a, c) } : { kind: "malformed", text: d };
+      if (!a) return { kind: "malformed", text: d };
+      return { kind, tag, op: a, code: b, doubt: parseDoubt(line), key: keyOf(a, c) };
     case "M":
       if (d) return { kind: "notice", address: a, generation: Number(d) };
       return { kind, tag, address: a, op: b, key: keyOf(b, c) };

@@ -188,10 +188,13 @@ class Router:
     def declined(self, connection: Connection, reply: wire.Reply) -> None:
         """Record that a server redirected a request, was not ready, or saw old credentials."""
         if reply.code:
-            connection.link.error = reply.code
+            connection.link.error = reply.reason()
             if reply.code in wire.BAD_CREDENTIALS:
                 connection.link.replace(connection, keep_using=False)
                 self._refresh()
+            else:
+                for usable in self.usable:  # The next reply then has its details.
+                    usable.abilities.ask(usable.write)
             return
         address = wire.text(reply.fields[0])
         connection.mark_inactive()

@@ -89,6 +89,17 @@ class Reply:
         """Return the note among the facts, or ""."""
         return unquote(facts(self._line).get(b"note", b""))
 
+    def reason(self) -> str:
+        """Return the code of a refusal, and what its facts add."""
+        left = facts(self._line).get(b"doubt", b"")
+        if not re.fullmatch(_TIME, left):
+            return self.code
+        return (
+            "the server may have lost locks, and grants nothing for another "
+            f"{math.ceil(float(left))}s, until they have expired; "
+            f"'caddylock recover' on it ends the wait ({self.code})"
+        )
+
     def grants(self) -> dict[int, int]:
         """Return the tokens in the grant of a pool, by the indexes of their members."""
         pairs = (pair.split(b":") for pair in self.fields[0].split())

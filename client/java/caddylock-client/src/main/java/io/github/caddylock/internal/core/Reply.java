@@ -6,9 +6,13 @@ import java.net.ProtocolException;
 import java.time.Duration;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /** A parsed line from a server. Fields that its kind lacks are zero or empty. */
 final class Reply {
+  private static final Pattern DOUBT = Pattern.compile("\\S*\\+doubt=(\\d{1,10}(?:\\.\\d+)?)[+ ]");
+
   final char kind;
   final long tag;
 
@@ -62,6 +66,17 @@ final class Reply {
   /** Reports whether the request was not executed, but may be elsewhere or later. */
   boolean isRetryable() {
     return kind == 'M' || code.equals("not-ready") || outdated;
+  }
+
+  /** Returns the code of a refusal, and what its facts add. */
+  String reason() {
+    Matcher doubt = DOUBT.matcher(line);
+    if (!doubt.lookingAt()) {
+      return code;
+    }
+    return "the server may have lost locks, and grants nothing for another "
+        + (long) Math.ceil(Double.parseDouble(doubt.group(1)))
+        + "s, until they have expired; 'caddylock recover' on it ends the wait (not-ready)";
   }
 
   boolean isError() {

@@ -199,7 +199,8 @@ final class Router {
   /** Records that a server did not execute a request that another attempt may get through. */
   void turnedAway(Connection connection, Reply reply) {
     if (reply.isError()) {
-      connection.link.failure = new IOException(reply.code);
+      connection.link.failure = new IOException(reply.reason());
+      usable.forEach(Connection::abilities); // The next reply then has its details.
       return;
     }
     connection.link.failure =
