@@ -11,7 +11,6 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/inflight"
 	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/replication"
 )
@@ -54,12 +53,9 @@ func (f *FrontEnd) Exiting() context.Context { return f.host.exit.began }
 // ExitingAlone is like Exiting, but never ends if another node can take over, which Dial still reaches.
 func (f *FrontEnd) ExitingAlone() context.Context { return f.host.exit.alone }
 
-// Stopping is like Exiting, but ends only after the node has waited for the requests of AddRequests.
+// Stopping is like Exiting, but ends only after the node has waited for the requests in inflight.OnNode.
 // A waiter that stays until then keeps its place in the queue.
 func (f *FrontEnd) Stopping() context.Context { return f.host.exit.stopping }
-
-// AddRequests changes the number of requests for whose end a node without a successor waits at an exit.
-func (f *FrontEnd) AddRequests(delta int64) { inflight.OnNode.Answers.Add(delta) }
 
 // Retain keeps Dial working until release is called, even if a reload removes the node from the
 // configuration. Call Retain before the configuration stops, and release at the latest in

@@ -37,7 +37,7 @@ func TestProlongExtendsEachOfManyLeases(t *testing.T) {
 	fillStandby(t, table)
 	table.Promote(0)
 	for _, floor := range []time.Duration{time.Second, 2 * time.Second} {
-		effects := table.Prolong(0, func(time.Duration) time.Duration { return floor })
+		effects := table.ProlongUnlessFinal(0, func(time.Duration) time.Duration { return floor })
 		if len(effects) != standbyKeys/2 || table.Due() != Instant(floor) {
 			t.Fatalf("%d of %d leases were extended to %s, and the first ends after %s",
 				len(effects), standbyKeys/2, floor, time.Duration(table.Due()))

@@ -62,12 +62,8 @@ func (h *history) activeStep() error {
 	}
 	h.advance()
 	switch {
-	case p < 80:
-		return h.merge()
 	case p < 83:
-		held := h.someRival()
-		h.logf("rejects %s", heldText(held))
-		return h.compareState(h.table.Reject(h.now, held), h.model.reject(h.now, held))
+		return h.merge()
 	case p < 85:
 		key := h.someKey()
 		token := h.someToken(key)
@@ -191,7 +187,7 @@ func (h *history) prolong() error {
 	least := pick(h.choose, someLeases)
 	floor := func(lease time.Duration) time.Duration { return min(lease, least) }
 	h.logf("prolongs leases to %d", least)
-	got := h.table.Prolong(h.now, floor)
+	got := h.table.ProlongUnlessFinal(h.now, floor)
 	return h.compareState(got, h.model.prolong(h.now, floor, got))
 }
 

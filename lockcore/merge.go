@@ -104,16 +104,6 @@ func (t *Table) extendLease(now Instant, holder *lock, h *Held) {
 	})
 }
 
-// Reject is like Merge for a holder that loses whatever its token, because the key was granted here
-// after it. It changes no other holder.
-func (t *Table) Reject(now Instant, h *Held) []Effect {
-	t.fireDeadlines(now, false)
-	if !t.needsNoMerge(h) {
-		t.rejectRemote(h)
-	}
-	return t.effects
-}
-
 // MergeRelease removes a holder that another node has released, if the token holds the key. Like
 // Merge, it leaves the waiters to the next command or tick.
 func (t *Table) MergeRelease(now Instant, key []byte, token uint64) []Effect {

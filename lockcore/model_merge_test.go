@@ -64,14 +64,6 @@ func (m *model) needsNoMerge(h *Held) bool {
 	return h.Left == 0 || slices.ContainsFunc(m.all, covers) || h.Limit > 1 && slices.ContainsFunc(m.releasedShares, covers)
 }
 
-func (m *model) reject(now Instant, h *Held) []Effect {
-	m.fire(now, false)
-	if m.needsNoMerge(h) {
-		return m.out
-	}
-	return m.rejectRemote(h)
-}
-
 // rejectRemote emits a conflict, unless both nodes granted the same token or the same acquire.
 func (m *model) rejectRemote(h *Held) []Effect {
 	key := string(h.Key)

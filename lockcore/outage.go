@@ -20,15 +20,9 @@ func (t *Table) ShortenFinal(now Instant, d time.Duration) []Effect {
 	})
 }
 
-// Prolong extends every lease to at least floor(full length) from now. Call it after a time in
-// which holders could not renew. It returns Kept effects without a connection.
-func (t *Table) Prolong(now Instant, floor func(lease time.Duration) time.Duration) []Effect {
-	return t.moveLeases(now, func(lease fullLease, left time.Duration) time.Duration {
-		return max(left, floor(lease.length()))
-	})
-}
-
-// ProlongUnlessFinal is like [Table.Prolong], but skips the final leases, because their holders are done.
+// ProlongUnlessFinal extends every lease to at least floor(full length) from now. Call it after a time in
+// which holders could not renew. It skips the final leases, because their holders are done. It returns Kept
+// effects without a connection.
 func (t *Table) ProlongUnlessFinal(now Instant, floor func(lease time.Duration) time.Duration) []Effect {
 	return t.moveLeases(now, func(lease fullLease, left time.Duration) time.Duration {
 		if lease.final() {

@@ -32,16 +32,8 @@ func (t *Table) raiseLimit(now Instant, l, holder *lock, limit Limit) {
 	e.Final = h.Final
 }
 
-// MergeLimit takes over a limit that the holder has raised at another node. The holders that were admitted
+// mergeLimit takes over a limit that the holder has raised at another node. The holders that were admitted
 // there would otherwise evict it.
-func (t *Table) MergeLimit(now Instant, h *Held) []Effect {
-	t.resetEffects()
-	if h.valid() {
-		t.mergeLimit(now, h)
-	}
-	return t.effects
-}
-
 func (t *Table) mergeLimit(now Instant, h *Held) {
 	l := t.locks.find(h.Key)
 	holder := t.holderByToken(l, h.Token)

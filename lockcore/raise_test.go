@@ -48,7 +48,7 @@ func TestMergeOfASavedHolderTakesOverItsRaisedLimit(t *testing.T) {
 	t.Parallel()
 	table, _ := newTestTable(t)
 	mergeHolder(t, table, 0, remoteHolder(1, Exclusive))
-	table.MergeLimit(0, remoteHolder(1, 2))
+	table.MergeRenewal(0, remoteHolder(1, 2))
 	mergeHolder(t, table, 0, remoteHolder(2, 2))
 
 	if got := tokensByKey(table.Table)["doc"]; !slices.Equal(got, []uint64{1, 2}) {

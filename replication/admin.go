@@ -131,11 +131,6 @@ func (n *Node) Recover(r RecoveryRequest) (Recovery, error) {
 	return n.engine().Recover(r.DryRun, cmp.Or(r.By.Operator, r.By.User, addr))
 }
 
-// RecoverQuorum is another name for Recover.
-//
-// Deprecated: Use [Node.Recover].
-func (n *Node) RecoverQuorum(r RecoveryRequest) (Recovery, error) { return n.Recover(r) }
-
 // AuditRefusal records in the audit trail that an operator's request was rejected.
 func (n *Node) AuditRefusal(by Requester, request string, reason error) {
 	n.trail.RecordRefusal(by, request, reason)

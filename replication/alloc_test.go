@@ -78,7 +78,7 @@ func TestRequestsDoNotAllocate(t *testing.T) {
 		quiet.Options.Heartbeat, quiet.Cluster = time.Minute, hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
 		h.Node.Reconfigure(quiet)
 		requestsDoNotAllocate(t, h.Node, 1)
-		if h.Node.Status().Position.Number == 0 {
+		if h.Node.Status().Position.Index == 0 {
 			t.Fatal("the node does not record entries for the standby")
 		}
 	})

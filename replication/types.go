@@ -160,18 +160,3 @@ const (
 	BoundQuota         = quota.BoundQuota
 	BoundShare         = quota.BoundShare
 )
-
-type (
-	// Env is another name for Settings.
-	//
-	// Deprecated: Use [Settings].
-	Env = Settings
-	// Handover is another name for HandoffRequest.
-	//
-	// Deprecated: Use [HandoffRequest].
-	Handover = HandoffRequest
-	// Moves is another name for RoleTransitions.
-	//
-	// Deprecated: Use [RoleTransitions].
-	Moves = RoleTransitions
-)

@@ -48,7 +48,7 @@ func (v *view) includePeers(r *http.Request, own *adminapi.Status) {
 }
 
 // StatusOf returns an administrator's response to /status, from the node's current status and statistics.
-func StatusOf(node Node, status *replication.Status, stats *replication.Stats) *Status {
+func StatusOf(node Node, status *replication.Status, stats *replication.Stats) *adminapi.Status {
 	return (&view{node: node, operator: access.Administrator}).status(status, stats)
 }
 

@@ -47,8 +47,3 @@ func (k Key) Raw() string {
 	}
 	return k.Text
 }
-
-// Whole returns the exact bytes of the key.
-//
-// Deprecated: Use [Key.Raw].
-func (k Key) Whole() string { return k.Raw() }

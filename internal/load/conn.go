@@ -26,7 +26,7 @@ type ConnConfig struct {
 	Number int
 	// Slots is how many requests are in flight, from 1 to MaxSlots.
 	Slots int
-	// Prefix starts every key. Keys are KeyLength bytes longer and must fit the server's limit.
+	// Prefix starts every key. Keys are 16 bytes longer and must fit the server's limit.
 	Prefix string
 	// Lease is the lease of every acquire, at least 1ms. Acquires wait without limit.
 	Lease time.Duration

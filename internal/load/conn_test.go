@@ -121,11 +121,10 @@ func TestNewConnRejectsInvalidConfig(t *testing.T) {
 	}
 }
 
-func TestKeysDifferByConnRoundAndSlot(t *testing.T) {
+func TestKeysDifferByConnAndSlot(t *testing.T) {
 	t.Parallel()
-	const want = "bench/x/0042/0001234/999"
+	const want = "bench/x/0042/0000000/999"
 	key := newKey("bench/x/", 42, 999)
-	setRound(key, 1234)
 	if string(key) != want || slotOfKey(key) != 999 {
 		t.Errorf("the key is %q of slot %d, want %q", key, slotOfKey(key), want)
 	}

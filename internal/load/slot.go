@@ -31,10 +31,6 @@ func (s *Slot) Index() int { return s.index }
 // the start of a script.
 func (s *Slot) Answered() wire.Op { return s.answered }
 
-// SetRound gives the slot another key, one for each round from 0 to 9,999,999.
-// Nothing may be in flight or held.
-func (s *Slot) SetRound(round int) { setRound(s.key, round) }
-
 // Token returns the digits of the last grant's token, valid until the next one.
 func (s *Slot) Token() []byte { return s.token.text() }
 
@@ -72,13 +68,10 @@ func isToken(text []byte) bool {
 	return true
 }
 
-// A key is a prefix followed by the connection, round and slot numbers: "0007/0000042/063". The
-// round starts at 0. Scripts that need fresh keys increment it.
+// A key is a prefix followed by the connection and slot numbers: "0007/0000000/063". The zeros give it the
+// length of a typical key.
 const (
-	connDigits, roundDigits, slotDigits = 4, 7, 3
-
-	// KeyLength is the length of a key without its prefix.
-	KeyLength = connDigits + 1 + roundDigits + 1 + slotDigits
+	connDigits, slotDigits = 4, 3
 
 	// MaxConns is the number of connections that can have distinct keys.
 	MaxConns = 10_000
@@ -87,15 +80,7 @@ const (
 )
 
 func newKey(prefix string, conn, slot int) []byte {
-	return fmt.Appendf(nil, "%s%0*d/%0*d/%0*d", prefix, connDigits, conn, roundDigits, 0, slotDigits, slot)
-}
-
-func setRound(key []byte, round int) {
-	end := len(key) - slotDigits - 1
-	for i := end - 1; i >= end-roundDigits; i-- {
-		key[i] = byte('0' + round%10)
-		round /= 10
-	}
+	return fmt.Appendf(nil, "%s%0*d/0000000/%0*d", prefix, connDigits, conn, slotDigits, slot)
 }
 
 // slotOfKey returns the slot number in key. The result is arbitrary for a malformed key.

@@ -97,11 +97,3 @@ type Offer struct {
 	// Keep is the sender's hold-off: how long the role must not fail back to it.
 	Keep time.Duration `json:"Keep,omitempty"`
 }
-
-// These names stay because programs compare a node's status with them.
-const (
-	// Deprecated: Use [HandingOff].
-	Handing = HandingOff
-	// Deprecated: Use [Verifying].
-	Checking = Verifying
-)

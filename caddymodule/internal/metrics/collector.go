@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/eventloop"
 	"github.com/caddylock/caddylock/internal/health"
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -83,7 +84,7 @@ func (s sink) durations(d *prometheus.Desc, observed replication.Durations, labe
 }
 
 // verdict emits a series for every kind of problem, and the first end of each kind of credential.
-func (s sink) verdict(status *api.Status) {
+func (s sink) verdict(status *adminapi.Status) {
 	counts := make(map[string]int)
 	for _, p := range status.Problems {
 		counts[p.Code] += 1 + p.More

@@ -4,10 +4,10 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/copies"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/selfcheck"
 	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // Status is a node's view of its cluster.
@@ -21,7 +21,7 @@ type Status struct {
 	// Active is the address of the active node, if one is known.
 	Active string
 	// Position says how far the node's log or copy has got.
-	Position stream.Position
+	Position oplog.Position
 	// Synced lists this node's standbys in sync, and Linked its connected peers, by priority.
 	Synced, Linked []string
 	// Peers lists all nodes by priority, including this one. It is empty for a single node.

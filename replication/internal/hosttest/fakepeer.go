@@ -227,7 +227,7 @@ func (p *FakePeer) CatchUp(t *testing.T, n *replication.Node) {
 func (p *FakePeer) Acknowledge(t *testing.T, n *replication.Node) {
 	t.Helper()
 	end := n.Status().Position
-	p.SendFrame(t, oplog.AppendAck(nil, oplog.AckFrame{Generation: end.Generation, Index: end.Number, Complete: true}))
+	p.SendFrame(t, oplog.AppendAck(nil, oplog.AckFrame{Generation: end.Generation, Index: end.Index, Complete: true}))
 }
 
 // SendGrants sends the locks that the peer granted while it was active, then joins as a standby.

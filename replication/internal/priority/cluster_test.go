@@ -30,7 +30,7 @@ func TestLockSurvivesFailover(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		poll.Until(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Number > 0 })
+		poll.Until(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Index > 0 })
 		nodes[0].Kill()
 		hosttest.AwaitSettled(t, nodes[1], nodes[2])
 		if _, err := c.TryAcquire(ctx, "k"); err == nil {

@@ -48,7 +48,7 @@ func TestStandbyRejectsMalformedFramesAndKeepsCopy(t *testing.T) {
 			if other.Events.Frame(other, frame) == nil {
 				t.Error("the frame was accepted")
 			}
-			if held, at := h.Node.Stats().Held, h.Node.Status().Position.Number; held != 2 || at != 2 {
+			if held, at := h.Node.Stats().Held, h.Node.Status().Position.Index; held != 2 || at != 2 {
 				t.Errorf("got %d locks at index %d, want 2 at index 2", held, at)
 			}
 		})

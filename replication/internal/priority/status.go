@@ -9,7 +9,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // Status implements [engine.Engine].
@@ -22,7 +21,7 @@ func (c *Controller) Status() engine.Status {
 	}
 	s := engine.Status{
 		Role: c.machine.Role(), Since: c.transitions.since, Generation: c.machine.Generation(),
-		Active: c.activeAddr(), Position: stream.PositionOf(c.position()), Moves: c.transitions.counts,
+		Active: c.activeAddr(), Position: c.position(), Moves: c.transitions.counts,
 		Journal: c.Store.Journal.Status(),
 	}
 	s.Replication, s.Switching = c.describeMode()

@@ -110,12 +110,12 @@ func TestEveryRoundIsSentWithoutDelay(t *testing.T) {
 			at := h.Node.Status().Position
 			for _, p := range standbys {
 				if p.Sends.Swap(0) == 0 || len(p.Receive()) == 0 {
-					t.Fatalf("%s does not send entry %d to %s at once", cause, at.Number, p.Addr())
+					t.Fatalf("%s does not send entry %d to %s at once", cause, at.Index, p.Addr())
 				}
 			}
 			return func() {
 				for _, p := range standbys {
-					p.SendFrame(t, oplog.AppendAck(nil, oplog.AckFrame{Generation: at.Generation, Index: at.Number, Complete: true}))
+					p.SendFrame(t, oplog.AppendAck(nil, oplog.AckFrame{Generation: at.Generation, Index: at.Index, Complete: true}))
 				}
 			}
 		}

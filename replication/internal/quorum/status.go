@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/replication/internal/engine"
+	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 	"github.com/caddylock/caddylock/replication/role"
-	"github.com/caddylock/caddylock/replication/stream"
 )
 
 // Status implements [engine.Engine].
@@ -23,7 +23,7 @@ func (e *Engine) Status() engine.Status {
 	e.now = max(e.now, e.Env.Now())
 	s := engine.Status{
 		Role: v.role, Since: v.since, Generation: v.generation, Active: v.active, IsCopy: e.lead == nil, Moves: v.moves,
-		Position: stream.Position{Generation: e.raftLog.State().Generation, Number: e.raftLog.State().Decisions},
+		Position: oplog.Position{Generation: e.raftLog.State().Generation, Index: e.raftLog.State().Decisions},
 		Journal:  e.journalStatus(), Replication: "quorum", Quorum: e.quorumStatus(),
 	}
 	if p := e.peerAt(v.active); p != nil {

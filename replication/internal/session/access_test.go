@@ -233,7 +233,7 @@ func TestClientIDStaysBoundToIdentityAfterFailover(t *testing.T) {
 			return c
 		}
 		token := nodetest.TokenOf(t, connect(nodes[0], 1, "team-a").Call("A#1 60 try k"))
-		poll.Until(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Number > 0 })
+		poll.Until(t, "the standby has the lock", func() bool { return nodes[1].Node.Status().Position.Index > 0 })
 		nodes[0].Kill()
 		hosttest.AwaitSettled(t, nodes[1])
 

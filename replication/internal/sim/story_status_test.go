@@ -122,7 +122,7 @@ func (s *story) areActive(args []string) {
 }
 
 func (s *story) follows(args []string) {
-	if st := s.running(args[0]).node.Status(); st.Active != addr(args[1]) || st.Position.Partial != 0 {
+	if st := s.running(args[0]).node.Status(); st.Active != addr(args[1]) || st.Position.SyncingGeneration != 0 {
 		s.fail("status of %s: got %+v, want a complete copy from %s", args[0], st, args[1])
 	}
 }
