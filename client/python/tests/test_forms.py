@@ -141,8 +141,7 @@ def test_a_failing_hook_is_logged_and_harms_no_lock(caplog):
 
 @pytest.mark.parametrize("client", ["client", "aio_client"])
 @pytest.mark.parametrize("method", ["try_lock", "locked"])
-def test_testing_a_result_that_is_no_lock_warns_at_that_line(client: str, method: str) -> None:
+def test_testing_a_result_that_is_no_lock_raises(client: str, method: str) -> None:
     locks = getattr(FakeServer(), client)()
-    with pytest.warns(RuntimeWarning, match=f"{method}.* always true.*try_acquire") as caught:
-        assert getattr(locks, method)("k")
-    assert [warning.filename for warning in caught] == [__file__]
+    with pytest.raises(TypeError, match=f"{method}.* holds no lock.*try_acquire"):
+        bool(getattr(locks, method)("k"))

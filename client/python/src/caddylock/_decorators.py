@@ -3,7 +3,6 @@
 import inspect
 import re
 import string
-import warnings
 from collections.abc import Callable, Iterator
 from contextlib import AsyncContextDecorator, ContextDecorator
 from typing import Any
@@ -13,13 +12,12 @@ from ._arguments import encode_key
 _ADVICE = "name a parameter, as in 'orders/{order_id}', and write {{ or }} for a brace"
 
 
-def warn_of_truth_test(method: str, alternative: str) -> None:
-    """Warn the caller of a `__bool__`. In other libraries, such a method returns a boolean."""
-    message = (
-        f"the result of {method}() is always true, and holds no lock; "
+def truth_test_error(method: str, alternative: str) -> TypeError:
+    """Return the error of a `__bool__`. In other libraries, such a method returns a boolean."""
+    return TypeError(
+        f"the result of {method}() holds no lock, so it is neither true nor false; "
         f"test the result of try_acquire(), or {alternative}"
     )
-    warnings.warn(message, RuntimeWarning, stacklevel=3)
 
 
 class Locked:
@@ -32,8 +30,7 @@ class Locked:
         return self._decorate(function)
 
     def __bool__(self) -> bool:
-        warn_of_truth_test("locked", "ask holder() whether the key is held")
-        return True
+        raise truth_test_error("locked", "ask holder() whether the key is held")
 
 
 def is_async(function: object) -> bool:

@@ -30,7 +30,7 @@ from ._core.operation import Operation
 from ._core.queries import Query, Who
 from ._core.release import Release
 from ._core.renewal import Renewal, RenewToken
-from ._decorators import Locked, is_async, key_builder, reject_deferred, warn_of_truth_test
+from ._decorators import Locked, is_async, key_builder, reject_deferred, truth_test_error
 from ._errors import AcquireCancelled, LockError, LockTimeout
 from ._io.runner import Runner
 from ._io.threaded import ThreadEngine
@@ -241,8 +241,7 @@ class TryScope(_Scope[Lock]):
     _tolerated = (LockTimeout,)
 
     def __bool__(self) -> bool:
-        warn_of_truth_test("try_lock", "test the lock inside a with block")
-        return True
+        raise truth_test_error("try_lock", "test the lock inside a with block")
 
     if TYPE_CHECKING:
 
