@@ -59,7 +59,11 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 
 func newMultiLock(ctx context.Context, locks []*Lock) *MultiLock {
 	m := &MultiLock{locks: locks}
-	m.ctx, m.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
+	ctx = context.WithoutCancel(ctx)
+	for _, l := range locks {
+		ctx = &heldContext{ctx, l}
+	}
+	m.ctx, m.cancel = context.WithCancelCause(ctx)
 	for _, l := range locks {
 		l.onEnd(m.cancel)
 	}

@@ -18,6 +18,9 @@ import (
 // holder may have overlapped with fn, or with [ErrClosed] if the client was closed. An unanswered
 // release is not an error. It continues in the background, and at worst the lease expires.
 //
+// If ctx derives from the context of another lock, and that lock is lost by the time of the grant, Do
+// releases key and returns that loss without calling fn. This ends with the other lock's release.
+//
 // With [WithAtLeast] or [WithMonitor], the server learns whether fn succeeded. See [Lock.SetOutcome].
 //
 // A loop around Do must pause after an error, because [ErrRefused] and [ErrClosed] are returned
@@ -32,13 +35,16 @@ func (c *Client) Do(ctx context.Context, key string, fn func(ctx context.Context
 
 // do calls fn under the lock, and releases it.
 func (l *Lock) do(ctx context.Context, fn func(ctx context.Context) error) (err error) {
-	fnCtx, stop := context.WithCancelCause(&lockContext{ctx, l, true})
+	fnCtx, stop := context.WithCancelCause(&lockContext{heldContext{ctx, l}, true})
 	defer func() {
 		stop(nil)
 		closed := l.client.closing.Load()
 		err = l.joinRelease(err, l.Release(ctx), closed)
 	}()
 	if err := l.beginWork(stop); err != nil {
+		return acquireError(l.key, err)
+	}
+	if err := checkEnclosing(ctx); err != nil {
 		return acquireError(l.key, err)
 	}
 
@@ -68,10 +74,13 @@ func (c *Client) doUnder(ctx context.Context, m *MultiLock, fn func(ctx context.
 		}
 	}()
 	for _, l := range m.locks {
-		fnCtx = &lockContext{fnCtx, l, false}
+		fnCtx = &lockContext{heldContext{fnCtx, l}, false}
 		if err := l.beginWork(stop); err != nil {
 			return acquireError(l.key, err)
 		}
+	}
+	if err := checkEnclosing(ctx); err != nil {
+		return acquireError(m.locks[0].key, err)
 	}
 
 	err = fn(fnCtx)
@@ -125,8 +134,7 @@ type (
 
 // lockContext carries a lock under all its context keys, in one allocation.
 type lockContext struct {
-	context.Context
-	lock *Lock
+	heldContext
 	only bool // TokenFrom applies, because the function has no other lock
 }
 
@@ -134,14 +142,14 @@ func (c *lockContext) Value(key any) any {
 	if c.only && key == (tokenKey{}) || key == tokenOf(c.lock.key) || key == c.lock {
 		return c.lock.token
 	}
-	return c.Context.Value(key)
+	return c.heldContext.Value(key)
 }
 
 // encloses reports whether ctx derives from the context of the function that runs under the lock.
 func (l *Lock) encloses(ctx context.Context) bool { return ctx.Value(l) != nil }
 
 // TokenFrom returns the fencing token of the innermost [Client.Do] that ctx derives from, or 0 if
-// there is none. Under [Client.DoAll], use [TokenFor].
+// there is none. Under [Client.DoAll] or nested locks, use [TokenFor] with the resource's own key.
 func TokenFrom(ctx context.Context) uint64 {
 	token, _ := ctx.Value(tokenKey{}).(uint64)
 	return token

@@ -62,6 +62,8 @@ type Lock struct {
 	needsRelease bool
 	// outcome goes with the release, unless it is 0.
 	outcome wire.Outcome
+	// givenUp reports whether Release was called after the lock had ended.
+	givenUp bool
 
 	// Membership in a list of lockSet, guarded by lockSet.mu.
 	sharesTimer bool
@@ -245,7 +247,7 @@ func (l *Lock) Context() context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ctx == nil {
-		l.ctx, l.cancel = context.WithCancelCause(context.WithoutCancel(l.values))
+		l.ctx, l.cancel = context.WithCancelCause(&heldContext{context.WithoutCancel(l.values), l})
 		if l.err != nil {
 			l.cancel(l.err)
 		}

@@ -159,6 +159,7 @@ func (l *Lock) Release(ctx context.Context) error {
 // releaseEnded is Release for a lock that had already ended with reason.
 func (l *Lock) releaseEnded(ctx context.Context, reason error) error {
 	l.mu.Lock()
+	l.givenUp = true
 	repeated := reason == ErrReleased && !l.detached
 	l.mu.Unlock()
 	if repeated {

@@ -7,6 +7,7 @@ import threading
 import warnings
 import weakref
 from collections.abc import Callable, Iterable
+from contextvars import ContextVar
 from typing import TYPE_CHECKING
 
 from ._arguments import Members, Terms
@@ -145,6 +146,16 @@ def release_soon(runner: Runner, acquisition: Acquisition, block: Block | None) 
             runner.post(ReleaseHold(hold).start)
 
 
+# The locks whose blocks this context has entered. A framework may leave a block in another context,
+# so an exit need not change this.
+_entered: ContextVar[tuple[weakref.ref[BaseLock], ...]] = ContextVar("caddylock.locks", default=())
+
+
+def enclosing_locks() -> list[BaseLock]:
+    """Return the locks of the blocks around the running code, the innermost first."""
+    return [lock for ref in _entered.get() if (lock := ref()) and lock._caller.blocks]
+
+
 class BaseLock:
     """One or more granted keys."""
 
@@ -161,6 +172,7 @@ class BaseLock:
         self._holds = acquisition.holds
         if block:
             self._caller.blocks.append(block)
+            self._enclose()
         now = runner.clock()
         for hold in self._holds:
             if hold.ending_at(now):  # The caller may have been kept from running since the grant.
@@ -231,10 +243,20 @@ class BaseLock:
         if isinstance(problem := self._problem(), ENDED_EARLY):
             raise problem
 
+    def _enclose(self) -> None:
+        """Record that a block of the lock begins in this context."""
+        outer = [lock for lock in enclosing_locks() if lock is not self]
+        _entered.set(tuple(map(weakref.ref, (self, *outer))))
+
+    def _stop_enclosing(self) -> None:
+        """Record that this context has left a block that stays open for the jobs that it began."""
+        _entered.set(tuple(ref for ref in _entered.get() if ref() is not self))
+
     def _begin_block(self, block: Block) -> None:
         self._owes_release = False
         try:
             self._caller.blocks.append(block)
+            self._enclose()
             self.check()
             if self._is_job:
                 self._begin_run()

@@ -31,6 +31,7 @@ from ._core.queries import Query, Who
 from ._core.release import Release
 from ._core.renewal import Renewal, RenewToken
 from ._decorators import Locked, is_async, key_builder, reject_deferred, truth_test_error
+from ._enclosing import check_enclosing, enclosing_lock
 from ._errors import AcquireCancelled, LockError, LockTimeout
 from ._io.runner import Runner
 from ._io.threaded import ThreadEngine
@@ -231,7 +232,10 @@ class Scope(_Scope[_L]):
         def __enter__(self) -> _L: ...
 
     def __call__(self, function: Callable[_P, _R]) -> Callable[_P, _R]:
-        """Make each call of a function hold the lock, which `current_lock` returns."""
+        """Make each call of a function hold the lock, which `current_lock` returns.
+
+        If an enclosing lock is lost by the time of the grant, the call raises that `LockLost`.
+        """
         return _decorate(function, lambda *_, **__: self)
 
 
@@ -261,6 +265,7 @@ def _decorate(function: Callable[_P, Any], scope_for: Callable[..., Any]) -> Cal
         with scope_for(*args, **kwargs) as lock:
             if not lock:
                 return None
+            check_enclosing(lock)
             previous = _current.set(lock)
             try:
                 result = function(*args, **kwargs)
@@ -275,16 +280,24 @@ def _decorate(function: Callable[_P, Any], scope_for: Callable[..., Any]) -> Cal
 _current: ContextVar[_Handle | None] = ContextVar("caddylock.current_lock", default=None)
 
 
-def current_lock() -> Lock:
-    """Return the lock of the innermost running function that a client decorates."""
+def current_lock(key: str | None = None) -> Lock:
+    """Return the lock of the innermost running function that a client decorates.
+
+    With a key, return the lock of that key from any enclosing function or block. Fence a resource
+    with that form, because the innermost lock may belong to another resource.
+    """
+    if key is not None:
+        return enclosing_lock(Lock, key)
     lock = _current.get()
     if isinstance(lock, Lock):
         return lock
     raise RuntimeError("current_lock works only in a function decorated with @client.lock(...)")
 
 
-def current_multi_lock() -> MultiLock:
+def current_multi_lock(key: str | None = None) -> MultiLock:
     """Like `current_lock`, for a function that `lock_some` or `lock_all` decorates."""
+    if key is not None:
+        return enclosing_lock(MultiLock, key)
     lock = _current.get()
     if isinstance(lock, MultiLock):
         return lock
