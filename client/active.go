@@ -216,6 +216,14 @@ func (r *router) addExtraLink(addr string) bool {
 	return true
 }
 
+// needsRefusal reports whether err, the failure of the extra link, is a refusal that explains why there is
+// no active node. The link then stays, or a call could mistake that refusal for an outage.
+func (r *router) needsRefusal(err error) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return refusesClient(err) && !r.hasActive()
+}
+
 // dropExtraLink removes an extra link that could not connect.
 func (r *router) dropExtraLink(l *link) {
 	r.mu.Lock()

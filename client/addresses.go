@@ -70,14 +70,3 @@ func isAddr(addr string) bool {
 	host, port, err := net.SplitHostPort(target)
 	return err == nil && host != "" && port != ""
 }
-
-// warnOfCleartextToken logs a warning if the access token will leave this machine unencrypted. A
-// custom dialer gets no warning, because it may encrypt.
-func (o *options) warnOfCleartextToken(addrs []string) {
-	if o.accessToken == nil || o.tls != nil || o.customDialer {
-		return
-	}
-	if i := slices.IndexFunc(addrs, input.IsElsewhere); i >= 0 {
-		o.log.Warn("sending the access token in cleartext: use WithTLS unless the network is trusted", "addr", addrs[i])
-	}
-}

@@ -123,7 +123,9 @@ func (o *options) newClient(addrs []string, opts []Option) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock client: %w", err)
 	}
-	o.warnOfCleartextToken(addrs)
+	if o.accessToken != nil && o.tls == nil && !o.tlsOff && !o.customDialer {
+		o.dial = o.dialLoopback
+	}
 	for _, problem := range o.exposedFiles {
 		o.log.Warn("a secret file is not private", "problem", problem)
 	}

@@ -19,9 +19,18 @@ import (
 func WithTLS(config *tls.Config) Option {
 	return func(o *options) error {
 		if config == nil {
-			return errors.New("WithTLS needs a *tls.Config; omit the option to connect without TLS")
+			return errors.New("WithTLS needs a *tls.Config; use WithoutTLS to connect without TLS")
 		}
 		o.tls = settings.Fixed(config.Clone())
+		return nil
+	}
+}
+
+// WithoutTLS turns TLS off, as LOCK_TLS=false does for [NewFromEnv]. It says that the network is
+// trusted, so the client sends its access token to other machines unencrypted.
+func WithoutTLS() Option {
+	return func(o *options) error {
+		o.tls, o.tlsOff = nil, true
 		return nil
 	}
 }
@@ -60,9 +69,11 @@ func WithTLSFiles(files TLSFiles) Option {
 // WithAccessToken authenticates the client with an access token from the servers' configuration. A
 // server without access rules ignores the token.
 //
-// Use it with TLS or on a trusted network. [New] logs a warning if the token would go to another
-// machine in cleartext. Surrounding white space, quotation marks and the prefix LOCK_ACCESS_TOKEN=
-// are stripped, so token may be the raw content of a file or a variable.
+// Without TLS, the token goes only to the loopback or a Unix socket, unless you pass [WithoutTLS]. Calls
+// that need another address fail with [ErrRefused].
+//
+// Surrounding white space, quotation marks and the prefix LOCK_ACCESS_TOKEN= are stripped, so token
+// may be the raw content of a file or a variable.
 func WithAccessToken(token string) Option {
 	token = input.Token(settings.AccessTokenVariable, token)
 	return func(o *options) error {
@@ -91,6 +102,7 @@ func WithAccessTokenFile(path string) Option {
 func withCredentials(c settings.Credentials) Option {
 	return func(o *options) error {
 		o.tls, o.accessToken = cmp.Or(c.TLS, o.tls), cmp.Or(c.AccessToken, o.accessToken)
+		o.tlsOff = c.TLSOff
 		return nil
 	}
 }

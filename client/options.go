@@ -34,6 +34,7 @@ type options struct {
 	independent      bool
 	hooks            []Hook
 	tls              *settings.Renewable[*tls.Config] // nil without TLS
+	tlsOff           bool                             // the user has turned TLS off
 	accessToken      *settings.Renewable[string]      // nil without a token
 	exposedFiles     []string                         // warnings about secret files, kept until the logger is known
 	dial             lookupDialFunc
@@ -78,7 +79,8 @@ func defaultOptions() *options {
 type Option func(*options) error
 
 // WithDialer opens connections with dial instead of a [net.Dialer]. With [WithTLS], the client runs
-// TLS over the connections that dial returns.
+// TLS over the connections that dial returns. Without TLS it sends its access token over them as it is,
+// because dial may lead into a tunnel.
 func WithDialer(dial DialFunc) Option {
 	return func(o *options) error {
 		if dial == nil {

@@ -99,6 +99,9 @@ type Directive struct {
 	// Connect to the servers with TLS. Default: plain TCP.
 	TLS *ServerTLS `json:"tls,omitempty"`
 
+	// Trust the network, and send the access token to other machines without TLS. Default: false.
+	TLSOff bool `json:"tls_off,omitempty"`
+
 	// The access token with which this process identifies itself, also to its own node. A
 	// placeholder such as `{env.LOCK_ACCESS_TOKEN}` keeps it out of the configuration.
 	AccessToken string `json:"access_token,omitempty"`

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -151,6 +152,28 @@ func TestExampleSharesLimitThroughServers(t *testing.T) {
 	l.awaitKey("billing/gpu", 0, 0)
 	if found, _ := filepath.Glob(filepath.Join(caddy.AppDataDir(), "caddylock*")); found != nil {
 		t.Errorf("a node has started, and written %s", found)
+	}
+}
+
+func TestAccessTokenReachesOtherMachinesUnencryptedOnlyWithTLSOff(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("0.0.0.0 does not lead to this machine")
+	}
+	l, addr := newLab(t, ""), ports.Free(t)
+	l.serveRemote(addr, nil, replication.DefaultOptions())
+	directive := func(host, more string) string {
+		return "lock k {;servers " + strings.Replace(addr, "127.0.0.1", host, 1) + ";access_token " + labToken + more + ";}"
+	}
+
+	// 0.0.0.0 is no loopback address, but it leads here.
+	if err := l.tryLoad(directive("0.0.0.0", "")); err == nil || !strings.Contains(err.Error(), "add tls, or trust the network with 'tls off'") {
+		t.Errorf("got %v, want a refusal with both remedies", err)
+	}
+	for _, allowed := range []string{directive("0.0.0.0", ";tls off"), directive("localhost", ""), directive("LocalHost", "")} {
+		l.load(allowed)
+		_, finish := l.hold("/")
+		l.awaitKey("k", 1, 0)
+		finish()
 	}
 }
 
@@ -408,6 +431,7 @@ func TestBadDirectiveIsRejectedWithAdvice(t *testing.T) {
 		"lock k {;max_body lots;}":                     "max_body 10MiB",
 		"lock k {;max_body 2MB;max_buffered 1MB;}":     "raise max_buffered",
 		"lock k {;unavailable allow;}":                 "refuse or pass",
+		"lock k {;servers a;tls on;}":                  "'tls off'",
 		"lock k {;tls;}":                               "add servers",
 		"lock k {;servers a:b:c;}":                     "a:b:c",
 		"lock k {;servers {env.NO_SUCH_VARIABLE};}":    "which is empty",

@@ -10,6 +10,7 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 func init() {
@@ -44,7 +45,7 @@ var directiveOptions = []option.Option[Directive]{
 	option.Enum("unavailable", unavailableWords, func(d *Directive) *string { return &d.Unavailable }),
 	option.Number("fallback_limit", "2", func(d *Directive) *int { return &d.FallbackLimit }),
 	option.List("servers", "addresses", "lock-a:7301 lock-b:7301", func(d *Directive) *[]string { return &d.Servers }),
-	option.Block("tls", serverTLSOptions, func(d *Directive) **ServerTLS { return &d.TLS }),
+	{Name: "tls", Read: readTLS},
 	{Name: "access_token", Secret: true, Read: readAccessToken},
 	option.Text("access_token_file", "a file", "/etc/caddy/lock-token", func(d *Directive) *string { return &d.AccessTokenFile }),
 }
@@ -55,6 +56,19 @@ var serverTLSOptions = []option.Option[ServerTLS]{
 	option.Text("cert", "a PEM file", "/etc/caddy/proxy.pem", func(t *ServerTLS) *string { return &t.Cert }),
 	option.Text("key", "a PEM file", "/etc/caddy/proxy-key.pem", func(t *ServerTLS) *string { return &t.Key }),
 	option.Text("server_name", "a host name", "lock.example.com", func(t *ServerTLS) *string { return &t.ServerName }),
+}
+
+// readTLS reads the word off, or an optional block.
+func readTLS(tokens *caddyfile.Dispenser, d *Directive) error {
+	if !tokens.NextArg() {
+		d.TLS = new(ServerTLS)
+		return option.ReadBlock(tokens, d.TLS, serverTLSOptions)
+	}
+	if input.Word(tokens.Val()) != "off" || tokens.NextArg() {
+		return fmt.Errorf("has '%s'; write 'tls', 'tls off', or a block such as 'tls { ca /etc/caddy/ca.pem }'", tokens.Val())
+	}
+	d.TLSOff = true
+	return option.NoBlock(tokens, "tls off")
 }
 
 // readAccessToken is like option.Text, but its errors quote no value.
@@ -89,7 +103,7 @@ func parseDirective(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error)
 //		unavailable refuse|pass
 //		fallback_limit <n>
 //		servers <addresses...>
-//		tls {
+//		tls [off] {
 //			ca <file>
 //			ca_data <base64>
 //			cert <file>

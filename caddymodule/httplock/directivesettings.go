@@ -148,6 +148,8 @@ func (d *Directive) checkCombinations(s *requestlock.Settings) error {
 		return errors.New("max_body exceeds max_buffered, the limit for all bodies together; raise max_buffered")
 	case d.TLS != nil && len(d.Servers) == 0:
 		return errors.New("tls applies to servers, and there are none; add servers, or remove tls")
+	case d.TLS != nil && d.TLSOff:
+		return errors.New("tls and tls_off contradict each other; remove one of them")
 	case d.TLS != nil && (d.TLS.Cert == "") != (d.TLS.Key == ""):
 		return errors.New("tls has only one of cert and key; write both")
 	case d.AccessToken != "" && d.AccessTokenFile != "":
@@ -160,7 +162,7 @@ func (d *Directive) checkCombinations(s *requestlock.Settings) error {
 // servers expands the options that say how to reach the servers.
 func (d *Directive) servers() (s requestlock.Servers, err error) {
 	s = requestlock.Servers{
-		Addrs: strings.Join(d.Servers, " "), UseTLS: d.TLS != nil,
+		Addrs: strings.Join(d.Servers, " "), UseTLS: d.TLS != nil, TLSOff: d.TLSOff,
 		AccessToken: d.AccessToken, AccessTokenFile: d.AccessTokenFile,
 	}
 	if s.UseTLS {

@@ -218,8 +218,8 @@ func (c *Conn) receive(script Script, read func([]byte) (int, error)) error {
 
 // Dial connects to a server, with TLS if config is not nil. It moves the connection to an event
 // loop where possible, which leaves more CPU to a server on the same machine.
-func Dial(ctx context.Context, network, addr string, config *tls.Config) (net.Conn, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+func Dial(ctx context.Context, dialer *net.Dialer, network, addr string, config *tls.Config) (net.Conn, error) {
+	conn, err := dialer.DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}

@@ -184,7 +184,7 @@ func connectTo(t *testing.T, serving, trusting *tls.Config) (ours, theirs net.Co
 		}
 		accepted <- conn
 	}()
-	if ours, err = Dial(t.Context(), "tcp", listener.Addr().String(), trusting); err != nil {
+	if ours, err = Dial(t.Context(), new(net.Dialer), "tcp", listener.Addr().String(), trusting); err != nil {
 		t.Fatal(err)
 	}
 	theirs = <-accepted

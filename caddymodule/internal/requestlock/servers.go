@@ -4,9 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -14,6 +17,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 // Servers says how to reach the lock servers.
@@ -24,6 +28,8 @@ type Servers struct {
 	UseTLS                       bool
 	TLSFiles                     client.TLSFiles
 	AccessToken, AccessTokenFile string
+	// TLSOff lets the access token reach other machines without TLS.
+	TLSOff bool
 	// Impatient gives up on silent servers sooner, for requests that can go on without them.
 	Impatient bool
 }
@@ -52,6 +58,9 @@ func (s Servers) newClient(dial client.DialFunc, log slog.Handler) (*client.Clie
 	if s.UseTLS {
 		options = append(options, client.WithTLSFiles(s.TLSFiles))
 	}
+	if s.TLSOff {
+		options = append(options, client.WithoutTLS())
+	}
 	if s.AccessToken != "" {
 		options = append(options, client.WithAccessToken(s.AccessToken))
 	}
@@ -66,11 +75,39 @@ func (s Servers) newClient(dial client.DialFunc, log slog.Handler) (*client.Clie
 
 // check tries the credentials' files without connecting, because caddy validate calls it too.
 func (s Servers) check() error {
+	if err := s.checkCleartext(); err != nil {
+		return err
+	}
 	c, err := s.newClient(func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }, slog.DiscardHandler)
 	if err != nil {
 		return err
 	}
 	return c.Close(context.Background())
+}
+
+// checkCleartext rejects servers to which the client would not send its access token, because every
+// request would then fail.
+func (s Servers) checkCleartext() error {
+	if s.UseTLS || s.TLSOff || s.AccessToken+s.AccessTokenFile == "" {
+		return nil
+	}
+	for addr := range strings.FieldsSeq(s.Addrs) {
+		if input.IsElsewhere(addr) && !resolvesToLoopback(addr) {
+			return fmt.Errorf("the access token would reach %s unencrypted; add tls, or trust the network with 'tls off'", addr)
+		}
+	}
+	return nil
+}
+
+// lookupTimeout is short, because the names of the loopback are usually in the hosts file.
+const lookupTimeout = 2 * time.Second
+
+func resolvesToLoopback(addr string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	defer cancel()
+	host, _, _ := net.SplitHostPort(addr)
+	ips, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	return slices.ContainsFunc(ips, netip.Addr.IsLoopback)
 }
 
 // isOutage reports whether no server answered. A server that refuses the credentials, or

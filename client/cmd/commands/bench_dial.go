@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/internal/load"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
@@ -30,7 +32,14 @@ func (d benchDialer) dial(ctx context.Context, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	network, address := input.SplitNetwork(addr)
-	conn, err := load.Dial(ctx, network, address, d.tls)
+	var dialer net.Dialer
+	if d.token != "" && d.tls == nil && !d.tlsOff {
+		dialer.Control = settings.OnlyLoopback
+	}
+	conn, err := load.Dial(ctx, &dialer, network, address, d.tls)
+	if errors.Is(err, settings.ErrCleartext) {
+		return nil, cli.ExitErrorf(cli.ExitRefused, "%s: %w; %s", addr, settings.ErrCleartext, settings.FlagsForCleartext)
+	}
 	if err != nil {
 		return nil, err
 	}

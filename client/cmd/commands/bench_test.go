@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/load"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 func TestBenchErrorsMapToExitCodes(t *testing.T) {
@@ -32,6 +34,17 @@ func TestBenchErrorsMapToExitCodes(t *testing.T) {
 		if got := cli.ExitCode(benchError(load.Workload{Connections: 1, InFlight: 1}, c.err)); got != c.code {
 			t.Errorf("%v: got exit code %d, want %d", c.err, got, c.code)
 		}
+	}
+}
+
+// A standby may name an address that the user has not listed.
+func TestBenchSendsNoAccessTokenBeyondTheLoopback(t *testing.T) {
+	t.Parallel()
+	elsewhere := strings.Replace(ports.Free(t), "127.0.0.1", "0.0.0.0", 1) // No loopback address, but it leads here.
+	dialer := benchDialer{target{token: "0123456789abcdefghijklmnop"}, time.Minute, slog.New(slog.DiscardHandler)}
+	_, err := dialer.dial(t.Context(), elsewhere)
+	if cli.ExitCode(err) != cli.ExitRefused || !strings.Contains(err.Error(), "--tls=false") {
+		t.Errorf("got %v, want a refusal with its remedy", err)
 	}
 }
 

@@ -102,6 +102,8 @@ type target struct {
 	addrs []string
 	tls   *tls.Config // nil without TLS
 	token string      // the access token, or ""
+	// tlsOff reports whether the user has turned TLS off.
+	tlsOff bool
 }
 
 // newClient returns a client and the target that it starts with. The client reads the files of the
@@ -110,11 +112,12 @@ func (c *connection) newClient() (_ *client.Client, t target, err error) {
 	if t.addrs, t.tls, err = c.resolve(); err != nil {
 		return nil, t, err
 	}
-	if t.token, err = c.accessTokenFor(t.addrs, t.tls); err != nil {
-		return nil, t, err
+	if t.token, err = c.source().AccessToken(); err != nil {
+		return nil, t, cli.WithCode(cli.ExitUsage, err)
 	}
-	credentials := private.AsCommand(c.source().Follow(t.tls, t.token), c)
-	opts := append(c.patienceOptions(0), credentials, client.WithLogger(c.logger()))
+	credentials := c.source().Follow(t.tls, t.token)
+	t.tlsOff = credentials.TLSOff
+	opts := append(c.patienceOptions(0), private.AsCommand(credentials, c), client.WithLogger(c.logger()))
 	locks, err := client.New(t.addrs, append(opts, c.options...)...)
 	return locks, t, err
 }

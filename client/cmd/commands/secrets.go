@@ -1,17 +1,13 @@
 package commands
 
 import (
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/caddylock/caddylock/client"
-	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const (
@@ -70,21 +66,4 @@ func mentionPrefix(err error) error {
 		return fmt.Errorf("%w; check the key's prefix: a team's keys usually begin with its name, as in TEAM/KEY", err)
 	}
 	return err
-}
-
-// accessTokenFor returns the access token to send to addrs, or "". It warns if the token would
-// cross the network unencrypted. config is nil without TLS.
-func (c *connection) accessTokenFor(addrs []string, config *tls.Config) (string, error) {
-	source := c.source()
-	token, err := source.AccessToken()
-	if err != nil {
-		return "", cli.WithCode(cli.ExitUsage, err)
-	}
-	if token == "" || config != nil || source.TLSChosen() {
-		return token, nil
-	}
-	if i := slices.IndexFunc(addrs, input.IsElsewhere); i >= 0 {
-		c.sys.PrintStderr(fmt.Sprintf("warning: the access token is sent to %s unencrypted; use --tls, or --tls=false if the network is trusted", addrs[i]))
-	}
-	return token, nil
 }

@@ -3,14 +3,11 @@
 package commands
 
 import (
-	"crypto/tls"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/spf13/pflag"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
@@ -43,36 +40,6 @@ func TestWithoutSecretsRemovesSecrets(t *testing.T) {
 	}
 	if got := withoutSecrets([]string{"LOCK_SECRET=x", "A=1"}); !slices.Equal(got, []string{"A=1"}) {
 		t.Errorf("without an access token: %q", got)
-	}
-}
-
-func TestWarnsOfUnencryptedAccessToken(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		addr    string
-		config  *tls.Config
-		args    []string
-		environ string
-		warned  bool
-	}{
-		{addr: "lock1:7301", warned: true},
-		{addr: "192.0.2.1:7301", warned: true},
-		{addr: "[2001:db8::1]:7301", warned: true},
-		{addr: "127.0.0.1:7301"}, {addr: "localhost:7301"}, {addr: "[::1]:7301"}, {addr: "unix//run/lock.sock"},
-		{addr: "lock1:7301", config: new(tls.Config)},
-		{addr: "lock1:7301", args: []string{"--tls=false"}},
-		{addr: "lock1:7301", environ: "LOCK_TLS=off"},
-	} {
-		sys, stderr := captureStderr(t, "LOCK_ACCESS_TOKEN="+testToken, c.environ)
-		conn := &connection{sys: sys, flags: pflag.NewFlagSet("", pflag.ContinueOnError)}
-		addTLSFlags(conn.flags)
-		if err := conn.flags.Parse(c.args); err != nil {
-			t.Fatal(err)
-		}
-		token, err := conn.accessTokenFor([]string{"127.0.0.1:1", c.addr}, c.config)
-		if warned := strings.Contains(stderr(), "the access token is sent to "+c.addr+" unencrypted"); token != testToken || err != nil || warned != c.warned {
-			t.Errorf("%+v: %q (%v), stderr %q", c, token, err, stderr())
-		}
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/envfile"
 	"github.com/caddylock/caddylock/client/cmd/internal/prompt"
+	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/durations"
 )
@@ -236,6 +237,10 @@ func (a *adminClient) explain(status int, response []byte) error {
 	}
 	fromPlugin := json.Unmarshal(response, &body) == nil && body.Error != ""
 	if err := explainPage(a.address, status, body.Error); a.pages != nil && err != nil {
+		if status == http.StatusUnauthorized && a.pages.tokenWithheld {
+			return cli.ExitErrorf(cli.ExitRefused, "the status page at %s %w, but %w; use https for every page, or trust the network with LOCK_TLS=false",
+				a.address, deniedError("needs a login"), settings.ErrCleartext)
+		}
 		// A space may be part of a password, so the command sends it.
 		if password := a.pages.password; status == http.StatusUnauthorized && password != strings.TrimSpace(password) {
 			return cli.ExitErrorf(cli.ExitRefused, "the status page at %s %w; the password in %s begins or ends with a space, so remove that unless it belongs there",

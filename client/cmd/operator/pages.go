@@ -44,6 +44,8 @@ type statusPages struct {
 	user, password string
 	// token is a client's access token. It is empty if there is a login.
 	token string
+	// tokenWithheld reports whether token is empty because it would cross the network unencrypted.
+	tokenWithheld bool
 	// tls is nil for the system's CAs.
 	tls *tls.Config
 	// authorityHint explains a certificate that those CAs have not signed.
@@ -114,11 +116,12 @@ func newStatusPages(sys *cli.System, pages []*url.URL) (_ *statusPages, err erro
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", passwordFileVariable, err)
 		}
-	} else if !slices.ContainsFunc(pages, isUnencrypted) {
-		p.token, err = source.AccessToken()
-		if err != nil {
-			source.Warn(err.Error()) // The page may need no token.
-		}
+	} else if p.token, err = source.AccessToken(); err != nil {
+		source.Warn(err.Error()) // The page may need no token.
+	}
+	tlsOff := p.tls == nil && source.TLSChosen()
+	if p.token != "" && !tlsOff && slices.ContainsFunc(pages, isUnencrypted) {
+		p.token, p.tokenWithheld = "", true
 	}
 
 	for _, page := range pages {

@@ -9,6 +9,8 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -100,6 +102,31 @@ func TestPasswordLeavesTheMachineOnlyEncrypted(t *testing.T) {
 	a := clientOf("http://lock-a.example.com")
 	a.sys.Environ = append(a.sys.Environ, "LOCK_STATUS_USER=admin", "LOCK_STATUS_PASSWORD_FILE="+file)
 	wantParts(t, fmt.Sprint(a.resolve()), "unencrypted")
+}
+
+func TestAccessTokenLeavesTheLoopbackUnencryptedOnlyIfTLSIsOff(t *testing.T) {
+	t.Parallel()
+	if runtime.GOOS == "windows" {
+		t.Skip("0.0.0.0 does not lead to this machine")
+	}
+	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") == "" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+		_, _ = fmt.Fprint(w, `{"role":"active"}`)
+	}))
+	t.Cleanup(page.Close)
+	elsewhere := strings.Replace(page.URL, "127.0.0.1", "0.0.0.0", 1) // No loopback address, but it leads here.
+	team := func(url string, environ ...string) *adminClient {
+		a := clientOf(url)
+		a.sys.Environ = slices.Concat(a.sys.Environ, environ, []string{"LOCK_ACCESS_TOKEN=0123456789abcdefghijklmnop"})
+		return a
+	}
+
+	wantRole(t, team(page.URL), "active")
+	err := team(elsewhere).get(t.Context(), "/lock/status", nil, new(adminapi.Source))
+	wantParts(t, fmt.Sprint(err), "unencrypted", "https", "LOCK_TLS=false")
+	wantRole(t, team(elsewhere, "LOCK_TLS=false"), "active")
 }
 
 func TestDrainDoesNotRetryWithoutLoginOrRight(t *testing.T) {

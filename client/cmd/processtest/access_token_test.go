@@ -73,3 +73,28 @@ func TestProcessAdvisesSharedOnlyWhereTheRulesAllowIt(t *testing.T) {
 		}
 	}
 }
+
+func TestProcessAccessTokenLeavesTheLoopbackUnencryptedOnlyIfTLSIsOff(t *testing.T) {
+	s := newShell(t)
+	s.serveWithToken()
+	elsewhere := strings.Replace(s.addr, "127.0.0.1", "0.0.0.0", 1) // No loopback address, but it leads here.
+	run := func(variable string, args ...string) (stderr string, code int) {
+		cmd := s.caddylock(args...)
+		cmd.Env = append(cmd.Env, "LOCK_ADDR="+elsewhere, "LOCK_ACCESS_TOKEN="+testToken, variable)
+		_, stderr, code = s.finish(cmd)
+		return stderr, code
+	}
+
+	for _, args := range [][]string{{"run", "k", "--", "true"}, {"acquire", "held"}, {"bench", "--workload", "1x1", "--duration", "1ms"}} {
+		stderr, code := run("LOCK_TLS=", args...)
+		if code != cli.ExitRefused || !strings.Contains(stderr, "--ca or LOCK_TLS_CA") || !strings.Contains(stderr, "--tls=false or LOCK_TLS=false") {
+			t.Errorf("%s: got exit code %d and %q, want a refusal with both remedies", args[0], code, stderr)
+		}
+		if stderr, code := run("LOCK_TLS=false", args...); code != 0 {
+			t.Errorf("%s with LOCK_TLS=false: got exit code %d: %s", args[0], code, stderr)
+		}
+	}
+	if stderr, code := run("LOCK_TLS=", "run", "k", "--tls=false", "--", "true"); code != 0 {
+		t.Errorf("with --tls=false: got exit code %d: %s", code, stderr)
+	}
+}

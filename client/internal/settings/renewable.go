@@ -42,6 +42,8 @@ func (r *Renewable[T]) Current() (_ T, problem error) {
 type Credentials struct {
 	TLS         *Renewable[*tls.Config]
 	AccessToken *Renewable[string]
+	// TLSOff reports whether the user has turned TLS off, which lets the token travel unencrypted.
+	TLSOff bool
 }
 
 // Follow returns credentials that start with the results of [Source.TLS] and [Source.AccessToken],
@@ -50,6 +52,7 @@ func (s Source) Follow(config *tls.Config, token string) (c Credentials) {
 	if config != nil {
 		c.TLS = s.tlsFiles().Follow(config)
 	}
+	c.TLSOff = config == nil && s.TLSChosen()
 	if token != "" {
 		c.AccessToken = s.FollowAccessToken(s.AccessTokenFile(), token)
 	}

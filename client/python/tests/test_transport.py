@@ -7,7 +7,7 @@ from contextlib import suppress
 
 import pytest
 
-from caddylock import TLS, Client, Unavailable
+from caddylock import TLS, Client, Refused, Unavailable
 from caddylock._io.channel import Channel
 from caddylock._settings import Settings
 from lockserver import lockserver
@@ -95,3 +95,18 @@ def test_an_unknown_host_is_named(monkeypatch):
     with Client("lock.test", unavailable_after=0) as locks:
         with pytest.raises(Unavailable, match=r"lock\.test:7301: cannot resolve"):
             locks.query("k")
+
+
+def test_an_access_token_without_tls_goes_only_to_names_of_the_loopback(address, monkeypatch):
+    ips = {"here.test": ["0.0.0.0", "127.0.0.1"], "elsewhere.test": ["0.0.0.0"]}
+
+    def resolve(host, port, **_):
+        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (ip, int(port))) for ip in ips[host]]
+
+    monkeypatch.setattr(socket, "getaddrinfo", resolve)
+    here, elsewhere = (address.replace("127.0.0.1", host) for host in ips)
+    with Client(here, access_token="s" * 32) as locks:
+        assert locks.holder("k") is None
+    with Client(elsewhere, access_token="s" * 32) as locks:
+        with pytest.raises(Refused, match=r"unencrypted.*tls=False"):
+            locks.holder("k")

@@ -36,7 +36,7 @@ def convert(name, value):
         return int(value) / 1000
     if name in ("limit", "token", "take"):
         return int(value)
-    if name in ("renew", "shared", "fail", "stubborn", "elsewhere", "background"):
+    if name in ("renew", "shared", "fail", "stubborn", "elsewhere", "background", "tls"):
         return value == "true"
     if name in ("addr", "keys", "any"):
         return value.split(",") if value else []
@@ -106,7 +106,9 @@ class Commands:
 
     def open(self, addr=(), **options):
         tls = {name[4:]: options.pop(name) for name in list(options) if name.startswith("tls_")}
-        self.client = self.kind(addr, tls=caddylock.TLS(**tls) if tls else None, **options)
+        if tls:
+            options["tls"] = caddylock.TLS(**tls)
+        self.client = self.kind(addr, **options)
         return self.connect()
 
     def open_env(self):

@@ -198,15 +198,21 @@ function clientOptions(fields: Fields): ClientOptions {
     name: fields.name,
     accessToken: fields["access-token"],
     accessTokenFile: fields["access-token-file"],
-    tls: Object.keys(fields).some((name) => name.startsWith("tls-")) && {
-      caFile: fields["tls-ca"],
-      certFile: fields["tls-cert"],
-      keyFile: fields["tls-key"],
-      servername: fields["tls-server-name"],
-    },
+    tls: tlsOption(fields),
     pingInterval: number(fields["ping-interval"]),
     pingTimeout: number(fields["ping-timeout"]),
     dialTimeout: number(fields["dial-timeout"]),
     unavailableAfter: number(fields["unavailable-after"]),
+  };
+}
+
+function tlsOption(fields: Fields): ClientOptions["tls"] {
+  if (fields.tls === "false") return false;
+  if (!Object.keys(fields).some((name) => name.startsWith("tls-"))) return undefined;
+  return {
+    caFile: fields["tls-ca"],
+    certFile: fields["tls-cert"],
+    keyFile: fields["tls-key"],
+    servername: fields["tls-server-name"],
   };
 }

@@ -91,10 +91,8 @@ export class LockClient implements AsyncDisposable {
   ) {
     const settings = parseSettings(addresses, options, names);
     this.name = nameInId(settings.id);
-    this.#ownCore = new Core(
-      settings,
-      runtime ?? new NodeRuntime(settings.tls, settings.dialTimeout),
-    );
+    const { tls, dialTimeout, onlyLoopback } = settings;
+    this.#ownCore = new Core(settings, runtime ?? new NodeRuntime(tls, dialTimeout, onlyLoopback));
   }
 
   /**

@@ -67,9 +67,12 @@ export type Hook = (event: LockEvent) => unknown;
 export interface ClientOptions {
   /** Names the client for operators and other clients. The default is the script's name. */
   name?: string | undefined;
-  /** Turns TLS on. `true` trusts Node's CA certificates. */
+  /** Turns TLS on or off. `true` trusts Node's CA certificates. */
   tls?: boolean | TlsOptions | undefined;
-  /** Authenticates the client for the server's access rules. Use it with TLS. */
+  /**
+   * Authenticates the client for the server's access rules. Without TLS it goes only to the loopback
+   * or a Unix socket, unless `tls` is `false`.
+   */
   accessToken?: string | undefined;
   /** The path of a file with the access token. It is read for each new connection. */
   accessTokenFile?: string | undefined;

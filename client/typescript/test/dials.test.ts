@@ -11,6 +11,7 @@ import { Table } from "../src/fake/table.js";
 import { type ClientOptions, LockClient, LockUnavailableError } from "../src/index.js";
 import { SocketTransport } from "../src/node/socket.js";
 import { testAddresses } from "./support/addresses.js";
+import { startServer } from "./support/server.js";
 
 const PAST_SILENT_NAME_SERVER = 5010;
 const LOOKUP_FAILED = /timed out looking up the host's name/;
@@ -211,6 +212,25 @@ test("late timers do not add up", () => {
   new LockClient("a", {}, network);
   while (network.closedDials === 0) clock.block(clock.nextDue - clock.now() + 100);
   assert.equal(clock.now(), 5100);
+});
+
+test("an access token without TLS goes only to names of the loopback", async (t) => {
+  await using server = await startServer();
+  t.mock.method(dns, "lookup", (host: string, _: unknown, done: (...result: unknown[]) => void) => {
+    const ips = host === "here.test" ? ["0.0.0.0", "127.0.0.1"] : ["0.0.0.0"];
+    const found = ips.map((address) => ({ address, family: 4 }));
+    setImmediate(done, null, found);
+  });
+  const clientOf = (host: string) =>
+    new LockClient(server.address.replace("127.0.0.1", host), { accessToken: "s".repeat(32) });
+
+  await using here = clientOf("here.test");
+  assert.equal(await here.holder("k"), null);
+  await using elsewhere = clientOf("elsewhere.test");
+  await assert.rejects(elsewhere.holder("k"), {
+    name: "LockRefusedError",
+    message: /elsewhere.test unencrypted.*tls: false/,
+  });
 });
 
 test("dials share the running lookup of a name, and keep no result", async (t) => {

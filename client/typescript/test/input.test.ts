@@ -121,14 +121,14 @@ test("only defined options override the variables", () => {
   assert.deepEqual([options.name, options.tls], ["job", false]);
 });
 
-test("duplicates, a cleartext access token and times like seconds cause warnings", async () => {
+test("duplicates and times like seconds cause warnings", async () => {
   const warningsOf = async (addresses: string, options: object) => {
     const warnings: string[] = [];
     const logger = { warn: (message: string) => warnings.push(message) };
-    await parseSettings(addresses, { accessToken: "x".repeat(24), logger, ...options });
+    await parseSettings(addresses, { logger, ...options });
     return warnings.join();
   };
-  assert.match(await warningsOf("a,A", {}), /duplicate.*cleartext/);
+  assert.match(await warningsOf("a,A", {}), /duplicate/);
   assert.match(await warningsOf("localhost", { dialTimeout: 5 }), /dialTimeout is only 5 millis/);
   assert.equal(await warningsOf("localhost", { unavailableAfter: 0 }), "");
 });

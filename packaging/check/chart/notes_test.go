@@ -36,6 +36,20 @@ func TestNotesListEveryServer(t *testing.T) {
 	}
 }
 
+func TestNotesSayWhatAccessTokensNeedWithoutTLS(t *testing.T) {
+	t.Parallel()
+	const token = "--set=config.access=token_sha256 HASH"
+	for flags, want := range map[string]bool{
+		token: true, token + ",tls.enabled=true,tls.existingSecret=tls": false, "--set=config.access=allow query *": false,
+	} {
+		out, err := helm(t, "install", "caddylock", chartDir, "--dry-run=client", flags)
+		must(t, err)
+		if _, notes, _ := strings.Cut(out, "\nNOTES:\n"); strings.Contains(notes, "LOCK_TLS=false") != want {
+			t.Errorf("%s: want the advice: %t, got the notes\n%s", flags, want, notes)
+		}
+	}
+}
+
 func TestManualShowsThePrintedAddressesAndACertificateForThem(t *testing.T) {
 	t.Parallel()
 	page := strings.ReplaceAll(read(t, "../../../docs/operate/kubernetes.md"), "NAMESPACE", namespace)

@@ -52,6 +52,7 @@ config:
   # More lines for the "lock" block, such as "max_lease 1h".
   lock: ""
   # The contents of the "access" block. Without rules, every client may use every key.
+  # Clients with an access token need tls.enabled, or LOCK_TLS=false.
   access: ""
   # More global options of Caddy, such as a "log" block.
   global: ""

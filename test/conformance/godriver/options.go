@@ -64,6 +64,8 @@ func (c *call) clientOptions() (opts []client.Option) {
 			opts = append(opts, client.WithAccessToken(c.fields.Get(field)))
 		case "access-token-file":
 			opts = append(opts, client.WithAccessTokenFile(c.fields.Get(field)))
+		case "tls":
+			opts = append(opts, client.WithoutTLS())
 		case "ping-interval", "ping-timeout":
 			opts = append(opts, client.WithPing(
 				c.duration("ping-interval", client.DefaultPingInterval),

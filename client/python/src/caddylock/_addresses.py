@@ -128,8 +128,8 @@ def split(address: str) -> tuple[str, str]:
     return host.strip("[]"), port
 
 
-def is_elsewhere(address: str) -> bool:
-    """Report whether address may refer to another machine."""
-    host, _ = split(address)
+def is_loopback(host: str) -> bool:
+    """Report whether host is an IP address of the loopback."""
     ip = as_ip(host)
-    return not (is_unix(address) or host == "localhost" or (ip and ip.is_loopback))
+    ip = getattr(ip, "ipv4_mapped", None) or ip
+    return bool(ip and ip.is_loopback)

@@ -3,7 +3,6 @@
 import base64
 import copy
 import hashlib
-import logging
 import os
 import re
 import socket
@@ -12,13 +11,12 @@ import sys
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import TypedDict
+from typing import Literal, TypedDict
 
 from . import _addresses, _clock, _tls
 from ._arguments import Duration, seconds
 from ._files import Reloaded, absolute, check_private
 from ._hook import Event, check_hook
-from ._logging import reporting
 from ._text import decode, token_of, value_of
 from ._tls import TLS
 
@@ -34,9 +32,12 @@ class ClientOptions(TypedDict, total=False):
     name: str | None
     """Names the client for operators and other clients. The default is the program's name."""
     tls: bool | TLS | ssl.SSLContext | None
-    """Turns TLS on. True trusts the system's CAs. An `SSLContext` is never read again."""
+    """Turns TLS on or off. True trusts the system's CAs. An `SSLContext` is never read again."""
     access_token: str | None
-    """Authenticates the client for the server's access rules. Use it with TLS."""
+    """Authenticates the client for the server's access rules.
+
+    Without TLS it goes only to the loopback or a Unix socket, unless `tls` is False.
+    """
     access_token_file: str | os.PathLike[str] | None
     """A file with that token. The client reads it for each new connection."""
     hook: Callable[[Event], object] | None
@@ -69,6 +70,8 @@ class Settings:
         self.full_name = f"{self.name}@{self.host}".removesuffix("@")
         self.tls, self.server_name = _tls.load(options.get("tls"))
         self.access_token = _token_source(options)
+        # A user who has neither turned TLS on nor off may have forgotten it.
+        self.only_loopback = bool(self.access_token.current()) and options.get("tls") is None
         self.unavailable_after = seconds(
             "unavailable_after", options.get("unavailable_after", 5), zero="0"
         )
@@ -84,17 +87,12 @@ class Settings:
             self._check_transport(address)
 
     def _check_transport(self, address: str) -> None:
-        if _addresses.is_unix(address):
-            if self.tls and self.tls.current().check_hostname and not self.server_name:
-                raise ValueError(
-                    f"TLS on {address} needs a server name; "
-                    "set TLS(server_name=...) or LOCK_TLS_SERVER_NAME"
-                )
-        elif self.access_token.current() and not self.tls and _addresses.is_elsewhere(address):
-            with reporting():
-                logging.getLogger("caddylock").warning(
-                    "sending the access token in cleartext to %s: use TLS", address
-                )
+        needs_name = _addresses.is_unix(address) and self.tls and self.tls.current().check_hostname
+        if needs_name and not self.server_name:
+            raise ValueError(
+                f"TLS on {address} needs a server name; "
+                "set TLS(server_name=...) or LOCK_TLS_SERVER_NAME"
+            )
 
     def for_fake(self, address: str) -> "Settings":
         """Return a copy with the address of a fake server, and without TLS or a token."""
@@ -102,6 +100,7 @@ class Settings:
         settings.addresses = [address]
         settings.tls = None
         settings.access_token = _token_source({})
+        settings.only_loopback = False
         return settings
 
     def new_id(self) -> str:
@@ -190,7 +189,10 @@ def from_environment(overrides: ClientOptions) -> tuple[list[str], ClientOptions
         options["name"] = name
     if not overrides.keys() & {"access_token", "access_token_file"}:
         options |= _token_from_environment()
-    return addresses, options | overrides
+    merged = options | overrides
+    if merged["tls"] is None and options["tls"] is False:
+        merged["tls"] = False
+    return addresses, merged
 
 
 def _token_from_environment() -> ClientOptions:
@@ -206,11 +208,13 @@ def _variable(name: str) -> str:
     return value_of(name, os.environ.get(name, ""))
 
 
-def _tls_from_environment() -> TLS | None:
+def _tls_from_environment() -> TLS | Literal[False] | None:
     ca, cert, key, name = (_variable(f"LOCK_TLS_{x}") for x in ("CA", "CERT", "KEY", "SERVER_NAME"))
     data = _variable("LOCK_TLS_CA_DATA")
     switch = _variable("LOCK_TLS").lower()
-    if switch in ("false", "f", "0", "no", "off") or not any((switch, ca, data, cert, key, name)):
+    if switch in ("false", "f", "0", "no", "off"):
+        return False
+    if not any((switch, ca, data, cert, key, name)):
         return None
     if switch not in ("", "true", "t", "1", "yes", "on"):
         raise ValueError(f"LOCK_TLS is {switch!r}; write true or false")

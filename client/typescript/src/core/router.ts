@@ -151,7 +151,10 @@ export class Router implements LinkObserver {
 
   dialFailed(link: Link): void {
     this.#noteUnreachable(link.address);
-    if (link === this.#extra && link.failedDials >= MAX_EXTRA_DIALS) this.#dropExtra();
+    // A refusal stays while no node is active, or calls would mistake it for an outage.
+    const refused = link.error instanceof LockRefusedError && rejectsCredentials(link.error.code);
+    const stays = refused && this.#active().length === 0;
+    if (link === this.#extra && link.failedDials >= MAX_EXTRA_DIALS && !stays) this.#dropExtra();
     this.#refresh();
   }
 

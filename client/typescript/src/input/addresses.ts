@@ -18,11 +18,6 @@ export function endpointOf(address: string): Endpoint | undefined {
   return host && isPort(port) ? { host, port: Number(port) } : undefined;
 }
 
-/** Reports whether a parsed address may refer to another machine. */
-export function isElsewhere(address: string): boolean {
-  return !/^(unix\/|localhost\.?:|127(\.\d+){3}:|\[::1\]:)/.test(address);
-}
-
 /** Parses lists with commas, semicolons or white space into host:port and unix/path. */
 export function parseAddresses(given: unknown): string[] {
   const lists: unknown[] = Array.isArray(given) ? Array.from(given) : [given];

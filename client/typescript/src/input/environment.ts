@@ -53,9 +53,10 @@ function lookUp(env: Environment, variable: string): string | undefined {
   return pastedValue(variable, env[variable] ?? "") || undefined;
 }
 
-function isTlsOn(env: Environment): boolean {
+/** Returns undefined if no variable turns TLS on or off. */
+function isTlsOn(env: Environment): boolean | undefined {
   const value = lookUp(env, "LOCK_TLS");
-  if (!value) return Object.values(readTls(env)).some(Boolean);
+  if (!value) return Object.values(readTls(env)).some(Boolean) || undefined;
   if (/^(true|t|1|yes|on)$/i.test(value)) return true;
   if (/^(false|f|0|no|off)$/i.test(value)) return false;
   throw new TypeError(`LOCK_TLS must be true or false, not ${quote(value)}`);

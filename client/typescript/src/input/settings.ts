@@ -1,7 +1,7 @@
 import { debuglog } from "node:util";
 import type { Hook, Logger } from "../types.js";
 import { parseAccessToken } from "./accesstoken.js";
-import { isElsewhere, parseAddresses } from "./addresses.js";
+import { parseAddresses } from "./addresses.js";
 import type { Origin } from "./files.js";
 import { defaultName, isName, newClientId } from "./name.js";
 import { secondsHint } from "./seconds.js";
@@ -31,6 +31,8 @@ export interface Settings {
   readonly tls: TlsSettings | undefined;
   /** Returns the token for a new connection. */
   readonly accessToken: (() => string) | undefined;
+  /** Whether there is an access token, and the user has turned TLS neither on nor off. */
+  readonly onlyLoopback: boolean;
   readonly unavailableAfter: number;
   readonly dialTimeout: number;
   /** Whether the program chose these two times. A slow lookup extends only the defaults. */
@@ -59,6 +61,8 @@ export function parseSettings(list: unknown, options: unknown, names: OptionName
     id: newClientId(parseName(given.name)),
     tls: parseTls(given.tls, addresses, origin),
     accessToken: parseAccessToken(given, origin),
+    onlyLoopback:
+      given.tls === undefined && (given.accessToken ?? given.accessTokenFile) !== undefined,
     unavailableAfter: timeLimit("unavailableAfter", given.unavailableAfter ?? DEFAULT_TIME),
     dialTimeout: positiveTime("dialTimeout", given.dialTimeout ?? DEFAULT_TIME),
     unavailableAfterSet: given.unavailableAfter !== undefined,
@@ -69,18 +73,14 @@ export function parseSettings(list: unknown, options: unknown, names: OptionName
     alert: (message: string) => visibleLog("warn", message),
     hook: parseHook(given.hook),
   };
-  warnOfDoubts(settings);
+  warnOfSeconds(settings);
   return settings;
 }
 
-function warnOfDoubts(settings: Settings): void {
-  const { accessToken, tls, addresses, log } = settings;
-  if (accessToken && !tls && addresses.some(isElsewhere)) {
-    log("warn", "sending the access token in cleartext; use TLS unless the network is trusted");
-  }
+function warnOfSeconds(settings: Settings): void {
   for (const option of TIMES) {
     const hint = secondsHint(option, settings[option]);
-    if (hint) log("warn", hint);
+    if (hint) settings.log("warn", hint);
   }
 }
 

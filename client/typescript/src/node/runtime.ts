@@ -25,10 +25,11 @@ export class NodeRuntime implements Runtime {
   constructor(
     private readonly tls: TlsSettings | undefined,
     private readonly dialTimeout: number,
+    private readonly onlyLoopback = false,
   ) {}
 
   dial(address: string, receiver: Receiver): Transport {
-    return new SocketTransport(address, this.tls, receiver, this.dialTimeout);
+    return new SocketTransport(address, this.tls, receiver, this.dialTimeout, this.onlyLoopback);
   }
 
   keepAlive(on: boolean): void {

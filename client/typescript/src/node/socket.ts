@@ -5,6 +5,7 @@ import { handshakeErrors, type Receiver, type Transport } from "../core/runtime.
 import { endpointOf } from "../input/addresses.js";
 import type { TlsSettings } from "../input/tls.js";
 import { sharedLookup } from "./lookup.js";
+import { loopbackLookup } from "./loopback.js";
 import { nextTick } from "./timers.js";
 
 const READ_BUFFER_BYTES = 64 * 1024;
@@ -29,6 +30,7 @@ export class SocketTransport implements Transport {
     secure: TlsSettings | undefined,
     receiver: Receiver,
     dialTimeout = Infinity,
+    onlyLoopback = false,
   ) {
     const buffer = Buffer.allocUnsafe(READ_BUFFER_BYTES);
     const decoder = new StringDecoder();
@@ -42,7 +44,9 @@ export class SocketTransport implements Transport {
       if (this.accepted && !this.#answered && !wasClosed(cause)) handshakeErrors.add(error);
       receiver.close(error);
     };
-    this.#socket = connect(address, secure, { buffer, callback }, this.#lookUp, dialTimeout)
+    const lookupOf = (host: string) =>
+      onlyLoopback ? loopbackLookup(host, this.#lookUp) : this.#lookUp;
+    this.#socket = connect(address, secure, { buffer, callback }, lookupOf, dialTimeout)
       .setNoDelay()
       .unref()
       .once("connect", () => {
@@ -103,7 +107,7 @@ function connect(
   address: string,
   secure: TlsSettings | undefined,
   onread: net.OnReadOpts,
-  lookup: net.LookupFunction,
+  lookupOf: (host: string) => net.LookupFunction,
   dialTimeout: number,
 ): net.Socket {
   try {
@@ -112,6 +116,7 @@ function connect(
     // A hosts file lists localhost without the dot. Other names keep it, or search domains apply.
     if ("host" in endpoint) endpoint.host = endpoint.host.replace(/(?<=^localhost)\.$/i, "");
     const autoSelectFamilyAttemptTimeout = attemptTime(dialTimeout);
+    const lookup = "host" in endpoint ? lookupOf(endpoint.host) : undefined;
     const options = { ...endpoint, onread, lookup, autoSelectFamilyAttemptTimeout };
     if (!secure) return net.connect(options);
     // Neither SNI nor certificates have the dot at the end of an absolute name.

@@ -241,7 +241,9 @@ class Router:
     def dial_failed(self, link: Link) -> None:
         """Drop any hint or report that points to the link's address."""
         self._unreachable(link.address)
-        if link is self._extra and link.failed_dials >= _MAX_EXTRA_DIALS:
+        # A refusal stays while no node is active, or calls would mistake it for an outage.
+        explains = getattr(link.error, "code", "") in wire.BAD_CREDENTIALS and not self._active()
+        if link is self._extra and link.failed_dials >= _MAX_EXTRA_DIALS and not explains:
             link.stop(_MOVED)
             self._extra = None
         self._refresh()

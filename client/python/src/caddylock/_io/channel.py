@@ -12,6 +12,7 @@ from typing import Any, cast
 
 from .. import _addresses
 from .._core.connection import Connection
+from .._errors import Refused
 from .runner import Runner
 
 _READ_SIZE = 1 << 16  # more than a TLS record, so that no data stays hidden inside OpenSSL
@@ -19,6 +20,10 @@ _MAX_UNSENT = 64 << 20
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 # These point to no wrong setting, because a proxy closes connections while its server is down.
 _CLOSED = (ConnectionError, ssl.SSLEOFError, ssl.SSLZeroReturnError)
+_CLEARTEXT = (
+    "the access token would cross the network unencrypted; turn TLS on with the option tls or "
+    "LOCK_TLS_CA, or trust the network with tls=False or LOCK_TLS=false"
+)
 
 _Target = tuple[int, Any]  # an address family and a socket address
 
@@ -52,7 +57,7 @@ class Channel:
     def _start_resolving(self, host: str, port: str) -> None:
         if (ip := _addresses.as_ip(host)) and port.isdecimal() and "%" not in host:
             family = socket.AF_INET if ip.version == 4 else socket.AF_INET6
-            self._connect([(family, (host, int(port)))])
+            self._connect_tcp([(family, (host, int(port)))])
             return
         self._connection.dial_time.looking_up = True
         try:
@@ -69,7 +74,15 @@ class Channel:
             self._runner.post(lambda: self._connection.close(reason))
         else:
             self._connection.dial_time.looking_up = False
-            self._runner.post(lambda: self._connect([(item[0], item[4]) for item in found]))
+            self._runner.post(lambda: self._connect_tcp([(item[0], item[4]) for item in found]))
+
+    def _connect_tcp(self, targets: list[_Target]) -> None:
+        if self._core.settings.only_loopback:
+            targets = [target for target in targets if _addresses.is_loopback(target[1][0])]
+        if targets:
+            self._connect(targets)
+        else:  # As after a server's refusal of the token, calls fail at once.
+            self._connection.close(Refused(_CLEARTEXT, "denied"))
 
     def _connect(self, targets: list[_Target]) -> None:
         self.close()

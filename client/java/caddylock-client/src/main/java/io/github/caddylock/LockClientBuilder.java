@@ -42,6 +42,7 @@ public final class LockClientBuilder {
   private boolean shortenLeasesAtExit = true;
   private Logger logger;
   private boolean tls;
+  private boolean tlsChosen;
   private SSLContext context;
   private Path ca;
   private String caData;
@@ -89,8 +90,9 @@ public final class LockClientBuilder {
   }
 
   /**
-   * Authenticates the client for the server's access rules. Use it with TLS. Surrounding white
-   * space and quotes are removed.
+   * Authenticates the client for the server's access rules. Surrounding white space and quotes are
+   * removed. Without TLS the token goes only to the loopback or a Unix socket, unless you call
+   * {@code tls(false)}.
    */
   public LockClientBuilder accessToken(String token) {
     accessToken = AccessToken.parse(token);
@@ -113,6 +115,7 @@ public final class LockClientBuilder {
    */
   public LockClientBuilder tls(boolean on) {
     tls = on;
+    tlsChosen = true;
     return this;
   }
 
@@ -246,9 +249,6 @@ public final class LockClientBuilder {
         accessTokenFile == null
             ? Reloading.fixed(accessToken)
             : AccessToken.fromFile(accessTokenFile, warn);
-    if (!tls && !token.current().isEmpty() && !addresses.stream().allMatch(Addresses::isLocal)) {
-      warn.accept("sending the access token in cleartext: use TLS unless the network is trusted");
-    }
     Settings settings =
         new Settings(
             Addresses.distinct(addresses, warn),
@@ -260,7 +260,8 @@ public final class LockClientBuilder {
             unavailableAfter,
             hook,
             dialTimeoutSet,
-            unavailableAfterSet);
+            unavailableAfterSet,
+            !tls && !tlsChosen && !token.current().isEmpty());
     return Client.open(settings, tls ? loadTls(warn) : null, log, shortenLeasesAtExit);
   }
 

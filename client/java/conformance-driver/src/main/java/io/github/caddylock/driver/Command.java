@@ -77,6 +77,7 @@ record Command(String id, String verb, Map<String, String> fields) {
         case "name" -> builder.name(text(name));
         case "access-token" -> builder.accessToken(text(name));
         case "access-token-file" -> builder.accessTokenFile(Path.of(text(name)));
+        case "tls" -> builder.tls(Boolean.parseBoolean(text(name)));
         case "tls-ca" -> builder.tlsCa(Path.of(text(name)));
         case "tls-cert", "tls-key" ->
             builder.tlsCertificate(Path.of(text("tls-cert")), Path.of(text("tls-key")));

@@ -69,11 +69,6 @@ public final class Addresses {
     return address.matches("unix/\\P{C}+|\\p{Graph}+:\\d{1,5}");
   }
 
-  /** Reports whether an address is certain to be on this machine. */
-  public static boolean isLocal(String address) {
-    return isUnix(address) || host(address).matches("localhost|::1|127\\.[\\d.]+");
-  }
-
   /** Reports whether an address is a Unix socket. */
   public static boolean isUnix(String address) {
     return address.startsWith(UNIX);

@@ -6,8 +6,9 @@ import java.util.function.Consumer;
 
 /**
  * The validated settings of the core. Times are in nanoseconds, a missing access token is empty,
- * and a missing hook is null. The booleans say whether the program chose these times, because a
- * slow lookup extends only the defaults.
+ * and a missing hook is null. Two booleans say whether the program chose these times, because a
+ * slow lookup extends only the defaults. {@code onlyLoopback} says that there is an access token,
+ * and that the user has turned TLS neither on nor off.
  */
 public record Settings(
     List<String> addresses,
@@ -19,8 +20,9 @@ public record Settings(
     long unavailableAfter,
     Consumer<? super LockEvent> hook,
     boolean dialTimeoutSet,
-    boolean unavailableAfterSet) {
-  /** Creates settings in which the program chose all times. */
+    boolean unavailableAfterSet,
+    boolean onlyLoopback) {
+  /** Creates settings that allow any address, and in which the program chose all times. */
   public Settings(
       List<String> addresses,
       ClientId id,
@@ -40,7 +42,8 @@ public record Settings(
         unavailableAfter,
         hook,
         true,
-        true);
+        true,
+        false);
   }
 
   /** Leaves out the secrets. */

@@ -190,7 +190,9 @@ final class Router {
   void dialFailed(Link link) {
     dropHint(link.address);
     generations.unreachable(link.address);
-    if (link == extra && link.failedDials >= MAX_EXTRA_DIALS) {
+    // A refusal stays while no node is active, or calls would mistake it for an outage.
+    boolean stays = Refusals.rejectsClient(link.failure) && current(c -> c.active).isEmpty();
+    if (link == extra && link.failedDials >= MAX_EXTRA_DIALS && !stays) {
       dropExtra();
     }
     refresh();

@@ -1,5 +1,6 @@
 package io.github.caddylock.internal.net;
 
+import io.github.caddylock.LockRefusedException;
 import io.github.caddylock.internal.config.Addresses;
 import io.github.caddylock.internal.config.Settings;
 import io.github.caddylock.internal.config.Tls;
@@ -16,6 +17,7 @@ import java.net.UnknownHostException;
 import java.nio.channels.ClosedChannelException;
 import java.nio.channels.SocketChannel;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import javax.net.ssl.SSLContext;
 
 /** Opens one connection with blocking calls. Another thread can abort it. */
@@ -90,6 +92,9 @@ final class Dialer {
   /** Gives each IP address of the host a share of the timeout, because one may be silent. */
   private void connectTcp() throws IOException {
     InetAddress[] candidates = resolve(Addresses.host(address));
+    if (settings.onlyLoopback()) {
+      candidates = loopbackOf(candidates);
+    }
     long share = TimeUnit.NANOSECONDS.toMillis(settings.dialTimeout()) / candidates.length + 1;
     for (int i = 0; ; i++) {
       boolean last = i == candidates.length - 1;
@@ -106,6 +111,19 @@ final class Dialer {
         }
       }
     }
+  }
+
+  /** Refuses other machines as a server refuses a token, so that calls fail at once. */
+  private static InetAddress[] loopbackOf(InetAddress[] candidates) {
+    InetAddress[] local =
+        Stream.of(candidates).filter(InetAddress::isLoopbackAddress).toArray(InetAddress[]::new);
+    if (local.length == 0) {
+      throw new LockRefusedException(
+          "denied",
+          "the access token would cross the network unencrypted; turn TLS on with tlsCa or"
+              + " LOCK_TLS_CA, or trust the network with tls(false) or LOCK_TLS=false");
+    }
+    return local;
   }
 
   /** The JDK's message for a cached failure is only the name. */

@@ -79,7 +79,8 @@ class SlowLookupTest {
             five,
             null,
             dialTimeoutSet,
-            unavailableAfterSet);
+            unavailableAfterSet,
+            false);
     Core core = network.get(() -> new Core(network, settings));
     locks = new Client(network, core, "test", () -> {});
     return locks.acquireAsync("k", ScriptedFixture.DEFAULTS);
