@@ -4,7 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"hash/crc32"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -31,6 +33,8 @@ type connection struct {
 	verbose          bool
 	// options are the further client options of one subcommand.
 	options []client.Option
+	// checksum identifies the servers' addresses, once there is a client.
+	checksum uint32
 }
 
 // addConnectionFlags declares the flags for connecting to lock servers.
@@ -112,6 +116,7 @@ func (c *connection) newClient() (_ *client.Client, t target, err error) {
 	if t.addrs, t.tls, err = c.resolve(); err != nil {
 		return nil, t, err
 	}
+	c.checksum = crc32.ChecksumIEEE(fmt.Append(nil, slices.Sorted(slices.Values(t.addrs))))
 	if t.token, err = c.source().AccessToken(); err != nil {
 		return nil, t, cli.WithCode(cli.ExitUsage, err)
 	}

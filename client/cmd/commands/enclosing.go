@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/supervisor"
 )
 
@@ -15,9 +18,11 @@ const (
 	// enclosingVariable lists the locks of all runs around a process. LOCK_KEY and LOCK_TOKEN would
 	// not do, because they describe only the nearest run, and not whether it shares its key.
 	enclosingVariable = "LOCK_ENCLOSING"
-	// enclosingFormat is one entry: the token, the limit on holders, the key, and the run's session.
-	// Commas separate the entries.
-	enclosingFormat = "%d:%d:%x:%d"
+	// enclosingFormat is one entry: the token, the limit on holders, the key, and the run's session,
+	// process and servers. Commas separate the entries.
+	enclosingFormat = "%d:%d:%x:%d:%d:%x"
+	// requiredFields ends with the session, because an earlier release writes no more.
+	requiredFields = 4
 )
 
 var errEnclosed = errors.New("held by an enclosing run, which waits for this command; locks are not reentrant, so take the key only once, or start a job that is meant to run later with setsid")
@@ -28,14 +33,17 @@ type enclosingLock struct {
 	key        string
 	token      uint64
 	maxHolders int
+	// process is the ID of the run, and servers is its connection's checksum. Both are 0 if unknown.
+	process int
+	servers uint32
 }
 
 // withEnclosing sets LOCK_ENCLOSING to its outer value, followed by locks.
-func withEnclosing(environ []string, outer string, locks []*client.Lock, maxHolders int) []string {
+func withEnclosing(environ []string, outer string, locks []*client.Lock, maxHolders int, servers uint32) []string {
 	session, _ := supervisor.Session()
 	list := outer
 	for _, lock := range locks {
-		list += "," + fmt.Sprintf(enclosingFormat, lock.Token(), maxHolders, lock.Key(), session)
+		list += "," + fmt.Sprintf(enclosingFormat, lock.Token(), maxHolders, lock.Key(), session, os.Getpid(), servers)
 	}
 	environ = slices.DeleteFunc(slices.Clone(environ), sets(enclosingVariable))
 	return append(environ, enclosingVariable+"="+strings.TrimPrefix(list, ","))
@@ -52,8 +60,8 @@ func parseEnclosing(list string) (locks []enclosingLock) {
 	for entry := range strings.SplitSeq(list, ",") {
 		var lock enclosingLock
 		var session int
-		_, err := fmt.Sscanf(entry, enclosingFormat, &lock.token, &lock.maxHolders, &lock.key, &session)
-		if err == nil && session == own {
+		fields, _ := fmt.Sscanf(entry, enclosingFormat, &lock.token, &lock.maxHolders, &lock.key, &session, &lock.process, &lock.servers)
+		if fields >= requiredFields && session == own {
 			locks = append(locks, lock)
 		}
 	}
@@ -90,6 +98,37 @@ func (r *request) checkEnclosing(ctx context.Context, locks *client.Client) erro
 		}
 	}
 	return nil
+}
+
+// checkEnclosingHeld returns an error if a run around this process has lost its lock. A former holder
+// must not start an inner command, because LOCK_TOKEN would be fresh, and pass every fence. The signal
+// of that run may come too late, so this function asks the server.
+func (r *request) checkEnclosingHeld(ctx context.Context, locks *client.Client) error {
+	for _, lock := range r.enclosing {
+		if lock.servers != r.connection.checksum || !isRunning(lock.process) {
+			continue
+		}
+		oldest, err := locks.Holder(ctx, lock.key)
+		switch {
+		case errors.Is(err, client.ErrRefused):
+			continue // This client may not query the key.
+		case err != nil:
+			return err
+		case oldest.Holders == 0 || !mayHold([]uint64{lock.token}, oldest):
+			return cli.ExitErrorf(cli.ExitNotHeld, "the enclosing run has lost %q, so the command was not started", lock.key)
+		}
+	}
+	return nil
+}
+
+// isRunning reports whether a process exists, even one of another user.
+func isRunning(id int) bool {
+	process, err := os.FindProcess(id)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = process.Release() }()
+	return !errors.Is(process.Signal(syscall.Signal(0)), os.ErrProcessDone)
 }
 
 // excludedBy returns the tokens of the enclosing locks on key, if they leave no room for the request.

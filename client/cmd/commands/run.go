@@ -138,7 +138,15 @@ func (r *run) acquire(locks *client.Client, req *request) (*client.MultiLock, er
 		opts = append(opts, client.WithAtLeast(r.atLeast))
 	}
 	lock, interrupted, err := r.untilSignal(func(ctx context.Context) (*client.MultiLock, error) {
-		return req.acquire(ctx, locks, opts...)
+		lock, err := req.acquire(ctx, locks, opts...)
+		if err != nil {
+			return nil, err
+		}
+		if err := req.checkEnclosingHeld(ctx, locks); err != nil {
+			giveBack(r.sys, locks.Release, lock)
+			return nil, err
+		}
+		return lock, nil
 	})
 	if interrupted == nil {
 		return lock, err
@@ -185,7 +193,7 @@ func (r *run) newCommand(locks *client.Client, lock *client.MultiLock, keys []st
 		environ = withoutSecrets(environ)
 	}
 	environ = append(slices.DeleteFunc(slices.Clone(environ), sets(wire.ParentsVariable)), locks.ChildEnv())
-	environ = withEnclosing(environ, r.sys.Getenv(enclosingVariable), lock.Locks(), r.flags.maxHolders())
+	environ = withEnclosing(environ, r.sys.Getenv(enclosingVariable), lock.Locks(), r.flags.maxHolders(), r.connection.checksum)
 
 	return &supervisor.Command{
 		Path: path, Args: argv, Environ: withLocks(environ, inOrder(lock, keys)),

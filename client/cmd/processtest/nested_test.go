@@ -5,6 +5,9 @@ package processtest
 import (
 	"strings"
 	"testing"
+
+	"github.com/caddylock/caddylock/test/caddytest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 const heldByEnclosingRun = `caddylock \w+: "k" is held by an enclosing run, .* setsid`
@@ -53,4 +56,34 @@ func TestProcessNestedRunProceedsIfEnclosingRunIsNotInTheWay(t *testing.T) {
 	if stdout+stderr != "ran\n" {
 		t.Errorf("got %q, want one run and one silent skip", stdout+stderr)
 	}
+}
+
+func TestProcessNestedRunDoesNotStartUnderALostLock(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	for name, successor := range map[string]string{"free": "true", "taken": "$caddylock acquire taken >/dev/null"} {
+		// The job ignores TERM, so it stands for one that the signal has not reached yet.
+		job := s.writeExecutable("job-"+name, `trap '' TERM
+			$caddylock release "$LOCK_KEY" "$LOCK_TOKEN"
+			`+successor+`
+			$caddylock run cap --at-least 1h -- echo ran
+			echo "exit $?"`)
+		stdout, stderr, _ := s.finish(s.caddylock("run", name, "--lease", "1h", "--grace", "5m", "--", job))
+
+		if stdout != "exit 79\n" || !strings.Contains(stderr, `the enclosing run has lost "`+name) {
+			t.Errorf("%s: got %q and %q, want the loss of the outer lock", name, stdout, stderr)
+		}
+		if !s.isFree("cap") {
+			t.Fatalf("%s: the inner key is still held", name)
+		}
+	}
+}
+
+func TestProcessNestedRunStartsIfItCannotSeeTheEnclosingLock(t *testing.T) {
+	s := newShell(t)
+	other := &shell{addr: ports.Free(t), Home: caddytest.NewHome(t), t: t}
+	s.serveWith(`"access":{"allow":{"query":["probe"],"acquire":["*"]}}`)
+	other.serve()
+	s.match(0, s.nest("k", "without-query-right"), "ran")
+	s.match(0, s.nest("k", "on-other-servers --addr "+other.addr), "ran")
 }
