@@ -24,7 +24,10 @@ func init() {
 		Short: cli.Summary,
 		CobraFunc: func(lock *cobra.Command) {
 			limits.OwnProcess() // Only Caddy's Main builds the commands.
-			cobra.OnInitialize(func() { confineValidate(lock.Root()) })
+			cobra.OnInitialize(func() {
+				confineValidate(lock.Root())
+				filterStorageArchives(lock.Root())
+			})
 			sys := cli.NewSystem(cmp.Or(os.Getenv(cli.NameVariable), cli.ProgramName()+" lock"))
 			sys.Exit = exitThroughCaddy
 			sys.SetUp(lock, slices.Concat(commands.Client(sys), setup.Commands(sys), operator.Commands(sys, &operator.Caddy{

@@ -1,0 +1,167 @@
+package command
+
+import (
+	"archive/tar"
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+
+	"github.com/spf13/cobra"
+)
+
+// By default Caddy's storage is its data directory, so "caddy storage" would copy the node's files along with
+// the certificates. An import would then take the node back to the time of the export: it would grant held keys
+// again, and in a quorum forget its votes. That harms a new machine too, so no archive may carry these files.
+//
+// Both commands filter their archive. The import does so because other builds have made archives, and the
+// export because other builds may read them.
+
+// nodeFiles matches the node's files in an archive. They lie deeper if the storage contains the data directory.
+var nodeFiles = regexp.MustCompile(`(^|/)(lock/(node\.|journal/|history/)|caddylock/[A-Z2-7]{26,}/)`)
+
+// storageCommand is Caddy's implementation of an export or an import.
+type storageCommand func() error
+
+// filterStorageArchives keeps the node's files out of "caddy storage export" and "caddy storage import".
+func filterStorageArchives(root *cobra.Command) {
+	redirect(root, "export", "output", exportTo)
+	redirect(root, "import", "input", importFrom)
+}
+
+// redirect points a storage command at a standard stream, and lets filtered connect that stream to the file
+// that the user has named.
+func redirect(root *cobra.Command, name, flag string, filtered func(file string, run storageCommand) error) {
+	command, _, err := root.Find([]string{"storage", name})
+	if err != nil || command.Name() != name {
+		return
+	}
+
+	run := command.RunE
+	command.RunE = func(cmd *cobra.Command, args []string) error {
+		file := cmd.Flag(flag).Value.String()
+		if file == "" {
+			return run(cmd, args) // Caddy asks for the flag.
+		}
+		if err := cmd.Flags().Set(flag, "-"); err != nil {
+			return err
+		}
+		return filtered(file, func() error { return run(cmd, args) })
+	}
+}
+
+func exportTo(file string, run storageCommand) error {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	stdout := os.Stdout
+	os.Stdout = w
+	defer func() { os.Stdout = stdout }()
+
+	exported := make(chan error, 1)
+	go func() {
+		defer w.Close()
+		exported <- run()
+	}()
+	written := writeArchive(file, stdout, bufio.NewReader(r))
+	_, _ = io.Copy(io.Discard, r) // A broken pipe would hide the cause of a failure.
+	return cmp.Or(<-exported, written, r.Close())
+}
+
+// writeArchive leaves an existing file alone if the export fails before its first byte.
+func writeArchive(file string, stdout io.Writer, from *bufio.Reader) error {
+	if _, err := from.Peek(1); err != nil {
+		return err
+	}
+	if file == "-" {
+		return copyWithoutNode(stdout, from)
+	}
+
+	to, err := os.Create(file)
+	if err != nil {
+		return fmt.Errorf("opening the output file: %w", err)
+	}
+	return errors.Join(copyWithoutNode(to, from), to.Close())
+}
+
+func importFrom(file string, run storageCommand) error {
+	from := os.Stdin
+	if file != "-" {
+		opened, err := os.Open(file)
+		if err != nil {
+			return fmt.Errorf("opening the input file: %w", err)
+		}
+		defer opened.Close()
+		from = opened
+	}
+
+	r, w, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	stdin := os.Stdin
+	os.Stdin = r
+	defer func() { os.Stdin = stdin }()
+
+	failed := make(chan error, 1)
+	go func() {
+		defer w.Close()
+		if err := copyWithoutNode(w, from); err != nil {
+			failed <- err
+			_, _ = w.WriteString("?") // Caddy would take the end of the pipe for that of the archive, and report success.
+		}
+	}()
+	err = run()
+	select {
+	case cause := <-failed:
+		return cause
+	default:
+		return err
+	}
+}
+
+// copyWithoutNode copies an archive, except for the node's files. It tells the user if it has met any.
+func copyWithoutNode(to io.Writer, from io.Reader) error {
+	in, out := tar.NewReader(from), tar.NewWriter(to)
+	told := false
+	for {
+		header, err := in.Next()
+		if errors.Is(err, io.EOF) {
+			return out.Close()
+		}
+		if err != nil {
+			return fmt.Errorf("reading the archive: %w", err)
+		}
+
+		if !nodeFiles.MatchString(path.Clean(filepath.ToSlash(header.Name))) {
+			if err := copyFile(out, header, in); err != nil {
+				return fmt.Errorf("copying %s: %w", header.Name, err)
+			}
+		} else if !told {
+			told = true
+			fmt.Fprintln(os.Stderr, "Leaving out the lock node's files. To move its locks, stop the node and move its data directory.")
+		}
+	}
+}
+
+// copyFile reads the whole file first, as Caddy does, so that a damaged archive passes on no part of one.
+func copyFile(out *tar.Writer, header *tar.Header, in io.Reader) error {
+	content, err := io.ReadAll(in)
+	if err != nil {
+		return err
+	}
+	if err := out.WriteHeader(header); err != nil {
+		return err
+	}
+	if _, err := out.Write(content); err != nil {
+		return err
+	}
+	return out.Flush()
+}
