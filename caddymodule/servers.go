@@ -27,6 +27,9 @@ func (a *App) addServers(ctx caddy.Context) error {
 	if len(added) == 0 {
 		return nil
 	}
+	for _, server := range added {
+		listeners.KeepAccepting(ctx, server)
+	}
 	// This provisions the other apps, whose handlers may call addServers again.
 	others := listeners.Bindings(ctx, a.servers)
 	for _, server := range added {

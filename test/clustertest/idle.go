@@ -146,20 +146,21 @@ func (u usage) lastingGoroutines() map[string]int {
 		return nil
 	}
 	return map[string]int{
-		"(*Node).runHousekeeping(": 1,
-		"(*Node).spreadAlerts(":    1,
-		"history.(*saver).run(":    1,
-		"(*Store).Run(":            1,
-		"selfcheck.(*Check).Run(":  1,
-		").followCertificates(":    1,
-		"(*revocations).watch(":    1,
-		"claim.drain(":             u.Addresses,
-		"(*dialler).run(":          u.peers,
-		"(*Link).writeAll(":        u.links,
-		acceptedLink:               u.links + u.count(acceptedRelay),
-		relayWriter:                u.peers,
-		"(*mux).readFrames(":       u.peers,
-		"(*Dialer).run(":           1,
+		"(*Node).runHousekeeping(":  1,
+		"(*Node).spreadAlerts(":     1,
+		"history.(*saver).run(":     1,
+		"(*Store).Run(":             1,
+		"selfcheck.(*Check).Run(":   1,
+		").followCertificates(":     1,
+		"(*revocations).watch(":     1,
+		"claim.drain(":              u.Addresses,
+		"retryingListener).Accept(": u.Addresses,
+		"(*dialler).run(":           u.peers,
+		"(*Link).writeAll(":         u.links,
+		acceptedLink:                u.links + u.count(acceptedRelay),
+		relayWriter:                 u.peers,
+		"(*mux).readFrames(":        u.peers,
+		"(*Dialer).run(":            1,
 	}
 }
 

@@ -30,7 +30,7 @@ func slotsFor(limit int) int {
 // WarnOfLowFileLimit warns if the open file limit is below RecommendedFiles.
 func WarnOfLowFileLimit(log *zap.Logger) {
 	if limit := openFileLimit(); limit < RecommendedFiles {
-		log.Warn("the open file limit is low: if a burst of connections exhausts it, layer4 stops accepting until the next reload; raise it (ulimit -n, LimitNOFILE)",
+		log.Warn("the open file limit is low: a burst of connections can exhaust it, and delay new clients; raise it (ulimit -n, LimitNOFILE)",
 			zap.String("event", "file-limit-low"), zap.Int("limit", limit), zap.Int("advised", RecommendedFiles))
 	}
 }
