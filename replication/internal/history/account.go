@@ -168,7 +168,7 @@ func noRivals() []*queue { return nil }
 func (o *observer) settleKey(a *account, effects []lockcore.Effect, i int, cause *shards.Cause) {
 	key := effects[i].Key
 	w := o.watchAt(effects, i, cause)
-	ev := o.evidenceOf(key, &w.trace, w.change.firstGrant)
+	ev := o.evidenceOf(key, &w.trace, o.heldBelow(&w.change))
 	turns := func() []turn { return o.withQueued(w.line, key) }
 	a.settle(newQueue(ev.key, []*evidence{ev}, turns), noRivals)
 

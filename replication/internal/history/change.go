@@ -140,13 +140,24 @@ func (o *observer) wasFirst(e *lockcore.Effect) bool {
 // noteFill notes how full a key was just before the decision.
 func (o *observer) noteFill(w *watch) {
 	c := &w.change
-	before := together(c.ended, o.shard.Table.Occupancy(o.shard.Time(), []byte(w.key), c.firstGrant))
+	before := together(c.ended, o.shard.Table.Occupancy(o.shard.Time(), []byte(w.key), o.heldBelow(c)))
 	if c.raised && c.firstGrant != noGrant {
 		before.Strictest = lockcore.Exclusive // The old limit is gone, but it has kept a waiter out.
 	}
 	if before.Holders > 0 {
 		w.addFill(fillOf(before, o.now()), o.history.handover())
 	}
+}
+
+// heldBelow returns the token below which a key's holders are known to have held it until the decision.
+//
+// None is known before the node decides. A wait can time out while the node still merges its own locks into a
+// stale copy, whose holder has ended long ago and is about to be replaced.
+func (o *observer) heldBelow(c *change) uint64 {
+	if o.history.activeSince.Load() == int64(lockcore.Never) {
+		return 0
+	}
+	return c.firstGrant
 }
 
 func together(a, b lockcore.Occupancy) lockcore.Occupancy {
