@@ -193,7 +193,7 @@ func (n *observers) Observe(shard int, effects []lockcore.Effect, cause shards.C
 	n.store.Journal.NoteLeases(effects)
 
 	routine := cause.ForcedBy == nil && isRoutine(effects)
-	if !routine || n.reconciler.Tracks(effects[0].Token) {
+	if !routine || n.reconciler.Tracks(&effects[0]) {
 		n.reconciler.Observe(shard, effects, cause)
 	}
 	if n.trail.Enabled() {

@@ -109,6 +109,8 @@ const (
 	Answered GrantKind = "answered"
 	// Unanswered grants never reached a client, so one that loses is no conflict.
 	Unanswered GrantKind = "unanswered"
+	// Unreplicated grants may have reached their clients, but their node has not served since its standby took over.
+	Unreplicated GrantKind = "unreplicated"
 	// Renewals are grants that the active node has had too. Only their leases are merged.
 	Renewals GrantKind = "renewals"
 )

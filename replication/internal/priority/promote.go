@@ -48,6 +48,9 @@ func (c *Controller) promote(generation uint64, planned bool) {
 		c.judge(func(v *copies.View) { v.Promote(base) })
 		c.awaitSavedGrants()
 	}
+	if !planned && base.LogID != 0 && c.hasPeers() {
+		c.Reconciler.NoteFailover()
+	}
 	c.Reconciler.NoteTakeover(c.lineage.At(base).Last())
 	c.beginGeneration(generation, base)
 	if planned {

@@ -10,6 +10,7 @@
 //   - tombstone: a release that another node may have missed. It ends the locks of which no lineage
 //     can tell, such as those that were renewed or granted on the other side.
 //   - conflict: holders of one key that do not tolerate each other. The greater token wins.
+//   - settled acquire: one that has had an answer here since a failover, which the failed node's grant must not undo.
 //   - claimant: a client that released a lock which this node did not know. Its right to do so is
 //     checked when the lock arrives.
 //

@@ -88,7 +88,7 @@ func (r *Reconciler) releaseAllEnded(p *Peer) error {
 			continue
 		}
 		lastKey = bytes.Clone(h.Key)
-		if err := r.mergeKey(p, lastKey, nil); err != nil {
+		if err := r.mergeKey(p, lastKey, nil, nil); err != nil {
 			return err
 		}
 	}

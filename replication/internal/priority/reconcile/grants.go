@@ -81,9 +81,10 @@ func (r *Reconciler) mergeLocally(p *Peer, m copies.Merge) (grants int) {
 // mergeHolders merges holders key by key, and returns their number. Their keys must stay valid meanwhile.
 func (r *Reconciler) mergeHolders(p *Peer, holders iter.Seq[*lockcore.Held]) (count int, err error) {
 	var ofKey []lockcore.Held
+	pools := r.shards.Pools.AllMembers()
 	for h := range holders {
 		if len(ofKey) > 0 && !bytes.Equal(h.Key, ofKey[0].Key) {
-			if err := r.mergeKey(p, ofKey[0].Key, ofKey); err != nil {
+			if err := r.mergeKey(p, ofKey[0].Key, ofKey, pools); err != nil {
 				return count, err
 			}
 			ofKey = ofKey[:0]
@@ -96,11 +97,11 @@ func (r *Reconciler) mergeHolders(p *Peer, holders iter.Seq[*lockcore.Held]) (co
 	if len(ofKey) == 0 {
 		return 0, nil
 	}
-	return count, r.mergeKey(p, ofKey[0].Key, ofKey)
+	return count, r.mergeKey(p, ofKey[0].Key, ofKey, pools)
 }
 
 // mergeKey releases the key's holders that have ended at the peer, and then merges the peer's holders.
-func (r *Reconciler) mergeKey(p *Peer, key []byte, holders []lockcore.Held) error {
+func (r *Reconciler) mergeKey(p *Peer, key []byte, holders []lockcore.Held, pools map[string][]string) error {
 	s := r.shards.Of(key)
 	at, mayDecide := s.Lock(r.env.Now())
 	switch {
@@ -116,7 +117,7 @@ func (r *Reconciler) mergeKey(p *Peer, key []byte, holders []lockcore.Held) erro
 	r.releaseEnded(p, s, at, key)
 	for i := range holders {
 		h := &holders[i]
-		effects, err := r.mergeHolder(p, s.Table, at, h)
+		effects, err := r.mergeHolder(p, s.Table, at, h, pools)
 		if err != nil {
 			return err
 		}
@@ -136,7 +137,7 @@ func (r *Reconciler) mergeKey(p *Peer, key []byte, holders []lockcore.Held) erro
 }
 
 // mergeHolder merges the lease of a holder that the table has had, or else the holder itself.
-func (r *Reconciler) mergeHolder(p *Peer, t *lockcore.Table, at lockcore.Instant, h *lockcore.Held) ([]lockcore.Effect, error) {
+func (r *Reconciler) mergeHolder(p *Peer, t *lockcore.Table, at lockcore.Instant, h *lockcore.Held, pools map[string][]string) ([]lockcore.Effect, error) {
 	if r.wasReleased(h.Token, h.Key, h.Owner) {
 		return nil, nil
 	}
@@ -145,7 +146,7 @@ func (r *Reconciler) mergeHolder(p *Peer, t *lockcore.Table, at lockcore.Instant
 	}
 
 	effects := t.MergeRenewal(at, h)
-	if len(effects) > 0 || p.Kind == engine.Renewals {
+	if len(effects) > 0 || p.Kind == engine.Renewals || r.isSettled(p, h, pools) {
 		return effects, nil
 	}
 	return t.Merge(at, h)

@@ -26,6 +26,7 @@ type Reconciler struct {
 	hub    *events.Hub
 
 	tombstones    tombstones
+	settled       settledAcquires
 	takeover      takeover
 	conflicts     atomic.Uint64
 	conflictLines logline.Limiter
@@ -67,19 +68,21 @@ const (
 	copiedTables
 )
 
-// Tracks reports whether Observe needs a grant or release of the token.
-func (r *Reconciler) Tracks(token uint64) bool {
-	return token <= r.tombstones.mayBeMissed.Load()
+// Tracks reports whether Observe needs a grant or a release.
+func (r *Reconciler) Tracks(e *lockcore.Effect) bool {
+	return e.Token <= r.tombstones.mayBeMissed.Load() || e.Take > 0
 }
 
 // Observe implements [shards.Observer].
-func (r *Reconciler) Observe(_ int, effects []lockcore.Effect, _ shards.Cause) {
+func (r *Reconciler) Observe(shard int, effects []lockcore.Effect, _ shards.Cause) {
 	for i := range effects {
 		switch e := &effects[i]; {
 		case (e.Kind == lockcore.Released || e.Kind == lockcore.Expired && e.Planned) && e.Token <= r.tombstones.mayBeMissed.Load():
 			r.tombstones.add(e.Token, e.Key, privileged)
 		case e.Refuses(lockcore.OpRelease) && e.Conn != nil && e.Refusal != lockcore.Denied:
 			r.noteUnknownRelease(e)
+		default:
+			r.noteSettled(shard, effects, i)
 		}
 	}
 }

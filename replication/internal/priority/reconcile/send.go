@@ -121,10 +121,13 @@ func (r *Reconciler) Send(p *Peer, m copies.Merge) (grants int) {
 }
 
 func (r *Reconciler) kindOf(m copies.Merge) engine.GrantKind {
-	if m.Replicated && r.env.Options().Sync {
+	switch {
+	case !m.Replicated:
+		return engine.Answered
+	case r.env.Options().Sync:
 		return engine.Unanswered
 	}
-	return engine.Answered
+	return engine.Unreplicated
 }
 
 func (r *Reconciler) sendHolders(p *Peer, holders iter.Seq[*lockcore.Held]) (count int) {
