@@ -84,7 +84,8 @@ func (c linkEvents) Frame(conn peer.Conn, frame []byte) error {
 	if l == nil {
 		return nil
 	}
-	c.machine.Heard(c.Env.Now(), l.Addr())
+	l.HeardAt = c.Env.Now()
+	c.machine.Heard(l.HeardAt, l.Addr())
 	return c.handleInOrder(l, frame)
 }
 

@@ -18,6 +18,7 @@ func (c *Controller) BeginStop() {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	c.stopping = true
+	c.Sender.BeginStop()
 	c.step(role.StopRequested{Within: min(engine.MaxStopHandoff, c.Env.Options().FailureTimeout)})
 }
 

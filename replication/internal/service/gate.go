@@ -77,6 +77,9 @@ func (g *Gate) Advance(acked uint64) {
 	}
 }
 
+// CloseAt makes an open gate delay the replies to the entries after index. It takes no mutex.
+func (g *Gate) CloseAt(index uint64) { g.acked.CompareAndSwap(GateOpen, index) }
+
 // Check verifies that no connection waits for an acknowledgement that has arrived.
 func (g *Gate) Check() error {
 	g.mu.Lock()

@@ -31,6 +31,8 @@ type transfer struct {
 	lastAck   oplog.AckFrame
 	lastAckAt lockcore.Instant
 	lag       lag
+	// pace follows the acknowledgements, as the sender's does.
+	pace pace
 }
 
 func (t *transfer) reached() oplog.Position {
@@ -84,7 +86,7 @@ func (r *Receiver) expects(generation uint64) bool {
 
 func (r *Receiver) applyBegin(f oplog.BeginFrame) {
 	r.state = loading
-	r.transfer = transfer{begin: f, index: f.Index, consistentAt: f.Index, lastAckAt: r.lastAckAt}
+	r.transfer = transfer{begin: f, index: f.Index, consistentAt: f.Index, lastAckAt: r.lastAckAt, pace: newPace(r.env.Now(), f.Index)}
 	r.lag.reset(r.env.Now(), f.Index)
 	if !f.Resume || f.LogID != r.position.LogID {
 		r.log.Reset(f.Generation, f.Index)

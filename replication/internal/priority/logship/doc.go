@@ -10,6 +10,7 @@
 //   - fetch: a node about to become active copies a more complete standby, once.
 //   - follower: the sender's record of a peer that has joined or fetches.
 //   - round: with synchronous replication, one batch of entries to each standby, and its acknowledgements.
+//   - lead: with asynchronous replication, the number of entries by which replies may be ahead of a standby.
 //
 // A follower goes from snapshotting through streaming to in sync. A receiver goes from joining
 // through loading to following.

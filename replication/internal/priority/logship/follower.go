@@ -51,6 +51,11 @@ type follower struct {
 	acked      uint64
 	progressAt lockcore.Instant
 	lag        lag
+	pace       pace
+	// allowed is the last entry whose asynchronous reply may leave.
+	allowed uint64
+	// mustCatchUp reports whether the peer has been behind during a planned stop.
+	mustCatchUp bool
 }
 
 func (f *follower) is(state followerState) bool { return followerState(f.state.Load()) == state }

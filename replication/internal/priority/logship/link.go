@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/caddylock/caddylock/internal/peer"
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 )
 
@@ -14,6 +15,8 @@ type Link struct {
 	ReadsShared bool
 	// SkipsFacts reports whether the peer has said that it skips unknown facts.
 	SkipsFacts bool
+	// HeardAt is when the peer's last frame arrived.
+	HeardAt lockcore.Instant
 	// copyLimit is the memory that the peer has for a copy; 0 means no limit.
 	copyLimit int64
 

@@ -214,10 +214,14 @@ func (r *Receiver) acknowledge(urgent bool, signal func(peer.Conn)) {
 		return
 	}
 	ack, now := oplog.AckFrame{Generation: r.begin.Generation, Index: r.index, Complete: r.state == following}, r.env.Now()
-	if ack == r.lastAck || !urgent && !r.begin.AckEachFrame && r.lastAckAt.Add(ackInterval) > now {
+	// Asynchronous replies wait too, once they have used up their lead.
+	awaited := r.begin.AckEachFrame || r.index-r.pace.index >= r.pace.lead()/4
+	due := urgent || awaited || r.lastAckAt.Add(ackInterval) <= now
+	if ack == r.lastAck || !due {
 		return
 	}
 	r.lastAck, r.lastAckAt = ack, now
+	r.pace.note(now, r.index)
 	l.mu.Lock()
 	l.ack, l.ackDue = ack, true
 	l.mu.Unlock()

@@ -47,6 +47,11 @@ type Sender struct {
 	synchronous bool
 	// holding reports whether the gate must not advance.
 	holding bool
+	// limit is the result of asyncLimit. The gate stays open until a decision passes it, because replies are
+	// cheaper then.
+	limit atomic.Uint64
+	// stopping reports whether a planned stop has begun.
+	stopping bool
 	// followers has every link with a follower. listed has those on the peers list, in its order.
 	followers map[string]*Link
 	listed    atomic.Pointer[[]*Link]
@@ -58,6 +63,7 @@ var errStalled = errors.New("timed out waiting for the standby's acknowledgement
 // NewSender returns a sender that records nothing yet.
 func NewSender(e *env.Env, log *oplog.Log, set *shards.Set, memory *quota.Memory, gate *service.Gate) *Sender {
 	s := &Sender{env: e, log: log, shards: set, memory: memory, gate: gate, followers: make(map[string]*Link)}
+	s.limit.Store(service.GateOpen)
 	s.relist()
 	return s
 }
@@ -115,6 +121,9 @@ func (s *Sender) Record(effects []lockcore.Effect, entries oplog.Encoded, batche
 	}
 
 	index = s.indexBase + s.log.AppendRaw(entries.Bytes)
+	if limit := s.limit.Load(); index > limit {
+		s.gate.CloseAt(limit)
+	}
 	newlyAwaited := s.gate.Active() && slices.ContainsFunc(effects, hasReply) && s.batching.await(index)
 	mustSend = entries.Count > 0 || newlyAwaited
 	if mustSend && !batched {
@@ -145,6 +154,7 @@ func (s *Sender) start(l *Link, join oplog.JoinFrame, f *follower) {
 		f.reader.Index = after
 		f.become(streaming)
 	}
+	f.pace, f.allowed = newPace(f.progressAt, f.reader.Index), f.start.Index+minLead
 	s.Drop(l)
 	l.Queue(oplog.AppendBegin(nil, oplog.BeginFrame{
 		ID: join.ID, Generation: f.start.Generation, Index: f.reader.Index, LogID: f.start.LogID,
@@ -233,15 +243,22 @@ func (s *Sender) SettleGate(hold bool) {
 	s.advanceGate()
 }
 
-// advanceGate releases the replies that all standbys in sync have acknowledged.
+// advanceGate releases the replies that all standbys in sync have acknowledged. With asynchronous replication it
+// releases those within the lead.
 func (s *Sender) advanceGate() {
-	acked := service.GateOpen
+	acked, limit := service.GateOpen, service.GateOpen
 	if s.env.Options().Sync {
 		for _, l := range *s.listed.Load() {
 			if l.InSync() {
 				acked = min(acked, s.indexBase+l.follower.acked)
 			}
 		}
+	} else {
+		limit = s.asyncLimit()
+	}
+	s.limit.Store(limit)
+	if s.indexBase+s.log.Last() > limit {
+		acked = limit
 	}
 	if s.holding {
 		acked = min(acked, s.gate.Acked())
@@ -263,6 +280,7 @@ func (s *Sender) HandleAck(l *Link, ack oplog.AckFrame) {
 	if ack.Complete {
 		f.lag.update(f.progressAt, f.acked, last)
 	}
+	s.allowReplies(f)
 	if ack.Complete && f.is(streaming) {
 		f.become(inSync)
 		s.Listener.FollowerInSync(l.Addr())
