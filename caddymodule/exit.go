@@ -2,6 +2,7 @@ package caddymodule
 
 import (
 	"context"
+	"os"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
@@ -54,7 +55,17 @@ func (h *host) shutdown() error {
 		h.stopAfterTunnels(app.settings.shutdownTimeout)
 		return nil
 	default:
-		return h.stopNode(app.settings.shutdownTimeout)
+		err := h.stopNode(app.settings.shutdownTimeout)
+		caddy.OnExit(func(context.Context) { exitIfFailed(err) })
+		return err
+	}
+}
+
+// exitIfFailed ends the process with an error if the node's stop has failed, because its locks may be lost. Caddy
+// would only log that. Call it from [caddy.OnExit], when all apps have stopped.
+func exitIfFailed(stopErr error) {
+	if stopErr != nil {
+		os.Exit(caddy.ExitCodeFailedQuit)
 	}
 }
 
@@ -126,15 +137,14 @@ func (h *host) stopAfterTunnels(timeout time.Duration) {
 	defer h.mu.Unlock()
 	h.awaitsTunnels = true
 
-	stopped := make(chan struct{})
-	caddy.OnExit(func(context.Context) { <-stopped })
+	stopped := make(chan error, 1)
+	caddy.OnExit(func(context.Context) { exitIfFailed(<-stopped) })
 	go func() {
-		defer close(stopped)
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), timeout/2)
 		defer cancel()
 
 		inflight.OnNode.Tunnels.Await(ctx)
-		_ = h.stopNode(max(timeout/2, timeout-time.Since(began))) // The node logs its errors.
+		stopped <- h.stopNode(max(timeout/2, timeout-time.Since(began))) // The node logs its errors.
 	}()
 }

@@ -80,6 +80,9 @@ func (t *Table) takeKey(owner *Owner, key []byte, limit Limit, inUse bool) Refus
 		t.shortages().NoMemory(true)
 		return TooManyKeys
 	}
+	if fits := t.limits.HolderFits; fits != nil && !fits(len(key)+owner.textBytes()+owner.extraBytes()) {
+		return TooManyKeys
+	}
 	if t.limits.Counted && !owner.account().TakeKey(holderBytes(owner, key, limit.Shared()), inUse) {
 		return OwnKeys
 	}

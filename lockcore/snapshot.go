@@ -76,9 +76,10 @@ func (t *Table) Snapshot(now Instant, held func(*Held), waiting func(*Waiting)) 
 
 // TextBytes returns at least the total length of the keys and of the owners' strings that
 // [Table.Snapshot] would pass to its callbacks. It visits no lock that is in use.
-func (t *Table) TextBytes() int {
-	return t.locks.textBytes - t.forgottenText() + t.waiterText + t.holderNotes + t.waiterNotes
-}
+func (t *Table) TextBytes() int { return t.HolderTextBytes() + t.waiterText + t.waiterNotes }
+
+// HolderTextBytes is like TextBytes for the holders alone.
+func (t *Table) HolderTextBytes() int { return t.locks.textBytes - t.forgottenText() + t.holderNotes }
 
 // forgottenText returns the total length of the keys that the last call has forgotten. They keep their
 // slots for as long as the table is idle, but no snapshot has them.

@@ -92,9 +92,10 @@ func (v *view) status(status *replication.Status, stats *replication.Stats) *adm
 
 // endOf returns when a doubt ends by itself, or the zero time if that is unknown.
 func endOf(d *replication.Doubt) time.Time {
+	waitEnd := time.Now().Add(d.Wait)
 	switch {
-	case d.Waits():
-		return time.Now().Add(d.Wait)
+	case d.Waits() && waitEnd.After(d.Since.Add(d.Lasts)):
+		return waitEnd
 	case d.Lasts > 0:
 		return d.Since.Add(d.Lasts)
 	}

@@ -21,7 +21,7 @@ type BlockedWait struct {
 
 // ReachedLimit is a limit that has rejected requests or connections.
 type ReachedLimit struct {
-	// Limit is the name of an option, such as "max_keys", or "memory", "standby_memory", "open_files"
+	// Limit is the name of an option, such as "max_keys", or "memory", "standby_memory", "open_files", "disk"
 	// or "quota".
 	Limit string `json:"limit"`
 	// Refused counts the rejections since the process started. Last is the time of the latest.

@@ -30,6 +30,10 @@ func (d OSDir) OpenReader(name string) (io.ReadCloser, int64, error) {
 	if err != nil {
 		return nil, 0, err
 	}
+	return withSize(file)
+}
+
+func withSize(file *os.File) (io.ReadCloser, int64, error) {
 	info, err := file.Stat()
 	if err != nil {
 		return nil, 0, errors.Join(err, file.Close())

@@ -1,6 +1,10 @@
 package journal
 
-import "errors"
+import (
+	"errors"
+	"runtime"
+	"syscall"
+)
 
 // reserveFile holds disk space for a last snapshot. Its content means nothing.
 const reserveFile = "reserve"
@@ -18,6 +22,35 @@ func Reserve(dir Dir, least, most int64) (size int64, err error) {
 		size, err = least, file.Truncate(least)
 	}
 	return size, errors.Join(err, file.Close())
+}
+
+// IsFull reports whether an error says that the disk, or the user's quota on it, is full.
+func IsFull(err error) bool {
+	const diskFullOnWindows = syscall.Errno(112)
+	if runtime.GOOS == "windows" && errors.Is(err, diskFullOnWindows) {
+		return true
+	}
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+}
+
+// Reserved returns the size of a last snapshot that needs no free space.
+func Reserved(dir Dir) int64 {
+	size := sizeOf(dir, reserveFile)
+	if exists(dir, firstSnapshotFile) {
+		size = max(size, sizeOf(dir, firstSnapshotFile))
+	}
+	return size
+}
+
+// sizeOf returns 0 for a file that cannot be opened.
+func sizeOf(dir Dir, name string) int64 {
+	file, err := dir.Open(name)
+	if err != nil {
+		return 0
+	}
+	defer file.Close()
+	size, _ := file.Size()
+	return size
 }
 
 // openWithSpace opens a file, and extends it to at least size bytes.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"sync"
+	"sync/atomic"
 )
 
 var segmentFiles = [2]string{"segment-0", "segment-1"}
@@ -60,15 +61,26 @@ func parseSector(file []byte) (sector, error) {
 type segment struct {
 	file File
 	size int64
-	// dirty reports whether the file was written since its last sync.
-	dirty bool
+	// writes counts the writes to the file, and synced those that are on the disk. A [PendingSync] changes
+	// synced beside the writer.
+	writes uint64
+	synced *atomic.Uint64
 }
+
+func (s *segment) isDirty() bool { return s.writes != 0 && s.synced.Load() < s.writes }
+
+// PendingSync puts the records that a segment had at some moment on the disk.
+type PendingSync struct{ segment segment }
+
+// Run waits for the disk. The [Files] may be used meanwhile. It can fail because they were closed.
+func (p PendingSync) Run() error { return p.segment.sync() }
 
 // create empties the file, fills its start with blank sectors, and waits for the disk.
 func (s *segment) create(dir Dir, name string) (err error) {
 	if s.file, err = dir.Open(name); err != nil {
 		return err
 	}
+	s.synced = new(atomic.Uint64)
 	if err := errors.Join(s.file.Truncate(0), s.grow(0)); err != nil {
 		return err
 	}
@@ -92,17 +104,20 @@ func (s *segment) grow(offset int64) error {
 }
 
 func (s *segment) write(sectors []byte, offset int64) error {
-	s.dirty = true
+	s.writes++
 	_, err := s.file.WriteAt(sectors, offset)
 	return err
 }
 
-func (s *segment) sync() (err error) {
-	if s.dirty {
-		err = s.file.Sync()
-		s.dirty = err != nil
+func (s *segment) sync() error {
+	if !s.isDirty() {
+		return nil
 	}
-	return err
+	if err := s.file.Sync(); err != nil {
+		return err
+	}
+	s.synced.Store(s.writes) // If that undoes the note of a later sync, it only costs another one.
+	return nil
 }
 
 // segmentLog is what a segment has of one epoch.

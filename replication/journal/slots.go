@@ -59,6 +59,9 @@ func ReadSlots(dir Dir, name string) (s *Slots, value []byte, err error) {
 // Exists reports whether the file was found whole, or has been created since.
 func (s *Slots) Exists() bool { return s.allocated }
 
+// Recreate makes the next Write create the file, because it is gone or has been replaced.
+func (s *Slots) Recreate() { s.allocated = false }
+
 // Write replaces the value, and returns once both slots are on the disk. value must not be empty.
 func (s *Slots) Write(value []byte) error {
 	s.sequence++

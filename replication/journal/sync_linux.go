@@ -6,13 +6,22 @@ import (
 	"syscall"
 )
 
-// Sync uses fdatasync, which skips the write of the modification time.
+// Sync uses fdatasync, which skips the write of the modification time. Control keeps the descriptor valid if
+// the file is closed meanwhile.
 func (f osFile) Sync() error {
-	err := syscall.Fdatasync(int(f.Fd()))
-	for errors.Is(err, syscall.EINTR) {
-		err = syscall.Fdatasync(int(f.Fd()))
-	}
+	raw, err := f.SyscallConn()
 	if err != nil {
+		return err
+	}
+
+	var syncErr error
+	err = raw.Control(func(fd uintptr) {
+		syncErr = syscall.Fdatasync(int(fd))
+		for errors.Is(syncErr, syscall.EINTR) {
+			syncErr = syscall.Fdatasync(int(fd))
+		}
+	})
+	if err := errors.Join(err, syncErr); err != nil {
 		return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
 	}
 	return nil

@@ -31,6 +31,7 @@ func TestChaosPowerCuts(t *testing.T) {
 			seed = *flagSeed
 		}
 		for _, setup := range []powerSetup{
+			{name: "on", size: 1, cuts: len(moments), waits: true},
 			{name: "fsync", size: 1, options: "journal fsync", cuts: len(moments)},
 			{name: "sync", size: 2 + int(seed%2), options: "replication sync\njournal fsync", cuts: clusterCuts, formsFirst: true},
 			{name: "quorum", size: 3, options: "replication quorum", cuts: clusterCuts, partial: true},
@@ -52,6 +53,9 @@ type powerSetup struct {
 	// formsFirst lets the nodes meet before the first cut. Without a quorum, a node that has met no peer cannot
 	// tell stopped peers from a new cluster, so it serves without their locks.
 	formsFirst bool
+	// waits reports whether a node waits out its short leases after a cut. The ledger has only long ones, so the
+	// round ends that wait at once.
+	waits bool
 }
 
 // moments lead from the start of the victims to the instant at which they lose power.
@@ -88,6 +92,7 @@ type powerRound struct {
 	cluster *clustertest.Cluster
 	disks   map[*clustertest.Node]*realdisk.Disk
 	ledger  *ledger
+	waits   bool
 	// victims are the nodes that lose power next.
 	victims []*clustertest.Node
 }
@@ -95,6 +100,7 @@ type powerRound struct {
 func playPowerRound(t *testing.T, seed uint64, setup powerSetup) {
 	size := setup.size
 	r := &powerRound{t: t, random: rand.New(rand.NewPCG(seed, uint64(size))), disks: make(map[*clustertest.Node]*realdisk.Disk)}
+	r.waits = setup.waits
 	r.cluster = clustertest.New(t, clustertest.Config{Size: size, Options: setup.options + "\nfailure_timeout 2s\nheartbeat 100ms\nshutdown_timeout 1s"})
 	for _, n := range r.cluster.Nodes {
 		r.disks[n] = realdisk.Mount(t, n.DataDir())
@@ -120,6 +126,7 @@ func playPowerRound(t *testing.T, seed uint64, setup powerSetup) {
 		r.cutPower(r.victims)
 		for _, n := range r.victims {
 			r.disks[n].Reboot()
+			n.ChangeBoot()
 		}
 	}
 	r.serve()
@@ -200,6 +207,9 @@ func (r *powerRound) await(what string, done func() bool) {
 			if !n.Running() {
 				r.t.Fatalf("%s has exited", n.Addr)
 			}
+			if r.waits && !finished {
+				_, _ = n.AdminRequest(adminTimeout, http.MethodPost, "/lock/recover", "") // It fails without a doubt.
+			}
 		}
 		if !finished {
 			return errors.New("waiting for " + what)
@@ -214,8 +224,12 @@ func (r *powerRound) await(what string, done func() bool) {
 // wantNoDamage fails if a node took a power cut for damage.
 func (r *powerRound) wantNoDamage() {
 	r.t.Helper()
+	events := []string{"journal-damaged"}
+	if !r.waits {
+		events = append(events, "locks-in-doubt")
+	}
 	for _, n := range r.cluster.Nodes {
-		for _, event := range []string{"journal-damaged", "locks-in-doubt"} {
+		for _, event := range events {
 			if strings.Contains(n.Log(), `"event":"`+event+`"`) {
 				r.t.Errorf("%s logged %s after a mere power cut", n.Addr, event)
 			}

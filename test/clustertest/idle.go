@@ -205,19 +205,20 @@ type descriptor struct {
 }
 
 // checkDescriptors checks the descriptors that are in now but not in before. It allows
-// maxConnections connections, and one descriptor for each file and listening address.
+// maxConnections connections, and one descriptor for each file and listening address. The journal's directory
+// has two, because an [os.Root] cannot sync it.
 func checkDescriptors(before, now map[string]descriptor, maxConnections int) (err error) {
 	var connections []string
-	seen := make(map[string]bool)
+	seen := make(map[string]int)
 	for id, d := range now {
 		switch _, old := before[id]; {
 		case old:
 		case d.connected:
 			connections = append(connections, d.name)
-		case seen[d.name]:
-			err = fmt.Errorf("%s is open more than once", d.name)
+		case seen[d.name] == 0, seen[d.name] == 1 && strings.HasSuffix(d.name, "/lock/journal"):
+			seen[d.name]++
 		default:
-			seen[d.name] = true
+			err = fmt.Errorf("%s is open more than once", d.name)
 		}
 	}
 	if len(connections) > maxConnections {

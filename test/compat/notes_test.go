@@ -21,12 +21,15 @@ type situation struct {
 	nodes   int
 	options string
 	// stage brings running nodes of the release into the situation. It returns the value that check
-	// needs, if any. The nodes are then killed, and their data directories recorded.
+	// needs, if any. The nodes are then killed, and their data directories recorded. It is nil if today's
+	// nodes cannot get there. The releases up to lastToServeAfterPowerLoss have recorded such a situation.
 	stage func(t *testing.T, cluster *clustertest.Cluster) string
 	// check gets current nodes that have the recorded data, and have not started. It looks only at
 	// their behaviour, so that it outlasts a change of the formats.
 	check func(t *testing.T, cluster *clustertest.Cluster, staged string)
 }
+
+const lastToServeAfterPowerLoss = "0.16"
 
 var situations = []situation{
 	// This doubt ends after max_lease, counted from the day of the recording.
@@ -47,7 +50,7 @@ var situations = []situation{
 	{"reserved-quorum", "0.6", 3, reservationOptions + "replication quorum\nfailback_delay 1h", stageReservations, checkKnowsTheNotes},
 	{"jobs", "0.7", 1, options, stageJobs, checkKnowsTheJobs},
 	{"unstarted", "0.8", 1, options, stageUnstartedJobs, checkCountsOnlyRuns},
-	{"power-loss", "0.8", 2, powerLossOptions, stagePowerLoss, checkDoubtsForTheLease},
+	{"power-loss", "0.8", 2, powerLossOptions, nil, checkDoubtsForTheLease},
 	{"left-out", "0.11", 2, "failback_delay 1h", stageStoppedCluster, checkWaitsForTheLeftOutPeer},
 }
 
@@ -55,13 +58,17 @@ func TestRecordedNotesKeepTheirEffect(t *testing.T) {
 	effort.SkipIfQuick(t)
 	t.Parallel()
 	for _, s := range situations {
-		if *record != "" {
-			t.Run(s.name, func(t *testing.T) { s.record(t, toPack("notes/"+s.name)) })
-			continue
+		recorded := since(s.since)
+		if s.stage == nil {
+			recorded = recorded[:len(recorded)-len(since(lastToServeAfterPowerLoss))+1]
 		}
-		t.Run(s.name, func(t *testing.T) {
-			eachRelease(t, since(s.since), func(t *testing.T, r *release) { s.restore(t, r) })
-		})
+
+		switch {
+		case *record == "":
+			t.Run(s.name, func(t *testing.T) { eachRelease(t, recorded, s.restore) })
+		case s.stage != nil:
+			t.Run(s.name, func(t *testing.T) { s.record(t, toPack("notes/"+s.name)) })
+		}
 	}
 }
 

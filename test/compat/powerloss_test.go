@@ -2,12 +2,9 @@ package compat
 
 import (
 	"fmt"
-	"regexp"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
@@ -18,20 +15,6 @@ const (
 	powerLossOptions = "replication sync\nmax_lease 600000h\nfailback_delay 1h"
 	powerLossLease   = 300000 * time.Hour
 )
-
-var bootInManifest = regexp.MustCompile(`"Boot":\d+`)
-
-// changeBoot makes a killed node believe that its machine has restarted. Only on Linux does a node note the boot.
-func changeBoot(t *testing.T, node *clustertest.Node) {
-	t.Helper()
-	slots, manifest, err := journal.ReadSlots(journal.OSDir(journalFile(node, "")), "manifest")
-	if err == nil {
-		err = slots.Write(bootInManifest.ReplaceAll(manifest, []byte(`"Boot":1`)))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // awaitDoubtForTheLease waits until the node's doubt lasts for powerLossLease.
 func awaitDoubtForTheLease(t *testing.T, node *clustertest.Node) {
@@ -52,30 +35,7 @@ func awaitDoubtForTheLease(t *testing.T, node *clustertest.Node) {
 	})
 }
 
-func stagePowerLoss(t *testing.T, cluster *clustertest.Cluster) string {
-	active, standby := cluster.Nodes[0], cluster.Nodes[1]
-	activate(t, cluster, active)
-	nodetest.Dial(t, active.Addr).Acquire(fmt.Sprintf("%.0f", powerLossLease.Seconds()), "held")
-	poll.Until(t, "the manifest has the lease", func() bool {
-		return strings.Contains(readFile(t, journalFile(active, "manifest")), fmt.Sprintf(`"UsedLease":%d`, powerLossLease))
-	})
-	standby.Kill()
-	active.Kill()
-	changeBoot(t, standby)
-	changeBoot(t, active)
-
-	startAll(cluster)
-	activate(t, cluster, active)
-	began, _ := awaitDoubt(t, active)
-	awaitDoubtForTheLease(t, active)
-	awaitDoubtForTheLease(t, standby)
-
-	// After a kill, any other machine would find a second power loss in the record.
-	standby.Stop()
-	active.Stop()
-	return began
-}
-
+// checkDoubtsForTheLease gets a pair that has served on after a power loss, as releases before 0.17 do.
 func checkDoubtsForTheLease(t *testing.T, cluster *clustertest.Cluster, began string) {
 	startAll(cluster)
 	for _, node := range cluster.Nodes {

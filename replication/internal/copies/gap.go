@@ -29,7 +29,7 @@ type Gap struct {
 	// Lost reports whether locks are missing that no peer can have.
 	Lost bool `json:"Lost,omitempty"`
 	// Lease is the longest lease of the locks that Missing and Lost stand for, or 0 if that is unknown. Only
-	// the node that has granted them knows it, after a power loss. It says nothing about the locks of Peers.
+	// the node that has granted them knows it. It says nothing about the locks of Peers.
 	// A release before 0.8 drops it, so a doubt that has passed through such a node lasts for max_lease.
 	Lease time.Duration `json:"Lease,omitempty"`
 }

@@ -56,7 +56,11 @@ func (v *View) Compare(peers ...*Peer) {
 		theirs := p.Copy.Gap
 		isLost := theirs.Lost || (own.Gap.Lost && theirs.Reached.Generation != 0)
 		isMissing := own.Gap.Missing != 0 && theirs.Missing == own.Gap.Missing
-		if p.Doubt != nil && (isLost || isMissing) && !report.Waits() && !v.wasAccepted(p.Doubt) {
+		if p.Doubt == nil || v.wasAccepted(p.Doubt) {
+			continue
+		}
+		waitsLongest := !report.Waits() || p.Doubt.Wait > report.Wait
+		if (isLost || isMissing) && waitsLongest {
 			report = p.Doubt
 		}
 	}

@@ -4,7 +4,6 @@ package env
 
 import (
 	"hash/fnv"
-	"os"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -154,9 +153,9 @@ func IsClosed(c <-chan struct{}) bool {
 	}
 }
 
-// bootID returns the value of [Runtime.Boot]. Only Linux has the file.
+// bootID returns the value of [Runtime.Boot].
 func bootID() uint64 {
-	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	id, err := readBootID()
 	if err != nil {
 		return 0
 	}

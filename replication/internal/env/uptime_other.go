@@ -4,5 +4,5 @@ package env
 
 import "time"
 
-// uptime is nil, because only Linux tells one boot from another.
+// uptime is nil, so the wall clock measures the time between two processes.
 var uptime func() time.Duration

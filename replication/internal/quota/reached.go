@@ -24,6 +24,7 @@ const (
 	StandbyMemory
 	OpenFiles
 	IdentityQuota
+	Disk
 	limits
 )
 
@@ -39,6 +40,7 @@ var limitTexts = [limits]struct{ name, advice string }{
 	StandbyMemory:    {"standby_memory", "New keys or waiters did not fit on a standby; give all nodes the same memory."},
 	OpenFiles:        {"open_files", "Connections were rejected or closed before they reached the server; raise the open file limit, or the limit of lock_guard."},
 	IdentityQuota:    {"quota", "A client reached its quota or fair share; the recent denials name it."},
+	Disk:             {"disk", "New locks were refused, because a stop could not save them on the full disk; free some space."},
 }
 
 // ReachedLimit says how often a limit has rejected something since the node was created.

@@ -25,6 +25,10 @@ func (j *countingJournal) Written(write uint64) bool { return j.written >= write
 func (j *countingJournal) CommitWaits() bool         { return false }
 func (j *countingJournal) CommitTime() time.Duration { return 0 }
 
+func (j *countingJournal) SyncFor(*lockcore.Effect) uint64 { return 0 }
+func (j *countingJournal) Synced(uint64) bool              { return true }
+func (j *countingJournal) SyncUpTo(uint64) bool            { return true }
+
 func (j *countingJournal) CommitUpTo(write uint64) bool {
 	j.written = max(j.written, write)
 	return true

@@ -32,6 +32,7 @@ type Set struct {
 	ledger *quota.Ledger
 	clock  clock
 
+	size       sizeLimit
 	unwritten  unwritten
 	shards     [Count]Shard
 	Tokens     Tokens
@@ -72,6 +73,7 @@ func (s *Shard) limits() lockcore.Limits {
 	return lockcore.Limits{
 		MaxWaiters: o.MaxWaitersPerKey, Grace: o.ReconnectGrace,
 		Memory: &l.Memory, Waiters: &s.waiters, Accounts: l, Counted: o.Access != nil, Shortages: l,
+		HolderFits: s.holderFits,
 	}
 }
 

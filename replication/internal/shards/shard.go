@@ -78,6 +78,9 @@ type Shard struct {
 	// monitored has the keys whose grants the table notes.
 	monitored map[string]bool
 
+	// counted is the shard's part of the sum in the set's sizeLimit.
+	counted int64
+
 	tally Tally
 	alarm env.Alarm
 	// LoadedAt is the time of the snapshot that has filled the table, or 0 once the table is emptied or
@@ -112,6 +115,9 @@ func (s *Shard) Unlock() { s.mu.Unlock() }
 func (s *Shard) Commit(effects []lockcore.Effect, cause Cause) (recorded bool) {
 	recorded = s.Publish(effects, cause)
 	s.setAlarm()
+	if s.set.IsSizeLimited() {
+		s.countSize()
+	}
 	if s.expiries == nil && s.touched == nil {
 		s.mu.Unlock()
 		return recorded

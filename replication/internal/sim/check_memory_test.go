@@ -3,13 +3,23 @@ package sim
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestMemoryChecksCanFail hides a fault from the checks, or invents a reply.
 func TestMemoryChecksCanFail(t *testing.T) {
 	t.Parallel()
 	invent := func(s *story) { s.w.witness.locks = []*witnessed{{key: "jobs/1", token: 1}} }
+	losePower := func(s *story) {
+		s.do("anna dials a")
+		s.do("anna< H lock/1 active - *")
+		s.do("anna> A#1 60 0 orders/1")
+		s.do("anna< A#1 $1 orders/1")
+		s.do("anna hangs up")
+		s.do("a loses power, then b loses power")
+		s.do("a starts, then b starts")
+		s.do("+ 3s")
+		s.do("a reports a doubt of 1m")
+	}
 	for _, c := range []struct {
 		name, invariant string
 		class           class
@@ -53,17 +63,21 @@ func TestMemoryChecksCanFail(t *testing.T) {
 			s.w.witness.locks = nil
 		}},
 		{"a doubt ends before the lost lease", "no-silent-loss", crashes, func(s *story) {
-			s.do("a loses power, then b loses power")
-			s.do("a starts, then b starts")
-			s.w.settle("after the power loss")
-			s.do("a reports a doubt of 1m")
+			losePower(s)
 			invent(s)
+			s.w.checkWitnessed(s.running("a"))
 		}},
 		{"a doubt has no fault behind it", "no-false-doubt", crashes, func(s *story) {
-			s.do("a loses power, then b loses power")
-			s.do("a starts, then b starts")
-			s.w.settle("after the power loss")
+			losePower(s)
 			s.node("a").disk.lossy, s.node("b").disk.lossy = false, false
+		}},
+		{"a node serves without a lock that it had at its crash", "journal-lossless", crashes, func(s *story) {
+			invent(s)
+			l, a := s.w.witness.locks[0], s.running("a")
+			l.askedAt = s.w.now
+			s.w.noteCrash(a)
+			s.w.restartModel.witnessedAtCrash = []*witnessed{l}
+			s.w.checkOwnLocks(a)
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -138,51 +152,4 @@ func TestUnwritableManifestExcusesOnlyTheLocksOfAnUnrecordedGeneration(t *testin
 			}
 		})
 	}
-}
-
-func TestPowerLossExcusesOnlyTheLeasesThatTheManifestLacked(t *testing.T) {
-	t.Parallel()
-	// The first lock's lease reaches the manifest. The disk hangs at the write for the longer lease of its renewal.
-	loseRenewal := func(t *testing.T) (s *story, grant, renewal *witnessed) {
-		s = newStory(t, 1)
-		s.do("the cluster is a")
-		s.w.plan.class = crashes
-		witness := &s.w.witness
-		witness.machine = s.newMachine("witness")
-		witness.acquire(s.running("a"), func() {})
-		s.do("+ 100ms")
-		a := s.node("a")
-		a.disk.syncTime = time.Millisecond // Only then can a step that has begun wait for the disk.
-		a.onAccess = func(_, name string) { a.disk.hangs = name == "manifest" || a.disk.hangs }
-		witness.renew(s.running("a"), witness.locks[0])
-		s.do("+ 20ms")
-		s.do("a loses power")
-		a.onAccess, a.disk.hangs, a.disk.syncTime = nil, false, 0
-		return s, witness.locks[0], witness.locks[1]
-	}
-
-	t.Run("the longer lease is excused", func(t *testing.T) {
-		s, grant, renewal := loseRenewal(t)
-		if a := s.node("a"); grant.hasUnrecordedLease(a) || !renewal.hasUnrecordedLease(a) {
-			t.Errorf("the grant is excused: %t, its renewal: %t, want only the renewal", grant.hasUnrecordedLease(a), renewal.hasUnrecordedLease(a))
-		}
-	})
-	t.Run("a doubt that ends before a recorded lease fails", func(t *testing.T) {
-		s, grant, renewal := loseRenewal(t)
-		s.w.witness.locks = nil
-		s.do("a starts")
-		s.do("a serves in doubt")
-
-		// Both locks are lost, and both outlast the doubt.
-		grant.token, renewal.token = 1, 1
-		grant.askedAt += time.Hour
-		s.w.witness.locks = []*witnessed{renewal, grant}
-		s.w.checkWitnessed(s.running("a"))
-		if s.w.exemptions[exemptUnrecordedLease] != 1 {
-			t.Errorf("got the exemptions %v, want an unrecorded lease", s.w.exemptions)
-		}
-		if err := s.w.failure; err == nil || !strings.Contains(err.Error(), "serves without the answered grant") {
-			t.Errorf("got %v, want the loss of the grant", err)
-		}
-	})
 }

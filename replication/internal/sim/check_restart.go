@@ -19,6 +19,11 @@ type restartModel struct {
 	freedBy map[uint64]*host
 	// saved holds the locks that the last node to stop has saved.
 	saved *inventory
+	// crashed is the process that was the last to serve, if it has crashed with a journal and no operator has
+	// accepted a loss since. crashedWith has its locks, and witnessedAtCrash those of the witness.
+	crashed          *process
+	crashedWith      *inventory
+	witnessedAtCrash []*witnessed
 }
 
 type keyedAcquire struct {
@@ -75,11 +80,56 @@ func (w *world) checkNoneRevived(p *process) {
 	}
 }
 
+// noteCrash remembers the locks of a process that was the only one to serve.
+func (w *world) noteCrash(p *process) {
+	hasRival := slices.ContainsFunc(w.processes(), func(other *process) bool { return other != p && other.serving })
+	if !p.serving || hasRival || w.quorum != nil || p.host.options.Journal == replication.JournalOff {
+		return
+	}
+
+	r := &w.restartModel
+	r.crashed, r.crashedWith = p, takeInventory(p)
+	r.witnessedAtCrash = slices.DeleteFunc(slices.Clone(w.witness.locks), func(l *witnessed) bool { return !l.heldAt(p) })
+}
+
+// checkOwnLocks checks a node that begins to serve. If it was the last to serve before its crash, it must have each
+// of its locks on which a client still relies. So it must have waited for those that it has lost.
+func (w *world) checkOwnLocks(p *process) {
+	h, r := p.host, &w.restartModel
+	crashed := r.crashed
+	r.crashed = nil
+	if crashed == nil || crashed.host != h || h.disk.tampered || h.options.Journal == replication.JournalOff {
+		return
+	}
+
+	inv := takeInventory(p)
+	for i, key := range keyNames {
+		for _, l := range w.holders[i] {
+			isLost := r.crashedWith.holders(key).has(l.token) && !inv.holders(key).has(l.token)
+			if isLost && w.reliesOn(l, key) {
+				w.fail("journal-lossless", "%s serves without its token %d of %s, on which %s relies", h.name, l.token, key, l.c.name)
+			}
+		}
+	}
+	for _, l := range r.witnessedAtCrash {
+		if slices.Contains(w.witness.locks, l) && !l.heldAt(p) && w.now < l.askedAt+l.lease() {
+			w.fail("journal-lossless", "%s serves without %s, which it had at its crash", h.name, l)
+		}
+	}
+}
+
+// reliesOn reports whether a client believes that it holds a lock which has not ended.
+func (w *world) reliesOn(l *lock, key string) bool {
+	r := &w.restartModel
+	ended := r.ended[l.token] || r.cancelled[keyedAcquire{key, acquire{l.c.name, l.tag}}]
+	return l.believedHeld() && !ended
+}
+
 // checkJournal checks a lone node that has just become active. Unless it has reported a loss, it must
 // have every lock that a client relies on, and none whose release it has confirmed. A disk without
 // faults must cause no such report.
 func (w *world) checkJournal(p *process) {
-	h, r := p.host, &w.restartModel
+	h := p.host
 	if len(w.hosts) > 1 || h.disk.tampered || h.options.Journal == replication.JournalOff {
 		return
 	}
@@ -92,8 +142,7 @@ func (w *world) checkJournal(p *process) {
 	inv := takeInventory(p)
 	for i, key := range keyNames {
 		for _, l := range w.holders[i] {
-			ended := r.ended[l.token] || r.cancelled[keyedAcquire{key, acquire{l.c.name, l.tag}}]
-			if l.believedHeld() && !ended && !inv.holders(key).has(l.token) {
+			if w.reliesOn(l, key) && !inv.holders(key).has(l.token) {
 				w.fail("journal-lossless", "%s has lost token %d of %s, on which %s relies", h.name, l.token, key, l.c.name)
 			}
 		}

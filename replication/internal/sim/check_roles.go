@@ -75,6 +75,7 @@ func (w *world) beginTerm(p *process, before, generation uint64) {
 		}
 	}
 	w.checkNoneRevived(p)
+	w.checkOwnLocks(p)
 	w.checkJournal(p)
 	w.checkWitnessed(p)
 	if raised {

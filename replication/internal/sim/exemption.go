@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
-	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/journal"
@@ -17,7 +16,6 @@ const (
 	exemptUntraceable exemption = iota
 	exemptUnreplicated
 	exemptUnrecorded
-	exemptUnrecordedLease
 	exemptUnaware
 	exemptRecovered
 	exemptUnprotected
@@ -25,13 +23,12 @@ const (
 )
 
 var exemptionNames = [numExemptions]string{
-	exemptUntraceable:     "untraceable lock",
-	exemptUnreplicated:    "unreplicated lock",
-	exemptUnrecorded:      "unrecorded lock",
-	exemptUnrecordedLease: "unrecorded lease",
-	exemptUnaware:         "unaware host",
-	exemptRecovered:       "recovered quorum",
-	exemptUnprotected:     "no standby in sync",
+	exemptUntraceable:  "untraceable lock",
+	exemptUnreplicated: "unreplicated lock",
+	exemptUnrecorded:   "unrecorded lock",
+	exemptUnaware:      "unaware host",
+	exemptRecovered:    "recovered quorum",
+	exemptUnprotected:  "no standby in sync",
 }
 
 // exempt records that the run has used an exemption.
@@ -67,19 +64,11 @@ func (w *world) isUnrecorded(l *witnessed) bool {
 	})
 }
 
-// hasUnrecordedLease reports whether the host has answered the lock, and has then lost its power before its
-// manifest named a lease as long. The host's doubt can end before such a lock.
-func (l *witnessed) hasUnrecordedLease(h *host) bool {
-	wasOnlyKeeper := l.from != nil && l.from.host == h && len(l.keepers) == 1
-	return wasOnlyKeeper && l.from.storedLease != 0 && l.from.storedLease < l.lease()
-}
-
 // storedManifest has the fields of a manifest that tell a restart what it may lack.
 type storedManifest struct {
-	Locks     string
-	Followed  uint64
-	Lineage   copies.Lineage
-	UsedLease time.Duration
+	Locks    string
+	Followed uint64
+	Lineage  copies.Lineage
 }
 
 // manifest reads the manifest regardless of the disk's faults. A missing or damaged one is empty.

@@ -104,6 +104,7 @@ func (w *world) acceptLossSoon(p *process) {
 			if doubt == nil || !w.mayHaveLostLocks() || !doubt.Waits() && w.quorum == nil {
 				return
 			}
+			w.restartModel.crashed = nil
 			_, _ = p.node.Recover(replication.RecoveryRequest{}) // A standby refuses, and a starting node needs two.
 			if p.node.Status().Doubt == nil {
 				w.noteLossReported(doubt, p.host)

@@ -99,8 +99,6 @@ type process struct {
 	manifestFailed bool
 	// stateFailed is set once the node has said that it cannot write its state file.
 	stateFailed bool
-	// storedLease is the longest lease that the manifest named after the power loss that ended the process, or 0.
-	storedLease time.Duration
 	// pauseUnnoticed is set from the end of a long pause until the node detects the pause.
 	pauseUnnoticed bool
 	term           *term
@@ -347,6 +345,7 @@ func (h *host) crash(powerLoss bool) {
 			h.w.plan.unprotected = true
 			h.w.exempt(exemptUnprotected)
 		}
+		h.w.noteCrash(p)
 		p.saveHistory(false)
 		p.end()
 		p.dropConnections(powerLoss)
@@ -358,9 +357,6 @@ func (h *host) crash(powerLoss bool) {
 		h.powerLosses++
 		h.loseStorageWrites()
 		h.disk.lossy = h.disk.lossy || h.options.Journal != replication.JournalFsync
-		if p != nil {
-			p.storedLease = h.disk.manifest().UsedLease
-		}
 	}
 }
 

@@ -260,6 +260,6 @@ var corpus = func() (seeds []uint64) {
 		1798316654629276345,
 		// A node became active on a hanging disk, and crashed. The simulator wrongly rejected the doubt.
 		187872481325049,
-		// The power failed before the manifest had the first long lease, which leaves an unrecorded lease.
+		// The power failed before the manifest had the first long lease.
 		900000174)
 }()

@@ -47,6 +47,7 @@ func (s *story) dropsGapLease(args []string) { s.node(args[0]).dropsGapLease = t
 func (s *story) operatorRecovers(args []string) {
 	p := s.running(args[0])
 	p.call(func() {
+		s.w.restartModel.crashed = nil
 		if _, err := p.node.Recover(replication.RecoveryRequest{}); err != nil {
 			s.fail("%v", err)
 		}

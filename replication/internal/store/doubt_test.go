@@ -55,46 +55,47 @@ func (h *journalHost) restart() {
 	h.start()
 }
 
-func TestDefaultModeServesAfterLossAndReportsItUntilRecovery(t *testing.T) {
+func TestNodeWithJournalOffServesAfterLossAndReportsItUntilRecovery(t *testing.T) {
 	t.Parallel()
-	for name, lose := range losses {
-		hosttest.BubbleRun(t, name, func(t *testing.T) {
-			h := hostAfterLoss(t, replication.JournalOn, lose)
-			h.Connect().Acquire("60", "last")
-			time.Sleep(2 * time.Minute)
-			h.restart()
-			if d := h.Node.Status().Doubt; d == nil || d.Waits() || !h.Warned("locks-in-doubt") {
-				t.Fatalf("got the doubt %+v and the warnings %q", d, h.Warnings())
-			}
-			if _, err := h.Node.Recover(replication.RecoveryRequest{}); err != nil {
-				t.Fatal(err)
-			}
-			synctest.Wait()
-			h.image().withoutPower().expect(t)
-			if _, err := h.Node.Recover(replication.RecoveryRequest{}); !errors.Is(err, replication.ErrCannotRecover) {
-				t.Errorf("got %v from a second recovery", err)
-			}
-		})
-	}
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hostAfterLoss(t, replication.JournalOff, func(*memdisk.Dir) {})
+		h.Connect().Acquire("60", "last")
+		time.Sleep(2 * time.Minute)
+		h.setMode(replication.JournalOn)
+		h.restart()
+		if d := h.Node.Status().Doubt; d == nil || d.Waits() || !h.Warned("locks-in-doubt") {
+			t.Fatalf("got the doubt %+v and the warnings %q", d, h.Warnings())
+		}
+		if _, err := h.Node.Recover(replication.RecoveryRequest{}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		h.image().withoutPower().expect(t)
+		if _, err := h.Node.Recover(replication.RecoveryRequest{}); !errors.Is(err, replication.ErrCannotRecover) {
+			t.Errorf("got %v from a second recovery", err)
+		}
+	})
 }
 
-func TestFsyncGrantsNothingForTheLongestLeaseAfterLoss(t *testing.T) {
+func TestNodeGrantsNothingForTheLongestLeaseAfterLoss(t *testing.T) {
 	t.Parallel()
-	for name, lose := range losses {
-		hosttest.BubbleRun(t, name, func(t *testing.T) {
-			h := hostAfterLoss(t, replication.JournalFsync, lose)
-			h.expectNoGrant()
-			// The lost lock outlasts the new max_lease.
-			h.Options.MaxLease, h.Options.Journal = time.Minute/2, replication.JournalOn
-			h.restart()
-			time.Sleep(time.Minute - time.Second)
-			if h.Node.Serving() {
-				t.Error("the node serves before the lease has passed")
-			}
-			time.Sleep(3 * time.Second)
-			h.Connect().Acquire("30", "last")
-			h.image().expect(t, "last")
-		})
+	for _, mode := range []replication.JournalMode{replication.JournalOn, replication.JournalFsync} {
+		for name, lose := range losses {
+			hosttest.BubbleRun(t, mode.String()+"/"+name, func(t *testing.T) {
+				h := hostAfterLoss(t, mode, lose)
+				h.expectNoGrant()
+				// The lost lock outlasts the new max_lease.
+				h.Options.MaxLease, h.Options.Journal = time.Minute/2, replication.JournalOn
+				h.restart()
+				time.Sleep(time.Minute - time.Second)
+				if h.Node.Serving() {
+					t.Error("the node serves before the lease has passed")
+				}
+				time.Sleep(3 * time.Second)
+				h.Connect().Acquire("30", "last")
+				h.image().expect(t, "last")
+			})
+		}
 	}
 }
 
@@ -102,13 +103,12 @@ func TestWaitCoversEarlierMaxLeaseUntilThatHasPassed(t *testing.T) {
 	t.Parallel()
 	for uptime, want := range map[time.Duration]time.Duration{time.Minute: 5 * time.Minute, 6 * time.Minute: time.Minute} {
 		hosttest.Bubble(t, func(t *testing.T) {
-			h := newJournalHost(t, replication.JournalOn)
+			h := newJournalHost(t, replication.JournalOff)
 			h.Options.MaxLease = 5 * time.Minute
 			h.start().Options.MaxLease = time.Minute
 			h.Reload()
 			time.Sleep(uptime)
 			h.Kill()
-			losses["a missing snapshot"](h.disk)
 			h.Options.Journal = replication.JournalFsync
 			if got := h.start().Node.Status().Doubt; got == nil || got.Wait != want {
 				t.Errorf("after %s: got the doubt %+v, want a wait of %s", uptime, got, want)
@@ -194,7 +194,7 @@ func TestOnlyUnsyncedJournalIsInDoubtAfterReboot(t *testing.T) {
 		}
 		next := h.image().withoutPower().host(t)
 		next.reboots++
-		if d := next.start().Node.Status().Doubt; (d != nil) != c.inDoubt || !next.Node.Serving() {
+		if d := next.start().Node.Status().Doubt; (d != nil) != c.inDoubt || next.Node.Serving() == c.inDoubt {
 			t.Errorf("%+v: got the doubt %+v", c, d)
 		}
 	}

@@ -43,10 +43,10 @@ func HangText(path string) string { return fmt.Sprintf("the disk of %s does not 
 // Stalled reports whether the disk keeps replies from leaving.
 func (r *Recorder) Stalled() bool { return r.stale.Load() || r.hangs() }
 
-// hangs reports whether a write hangs, or a snapshot for which the next write has to wait.
+// hangs reports whether a write or a sync hangs, or a snapshot for which the next write has to wait.
 func (r *Recorder) hangs() bool {
 	awaitsSnapshot := r.overfull.Load() || r.unopened.Load()
-	return r.writeMu.hangs() || (awaitsSnapshot && r.compaction.hangs())
+	return r.writeMu.hangs() || r.syncing.hangs() || (awaitsSnapshot && r.compaction.hangs())
 }
 
 // snapshotTime is how long a healthy disk may take for each lock of a snapshot.
@@ -61,6 +61,7 @@ func (r *Recorder) watchDisk() {
 	}
 
 	r.writeMu.watch(now, limit)
+	r.syncing.watch(now, limit)
 	r.compaction.watch(now, snapshotLimit)
 	if r.hangs() {
 		r.env.RepeatLog().Error("the disk does not answer: this node grants no locks", zap.String("event", "disk-stalled"), zap.String("directory", r.dir.Path("")))

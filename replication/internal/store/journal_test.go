@@ -129,7 +129,11 @@ func TestTokensGrowAcrossCrashesWhateverTheClock(t *testing.T) {
 		h.Storage.Put("generation", "2000000000") // Decades ahead of the clock.
 		var last uint64
 		for round := range 4 {
-			token := nodetest.ParseToken(t, h.start().Connect().Acquire("600", fmt.Sprint("k", round)))
+			h.start()
+			if round == 0 { // The generation in the storage shows that the node has lost its directory.
+				h.acceptLoss()
+			}
+			token := nodetest.ParseToken(t, h.Connect().Acquire("600", fmt.Sprint("k", round)))
 			if token <= last {
 				t.Errorf("start %d: got token %d after %d", round, token, last)
 			}
@@ -202,14 +206,14 @@ func TestRepeatedCrashesDuringStartLoseNothing(t *testing.T) {
 	})
 }
 
-func TestOnlyFsyncWaitsForTheDiskOncePerBatch(t *testing.T) {
+func TestOnlyFsyncWaitsForTheDiskOncePerBatchOfShortLeases(t *testing.T) {
 	t.Parallel()
 	for mode, want := range map[replication.JournalMode]int{replication.JournalOn: 0, replication.JournalFsync: 1} {
 		hosttest.BubbleRun(t, mode.String(), func(t *testing.T) {
 			h := newJournalHost(t, mode).start()
 			c := h.Connect()
 			churnKey(c, "first of its lease", 1)
-			synctest.Wait() // The manifest gets that lease in the background.
+			synctest.Wait()
 			before := h.disk.Syncs()
 			var writes atomic.Int64
 			h.disk.Before(func(op, name string) {
@@ -218,11 +222,11 @@ func TestOnlyFsyncWaitsForTheDiskOncePerBatch(t *testing.T) {
 				}
 			})
 
-			c.Send("A 600 try a", "A 600 try b", "A 600 try c")
+			c.Send("A 60 try a", "A 60 try b", "A 60 try c")
 			for range 3 {
 				c.Receive()
 			}
-			c.Call("A 600 try a")
+			c.Call("A 60 try a")
 			if got := h.disk.Syncs() - before; got != want {
 				t.Errorf("journal %s: got %d syncs, want %d", mode, got, want)
 			}
@@ -414,6 +418,7 @@ func TestDamagedJournalFileIsSetAsideAndNamed(t *testing.T) {
 		if !next.Warned("journal-damaged") || named.Len() != 1 || !bytes.Equal(next.disk.Files()[name+".unreadable"], file) {
 			t.Errorf("%s was not set aside and named; got the warnings %q", name, next.Warnings())
 		}
+		next.acceptLoss()
 		next.Connect().Acquire("600", "new")
 		expectKeys(t, next.image().host(t).start().Node, append(kept, "new")...)
 	}

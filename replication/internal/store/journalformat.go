@@ -125,10 +125,10 @@ type ShardImage struct {
 	Entries uint64
 }
 
-func appendShard(buf []byte, image ShardImage, t *lockcore.Table) []byte {
+func appendShard(buf []byte, image ShardImage, t *lockcore.Table, content content) []byte {
 	buf = appendNumbers(append(buf, kindShard), uint64(image.Shard), uint64(image.At), image.Entries)
 	t.Snapshot(image.At, func(h *lockcore.Held) { buf = oplog.AppendHeld(buf, h) }, func(w *lockcore.Waiting) {
-		if w.Survives() {
+		if content == withWaiters && w.Survives() {
 			buf = oplog.AppendWaiting(buf, w)
 		}
 	})

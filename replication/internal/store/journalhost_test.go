@@ -13,6 +13,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/memstorage"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // journalHost is a host whose node has a journal in memory.
@@ -180,4 +181,20 @@ func (h *journalHost) fillDisk() {
 func (h *journalHost) freeDisk() {
 	h.disk.Fill(false)
 	h.Storage.Repair()
+}
+
+// afterPowerLoss returns a started host whose machine has restarted with only the synced writes.
+func (h *journalHost) afterPowerLoss() *journalHost {
+	next := h.image().withoutPower().host(h.TB)
+	next.reboots = h.reboots + 1
+	return next.start()
+}
+
+// acceptLoss ends the wait of a node in doubt.
+func (h *journalHost) acceptLoss() {
+	h.TB.Helper()
+	if _, err := h.Node.Recover(replication.RecoveryRequest{}); err != nil {
+		h.TB.Fatal(err)
+	}
+	poll.Until(h.TB, "the node serves", h.Node.Serving)
 }

@@ -48,6 +48,22 @@ func TestManifestWithPeersStaysReadable(t *testing.T) {
 	}
 }
 
+func TestManifestOfAnOpenJournalStaysReadable(t *testing.T) {
+	t.Parallel()
+	sample := manifestMagic + `{"Floor":9,"Locks":"unsynced","Boot":5,"Home":{"Boot":5,"Inode":77,"Path":1234},` +
+		`"LongestLease":7200000000000,"UnsyncedLease":60000000000}`
+	want := manifest{
+		Floor: 9, Locks: locksUnsynced, Boot: 5, Home: home{Boot: 5, Inode: 77, Path: 1234},
+		LongestLease: 2 * time.Hour, UnsyncedLease: time.Minute,
+	}
+	if got, err := decodeManifest([]byte(sample)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if got := string(want.encode()); got != sample {
+		t.Errorf("got %q, want %q", got, sample)
+	}
+}
+
 // A node that later leaves the quorum would otherwise look for the peers of its earlier cluster.
 func TestJoiningAQuorumForgetsThePeersAlsoAfterARestart(t *testing.T) {
 	t.Parallel()

@@ -134,7 +134,7 @@ func TestBootClockAgesLeasesUntilTheMachineRestarts(t *testing.T) {
 func TestWaitingDoubtReplacesAServingOne(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
-		h := hostAfterLoss(t, replication.JournalOn, losses["a missing snapshot"])
+		h := hostAfterLoss(t, replication.JournalOff, losses["a missing snapshot"])
 		h.setMode(replication.JournalFsync)
 		h.Connect().Acquire("60", "last")
 		h.Kill()
@@ -163,18 +163,18 @@ func TestJournalStaysUnsyncedOverAReload(t *testing.T) {
 	})
 }
 
-func TestLockWhoseReleaseAPowerLossTookIsHeldAgain(t *testing.T) {
+func TestShortLockWhoseReleaseAPowerLossTookIsHeldUntilTheWaitAndTheFloorHavePassed(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
 		h := newJournalHost(t, replication.JournalOn).start()
-		token := h.Connect().Acquire("600", "k")
+		token := h.Connect().Acquire("60", "k")
 		h.restart()
 		h.Connect().Call("R " + token + " k")
-		next := h.image().withoutPower().host(t).start()
+		next := h.afterPowerLoss()
 
-		time.Sleep(599 * time.Second)
+		time.Sleep(59 * time.Second)
 		expectKeys(t, next.Node, "k")
-		time.Sleep(2 * time.Second)
+		time.Sleep(7 * time.Second)
 		expectKeys(t, next.Node)
 	})
 }

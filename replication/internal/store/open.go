@@ -88,7 +88,12 @@ func (s *Store) Open(ctx context.Context, dir journal.Dir, budget journal.Budget
 }
 
 func (s *Store) readDir(f *Found, dir journal.Dir, budget journal.Budget) error {
-	slots, err := f.read(WithProgress(dir, s.Journal.noteProgress))
+	// Only a write takes descriptors, so a start that fails leaves none.
+	held := dir
+	if h := journal.Hold(dir, manifestName); h != nil {
+		held = h
+	}
+	slots, err := f.read(WithProgress(held, s.Journal.noteProgress))
 	if err != nil {
 		s.env.Log().Error("cannot read the journal: this node does not start; check the owner and permissions of its files",
 			zap.String("event", "journal-not-read"), zap.Error(err))
@@ -107,7 +112,7 @@ func (s *Store) readDir(f *Found, dir journal.Dir, budget journal.Budget) error 
 			zap.String("directory", dir.Path("")), zap.Int("bytes", c.Torn))
 	}
 
-	s.Journal.useDir(dir, slots, budget, exists)
+	s.Journal.useDir(held, slots, budget, exists)
 	return nil
 }
 

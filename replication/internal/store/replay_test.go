@@ -55,7 +55,7 @@ func sampleJournal(tb testing.TB) journal.Contents {
 	c := journal.Contents{Snapshot: [][]byte{head{stampAt(8, 0), 100}.appendTo(nil), bounds{946684800, 946684801}.appendTo(nil)}}
 	for i := range shards.Count {
 		set.At(i).Replay(func(t *lockcore.Table) {
-			c.Snapshot = append(c.Snapshot, appendShard(nil, ShardImage{i, stampAt(9, 0).at, 106}, t))
+			c.Snapshot = append(c.Snapshot, appendShard(nil, ShardImage{i, stampAt(9, 0).at, 106}, t, withWaiters))
 		})
 	}
 	c.Log = [][]byte{first, bounds{946684801, 946684802}.appendTo(nil), batchOf(stampAt(20, 11),

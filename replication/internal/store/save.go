@@ -132,4 +132,5 @@ func (s *Store) Close() {
 	if written {
 		exportNotes(s.Journal.dir, s.manifest.get())
 	}
+	s.Journal.releaseDir()
 }

@@ -71,7 +71,8 @@ func (o *Outbox) awaitsJournal() bool {
 		o.noteWrite()
 		write = max(write, o.write)
 	}
-	return write != 0 && !o.shared.Journal.Written(write)
+	lacksWrite := write != 0 && !o.shared.Journal.Written(write)
+	return lacksWrite || o.shared.lacksSync(o.sync)
 }
 
 // maxInlineFlushes is how many outboxes Release writes itself. A goroutine for each of the others

@@ -20,14 +20,10 @@ type commitQueue struct {
 // awaitDisk writes the taken replies of an outbox once the journal has their decisions.
 func (s *Shared) awaitDisk(o *Outbox) {
 	q := &s.commits
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.waiting = append(q.waiting, o)
-	if q.running {
+	if !q.add(o) {
 		return
 	}
 
-	q.running = true
 	if q.errand == nil {
 		q.errand = s.commitAsErrand
 	}
@@ -52,7 +48,38 @@ func (s *Shared) runCommits() {
 // commitUpTo waits for the write that an outbox needs, and sends all replies that it covers.
 func (s *Shared) commitUpTo(first *Outbox) {
 	s.Journal.CommitUpTo(first.taken.write)
-	ready := s.commits.remove(func(o *Outbox) bool { return o == first || s.Journal.Written(o.taken.write) })
+	s.commits.send(func(o *Outbox) bool { return o == first || s.Journal.Written(o.taken.write) })
+}
+
+func (s *Shared) lacksSync(write uint64) bool { return write != 0 && !s.Journal.Synced(write) }
+
+// awaitSync is like awaitDisk for replies that wait for a sync. It leaves no errand to the event loop, whose other
+// connections do not depend on that sync.
+func (s *Shared) awaitSync(o *Outbox) {
+	if s.syncs.add(o) {
+		s.Env.Go(s.runSyncs)
+	}
+}
+
+func (s *Shared) runSyncs() {
+	for first := s.syncs.first(); first != nil; first = s.syncs.first() {
+		s.Journal.SyncUpTo(first.taken.sync)
+		s.syncs.send(func(o *Outbox) bool { return o == first || s.Journal.Synced(o.taken.sync) })
+	}
+}
+
+// add queues an outbox, and reports whether the caller must start the queue's goroutine.
+func (q *commitQueue) add(o *Outbox) (mustRun bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = append(q.waiting, o)
+	mustRun, q.running = !q.running, true
+	return mustRun
+}
+
+// send writes the taken replies of the outboxes that are ready.
+func (q *commitQueue) send(isReady func(*Outbox) bool) {
+	ready := q.remove(isReady)
 	for _, o := range ready {
 		o.tryWriteTaken()
 	}

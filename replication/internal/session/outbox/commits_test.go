@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/internal/eventloop"
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quota"
 	"github.com/caddylock/caddylock/replication/internal/service"
@@ -28,6 +29,10 @@ func (d *slowDisk) NextWrite() uint64         { return d.begun.Load() + 1 }
 func (d *slowDisk) Written(write uint64) bool { return d.finished.Load() >= write }
 func (d *slowDisk) CommitWaits() bool         { return true }
 func (d *slowDisk) CommitTime() time.Duration { return 0 }
+
+func (d *slowDisk) SyncFor(*lockcore.Effect) uint64 { return 0 }
+func (d *slowDisk) Synced(uint64) bool              { return true }
+func (d *slowDisk) SyncUpTo(uint64) bool            { return true }
 
 func (d *slowDisk) CommitUpTo(write uint64) bool {
 	if !d.Written(write) {

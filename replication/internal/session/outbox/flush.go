@@ -33,6 +33,8 @@ func (o *Outbox) takeNext(mayCommit bool) bool {
 	switch journal := o.shared.Journal; {
 	case o.taken.data == nil:
 		o.unlockWrites()
+	case o.taken.decided && o.shared.lacksSync(o.taken.sync):
+		o.shared.awaitSync(o)
 	case o.taken.decided && (!mayCommit || journal.CommitWaits()) && !journal.Written(o.taken.write):
 		o.shared.awaitDisk(o)
 	default:

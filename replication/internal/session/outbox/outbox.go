@@ -38,7 +38,9 @@ type Shared struct {
 	// The padding keeps writes to the rest from evicting the fields above from the caches of all cores.
 	_            cpu.CacheLinePad
 	BytesWritten atomic.Uint64
-	commits      commitQueue
+	// commits has the outboxes that wait for a write, and syncs those that wait for a sync. The first never
+	// wait behind the second.
+	commits, syncs commitQueue
 }
 
 // Committer is the part of the journal that replies wait for.
@@ -53,6 +55,12 @@ type Committer interface {
 	CommitWaits() bool
 	// CommitTime estimates how long it would wait.
 	CommitTime() time.Duration
+
+	// SyncFor returns the number of a write that must also be synced before the reply to an effect leaves, or 0.
+	SyncFor(e *lockcore.Effect) uint64
+	// Synced and SyncUpTo are like Written and CommitUpTo for that number.
+	Synced(write uint64) bool
+	SyncUpTo(write uint64) bool
 }
 
 // Listener is the connection that owns an outbox. Its methods must not block.
@@ -84,6 +92,8 @@ type Outbox struct {
 	write uint64
 	// takenWrite is the same for the last replies that a writer has taken.
 	takenWrite uint64
+	// sync is the last write that must be synced for a reply, or 0.
+	sync uint64
 	// writing reports whether a writer has taken bytes, and has yet to look for more.
 	writing bool
 	// recentlyUsed reports whether anything was written since the last Housekeep.
@@ -138,6 +148,19 @@ func (o *Outbox) NoteDecision() {
 	o.decided, o.write = true, 0
 }
 
+// NoteLease makes the next replies wait for a sync, if the journal wants one for the effect. Call it before adding
+// a reply that tells of the effect.
+func (o *Outbox) NoteLease(e *lockcore.Effect) {
+	if o.shared.Journal == nil {
+		return
+	}
+	if write := o.shared.Journal.SyncFor(e); write != 0 {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.sync = max(o.sync, write)
+	}
+}
+
 // EndBatch ties the queued replies to the journal's next write. Otherwise they would also wait for
 // what other event loops decide until the flush, and each connection would cause a write of its own.
 func (o *Outbox) EndBatch() {
@@ -186,6 +209,8 @@ type replies struct {
 	// decided reports whether they wait for the journal's write with the given number.
 	decided bool
 	write   uint64
+	// sync is the write that must be synced too, or 0.
+	sync uint64
 }
 
 // take removes the bytes that may be written now, or returns nil. The caller holds writeLock.
@@ -194,9 +219,14 @@ func (o *Outbox) take() []byte { return o.commit(o.takeQueued()) }
 // commit returns the bytes once the journal has their decisions. If that fails, or if the replies were
 // dropped meanwhile, it ends the connection and returns nil.
 func (o *Outbox) commit(r replies) []byte {
-	if !r.decided || o.shared.Journal.CommitUpTo(r.write) && !o.dropped.Load() {
+	if !r.decided {
 		return r.data
 	}
+	journal := o.shared.Journal
+	if journal.CommitUpTo(r.write) && (r.sync == 0 || journal.SyncUpTo(r.sync)) && !o.dropped.Load() {
+		return r.data
+	}
+
 	o.mu.Lock()
 	o.discard()
 	o.mu.Unlock()
@@ -229,7 +259,7 @@ func (o *Outbox) takeQueued() (r replies) {
 	}
 	o.noteWrite()
 	o.takenWrite = o.write
-	r.decided, r.write = o.decided && o.shared.Journal != nil, o.write
+	r.decided, r.write, r.sync = o.decided && o.shared.Journal != nil, o.write, o.sync
 	o.decided, o.recentlyUsed = o.decided && len(o.buf) > 0, true
 	return r
 }

@@ -1,0 +1,5 @@
+package env
+
+import "golang.org/x/sys/unix"
+
+func readBootID() ([]byte, error) { return unix.SysctlRaw("kern.bootsessionuuid") }

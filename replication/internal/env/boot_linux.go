@@ -1,0 +1,5 @@
+package env
+
+import "os"
+
+func readBootID() ([]byte, error) { return os.ReadFile("/proc/sys/kernel/random/boot_id") }
