@@ -3,6 +3,7 @@ package requestlock
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"runtime/debug"
 	"sync"
@@ -51,7 +52,7 @@ func ServeDetached(w http.ResponseWriter, r *http.Request, serve func(http.Respo
 		defer func() {
 			cause := recover()
 			if cause != nil && cause != http.ErrAbortHandler { // It may have no one to go to.
-				warn("a handler panicked", zap.Any("cause", cause), zap.ByteString("stack", debug.Stack()))
+				warn("a handler panicked", zap.String("cause", fmt.Sprint(cause)), zap.ByteString("stack", debug.Stack()))
 			}
 			done <- result{err, cause}
 		}()
