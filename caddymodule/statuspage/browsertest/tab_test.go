@@ -64,6 +64,8 @@ var (
 	laptop  = screen{1100, 700, "light"}
 	tablet  = screen{820, 1100, "light"}
 	phone   = screen{390, 844, "dark"}
+	// smallPhone is the narrowest screen that the page supports.
+	smallPhone = screen{320, 568, "light"}
 )
 
 // tab is a tab of the browser.

@@ -1,5 +1,6 @@
 import { client, heldBy, noteOf } from "./clients.js";
-import { count, duration, element, textWithKeys, visibleKey } from "./format.js";
+import { count, duration, element, visibleKey } from "./format.js";
+import { phrase } from "./phrases.js";
 import { forceRelease, forceReleaseThrough, removeWaiter } from "./server.js";
 
 // What an operator can do to a key. Each question names its target, because the key may have changed hands.
@@ -12,14 +13,24 @@ const release = { label: "Force-release", goneText: "The holder has changed. Not
 const keyName = (key) => element("b", { className: "key" }, ...visibleKey(key));
 
 /**
+ * holdsOf returns a key's newest hold, and those on the current page of its holders.
+ * @param {api.Detail} lock
+ * @returns {Partial<api.Hold>[]}
+ */
+const holdsOf = (lock) => [lock, ...lock.holds ?? []];
+
+/**
+ * releaseOfAll needs the first page of holders, because the oldest shows whether any target is left.
  * @param {api.Detail & api.Hold} lock
  * @returns {Action}
  */
 export const releaseOfAll = (lock) => ({
 	...release,
 	question: ["Force-release ", keyName(lock), ` from all ${count(lock.holders ?? 1, "holder")}?`],
-	consequence: ["The holders are not notified and may keep working until their next renewals fail. Clients that get the key from now on keep it."],
-	applies: (now) => Boolean(now?.holder),
+	consequence: () => ["The holders are not notified and may keep working until their next renewals fail. Clients that get the key from now on keep it."],
+	applies: (now) => holdsOf(now).some(({ token }) => token && BigInt(token) <= BigInt(lock.token)),
+	doubtText: "The locks may have been released.",
+	ended: [`The locks of all ${count(lock.holders ?? 1, "holder")} have ended.`],
 	async perform() {
 		const { released } = await forceReleaseThrough(lock, lock.token);
 		return [`Released ${count(released, "lock")}.`];
@@ -34,8 +45,10 @@ export const releaseOfAll = (lock) => ({
 export const releaseOf = (lock, hold) => ({
 	...release,
 	question: ["Force-release ", keyName(lock), ", held by ", ...heldBy(hold, { inFull: true }), lock.holds ? `, with token ${hold.token}?` : "?", ...noteOf(hold.holder)],
-	consequence: consequenceOfRelease(lock, hold),
-	applies: (now) => [now, ...now?.holds ?? []].some((other) => other?.token === hold.token),
+	consequence: (now) => consequenceOfRelease(now, holdsOf(now).find(({ token }) => token === hold.token) ?? hold),
+	applies: (now) => holdsOf(now).some(({ token }) => token === hold.token),
+	doubtText: "The lock may have been released.",
+	ended: ["The lock held by ", ...client(hold.holder, { inFull: true }), " has ended."],
 	async perform() {
 		await forceRelease(lock, hold.token);
 		return ["Released the lock held by ", ...heldBy(hold, { inFull: true }), "."];
@@ -44,11 +57,11 @@ export const releaseOf = (lock, hold) => ({
 
 /**
  * @param {api.Detail} lock
- * @param {api.Hold} hold
+ * @param {Partial<api.Hold>} hold
  */
-function consequenceOfRelease({ holders = 1, queue }, hold) {
-	const warning = hold.finished
-		? `This job has finished, and its lock ends by itself in ${duration(hold.lease_left)}. After a release, another machine can repeat the run. `
+function consequenceOfRelease({ holders = 1, queue }, { finished, lease_left: left = 0 }) {
+	const warning = finished
+		? `This job has finished, and its lock ends by itself in ${duration(left)}. After a release, another machine can repeat the run. `
 		: "The holder is not notified and may keep working until its next renewal fails. ";
 	if (holders > 1) {
 		return [warning, `${count(holders - 1, "other holder keeps", "other holders keep")} the key.`];
@@ -64,10 +77,12 @@ function consequenceOfRelease({ holders = 1, queue }, hold) {
  */
 export const removalOf = (key, waiter) => ({
 	label: "Remove",
-	question: ["Remove ", ...client(waiter, { inFull: true }), ", which waits for ", ...waiter.wants ? textWithKeys(waiter.wants.text) : [keyName(key)], "?", ...noteOf(waiter)],
-	consequence: ["Its acquire ends with an error, and the waiters behind it move up. No lock is released."],
-	applies: (now) => now?.queue.some(({ id }) => id === waiter.id) ?? false,
+	question: ["Remove ", ...client(waiter, { inFull: true }), ", which waits for ", ...waiter.wants ? phrase(waiter.wants.text) : [keyName(key)], "?", ...noteOf(waiter)],
+	consequence: () => ["Its acquire ends with an error, and the waiters behind it move up. No lock is released."],
+	applies: (now) => now.queue.some(({ id }) => id === waiter.id),
 	goneText: "That client no longer waits. Nothing was removed.",
+	doubtText: "The waiter may have been removed.",
+	ended: [...client(waiter, { inFull: true }), " has left the queue."],
 	async perform() {
 		await removeWaiter(key, waiter.id ?? "");
 		return ["Removed ", ...client(waiter, { inFull: true }), " from the queue."];

@@ -1,6 +1,6 @@
 import { lanesOf, rowsOf } from "./bars.js";
-import { client, noteOf } from "./clients.js";
-import { clock, count, duration, element } from "./format.js";
+import { client } from "./clients.js";
+import { clock, count, duration, element, prose } from "./format.js";
 import { timeTicks } from "./scales.js";
 
 // The drawing of a timeline: a lane for each client, with the holders above the waiters.
@@ -87,7 +87,7 @@ function barOf({ who, from, until, kind }) {
 	const when = length ? `${clock(new Date(from))} to ${clock(new Date(until))}, ${length}` : clock(new Date(from));
 	const bar = element("span", { className: `bar ${kind}`, title: `${element("span", {}, ...client(who, { inFull: true })).textContent}\n${labels[kind] ?? kind}: ${when}` }, element("span", {}, length));
 	if (who.note) {
-		bar.title += `\n${noteOf(who)[0].textContent}`;
+		bar.title += `\nNote: \u2068${prose(who.note).textContent}\u2069`; // A tooltip has no elements, so characters isolate the note.
 	}
 	bar.dataset.span = `${from} ${until}`;
 	return bar;

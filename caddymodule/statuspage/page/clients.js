@@ -1,4 +1,4 @@
-import { badge, element, visible } from "./format.js";
+import { badge, element, prose, visible } from "./format.js";
 
 /**
  * nameText quotes the name that a client chose, so that it cannot pass for an identity.
@@ -28,7 +28,7 @@ export function client({ identity, address, client: id, client_name: name }, { i
  */
 export function noteOf(owner) {
 	const note = owner?.note;
-	return note ? [element("small", { className: "aside reason", title: "The client's own note" }, "Note: ", ...visible(note))] : [];
+	return note ? [element("small", { className: "aside reason", title: "The client's own note" }, "Note: ", prose(note))] : [];
 }
 
 /** @param {api.Sharing} sharing */

@@ -2,7 +2,7 @@ import { releaseOf, releaseOfAll, removalOf } from "./actions.js";
 import { hasSeveralHolders, heldBy, noteOf } from "./clients.js";
 import { closest, findAs, within } from "./dom.js";
 import { duration, visible, visibleKey } from "./format.js";
-import { holdersQuery, resetHolders, showHolders, watchHolders } from "./holders.js";
+import { holdersQuery, resetHolders, rewindHolders, showHolders, watchHolders } from "./holders.js";
 import { nodeLink } from "./links.js";
 import { poll } from "./poll.js";
 import { looksLikePool, poolOf, poolsNote, showMembers } from "./pools.js";
@@ -124,20 +124,24 @@ function showFacts() {
 
 const refreshNow = poll(refresh, interval);
 
-/** @param {import("./prompt.js").Action} action */
-function ask(action) {
-	startPrompt(action);
+/**
+ * @param {import("./prompt.js").Action} action
+ * @param {api.Detail} now
+ */
+function ask(action, now) {
+	startPrompt(action, now);
 	showReleaseButton();
 }
 
 release.addEventListener("click", () => {
 	if (lock?.holder) {
-		ask(hasSeveralHolders(lock) ? releaseOfAll(lock) : releaseOf(lock, lock));
+		rewindHolders();
+		ask(hasSeveralHolders(lock) ? releaseOfAll(lock) : releaseOf(lock, lock), lock);
 	}
 });
-watchQueue((waiter) => lock && ask(removalOf(lock, waiter)));
+watchQueue((waiter) => lock && ask(removalOf(lock, waiter), lock));
 watchHolders({
-	onRelease: (hold) => lock && ask(releaseOf(lock, hold)),
+	onRelease: (hold) => lock && ask(releaseOf(lock, hold), lock),
 	onTurn() {
 		cancelPrompt();
 		refreshNow();

@@ -49,23 +49,25 @@ export const roleText = (role) => roleNames[role] ?? role;
 const units = [[86400, "d", 3600, "h"], [3600, "h", 60, "min"], [60, "min", 1, "s"]];
 
 /**
- * duration formats seconds with at most two units. A line cannot break between a number and its unit.
+ * duration formats seconds with at most two units, and drops the rest as the command does. A line cannot
+ * break between a number and its unit.
  * @param {number} seconds
  */
 export function duration(seconds) {
-	if (seconds < 0.0005) {
+	const milliseconds = Math.round(seconds * 1000);
+	if (milliseconds <= 0) {
 		return "0\u00a0s";
 	}
-	if (seconds < 1) {
-		return `${Math.round(seconds * 1000)}\u00a0ms`;
+	if (milliseconds < 1000) {
+		return `${milliseconds}\u00a0ms`;
 	}
-	if (seconds < 10) {
-		return `${seconds.toFixed(1)}\u00a0s`;
+	if (milliseconds < 10000) {
+		return `${(Math.floor(milliseconds / 100) / 10).toFixed(1)}\u00a0s`;
 	}
 	if (seconds >= 10 * 86400) {
 		return `${number(Math.floor(seconds / 86400))}\u00a0d`;
 	}
-	const whole = Math.round(seconds);
+	const whole = Math.floor(milliseconds / 1000);
 	for (const [size, unit, smaller, part] of units) {
 		if (whole >= size) {
 			const rest = Math.floor((whole % size) / smaller);
@@ -142,19 +144,37 @@ const invisible = /(?<=\p{M}{4})\p{M}+|[\p{C}\p{Zl}\p{Zp}\u115f\u1160\u3164\uffa
 // a/NAME/42 would otherwise read a/42/NAME.
 const nonASCII = /(\P{ASCII}+(?: \P{ASCII}+)*)/u;
 
+// disruptive matches the invisible characters that prose does not need: controls, line breaks, overrides
+// and isolates of the direction, and combining marks beyond the fourth.
+const disruptive = /(?<=\p{M}{4})\p{M}+|[\p{Cc}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/gu;
+
 /**
- * visible renders untrusted text as nodes.
+ * visible renders a key, a name or other untrusted text so that different texts look different.
  * @param {string} text
+ */
+export const visible = (text) => withCodes(text, invisible, isolated);
+
+/**
+ * prose renders untrusted sentences as they were written. They run in their own direction as a whole.
+ * @param {string} text
+ */
+export const prose = (text) => element("bdi", { className: "prose" }, ...withCodes(text, disruptive, (part) => [part]));
+
+/**
+ * withCodes shows the matches of a pattern as code points, and leaves the text between them to render.
+ * @param {string} text
+ * @param {RegExp} pattern
+ * @param {(part: string) => Child[]} render
  * @returns {Child[]}
  */
-export function visible(text) {
+function withCodes(text, pattern, render) {
 	const nodes = [];
 	let end = 0;
-	for (const match of text.matchAll(invisible)) {
-		nodes.push(...isolated(text.slice(end, match.index)), element("i", { className: "code" }, codes(match[0])));
+	for (const match of text.matchAll(pattern)) {
+		nodes.push(...render(text.slice(end, match.index)), element("i", { className: "code", dir: "ltr" }, codes(match[0])));
 		end = match.index + match[0].length;
 	}
-	nodes.push(...isolated(text.slice(end)));
+	nodes.push(...render(text.slice(end)));
 	return nodes;
 }
 
@@ -177,10 +197,10 @@ function breakable(part) {
 }
 
 /**
- * textWithKeys is like visible for a key, or for a phrase of the server that names one.
+ * keyText is like visible for a key, or for a text that names one.
  * @param {string} text
  */
-export const textWithKeys = (text) => visible(text).flatMap(breakable);
+export const keyText = (text) => visible(text).flatMap(breakable);
 
 /**
  * visibleKey renders a key as nodes. A key that is not valid UTF-8 is shown as bytes.
@@ -188,7 +208,7 @@ export const textWithKeys = (text) => visible(text).flatMap(breakable);
  */
 export function visibleKey(lock) {
 	if (!lock.key_bytes) {
-		return textWithKeys(lock.key);
+		return keyText(lock.key);
 	}
 	const nodes = [];
 	for (const [, text, bytes] of atob(lock.key_bytes).matchAll(/([\x21-\x7e]+)|([^\x21-\x7e]+)/g)) {

@@ -45,8 +45,13 @@ export function showHolders(lock, mayRelease) {
 	});
 }
 
-export function resetHolders() {
+// rewindHolders makes the next refresh show the first page.
+export function rewindHolders() {
 	cursors = [];
+}
+
+export function resetHolders() {
+	rewindHolders();
 	showHolders(null, false);
 }
 

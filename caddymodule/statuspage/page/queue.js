@@ -1,6 +1,7 @@
 import { client, isShared, kindBadge, noteOf } from "./clients.js";
 import { find, within } from "./dom.js";
-import { count, duration, element, noWaitersText, textWithKeys } from "./format.js";
+import { count, duration, element, noWaitersText } from "./format.js";
+import { phrase } from "./phrases.js";
 import { rowButton, showRows, watchRowButtons } from "./rows.js";
 
 // The queue in the dialog of a key or a pool. The server words what each waiter wants and what blocks it.
@@ -23,7 +24,7 @@ export function showQueue(lock) {
 	showRows(at("tbody"), rows, (waiter) => waiter.id ?? String(waiter.place), (waiter) => [
 		String(waiter.place),
 		[...client(waiter, { inFull: true }), ...showKinds ? kindBadge(waiter) : [], ...noteOf(waiter)],
-		[...textWithKeys(waiter.wants?.text ?? ""), ...obstacle(waiter)],
+		[...phrase(waiter.wants?.text ?? ""), ...obstacle(waiter)],
 		duration(waiter.waited),
 		waiter.wait_left === undefined ? "never" : `in ${duration(waiter.wait_left)}`,
 		mayRemove && waiter.id ? rowButton("Remove…", "waiter", waiter.id) : [],
@@ -48,7 +49,7 @@ function footnote(lock) {
  */
 export function obstacle(waiter) {
 	const text = waiter.away ? "disconnected, skipped" : waiter.blocked_by?.text;
-	return text ? [element("small", { className: "aside" }, ...textWithKeys(text))] : [];
+	return text ? [element("small", { className: "aside" }, ...phrase(text))] : [];
 }
 
 /**

@@ -1,5 +1,6 @@
 import { client, isShared, kindBadge, noteOf } from "./clients.js";
-import { badge, count, duration, element, textWithKeys, timestamp, visible, visibleKey } from "./format.js";
+import { badge, count, duration, element, timestamp, visible, visibleKey } from "./format.js";
+import { phrase } from "./phrases.js";
 import { encodeKey } from "./server.js";
 
 // The wording of the history's records, for its view and for a key's dialog.
@@ -136,7 +137,7 @@ function cause(record) {
 function causeLine(record, one) {
 	return element("div", {}, element("b", {}, duration(one.for)), " ", ...visible(one.text),
 		...one.who ? [" ", ...client(one.who)] : causeTimes(record, one),
-		...one.detail ? [", ", ...textWithKeys(one.detail)] : [],
+		...one.detail ? [", ", ...phrase(one.detail)] : [],
 		...noteOf(one.who));
 }
 
@@ -162,7 +163,7 @@ function causeTimes(record, { reason, times }) {
  */
 function lastBlocker({ reason, who, key = "", key_bytes: bytes, for: age = 0, take, text }) {
 	if (!who) {
-		return textWithKeys(text);
+		return phrase(text);
 	}
 	const claim = visibleKey({ key, key_bytes: bytes });
 	return reason === "holder"
@@ -176,7 +177,7 @@ function lastBlocker({ reason, who, key = "", key_bytes: bytes, for: age = 0, ta
  */
 function wish({ wants, place = 1 }) {
 	const parts = [wants?.take && `wanted ${wants.text}`, place > 1 && `place ${place} in the queue`].filter(Boolean);
-	return parts.length ? [element("small", { className: "aside" }, ...textWithKeys(parts.join(", ")))] : [];
+	return parts.length ? [element("small", { className: "aside" }, ...phrase(parts.join(", ")))] : [];
 }
 
 /** @type {Lookup} */

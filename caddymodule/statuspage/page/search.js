@@ -63,7 +63,7 @@ function showPath() {
 function fillForm() {
 	for (const field of [contains, holder]) {
 		const text = decodeKey(parameter(field.name));
-		if (field.value !== text) { // An assignment can interrupt a phone's keyboard in mid-word.
+		if (field.value.trim() !== text.trim()) { // An assignment can interrupt a phone's keyboard in mid-word.
 			field.value = text;
 		}
 	}
@@ -101,7 +101,7 @@ export function watchSelection(onChange) {
 	for (const field of [contains, holder]) {
 		field.addEventListener("input", () => {
 			revealKeys();
-			typed.set(field.name, encodeURIComponent(field.value));
+			typed.set(field.name, encodeURIComponent(field.value.trim()));
 			if (field === contains) { // A search covers all keys, and hides no match in a group.
 				typed.set("prefix", "");
 				typed.set("delimiter", "");

@@ -21,10 +21,6 @@ const past = find("#keys .past");
 export async function showSuggestions(entries) {
 	const { contains, prefix, holder } = selection();
 	const searched = contains || prefix;
-	const text = () => element("span", { className: "key" }, ...visible(decodeKey(searched)));
-	setChildren(suggestions, ...searched && !holder && !entries.length
-		? [element("a", { href: `#key=${searched}` }, "Open the timeline of ", text()), " · ", holderLink(searched, "Search the holders for ", text())]
-		: []);
 	const response = searched && !holder ? await requestHistory("history", queryOf({ contains, prefix, limit: maxRecords })).catch(() => null) : null;
 	if (contains !== selection().contains || prefix !== selection().prefix) {
 		return;
@@ -36,4 +32,9 @@ export async function showSuggestions(entries) {
 	const links = [...keys.values()].slice(0, maxKeys).flatMap((key, index) => [index ? ", " : "In the history: ", keyLink(key)]);
 	const isPartial = keys.size > maxKeys || response?.more || response?.unanswered?.length;
 	setChildren(past, ...links, links.length && isPartial ? ", and perhaps others" : "");
+
+	// The text may be only a part of a key, so it is offered as a key only if the history has nothing better.
+	const text = () => element("span", { className: "key" }, ...visible(decodeKey(searched)));
+	const timeline = links.length && !isPartial ? [] : [element("a", { href: `#key=${searched}` }, "Open the timeline of ", text()), " · "];
+	setChildren(suggestions, ...searched && !holder && !entries.length ? [...timeline, holderLink(searched, "Search the holders for ", text())] : []);
 }

@@ -1,6 +1,7 @@
 import { find, within } from "./dom.js";
-import { count, element, levelOf, textWithKeys, visible } from "./format.js";
+import { count, element, levelOf, visible } from "./format.js";
 import { keyLink } from "./links.js";
+import { phrase } from "./phrases.js";
 import { showItems } from "./rows.js";
 import { encodeKey } from "./server.js";
 import { setChildren } from "./update.js";
@@ -95,13 +96,13 @@ function fillRow(row, alike) {
 	row.dataset.level = levelOf(first.severity);
 	setChildren(find("summary", row),
 		element("span", { className: "severity" }, first.job ? "job" : first.severity), " ",
-		element("span", {}, ...textWithKeys(first.summary), repeats ? element("span", { className: "size" }, ` +\u00a0${repeats}\u00a0similar`) : null));
+		element("span", {}, ...phrase(first.summary), repeats ? element("span", { className: "size" }, ` +\u00a0${repeats}\u00a0similar`) : null));
 
 	const advice = new Set(alike.map((problem) => problem.advice).filter(Boolean));
 	setChildren(find("div", row),
 		...alike.flatMap(({ summary, detail }, index) => [
-			index ? element("p", {}, ...textWithKeys(summary)) : null,
-			...detail ? detail.split("\n").map((line) => element("samp", {}, ...visible(line.trim()))) : [],
+			index ? element("p", {}, ...phrase(summary)) : null,
+			...detail ? detail.split("\n").map((line) => element("samp", {}, ...phrase(line.trim()))) : [],
 		]),
 		...Array.from(advice, (text) => element("p", {}, element("b", {}, "What to do: "), ...visible(text))),
 		element("p", { className: "size" }, "The manual's troubleshooting page has this as ", element("code", {}, first.code), "."));

@@ -1,0 +1,198 @@
+package browsertest
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/nodetest"
+)
+
+// startOneNode starts a node whose raw clients need not ping.
+func startOneNode(t *testing.T) (cluster pages, node *clustertest.Node) {
+	t.Helper()
+	cluster = startPagesOf(t, clustertest.Config{Size: 1, Options: "client_timeout 1h"})
+	return cluster, cluster.Nodes[0]
+}
+
+// callAs sends requests as a client with this name, and returns once the node has decided or queued them.
+func callAs(t *testing.T, node *clustertest.Node, name, requests string) *nodetest.Caller {
+	t.Helper()
+	c := nodetest.Dial(t, node.Addr)
+	c.Call(fmt.Sprintf("H %s.web1.%022d 1", name, lastCaller.Add(1)))
+	for reply := c.Call(requests + "\nP"); reply != "P"; {
+		reply = c.Receive()
+	}
+	return c
+}
+
+var lastCaller atomic.Int64
+
+// proxyTo returns another URL for a page. onChange serves each DELETE, and can pass it on with forward.
+func proxyTo(t *testing.T, page string, onChange func(w http.ResponseWriter, forward func(http.ResponseWriter))) string {
+	t.Helper()
+	target, err := url.Parse(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := &httputil.ReverseProxy{
+		Rewrite:      func(r *httputil.ProxyRequest) { r.SetURL(target) },
+		Transport:    &http.Transport{DisableKeepAlives: true},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodDelete {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+		onChange(w, func(w http.ResponseWriter) { proxy.ServeHTTP(w, r) })
+	}))
+	t.Cleanup(server.Close)
+	return strings.Replace(page, target.Host, server.Listener.Addr().String(), 1)
+}
+
+func TestActionWhoseAnswerIsLostEndsWithItsTrueResult(t *testing.T) {
+	cluster, node := startOneNode(t)
+	var isCutOnce atomic.Bool
+	faults := map[string]string{
+		"cut": proxyTo(t, cluster.urls[node], func(_ http.ResponseWriter, forward func(http.ResponseWriter)) {
+			forward(httptest.NewRecorder())
+			panic(http.ErrAbortHandler)
+		}),
+		// The browser repeats the request by itself, and the node then refuses it.
+		"cut-once": proxyTo(t, cluster.urls[node], func(w http.ResponseWriter, forward func(http.ResponseWriter)) {
+			if isCutOnce.CompareAndSwap(false, true) {
+				forward(httptest.NewRecorder())
+				panic(http.ErrAbortHandler)
+			}
+			forward(w)
+		}),
+		"gateway": proxyTo(t, cluster.urls[node], func(w http.ResponseWriter, forward func(http.ResponseWriter)) {
+			forward(httptest.NewRecorder())
+			w.WriteHeader(http.StatusGatewayTimeout)
+		}),
+	}
+	browser := startBrowser(t)
+
+	for fault, page := range faults {
+		for action, c := range map[string]struct {
+			leases                  []string
+			button, outcome, holder string
+		}{
+			"one":    {[]string{"3600"}, "button[name=release]", "The lock held by “stuck on web1”", "“next"},
+			"all":    {[]string{"3600/2", "3600/2"}, "button[name=release]", "The locks of all 2 holders have ended.", "“next"},
+			"remove": {[]string{"3600"}, "#queue button", "has left the queue.", "“stuck"},
+		} {
+			t.Run(fault+"/"+action, func(t *testing.T) {
+				isCutOnce.Store(false)
+				key := fault + "." + action
+				for _, lease := range c.leases {
+					callAs(t, node, "stuck", "A "+lease+" 0 "+key)
+				}
+				callAs(t, node, "next", "A 3600 0 "+key)
+
+				p := open(t, browser, page+"#key="+key, desktop)
+				p.await("#queue", "“next")
+				p.click(c.button)
+				p.click("button[name=confirm]")
+				p.await(".outcome", c.outcome)
+				p.await("#key .holder", c.holder)
+				p.do(chromedp.WaitNotVisible(chromedp.CSS(".confirm")))
+			})
+		}
+	}
+}
+
+func TestActionThatNeverArrivedCanBeRepeated(t *testing.T) {
+	cluster, node := startOneNode(t)
+	var isCut atomic.Bool
+	isCut.Store(true)
+	page := proxyTo(t, cluster.urls[node], func(w http.ResponseWriter, forward func(http.ResponseWriter)) {
+		if isCut.Load() {
+			panic(http.ErrAbortHandler)
+		}
+		forward(w)
+	})
+	callAs(t, node, "stuck", "A 3600 0 k")
+
+	p := open(t, startBrowser(t), page+"#key=k", phone)
+	p.click("button[name=release]")
+	p.click("button[name=confirm]")
+	p.await(".outcome", "did not answer", "may have been released")
+	p.inspect("unanswered")
+	p.click("button[name=cancel]")
+	p.await(".outcome", "may have been released")
+
+	p.click("button[name=release]")
+	p.click("button[name=confirm]")
+	p.await(".outcome", "did not answer")
+	isCut.Store(false)
+	p.click("button[name=confirm]")
+	p.await(".outcome", "Released the lock held by “stuck")
+}
+
+func TestConfirmationNamesTheCurrentNextHolder(t *testing.T) {
+	cluster, node := startOneNode(t)
+	callAs(t, node, "stuck", "A 3600 0 k")
+	first := callAs(t, node, "first", "A#7 3600 0 k")
+	second := callAs(t, node, "second", "A#7 3600 0 k")
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#key=k", desktop)
+	p.click("button[name=release]")
+	p.await(".consequence", "The lock goes to “first")
+	first.Call("C#7 k")
+	p.await(".consequence", "The lock goes to “second")
+	second.Call("C#7 k")
+	p.await(".consequence", "The key becomes free.")
+	p.awaitFocus("button[name=cancel]")
+}
+
+func TestReleaseOfAllIsWithdrawnOnceThoseHoldersHaveLeft(t *testing.T) {
+	cluster, node := startOneNode(t)
+	c := newClient(t, cluster)
+	earlier := []*client.Lock{share(t, c, 1, client.Shared()), share(t, c, 1, client.Shared())}
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#key=doc", desktop)
+	p.click("button[name=release]")
+	p.await(".confirm", "from all 2 holders?")
+	share(t, c, 2, client.Shared())
+	for _, lock := range earlier {
+		if err := lock.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p.await(".outcome", "Nothing was released.")
+}
+
+func TestBothButtonsOfALongConfirmationAreInView(t *testing.T) {
+	cluster, node := startOneNode(t)
+	key := strings.Repeat("billing/exports/", 8) + "nightly"
+	note := url.PathEscape(strings.Repeat("Reserved for the customer demo. ", 15))
+	callAs(t, node, "gitlab-runner-deploy-production.sh", "A+note="+note+" 3600 0 "+key)
+	callAs(t, node, "gitlab-runner-deploy-production.sh", "A+note="+note+" 3600 0 "+key)
+
+	browser := startBrowser(t)
+	for _, s := range []screen{smallPhone, phone} {
+		p := open(t, browser, cluster.urls[node]+"#key="+reference(key), s)
+		for action, button := range map[string]string{"release": "button[name=release]", "remove": "#queue button"} {
+			p.click(button)
+			for _, name := range []string{"cancel", "confirm"} {
+				p.awaitTrue(fmt.Sprintf(`{
+					const box = document.querySelector("button[name=%s]").getBoundingClientRect(), view = document.querySelector("#key").getBoundingClientRect();
+					view.top <= box.top && box.bottom <= Math.min(view.bottom, innerHeight);
+				}`, name))
+			}
+			p.inspect(fmt.Sprintf("long-%s-%d", action, s.width))
+			p.click("button[name=cancel]")
+		}
+	}
+}
