@@ -109,14 +109,14 @@ func (a *adminClient) open(ctx context.Context, method, path string, query url.V
 	case err != nil && ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case err != nil:
-		return nil, a.unreachable(err)
+		return nil, lostAnswer{a.unreachable(err), err}
 	case resp.StatusCode < http.StatusMultipleChoices:
 		return resp.Body, nil
 	}
 	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {
-		return nil, cmp.Or(context.Cause(ctx), a.unreachable(err))
+		return nil, cmp.Or[error](context.Cause(ctx), lostAnswer{a.unreachable(err), err})
 	}
 
 	isPage, err := a.switchToPage(ctx, resp.StatusCode, body)
@@ -126,7 +126,11 @@ func (a *adminClient) open(ctx context.Context, method, path string, query url.V
 	if isPage {
 		return a.open(ctx, method, path, nil)
 	}
-	return nil, a.explain(resp.StatusCode, body)
+	err = a.explain(resp.StatusCode, body)
+	if resp.StatusCode >= http.StatusInternalServerError && apiMessage(body) == "" { // A proxy has given up.
+		err = lostAnswer{err, fmt.Errorf("status %d", resp.StatusCode)}
+	}
+	return nil, err
 }
 
 // send makes one request on a new connection, without a proxy. It sets the headers Host and Origin
@@ -186,7 +190,7 @@ func (a *adminClient) do(ctx context.Context, method, path string, query url.Val
 	case err != nil && ctx.Err() != nil:
 		return context.Cause(ctx)
 	case err != nil:
-		return a.badResponse(err)
+		return lostAnswer{a.badResponse(err), err}
 	case string(response) == "null": // Caddy answers so under /config/. It would read as an empty list.
 		return explainPage(a.address, http.StatusOK, "")
 	}
@@ -213,10 +217,12 @@ type deniedError string
 
 func (e deniedError) Error() string { return string(e) }
 
-// unreachable explains why a request got no response.
+// isNotHTTP reports whether a reply was in another protocol, which usually means that the address is a lock port.
 //
-// Reliance: The error for a reply that is not HTTP keeps its text. The error has no exported type, and
-// usually means that the address is a lock port. See TestPackageHTTPCallsALockReplyMalformed.
+// Reliance: That error keeps its text. It has no exported type. See TestPackageHTTPCallsALockReplyMalformed.
+func isNotHTTP(err error) bool { return strings.Contains(err.Error(), "malformed HTTP") }
+
+// unreachable explains why a request got no response.
 func (a *adminClient) unreachable(err error) error {
 	if a.pages != nil {
 		return a.pages.failure(a.address, err)
@@ -224,19 +230,26 @@ func (a *adminClient) unreachable(err error) error {
 	if strings.HasPrefix(a.address, "unix/") && errors.Is(err, os.ErrPermission) {
 		return cli.ExitErrorf(cli.ExitUnavailable, "cannot connect to caddy at %s: permission denied; run this with sudo or as caddy's user", a.address)
 	}
-	if strings.Contains(err.Error(), "malformed HTTP") {
+	if isNotHTTP(err) {
 		return cli.ExitErrorf(cli.ExitUnavailable, "%s is not Caddy's admin endpoint and may be a lock port; set the endpoint with --address or --config", a.address)
 	}
 	return cli.ExitErrorf(cli.ExitUnavailable, "cannot reach Caddy's admin endpoint at %s; check that Caddy is running, or set --address or --config (%w)", a.address, err)
 }
 
-// explain converts an error response to a message with an exit code.
-func (a *adminClient) explain(status int, response []byte) error {
+// apiMessage returns the message in an error response, or "" if something other than the API has answered.
+func apiMessage(response []byte) string {
 	var body struct {
 		Error string `json:"error"`
 	}
-	fromPlugin := json.Unmarshal(response, &body) == nil && body.Error != ""
-	if err := explainPage(a.address, status, body.Error); a.pages != nil && err != nil {
+	_ = json.Unmarshal(response, &body)
+	return body.Error
+}
+
+// explain converts an error response to a message with an exit code.
+func (a *adminClient) explain(status int, response []byte) error {
+	message := apiMessage(response)
+	fromPlugin := message != ""
+	if err := explainPage(a.address, status, message); a.pages != nil && err != nil {
 		if status == http.StatusUnauthorized && a.pages.tokenWithheld {
 			return cli.ExitErrorf(cli.ExitRefused, "the status page at %s %w, but %w; use https for every page, or trust the network with LOCK_TLS=false",
 				a.address, deniedError("needs a login"), settings.ErrCleartext)
@@ -249,12 +262,12 @@ func (a *adminClient) explain(status int, response []byte) error {
 		return err
 	}
 	if !fromPlugin {
-		body.Error = fmt.Sprintf("status %d", status)
+		message = fmt.Sprintf("status %d", status)
 	}
 	code := cli.ExitOther
 	switch status {
 	case http.StatusForbidden:
-		return cli.ExitErrorf(cli.ExitRefused, "caddy at %s: %w", a.address, deniedError(body.Error))
+		return cli.ExitErrorf(cli.ExitRefused, "caddy at %s: %w", a.address, deniedError(message))
 	case http.StatusConflict:
 		code = cli.ExitRefused
 	case http.StatusBadRequest:
@@ -265,18 +278,19 @@ func (a *adminClient) explain(status int, response []byte) error {
 		if !fromPlugin {
 			return cli.ExitErrorf(cli.ExitUnavailable, "caddy at %s does not include the lock plugin", a.address)
 		}
-		if strings.HasPrefix(body.Error, noSuchPath) {
+		if strings.HasPrefix(message, noSuchPath) {
 			return cli.ExitErrorf(cli.ExitOther, "caddy at %s %w", a.address, errUnknownPath)
 		}
 		code = cli.ExitNotHeld
 	}
-	return cli.ExitErrorf(code, "caddy at %s: %s", a.address, body.Error)
+	return cli.ExitErrorf(code, "caddy at %s: %s", a.address, message)
 }
 
 // forceRelease ends the lock with this key and token, and returns its last state.
 func (a *adminClient) forceRelease(ctx context.Context, key, token string) (*adminapi.Lock, error) {
 	released := new(adminapi.Lock)
-	if err := a.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "token": {token}}, released); err != nil {
+	doubt := fmt.Sprintf("the lock on %q may have been released; to try again without ending the next holder's lock, pass only the key and --token %s", key, token)
+	if err := a.change(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "token": {token}}, released, doubt); err != nil {
 		return nil, err
 	}
 	if released.Hold == nil {

@@ -110,7 +110,8 @@ func (f *forceRelease) release(ctx context.Context, args []string) error {
 // releaseThrough releases the holders up to a token, and so none that came after the confirmation.
 func (f *forceRelease) releaseThrough(ctx context.Context, key, token string) error {
 	var released adminapi.Released
-	if err := f.admin.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "through": {token}}, &released); err != nil {
+	doubt := fmt.Sprintf("the locks on %q may have been released; see '%s show' before you try again, because a holder with a token above %s is a new one", key, f.sys.Name, token)
+	if err := f.admin.change(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "through": {token}}, &released, doubt); err != nil {
 		return err
 	}
 	return newScreen(f.sys).print(fmt.Sprintf("force-released %s on %s\n", cli.Count(released.Count, "lock", "locks"), cli.QuoteKey(key)))

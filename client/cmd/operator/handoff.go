@@ -3,6 +3,7 @@ package operator
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -73,7 +74,8 @@ func (h *handoff) request(ctx context.Context, path string) (active string, err 
 	var answer struct {
 		Active string `json:"active"`
 	}
-	if err := h.admin.do(ctx, http.MethodPost, path, query, &answer); err != nil {
+	doubt := fmt.Sprintf("the node may have handed off or been drained; '%s status' shows which node is active", h.sys.Name)
+	if err := h.admin.change(ctx, http.MethodPost, path, query, &answer, doubt); err != nil {
 		return "", err
 	}
 	if answer.Active == "" {

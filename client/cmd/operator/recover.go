@@ -65,7 +65,11 @@ func (r *recovery) run(ctx context.Context, args []string) error {
 		return err
 	}
 	var result adminapi.Recovery
-	if err := r.admin.do(ctx, http.MethodPost, "/lock/recover", url.Values{"dry_run": {strconv.FormatBool(!r.yes)}}, &result); err != nil {
+	doubt := "the result is unknown; without --yes, nothing was changed"
+	if r.yes {
+		doubt = fmt.Sprintf("the node may have been recovered; see '%s status' before you recover this node or another", r.sys.Name)
+	}
+	if err := r.admin.change(ctx, http.MethodPost, "/lock/recover", url.Values{"dry_run": {strconv.FormatBool(!r.yes)}}, &result, doubt); err != nil {
 		return err
 	}
 	if result.Gone == nil || result.DryRun == r.yes {

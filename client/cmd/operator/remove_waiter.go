@@ -66,7 +66,8 @@ func (r *removeWaiter) run(ctx context.Context, args []string) error {
 	}
 
 	var removed adminapi.Waiter
-	err = r.admin.do(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "waiter": {id}}, &removed)
+	doubt := "the waiter may have been removed; to try again without removing another, pass its ID " + id
+	err = r.admin.change(ctx, http.MethodDelete, keyPath, url.Values{"key": {key}, "waiter": {id}}, &removed, doubt)
 	if cli.ExitCode(err) == cli.ExitNotHeld {
 		return fmt.Errorf("%w%s", err, r.poolHint(ctx, key))
 	}
