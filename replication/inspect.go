@@ -69,6 +69,12 @@ func (n *Node) Pools(may KeyFilter, limit int) (pools []Pool, more bool) {
 // may overlap, so a list of them can take far more memory than their locks.
 func (n *Node) AllPools(may KeyFilter) iter.Seq[Pool] { return n.shards.Pools.All(may) }
 
+// PoolsAfter is like AllPools for the pools whose names follow name, in the order of their names. That order
+// does not change with their waiters, so it suits a list with several pages.
+func (n *Node) PoolsAfter(may KeyFilter, name string) iter.Seq[Pool] {
+	return n.shards.Pools.After(may, name)
+}
+
 // PoolMembers returns the keys of the pool with this name, or nil if the node has not recently served it.
 func (n *Node) PoolMembers(name string) []string { return n.shards.Pools.Members(name) }
 

@@ -57,11 +57,11 @@ func parseListing(r *http.Request, maxLimit int, more ...string) (l replication.
 	if err != nil {
 		return l, err
 	}
-	after, err := cursor.DecodeString(p.Get("after"))
+	after, err := p.after()
 	if err != nil {
-		return l, errorf(http.StatusBadRequest, "invalid after %q; use the value from the previous page", p.Get("after"))
+		return l, err
 	}
-	l.Prefix, l.After = p.Get("prefix"), string(after)
+	l.Prefix, l.After = p.Get("prefix"), after
 	if holder := p.Get("holder"); holder != "" {
 		l.Holder = namedHolder(holder)
 	}

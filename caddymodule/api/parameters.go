@@ -45,6 +45,15 @@ func (p parameters) number(name string, fallback, limit int) (int, error) {
 	return number, nil
 }
 
+// after returns the last key or pool of the previous page, or "".
+func (p parameters) after() (string, error) {
+	last, err := cursor.DecodeString(p.Get("after"))
+	if err != nil {
+		return "", errorf(http.StatusBadRequest, "invalid after %q; use the value from the previous page", p.Get("after"))
+	}
+	return string(last), nil
+}
+
 // optionalBool returns nil if the parameter is absent.
 func (p parameters) optionalBool(name string) (*bool, error) {
 	switch text := p.Get(name); text {

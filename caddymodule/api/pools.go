@@ -19,12 +19,13 @@ const (
 // poolNode is a [Node] that knows pools.
 type poolNode interface {
 	AllPools(may replication.KeyFilter) iter.Seq[replication.Pool]
+	PoolsAfter(may replication.KeyFilter, name string) iter.Seq[replication.Pool]
 }
 
 var _ poolNode = (*replication.Node)(nil)
 
 func servePools(v *view, w http.ResponseWriter, r *http.Request) error {
-	p, err := parseParameters(r, "limit")
+	p, err := parseParameters(r, "limit", "after")
 	if err != nil {
 		return err
 	}
@@ -33,23 +34,36 @@ func servePools(v *view, w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 
-	pools, more := v.pools(limit)
-	return writeJSON(w, adminapi.Pools{Source: source(v.node), Pools: pools, More: more})
-}
-
-// pools returns the first pools of which the operator may see every member, and reports whether limit or
-// maxListBytes has left some out. It never leaves out the first.
-func (v *view) pools(limit int) (pools []adminapi.Pool, more bool) {
-	pools = []adminapi.Pool{}
-	node, ok := v.node.(poolNode)
-	if !ok {
-		return pools, false
+	after, err := p.after()
+	if err != nil {
+		return err
 	}
 
+	page := adminapi.Pools{Source: source(v.node), Pools: []adminapi.Pool{}}
+	node, ok := v.node.(poolNode)
+	if !ok {
+		return writeJSON(w, page)
+	}
+	list := node.AllPools(v)
+	if p.Has("after") {
+		list = node.PoolsAfter(v, after)
+	}
+	var last string
+	page.Pools, last, page.More = v.firstPools(list, limit)
+	if page.More && p.Has("after") {
+		page.After = cursor.EncodeToString([]byte(last))
+	}
+	return writeJSON(w, page)
+}
+
+// firstPools converts the first pools of a list, and returns the exact name of the last one. It reports whether
+// limit or maxListBytes has left some out. It never leaves out the first.
+func (v *view) firstPools(list iter.Seq[replication.Pool], limit int) (pools []adminapi.Pool, last string, more bool) {
+	pools = []adminapi.Pool{}
 	total := 0
-	for p := range node.AllPools(v) {
+	for p := range list {
 		if len(pools) == limit {
-			return pools, true
+			return pools, last, true
 		}
 
 		pool := v.poolOf(&p)
@@ -65,11 +79,11 @@ func (v *view) pools(limit int) (pools []adminapi.Pool, more bool) {
 
 		total += size
 		if total > maxListBytes && len(pools) > 0 {
-			return pools, true
+			return pools, last, true
 		}
-		pools = append(pools, pool)
+		pools, last = append(pools, pool), p.Name
 	}
-	return pools, false
+	return pools, last, false
 }
 
 // poolBytes is like jsonBytes. It encodes one member at a time, because a whole pool can take 10 MB.

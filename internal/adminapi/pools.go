@@ -8,6 +8,9 @@ type Pools struct {
 	Pools []Pool `json:"pools"`
 	// More reports whether some were left out, because of the limit or to keep the response within 4 MiB.
 	More bool `json:"more"`
+	// After is the cursor of the next page, if the request had the parameter after. Such pages are in the
+	// order of the names.
+	After string `json:"after,omitempty"`
 }
 
 // Pool is a set of keys that clients take any of.

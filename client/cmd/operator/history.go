@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"net/url"
 	"slices"
 	"sort"
@@ -49,7 +50,7 @@ func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 	h := &history{sys: sys}
 	cmd := sys.Subcommand("history [KEY] [flags]", "Lists past waits, runs, expiries and forced releases", historyHelp, historyExample, h.run)
 	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h, 03:00, yesterday, monday or 2025-01-31T22:00:00Z")
-	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys")
+	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys; --json alone prints all")
 	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day")
 	cmd.Flags().BoolVar(&h.json, "json", false, "print a JSON object for each record, or one for --contended")
 	h.limitGiven = func() bool { return cmd.Flags().Changed("limit") }
@@ -68,6 +69,9 @@ type history struct {
 }
 
 func (h *history) run(ctx context.Context, args []string) error {
+	if h.json && !h.limitGiven() {
+		h.limit = math.MaxInt
+	}
 	switch {
 	case h.limit < 1:
 		return cli.UsageErrorf("--limit is %d; it must be at least 1", h.limit)
@@ -89,7 +93,7 @@ func (h *history) run(ctx context.Context, args []string) error {
 	}
 
 	past, err := h.fetch(ctx, query)
-	if err == nil && past.More && answersForCluster(&past.Coverage) && !h.json && !h.limitGiven() {
+	if err == nil && past.More && answersForCluster(&past.Coverage) && !h.limitGiven() {
 		query.Set("fold", "true")
 		past, err = h.fetch(ctx, query)
 	}

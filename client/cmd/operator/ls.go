@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -36,7 +37,7 @@ It asks one node. A standby asks the active node.
 const listExample = `
   caddylock ls
   caddylock ls orders/ --waiting
-  caddylock ls --json --limit 1000000 | jq -r .key`
+  caddylock ls --json | jq -r .key`
 
 func newList(sys *cli.System, caddy *Caddy) *cobra.Command {
 	l := &list{sys: sys, limit: defaultListLimit}
@@ -44,7 +45,8 @@ func newList(sys *cli.System, caddy *Caddy) *cobra.Command {
 	cmd.Flags().BoolVar(&l.waiting, "waiting", false, "only keys with waiters")
 	cmd.Flags().StringVar(&l.holder, "holder", "", "only keys held by the client `NAME`: its identity, name, ID or address")
 	cli.WarnIfEmpty(cmd, "holder")
-	cmd.Flags().IntVar(&l.limit, "limit", l.limit, "maximum number of keys")
+	cmd.Flags().IntVar(&l.limit, "limit", l.limit, "maximum number of keys; --json alone lists all")
+	l.limitGiven = func() bool { return cmd.Flags().Changed("limit") }
 	cmd.Flags().BoolVar(&l.json, "json", false, "print a JSON object for each key, in no order")
 	l.admin = addAdminFlags(cmd, sys, caddy)
 	cmd.ValidArgsFunction = l.admin.completeKey
@@ -52,12 +54,13 @@ func newList(sys *cli.System, caddy *Caddy) *cobra.Command {
 }
 
 type list struct {
-	sys     *cli.System
-	admin   *adminClient
-	waiting bool
-	holder  string
-	limit   int
-	json    bool
+	sys        *cli.System
+	admin      *adminClient
+	waiting    bool
+	holder     string
+	limit      int
+	limitGiven func() bool
+	json       bool
 }
 
 func (l *list) run(ctx context.Context, args []string) error {
@@ -67,6 +70,8 @@ func (l *list) run(ctx context.Context, args []string) error {
 		return err
 	case l.limit < 1:
 		return cli.UsageErrorf("--limit is %d; it must be at least 1", l.limit)
+	case l.json && !l.limitGiven():
+		l.limit = math.MaxInt
 	}
 	query := url.Values{"prefix": {prefix}}
 	if l.waiting {
@@ -80,6 +85,11 @@ func (l *list) run(ctx context.Context, args []string) error {
 		if !l.json {
 			all = append(all, keys...)
 			return nil
+		}
+		for i := range keys {
+			if err := l.admin.fetchRemainingHolds(ctx, &keys[i]); err != nil {
+				return err
+			}
 		}
 		return screen.print(jsonLines(keys))
 	})

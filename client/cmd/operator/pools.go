@@ -23,7 +23,8 @@ member with that prefix.
 The server stores no pools. The active node knows one from its first caller until it
 has been unused for ten minutes, or for a day after a job has failed.
 
-The server cuts a very long list. If PREFIX matches no pool in it, the exit code is 70.
+Without --json, a very long list is cut. If PREFIX matches no pool in it, the exit code
+is 70.
 
 ` + cli.ExitHelp
 
@@ -33,6 +34,9 @@ const poolsExample = `
 
 // maxPools is the most pools that the server lists.
 const maxPools = "1000"
+
+var errOnlyActiveKnowsPools = cli.ExitErrorf(cli.ExitUnavailable,
+	"only the active node knows the pools, and it did not answer this standby; try again, or ask it with --address")
 
 func newPools(sys *cli.System, caddy *Caddy) *cobra.Command {
 	p := &pools{sys: sys}
@@ -53,7 +57,11 @@ func (p *pools) run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	all, err := p.admin.pools(ctx)
+	fetch := p.admin.pools
+	if p.json {
+		fetch = p.admin.allPools
+	}
+	all, err := fetch(ctx)
 	if err != nil {
 		return err
 	}
@@ -68,7 +76,7 @@ func (p *pools) run(ctx context.Context, args []string) error {
 		return p.admin.unlistedPool(prefix)
 	}
 	if len(selected) == 0 && all.WaitersIncomplete { // A standby has answered from its copy.
-		return cli.ExitErrorf(cli.ExitUnavailable, "only the active node knows the pools, and it did not answer this standby; try again, or ask it with --address")
+		return errOnlyActiveKnowsPools
 	}
 
 	screen := newScreen(p.sys)
@@ -98,6 +106,32 @@ func (a *adminClient) pools(ctx context.Context) (all adminapi.Pools, err error)
 		a.sys.PrintStderr("warning: the server lists only its first " + cli.Count(len(all.Pools), "pool", "pools") + ", so other pools and their waiters are missing here")
 	}
 	return all, err
+}
+
+// allPools is like pools, but never returns a cut list.
+func (a *adminClient) allPools(ctx context.Context) (all adminapi.Pools, err error) {
+	query := url.Values{"limit": {maxPools}}
+	if err := a.get(ctx, "/lock/pools", query, &all); err != nil || !all.More {
+		return all, err
+	}
+
+	// That list begins with the pools that have waiters. They change, so pages are in the order of the names.
+	all.Pools = nil
+	for all.More {
+		var page adminapi.Pools
+		query.Set("after", all.After)
+		err := a.get(ctx, "/lock/pools", query, &page)
+		switch {
+		case cli.ExitCode(err) == cli.ExitUsage:
+			return all, cli.ExitErrorf(cli.ExitOther, "the server is too old to list so many pools; upgrade caddylock on every node, or leave out --json to see the first ones")
+		case err != nil:
+			return all, err
+		case page.WaitersIncomplete:
+			return all, errOnlyActiveKnowsPools
+		}
+		all.Pools, all.More, all.After = append(all.Pools, page.Pools...), page.More, page.After
+	}
+	return all, nil
 }
 
 // unlistedPool returns the error for a name or prefix that matches no pool of a cut list.

@@ -30,7 +30,7 @@ func newShow(sys *cli.System, caddy *Caddy) *cobra.Command {
 	s := &show{sys: sys}
 	cmd := sys.Subcommand("show KEY [flags]", "Shows a key's holder and waiters", showHelp, showExample, s.run)
 	cmd.Flags().BoolVar(&s.json, "json", false, "print a JSON object")
-	cmd.Flags().BoolVar(&s.all, "all", false, "list every holder")
+	cmd.Flags().BoolVar(&s.all, "all", false, "list every holder, as --json does")
 	s.admin = addAdminFlags(cmd, sys, caddy)
 	cmd.ValidArgsFunction = s.admin.completeKey
 	return cmd
@@ -62,7 +62,7 @@ func (s *show) run(ctx context.Context, args []string) error {
 		}
 	}
 
-	if err == nil && s.all {
+	if err == nil && (s.all || s.json) {
 		err = s.admin.fetchRemainingHolds(ctx, &lock.Lock)
 	}
 	if err != nil {

@@ -45,9 +45,20 @@ type PoolMember struct {
 //
 // Pools may overlap, so their descriptions together can be far larger than the tables. All therefore reads a
 // pool only when the caller asks for it.
-func (ps *Pools) All(may KeyFilter) iter.Seq[Pool] {
+func (ps *Pools) All(may KeyFilter) iter.Seq[Pool] { return ps.describeEach(may, ps.sorted) }
+
+// After is like All for the pools whose names follow name, in the order of their names alone.
+func (ps *Pools) After(may KeyFilter, name string) iter.Seq[Pool] {
+	return ps.describeEach(may, func() []*pool {
+		list := slices.DeleteFunc(ps.sorted(), func(p *pool) bool { return string(p.name) <= name })
+		slices.SortFunc(list, byName)
+		return list
+	})
+}
+
+func (ps *Pools) describeEach(may KeyFilter, list func() []*pool) iter.Seq[Pool] {
 	return func(yield func(Pool) bool) {
-		for _, p := range ps.sorted() {
+		for _, p := range list() {
 			if p.isWithin(may) && !yield(ps.describe(p)) {
 				return
 			}
@@ -68,11 +79,12 @@ func (ps *Pools) sorted() []*pool {
 		}
 	}
 
-	byName := func(a, b *pool) int { return bytes.Compare(a.name, b.name) }
 	slices.SortFunc(waited, byName)
 	slices.SortFunc(others, byName)
 	return slices.Concat(waited, others)
 }
+
+func byName(a, b *pool) int { return bytes.Compare(a.name, b.name) }
 
 // describe reads a pool's members, holders and waiters. The caller holds no mutex.
 func (ps *Pools) describe(p *pool) Pool {
