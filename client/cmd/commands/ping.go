@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"strings"
 	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -33,7 +33,8 @@ It also serves as a health check:
   caddylock ping          liveness: passes even while the server starts, stops or has too many connections
   caddylock ping --ready  readiness: passes on the active node, and on a standby that is in sync with it. In a quorum, the standby must also be a voter
 
-The exit code is 69 if at least one server fails.
+The exit code is 69 if at least one server fails. With --ready, it is also 69 if
+several servers grant locks.
 
 ` + cli.ExitHelp
 
@@ -68,7 +69,7 @@ func (p *ping) run(ctx context.Context, args []string) error {
 	failures := make([]error, len(addrs))
 	var probes sync.WaitGroup
 	for i, addr := range addrs {
-		probes.Go(func() { states[i], failures[i] = p.probe(ctx, addr, config) })
+		probes.Go(func() { states[i], failures[i] = p.settledState(ctx, addr, config) })
 	}
 	probes.Wait()
 	if ctx.Err() != nil {
@@ -86,51 +87,16 @@ func (p *ping) run(ctx context.Context, args []string) error {
 			failures[i] = states[i].checkReady(addr)
 		}
 	}
-	p.warnIfSeveralActive(ctx, addrs, states, config)
+	switch err := p.checkOneActive(ctx, addrs, states, config); {
+	case err != nil && p.ready:
+		failures = append(failures, err)
+	case err != nil: // A restart would mend nothing, so the servers count as alive.
+		p.sys.PrintStderr("warning: " + err.Error())
+	}
 	if err := errors.Join(failures...); err != nil {
 		return cli.WithCode(cli.ExitUnavailable, err)
 	}
 	return nil
-}
-
-// warnIfSeveralActive warns if more than one server is active, because each grants all keys.
-func (p *ping) warnIfSeveralActive(ctx context.Context, addrs []string, states []serverState, config *tls.Config) {
-	var active []string
-	for i, s := range states {
-		if s.role == wire.RoleActive {
-			active = append(active, addrs[i])
-		}
-	}
-	if len(active) > 1 {
-		active = p.distinctServers(ctx, active, config)
-	}
-	if len(active) > 1 {
-		p.sys.PrintStderr(fmt.Sprintf("warning: %s are all active, so one key can have a holder at each; list all nodes in peers, and check that they can reach each other", strings.Join(active, " and ")))
-	}
-}
-
-// distinctServers returns one of the addresses for each server that answers. A proxy or a Kubernetes
-// service hides which server is behind it, so all addresses get the same hello. A server accepts
-// that only once.
-func (p *ping) distinctServers(ctx context.Context, addrs []string, config *tls.Config) (distinct []string) {
-	ctx, closeAll := context.WithTimeout(ctx, cmp.Or(p.connection.unavailableAfter, dialTimeout))
-	defer closeAll()
-
-	requests := "H " + rand.Text() + " 1\nP\n"
-	for _, addr := range addrs {
-		conn, err := dialOne(ctx, new(net.Dialer), addr, config)
-		if err != nil {
-			continue
-		}
-		context.AfterFunc(ctx, func() { _ = conn.Close() })
-
-		_, _ = io.WriteString(conn, requests) // The read then fails too.
-		state, err := readState(bufio.NewReaderSize(conn, wire.MaxLine))
-		if err == nil && state.role == wire.RoleActive {
-			distinct = append(distinct, addr)
-		}
-	}
-	return distinct
 }
 
 // serverState is a server's reply to a ping. The zero value means alive but not ready.
@@ -166,6 +132,31 @@ func (s serverState) String() string {
 		return "standby active=" + s.active
 	}
 	return "not-ready"
+}
+
+// A handoff leaves a node without a role, or out of sync, for a moment. So --ready asks such a node again, after
+// pauses that double from firstReadyPause. Together they stay within readyPatience, which is less than the
+// second that Kubernetes gives a probe by default.
+const (
+	firstReadyPause = 40 * time.Millisecond
+	readyPatience   = 700 * time.Millisecond
+)
+
+// settledState is like probe, but waits out a handoff if --ready is set.
+func (p *ping) settledState(ctx context.Context, addr string, config *tls.Config) (serverState, error) {
+	left := min(readyPatience, p.connection.unavailableAfter)
+	for pause := firstReadyPause; ; pause *= 2 {
+		state, err := p.probe(ctx, addr, config)
+		if err != nil || !p.ready || state.checkReady(addr) == nil || left < pause {
+			return state, err
+		}
+		select {
+		case <-ctx.Done():
+			return state, nil
+		case <-time.After(pause):
+			left -= pause
+		}
+	}
 }
 
 // probe queries one server, with a timeout.

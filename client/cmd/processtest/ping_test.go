@@ -7,10 +7,13 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/poll"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 func TestProcessPingPrintsRole(t *testing.T) {
@@ -112,11 +115,62 @@ func forwardTo(t *testing.T, server string) (addr string) {
 	})
 }
 
+// The replies of an active server to a hello and a ping, and to a question about a key.
+const (
+	claimsActive = "H lock/1 active - 7\nP\n"
+	decides      = "W#1 0 0 0 - -\n"
+)
+
+func TestProcessPingIsNotReadyBesideTwoActiveServers(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	for _, options := range []string{`"client_timeout":"1h"`, `"access":{"allow":{"query":["probe"]}}`} {
+		other := &shell{addr: ports.Free(t), Home: caddytest.NewHome(t), t: t}
+		other.serveWith(options)
+		second := other.addr
+		_, stderr := s.want(cli.ExitUnavailable, "ping", "--ready", "--addr", s.addr+","+second)
+		wantParts(t, stderr, s.addr+" and "+second+" are all active")
+	}
+	s.want(0, "ping", "--ready", "--addr", s.addr+","+forwardTo(t, s.addr))
+
+	_, stderr := s.want(cli.ExitUnavailable, "ping", "--ready", "--unavailable-after", "1s", "--addr", s.addr+","+fixedServer(t, claimsActive))
+	wantParts(t, stderr, "within 1s")
+}
+
+// Both nodes of a handoff call themselves active, until the first redirects its clients.
+func TestProcessPingIsReadyDuringAHandoff(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	const redirects = "M lock-b:7301 8\nM#1 lock-b:7301 K -\n"
+	for _, replies := range []string{redirects, decides + redirects, "E#1 K not-ready -\n"} {
+		handing := fixedServer(t, claimsActive+replies)
+		if _, stderr := s.want(0, "ping", "--ready", "--addr", handing+","+s.addr); stderr != "" {
+			t.Errorf("with the replies %q: got %q, want no warning", replies, stderr)
+		}
+	}
+}
+
+func TestProcessPingAsksAgainIfANodeIsBetweenRoles(t *testing.T) {
+	s := newShell(t)
+	for _, first := range []string{"H lock/1 standby ? 7\nP\n", "H lock/1 standby a:1 7\nE#1 K not-ready -\nP\n"} {
+		var wasAsked atomic.Bool
+		addr := serveEach(t, func(conn net.Conn) {
+			reply := first
+			if wasAsked.Swap(true) {
+				reply = "H lock/1 standby a:1 8\nP#1\nP\n"
+			}
+			_, _ = io.WriteString(conn, reply)
+			_, _ = io.Copy(io.Discard, conn)
+		})
+		s.want(0, "ping", "--ready", "--addr", addr)
+	}
+}
+
 func TestProcessPingWarnsOfSeveralActiveServers(t *testing.T) {
 	s := newShell(t)
 	s.serve()
 	active, proxy := s.addr, forwardTo(t, s.addr)
-	other := fixedServer(t, "H lock/1 active - 7\nP\n")
+	other := fixedServer(t, claimsActive+decides+decides)
 	standby := fixedServer(t, "H lock/1 standby lock-a:7301 7\nP\n")
 	for addrs, want := range map[string]string{
 		active + "," + other + "," + standby: "warning: " + active + " and " + other + " are all active",
