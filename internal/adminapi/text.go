@@ -78,7 +78,23 @@ func OwnerText(o *Owner) string {
 }
 
 // NoteText formats a note for a terminal. It is always in quotes, so that it cannot pass for the words around it.
-func NoteText(note string) string { return strconv.QuoteToGraphic(note) }
+func NoteText(note string) string {
+	quoted := []byte{'"'}
+	for _, r := range note {
+		text := strconv.QuoteToGraphic(string(r))
+		if isPartOfWord(r) {
+			text = `"` + string(r) + `"`
+		}
+		quoted = append(quoted, text[1:len(text)-1]...)
+	}
+	return string(append(quoted, '"'))
+}
+
+// isPartOfWord reports whether r is an invisible character that spelling needs: one of the two joiners of
+// Persian, Indic scripts and emoji, or a tag in the emoji of a flag.
+func isPartOfWord(r rune) bool {
+	return r == '\u200c' || r == '\u200d' || (r >= '\U000e0020' && r <= '\U000e007f')
+}
 
 // NoteClause returns the end of a sentence that has named a client with this note, or "" without a note.
 func NoteClause(note string) string {

@@ -3,15 +3,35 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strconv"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 // QuoteKey formats key as a single whitespace-free field.
 func QuoteKey(key string) string { return adminapi.QuoteKey(key) }
+
+var quotedNote = regexp.MustCompile(`note: ("(?:[^"\\]|\\.)*")`)
+
+// printableMessage is like [wire.Printable], but the notes in a message keep their spaces and joiners.
+// Elsewhere such a character is often the mistake that the message is about.
+func printableMessage(message string) string {
+	var text strings.Builder
+	done := 0
+	for _, match := range quotedNote.FindAllStringSubmatchIndex(message, -1) {
+		start, end := match[2], match[3]
+		if note, err := strconv.Unquote(message[start:end]); err == nil {
+			text.WriteString(wire.Printable(message[done:start]) + adminapi.NoteText(note))
+			done = end
+		}
+	}
+	return text.String() + wire.Printable(message[done:])
+}
 
 // JSONLine returns object as one line of JSON that is safe to print on a terminal.
 func JSONLine(object any) []byte {

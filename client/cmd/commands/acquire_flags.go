@@ -92,6 +92,8 @@ func (f *acquireFlags) check() error {
 		return cli.UsageErrorf("--monitor contradicts --any and --or: a monitored job needs the same key in every run")
 	case f.set.Changed("name") && !isName(f.name):
 		return cli.UsageErrorf("--name is %q: it needs an ASCII letter or digit", f.name)
+	case strings.ContainsFunc(f.name, isLostInName):
+		return cli.UsageErrorf("--name is %q: the protocol carries only ASCII letters and digits in a name; spell it with those, and put any other text in --note", f.name)
 	}
 	f.note = fitNote(f.note)
 	return f.checkPool()

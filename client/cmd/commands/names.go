@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"unicode"
 
 	"github.com/caddylock/caddylock/client"
 )
@@ -22,6 +23,12 @@ func (c *connection) naming(program string) []client.Option {
 		return nil
 	}
 	return []client.Option{client.WithName(name)}
+}
+
+// isLostInName reports whether r is a part of a word that a client ID cannot carry. Spaces and symbols become
+// hyphens, which leaves the name readable.
+func isLostInName(r rune) bool {
+	return r > unicode.MaxASCII && unicode.In(r, unicode.Letter, unicode.Number, unicode.Mark) && !unicode.Is(unicode.Variation_Selector, r)
 }
 
 // defaultName returns the name of a client that runs program, such as "alice-train". It leaves root out,
