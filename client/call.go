@@ -48,11 +48,12 @@ const (
 
 // result is the reply to a call, or the reason why there is none.
 type result struct {
-	kind       wire.Kind
-	canExtend  bool // in the answer to OpCan
-	removed    bool // in KindWhy
-	sharedOnly bool // in KindWhy
-	token      uint64
+	kind         wire.Kind
+	canExtend    bool // in the answer to OpCan
+	removed      bool // in KindWhy
+	sharedOnly   bool // in KindWhy
+	unknownToken bool // in KindWhy
+	token        uint64
 	// received is when the reply arrived. The server acted between notBefore and received.
 	received, notBefore int64
 	// err is set if no reply can arrive any more. All other fields are then zero.
@@ -106,6 +107,7 @@ func (cl *call) setReply(r *wire.Reply, received, notBefore int64) {
 	case wire.KindWhy:
 		cl.result.waiting, cl.result.removed = waitingOf(r), r.Removed
 		cl.result.sharedOnly = r.Place == 0 && string(r.Text) == wire.TextSharedOnly
+		cl.result.unknownToken = r.Place == 0 && string(r.Text) == wire.TextUnknownToken
 	case wire.KindWho:
 		cl.result.holder = &Holder{Name: string(r.Name), Token: r.Token, Holders: r.Holders, Age: r.Age, Waiting: r.Token == 0 && r.Holders > 0}
 		cl.result.holder.Note = cl.result.detailsOrZero().Note

@@ -212,9 +212,12 @@ func (a *acquisition) refusedError(ctx context.Context, cn *conn, code wire.Code
 	err := &RefusedError{Op: wire.OpAcquire, Key: a.key, Code: code}
 	if code == wire.CodeDenied {
 		a.explainDenial(ctx, cn, err)
-		causeKnown := err.sharedOnly || err.detail != ""
+		causeKnown := err.sharedOnly || err.detail != "" || err.Op == wire.OpHello
 		if !causeKnown && a.client.opts.command == nil { // The command has its own advice.
 			err.advice = checkPrefix
+			if a.opts.wait == wire.Try && a.client.opts.accessToken != nil { // The server was not asked for the cause.
+				err.advice = "; the access token may have expired or been removed" + checkPrefix
+			}
 		}
 	}
 	if code != wire.CodeBadLease {

@@ -89,6 +89,9 @@ func (a *acquisition) explainDenial(ctx context.Context, cn *conn, denial *Refus
 		return
 	}
 	denial.sharedOnly = cl.result.sharedOnly
+	if cl.result.unknownToken { // The server refuses the client itself, as it would on a new connection.
+		denial.Op, denial.Key = wire.OpHello, ""
+	}
 	if cl.result.removed && a.opts.wait != wire.Try {
 		denial.detail = removedByOperator
 	}

@@ -49,6 +49,9 @@ func Abilities() string {
 // only beside other holders. It explains a denial.
 const TextSharedOnly = "shared-only"
 
+// TextUnknownToken is like [TextSharedOnly], if the connection's access token has expired or left the rules.
+const TextUnknownToken = "unknown-access-token" // #nosec G101 -- it names a cause
+
 const factMark = '+'
 
 // factManual has no ability, because a client does the same whether or not the server knows it.

@@ -118,9 +118,12 @@ func (p *principal) certificateExpired(wall time.Time) bool {
 	return !end.IsZero() && !wall.Before(end)
 }
 
-// explain corrects a denial whose real cause is an expired access token or a revoked certificate.
-// It also returns the name of that certificate.
+// explain corrects a denial whose real cause is an unknown or expired access token, or a revoked
+// certificate. It also returns the name of that certificate.
 func (p *principal) explain(d audit.Denial, rules *access.Rules, wall time.Time) (explained audit.Denial, certificate string) {
+	if _, known := p.identity(rules); !known {
+		d.Reason = audit.DeniedToken
+	}
 	if end, expired := rules.Expired(p.credentials.Token, wall); expired {
 		d.Reason, d.Identity = audit.DeniedEndedToken, end.Identity
 	}

@@ -39,6 +39,8 @@ func (c *Conn) answerWhy(s *shards.Shard, at lockcore.Instant, r *wire.Request) 
 		} else if c.mayOnlyShare(r.Key) {
 			reply.Text = []byte(wire.TextSharedOnly)
 		}
+	} else if _, known := c.principal.identity(c.options().Access); !known {
+		reply.Text = []byte(wire.TextUnknownToken)
 	}
 	c.out.Add(&reply)
 }
