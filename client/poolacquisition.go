@@ -115,7 +115,7 @@ func poolResultOf(r *wire.Reply, req *wire.Request) (res *poolResult, err error)
 // nameMember makes a refusal name the member that has caused it, if any. p may be nil.
 func (p *poolAcquisition) nameMember(err error, res *result) error {
 	refused, ok := err.(*RefusedError)
-	if !ok || p == nil || !slices.Contains(p.keys, res.pool.refused) {
+	if !ok || p == nil || refusesClient(err) || !slices.Contains(p.keys, res.pool.refused) {
 		return err
 	}
 	refused.Key = res.pool.refused

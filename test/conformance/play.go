@@ -32,7 +32,7 @@ var stepKinds = map[string]func(*play, step) error{
 
 	"server": (*play).server, "handoff": onNode((*play).handoff), "active": onNode((*play).awaitActive),
 	"start": onNode((*play).start), "stop": onNode((*play).stop), "crash": onNode((*play).crash),
-	"rival": (*play).rival, "until": (*play).until,
+	"rival": (*play).rival, "until": (*play).until, "remove-token": onNode((*play).removeToken),
 
 	proxy.Sent: (*play).awaitEvent, proxy.Received: (*play).awaitEvent,
 	proxy.Connected: (*play).awaitEvent, proxy.Disconnected: (*play).awaitEvent,

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/access"
 )
 
 var errDown = errors.New("the node is not running")
@@ -78,6 +79,16 @@ func (p *play) crash(n *node) error {
 		return errDown
 	}
 	n.kill()
+	return nil
+}
+
+// removeToken reloads a node with rules that no longer know the access token of the clients.
+func (p *play) removeToken(n *node) error {
+	if n.server == nil {
+		return errDown
+	}
+	n.settings.Options.Access = access.NewRules(nil, []access.Client{rivalIdentity})
+	n.server.Reconfigure(n.settings)
 	return nil
 }
 

@@ -89,13 +89,13 @@ func rules(keys, rights string) (*access.Rules, error) {
 		}
 		grant.Right |= right
 	}
-	identity := func(name, token string, grant access.Grant) access.Client {
-		return access.Client{Name: name, Tokens: []access.TokenHash{sha256.Sum256([]byte(token))}, Grants: []access.Grant{grant}}
-	}
-	return access.NewRules(nil, []access.Client{
-		identity("client", clientToken, grant),
-		identity("rival", rivalToken, access.Grant{Right: access.Acquire | access.Release | access.Query, Prefix: true}),
-	}), nil
+	return access.NewRules(nil, []access.Client{identity("client", clientToken, grant), rivalIdentity}), nil
+}
+
+var rivalIdentity = identity("rival", rivalToken, access.Grant{Right: access.Acquire | access.Release | access.Query, Prefix: true})
+
+func identity(name, token string, grant access.Grant) access.Client {
+	return access.Client{Name: name, Tokens: []access.TokenHash{sha256.Sum256([]byte(token))}, Grants: []access.Grant{grant}}
 }
 
 func (p *play) server(s step) error {

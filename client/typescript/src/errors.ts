@@ -115,7 +115,7 @@ const REFUSALS = new Map([
   ["too-many-waiters", "the waiter limit of the key, of this client or of the server is reached"],
   ["too-many-conns", "the connection limit of this client is reached"],
   ["too-many-jobs", "the job limit of this client is reached; run 'caddylock unmonitor KEY'"],
-  ["denied", "its access rules do not allow it, or an operator has removed it from a queue"],
+  ["denied", "its access rules do not allow it, or the access token has expired or was removed"],
   ["cert-revoked", "the client certificate was revoked"],
 ]);
 

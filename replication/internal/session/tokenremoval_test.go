@@ -36,8 +36,9 @@ func TestRemovedAccessTokenIsNamedOnAnOpenConnection(t *testing.T) {
 	h.Reload()
 	waitErr := <-waited
 	_, acquireErr := worker.Acquire(t.Context(), "backup/db")
-	for _, err := range []error{waitErr, acquireErr} {
-		if !errors.Is(err, client.CodeDenied) || !strings.Contains(err.Error(), "access token is unknown") || strings.Contains(err.Error(), "prefix") {
+	_, poolErr := worker.AcquireAny(t.Context(), []string{"backup/1", "backup/2"})
+	for _, err := range []error{waitErr, acquireErr, poolErr} {
+		if !errors.Is(err, client.CodeDenied) || !strings.Contains(err.Error(), "access token is unknown") || strings.Contains(err.Error(), "prefix") || strings.Contains(err.Error(), "member") {
 			t.Errorf("got %v, want a denial that names the access token alone", err)
 		}
 	}

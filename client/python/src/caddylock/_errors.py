@@ -115,7 +115,10 @@ _REFUSALS = {
     "too-many-keys": "the key limit of this client or of the server is reached",
     "too-many-waiters": "the waiter limit of the key, of this client or of the server is reached",
     "too-many-conns": "the connection limit of this client's quota or fair share is reached",
-    "denied": "its access rules do not allow it, or an operator has removed it from a queue",
+    "denied": (
+        "its access rules do not allow it, the access token has expired or was removed, "
+        "or an operator has removed the request from a queue"
+    ),
     "cert-revoked": "the client certificate was revoked",
 }
 

@@ -9,7 +9,8 @@ import { formatNote, type Reply, type Request } from "./wire.js";
 
 /** The server's reply does not name the rule, so this has the likely remedy. */
 export const ACQUIRE_DENIED =
-  "its access rules do not allow it, or an operator has removed it from a queue; " +
+  "its access rules do not allow it, the access token has expired or was removed, " +
+  "or an operator has removed the request from a queue; " +
   "check the key's prefix: a team's keys usually begin with its name, as in TEAM/KEY";
 
 /** A connection that breaks after an acquire has waited on it this long begins a new outage. */

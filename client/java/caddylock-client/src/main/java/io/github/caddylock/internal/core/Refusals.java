@@ -14,7 +14,8 @@ final class Refusals {
       " exceeds the max_lease of the server or of this client's quota";
 
   private static final String DENIED =
-      "its access rules do not allow it, or an operator has removed it from a queue";
+      "its access rules do not allow it, the access token has expired or was removed, "
+          + "or an operator has removed the request from a queue";
 
   /** The server's reply does not name the rule, so this is the likely remedy. */
   private static final String CHECK_PREFIX =
