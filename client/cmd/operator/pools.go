@@ -121,8 +121,9 @@ func (a *adminClient) allPools(ctx context.Context) (all adminapi.Pools, err err
 		var page adminapi.Pools
 		query.Set("after", all.After)
 		err := a.get(ctx, "/lock/pools", query, &page)
+		lacksCursor := page.More && page.After == ""
 		switch {
-		case cli.ExitCode(err) == cli.ExitUsage:
+		case cli.ExitCode(err) == cli.ExitUsage, lacksCursor:
 			return all, cli.ExitErrorf(cli.ExitOther, "the server is too old to list so many pools; upgrade caddylock on every node, or leave out --json to see the first ones")
 		case err != nil:
 			return all, err

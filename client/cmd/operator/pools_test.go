@@ -62,15 +62,15 @@ func TestCutListOfPoolsNeverPassesForTheWholeList(t *testing.T) {
 		want string
 	}{
 		"all pools":              {list(false), true, cli.ExitOK, "b/{0..1}: "},
-		"a listed prefix":        {list(true, "a/"), true, cli.ExitOK, `"a/{0..1}"`},
+		"a listed prefix":        {list(false, "a/"), true, cli.ExitOK, "a/{0..1}: "},
 		"an unlisted prefix":     {list(false, "z/"), true, cli.ExitOther, "cannot tell"},
-		"the same in JSON":       {list(true, "z/"), true, cli.ExitOther, "cannot tell"},
 		"an unlisted pool":       {showKey("y/{0..1}"), true, cli.ExitOther, "cannot tell"},
 		"a pool with a digest":   {showKey("y/{90 keys #0a1b2c}"), true, cli.ExitOther, "cannot tell"},
 		"another spelling":       {showKey("z/{1,0}"), true, cli.ExitOK, "5c1f09a7be42"},
 		"a free key with braces": {showKey("user:{7}"), true, cli.ExitNotHeld, "not held"},
 		"a released member":      {release, true, cli.ExitOK, "no waiters of its own\n"},
 
+		"whole, in JSON":        {list(true, "a/"), false, cli.ExitOK, `"a/{0..1}"`},
 		"whole, unknown prefix": {list(false, "z/"), false, cli.ExitOK, "no such pool"},
 		"whole, unknown pool":   {showKey("y/{0..1}"), false, cli.ExitNotHeld, "not held"},
 		"whole, released key":   {release, false, cli.ExitOK, "no waiters\n"},
@@ -99,6 +99,26 @@ func TestCutListOfPoolsNeverPassesForTheWholeList(t *testing.T) {
 				t.Errorf("got code %d and %q; want %d, and one warning if the list is cut", code, text, c.code)
 			}
 		})
+	}
+}
+
+func TestPoolsInJSONFailIfTheServerHasNoNextPage(t *testing.T) {
+	t.Parallel()
+	for name, rejects := range map[string]bool{"rejects the cursor": true, "ignores the cursor": false} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if rejects && r.URL.Query().Has("after") {
+				http.Error(w, `{"error":"unknown parameter after"}`, http.StatusBadRequest)
+				return
+			}
+			_, _ = fmt.Fprint(w, `{"role":"active","more":true,"pools":[{"name":"a/{0..1}"}]}`)
+		}))
+		t.Cleanup(server.Close)
+
+		a := clientOf(server.URL)
+		err := (&pools{sys: a.sys, admin: a, json: true}).run(t.Context(), nil)
+		if cli.ExitCode(err) != cli.ExitOther || !strings.Contains(err.Error(), "too old") {
+			t.Errorf("a server that %s: got %v, want advice to upgrade it", name, err)
+		}
 	}
 }
 
