@@ -189,6 +189,8 @@ func (a *adminClient) do(ctx context.Context, method, path string, query url.Val
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return context.Cause(ctx)
+	case cli.Wraps[*json.SyntaxError](err): // Something other than the API has answered.
+		return a.badResponse(err)
 	case err != nil:
 		return lostAnswer{a.badResponse(err), err}
 	case string(response) == "null": // Caddy answers so under /config/. It would read as an empty list.
