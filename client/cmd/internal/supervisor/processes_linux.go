@@ -10,6 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// forkedFlag is the kernel's PF_FORKNOEXEC, which ps shows as "forked but didn't exec".
+const forkedFlag = 0x40
+
 // adoptOrphans makes this process the parent of the command's orphans. They then remain its
 // descendants, and are reaped even in a container whose init does not reap.
 func adoptOrphans() {
@@ -47,6 +50,8 @@ func readProcess(name string) (p process, err error) {
 
 	end := max(0, bytes.LastIndexByte(stat, ')')) // The name may contain any character.
 	_, p.name, _ = strings.Cut(string(stat[:end]), "(")
-	_, err = fmt.Sscanf(string(stat[end:]), ") %c %d %d %d", &p.state, &p.parent, &p.group, &p.session)
+	var unused, flags int64
+	_, err = fmt.Sscanf(string(stat[end:]), ") %c %d %d %d %d %d %d", &p.state, &p.parent, &p.group, &p.session, &unused, &unused, &flags)
+	p.forked = flags&forkedFlag != 0
 	return p, err
 }
