@@ -28,8 +28,8 @@ const runHelp = `Waits for the lock KEY, runs a command, and releases the lock w
 ended. It renews the lease meanwhile, and exits with the command's code.
 
 The command gets LOCK_KEY and the fencing token LOCK_TOKEN. If the lock is lost, run
-terminates the command and exits with 79. It also terminates the processes that the
-command leaves behind, so start a service with setsid.
+terminates the command and exits with 79. If the command leaves processes behind, run
+terminates them after --grace and fails, so start a service with setsid.
 
 ` + cli.ExitHelp + `
   caddylock help jobs        Signals, outages and the command's variables`

@@ -66,7 +66,7 @@ func TestProcessDescendantsInOtherGroupsEndBeforeRelease(t *testing.T) {
 		flags, trap, rest string
 		code              int
 	}{
-		"left-behind": {"--grace 10ms", "trap '' TERM", "", 0},
+		"left-behind": {"--grace 10ms", "trap '' TERM", "", cli.ExitOther},
 		"lost":        {"--lease 6s --grace 1h", ":", `$caddylock release lost $LOCK_TOKEN; wait`, cli.ExitNotHeld},
 	} {
 		s.writeExecutable("work", c.trap+"; echo $$ >"+name+"; exec sleep 1000")

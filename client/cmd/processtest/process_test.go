@@ -290,7 +290,7 @@ func TestProcessReleaseWaitsForLeftovers(t *testing.T) {
 	if err := os.WriteFile(s.Path("wait"), []byte("go\n"), 0); err != nil {
 		t.Fatal(err)
 	}
-	s.wantExit(first, 0)
+	s.wantExit(first, 70)
 	s.wantExit(next, 0)
 	if !s.isFree("k") {
 		t.Error("the lock is still held")
