@@ -424,3 +424,28 @@ func TestProcessCtrlZStopsEveryDescendant(t *testing.T) {
 	}
 	poll.Until(t, "the lock is released", func() bool { return p.isFree("k") })
 }
+
+// A TERM handler that saves its state would overwrite the work of the next holder.
+func TestProcessJobStoppedPastItsLeaseNeverRunsAgain(t *testing.T) {
+	t.Parallel()
+	for name, wake := range map[string]string{"fg": "fg", "kill": "kill %1; fg"} {
+		t.Run(name, func(t *testing.T) {
+			p := newInteractiveShell(t)
+			p.writeExecutable("work", `trap 'echo $1 >>ran; exit' TERM CONT; sleep 1000 & echo $1 >>out; wait`)
+			script := p.script("timeout 1000 sh work stray & setsid sh work session & . ./work")
+			p.enter(strings.Replace(p.run, "10m", "6s", 1) + " sh " + script + " command 2>log\n")
+			for _, name := range []string{"command", "stray", "session"} {
+				p.awaitOutput(name)
+			}
+			p.enter("\x1a")
+			poll.Until(t, "the lease has ended", func() bool { return p.isFree("k") })
+
+			p.enter(wake + "; echo code $? >>out\n")
+			p.awaitOutput("code 79")
+			if ran := p.read("ran"); ran != "" {
+				t.Errorf("these have run again: %q", ran)
+			}
+			wantParts(t, p.read("log"), "was stopped meanwhile, and was killed")
+		})
+	}
+}
