@@ -13,6 +13,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // asFilter is the name under which this test binary installs a seccomp filter and then executes its
@@ -98,4 +100,12 @@ func TestProcessCommandGetsTerminalUnderSeccompFilter(t *testing.T) {
 	cmd := s.filtered(`exec $caddylock run k -- ./groups`)
 	s.startOnTerminal(cmd)
 	s.wantExit(cmd, 0)
+}
+
+func TestProcessKillingWrapperKillsStraysUnderSeccompFilter(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	s.writeExecutable("work", "echo $$ >pid; kill -KILL $1; exec sleep 60")
+	s.finish(s.filtered(`$caddylock run k -- sh -c 'timeout 1000 sh work $PPID; :' >log 2>&1`))
+	poll.Until(t, "the stray has ended", func() bool { return !isRunning(s.pid()) })
 }

@@ -1,6 +1,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"io"
 	"os"
 	"os/signal"
@@ -13,7 +14,7 @@ import (
 
 // os.StartProcess learns of a failed exec through a pipe. A seccomp filter such as systemd's
 // SystemCallFilter=~@ipc kills a process that creates one, and no call tells what a filter forbids.
-// So under any filter, this file starts the command, with a socket pair in place of the pipe.
+// So under any filter, this file starts processes, with a socket pair in place of the pipe.
 //
 // The child of a fork has no Go runtime. It must not allocate, grow its stack or handle a signal, so
 // it only works through a list of system calls that its parent has prepared.
@@ -45,7 +46,7 @@ type child struct {
 	mask unix.Sigset_t
 }
 
-// forkExec is like startProcess. The command gets a new group and dies with the calling thread.
+// forkExec is like startProcess. The process gets a new group. The caller must be locked to its thread.
 //
 // Reliance: The child of a fork can make raw system calls without the runtime. os.StartProcess creates a
 // pipe, and some filters kill a process for that. See TestProcessCommandInheritsTheSameUnderSeccompFilter.
@@ -59,11 +60,14 @@ func forkExec(path string, argv []string, attr *os.ProcAttr) (pid int, err error
 	c := &child{status: uintptr(pair[1])}
 	defer c.pinned.Unpin()
 	c.planProcess(attr, pair[0])
+	copies, err := c.planFiles(attr.Files)
 	c.planSignals()
-	if err = c.planExec(path, argv, attr.Env); err == nil {
+	if err = cmp.Or(err, c.planExec(path, argv, attr.Env)); err == nil {
 		pid, err = c.start()
 	}
-	_ = unix.Close(pair[1])
+	for _, fd := range append(copies, pair[1]) {
+		_ = unix.Close(fd)
+	}
 	if errno, _ := io.ReadAll(status); len(errno) > 0 {
 		_, _ = syscall.Wait4(pid, nil, 0, nil)
 		return 0, syscall.Errno(errno[0])
@@ -90,11 +94,23 @@ func (c *child) planProcess(attr *os.ProcAttr, parentEnd int) {
 	if attr.Sys.Foreground {
 		c.plan(unix.SYS_IOCTL, uintptr(attr.Sys.Ctty), unix.TIOCSPGRP, address(c, &c.pid))
 	}
-	for i, file := range attr.Files {
-		if fd := file.Fd(); fd != uintptr(i) {
-			c.plan(unix.SYS_DUP3, fd, uintptr(i))
+}
+
+// planFiles gives the child its files. Those that are not in place pass through copies with high numbers,
+// because one of them may have the number that another needs. The caller closes the copies after the fork.
+func (c *child) planFiles(files []*os.File) (copies []int, err error) {
+	for i, file := range files {
+		if i <= unix.Stderr && file.Fd() == uintptr(i) {
+			continue
 		}
+		fd, err := unix.FcntlInt(file.Fd(), unix.F_DUPFD_CLOEXEC, len(files))
+		if err != nil {
+			return copies, err
+		}
+		copies = append(copies, fd)
+		c.plan(unix.SYS_DUP3, uintptr(fd), uintptr(i))
 	}
+	return copies, nil
 }
 
 // planSignals removes the runtime's handlers, and then unblocks the signals.

@@ -4,46 +4,83 @@ package supervisor
 
 import (
 	"fmt"
-	"io"
-	"os/exec"
+	"os"
+	"runtime"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
-// guardScript reads the ID of a group, and kills that group if its input ends without a second line.
-const guardScript = `read -r group || exit; read -r dismissed || kill -s KILL -- "-$group"`
+// guardScript reads the ID of a group from descriptor 3, and kills that group if the input ends without a
+// second line. It outlasts the signals that a service manager sends to all processes of a job.
+const guardScript = `trap '' HUP INT TERM
+read -r group <&3
+read -r dismissed <&3 && exit
+[ -z "$group" ] || kill -s KILL -- "-$group" 2>/dev/null
+`
 
-// guard is a shell that kills the command's group when the wrapper dies, on systems whose kernel cannot
-// do that. Only the wrapper holds the other end of its input. A nil guard does nothing.
+// guard is a shell that kills the work when the wrapper dies. Only the wrapper holds the other end of its
+// socket. It is a shell because every run pays for its start, and a second start of this program would
+// cost several times as much. The zero guard does nothing.
 type guard struct {
-	shell *exec.Cmd
-	input io.WriteCloser
+	pid    int
+	socket *os.File
 }
 
-// startGuard returns nil if the shell does not start, because the command can run without it.
-func startGuard() *guard {
-	shell := exec.Command(systemShell, "-c", guardScript)
-	shell.Env = []string{}
-	shell.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // It must survive a signal to the wrapper's group.
-	input, err := shell.StdinPipe()
+// startGuard starts the guard of the run with the given ID. files are the command's standard streams.
+// It returns the zero guard if the shell does not start, because the command can run without it.
+func startGuard(run string, files []*os.File) guard {
+	ours, theirs, err := socketPair()
 	if err != nil {
-		return nil
+		return guard{}
 	}
-	if err := shell.Start(); err != nil {
-		return nil
+	defer func() { _ = theirs.Close() }()
+
+	attr := &os.ProcAttr{
+		Env: []string{}, Files: []*os.File{files[0], files[1], files[2], theirs},
+		Sys: &syscall.SysProcAttr{Setpgid: true}, // It must survive a signal to the wrapper's group.
 	}
-	return &guard{shell, input}
+	sweep, done := prepareSweep(run, attr)
+	defer done()
+
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	pid, err := startChild(systemShell, []string{"sh", "-c", guardScript + sweep}, attr)
+	if err != nil {
+		_ = ours.Close()
+		return guard{}
+	}
+	return guard{pid, ours}
 }
 
-func (g *guard) watch(group int) {
-	if g != nil {
-		_, _ = fmt.Fprintln(g.input, group)
+// socketPair replaces a pipe, which a seccomp filter may forbid.
+func socketPair() (a, b *os.File, err error) {
+	syscall.ForkLock.RLock() // macOS lacks SOCK_CLOEXEC.
+	defer syscall.ForkLock.RUnlock()
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	unix.CloseOnExec(pair[0])
+	unix.CloseOnExec(pair[1])
+	return os.NewFile(uintptr(pair[0]), "guard"), os.NewFile(uintptr(pair[1]), "guard"), nil
+}
+
+func (g guard) watch(group int) {
+	if g.socket != nil {
+		_, _ = fmt.Fprintln(g.socket, group)
 	}
 }
 
-// dismiss ends the guard of a group that is empty, because the kernel may now reuse the group's ID.
-func (g *guard) dismiss() {
-	if g != nil {
-		_, _ = fmt.Fprintln(g.input, "dismissed")
-		_ = g.shell.Wait()
+// dismiss ends the guard once there is no work, because the kernel may now reuse the group's ID. It reaps
+// the guard, which the first process of a container may never do.
+func (g guard) dismiss() {
+	if g.socket == nil {
+		return
+	}
+	_, err := fmt.Fprint(g.socket, "\n\n") // The first line is for a command that has not started.
+	_ = g.socket.Close()
+	if err == nil { // Otherwise the guard was killed, and its ID may belong to another process.
+		_, _ = syscall.Wait4(g.pid, nil, syscall.WUNTRACED, nil)
 	}
 }

@@ -3,6 +3,7 @@
 package supervisor
 
 import (
+	"os"
 	"os/exec"
 	"syscall"
 	"testing"
@@ -10,12 +11,12 @@ import (
 
 func TestGuardKillsTheGroupUnlessItIsDismissed(t *testing.T) {
 	t.Parallel()
-	wrapperDies := func(g *guard) {
-		_ = g.input.Close()
-		_ = g.shell.Wait()
+	wrapperDies := func(g guard) {
+		_ = g.socket.Close()
+		_, _ = syscall.Wait4(g.pid, nil, 0, nil)
 	}
-	for want, end := range map[syscall.Signal]func(*guard){syscall.SIGKILL: wrapperDies, syscall.SIGTERM: (*guard).dismiss} {
-		g := startGuard()
+	for want, end := range map[syscall.Signal]func(guard){syscall.SIGKILL: wrapperDies, syscall.SIGTERM: guard.dismiss} {
+		g := startGuard(t.Name(), []*os.File{os.Stdin, os.Stdout, os.Stderr})
 		work := exec.CommandContext(t.Context(), "sleep", "60")
 		work.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		if err := work.Start(); err != nil {

@@ -19,31 +19,45 @@ func adoptOrphans() {
 	_ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) // Without this feature, init reaps them.
 }
 
-// listProcesses lists all processes, including zombies. It lists none if this process has no
-// children, if /proc is missing, or if /proc has the IDs of another namespace.
-func listProcesses() (all []process) {
-	if unix.Waitid(unix.P_ALL, 0, nil, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil) == unix.ECHILD {
-		return nil // This spares most runs the reading of /proc.
+// mayHaveChildren reports whether this process may have a child besides its guard. It spares most runs
+// the reading of all processes.
+func mayHaveChildren(guard int) bool {
+	threads, err := os.ReadDir("/proc/self/task")
+	if err != nil {
+		return true
 	}
+	for _, thread := range threads {
+		children, err := os.ReadFile("/proc/self/task/" + thread.Name() + "/children")
+		if list := strings.TrimSpace(string(children)); err != nil || (list != "" && list != strconv.Itoa(guard)) {
+			return true
+		}
+	}
+	return false
+}
+
+// listProcesses lists all processes, including zombies. It lists none if /proc is missing, or if /proc
+// has the IDs of another namespace.
+func listProcesses() (all []process) {
 	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
 		return nil
 	}
 
 	entries, _ := os.ReadDir("/proc")
 	for _, entry := range entries {
-		if p, err := readProcess(entry.Name()); err == nil {
+		pid, err := strconv.Atoi(entry.Name())
+		if err != nil {
+			continue
+		}
+		if p, err := readProcess(pid); err == nil {
 			all = append(all, p)
 		}
 	}
 	return all
 }
 
-func readProcess(name string) (p process, err error) {
-	p.pid, err = strconv.Atoi(name)
-	if err != nil {
-		return p, err
-	}
-	stat, err := os.ReadFile("/proc/" + name + "/stat")
+func readProcess(pid int) (p process, err error) {
+	p.pid = pid
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return p, err
 	}
