@@ -145,10 +145,9 @@ func checkNodeAddress(addr string) error {
 }
 
 // parseSecrets expands the secrets and trims surrounding white space, quotes and commas, so that
-// nodes agree even if they read a secret from differently formatted files. It appends the untrimmed
-// forms, because earlier releases authenticate with them.
+// nodes agree even if they read a secret from differently formatted files.
 func parseSecrets(repl *caddy.Replacer, texts []string) ([]string, error) {
-	var secrets, untrimmed []string
+	var secrets []string
 	for i, text := range texts {
 		text, err := expand(repl, "secret", text)
 		if err != nil {
@@ -159,9 +158,6 @@ func parseSecrets(repl *caddy.Replacer, texts []string) ([]string, error) {
 			return nil, fmt.Errorf("secret number %d is %d bytes long; use at least %d, such as the output of 'openssl rand -base64 24'", i+1, len(secret), option.MinSecretBytes)
 		}
 		secrets = append(secrets, secret)
-		if text != secret {
-			untrimmed = append(untrimmed, text)
-		}
 	}
-	return append(secrets, untrimmed...), nil
+	return secrets, nil
 }

@@ -209,15 +209,6 @@ func TestClusterOptionsAreNormalized(t *testing.T) {
 	}
 }
 
-// Earlier releases treat surrounding white space as part of the secret.
-func TestUntrimmedSecretIsAccepted(t *testing.T) {
-	t.Setenv("LOCK_TEST_SECRET", secretText+"\n")
-	c := mustResolveCluster(t, &App{Secret: []string{"{env.LOCK_TEST_SECRET}"}})
-	if want := []string{secretText, secretText + "\n"}; !slices.Equal(c.Secrets, want) {
-		t.Errorf("secrets are %q, want %q", c.Secrets, want)
-	}
-}
-
 func TestMinimalClustersAreValid(t *testing.T) {
 	t.Parallel()
 	secret := []string{secretText}

@@ -75,8 +75,6 @@ type Acquire struct {
 	Wait time.Duration
 	// Limit is the most holders that the acquire tolerates. A resent acquire must repeat it.
 	Limit Limit
-	// ResendOnly rejects the acquire unless it already holds the key or waits for it.
-	ResendOnly bool
 	// WrongLimit rejects the acquire unless it already holds the key. If it waits, it leaves the queue.
 	WrongLimit bool
 	// Offer makes a resendable acquire that has to wait get Offered in place of its grant. It is granted when

@@ -195,7 +195,7 @@ func (h *history) acquire() error {
 	owner.Account = h.accounts[owner.Identity]
 	a := &Acquire{
 		Conn: l, Owner: owner, Tag: tag, Lease: pick(h.choose, someLeases), Wait: pick(h.choose, someWaits), Key: key,
-		Limit: h.someLimit(key, owner, tag), ResendOnly: h.choose.IntN(20) == 19,
+		Limit: h.someLimit(key, owner, tag),
 	}
 	h.logf("%s acquires %s tag %d lease %d wait %d limit %d", l.name, a.Key, a.Tag, a.Lease, a.Wait, a.Limit)
 	h.trace.acquire(a)

@@ -114,7 +114,7 @@ func NewNodeIn(w World) *Node {
 	n.priority = priority.New(n.parts, priority.Parts{
 		Sender:     logship.NewSender(e, log, n.shards, &n.ledger.Memory, &n.state.Gate),
 		Receiver:   logship.NewReceiver(e, log, n.shards, &n.ledger.Memory),
-		Reconciler: n.reconciler, OnEnterQuorum: n.enterQuorum, Listens: n.listens, ActOld: w.Old,
+		Reconciler: n.reconciler, OnEnterQuorum: n.enterQuorum, Listens: n.listens,
 	})
 	n.setEngine(n.priority)
 	n.state.RecheckClock = func() { n.engine().RecheckClock() }

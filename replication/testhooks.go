@@ -34,9 +34,6 @@ type World struct {
 	SmallJournal int64
 	// Sizes replace the other thresholds.
 	Sizes env.Sizes
-	// Old makes the node appear to its peers as a release without shared locks. It refuses shared
-	// acquires, but still decodes shared locks, so that a test can find any that reach it.
-	Old bool
 }
 
 // The types of a [World].

@@ -96,10 +96,9 @@ type Peer struct {
 	HeldOff Seconds `json:"held_off"`
 	// Error describes a problem with the peer, such as why there is no link.
 	Error string `json:"error"`
-	// BlocksShared reports whether the peer runs a release without shared locks, so that the
-	// cluster refuses them.
+	// BlocksShared is always false.
 	BlocksShared bool `json:"blocks_shared"`
-	// CopyWithheld reports whether such a peer gets no copy until the shared locks have ended.
+	// CopyWithheld reports whether the peer's release is too old to exchange locks with this node.
 	CopyWithheld bool `json:"copy_withheld"`
 	// Voter reports whether the peer counts for the majority of a quorum.
 	Voter bool `json:"voter"`

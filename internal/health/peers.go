@@ -134,13 +134,9 @@ func (j *judge) peerFault(p *adminapi.Peer) {
 	case p.ShutsOutClients:
 		j.reportOf(p, peerTrouble, "could not serve after a failover, because clients cannot connect to it.")
 	case p.CopyWithheld:
-		j.reportOf(p, copyWithheld, "runs an older release, and gets no copy until the shared locks have ended.")
+		j.reportOf(p, copyWithheld, "runs a release that is too old to exchange locks with this node.")
 	case trouble != "":
 		j.reportOf(p, peerTrouble, "needs attention.", trouble)
-	}
-
-	if p.BlocksShared {
-		j.reportOf(p, sharedLocksBlocked, "runs an older release, so shared locks are refused until it is upgraded or stopped.")
 	}
 }
 

@@ -12,7 +12,6 @@
 //   - A candidate is a node that may become active: it is on the list and not stopping. Candidates
 //     that clients cannot reach rank last. A node has the role [Candidate] only while it prepares
 //     to become active.
-//   - A candidate has precedence while it has locks that a live peer cannot read. It ranks first.
 //   - A claim says that a node is active. It is indirect if it comes from one of that node's
 //     followers.
 //   - A rival is a second active node, usually after a partition.

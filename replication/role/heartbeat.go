@@ -12,7 +12,7 @@ import (
 // changed.
 func (m *Machine) sendHeartbeats() {
 	h, interval := m.heartbeat(), m.heartbeatInterval()
-	summary := fmt.Sprint(h.Role, h.Generation, h.Active, h.Hears, h.Peers, h.Candidate, h.Stopping, h.Unreachable, h.Precedence, h.Timeout, interval,
+	summary := fmt.Sprint(h.Role, h.Generation, h.Active, h.Hears, h.Peers, h.Candidate, h.Stopping, h.Unreachable, h.Timeout, interval,
 		m.holdOffs.Until(m.cfg.Self))
 	if summary == m.lastSent && m.at.Now < m.nextHeartbeat {
 		return
@@ -82,7 +82,7 @@ func (m *Machine) heartbeat() *Heartbeat {
 	h := &Heartbeat{
 		Role: m.role, Generation: m.generation, Seen: m.seen, Active: m.following, Position: m.at.Copy,
 		Peers: m.cfg.Peers, Candidate: m.candidate(), Stopping: m.stopping, Unreachable: m.unreachable,
-		Precedence: m.at.Precedence, HeldOff: m.holdOffs.Announce(m.at.Now, m.role.leads()),
+		HeldOff: m.holdOffs.Announce(m.at.Now, m.role.leads()),
 	}
 	if m.role.leads() {
 		h.Active = m.cfg.Self

@@ -31,8 +31,8 @@ type Observed struct {
 	Copy oplog.Position
 	// Seen is the greatest generation of any token issued or received.
 	Seen uint64
-	// Precedence reports whether the copy has locks that a live peer cannot read.
-	Precedence bool
+	// StandsAside reports whether the node must not be a candidate, because it may lack the locks of any peer.
+	StandsAside bool
 	// AwaitsPeers reports whether only absent peers can have the latest locks. A starting node then follows
 	// an active node, but does not become one. The caller bounds that time.
 	AwaitsPeers bool

@@ -54,7 +54,7 @@ type Heartbeat struct {
 	// Seen is the greatest generation of any token that the sender knows.
 	Seen uint64 `json:"Seen"`
 	// Active is the node that the sender follows, or empty. It is the sender itself if that leads,
-	// or holds the receiver back.
+	// or runs a quorum.
 	Active string `json:"Active,omitempty"`
 	// Position is the position of the sender's copy, or the end of its log if it is active.
 	Position oplog.Position `json:"Position"`
@@ -70,8 +70,6 @@ type Heartbeat struct {
 	Stopping bool `json:"Stopping,omitempty"`
 	// Unreachable reports whether clients cannot reach the sender.
 	Unreachable bool `json:"Unreachable,omitempty"`
-	// Precedence reports whether the sender ranks before all candidates that lack it.
-	Precedence bool `json:"Precedence,omitempty"`
 	// HeldOff has the remaining hold-offs that the sender announces. See [HoldOffs].
 	HeldOff map[string]time.Duration `json:"HeldOff,omitempty"`
 	// Chosen is the successor in a handoff that ends the successor's hold-off.

@@ -54,9 +54,6 @@ type Output struct {
 func (m *Machine) emit(o Output) { m.out = append(m.out, o) }
 
 func (m *Machine) send(to string, msg Message) {
-	if msg.Heartbeat != nil {
-		msg.Heartbeat = m.heartbeatFor(m.peer(to), msg.Heartbeat)
-	}
 	m.emit(Output{Kind: Send, Peer: to, Message: msg})
 }
 

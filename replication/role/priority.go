@@ -1,8 +1,6 @@
 package role
 
-import (
-	"slices"
-)
+import "slices"
 
 // order returns the nodes by priority, which is the active node's peers list. Without an active
 // node it is this node's list, sorted by address if a live peer has a different one.
@@ -53,7 +51,7 @@ func ranksBefore(order []string, a, b string) bool {
 
 // candidate reports whether this node may become active.
 func (m *Machine) candidate() bool {
-	return !m.stopping && m.place() >= 0 && !m.blocked()
+	return !m.stopping && !m.at.StandsAside && m.place() >= 0 && !m.blocked()
 }
 
 // blocked reports whether a running peer of unknown role keeps this node from becoming active. That
@@ -79,7 +77,7 @@ func (m *Machine) blocked() bool {
 //
 //   - A peer has neither answered nor been declared dead yet. This applies even if the node found an active
 //     node at startup and lost it again.
-//   - A peer follows another node, even one that this node cannot reach, or has precedence.
+//   - A peer follows another node, even one that this node cannot reach.
 //   - This node is starting, and a peer rejects it, so that peer's role is unknown. A node that loads more
 //     than 1 MiB of locks listens meanwhile, and rejects its peers so that they wait for it.
 //   - This node is starting, and only absent peers can have the latest locks.
@@ -92,6 +90,11 @@ func (m *Machine) eligible() bool {
 		return false
 	}
 	return !slices.ContainsFunc(m.peers, m.unknown) && !slices.ContainsFunc(m.peers, m.yieldsTo)
+}
+
+// yieldsTo reports whether this node leaves the active role to the peer.
+func (m *Machine) yieldsTo(p *peer) bool {
+	return m.liveAnywhere(p) && p.last != nil && p.last.Candidate && m.peerFirst(p)
 }
 
 // peerFirst reports whether the peer should become active instead of this node. Nodes that clients

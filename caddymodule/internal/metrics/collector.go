@@ -188,7 +188,7 @@ func (s sink) cluster(status *replication.Status) {
 		if !p.This {
 			s.flag(metricPeerUp, p.Role != "", p.Address)
 			s.flag(metricPeerSynced, p.Synced, p.Address)
-			s.flag(metricBlocksShared, p.Old, p.Address)
+			s.flag(metricBlocksShared, false, p.Address)
 			s.flag(metricCopyWithheld, p.CopyWithheld, p.Address)
 		}
 		if p.Linked {

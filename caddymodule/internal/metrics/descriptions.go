@@ -1,8 +1,6 @@
 package metrics
 
-import (
-	"github.com/prometheus/client_golang/prometheus"
-)
+import "github.com/prometheus/client_golang/prometheus"
 
 // "go generate ./test/clustertest" copies the descriptions into the manual.
 var (
@@ -67,8 +65,8 @@ var (
 	metricReachableVoters = describe("quorum_reachable_voters", "Voters that this node reaches, including itself. 0 without quorum replication.")
 	metricTerm            = describe("quorum_term", "Raft term, which grows with each election. 0 without quorum replication.")
 
-	metricBlocksShared = describe("peer_blocks_shared", "Whether the peer runs a release without shared locks, so that the cluster refuses them.", "peer")
-	metricCopyWithheld = describe("peer_copy_withheld", "Whether the peer runs a release without shared locks and gets no copy until they have ended.", "peer")
+	metricBlocksShared = describe("peer_blocks_shared", "Always 0.", "peer")
+	metricCopyWithheld = describe("peer_copy_withheld", "Whether the peer's release is too old to exchange locks with this node.", "peer")
 
 	metricHandoffs       = describe("handoff_duration_seconds", "Duration of handoffs from this node, from when it stopped granting until it learned that the successor is active.")
 	metricFailedHandoffs = describe("failed_handoffs_total", "Handoffs that failed.")

@@ -124,12 +124,6 @@ var scenarios = map[string]struct {
 	"a key had two holders": {
 		`caddy_lock_conflicting_grants_total{job="lock", instance="a"} 0x30 1x9`, []string{"CaddyLockTwoHolders"},
 	},
-	"an older peer refuses no client": {`caddy_lock_peer_blocks_shared{job="lock", instance="a", peer="b:7301"} 1x40`, nil},
-	"an older peer blocks shared locks": {
-		`caddy_lock_peer_blocks_shared{job="lock", instance="a", peer="b:7301"} 1x40
-		caddy_lock_refusals_total{job="lock", instance="a", code="old-peer"} 0+1x40`,
-		[]string{"CaddyLockSharedLocksBlocked"},
-	},
 	"an older peer has no copy": {
 		`caddy_lock_peer_copy_withheld{job="lock", instance="a", peer="c:7301"} 1x40
 		caddy_lock_peer_copy_withheld{job="lock", instance="b", peer="c:7301"} 1x40`,

@@ -18,8 +18,8 @@ type Peer struct {
 	// Compared reports whether this node's gap takes the peer's copy into account.
 	Compared bool
 
-	// firstSeen is the greatest generation that the peer knew at its first heartbeat. Release 0.1 tells no more
-	// about its files, and its later heartbeats repeat what it has heard.
+	// firstSeen is the greatest generation that the peer knew at its first heartbeat. A quorum's node tells no
+	// more about its files.
 	firstSeen uint64
 }
 
@@ -30,20 +30,13 @@ func (p *Peer) Hear(seen uint64) {
 	}
 }
 
-// Guess describes the copy of a peer whose release does not. stored is the generation that it knew before
-// its start, listed is its peers list, and merges is the value for [Copy.Merges].
-func (p *Peer) Guess(stored uint64, listed []string, merges bool) {
+// Guess describes the copy of a peer that does not, because it runs a quorum or has just stopped.
+func (p *Peer) Guess(isActive bool) {
 	gap := Gap{Have: p.Position.Generation}
-	switch {
-	case p.Doubt != nil:
-		gap = Gap{Missing: max(1, p.Position.Generation, stored)}
-	case p.Position.Generation == 0:
-		gap.Missing = stored
+	if p.Doubt != nil {
+		gap = Gap{Missing: max(1, p.Position.Generation)}
 	}
-	if p.Position.LogID == 0 && stored != 0 {
-		gap.Peers = listed
-	}
-	p.Copy = Copy{Lineage: Lineage{}.At(p.Position), Gap: gap, Merges: merges}
+	p.Copy = Copy{Lineage: Lineage{}.At(p.Position), Gap: gap, Merges: isActive || p.Position.Generation == 0}
 }
 
 // BringsLocks reports whether the peer passes any copy to the active node before it joins.

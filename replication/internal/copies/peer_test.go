@@ -24,3 +24,16 @@ func TestStandbyPassesOnTheLocksOfItsQuorumToANodeThatServedOutsideIt(t *testing
 		}
 	}
 }
+
+// A node that is founding a quorum describes no copy, so it looks new even if it has had later locks.
+func TestPeerThatDescribesNoCopyIsNoWitness(t *testing.T) {
+	t.Parallel()
+	for _, described := range []bool{false, true} {
+		p := &Peer{Addr: "b", Heard: true, Described: described}
+		v := &View{Standing: &Standing{Gap: Gap{Have: 7, Peers: []string{"b"}}}, Listed: []string{"b"}, Linked: []*Peer{p}}
+		v.Compare(p)
+		if inDoubt := v.Doubt != nil; inDoubt == described {
+			t.Errorf("the peer has described its copy: %t; got the doubt %+v", described, v.Doubt)
+		}
+	}
+}

@@ -80,7 +80,7 @@ func (v *View) Compare(peers ...*Peer) {
 }
 
 // mayHideLoss reports whether a peer that remembers nothing may have granted the later locks that the gap
-// expects from it. An earlier release looks new also if it cannot read its files.
+// expects from it. A node that is founding a quorum looks new whatever its files have.
 func (v *View) mayHideLoss(p *Peer) bool {
 	return !p.Described && !v.stoppedLast && slices.Contains(v.Gap.Peers, p.Addr)
 }

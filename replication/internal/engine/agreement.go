@@ -33,6 +33,8 @@ type PeerAgreement struct {
 	Addr string
 	// SentGrants is the version of the last grants that the peer has been sent.
 	SentGrants uint64
+	// TooOld reports whether the peer cannot skip facts. It would misread locks, so none pass on its link.
+	TooOld bool
 
 	secretDiffers bool
 	settings      map[string]string
@@ -67,6 +69,10 @@ func (a *Agreement) Heard(p *PeerAgreement, secretMark string, settings map[stri
 func (a *Agreement) describe(p *PeerAgreement, s *Peer) {
 	s.Version, s.Journal = p.profile.Version, p.settings["journal"]
 	s.ShutsOutClients = p.unreachable
+	if p.TooOld {
+		s.CopyWithheld, s.Synced, s.Trouble = true, false, tooOldTrouble
+		return // Its settings differ too, because it lacks some.
+	}
 
 	var differences []string
 	if p.secretDiffers {

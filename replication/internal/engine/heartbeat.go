@@ -1,7 +1,9 @@
 package engine
 
-// unnamedVersion stands for the releases that send no profile.
-const unnamedVersion = "v0.3 or earlier"
+import "go.uber.org/zap"
+
+// tooOldTrouble describes a peer with [PeerAgreement.TooOld].
+const tooOldTrouble = "it runs release 0.3 or earlier, so no locks pass between it and this node; stop all nodes, and upgrade them together"
 
 // CompleteHeartbeat adds what both engines send with a heartbeat, unless the peer already has it. The
 // caller holds Mu.
@@ -21,10 +23,12 @@ func (b *Base) HeardHeartbeat(msg *ControlMessage, p *PeerAgreement) {
 	b.Shards.MergeGrants(msg.LastGrants)
 	p.unreachable = msg.Heartbeat.Unreachable && !msg.Stalled
 
-	switch {
-	case msg.Profile != nil:
+	if msg.Profile != nil {
 		p.profile = *msg.Profile
-	case p.profile.Version == "" && !msg.Heartbeat.Stopping: // A stopped node's last heartbeat is bare.
-		p.profile.Version = unnamedVersion
+	}
+	if !msg.SkipsFacts && !p.TooOld {
+		p.TooOld, p.profile.Version = true, "v0.3 or earlier"
+		b.Env.Log().Warn("a peer's release is too old to exchange locks with this node: stop all nodes, and upgrade them together",
+			zap.String("event", "copy-withheld"), zap.String("peer", p.Addr))
 	}
 }

@@ -52,16 +52,13 @@ type ModeMessage struct {
 	EndedQuorum uint64 `json:"EndedQuorum,omitempty"`
 }
 
-// Abilities say what the sender can do. They go with every heartbeat, so the first message on a link
-// has them. A release omits the ones that it does not know, and they are then false.
+// Abilities go with every heartbeat, so the first message on a link has them. A peer takes a node that omits one
+// for too old, and sends it no locks.
 type Abilities struct {
 	// ReadsShared reports whether the sender knows shared locks.
 	ReadsShared bool `json:"ReadsShared,omitempty"`
 	// SkipsFacts reports whether the sender skips unknown facts in entries, records and frames.
 	SkipsFacts bool `json:"SkipsFacts,omitempty"`
-	// OldPeers lists the old peers that the sender hears itself. It does not pass on reports of
-	// other nodes, or they would outlive the peer.
-	OldPeers []string `json:"OldPeers,omitempty"`
 }
 
 // OwnAbilities returns the abilities of this release.
@@ -74,7 +71,7 @@ type MemoryMessage struct {
 	Memory *int64 `json:"Memory,omitempty"`
 }
 
-// MergeMessage has the fields with which two nodes merge their locks. Older nodes ignore them.
+// MergeMessage has the fields with which two nodes merge their locks.
 type MergeMessage struct {
 	// Released and Claimed are tombstones. They are separate because a node that only knows
 	// Released would skip the check of the claimant.
@@ -84,12 +81,10 @@ type MergeMessage struct {
 	Preview bool `json:"Preview,omitempty"`
 
 	// StartGeneration goes with a heartbeat. It is the generation that the sender had stored before
-	// it started.
+	// it started. Release 0.4 needs it, and its heartbeats do not show that it is older.
 	StartGeneration uint64 `json:"Knew,omitempty"`
 	// MergesSaved goes with a heartbeat. It says that the sender is active and takes saved locks.
 	MergesSaved bool `json:"TakesUp,omitempty"`
-	// MergesJournals goes with MergesSaved. It says that the sender has taken over from no node.
-	MergesJournals bool `json:"TakesUpJournals,omitempty"`
 	// SavedGeneration announces that the following grants are saved locks with the lease floor, Downtime old.
 	SavedGeneration uint64        `json:"Stored,omitempty"`
 	Downtime        time.Duration `json:"Stopped,omitempty"`
@@ -97,8 +92,6 @@ type MergeMessage struct {
 	Grants GrantKind `json:"Grants,omitempty"`
 	// Ended precedes the grants. Only the first of several parts has the lineage.
 	Ended *copies.Ended `json:"EndedLocks,omitempty"`
-	// History precedes a handoff from an earlier release, and is ignored. It is part of the released Go API.
-	History *HistoryPart `json:"Decisions,omitempty"`
 }
 
 // GrantKind qualifies the grants of a returning copy. An empty or unknown kind counts as Answered.
@@ -122,14 +115,4 @@ type Tombstone struct {
 	Key []byte `json:"Key"`
 	// By is the identity of the claimant.
 	By string `json:"By,omitempty"`
-}
-
-// HistoryPart is a piece of the history in a [MergeMessage].
-type HistoryPart struct {
-	FirstGeneration uint64        `json:"First"`
-	MinGeneration   uint64        `json:"Oldest"`
-	Shard           uint          `json:"Shard"`
-	Age             time.Duration `json:"For,omitempty"`
-	// Decisions has eight bytes per fingerprint.
-	Decisions []byte `json:"Decided,omitempty"`
 }

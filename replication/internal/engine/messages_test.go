@@ -25,12 +25,12 @@ var controlMessages = []struct {
 		Role: role.Standby, Generation: 1, Seen: 2, Active: "a:1",
 		Position: oplog.Position{Generation: 3, Index: 4, LogID: 5, SyncingGeneration: 6, SyncedShards: 7},
 		Hears:    []string{"a:1"}, Peers: []string{"a:1", "b:2"}, Timeout: time.Second,
-		Candidate: true, Stopping: true, Unreachable: true, Precedence: true,
+		Candidate: true, Stopping: true, Unreachable: true,
 		HeldOff: map[string]time.Duration{"b:2": time.Minute}, Chosen: "b:2", Waiting: new(0), SecretMark: "m", Answers: 8,
 	}}, `{"Heartbeat":{"Role":"standby","Generation":1,"Seen":2,"Active":"a:1",` +
 		`"Position":{"Generation":3,"Number":4,"Reign":5,"Partial":6,"Shards":7},` +
 		`"Hears":["a:1"],"Peers":["a:1","b:2"],"Timeout":1000000000,"Candidate":true,"Stopping":true,` +
-		`"Unreachable":true,"Precedence":true,"HeldOff":{"b:2":60000000000},"Chosen":"b:2","Waiting":0,"SecretMark":"m","Answers":8}}`},
+		`"Unreachable":true,"HeldOff":{"b:2":60000000000},"Chosen":"b:2","Waiting":0,"SecretMark":"m","Answers":8}}`},
 	{role.Message{Heartbeat: &role.Heartbeat{}}, `{"Heartbeat":{"Role":"","Generation":0,"Seen":0,` +
 		`"Position":{"Generation":0,"Number":0},"Peers":null,"Candidate":false}}`},
 	{role.Message{Ask: 1<<64 - 1}, `{"Ask":18446744073709551615}`},
@@ -47,9 +47,6 @@ var controlMessages = []struct {
 	{MergeMessage{SavedGeneration: 1, Downtime: 2}, `{"Stored":1,"Stopped":2}`},
 	{MergeMessage{Ended: &copies.Ended{Lineage: copies.Lineage{{Generation: 1, Partial: true}}, Tokens: copies.Spans{{First: 5, Last: 7}, {First: 10, Last: 10}}}},
 		`{"EndedLocks":{"Lineage":[{"Generation":1,"Partial":true}],"Tokens":[5,2,3,0]}}`},
-	{MergeMessage{History: &HistoryPart{FirstGeneration: 1, MinGeneration: 2, Shard: 3, Age: 4, Decisions: []byte{1, 2}}},
-		`{"Decisions":{"First":1,"Oldest":2,"Shard":3,"For":4,"Decided":"AQI="}}`},
-	{MergeMessage{MergesJournals: true}, `{"TakesUpJournals":true}`},
 	{MergeMessage{Preview: true}, `{"Preview":true}`},
 	{MergeMessage{}, `{}`},
 	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, Settings: map[string]string{"max_lease": "24h0m0s", "access": "m"}},
@@ -77,8 +74,7 @@ var controlMessages = []struct {
 	{shards.LastGrant{Job: shards.Declaration{Key: "k", Interval: 1, By: "b", Time: 3, Retired: 2}}, `{"T":0,"G":0,"S":0,"D":{"K":"k","I":1,"B":"b","G":3,"R":2}}`},
 	{ControlMessage{Profile: &selfcheck.Profile{Version: "v1", Certificates: []selfcheck.Certificate{{Name: "n", File: "f", CA: true, Served: true, From: time.Unix(1, 0).UTC(), Until: time.Unix(2, 0).UTC(), FileError: "e"}}}},
 		`{"Profile":{"Version":"v1","Certificates":[{"Name":"n","File":"f","CA":true,"Served":true,"From":"1970-01-01T00:00:01Z","Until":"1970-01-01T00:00:02Z","FileError":"e"}]}}`},
-	{Abilities{SkipsFacts: true}, `{"SkipsFacts":true}`},
-	{Abilities{ReadsShared: true, OldPeers: []string{"a:1"}}, `{"ReadsShared":true,"OldPeers":["a:1"]}`},
+	{OwnAbilities(), `{"ReadsShared":true,"SkipsFacts":true}`},
 	{MemoryMessage{Memory: new(int64(1 << 30))}, `{"Memory":1073741824}`},
 }
 

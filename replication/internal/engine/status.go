@@ -82,11 +82,7 @@ type Peer struct {
 	ShutsOutClients, Stalled bool
 	// OtherMode reports whether only one of it and this node runs quorum replication.
 	OtherMode bool
-	// Old reports whether it is alive and runs a release without shared locks. The active node
-	// refuses shared acquires then.
-	Old bool
-	// CopyWithheld reports whether it is old and gets no copy until the shared locks have ended.
-	// Trouble says so too.
+	// CopyWithheld reports whether its release is too old to exchange locks with this node.
 	CopyWithheld bool
 	// Voter reports whether it counts for the majority of a quorum.
 	Voter bool

@@ -119,6 +119,4 @@ type Sizes struct {
 	InFlight int
 	// Round is the number of concurrent requests above which a round waits for them.
 	Round int
-	// Interleave sends entries between the chunks of one shard, as the earlier releases do.
-	Interleave bool
 }

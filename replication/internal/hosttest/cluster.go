@@ -37,8 +37,7 @@ type ClusterNode struct {
 	// Journal is nil unless the test gives the node one. SmallJournal is World.SmallJournal.
 	Journal      replication.JournalDir
 	SmallJournal int64
-	// Old is World.Old, and LogTail World.LogTail.
-	Old     bool
+	// LogTail is World.LogTail.
 	LogTail int
 	// Go starts the goroutines of the node, unless it is nil.
 	Go func(func())
@@ -110,7 +109,7 @@ func (n *ClusterNode) Start() {
 	n.T.Helper()
 	time.Sleep(time.Millisecond) // A new Raft ID comes from the clock, so virtual time must pass between starts.
 	world := RealWorld()
-	world.Old, world.SmallJournal, world.LogTail = n.Old, n.SmallJournal, n.LogTail
+	world.SmallJournal, world.LogTail = n.SmallJournal, n.LogTail
 	if n.Go != nil {
 		world.Runtime.Go = n.Go
 	}

@@ -41,8 +41,16 @@ func (p *FakePeer) SendFrame(t *testing.T, frame []byte) {
 	}
 }
 
+// SendControl sends a control message. It adds the abilities that go with a heartbeat.
 func (p *FakePeer) SendControl(t *testing.T, message any) {
 	t.Helper()
+	if m, ok := message.(role.Message); ok {
+		message = engine.ControlMessage{Message: m}
+	}
+	if m, ok := message.(engine.ControlMessage); ok && m.Heartbeat != nil {
+		m.Abilities = engine.OwnAbilities()
+		message = m
+	}
 	p.SendFrame(t, oplog.AppendControl(nil, message))
 }
 
@@ -264,7 +272,7 @@ func (p *FakePeer) Announce(t *testing.T, at oplog.Position) {
 	message := role.Message{Heartbeat: &role.Heartbeat{
 		Role: role.Active, Generation: ActiveGeneration, Active: PeerAddr, Peers: []string{PeerAddr, SelfAddr}, Candidate: true, Position: at,
 	}}
-	p.SendControl(t, engine.ControlMessage{Message: message, Abilities: engine.Abilities{ReadsShared: true}})
+	p.SendControl(t, message)
 }
 
 // SendEntries sends grants as the first entries of the peer's log.

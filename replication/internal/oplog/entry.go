@@ -133,19 +133,6 @@ func SkipEntry(buf []byte) int {
 	return length
 }
 
-// HasShared reports whether any of the encoded entries adds a shared holder or waiter. They must come
-// from a [Log].
-func HasShared(entries []byte) bool {
-	for ; len(entries) > 0; entries = entries[SkipEntry(entries):] {
-		if isShared(entries) {
-			return true
-		}
-	}
-	return false
-}
-
-func isShared(entry []byte) bool { return entry[2]&flagShared != 0 }
-
 // ReadEntry decodes the first entry into e and returns the rest of buf. e.Key and e.Facts alias buf.
 func ReadEntry(buf []byte, e *Entry, owners *Owners) (rest []byte, err error) {
 	length := SkipEntry(buf)

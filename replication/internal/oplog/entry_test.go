@@ -100,24 +100,6 @@ func TestInvalidEntriesAreMalformed(t *testing.T) {
 	}
 }
 
-func TestLogKnowsItsLastSharedEntry(t *testing.T) {
-	var log Log
-	var raw []byte
-	for _, e := range entries() {
-		encoded, want := AppendEntry(nil, &e), e.Limit.Shared()
-		index := log.AppendRaw(encoded)
-		if from, after := log.SharedAfter(index-1), log.SharedAfter(index); from != want || after {
-			t.Errorf("entry %d: shared from it on = %t, after it = %t; want %t and false", index, from, after, want)
-		}
-		if raw = append(raw, encoded...); HasShared(raw) != want {
-			t.Errorf("HasShared up to entry %d = %t, want %t", log.Last(), !want, want)
-		}
-	}
-	if log.Reset(2, 0); log.SharedAfter(0) {
-		t.Error("an empty log has a shared entry")
-	}
-}
-
 func TestEffectsAreEncodedLikeTheirEntries(t *testing.T) {
 	owner := &lockcore.Owner{Client: "anna", Addr: "192.0.2.1:1", Identity: "backup"}
 	for _, kind := range []lockcore.Kind{lockcore.Granted, lockcore.Released, lockcore.Expired, lockcore.Queried} {

@@ -6,7 +6,7 @@ package oplog
 //	'+' | length | name | length | value
 //
 // A reader looks up the names that it knows, and skips the others. So the locks must be safe without
-// a fact. docs/internals/formats.md says where the releases before facts tolerate them.
+// a fact.
 const (
 	factMark = '+'
 	// MaxFactName and MaxFactValue are the limits of a fact in bytes.
@@ -54,35 +54,4 @@ func (r *decoder) facts() Facts {
 		r.fact()
 	}
 	return start[:len(start)-len(r.rest)]
-}
-
-// HasFacts reports whether any of the encoded entries has facts.
-func HasFacts(entries []byte) bool {
-	for n := SkipEntry(entries); n > 2; n = SkipEntry(entries) {
-		if entries[2]&flagFacts != 0 {
-			return true
-		}
-		entries = entries[n:]
-	}
-	return false
-}
-
-// WithoutFacts returns a copy of the encoded entries for a peer that cannot skip facts. No entry is
-// dropped, so each keeps its index.
-func WithoutFacts(entries []byte) (plain []byte, err error) {
-	var owners Owners
-	for len(entries) > 0 {
-		var e Entry
-		entries, err = ReadEntry(entries, &e, &owners)
-		if err != nil {
-			return nil, err
-		}
-
-		e.Facts = nil
-		if e.Kind.carriesNote() {
-			e.Owner = e.Owner.WithNote("")
-		}
-		plain = AppendEntry(plain, &e)
-	}
-	return plain, nil
 }

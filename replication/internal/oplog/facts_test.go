@@ -96,11 +96,6 @@ func TestEveryEntryCarriesFactsAndCanShedThem(t *testing.T) {
 			t.Errorf("got %+v (%v), want %+v", got, err, e)
 		}
 
-		mixed := slices.Concat(plain, extended, plain)
-		shed, err := WithoutFacts(mixed)
-		if err != nil || !bytes.Equal(shed, bytes.Repeat(plain, 3)) || !HasFacts(mixed) || HasFacts(shed) {
-			t.Errorf("without facts: got %q (%v), want three times %q", shed, err, plain)
-		}
 		if len(plain)+MaxEntryFacts > maxEntry {
 			t.Errorf("an entry of %d bytes has no room for its facts", len(plain))
 		}

@@ -27,8 +27,6 @@ type Log struct {
 	last, dropped uint64
 	chunks        []*chunk
 	bytes         int
-	// lastShared is the index of the last entry with a limit, or 0.
-	lastShared uint64
 	// discard reports whether entries are only counted, because the log has no readers.
 	discard bool
 }
@@ -45,7 +43,7 @@ type chunk struct {
 func (l *Log) Reset(generation, index uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.generation, l.last, l.lastShared = generation, index, 0
+	l.generation, l.last = generation, index
 	l.drop()
 }
 
@@ -74,7 +72,8 @@ func (l *Log) AppendRaw(entries []byte) uint64 {
 		} else {
 			c := l.writableChunk()
 			c.buf = append(c.buf, entries[:size]...)
-			l.added(c, size)
+			c.count++
+			l.bytes += size
 		}
 		entries = entries[size:]
 	}
@@ -106,21 +105,6 @@ func (l *Log) writableChunk() *chunk {
 	c := &chunk{before: l.last - 1, buf: buf}
 	l.chunks = append(l.chunks, c)
 	return c
-}
-
-func (l *Log) added(c *chunk, size int) {
-	c.count++
-	l.bytes += size
-	if isShared(c.buf[len(c.buf)-size:]) {
-		l.lastShared = l.last
-	}
-}
-
-// SharedAfter reports whether an entry after index adds a shared holder or waiter.
-func (l *Log) SharedAfter(index uint64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.lastShared > index
 }
 
 // End returns the generation and the last index.

@@ -27,9 +27,6 @@ func TestNoteIsOneFactOfAnEntry(t *testing.T) {
 		if _, err := ReadEntry(plain, &e, &owners); err != nil || e.Owner.Note != "" {
 			t.Errorf("the client's next entry: got %+v, %v; want no note", e.Owner, err)
 		}
-		if got, err := WithoutFacts(noted); err != nil || !bytes.Equal(got, plain) {
-			t.Errorf("without facts: got %q, %v; want %q", got, err, plain)
-		}
 	}
 }
 

@@ -26,8 +26,6 @@ type Parts struct {
 	OnEnterQuorum func()
 	// Listens reports whether another process accepts connections at addr. It takes at most the failure timeout.
 	Listens func(ctx context.Context, addr string) bool
-	// ActOld makes the node behave like a release without shared locks, for tests.
-	ActOld bool
 }
 
 // Controller is the [engine.Engine] that connects the role machine to the rest of the node.
@@ -76,8 +74,8 @@ type Controller struct {
 	standbyDue lockcore.Instant
 	// lostStandbys says when this active node lost each standby that may have taken over since.
 	lostStandbys map[string]lockcore.Instant
-	// peerAbilities has the last announcement of each live peer.
-	peerAbilities map[string]engine.Abilities
+	// standsAside reports whether the node has heard a peer that is too old while it was not active.
+	standsAside bool
 
 	// These only serve the log and the status.
 	syncWarning syncWarning
@@ -87,7 +85,7 @@ type Controller struct {
 // New returns a controller that has not started. It registers itself with its parts.
 func New(node *engine.Parts, p Parts) *Controller {
 	c := &Controller{
-		Parts: p, peerAbilities: make(map[string]engine.Abilities), links: make(map[string]*link),
+		Parts: p, links: make(map[string]*link),
 		dialErrors: make(map[string]dialFailure), lostStandbys: make(map[string]lockcore.Instant),
 		formerDials: make(map[string]*formerPeer),
 	}
@@ -95,7 +93,6 @@ func New(node *engine.Parts, p Parts) *Controller {
 	c.startup.activated = make(chan struct{})
 	c.healing = healing{rivals: make(map[string]bool), alarm: env.Alarm{Func: c.healingTimedOut}}
 	p.Sender.Listener, p.Receiver.Listener = copyListener{c}, copyListener{c}
-	c.updateSharedAllowed()
 	return c
 }
 
@@ -124,9 +121,9 @@ func (c *Controller) step(event role.Event) {
 	oldRole, oldActive := c.machine.Role(), c.machine.Following()
 	for ; len(c.pending) > 0; c.pending = c.pending[1:] {
 		c.transitions.notePredecessor(c.machine)
+		c.checkOldPeers()
 		outputs := c.machine.Step(c.observe(), c.pending[0])
 		c.rememberPeers() // Before the outputs, so that it needs no write of its own when they store a generation.
-		c.forgetDead()
 		c.awaitRivalGrants()
 		for i := range outputs {
 			c.apply(&outputs[i])
@@ -152,7 +149,7 @@ func (c *Controller) observe() role.Observed {
 	awaitsPeers := c.awaitsPeers() || c.mayEnterQuorum()
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
-		Precedence: !c.isActive() && c.withholdsCopies(), AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
+		StandsAside: c.standsAside, AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
 		BeginsSlowly: c.isActive() && c.Store.Journal.BeginsSlowly(c.Shards.Tokens.Generation()),
 	}
 }
@@ -213,7 +210,6 @@ func (c *Controller) tick() {
 	c.checkWithholding()
 	c.yieldToQuickerDisk()
 	c.retryPostponed()
-	c.retryWithheld()
 	c.Sender.DropStalled()
 	c.retryJoin()
 	c.checkSync()

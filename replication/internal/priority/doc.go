@@ -8,7 +8,7 @@
 //	                                │   promote.go ─► service.State, shards, store
 //	                                │   follow.go
 //	                                │        ▼
-//	                                └─► logship, reconcile, upgrade.go
+//	                                └─► logship, reconcile
 //
 // # Invariants
 //

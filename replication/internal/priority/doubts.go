@@ -38,7 +38,7 @@ func (c *Controller) judge(event func(*copies.View)) {
 func (c *Controller) unsentCopy(l *link) *copies.Copy {
 	described := c.view().Describe()
 	described.Merges = !c.startup.joined || c.own.isPending() || c.owesGrants || c.isActive()
-	if c.ActOld || reflect.DeepEqual(&described, l.sentCopy) {
+	if reflect.DeepEqual(&described, l.sentCopy) {
 		return nil
 	}
 	l.sentCopy = &described
@@ -54,8 +54,7 @@ func (c *Controller) heardCopy(l *link, msg *engine.ControlMessage) {
 	}
 
 	if !p.Described {
-		sendsFiles := h.Position.LogID == 0 && (h.Position.Generation == 0 || c.startup.fromFiles)
-		p.Guess(msg.StartGeneration, h.Peers, h.Role == role.Active || sendsFiles)
+		p.Guess(h.Role == role.Active)
 	}
 }
 

@@ -26,11 +26,11 @@ func (c *Controller) redirect(addr string, generation uint64) {
 func (c *Controller) join(addr string, generation uint64) {
 	c.Receiver.Cancel()
 	l := c.links[addr]
-	if l == nil {
+	if l == nil || l.agreement.TooOld {
 		return
 	}
 
-	// The heartbeat says which locks the peer lacks, and whether it reads shared ones.
+	// The heartbeat says which locks the peer lacks.
 	knowsCopy := l.peer.Heard && (!l.peer.Described || l.peer.Copy.Lineage.Last().Generation >= generation)
 	l.joinDue = !knowsCopy && (c.own.isPending() || c.own.onDisk || c.owesGrants)
 	if l.joinDue {

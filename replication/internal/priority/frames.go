@@ -26,7 +26,6 @@ func (c *Controller) send(addr string, message role.Message) {
 	if msg.Heartbeat != nil {
 		msg.Heartbeat = c.completeHeartbeat(*msg.Heartbeat, addr)
 		msg.StartGeneration, msg.MergesSaved = c.own.Generation, c.isActive()
-		msg.MergesJournals = msg.MergesSaved && c.startup.fromFiles
 		msg.Doubt, msg.Stalled = c.Store.Doubts.Current(), c.fitness.Stalled
 		msg.Copy = c.unsentCopy(l)
 		if msg.Heartbeat.Active == c.config.Advertise {
@@ -36,7 +35,7 @@ func (c *Controller) send(addr string, message role.Message) {
 			msg.QuickIn = c.followed.Generation
 		}
 		c.CompleteHeartbeat(&msg, &l.agreement)
-		msg.Abilities, msg.ModeMessage = c.abilities(), c.modeMessage()
+		msg.Abilities, msg.ModeMessage = engine.OwnAbilities(), c.modeMessage()
 	}
 	l.QueueControl(msg)
 }
@@ -84,6 +83,9 @@ func (c *Controller) retryPostponed() {
 }
 
 func (c *Controller) handleFrame(l *link, kind oplog.Kind, body []byte) error {
+	if l.agreement.TooOld && kind != oplog.Control {
+		return nil
+	}
 	switch kind {
 	case oplog.Control:
 		return c.handleControl(l, body)
@@ -119,6 +121,8 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 		return err
 	}
 	switch {
+	case l.agreement.TooOld:
+		c.handleRoleMessage(l, &msg)
 	case msg.Memory != nil:
 		c.Sender.SetCopyLimit(l.Link, *msg.Memory)
 	case len(msg.Released)+len(msg.Claimed) > 0:
@@ -141,10 +145,9 @@ func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 	if msg.Heartbeat != nil {
 		l.peer.Hear(msg.Heartbeat.Seen)
 		c.wait.metAt = cmp.Or(c.wait.metAt, c.Env.Now(), 1)
-		l.mergesSaved, l.mergesJournals = msg.MergesSaved, msg.MergesJournals
+		l.mergesSaved = msg.MergesSaved
 		l.mode, l.stalled, l.quickIn = msg.ModeMessage, msg.Stalled, msg.QuickIn
 		c.checkQuorum()
-		c.heardAbilities(l, msg.Abilities)
 		c.heardCopy(l, msg)
 		c.HeardHeartbeat(msg, &l.agreement)
 	}
@@ -167,7 +170,7 @@ func (c *Controller) handleJoin(l *link, body []byte) error {
 	}
 
 	if l.merge.SentSaved() {
-		l.peer.Copy.Merges = true // A release without lineages does not announce that.
+		l.peer.Copy.Merges = true // It may have saved them after its last heartbeat.
 	}
 	if err := c.mergeIfActive(l, func() error { return c.Reconciler.Finish(&l.merge) }); err != nil {
 		return err
@@ -181,27 +184,15 @@ func (c *Controller) handleJoin(l *link, body []byte) error {
 func (c *Controller) serveJoin(l *link, join oplog.JoinFrame) {
 	switch {
 	case join.Fetch && !c.isActive():
-		if c.admitJoin(l, join) {
-			c.Sender.StartFetch(l.Link, join, c.Receiver.Position())
-		}
+		c.Sender.StartFetch(l.Link, join, c.Receiver.Position())
 	case !join.Fetch && c.isActive() && join.Generation == c.machine.Generation():
 		c.grantsArrived(l) // A rival sends them before its join.
 		c.compareJoiner(l)
-		if c.links[l.Addr()] == l && c.isActive() && c.admitJoin(l, join) { // The comparison has run the role machine.
+		if c.links[l.Addr()] == l && c.isActive() { // The comparison has run the role machine.
 			c.Sender.StartSync(l.Link, join)
 			c.secureMerged(l)
 		}
 	default:
-		l.withheld = nil
 		c.step(role.CopyAdvanced{})
-	}
-}
-
-// retryWithheld serves the old peers that have waited for the end of the shared locks.
-func (c *Controller) retryWithheld() {
-	for _, l := range c.sortedLinks() {
-		if l.withheld != nil && c.links[l.Addr()] == l && !c.Shards.HasShared() {
-			c.serveJoin(l, *l.withheld)
-		}
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
-	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/priority/logship"
 	"github.com/caddylock/caddylock/replication/internal/priority/reconcile"
 	"github.com/caddylock/caddylock/replication/role"
@@ -22,19 +21,17 @@ type link struct {
 	merge reconcile.Peer
 	// postponed are frames that wait until this node may decide.
 	postponed [][]byte
-	// withheld is an old peer's request for a copy while it waits for the end of the shared locks, or nil.
-	withheld *oplog.JoinFrame
 	// joinDue reports whether this node's join waits for the peer's first heartbeat.
 	joinDue bool
 	// sentCopy is the last description of this node's copy that the peer was sent.
 	sentCopy *copies.Copy
 
 	// These come from the peer's heartbeats.
-	peer                                 copies.Peer
-	mergesSaved, mergesJournals, stalled bool
-	quickIn                              uint64
-	mode                                 engine.ModeMessage
-	agreement                            engine.PeerAgreement
+	peer                 copies.Peer
+	mergesSaved, stalled bool
+	quickIn              uint64
+	mode                 engine.ModeMessage
+	agreement            engine.PeerAgreement
 }
 
 // AcceptPeer implements [engine.Engine]. A single node tells the peer that it has no cluster.
@@ -67,7 +64,7 @@ func (c linkEvents) Up(conn peer.Conn) {
 		// This link may replace one whose last heartbeat was lost. The peer must not mistake the
 		// planned stop for a crash.
 		final := role.Message{Heartbeat: c.completeHeartbeat(*c.finalHeartbeat, conn.Addr())}
-		out.QueueControl(engine.ControlMessage{Message: final, Abilities: c.abilities()})
+		out.QueueControl(engine.ControlMessage{Message: final, Abilities: engine.OwnAbilities()})
 		return
 	}
 	c.links[conn.Addr()] = &link{

@@ -106,9 +106,8 @@ func (c *Controller) sendOwnCopy(l *link) {
 
 	merge := plan(own.saved(now))
 	if !l.peer.Described {
-		// A release without lineages only says whether it has started from files. If it has not, it goes on
-		// from this node's standby.
-		if !own.Sole && !l.mergesJournals {
+		// A quorum's node names no lineage. It goes on from this node's standby, if there was one.
+		if !own.Sole {
 			return
 		}
 		merge.Outage = true

@@ -191,7 +191,6 @@ func (c *Controller) demote(wasRival bool) {
 		c.Clients.DropDelayed()
 	}
 	c.keepOwnCopy(wasRival)
-	c.startup.fromFiles = false
 	c.standbyDue = 0
 	clear(c.lostStandbys)
 	c.State.SetCutOffAt(0)

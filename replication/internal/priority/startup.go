@@ -13,9 +13,6 @@ import (
 type startup struct {
 	// joined reports whether that has happened.
 	joined bool
-	// fromFiles reports whether this node became active without any running node's copy, and has been so
-	// since. Only then do earlier releases send it the locks of their journals.
-	fromFiles bool
 
 	// redialsUntil is the time before which a failed dial does not show that a former peer is gone.
 	redialsUntil lockcore.Instant
@@ -64,8 +61,7 @@ func (c *Controller) Start(ctx context.Context, cfg config.Cluster, memory store
 
 // activateAfterStart stores the first generation in the background, and then opens the tables.
 func (c *Controller) activateAfterStart(generation uint64) {
-	s, base := &c.startup, c.Sender.Base()
-	s.fromFiles = c.followed.Addr == "" && base.LogID == 0
+	s := &c.startup
 	s.joined = true
 
 	c.Env.Go(func() {

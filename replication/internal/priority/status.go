@@ -2,7 +2,6 @@ package priority
 
 import (
 	"fmt"
-	"strings"
 
 	"go.uber.org/zap"
 
@@ -39,24 +38,17 @@ func (c *Controller) Status() engine.Status {
 	return s
 }
 
-const withheldReason = "runs an older release, and gets no copy until the shared locks have ended"
-
 func (c *Controller) peerStatus(addr string) (p engine.Peer, agreement *engine.PeerAgreement) {
 	info, l := c.machine.PeerInfo(addr), c.links[addr]
 	p = engine.Peer{
 		Address: addr, This: addr == c.config.Advertise, Role: info.Role, Linked: l != nil, HeldOff: info.HeldOff,
 		Trouble: c.trouble(addr, info.Trouble),
 	}
-	p.Old = c.isOld(addr)
-	if p.CopyWithheld = p.Old && addr != c.activeAddr() && c.withholdsCopies(); p.CopyWithheld {
-		p.Trouble = strings.TrimPrefix(p.Trouble+"; it "+withheldReason+"; upgrade it", "; ")
-	}
 	if p.Linked {
 		agreement = &l.agreement
 		p.Stalled, p.OtherMode = l.stalled, l.mode.InQuorum
 	}
 	switch {
-	case p.CopyWithheld:
 	case c.isActive() && p.This:
 		p.Synced = true
 	case c.isActive() && p.Linked:

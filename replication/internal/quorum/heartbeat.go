@@ -9,13 +9,12 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
-// message is a control message between peers. A node in another mode or of an earlier release also
+// message is a control message between peers. A node in another mode also
 // understands its heartbeat. Such a node then redirects its clients here, and does not become active.
 type message struct {
 	engine.ControlMessage
 	Raft *raftStatus `json:"Raft,omitempty"`
 	// Offered goes with a heartbeat when it has changed. It describes the copy that a founder can ask for.
-	// Earlier releases offer none.
 	Offered *copies.Descent `json:"Offered,omitempty"`
 	// WantsLocks asks for the copy that the receiver has offered. SentLocks follows it, and describes it.
 	WantsLocks bool            `json:"WantsLocks,omitempty"`
@@ -115,7 +114,6 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 		return
 	}
 
-	p.link.greeted = true
 	p.mode, p.status = msg.ModeMessage, raftStatus{}
 	p.doubt = msg.Doubt
 	p.mode.InQuorum = msg.Raft != nil
@@ -125,8 +123,8 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 	if own := e.raftLog.Identity().Cluster; own != 0 && own == p.mode.EndedQuorum {
 		e.view.endedQuorum = own
 	}
-	p.link.skipsFacts = msg.SkipsFacts
 	e.HeardHeartbeat(&msg.ControlMessage, &p.link.agreement)
+	p.link.greeted = !p.link.agreement.TooOld
 	e.handoffs.holdOffs.Hear(p.addr, h, e.now, p.addr == e.view.active && p.claimsActive())
 }
 

@@ -61,7 +61,6 @@ func (e *Engine) Start(cfg config.Cluster) {
 	e.view.endAlarm.Func = e.tick
 	e.batcher.SkipTo(e.committedRound)
 	e.State.Gate.Advance(e.committedRound)
-	e.State.SetSharedAllowed(true) // Every release that can join a quorum knows shared locks.
 	e.setService(service.Status{Mode: service.Buffering})
 	e.Agreement.Configure(cfg)
 	e.Transport = e.NewTransport(linkEvents{e})

@@ -13,7 +13,6 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
-	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
 )
 
 // link queues the frames for one peer's connection, and decodes the frames from it. The caller holds the
@@ -23,10 +22,9 @@ type link struct {
 	agreement engine.PeerAgreement
 	// partLimit overrides partSize in tests, unless it is 0.
 	partLimit int
-	// greeted reports whether a heartbeat has arrived on this link.
+	// greeted reports whether a heartbeat has arrived on this link. It stays false for a peer that is too old, so
+	// that no Raft message passes. Raft is safe with any lost messages.
 	greeted bool
-	// skipsFacts reports whether that heartbeat has said that the peer skips unknown facts.
-	skipsFacts bool
 	// offered is the peer's last offer of its locks, and sentOffer this node's.
 	offered, sentOffer copies.Descent
 	// gathered is nil unless this node has asked for the peer's locks. owesLocks reports whether the peer
@@ -73,14 +71,6 @@ func (l *link) queueFrame(frame []byte) {
 
 // queueRaft adds a Raft message of the given cluster. Use beginSnapshot for a snapshot.
 func (l *link) queueRaft(cluster uint64, m *pb.Message) error {
-	if !l.skipsFacts {
-		plain, err := raftlog.WithoutFacts(m.GetEntries())
-		if err != nil {
-			return err
-		}
-		m.Entries = plain
-	}
-
 	data, err := encode(l.encoded[:0], cluster, m)
 	if err != nil {
 		return err

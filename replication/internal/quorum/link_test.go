@@ -186,29 +186,3 @@ func FuzzReceive(f *testing.F) {
 		}
 	})
 }
-
-func TestOnlyAFollowerThatSkipsFactsIsSentThem(t *testing.T) {
-	t.Parallel()
-	batchOf := func(facts oplog.Facts) []byte {
-		head := append([]byte{'D'}, make([]byte, 3*8)...)
-		return oplog.AppendEntry(head, &oplog.Entry{Kind: oplog.Released, Key: []byte("k"), Token: 1, Facts: facts})
-	}
-	facts := oplog.AppendFact(nil, "colour", []byte("red"))
-
-	for skips, want := range map[bool][]byte{false: batchOf(nil), true: batchOf(facts)} {
-		l, m := &link{skipsFacts: skips}, appendMessage(0)
-		log := m.Entries
-		log[0].Data = batchOf(facts)
-		if err := l.queueRaft(9, m); err != nil {
-			t.Fatal(err)
-		}
-
-		got, err := l.Receive(l.pull(nil, 1)[4:])
-		if err != nil || !bytes.Equal(got.Message.GetEntries()[0].GetData(), want) {
-			t.Errorf("the follower skips facts = %t: got %v (%v), want %q", skips, got.Message, err, want)
-		}
-		if !bytes.Equal(log[0].GetData(), batchOf(facts)) {
-			t.Error("sending has changed the leader's own log")
-		}
-	}
-}

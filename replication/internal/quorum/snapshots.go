@@ -51,7 +51,6 @@ func (e *Engine) sendSnapshot(p *peerState, m *pb.Message) {
 		return
 	}
 	d := &departure{link: p.link, cluster: e.raftLog.Identity().Cluster, message: m, data: e.raftLog.NewOutgoing(m.GetSnapshot())}
-	d.data.WithoutFacts = !d.link.skipsFacts
 	e.departures[d.link.Conn] = d
 	e.sendPiece(d)
 }

@@ -67,12 +67,11 @@ type State struct {
 	// Gate is open until an engine advances it.
 	Gate Gate
 
-	status        atomic.Pointer[Status]
-	inSync        atomic.Bool
-	stalled       atomic.Bool
-	healing       atomic.Bool
-	sharedRefused atomic.Bool
-	cutOffAt      atomic.Int64
+	status   atomic.Pointer[Status]
+	inSync   atomic.Bool
+	stalled  atomic.Bool
+	healing  atomic.Bool
+	cutOffAt atomic.Int64
 	// The clock lease holds until the monotonic instant leaseUntil, while the wall clock stays
 	// within leaseLength of leaseWall. All are nanoseconds.
 	leaseUntil, leaseWall, leaseLength atomic.Int64
@@ -138,13 +137,6 @@ func (s *State) CutOffAt() lockcore.Instant { return lockcore.Instant(s.cutOffAt
 
 // SetCutOffAt changes the result of CutOffAt.
 func (s *State) SetCutOffAt(at lockcore.Instant) { s.cutOffAt.Store(int64(at)) }
-
-// SharedAllowed reports whether a new acquire may be shared. It may not while a peer cannot read
-// shared locks. Call it under the shard's mutex.
-func (s *State) SharedAllowed() bool { return !s.sharedRefused.Load() }
-
-// SetSharedAllowed changes the result of SharedAllowed.
-func (s *State) SetSharedAllowed(allowed bool) { s.sharedRefused.Store(!allowed) }
 
 // ExtendClockLease starts a new clock lease at the given readings of both clocks.
 func (s *State) ExtendClockLease(now lockcore.Instant, wall time.Time, length time.Duration) {

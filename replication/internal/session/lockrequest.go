@@ -184,16 +184,10 @@ func (c *Conn) reportRefusal(r *wire.Request, refusal lockcore.Refusal) {
 
 // raise raises the limit of a holder, unless an acquire with that limit would be refused.
 func (c *Conn) raise(t *lockcore.Table, now lockcore.Instant, k *lockcore.Keep, limit lockcore.Limit, verdict access.Verdict) []lockcore.Effect {
-	refusal := lockcore.Effect{Kind: lockcore.Refused, Op: lockcore.OpKeep, Conn: c, Tag: k.Tag, Key: k.Key, Token: k.Token}
-	switch {
-	case verdict == access.WrongLimit:
-		refusal.Refusal = lockcore.WrongLimit
-	case !c.server.State.SharedAllowed():
-		refusal.Refusal = lockcore.NotResent
-	default:
-		return t.Raise(now, k, limit)
+	if verdict == access.WrongLimit {
+		return []lockcore.Effect{{Kind: lockcore.Refused, Refusal: lockcore.WrongLimit, Op: lockcore.OpKeep, Conn: c, Tag: k.Tag, Key: k.Key, Token: k.Token}}
 	}
-	return []lockcore.Effect{refusal}
+	return t.Raise(now, k, limit)
 }
 
 // apply passes a request to the table.
@@ -207,10 +201,8 @@ func (c *Conn) apply(t *lockcore.Table, now lockcore.Instant, r *wire.Request, r
 		if r.Note != nil {
 			owner = owner.WithNote(*r.Note)
 		}
-		limit := lockcore.Limit(r.Limit)
 		effects := t.Acquire(now, &lockcore.Acquire{
-			Conn: c, Owner: owner, Tag: r.Tag, Lease: r.Lease, Wait: r.Wait, Key: r.Key, Limit: limit,
-			ResendOnly: limit.Shared() && !c.server.State.SharedAllowed(),
+			Conn: c, Owner: owner, Tag: r.Tag, Lease: r.Lease, Wait: r.Wait, Key: r.Key, Limit: lockcore.Limit(r.Limit),
 			WrongLimit: verdict == access.WrongLimit,
 			Offer:      r.Offer, Bounded: r.Bounded, MaxQueue: r.MaxQueue,
 		})

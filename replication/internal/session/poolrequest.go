@@ -162,7 +162,7 @@ func (c *Conn) newPoolRequest(now lockcore.Instant, r *wire.Request) *shards.Poo
 
 	op := r.Op // A reference to r would move every request to the heap.
 	return &shards.PoolRequest{
-		Now: now, Demand: demand, SharedAllowed: c.server.State.SharedAllowed(),
+		Now: now, Demand: demand,
 		Acquire: lockcore.Acquire{
 			Conn: c, Owner: owner, Tag: r.Tag, Lease: r.Lease, Wait: r.Wait,
 			Bounded: r.Bounded, MaxQueue: r.MaxQueue, Key: pool.name,

@@ -36,33 +36,6 @@ func TestRequeuedWaiterKeepsItsLimit(t *testing.T) {
 	c.Expect("A 600/* try k", "T k")
 }
 
-func TestOldPeerStopsOnlyNewSharedAcquires(t *testing.T) {
-	t.Parallel()
-	h := newHarness(t)
-	c := h.connect()
-	c.Call("H anna............ 1")
-	grant, writer := c.Call("A#1 600/2 0 held"), c.Acquire("600", "awaited")
-	c.Send("A#2 600/* 0 awaited")
-	c.Expect("P", "P")
-
-	h.State.SetSharedAllowed(false)
-	for _, key := range []string{"free", "held", "awaited"} {
-		c.Expect("A#3 600/2 0 "+key, "E#3 A old-peer "+key)
-	}
-	c.Acquire("600/1", "free")
-	c.Expect("A#1 600/2 0 held", grant)
-	c.Expect("A#1 600/3 0 held", "E#1 A bad-limit held")
-	c.Send("A#2 600/* 0 awaited")
-	c.Expect("P", "P")
-	h.connect().Call("R " + writer + " awaited")
-	nodetest.TokenOf(t, c.Receive())
-	c.Expect("C 1 held", "C 1 held")
-	c.Expect("A#1 600/2 0 held", "E#1 A old-peer held")
-
-	h.State.SetSharedAllowed(true)
-	c.Acquire("600/2", "held")
-}
-
 // The tokens are of the previous generation, and greater than the holder's.
 func TestGuessesAtInheritedLockCountIfItIsExclusive(t *testing.T) {
 	t.Parallel()
@@ -97,7 +70,6 @@ func TestWhoAndSharedAcquireAtInactiveNode(t *testing.T) {
 	h := newHarness(t)
 	c := h.connect()
 	h.freeze()
-	h.State.SetSharedAllowed(false) // Only the active node may refuse.
 	h.State.Set(service.Status{Mode: service.Redirecting, Active: "b:1"})
 	c.Expect("K#1 0 who k", "M#1 b:1 K k")
 	c.Expect("A#2 30/* 0 k", "M#2 b:1 A k")

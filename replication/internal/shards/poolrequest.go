@@ -14,8 +14,6 @@ type PoolRequest struct {
 	// Acquire is the acquire as it would wait, with the pool's name as its key.
 	Acquire lockcore.Acquire
 	Demand  *lockcore.Demand
-	// SharedAllowed reports whether new holders may have a limit above 1.
-	SharedAllowed bool
 
 	// Requester is the Conn of Acquire. Collector stands in for it at the members, and must answer only refusals.
 	Requester, Collector Receiver
@@ -119,7 +117,7 @@ func (ps *Pools) take(r *PoolRequest, candidates []candidate, waited time.Durati
 func (ps *Pools) takeMember(r *PoolRequest, m *lockcore.Member, waited time.Duration) (answer lockcore.Effect) {
 	a := lockcore.Acquire{
 		Conn: r.Collector, Owner: r.Acquire.Owner, Tag: r.Acquire.Tag, Lease: r.Acquire.Lease,
-		Key: m.Key, Limit: m.Limit, ResendOnly: m.Limit.Shared() && !r.SharedAllowed,
+		Key: m.Key, Limit: m.Limit,
 	}
 	ps.step(r, m.Key, func(t *lockcore.Table, at lockcore.Instant) []lockcore.Effect {
 		switch vacancy := t.Vacancy(m, a.Owner, a.Tag); {

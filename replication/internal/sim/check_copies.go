@@ -118,9 +118,6 @@ func (w *world) checkPeriodically() {
 			if h.proc != nil {
 				w.checkHangNoticed(h.proc)
 			}
-			if h.proc != nil && h.old {
-				w.checkOldNode(h.proc)
-			}
 			if p := h.proc; p != nil && p.serving {
 				w.checkTables(p)
 				if err := p.node.Check(); err != nil {

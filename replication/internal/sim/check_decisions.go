@@ -84,9 +84,7 @@ func (w *world) checkGrant(p *process, key int, e *lockcore.Effect) (first bool)
 	}
 	if !first {
 		w.count(sometimesMergedIntoHigher)
-		// An old node gets shared locks as exclusive ones, also in the step before its term begins.
-		madeExclusive := !e.Limit.Shared() && (w.oldWasActive || p.host.old)
-		if issued := w.history.issued[e.Token].limit; e.Limit != issued && !madeExclusive {
+		if issued := w.history.issued[e.Token].limit; e.Limit != issued {
 			w.fail("one-holder", "%s merges token %d with the limit %d, want %d", p.host.name, e.Token, e.Limit, issued)
 		}
 		return false

@@ -81,7 +81,7 @@ func (hs holders) afterMerge(remote holder) holders {
 // checkEviction checks that the grant that is being merged leaves no room for an evicted holder.
 func (w *world) checkEviction(p *process, key int, token uint64) {
 	held, remote := p.term.keys[key].held, w.history.issued[p.merging].holder
-	if held.afterMerge(remote).has(token) && !w.oldWasActive {
+	if held.afterMerge(remote).has(token) {
 		w.fail("no-loss", "%s evicts token %d from %+v, although it can stay beside %+v", p.host.name, token, held, remote)
 	}
 }

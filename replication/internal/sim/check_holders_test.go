@@ -102,10 +102,6 @@ var holderViolations = []struct {
 		s.w.history.issued[token] = grant{key: sceneKey, holder: holder{token: token, limit: 3}}
 		s.decide(lockcore.Granted, holder{token: token, limit: 4})
 	}},
-	{"an old node has a shared lock", "protocol", func(s semaphoreScene) {
-		s.node("b").old = true
-		s.w.runFor(time.Second)
-	}},
 	{"a merge revives a holder", "no-return", func(s semaphoreScene) {
 		anna := s.model().held[0]
 		s.do(fmt.Sprintf("anna> R %d orders/1", anna.token))

@@ -57,7 +57,6 @@ func (p *process) termGeneration() uint64 {
 // generation.
 func (w *world) beginTerm(p *process, before, generation uint64) {
 	raised := p.term != nil
-	w.oldWasActive = w.oldWasActive || p.host.old
 	w.lastActive = p
 	p.term = newTerm(p, generation)
 	p.term.raised = raised

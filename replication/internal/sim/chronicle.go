@@ -35,8 +35,7 @@ type stay struct {
 	tag    uint64
 	// token is 0 for a waiter.
 	token uint64
-	// limits has the changes of its limit, oldest first. A merge into an old node makes a share exclusive, and a
-	// failover can undo that.
+	// limits has the changes of its limit, oldest first.
 	limits []limitChange
 	// in has the processes whose tables have it.
 	in []*process

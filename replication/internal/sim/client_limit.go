@@ -22,7 +22,9 @@ const sharedClients = 2
 func (p *plan) share() {
 	r := newRNG(^p.seed)
 	p.clients += sharedClients
-	p.rollbacks = (p.class == crashes || p.class == wild) && r.chance(0.3)
+	if p.class == crashes || p.class == wild {
+		r.skip()
+	}
 	for range p.keys {
 		p.uses = append(p.uses, keyUse(r.IntN(int(numKeyUses))))
 	}

@@ -57,7 +57,6 @@
 //	fault_node.go          crashes, stops, reloads, pauses and clock jumps
 //	fault_disk.go          hanging, full and damaged disks, and the operator who accepts a loss
 //	fault_network.go       partitions, resets and slow links
-//	fault_release.go       restarts with an old release
 //	fault_trap.go          traps
 //
 // The checks, whose failures name the invariants of docs/internals/architecture.md:

@@ -49,7 +49,7 @@ func (w *world) noteGone(h *host) {
 }
 
 // leavesNoTrace reports whether the cluster will never learn from the host's disk what its process has held.
-func (h *host) leavesNoTrace() bool { return !h.member || h.old || h.disk.isBlank() }
+func (h *host) leavesNoTrace() bool { return !h.member || h.disk.isBlank() }
 
 // isUnrecorded reports whether no manifest names the lock's generation, because the node that answered could not
 // write its own. That node may serve only if its manifest already says that its journal is incomplete.

@@ -48,13 +48,6 @@ type host struct {
 	member bool
 	// standalone reports whether the node is configured without a cluster.
 	standalone bool
-	// old reports whether the node acts like a release without shared locks.
-	old bool
-	// stoppedCleanly reports whether the host is down after a planned stop that has stored its state, and has
-	// had no fault since.
-	stoppedCleanly bool
-	// rejectsFacts makes its heartbeats look like those of release 0.3, which cannot skip facts.
-	rejectsFacts bool
 	// dropsGapLease removes the lease from the gaps that this host sends and receives, as release 0.7 does.
 	dropsGapLease bool
 	// diskBusyUntil delays the disk work of a quorum's node, and tear waits for that work.
@@ -97,8 +90,6 @@ type process struct {
 	knewActive bool
 	// manifestFailed is set once the node has warned that it cannot write its manifest.
 	manifestFailed bool
-	// stateFailed is set once the node has said that it cannot write its state file.
-	stateFailed bool
 	// pauseUnnoticed is set from the end of a long pause until the node detects the pause.
 	pauseUnnoticed bool
 	term           *term
@@ -172,7 +163,6 @@ func (p *process) world() replication.World {
 		},
 		Observers:    []shards.Observer{p},
 		LogTail:      h.w.plan.logTail,
-		Old:          h.old,
 		SmallJournal: h.w.plan.smallJournal,
 	}
 }
@@ -209,7 +199,7 @@ func (p *process) spawn(f func()) {
 
 func (h *host) settings(log *zap.Logger) replication.Settings {
 	s := replication.Settings{Options: h.options, Storage: &h.disk.values, Prefix: "node-", Log: log, Listens: h.findsListener}
-	if h.old || h.w.plan.noJournal {
+	if h.w.plan.noJournal {
 		h.disk.lossy, h.disk.tampered = true, true
 	} else {
 		s.Journal = h.disk.journal
@@ -243,14 +233,12 @@ func (h *host) boot() {
 	if !h.standalone && !slices.Contains(h.peers, h.addr) {
 		h.peers = h.w.peers
 	}
-	h.pickRelease()
-	h.stoppedCleanly = false
 	h.disk.onErase = func() { h.w.noteGone(h) }
 	h.w.noteUnaware(h)
 	h.boots++
 	p := &process{host: h}
 	h.proc = p
-	h.w.tracef("%s starts (boot %d, old release: %t)", h.name, h.boots, h.old)
+	h.w.tracef("%s starts (boot %d)", h.name, h.boots)
 	p.log = h.w.logger(p)
 	p.node = replication.NewNodeIn(p.world())
 	p.openHistory()
@@ -334,7 +322,6 @@ func (p *process) dropConnections(powerLoss bool) {
 func (h *host) crash(powerLoss bool) {
 	p := h.proc
 	h.w.tracef("%s crashes (power loss: %t)", h.name, powerLoss)
-	h.stoppedCleanly = false
 	if p != nil {
 		h.crashes++
 		h.disk.lossy = h.disk.lossy || h.options.Journal == replication.JournalOff || p.hasUnstoredGeneration()
@@ -421,7 +408,6 @@ func (h *host) awaitStop(p *process, deadline time.Duration, then func()) {
 		}
 		p.skipsSyncTime = true
 		p.finishShutdown()
-		h.stoppedCleanly = !p.stateFailed
 		p.checkStopped()
 		p.saveHistory(true)
 		h.w.tracef("%s has stopped", h.name)

@@ -167,9 +167,6 @@ func (e *linkEnd) send(frame []byte) {
 	if oplog.Kind(frame[0]) == oplog.Ack && e.withholds(frame) {
 		return
 	}
-	if oplog.Kind(frame[0]) == oplog.Control && e.slot.t.p.host.rejectsFacts {
-		frame = bytes.ReplaceAll(frame, []byte(`"SkipsFacts":true`), []byte(`"SkipsFacts":false`))
-	}
 	if oplog.Kind(frame[0]) == oplog.Control && (e.slot.t.p.host.dropsGapLease || e.other.slot.t.p.host.dropsGapLease) {
 		frame = bytes.ReplaceAll(frame, []byte(`"Lease":`), []byte(`"Other":`))
 	}

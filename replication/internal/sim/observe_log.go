@@ -73,7 +73,6 @@ var countedEvents = map[string]sometimes{
 	"handoff-done":             sometimesHandedOff,
 	"generation-raised":        sometimesRaised,
 	"peers-lists-differ":       sometimesListsDiffer,
-	"copy-withheld":            sometimesCopyWithheld,
 	"quorum-stepped-down":      sometimesLeaderSteppedDown,
 	"quorum-journal-failed":    sometimesJournalFailed,
 	"quorum-lost":              sometimesMajorityLost,
@@ -100,8 +99,6 @@ func (w *world) observeLog(p *process, event, addr string, fields []zapcore.Fiel
 		w.acceptLossSoon(p)
 	case "served-not-stored":
 		p.manifestFailed = true
-	case "state-not-stored":
-		p.stateFailed = true
 	case "paused":
 		p.pauseUnnoticed = false
 	case "disk-slow":

@@ -75,8 +75,6 @@ type plan struct {
 	clientPauses bool
 	// uses says how clients share each key. It is nil if all locks are exclusive.
 	uses []keyUse
-	// rollbacks allows nodes to restart with an old release.
-	rollbacks bool
 	// smallJournal makes compactions frequent, unless it is 0.
 	smallJournal int64
 	// sizes make nodes split their work although it is small.
@@ -114,6 +112,9 @@ type rng struct{ *rand.Rand }
 func newRNG(seed uint64) rng { return rng{rand.New(rand.NewPCG(seed, 0x6361646479))} }
 
 func (r rng) chance(p float64) bool { return r.Float64() < p }
+
+// skip discards a random number, so that each seed of the corpus keeps its plan.
+func (r rng) skip() { r.Uint64() }
 
 // between returns a random duration in a range, biased towards the short end.
 func (r rng) between(from, to time.Duration) time.Duration {
@@ -208,10 +209,12 @@ func (p *plan) testMemory() {
 
 // planSizes leaves each threshold at its default in some runs.
 func planSizes(r rng) env.Sizes {
-	return env.Sizes{
+	sizes := env.Sizes{
 		Chunk: pick(r, 0, 1, 150), Batch: pick(r, 0, 30, 30, 150), Part: pick(r, 0, 0, 100, 600),
-		InFlight: pick(r, 0, 0, 600, 2000), Round: pick(r, 0, 1, 3), Interleave: r.chance(0.5),
+		InFlight: pick(r, 0, 0, 600, 2000), Round: pick(r, 0, 1, 3),
 	}
+	r.skip()
+	return sizes
 }
 
 func planOptions(r rng, c class) replication.Options {

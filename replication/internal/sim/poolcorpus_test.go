@@ -49,10 +49,6 @@ var poolCorpus = map[uint64]Options{
 	245044195011343: quorumWithPools,
 	// A merge rejected a holder that had already ended. The simulator wrongly moved its end to the merge.
 	5000000225: sharedWithPools,
-	// A successor lost its data and returned with an old release. It still counted as a witness, so no doubt began.
-	69389887281210: sharedWithPools,
-	// The same happened to a rival. Its return ended the doubt of a node that had crashed during the partition.
-	60241011897957: sharedWithPools,
 	// A leader took back a grant, and was elected again. The simulator wrongly kept that holder.
 	121450293271055: quorumWithPools,
 	// Housekeeping stopped watching a pool before the record of its last waiter was complete.
@@ -63,8 +59,6 @@ var poolCorpus = map[uint64]Options{
 	84000001412: quorumWithPools,
 	// A node served for 0.3 ms between a pause and its stop, which the history rounds away.
 	84000001469: quorumWithPools,
-	// An old node merged a shared lock as it became active, and crashed. The simulator had the wrong limit for it.
-	3233: sharedWithPools,
 	// A node took its role back on a broken disk, resumed after a jump of its clock, and did not tell its waiters.
 	9104002371: sharedWithPools,
 	// A leader rebuilt its tables in a failed handoff, and blamed a waiter for the time of a forgotten holder.

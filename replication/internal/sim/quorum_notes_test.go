@@ -7,31 +7,28 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 )
 
-func TestSnapshotHasNotesOnlyForAFollowerThatSkipsFacts(t *testing.T) {
+func TestSnapshotBringsTheNotesToAFollower(t *testing.T) {
 	t.Parallel()
-	for rejectsFacts, want := range map[bool]string{false: "demo", true: ""} {
-		w := settledQuorum(1, 3)
-		job := w.newPoolJob()
-		job.acquire = "A#1+note=demo 600 0 jobs/staging\n"
-		job.cancel = "P\n" // The lock stays held.
-		job.dial()
-		w.runFor(10 * w.plan.options.FailureTimeout) // The other clients cause compactions.
+	w := settledQuorum(1, 3)
+	job := w.newPoolJob()
+	job.acquire = "A#1+note=demo 600 0 jobs/staging\n"
+	job.cancel = "P\n" // The lock stays held.
+	job.dial()
+	w.runFor(10 * w.plan.options.FailureTimeout) // The other clients cause compactions.
 
-		follower := w.hosts[2]
-		follower.crash(false)
-		follower.disk.wipe()
-		follower.rejectsFacts = rejectsFacts
-		follower.boot()
-		w.settle("after the lost disk")
+	follower := w.hosts[2]
+	follower.crash(false)
+	follower.disk.wipe()
+	follower.boot()
+	w.settle("after the lost disk")
 
-		var notes []string
-		follower.proc.node.Walk(func(h *lockcore.Held) {
-			if string(h.Key) == "jobs/staging" {
-				notes = append(notes, h.Owner.Note)
-			}
-		}, func(*lockcore.Waiting) {})
-		if w.failure != nil || !slices.Equal(notes, []string{want}) {
-			t.Errorf("the follower has the notes %q, want one lock with %q (%v)", notes, want, w.failure)
+	var notes []string
+	follower.proc.node.Walk(func(h *lockcore.Held) {
+		if string(h.Key) == "jobs/staging" {
+			notes = append(notes, h.Owner.Note)
 		}
+	}, func(*lockcore.Waiting) {})
+	if w.failure != nil || !slices.Equal(notes, []string{"demo"}) {
+		t.Errorf("the follower has the notes %q, want one lock with its note (%v)", notes, w.failure)
 	}
 }

@@ -84,7 +84,7 @@ func (o *Options) plan(seed uint64) plan {
 
 func runOnce(seed uint64, o Options) (result Result, err error) {
 	w := newWorld(o.plan(seed), o.Trace)
-	w.plan.pools = o.Pools && !w.plan.rollbacks
+	w.plan.pools = o.Pools
 	w.checkHistory = o.CheckHistory
 	defer func() {
 		if r := recover(); r != nil {
@@ -238,10 +238,6 @@ func (w *world) settle(when string) {
 		longest = min(2*longest, 5*time.Minute)
 	}
 	limit := max(0, w.noFailbackUntil-w.now) + 12*o.FailureTimeout + shutdownTimeout + time.Duration(len(w.hosts))*(hop+longest)
-	if w.plan.rollbacks {
-		// An old node gets no copy until every queued shared acquire has had its turn.
-		limit += time.Duration(2*w.plan.clients) * 3 * w.plan.longLease
-	}
 	w.until("one-active", limit, func() string {
 		if why := w.unsettled(); why != "" {
 			return when + ": " + why

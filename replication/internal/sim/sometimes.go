@@ -68,7 +68,6 @@ const (
 	sometimesLimitsDiffer
 	sometimesQueuedDespiteRoom
 	sometimesRegrantedAmongSeveral
-	sometimesCopyWithheld
 	sometimesMergedBeside
 	sometimesMergeDisplacedShared
 	// The remaining situations belong to quorum runs.
@@ -155,7 +154,6 @@ var sometimesNames = [numSometimes]string{
 	sometimesLimitsDiffer:               "holders with different limits",
 	sometimesQueuedDespiteRoom:          "acquire that fits queued behind a waiter",
 	sometimesRegrantedAmongSeveral:      "one of several holders regranted",
-	sometimesCopyWithheld:               "copy withheld from an old node",
 	sometimesMergedBeside:               "merge: holders of both sides stay",
 	sometimesMergeDisplacedShared:       "merge: shared holder displaced",
 	sometimesElected:                    "quorum: leader elected",

@@ -45,7 +45,6 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) reports (a|no) storage failure$`), (*story).reportsStorage},
 	{regexp.MustCompile(`^(\w+) reports (?:no trouble with (\w+)|trouble with (\w+): (.+))$`), (*story).reportsTrouble},
 	{regexp.MustCompile(`^a standby was disconnected for (lagging|stalling)$`), (*story).standbyWasDisconnected},
-	{regexp.MustCompile(`^(\w+) was sent (a|no) fact$`), (*story).wasSentFact},
 	{regexp.MustCompile(`^(.+) holds? (\S+)(?: at (\w+))?$`), (*story).holds},
 	{regexp.MustCompile(`^(.+) waits? for (\S+)(?: at (\w+))?$`), (*story).waitFor},
 
@@ -59,7 +58,7 @@ var steps = []struct {
 	{regexp.MustCompile(`^(\w+) begins to stop( slowly)?$`), (*story).nodeBeginsToStop},
 	{regexp.MustCompile(`^(\w+) has stopped$`), (*story).hasStopped},
 	{regexp.MustCompile(`^(\w+) is reloaded with (.+)$`), (*story).nodeIsReloaded},
-	{regexp.MustCompile(`^(\w+) starts( with an old release)?$`), (*story).nodeStarts},
+	{regexp.MustCompile(`^(\w+) starts$`), (*story).nodeStarts},
 	{regexp.MustCompile(`^(\w+) records an entry with a fact$`), (*story).recordsFact},
 	{regexp.MustCompile(`^(\w+) is paused$`), (*story).nodeIsPaused},
 	{regexp.MustCompile(`^(\w+) resumes$`), (*story).nodeResumes},

@@ -163,7 +163,6 @@ func (s *story) nodeBeginsToStop(args []string) {
 
 func (s *story) nodeStarts(args []string) {
 	h := s.node(args[0])
-	h.old = args[1] != ""
 	h.powerOn()
 	h.boot()
 }

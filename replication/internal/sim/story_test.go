@@ -33,8 +33,6 @@ type story struct {
 	logged map[logEvent]int
 	// triggers are the steps that wait for a frame or a log event.
 	triggers []*trigger
-	// sentFact has the nodes that were sent an entry with a fact.
-	sentFact map[*host]bool
 	// inventories caches each node's locks, so that a loop of steps reads them only once.
 	inventories map[*process]*inventory
 	// at is the file and line of the current step.
@@ -60,7 +58,6 @@ func newStory(t *testing.T, seed uint64) *story {
 	s.resources = storyResources{s.w, map[uint64]uint64{}}
 	s.logged, s.inventories = map[logEvent]int{}, map[*process]*inventory{}
 	s.namedAt = map[string]time.Duration{}
-	s.sentFact = map[*host]bool{}
 	s.w.onSend, s.w.onLog = s.frameSent, s.eventLogged
 	s.w.checkPeriodically()
 	return s

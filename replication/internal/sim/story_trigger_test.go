@@ -45,7 +45,6 @@ func (s *story) whenLogged(args []string) {
 
 // frameSent notes the facts in a frame, and puts the triggers that wait for it into the pipe just ahead of it.
 func (s *story) frameSent(e *linkEnd, frame []byte) {
-	s.noteFacts(e.other.slot.t.p.host, frame)
 
 	for _, t := range s.triggers {
 		if t.from == e.slot.t.p.host && t.to == e.other.slot.t.p.host && t.frame.matches(frame) {

@@ -56,8 +56,6 @@ type world struct {
 	exemptions [numExemptions]int
 	// lagged is set once a standby was disconnected because it fell behind the log.
 	lagged bool
-	// oldWasActive is set once an old release was active. A merge there makes shared locks exclusive.
-	oldWasActive bool
 	// lastActive is the process that began the last term.
 	lastActive *process
 	// lastSaver is the process that saved the latest locks.

@@ -21,12 +21,8 @@ type transfer struct {
 	loadedShards int
 	// consistentAt is the index from which all shards show the same instant.
 	consistentAt uint64
-	// records collects the chunks of the shard being loaded. partial is the head of its last chunk, or
-	// nil between two shards.
+	// records collects the chunks of the shard being loaded.
 	records []byte
-	partial *oplog.SnapshotFrame
-	// overtaking has that shard's entries that arrived between its chunks. Earlier releases send such.
-	overtaking []byte
 
 	lastAck   oplog.AckFrame
 	lastAckAt lockcore.Instant
@@ -117,11 +113,7 @@ func (r *Receiver) applyEntries(f oplog.EntriesFrame) error {
 		if e.Kind == oplog.Granted {
 			r.Overtaken.Note(e.Token)
 		}
-		encoded := raw[:len(raw)-len(rest)]
-		r.log.AppendRaw(encoded)
-		if p := r.partial; p != nil && r.index > p.Index && r.shards.Of(e.Key).Index() == p.Shard {
-			r.overtaking = append(r.overtaking, encoded...)
-		}
+		r.log.AppendRaw(raw[:len(raw)-len(rest)])
 		if err := r.applyEntry(now, &e); err != nil {
 			return err
 		}
@@ -143,11 +135,10 @@ func (r *Receiver) applyEntry(now lockcore.Instant, e *oplog.Entry) (err error) 
 // applySnapshot collects the chunks of a shard, and replaces the shard after the last one.
 func (r *Receiver) applySnapshot(f oplog.SnapshotFrame) (err error) {
 	if f.First {
-		r.records, r.overtaking = r.records[:0], nil
+		r.records = r.records[:0]
 	}
 	r.records = append(r.records, f.Records...)
-	if r.partial = nil; !f.Last {
-		r.partial = &oplog.SnapshotFrame{Shard: f.Shard, Index: f.Index}
+	if !f.Last {
 		return nil
 	}
 	r.shards.At(f.Shard).With(r.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
@@ -156,13 +147,6 @@ func (r *Receiver) applySnapshot(f oplog.SnapshotFrame) (err error) {
 			r.shards.Tokens.Observe(h.Token)
 			return t.RestoreHeld(at, h)
 		}, func(w *lockcore.Waiting) error { return t.FollowQueue(at, w) })
-		for len(r.overtaking) > 0 && err == nil {
-			var e oplog.Entry
-			if r.overtaking, err = oplog.ReadEntry(r.overtaking, &e, &r.owners); err == nil {
-				r.shards.Tokens.Observe(e.Token)
-				err = e.Apply(at, t)
-			}
-		}
 	})
 	if err != nil {
 		return err

@@ -35,8 +35,6 @@ type follower struct {
 	// snapshotsOnly is set for a fetch if the log does not continue the copy.
 	snapshotsOnly bool
 	ackEachFrame  bool
-	readsShared   bool
-	skipsFacts    bool
 
 	// These are guarded by Link.mu.
 	reader    oplog.Reader
@@ -61,11 +59,7 @@ type follower struct {
 func (f *follower) is(state followerState) bool { return followerState(f.state.Load()) == state }
 func (f *follower) become(state followerState)  { f.state.Store(uint32(state)) }
 
-// Reasons why a stream cannot continue.
-var (
-	errBehind = errors.New("the standby has fallen too far behind")
-	errShared = errors.New("the peer's release cannot read shared locks")
-)
+var errBehind = errors.New("the standby has fallen too far behind")
 
 // Pull appends about limit bytes of the link's output to buf. It may be called concurrently with
 // everything else, so that links do not wait for each other.
@@ -89,20 +83,20 @@ func (s *Sender) Pull(l *Link, buf []byte, limit int) []byte {
 
 // appendFrame appends the follower's next frame, if there is one. Entries go before snapshots,
 // because the log keeps them only for a while. They do not come between the chunks of one shard,
-// because a standby of an earlier release would skip them.
+// because the standby would skip them.
 func (s *Sender) appendFrame(f *follower, buf []byte, limit int) (out []byte, err error) {
 	start := len(buf)
 	if f.inFlight != 0 || f.is(fetchDone) || f.failed {
 		return buf, nil
 	}
-	if !f.snapshotsOnly && (f.chunks.Empty() || s.env.Sizes.Interleave) {
+	if !f.snapshotsOnly && f.chunks.Empty() {
 		if buf, err = s.appendEntries(f, buf, limit); err != nil || len(buf) > start {
 			return buf, err
 		}
 	}
 	switch {
 	case f.is(snapshotting):
-		return s.appendSnapshotChunk(f, buf)
+		return s.appendSnapshotChunk(f, buf), nil
 	case f.fetch:
 		f.become(fetchDone)
 		return peer.EndFrame(oplog.AppendEnd(peer.BeginFrame(buf), oplog.EndFrame{Position: f.start}), start), nil
@@ -134,46 +128,30 @@ func (s *Sender) appendEntries(f *follower, buf []byte, limit int) (out []byte, 
 // appendEntriesFrame appends one frame of about size bytes, if there are new entries.
 func (s *Sender) appendEntriesFrame(f *follower, buf []byte, size int) (out []byte, err error) {
 	out = oplog.AppendEntriesHead(peer.BeginFrame(buf), f.start.Generation, f.reader.Index+1)
-	head := len(out)
 	out, count, kept := s.log.Read(&f.reader, out, size)
 	switch {
 	case !kept:
 		return out[:len(buf)], errBehind
 	case count == 0:
 		return out[:len(buf)], nil
-	case !f.readsShared && oplog.HasShared(out[head:]):
-		return out[:len(buf)], errShared
-	case !f.skipsFacts && oplog.HasFacts(out[head:]):
-		plain, err := oplog.WithoutFacts(out[head:])
-		if err != nil {
-			return out[:len(buf)], err
-		}
-		out = append(out[:head], plain...)
 	}
 	return peer.EndFrame(out, len(buf)), nil
 }
 
-func (s *Sender) appendSnapshotChunk(f *follower, buf []byte) (out []byte, err error) {
+func (s *Sender) appendSnapshotChunk(f *follower, buf []byte) []byte {
 	if f.chunks.Empty() {
 		s.shards.At(f.nextShard).With(s.env.Now(), func(t *lockcore.Table, at lockcore.Instant) {
-			if !f.readsShared && t.Shared() > 0 {
-				err = errShared
-				return
-			}
 			head := oplog.SnapshotFrame{Generation: f.start.Generation, Index: s.log.Last(), Shard: f.nextShard}
 			if f.fetch {
 				head.Index = f.start.Index
 			}
-			f.chunks.addSnapshot(head, t, at, cmp.Or(s.env.Sizes.Chunk, ChunkSize), f.skipsFacts)
+			f.chunks.addSnapshot(head, t, at, cmp.Or(s.env.Sizes.Chunk, ChunkSize))
 		})
-		if err != nil {
-			return buf, err
-		}
 		f.nextShard++
 	}
 	buf = peer.AppendFrame(buf, f.chunks.Pop())
 	if f.chunks.Empty() && f.nextShard == shards.Count {
 		f.become(streaming)
 	}
-	return buf, nil
+	return buf
 }

@@ -11,10 +11,6 @@ import (
 // Link is a connection to a peer with its pending output.
 type Link struct {
 	peer.Conn
-	// ReadsShared reports whether the peer has said that it knows shared locks.
-	ReadsShared bool
-	// SkipsFacts reports whether the peer has said that it skips unknown facts.
-	SkipsFacts bool
 	// HeardAt is when the peer's last frame arrived.
 	HeardAt lockcore.Instant
 	// copyLimit is the memory that the peer has for a copy; 0 means no limit.

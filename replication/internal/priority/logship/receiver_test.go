@@ -52,36 +52,31 @@ func TestReceiverGoesFromJoiningToFollowing(t *testing.T) {
 
 func TestGrantBetweenTheChunksOfItsShardReachesTheStandby(t *testing.T) {
 	t.Parallel()
-	for _, senderIsOld := range []bool{false, true} {
-		active, standby, l := newActiveNode(), newNode(), newLink("a")
-		active.sender.env.Sizes.Chunk = 1
-		shard := active.sender.shards.Of([]byte("1")) // The key of the first decision.
-		for i := 0; shard.Table.Leases() < 2; i++ {
-			held := lockcore.Held{Key: fmt.Append(nil, "old", i), Token: 9, Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour}
-			if active.sender.shards.Of(held.Key) == shard {
-				if err := shard.Table.RestoreHeld(0, &held); err != nil {
-					t.Fatal(err)
-				}
+	active, standby, l := newActiveNode(), newNode(), newLink("a")
+	active.sender.env.Sizes.Chunk = 1
+	shard := active.sender.shards.Of([]byte("1")) // The key of the first decision.
+	for i := 0; shard.Table.Leases() < 2; i++ {
+		held := lockcore.Held{Key: fmt.Append(nil, "old", i), Token: 9, Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour}
+		if active.sender.shards.Of(held.Key) == shard {
+			if err := shard.Table.RestoreHeld(0, &held); err != nil {
+				t.Fatal(err)
 			}
 		}
-		standby.receiver.Join(standby.source, generation)
-		active.sender.StartSync(l, oplog.JoinFrame{ID: 1})
-		for l.follower.chunks.Empty() {
-			standby.receive(t, slices.Collect(nodetest.Frames(active.sender.Pull(l, nil, 1))), loading)
-		}
-		active.decide()
-		frames := active.pull(l)
-		entries := slices.IndexFunc(frames, func(frame []byte) bool { return oplog.Kind(frame[0]) == oplog.Entries })
-		if entries != 2 {
-			t.Fatalf("the entry is frame %d, want it after the shard's two remaining chunks", entries)
-		}
-		if senderIsOld {
-			frames = slices.Concat(frames[2:3], frames[:2], frames[3:])
-		}
-		standby.receive(t, frames, following)
-		if got := standby.receiver.shards.Items(); got != 3 {
-			t.Errorf("the sender is old: %t; the standby has %d locks, want 3", senderIsOld, got)
-		}
+	}
+	standby.receiver.Join(standby.source, generation)
+	active.sender.StartSync(l, oplog.JoinFrame{ID: 1})
+	for l.follower.chunks.Empty() {
+		standby.receive(t, slices.Collect(nodetest.Frames(active.sender.Pull(l, nil, 1))), loading)
+	}
+	active.decide()
+	frames := active.pull(l)
+	entries := slices.IndexFunc(frames, func(frame []byte) bool { return oplog.Kind(frame[0]) == oplog.Entries })
+	if entries != 2 {
+		t.Fatalf("the entry is frame %d, want it after the shard's two remaining chunks", entries)
+	}
+	standby.receive(t, frames, following)
+	if got := standby.receiver.shards.Items(); got != 3 {
+		t.Errorf("the standby has %d locks, want 3", got)
 	}
 }
 

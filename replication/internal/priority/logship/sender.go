@@ -146,7 +146,6 @@ func (s *Sender) StartFetch(l *Link, join oplog.JoinFrame, own oplog.Position) {
 
 func (s *Sender) start(l *Link, join oplog.JoinFrame, f *follower) {
 	f.progressAt = s.env.Now()
-	f.readsShared, f.skipsFacts = l.ReadsShared, l.SkipsFacts
 	f.lag.reset(f.progressAt, f.start.Index)
 	f.reader = oplog.Reader{Generation: f.start.Generation, Index: f.start.Index}
 	after, resume := s.resumePoint(f, join.Position)
@@ -176,9 +175,6 @@ func (s *Sender) resumePoint(f *follower, p oplog.Position) (after uint64, ok bo
 	case p.LogID == f.start.LogID && p.Index <= f.start.Index:
 		after = p.Index
 	case f.fetch || p != s.base:
-		return 0, false
-	}
-	if !f.readsShared && s.log.SharedAfter(after) {
 		return 0, false
 	}
 	return after, s.log.Has(f.start.Generation, after)

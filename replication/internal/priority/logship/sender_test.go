@@ -3,7 +3,6 @@ package logship
 import (
 	"testing"
 
-	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -98,21 +97,4 @@ func TestFetchEndsWithoutBeingInSync(t *testing.T) {
 		t.Errorf("got state %d and %d more frames, want fetchDone and none", l.follower.state.Load(), len(frames))
 	}
 	n.expectEvents(t)
-}
-
-// A standby's own copy can gain a shared lock while a peer fetches it.
-func TestSharedSnapshotEndsTheLinkToAnOldPeer(t *testing.T) {
-	t.Parallel()
-	for _, readsShared := range []bool{false, true} {
-		n, conn := newNode(), &nodetest.Link{Peer: "a"}
-		l := &Link{Conn: conn, ReadsShared: readsShared}
-		n.sender.StartFetch(l, oplog.JoinFrame{Fetch: true}, oplog.Position{Generation: generation})
-		held := lockcore.Held{Key: []byte("k"), Token: 1, Owner: &lockcore.Owner{}, Lease: 1, Limit: 2}
-		if err := n.sender.shards.At(0).Table.RestoreHeld(0, &held); err != nil {
-			t.Fatal(err)
-		}
-		if frames, closed := len(n.pull(l)), conn.Closed.Load(); closed == readsShared || (frames > 1) != readsShared {
-			t.Errorf("peer reads shared locks = %t: got %d frames, closed = %t", readsShared, frames, closed)
-		}
-	}
 }

@@ -42,7 +42,7 @@ func (c *Chunks) Pop() []byte {
 func (c *Chunks) Empty() bool { return len(c.unsent) == 0 }
 
 // addSnapshot encodes a table as snapshot frames of about size bytes.
-func (c *Chunks) addSnapshot(head oplog.SnapshotFrame, t *lockcore.Table, now lockcore.Instant, size int, withFacts bool) {
+func (c *Chunks) addSnapshot(head oplog.SnapshotFrame, t *lockcore.Table, now lockcore.Instant, size int) {
 	head.First = true
 	chunk := oplog.AppendSnapshotHead(c.Buffer(), &head)
 	splitIfFull := func() {
@@ -53,15 +53,9 @@ func (c *Chunks) addSnapshot(head oplog.SnapshotFrame, t *lockcore.Table, now lo
 		}
 	}
 	t.Snapshot(now, func(h *lockcore.Held) {
-		if !withFacts {
-			h = oplog.HeldWithoutFacts(h)
-		}
 		chunk = oplog.AppendHeld(chunk, h)
 		splitIfFull()
 	}, func(w *lockcore.Waiting) {
-		if !withFacts {
-			w = oplog.WaitingWithoutFacts(w)
-		}
 		if w.Survives() {
 			chunk = oplog.AppendWaiting(chunk, w)
 			splitIfFull()

@@ -76,7 +76,7 @@ func TestGrantsAreSentWhileMoreAreCollected(t *testing.T) {
 		hold(key)
 	}
 	// This lock is included only if the first frame is sent before the last shard is read.
-	l := &logship.Link{Conn: &wakeHook{onWake: func() { hold(last) }}, ReadsShared: true}
+	l := &logship.Link{Conn: &wakeHook{onWake: func() { hold(last) }}}
 	r.sendHolders(&Peer{Link: l}, r.Holders(0, [shards.Count]bool{}))
 	if held := countGrants(t, queued(l)); held != locks {
 		t.Errorf("got %d locks, want %d", held, locks)
@@ -87,7 +87,7 @@ func TestHoldersOfOneKeyShareAFrameIfTheyFit(t *testing.T) {
 	t.Parallel()
 	key := make([]byte, 1000)
 	for size, want := range map[int]int{2 * logship.ChunkSize: 1, maxGrantsFrame: 2} {
-		r, l := newReconciler(), &logship.Link{Conn: new(nodetest.Link), ReadsShared: true}
+		r, l := newReconciler(), &logship.Link{Conn: new(nodetest.Link)}
 		holders := size / len(key)
 		for i := range holders {
 			held := lockcore.Held{Key: key, Token: uint64(i + 1), Owner: &lockcore.Owner{}, Lease: time.Hour, Left: time.Hour, Limit: lockcore.Unlimited}

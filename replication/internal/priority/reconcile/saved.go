@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -46,5 +47,20 @@ func (s *savedLocks) log(log *zap.Logger, addr string) {
 	if s.lost.count > 0 {
 		log.Warn("dropped saved locks: their keys were granted again while their node was away",
 			zap.String("event", "stored-locks-lost"), zap.String("stored_by", addr), zap.Int("held", s.lost.count), zap.Strings("keys", s.lost.keys))
+	}
+}
+
+// lostLocks counts the locks that could not be restored.
+type lostLocks struct {
+	count int
+	keys  []string
+}
+
+const maxLoggedKeys = 20
+
+func (l *lostLocks) add(key []byte) {
+	l.count++
+	if len(l.keys) < maxLoggedKeys && !slices.Contains(l.keys, string(key)) {
+		l.keys = append(l.keys, string(key))
 	}
 }

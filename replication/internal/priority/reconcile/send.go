@@ -132,19 +132,11 @@ func (r *Reconciler) kindOf(m copies.Merge) engine.GrantKind {
 
 func (r *Reconciler) sendHolders(p *Peer, holders iter.Seq[*lockcore.Held]) (count int) {
 	frames := grantFrames{chunkSize: r.env.Sizes.Chunk}
-	add, sole := frames.add, soleHolders{send: frames.add}
-	if !p.Link.ReadsShared {
-		add = sole.add
-	}
 	for h := range holders {
 		count++
-		if !p.Link.SkipsFacts {
-			h = oplog.HeldWithoutFacts(h)
-		}
-		add(h)
+		frames.add(h)
 		frames.sendFull(p.Link)
 	}
-	sole.finish(r.env.Log(), p.Link.Addr())
 	frames.endFrame()
 	frames.sendFull(p.Link)
 	return count

@@ -104,7 +104,7 @@ func (r *Reconciler) SendTombstones(p *Peer) { r.sendTombstones(p, false) }
 // PreviewTombstones sends the tombstones before the grants too, if any of those are shared. A holder
 // that was released here would otherwise keep its place, and its successor would displace another.
 func (r *Reconciler) PreviewTombstones(p *Peer) {
-	if p.Link.ReadsShared && r.shards.HasShared() {
+	if r.shards.HasShared() {
 		r.sendTombstones(p, true)
 	}
 }

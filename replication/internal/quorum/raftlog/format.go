@@ -87,26 +87,6 @@ func EndOfQuorum() *pb.ConfChange {
 	return &pb.ConfChange{Type: pb.ConfChangeRemoveNode.Enum(), NodeId: new(uint64(endID))}
 }
 
-// WithoutFacts returns a copy of the entries for a peer that cannot skip facts. The logs of the two
-// nodes then differ in their bytes, but not in their decisions.
-func WithoutFacts(entries []*pb.Entry) ([]*pb.Entry, error) {
-	entries = slices.Clone(entries)
-	for i, e := range entries {
-		_, decisions, err := readHead(e.GetData(), kindBatch)
-		isBatch := err == nil && e.GetType() == pb.EntryNormal
-		if !isBatch || !oplog.HasFacts(decisions) {
-			continue
-		}
-
-		plain, err := oplog.WithoutFacts(decisions)
-		if err != nil {
-			return nil, err
-		}
-		entries[i] = &pb.Entry{Index: e.Index, Term: e.Term, Type: e.Type, Data: slices.Concat(e.Data[:headSize], plain)}
-	}
-	return entries, nil
-}
-
 func (s *State) metadata() *pb.SnapshotMetadata {
 	conf := new(pb.ConfState)
 	for _, m := range s.Members {

@@ -191,7 +191,7 @@ func TestSnapshotForPeerIsReadInPieces(t *testing.T) {
 	}
 }
 
-func TestSnapshotForPeerWithoutFactsLacksOnlyTheNotes(t *testing.T) {
+func TestSnapshotForPeerHasTheNotes(t *testing.T) {
 	t.Parallel()
 	l := newLog()
 	l.identity = Identity{5, 11, "a:1"}
@@ -210,19 +210,16 @@ func TestSnapshotForPeerWithoutFactsLacksOnlyTheNotes(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	for withoutFacts, want := range map[bool]string{false: "demo", true: ""} {
-		o := l.NewOutgoing(&pb.Snapshot{Metadata: &pb.SnapshotMetadata{Index: new(uint64(3))}})
-		t.Cleanup(o.Close)
-		o.WithoutFacts = withoutFacts
-		if err := o.readPiece(1 << 20); err != nil || o.bytes != 0 {
-			t.Fatalf("got %v with %d bytes left, want the whole snapshot", err, o.bytes)
-		}
+	o := l.NewOutgoing(&pb.Snapshot{Metadata: &pb.SnapshotMetadata{Index: new(uint64(3))}})
+	t.Cleanup(o.Close)
+	if err := o.readPiece(1 << 20); err != nil || o.bytes != 0 {
+		t.Fatalf("got %v with %d bytes left, want the whole snapshot", err, o.bytes)
+	}
 
-		peer := newLog()
-		err := peer.BeginIncoming().Add(o.piece)
-		if got := peer.Shards.Holders("k", 0, 1).Newest; err != nil || got.Token != 7 || got.Holder.Note != want {
-			t.Errorf("got %+v, %v; want the lock with the note %q", got, err, want)
-		}
+	peer := newLog()
+	err := peer.BeginIncoming().Add(o.piece)
+	if got := peer.Shards.Holders("k", 0, 1).Newest; err != nil || got.Token != 7 || got.Holder.Note != "demo" {
+		t.Errorf("got %+v, %v; want the lock with its note", got, err)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/caddylock/caddylock/replication/internal/shards"
-	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -35,9 +34,6 @@ func (l *Log) snapshotForPeer() (*pb.Snapshot, error) {
 
 // Outgoing reads the data of a snapshot for one follower.
 type Outgoing struct {
-	// WithoutFacts is for a follower that cannot skip facts. Set it before the first Read.
-	WithoutFacts bool
-
 	log      *Log
 	identity Identity
 	index    uint64
@@ -77,12 +73,12 @@ func (o *Outgoing) Read(size int, done func(piece []byte, left int64, err error)
 
 func (o *Outgoing) readPiece(size int) error {
 	if o.piece = o.piece[:0]; o.file == nil {
-		if err := o.begin(); err != nil {
+		if err := o.open(); err != nil {
 			return err
 		}
 	}
 	for {
-		record, err := o.nextShard()
+		record, err := o.file.Next()
 		if err != nil {
 			return err
 		}
@@ -95,36 +91,6 @@ func (o *Outgoing) readPiece(size int) error {
 			return nil
 		}
 	}
-}
-
-// begin opens the snapshot. The follower is told the size first, so leaving out facts takes a pass of its own.
-func (o *Outgoing) begin() error {
-	if err := o.open(); err != nil || !o.WithoutFacts {
-		return err
-	}
-
-	var size int64
-	for range shards.Count {
-		record, err := o.nextShard()
-		if err != nil {
-			return err
-		}
-		size += int64(lengthSize + len(record))
-	}
-
-	o.closeFile()
-	o.piece = o.piece[:0]
-	err := o.open()
-	o.bytes = size
-	return err
-}
-
-func (o *Outgoing) nextShard() ([]byte, error) {
-	record, err := o.file.Next()
-	if err != nil || !o.WithoutFacts {
-		return record, err
-	}
-	return store.ShardWithoutFacts(record)
 }
 
 func (o *Outgoing) open() (err error) {

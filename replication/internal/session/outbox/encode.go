@@ -48,7 +48,6 @@ var (
 		lockcore.Denied:         wire.CodeDenied,
 		lockcore.Revoked:        wire.CodeRevoked,
 		lockcore.OtherLimit:     wire.CodeBadLimit,
-		lockcore.NotResent:      wire.CodeOldPeer,
 		lockcore.OwnPlaces:      wire.CodeTooManyWaiters,
 		lockcore.QueueFull:      wire.CodeQueueFull,
 		lockcore.WrongLimit:     wire.CodeBadLimit,
