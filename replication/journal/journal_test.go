@@ -249,9 +249,10 @@ func TestNoteSurvivesPowerLossAndShowsDamage(t *testing.T) {
 	t.Parallel()
 	dir := new(memdisk.Dir)
 	dir.Put("note.new", []byte("the longer remains of a crash"))
-	must(t, journal.WriteNote(dir, "note", []byte("value")))
+	const head, value = "\x01\x00\x00\x00\x08\x00\x00\x00\xe5%\xa7\xe1", "\x00\x00O\x91\x94N\x00\x00" // Release 0.3 wrote these.
+	must(t, journal.WriteFile(dir, "note", []byte(head+value)))
 	dir.LosePower(func() bool { return false })
-	if got, err := journal.ReadNote(dir, "note"); string(got) != "value" || err != nil {
+	if got, err := journal.ReadNote(dir, "note"); string(got) != value || err != nil {
 		t.Errorf("got %q, %v", got, err)
 	}
 	if got, err := journal.ReadNote(flipped(dir, "note", headerSize), "note"); got != nil || !errors.Is(err, journal.ErrChecksum) {

@@ -43,14 +43,8 @@ func writeAndSync(dir Dir, name string, data []byte) error {
 	return errors.Join(err, file.Close())
 }
 
-// WriteNote is like WriteFile, and adds a checksum. A note is a file that release 0.3 keeps beside
-// its journal. value must not be empty.
-func WriteNote(dir Dir, name string, value []byte) error {
-	return WriteFile(dir, name, epoch{}.frame(append(NewRecord(nil), value...)))
-}
-
-// ReadNote returns the value of a note, or nil if there is none. If the note is damaged, the error
-// matches [ErrChecksum].
+// ReadNote returns the value of a note, or nil if there is none. A note is a file that release 0.3 has left
+// beside its journal. If it is damaged, the error matches [ErrChecksum].
 func ReadNote(dir Dir, name string) ([]byte, error) {
 	data, err := dir.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -39,23 +39,3 @@ func (r *decoder) noted(owner *lockcore.Owner) *lockcore.Owner {
 
 // carriesNote reports whether an entry of this kind has the note of its owner.
 func (k EntryKind) carriesNote() bool { return k == Granted || k == Queued }
-
-// HeldWithoutFacts returns a holder as a reader needs it that cannot skip facts. It does not change h.
-func HeldWithoutFacts(h *lockcore.Held) *lockcore.Held {
-	if h.Owner.Note == "" {
-		return h
-	}
-	plain := *h
-	plain.Owner = h.Owner.WithNote("")
-	return &plain
-}
-
-// WaitingWithoutFacts is like [HeldWithoutFacts] for a waiter.
-func WaitingWithoutFacts(w *lockcore.Waiting) *lockcore.Waiting {
-	if w.Owner.Note == "" {
-		return w
-	}
-	plain := *w
-	plain.Owner = w.Owner.WithNote("")
-	return &plain
-}

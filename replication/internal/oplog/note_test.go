@@ -33,8 +33,9 @@ func TestNoteIsOneFactOfAnEntry(t *testing.T) {
 func TestNoteIsOneFactOfARecord(t *testing.T) {
 	owner := &lockcore.Owner{Client: "ana", Note: "demo"}
 	held, waiting := &lockcore.Held{Key: []byte("k"), Owner: owner}, &lockcore.Waiting{Key: []byte("k"), Owner: owner}
-	records := AppendWaiting(AppendHeld(nil, held), waiting)
-	want := string(AppendHeld(nil, HeldWithoutFacts(held))) + sampleNote + string(AppendWaiting(nil, WaitingWithoutFacts(waiting))) + sampleNote
+	records, plain := AppendWaiting(AppendHeld(nil, held), waiting), owner.WithNote("")
+	want := string(AppendHeld(nil, &lockcore.Held{Key: held.Key, Owner: plain})) + sampleNote +
+		string(AppendWaiting(nil, &lockcore.Waiting{Key: held.Key, Owner: plain})) + sampleNote
 	if string(records) != want {
 		t.Errorf("got %q, want %q", records, want)
 	}

@@ -48,8 +48,6 @@ type host struct {
 	member bool
 	// standalone reports whether the node is configured without a cluster.
 	standalone bool
-	// dropsGapLease removes the lease from the gaps that this host sends and receives, as release 0.7 does.
-	dropsGapLease bool
 	// diskBusyUntil delays the disk work of a quorum's node, and tear waits for that work.
 	diskBusyUntil time.Duration
 	tear          *tear

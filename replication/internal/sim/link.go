@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"bytes"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -166,9 +165,6 @@ func (e *linkEnd) withholds(ack []byte) bool {
 func (e *linkEnd) send(frame []byte) {
 	if oplog.Kind(frame[0]) == oplog.Ack && e.withholds(frame) {
 		return
-	}
-	if oplog.Kind(frame[0]) == oplog.Control && (e.slot.t.p.host.dropsGapLease || e.other.slot.t.p.host.dropsGapLease) {
-		frame = bytes.ReplaceAll(frame, []byte(`"Lease":`), []byte(`"Other":`))
 	}
 	size := len(frame) + 4
 	e.inFlight += size

@@ -42,8 +42,6 @@ func (s *story) expectDoubtLength(args []string) {
 	}
 }
 
-func (s *story) dropsGapLease(args []string) { s.node(args[0]).dropsGapLease = true }
-
 func (s *story) operatorRecovers(args []string) {
 	p := s.running(args[0])
 	p.call(func() {

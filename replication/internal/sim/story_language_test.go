@@ -71,7 +71,6 @@ var steps = []struct {
 	{regexp.MustCompile(`^the manifest of (\w+) is removed$`), (*story).manifestIsRemoved},
 	{regexp.MustCompile(`^(\w+) (waits|serves|follows|is not) in doubt$`), (*story).expectDoubt},
 	{regexp.MustCompile(`^(\w+) reports a doubt of (\S+)$`), (*story).expectDoubtLength},
-	{regexp.MustCompile(`^(\w+) exchanges gaps like release 0\.7$`), (*story).dropsGapLease},
 	{regexp.MustCompile(`^an operator recovers (\w+)$`), (*story).operatorRecovers},
 	{regexp.MustCompile(`^the disk of (\w+) (hangs|answers again)$`), (*story).diskHangs},
 	{regexp.MustCompile(`^the disk of (\w+) (is full|has space again)$`), (*story).diskIsFull},

@@ -155,24 +155,6 @@ func LoadShard(shard *shards.Shard, record []byte, owners *oplog.Owners) (mark u
 	return v[2], err
 }
 
-// ShardWithoutFacts returns a copy of a record from [AddShards], for a peer that cannot skip facts.
-func ShardWithoutFacts(record []byte) ([]byte, error) {
-	v, locks, err := numbers(record, kindShard, 3)
-	if err != nil {
-		return nil, err
-	}
-
-	plain := appendNumbers([]byte{kindShard}, v[0], v[1], v[2])
-	err = oplog.ReadRecords(locks, new(oplog.Owners), func(h *lockcore.Held) error {
-		plain = oplog.AppendHeld(plain, oplog.HeldWithoutFacts(h))
-		return nil
-	}, func(w *lockcore.Waiting) error {
-		plain = oplog.AppendWaiting(plain, oplog.WaitingWithoutFacts(w))
-		return nil
-	})
-	return plain, err
-}
-
 // Replayer applies encoded entries to shards that [LoadShard] has filled.
 type Replayer struct {
 	Shards *shards.Set

@@ -34,15 +34,11 @@ func (s *Store) Save(ctx context.Context, p *Parting) error {
 	if s.boundOutdated() || bound < s.manifest.get().Floor {
 		bound = max(s.nextBound(), s.manifest.get().Floor)
 	}
-	e := s.encodeShards(bound, true)
+	e := s.encodeShards(bound)
 
 	// The journal comes first, because the storage may hang until the process is killed.
 	s.manifest.change(func(m *manifest) { m.Floor, m.Lineage = bound, p.Lineage })
 	journalErr := s.Journal.finish(p, e)
-	if journalErr == nil && e.hasNotes {
-		// The journal keeps the notes. A release without facts starts from the state file, and would reject it.
-		e = s.encodeShards(bound, false)
-	}
 	stateErr := errWaitsInDoubt
 	if journalErr != nil || !s.Doubts.Current().Waits() {
 		stateErr = s.writeState(ctx, e)
@@ -58,9 +54,8 @@ func (s *Store) Save(ctx context.Context, p *Parting) error {
 	return s.logSaved(e, journalErr, stateErr)
 }
 
-func (s *Store) encodeShards(bound uint64, withNotes bool) *Encoder {
+func (s *Store) encodeShards(bound uint64) *Encoder {
 	e := NewEncoder(bound, s.env.Wall())
-	e.dropsNotes = !withNotes
 	for i := range shards.Count {
 		s.shards.At(i).With(s.env.Now(), func(t *lockcore.Table, at lockcore.Instant) { t.Snapshot(at, e.AddHeld, e.AddWaiting) })
 		if i == 0 {
@@ -73,14 +68,14 @@ func (s *Store) encodeShards(bound uint64, withNotes bool) *Encoder {
 
 // Capture returns the content of shards that another copy is about to overwrite. It does not block.
 func (s *Store) Capture() (*State, error) {
-	state, err := Decode(s.encodeShards(0, true).Finish())
+	state, err := Decode(s.encodeShards(0).Finish())
 	if err == nil {
 		state.noteDowntime(s.env)
 	}
 	return state, err
 }
 
-// writeState writes the state file after its bound, which earlier releases compare it with.
+// writeState writes the state file after its bound, which a node without a manifest compares it with.
 func (s *Store) writeState(ctx context.Context, e *Encoder) error {
 	if s.boundOutdated() || s.bound != e.generation {
 		if err := s.writeBound(ctx, e.generation); err != nil {
@@ -128,9 +123,6 @@ func (s *Store) Close() {
 	s.Journal.Close()
 
 	// Save has noted the state file, and whether this node stopped last, only in memory.
-	written := s.writeManifest()
-	if written {
-		exportNotes(s.Journal.dir, s.manifest.get())
-	}
+	s.writeManifest()
 	s.Journal.releaseDir()
 }

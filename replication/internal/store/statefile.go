@@ -19,12 +19,11 @@ import (
 //	magic | generation | written (Unix ms) | records … | 0 | SHA-256 of all before
 //
 // The numbers are varints. The records are the snapshot records of package oplog. Every version of
-// the file must stay readable. Version 2 adds shared holders and waiters. A file without any is
-// written as version 1, so that older releases can read it.
+// the file must stay readable. Version 1 has no shared holders or waiters.
 const (
 	magicPrefix  = "caddylock state "
-	magic        = magicPrefix + "1\n"
-	sharedMagic  = magicPrefix + "2\n"
+	magic        = magicPrefix + "2\n"
+	magic1       = magicPrefix + "1\n"
 	endOfRecords = 0
 )
 
@@ -62,8 +61,6 @@ type Encoder struct {
 	held, waiting int
 	// longest is the longest lease.
 	longest time.Duration
-	// dropsNotes leaves the notes out, and hasNotes reports whether the file has any.
-	dropsNotes, hasNotes bool
 }
 
 // NewEncoder begins a file.
@@ -79,11 +76,6 @@ func writtenMillis(now time.Time) int64 { return now.Add(time.Millisecond - 1).U
 func (e *Encoder) AddHeld(h *lockcore.Held) {
 	e.held++
 	e.longest = max(e.longest, h.Lease)
-	e.raiseVersion(h.Limit)
-	if e.dropsNotes {
-		h = oplog.HeldWithoutFacts(h)
-	}
-	e.hasNotes = e.hasNotes || h.Owner.Note != ""
 	e.buf = oplog.AppendHeld(e.buf, h)
 }
 
@@ -91,18 +83,7 @@ func (e *Encoder) AddHeld(h *lockcore.Held) {
 func (e *Encoder) AddWaiting(w *lockcore.Waiting) {
 	if w.Survives() {
 		e.waiting++
-		e.raiseVersion(w.Limit)
-		if e.dropsNotes {
-			w = oplog.WaitingWithoutFacts(w)
-		}
-		e.hasNotes = e.hasNotes || w.Owner.Note != ""
 		e.buf = oplog.AppendWaiting(e.buf, w)
-	}
-}
-
-func (e *Encoder) raiseVersion(limit lockcore.Limit) {
-	if limit.Shared() {
-		copy(e.buf, sharedMagic)
 	}
 }
 
@@ -147,7 +128,7 @@ func generationOf(file []byte) (uint64, error) {
 
 // verify checks the version and the checksum, and returns the bytes between them.
 func verify(file []byte) (body []byte, err error) {
-	if !bytes.HasPrefix(file, []byte(magic)) && !bytes.HasPrefix(file, []byte(sharedMagic)) {
+	if !bytes.HasPrefix(file, []byte(magic)) && !bytes.HasPrefix(file, []byte(magic1)) {
 		var version int
 		if _, err := fmt.Sscanf(string(file[:min(len(file), 2*len(magic))]), magicPrefix+"%d\n", &version); err == nil && version > 2 {
 			return nil, ErrLaterState
