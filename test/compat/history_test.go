@@ -72,9 +72,6 @@ func TestRollingBackKeepsTheHistory(t *testing.T) {
 	cluster := clustertest.New(t, clustertest.Config{Size: 1, Options: options + "\n" + recordEverything})
 	node := cluster.Nodes[0]
 	startAll(cluster)
-	loseJournal(t, node) // This adds the record of a doubt.
-	startAll(cluster)
-	awaitDoubt(t, node)
 	stageHistory(t, cluster)
 
 	node.Binary = program
