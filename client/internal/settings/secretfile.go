@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const (
@@ -45,7 +47,7 @@ func (s Source) ReadPrivate(path string) ([]byte, error) {
 // ReadPassword returns the first line of a file that holds a secret.
 func (s Source) ReadPassword(path string) (string, error) {
 	text, err := s.ReadPrivate(path)
-	line, _, _ := strings.Cut(strings.TrimPrefix(string(text), "\ufeff"), "\n")
+	line, _, _ := strings.Cut(input.Decode(string(text)), "\n")
 	return strings.TrimSuffix(line, "\r"), err
 }
 

@@ -165,3 +165,17 @@ func TestPrivateFileMayBePipe(t *testing.T) {
 		t.Errorf("%q (%v), warnings %q", text, err, warnings())
 	}
 }
+
+func TestPasswordFileMayHaveAByteOrderMark(t *testing.T) {
+	t.Parallel()
+	for _, content := range []string{"pé\n", "\ufeffpé\r\n", "\xff\xfep\x00\xe9\x00\r\x00\n\x00", "\xfe\xff\x00p\x00\xe9"} {
+		path := privateFile(t, 0o700, 0o600)
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		source, _ := captureWarnings()
+		if got, err := source.ReadPassword(path); got != "pé" || err != nil {
+			t.Errorf("%q: got %q and %v", content, got, err)
+		}
+	}
+}

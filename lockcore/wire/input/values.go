@@ -1,10 +1,11 @@
 package input
 
 import (
-	"encoding/binary"
 	"regexp"
 	"strings"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Value extracts a secret, path or similar value from text. It removes surrounding white space and
@@ -32,22 +33,13 @@ func Token(name, text string) string {
 	return unquote(trim(comments.ReplaceAllString(value, "")))
 }
 
-// decodeFile converts UTF-16 with a byte order mark to UTF-8, and all line endings to LF.
+// decodeFile is like [Decode], and also converts all line endings to LF.
 func decodeFile(text string) string {
-	return strings.ReplaceAll(strings.ReplaceAll(toUTF8(text), "\r\n", "\n"), "\r", "\n")
+	return strings.ReplaceAll(strings.ReplaceAll(Decode(text), "\r\n", "\n"), "\r", "\n")
 }
 
-func toUTF8(text string) string {
-	var order binary.ByteOrder = binary.LittleEndian
-	switch {
-	case strings.HasPrefix(text, "\xfe\xff"):
-		order = binary.BigEndian
-	case !strings.HasPrefix(text, "\xff\xfe"):
-		return text
-	}
-	units := make([]uint16, len(text)/2)
-	for i := range units {
-		units[i] = order.Uint16([]byte(text[2*i:]))
-	}
-	return string(utf16.Decode(units))
+// Decode removes a byte order mark, and converts UTF-16 that has one to UTF-8. Any other text keeps its bytes.
+func Decode(text string) string {
+	text, _, _ = transform.String(unicode.BOMOverride(transform.Nop), text) // Its decoders never fail.
+	return text
 }

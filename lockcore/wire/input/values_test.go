@@ -44,3 +44,14 @@ func TestTokenDropsComments(t *testing.T) {
 		t.Errorf("a token that begins with # became %q", got)
 	}
 }
+
+// A cluster's secret may be any bytes, and the nodes of two releases must derive the same key from it.
+func TestValueKeepsBytesThatAreNotUTF8(t *testing.T) {
+	t.Parallel()
+	const secret = "a\xff\xfe\x80\xc3z"
+	for _, text := range []string{secret, "\ufeff" + secret + "\n"} {
+		if got := Value("LOCK_X", text); got != secret {
+			t.Errorf("Value(%q) = %q, want %q", text, got, secret)
+		}
+	}
+}
