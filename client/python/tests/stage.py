@@ -31,7 +31,7 @@ class Stage:
             if hello := self.hellos.get(connection.address):
                 connection.hello(self.core.settings.access_token.current())
                 connection.out.clear()
-                connection.receive(f"H lock/1 {hello}\n".encode())
+                connection.receive(f"H lock/1 {hello}\nF monitor\n".encode())
             else:
                 connection.close("refused")
         self.sent += [(connection, line.decode()) for line in b"".join(connection.out).splitlines()]

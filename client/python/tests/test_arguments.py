@@ -60,7 +60,7 @@ def test_bad_lists_of_keys(keys):
     [
         ("a, B:1;b:1 [::1]", "a:7301|B:1|[::1]:7301"),
         ("'tcp://a:080/'", "a:80"),
-        ("\u201ca\uff1a1\u201d\u200b", "a:1"),
+        ("a\uff1a1\u00a0", "a:1"),
         ("unix:///run/a b,c:1", "unix//run/a b|c:1"),
         ("unix//run/a,b", "unix//run/a,b"),
     ],

@@ -56,7 +56,7 @@ async def test_a_loss_cancels_only_the_block(lost):
         await work()
     await asyncio.sleep(0)
     for key in {"outer", "inner"}.difference(lost):
-        assert (await locks.query(key)).left == 7
+        assert (await locks.query(key)).lease_left == 7
     server.advance(7)
     assert await locks.holder("outer") is await locks.holder("inner") is None
     assert sys.version_info < (3, 11) or not asyncio.current_task().cancelling()

@@ -196,7 +196,7 @@ async def test_the_largest_pool_is_granted(locks, options):
     "note", [" 100%41 + größe=\t ", "é" * 256, ""], ids=["odd", "long", "none"]
 )
 async def test_every_key_of_every_form_has_its_note_unchanged(locks, rival, note):
-    for key in "abc":  # The last finds the abilities known, and takes the fast path.
+    for key in "abc":
         await call(locks.acquire, key, note=note)
     await call(locks.acquire_all, ["d", "e"], note=note)
     await call(locks.acquire_any, ["f"], note=note)

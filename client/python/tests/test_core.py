@@ -193,7 +193,7 @@ def test_hellos_go_one_at_a_time_but_do_not_wait_for_a_silent_server():
     core.now = 0.1
     core.timers.fire(core.now)
     assert (second.number, third.number) == (2, 0)
-    second.receive(b"H lock/1 active - 1\n")
+    second.receive(b"H lock/1 active - 1\nF monitor\n")
     core.timers.fire(core.now)
     known_as = core.identity.id
     first.receive(b"E H client-in-use -\n")

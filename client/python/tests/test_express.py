@@ -107,11 +107,7 @@ def test_an_event_at_any_point_has_its_ordinary_effect(event, monkeypatch):
 
 
 def begin_job(stage: Stage, **options: object) -> AcquireMembers:
-    """Acquire a member of a pool for a block that succeeds, once the abilities are known."""
-    post(stage, stage.core.router.expect_outcomes)
-    stage.advance(0)
-    for question in range(len(stage.sent)):
-        stage.reply("F pools outcome", to=question)
+    """Acquire a member of a pool for a block that succeeds."""
     caller = Caller(None, None, None, None)
     caller.outcome = b"ok"
     members = Members(["j", "k"], 1)
@@ -124,7 +120,7 @@ POOL_EVENTS = {
     "an offer": lambda stage, _: stage.reply("O {j,k}"),
     "a grant of no member": lambda stage, _: stage.reply("G 2:8"),
     "a grant of two members": lambda stage, _: stage.reply("G 0:8 1:9"),
-    "a repeated grant": lambda stage, _: stage.reply("G 1:7", to=4),
+    "a repeated grant": lambda stage, _: stage.reply("G 1:7", to=2),
 }
 
 

@@ -16,7 +16,7 @@ def test_a_lock_ends_exactly_on_time(options):
     server = FakeServer()
     lock = server.client().acquire("k", **options)
     server.advance(59)
-    assert lock.remaining == 1
+    assert lock.lease_left == 1
     server.advance(1)
     assert lock.lost.is_set()
     assert not server.client().holder("k")

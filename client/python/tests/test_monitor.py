@@ -45,10 +45,8 @@ async def test_only_the_first_key_of_the_callers_list_is_declared(requests: list
 @pytest.mark.parametrize(
     ("replies", "options", "delay", "reason"),
     [
-        (["E K bad-lease facts details"], {}, 0, "too old"),
-        (["F facts outcome"], {}, 0, "too old"),
-        (["F facts monitor", "E Q too-many-jobs k"], {}, 0, "caddylock unmonitor"),
-        (["F facts monitor"], {}, 5, "no lock server available"),
+        (["E Q too-many-jobs k"], {}, 0, "caddylock unmonitor"),
+        ([], {}, 5, "no lock server available"),
         ([], {"lease": 3, "renew": False}, 1, "no reply"),
         ([], {"at_most": 3}, 1, "no reply"),
     ],

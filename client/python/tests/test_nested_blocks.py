@@ -216,7 +216,7 @@ class Story:
         for block in self.open:
             if not block.settled and self.close_ends.get(block.client) == self.now:
                 # The block has outlasted the close, which leaves its key to the lease.
-                left = self.rival.query(block.key).left
+                left = self.rival.query(block.key).lease_left
                 assert left >= min(block.free_at - self.now, LEASE * 2 / 3), block.key
                 block.settle(self.now + left)
             elif block.free_at == self.now:
@@ -224,7 +224,7 @@ class Story:
         self.compare()
 
     def compare(self):
-        held = [block.key for block in self.all if self.rival.query(block.key).left]
+        held = [block.key for block in self.all if self.rival.query(block.key).lease_left]
         self.all = [block for block in self.all if self.now < block.free_at]
         assert held == [block.key for block in self.all], f"the keys that are held at {self.now}"
 

@@ -63,7 +63,7 @@ async def test_a_lost_member_cancels_the_block_and_the_other_stays_locked_for_7_
 
     with pytest.raises(LockLost, match="'b'"):
         await work()
-    assert server.client().query("a").left == 7
+    assert server.client().query("a").lease_left == 7
 
 
 def test_close_leaves_a_member_to_its_running_block():
@@ -103,7 +103,6 @@ def test_a_grant_that_does_not_fit_the_list_breaks_the_connection(grants):
     stage = Stage()
     caller = Caller(None, None, None, None)
     acquire = stage.start(AcquireMembers(stage.core.holds, caller, Members(KEYS, 2), Terms({})))
-    stage.reply("F pools")
     connection, _ = stage.sent[-1]
 
     stage.reply(f"G {grants}")

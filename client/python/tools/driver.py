@@ -70,10 +70,11 @@ def answer_result(call, result, outcome="ok"):
             "token": ",".join(map(str, result.tokens.values())),
             "key": ",".join(result.tokens),
         }
-    elif isinstance(result, (caddylock.Status, caddylock.Holder)):
-        fields = {
-            k: round(v * 1000) if k in ("left", "age") else v for k, v in vars(result).items()
-        }
+    elif isinstance(result, caddylock.Status):
+        fields = vars(result).copy()
+        fields["left"] = round(fields.pop("lease_left") * 1000)
+    elif isinstance(result, caddylock.Holder):
+        fields = vars(result) | {"age": round(result.age * 1000)}
     answer(call, outcome, **fields)
 
 

@@ -44,7 +44,7 @@ class LockOptions(TypedDict, total=False):
     note: str | None
     """A reason or an address, which others see in `Holder.note` and in their `LockTimeout`.
 
-    It is one line of at most 512 bytes of UTF-8. An older server grants the lock without it.
+    It is one line of at most 512 bytes of UTF-8.
     """
     monitor: Duration | None
     """Makes the server raise an alert if a block fails, or the key is not granted for this long.

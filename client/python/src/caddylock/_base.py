@@ -210,11 +210,6 @@ class BaseLock:
         now = self._runner.clock()
         return min(min(h.deadline, h.release_at) for h in self._holds) - now if self.held else 0.0
 
-    @property
-    def remaining(self) -> float:
-        """A deprecated name of `lease_left`."""
-        return self.lease_left
-
     def check(self) -> None:
         """Raise `LockLost` or `LockReleased` unless the lock is held.
 
@@ -269,9 +264,6 @@ class BaseLock:
         """Make the release tell the server how a scheduled or a pool's block has ended."""
         if self._caller.outcome is None:
             self._caller.outcome = b""
-            router = self._runner.core.router
-            if not router.expects_outcomes:
-                self._runner.post(router.expect_outcomes)
 
     def _end_run(self, error: BaseException | None) -> None:
         """Record how such a block has ended, unless the lock has an outcome."""

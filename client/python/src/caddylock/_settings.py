@@ -170,8 +170,9 @@ def _access_token(source: str, token: object) -> str:
         raise TypeError(f"{source} is of type {type(token).__name__}; write a str")
     token = token_of("LOCK_ACCESS_TOKEN", token)
     if not re.fullmatch("[!-~]{24,256}", token):
+        odd = next((f", because it has U+{ord(c):04X}" for c in token if not c.isascii()), "")
         raise ValueError(
-            f"{source} is not an access token; write 24 to 256 visible characters, "
+            f"{source} is not an access token{odd}; write 24 to 256 visible characters, "
             "as 'caddylock access-token' prints them, and put # before other text"
         )
     return token

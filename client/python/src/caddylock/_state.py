@@ -9,15 +9,10 @@ class Status:
 
     token: int
     """The greatest fencing token among the holders, or 0 if the key is free."""
-    left: float
-    """A deprecated name of `lease_left`."""
+    lease_left: float
+    """The holders' longest remaining lease, in seconds."""
     waiters: int
     """The number of acquires that wait for the key."""
-
-    @property
-    def lease_left(self) -> float:
-        """The holders' longest remaining lease, in seconds."""
-        return self.left
 
 
 @dataclass(frozen=True)

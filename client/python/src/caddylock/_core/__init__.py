@@ -6,7 +6,7 @@ a callback, or through a small protocol that it declares.
     assembly     core > express
     locks        members > acquire > renewal > release > hold > caller
     requests     replay, queries, declare > request > operation
-    routing      history, router > link > connection > abilities
+    routing      history, router > link > connection
     basics       context > identity > timers, wire
 
 The shared state grows with the layers. A `Context` has the time and the ID, a `Session` adds the

@@ -86,10 +86,7 @@ class Acquire(Acquisition, Request):
     """Acquires one key. All attempts have one tag, so the server sees them as one acquire."""
 
     kind, verb = b"A", "acquire"
-    needs_abilities = True
     wait_until: float | None = None
-    _note = b""  # the fact, if the server of the current attempt takes it
-    _offer = b""  # likewise
     _tag = 0
     _began: float | None = None  # until the hook has been told
     _waits = False  # The current attempt may queue.
@@ -107,8 +104,6 @@ class Acquire(Acquisition, Request):
         self._table = table
         self.terms = terms
         self._provisional = provisional
-        if terms.note or terms.offer:
-            self.abilities_timeout = self.core.settings.ping_timeout
 
     @property
     def _lease(self) -> float:
@@ -156,12 +151,6 @@ class Acquire(Acquisition, Request):
         self._last = connection
         super()._send(connection)
 
-    def prepare(self, connection: Connection) -> None:
-        if self.terms.note:
-            self._note = self.terms.note if b"note" in connection.abilities.names else b""
-        if self.terms.offer:
-            self._offer = b"+offer" if b"offer" in connection.abilities.names else b""
-
     def encode(self, tag: int) -> bytes:
         wait = max(0, (self.wait_until or 0) - self.core.now)
         self._expect(wait)
@@ -170,7 +159,8 @@ class Acquire(Acquisition, Request):
     def line(self, tag: int, wait: float) -> bytes:
         """Return the line of an attempt with this wait."""
         terms = wire.terms(self._lease, self.terms.limit, wait)
-        return b"A#%d%b%b %b %b\n" % (tag, self._offer, self._note, terms, self.key)
+        offer = b"+offer" if self.terms.offer else b""
+        return b"A#%d%b%b %b %b\n" % (tag, offer, self.terms.note, terms, self.key)
 
     def read_grant(self, fields: bytes) -> tuple[bytes, bytes] | None:
         """Return the key and the unchecked token in a grant of one key, if that key was wanted."""
@@ -212,7 +202,7 @@ class Acquire(Acquisition, Request):
     def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
         if reply.kind == b"O":  # The server takes silence on this connection for a dead client.
             self.restart_search()
-            self._use(attempt.connection)  # After a promotion, it must ask for the abilities again.
+            self._use(attempt.connection)
             return
 
         self._decided = True
@@ -227,28 +217,16 @@ class Acquire(Acquisition, Request):
             self.core.history.abandon(self._record())
             self.give_up = ()  # After a refusal, however, an earlier attempt may still wait.
         self._last = None
-        # An older server reads the limit as part of the lease. It does not know "who" either.
-        maybe_old = reply.code == "bad-lease" and self.terms.limit > 1
-        if maybe_old or (reply.kind == b"T" and self.terms.holder_lookup):
-            self._look_up(attempt, reply, 1 if maybe_old else self.terms.limit)
-        else:
-            self.fail(self._denial(reply, Lookup(self.core, attempt.connection, self.key)))
-
-    def _look_up(self, attempt: Attempt, reply: wire.Reply, limit: float) -> None:
         lookup = Lookup(self.core, attempt.connection, self.key)
-        lookup.limit = limit
-
-        def proceed() -> None:
-            if limit > 1 and lookup.too_old():
-                self._look_up(attempt, reply, 1)  # An older server can only name the holder.
-            else:
-                self.fail(self._denial(reply, lookup))
-
-        self._after(lookup, proceed)
+        lookup.limit = self.terms.limit
+        if reply.kind == b"T" and self.terms.holder_lookup:
+            self._after(lookup, lambda: self.fail(self._denial(reply, lookup)))
+        else:
+            self.fail(self._denial(reply, lookup))
 
     def _denial(self, reply: wire.Reply, lookup: Lookup) -> LockError:
-        detail = lookup.too_old()
-        if not detail and reply.code == "bad-lease" and self._lease > self.terms.lease:
+        detail = ""
+        if reply.code == "bad-lease" and self._lease > self.terms.lease:
             detail = f"at_least {TOO_LONG}"
         if reply.code == "denied":
             detail = ACQUIRE_DENIED

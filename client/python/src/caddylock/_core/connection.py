@@ -9,10 +9,10 @@ from typing import Protocol
 
 from .._errors import rejection
 from . import wire
-from .abilities import Abilities
 from .context import Context
 from .dial import DialTime
 
+_TOO_OLD = "the server is too old for this client; upgrade the server"
 _MAX_HELLOS = 10
 _MAX_GRANTS = 1024
 _MAX_GIVEN_UP = 1024  # Forgetting an entry only costs a redundant X.
@@ -68,7 +68,6 @@ class Pool:
         self.on_copy = on_copy  # called when another process turns out to use the client's ID
         self.connections: dict[Connection, None] = {}
         self.changed: dict[Connection, None] = {}  # new, closed, or with lines to write
-        self.outcomes_taken = False  # by the server that last named its abilities
 
 
 class Attempt:
@@ -97,7 +96,6 @@ class Connection:
         self.out: list[bytes] = []
         self.error: Exception | str = ""
         self.pending: dict[int, Attempt] = {}
-        self.abilities = Abilities(core)
         self.number = 0
         self.greeted = False
         self.active = False
@@ -111,6 +109,9 @@ class Connection:
         self.replayed_for = 0
         self.dial_time = DialTime(core)
         self._hellos = 0
+        self._welcome: wire.Reply | None = None  # the reply to an accepted hello
+        self._able = False  # The server has named the abilities that the client needs.
+        self._notices: list[tuple[str, int]] = []  # They wait for the end of the handshake.
         self._accepted_as = ""
         self._access_token = ""
         self.tls: object = None  # the context of its handshake
@@ -143,7 +144,7 @@ class Connection:
         self._hellos += 1
         self.number = number
         line = f"H {self.core.identity.id} {number} {self._access_token}"
-        self.write(line.rstrip().encode() + b"\n")
+        self.write(line.rstrip().encode() + b"\nK#1 0 can facts details\n")
 
     def give_up(self, others: Iterable[Connection]) -> None:
         """Make the server ignore requests that are still in transit on other connections."""
@@ -164,32 +165,31 @@ class Connection:
         self._silence_deadline = inf
         lines = (self._partial + data).split(b"\n")
         self._partial = lines.pop()
-        notices: list[tuple[str, int]] = []
         try:
             for line in self._pool.shortcut.sift(self, lines):
                 if not self.error:
-                    self._handle_line(line.removesuffix(b"\r"), notices)
+                    self._handle_line(line.removesuffix(b"\r"))
             if len(self._partial) >= wire.MAX_LINE:
                 raise wire.ProtocolError("a line from the server is too long")
         except wire.ProtocolError as error:
             self.fail(str(error))
         # Notices come last, because a node sends its remaining replies after them.
-        for address, generation in notices:
-            self._observer.notice(self, address, generation)
+        while self._notices and self.greeted:
+            self._observer.notice(self, *self._notices.pop(0))
 
     def expects_success(self, line: bytes) -> bool:
         """Report whether a line is the success of a pending acquire or release."""
         found = wire.SUCCESS.match(line)
         return bool(found and int(found[1]) in self.pending)
 
-    def _handle_line(self, line: bytes, notices: list[tuple[str, int]]) -> None:
+    def _handle_line(self, line: bytes) -> None:
         if line[:2] == b"M " and (notice := wire.NOTICE.fullmatch(line)):
-            if self.greeted:
-                notices.append((wire.text(notice[1]), int(notice[2])))
+            if self._welcome:
+                self._notices.append((wire.text(notice[1]), int(notice[2])))
             return
         reply = wire.Reply(line)
         if not self.greeted:
-            self._handle_hello(reply)
+            self._handle_handshake(reply)
         elif attempt := self.pending.get(reply.tag) if reply.tag else self._oldest_match(reply):
             self._deliver(attempt, reply)
         else:
@@ -200,9 +200,6 @@ class Connection:
             self.forgotten_renewals.remove(reply.tag)
             if not self.forgotten_renewals:
                 self._observer.wake_waiting()
-        elif self.abilities.is_answered_by(reply):
-            self.abilities.learn(reply)
-            self._pool.outcomes_taken = b"outcome" in self.abilities.names
         elif reply.kind == b"P" and self._ping and reply.tag == self._ping[0]:
             self.last_echo, self._ping = max(self.last_echo, self._ping[1]), None
         elif reply.kind == b"A" and reply.fields[0] not in self.grants:
@@ -210,26 +207,39 @@ class Connection:
             if token not in self._pool.held and reply.tag not in self.rerouted:
                 self.write(b"R#%d %d %b\n" % (self.core.new_tag(), token, reply.key))
 
-    def _handle_hello(self, reply: wire.Reply) -> None:
+    def _handle_handshake(self, reply: wire.Reply) -> None:
+        if reply.kind == b"H":
+            self._welcome = reply
+        elif reply.kind == b"F" and b"monitor" in reply.key.split():
+            self._able = True  # Such a server has all the other abilities too.
+        elif reply.op() in (b"F", b"K") and reply.code != "need-hello":
+            self.fail(_TOO_OLD)
+        elif reply.op() == b"H":
+            self._hello_refused(reply.code)
+        if self._welcome and self._able:
+            self._open(self._welcome)
+
+    def _open(self, welcome: wire.Reply) -> None:
         identity = self.core.identity
         identity.dequeue(self._send_hello, self.number)
-        if reply.kind == b"H":
-            self._accepted_as = identity.id
-            role, address, generation = reply.fields
-            self.greeted, self.active, self.generation = True, role == b"active", int(generation)
-            # A single node that starts also says "standby ?", and later serves without a notice.
-            may_be_single = address == b"?" and len(self.core.settings.addresses) == 1
-            self.standby = not self.active and not may_be_single
-            self._next_ping = self.core.now + self.core.settings.ping_interval
-            self.core.timers.set(self, self._next_ping)
-            self.link.connected(self, wire.text(address))
-        elif reply.code == "client-in-use" and identity.is_shared(self.number):
+        self._accepted_as = identity.id
+        role, address, generation = welcome.fields
+        self.greeted, self.active, self.generation = True, role == b"active", int(generation)
+        self.standby = not self.active
+        self._next_ping = self.core.now + self.core.settings.ping_interval
+        self.core.timers.set(self, self._next_ping)
+        self.link.connected(self, wire.text(address))
+
+    def _hello_refused(self, code: str) -> None:
+        identity = self.core.identity
+        identity.dequeue(self._send_hello, self.number)
+        if code == "client-in-use" and identity.is_shared(self.number):
             self._pool.on_copy()
-        elif reply.code == "client-in-use" and self._hellos < _MAX_HELLOS:
+        elif code == "client-in-use" and self._hellos < _MAX_HELLOS:
             self.hello(self._access_token)  # A connection with a greater number overtook this one.
-        elif reply.code:
-            detail = "the access token is unknown or has expired" if reply.code == "denied" else ""
-            self.close(rejection("connect", reply.code, detail))
+        elif code:
+            detail = "the access token is unknown or has expired" if code == "denied" else ""
+            self.close(rejection("connect", code, detail))
 
     def _oldest_match(self, reply: wire.Reply) -> Attempt | None:
         for attempt in self.pending.values():
@@ -249,7 +259,7 @@ class Connection:
             request.restart_search()
         self.last_echo = attempt.not_before = max(self.last_echo, attempt.sent)
         if not self.active and attempt.epoch == self.epoch:
-            # An older standby answers bad-lease itself if it cannot parse the request.
+            # A standby answers bad-lease itself if it cannot parse the request.
             if not reply.retryable and reply.code != "bad-lease":
                 self._observer.mark_active(self)
         request.replied(attempt, reply)
@@ -261,16 +271,6 @@ class Connection:
         tls = settings.tls.current() if settings.tls else None
         return self.tls is not tls or self._access_token != settings.access_token.current()
 
-    def takes_outcomes(self) -> bool:
-        """Report whether to send an outcome.
-
-        A node that has just taken over may answer late, and then the latest answer of any node
-        decides. A node that is too old refuses the question before it closes the connection.
-        """
-        if self.abilities.answered:
-            return b"outcome" in self.abilities.names
-        return self._pool.outcomes_taken
-
     def promote(self, generation: int) -> None:
         """Go on with a standby that has become active, and that executes the pending acquires.
 
@@ -278,8 +278,6 @@ class Connection:
         """
         self.active, self.generation = True, generation
         self.link.error = ""
-        if self.abilities.answered:
-            self.abilities = Abilities(self.core)
 
     def mark_inactive(self) -> None:
         """Record that the server is not active."""
@@ -354,7 +352,6 @@ class Connection:
         self.link.disconnected(self)
         self._pool.connections.pop(self, None)
         self.grants.clear()
-        self.abilities.wake_waiting()
         pending, self.pending = self.pending, {}
         for attempt in pending.values():
             attempt.request.unanswered(attempt)

@@ -1,9 +1,8 @@
 """Declaring a job, so that the server monitors its key."""
 
 from .._arguments import Terms
-from .._errors import rejection
 from . import wire
-from .connection import Attempt, Connection
+from .connection import Attempt
 from .operation import Session
 from .request import Request
 
@@ -12,7 +11,6 @@ _REASONS = {
     "too-many-jobs": "this client has too many jobs; retire one with 'caddylock unmonitor KEY'",
     "bad-key": "the key of a job must be UTF-8",
     "denied": "the access rules do not let this client acquire the key",
-    "old-peer": "the server is too old for declared jobs; upgrade it",
 }
 
 
@@ -20,21 +18,12 @@ class Declare(Request):
     """Declares a granted key. It gives up early, because the job matters more than its alert."""
 
     kind, verb = b"Q", "monitor"
-    abilities_timeout = wire.MAX_TIME  # end_by applies instead
 
     def __init__(self, core: Session, key: bytes, terms: Terms, unstarted: bool = False) -> None:
         super().__init__(core, key)
         self._interval = terms.monitor
         self._outcome = b"+outcome=unstarted" if unstarted else b""
         self.end_by = core.now + min(_MAX_PATIENCE, terms.lease / 3, terms.at_most / 3)
-
-    def _send(self, connection: Connection) -> None:
-        if b"monitor" in connection.abilities.names:
-            super()._send(connection)
-        elif connection.active:
-            self.fail(rejection(self.action(), "old-peer", _REASONS["old-peer"]))
-        else:
-            self._move_on(connection)
 
     def encode(self, tag: int) -> bytes:
         interval = wire.time(self._interval)

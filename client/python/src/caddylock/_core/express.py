@@ -101,8 +101,6 @@ class Express:
             return None
         if not (route := self._pick_route()):
             return None
-        if terms.note and not _can(route, b"note"):
-            return None
         tag = core.new_acquire_tag()
         word = b"A#%d" % tag
         self.acquires[word] = request, route, tag, core.now
@@ -113,8 +111,7 @@ class Express:
     def _acquire_member(self, request: AcquireMembers) -> Connection | None:
         if not _is_simple(request) or request.members.take > 1:
             return None
-        route = self._pick_route()
-        if not route or not _can(route, b"pools"):
+        if not (route := self._pick_route()):
             return None
         tag = self._core.new_acquire_tag()
         self.acquires[b"G#%d" % tag] = request, route, tag, self._core.now
@@ -131,10 +128,7 @@ class Express:
             return None
         is_job = hold.caller.outcome is not None
         if is_job:
-            if not _can(route, b"outcome"):
-                return None
             request.note_outcome()
-            request.prepare(route)
         tag = core.new_tag()
         line = b"R#%d %d %b" % (tag, hold.token, hold.key)
         self.releases[line] = request, route, tag, core.now
@@ -193,11 +187,3 @@ def _is_simple(request: Acquire) -> bool:
     if request.started or request.ended or request.caller.trace:
         return False
     return request.terms.plain and request.terms.lease >= _MIN_LEASE
-
-
-def _can(route: Connection, ability: bytes) -> bool:
-    """Report whether a server is known to have an ability. If not, ask for the next request."""
-    if ability in route.abilities.names:
-        return True
-    route.abilities.ask(route.write)
-    return False

@@ -15,8 +15,6 @@ from .hold import Holds
 from .operation import Operation, Session
 from .release import Cancel
 
-_TOO_OLD = "the server is too old for pools; upgrade caddylock on every node"
-
 
 class AcquireMembers(Acquire):
     """One acquire of a pool. Its key only describes the pool, and is never sent."""
@@ -26,24 +24,13 @@ class AcquireMembers(Acquire):
     def __init__(self, table: Holds, caller: Caller, members: Members, terms: Terms) -> None:
         super().__init__(table, caller, members.label, terms)
         self.members = members
-        self.abilities_timeout = self.core.settings.ping_timeout
-
-    def _send(self, connection: Connection) -> None:
-        if b"pools" in connection.abilities.names:
-            super()._send(connection)
-        elif connection.active:
-            self.fail(rejection(self.action(), "old-peer", _TOO_OLD))
-        else:
-            connection.link.error = f"not the active node, and {_TOO_OLD}"
-            self._move_on(connection)
 
     def prepare(self, connection: Connection) -> None:
-        super().prepare(connection)
         connection.write(wire.members(self.members.keys, self.terms.limit))
 
     def line(self, tag: int, wait: float) -> bytes:
         take = b"+take=%d" % self.members.take if self.members.take > 1 else b""
-        return b"A#%d%b%b %b -\n" % (tag, take, self._note, wire.terms(self._lease, 1, wait))
+        return b"A#%d%b%b %b -\n" % (tag, take, self.terms.note, wire.terms(self._lease, 1, wait))
 
     def is_answered_by(self, reply: wire.Reply) -> bool:
         if reply.kind == b"G":
@@ -110,21 +97,14 @@ class AcquireMembers(Acquire):
 
 
 class _CancelMembers(Cancel):
-    """Cancels at every member. A node without pools, which may have taken over, gets no list."""
-
-    needs_abilities = True
+    """Cancels at every member."""
 
     def __init__(self, core: Session, acquire: Abandoned, members: Members) -> None:
         super().__init__(core, acquire)
         self._members = members
-        self.abilities_timeout = core.settings.ping_timeout
 
     def prepare(self, connection: Connection) -> None:
-        if b"pools" in connection.abilities.names:
-            connection.write(wire.members(self._members.keys, 1))
-            return
-        for key in self._members.keys:
-            connection.write(b"C#%d %d %b\n" % (self.core.new_tag(), self._target, key))
+        connection.write(wire.members(self._members.keys, 1))
 
     def encode(self, tag: int) -> bytes:
         return b"C#%d %d -\n" % (tag, self._target)

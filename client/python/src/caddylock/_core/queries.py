@@ -1,9 +1,8 @@
 """Questions about a key."""
 
-from .._errors import TOO_OLD
 from .._state import Holder, Status
 from . import wire
-from .connection import Attempt, Connection
+from .connection import Attempt
 from .request import Probe, Request
 
 
@@ -31,19 +30,12 @@ class Who(Request):
     limit: float = 1
     """The limit of the acquire whose obstacle the server should name."""
 
-    def prepare(self, connection: Connection) -> None:
-        connection.abilities.ask(connection.write)  # The server then adds the holder's note.
-
     def encode(self, tag: int) -> bytes:
         return b"K#%d 0 who%b %b\n" % (tag, wire.limit(self.limit), self.key)
 
     def answered(self, attempt: Attempt, reply: wire.Reply) -> None:
         self.reply = reply
-        self.finish(self.rejection(reply, self.too_old()))
-
-    def too_old(self) -> str:
-        """Return an explanation if the server knows neither this question nor shared locks."""
-        return f"the server {TOO_OLD}" if self.reply and self.reply.code == "bad-lease" else ""
+        super().answered(attempt, reply)
 
     def holder(self) -> Holder | None:
         """Return the holder that the server named."""

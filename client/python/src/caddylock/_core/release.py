@@ -22,7 +22,6 @@ RELEASE_TIMEOUT = 5.0
 _KEPT_AFTER_INTERRUPT = RELEASE_TIMEOUT + 2.0
 # By default a server keeps a silent waiter for client_timeout plus reconnect_grace.
 _WAITER_EXPIRY = 20.0
-_OUTCOME_TIMEOUT = 0.5  # A release with an outcome waits this long for the abilities.
 
 
 class _Cleanup(Request):
@@ -99,7 +98,7 @@ class ReleaseHold(Release):
     _mark: object = None  # stands for this release without making a reference cycle
     _began: float | None = None  # It stays None if there is nothing to send.
     _free_at = -inf
-    _outcome = _facts = b""
+    _facts = b""
     _to_abandon: Abandoned | None = None
     _changes_before = inf  # of the active node; noted only if there is an acquire to abandon
 
@@ -164,15 +163,10 @@ class ReleaseHold(Release):
         """Fix the outcome that every attempt reports, if the lock has one."""
         hold = self.hold
         if hold.unstarted:
-            self._outcome = b"unstarted"
+            self._facts = b"+outcome=unstarted"
         elif hold.caller.outcome is not None:
-            self._outcome = b"failed" if hold.taken_away() else hold.caller.outcome
-        if self._outcome:
-            self.abilities_timeout = _OUTCOME_TIMEOUT
-
-    def prepare(self, connection: Connection) -> None:
-        reports = self._outcome and connection.takes_outcomes()
-        self._facts = b"+outcome=" + self._outcome if reports else b""
+            outcome = b"failed" if hold.taken_away() else hold.caller.outcome
+            self._facts = b"+outcome=" + outcome if outcome else b""
 
     def _end_of_unseen_work(self) -> float:
         """Return until when the key must cover work that an interrupted block has left behind."""

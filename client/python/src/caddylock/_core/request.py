@@ -30,8 +30,6 @@ class Request(Operation):
     attempt_timeout = FIRST_ATTEMPT_TIMEOUT
     search_timeout: float | None = None  # None stands for the setting unavailable_after.
     outlasts_refusal = False  # It goes on although every server refuses the client.
-    abilities_timeout = 0.0  # An attempt waits this long after the question for the abilities.
-    needs_abilities = False  # Without their answer, the attempt fails.
     report_by = inf  # The caller then gets Unavailable, while the request continues.
     end_by = inf
     prefer: Connection | None = None  # for the first attempt
@@ -44,7 +42,6 @@ class Request(Operation):
     search_start = inf
     failures = 0
     _late: tuple[Attempt, ...] = ()
-    _asked: Connection | None = None  # The next attempt waits for its abilities.
     _avoid: Connection | None = None
     _pause_until = -inf
     _actives_seen = 0
@@ -58,7 +55,7 @@ class Request(Operation):
         raise NotImplementedError
 
     def prepare(self, connection: Connection) -> None:
-        """Fit an attempt to its server, and write any lines that stand directly before it."""
+        """Write any lines that stand directly before an attempt."""
 
     def is_answered_by(self, reply: wire.Reply) -> bool:
         """Report whether a reply with the tag of an attempt fits the request."""
@@ -89,30 +86,10 @@ class Request(Operation):
             self._search()
 
     def _use(self, connection: Connection) -> None:
-        """Send an attempt, or first wait for the server's abilities if they matter."""
-        abilities = connection.abilities
-        self._stop_asking()
+        """Send an attempt, unless it must wait for earlier renewals."""
         if self.give_up and self._awaits_earlier_renewals(connection):
             self.core.router.waiting[self] = None
             self._sleep(self.give_up_at)
-            return
-        if not self.abilities_timeout:
-            self._send(connection)
-            return
-        if connection.error:
-            self._move_on(connection)
-            return
-
-        self._actives_seen = self.core.router.actives_found
-        abilities.ask(connection.write)
-        answer_by = abilities.asked_at + self.abilities_timeout
-        if not abilities.answered and self.core.now < answer_by:
-            self._asked = connection
-            abilities.waiting[self] = None
-            self._sleep(answer_by)
-        elif not abilities.answered and self.needs_abilities:
-            connection.close(LATE)
-            self._move_on(connection)
         else:
             self._send(connection)
 
@@ -128,11 +105,6 @@ class Request(Operation):
         if self.kind != b"K":
             return self.give_up
         return tuple(c for c in self.give_up if c.error or c.forgotten_renewals)
-
-    def _stop_asking(self) -> None:
-        if self._asked:
-            self._asked.abilities.waiting.pop(self, None)
-            self._asked = None
 
     def _send(self, connection: Connection) -> None:
         core, tag = self.core, self.new_tag()
@@ -170,8 +142,6 @@ class Request(Operation):
             return
         if now >= self.end_by:
             self.fail(self.core.router.unavailable(self.action()))
-        elif self._asked:
-            self._use(self._asked)
         elif not attempt:
             self._search()
         elif attempt.connection.error:
@@ -273,7 +243,6 @@ class Request(Operation):
             for attempt in filter(None, (*self._late, self.current)):
                 self._forget(attempt)
             self.current, self._late = None, ()
-        self._stop_asking()
         self.core.router.waiting.pop(self, None)
         super().end()
 

@@ -42,7 +42,6 @@ class Router:
         self.usable: list[Connection] = []
         self.waiting: dict[Sleeper, None] = {}  # woken when the routes change
         self.actives_found = 0
-        self.expects_outcomes = False  # Any thread may read it.
         self._extra: Link | None = None  # leads to an address that only a server named
         self._extra_first_dial = -inf
         self._hint, self._hint_until = "", -inf
@@ -70,22 +69,8 @@ class Router:
         hinted = [c for c in standbys if c.address == self._hint]
         return hinted if hinted or self._core.now < self._hint_until else standbys
 
-    def expect_outcomes(self) -> None:
-        """Make each connection ask for its server's abilities as soon as it is usable.
-
-        A release that had to ask would drop its outcome if the server stalled just then.
-        """
-        self.expects_outcomes = True
-        self._update_usable()
-
-    def _update_usable(self) -> None:
-        self.usable = self._best()
-        if self.expects_outcomes:
-            for connection in self.usable:
-                connection.abilities.ask(connection.write)
-
     def _refresh(self) -> None:
-        self._update_usable()
+        self.usable = self._best()
         for link in self.configured:
             link.recall()
         self.wake_waiting()
@@ -99,7 +84,7 @@ class Router:
     def pick(self, turn: int, avoid: Connection | None) -> Connection | None:
         """Return a usable connection by round robin, or else ask all links to dial."""
         self._expire_generation()
-        self._update_usable()
+        self.usable = self._best()
         usable = self.usable
         if not usable:
             for link in self.links():
@@ -192,9 +177,6 @@ class Router:
             if reply.code in wire.BAD_CREDENTIALS:
                 connection.link.replace(connection, keep_using=False)
                 self._refresh()
-            else:
-                for usable in self.usable:  # The next reply then has its details.
-                    usable.abilities.ask(usable.write)
             return
         address = wire.text(reply.fields[0])
         connection.mark_inactive()
