@@ -227,18 +227,15 @@ export class LockClient implements AsyncDisposable {
   async query(key: string, options?: CallOptions): Promise<KeyStatus> {
     const reply = await this.#ask("Q", key, "", options);
     if (reply.kind !== "Q") throw new LockRefusedError(key, String(codeOf(reply)));
-    const { token, remaining, waiters } = reply;
-    const status = withJson({ token: BigInt(token) || null, remaining, waiters });
-    return Object.defineProperty(status, "leaseLeft", { value: remaining }) as KeyStatus;
+    const { token, leaseLeft, waiters } = reply;
+    return withJson({ token: BigInt(token) || null, leaseLeft, waiters });
   }
 
   /** Returns the longest-standing holder of a key, or `null` if the key is free. */
   async holder(key: string, options?: CallOptions): Promise<Holder | null> {
     const reply = await this.#ask("W", key, "", options);
     if (reply.kind === "W") return reply.holder;
-    const code = String(codeOf(reply));
-    const tooOld = "the server is too old to name a holder; upgrade caddylock on every node";
-    throw new LockRefusedError(key, code, code === "bad-lease" ? tooOld : undefined);
+    throw new LockRefusedError(key, String(codeOf(reply)));
   }
 
   /**

@@ -28,7 +28,7 @@ export interface ElectionOptions {
   margin?: number | undefined;
   /**
    * Tells the followers about this candidate while it leads, for example its address. It is one line
-   * of at most 512 bytes, which {@link Election.leader} returns unchanged. An older server drops it.
+   * of at most 512 bytes, which {@link Election.leader} returns unchanged.
    */
   note?: string | undefined;
   /** The pause after an error. The default is 1,000. */

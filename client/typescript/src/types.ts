@@ -126,7 +126,7 @@ export interface LockOptions extends CallOptions {
   atMost?: number | undefined;
   /**
    * Tells others why the key is held, as {@link Holder.note}: one line of at most 512 bytes. Each
-   * key of an array or a pool gets it. An older server grants the lock without it.
+   * key of an array or a pool gets it.
    */
   note?: string | undefined;
   /**
@@ -159,8 +159,6 @@ export interface LockHandle extends AsyncDisposable {
   readonly held: boolean;
   /** The milliseconds until the lease expires unless it is renewed, or 0 if the lock has ended. */
   readonly leaseLeft: number;
-  /** @deprecated Use {@link leaseLeft}. */
-  readonly remaining: number;
   /** Throws `LockLostError`, `LockReleasedError` or `ClientClosedError` if the lock has ended. */
   check(): void;
   /**
@@ -239,10 +237,8 @@ export type LockFrom<P extends Pool> = P extends { take: number }
 export interface KeyStatus {
   /** The greatest fencing token among the holders, or `null` if the key is free. */
   readonly token: bigint | null;
-  /** Their longest remaining lease, in milliseconds. It is not enumerable. */
+  /** Their longest remaining lease, in milliseconds. */
   readonly leaseLeft: number;
-  /** @deprecated Use {@link leaseLeft}. JSON and copies of the object have only this name. */
-  readonly remaining: number;
   /** How many acquires wait for the key. */
   readonly waiters: number;
 }

@@ -48,7 +48,7 @@ contract("request holds the key only during its callback", async (a, b) => {
     return 42;
   });
   assert.equal(result, 42);
-  assert.deepEqual(await b.query(key), { token: null, remaining: 0, waiters: 0 });
+  assert.deepEqual(await b.query(key), { token: null, leaseLeft: 0, waiters: 0 });
   assert.equal(await b.holder(key), null);
 });
 

@@ -46,8 +46,6 @@ test("the fake names a leader right after its start", async () => {
 test("a candidate asks for offers only with a lease below 30 seconds", async () => {
   for (const lease of [29_999, 30_000, undefined]) {
     const stage = new Stage();
-    stage.intercept = (line) =>
-      line.includes(" 0 can ") ? `F${line.slice(1, line.indexOf(" "))} facts offer` : undefined;
     await new Election(stage.client, "k", { lease }).run(() => {});
     assert.equal(stage.requests("A")[0]?.line.includes("+offer"), lease === 29_999);
   }

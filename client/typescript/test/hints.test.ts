@@ -126,7 +126,7 @@ test("results, locks and errors have a JSON form, with tokens as strings", async
   const token = String(all.tokenFor("k"));
   const status = await locks.query("k");
   assert.equal(status.leaseLeft, 30_000);
-  assert.deepEqual(json(status), { token, remaining: 30_000, waiters: 0 });
+  assert.deepEqual(json(status), { token, leaseLeft: 30_000, waiters: 0 });
   assert.equal(json(await locks.holder("k")).token, token);
   assert.equal(json(all).locks[0].token, token);
   assert.equal(json(await errorOf(locks.release("k", 7n))).token, "7");

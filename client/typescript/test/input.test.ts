@@ -81,7 +81,7 @@ test("bad client options are named", () => {
 test("addresses follow the rules of the command line", () => {
   for (const [text, expected] of Object.entries({
     "a, b:1;c:02\n[::1]": "a:7301|b:1|c:2|[::1]:7301",
-    "“tcp://a：1/”": "a:1",
+    "'tcp://a：1/'\u00a0": "a:1",
     "unix//run/a b.sock, /b,unix:///c": "unix//run/a b.sock|unix//b|unix//c",
   })) {
     assert.equal(parseAddresses(text).join("|"), expected);
@@ -99,6 +99,7 @@ test("addresses follow the rules of the command line", () => {
     "1.2.3",
     "unix/",
     "tls://a",
+    "“a:1”",
     "redis://u:secret@a",
   ];
   for (const text of bad)

@@ -5,7 +5,6 @@ import { Stage } from "./support/stage.js";
 
 const monitor = 60_000;
 const DECLARATION = /^Q(#\d+)\+monitor.*/;
-const QUESTION = /^K(#\d+) 0 can.*/;
 
 /** Returns a stage whose server gives the reply, or none, to the matching requests. */
 function setUp(request?: RegExp, reply = "") {
@@ -32,8 +31,6 @@ test("a monitored block declares its first key, and reports its failure", async 
 
 for (const [title, request, reply, lease, delay, reason] of [
   ["a refusal", DECLARATION, "E$1 Q too-many-jobs k", 3000, 0, /unmonitor/],
-  ["an older server", QUESTION, "F$1 facts", 3000, 0, /too old/],
-  ["an unanswered question", QUESTION, "", 3000, 1000, /timed out/],
   ["an unanswered declaration", DECLARATION, "", 60_000, 5000, /timed out/],
 ] as const) {
   test(`${title} gives one warning, and the job runs after ${delay} ms`, async () => {

@@ -8,14 +8,7 @@ import type { Call, Connection } from "./connection.js";
 import { HeldLock, type LockTable } from "./lock.js";
 import type { Attempts } from "./replay.js";
 import { Reporter } from "./reporter.js";
-import {
-  acquireArgs,
-  CANDIDATE_WAIT,
-  codeOf,
-  limitSuffix,
-  type Reply,
-  type Request,
-} from "./wire.js";
+import { acquireArgs, CANDIDATE_WAIT, limitSuffix, type Reply, type Request } from "./wire.js";
 
 /** How long a failed acquire waits for the details of its error. */
 const LOOKUP_TIMEOUT = 500;
@@ -62,22 +55,16 @@ async function awaitGrant(table: LockTable, key: string, terms: Terms, reporter?
 class KeyAcquisition extends Acquisition<HeldLock> {
   /**
    * Without an offer, a candidate that has died with its leader would get the key for a lease. No
-   * client of the fake dies, and there the question would let a test's next call overtake this one.
+   * client of the fake dies, and there an offer would let a test's next call overtake this one.
    */
   get #wantsOffer(): boolean {
     const { wait, lease } = this.terms;
     return wait === CANDIDATE_WAIT && lease < OFFER_BELOW_LEASE && !this.session.runtime.instant;
   }
 
-  protected override prepare(connection: Connection): Promise<boolean> | undefined {
-    const lacksNote = this.terms.note && !connection.can("note");
-    const lacksOffer = this.#wantsOffer && !connection.can("offer");
-    return lacksNote || lacksOffer ? this.requireAbilities(connection) : undefined;
-  }
-
-  protected request(wait: number, facts: string, connection: Connection): Request {
+  protected request(wait: number, facts: string): Request {
     const args = acquireArgs(this.lease, this.terms.limit, wait);
-    const offer = this.#wantsOffer && connection.can("offer") ? "+offer" : "";
+    const offer = this.#wantsOffer ? "+offer" : "";
     return { op: "A", tag: this.tag, args, key: this.key, facts: offer + facts };
   }
 
@@ -93,36 +80,22 @@ class KeyAcquisition extends Acquisition<HeldLock> {
     // A refusal concerns only this attempt, so the earlier ones must still be cancelled.
     if (reply.kind === "E") {
       if (reply.code === "denied") return new LockRefusedError(this.key, "denied", ACQUIRE_DENIED);
-      const detail = reply.code === "bad-lease" ? await this.#explainLease(connection) : undefined;
+      const detail = reply.code === "bad-lease" ? this.explainAtLeast() : undefined;
       return new LockRefusedError(this.key, reply.code, detail);
     }
     this.session.replay.abandon(this.attempts(connection));
     this.oldConnections = [];
     const own = this.table.keys.excludes(this.key, this.terms.limit);
     const hint = own ? OWN_LOCK : secondsHint("wait", this.terms.wait);
-    const who = this.terms.holderLookup ? await this.#askForBlocker(connection) : undefined;
+    const who = this.terms.holderLookup ? await this.#askWho(connection) : undefined;
     return new LockTimeoutError(this.key, who?.kind === "W" ? who.holder : null, hint);
   }
 
-  async #explainLease(connection: Connection): Promise<string | undefined> {
-    // An older server reads the limit as part of the lease. It does not know "who" either.
-    if (this.terms.limit > 1 && codeOf(await this.#askWho(connection)) === "bad-lease") {
-      return "the server is too old for shared locks; upgrade caddylock on every node";
-    }
-    return this.explainAtLeast();
-  }
-
-  async #askForBlocker(connection: Connection): Promise<Reply | undefined> {
-    const reply = await this.#askWho(connection, this.terms.limit);
-    // An older server can only name the holder.
-    return this.terms.limit > 1 && codeOf(reply) === "bad-lease" ? this.#askWho(connection) : reply;
-  }
-
-  #askWho(connection: Connection, limit = 1): Promise<Reply | undefined> {
+  #askWho(connection: Connection): Promise<Reply | undefined> {
     const request = {
       op: "W",
       tag: this.session.identity.nextTag(),
-      args: limitSuffix(limit),
+      args: limitSuffix(this.terms.limit),
       key: this.key,
     } as const;
     return connection.roundTrip(request, LOOKUP_TIMEOUT, this.signal);

@@ -43,7 +43,7 @@ export abstract class Acquisition<Granted> extends Operation {
     this.lease = Math.max(terms.lease, terms.atLeast);
   }
 
-  protected abstract request(wait: number, facts: string, connection: Connection): Request;
+  protected abstract request(wait: number, facts: string): Request;
 
   /** Returns the result if the reply of a call is a grant. */
   protected abstract granted(call: Call): Granted | undefined;
@@ -62,9 +62,6 @@ export abstract class Acquisition<Granted> extends Operation {
           await this.awaitRoute();
           continue;
         }
-
-        const preparing = this.prepare(connection);
-        if (preparing && !this.mayUse(connection, await preparing)) continue;
 
         const call = this.#send(connection);
         await this.sleep(this.#due);
@@ -94,8 +91,8 @@ export abstract class Acquisition<Granted> extends Operation {
     const wait = Math.min(this.terms.wait, Math.max(0, this.waitUntil - this.clock.now()));
     connection.giveUp(this.oldConnections);
     const { note } = this.terms;
-    const facts = note && connection.can("note") ? formatNote(note) : "";
-    this.#call = connection.send(this.request(wait, facts, connection), this.wake);
+    const facts = note ? formatNote(note) : "";
+    this.#call = connection.send(this.request(wait, facts), this.wake);
     this.#due = this.#call.sent + wait + this.session.settings.pingTimeout;
     this.waited = wait > 0;
     return this.#call;

@@ -1,6 +1,5 @@
 import { LockRefusedError } from "../errors.js";
 import { quote } from "../text.js";
-import { Abilities } from "./abilities.js";
 import { ChurnMap } from "./churnmap.js";
 import { Timer } from "./clock.js";
 import type { Context } from "./context.js";
@@ -23,6 +22,7 @@ import {
   rejectsCredentials,
 } from "./wire.js";
 
+const TOO_OLD = "the server is too old for this client; upgrade the server";
 /** Limits the attempts to find a connection number that the server accepts. */
 const MAX_HELLOS = 10;
 /** Limits the remembered X requests. Forgetting one only costs a redundant X. */
@@ -58,8 +58,6 @@ export class Pool {
   readonly connections = new Set<Connection>();
   /** The tokens delivered last. They distinguish a duplicate reply from a stray grant. */
   readonly recentGrants = new Ring<string>(MAX_RECENT_GRANTS);
-  /** Whether the server that last named its abilities takes outcomes. */
-  outcomesTaken = false;
 
   constructor(
     /** Reports whether a token belongs to one of the client's locks. */
@@ -120,7 +118,11 @@ export class Connection implements Receiver, Greeter {
   readonly #rerouted = new Set<number>();
   readonly #tlsContext: unknown;
   #accessToken: string | undefined;
-  #abilities: Abilities | undefined;
+  /** The reply to an accepted hello, and the notices between it and the end of the handshake. */
+  #welcome: (Message & { kind: "H" }) | undefined;
+  readonly #earlyNotices: (Message & { kind: "notice" })[] = [];
+  /** Whether the server has named the abilities that the client needs. */
+  #able = false;
   #id = "";
   #partialLine = "";
   #hellos = 0;
@@ -148,8 +150,6 @@ export class Connection implements Receiver, Greeter {
 
   /** Sends a request, and calls wake when the call is done. On a closed connection it is done. */
   send(request: Request, wake: () => void): Call {
-    // The server adds a holder's note only after the client has named "details".
-    if (request.op === "W") this.askAbilities();
     const call = new Call(this, request, this.context.clock.now(), ++this.#sequence, wake);
     if (this.state === "open") this.pending.set(request.tag, call);
     else call.done = true;
@@ -165,29 +165,6 @@ export class Connection implements Receiver, Greeter {
     const { list } = request;
     if (list) for (const key of list.keys) this.#transport.write(formatMember(key, list.limit));
     this.#transport.write(formatRequest(request));
-  }
-
-  /** Exchanges abilities with the server, unless this connection has done so before. */
-  askAbilities(): Abilities {
-    if (!this.#abilities) {
-      this.#abilities = new Abilities(this.context.identity.nextTag(), this.context.clock.now());
-      this.post({ op: "K", tag: this.#abilities.tag, args: "0 can", key: "facts details" });
-    }
-    return this.#abilities;
-  }
-
-  /** Reports whether the server has named an ability. */
-  can(ability: "monitor" | "note" | "offer" | "outcome" | "pools"): boolean {
-    return this.#abilities?.names?.includes(ability) ?? false;
-  }
-
-  /**
-   * Reports whether to send an outcome. A node that has just taken over may answer late, and then
-   * the latest answer of any node decides. A node that is too old refuses the question before it
-   * closes the connection.
-   */
-  takesOutcomes(): boolean {
-    return this.#abilities?.names ? this.can("outcome") : this.pool.outcomesTaken;
   }
 
   /** Sends a request once, and returns its reply if that arrives in time. */
@@ -224,7 +201,6 @@ export class Connection implements Receiver, Greeter {
     this.active = true;
     this.generation = generation;
     this.link.error = undefined;
-    if (this.#abilities?.names) this.#abilities = undefined;
   }
 
   markInactive(): void {
@@ -264,7 +240,6 @@ export class Connection implements Receiver, Greeter {
     if (wasOpen) this.context.identity.disconnected(this.#id);
     if (wasOpen) this.link.disconnected(this, error);
     else this.link.dialFailed(this, error);
-    this.#abilities?.wakeWatchers();
     for (const call of this.pending.values()) this.#finish(call);
   }
 
@@ -278,6 +253,7 @@ export class Connection implements Receiver, Greeter {
     this.#id = id;
     this.number = number;
     this.#transport.write(`H ${id} ${number}${token ? ` ${token}` : ""}\n`);
+    this.#transport.write("K#1 0 can facts details\n");
   }
 
   onData(chunk: string): void {
@@ -308,10 +284,7 @@ export class Connection implements Receiver, Greeter {
     } else if (message.kind === "malformed") {
       this.close(new Error(`error from the server: ${quote(message.text)}`));
     } else if (this.state === "dialing") {
-      this.#handleHello(message, now);
-    } else if ("tag" in message && message.tag === this.#abilities?.tag) {
-      this.#abilities.learn(message);
-      this.pool.outcomesTaken = this.can("outcome");
+      this.#handleHandshake(message, now);
     } else if ("key" in message) {
       this.#handleReply(message, now);
     } else if (message.kind === "notice") {
@@ -322,27 +295,42 @@ export class Connection implements Receiver, Greeter {
     }
   }
 
-  #handleHello(message: Message, now: number): void {
+  #handleHandshake(message: Message, now: number): void {
     if (message.kind === "H") {
-      this.state = "open";
-      this.context.identity.endHello(this);
-      this.active = message.active;
-      // A single node that starts also says "standby ?", and later serves without a notice.
-      const mayBeSingle = message.address === "?" && this.context.settings.addresses.length === 1;
-      this.standby = !message.active && !mayBeSingle;
-      this.generation = message.generation;
-      this.#nextPing = now + this.context.settings.pingInterval;
-      this.context.clock.set(this.#timer, this.#nextPing);
-      this.link.connected(this, message.address);
-    } else if (message.kind !== "E") {
-      return;
-    } else if (message.code === "client-in-use" && ++this.#hellos < MAX_HELLOS) {
-      this.#repeatHello();
-    } else {
-      const detail =
-        message.code === "denied" ? "the access token is unknown or has expired" : undefined;
-      this.close(new LockRefusedError(null, message.code, detail));
+      this.#welcome = message;
+    } else if (message.kind === "notice") {
+      if (this.#welcome) this.#earlyNotices.push(message);
+    } else if (message.kind === "F" && message.names.includes("monitor")) {
+      this.#able = true; // Such a server has all the other abilities too.
+    } else if (message.kind === "E" && message.op === "H") {
+      this.#helloRefused(message.code);
+    } else if (message.kind === "F" || ("op" in message && codeOf(message) !== "need-hello")) {
+      this.#rejectInput(TOO_OLD);
     }
+    if (this.#welcome && this.#able) this.#open(this.#welcome, now);
+  }
+
+  #open(welcome: Message & { kind: "H" }, now: number): void {
+    this.state = "open";
+    this.context.identity.endHello(this);
+    this.active = welcome.active;
+    this.standby = !welcome.active;
+    this.generation = welcome.generation;
+    this.#nextPing = now + this.context.settings.pingInterval;
+    this.context.clock.set(this.#timer, this.#nextPing);
+    this.link.connected(this, welcome.address);
+    for (const { address, generation } of this.#earlyNotices) {
+      if (this.state === "open") this.observer.handleNotice(this, address, generation);
+    }
+  }
+
+  #helloRefused(code: string): void {
+    if (code === "client-in-use" && ++this.#hellos < MAX_HELLOS) {
+      this.#repeatHello();
+      return;
+    }
+    const detail = code === "denied" ? "the access token is unknown or has expired" : undefined;
+    this.close(new LockRefusedError(null, code, detail));
   }
 
   /** A greater number has overtaken the hello. It came from this client, or else from a copy. */
@@ -381,7 +369,7 @@ export class Connection implements Receiver, Greeter {
     } else if (isRetryable(reply)) {
       this.observer.handleRetryable(this, reply);
     } else if (!this.active && call.sequence > this.#inactiveSequence) {
-      // An older standby answers bad-lease itself if it cannot parse the request.
+      // A standby answers bad-lease itself if it cannot parse the request.
       if (codeOf(reply) !== "bad-lease") this.observer.markActive(this);
     }
   }

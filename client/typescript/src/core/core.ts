@@ -7,7 +7,7 @@
 //   locks      members, monitor > multilock > acquire > acquisition > lock > lease >
 //              reporter, heldkeys
 //   requests   release, cancel > repeatable > operation > session
-//   routing    replay > router > link > connection > abilities
+//   routing    replay > router > link > connection
 //   basics     context > identity, runtime, sleeper > clock, abort, wire, ring, churnmap
 //
 // The shared state grows with the layers. A Context has the clock and the ID, a Session adds the
@@ -92,7 +92,7 @@ export class Core implements Hooks {
       if (lock.inBlock) continue;
       const release = lock.newRelease();
       for (const connection of router.usable) {
-        connection.post(release.request(identity.nextTag(), connection));
+        connection.post(release.request(identity.nextTag()));
       }
     }
     this.session.state = "closed";

@@ -132,10 +132,6 @@ export class HeldLock implements Lock, Leased {
     return false;
   }
 
-  get remaining(): number {
-    return this.leaseLeft;
-  }
-
   get leaseLeft(): number {
     return this.held ? Math.max(0, this.lease.deadline - this.#session.clock.now()) : 0;
   }
@@ -211,11 +207,10 @@ export class HeldLock implements Lock, Leased {
     this.#session.beginTask();
   }
 
-  /** Begins a callback. The release of a job reports its outcome, and so needs the abilities. */
+  /** Begins a callback. The release of a job reports its outcome. */
   beginRun(): void {
     if (this.lease.keepUntil === 0 && !this.#isJob) return;
     this.#isRun = true;
-    this.#session.router.expectOutcomes();
   }
 
   endRun(outcome: Outcome): void {

@@ -14,8 +14,6 @@ import { Reporter } from "./reporter.js";
 import type { Session } from "./session.js";
 import { acquireArgs, POOL_KEY, type Reply, type Request } from "./wire.js";
 
-const TOO_OLD = "the server is too old for pools; upgrade caddylock on every node";
-
 /** Acquires members, and reports that to the hook. */
 export async function acquireMembers(
   table: LockTable,
@@ -59,19 +57,6 @@ class PoolAcquisition extends Acquisition<HeldLock[]> {
     terms: Terms,
   ) {
     super(table, members.label, terms, table.session.clock.now() + terms.wait);
-  }
-
-  protected override prepare(connection: Connection): Promise<boolean> | undefined {
-    return connection.can("pools") ? undefined : this.#askForPools(connection);
-  }
-
-  async #askForPools(connection: Connection): Promise<boolean> {
-    if (!(await this.requireAbilities(connection))) return false;
-    if (connection.can("pools")) return true;
-    if (connection.active) throw new LockRefusedError(this.key, "old-peer", TOO_OLD);
-
-    connection.link.error = new Error(`not the active node, and ${TOO_OLD}`);
-    return false;
   }
 
   protected request(wait: number, facts: string): Request {
@@ -127,7 +112,7 @@ class PoolAcquisition extends Acquisition<HeldLock[]> {
   }
 }
 
-/** Cancels at every member. A node without pools, which may have taken over, gets no list. */
+/** Cancels at every member. */
 class PoolCancel extends Cancel {
   constructor(
     session: Session,
@@ -137,18 +122,7 @@ class PoolCancel extends Cancel {
     super(session, attempts);
   }
 
-  protected override prepare(connection: Connection): Promise<boolean> | undefined {
-    return connection.can("pools") ? undefined : this.requireAbilities(connection);
-  }
-
-  protected override request(tag: number, connection: Connection): Request {
-    const { keys } = this;
-    const request = { ...super.request(tag, connection), key: POOL_KEY };
-    if (connection.can("pools")) return { ...request, list: { keys, limit: 1, take: 1 } };
-
-    for (const key of keys) {
-      connection.post({ ...request, tag: this.session.identity.nextTag(), key });
-    }
-    return request;
+  protected override request(tag: number): Request {
+    return { ...super.request(tag), key: POOL_KEY, list: { keys: this.keys, limit: 1, take: 1 } };
   }
 }

@@ -3,7 +3,6 @@
 import { LockRefusedError } from "../errors.js";
 import type { Terms } from "../input/terms.js";
 import { messageOf, quote } from "../text.js";
-import type { Connection } from "./connection.js";
 import type { HeldLock } from "./lock.js";
 import { Repeatable } from "./repeatable.js";
 import type { Session } from "./session.js";
@@ -11,7 +10,6 @@ import { formatTime, type Request } from "./wire.js";
 
 /** Limits the wait for a declaration, because the job matters more than its alert. */
 const DECLARE_TIMEOUT = 5000;
-const TOO_OLD = "the server is too old for declared jobs; upgrade caddylock on every node";
 
 /** Declares a key of a new lock. It rejects only if the call or the lock has ended meanwhile. */
 export async function declareJob(
@@ -60,14 +58,7 @@ class Declaration extends Repeatable {
     await this.run().catch(() => undefined);
   }
 
-  protected override async prepare(connection: Connection): Promise<boolean> {
-    if (!(await this.awaitAbilities(connection, this.attemptTimeout))) return false;
-    if (connection.can("monitor")) return true;
-    if (connection.active) throw new Error(TOO_OLD);
-    return false;
-  }
-
-  protected override request(tag: number, connection: Connection): Request {
-    return { ...super.request(tag, connection), facts: this.#facts };
+  protected override request(tag: number): Request {
+    return { ...super.request(tag), facts: this.#facts };
   }
 }

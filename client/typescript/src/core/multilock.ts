@@ -77,10 +77,6 @@ export class HeldLocks implements MultiLock {
     return this.locks.every((lock) => lock.held);
   }
 
-  get remaining(): number {
-    return this.leaseLeft;
-  }
-
   get leaseLeft(): number {
     return this.locks.reduce((least, lock) => Math.min(least, lock.leaseLeft), Infinity);
   }

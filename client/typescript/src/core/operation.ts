@@ -1,7 +1,7 @@
 import { ClientClosedError } from "../errors.js";
 import { jitter } from "./clock.js";
 import type { Connection } from "./connection.js";
-import { NO_REPLY, RETRY_INTERVAL } from "./router.js";
+import { RETRY_INTERVAL } from "./router.js";
 import type { Session } from "./session.js";
 import { Sleeper } from "./sleeper.js";
 
@@ -78,43 +78,6 @@ export abstract class Operation extends Sleeper {
     this.session.router.watchers.add(this.wake);
     await this.sleep(Math.min(...instants.filter((instant) => instant > now)));
     this.session.router.watchers.delete(this.wake);
-  }
-
-  /** Prepares an attempt, and reports whether it can use the connection. Most need no such step. */
-  protected prepare(_connection: Connection): Promise<boolean> | undefined {
-    return undefined;
-  }
-
-  /** Waits until timeout after the question at most, and reports whether the answer is there. */
-  protected async awaitAbilities(connection: Connection, timeout: number): Promise<boolean> {
-    const abilities = connection.askAbilities();
-    const due = Math.min(abilities.askedAt + timeout, this.deadline);
-    const wakers = [abilities.watchers, this.session.router.watchers];
-
-    while (!abilities.names && connection.state === "open" && this.clock.now() < due) {
-      this.throwIfStopped();
-      for (const watchers of wakers) watchers.add(this.wake);
-      await this.sleep(due);
-      for (const watchers of wakers) watchers.delete(this.wake);
-    }
-    // A promotion that arrives together with the answer makes the connection ask again.
-    if (connection.askAbilities() !== abilities) return this.awaitAbilities(connection, timeout);
-    return abilities.names !== undefined;
-  }
-
-  /** Like awaitAbilities, but closes a connection that does not answer. */
-  protected async requireAbilities(connection: Connection): Promise<boolean> {
-    const answered = await this.awaitAbilities(connection, this.session.settings.pingTimeout);
-    if (!answered && this.clock.now() < this.deadline) connection.close(new Error(NO_REPLY));
-    return answered;
-  }
-
-  /** Judges the result of prepare, and counts a connection that cannot be used as a failure. */
-  protected mayUse(connection: Connection, prepared: boolean): boolean {
-    this.throwIfStopped();
-    const usable = prepared && connection.state === "open";
-    if (!usable) this.noteFailure(connection);
-    return usable;
   }
 
   protected noteFailure(connection: Connection): void {

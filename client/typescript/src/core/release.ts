@@ -1,14 +1,11 @@
 import { LockLostError, LockNotHeldError, LossReason } from "../errors.js";
 import { messageOf, quote } from "../text.js";
-import type { Connection } from "./connection.js";
 import { Repeatable, refusal } from "./repeatable.js";
 import type { Session } from "./session.js";
 import { formatTime, isNotHeld, type Reply, type Request } from "./wire.js";
 
 /** How long a caller waits for a release. */
 export const RELEASE_TIMEOUT = 5000;
-/** How long a release with an outcome waits for the server's abilities. */
-const OUTCOME_TIMEOUT = 500;
 
 /** How a scheduled job has ended. */
 export type Outcome = "ok" | "failed" | "unstarted";
@@ -56,18 +53,13 @@ export class Release extends Repeatable {
     }
   }
 
-  override request(tag: number, connection: Connection): Request {
-    const facts = this.outcome && connection.takesOutcomes() ? `+outcome=${this.outcome}` : "";
+  override request(tag: number): Request {
+    const facts = this.outcome ? `+outcome=${this.outcome}` : "";
     if (this.keepUntil === 0) {
       return { op: "R", tag, args: this.token, key: this.key, final: this.endsRun, facts };
     }
     const lease = formatTime(Math.max(1, this.keepUntil - this.clock.now()));
     return { op: "K", tag, args: `${this.token} ${lease}`, key: this.key, final: true, facts };
-  }
-
-  protected override prepare(connection: Connection): Promise<boolean> | undefined {
-    if (!this.outcome || connection.can("outcome")) return undefined;
-    return this.awaitAbilities(connection, OUTCOME_TIMEOUT).then(() => true);
   }
 
   protected override throwIfStopped(): void {

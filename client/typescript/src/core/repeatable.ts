@@ -49,9 +49,6 @@ export class Repeatable extends Operation {
         const connection = this.preferred ?? this.pick();
         this.preferred = undefined;
         if (connection && !this.#awaitsEarlierRenewals(connection)) {
-          const preparing = this.prepare(connection);
-          if (preparing && !this.mayUse(connection, await preparing)) continue;
-
           const call = this.#send(connection);
           while (!this.#calls.some(isDone) && this.#mayWait(call)) {
             await this.sleep(this.replyDue(call));
@@ -67,7 +64,7 @@ export class Repeatable extends Operation {
     }
   }
 
-  protected request(tag: number, _connection: Connection): Request {
+  protected request(tag: number): Request {
     return { op: this.op, tag, args: this.args, key: this.key };
   }
 
@@ -92,10 +89,7 @@ export class Repeatable extends Operation {
     if (this.#calls.length > MAX_LATE_ATTEMPTS) this.#dropOldest();
     this.countAttempt(1);
     connection.giveUp(this.#toGiveUp());
-    const call = connection.send(
-      this.request(this.session.identity.nextTag(), connection),
-      this.wake,
-    );
+    const call = connection.send(this.request(this.session.identity.nextTag()), this.wake);
     this.#calls.push(call);
     return call;
   }

@@ -28,7 +28,6 @@ export class Router implements LinkObserver {
   activations = 0;
 
   #usable: Connection[] = [];
-  #expectsOutcomes = false;
   /** The link to an address learned from a server, and when it first dialled. */
   #extra: Link | undefined;
   #extraDial = -Infinity;
@@ -63,19 +62,6 @@ export class Router implements LinkObserver {
   /** The connections that get requests. */
   get usable(): readonly Connection[] {
     return this.#usable;
-  }
-
-  /**
-   * Makes each connection ask for its server's abilities as soon as it is usable. A release that
-   * had to ask would drop its outcome if the server stalled just then.
-   */
-  expectOutcomes(): void {
-    this.#expectsOutcomes = true;
-    this.#askAbilities();
-  }
-
-  #askAbilities(): void {
-    for (const connection of this.#usable) connection.askAbilities();
   }
 
   /** Returns a usable connection, round robin by turn. It returns avoid only if it has no other. */
@@ -170,7 +156,6 @@ export class Router implements LinkObserver {
   handleRetryable(connection: Connection, reply: Reply): void {
     if (reply.kind !== "M") {
       connection.link.error = new Error(describeNotReady(reply));
-      this.#askAbilities(); // The next reply then has its details.
       return;
     }
     connection.link.error = new Error(`not the active node: redirected to ${reply.address}`);
@@ -257,7 +242,6 @@ export class Router implements LinkObserver {
 
   #refresh(): void {
     this.#usable = this.#best();
-    if (this.#expectsOutcomes) this.#askAbilities();
     for (const link of this.configured) link.recall();
     this.wakeWatchers();
   }

@@ -17,7 +17,7 @@ export interface Request {
   readonly key: string;
   /** Marks the renewal that takes the place of a release. */
   readonly final?: boolean;
-  /** Text such as `+take=2`, for a server that has named the ability. */
+  /** Text such as `+take=2`. */
   readonly facts?: string;
   readonly list?: MemberList | undefined;
 }
@@ -47,7 +47,7 @@ export type Reply = { tag: number; key: string } & (
   | { kind: "A" | "R" | "K" | "C"; token: string }
   | { kind: "T" | "O" }
   | { kind: "G"; tokens: ReadonlyMap<number, string> }
-  | { kind: "Q"; token: string; remaining: number; waiters: number }
+  | { kind: "Q"; token: string; leaseLeft: number; waiters: number }
   | { kind: "W"; holder: Holder | null }
   | { kind: "E"; op: string; code: string; doubt: number }
   | { kind: "M"; op: string; address: string }
@@ -154,7 +154,7 @@ export function parseMessage(line: string): Message | undefined {
     case "T":
       return { kind, tag, key: a };
     case "Q":
-      return { kind, tag, token: a, remaining: parseTime(b), waiters: Number(c), key: d };
+      return { kind, tag, token: a, leaseLeft: parseTime(b), waiters: Number(c), key: d };
     case "W": {
       const name = d === "-" ? null : d;
       const fields = { name, token: BigInt(a), holders: Number(b), age: parseTime(c) };

@@ -29,7 +29,8 @@ function decode(bytes: Buffer): string {
 function checkToken(source: string, given: unknown): string {
   const token = typeof given === "string" ? pastedToken("LOCK_ACCESS_TOKEN", given) : "";
   if (/^[!-~]{24,256}$/.test(token)) return token;
+  const odd = /\P{ASCII}/u.exec(token)?.[0].codePointAt(0)?.toString(16).toUpperCase();
   throw new TypeError(
-    `${source} must be 24 to 256 visible characters, as 'caddylock access-token' prints them; put # before other text`,
+    `${source}${odd ? ` has U+${odd.padStart(4, "0")}, but` : ""} must be 24 to 256 visible characters, as 'caddylock access-token' prints them; put # before other text`,
   );
 }

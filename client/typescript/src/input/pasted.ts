@@ -1,34 +1,14 @@
-// Settings are often pasted from documents or environment files. These functions remove the same
-// debris as the command line does.
+// Settings are often pasted from documents or environment files.
 
-const LOOK_ALIKES = Object.entries({
-  '"': "“”„‟«»″",
-  "'": "‘’‛‹›′´",
-  ",": "‚،、､﹐",
-  ";": "؛﹔",
-  "-": "‐‑‒–—−﹣",
-  ".": "。｡",
-  ":": "∶꞉﹕",
-  "/": "∕⁄",
-});
-
-/** Replaces look-alikes of ASCII characters, and drops invisible characters. */
+/** Replaces full-width characters and no-break spaces with plain ones. */
 export function normalize(text: string): string {
-  return text.replace(/\p{Cf}/gu, "").replace(/\P{ASCII}/gu, (char) => {
-    if (/[！-～]/.test(char)) return char.normalize("NFKC");
-    if (/[٠-٩۰-۹]/.test(char)) return String(char.charCodeAt(0) % 16);
-    return LOOK_ALIKES.find(([, others]) => others.includes(char))?.[0] ?? char;
-  });
-}
-
-function trim(text: string): string {
-  return text.replace(/^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu, "");
+  return text.normalize("NFKC");
 }
 
 /** Removes surrounding white space and one pair of quotes. */
 export function unquote(text: string): string {
-  const trimmed = trim(text);
-  return /^(["']).*\1$/s.test(normalize(trimmed)) ? trim(trimmed.slice(1, -1)) : trimmed;
+  const trimmed = text.trim();
+  return /^(["']).*\1$/s.test(trimmed) ? trimmed.slice(1, -1).trim() : trimmed;
 }
 
 /** Returns the value of a variable, even if the text is a line such as `export NAME=value`. */

@@ -22,8 +22,10 @@ export class Stage {
   }
 
   #serve(peer: Peer, line: string): void {
-    this.sent.push({ at: this.clock.now(), line, peer });
-    const reply = this.intercept(line, peer);
+    // The question about abilities belongs to the hello, and is no renewal.
+    const isQuestion = line.includes(" 0 can ");
+    if (!isQuestion) this.sent.push({ at: this.clock.now(), line, peer });
+    const reply = isQuestion ? undefined : this.intercept(line, peer);
     if (reply === undefined) this.table.serve(peer, line);
     else if (reply) peer.send(reply);
   }
