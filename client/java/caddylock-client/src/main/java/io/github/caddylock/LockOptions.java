@@ -127,7 +127,7 @@ public final class LockOptions {
   /**
    * Gives each key of the lock a note, such as a reason or an address. Operators see it, and so do
    * clients in {@link LockClient#holderDetails} and {@link LockTimeoutException}, so it must not be
-   * a secret. An empty note is none. A server that is too old grants the lock without it.
+   * a secret. An empty note is none.
    *
    * @throws IllegalArgumentException if the note exceeds 512 bytes of UTF-8, or contains NUL, CR,
    *     LF or an unpaired surrogate

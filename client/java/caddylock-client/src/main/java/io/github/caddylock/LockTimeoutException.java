@@ -8,8 +8,6 @@ public final class LockTimeoutException extends LockException {
 
   private final String key;
   private final Holder holder;
-
-  /** It is null in an exception that an older release has serialized. */
   private final String note;
 
   /** Creates the exception. The holder is null if it is unknown. */
@@ -42,7 +40,7 @@ public final class LockTimeoutException extends LockException {
 
   /**
    * Returns the holder just after the failure. It is empty if the key was free by then, the client
-   * lacks the query right, or the server is too old or too slow to tell.
+   * lacks the query right, or the server is too slow to tell.
    */
   public Optional<Holder> holder() {
     return Optional.ofNullable(holder);
@@ -50,6 +48,6 @@ public final class LockTimeoutException extends LockException {
 
   /** Returns the {@linkplain LockOptions#withNote note} of {@link #holder}, or an empty string. */
   public String note() {
-    return note == null ? "" : note;
+    return note;
   }
 }

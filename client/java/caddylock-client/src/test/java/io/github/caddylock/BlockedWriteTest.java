@@ -33,7 +33,8 @@ class BlockedWriteTest {
         Socket socket = listener.accept()) {
       BufferedReader in = new BufferedReader(new InputStreamReader(socket.getInputStream(), UTF_8));
       assertThat(in.readLine()).startsWith("H ");
-      socket.getOutputStream().write("H lock/1 active - 1\n".getBytes(UTF_8));
+      assertThat(in.readLine()).startsWith("K#1 0 can ");
+      socket.getOutputStream().write("H lock/1 active - 1\nF monitor\n".getBytes(UTF_8));
       LockOptions options = LockOptions.defaults().withoutHolderLookup();
       List<CompletableFuture<Lock>> futures =
           Stream.generate(() -> locks.acquireAsync(key, options)).limit(REQUESTS).toList();

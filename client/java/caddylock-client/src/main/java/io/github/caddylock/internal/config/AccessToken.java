@@ -47,9 +47,11 @@ public final class AccessToken {
   private static String parse(String text, String subject) {
     String token = Text.token("LOCK_ACCESS_TOKEN", text);
     if (!token.matches("\\p{Graph}{24,256}")) {
+      int odd = token.codePoints().filter(c -> c > '~').findFirst().orElse(0);
       throw new IllegalArgumentException(
           subject
-              + " is invalid; write 24 to 256 visible characters, as 'caddylock access-token'"
+              + (odd == 0 ? " is invalid" : " has the character U+%04X".formatted(odd))
+              + "; write 24 to 256 visible characters, as 'caddylock access-token'"
               + " prints them, and put # before other text");
     }
     return token;

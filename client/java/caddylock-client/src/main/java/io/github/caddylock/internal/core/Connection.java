@@ -3,6 +3,7 @@ package io.github.caddylock.internal.core;
 import io.github.caddylock.internal.config.ClientId;
 import java.io.IOException;
 import java.net.ProtocolException;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -20,6 +21,7 @@ final class Connection implements Transport.Listener {
   static final String LATE = "timed out waiting for a reply";
   static final String SUPERSEDED = "the active lock server changed";
 
+  private static final String TOO_OLD = "the server is too old for this client; upgrade the server";
   private static final int MAX_HELLOS = 10;
   private static final int MAX_GIVEN_UP = 1024;
   private static final int MAX_GRANTS = 1024;
@@ -41,9 +43,6 @@ final class Connection implements Transport.Listener {
 
   /** What the hello or the latest notice said. A reply can overtake the notice of a promotion. */
   boolean standby;
-
-  /** Whether the server has shown that it knows neither limits nor holder lookups. */
-  boolean tooOld;
 
   /** The change of the active node for which a replay last started here. */
   long replayedFor;
@@ -75,7 +74,15 @@ final class Connection implements Transport.Listener {
   /** The tags of the unanswered renewals that are no longer pending. */
   private final Set<Long> forgottenRenewals = new HashSet<>();
 
-  private Abilities abilities;
+  /** The notices that arrived between the two replies of the handshake. */
+  private final List<Reply> earlyNotices = new ArrayList<>();
+
+  /** The reply to an accepted hello, or null. */
+  private Reply welcome;
+
+  /** Whether the server has named the abilities that the client needs. */
+  private boolean able;
+
   private ClientId id;
   private String accessToken;
   private int nextGrant;
@@ -116,6 +123,7 @@ final class Connection implements Transport.Listener {
     this.number = number;
     accessToken = core.settings.accessToken().current();
     write("H " + id.text() + " " + number + (accessToken.isEmpty() ? "" : " " + accessToken));
+    write("K#1 0 can facts details");
   }
 
   @Override
@@ -127,8 +135,8 @@ final class Connection implements Transport.Listener {
       } else if (greeted) {
         silence.cancel();
         dispatch(reply);
-      } else if (reply.op == 'H' && id != null) {
-        helloAnswered(reply);
+      } else if (id != null) {
+        handshake(reply);
       }
     } catch (ProtocolException malformed) {
       failed(malformed);
@@ -146,9 +154,6 @@ final class Connection implements Transport.Listener {
     halfTime.cancel();
     transport.close();
     core.identity.closed(this);
-    if (abilities != null) {
-      abilities.wakeWaiting();
-    }
     if (greeted) {
       core.identity.disconnected(id);
       // The router comes first, so that the failed calls do not pick this connection again.
@@ -181,9 +186,6 @@ final class Connection implements Transport.Listener {
   }
 
   private Call send(Call call, String facts, String arguments) {
-    if (call.op() == 'W') {
-      abilities(); // The reply has the holder's note only after the client has named "details".
-    }
     pending.put(call.tag(), call);
     if (!rerouted.isEmpty()) {
       rerouted.remove(call.tag()); // A second grant on this connection would be stray.
@@ -205,25 +207,6 @@ final class Connection implements Transport.Listener {
     members.keys().forEach(key -> write(Wire.member(key, limit)));
     Call call = new Call(this, op, tag, Members.KEY, members, core.now(), ++sequence, onEnd);
     return send(call, facts, arguments);
-  }
-
-  /** Exchanges abilities with the server, unless this connection has done so before. */
-  Abilities abilities() {
-    if (abilities == null) {
-      abilities = new Abilities(core.nextTag(), core.now());
-      write("K#" + abilities.tag + " 0 can facts details");
-    }
-    return abilities;
-  }
-
-  /**
-   * Reports whether to send an outcome. A node that has just taken over may answer late, and then
-   * the latest answer of any node decides. A node that is too old refuses the question before it
-   * closes the connection.
-   */
-  boolean takesOutcomes() {
-    Abilities own = abilities();
-    return own.areKnown() ? own.include(Abilities.OUTCOME) : core.router.outcomesTaken;
   }
 
   /** Makes the server ignore requests that are still in transit on other connections. */
@@ -287,9 +270,6 @@ final class Connection implements Transport.Listener {
     active = true;
     generation = newGeneration;
     link.failure = null;
-    if (abilities != null && abilities.areKnown()) {
-      abilities = null;
-    }
   }
 
   void markInactive() {
@@ -331,20 +311,42 @@ final class Connection implements Transport.Listener {
     }
   }
 
-  private void helloAnswered(Reply reply) {
+  private void handshake(Reply reply) throws ProtocolException {
     if (reply.kind == 'H') {
-      greeted = true;
-      core.identity.endTurn(this);
-      active = reply.active;
-      // A single node that starts also says "standby ?", and later serves without a notice.
-      boolean mayBeSingle = reply.address.equals("?") && core.settings.addresses().size() == 1;
-      standby = !active && !mayBeSingle;
-      generation = reply.generation;
-      silence.cancel();
-      halfTime.cancel();
-      pinger.after(core.settings.pingInterval());
-      core.router.connected(this, reply.address);
-    } else if (reply.isClientInUse() && core.identity.provesCopy(number)) {
+      welcome = reply;
+    } else if (reply.op == 'H') {
+      helloRefused(reply);
+    } else if (reply.op == 0 && welcome != null) {
+      earlyNotices.add(reply);
+    } else if (reply.kind == 'F' && List.of(reply.key.split(" ")).contains("monitor")) {
+      able = true; // Such a server has all the other abilities too.
+    } else if (reply.kind == 'F' || (reply.op == 'K' && !reply.code.equals("need-hello"))) {
+      throw new ProtocolException(TOO_OLD);
+    }
+    if (welcome != null && able) {
+      open();
+    }
+  }
+
+  private void open() {
+    greeted = true;
+    core.identity.endTurn(this);
+    active = welcome.active;
+    standby = !active;
+    generation = welcome.generation;
+    silence.cancel();
+    halfTime.cancel();
+    pinger.after(core.settings.pingInterval());
+    core.router.connected(this, welcome.address);
+    for (Reply notice : earlyNotices) {
+      if (!closed) {
+        dispatch(notice);
+      }
+    }
+  }
+
+  private void helloRefused(Reply reply) {
+    if (reply.isClientInUse() && core.identity.provesCopy(number)) {
       core.becomeNewClient();
     } else if (reply.isClientInUse() && ++hellos < MAX_HELLOS) {
       opened(); // A connection with a greater number has overtaken this one.
@@ -359,9 +361,6 @@ final class Connection implements Transport.Listener {
         lastEcho = Math.max(lastEcho, pingSent);
         pingTag = 0;
       }
-    } else if (abilities != null && reply.tag == abilities.tag) {
-      abilities.learn(reply);
-      core.router.outcomesTaken = abilities.include(Abilities.OUTCOME);
     } else if (reply.op == 0) {
       core.router.noticed(this, reply.address, reply.generation);
     } else {
@@ -395,7 +394,7 @@ final class Connection implements Transport.Listener {
     if (reply.outdated) {
       core.router.replaceOutdated(this);
     }
-    // An older standby answers bad-lease itself.
+    // A standby answers bad-lease itself if it cannot parse the request.
     if (!active
         && call.sequence() > inactiveThrough
         && !reply.isRetryable()

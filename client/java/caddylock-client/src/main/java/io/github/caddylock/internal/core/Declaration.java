@@ -2,7 +2,6 @@ package io.github.caddylock.internal.core;
 
 import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockOptions;
-import io.github.caddylock.LockRefusedException;
 import io.github.caddylock.LockUnavailableException;
 import java.lang.System.Logger.Level;
 
@@ -24,7 +23,6 @@ final class Declaration extends Repeatable {
     this.unstarted = unstarted;
     this.onEnd = onEnd;
     patience = core.timer(() -> abort(new LockUnavailableException(Connection.LATE, null)));
-    requireAbilities();
   }
 
   /**
@@ -38,22 +36,8 @@ final class Declaration extends Repeatable {
     declaration.start();
   }
 
-  /** An older server would skip the fact, and answer as if it had accepted the job. */
   @Override
-  void use(Connection connection) {
-    if (connection.abilities().include(Abilities.MONITOR)) {
-      super.use(connection);
-    } else if (connection.active) {
-      abort(
-          new LockRefusedException(
-              "old-peer", "the server is too old for declared jobs; upgrade it"));
-    } else {
-      retry(connection);
-    }
-  }
-
-  @Override
-  String factsFor(Connection connection) {
+  String facts() {
     return (unstarted ? "+outcome=unstarted" : "") + "+monitor=" + Wire.time(interval);
   }
 

@@ -161,7 +161,6 @@ public final class Grant {
   /** Makes the release report how the job has ended, as far as that is known by then. */
   public void beginRun() {
     run = Run.RUNNING;
-    core.router.expectOutcomes();
   }
 
   /** Records how the job has ended. */

@@ -22,33 +22,13 @@ final class HolderLookup extends Operation {
   /** Asks who blocks an acquire with the limit. {@code onEnd} gets the reply, or null. */
   static void start(
       Core core, Connection connection, String key, int limit, Consumer<Reply> onEnd) {
-    if (connection.tooOld) {
-      onEnd.accept(null);
-      return;
-    }
-    Consumer<Reply> orHolder =
-        reply -> {
-          if (limit > 1 && reply != null && reply.isBadLease()) {
-            start(core, connection, key, 1, onEnd); // An older server can only name the holder.
-          } else {
-            onEnd.accept(reply);
-          }
-        };
-    new HolderLookup(core, key, limit, orHolder).startOn(connection);
+    new HolderLookup(core, key, limit, onEnd).startOn(connection);
   }
 
   @Override
   long send(Connection connection) {
-    call =
-        connection.send(
-            'W',
-            core.nextTag(),
-            "0 who" + Wire.limitSuffix(limit) + " ",
-            key,
-            (sent, reply) -> {
-              connection.tooOld |= limit == 1 && reply != null && reply.isBadLease();
-              end(reply);
-            });
+    String arguments = "0 who" + Wire.limitSuffix(limit) + " ";
+    call = connection.send('W', core.nextTag(), arguments, key, (sent, reply) -> end(reply));
     return TIMEOUT;
   }
 

@@ -13,16 +13,13 @@ final class KeyWaiter extends Waiter<Grant> {
       Core core, String key, LockOptions options, Work work, long waitEnd, Outcome<Grant> outcome) {
     super(core, key, options, work, waitEnd, outcome);
     wantsOffer = Wire.CANDIDATE_WAIT.equals(options.maxWait().orElse(null));
-    if (wantsOffer) {
-      requireAbilities();
-    }
   }
 
   @Override
   Call transmit(Connection connection, String wait) {
     String arguments = Wire.time(lease) + Wire.limitSuffix(options.limit()) + " " + wait + " ";
-    String offer = wantsOffer && connection.abilities().include(Abilities.OFFER) ? "+offer" : "";
-    return connection.send('A', tag, offer + noteFor(connection), arguments, key, this::ended);
+    String offer = wantsOffer ? "+offer" : "";
+    return connection.send('A', tag, offer + note(), arguments, key, this::ended);
   }
 
   @Override
@@ -30,7 +27,7 @@ final class KeyWaiter extends Waiter<Grant> {
     switch (reply.kind) {
       case 'A' -> granted(call.connection(), reply);
       case 'T' -> timedOut(call.connection());
-      default -> refused(call.connection(), reply);
+      default -> refused(reply);
     }
   }
 
@@ -69,24 +66,7 @@ final class KeyWaiter extends Waiter<Grant> {
   }
 
   /** Only this attempt was refused. An earlier one may still wait or hold the key. */
-  private void refused(Connection connection, Reply reply) {
-    String tooLong = leaseTooLong();
-    if (!reply.isBadLease()) {
-      withdraw(Refusals.of(reply));
-    } else if (options.limit() == 1) {
-      withdraw(Refusals.of(reply, tooLong));
-    } else {
-      // An older server reads the limit as part of the lease. It rejects the lookup too.
-      HolderLookup.start(
-          core,
-          connection,
-          key,
-          1,
-          lookup -> {
-            String reason =
-                lookup == null ? tooLong + ", or " + Refusals.TOO_OLD_FOR_LIMITS : tooLong;
-            withdraw(Refusals.of(reply, connection.tooOld ? Refusals.TOO_OLD_FOR_LIMITS : reason));
-          });
-    }
+  private void refused(Reply reply) {
+    withdraw(reply.isBadLease() ? Refusals.of(reply, leaseTooLong()) : Refusals.of(reply));
   }
 }

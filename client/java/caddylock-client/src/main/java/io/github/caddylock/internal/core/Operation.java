@@ -27,17 +27,7 @@ abstract class Operation {
   /** Whether it keeps searching although every server refuses the client, which may pass. */
   boolean outlastsRefusal;
 
-  /** How long after the question an attempt waits for its server's abilities, or 0 not to ask. */
-  long abilitiesTimeout;
-
-  /** Whether an attempt fails without that answer. */
-  private boolean needsAbilities;
-
   private final Timer timer;
-
-  /** The connection whose abilities the next attempt waits for, or null. */
-  private Connection asked;
-
   private boolean awaitsReply;
   private long searchStart = Timer.NEVER;
   private int failures;
@@ -70,12 +60,6 @@ abstract class Operation {
   /** Brings forward the instant at which the running attempt is late. */
   final void expectReplyBy(long instant) {
     timer.at(Math.min(timer.due(), instant));
-  }
-
-  /** Makes each attempt wait for its server's abilities, and fail if they do not arrive. */
-  final void requireAbilities() {
-    abilitiesTimeout = core.settings.pingTimeout();
-    needsAbilities = true;
   }
 
   final void start() {
@@ -138,7 +122,6 @@ abstract class Operation {
 
   /** Marks the operation as ended, and reports whether it was still running. */
   final boolean finish() {
-    stopAsking();
     timer.cancel();
     core.router.searching.remove(this);
     core.router.pausing.remove(this);
@@ -153,47 +136,14 @@ abstract class Operation {
     connections.add(number);
   }
 
-  /** Sends an attempt, or first waits for the server's abilities if they matter. */
+  /** Sends an attempt, unless {@link #reconsider} makes it wait. */
   final void attempt(Connection picked) {
-    stopAsking();
     Connection connection = reconsider(picked);
     if (connection == null) {
       core.router.searching.add(this);
       searchAfter(RETRY_INTERVAL);
       return;
     }
-    if (abilitiesTimeout == 0) {
-      use(connection);
-      return;
-    }
-    if (connection.isClosed()) {
-      retry(connection);
-      return;
-    }
-
-    Abilities abilities = connection.abilities();
-    long answerBy = abilities.askedAt + abilitiesTimeout;
-    if (!abilities.areKnown() && core.now() < answerBy) {
-      asked = connection;
-      abilities.waiting.add(timer);
-      timer.at(answerBy);
-    } else if (!abilities.areKnown() && needsAbilities) {
-      connection.close(Connection.LATE);
-      retry(connection);
-    } else {
-      use(connection);
-    }
-  }
-
-  private void stopAsking() {
-    if (asked != null) {
-      asked.abilities().waiting.remove(timer);
-      asked = null;
-    }
-  }
-
-  /** Sends an attempt now. */
-  void use(Connection connection) {
     awaitsReply = true;
     timer.after(send(connection));
   }
@@ -204,9 +154,7 @@ abstract class Operation {
   }
 
   private void timerFired() {
-    if (asked != null) {
-      attempt(asked);
-    } else if (awaitsReply) {
+    if (awaitsReply) {
       late();
     } else {
       search();

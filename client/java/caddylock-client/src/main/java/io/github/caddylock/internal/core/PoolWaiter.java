@@ -1,43 +1,25 @@
 package io.github.caddylock.internal.core;
 
 import io.github.caddylock.LockOptions;
-import io.github.caddylock.LockRefusedException;
 import io.github.caddylock.LockTimeoutException;
-import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 
 /** The acquire of a pool. Its key only describes the pool, and is never sent. */
 final class PoolWaiter extends Waiter<List<Grant>> {
-  private static final String TOO_OLD =
-      "the server is too old for pools; upgrade caddylock on every node";
-
   private final Members members;
 
   PoolWaiter(
       Core core, Members members, LockOptions options, Work work, Outcome<List<Grant>> outcome) {
     super(core, members.label(), options, work, endOfWait(core, options), outcome);
     this.members = members;
-    requireAbilities();
-  }
-
-  @Override
-  void use(Connection connection) {
-    if (connection.abilities().include(Abilities.POOLS)) {
-      super.use(connection);
-    } else if (connection.active) {
-      abort(new LockRefusedException("old-peer", "cannot acquire \"" + key + "\": " + TOO_OLD));
-    } else {
-      connection.link.failure = new IOException("not the active node, and " + TOO_OLD);
-      retry(connection);
-    }
   }
 
   @Override
   Call transmit(Connection connection, String wait) {
     String arguments = Wire.time(lease) + " " + wait + " ";
     String take = members.take() > 1 ? "+take=" + members.take() : "";
-    String facts = take + noteFor(connection);
+    String facts = take + note();
     return connection.sendList('A', tag, facts, arguments, members, options.limit(), this::ended);
   }
 

@@ -3,7 +3,7 @@ package io.github.caddylock.internal.core;
 import java.util.List;
 import java.util.function.BiConsumer;
 
-/** Cancels at every member. A node without pools, which may have taken over, gets no list. */
+/** Cancels at every member. */
 final class PoolWithdrawal extends Withdrawal {
   private final Members members;
 
@@ -16,18 +16,10 @@ final class PoolWithdrawal extends Withdrawal {
       Outcome<Void> outcome) {
     super(core, members.label(), target, lease, connections, outcome);
     this.members = members;
-    requireAbilities();
   }
 
   @Override
   Call transmit(Connection connection, BiConsumer<Call, Reply> onEnd) {
-    if (connection.abilities().include(Abilities.POOLS)) {
-      return connection.sendList('C', nextTag(), "", arguments(), members, 1, onEnd);
-    }
-
-    for (String member : members.keys()) {
-      connection.send('C', nextTag(), arguments(), member, (call, reply) -> {});
-    }
-    return connection.send('C', nextTag(), arguments(), Members.KEY, onEnd);
+    return connection.sendList('C', nextTag(), "", arguments(), members, 1, onEnd);
   }
 }

@@ -6,10 +6,6 @@ import io.github.caddylock.LockRefusedException;
 
 /** Explains the error codes of the server. */
 final class Refusals {
-  static final String TOO_OLD_FOR_LIMITS =
-      "a server is too old for shared locks and limits; upgrade caddylock on every node";
-  static final String TOO_OLD_FOR_HOLDER =
-      "the server is too old to name a holder; upgrade caddylock on every node";
   static final String OVER_MAX_LEASE =
       " exceeds the max_lease of the server or of this client's quota";
 
@@ -55,7 +51,7 @@ final class Refusals {
       case "bad-lease" -> "the lease" + OVER_MAX_LEASE;
       case "bad-key" -> "the key is longer than the server's max_key_bytes";
       case "bad-limit" -> "the access rules fix another limit of holders for the key";
-      case "old-peer" -> TOO_OLD_FOR_LIMITS;
+      case "old-peer" -> "a node is too old for this request; upgrade caddylock on every node";
       case "too-many-keys" -> "the key limit of this client or of the server is reached";
       case "too-many-waiters" -> "the waiter limit of the key, client or server is reached";
       case "too-many-conns" -> "the connection limit of this client is reached";

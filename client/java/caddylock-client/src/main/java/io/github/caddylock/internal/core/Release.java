@@ -10,9 +10,6 @@ final class Release extends Repeatable {
   /** How long a caller waits for a release. */
   static final long TIMEOUT = 5 * Timer.SECOND;
 
-  /** How long a release with an outcome waits for the server's abilities. */
-  private static final long OUTCOME_TIMEOUT = 500 * Timer.MILLISECOND;
-
   private final long token;
   private final long keepUntil;
   private final long changesBefore;
@@ -41,7 +38,6 @@ final class Release extends Repeatable {
   /** Makes the release tell the server how a scheduled job has ended. */
   void report(String result) {
     facts = "+outcome=" + result;
-    abilitiesTimeout = OUTCOME_TIMEOUT;
   }
 
   /** Starts the release, which continues in the background while the lease lasts. */
@@ -70,8 +66,8 @@ final class Release extends Repeatable {
   }
 
   @Override
-  String factsFor(Connection connection) {
-    return !facts.isEmpty() && connection.takesOutcomes() ? facts : "";
+  String facts() {
+    return facts;
   }
 
   @Override

@@ -53,12 +53,12 @@ abstract class Repeatable extends Operation {
     return core.nextTag();
   }
 
-  String factsFor(Connection connection) {
+  String facts() {
     return "";
   }
 
   Call transmit(Connection connection, BiConsumer<Call, Reply> onEnd) {
-    return connection.send(op, nextTag(), factsFor(connection), arguments(), key, onEnd);
+    return connection.send(op, nextTag(), facts(), arguments(), key, onEnd);
   }
 
   void countAttempt(int delta) {

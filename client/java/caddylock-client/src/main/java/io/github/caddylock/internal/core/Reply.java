@@ -95,7 +95,6 @@ final class Reply {
     return code.equals("taken");
   }
 
-  /** Reports the code with which an older server also answers limits and holder lookups. */
   boolean isBadLease() {
     return code.equals("bad-lease");
   }

@@ -26,9 +26,7 @@ public final class Requests {
         reply ->
             outcome.accept(
                 reply.holder == null ? null : new HolderDetails(reply.holder, reply.note),
-                reply.isBadLease()
-                    ? Refusals.of(reply, Refusals.TOO_OLD_FOR_HOLDER)
-                    : Refusals.forToken(reply, 0));
+                Refusals.forToken(reply, 0));
     return start(core, 'W', "0 who ", key, outcome, onReply);
   }
 

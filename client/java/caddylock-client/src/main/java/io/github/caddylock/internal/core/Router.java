@@ -34,9 +34,6 @@ final class Router {
 
   final int configuredLinks;
 
-  /** Whether the server that last named its abilities takes outcomes. */
-  boolean outcomesTaken;
-
   private final Core core;
   private final Generations generations;
   private final List<Link> links = new ArrayList<>();
@@ -44,7 +41,6 @@ final class Router {
   private final Timer waker;
   private final Timer hintExpiry;
   private List<Connection> usable = List.of();
-  private boolean expectsOutcomes;
 
   /** Acquires take their own turns, because a loop of acquire and release would always pair up. */
   private long acquireTurn;
@@ -73,15 +69,6 @@ final class Router {
       links.get(0).twin = links.get(1);
       links.get(1).twin = links.get(0);
     }
-  }
-
-  /**
-   * Makes each connection ask for its server's abilities as soon as it is usable. A release that
-   * had to ask would drop its outcome if the server stalled just then.
-   */
-  void expectOutcomes() {
-    expectsOutcomes = true;
-    usable.forEach(Connection::abilities);
   }
 
   boolean isUsable(Connection connection) {
@@ -202,7 +189,6 @@ final class Router {
   void turnedAway(Connection connection, Reply reply) {
     if (reply.isError()) {
       connection.link.failure = new IOException(reply.reason());
-      usable.forEach(Connection::abilities); // The next reply then has its details.
       return;
     }
     connection.link.failure =
@@ -425,9 +411,6 @@ final class Router {
 
   private void refresh() {
     usable = best();
-    if (expectsOutcomes) {
-      usable.forEach(Connection::abilities);
-    }
     links.forEach(Link::recall);
     wakeSearching();
   }

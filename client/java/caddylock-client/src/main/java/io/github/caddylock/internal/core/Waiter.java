@@ -36,9 +36,6 @@ abstract class Waiter<T> extends Operation {
     this.outcome = outcome;
     lease = Math.max(options.lease().toNanos(), options.atLeast().toNanos());
     tag = core.nextAcquireTag();
-    if (!options.note().isEmpty()) {
-      requireAbilities();
-    }
   }
 
   static long endOfWait(Core core, LockOptions options) {
@@ -110,12 +107,9 @@ abstract class Waiter<T> extends Operation {
     }
   }
 
-  /** Returns the note's fact. The lock matters more than its note, so an older server gets none. */
-  final String noteFor(Connection connection) {
-    if (options.note().isEmpty() || !connection.abilities().include(Abilities.NOTE)) {
-      return "";
-    }
-    return Notes.toFact(options.note());
+  /** Returns the note's fact, or nothing. */
+  final String note() {
+    return options.note().isEmpty() ? "" : Notes.toFact(options.note());
   }
 
   final String leaseTooLong() {

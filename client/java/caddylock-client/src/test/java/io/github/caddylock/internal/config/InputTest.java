@@ -22,7 +22,7 @@ class InputTest {
         "a:1, b;c d:02|a:1+b:7301+c:7301+d:2",
         "[::1]|[::1]:7301",
         "TCP://a:1/|a:1",
-        "“a：１”|a:1",
+        "a：１|a:1",
         "/run/a b|unix//run/a b",
         "unix:///run/a|unix//run/a",
         "unix//a,b|unix//a,b",

@@ -18,16 +18,12 @@ import org.junit.jupiter.params.provider.CsvSource;
 class DeclarationTest extends ScriptedFixture {
   private static final LockOptions MONITORED = DEFAULTS.withMonitor(ofSeconds(60));
 
-  private String abilities = "F# outcome monitor";
   private String answer;
 
   @BeforeEach
   void answerRequests() {
     network.server =
         request -> {
-          if (request.contains(" can ")) {
-            return abilities;
-          }
           String key = request.substring(request.lastIndexOf(' ') + 1);
           return request.startsWith("Q") ? answer : request.charAt(0) + "# 7 " + key;
         };
@@ -43,13 +39,11 @@ class DeclarationTest extends ScriptedFixture {
     assertThat(network.warnings).isEmpty();
   }
 
-  @ParameterizedTest
-  @CsvSource({"F# monitor, caddylock unmonitor", "F# facts, too old", "E# K bad-lease -, too old"})
-  void aRefusalOrAnOlderServerCausesOneWarning(String named, String reason) throws Exception {
-    abilities = named;
+  @Test
+  void aRefusalCausesOneWarning() throws Exception {
     answer = "E# Q too-many-jobs k";
     assertThat(locks.acquire("k", MONITORED).isHeld()).isTrue();
-    assertThat(network.warnings).singleElement().asString().contains(reason);
+    assertThat(network.warnings).singleElement().asString().contains("caddylock unmonitor");
   }
 
   @ParameterizedTest

@@ -18,8 +18,7 @@ class JobOutcomeTest extends ScriptedFixture {
 
   @BeforeEach
   void answerEveryRequest() {
-    network.server =
-        request -> request.contains("can") ? "F# outcome" : request.charAt(0) + "# 7 k";
+    network.server = request -> request.charAt(0) + "# 7 k";
   }
 
   @Test

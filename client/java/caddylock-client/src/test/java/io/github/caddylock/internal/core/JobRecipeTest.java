@@ -57,9 +57,6 @@ class JobRecipeTest extends ScriptedFixture {
   void anExceptionReachesTheCallerAndTheServer() {
     network.server =
         request -> {
-          if (request.contains(" can ")) {
-            return "F# outcome monitor";
-          }
           String reply = request.startsWith("Q") ? "Q# 0 0 0" : request.charAt(0) + "# 7";
           return reply + " billing/digest";
         };

@@ -27,7 +27,7 @@ class NoteTest extends ScriptedFixture {
   }
 
   @Test
-  void anEmptyNoteDoesNotAskForAbilities() {
+  void anEmptyNoteIsNotSent() {
     locks.acquireAsync("k", DEFAULTS.withNote(""));
     assertThat(network.requests).containsExactly("A 30 0 k");
   }

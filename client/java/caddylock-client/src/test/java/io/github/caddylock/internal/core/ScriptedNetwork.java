@@ -66,9 +66,6 @@ final class ScriptedNetwork extends VirtualReactor {
 
   /** A {@link #server} that grants, renews and releases every key, with the token 7. */
   static String agree(String request) {
-    if (request.contains(" can ")) {
-      return "F# outcome";
-    }
     String key = request.substring(request.lastIndexOf(' ') + 1);
     return "AKR".indexOf(request.charAt(0)) < 0 ? null : request.charAt(0) + "# 7 " + key;
   }
@@ -140,6 +137,7 @@ final class ScriptedNetwork extends VirtualReactor {
   }
 
   final class Peer implements Transport {
+    private String id;
     private final String address;
     private final Listener listener;
     private final Timer opening;
@@ -170,7 +168,7 @@ final class ScriptedNetwork extends VirtualReactor {
     public void write(String line) {
       fault.run();
       if (line.startsWith("H")) {
-        String id = line.split(" ")[1];
+        id = line.split(" ")[1];
         ids.add(id);
         String reply =
             rejected.containsKey(id)
@@ -179,6 +177,9 @@ final class ScriptedNetwork extends VirtualReactor {
         if (answersHellos) {
           new Timer(ScriptedNetwork.this, () -> listener.received(reply)).after(0);
         }
+      } else if (line.startsWith("K#1 0 can ")) {
+        String reply = rejected.containsKey(id) ? "E K need-hello facts details" : "F monitor";
+        new Timer(ScriptedNetwork.this, () -> listener.received(reply)).after(0);
       } else if (!line.startsWith("P")) {
         lastPeer = this;
         lastTag = line.split("[ +]")[0].substring(1);
