@@ -169,11 +169,10 @@ func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 		if err != nil {
 			return nil, a.cancel(ctx, err)
 		}
-		err = a.prepareFor(ctx, cn)
-		if err != nil && err != errAbilitiesUnknown {
+		if err := a.prepare(); err != nil {
 			return nil, a.cancel(ctx, err)
 		}
-		if err != nil || cn.send(ctx, a.call, a.oldConns) != nil {
+		if cn.send(ctx, a.call, a.oldConns) != nil {
 			if err := a.sendFailed(ctx, cn); err != nil {
 				return nil, a.cancel(ctx, err)
 			}
@@ -189,11 +188,11 @@ func (a *acquisition) run(ctx context.Context) (*Lock, error) {
 	}
 }
 
-// prepare sets the remaining wait and the reply deadline for the next attempt. Only an unlimited
+// prepare fills in the next attempt, with the remaining wait and the reply deadline. Only an unlimited
 // wait has no deadline.
-func (a *acquisition) prepare() {
+func (a *acquisition) prepare() error {
 	req, now := &a.call.req, a.began
-	if !a.searchStart.IsZero() || a.opts.isExtended() {
+	if isFirst := a.searchStart.IsZero() && a.conn == nil; !isFirst {
 		now = a.client.now()
 	}
 	a.call.sent = now
@@ -208,6 +207,15 @@ func (a *acquisition) prepare() {
 	if req.Wait < wire.MaxWait {
 		a.call.deadline = min(a.cancelAt, now+int64(req.Wait+a.client.opts.pingTimeout))
 	}
+
+	o := &a.opts
+	req.Note, req.Bounded, req.MaxQueue = o.note, o.bounded, o.maxQueue
+	if o.pool != nil {
+		return o.pool.prepare(req, o)
+	}
+	// No waiter of a harness dies unnoticed, and its tests expect the next holder as soon as a release returns.
+	req.Offer = o.offer && !a.client.harnessed()
+	return nil
 }
 
 // sendFailed handles a failed send on cn. It returns nil if the acquire should retry.
@@ -305,8 +313,6 @@ func (a *acquisition) timedOut(ctx context.Context, cn *conn) error {
 	switch pool := a.opts.pool; {
 	case pool != nil && pool.usable < pool.take:
 		return ErrTooFewMembers
-	case a.opts.bounded && !a.call.req.Bounded: // A try has stood in for a queue of 0.
-		return &RefusedError{Op: wire.OpAcquire, Key: a.key, Code: CodeQueueFull}
 	case a.waitShortened:
 		return context.DeadlineExceeded
 	}

@@ -53,7 +53,6 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 	for _, l := range locks {
 		l.enforceBounds(o.atMost)
 	}
-	locks[len(locks)-1].reportDroppedNote()
 	return newMultiLock(ctx, locks), nil
 }
 
@@ -94,9 +93,6 @@ func (c *Client) acquireInOrder(ctx context.Context, keys []string, jobKey strin
 		step := o
 		step.wait = o.waitAfter(time.Duration(c.now() - began))
 		step.provisional = i < len(keys)-1
-		if i == 1 {
-			c.router.expectOutcomes() // From here on, a failure gives keys back.
-		}
 		l, err := c.acquireKey(ctx, key, step)
 		if err != nil {
 			if c.closing.Load() {

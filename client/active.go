@@ -23,7 +23,6 @@ func (r *router) shouldRetry(cn *conn, res *result) bool {
 		r.redirected(cn, res)
 	case res.isRetryable():
 		r.noteError(cn, res.details.Explain(res.code))
-		r.askAbilities() // The next reply then has its details.
 	case rejectsCredentials(res.code) && cn.isOutdated():
 		r.replaceOutdated(cn)
 	default:
@@ -293,7 +292,6 @@ func (r *router) promoteAndUnlock(cn *conn, generation uint64) {
 	cn.active, cn.generation, cn.link.err = true, generation, nil
 	cn.mu.Lock()
 	cn.seenActive, cn.promotedSeq = true, cn.lastSeq
-	cn.forgetAbilities()
 	cn.mu.Unlock()
 	r.adoptAndUnlock(cn, r.confirmActive(cn))
 }

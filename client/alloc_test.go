@@ -34,6 +34,8 @@ func grantAll(sock net.Conn) {
 			switch request.Op {
 			case wire.OpHello:
 				reply.Role, reply.Active, reply.Generation = wire.RoleActive, []byte("-"), 1
+			case wire.OpCan:
+				reply.Text = []byte(wire.ServerAbilities)
 			case wire.OpAcquire:
 				reply.Token = token
 			}

@@ -16,7 +16,7 @@ import (
 // FuzzServer runs the client against a server that sends arbitrary bytes. No operation may outlive
 // its context, and nothing may be left after Close.
 func FuzzServer(f *testing.F) {
-	const hello = "H lock/1 active - 7\n"
+	const hello = "H lock/1 active - 7\nF monitor\n"
 	for _, seed := range []string{
 		"", "\n", "220 smtp\r\n", "HTTP/1.1 400 Bad Request\r\n\r\n", strings.Repeat("x", 5000),
 		hello + "A# 9 @\nQ# 9 30 0 @\nK# 9 @\nR# 9 @\n",
@@ -26,7 +26,7 @@ func FuzzServer(f *testing.F) {
 		hello + "E# % too-many-keys @\nE# % taken @\nT# @\n",
 		hello + "M# b.test:7301 % @\n",
 		hello + "M c.test:7301 8\nM b.test:7301 18446744073709551615\n",
-		"H lock/1 standby b.test:7301 7\n", "H lock/1 standby ? 7\nE# % not-ready @\n", "E H client-in-use\n", "E malformed no\n",
+		"H lock/1 standby b.test:7301 7\nF monitor\n", "H lock/1 standby ? 7\nF monitor\nE# % not-ready @\n", "E H client-in-use\n", "E malformed no\n",
 		hello + "Q# 9 99999999999 99999999999 @\nP#1\nX 1\n~",
 	} {
 		f.Add(seed)
@@ -131,7 +131,7 @@ func TestDialsToHintedAddressesAreRateLimited(t *testing.T) {
 			if _, err := requests.ReadSlice('\n'); err != nil {
 				return
 			}
-			_, _ = l.server.Write([]byte("H lock/1 standby ? 7\n"))
+			_, _ = l.server.Write([]byte("H lock/1 standby ? 7\nF monitor\n"))
 			for i := range 1000 {
 				_, _ = fmt.Fprintf(l.server, "M elsewhere-%d.test:7301 %d\n", i, 8+i)
 				time.Sleep(time.Millisecond)
@@ -164,7 +164,7 @@ func TestStrayGrantFloodClosesConnection(t *testing.T) {
 			if _, err := bufio.NewReader(l.server).ReadSlice('\n'); err != nil || l.index > 0 {
 				return
 			}
-			_, err := l.server.Write([]byte("H lock/1 active - 7\n"))
+			_, err := l.server.Write([]byte("H lock/1 active - 7\nF monitor\n"))
 			key := strings.Repeat("k", 1000)
 			for token := 1; err == nil && token < 10_000; token++ {
 				_, err = fmt.Fprintf(l.server, "A %d %s\n", token, key)

@@ -49,7 +49,6 @@ const (
 // result is the reply to a call, or the reason why there is none.
 type result struct {
 	kind         wire.Kind
-	canExtend    bool // in the answer to OpCan
 	removed      bool // in KindWhy
 	sharedOnly   bool // in KindWhy
 	unknownToken bool // in KindWhy
@@ -102,8 +101,6 @@ func (cl *call) setReply(r *wire.Reply, received, notBefore int64) {
 	switch r.Kind {
 	case wire.KindMoved:
 		cl.result.addr, cl.result.seq = string(r.Addr), cl.seq
-	case wire.KindCan:
-		cl.result.canExtend = r.Can(wire.AbilityExtend)
 	case wire.KindWhy:
 		cl.result.waiting, cl.result.removed = waitingOf(r), r.Removed
 		cl.result.sharedOnly = r.Place == 0 && string(r.Text) == wire.TextSharedOnly

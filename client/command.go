@@ -37,7 +37,6 @@ func detaching(o *options) error {
 }
 
 func supervising(o *options) error {
-	o.reportsOutcomes = true
 	o.maxRenewalInterval = DefaultLease/3 - maxMargin(DefaultLease)
 	return nil
 }

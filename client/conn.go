@@ -27,6 +27,8 @@ type conn struct {
 	sock     net.Conn // raw, or TLS over it
 	in       lineReader
 	creds    credentials
+	// earlyNotices arrived between the two replies of the handshake. readLoop applies them first.
+	earlyNotices []notice
 
 	mu         sync.Mutex
 	err        error            // why the connection was closed; nil while it is open
@@ -61,8 +63,6 @@ type conn struct {
 	unexecuted uint64
 	// denials counts those that rejected the credentials.
 	denials uint64
-	// abilities is nil until a request needs to know them.
-	abilities *abilities
 	// noAcquires is set when the client closes.
 	noAcquires bool
 	// seenActive reports whether the server has shown that it is active, in its hello or by
@@ -85,9 +85,6 @@ type conn struct {
 	lastRead    atomic.Int64 // when bytes last arrived
 	// collecting reports whether a caller has woken writeLoop, which has not taken the batch yet.
 	collecting atomic.Bool
-	// tooOld reports whether the server has shown that it knows neither "who" nor shared locks. An
-	// upgrade ends the connection.
-	tooOld atomic.Bool
 
 	// The following fields are guarded by router.mu.
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/internal/jobs"
@@ -20,7 +19,7 @@ import (
 // Of several keys, the first in the caller's list is declared. A pool cannot be monitored.
 //
 // The client declares the key after each grant, and waits for that at most 5 seconds or a third of the
-// lease. If the server refuses, is too old or does not answer, the acquire still succeeds, and the
+// lease. If the server refuses or does not answer, the acquire still succeeds, and the
 // client logs a warning. See [WithLogger].
 func WithMonitor(interval time.Duration) LockOption {
 	return func(o *lockOptions) error {
@@ -106,17 +105,4 @@ func (c *Client) declare(ctx context.Context, key string, interval wire.Monitor)
 	ic := idempotentCall{op: wire.OpQuery, monitor: interval, key: key, client: c}
 	_, err := ic.runAsOp(ctx)
 	return err
-}
-
-// confirmMonitor reports whether the server behind cn takes declarations. An older one would answer as if it
-// did. If confirmMonitor reports false without an error, the caller tries another connection.
-func (c *Client) confirmMonitor(ctx context.Context, cn *conn, key string) (bool, error) {
-	abilities, err := cn.awaitAbilities(ctx)
-	switch {
-	case slices.Contains(abilities, wire.AbilityMonitor):
-		return true, nil
-	case err != nil, !c.router.isActive(cn):
-		return false, ctx.Err()
-	}
-	return false, &RefusedError{Op: wire.OpQuery, Key: key, Code: CodeOldPeer, detail: "the server is too old for declared jobs"}
 }

@@ -17,11 +17,10 @@ func TestFailedDeclarationWarnsOnceAndKeepsTheLock(t *testing.T) {
 	t.Parallel()
 	const silence = "deadline exceeded"
 	for name, tt := range map[string]struct {
-		ability, refusal, reason string
-		opts                     []client.LockOption
-		deadline, delay          time.Duration
+		refusal, reason string
+		opts            []client.LockOption
+		deadline, delay time.Duration
 	}{
-		"older server":   {ability: wire.AbilityFacts, reason: "too old"},
 		"refusal":        {refusal: "too-many-jobs", reason: "limit of 200"},
 		"no answer":      {reason: silence, delay: 5 * time.Second},
 		"short lease":    {opts: []client.LockOption{client.WithLease(3 * time.Second)}, reason: silence, delay: time.Second},
@@ -31,10 +30,7 @@ func TestFailedDeclarationWarnsOnceAndKeepsTheLock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
 				fx.intercept("", func(_ *session, r *wire.Request) action {
-					switch {
-					case r.Op == wire.OpCan:
-						return action{reply: fmt.Sprintf("F#%d %s", r.Tag, cmp.Or(tt.ability, wire.AbilityMonitor))}
-					case r.Monitor != 0 && tt.refusal != "":
+					if r.Monitor != 0 && tt.refusal != "" {
 						return action{reply: fmt.Sprintf("E#%d Q %s k", r.Tag, tt.refusal)}
 					}
 					return action{ignore: r.Monitor != 0}

@@ -7,12 +7,9 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-// ownAbilities are the abilities that the client names to a server.
-const ownAbilities = wire.AbilityFacts + " " + wire.AbilityDetails
-
 // maxLease implements [settings.CommandAPI.MaxLease].
 func (c *Client) maxLease(ctx context.Context) time.Duration {
-	ic := idempotentCall{op: wire.OpCan, key: ownAbilities, client: c}
+	ic := idempotentCall{op: wire.OpCan, key: wire.ClientAbilities, client: c}
 	res, _ := ic.runAsOp(ctx) // A failure has no details.
 	return res.detailsOrZero().MaxLease
 }

@@ -113,18 +113,8 @@ type RefusedError struct {
 	advice string
 }
 
-// Details of a bad-lease refusal.
-const (
-	tooOldForShared = "the server is too old for shared locks and limits; upgrade caddylock on every node"
-	tooOldForWho    = "the server is too old to name a holder; upgrade caddylock on every node"
-	atLeastTooLong  = "the at-least time exceeds the max_lease of the server or of this client's quota"
-)
-
-// Details of an old-peer refusal that the client makes itself.
-const (
-	tooOldForPools = "the server is too old for pools; upgrade caddylock on every node"
-	tooOldForQueue = "the server is too old to limit a queue; upgrade caddylock on every node"
-)
+// atLeastTooLong is a detail of a bad-lease refusal.
+const atLeastTooLong = "the at-least time exceeds the max_lease of the server or of this client's quota"
 
 // ownLockDenied is the detail if the server denies the renewal or release of the client's own lock.
 const ownLockDenied = "the client's credentials have expired, or its access rules have changed"
@@ -168,7 +158,7 @@ func (e *RefusedError) explanation() string { return cmp.Or(e.detail, refusalTex
 // Is reports whether target is ErrRefused, ErrRemoved after a removal, or errors.ErrUnsupported if a server is too old.
 func (e *RefusedError) Is(target error) bool {
 	if target == errors.ErrUnsupported {
-		return e.Code == CodeOldPeer || e.detail == tooOldForShared || e.detail == tooOldForWho
+		return e.Code == CodeOldPeer
 	}
 	if target == ErrRemoved {
 		return e.detail == removedByOperator

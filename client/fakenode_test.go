@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"crypto/tls"
+	"fmt"
 	"net"
 	"time"
 
@@ -86,6 +87,10 @@ func (n *node) drop(s *session) {
 func (n *node) handle(s *session, line string) bool {
 	var r wire.Request
 	err := wire.ParseRequest([]byte(line), &r)
+	if r.Op == wire.OpCan { // The question belongs to the hello, so hooks and counts leave it out.
+		n.cluster.locked(func() { n.answerCan(s, &r) })
+		return true
+	}
 	act := n.actionFor(s, &r, err)
 	n.cluster.mu.Lock()
 	defer n.cluster.mu.Unlock()
@@ -95,6 +100,14 @@ func (n *node) handle(s *session, line string) bool {
 	s.lastRequest = time.Now()
 	s.silenceTimer.Reset(clientTimeout)
 	return n.execute(s, &r, err, act)
+}
+
+func (n *node) answerCan(s *session, r *wire.Request) {
+	if s.helloRefused {
+		s.refuse(r, wire.CodeNeedHello)
+	} else if s.client != "" && !s.dropped {
+		s.reply(&wire.Reply{Kind: wire.KindCan, Tag: r.Tag, Text: []byte(wire.ServerAbilities)})
+	}
 }
 
 func (n *node) actionFor(s *session, r *wire.Request, err error) action {
@@ -151,6 +164,8 @@ func (n *node) decide(s *session, r *wire.Request, err error) bool {
 		n.redirect(s, r)
 	case r.Op == wire.OpCancel && s.client == "":
 		s.refuse(r, wire.CodeNeedHello)
+	case r.Why:
+		s.send(fmt.Sprintf("B#%d 0 0 0 -", r.Tag))
 	default:
 		n.table.apply(s, r)
 	}

@@ -76,68 +76,77 @@ func (l *link) withServerName(config *tls.Config) *tls.Config {
 // process may have been faster, so hello retries with a new number.
 func (cn *conn) hello() error {
 	for range maxHellos {
-		r, copied, err := cn.exchangeHello()
+		code, copied, err := cn.exchangeHello()
 		switch {
 		case err != nil:
 			return err
 		case copied:
 			cn.link.client.leaveToCopy(cn.identity)
-		case r.Kind == wire.KindHello:
-			cn.noteRole(&r)
+		case code == "":
 			return nil
-		case r.Code != wire.CodeClientInUse:
-			return &RefusedError{Op: wire.OpHello, Code: r.Code}
+		case code != wire.CodeClientInUse:
+			return &RefusedError{Op: wire.OpHello, Code: code}
 		}
 	}
 	return fmt.Errorf("the server refused the hello %d times: %s", maxHellos, wire.CodeClientInUse)
 }
 
-// exchangeHello sends one hello and returns the reply. It also reports whether the reply has
-// revealed a copy, in which case the next hello already has a new identity.
-func (cn *conn) exchangeHello() (r wire.Reply, copied bool, err error) {
+// exchangeHello sends one hello together with the question about abilities, and returns the code of a
+// refusal. It also reports whether that has revealed a copy, in which case the next hello already has a
+// new identity.
+func (cn *conn) exchangeHello() (code wire.Code, copied bool, err error) {
 	c := cn.link.client
 	defer c.takeHelloTurn()()
 	cn.identity, cn.number = c.identity.Load(), c.lastConnNumber.Add(1)
 	req := wire.Request{Op: wire.OpHello, Client: []byte(cn.identity.id), N: cn.number, AccessToken: []byte(cn.creds.accessToken)}
-	if _, err := cn.sock.Write(wire.AppendRequest(nil, &req)); err != nil {
-		return r, false, err
+	question := wire.Request{Op: wire.OpCan, Tag: 1, Key: []byte(wire.ClientAbilities)}
+	if _, err := cn.sock.Write(wire.AppendRequest(wire.AppendRequest(nil, &req), &question)); err != nil {
+		return "", false, err
 	}
-	if r, err = cn.readHelloReply(); err != nil {
-		return r, false, err
-	}
-	return r, r.Code == wire.CodeClientInUse && c.replaceIfCopied(cn), nil
+	code, err = cn.readHelloReplies()
+	return code, code == wire.CodeClientInUse && c.replaceIfCopied(cn), err
 }
 
-// noteRole records what the reply to the hello says about the cluster.
-func (cn *conn) noteRole(r *wire.Reply) {
-	cn.active = r.Role == wire.RoleActive
-	cn.seenActive = cn.active
-	// A single node that starts also says "standby ?", and later serves without a notice.
-	mayBeSingle := string(r.Active) == "?" && cn.link.client.router.oneAddress
-	cn.standby = !cn.active && !mayBeSingle
-	cn.generation = r.Generation
-	if !cn.active && string(r.Active) != "?" && string(r.Active) != "-" {
-		cn.notices = append(cn.notices, notice{addr: string(r.Active), generation: r.Generation})
-	}
-}
-
-func (cn *conn) readHelloReply() (r wire.Reply, err error) {
-	for {
+// readHelloReplies reads the replies to the hello and the question, or returns the code of a refused hello.
+func (cn *conn) readHelloReplies() (wire.Code, error) {
+	var r wire.Reply
+	for greeted, able := false, false; !greeted || !able; {
 		line, ok := cn.in.next()
 		if !ok {
 			if err := cn.in.fill(); err != nil {
-				return r, err
+				return "", err
 			}
 			continue
 		}
 		switch err := wire.ParseReply(line, &r); {
 		case err != nil:
-			return r, fmt.Errorf("%w: %q", err, line)
+			return "", fmt.Errorf("%w: %q", err, line)
 		case r.Kind == wire.KindError && r.Op == 0:
-			return r, serverError(r.Text)
-		case r.Kind == wire.KindHello, r.Kind == wire.KindError && r.Op == wire.OpHello:
-			return r, nil
+			return "", serverError(r.Text)
+		case r.Kind == wire.KindError && r.Op == wire.OpHello:
+			return r.Code, nil
+		case r.Kind == wire.KindHello:
+			greeted = true
+			cn.noteRole(&r)
+		case r.Kind == wire.KindMoved && r.Op == 0 && greeted:
+			cn.earlyNotices = append(cn.earlyNotices, notice{addr: string(r.Addr), generation: r.Generation})
+		case r.AnswersCan():
+			if err := r.CheckAbilities(); err != nil {
+				return "", err
+			}
+			able = true
 		}
+	}
+	return "", nil
+}
+
+// noteRole records what the reply to the hello says about the cluster.
+func (cn *conn) noteRole(r *wire.Reply) {
+	cn.active = r.Role == wire.RoleActive
+	cn.seenActive, cn.standby = cn.active, !cn.active
+	cn.generation = r.Generation
+	if !cn.active && string(r.Active) != "?" && string(r.Active) != "-" {
+		cn.notices = append(cn.notices, notice{addr: string(r.Active), generation: r.Generation})
 	}
 }
 

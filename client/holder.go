@@ -102,14 +102,13 @@ func formatAge(age time.Duration) string {
 // Holder returns the longest-standing holder of key. Like [Client.Query], it needs the "query"
 // right, and the state may change before it returns.
 //
-// The error matches [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error. The refusal
-// of a server that is too old for the question also matches [errors.ErrUnsupported].
+// The error matches [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error.
 func (c *Client) Holder(ctx context.Context, key string) (Holder, error) {
 	return c.Blocker(ctx, key)
 }
 
 // Blocker is like [Client.Holder] for an acquire with the options. If the holders leave room for it, the
-// result describes the first waiter, which the acquire may not pass. An older server names the holder.
+// result describes the first waiter, which the acquire may not pass.
 func (c *Client) Blocker(ctx context.Context, key string, opts ...LockOption) (Holder, error) {
 	holder, _, err := c.blocker(ctx, key, opts...)
 	return holder, err
@@ -122,18 +121,8 @@ func (c *Client) blocker(ctx context.Context, key string, opts ...LockOption) (H
 			return Holder{}, wire.Details{}, err
 		}
 	}
-	return c.who(ctx, key, o.limit)
-}
-
-func (c *Client) who(ctx context.Context, key string, limit uint32) (Holder, wire.Details, error) {
-	ic := idempotentCall{op: wire.OpWho, key: key, limit: limit, client: c}
+	ic := idempotentCall{op: wire.OpWho, key: key, limit: o.limit, client: c}
 	res, err := ic.runAsOp(ctx)
-	if res.code == wire.CodeBadLease && limit != 0 {
-		return c.who(ctx, key, 0)
-	}
-	if res.code == wire.CodeBadLease {
-		err = &RefusedError{Op: wire.OpWho, Key: key, Code: res.code, detail: tooOldForWho}
-	}
 	if err != nil {
 		return Holder{}, wire.Details{}, fmt.Errorf("query the holder of %q: %w", key, err)
 	}
@@ -154,7 +143,7 @@ func WithoutHolderLookup() LockOption {
 type HeldError struct {
 	Key string
 	// Holder held the key just after the acquire failed, or is the waiter that blocked it. It is zero if
-	// the key was free by then, if the client lacks the "query" right, if the server is too old or too
+	// the key was free by then, if the client lacks the "query" right, if the server is too
 	// slow to tell, and with [WithoutHolderLookup].
 	Holder Holder
 	waited bool
@@ -196,14 +185,7 @@ func (a *acquisition) heldError(ctx context.Context, cn *conn) error {
 	if a.opts.skipLookup {
 		return err
 	}
-	cn.askAbilities() // This makes the server add the note.
-	res := a.askWho(ctx, cn, a.opts.limit)
-	if res.code == wire.CodeBadLease && a.opts.limit != 0 {
-		res = a.askWho(ctx, cn, 0) // An older server can only name the holder.
-	}
-	if res.holder != nil {
-		err.Holder = *res.holder
-	}
+	err.Holder = a.askWho(ctx, cn)
 	return err
 }
 
@@ -220,42 +202,23 @@ func (a *acquisition) refusedError(ctx context.Context, cn *conn, code wire.Code
 			}
 		}
 	}
-	if code != wire.CodeBadLease {
-		return err
-	}
-	if a.opts.firstLease() > a.opts.lease {
+	if code == wire.CodeBadLease && a.opts.firstLease() > a.opts.lease {
 		err.detail = atLeastTooLong
-	}
-	if a.opts.limit == 0 || a.opts.pool != nil {
-		return err
-	}
-	// An older server reads the limit as part of the lease. It does not know "who" either.
-	switch res := a.askWho(ctx, cn, 0); {
-	case res.code == wire.CodeBadLease:
-		err.detail = tooOldForShared
-	case res.kind == 0:
-		err.detail = err.explanation() + ", or " + tooOldForShared
 	}
 	return err
 }
 
-// askWho asks the server behind cn who blocks an acquire with the limit. The answer only improves an
-// error message, so there is one short attempt. The kind of the result is 0 if no reply arrived.
-func (a *acquisition) askWho(ctx context.Context, cn *conn, limit uint32) result {
-	if cn.tooOld.Load() {
-		return result{kind: wire.KindError, code: wire.CodeBadLease}
-	}
+// askWho asks the server behind cn who blocks the acquire. The answer only improves an error message, so
+// there is one short attempt. Without an answer, the result is zero.
+func (a *acquisition) askWho(ctx context.Context, cn *conn) Holder {
 	c := a.client
 	ctx, cancel := c.withTimeout(ctx, min(lookupTimeout, time.Duration(a.cancelAt-c.now())))
 	defer cancel()
 	cl := c.newCall(wire.OpWho, c.newTag(), a.key)
 	defer c.freeCall(cl)
-	cl.req.Limit, cl.sent, cl.deadline = limit, c.now(), noLimit
-	if !cn.roundTrip(ctx, cl) {
-		return result{}
+	cl.req.Limit, cl.sent, cl.deadline = a.opts.limit, c.now(), noLimit
+	if !cn.roundTrip(ctx, cl) || cl.result.holder == nil {
+		return Holder{}
 	}
-	if cl.result.code == wire.CodeBadLease && limit == 0 {
-		cn.tooOld.Store(true)
-	}
-	return cl.result
+	return *cl.result.holder
 }

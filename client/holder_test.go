@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -46,7 +45,6 @@ func TestLookupNeverChangesTheOutcome(t *testing.T) {
 		"denied":        {denied, time.Hour, 0},
 		"not ready":     {notReady, time.Hour, 0},
 		"redirected":    {redirecting(nodeB), time.Hour, 0},
-		"too old":       {refusing(wire.CodeBadLease), time.Hour, 0},
 		"reset":         {resetAfter, time.Hour, 0},
 		"late":          {withAction(action{delay: time.Second}), time.Hour, 500 * time.Millisecond},
 		"near deadline": {ignored, 100 * time.Millisecond, 90 * time.Millisecond},
@@ -77,50 +75,6 @@ func TestLookupCanBeTurnedOff(t *testing.T) {
 		_, err := c.Acquire(t.Context(), "k", client.WithWait(time.Second), client.WithoutHolderLookup())
 		checkEqual(t, "message", err.Error(), `acquire "k": not granted within the wait`)
 		checkEqual(t, "lookups", len(fx.requests(wire.OpWho)), 0)
-	})
-}
-
-// olderServer is the hook of a node that knows neither limits nor "who".
-func olderServer(_ *session, r *wire.Request) action {
-	if r.Op == wire.OpWho || r.Limit != 0 {
-		return refusing(wire.CodeBadLease)(r)
-	}
-	return action{}
-}
-
-func TestOlderServerIsAskedOncePerConnection(t *testing.T) {
-	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
-		fx.hold("k", time.Hour)
-		defer fx.free("k")
-		fx.intercept("", olderServer)
-		for range 10 {
-			_, err := c.TryAcquire(t.Context(), "k")
-			checkIs(t, err, client.ErrHeld)
-		}
-		_, err := c.Acquire(t.Context(), "k", client.Shared())
-		checkIs(t, err, errors.ErrUnsupported)
-		checkEqual(t, "lookups", len(fx.requests(wire.OpWho)), 2)
-		_, err = c.Holder(t.Context(), "k")
-		checkIs(t, err, client.ErrRefused, errors.ErrUnsupported)
-		checkSays(t, err, "upgrade")
-
-		fx.intercept("", nil)
-		fx.reset(nodeA)
-		_, err = c.TryAcquire(t.Context(), "k")
-		checkSays(t, err, "held by an unnamed client")
-	})
-}
-
-func TestRefusalOfOlderStandbyDoesNotMakeItActive(t *testing.T) {
-	t.Parallel()
-	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
-		fx.activateSilently("")
-		fx.intercept("", olderServer)
-		c := fx.client([]string{nodeA})
-		_, err := c.Holder(t.Context(), "k")
-		checkIs(t, err, errors.ErrUnsupported)
-		synctest.Wait()
-		checkEqual(t, "active servers", c.Stats().Active, 0)
 	})
 }
 

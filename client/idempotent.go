@@ -41,7 +41,7 @@ type idempotentCall struct {
 	why bool
 	// monitor, if not 0, turns a query into the declaration of a job.
 	monitor wire.Monitor
-	// outcome goes with each attempt whose server can take it.
+	// outcome says how a job has ended, or is 0.
 	outcome wire.Outcome
 	// members is the list of the pool whose acquire is to be cancelled, or nil.
 	members []wire.Member
@@ -161,51 +161,11 @@ func (ic *idempotentCall) tryOnce(ctx context.Context) (attempt, error) {
 		return attempt{}, err
 	}
 
-	reports := ic.outcome != 0 && cn.takesOutcomes(ctx)
-	manual := ic.op == wire.OpRelease && ic.client.opts.manual && cn.can(ctx, wire.AbilityFacts)
 	if ic.owner != nil && ic.owner.copied.Load() {
 		return attempt{}, &LostError{Key: ic.key, Token: ic.token, Reason: ErrCopied}
 	}
-	if ic.op == wire.OpKeep && ic.limit != 0 {
-		if confirmed, err := ic.client.confirmRaise(ctx, cn); !confirmed {
-			return attempt{conn: cn}, err
-		}
-	}
-	if ic.op == wire.OpWho {
-		cn.askAbilities() // This makes the server add the note. The answer does not matter.
-	}
-	if ic.why {
-		if confirmed, err := ic.client.confirmWhy(ctx, cn); !confirmed {
-			return attempt{conn: cn}, err
-		}
-	}
-	if ic.monitor != 0 {
-		if confirmed, err := ic.client.confirmMonitor(ctx, cn, ic.key); !confirmed {
-			return attempt{conn: cn}, err
-		}
-	}
-	if ic.extends {
-		if confirmed, err := ic.client.confirmExtend(ctx, cn); !confirmed {
-			return attempt{conn: cn}, err
-		}
-	}
-
-	members, err := ic.membersFor(ctx, cn)
-	if err != nil {
-		return attempt{conn: cn}, ctx.Err()
-	}
 
 	att := attempt{cn, ic.newCall(tag)}
-	att.call.req.Why = ic.why
-	att.call.req.Manual = manual
-	att.call.req.Monitor = ic.monitor
-	if members != nil {
-		att.call.req.Members = members
-		att.call.req.Key = []byte(wire.PoolKey)
-	}
-	if reports {
-		att.call.req.Outcome = ic.outcome
-	}
 	if ic.attempts == 0 {
 		ic.firstSent = att.call.sent
 	}
@@ -243,7 +203,11 @@ func (ic *idempotentCall) newCall(tag uint64) *call {
 	c := ic.client
 	cl := c.newCall(ic.op, tag, ic.key)
 	cl.req.Token, cl.req.Lease, cl.req.Target, cl.req.Limit = ic.token, ic.lease, ic.target, ic.limit
-	cl.req.Extend = ic.extends
+	cl.req.Extend, cl.req.Why, cl.req.Monitor, cl.req.Outcome = ic.extends, ic.why, ic.monitor, ic.outcome
+	cl.req.Manual = ic.op == wire.OpRelease && c.opts.manual
+	if ic.members != nil {
+		cl.req.Members, cl.req.Key = ic.members, []byte(wire.PoolKey)
+	}
 	cl.sent = c.now()
 	if ic.keepUntil != 0 {
 		cl.req.Lease = max(time.Millisecond, time.Duration(ic.keepUntil-cl.sent))

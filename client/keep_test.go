@@ -269,14 +269,3 @@ func TestUnansweredShorterKeepTriggersRenewal(t *testing.T) {
 		fx.release(lock)
 	})
 }
-
-func TestKeepStillRenews(t *testing.T) {
-	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
-		lock := fx.acquire(c, "k")
-		checkIs(t, lock.Keep(t.Context(), time.Minute), nil)
-		checkEqual(t, "lease left", lock.LeaseLeft(), time.Minute)
-		checkIs(t, c.Keep(t.Context(), "k", lock.Token(), time.Hour), nil)
-		status, _ := c.Query(t.Context(), "k")
-		checkEqual(t, "lease left at the server", status.LeaseLeft(), time.Hour)
-	})
-}

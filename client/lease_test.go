@@ -85,9 +85,6 @@ func TestEveryKindOfHandleEndsWithTheServersLeaseAfterASlowReply(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
 				fx.intercept("", func(_ *session, r *wire.Request) action {
-					if r.Op == wire.OpCan {
-						return action{reply: fmt.Sprintf("F#%d %s", r.Tag, wire.AbilityExtend)}
-					}
 					return action{delay: 900 * time.Millisecond}
 				})
 				lock, err := obtain(fx, c)

@@ -33,8 +33,6 @@ type Lock struct {
 	isJob bool
 	// borrowed reports whether another process acquired the lock, so that no renewal may shorten it.
 	borrowed bool
-	// noteDropped reports whether the server that granted the lock was too old for its note.
-	noteDropped bool
 
 	mu       sync.Mutex
 	lease    time.Duration
@@ -83,8 +81,7 @@ func (a *acquisition) newLock(ctx context.Context, res *result, owner *identity,
 		client: a.client, owner: owner, key: g.key, token: g.token,
 		lease: a.opts.lease, margin: a.opts.margin, autoRenew: a.opts.renew || a.opts.provisional, values: ctx,
 		limit: g.limit, grantedAt: res.received, bounds: a.opts.boundsFrom(res.received),
-		isJob:       a.opts.pool != nil || a.opts.monitor != 0,
-		noteDropped: a.opts.note != nil && a.call.req.Note == nil,
+		isJob: a.opts.pool != nil || a.opts.monitor != 0,
 	}
 	mayHaveWaited := a.call.req.Wait != wire.Try && a.opts.pool == nil // A pool grants only on arrival.
 	l.startLease(a.call.req.Lease, res.notBefore, res.received, mayHaveWaited)
@@ -94,9 +91,6 @@ func (a *acquisition) newLock(ctx context.Context, res *result, owner *identity,
 		return nil, ErrClosed
 	}
 	a.client.count.acquired.Add(1)
-	if l.isJob || a.opts.atLeast != 0 {
-		a.client.router.expectOutcomes()
-	}
 	if dueSoon || a.client.harnessed() {
 		l.setTimer()
 	}

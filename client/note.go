@@ -12,7 +12,7 @@ import (
 // the acquire gets the note, and an empty text means none.
 //
 // A note is at most 512 bytes of UTF-8 without NUL, CR or LF. With any other text, the acquire fails
-// before it sends anything. A server that is too old for notes grants the lock without it.
+// before it sends anything.
 func WithNote(text string) LockOption {
 	return func(o *lockOptions) error {
 		if err := wire.CheckNote(text); err != nil {
@@ -32,12 +32,4 @@ func (h Holder) noteClause() string {
 		return ""
 	}
 	return ", note: " + strconv.QuoteToGraphic(h.Note)
-}
-
-// reportDroppedNote tells the command if the lock was granted without its note. A program gets no warning,
-// because it may note thousands of locks a second.
-func (l *Lock) reportDroppedNote() {
-	if l.noteDropped && l.client.opts.command != nil {
-		l.client.opts.command.NoteDropped()
-	}
 }

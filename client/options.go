@@ -39,7 +39,6 @@ type options struct {
 	exposedFiles     []string                         // warnings about secret files, kept until the logger is known
 	dial             lookupDialFunc
 	harness          harness.Harness
-	reportsOutcomes  bool // the release of any lock has an outcome
 	fromEnv          bool // the addresses are from LOCK_ADDR
 	customDialer     bool // dial was set by WithDialer
 	log              *slog.Logger

@@ -11,8 +11,7 @@ import (
 // SetOutcome says how the job under the lock has ended: well if err is nil. The release tells the
 // server, which shows the outcome in its history if the lock has [WithAtLeast] or the key is monitored.
 // [Client.Do] and [Client.DoAll] set the outcome themselves for a lock with WithAtLeast or [WithMonitor],
-// and [Client.DoAny] and [Client.DoSome] always do. For any other lock, the release may have to ask
-// whether the server takes outcomes, and goes without one if no server has answered after 500 ms.
+// and [Client.DoAny] and [Client.DoSome] always do.
 //
 // The text of err is not sent. Its exit code is, if it has a method ExitCode like [os/exec.ExitError].
 func (l *Lock) SetOutcome(err error) { l.setOutcome(outcomeOf(err)) }
@@ -30,8 +29,8 @@ func (c *Client) ReleaseWithOutcome(ctx context.Context, key string, token uint6
 	return c.releaseByToken(ctx, key, token, outcomeOf(outcome))
 }
 
-// RecordsOutcomes reports whether a server answers in time and says that it records outcomes. Any other
-// server takes every grant of a monitored key for a successful run.
+// RecordsOutcomes reports whether the client finds a server in time. Every server that it accepts
+// records outcomes.
 func (c *Client) RecordsOutcomes(ctx context.Context) bool {
 	if c.beginOp() != nil {
 		return false
@@ -39,8 +38,8 @@ func (c *Client) RecordsOutcomes(ctx context.Context) bool {
 	defer c.endOp()
 
 	var picker serverPicker
-	cn, err := picker.pick(ctx, c)
-	return err == nil && cn.can(ctx, wire.AbilityOutcome)
+	_, err := picker.pick(ctx, c)
+	return err == nil
 }
 
 func outcomeOf(err error) wire.Outcome {

@@ -36,8 +36,7 @@ func (c *Client) AcquireAny(ctx context.Context, keys []string, opts ...LockOpti
 //
 // AcquireSome fails like [Client.Acquire]. The Key of a [HeldError] is the name of the pool, such as
 // "gpu/{0..3}". It also fails if keys is empty, has a duplicate or more than [MaxMembers], or if take is below
-// 1 or above their number or [MaxTake]. If the server is too old for pools, the error matches [ErrRefused]
-// and [errors.ErrUnsupported].
+// 1 or above their number or [MaxTake].
 func (c *Client) AcquireSome(ctx context.Context, keys []string, take int, opts ...LockOption) (*MultiLock, error) {
 	locks, err := c.acquireMembers(ctx, keys, take, opts)
 	if err != nil {
@@ -138,6 +137,5 @@ func (c *Client) acquireMembers(ctx context.Context, keys []string, take int, op
 		c.emitAcquire(ctx, l.key, began, l, nil)
 		l.enforceBounds(o.atMost)
 	}
-	o.pool.locks[0].reportDroppedNote()
 	return o.pool.locks, nil
 }

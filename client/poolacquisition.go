@@ -121,25 +121,3 @@ func (p *poolAcquisition) nameMember(err error, res *result) error {
 	refused.Key = res.pool.refused
 	return fmt.Errorf("member %q: %w", refused.Key, err)
 }
-
-// membersFor returns the list to send with a cancellation on cn, or nil. A server without pools may have
-// taken over the acquire from another node. It gets a plain cancellation for each member, and then the call's
-// own for the pool's name.
-func (ic *idempotentCall) membersFor(ctx context.Context, cn *conn) ([]wire.Member, error) {
-	if ic.members == nil {
-		return nil, nil
-	}
-
-	abilities, err := cn.awaitAbilities(ctx)
-	if err != nil || slices.Contains(abilities, wire.AbilityPools) {
-		return ic.members, err
-	}
-
-	for _, m := range ic.members {
-		req := wire.Request{Op: wire.OpCancel, Tag: ic.client.newTag(), Target: ic.target, Key: m.Key}
-		if err := cn.post(ctx, &req, ic.oldConns); err != nil {
-			return nil, err
-		}
-	}
-	return nil, nil
-}

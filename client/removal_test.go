@@ -20,8 +20,6 @@ func TestRemovalIsToldFromADenialAlthoughTheServerIsSlow(t *testing.T) {
 			switch {
 			case r.Op == wire.OpAcquire:
 				return denied(r)
-			case r.Op == wire.OpCan:
-				return late(fmt.Sprintf("F#%d %s", r.Tag, wire.AbilityWhy))
 			case r.Why:
 				return late(fmt.Sprintf("B#%d 0 0 1 -", r.Tag))
 			}
@@ -42,7 +40,7 @@ func TestDeniedTryTakesOneRequest(t *testing.T) {
 
 		_, err := c.TryAcquire(t.Context(), "k")
 		checkIs(t, err, client.CodeDenied)
-		if n := len(fx.requests(wire.OpCan)) + len(fx.requests(wire.OpQuery)); n != 0 {
+		if n := len(fx.requests(wire.OpQuery)); n != 0 {
 			t.Errorf("got %d questions after the denial, want none", n)
 		}
 	})

@@ -154,11 +154,6 @@ func (l *Lock) Renew(ctx context.Context, lease time.Duration) error {
 	return nil
 }
 
-// Keep is the former name of [Lock.Renew].
-//
-// Deprecated: Use [Lock.Renew].
-func (l *Lock) Keep(ctx context.Context, lease time.Duration) error { return l.Renew(ctx, lease) }
-
 // renewForCaller runs renew as an operation, unless the context, the lock or the client has ended.
 func (l *Lock) renewForCaller(ctx context.Context, r renewal) error {
 	if err := ctx.Err(); err != nil {
@@ -340,11 +335,4 @@ func (c *Client) renewByToken(ctx context.Context, ic *idempotentCall, lease tim
 		return fmt.Errorf("renew %q: %w", ic.key, err)
 	}
 	return nil
-}
-
-// Keep is the former name of [Client.Renew].
-//
-// Deprecated: Use [Client.Renew].
-func (c *Client) Keep(ctx context.Context, key string, token uint64, lease time.Duration) error {
-	return c.Renew(ctx, key, token, lease)
 }

@@ -19,6 +19,9 @@ type strayGrant struct {
 
 // readLoop processes replies until the connection fails or is closed.
 func (cn *conn) readLoop() {
+	for _, msg := range cn.earlyNotices {
+		cn.link.client.router.handleNotice(cn, msg)
+	}
 	for {
 		// Process before reading, because lines may have arrived together with the hello reply.
 		notices, err := cn.deliverReplies(cn.lastRead.Load())
@@ -89,7 +92,6 @@ func (cn *conn) handleLine(line []byte, at int64) error {
 	}
 	cl := cn.findCall(r)
 	if cl == nil {
-		cn.takeAbilities(r)
 		delete(cn.forgottenRenewals, r.Tag)
 		return cn.handleUnmatched(r)
 	}
@@ -170,7 +172,7 @@ func (cn *conn) handleUnmatched(r *wire.Reply) error {
 	return nil
 }
 
-// showsActive reports whether only an active node can have sent r. An older standby answers
+// showsActive reports whether only an active node can have sent r. A standby answers
 // bad-lease itself if it cannot parse the request.
 func showsActive(r *wire.Reply) bool {
 	return !isRetryable(r.Kind, r.Code) && r.Code != wire.CodeBadLease && r.Kind != wire.KindCan

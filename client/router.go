@@ -14,15 +14,9 @@ import (
 // router tracks the links and the active node, and decides which connections get requests.
 type router struct {
 	client *Client
-	// oneAddress reports whether New got a single address.
-	oneAddress bool
 	// usable holds the connections that get requests, or nil if there are none. Operations read it
 	// without mu.
 	usable atomic.Pointer[[]*conn]
-	// expectsOutcomes reports whether a release may have an outcome. See expectOutcomes.
-	expectsOutcomes atomic.Bool
-	// outcomesTaken reports whether the server that last named its abilities takes outcomes.
-	outcomesTaken atomic.Bool
 
 	mu         sync.Mutex
 	configured []*link // to the addresses passed to New
@@ -62,9 +56,7 @@ func (r *router) start(c *Client, addrs []string) {
 	defer r.mu.Unlock()
 	r.client, r.open = c, make(map[*conn]struct{})
 	r.changed, r.activeFound = make(chan struct{}), make(chan struct{})
-	r.expectsOutcomes.Store(c.opts.reportsOutcomes)
-	r.oneAddress = len(addrs) == 1
-	if r.oneAddress {
+	if len(addrs) == 1 {
 		addrs = append(addrs, addrs[0])
 	}
 	for _, addr := range addrs {
@@ -124,9 +116,6 @@ func (r *router) refresh() {
 		r.usable.Store(&best)
 	} else {
 		r.usable.Store(nil)
-	}
-	if r.expectsOutcomes.Load() {
-		r.askAbilities()
 	}
 	r.recallLinks()
 	close(r.changed)

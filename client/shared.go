@@ -20,9 +20,6 @@ const (
 //
 // A shared lock cannot be upgraded, because two readers that tried would wait for each other.
 // Release it, acquire the key exclusively, and read again.
-//
-// If a server is too old for shared locks, the error matches [ErrRefused] and
-// [errors.ErrUnsupported].
 func Shared() LockOption { return Limit(Unlimited) }
 
 // Limit makes the lock a semaphore that tolerates n holders of the key, itself included. n is from

@@ -29,11 +29,8 @@ func TestRefusedSharedAcquireSaysWhy(t *testing.T) {
 		server      hook
 		unsupported bool
 	}{
-		"server: the server is too old for shared locks and limits; upgrade": {olderServer, true},
-		"a node of the cluster is too old":                                   {sequence(wire.OpAcquire, refusing(client.CodeOldPeer)), true},
-		"the lease exceeds the max_lease":                                    {nil, false},
-		"quota (bad-lease)":                                                  {sequence(wire.OpWho, denied), false},
-		"quota, or the server is too old":                                    {sequence(wire.OpWho, ignored), false},
+		"a node of the cluster is too old": {sequence(wire.OpAcquire, refusing(client.CodeOldPeer)), true},
+		"the lease exceeds the max_lease":  {nil, false},
 	} {
 		t.Run(want, func(t *testing.T) {
 			withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {

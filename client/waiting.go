@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -27,8 +26,7 @@ type Waiting struct {
 // Waiting describes the first acquire of this client that waits for key, which may be the name of a pool.
 // It needs no right, but names a blocker only with the "query" right.
 //
-// The error matches [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error, or
-// [errors.ErrUnsupported] if the server is too old for the question.
+// The error matches [ErrUnavailable], [ErrRefused], [ErrClosed] or the context's error.
 func (c *Client) Waiting(ctx context.Context, key string) (Waiting, error) {
 	waiting, _, err := c.waiting(ctx, key)
 	return waiting, err
@@ -50,19 +48,6 @@ func waitingOf(r *wire.Reply) *Waiting {
 	return &Waiting{Place: int(r.Place), Waiters: r.Waiters, Description: wire.Printable(string(r.Text))}
 }
 
-// confirmWhy reports whether the server behind cn describes waiters. If it reports false without an error,
-// the caller tries another connection.
-func (c *Client) confirmWhy(ctx context.Context, cn *conn) (bool, error) {
-	abilities, err := cn.awaitAbilities(ctx)
-	switch {
-	case slices.Contains(abilities, wire.AbilityWhy):
-		return true, nil
-	case err != nil, !c.router.isActive(cn):
-		return false, ctx.Err()
-	}
-	return false, fmt.Errorf("%w: the server is too old to describe a waiter", errors.ErrUnsupported)
-}
-
 // explainDenial asks the server behind cn for the cause of a denial, and adds it there. Callers act on the
 // answer, so a slow server gets as long as for a ping. No other node could answer.
 func (a *acquisition) explainDenial(ctx context.Context, cn *conn, denial *RefusedError) {
@@ -77,10 +62,6 @@ func (a *acquisition) explainDenial(ctx context.Context, cn *conn, denial *Refus
 	}
 	ctx, cancel := c.withTimeout(ctx, min(patience, time.Duration(a.cancelAt-c.now())))
 	defer cancel()
-	abilities, err := cn.awaitAbilities(ctx)
-	if err != nil || !slices.Contains(abilities, wire.AbilityWhy) {
-		return
-	}
 
 	cl := c.newCall(wire.OpQuery, c.newTag(), a.key)
 	defer c.freeCall(cl)

@@ -145,8 +145,8 @@ func TestLongestNoteAndKeyLeaveRoomInTheDescriptionOfAWait(t *testing.T) {
 func TestMaxLeaseInTheDetailsIncludesTheQuota(t *testing.T) {
 	t.Parallel()
 	h := hosttest.HostWithRules(t, hosttest.Teams(hosttest.QuotaFor("team-a", access.Quota{MaxLease: time.Hour})))
-	h.ConnectAs("team-a").Expect("K 0 can facts details", "F+max-lease=3600 "+wire.Abilities())
-	h.ConnectAs("team-b").Expect("K 0 can facts details", "F+max-lease=86400 "+wire.Abilities())
+	h.ConnectAs("team-a").Expect("K 0 can facts details", "F+max-lease=3600 "+wire.ServerAbilities)
+	h.ConnectAs("team-b").Expect("K 0 can facts details", "F+max-lease=86400 "+wire.ServerAbilities)
 }
 
 func TestNotesCountInTheMemoryBudgetWhileTheyExist(t *testing.T) {

@@ -13,8 +13,6 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
 	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
-	"github.com/caddylock/caddylock/replication"
-	"github.com/caddylock/caddylock/test/poll"
 )
 
 // These tests of package requestkey are here, because another test binary with Caddy is slow to link.
@@ -103,26 +101,6 @@ func TestUnsafeTemplateIsRejected(t *testing.T) {
 	}
 }
 
-func TestKeyWithoutRoomForItsQueueStaysOneKey(t *testing.T) {
-	l := newLab(t, "")
-	options := replication.DefaultOptions()
-	options.MaxKeyBytes = 64
-	l.load("lock k/{query.id} {;max_queue 1;servers " + l.oldServer(options) + ";}")
-	id := strings.Repeat("x", 62)
-	_, finish := l.hold("/?id=" + id)
-	second := l.get("/second?id=" + id)
-	poll.Until(l.t, "the second request waits or has passed", func() bool {
-		_, queue, _ := l.node().Lock("k/" + id)
-		return len(queue)+len(l.arrivals) > 0
-	})
-	if len(l.arrivals) > 0 {
-		t.Fatal("two requests hold the key")
-	}
-	l.get("/?id=" + id).want(429)
-	finish()
-	l.next("/second").finish()
-	second.want(200)
-}
 
 // digestOf returns what a key has in place of a secret.
 func digestOf(secret string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(secret)))[:32] }

@@ -10,7 +10,7 @@ import (
 
 func TestDirectiveObeysRulesForReadersAndPools(t *testing.T) {
 	l := newLab(t, "")
-	l.global = "lock {;access {;allow acquire_shared doc pool/*;allow acquire gpu*;limit 2 pool/* gpu;limit 3 gpu#queue pool/big*;};}"
+	l.global = "lock {;access {;allow acquire_shared doc pool/*;allow acquire gpu*;limit 2 pool/* gpu;limit 3 pool/big*;};}"
 	for directive, want := range map[string]string{
 		"lock doc":                         "add 'allow acquire doc'",
 		"lock doc {;limit 3;}":             "add 'limit 3 doc'",
@@ -27,7 +27,6 @@ func TestDirectiveObeysRulesForReadersAndPools(t *testing.T) {
 	_, second := l.hold("/pool?id=a")
 	third := l.get("/pool?id=a")
 	l.awaitKey("pool/a", 2, 1)
-	l.awaitKey("pool/a#queue", 0, 0)
 	first()
 	l.next("/pool").finish()
 	third.want(200)

@@ -1,17 +1,14 @@
 package httplock
 
 import (
-	"bytes"
 	"io"
 	"net"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
 
-	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/poll"
@@ -59,32 +56,6 @@ func (l *lab) freezableLink() (addr string, freeze func() (thaw func())) {
 		gate.Lock()
 		return sync.OnceFunc(gate.Unlock)
 	}
-}
-
-// oldServer returns the address of a node that seems to have no abilities.
-func (l *lab) oldServer(options replication.Options) (addr string) {
-	l.serveRemote(ports.Free(l.t), nil, options)
-	return l.link(func(p []byte) []byte {
-		return bytes.ReplaceAll(p, []byte(wire.ServerAbilities), bytes.Repeat([]byte("x"), len(wire.ServerAbilities)))
-	})
-}
-
-func TestOldServerStillLimitsTheQueue(t *testing.T) {
-	l := newLab(t, "")
-	servers := "servers " + l.oldServer(replication.DefaultOptions())
-	l.load("lock k {;max_queue 2;" + servers + ";}")
-	_, finish := l.hold("/")
-	calls := l.queue("k", 1, 2)
-	l.get("/").want(429)
-	calls[1].leave()
-	l.awaitKey("k#queue", 1, 0)
-
-	l.load("lock k {;limit 2;" + servers + ";}")
-	poll.Until(t, "the log says why the limit stays", func() bool { return strings.Contains(l.log(), "too old to raise a limit") })
-	finish()
-	l.next("/0").finish()
-	calls[0].want(200)
-	l.awaitKey("k#queue", 0, 0)
 }
 
 func TestWaitersOfAFrozenProxyDelayOthersOnlyBriefly(t *testing.T) {

@@ -20,7 +20,7 @@ type Leader struct {
 	Token uint64
 	// Age is how long the term has lasted.
 	Age time.Duration
-	// Note is the text of the leader's [WithNote]. It is empty without one, or if the server is too old.
+	// Note is the text of the leader's [WithNote]. It is empty without one.
 	Note string
 }
 

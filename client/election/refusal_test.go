@@ -34,7 +34,7 @@ func (r refusal) serve(conn net.Conn) {
 		case op == "C":
 			reply = fmt.Sprintf("C%s %s k", tag, strings.Fields(reply)[1])
 		case strings.Contains(reply, " 0 can "):
-			reply = fmt.Sprintf("F%s facts", tag)
+			reply = fmt.Sprintf("F%s monitor", tag)
 		case strings.HasSuffix(reply, " k"):
 			reply = fmt.Sprintf("E%s %s %s k", tag, op, string(r.code))
 		}

@@ -1,11 +1,9 @@
 package locktest_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -127,35 +125,5 @@ func TestBoundedQueueRefusesTheSecondWaiterAndServesTheFirst(t *testing.T) {
 	s.Advance(time.Minute)
 	if err := <-first; err != nil {
 		t.Error(err)
-	}
-}
-
-// withoutAbilities garbles the question about abilities, so that the server answers it as an earlier release does.
-type withoutAbilities struct{ net.Conn }
-
-func (c withoutAbilities) Write(lines []byte) (int, error) {
-	if bytes.Contains(lines, []byte("+")) {
-		return 0, errors.New("an earlier release cannot read facts")
-	}
-	return c.Conn.Write(bytes.ReplaceAll(lines, []byte(" can "), []byte(" ??? ")))
-}
-
-func TestOlderServerGetsATryInPlaceOfAQueueOfZero(t *testing.T) {
-	t.Parallel()
-	s := locktest.New(t, locktest.WithPort(0))
-	s.Hold("k")
-	locks, err := client.New([]string{s.Addr()}, client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-		return withoutAbilities{conn}, err
-	}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = locks.Close(t.Context()) }()
-
-	for n, want := range []error{client.CodeQueueFull, errors.ErrUnsupported} {
-		if _, err := locks.Acquire(t.Context(), "k", client.WithMaxQueue(n), client.WithOffer()); !errors.Is(err, want) {
-			t.Errorf("queue of %d: got %v, want %v", n, err, want)
-		}
 	}
 }

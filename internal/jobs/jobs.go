@@ -16,7 +16,7 @@ const MaxPerIdentity = 200
 func Patience(lease time.Duration) time.Duration { return min(5*time.Second, lease/3) }
 
 // Reason explains why a declaration or a retirement was rejected. It returns "" for a code that needs no
-// text of its own. A client uses [wire.CodeOldPeer] for a server without the ability.
+// text of its own.
 func Reason(code wire.Code) string { return reasons[code] }
 
 var reasons = map[wire.Code]string{
@@ -25,5 +25,4 @@ var reasons = map[wire.Code]string{
 	wire.CodeConfigured:  "the server's configuration names this key; ask the operator to delete its monitor line",
 	wire.CodeBadKey:      "the key of a job must be UTF-8, and within the server's max_key_bytes",
 	wire.CodeDenied:      "the access rules do not let this client acquire the key",
-	wire.CodeOldPeer:     "the server is too old for declared jobs; upgrade it",
 }

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"strconv"
 )
@@ -35,15 +36,16 @@ const (
 	// AbilityDetails says that a client wants [Details] in its replies.
 	AbilityDetails = "details"
 
-	// ServerAbilities is the beginning of [Abilities], which every server with pools sends.
+	// ServerAbilities is the text of a server's answer to OpCan.
 	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend + " " + AbilityOutcome +
-		" " + AbilityQueue + " " + AbilityOffer + " " + AbilityPools + " " + AbilityRaise
+		" " + AbilityQueue + " " + AbilityOffer + " " + AbilityPools + " " + AbilityRaise +
+		" " + AbilityWhy + " " + AbilityNote + " " + AbilityMonitor
+	// ClientAbilities is what the official clients name in OpCan. They send it together with the hello.
+	ClientAbilities = AbilityFacts + " " + AbilityDetails
 )
 
-// Abilities returns the text of this release's answer to OpCan.
-func Abilities() string {
-	return ServerAbilities + " " + AbilityWhy + " " + AbilityNote + " " + AbilityMonitor
-}
+// ErrServerTooOld means that a server's answer to OpCan has failed [Reply.CheckAbilities].
+var ErrServerTooOld = errors.New("the server is too old for this client; upgrade the server")
 
 // TextSharedOnly is the text of a [KindWhy] without a place, if the access rules let the client take the key
 // only beside other holders. It explains a denial.
@@ -64,6 +66,22 @@ func (r *Reply) Can(ability string) bool {
 	return r.Kind == KindCan && slices.ContainsFunc(bytes.Fields(r.Text), func(name []byte) bool {
 		return string(name) == ability
 	})
+}
+
+// AnswersCan reports whether r answers the OpCan that follows a hello, if no other K is pending. An older
+// server refuses or redirects the question. Any server answers [CodeNeedHello] after a rejected hello, which
+// does not count.
+func (r *Reply) AnswersCan() bool {
+	return r.Kind == KindCan || (r.Op == OpKeep && r.Code != CodeNeedHello)
+}
+
+// CheckAbilities checks a server's answer to OpCan. One that names [AbilityMonitor] has all the other
+// abilities too, so a client can then send any fact.
+func (r *Reply) CheckAbilities() error {
+	if !r.Can(AbilityMonitor) {
+		return ErrServerTooOld
+	}
+	return nil
 }
 
 // facts has the known facts of a line.

@@ -21,10 +21,4 @@
 //  2. A denial wins over every grant, so the order of grants and denials does not matter.
 //  3. A key with {identity} never gives one client the keys of another. So the rules reject "{identity}*",
 //     and overlapping names such as "a" and "a/b". A "*" in a name is an ordinary character.
-//
-// # The queue of the directive lock
-//
-// At a server that cannot limit a queue, the directive counts its waiters in a second semaphore, KEY#queue.
-// A fixed limit applies to that key only if it names it exactly. Without one, the right to shared locks
-// allows any limit above 1 there.
 package access

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"math"
@@ -10,12 +9,6 @@ import (
 
 // unlimited is the limit of a lock that tolerates any number of holders.
 const unlimited = math.MaxUint32
-
-// QueueSuffix turns a key into the semaphore with which proxies count their waiters for that key. Its
-// limit is the length of the queue, so a rule for a prefix does not fix it, and AcquireShared covers it.
-const QueueSuffix = "#queue"
-
-func isQueue(key []byte) bool { return bytes.HasSuffix(key, []byte(QueueSuffix)) }
 
 // FixedLimit is a rule that fixes the limit of holders that acquires of a key must state.
 type FixedLimit struct {
@@ -42,7 +35,7 @@ func sortedLimits(limits []FixedLimit) []FixedLimit {
 // limitFor returns the first of the sorted rules that covers the key, or nil.
 func limitFor(limits []FixedLimit, key []byte) *FixedLimit {
 	for i := range limits {
-		if limits[i].keys().matches(key) && (!limits[i].Prefix || !isQueue(key)) {
+		if limits[i].keys().matches(key) {
 			return &limits[i]
 		}
 	}
@@ -78,7 +71,7 @@ type Terms struct {
 // all others as an exclusive one does. A denial of AcquireShared applies to it all the same.
 func (c *Client) Terms(key []byte, limit uint32) Terms {
 	t := Terms{Right: Acquire, Own: limitFor(c.Limits, key), Shared: limitFor(c.sharedLimits, key)}
-	if limit == unlimited || limit > 1 && (t.Fixed() || isQueue(key) || !c.May(AcquireShared, key)) {
+	if limit == unlimited || limit > 1 && (t.Fixed() || !c.May(AcquireShared, key)) {
 		t.Right = AcquireShared
 	}
 	return t

@@ -81,20 +81,3 @@ func TestLooseRules(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
-
-func TestRuleForAPrefixLeavesTheLimitOfAQueueFree(t *testing.T) {
-	t.Parallel()
-	c := (&Policy{
-		Grants: []Grant{{Right: AcquireShared, Prefix: true}},
-		Limits: []FixedLimit{{Holders: 2, Key: "pool/", Prefix: true}, {Holders: 3, Key: "pool/b#queue"}},
-	}).Rules().Identify(new(Credentials))
-	for _, test := range []struct {
-		key   string
-		limit uint32
-		want  Verdict
-	}{{"pool/a", 9, WrongLimit}, {"pool/a#queue", 9, Allowed}, {"pool/a#queue", 1, NoRight}, {"pool/b#queue", 9, WrongLimit}} {
-		if got := c.JudgeAcquire([]byte(test.key), test.limit); got != test.want {
-			t.Errorf("%+v: got %d", test, got)
-		}
-	}
-}

@@ -12,12 +12,7 @@ import (
 // explainDenial asks the node why it has denied an acquire, and adds the cause to the error. The answer only
 // improves the problem, so there is one attempt.
 func (s *session) explainDenial(ctx context.Context, denial error, q *request) error {
-	giveUpAt := time.Now().Add(patience)
-	if _, err := s.learnAbilities(ctx, giveUpAt); err != nil || !s.can.why {
-		return denial
-	}
-
-	reply, err := s.attempt(ctx, &wire.Request{Op: wire.OpQuery, Why: true, Key: []byte(q.key)}, giveUpAt)
+	reply, err := s.attempt(ctx, &wire.Request{Op: wire.OpQuery, Why: true, Key: []byte(q.key)}, time.Now().Add(patience))
 	if err != nil {
 		return denial
 	}

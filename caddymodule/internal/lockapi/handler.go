@@ -52,7 +52,7 @@ type grant struct {
 	Token string `json:"token"`
 	// Lease is in seconds, like all durations in answers.
 	Lease float64 `json:"lease"`
-	// Warning says why the key looks like a mistake, or why the lock lacks its note or its monitor.
+	// Warning says why the key looks like a mistake, or why the lock lacks its monitor.
 	Warning string `json:"warning,omitempty"`
 	// Locks has all members that the acquire of a pool has taken.
 	Locks []memberLock `json:"locks,omitempty"`
@@ -186,9 +186,6 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 	g, err := q.grantFrom(&reply, &acquire)
 	if err != nil {
 		return true, err
-	}
-	if q.note != "" && !s.can.notes {
-		g.warn(noteDropped)
 	}
 	if q.monitor != 0 {
 		g.warn(s.declareJob(ctx, q))

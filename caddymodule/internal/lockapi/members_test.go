@@ -1,8 +1,6 @@
 package lockapi
 
 import (
-	"bytes"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -78,20 +76,5 @@ func TestBadPoolIsRejectedWithItsCause(t *testing.T) {
 				s.Errorf("%s: got %q, want %q", target, a.Detail, want)
 			}
 		}
-	})
-}
-
-// withoutAbilities garbles the question about abilities, so that the node answers it as an earlier release does.
-type withoutAbilities struct{ net.Conn }
-
-func (c withoutAbilities) Write(lines []byte) (int, error) {
-	return c.Conn.Write(bytes.ReplaceAll(lines, []byte(" can "), []byte(" ??? ")))
-}
-
-func TestPoolAtAnOlderNodeAsksForAnUpgrade(t *testing.T) {
-	run(t, nil, func(s *server) {
-		s.intercept(func(_ int, conn net.Conn) net.Conn { return withoutAbilities{conn} })
-		s.wantProblem(503, "old-peer", "POST /?any={k,l}")
-		s.want(200, "POST /k")
 	})
 }

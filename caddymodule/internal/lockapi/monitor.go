@@ -21,7 +21,7 @@ func parseMonitor(text string) (wire.Monitor, error) {
 // declareJob runs after a grant, and returns its warning or "". It tries only once, because the lease is running.
 func (s *session) declareJob(ctx context.Context, q *request) (warning string) {
 	declaration := wire.Request{Op: wire.OpQuery, Key: []byte(q.key), Monitor: q.monitor}
-	_, err := s.attemptIfAble(ctx, declaration, time.Now().Add(jobs.Patience(q.lease)))
+	_, err := s.attempt(ctx, &declaration, time.Now().Add(jobs.Patience(q.lease)))
 	refused, isRefusal := errors.AsType[*problem](err)
 	if err != nil && !isRefusal {
 		s.close()

@@ -1,6 +1,7 @@
 package lockapi
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -155,7 +156,7 @@ func FuzzRequest(f *testing.F) {
 			return
 		}
 		hello := (&session{clientID: clientID(q), number: 1, from: sender{accessToken: q.accessToken}}).appendHello(nil)
-		parseLine(t, hello)
+		parseLine(t, bytes.TrimSuffix(hello, []byte("K 0 can facts details\n")))
 		if q.key == "" {
 			return
 		}

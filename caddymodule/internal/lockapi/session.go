@@ -56,8 +56,8 @@ type session struct {
 	timeout *time.Timer
 	// greeted reports whether the node has accepted the hello on conn.
 	greeted bool
-	// can has the abilities that the node has named on conn.
-	can abilities
+	// able reports whether the node has answered the question about abilities on conn.
+	able bool
 	// ending reports whether conn is about to close.
 	ending bool
 	// lines is the buffer for requests.
@@ -70,8 +70,6 @@ type session struct {
 	unanswered bool
 	// interrupted reports whether any attempt has failed.
 	interrupted bool
-	// notReady reports whether a node has turned the request away. Further attempts then ask for details.
-	notReady bool
 }
 
 // sessionFor returns the session for a request. An acquire with an Idempotency-Key gets a new one,
@@ -111,12 +109,11 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 	began := time.Now()
 	wait, lastServed := r.Wait, began
 	var doubt wire.Doubt
-	s.notReady = false
 	for sent, pause := began, time.Duration(0); ; sent = time.Now() {
 		if wait != wire.Forever {
 			r.Wait = max(0, wait-sent.Sub(began))
 		}
-		reply, err := s.attemptIfAble(ctx, r, lastServed.Add(patience))
+		reply, err := s.attempt(ctx, &r, lastServed.Add(patience))
 		if err == nil && reply.Kind == wire.KindOffered {
 			lastServed = time.Now()
 			continue
@@ -126,7 +123,6 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 		}
 
 		s.interrupted = true
-		s.notReady = s.notReady || errors.Is(err, wire.CodeNotReady)
 		if !errors.Is(err, errOverdue) { // A node in doubt buffers the last attempt beyond the patience.
 			doubt, _ = errors.AsType[wire.Doubt](err)
 		}
@@ -187,7 +183,7 @@ func (s *session) attempt(ctx context.Context, r *wire.Request, giveUpAt time.Ti
 }
 
 func (s *session) connect(ctx context.Context, giveUpAt time.Time) error {
-	s.greeted, s.ending = false, false
+	s.greeted, s.able, s.ending = false, false, false
 	ctx, cancel := context.WithDeadline(ctx, giveUpAt)
 	defer cancel()
 	conn, err := s.handler.Dial(ctx, s.caller)
@@ -205,6 +201,7 @@ func (s *session) connect(ctx context.Context, giveUpAt time.Time) error {
 // appendHello appends the lines that begin a connection.
 func (s *session) appendHello(lines []byte) []byte {
 	lines = wire.AppendRequest(lines, &wire.Request{Op: wire.OpHello, Client: []byte(s.clientID), N: s.number, AccessToken: []byte(s.from.accessToken)})
+	lines = wire.AppendRequest(lines, &wire.Request{Op: wire.OpCan, Key: []byte(wire.ClientAbilities)})
 	for _, number := range s.broken {
 		lines = wire.AppendRequest(lines, &wire.Request{Op: wire.OpGiveUp, N: number})
 	}
@@ -225,6 +222,11 @@ func (s *session) receive(r *wire.Request) (reply wire.Reply, err error) {
 			return reply, fmt.Errorf("reading the reply: %w", err)
 		case reply.Kind == wire.KindHello:
 			s.greeted = true
+		case !s.able && reply.AnswersCan():
+			if reply.CheckAbilities() != nil {
+				return reply, refusal(wire.CodeOldPeer)
+			}
+			s.able = true
 		case reply.Kind == wire.KindGaveUp:
 			s.broken = slices.DeleteFunc(s.broken, func(number uint64) bool { return number == reply.N })
 		case reply.Kind != wire.KindMoved || reply.Op != 0:
@@ -281,6 +283,5 @@ func (s *session) close() {
 		s.replies.Reset(nil)
 		readers.Put(s.replies)
 		s.conn, s.replies = nil, nil
-		s.can = abilities{}
 	}
 }

@@ -55,11 +55,6 @@ func canonicalHost(host string) string {
 	return strings.ToLower(strings.Replace(strings.TrimSuffix(host, "."), ".:", ":", 1))
 }
 
-// ShortQueueKey stands in for key plus [QueueSuffix] where a server finds that too long.
-func (t *Template) ShortQueueKey(key string) string {
-	return string(appendDigest([]byte(t.prefix+"%#"), key)) + QueueSuffix
-}
-
 // isMissing reports whether the request has no value for a placeholder. Caddy gives some missing
 // values a text, such as the fingerprint of no certificate, which would be one key for everybody.
 func isMissing(r *http.Request, name string, value any, text string) bool {

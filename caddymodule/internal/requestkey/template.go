@@ -17,16 +17,11 @@ import (
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
-
-	"github.com/caddylock/caddylock/lockcore/wire"
-	"github.com/caddylock/caddylock/replication/access"
 )
 
-// QueueSuffix turns a key into the key that counts its waiters. No escaped value contains a #.
-const QueueSuffix = access.QueueSuffix
-
-// maxKey leaves room for QueueSuffix.
-const maxKey = wire.MaxKey - len(QueueSuffix)
+// maxKey decides which keys are shortened. It must never change, or the proxies of two releases would
+// lock different keys for one request.
+const maxKey = 1018
 
 // Template is a parsed key with placeholders.
 type Template struct {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
 	"github.com/caddylock/caddylock/client"
 )
 
@@ -106,34 +105,7 @@ func (h *hold) queue(ctx context.Context, deadline time.Time) (*client.Lock, err
 	if h.limiter.MaxQueue == 0 || h.hadPlace {
 		return h.send(ctx, wait, client.WithOffer())
 	}
-
-	lock, err := h.send(ctx, wait, client.WithOffer(), client.WithMaxQueue(h.limiter.MaxQueue))
-	if !errors.Is(err, errors.ErrUnsupported) {
-		return lock, err
-	}
-
-	place, err := h.takePlace(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer h.client.release(place)
-	return h.send(ctx, wait, client.WithOffer())
-}
-
-// takePlace enforces max_queue at a server that cannot limit a queue, by a second semaphore. It never
-// returns [client.CodeBadKey], which would make the request take another key than the one that is held.
-func (h *hold) takePlace(ctx context.Context) (*client.Lock, error) {
-	l := h.limiter
-	for _, key := range []string{h.key + requestkey.QueueSuffix, l.Key.ShortQueueKey(h.key)} {
-		place, err := h.client.client.TryAcquire(ctx, key, client.Limit(l.MaxQueue), client.WithLease(l.Lease), client.WithoutHolderLookup())
-		if errors.Is(err, client.ErrHeld) {
-			return nil, fmt.Errorf("acquire %q: %w", h.key, client.CodeQueueFull)
-		}
-		if !errors.Is(err, client.CodeBadKey) {
-			return place, err
-		}
-	}
-	return nil, fmt.Errorf("acquire %q: the key of its queue is too long; raise the server's max_key_bytes", h.key)
+	return h.send(ctx, wait, client.WithOffer(), client.WithMaxQueue(h.limiter.MaxQueue))
 }
 
 // send sends one acquire, for the key or for any upstream.

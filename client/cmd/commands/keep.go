@@ -3,8 +3,6 @@ package commands
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,7 +10,6 @@ import (
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/internal/prompt"
-	"github.com/caddylock/caddylock/internal/durations"
 )
 
 const keepHelp = `Renews the lock KEY with TOKEN, so that it expires --lease from now. The token does
@@ -135,37 +132,8 @@ func (k *keep) chosenLease() time.Duration {
 func (k *keep) renew(ctx context.Context, locks *client.Client, key string, token uint64) error {
 	lease := k.chosenLease()
 	if lease == 0 {
-		return unwrapNotHeld(renewWithoutShortening(ctx, k.sys, locks, key, token))
+		return unwrapNotHeld(locks.Extend(ctx, key, token, client.DefaultLease))
 	}
 	err := locks.Renew(ctx, key, token, lease)
 	return nameMaxLease(ctx, locks, lease, unwrapNotHeld(err))
-}
-
-// renewWithoutShortening renews a lock for the default lease, or for its remaining time if that is
-// longer.
-func renewWithoutShortening(ctx context.Context, sys *cli.System, locks *client.Client, key string, token uint64) error {
-	err := locks.Extend(ctx, key, token, client.DefaultLease)
-	if errors.Is(err, errors.ErrUnsupported) {
-		return queryAndRenew(ctx, sys, locks, key, token)
-	}
-	return err
-}
-
-// queryAndRenew is for a server that cannot extend a lease. A client that may not query the key still
-// gets its renewal, because its work depends on it.
-func queryAndRenew(ctx context.Context, sys *cli.System, locks *client.Client, key string, token uint64) error {
-	status, err := locks.Query(ctx, key)
-	denied := errors.Is(err, client.ErrRefused)
-	if err != nil && !denied {
-		return err
-	}
-
-	lease := max(client.DefaultLease, status.Left)
-	if err := locks.Renew(ctx, key, token, lease); err != nil {
-		return err
-	}
-	if denied {
-		sys.PrintStderr(fmt.Sprintf("warning: the lease now ends in %s, because this client may not query how long it was; upgrade the server, or pass --lease", durations.Text(lease)))
-	}
-	return nil
 }

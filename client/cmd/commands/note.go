@@ -23,8 +23,3 @@ func fitNote(text string) string {
 	}
 	return strings.ToValidUTF8(text[:wire.MaxNote-len(ellipsis)], "") + ellipsis // The cut may split a character.
 }
-
-// NoteDropped implements [settings.Warner].
-func (c *connection) NoteDropped() {
-	c.sys.PrintStderr("warning: the lock has no note, because the server is too old for notes; upgrade it")
-}

@@ -106,8 +106,6 @@ func (r *request) describeWait(ctx context.Context, locks *client.Client, key st
 		return fmt.Sprintf("waiting for %q; %v", key, unavailable), false
 	case errors.Is(err, context.DeadlineExceeded) && locks.Stats().Active == 0:
 		return fmt.Sprintf("waiting for %q; no lock server is active", key), false
-	case errors.Is(err, errors.ErrUnsupported):
-		return "waiting for " + r.describeWithoutPlace(ctx, locks, key), true
 	}
 	return "", false
 }
@@ -134,16 +132,4 @@ func (r *request) watchPoolWait(ctx context.Context, locks *client.Client) (stop
 		lookup.Wait()
 		return waiting.Description
 	}
-}
-
-// describeWithoutPlace is for a server that cannot describe a waiter.
-func (r *request) describeWithoutPlace(ctx context.Context, locks *client.Client, key string) string {
-	if r.flags.isPool() {
-		return r.flags.describeDemand(key)
-	}
-	holder, err := blockerOf(ctx, locks, key, r.flags.options()...)
-	if err != nil || holder.Holders == 0 {
-		return fmt.Sprintf("%q", key)
-	}
-	return fmt.Sprintf("%q, which is %s", key, holder)
 }

@@ -231,7 +231,6 @@ func readState(lines *bufio.Reader) (state serverState, err error) {
 		}
 		switch {
 		case r.Tag != 0:
-			// An earlier release does not know the question, and answers bad-lease or M.
 			state.behind = r.Code == wire.CodeNotReady
 			if r.Details != nil {
 				state.doubt = r.Details.Doubt

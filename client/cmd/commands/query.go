@@ -3,7 +3,6 @@ package commands
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -73,15 +72,15 @@ func (q *query) run(ctx context.Context, args []string) error {
 	})
 }
 
-// ask returns the state of key. The holder is zero if the server is too old to name it, or if the
-// key was released or granted anew between the two requests.
+// ask returns the state of key. The holder is zero if the key was released or granted anew between
+// the two requests.
 func (q *query) ask(ctx context.Context, locks *client.Client, key string) (client.Status, blocker, error) {
 	status, err := locks.Query(ctx, key)
 	if err != nil || status.Token == 0 {
 		return status, blocker{}, err
 	}
 	holder, err := blockerOf(ctx, locks, key)
-	if holder.Token > status.Token || errors.Is(err, errors.ErrUnsupported) && !q.who {
+	if holder.Token > status.Token {
 		return status, blocker{}, nil
 	}
 	return status, holder, err

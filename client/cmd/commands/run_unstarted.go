@@ -26,9 +26,6 @@ func (r *run) reportUnusable(req *request, name string, cause error) {
 
 	r.connection.options = append(r.connection.naming(name), client.WithUnavailableAfter(0))
 	_ = r.connection.withClient(func(locks *client.Client) error {
-		if !locks.RecordsOutcomes(ctx) {
-			return nil // The grant would pass for a success, and the job would not become overdue.
-		}
 		if r.flags.try {
 			time.Sleep(headStart) // A machine that finds the key held skips the job.
 		}

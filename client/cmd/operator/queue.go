@@ -41,9 +41,7 @@ func (s *screen) queueTable(queue []adminapi.Waiter, waiters int, heldShared boo
 	if !slices.ContainsFunc(queue, adminapi.Waiter.IsForPool) {
 		rows = withoutColumn(rows, "WANTS")
 	}
-	if queue[0].ID == "" { // The server is of an earlier release.
-		rows = withoutColumn(rows, "ID")
-	} else if s.width < usualWidth && !s.fits(rows) { // A shortened ID would be useless.
+	if s.width < usualWidth && !s.fits(rows) { // A shortened ID would be useless.
 		rows = withoutColumn(withoutColumn(rows, "LEASE"), "TIMES OUT IN")
 	}
 

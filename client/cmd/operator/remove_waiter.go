@@ -99,8 +99,6 @@ func (r *removeWaiter) confirmWaiter(ctx context.Context, key, client string) (i
 	case len(found) == 0:
 		return "", cli.ExitErrorf(cli.ExitNotHeld, "%q is not among the waiters that '%s show' lists for %q; pass an ID or a name from there%s",
 			client, screen.program, key, r.poolHint(ctx, key))
-	case found[0].ID == "":
-		return "", cli.ExitErrorf(cli.ExitRefused, "the server is too old to remove a waiter; upgrade caddylock on every node")
 	case len(found) > 1:
 		_ = screen.print(screen.queueTable(found, len(found), false)) // The refusal matters more than a failure to print.
 		return "", cli.ExitErrorf(cli.ExitRefused, "%q fits %d waiters, so nothing was changed; pass the ID of one", client, len(found))

@@ -13,7 +13,6 @@ import (
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
-	"github.com/caddylock/caddylock/internal/health"
 )
 
 const (
@@ -114,17 +113,11 @@ func (s *status) redraw(ctx context.Context, screen *screen) error {
 	return nil
 }
 
-// fetch returns the node's status, with the problems of its whole cluster if its release knows them.
+// fetch returns the node's status, with the problems of its whole cluster.
 func (s *status) fetch(ctx context.Context) (adminapi.Status, error) {
 	var state adminapi.Status
 	if err := s.admin.get(ctx, "/lock/status", nil, &state); err != nil {
 		return state, err
-	}
-	if state.Problems == nil { // An earlier release does not judge its own health.
-		var denied adminapi.Denials
-		_ = s.admin.get(ctx, "/lock/denials", nil, &denied) // It may lack this endpoint too.
-		health.Judge(&state, denied.Denials, time.Now())
-		return state, nil
 	}
 	if len(state.Peers) == 0 {
 		return state, nil

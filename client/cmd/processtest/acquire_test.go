@@ -3,10 +3,6 @@
 package processtest
 
 import (
-	"bufio"
-	"fmt"
-	"io"
-	"net"
 	"strings"
 	"testing"
 )
@@ -132,49 +128,6 @@ func TestProcessKeepShortensOnlyIfAsked(t *testing.T) {
 		s.match(0, "keep k "+token+c.flags, "")
 		s.match(0, "query k", `k held token=\d+ left=`+c.left+" waiters=0")
 	}
-}
-
-// serveWithoutAbilities returns an address at which the server rejects "K 0 can", as an older one does.
-func (s *shell) serveWithoutAbilities() string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.t.Cleanup(func() { _ = listener.Close() })
-
-	go func() {
-		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
-			go relayWithoutAbilities(conn, s.addr)
-		}
-	}()
-	return listener.Addr().String()
-}
-
-func relayWithoutAbilities(conn net.Conn, addr string) {
-	defer func() { _ = conn.Close() }()
-	server, err := net.Dial("tcp", addr)
-	if err != nil {
-		return
-	}
-	defer func() { _ = server.Close() }()
-
-	go func() { _, _ = io.Copy(conn, server) }()
-	for lines := bufio.NewScanner(conn); lines.Scan(); {
-		_, _ = fmt.Fprintln(server, strings.Replace(lines.Text(), " 0 can ", " 0 unknown ", 1))
-	}
-}
-
-func TestProcessKeepQueriesAnOlderServerOrWarns(t *testing.T) {
-	s := newShell(t)
-	s.serveWith(`"access":{"allow":{"query":["probe","k"],"acquire":["*"]}}`)
-	keep := "keep --addr " + s.serveWithoutAbilities()
-
-	token, _ := s.want(0, "acquire", "k", "--lease", "50m")
-	s.match(0, keep+" k "+token, "")
-	s.match(0, "query k", `k held token=\d+ left=(4\d|50)m.*`)
-
-	token, _ = s.want(0, "acquire", "hidden")
-	s.match(0, keep+" hidden "+token, ".*warning: .*pass --lease")
 }
 
 func TestProcessKeepWithoutQueryRightNeedsNoWarning(t *testing.T) {

@@ -28,7 +28,7 @@ func serveInDoubt(conn net.Conn) {
 		case wire.OpPing:
 			reply = wire.Reply{Kind: wire.KindPong}
 		case wire.OpCan:
-			reply = wire.Reply{Kind: wire.KindCan, Text: []byte(wire.Abilities())}
+			reply = wire.Reply{Kind: wire.KindCan, Text: []byte(wire.ServerAbilities)}
 			details = &wire.Details{Doubt: wire.Doubt(24500 * time.Millisecond)}
 		}
 		reply.Tag = r.Tag

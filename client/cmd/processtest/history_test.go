@@ -20,7 +20,6 @@ func TestProcessFailedRunsOutlastRoutineOnesAndARestart(t *testing.T) {
 	o.want(124, "run", "hangs", "--at-least", "10ms", "--at-most", "50ms", "--", "sleep", "60")
 	o.want(127, "run", "broken", "--", o.writeExecutable("job", "#!/no/such/interpreter\n"))
 	o.want(0, "run", "works", "--at-least", "1m", "--", "true")
-	o.want(9, "run", "unheard", "--addr", o.serveWithoutAbilities(), "--at-least", "1m", "--", "sh", "-c", "exit 9")
 
 	caller := nodetest.Dial(t, o.addr)
 	for range 150 {
@@ -30,10 +29,7 @@ func TestProcessFailedRunsOutlastRoutineOnesAndARestart(t *testing.T) {
 
 	o.server.Stop()
 	o.serve()
-	out := o.expectAdmin(0, "history", "failed", "exit code 3", "exit code 124", "exit code 127", "succeeded", "unheard", "149 since", "repeats are folded")
-	if strings.Contains(out, "exit code 9") {
-		t.Errorf("a server without abilities got an outcome:\n%s", out)
-	}
+	o.expectAdmin(0, "history", "failed", "exit code 3", "exit code 124", "exit code 127", "succeeded", "149 since", "repeats are folded")
 	o.expectAdmin(0, "history rout", "nothing is recorded for rout", "these keys begin so: routine", "monitor KEY")
 	if out := o.expectAdmin(0, "history --limit 120", "there are older records"); strings.Count(out, "routine") != 120 {
 		t.Errorf("with a limit: got\n%swant 120 records", out)
@@ -43,7 +39,7 @@ func TestProcessFailedRunsOutlastRoutineOnesAndARestart(t *testing.T) {
 func TestProcessCommandThatCannotStartIsAFailingJob(t *testing.T) {
 	o := &adminShell{shell: newShell(t)}
 	o.admin = ports.Free(t)
-	o.server = o.serveWith(`"monitor":[{"key":"missing"},{"key":"script"},{"key":"folder"},{"key":"elsewhere"},{"key":"unheard"}]`)
+	o.server = o.serveWith(`"monitor":[{"key":"missing"},{"key":"script"},{"key":"folder"},{"key":"elsewhere"}]`)
 
 	o.match(127, "run missing --at-least 1h"+skipQuietly+"-- ./missing", ".*was not found")
 	o.want(127, "run", "script", "--", o.writeExecutable("job", "#!/usr/bin/env no-such-thing\n"))
@@ -53,7 +49,6 @@ func TestProcessCommandThatCannotStartIsAFailingJob(t *testing.T) {
 	// Another machine has run this job, so run neither waits nor reports.
 	o.match(0, "run elsewhere --at-least 1h -- true", "")
 	o.match(127, "run elsewhere -- ./missing", ".*was not found")
-	o.want(127, "run", "unheard", "--addr", o.serveWithoutAbilities(), "--", "./missing")
 
 	var status adminapi.Status
 	if err := json.Unmarshal([]byte(o.expectAdmin(0, "status --json")), &status); err != nil {
@@ -63,7 +58,7 @@ func TestProcessCommandThatCannotStartIsAFailingJob(t *testing.T) {
 	for _, job := range status.Monitored {
 		got[job.Raw()] = fmt.Sprintf("%s %d", job.State, job.ExitCode)
 	}
-	want := map[string]string{"missing": "failing 127", "script": "failing 127", "folder": "failing 126", "elsewhere": "ran 0", "unheard": "no run yet 0"}
+	want := map[string]string{"missing": "failing 127", "script": "failing 127", "folder": "failing 126", "elsewhere": "ran 0"}
 	if !maps.Equal(got, want) {
 		t.Errorf("got the jobs %v, want %v", got, want)
 	}

@@ -72,17 +72,6 @@ func TestProcessMonitorRecordsNoRunAndPostponesNoAlert(t *testing.T) {
 	repeat()
 }
 
-func TestProcessJobRunsWithAWarningAtAnOlderServer(t *testing.T) {
-	effort.SkipIfQuick(t)
-	s := newShell(t)
-	s.serve()
-	old := s.serveWithoutAbilities()
-	stdout, stderr := s.want(0, "run", "job", "--addr", old, "--monitor", "1h", "--quiet", "--", "echo", "ran")
-	wantParts(t, stdout+stderr, "ran\n", "warning: --monitor has no effect, because the server is too old")
-	s.match(77, "monitor job 1h --addr "+old, ".*too old.*")
-	s.match(77, "unmonitor job --addr "+old, ".*too old.*")
-}
-
 func TestProcessInvalidMonitorIsAUsageError(t *testing.T) {
 	effort.SkipIfQuick(t)
 	s := newShell(t)

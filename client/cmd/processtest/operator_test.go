@@ -11,9 +11,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/health"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -341,13 +343,18 @@ func TestProcessDenialsListsDeniedRequests(t *testing.T) {
 	o.wantAdmin(cli.ExitUsage, "denials", "payroll")
 }
 
-// The response lacks the field "problems", which earlier releases do not send.
 func TestProcessStatusLeadsWithUnreachableNodes(t *testing.T) {
 	s := newShell(t)
-	admin, _ := adminEndpoint(t, http.StatusOK, `{"node": "a:1", "role": "active", "active": "a:1", "peers": [
+	var state adminapi.Status
+	err := json.Unmarshal([]byte(`{"node": "a:1", "role": "active", "active": "a:1", "peers": [
 		{"address": "a:1", "this": true, "role": "active", "synced": true},
 		{"address": "b:1", "error": "dial tcp: connection refused"},
-		{"address": "c:1"}]}`)
+		{"address": "c:1"}]}`), &state)
+	if err != nil {
+		t.Fatal(err)
+	}
+	health.Judge(&state, nil, time.Now())
+	admin, _ := adminEndpoint(t, http.StatusOK, string(cli.JSONLine(state)))
 	out, _ := s.want(0, "status", "--address", admin)
 	if want := "critical: No standby is in sync"; !strings.HasPrefix(out, want) {
 		t.Errorf("got\n%swant it to start with %q", out, want)

@@ -117,14 +117,6 @@ func TestProcessRunTakesACommitMessageAsItsNote(t *testing.T) {
 	wantParts(t, who, `nnn…"`)
 }
 
-func TestProcessOlderServerGrantsTheLockWithoutItsNote(t *testing.T) {
-	s := newShell(t)
-	s.serve()
-	older := " --addr " + s.serveWithoutAbilities()
-	s.match(0, "acquire k --lease 1h --note demo"+older, `\d+\n.*warning: the lock has no note.*`)
-	s.match(75, "acquire k --try"+older, `.*"k" is held by .* so far`)
-}
-
 // typed runs a command as a person does at a prompt, and returns what the terminal shows.
 func (o *adminShell) typed(want int, line, answer string) string {
 	o.t.Helper()

@@ -9,19 +9,15 @@ import (
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/test/effort"
-	"github.com/caddylock/caddylock/test/poll"
 )
 
 // stallingRelay passes a server's replies on, except while a test holds stall.
 type stallingRelay struct {
 	stall sync.Mutex
-	// informed counts the connections that have been told the server's abilities.
-	informed atomic.Int32
 }
 
 func (r *stallingRelay) serve(conn net.Conn, addr string) {
@@ -39,9 +35,6 @@ func (r *stallingRelay) serve(conn net.Conn, addr string) {
 		r.stall.Lock()
 		_, _ = fmt.Fprintln(conn, lines.Text())
 		r.stall.Unlock()
-		if strings.HasPrefix(lines.Text(), "F#") {
-			r.informed.Add(1)
-		}
 	}
 }
 
@@ -61,10 +54,8 @@ func TestProcessJobThatFailsDuringAStallIsFailing(t *testing.T) {
 
 	o.want(0, "monitor", "plain", "26h")
 	for key, flags := range map[string]string{"nightly": "--try --at-least 5m --monitor 26h --quiet", "plain": ""} {
-		relay.informed.Store(0)
 		script := "echo begun; until [ -e " + key + " ]; do sleep 0.05; done; exit 3"
 		run := o.startRun(key, append(strings.Fields(flags), "--addr", listener.Addr().String()), script)
-		poll.Until(t, "both connections know the abilities", func() bool { return relay.informed.Load() >= 2 })
 
 		relay.stall.Lock()
 		time.AfterFunc(time.Second, relay.stall.Unlock)

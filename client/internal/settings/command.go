@@ -40,20 +40,18 @@ type CommandAPI[Client, Option, LockOption, MultiLock, Holder, Waiting any] stru
 	// Blocker and Waiting are like the client's methods, and also return the details of the reply.
 	Blocker func(c *Client, ctx context.Context, key string, opts ...LockOption) (Holder, wire.Details, error)
 	Waiting func(c *Client, ctx context.Context, key string) (Waiting, wire.Details, error)
-	// MaxLease returns the longest lease that the server allows the client, or 0 if the server does not say.
+	// MaxLease returns the longest lease that the server allows the client, or 0 if no server answers.
 	MaxLease func(c *Client, ctx context.Context) time.Duration
 	// Doubt returns an error with a [wire.Doubt] if that is why no server is active. It sends nothing.
 	Doubt func(c *Client) error
 	// Declare declares the job of a key that the client does not hold. It fails like Retire.
 	Declare func(c *Client, ctx context.Context, key string, interval wire.Monitor) error
-	// Retire retires the job of a key. A server that is too old refuses with the code old-peer.
+	// Retire retires the job of a key.
 	Retire func(c *Client, ctx context.Context, key string) error
 }
 
 // Warner learns of the options that had no effect on a successful AcquireAll or AcquireSome.
 type Warner interface {
-	// NoteDropped means that the server is too old for notes.
-	NoteDropped()
 	// NotDeclared means that no server has confirmed the declaration of a job.
 	NotDeclared(err error)
 }

@@ -116,7 +116,7 @@ func (c *Conn) answerReady(r *wire.Request, ready bool) {
 
 // answerCan names this node's abilities, and records whether the client wants details.
 func (c *Conn) answerCan(r *wire.Request) {
-	reply := wire.Reply{Kind: wire.KindCan, Tag: r.Tag, Text: []byte(wire.Abilities())}
+	reply := wire.Reply{Kind: wire.KindCan, Tag: r.Tag, Text: []byte(wire.ServerAbilities)}
 	if slices.Contains(strings.Fields(string(r.Key)), wire.AbilityDetails) {
 		c.wantsDetails = true
 		reply.Details = &wire.Details{MaxLease: c.maxLease()}

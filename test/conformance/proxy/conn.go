@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -50,6 +51,9 @@ func (c *conn) read(from net.Conn, kind string, onward *lane, closed func(rest s
 	for err := error(nil); err == nil; {
 		var line string
 		line, err = lines.ReadString('\n')
+		if err == nil && kind == Sent && isHello(line) {
+			line += takeQuestion(lines)
+		}
 		c.network.mu.Lock()
 		switch {
 		case c.isCut:
@@ -73,10 +77,23 @@ func (c *conn) handle(kind string, onward *lane, line string) {
 	}
 }
 
+var questionStart = regexp.MustCompile(`^K(#\d+)? 0 can `)
+
+// takeQuestion returns the question about abilities, if it has arrived together with the hello. The two are
+// one event, so a fault treats them alike, and no pattern for a renewal matches the question.
+func takeQuestion(lines *bufio.Reader) string {
+	if next, _ := lines.Peek(lines.Buffered()); !questionStart.Match(next) {
+		return ""
+	}
+	question, _ := lines.ReadString('\n') // The next read gets the error too.
+	return question
+}
+
 func isHello(line string) bool { return strings.HasPrefix(line, "H ") || strings.HasPrefix(line, "H#") }
 
 func (c *conn) record(kind, line string) Event {
-	e := Event{Label: c.Label, Kind: kind, Line: strings.TrimSuffix(line, "\n"), At: time.Now()}
+	line, _, _ = strings.Cut(line, "\n")
+	e := Event{Label: c.Label, Kind: kind, Line: line, At: time.Now()}
 	c.network.events = append(c.network.events, e)
 	if c.frozen {
 		kind += " (frozen)"
