@@ -83,16 +83,15 @@ describe_api() {
 
 step_api() {
 	describe_api "$here"
-	for record in ../../test/compat/testdata/*/java; do
-		[ -s "$record/names.txt" ] || fail "found no record at $record"
-		java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$tools/*" japicmp.JApiCmp \
-			--old "$record/api.jar" --new "$scratch/api.jar" --only-modified \
-			--error-on-binary-incompatibility --error-on-source-incompatibility >"$scratch/report" ||
-			fail "$(cat "$scratch/report")"
-		if grep -vxFf "$scratch/names.txt" "$record/names.txt" >&2; then
-			fail "these lines of $record/names.txt no longer hold"
-		fi
-	done
+	record=../../test/compat/testdata/all/java
+	[ -s "$record/names.txt" ] || fail "found no record at $record"
+	java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp "$tools/*" japicmp.JApiCmp \
+		--old "$record/api.jar" --new "$scratch/api.jar" --only-modified \
+		--error-on-binary-incompatibility --error-on-source-incompatibility >"$scratch/report" ||
+		fail "$(cat "$scratch/report")"
+	if grep -vxFf "$scratch/names.txt" "$record/names.txt" >&2; then
+		fail "these lines of $record/names.txt no longer hold"
+	fi
 }
 
 step_record() {

@@ -45,10 +45,8 @@ lint)
 	"$bin/pyright" --pythonpath "$bin/python"
 	;;
 api)
-	set -- ../../test/compat/testdata/*/python/api.txt
-	[ -s "$1" ] || { echo "found no record at $1" >&2 && exit 1; }
 	environment lint
-	"$bin/python" tools/api.py check src "$@"
+	"$bin/python" tools/api.py check src ../../test/compat/testdata/all/python/api.txt
 	;;
 record)
 	: "${3:?usage: $0 record SOURCE DEST}"

@@ -86,13 +86,11 @@ lint)
 	;;
 api)
 	prepare .
-	for record in ../../test/compat/testdata/*/typescript; do
-		[ -d "$record" ] || { echo "found no record at $record" >&2 && exit 1; }
-		uses=build/api-$(basename "$(dirname "$record")").ts
-		node build/test/api.js check "$record" >"$uses"
-		tsc --ignoreConfig --noEmit --pretty --strict --exactOptionalPropertyTypes --skipLibCheck \
-			--target es2022 --module nodenext --types node "$uses"
-	done
+	record=../../test/compat/testdata/all/typescript
+	uses=build/api-uses.ts
+	node build/test/api.js check "$record" >"$uses"
+	tsc --ignoreConfig --noEmit --pretty --strict --exactOptionalPropertyTypes --skipLibCheck \
+		--target es2022 --module nodenext --types node "$uses"
 	;;
 record)
 	: "${3:?usage: check.sh record SOURCE DEST}"

@@ -5,12 +5,11 @@
 //     variables, routes, JSON fields, metrics, protocol replies, and the answers of lock_api and of
 //     the directive lock.
 //   - api.go.txt declares the API of the Go client, and apidiff compares the current API with it.
-//   - python has the API of that client, for the step api of its check.sh.
+//   - python, typescript and java have the APIs of these clients, for the step api of their check.sh.
 //   - modules.txt has the versions of the required Go modules, below which go.mod must not fall.
 //
 // Each release also has its own directory in testdata:
 //
-//   - typescript and java have the APIs of these clients, unless an earlier release has the same.
 //   - adapt holds its new or changed Caddyfiles, and the JSON that they adapt to.
 //   - The files *locks.txt list the locks in its stored data.
 //

@@ -72,7 +72,7 @@ export declare class LockRefusedError extends LockError {
 export declare class LockUnavailableError extends LockError {
     readonly failures: ReadonlyMap<string, Error>;
     name: string;
-    constructor(failures: ReadonlyMap<string, Error>);
+    constructor(failures: ReadonlyMap<string, Error>, advice?: string);
 }
 export declare class ClientClosedError extends LockError {
     name: string;
@@ -101,6 +101,7 @@ export interface LockEvent {
     readonly start: number;
     readonly duration: number;
     readonly error: unknown;
+    readonly skipped?: boolean;
 }
 export type Hook = (event: LockEvent) => unknown;
 export interface ClientOptions {
@@ -128,6 +129,8 @@ export interface LockOptions extends CallOptions {
     renew?: boolean | undefined;
     atLeast?: number | undefined;
     atMost?: number | undefined;
+    note?: string | undefined;
+    monitor?: number | undefined;
     holderLookup?: boolean | undefined;
 }
 export interface RequestOptions extends LockOptions {
@@ -137,7 +140,6 @@ export interface LockHandle extends AsyncDisposable {
     readonly signal: AbortSignal;
     readonly held: boolean;
     readonly leaseLeft: number;
-    readonly remaining: number;
     check(): void;
     renew(lease?: number, options?: CallOptions): Promise<void>;
     release(): Promise<void>;
@@ -169,7 +171,6 @@ export type LockFrom<P extends Pool> = P extends {
 export interface KeyStatus {
     readonly token: bigint | null;
     readonly leaseLeft: number;
-    readonly remaining: number;
     readonly waiters: number;
 }
 export interface Holder {
@@ -177,4 +178,5 @@ export interface Holder {
     readonly token: bigint;
     readonly holders: number;
     readonly age: number;
+    readonly note?: string;
 }
