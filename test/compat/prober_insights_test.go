@@ -19,22 +19,27 @@ func (p *prober) insights() {
 	config.Options += "\n" + recordEverything
 	cluster := clustertest.Start(p.t, config)
 	node := cluster.Nodes[0]
-	loseJournal(p.t, node)
+	troubled := &prober{t: p.t, found: p.found, active: node}
+	look := func() {
+		p.request(node, http.MethodGet, "/lock/status", "")
+		troubled.command("status")
+		p.metrics(node)
+	}
+
+	stageDoubt(p.t, cluster)
 	node.Start()
+	awaitDoubt(p.t, node)
+	look()
+	p.request(node, http.MethodPost, "/lock/recover", "")
 	cluster.AwaitActive(node)
 
-	troubled := &prober{t: p.t, found: p.found, active: node}
 	troubled.history()
 	troubled.deadlock()
 	troubled.dial().Expect("A 99999999 0 k", "E A bad-lease k")
 	for _, field := range []string{`"advice"`, `"lasted"`, `"last_grant":"`} {
 		awaitInStatus(p.t, node, field)
 	}
-
-	p.request(node, http.MethodGet, "/lock/status", "")
-	troubled.command("status")
-	p.metrics(node)
-	p.request(node, http.MethodPost, "/lock/recover", "")
+	look()
 }
 
 // history causes a long wait, a forced release, a colleague's release, scheduled runs and an expiry. It
