@@ -3,6 +3,8 @@ package store
 import (
 	"errors"
 	"hash/crc32"
+	"os"
+	"path/filepath"
 
 	"go.uber.org/zap"
 
@@ -14,9 +16,13 @@ import (
 //
 //	the directory is               the next start looks        and finds
 //	renamed                        at the new path             the journal, which has followed the rename
-//	renamed                        at the old path             the last snapshot of a planned stop
+//	renamed                        at the old path             the last snapshot of a planned stop, or else renamedName
 //	deleted, or replaced by a copy at the old path             the journal that the node has begun there
 //	copied                         at the path of the copy     a home that differs, so it waits
+
+// renamedName is an empty file at the old path of a renamed directory. Unless a manifest is beside it, it tells a start
+// there that the node is not new.
+const renamedName = "renamed"
 
 // home identifies the directory in which a journal is open. The JSON names are part of the manifest.
 type home struct {
@@ -47,17 +53,30 @@ func (r *Recorder) locateDir() journal.Whereabouts {
 	return r.held.Locate()
 }
 
-// replaceLostDir begins new files at the path if the directory is gone. The caller holds maintainMu.
-func (r *Recorder) replaceLostDir() {
-	if r.locateDir() != journal.Gone {
+// checkDir prepares the path for the next start if the directory has left it. The caller holds maintainMu.
+func (r *Recorder) checkDir() {
+	switch r.locateDir() {
+	case journal.Renamed:
+		r.markRenamed()
+	case journal.Gone:
+		r.env.AwaitLock(&r.compactMu)
+		defer r.compactMu.Unlock()
+		r.env.AwaitLock(&r.writeMu)
+		defer r.writeMu.Unlock()
+		r.returnToPath()
+	}
+}
+
+// markRenamed writes renamedName once the folder around the old path exists again, as it does after the history's next
+// write. Until then the operator may want to put a link there.
+func (r *Recorder) markRenamed() {
+	old := journal.OSDir(r.held.Path(""))
+	_, aroundErr := os.Stat(filepath.Dir(string(old)))
+	if _, err := old.ReadFile(renamedName); err == nil || aroundErr != nil || !r.manifest.get().Locks.isOwn() {
 		return
 	}
-
-	r.env.AwaitLock(&r.compactMu)
-	defer r.compactMu.Unlock()
-	r.env.AwaitLock(&r.writeMu)
-	defer r.writeMu.Unlock()
-	r.returnToPath()
+	r.env.RepeatLog().Warn("the data directory was renamed: after a crash, start this node with the new path", zap.String("event", "journal-renamed"),
+		zap.String("directory", string(old)), zap.Error(journal.WriteFile(old, renamedName, nil)))
 }
 
 var errDirGone = errors.New("the directory was moved or deleted")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
@@ -161,5 +162,30 @@ func TestCopyOfADirectoryWaitsOnlyIfItsJournalWasOpen(t *testing.T) {
 		late := startIn(t, filepath.Join(base, "late"))
 		expectKeys(t, late.Node, "k")
 		late.Connect().Acquire("30", "other")
+	})
+}
+
+// Other files, such as the history, soon bring back the folder around the journal's old path.
+func TestStartAtTheOldPathOfARenamedDirectoryWaitsAfterACrash(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		data := filepath.Join(t.TempDir(), "data")
+		path := filepath.Join(data, "journal")
+		h := startIn(t, path)
+		h.Connect().Acquire("600", "k")
+		synctest.Wait()
+		must(t, os.Rename(data, data+".old"))
+		time.Sleep(time.Minute)
+		if _, err := os.Lstat(data); err == nil {
+			t.Fatal("the node has taken the old path, so the operator cannot put a link there")
+		}
+		must(t, os.Mkdir(data, 0o700))
+		poll.Until(t, "the node notices", func() bool { return h.Warned("journal-renamed") })
+
+		crashIn(t, h, path)
+		doubt := startIn(t, path).Node.Status().Doubt
+		if doubt == nil || doubt.Wait != h.Options.MaxLease || !strings.Contains(doubt.Cause, "renamed") {
+			t.Errorf("got the doubt %+v, want a wait for max_lease", doubt)
+		}
 	})
 }

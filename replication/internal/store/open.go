@@ -27,6 +27,8 @@ type Found struct {
 	// manifestDamage is set if the file exists, but yields no manifest.
 	manifestDamage error
 	notes          notes
+	// renamed reports whether the directory has only taken the place of one that was renamed under a running node.
+	renamed bool
 
 	// bound is the one in the storage, or 0.
 	bound uint64
@@ -127,6 +129,11 @@ func (f *Found) read(dir journal.Dir) (*journal.Slots, error) {
 	case value != nil:
 		f.manifest, f.manifestDamage = decodeManifest(value)
 		f.hasManifest = f.manifestDamage == nil
+	}
+
+	if !f.hasManifest {
+		_, err := dir.ReadFile(renamedName)
+		f.renamed = err == nil
 	}
 
 	f.notes, err = readNotes(dir)
