@@ -112,7 +112,7 @@ func (j *judge) grantsNothing(p *adminapi.Peer) bool {
 }
 
 func (j *judge) reachesActive() bool {
-	return !slices.ContainsFunc(j.Peers, func(p adminapi.Peer) bool { return p.Address == j.Active && isUnreachable(&p) })
+	return !slices.ContainsFunc(j.Peers, func(p adminapi.Peer) bool { return p.Address == j.Active && (isUnreachable(&p) || p.CopyWithheld) })
 }
 
 // reportOf reports a problem whose summary begins with the address of p.
