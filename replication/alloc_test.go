@@ -70,14 +70,15 @@ func (c *allocFreeClient) expect(reply string) {
 // This covers all work for a request except the system calls. It must not run in parallel with
 // other tests. The key is longer than one byte because Go does not allocate one-byte strings.
 func TestRequestsDoNotAllocate(t *testing.T) {
-	t.Run("alone", func(t *testing.T) { requestsDoNotAllocate(t, hosttest.StartedHost(t).Node, 0) })
+	t.Run("alone", func(t *testing.T) { requestsDoNotAllocate(t, hosttest.StartedHost(t).Node, 0, func() {}) })
 	t.Run("with a standby", func(t *testing.T) {
 		h := hosttest.PatientHost(t)
-		hosttest.WithPeer(t, h).CatchUp(t, h.Node)
+		standby := hosttest.WithPeer(t, h)
+		standby.CatchUp(t, h.Node)
 		quiet := h.Settings() // heartbeats allocate
 		quiet.Options.Heartbeat, quiet.Cluster = time.Minute, hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
 		h.Node.Reconfigure(quiet)
-		requestsDoNotAllocate(t, h.Node, 1)
+		requestsDoNotAllocate(t, h.Node, 1, func() { standby.Acknowledge(t, h.Node) })
 		if h.Node.Status().Position.Index == 0 {
 			t.Fatal("the node does not record entries for the standby")
 		}
@@ -85,8 +86,17 @@ func TestRequestsDoNotAllocate(t *testing.T) {
 }
 
 // requestsDoNotAllocate checks each kind of request. tombstones is 1 if a rejected release leaves a
-// tombstone, which allocates its key.
-func requestsDoNotAllocate(t *testing.T, n *replication.Node, tombstones float64) {
+// tombstone, which allocates its key. Replies may be only so far ahead of a standby, so keepUp runs between the measurements.
+func requestsDoNotAllocate(t *testing.T, n *replication.Node, tombstones float64, keepUp func()) {
+	allocates := func(what string, want float64, f func()) {
+		t.Helper()
+		for range 10 {
+			keepUp()
+			if got := testing.AllocsPerRun(100, f); got != want {
+				t.Errorf("%s: got %v allocations per run, want %v", what, got, want)
+			}
+		}
+	}
 	a, b := newAllocFreeClient(t, n, "anna............"), newAllocFreeClient(t, n, "berta...........")
 	for what, dialogue := range map[string][][2]string{
 		"a free key": {
@@ -104,7 +114,7 @@ func requestsDoNotAllocate(t *testing.T, n *replication.Node, tombstones float64
 		},
 		"a ping": {{"P#1", "P#1"}},
 	} {
-		allocates(t, what, 0, func() {
+		allocates(what, 0, func() {
 			for _, line := range dialogue {
 				a.send(line[0])
 				if line[1] != "" {
@@ -113,25 +123,18 @@ func requestsDoNotAllocate(t *testing.T, n *replication.Node, tombstones float64
 			}
 		})
 	}
-	allocates(t, "a rejected release", tombstones, func() {
+	allocates("a rejected release", tombstones, func() {
 		a.send("R#1 1 key")
 		a.expect("E#1 R not-held ")
 	})
 	a.send("A#1 30 0 key")
 	a.expect("A#1 ")
 	// The one allocation is the goroutine that writes to the other client.
-	allocates(t, "a grant to a waiter", 1, func() {
+	allocates("a grant to a waiter", 1, func() {
 		b.send("A#1 30 0 key")
 		a.send("R#2 $ key")
 		a.expect("R#2 ")
 		b.expect("A#1 ")
 		a, b = b, a
 	})
-}
-
-func allocates(t *testing.T, what string, want float64, f func()) {
-	t.Helper()
-	if got := testing.AllocsPerRun(1000, f); got != want {
-		t.Errorf("%s: got %v allocations per run, want %v", what, got, want)
-	}
 }

@@ -157,6 +157,9 @@ func isLoad(line string) bool { return strings.HasPrefix(line, "A ") || strings.
 
 // answerWitness executes a request of the Go client, whose acquires never queue here.
 func (s *server) answerWitness(line string) string {
+	if strings.HasPrefix(line, "K#1 0 can ") {
+		return "F#1 facts monitor"
+	}
 	fields, key := strings.Fields(line), keyOf(line)
 	op, tag, holder := line[:1], fields[0][1:], s.holders[key]
 	switch op {

@@ -286,6 +286,6 @@ func TestDeployKeepsOnlyTheServiceThatItStartsWithSetsid(t *testing.T) {
 	r.expect("caddylock run prod --grace 1h -- sh deploy.sh\n"+awaitApp+stopApp, `\Arunning$`)
 
 	r.save("deploy.sh", strings.Replace(start, "setsid", "nohup", 1)+awaitApp)
-	r.expect("caddylock run prod --grace 10ms -- sh deploy.sh\n"+stopApp, `left behind.* setsid\nended$`)
+	r.expect("caddylock run prod --grace 10ms -- sh deploy.sh || echo $?\n"+stopApp, `left behind.* setsid\n70\nended$`)
 	r.expect("caddylock run --help", "setsid")
 }

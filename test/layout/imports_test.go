@@ -18,7 +18,7 @@ const (
 
 // server has everything that a node may depend on. Caddy is not part of it.
 var server = []string{
-	"internal", "lockcore", "replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys", "golang.org/x/time/rate", "go.etcd.io/raft/v3", "google.golang.org/protobuf",
+	"internal", "lockcore", "replication", "go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys", "golang.org/x/text", "golang.org/x/time/rate", "go.etcd.io/raft/v3", "google.golang.org/protobuf",
 }
 
 // dependencies lists the trees that a package may depend on, even indirectly, besides the standard
@@ -26,9 +26,9 @@ var server = []string{
 var dependencies = map[string][]string{
 	"lockcore":                     nil,
 	"lockcore/wire":                nil,
-	"lockcore/wire/input":          nil,
-	"client":                       {"client/internal", "internal/jobs", "internal/neterr", "lockcore/wire"},
-	"client/election":              {"client", "internal/campaign", "internal/jobs", "internal/neterr", "lockcore/wire"},
+	"lockcore/wire/input":          {"golang.org/x/text"},
+	"client":                       {"client/internal", "internal/jobs", "internal/neterr", "lockcore/wire", "golang.org/x/text"},
+	"client/election":              {"client", "internal/campaign", "internal/jobs", "internal/neterr", "lockcore/wire", "golang.org/x/text"},
 	"client/locktest":              append([]string{"client"}, server...),
 	"client/fence":                 nil,
 	"replication":                  server,
@@ -56,9 +56,9 @@ var dependencies = map[string][]string{
 		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/durations", "internal/neterr", "internal/typo", "internal/version", "golang.org/x/text",
 		"packaging", "golang.org/x/crypto/bcrypt", "golang.org/x/crypto/blowfish", "golang.org/x/net/idna",
 	},
-	"caddymodule/api":            append([]string{"internal/adminapi", "golang.org/x/text"}, server...),
+	"caddymodule/api":            append([]string{"internal/adminapi"}, server...),
 	"caddymodule/internal/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
-	"internal/load":              {"client", "internal/jobs", "internal/neterr", "lockcore/wire", "internal/eventloop", "golang.org/x/sys"},
+	"internal/load":              {"client", "internal/jobs", "internal/neterr", "lockcore/wire", "internal/eventloop", "golang.org/x/sys", "golang.org/x/text"},
 }
 
 func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {

@@ -188,7 +188,7 @@ func TestProcessPingWarnsOfSeveralActiveServers(t *testing.T) {
 func TestProcessRunWarnsOfSeveralActiveServers(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	other := fixedServer(t, "H lock/1 active - 7\n")
+	other := fixedServer(t, "H lock/1 active - 7\nF facts monitor\n")
 	const warning = "warning: 2 lock servers are active, and each of them grants all keys"
 	if _, stderr := s.want(0, "run", "k", "--", "true"); stderr != "" {
 		t.Errorf("with one server: got stderr %q, want none", stderr)

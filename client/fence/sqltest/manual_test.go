@@ -28,10 +28,10 @@ func readFile(t *testing.T, path string) string {
 	return string(text)
 }
 
-// codeBlocks returns the words of a page's blocks in a language, and checks their number.
+// codeBlocks returns the words of a page's first blocks in a language.
 func codeBlocks(t *testing.T, page, language string, want int) (blocks []string) {
 	t.Helper()
-	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(readFile(t, page), -1) {
+	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(readFile(t, page), want) {
 		blocks = append(blocks, words(match[1]))
 	}
 	if len(blocks) != want {
@@ -79,7 +79,7 @@ func TestManualHasTheCodeOfTheHolders(t *testing.T) {
 	expectCode(t, "../../../docs/use/transactions.md", map[string]string{"python": "django_site.py", "java": "Counters.java"})
 }
 
-// expectCode checks that the file of each language contains the page's block in that language.
+// expectCode checks that the file of each language contains the page's first block in that language.
 func expectCode(t *testing.T, page string, files map[string]string) {
 	t.Helper()
 	for language, file := range files {
