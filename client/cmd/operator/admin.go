@@ -251,11 +251,11 @@ func apiMessage(response []byte) string {
 func (a *adminClient) explain(status int, response []byte) error {
 	message := apiMessage(response)
 	fromPlugin := message != ""
+	if a.pages != nil && a.pages.tokenWithheld && (status == http.StatusUnauthorized || status == http.StatusForbidden) {
+		return cli.ExitErrorf(cli.ExitRefused, "the status page at %s %w, but %w; use https for every page, or trust the network with LOCK_TLS=false",
+			a.address, deniedError("needs a login"), settings.ErrCleartext)
+	}
 	if err := explainPage(a.address, status, message); a.pages != nil && err != nil {
-		if status == http.StatusUnauthorized && a.pages.tokenWithheld {
-			return cli.ExitErrorf(cli.ExitRefused, "the status page at %s %w, but %w; use https for every page, or trust the network with LOCK_TLS=false",
-				a.address, deniedError("needs a login"), settings.ErrCleartext)
-		}
 		// A space may be part of a password, so the command sends it.
 		if password := a.pages.password; status == http.StatusUnauthorized && password != strings.TrimSpace(password) {
 			return cli.ExitErrorf(cli.ExitRefused, "the status page at %s %w; the password in %s begins or ends with a space, so remove that unless it belongs there",

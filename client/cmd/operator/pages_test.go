@@ -111,7 +111,7 @@ func TestAccessTokenLeavesTheLoopbackUnencryptedOnlyIfTLSIsOff(t *testing.T) {
 	}
 	page := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") == "" {
-			w.WriteHeader(http.StatusUnauthorized)
+			w.WriteHeader(map[string]int{"/status": http.StatusUnauthorized, "/keys": http.StatusForbidden}[r.URL.Path])
 		}
 		_, _ = fmt.Fprint(w, `{"role":"active"}`)
 	}))
@@ -124,8 +124,10 @@ func TestAccessTokenLeavesTheLoopbackUnencryptedOnlyIfTLSIsOff(t *testing.T) {
 	}
 
 	wantRole(t, team(page.URL), "active")
-	err := team(elsewhere).get(t.Context(), "/lock/status", nil, new(adminapi.Source))
-	wantParts(t, fmt.Sprint(err), "unencrypted", "https", "LOCK_TLS=false")
+	for _, route := range []string{"/lock/status", "/lock/keys"} {
+		err := team(elsewhere).get(t.Context(), route, nil, new(adminapi.Source))
+		wantParts(t, fmt.Sprint(err), "unencrypted", "https", "LOCK_TLS=false")
+	}
 	wantRole(t, team(elsewhere, "LOCK_TLS=false"), "active")
 }
 
