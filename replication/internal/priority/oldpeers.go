@@ -10,7 +10,7 @@ package priority
 //
 // Nothing keeps the old node itself from taking over without the locks, so the manual forbids starting one.
 
-const standsAsideReason = "it does not take over until it restarts, because it has met a node of a release that is too old"
+const standsAsideReason = "it does not take over, because it has met a node of a release that is too old; stop all nodes, and upgrade them together"
 
 // checkOldPeers applies rule 4.
 func (c *Controller) checkOldPeers() {

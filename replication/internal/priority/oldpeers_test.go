@@ -59,7 +59,7 @@ func TestStandbyOfATooOldNodeNeverTakesOver(t *testing.T) {
 
 				end(old)
 				time.Sleep(5 * time.Minute)
-				if s := h.Node.Status(); s.Role != role.Standby || !strings.Contains(s.Peers[0].Trouble, "until it restarts") {
+				if s := h.Node.Status(); s.Role != role.Standby || !strings.Contains(s.Peers[0].Trouble, "does not take over") {
 					t.Errorf("got the role %s and the trouble %q, want a standby that says why it waits", s.Role, s.Peers[0].Trouble)
 				}
 			})
