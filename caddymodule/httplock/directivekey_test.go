@@ -101,7 +101,6 @@ func TestUnsafeTemplateIsRejected(t *testing.T) {
 	}
 }
 
-
 // digestOf returns what a key has in place of a secret.
 func digestOf(secret string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(secret)))[:32] }
 

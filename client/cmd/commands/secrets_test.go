@@ -4,7 +4,6 @@ package commands
 
 import (
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -12,24 +11,6 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
-const testToken = "0123456789abcdefghijklmnop"
-
-// captureStderr returns a system and a function that returns its standard error so far.
-func captureStderr(t *testing.T, environ ...string) (*cli.System, func() string) {
-	t.Helper()
-	file, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = file.Close() })
-	return &cli.System{Stderr: file, Environ: environ}, func() string {
-		text, err := os.ReadFile(file.Name())
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
-}
 
 func TestWithoutSecretsRemovesSecrets(t *testing.T) {
 	t.Parallel()
