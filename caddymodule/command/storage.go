@@ -66,7 +66,7 @@ func exportTo(file string, run storageCommand) error {
 
 	exported := make(chan error, 1)
 	go func() {
-		defer w.Close()
+		defer func() { _ = w.Close() }()
 		exported <- run()
 	}()
 	written := writeArchive(file, stdout, bufio.NewReader(r))
@@ -97,7 +97,7 @@ func importFrom(file string, run storageCommand) error {
 		if err != nil {
 			return fmt.Errorf("opening the input file: %w", err)
 		}
-		defer opened.Close()
+		defer func() { _ = opened.Close() }()
 		from = opened
 	}
 
@@ -105,14 +105,14 @@ func importFrom(file string, run storageCommand) error {
 	if err != nil {
 		return err
 	}
-	defer r.Close()
+	defer func() { _ = r.Close() }()
 	stdin := os.Stdin
 	os.Stdin = r
 	defer func() { os.Stdin = stdin }()
 
 	failed := make(chan error, 1)
 	go func() {
-		defer w.Close()
+		defer func() { _ = w.Close() }()
 		if err := copyWithoutNode(w, from); err != nil {
 			failed <- err
 			_, _ = w.WriteString("?") // Caddy would take the end of the pipe for that of the archive, and report success.

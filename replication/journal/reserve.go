@@ -48,7 +48,7 @@ func sizeOf(dir Dir, name string) int64 {
 	if err != nil {
 		return 0
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 	size, _ := file.Size()
 	return size
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
-
 func TestWithoutSecretsRemovesSecrets(t *testing.T) {
 	t.Parallel()
 	got := withoutSecrets([]string{"PATH=/bin", "LOCK_ACCESS_TOKEN=a=b", "LOCK_SECRET=x", "OLD_LOCK_SECRET=x", "LOCK_ADDR=a:1", "LOCK_TLS_KEY=/key", "LOCK_SECRET_FILE=/x", "LOCK_ACCESS_TOKEN_FILE=/y", "CLOCK_SECRET=y"})
