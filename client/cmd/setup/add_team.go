@@ -93,24 +93,27 @@ func (t team) trustFile() string { return t.dir() + "/" + trustFile }
 // tokenStart begins the line of client.env that has the access token.
 const tokenStart = "LOCK_ACCESS_TOKEN=" // #nosec G101 -- it names a variable
 
+const maxTeamName = 64
+
+// keyPattern matches the patterns that need no quotes in a Caddyfile.
+const keyPattern = `^([\pL\pN_./:@=+-]+\*?|\*)$`
+
 var (
-	teamName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
-	// keyPattern matches the patterns that need no quotes in a Caddyfile.
-	keyPattern  = regexp.MustCompile(`^([\pL\pN_./:@=+-]+\*?|\*)$`)
+	teamName    = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 	accessBlock = regexp.MustCompile(`(?m)^[ \t]*access[ \t]+\{.*\n`)
 	// unlimitedDefault matches the team that init adds without --team, while it may lock every key.
 	unlimitedDefault = regexp.MustCompile(`client default \{[^}]*allow acquire \*\s`)
 )
 
 func (t team) check() error {
-	if !teamName.MatchString(t.name) {
+	if len(t.name) > maxTeamName || !teamName.MatchString(t.name) {
 		return cli.UsageErrorf("%q is no name for a team; use up to 64 ASCII letters, digits, dots, hyphens and underscores", t.name)
 	}
 	if t.name == "anonymous" {
 		return cli.UsageErrorf(`"anonymous" stands for clients without a team; choose another name`)
 	}
 	for _, key := range t.keys {
-		if !keyPattern.MatchString(key) {
+		if !regexp.MustCompile(keyPattern).MatchString(key) {
 			return cli.UsageErrorf("--keys is %q; write one key of letters, digits and _./:@=+- with an optional * at its end, or edit the rules in %s", key, settingsFile)
 		}
 	}

@@ -61,11 +61,11 @@ func (f *folder) absolute(name string) string { return path.Join(f.abs, name) }
 // word returns a file's path for a command that the user should run.
 func (f *folder) word(name string) string { return quote(f.path(name)) }
 
-var plainWord = regexp.MustCompile(`^[\pL\pN_./:,@+-]+$`)
+const plainWord = `^[\pL\pN_./:,@+-]+$`
 
 // quote makes one word of a path, for a shell, an environment file or a Caddyfile.
 func quote(text string) string {
-	if plainWord.MatchString(text) {
+	if regexp.MustCompile(plainWord).MatchString(text) {
 		return text
 	}
 	return `"` + text + `"`

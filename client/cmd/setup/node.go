@@ -29,7 +29,8 @@ type node struct {
 }
 
 // hostName matches a DNS name. Its last label is no number, so a mistyped IP address does not match.
-var hostName = regexp.MustCompile(`^([a-z0-9_][a-z0-9_-]{0,62}\.)*[0-9]*[a-z_][a-z0-9_-]{0,62}$`)
+// Like the other large patterns of this package, it is compiled at its use, because every command would pay at its start.
+const hostName = `^([a-z0-9_][a-z0-9_-]{0,62}\.)*[0-9]*[a-z_][a-z0-9_-]{0,62}$`
 
 // parseNodes reads names or addresses, each with an optional port.
 func parseNodes(args []string) (nodes []node, err error) {
@@ -59,7 +60,7 @@ func parseNode(addr string) (node, error) {
 	switch {
 	case err == nil && !ip.IsUnspecified() && !ip.IsMulticast() && ip.Zone() == "":
 		host = ip.Unmap().String()
-	case !hostName.MatchString(host):
+	case !regexp.MustCompile(hostName).MatchString(host):
 		return node{}, cli.UsageErrorf("other machines cannot dial %q; write a host name or an IP address, such as lock-a.example.com", addr)
 	}
 

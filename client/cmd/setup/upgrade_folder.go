@@ -114,7 +114,7 @@ func compileLines(pattern string) *regexp.Regexp {
 
 // firstSite matches the site of release 0.4, with any logins. A site with further directives does not
 // match, because the login would no longer protect them.
-var firstSite = compileLines(`(?m)^(https://.* \{(?:
+var firstSite = `(?m)^(https://.* \{(?:
 	bind .*\S)?)
 	basic_auth \{((?:
 		[^\s}].*)+)
@@ -131,16 +131,17 @@ var firstSite = compileLines(`(?m)^(https://.* \{(?:
 		force_release
 		handoff
 	}
-}`))
+}`)
 
 // bearerMatcher is the line by which releases 0.5 and 0.6 recognize a team. Any visitor could send that
 // header, so replacing the line opens nothing, even in an edited site.
-var bearerMatcher = regexp.MustCompile(regexp.QuoteMeta(`@team header_regexp Authorization (?i)^bearer\s`) + `(\s*\n)`)
+var bearerMatcher = regexp.QuoteMeta(`@team header_regexp Authorization (?i)^bearer\s`) + `(\s*\n)`
 
 func withCurrentSite(text string) string {
-	text = bearerMatcher.ReplaceAllString(text, "@team lock_client$1")
-	return firstSite.ReplaceAllStringFunc(text, func(site string) string {
-		parts := firstSite.FindStringSubmatch(site)
+	text = regexp.MustCompile(bearerMatcher).ReplaceAllString(text, "@team lock_client$1")
+	pattern := compileLines(firstSite)
+	return pattern.ReplaceAllStringFunc(text, func(site string) string {
+		parts := pattern.FindStringSubmatch(site)
 		logins := regexp.MustCompile(lineBreak).Split(strings.TrimSpace(parts[2]), -1)
 		body := "\n" + siteDirectives(logins...) + "}"
 		if strings.Contains(site, "\r\n") {

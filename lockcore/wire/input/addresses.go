@@ -196,8 +196,10 @@ func splitHostPort(addr string) (host, port string, err error) {
 	return host, port, nil
 }
 
-// hostPattern matches a host name.
-var hostPattern = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9_.])?$`)
+// hostPattern matches a host name of any length. A bound in the pattern would cost every start a millisecond.
+var hostPattern = regexp.MustCompile(`^[A-Za-z0-9_]([A-Za-z0-9_.-]*[A-Za-z0-9_.])?$`)
+
+const maxHostLength = 253
 
 // ipv4Pattern matches text that can only be meant as an IPv4 address.
 var ipv4Pattern = regexp.MustCompile(`^[0-9]+\.[0-9.]*$`)
@@ -210,7 +212,7 @@ func checkHost(host string) string {
 	switch {
 	case ipv4Pattern.MatchString(host):
 		return "the host is not a valid IPv4 address; write four numbers up to 255, such as 10.0.0.1:" + DefaultPort
-	case !hostPattern.MatchString(host):
+	case len(host) > maxHostLength || !hostPattern.MatchString(host):
 		return "the host is neither a name nor an IP address; " + addressAdvice
 	}
 	return ""

@@ -22,6 +22,10 @@ func adoptOrphans() {
 // mayHaveChildren reports whether this process may have a child besides its guard. It spares most runs
 // the reading of all processes.
 func mayHaveChildren(guard int) bool {
+	if guard == 0 {
+		return unix.Waitid(unix.P_ALL, 0, nil, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil) != unix.ECHILD
+	}
+
 	threads, err := os.ReadDir("/proc/self/task")
 	if err != nil {
 		return true
