@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -124,21 +125,23 @@ func (v *service) caddyfile(addr string) []byte {
 // lineLocker speaks the lock protocol.
 type lineLocker struct {
 	*conn
-	// shared makes the acquires ask for one of two places.
-	shared bool
+	// head begins each acquire. Empty stands for acquireHead.
+	head string
 	// releases holds the lines that release the last batch, which are also the replies to them.
 	releases []byte
 	last     token
 }
 
-// acquireHead asks for a lease of five minutes, and waits without limit.
-const acquireHead, sharedHead = "A 300 0 ", "A 300/2 0 "
+// These acquires wait without limit.
+const (
+	// acquireHead has the clients' default lease.
+	acquireHead = "A 30 0 "
+	// lastingHead outlasts a measurement, so its replies wait for the disk. sharedHead also asks for one of two places.
+	lastingHead, sharedHead = "A 300 0 ", "A 300/2 0 "
+)
 
 func (l *lineLocker) acquire(keys []string) (token, error) {
-	head := acquireHead
-	if l.shared {
-		head = sharedHead
-	}
+	head := cmp.Or(l.head, acquireHead)
 	l.out, l.releases = l.out[:0], l.releases[:0]
 	for _, key := range keys {
 		l.out = append(append(append(l.out, head...), key...), '\n')

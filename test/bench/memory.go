@@ -188,6 +188,9 @@ func holdLocks(v *service, n int) error {
 	if err != nil {
 		return err
 	}
+	if line, ok := l.(*lineLocker); ok {
+		line.head = lastingHead
+	}
 	return hold(l, n)
 }
 
@@ -196,7 +199,7 @@ func holdSharedLocks(v *service, n int) error {
 	if err != nil {
 		return err
 	}
-	return hold(&lineLocker{conn: c, shared: true}, n)
+	return hold(&lineLocker{conn: c, head: sharedHead}, n)
 }
 
 // hold acquires n keys of 16 bytes that no other load uses.
@@ -264,7 +267,7 @@ func (s *suite) queue(v *service, n int, send func() error) error {
 	if err != nil {
 		return err
 	}
-	if err := holder.ask(acquireHead+"k\n", "A "); err != nil {
+	if err := holder.ask(lastingHead+"k\n", "A "); err != nil {
 		return err
 	}
 	if err := send(); err != nil {
