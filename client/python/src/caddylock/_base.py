@@ -240,8 +240,12 @@ class BaseLock:
 
     def _enclose(self) -> None:
         """Record that a block of the lock begins in this context."""
-        outer = [lock for lock in enclosing_locks() if lock is not self]
-        _entered.set(tuple(map(weakref.ref, (self, *outer))))
+        refs: tuple[weakref.ref[BaseLock], ...] = (weakref.ref(self),)
+        for ref in _entered.get():  # Every block pays for this, and a comprehension is slower.
+            lock = ref()
+            if lock is not None and lock is not self and lock._caller.blocks:
+                refs += (ref,)
+        _entered.set(refs)
 
     def _stop_enclosing(self) -> None:
         """Record that this context has left a block that stays open for the jobs that it began."""
