@@ -115,7 +115,7 @@ func importFrom(file string, run storageCommand) error {
 		defer func() { _ = w.Close() }()
 		if err := copyWithoutNode(w, from); err != nil {
 			failed <- err
-			_, _ = w.WriteString("?") // Caddy would take the end of the pipe for that of the archive, and report success.
+			_, _ = w.WriteString("?") // Otherwise Caddy would see a complete archive, and report success.
 		}
 	}()
 	err = run()

@@ -18,7 +18,14 @@ run() {
 	ip link set lo up
 	mount -t proc none "$root/proc"
 	mount --bind "$dir" "$root/mnt"
-	# The overrides keep Wine from offering to download Mono and Gecko.
+	# Wine lacks the number by which Windows counts its starts, so a node would take a kill for a power loss.
+	wine reg add 'HKLM\SYSTEM\CurrentControlSet\Control\Session Manager\Memory Management\PrefetchParameters' \
+		/v BootId /t REG_DWORD /d 1 /f >/dev/null
+	wine "$@"
+}
+
+# The overrides keep Wine from offering to download Mono and Gecko.
+wine() {
 	chroot "$root" env -i -C /mnt HOME=/root PATH=/usr/bin WINEDEBUG=-all WINEDLLOVERRIDES='mscoree,mshtml=' \
 		/usr/lib/wine/wine64 "$@"
 }

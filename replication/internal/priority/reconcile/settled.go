@@ -29,13 +29,13 @@ type settledAcquires struct {
 	set map[acquire]bool
 }
 
-// acquire is the name of a resendable acquire. Its key is that of a lock, or the name of a pool.
+// acquire is the name of a resendable acquire. Its key names a lock or a pool.
 type acquire struct {
 	identity, client, key string
 	tag                   uint64
 }
 
-// NoteFailover notes that this node takes over from one that may return with grants that nobody has heard of.
+// NoteFailover notes that this node takes over from one that may return with grants that no client knows.
 func (r *Reconciler) NoteFailover() {
 	s := &r.settled
 	s.mu.Lock()
