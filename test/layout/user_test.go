@@ -20,8 +20,11 @@ import (
 // userVersion is the version of this module that the test programs require.
 const userVersion = "v0.9.0-test"
 
+// textModule is the only other module that the client needs.
+const textModule = "golang.org/x/text"
+
 // user is a user's module on a fresh machine. The module cache is empty and the proxy serves only
-// this module, so any other dependency fails the build.
+// this module and textModule, so any other dependency fails the build.
 type user struct {
 	t   *testing.T
 	dir string
@@ -44,7 +47,7 @@ func newUser(t *testing.T, program string) *user {
 	return u
 }
 
-// localProxy creates a module proxy directory that serves only this checkout.
+// localProxy creates a module proxy directory that serves only this checkout, and textModule from this machine's cache.
 func localProxy(t *testing.T) string {
 	t.Helper()
 	proxy := t.TempDir()
@@ -56,6 +59,15 @@ func localProxy(t *testing.T) string {
 		userVersion + ".zip":  zipCheckout(t),
 	} {
 		write(t, filepath.Join(versions, name), content)
+	}
+
+	cache, err := exec.CommandContext(t.Context(), "go", "env", "GOMODCACHE").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	downloads := filepath.Join(strings.TrimSpace(string(cache)), "cache", "download")
+	if err := os.CopyFS(filepath.Join(proxy, textModule), os.DirFS(filepath.Join(downloads, textModule))); err != nil {
+		t.Fatal(err)
 	}
 	return proxy
 }
@@ -145,7 +157,7 @@ func main() {
 }
 `
 
-// The test takes a user's steps: go get, go mod tidy, go build. None may need another module.
+// The test takes a user's steps: go get, go mod tidy, go build. None may need a third module.
 func TestClientDoesNotDependOnCaddy(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, programWithLocks)
@@ -155,8 +167,8 @@ func TestClientDoesNotDependOnCaddy(t *testing.T) {
 	u.must("go", "build", "-o", "program", ".")
 
 	for _, line := range strings.Split(strings.TrimSpace(read(t, filepath.Join(u.dir, "go.sum"))), "\n") {
-		if !strings.HasPrefix(line, module+" ") {
-			t.Errorf("go.sum has %q, want lines of %s alone", line, module)
+		if !strings.HasPrefix(line, module+" ") && !strings.HasPrefix(line, textModule+" ") {
+			t.Errorf("go.sum has %q, want lines of %s and %s alone", line, module, textModule)
 		}
 	}
 	program := filepath.Join(u.dir, "program")
@@ -164,8 +176,8 @@ func TestClientDoesNotDependOnCaddy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(built.Deps) != 1 || built.Deps[0].Path != module {
-		t.Errorf("the program is built from %v, want %s alone", built.Deps, module)
+	if len(built.Deps) != 2 || built.Deps[0].Path != module || built.Deps[1].Path != textModule {
+		t.Errorf("the program is built from %v, want %s and %s alone", built.Deps, module, textModule)
 	}
 	missing := "unix/" + filepath.Join(ports.SocketDir(t), "missing.sock")
 	if out := u.must(program, missing); out != "true\n" {

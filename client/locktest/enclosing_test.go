@@ -1,4 +1,6 @@
-package client_test
+// These tests of package client are here, because "go mod tidy" in a user's module fetches what its tests import.
+
+package locktest_test
 
 import (
 	"context"
