@@ -202,25 +202,27 @@ func TestOnlyUnsyncedJournalIsInDoubtAfterReboot(t *testing.T) {
 
 func TestNodeGrantsNothingWhileItCanWriteNeitherJournalNorManifest(t *testing.T) {
 	t.Parallel()
-	hosttest.Bubble(t, func(t *testing.T) {
-		h := newJournalHost(t, replication.JournalOn).start()
-		token := h.Connect().Acquire("600", "last")
-		h.disk.FailAll(memstorage.ErrBroken)
-		c := h.Connect()
-		c.Send("R "+token+" last", "A 600 try last")
-		if got := c.ReadToEnd(); len(got) > 0 {
-			t.Errorf("got the replies %q, which a crash would undo", got)
-		}
-		synctest.Wait()
-		h.expectNoGrant()
-		if got := h.Node.Status().Journal; !got.Stalled || !strings.Contains(got.Error, memstorage.ErrBroken.Error()) {
-			t.Errorf("got the status %+v", got)
-		}
-		h.disk.FailAll(nil)
-		time.Sleep(2 * time.Second)
-		h.Connect().Acquire("600", "new")
-		h.image().expect(t, "last", "new")
-	})
+	for _, lease := range []string{"30", "600"} { // Only the longer one is synced.
+		hosttest.BubbleRun(t, lease, func(t *testing.T) {
+			h := newJournalHost(t, replication.JournalOn).start()
+			token := h.Connect().Acquire(lease, "last")
+			h.disk.FailAll(memstorage.ErrBroken)
+			c := h.Connect()
+			c.Send("R "+token+" last", "A "+lease+" try last")
+			if got := c.ReadToEnd(); len(got) > 0 {
+				t.Errorf("got the replies %q, which a crash would undo", got)
+			}
+			synctest.Wait()
+			h.expectNoGrant()
+			if got := h.Node.Status().Journal; !got.Stalled || !strings.Contains(got.Error, memstorage.ErrBroken.Error()) {
+				t.Errorf("got the status %+v", got)
+			}
+			h.disk.FailAll(nil)
+			time.Sleep(2 * time.Second)
+			h.Connect().Acquire(lease, "new")
+			h.image().expect(t, "last", "new")
+		})
+	}
 }
 
 func TestNodeAnswersPingsAndStopsWhileItsDiskHangs(t *testing.T) {
