@@ -16,7 +16,7 @@ func isProxy(p, daemon, wrapper process) bool {
 	daemonInput, ofDaemon := pipesOf(daemon.pid)
 	_, ofWrapper := pipesOf(wrapper.pid)
 
-	// A master also holds the streams of its clients, which may be those of the job.
+	// A master also holds its clients' streams, and the job may be such a client.
 	maps.DeleteFunc(shared, func(pipe string, _ bool) bool { return !ofDaemon[pipe] || ofWrapper[pipe] })
 	return shared[input] && len(shared) > 1 && input != daemonInput // Equal inputs are merely inherited.
 }
