@@ -9,8 +9,6 @@ echo "too long: $?"
 caddylock run job --grace 100ms -- sh -c 'sleep 60 & exit 3'
 echo "failed: $?"
 
-# Needs release 0.16.
-# Differs from release 0.16: it exited with 0 after it had terminated background work.
 # > finished
 # > in time: 0
 # > terminated: 70

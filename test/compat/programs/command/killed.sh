@@ -9,6 +9,4 @@ kill -KILL $!
 sleep 4
 kill "$(cat service)" && echo 'the service lives'
 
-# Needs release 0.16.
-# Differs from release 0.16: it left the child of timeout running.
 # > the service lives

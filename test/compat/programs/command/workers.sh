@@ -10,8 +10,6 @@ caddylock run gpu -- sh -c 'echo next >>order'
 until grep -q worker order; do sleep 0.1; done
 cat order
 
-# Needs release 0.16.
-# Differs from release 0.16: it freed the key under the worker.
 # > launcher: 137
 # > worker
 # > next

@@ -21,7 +21,6 @@ except LockLost:
     print("lost")
 call_partner()
 
-# Differs from release 0.16: the second call ran, with a fresh token, under the lost lock.
 # > called
 # > lost
 # > called
