@@ -40,9 +40,20 @@ type Directive struct {
 	// `account/{http.auth.user.id}`. Their values are escaped, and must not be empty. Required.
 	Key string `json:"key,omitempty"`
 
-	// Put a digest of each placeholder's value in the key, so that a secret stays out of logs.
-	// Default: only for those whose names suggest a credential, such as a cookie or `X-Api-Key`.
+	// Put a digest of each placeholder's value in the key, so that a secret stays out of logs. The headers
+	// `Authorization`, `Proxy-Authorization`, `Cookie`, `X-Api-Key` and `Api-Key` are always hashed. Any other
+	// placeholder whose name suggests a credential needs `hash`, `hash_only` or `hash_off`. False is the same as unset.
 	Hash bool `json:"hash,omitempty"`
+
+	// Hash only these placeholders of the key, such as `{http.request.uri.query.session_id}`.
+	HashOnly []string `json:"hash_only,omitempty"`
+
+	// Leave the values in the key readable, although a name suggests a credential. Default: false.
+	HashOff bool `json:"hash_off,omitempty"`
+
+	// The note of each request that holds or waits, as in `{http.auth.user.id} {http.request.uri.path}`.
+	// Everyone who may query the key can read it. Default: none.
+	Note string `json:"note,omitempty"`
 
 	// How many requests may hold a key at once, up to 1000000. Default: 1.
 	Limit int `json:"limit,omitempty"`
@@ -157,6 +168,13 @@ func (d *Directive) Provision(ctx caddy.Context) error {
 	}
 	if advice := typo.InKey(settings.Key.Example()); advice != "" {
 		warn(advice)
+	}
+	if d.HashOff && !settings.Key.HasReadableValue() {
+		warn("hash off changes nothing, because the key has only headers that are always hashed; remove it")
+	}
+	for _, placeholder := range settings.Note.PossibleSecrets() {
+		warn("the note has " + placeholder + ", which may contain a credential, and everyone who may query the key can read it; " +
+			"write only values that are no secret, such as {http.auth.user.id} and {path}")
 	}
 	if !settings.Place.MatchBeforeRewrites() {
 		warn("a rewrite runs first, so the matcher sees only the rewritten request; " +

@@ -39,8 +39,8 @@ func (l *lab) loadExample(n int, oldnew ...string) {
 	page, err := os.ReadFile("../../docs/use/http-limits.md")
 	l.must(err)
 	examples := regexp.MustCompile("(?s)```\n\\w+.example.com( .*?)```").FindAllStringSubmatch(string(page), -1)
-	if len(examples) != 6 {
-		l.t.Fatalf("the page has %d examples, and the tests run 6", len(examples))
+	if len(examples) != 8 {
+		l.t.Fatalf("the page has %d examples, and the tests run 8", len(examples))
 	}
 	replacer := strings.NewReplacer(append(oldnew, "llm:8000", l.backend, "app:8000", l.backend)...)
 	l.must(l.loadSite("http://" + l.addr + replacer.Replace(examples[n][1])))
@@ -108,13 +108,18 @@ func TestExampleAdmitsFourRequestsAndQueuesOthersInOrder(t *testing.T) {
 	})
 }
 
-func TestExampleRunsOneRequestOfEachUser(t *testing.T) {
-	l := newLab(t, "")
+// setPasswords sets the variables of the examples' users, and returns the header Authorization of each.
+func setPasswords(t *testing.T) (alice, bob string) {
 	for _, name := range []string{"ALICE_PASSWORD_HASH", "BOB_PASSWORD_HASH"} {
 		t.Setenv(name, "$2a$04$3TfKkYp24P8lg0wCH95CAOpYjgQ/EuBVtcoiPzOZam1p0KxdaXqjG") // of "password"
 	}
+	return "Basic YWxpY2U6cGFzc3dvcmQ=", "Basic Ym9iOnBhc3N3b3Jk"
+}
+
+func TestExampleRunsOneRequestOfEachUser(t *testing.T) {
+	l := newLab(t, "")
+	alice, bob := setPasswords(t)
 	l.loadExample(1)
-	const alice, bob = "Basic YWxpY2U6cGFzc3dvcmQ=", "Basic Ym9iOnBhc3N3b3Jk"
 	l.get("/").want(401)
 	_, finish := l.hold("/", "Authorization", alice)
 	var waiting []*call
@@ -217,6 +222,11 @@ func TestExampleKeepsCallerFromTakingAllSlots(t *testing.T) {
 	l.awaitKey(fmt.Sprintf("api-key/%.16x", sha256.Sum256([]byte("secret"))), 2, 1)
 	l.awaitKey("gpu", 2, 0)
 	l.get("/").want(400)
+	for _, second := range []string{"x1", "Bearer x1", "Bearer secret", ""} {
+		l.get("/", "Authorization", "Bearer secret", "Authorization", second).want(400)
+	}
+	l.get("/", "Authorization", "Bearer secret x1").want(400)
+	l.get("/", "Authorization", "Bearer secret,x1").want(400)
 	l.send("OPTIONS", "/", nil).want(400)
 	preflight := l.send("OPTIONS", "/", nil, "Origin", "https://app.example.com", "Access-Control-Request-Method", "POST")
 	l.next("/").finish()
@@ -447,20 +457,22 @@ func TestBadDirectiveIsRejectedWithAdvice(t *testing.T) {
 	}
 }
 
+// loadFields loads a directive with these fields of JSON. The answer has its key and its mode.
+func (l *lab) loadFields(fields string) error {
+	return l.loadJSON(fmt.Appendf(nil, `{"admin":{"disabled":true},"logging":{"logs":{"default":{"writer":{"output":"discard"}}}},
+		"apps":{"http":{"servers":{"s":{"listen":[%q],"routes":[{"handle":[{"handler":"lock",%s},
+		{"handler":"static_response","body":"{http.lock.key} {http.request.header.Fencing-Mode}"}]}]}}}}}`, l.addr, fields))
+}
+
 func TestDirectiveInJSON(t *testing.T) {
 	l := newLab(t, "")
-	load := func(fields string) error {
-		return l.loadJSON(fmt.Appendf(nil, `{"admin":{"disabled":true},"logging":{"logs":{"default":{"writer":{"output":"discard"}}}},
-			"apps":{"http":{"servers":{"s":{"listen":[%q],"routes":[{"handle":[{"handler":"lock",%s},
-			{"handler":"static_response","body":"{http.lock.key} {http.request.header.Fencing-Mode}"}]}]}}}}}`, l.addr, fields))
-	}
 	for _, fields := range []string{`"limit":2`, `"key":"k","wait":30`, `"key":"k","limit":-1`, `"key":"k","limt":1`, `"key":"k","unavailable":"x"`} {
-		if load(fields) == nil {
+		if l.loadFields(fields) == nil {
 			t.Errorf("%s has loaded", fields)
 		}
 	}
 	for _, wait := range []string{`"try"`, `"1m"`, `1000000000`} {
-		l.must(load(`"key":"m/{http.request.method}","limit":2,"lease":"10s","wait":` + wait))
+		l.must(l.loadFields(`"key":"m/{http.request.method}","limit":2,"lease":"10s","wait":` + wait))
 		if got := l.get("/").want(200).body; got != "m/GET shared" {
 			t.Errorf("got %q", got)
 		}

@@ -32,7 +32,8 @@ var directiveOptions = []option.Option[Directive]{
 	}),
 	option.Duration("lease", "30s", func(d *Directive) *caddy.Duration { return &d.Lease }),
 	option.Number("max_queue", "100", func(d *Directive) *int { return &d.MaxQueue }),
-	option.Flag("hash", func(d *Directive) *bool { return &d.Hash }),
+	{Name: "hash", Read: readHash},
+	{Name: "note", Read: readNote},
 	option.Value("linger", "a duration or off", "10m", func(d *Directive, value string) error {
 		d.Linger = option.DurationOrWord(value)
 		_, err := d.parseLinger()
@@ -56,6 +57,28 @@ var serverTLSOptions = []option.Option[ServerTLS]{
 	option.Text("cert", "a PEM file", "/etc/caddy/proxy.pem", func(t *ServerTLS) *string { return &t.Cert }),
 	option.Text("key", "a PEM file", "/etc/caddy/proxy-key.pem", func(t *ServerTLS) *string { return &t.Key }),
 	option.Text("server_name", "a host name", "lock.example.com", func(t *ServerTLS) *string { return &t.ServerName }),
+}
+
+// readHash reads nothing, the word off, or placeholders.
+func readHash(tokens *caddyfile.Dispenser, d *Directive) error {
+	switch words := tokens.RemainingArgs(); {
+	case len(words) == 0:
+		d.Hash = true
+	case len(words) == 1 && input.Word(words[0]) == "off":
+		d.HashOff = true
+	default:
+		d.HashOnly = words
+	}
+	return option.NoBlock(tokens, "hash")
+}
+
+// readNote is like option.Text, but it leaves the text as it is, and expects spaces in it.
+func readNote(tokens *caddyfile.Dispenser, d *Directive) error {
+	const example = `note "{http.auth.user.id} {method} {path}"`
+	if !tokens.AllArgs(&d.Note) || d.Note == "" {
+		return errors.New("takes one text, in quotes if it has spaces; write one such as '" + example + "'")
+	}
+	return option.NoBlock(tokens, example)
 }
 
 // readTLS reads the word off, or an optional block.
@@ -94,7 +117,8 @@ func parseDirective(h httpcaddyfile.Helper) (caddyhttp.MiddlewareHandler, error)
 //		wait <duration>|try
 //		lease <duration>
 //		max_queue <n>
-//		hash
+//		hash [off|<placeholders...>]
+//		note <text>
 //		linger <duration>|off
 //		hold_until_answered
 //		max_requests <n>

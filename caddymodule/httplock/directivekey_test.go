@@ -1,9 +1,7 @@
 package httplock
 
 import (
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -12,14 +10,13 @@ import (
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
 	"github.com/caddylock/caddylock/caddymodule/internal/requestkey"
-	"github.com/caddylock/caddylock/caddymodule/internal/requestlock"
 )
 
 // These tests of package requestkey are here, because another test binary with Caddy is slow to link.
 
 // keyFor returns the key of a template for a request whose placeholders {a} and {b} have these values.
 func keyFor(template, a, b string) (string, error) {
-	parsed, err := requestkey.Parse(template, false)
+	parsed, err := requestkey.Parse(template, requestkey.Hashing{})
 	if err != nil {
 		return "", err
 	}
@@ -95,45 +92,9 @@ func TestUnsafeTemplateIsRejected(t *testing.T) {
 		"u\n":                        "line break",
 		strings.Repeat("u", 1020):    "shorten it",
 	} {
-		if _, err := requestkey.Parse(template, false); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := requestkey.Parse(template, requestkey.Hashing{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", template, err, want)
 		}
-	}
-}
-
-// digestOf returns what a key has in place of a secret.
-func digestOf(secret string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(secret)))[:32] }
-
-func TestKeyHasOnlyADigestOfACredential(t *testing.T) {
-	const secret = "s3cr3t"
-	l := newLab(t, "")
-	digest := digestOf(secret)
-	for template, want := range map[string]string{
-		"k/{header.X-Api-Key}":          "k/" + digest,
-		"k/{header.X-Api-Key} {;hash;}": "k/" + digest,
-		"k/{header.Authorization}":      "k/" + digest,
-		"k/{header.X-Auth-Key}":         "k/" + digest,
-		"k/{cookie.id}":                 "k/" + digest,
-		"k/{query.access_token}":        "k/" + digest,
-		"k/{vars.sessionID}":            "k/" + digest,
-
-		"k/{header.X-Tenant}":                             "k/acme",
-		"k/{header.Idempotency-Key}":                      "k/42",
-		"k/{header.X-Tenant}/{header.X-Api-Key}":          "k/acme/" + digest,
-		"k/{header.X-Tenant}/{header.X-Api-Key} {;hash;}": "k/" + digestOf("acme") + "/" + digest,
-	} {
-		l.load("vars sessionID {query.access_token};lock " + template)
-		_, finish := l.hold("/?access_token="+secret, "X-Api-Key", secret, "Authorization", secret, "X-Auth-Key", secret,
-			"Cookie", "id="+secret, "X-Tenant", "acme", "Idempotency-Key", "42")
-		if running := requestlock.Running(); len(running) != 1 || running[0].Key != want {
-			t.Fatalf("%s: got %+v, want the key %s", template, running, want)
-		}
-		l.awaitKey(want, 1, 0)
-		finish()
-		l.awaitKey(want, 0, 0)
-	}
-	if log := l.log(); strings.Contains(log, secret) || strings.Contains(log, "option-unusual") {
-		t.Error("the log has the secret, or a warning")
 	}
 }
 
@@ -142,7 +103,7 @@ func TestEverySpellingOfAHostHasOneKey(t *testing.T) {
 	for name, want := range map[string]string{
 		"host": "a.example", "hostport": "a.example:8443", "host.labels.1": "a", "tls.server_name": "a.example", "header.X-Forwarded-Host": "a.example",
 	} {
-		template, err := requestkey.Parse("site/{http.request."+name+"}", false)
+		template, err := requestkey.Parse("site/{http.request."+name+"}", requestkey.Hashing{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -162,4 +123,32 @@ func TestEverySpellingOfAHostHasOneKey(t *testing.T) {
 	if got, _ := keyFor("u/{a}", "Ann.", ""); got != "u/Ann." {
 		t.Errorf("got %q, want another value as it is", got)
 	}
+}
+
+func TestRepeatedValueOfTheKeyGets400(t *testing.T) {
+	const lock = "lock k/{query.id}/{header.x-tenant}/{header.X-Forwarded-For}/{header.Forwarded};respond 204"
+	inEachProtocol(t, lock, func(t *testing.T, l *lab) {
+		send := func(query string, more ...string) *call {
+			return l.get("/?"+query, append([]string{"X-Tenant", "a", "X-Forwarded-For", "192.0.2.1", "Forwarded", "for=192.0.2.1"}, more...)...)
+		}
+		for _, query := range []string{"id=1&id=2", "id=1&id=1", "id=1&id=", "id&id=1", "id=1&x=2&%69d=3", "id=1&id=2;", "id=1&id=%zz"} {
+			if got := send(query).want(400).body; !strings.Contains(got, "repeats a value") {
+				t.Errorf("%s: got %q", query, got)
+			}
+		}
+		send("id=1", "X-Tenant", "b").want(400)
+		send("id=1", "x-tenant", "").want(400)
+
+		for _, query := range []string{"id=1,2", "id=1&tag=a&tag=b", "id=1&ids=2&Id=3&x=id", "id=1&next=%2F%3Fa%26id%3D2"} {
+			send(query).want(204)
+		}
+		send("id=1", "X-Forwarded-For", "192.0.2.2", "Forwarded", "for=192.0.2.2", "Accept", "a/b", "Accept", "c/d").want(204)
+	})
+}
+
+func TestNeitherARewriteNorAPreflightExcusesARepeatedValue(t *testing.T) {
+	l := newLab(t, "lock /orders/* order/{query.id};rewrite * /?id={path.1}&{query};respond 204")
+	l.get("/orders/7").want(204)
+	l.get("/orders/7?id=8").want(400)
+	l.send("OPTIONS", "/orders/7?id=8", nil, "Origin", "https://app.example.com", "Access-Control-Request-Method", "POST").want(400)
 }

@@ -87,8 +87,13 @@ func (d *Directive) settings(ctx caddy.Context) (s requestlock.Settings, err err
 	if d.Shared {
 		s.Limit = client.Unlimited
 	}
-	if s.Key, err = requestkey.Parse(d.Key, d.Hash); err != nil {
+	s.Key, err = requestkey.Parse(d.Key, requestkey.Hashing{All: d.Hash, Off: d.HashOff, Only: d.HashOnly})
+	if err != nil {
 		return s, fmt.Errorf("the key %w", err)
+	}
+	s.Note, err = requestkey.ParseNote(d.Note)
+	if err != nil {
+		return s, fmt.Errorf("the note %w", err)
 	}
 	if s.Wait, err = parseWait(d.Wait); err != nil {
 		return s, fmt.Errorf("wait is '%s': %w", d.Wait, err)
@@ -142,8 +147,8 @@ func (d *Directive) checkCombinations(s *requestlock.Settings) error {
 		return errors.New("'linger off' cancels a request that hold_until_answered would keep; remove one of them")
 	case d.FallbackLimit > 0 && input.Word(d.Unavailable) == "refuse":
 		return errors.New("fallback_limit lets requests pass while no server answers; remove it, or 'unavailable refuse'")
-	case d.Hash && !s.Key.Varies():
-		return errors.New("hash applies to values from the request, and the key has none; remove hash")
+	case d.Hash && d.HashOff, len(d.HashOnly) > 0 && (d.Hash || d.HashOff):
+		return errors.New("hash, hash_only and hash_off contradict each other; write only one of them")
 	case d.MaxBody > s.MaxBuffered:
 		return errors.New("max_body exceeds max_buffered, the limit for all bodies together; raise max_buffered")
 	case d.TLS != nil && len(d.Servers) == 0:

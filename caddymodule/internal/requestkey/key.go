@@ -3,9 +3,10 @@ package requestkey
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net/http"
-	"slices"
+	"net/url"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -16,6 +17,9 @@ import (
 
 // digestBytes is how much of a value's SHA-256 a key contains.
 const digestBytes = 16
+
+// ErrRepeated is the error of a request that has a header or a query parameter of the key more than once.
+var ErrRepeated = errors.New("the request repeats it")
 
 // Key returns the key of a request. If the key would be too long for the protocol, or if shorten is
 // set, its values are hashed. An error is a [caddyhttp.HandlerError].
@@ -30,6 +34,9 @@ func (t *Template) Key(r *http.Request, repl *caddy.Replacer, shorten bool) (str
 			return "", caddyhttp.Error(http.StatusInternalServerError,
 				fmt.Errorf("the lock's key needs {%s}, which no earlier handler has set", f.name))
 		}
+		if f.isRepeatedIn(r) {
+			return "", caddyhttp.Error(http.StatusBadRequest, fmt.Errorf("the lock's key needs one %s, but %w", f, ErrRepeated))
+		}
 		values[i] = caddy.ToString(value)
 		if f.isHost {
 			values[i] = canonicalHost(values[i])
@@ -41,13 +48,37 @@ func (t *Template) Key(r *http.Request, repl *caddy.Replacer, shorten bool) (str
 	}
 	key := t.join(values, appendValue)
 	fits := len(key) <= maxKey && !shorten
-	if fits || !slices.ContainsFunc(t.fields, field.isReadable) {
+	if fits || !t.HasReadableValue() {
 		return key, nil
 	}
 	return t.join(values, appendShortened), nil
 }
 
-func (f field) isReadable() bool { return !f.hashed }
+// isRepeatedIn reports whether the request has the field's header or query parameter more than once. Caddy would
+// join the values into a fresh key, while the back end reads only one of them.
+func (f field) isRepeatedIn(r *http.Request) bool {
+	switch {
+	case f.header == "X-Forwarded-For", f.header == "Forwarded":
+		return false // Each proxy on the way may add a line.
+	case f.header != "":
+		return len(r.Header[f.header]) > 1
+	case f.parameter != "":
+		return countParameter(r.URL.RawQuery, f.parameter) > 1
+	}
+	return false
+}
+
+// countParameter counts the values of a parameter. Unlike [url.ParseQuery], it includes malformed ones, which a
+// back end may accept.
+func countParameter(query, parameter string) (count int) {
+	for pair := range strings.SplitSeq(query, "&") {
+		escaped, _, _ := strings.Cut(pair, "=")
+		if name, _ := url.QueryUnescape(escaped); name == parameter {
+			count++
+		}
+	}
+	return count
+}
 
 // canonicalHost returns one spelling for all that reach a host: in lower case, and without a last dot. The host
 // may have a port.

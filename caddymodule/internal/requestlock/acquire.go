@@ -120,5 +120,9 @@ func (h *hold) send(ctx context.Context, options ...client.LockOption) (*client.
 
 // lockOptions adds the options that every acquire of the hold has.
 func (h *hold) lockOptions(options ...client.LockOption) []client.LockOption {
-	return append(options, client.Limit(h.limiter.Limit), client.WithLease(h.limiter.Lease), client.WithoutHolderLookup())
+	limit, lease := client.Limit(h.limiter.Limit), client.WithLease(h.limiter.Lease)
+	if h.note == "" {
+		return append(options, limit, lease, client.WithoutHolderLookup())
+	}
+	return append(options, limit, lease, client.WithoutHolderLookup(), client.WithNote(h.note))
 }

@@ -148,6 +148,7 @@ func (v *visit) resumeWait(h *hold) {
 		sameQueue := old.limiter.PerUpstream && old.key == h.key && old.limiter.servers == h.limiter.servers
 		if sameQueue && previous.queued && h.mayWait() {
 			h.waiter, old.waiter = old.waiter, nil
+			h.note = old.note // The waiter's places have this one.
 			old.exit()
 			previous.holds = slices.Delete(previous.holds, i, i+1)
 			previous.settleBodies()

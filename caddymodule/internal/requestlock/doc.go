@@ -30,4 +30,5 @@
 //  4. A client stays open, and the node that it uses keeps running, while a limiter or a request
 //     refers to it. So a reload drops no lock.
 //  5. A request that has queued never goes on in a configuration that Caddy has shut down.
+//  6. Each grant and each place has the note of the request that it serves.
 package requestlock

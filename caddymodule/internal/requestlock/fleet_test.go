@@ -52,6 +52,8 @@ type fleetOptions struct {
 	wait            time.Duration
 	// dynamic makes the requests look up their back ends.
 	dynamic bool
+	// notes gives each job its own note, which ends with the number of its visit.
+	notes bool
 }
 
 // config is the configuration of one process. Routes 0 and 1 follow one directive, and route 2 another.
@@ -117,10 +119,10 @@ func startCaddy(t *testing.T) {
 	t.Cleanup(func() { must(t, caddy.Stop()) })
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
+func must(tb testing.TB, err error) {
+	tb.Helper()
 	if err != nil {
-		t.Fatal(err)
+		tb.Fatal(err)
 	}
 }
 
@@ -203,14 +205,20 @@ func (f *fleet) cutOff(length time.Duration) {
 func (f *fleet) reload(process int) {
 	f.logf("process %d loads %v", process, f.listed)
 	ctx, cancel := context.WithCancel(context.Background())
-	key, err := requestkey.Parse("gpu", false)
+	key, err := requestkey.Parse("gpu", requestkey.Hashing{})
 	must(f.t, err)
+
+	var note *requestkey.Note
+	if f.notes {
+		note, err = requestkey.ParseNote("job {job}, visit {visit}")
+		must(f.t, err)
+	}
 
 	next := new(config)
 	var limiters []*Limiter
 	for _, routes := range []int{2, 1} {
 		l, err := New(caddy.Context{Context: ctx}, Settings{
-			Key: key, PerUpstream: true, Limit: cmp.Or(f.limit, 1), Wait: cmp.Or(f.wait, time.Minute), MaxQueue: f.maxQueue,
+			Key: key, Note: note, PerUpstream: true, Limit: cmp.Or(f.limit, 1), Wait: cmp.Or(f.wait, time.Minute), MaxQueue: f.maxQueue,
 			Lease: testLease, Linger: time.Hour, MaxRequests: 1000, Servers: Servers{Addrs: fmt.Sprint("127.0.0.1:", process+1)},
 		})
 		must(f.t, err)
@@ -323,6 +331,8 @@ func (j *job) ServeHTTP(w http.ResponseWriter, r *http.Request) error {
 		time.Sleep(j.login)
 	}
 
+	replacerOf(r).Set("job", j.id)
+	replacerOf(r).Set("visit", j.visits)
 	err := p.limiter.ServeHTTP(w, r, caddyhttp.HandlerFunc(func(w http.ResponseWriter, r *http.Request) error {
 		j.proxy(p, w, r.Clone(r.Context()))
 		return nil
@@ -357,6 +367,9 @@ func (j *job) proxy(p *Proxy, w http.ResponseWriter, r *http.Request) {
 			return
 		}
 
+		if f.notes {
+			j.wantOwnNote(visitOf(r).upstreamHold().lock)
+		}
 		attemptOf(r).connected.Store(true)
 		j.workAt(addr)
 		if len(j.failedAt) == j.failures {

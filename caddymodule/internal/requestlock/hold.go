@@ -19,6 +19,8 @@ type hold struct {
 	element *list.Element
 	request Request
 	arrived time.Time
+	// note goes with each acquire, unless it is empty.
+	note string
 
 	// Only the request's goroutine uses these fields.
 	client *sharedClient
@@ -51,6 +53,7 @@ type hold struct {
 // newHold adds a hold to the visit, which calls exit in the end.
 func (v *visit) newHold(l *Limiter, key string, r *http.Request) *hold {
 	h := &hold{usage: l.usage, limiter: l, visit: v, key: key, url: r.URL, request: describe(r), arrived: time.Now(), mayWaitFor: l.Wait}
+	h.note = l.noteOf(r)
 	v.holds = append(v.holds, h)
 	v.resumeWait(h)
 	return h

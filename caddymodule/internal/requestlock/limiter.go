@@ -2,6 +2,7 @@ package requestlock
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
 	"sync/atomic"
@@ -19,6 +20,8 @@ import (
 // Settings are the checked options of a directive, with their defaults applied.
 type Settings struct {
 	Key *requestkey.Template
+	// Note is nil if the requests have none.
+	Note *requestkey.Note
 	// Limit is the argument of client.Limit.
 	Limit int
 	// PerUpstream leaves the acquire to [Proxy.Select], which takes the key of one upstream.
@@ -122,11 +125,22 @@ func (l *Limiter) keyOf(r *http.Request, u *url.URL, shorten bool) (string, erro
 	}
 
 	key, err := l.Key.Key(r, replacerOf(r), shorten)
-	if err != nil && matched != nil { // The rewrite may have replaced the query too.
+	if isLacking(err) && matched != nil { // The rewrite may have replaced the query too.
 		u.RawQuery = matched.RawQuery
 		return l.Key.Key(r, replacerOf(r), shorten)
 	}
 	return key, err
+}
+
+// isLacking reports whether an error of keyOf means that the request lacks a value.
+func isLacking(err error) bool { return err != nil && !errors.Is(err, requestkey.ErrRepeated) }
+
+// noteOf returns the note of a request, or "".
+func (l *Limiter) noteOf(r *http.Request) string {
+	if l.Note == nil {
+		return ""
+	}
+	return l.Note.Text(replacerOf(r))
 }
 
 // isOutdated reports whether Caddy has shut down the handlers around the limiter.

@@ -22,7 +22,8 @@ type line struct {
 	// stopped has the requests that wait for running ones to end.
 	stopped queue
 	// forUpstream has the requests that wait for an upstream. The server decides which proxy gets a free one, and
-	// the proxy gives it to its oldest waiter. So neither a reload nor a retry changes the order of its requests.
+	// the proxy gives it to its oldest waiter. So neither a reload nor a retry changes the order of its requests,
+	// unless their notes differ.
 	forUpstream queue
 }
 

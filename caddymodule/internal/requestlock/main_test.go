@@ -44,7 +44,7 @@ func (g *rig) limiter(key string, change func(*Settings)) *Limiter {
 }
 
 func (g *rig) limiterWith(c *client.Client, key string, change func(*Settings)) *Limiter {
-	template, err := requestkey.Parse(key, false)
+	template, err := requestkey.Parse(key, requestkey.Hashing{})
 	if err != nil {
 		g.t.Fatal(err)
 	}

@@ -76,10 +76,11 @@ func (w *waiter) isExpected() bool {
 }
 
 // mayTake reports whether the request may have the upstream that a later one has won. Another reverse_proxy has its
-// own upstreams and health, so its grant only makes up for a lost place.
+// own upstreams and health, so its grant only makes up for a lost place. The note of a grant cannot change, so grants
+// and places pass only between requests with the same note.
 func (w *waiter) mayTake(key string, winner *waiter) bool {
 	switch c := w.choice; {
-	case c.limiter != winner.choice.limiter:
+	case c.limiter != winner.choice.limiter, w.hold.note != winner.hold.note:
 		return false
 	case c.proxy == winner.choice.proxy:
 		return c.suits(key)

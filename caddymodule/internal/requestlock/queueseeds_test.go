@@ -14,11 +14,18 @@ import (
 // A seed fixes the events and their times. The order of goroutines within one instant still varies, as does the
 // choice among equal back ends, so the checks hold for any of them.
 func TestQueueKeepsLimitOrderAndDeadlinesUnderRandomEvents(t *testing.T) {
+	runTrials(t, false)
+}
+
+func TestEachGrantHasItsOwnRequestsNoteUnderRandomEvents(t *testing.T) { runTrials(t, true) }
+
+func runTrials(t *testing.T, notes bool) {
 	startCaddy(t)
 	for seed := range effort.Of[uint64](20, 300) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			o := fleetOptions{limit: 1 + random.IntN(2), maxQueue: 4 * random.IntN(2), wait: 8 * time.Second, dynamic: random.IntN(3) == 0}
+			o.notes = notes
 			runFleet(t, o, "a b", func(f *fleet) { newTrial(f, random).run() })
 		})
 	}
@@ -157,7 +164,7 @@ func (tr *trial) checkWork(j *job) {
 }
 
 // checkOrder checks that a job has not taken a back end from an earlier one. The order holds within a
-// route. It holds across routes and processes unless jobs have had to queue again.
+// route. It holds across routes, processes and notes unless jobs have had to queue again.
 func (tr *trial) checkOrder(j *job, addr string) {
 	if tr.feelsCut(time.Now()) {
 		return
@@ -170,7 +177,7 @@ func (tr *trial) checkOrder(j *job, addr string) {
 		if tr.routes > 1 && hasChanged {
 			continue
 		}
-		if earlier.wants(addr) && (sameRoute || !requeues) {
+		if earlier.wants(addr) && ((sameRoute && !tr.notes) || !requeues) {
 			tr.errorf("order: job %d took %s before job %d", j.id, addr, earlier.id)
 		}
 	}

@@ -45,7 +45,7 @@ type cause struct {
 // causes is in order of precedence.
 var causes = []cause{
 	{"caller_left", is(errCallerLeft), statusCallerLeft, "The caller has left.", ""},
-	{"no_key", is(errNoKey), http.StatusBadRequest, "The request lacks a value by which it is limited.", ""},
+	{"no_key", is(errNoKey), http.StatusBadRequest, "The request lacks or repeats a value by which it is limited.", ""},
 	{"bad_body", is(errBadBody), http.StatusBadRequest, "The body of the request could not be read.", ""},
 	{"lost", is(client.ErrLost), http.StatusServiceUnavailable, "The request has lost its slot.", ""},
 	{"reloaded", is(errReloaded), http.StatusServiceUnavailable, "The server was reconfigured while the request waited.", ""},

@@ -158,7 +158,7 @@ func (v *visit) lock(l *Limiter, r *http.Request) (*hold, error) {
 
 	h := v.newHold(l, key, r)
 	switch {
-	case err != nil && isPreflight(r):
+	case isLacking(err) && isPreflight(r):
 		return h, nil
 	case err != nil:
 		return h, errors.Join(errNoKey, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/internal/campaign"
+	"github.com/caddylock/caddylock/internal/notetext"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -58,7 +59,7 @@ func addAcquireFlags(cmd *cobra.Command, defaultName string) *acquireFlags {
 	f.set.IntVar(&f.limit, "limit", 1, "share the key among at most `N` holders")
 	f.set.StringArrayVar(&f.and, "and", nil, "also acquire this `KEY`, all or none; may be repeated. --limit and --shared apply to every key")
 	f.addPoolFlags()
-	f.addNoteFlag()
+	f.set.StringVar(&f.note, "note", "", "`text` that tells others why you hold the lock; it is shortened to its first line and 512 bytes")
 	f.addMonitorFlag()
 	f.set.StringVar(&f.name, "name", "", "the holder's `name` for other clients and operators (or LOCK_NAME; default "+defaultName+")")
 	f.set.BoolVarP(&f.quiet, "quiet", "q", false, "do not report a wait, or that the key is held; other errors are still printed")
@@ -95,7 +96,7 @@ func (f *acquireFlags) check() error {
 	case strings.ContainsFunc(f.name, isLostInName):
 		return cli.UsageErrorf("--name is %q: the protocol carries only ASCII letters and digits in a name; spell it with those, and put any other text in --note", f.name)
 	}
-	f.note = fitNote(f.note)
+	f.note = notetext.Fit(f.note)
 	return f.checkPool()
 }
 

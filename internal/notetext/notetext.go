@@ -1,4 +1,5 @@
-package commands
+// Package notetext makes a lock's note of any text, for the command and the directive.
+package notetext
 
 import (
 	"strings"
@@ -6,13 +7,9 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
-func (f *acquireFlags) addNoteFlag() {
-	f.set.StringVar(&f.note, "note", "", "`text` that tells others why you hold the lock; it is shortened to its first line and 512 bytes")
-}
-
-// fitNote shortens text to a note that the server accepts. A note is often a commit's message, whose form
-// must not stop a deploy.
-func fitNote(text string) string {
+// Fit shortens text to a note that the server accepts. A note is often a commit's message or a part of a
+// request, whose form must not stop the work.
+func Fit(text string) string {
 	const ellipsis = "…"
 	text = strings.TrimSpace(strings.ToValidUTF8(text, "\uFFFD"))
 	if end := strings.IndexAny(text, "\r\n\x00"); end >= 0 {
