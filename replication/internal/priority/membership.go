@@ -1,6 +1,7 @@
 package priority
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/caddylock/caddylock/replication/config"
@@ -50,6 +51,9 @@ func (c *Controller) Reconfigure(cfg config.Cluster) {
 		c.WaitWhile(c.Env.Context, c.Env.Options().FailureTimeout, c.handoffUndecided)
 	}
 	gainsPeers := !c.hasPeers() && len(cfg.Peers) > 1
+	if mustRejoin {
+		c.rejoinedAs = cmp.Or(cfg.Advertise, c.config.Advertise)
+	}
 	c.config = cfg
 	c.Agreement.Configure(cfg)
 	for addr, failure := range c.dialErrors {

@@ -1,6 +1,7 @@
 package priority
 
 import (
+	"cmp"
 	"hash/fnv"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -203,11 +204,13 @@ func (c *Controller) demote(wasRival bool) {
 	c.DemoteTables()
 }
 
-// announceActive tells the clients that this node decides, if it does and they have a choice.
+// announceActive tells the clients that this node decides, if it does. Without peers it does so only after it
+// has rejoined, because that has detached their waiters.
 func (c *Controller) announceActive() {
 	decides := c.State.Mode() == service.Deciding
 	c.owesNotice = !decides
-	if c.hasPeers() && decides {
-		c.Clients.AnnounceActive(c.config.Advertise, c.Shards.Tokens.Generation())
+	if decides && (c.hasPeers() || c.rejoinedAs != "") {
+		c.Clients.AnnounceActive(cmp.Or(c.config.Advertise, c.rejoinedAs), c.Shards.Tokens.Generation())
+		c.rejoinedAs = ""
 	}
 }
