@@ -180,10 +180,14 @@ func TestRecordedFoldersStayValidThroughEveryCommand(t *testing.T) {
 	eachRelease(t, since("0.4"), func(t *testing.T, r *release) {
 		f := restoreFolder(t, r, "packaged")
 		f.validate()
-		for _, args := range []string{"add-team z", "remove-team y", "replace-token x", "add-node c", "renew-certs", "upgrade-folder"} {
+		for _, args := range []string{"add-team z", "remove-team y", "replace-token x", "add-node c", "remove-node a", "renew-certs", "upgrade-folder"} {
 			f.setUp(args)
 		}
 		f.validate()
+
+		single := restoreFolder(t, r, "packaged")
+		single.setUp("remove-node a")
+		single.validate()
 	})
 }
 

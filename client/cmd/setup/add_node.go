@@ -2,7 +2,6 @@ package setup
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -124,24 +123,4 @@ func (c *cluster) updatePeers() error {
 	}
 	c.writeSettings()
 	return nil
-}
-
-var modeLine = regexp.MustCompile(`(?m)^\s*replication\s+(\w+)`)
-
-// sizeText names the cluster's size and mode, and says if another would be better.
-func (c *cluster) sizeText() string {
-	mode := "async"
-	if line := modeLine.FindStringSubmatch(c.settings); line != nil {
-		mode = line[1]
-	}
-
-	size := len(c.nodes)
-	text := fmt.Sprintf("The cluster has %d nodes, in the mode %s.", size, mode)
-	switch {
-	case mode == "quorum" && size%2 == 0:
-		text += fmt.Sprintf("\nA quorum of %d survives no more failures than one of %d.", size, size-1)
-	case mode != "quorum" && size >= minQuorum:
-		text += "\nThat is enough for 'replication quorum', which you can set in " + settingsFile + " afterwards."
-	}
-	return text
 }

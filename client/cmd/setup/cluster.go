@@ -108,16 +108,20 @@ func (c *cluster) findNodes() (err error) {
 
 // writeSettings gives every node the current settings.
 func (c *cluster) writeSettings() {
-	if !c.sharesSettings {
-		for _, n := range c.nodes {
-			c.write(n.file(settingsFile), c.settings)
-		}
-		return
+	if c.sharesSettings {
+		c.write(settingsFile, c.settings)
 	}
-
-	c.write(settingsFile, c.settings)
 	for _, n := range c.nodes {
+		c.giveSettings(n)
+	}
+}
+
+// giveSettings puts the current settings into a node's folder.
+func (c *cluster) giveSettings(n node) {
+	if c.sharesSettings {
 		c.link(n.file(settingsFile), "../../"+settingsFile, c.settings)
+	} else {
+		c.write(n.file(settingsFile), c.settings)
 	}
 }
 

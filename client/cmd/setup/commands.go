@@ -15,7 +15,7 @@ import (
 func Commands(sys *cli.System) []*cobra.Command {
 	return []*cobra.Command{
 		newInit(sys), newDeploy(sys), newAddTeam(sys), newRemoveTeam(sys), newReplaceToken(sys),
-		newAddNode(sys), newRenewCerts(sys), newUpgradeFolder(sys),
+		newAddNode(sys), newRemoveNode(sys), newRenewCerts(sys), newUpgradeFolder(sys),
 	}
 }
 

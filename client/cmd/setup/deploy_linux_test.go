@@ -2,7 +2,9 @@ package setup
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
@@ -69,4 +71,25 @@ func TestDeployWithTheScriptOfAnEarlierFolderKeepsTheReplacedFile(t *testing.T) 
 	replaced, err := os.ReadFile(filepath.Join(target, settingsFile+"~"))
 	must(t, err)
 	wantParts(t, string(replaced), "client y")
+}
+
+// The test runs the script's checks, and none of its changes.
+func TestInstallTakesTheRestOfAPairOnlyOnItsOwnMachine(t *testing.T) {
+	tools := fakeMachines(t)
+	for _, name := range []string{"id", "getent", "caddy"} {
+		must(t, executable.Write(filepath.Join(tools, name), "#!/bin/sh\necho 0"))
+	}
+	d := newDesk(t, "init b:730 b", "remove-node b:730")
+	checks, _, _ := strings.Cut(d.files()["nodes/b/"+installFile], "# The first time")
+	d.write("nodes/b/"+installFile, strings.Replace(checks, "target=/etc/caddylock", "target=../../installed", 1))
+
+	for installed, isAccepted := range map[string]bool{"b:7301": true, "b:730": false, "a:7301": false} {
+		d.write("installed/"+identityFile, "advertise "+installed+"\n")
+		out, err := exec.Command("sh", filepath.Join(d.dir, "nodes/b", installFile)).CombinedOutput()
+		if isAccepted {
+			must(t, err)
+		} else {
+			wantParts(t, string(out), "this machine is the node "+installed)
+		}
+	}
 }

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
@@ -48,4 +49,31 @@ func modeText(chosen string, nodes int) string {
 	}
 	mode := defaultMode(nodes)
 	return fmt.Sprintf("Mode: %s, because it is the safest for %d nodes. --replication chooses another.\n%s\n", mode, nodes, modeEffects[mode])
+}
+
+// mode returns the value of replication in the settings, or the server's default.
+func (c *cluster) mode() string {
+	for line := range strings.Lines(c.settings) {
+		if isOption("replication")(line) {
+			return unquote(strings.Join(wordsOf(line)[1:], " "))
+		}
+	}
+	return "async"
+}
+
+// sizeText names the cluster's size and mode, and says if another would be better.
+func (c *cluster) sizeText() string {
+	size, mode := len(c.nodes), c.mode()
+	if size == 1 {
+		return "A single node remains.\nIt survives no failure: it keeps its locks across a restart, but grants nothing while it is down."
+	}
+
+	text := fmt.Sprintf("The cluster has %d nodes, in the mode %s.", size, mode)
+	switch {
+	case mode == "quorum" && size%2 == 0:
+		text += fmt.Sprintf("\nA quorum of %d survives no more failures than one of %d.", size, size-1)
+	case mode != "quorum" && size >= minQuorum:
+		text += "\nThat is enough for 'replication quorum', which you can set in " + settingsFile + " afterwards."
+	}
+	return text
 }

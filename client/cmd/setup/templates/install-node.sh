@@ -14,7 +14,7 @@ getent group caddylock >/dev/null || fail 'install the package caddylock first'
 server=$(command -v caddylock-server || command -v caddy) || fail 'install the package caddylock first'
 [ -f cluster.caddyfile ] || fail 'cluster.caddyfile is missing; copy the folder with a command that follows links, such as scp -r'
 installed=$(address_in $target)
-if [ -n "$installed" ] && [ "$installed" != "$(address_in .)" ]; then
+if [ -n "$installed" ] && [ "$installed" != "$(address_in .)" ] && ! grep -qwF "# The only node is $installed" cluster.caddyfile; then
 	fail "this machine is the node $installed, and the folder is for another; to change its address, stop it and delete $target/node.caddyfile first"
 fi
 
