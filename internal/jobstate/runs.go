@@ -59,8 +59,8 @@ func (e End) Result() string {
 	return e.Outcome.Result()
 }
 
-// Overrules reports whether e is the job's own report, and other is an end of the same run without one.
-func (e End) Overrules(other End) bool {
+// overrules reports whether e is the job's own report, and other is an end of the same run without one.
+func (e End) overrules(other End) bool {
 	return e.Token == other.Token && isReported(e.Outcome) && !isReported(other.Outcome)
 }
 
@@ -167,9 +167,9 @@ func laterGrant(a, b Grant) Grant {
 // laterEnd returns the end that counts by rules 7 and 8.
 func laterEnd(a, b End) End {
 	switch {
-	case a.Overrules(b):
+	case a.overrules(b):
 		return a
-	case b.Overrules(a):
+	case b.overrules(a):
 		return b
 	}
 

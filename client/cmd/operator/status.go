@@ -189,11 +189,9 @@ func semaphoreLines(locks []adminapi.Lock) string {
 	return text.String()
 }
 
-// keyCapacity describes the key limit and its source. Earlier releases do not report it.
+// keyCapacity describes the key limit and its source.
 func keyCapacity(s *adminapi.Status) string {
 	switch l := &s.Limits; l.KeysLimitedBy {
-	case "":
-		return ""
 	case adminapi.BoundMaxKeys:
 		return fmt.Sprintf("capacity: %d keys (%s)\n", l.Keys, l.KeysLimitedBy)
 	case adminapi.BoundStandbyMemory:

@@ -39,7 +39,7 @@ func sourceText(s *adminapi.Source) string {
 	return printable(text)
 }
 
-// modesText returns a line break and the modes in force. Earlier releases do not report them.
+// modesText returns a line break and the modes in force. A node reports none while its quorum starts or stops.
 func modesText(s *adminapi.Status) string {
 	if s.Journal.Mode == "" {
 		return ""

@@ -80,9 +80,6 @@ type MergeMessage struct {
 	// Preview marks tombstones that precede the grants, and are repeated after them.
 	Preview bool `json:"Preview,omitempty"`
 
-	// StartGeneration goes with a heartbeat. It is the generation that the sender had stored before
-	// it started. Release 0.4 needs it, and its heartbeats do not show that it is older.
-	StartGeneration uint64 `json:"Knew,omitempty"`
 	// MergesSaved goes with a heartbeat. It says that the sender is active and takes saved locks.
 	MergesSaved bool `json:"TakesUp,omitempty"`
 	// SavedGeneration announces that the following grants are saved locks with the lease floor, Downtime old.

@@ -41,9 +41,9 @@ var controlMessages = []struct {
 	{role.Message{}, `{}`},
 	{MergeMessage{Released: []Tombstone{{Token: 1, Key: []byte("k\xff")}, {}}}, `{"Released":[{"Token":1,"Key":"a/8="},{"Token":0,"Key":null}]}`},
 	{MergeMessage{Claimed: []Tombstone{{Token: 1, Key: []byte("k"), By: "team-a"}, {}}}, `{"Claimed":[{"Token":1,"Key":"aw==","By":"team-a"},{"Token":0,"Key":null}]}`},
-	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, MergeMessage: MergeMessage{StartGeneration: 1, MergesSaved: true}},
+	{ControlMessage{Message: role.Message{Heartbeat: &role.Heartbeat{}}, MergeMessage: MergeMessage{MergesSaved: true}},
 		`{"Heartbeat":{"Role":"","Generation":0,"Seen":0,"Position":{"Generation":0,"Number":0},` +
-			`"Peers":null,"Candidate":false},"Knew":1,"TakesUp":true}`},
+			`"Peers":null,"Candidate":false},"TakesUp":true}`},
 	{MergeMessage{SavedGeneration: 1, Downtime: 2}, `{"Stored":1,"Stopped":2}`},
 	{MergeMessage{Ended: &copies.Ended{Lineage: copies.Lineage{{Generation: 1, Partial: true}}, Tokens: copies.Spans{{First: 5, Last: 7}, {First: 10, Last: 10}}}},
 		`{"EndedLocks":{"Lineage":[{"Generation":1,"Partial":true}],"Tokens":[5,2,3,0]}}`},

@@ -25,7 +25,7 @@ func (c *Controller) send(addr string, message role.Message) {
 	}
 	if msg.Heartbeat != nil {
 		msg.Heartbeat = c.completeHeartbeat(*msg.Heartbeat, addr)
-		msg.StartGeneration, msg.MergesSaved = c.own.Generation, c.isActive()
+		msg.MergesSaved = c.isActive()
 		msg.Doubt, msg.Stalled = c.Store.Doubts.Current(), c.fitness.Stalled
 		msg.Copy = c.unsentCopy(l)
 		if msg.Heartbeat.Active == c.config.Advertise {

@@ -132,11 +132,10 @@ func (e *Engine) comparePriority(p *peerState) int {
 
 // compareRules returns a positive number if the peer has the last leader's access rules and this node
 // has not. It uses only what the nodes announce, so that all voters find the same order, and one of them
-// campaigns at once. An earlier release knows nothing of this order, so it is off while one is present.
+// campaigns at once.
 func (e *Engine) compareRules(p *peerState) int {
-	isEarlier := func(other *peerState) bool { return e.present(other) && other.status.OtherRules == nil }
 	switch own := e.hasOtherRules(); {
-	case p.status.OtherRules == nil, slices.ContainsFunc(e.peers, isEarlier), *p.status.OtherRules == own:
+	case p.status.OtherRules == own:
 		return 0
 	case own:
 		return 1

@@ -122,8 +122,6 @@ type host struct {
 	clockOrigin time.Duration
 	// rules are the access rules for the next start. They may be nil.
 	rules *access.Rules
-	// ignoresRules makes the host neither send nor read OtherRules, like an earlier release.
-	ignoresRules bool
 	// node is nil while the host is down.
 	node   *replication.Node
 	events peer.Handler
@@ -244,9 +242,6 @@ func (l *link) pump() {
 		for frame := range nodetest.Frames(pulled) {
 			if r, _ := l.decoder.Receive(frame); r.Message != nil && w.passes != nil && !w.passes(l.from, to, r) {
 				continue
-			}
-			if l.from.ignoresRules || to.ignoresRules {
-				frame = bytes.ReplaceAll(frame, []byte(`"OtherRules"`), []byte(`"NotKnownTo"`))
 			}
 			w.after(latency, func() { l.other.deliver(frame) })
 		}

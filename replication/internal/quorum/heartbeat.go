@@ -154,8 +154,9 @@ type raftStatus struct {
 	// Both are sent only once the cluster is formed, and never by earlier releases.
 	Members    []uint64 `json:"Members,omitempty"`
 	ListAgreed bool     `json:"ListAgreed,omitempty"`
-	// OtherRules is the result of the sender's hasOtherRules. It is nil from earlier releases.
-	OtherRules *bool `json:"OtherRules,omitempty"`
+	// OtherRules is the result of the sender's hasOtherRules. It is sent even if false, because release 0.17
+	// ignores the rules in elections while a peer omits it.
+	OtherRules bool `json:"OtherRules"`
 }
 
 // ownStatus returns this node's status without Term, Leader and Memory, which the caller adds.
@@ -163,7 +164,7 @@ func (e *Engine) ownStatus() *raftStatus {
 	id, state := e.raftLog.Identity(), e.raftLog.State()
 	s := &raftStatus{
 		Cluster: id.Cluster, Node: id.Node, LastIndex: e.raftLog.Last(), LastTerm: e.raftLog.LastTerm(),
-		Generation: state.Generation, Failing: e.diskFailing(), OtherRules: new(e.hasOtherRules()),
+		Generation: state.Generation, Failing: e.diskFailing(), OtherRules: e.hasOtherRules(),
 	}
 	var members []uint64
 	for _, m := range state.Members {

@@ -115,22 +115,27 @@ func TestLongestKeysReachAPeerInSmallHeartbeats(t *testing.T) {
 	}
 }
 
-func TestOlderPeerThatKeepsAnOverruledExpiryIsToldOnlyOnce(t *testing.T) {
+func TestPeerWithAnOverruledExpiryLearnsTheReportAndTheAnswersEnd(t *testing.T) {
 	for _, configured := range [][]string{nil, {"job"}} {
-		g, run := emptyGrants(), jobstate.Grant{Token: 1}
-		g.configure(configured, time.Unix(1, 0))
-		_, _ = g.declare(Declaration{Key: "job", Interval: 1}, time.Unix(1, 0))
-		g.Update("job", func(r *jobstate.Runs) { r.NoteEnd(run, 2000, jobstate.OutcomeExpired, false) })
-		var sent uint64
-		olderPeer := g.News(&sent)
-
-		g.Update("job", func(r *jobstate.Runs) { r.NoteEnd(run, 3000, wire.OutcomeOK, false) })
-		if got := g.News(&sent)[digest("job")].End.Result(); got != "ok" {
-			t.Errorf("configured %q: sent the result %q, want ok", configured, got)
+		g, peer, run := emptyGrants(), emptyGrants(), jobstate.Grant{Token: 1}
+		for _, node := range []*LastGrants{g, peer} {
+			node.configure(configured, time.Unix(1, 0))
+			_, _ = node.declare(Declaration{Key: "job", Interval: 1}, time.Unix(1, 0))
+			node.Update("job", func(r *jobstate.Runs) { r.NoteEnd(run, 2000, jobstate.OutcomeExpired, false) })
 		}
-		g.merge(olderPeer)
-		if news := g.News(&sent); news != nil {
-			t.Errorf("configured %q: answered with %+v", configured, news)
+		g.Update("job", func(r *jobstate.Runs) { r.NoteEnd(run, 3000, wire.OutcomeOK, false) })
+
+		var sent, peerSent uint64
+		for range 2 {
+			news, peerNews := g.News(&sent), peer.News(&peerSent)
+			g.merge(peerNews)
+			peer.merge(news)
+		}
+		if got := peer.known[digest("job")].End.Result(); got != "ok" {
+			t.Errorf("configured %q: the peer has the result %q, want ok", configured, got)
+		}
+		if news, peerNews := g.News(&sent), peer.News(&peerSent); news != nil || peerNews != nil {
+			t.Errorf("configured %q: the nodes still answer with %+v and %+v", configured, news, peerNews)
 		}
 	}
 }
