@@ -28,7 +28,8 @@
 //  2. A reader needs the segment of the snapshot's epoch and the next one. So the caller commits an
 //     epoch's snapshot before it rotates again.
 //  3. Every sector that a record reaches, and the one after it, was valid before. A disk writes a
-//     sector whole or not at all, so an invalid one is never a torn write.
+//     sector whole or not at all, so an invalid one is never a torn write. Only [Files.Lazy] gives that
+//     up, for the space that a segment has gained since its last sync.
 //  4. Only [Files.Discard] leaves a directory that counts as empty.
 //  5. Every version of the format stays readable. The magic has the version. The segments of version
 //     1 have no sectors, so damage at their end looks like a torn record.

@@ -127,6 +127,8 @@ type segmentLog struct {
 	// torn is the size of the parts of a record after them.
 	torn   int
 	damage error
+	// invalidAt is the offset of the invalid or missing sector that is the damage, or 0.
+	invalidAt int64
 }
 
 func (l *segmentLog) isEmpty() bool { return len(l.payloads) == 0 && l.torn == 0 && !l.sealed }
@@ -138,6 +140,9 @@ func (e epoch) readSectors(file []byte) (l segmentLog) {
 		var s sector
 		if s, l.damage = parseSector(rest); l.damage == nil && s.salt != e.salt() {
 			break
+		}
+		if l.damage != nil {
+			l.invalidAt = int64(len(file) - len(rest))
 		}
 		records, full = append(records, s.data...), l.damage == nil && len(s.data) == sectorCapacity
 	}

@@ -46,7 +46,7 @@ func (r *Recorder) Stalled() bool { return r.stale.Load() || r.hangs() }
 // hangs reports whether a write or a sync hangs, or a snapshot for which the next write has to wait.
 func (r *Recorder) hangs() bool {
 	awaitsSnapshot := r.overfull.Load() || r.unopened.Load()
-	return r.writeMu.hangs() || r.syncing.hangs() || (awaitsSnapshot && r.compaction.hangs())
+	return r.writeMu.hangs() || r.syncing.hangs() || r.manifest.saveMu.hangs() || (awaitsSnapshot && r.compaction.hangs())
 }
 
 // snapshotTime is how long a healthy disk may take for each lock of a snapshot.
@@ -62,6 +62,7 @@ func (r *Recorder) watchDisk() {
 
 	r.writeMu.watch(now, limit)
 	r.syncing.watch(now, limit)
+	r.manifest.saveMu.watch(now, limit)
 	r.compaction.watch(now, snapshotLimit)
 	if r.hangs() {
 		r.env.RepeatLog().Error("the disk does not answer: this node grants no locks", zap.String("event", "disk-stalled"), zap.String("directory", r.dir.Path("")))
@@ -75,6 +76,12 @@ func (r *Recorder) noteProgress() {
 	if waiter := r.onProgress.Load(); waiter != nil {
 		(*waiter)()
 	}
+}
+
+// noteManifestProgress is noteProgress for a call that saves the manifest.
+func (r *Recorder) noteManifestProgress() {
+	r.manifest.saveMu.progress()
+	r.noteProgress()
 }
 
 // hangWatch notices work that makes no progress. The work does not read a clock.

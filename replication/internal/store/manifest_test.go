@@ -64,6 +64,21 @@ func TestManifestOfAnOpenJournalStaysReadable(t *testing.T) {
 	}
 }
 
+func TestManifestWithTheLimitsOfALossStaysReadable(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]manifest{
+		`{"Locks":"incomplete","UnrecordedLease":30000000000}`: {Locks: locksIncomplete, UnrecordedLease: 30 * time.Second},
+		`{"Locks":"unsynced","SyncedSizes":[8192,4096]}`:       {Locks: locksUnsynced, SyncedSizes: journal.Sizes{8192, 4096}},
+	} {
+		if got, err := decodeManifest([]byte(manifestMagic + text)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, %v", got, err)
+		}
+		if got := string(want.encode()); got != manifestMagic+text {
+			t.Errorf("got %q, want %q", got, text)
+		}
+	}
+}
+
 // A node that later leaves the quorum would otherwise look for the peers of its earlier cluster.
 func TestJoiningAQuorumForgetsThePeersAlsoAfterARestart(t *testing.T) {
 	t.Parallel()

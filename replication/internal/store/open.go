@@ -95,7 +95,7 @@ func (s *Store) readDir(f *Found, dir journal.Dir, budget journal.Budget) error 
 	if h := journal.Hold(dir, manifestName); h != nil {
 		held = h
 	}
-	slots, err := f.read(WithProgress(held, s.Journal.noteProgress))
+	slots, err := f.read(WithProgress(held, s.Journal.noteManifestProgress))
 	if err != nil {
 		s.env.Log().Error("cannot read the journal: this node does not start; check the owner and permissions of its files",
 			zap.String("event", "journal-not-read"), zap.Error(err))

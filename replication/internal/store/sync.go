@@ -8,8 +8,8 @@ import (
 )
 
 // With journal on, only the reply to a decision about a long lease waits for the disk. So a power loss takes only
-// short leases, and the next start waits until they have expired. The sync runs beside the writes, so that it
-// delays no other reply.
+// short leases, and the next start waits until they have expired. The sync runs beside the writes, and so does a save
+// of the manifest that the lease needs, so that they delay no other reply.
 
 // maxUnsyncedLease is the longest lease that is not long. It bounds the wait after a power loss.
 const maxUnsyncedLease = time.Minute
@@ -29,23 +29,31 @@ func (r *Recorder) unsyncedLease() time.Duration {
 	return maxUnsyncedLease
 }
 
-// noteLongDecision raises longWrite. The caller holds the shard's mutex, and has recorded the decision. So a write
-// that is under way may still collect it, and otherwise the next one does.
-func (r *Recorder) noteLongDecision() {
+// noteLongDecision takes an effect about a long lease, and those after it. The caller holds the shard's mutex, and has
+// recorded the decision. So a write that is under way may still collect it, and otherwise the next one does.
+func (r *Recorder) noteLongDecision(effects []lockcore.Effect) {
 	if !r.syncsLong.Load() {
 		return
 	}
+
+	r.longest.mu.Lock()
+	defer r.longest.mu.Unlock()
 	write := r.begun.Load() + 1
-	for old := r.longWrite.Load(); write > old; old = r.longWrite.Load() {
-		r.longWrite.CompareAndSwap(old, write)
+	r.longWrite.Store(write)
+	r.longest.noteUnsynced(write, effects[0].Term)
+	if effects[len(effects)-1].Kind == lockcore.Cancelled {
+		r.cancelWrite.Store(write)
 	}
 }
 
 // SyncFor returns the number of the write that must be on the disk before the reply to an effect leaves, or 0. Call
-// it after NoteLeases. The reply to a cancel does not show whether the cancel has released a long lease.
+// it after NoteLeases.
 func (r *Recorder) SyncFor(e *lockcore.Effect) (write uint64) {
-	if concernsLongLease(e) || e.Kind == lockcore.Cancelled {
+	switch {
+	case concernsLongLease(e):
 		return r.longWrite.Load()
+	case e.Kind == lockcore.Cancelled: // It does not show whether this cancel, or its first copy, has released a long lease.
+		return r.cancelWrite.Load()
 	}
 	return 0
 }
@@ -53,7 +61,8 @@ func (r *Recorder) SyncFor(e *lockcore.Effect) (write uint64) {
 // Synced reports whether SyncUpTo would return at once.
 func (r *Recorder) Synced(write uint64) bool { return r.synced.Load() >= write }
 
-// SyncUpTo is like CommitUpTo, and also waits until the disk has the write. One sync serves all decisions so far.
+// SyncUpTo is like CommitUpTo, and also waits until the disk has the write, and the manifest covers its leases. One
+// sync serves all decisions so far.
 func (r *Recorder) SyncUpTo(write uint64) (ok bool) {
 	if r.Synced(write) {
 		return !r.stale.Load()
@@ -66,41 +75,81 @@ func (r *Recorder) SyncUpTo(write uint64) (ok bool) {
 		if !r.CommitUpTo(write) {
 			return false
 		}
-		r.syncFiles()
+		r.syncWrites(write)
 		r.synced.Store(write)
 	}
 	return !r.stale.Load()
 }
 
-// syncFiles puts the finished writes on the disk, or calls the journal incomplete. Files that are closed need
-// nothing, because one of the two has happened before. The caller holds syncMu.
-func (r *Recorder) syncFiles() {
-	run, pending := r.pendingSyncs()
+// syncWrites puts the writes up to the given one on the disk, and makes the manifest describe them. If that fails, it
+// calls the journal incomplete. Files that are closed need no sync, because one of the two has happened before. The
+// caller holds syncMu.
+func (r *Recorder) syncWrites(write uint64) {
+	run, sizes, pending := r.pendingSyncs()
+	err := r.runSyncs(pending)
+	hasGrown := false
+	r.inRun(run, func() {
+		if r.check(err) {
+			r.longest.noteSynced(write)
+			hasGrown = r.noteSyncedSizes(sizes)
+		}
+	})
+	if !hasGrown && !r.hasUnsavedLease() {
+		return
+	}
+
+	if err := r.saveLongestLease(); err != nil {
+		r.env.AwaitLock(&r.writeMu)
+		defer r.writeMu.Unlock()
+		if r.countsLeases() { // Otherwise the recorder has been closed meanwhile.
+			r.check(err)
+		}
+	}
+}
+
+func (r *Recorder) pendingSyncs() (run uint64, sizes journal.Sizes, pending []journal.PendingSync) {
+	r.env.AwaitLock(&r.writeMu)
+	defer r.writeMu.Unlock()
+	if r.filesRun == 0 {
+		return 0, sizes, nil
+	}
+	return r.filesRun, r.files.Sizes(), r.files.PendingSyncs()
+}
+
+func (r *Recorder) runSyncs(pending []journal.PendingSync) error {
 	for _, sync := range pending {
 		r.syncing.begin()
 		err := sync.Run()
 		r.syncing.end()
 		if err != nil {
-			r.failRun(run, err)
-			return
+			return err
 		}
 	}
+	return nil
 }
 
-func (r *Recorder) pendingSyncs() (run uint64, pending []journal.PendingSync) {
+// inRun calls f under writeMu, unless the files of the run have been closed.
+func (r *Recorder) inRun(run uint64, f func()) {
 	r.env.AwaitLock(&r.writeMu)
 	defer r.writeMu.Unlock()
-	if r.filesRun == 0 {
-		return 0, nil
+	if run != 0 && r.filesRun == run {
+		f()
 	}
-	return r.filesRun, r.files.PendingSyncs()
 }
 
-// failRun passes an error to check, unless the files of the run have been closed.
-func (r *Recorder) failRun(run uint64, err error) {
-	r.env.AwaitLock(&r.writeMu)
-	defer r.writeMu.Unlock()
-	if r.filesRun == run {
-		r.check(err)
+// noteSyncedSizes takes the sizes of the segments at their last sync, and reports whether the manifest on the disk has
+// others. The caller holds writeMu.
+//
+// A segment grows without a sync, so a power loss can leave its new space invalid. The next start can tell that from
+// damage to a long lease only because no reply about one leaves before the manifest's sizes include it.
+func (r *Recorder) noteSyncedSizes(sizes journal.Sizes) (unsaved bool) {
+	if !r.cached {
+		return false
 	}
+
+	now := r.files.Sizes() // A compaction may have trimmed them since.
+	sizes = journal.Sizes{min(sizes[0], now[0]), min(sizes[1], now[1])}
+	r.manifest.change(func(m *manifest) { m.SyncedSizes = sizes })
+	saved, _ := r.manifest.onDisk()
+	return saved.SyncedSizes != sizes
 }
