@@ -275,7 +275,7 @@ func TestDeployKeepsOnlyTheServiceThatItStartsWithSetsid(t *testing.T) {
 	t.Parallel()
 	r := newReader(t)
 	r.startServer()
-	r.install("app", "#!/bin/sh\necho $$ >pid; exec sleep 120")
+	r.install("app", "#!/bin/sh\necho $$ >pid; exec tail -f /dev/null")
 	start := r.block(deploysPage, "setsid")
 	const (
 		awaitApp = "until [ -s pid ]; do sleep 0.05; done\n"

@@ -29,7 +29,8 @@ ended. It renews the lease meanwhile, and exits with the command's code.
 
 The command gets LOCK_KEY and the fencing token LOCK_TOKEN. If the lock is lost, run
 terminates the command and exits with 79. If the command leaves processes behind, run
-terminates them after --grace and fails, so start a service with setsid.
+terminates them after --grace and fails. Pass --stop-helpers if they are only helpers,
+and start a service with setsid.
 
 ` + cli.ExitHelp + `
   caddylock help jobs        Signals, outages and the command's variables`
@@ -60,6 +61,7 @@ func newRun(sys *cli.System) *cobra.Command {
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.atMost, Minimum: time.Millisecond, Zero: "omit --at-most to run without a time limit"},
 		"at-most", "terminate the command after this time")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.grace}, "grace", "how long the command has between TERM and KILL")
+	cmd.Flags().BoolVar(&r.stopHelpers, "stop-helpers", false, "terminate processes left behind after --grace without failing")
 	cmd.Flags().BoolVar(&r.passSecrets, "pass-secrets", false, "give the command LOCK_ACCESS_TOKEN and LOCK_SECRET")
 	r.connection = addConnectionFlags(cmd, sys)
 	return cmd
@@ -73,6 +75,8 @@ type run struct {
 	grace, atLeast, atMost time.Duration
 	// token is the text of --token.
 	token string
+	// stopHelpers declares the processes that the command leaves behind to be helpers.
+	stopHelpers bool
 	// passSecrets keeps the access token and other secrets in the command's environment.
 	passSecrets bool
 	signals     chan os.Signal
@@ -198,6 +202,7 @@ func (r *run) newCommand(locks *client.Client, lock *client.MultiLock, keys []st
 	return &supervisor.Command{
 		Path: path, Args: argv, Environ: withLocks(environ, inOrder(lock, keys)),
 		Grace: r.grace, AtMost: r.atMost, Signals: r.signals, System: r.sys, Log: r.connection.logger(),
+		StopHelpers: r.stopHelpers, InPool: r.flags.isPool(),
 		Client: locks, ReleaseWithin: r.connection.patienceFor(max(releasePatience, r.flags.wait)),
 	}
 }

@@ -19,6 +19,10 @@ type Command struct {
 	Grace time.Duration
 	// AtMost limits how long the group may run. 0 means no limit.
 	AtMost time.Duration
+	// StopHelpers declares the leftovers to be helpers, so that a run does not fail when their grace ends.
+	StopHelpers bool
+	// InPool reports whether the keys are members of a pool.
+	InPool bool
 	// Client holds the lock. The caller must close it, which completes a release that is under way.
 	Client *client.Client
 	// ReleaseWithin limits how long a release waits for a server. The lease limits it too.

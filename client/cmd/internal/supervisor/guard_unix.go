@@ -11,11 +11,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// guardScript reads the ID of a group from descriptor 3, and kills that group if the input ends without a
-// second line. It outlasts the signals that a service manager sends to all processes of a job.
+// guardScript reads lines from descriptor 3. Each is the ID of the group to kill when the input ends, or
+// empty for none, or it dismisses the guard. The script outlasts the signals that a service manager sends
+// to all processes of a job.
 const guardScript = `trap '' HUP INT TERM
-read -r group <&3
-read -r dismissed <&3 && exit
+while read -r line <&3; do
+	[ "$line" != dismissed ] || exit 0
+	group=$line
+done
 [ -z "$group" ] || kill -s KILL -- "-$group" 2>/dev/null
 `
 
@@ -72,13 +75,20 @@ func (g guard) watch(group int) {
 	}
 }
 
-// dismiss ends the guard once there is no work, because the kernel may now reuse the group's ID. It reaps
-// the guard, which the first process of a container may never do.
+// forget makes the guard leave the watched group alone. It still sweeps.
+func (g guard) forget() {
+	if g.socket != nil {
+		_, _ = fmt.Fprintln(g.socket)
+	}
+}
+
+// dismiss ends the guard once there is no work. It reaps the guard, which the first process of a container
+// may never do.
 func (g guard) dismiss() {
 	if g.socket == nil {
 		return
 	}
-	_, err := fmt.Fprint(g.socket, "\n\n") // The first line is for a command that has not started.
+	_, err := fmt.Fprintln(g.socket, "dismissed")
 	_ = g.socket.Close()
 	if err == nil { // Otherwise the guard was killed, and its ID may belong to another process.
 		_, _ = syscall.Wait4(g.pid, nil, syscall.WUNTRACED, nil)

@@ -9,13 +9,20 @@ import (
 	"testing"
 )
 
-func TestGuardKillsTheGroupUnlessItIsDismissed(t *testing.T) {
+func TestGuardKillsTheGroupUnlessItIsDismissedOrHasForgottenIt(t *testing.T) {
 	t.Parallel()
 	wrapperDies := func(g guard) {
 		_ = g.socket.Close()
 		_, _ = syscall.Wait4(g.pid, nil, 0, nil)
 	}
-	for want, end := range map[syscall.Signal]func(guard){syscall.SIGKILL: wrapperDies, syscall.SIGTERM: guard.dismiss} {
+	for name, c := range map[string]struct {
+		end  func(guard)
+		want syscall.Signal
+	}{
+		"the wrapper dies": {wrapperDies, syscall.SIGKILL},
+		"dismissed":        {guard.dismiss, syscall.SIGTERM},
+		"forgotten":        {func(g guard) { g.forget(); wrapperDies(g) }, syscall.SIGTERM},
+	} {
 		g := startGuard(t.Name(), []*os.File{os.Stdin, os.Stdout, os.Stderr})
 		work := exec.CommandContext(t.Context(), "sleep", "60")
 		work.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -24,11 +31,11 @@ func TestGuardKillsTheGroupUnlessItIsDismissed(t *testing.T) {
 		}
 		g.watch(work.Process.Pid)
 
-		end(g)
+		c.end(g)
 		_ = work.Process.Signal(syscall.SIGTERM)
 		_ = work.Wait()
-		if got := work.ProcessState.Sys().(syscall.WaitStatus).Signal(); got != want {
-			t.Errorf("the work was %v, want %v", got, want)
+		if got := work.ProcessState.Sys().(syscall.WaitStatus).Signal(); got != c.want {
+			t.Errorf("%s: the work was %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package supervisor
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,16 @@ func init() {
 		sweep(run, name)
 		os.Exit(0)
 	}
+}
+
+// protectEnvironment keeps runVariable where the sweep can read it. Python's setproctitle would otherwise
+// overwrite the environment with the title. A value that the user has set stays.
+func protectEnvironment(environ []string) []string {
+	const keepEnvironment = "SPT_NOENV="
+	if slices.ContainsFunc(environ, func(entry string) bool { return strings.HasPrefix(entry, keepEnvironment) }) {
+		return environ
+	}
+	return append(environ, keepEnvironment+"1")
 }
 
 // prepareSweep adds to attr what the guard needs for the sweep, and returns the script's last line. The
@@ -53,24 +64,49 @@ func sweep(run, wrapperName string) {
 	}
 	wrapper.name = wrapperName
 
-	belongs := func(pid int) bool { return variableOf(pid, runVariable) == run }
-	workerSessions := make(map[int]bool)
+	workerSessions := make(map[int]bool) // They are remembered, because the worker may die before the rest.
 	deadline := time.Now().Add(killTimeout)
 	for idle := 0; idle < 2 && time.Now().Before(deadline); time.Sleep(pollInterval) {
 		idle++
-		for _, p := range listProcesses() {
-			if p.pid == p.session && belongs(p.pid) && !belongs(p.parent) {
-				if worker, _ := judgeOrphan(p, wrapper, true); worker {
-					workerSessions[p.session] = true
-				}
-			}
+		kill := func(p process) {
+			idle = 0
+			_ = unix.Kill(-p.pid, unix.SIGKILL) // The group that it leads may have members without the variable.
+			_ = unix.Kill(p.pid, unix.SIGKILL)
+		}
 
-			isStray := p.session == wrapper.session && belongs(p.pid)
-			if isStray || (workerSessions[p.session] && p.state != 'Z') {
-				idle = 0
-				_ = unix.Kill(-p.pid, unix.SIGKILL) // The group that it leads may have members without the variable.
-				_ = unix.Kill(p.pid, unix.SIGKILL)
+		table := tableOfRun(run, wrapper.session)
+		inspect(table, &wrapper)
+		for _, m := range classify(table, situation{wrapper: wrapper, stage: crashed}) {
+			switch {
+			case m.role == worker:
+				workerSessions[m.session] = true
+			case m.session == wrapper.session: // A branch is judged in a later round, when it has lost its parent.
+				kill(m.process)
+			}
+		}
+		for _, p := range table {
+			if workerSessions[p.session] && p.state != 'Z' {
+				kill(p)
 			}
 		}
 	}
+}
+
+// tableOfRun lists the processes, and finds the run's roots by runVariable. It omits the processes of
+// session that lack the variable. One of them may be the guard of a nested run, which must stay for its
+// own sweep.
+func tableOfRun(run string, session int) (table []process) {
+	belongs := func(pid int) bool { return variableOf(pid, runVariable) == run }
+	for _, p := range listProcesses() {
+		switch {
+		case p.session == session && !belongs(p.pid):
+			continue
+		case p.session == session:
+			p.root = !belongs(p.parent)
+		case p.session == p.pid:
+			p.root = belongs(p.pid) && !belongs(p.parent)
+		}
+		table = append(table, p)
+	}
+	return table
 }
