@@ -48,12 +48,13 @@ func wantValidWith(t *testing.T, config string, parts ...string) {
 func TestUncommentedExampleIsValid(t *testing.T) {
 	freshDirs(t)
 	t.Setenv("LOCK_SECRET", secretText)
+	t.Setenv("OPS_PASSWORD_HASH", "$2a$04$qRxOalY0rxG6QjB8KZztK.VYjOe9mzdOd3Ybi6Yuki4mxu/WqxPcu")
 	file, err := os.ReadFile("../caddyfile.example")
 	must(t, err)
 	config := uncomment(t, string(file),
-		"journal ", "advertise ", "replication ", ":7302 ", "lock-a.example.com ")
+		"journal ", "advertise ", "replication ", ":7302 ", "basic_auth ", "lock-a.example.com ")
 	wantValidWith(t, config, `"journal":"fsync"`, `"advertise":"lock-a.example.com:7302"`,
-		`"secret":["{env.LOCK_SECRET}"]`, `"peer_tls":{`, `"replication":"quorum"`, `":7302"`, `"lock_status"`)
+		`"secret":["{env.LOCK_SECRET}"]`, `"peer_tls":{`, `"replication":"quorum"`, `":7302"`, `"http_basic"`, `"lock_status"`)
 }
 
 func TestDefaultsOfTheReferenceAreValidTogether(t *testing.T) {

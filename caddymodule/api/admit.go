@@ -52,6 +52,9 @@ func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operat
 	return nil, errors.Join(failures...)
 }
 
+// stranger has the rights of a visitor without a login, under rules that let anonymous clients query all keys.
+var stranger = &access.Operator{Client: access.Client{Grants: []access.Grant{{Right: access.Look, Prefix: true}}}}
+
 // identifyWithoutOperators gives all rights to the sender of r, unless a stranger would get around the rules.
 func (h *Handler) identifyWithoutOperators(rules *access.Rules, r *http.Request) (*access.Operator, error) {
 	if rules == nil || h.config.IsStranger == nil || !h.config.IsStranger(r) {
@@ -59,11 +62,14 @@ func (h *Handler) identifyWithoutOperators(rules *access.Rules, r *http.Request)
 	}
 
 	anonymous := access.Operator{Client: *rules.Identify(new(access.Credentials))}
-	if anonymous.MayOnAllKeys(access.Query) {
-		return access.Administrator, nil
+	if !anonymous.MayOnAllKeys(access.Query) {
+		return nil, errors.New("the access rules hide keys from strangers, and the request has no login; " +
+			"put basic_auth before lock_status, or give lock_status the option 'admit clients'")
 	}
-	return nil, errors.New("the access rules hide keys from strangers, and the request has no login; put basic_auth before lock_status, " +
-		"give lock_status the option 'admit clients', or open the page at localhost on the node's own machine")
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		return nil, errors.New("under access rules a change requires a login, and the request has none; put basic_auth before lock_status")
+	}
+	return stranger, nil
 }
 
 func credentialsOf(r *http.Request) *access.Credentials {

@@ -57,6 +57,7 @@ func (h *Handler) serveEvents(v *view, w http.ResponseWriter, r *http.Request) e
 	defer watcher.Close()
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx holds the events back until its buffer is full.
 	if r.ProtoMajor == 1 {
 		w.Header().Set("Connection", "close") // The final write deadline prevents reuse.
 	}

@@ -35,6 +35,9 @@ func (s *server) follow(ctx context.Context, query string) <-chan adminapi.Event
 	if !resp.Close {
 		s.t.Error("connection is reusable despite its write deadline, want Connection: close")
 	}
+	if got := resp.Header.Get("X-Accel-Buffering"); got != "no" {
+		s.t.Errorf("X-Accel-Buffering is %q, want no, or nginx holds the events back", got)
+	}
 	events := make(chan adminapi.Event)
 	go func() {
 		defer close(events)

@@ -67,7 +67,8 @@ type Config struct {
 	// Admit says who may use the API. Default: the operators, or everyone if the rules define none.
 	Admit Admit
 	// IsStranger reports whether the sender of r is unknown. Where Admit's default admits everyone, a stranger
-	// is denied if the rules hide any key from anonymous clients. Default: no one is a stranger.
+	// can change nothing under access rules, and is denied if they hide any key from anonymous clients.
+	// Default: no one is a stranger.
 	IsStranger func(r *http.Request) bool
 }
 

@@ -17,8 +17,9 @@
 // # Security
 //
 // The page shows keys, clients and tokens, and without access rules a token is enough to release
-// a lock. Protect the route, for example with basic_auth. If the access rules define operators,
-// the login or client certificate must identify one, and that operator's rules apply.
+// a lock. Protect the route, for example with basic_auth. Under access rules, a visitor without a
+// login sees no hidden key and can change nothing. If the rules define operators, the login or client
+// certificate must identify one, and that operator's rules apply.
 //
 // The page defends itself against other web sites and against hostile keys and client IDs:
 //

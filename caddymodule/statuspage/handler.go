@@ -32,7 +32,8 @@ func init() {
 // Without access rules, every visitor sees all keys, holders and tokens, so protect the route.
 type Handler struct {
 	// Who has access. Default: the operators. If the access rules define none, it is every visitor that has
-	// logged in or is on this machine, and all others if anonymous clients may query all keys.
+	// logged in. The others may only look, and only if anonymous clients may query all keys. Without access
+	// rules, it is everyone.
 	Admit api.Admit `json:"admit,omitzero"`
 
 	// Allow visitors to force-release locks. Operators are limited to the keys that the access

@@ -1,6 +1,8 @@
 package statuspage
 
 import (
+	"net/http"
+	"strings"
 	"sync"
 
 	"github.com/caddyserver/caddy/v2"
@@ -9,6 +11,15 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/internal/logline"
 )
+
+// isStranger reports whether the site has not checked who sent r. The sender's address and the header Host
+// do not count, because a proxy on this machine gives them to anyone's request.
+func isStranger(r *http.Request) bool {
+	hasVerifiedCertificate := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
+	// forward_auth names no user. It is a reverse_proxy that passes a request on after a status of 2xx.
+	passedForwardAuth := strings.HasPrefix(placeholder(r, "http.reverse_proxy.status_code"), "2")
+	return !hasVerifiedCertificate && !passedForwardAuth && placeholder(r, "http.auth.user.id") == ""
+}
 
 // warnedListeners is the set of addresses that warnIfUnprotected has logged.
 var warnedListeners sync.Map
@@ -22,7 +33,7 @@ func warnIfUnprotected(ctx caddy.Context) {
 			continue
 		}
 		if _, warned := warnedListeners.LoadOrStore(addr.String(), true); !warned {
-			logline.Printable(ctx.Logger()).Warn("anyone who can open the status page can force-release locks, or hand off, unless the access rules define operators; add basic_auth before lock_status, or remove force_release and handoff",
+			logline.Printable(ctx.Logger()).Warn("anyone who can open the status page can force-release locks, or hand off, unless there are access rules; add basic_auth before lock_status, or remove force_release and handoff",
 				zap.String("event", "open-status-page"), zap.Stringer("listen", addr))
 		}
 	}

@@ -46,10 +46,6 @@ func visit(t *testing.T, url string, change func(*http.Request)) *httptest.Respo
 
 func fromAfar(r *http.Request) { r.RemoteAddr = "192.0.2.1:50000" }
 
-func withHeader(name, value string) func(*http.Request) {
-	return func(r *http.Request) { r.Header.Set(name, value) }
-}
-
 func withCertificate(verified bool) func(*http.Request) {
 	return func(r *http.Request) {
 		fromAfar(r)
@@ -63,7 +59,7 @@ func withCertificate(verified bool) func(*http.Request) {
 func wantAdmitted(t *testing.T, who string, w *httptest.ResponseRecorder, admitted bool) {
 	t.Helper()
 	body := w.Body.String()
-	refused := w.Code == http.StatusForbidden && strings.Contains(body, "basic_auth") && strings.Contains(body, "admit clients")
+	refused := w.Code == http.StatusForbidden && strings.Contains(body, "basic_auth") && strings.Contains(body, "admit clients") && !strings.Contains(body, "localhost")
 	if strings.Contains(body, "b/concealed") != admitted || refused == admitted {
 		t.Errorf("%s got %d %s, want the keys (%t) or else 403 with the remedy", who, w.Code, body, admitted)
 	}
@@ -71,29 +67,21 @@ func wantAdmitted(t *testing.T, who string, w *httptest.ResponseRecorder, admitt
 
 func TestBesideAccessRulesABarePageAdmitsNoStranger(t *testing.T) {
 	url := publicSite(t, teamRules, "lock_status")
-	for who, c := range map[string]struct {
-		change   func(*http.Request)
-		admitted bool
-	}{
-		"a local visitor":        {func(*http.Request) {}, true},
-		"a visitor of localhost": {func(r *http.Request) { r.Host, r.RemoteAddr = "localhost:8080", "[::1]:50000" }, true},
-		"a visitor of [::1]":     {func(r *http.Request) { r.Host, r.RemoteAddr = "[::1]", "[::1]:50000" }, true},
-		"a Unix socket":          {func(r *http.Request) { r.Host, r.RemoteAddr = "localhost", "@" }, true},
-		"a verified certificate": {withCertificate(true), true},
+	wantAdmitted(t, "a verified certificate", visit(t, url+"/keys", withCertificate(true)), true)
 
-		"a stranger":                   {fromAfar, false},
-		"a self-made certificate":      {withCertificate(false), false},
-		"a login that nothing checks":  {func(r *http.Request) { fromAfar(r); r.SetBasicAuth("ops", "night") }, false},
-		"a proxy with X-Forwarded-For": {withHeader("X-Forwarded-For", "127.0.0.1"), false},
-		"a proxy with Forwarded":       {withHeader("Forwarded", "for=192.0.2.1"), false},
-		"a proxy with X-Real-IP":       {withHeader("X-Real-IP", "192.0.2.1"), false},
-		"a proxy with Via":             {withHeader("Via", "1.1 proxy"), false},
-		"a proxy that keeps the name":  {func(r *http.Request) { r.Host = "locks.example.com" }, false},
-		"a proxy with HTTP/1.0":        {func(r *http.Request) { r.Proto, r.ProtoMinor = "HTTP/1.0", 0 }, false},
+	// A proxy on the node's machine can make any request look like the first four.
+	for who, change := range map[string]func(*http.Request){
+		"a visitor of 127.0.0.1":      func(*http.Request) {},
+		"a visitor of localhost":      func(r *http.Request) { r.Host, r.RemoteAddr = "localhost:8080", "[::1]:50000" },
+		"a visitor of [::1]":          func(r *http.Request) { r.Host, r.RemoteAddr = "[::1]", "[::1]:50000" },
+		"a Unix socket":               func(r *http.Request) { r.Host, r.RemoteAddr = "localhost", "@" },
+		"another machine":             fromAfar,
+		"a self-made certificate":     withCertificate(false),
+		"a login that nothing checks": func(r *http.Request) { r.SetBasicAuth("ops", "night") },
 	} {
-		wantAdmitted(t, who, visit(t, url+"/keys", c.change), c.admitted)
+		wantAdmitted(t, who, visit(t, url+"/keys", change), false)
 	}
-	for _, path := range []string{"/", "/status", "/keys/b/concealed", "/history", "/denials", "/pools"} {
+	for _, path := range []string{"/", "/status", "/keys/b/concealed", "/history", "/denials", "/pools", "/events"} {
 		wantAdmitted(t, "a stranger at "+path, visit(t, url+path, fromAfar), false)
 	}
 }
@@ -125,12 +113,29 @@ func TestVisitorThatPassedALoginIsNoStranger(t *testing.T) {
 	}
 }
 
-func TestRequestThroughALocalProxyIsNoLocalVisitor(t *testing.T) {
-	url := publicSite(t, teamRules, "handle_path /outer/* {\nreverse_proxy {http.request.hostport}\n}\nlock_status")
-	for path, want := range map[string]int{"/keys": http.StatusOK, "/outer/keys": http.StatusForbidden} {
-		if resp, body := request(t, http.MethodGet, url+path); resp.StatusCode != want {
-			t.Errorf("%s: got %d %s, want %d", path, resp.StatusCode, body, want)
+func TestUnderAccessRulesOnlyALoginChangesAnything(t *testing.T) {
+	const page = "lock_status {\nforce_release\nhandoff\n}\n"
+	locks, url := siteWith(t, "access {\nallow acquire *\nallow query *\n}", "handle_path /ops/* {\n"+logins+page+"}\n"+page)
+	lock := hold(t, locks, "deploy")
+
+	for path, method := range map[string]string{
+		forceReleasePath("deploy", lock): "DELETE", "/keys/deploy?through=18446744073709551615": "DELETE",
+		"/keys/deploy?waiter=0123456789ab": "DELETE", "/handoff": "POST", "/drain": "POST", "/recover": "POST",
+	} {
+		if resp, body := request(t, method, url+path); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "requires a login") {
+			t.Errorf("%s: got %d %s, want 403 for lack of a login", path, resp.StatusCode, body)
 		}
+	}
+	for path, want := range map[string]string{
+		"/": "<html", "/keys/deploy": `"may_force_release":false`, "/status": `"sees_all":true`, "/history": "records",
+	} {
+		if resp, body := request(t, http.MethodGet, url+path); resp.StatusCode != http.StatusOK || !strings.Contains(body, want) {
+			t.Errorf("%s: got %d %s, want %s", path, resp.StatusCode, body, want)
+		}
+	}
+
+	if status, body := (session{t, url + "/ops", "ops"}).request(http.MethodDelete, forceReleasePath("deploy", lock)); status != http.StatusOK {
+		t.Errorf("a login got %d %s, want the lock released", status, body)
 	}
 }
 

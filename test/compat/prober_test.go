@@ -74,8 +74,25 @@ func (p *prober) addSite(n *clustertest.Node, base string) string {
 		return base
 	}
 	p.active = n
-	return fmt.Sprintf("%s\nhttp://%s {\n\tlock_status {\n\t\tforce_release\n\t\thandoff\n\t}\n}\n", base, p.site)
+	return base + fmt.Sprintf(statusSite, p.site)
 }
+
+// statusSite checks a login if the request has one. The password is in siteLogin.
+const (
+	statusSite = `
+http://%s {
+	@login header Authorization *
+	basic_auth @login {
+		ops $2a$04$qRxOalY0rxG6QjB8KZztK.VYjOe9mzdOd3Ybi6Yuki4mxu/WqxPcu
+	}
+	lock_status {
+		force_release
+		handoff
+	}
+}
+`
+	siteLogin = "ops:night@"
+)
 
 func (p *prober) modules() {
 	out, err := p.active.Command("list-modules").Output()
@@ -269,14 +286,14 @@ func (p *prober) quorum() {
 // page records the responses of the status page.
 func (p *prober) page() {
 	for _, route := range []string{"/", "/status", "/keys", "/keys/held", "/contended", "/browse", "/usages", "/denials", "/links", "/history", "/pools"} {
-		got := fetch(p.t, http.MethodGet, p.site+route, "")
+		got := fetch(p.t, http.MethodGet, siteLogin+p.site+route, "")
 		got.want(p.t, http.StatusOK, "")
 		if route != "/" {
 			p.found.addJSON(p.t, "status page GET "+route, got.body)
 		}
 	}
 	for _, route := range []string{"/recover?dry_run=true", "/handoff?to=unknown:1"} {
-		p.found.addAnswer("status page POST "+route, fetch(p.t, http.MethodPost, p.site+route, ""))
+		p.found.addAnswer("status page POST "+route, fetch(p.t, http.MethodPost, siteLogin+p.site+route, ""))
 	}
 
 	remote := p.active.Command("lock", "ls")

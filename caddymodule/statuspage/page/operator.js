@@ -5,7 +5,8 @@ import { setChildren } from "./update.js";
 const line = find("#operator");
 
 /**
- * showOperator shows the operator's rights. An administrator has no operator entry.
+ * showOperator shows the operator's rights. An administrator has no operator entry, and a visitor without a login
+ * has no name.
  * @param {api.Operator} [operator]
  */
 export function showOperator(operator) {
@@ -15,7 +16,8 @@ export function showOperator(operator) {
 	}
 	const { name, allow, deny } = operator;
 	const seen = [...allow.look, ...allow.force_release.filter((key) => !allow.look.some((other) => includes(other, key)))];
-	setChildren(line, "Signed in as ", element("b", {}, name), " · can see ", ...keyList(seen, deny.look), " · can force-release ", ...keyList(allow.force_release, deny.force_release));
+	const who = name ? ["Signed in as ", element("b", {}, name)] : ["Not signed in"];
+	setChildren(line, ...who, " · can see ", ...keyList(seen, deny.look), " · can force-release ", ...keyList(allow.force_release, deny.force_release));
 }
 
 /**
