@@ -16,7 +16,11 @@ const rootModule = "github.com/caddylock/caddylock"
 
 var caddylock = &product{start: startCaddylock, connect: func(v *service, _ bool) (locker, error) {
 	c, err := v.dial(v.addrs[0])
-	return &lineLocker{conn: c}, err
+	l := &lineLocker{conn: c}
+	if v.longLeases {
+		l.head = lastingHead
+	}
+	return l, err
 }}
 
 // lockServer returns a single node with the given options.

@@ -34,6 +34,7 @@ var sections = []section{
 	{"busy", "all docs", (*suite).busy},
 	{"renewals", "all docs", (*suite).renewals},
 	{"servers", "all docs", (*suite).servers},
+	{"equal-safety", "all docs", (*suite).equalSafety},
 	{"one-core", "all docs", (*suite).oneCore},
 	{"memory", "all docs", (*suite).memory},
 	{"idle", "all docs", (*suite).idle},

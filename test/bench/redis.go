@@ -24,6 +24,9 @@ func redisWith(name string, args ...string) setup {
 // persistentRedis writes each change to a file before it replies, as caddylock does by default.
 var persistentRedis = redisWith("Redis, `appendonly yes`", "--appendonly", "yes")
 
+// syncedRedis also waits for the disk, so that a power loss takes no lock.
+var syncedRedis = redisWith("Redis, `appendfsync always`", "--appendonly", "yes", "--appendfsync", "always")
+
 // releaseScript deletes a key if its value is still the client's, as Redis's manual recommends.
 const releaseScript = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
 
@@ -81,13 +84,15 @@ type redisLocker struct {
 	contended bool
 	// wait makes each batch wait for both replicas.
 	wait bool
+	// longLeases is that of the setup.
+	longLeases bool
 	// releases holds the commands that release the last batch, and want the replies that are due.
 	releases, want []byte
 }
 
 func connectRedis(v *service, contended bool) (locker, error) {
 	c, err := v.dial(v.addrs[0])
-	return &redisLocker{conn: c, contended: contended, wait: v.replication == "sync"}, err
+	return &redisLocker{conn: c, contended: contended, wait: v.replication == "sync", longLeases: v.longLeases}, err
 }
 
 // offer makes a contended key a list with one element.
@@ -109,6 +114,10 @@ func randomValue() (value [22]byte) {
 
 func (l *redisLocker) acquire(keys []string) (token, error) {
 	l.out, l.releases, l.want = l.out[:0], l.releases[:0], l.want[:0]
+	millis := "30000"
+	if l.longLeases {
+		millis = "300000"
+	}
 	for _, key := range keys {
 		if l.contended {
 			l.out, l.releases = command(l.out, "BLPOP", key, "0"), command(l.releases, "RPUSH", key, "t")
@@ -117,7 +126,7 @@ func (l *redisLocker) acquire(keys []string) (token, error) {
 		}
 		value := randomValue()
 		l.out = bulk(bulk(append(l.out, "*6\r\n$3\r\nSET\r\n"...), key), value[:])
-		l.out = append(l.out, "$2\r\nNX\r\n$2\r\nPX\r\n$6\r\n300000\r\n"...)
+		l.out = bulk(append(l.out, "$2\r\nNX\r\n$2\r\nPX\r\n"...), millis)
 		l.releases = bulk(bulk(append(l.releases, evalHead...), key), value[:])
 		l.want = append(l.want, "+OK\r\n"...)
 	}

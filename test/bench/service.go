@@ -44,6 +44,8 @@ type setup struct {
 	// sites are the bodies of caddylock's HTTP sites.
 	sites  []string
 	useTLS bool
+	// longLeases makes the ordinary generator ask for leases of 5 minutes instead of 30 seconds.
+	longLeases bool
 	// core is the number of the only core that the processes get from their start, or "".
 	core string
 	// before selects the server of -against.

@@ -1,6 +1,10 @@
 package main
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/caddylock/caddylock/internal/load"
+)
 
 const (
 	ratesHeader   = "pairs per second (µs of CPU)"
@@ -31,7 +35,7 @@ func (s *suite) servers() {
 		)},
 		{single, "synced to disk", rowsOf(
 			lockServer("`journal fsync`", "journal fsync"),
-			redisWith("Redis, `appendfsync always`", "--appendonly", "yes", "--appendfsync", "always"),
+			syncedRedis,
 			setup{name: "etcd", product: etcd},
 		)},
 		{cluster, "replies leave at once", rowsOf(
@@ -46,18 +50,35 @@ func (s *suite) servers() {
 		)},
 	}
 
+	s.compareGroups(s.loads, groups...)
+	addLatencies(s.table("Latency", header(latencyHeader, s.loads)...), s.loads, plain[:2]...)
+}
+
+// equalSafety compares the default node with a Redis that also grants no held key after a power loss. The
+// node waits for the disk only with long leases. One key is left out, because BLPOP has no lease.
+func (s *suite) equalSafety() {
+	const title = "At equal safety"
+	short, long := rowsOf(lockServer("caddylock"), syncedRedis), rowsOf(lockServer("caddylock"), syncedRedis)
+	for _, r := range long {
+		r.name, r.longLeases = r.name+", 5 minutes", true
+	}
+	loads := slices.DeleteFunc(slices.Clone(s.loads), func(w load.Workload) bool { return w.Contended })
+	s.compareGroups(loads, group{title, "leases of 30 seconds", short}, group{title, "leases of 5 minutes", long})
+}
+
+// compareGroups lets the rows of all groups take turns, and adds their rates to the groups' tables.
+func (s *suite) compareGroups(loads []load.Workload, groups ...group) {
 	var all []*row
 	for _, g := range groups {
 		all = slices.Concat(all, g.rows)
 	}
-	s.compare(s.loads, all...)
+	s.compare(loads, all...)
 
 	for _, g := range groups {
-		t := s.table(g.table, header(ratesHeader, s.loads)...)
+		t := s.table(g.table, header(ratesHeader, loads)...)
 		t.heading(g.heading)
-		addRates(t, s.loads, g.rows...)
+		addRates(t, loads, g.rows...)
 	}
-	addLatencies(s.table("Latency", header(latencyHeader, s.loads)...), s.loads, plain[:2]...)
 }
 
 // oneCore measures servers that see a single core from their start, while the callers use other cores.
