@@ -18,6 +18,9 @@ var (
 	// ErrDiskHangs means that Shutdown has returned while the node still waits for its disk. No other
 	// node may use the directory in this process.
 	ErrDiskHangs = errors.New("the disk does not answer")
+	// ErrStandbyBehind means that Shutdown has ended an active node while no running standby had all its locks.
+	// The node must be started again, because only its files have them.
+	ErrStandbyBehind = engine.ErrStandbyBehind
 	// ErrTooManyConnections means that the connection limit is reached.
 	ErrTooManyConnections = session.ErrTooManyConnections
 

@@ -156,7 +156,8 @@ func (n *Node) Leaving() bool { return n.engine().Leaving() }
 
 // Shutdown stops the node. It hands off, or saves the locks for the next start if no other node has
 // them. Then it writes the pending replies and closes all connections, by force once ctx ends.
-// If the disk hangs, it returns [ErrDiskHangs] shortly after that. Later calls do nothing.
+// If the disk hangs, it returns [ErrDiskHangs] shortly after that. If a running standby
+// still lacks locks, it returns [ErrStandbyBehind]. Later calls do nothing.
 func (n *Node) Shutdown(ctx context.Context) error {
 	var first bool
 	done := make(chan error, 1)
@@ -204,24 +205,24 @@ func (n *Node) finishShutdown(ctx context.Context) error {
 	}
 	defer n.relaysIn.Close()
 
-	parting := n.engine().Stop()
+	parting, stopErr := n.engine().Stop()
 	if parting == nil {
 		n.engine().CloseLinks() // First, because the active node may be waiting for acknowledgements.
 		n.stopBackground()
 		n.sessions.Close(ctx)
-		return nil
+		return stopErr
 	}
 	defer n.engine().CloseLinks()
 	n.stopBackground()
 	if n.env.Simulated {
 		defer n.sessions.Close(ctx)
-		return n.store.Save(ctx, parting)
+		return errors.Join(stopErr, n.store.Save(ctx, parting))
 	}
 	// Concurrently, so that a hanging storage does not cost the clients their last replies.
 	saved := make(chan error, 1)
 	go func() { saved <- n.store.Save(ctx, parting) }()
 	n.sessions.Close(ctx)
-	return <-saved
+	return errors.Join(stopErr, <-saved)
 }
 
 // stopBackground answers the buffered requests, and ends the loops and the watchers.

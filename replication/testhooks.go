@@ -69,7 +69,7 @@ func (n *Node) Kill() {
 	defer n.lifecycleMu.Unlock()
 	if n.phase == running {
 		n.relaysIn.Close()
-		n.engine().Stop()
+		_, _ = n.engine().Stop()
 		n.stopBackground()
 		n.engine().CloseLinks()
 		n.store.Journal.Close()

@@ -31,7 +31,7 @@ type Observed struct {
 	Copy oplog.Position
 	// Seen is the greatest generation of any token issued or received.
 	Seen uint64
-	// StandsAside reports whether the node must not be a candidate, because it may lack the locks of any peer.
+	// StandsAside reports whether the node must not be a candidate, because it may lack the locks of a running peer.
 	StandsAside bool
 	// AwaitsPeers reports whether only absent peers can have the latest locks. A starting node then follows
 	// an active node, but does not become one. The caller bounds that time.
@@ -202,11 +202,13 @@ func (m *Machine) Unlisted() (addrs []string) {
 // Offered reports whether this node has a handoff offer and is still catching up to it.
 func (m *Machine) Offered() bool { return m.offered != nil && !m.ready }
 
-// ExpectsSuccessor reports whether a linked peer is catching up and may soon be able to take over.
+// ExpectsSuccessor reports whether a peer is catching up and may soon be able to take over. That includes a live
+// peer whose link has just broken, as it does when a standby acknowledges nothing for too long.
 func (m *Machine) ExpectsSuccessor() bool {
 	return slices.ContainsFunc(m.peers, func(p *peer) bool {
 		stopping := m.live(p) && p.last.Stopping
-		return p.linked && !m.silent(p) && !p.synced && !stopping
+		runs := m.live(p) || (p.linked && !m.silent(p))
+		return runs && !p.synced && !stopping
 	})
 }
 

@@ -10,7 +10,7 @@
 //	what is merged?                [Returning.Into], [Ended.Includes]
 //	who must pass on a copy?       [Peer.NeedsStandbyCopy], [Descent.LosesLocksTo]
 //	what stays unknown?            the events of [Standing] and [View]
-//	how long does a start wait?    [View.Wait]
+//	which peers are awaited?       [View.Awaited], [View.AwaitsFollowed]
 //	when may a journal go?         [Peer.ReplacesJournal]
 //
 // # Vocabulary

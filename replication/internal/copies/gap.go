@@ -87,7 +87,13 @@ type Copy struct {
 	Gap     Gap     `json:"Gap,omitzero"`
 	// Merges reports whether the node passes this copy's locks to the active node before it joins.
 	Merges bool `json:"Merges,omitempty"`
+	// RuledOut are the peers that were no standbys when this copy's node ended, so no start waits for them as its
+	// successors. A release before 0.18 names none.
+	RuledOut []string `json:"RuledOut,omitempty"`
 }
+
+// generation returns the last generation of a cluster that the copy has received, wholly or in part.
+func (c Copy) generation() uint64 { return max(c.Lineage.lastInCluster(), c.Gap.Have) }
 
 // has reports whether the copy reflects the decisions of a generation.
 func (c Copy) has(generation uint64) bool {

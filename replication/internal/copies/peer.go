@@ -7,6 +7,7 @@ type Peer struct {
 	Addr string
 	// Heard reports whether the peer has sent a heartbeat. The next fields come from the last one.
 	Heard    bool
+	Stopping bool
 	Position oplog.Position
 	Doubt    *Doubt
 	// Copy is a guess unless Described is set.

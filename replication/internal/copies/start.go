@@ -1,6 +1,9 @@
 package copies
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Files is what a starting node has concluded from its files.
 type Files struct {
@@ -16,8 +19,10 @@ type Files struct {
 	// Behind reports whether other nodes have gone on from the files, and GivenUp whether the node has
 	// removed its locks for that reason.
 	Behind, GivenUp bool
-	// HadStandby reports whether the files have locks from which a standby may have taken over.
+	// HadStandby reports whether a standby may have taken over from the locks of the files, even if there are none.
+	// Away are the peers that were down when the node was last active, and so were no standbys.
 	HadStandby bool
+	Away       []string
 
 	// Loss is nil unless the files lack decisions of this node. Alone then reports whether no peer has
 	// received those, and Reached is the value for [Gap.Reached].
@@ -62,6 +67,7 @@ func (s *Standing) Start(f Files) {
 
 	s.setGap(gap, f.Loss)
 	s.needsWitness = f.HadStandby && len(gap.Peers) > 0
+	s.away = f.Away
 }
 
 // peerWaitTimeouts is the number of failure timeouts in [LongestWait]. By default that is a minute, in which
@@ -74,13 +80,9 @@ func LongestWait(failureTimeout time.Duration) time.Duration {
 	return peerWaitTimeouts * failureTimeout
 }
 
-// successorWait is how long a node that has crashed with its locks waits for the standbys that may have
-// taken over. It covers processes that are started together.
-const successorWait = 4 * time.Second
-
-// Wait returns the absent peers that may have later locks than all running nodes, and for how long after its
-// start the node waits for them. soleIn is the generation in which it last had no standby, or 0.
-func (v *View) Wait(soleIn uint64, failureTimeout time.Duration) (absent []string, wait time.Duration) {
+// Awaited returns the absent peers that may have later locks than all running nodes. A starting node waits
+// [LongestWait] for them. soleIn is the generation in which it last had no standby, or 0.
+func (v *View) Awaited(soleIn uint64) []string {
 	all := v.Describe()
 	latest := all.Lineage.lastInCluster()
 	for _, p := range v.Linked {
@@ -89,17 +91,31 @@ func (v *View) Wait(soleIn uint64, failureTimeout time.Duration) (absent []strin
 			latest = max(latest, p.Copy.Lineage.lastInCluster())
 		}
 	}
-	absent = v.unheard(all.Gap, func(p *Peer) bool { return p.Heard }).Peers
+	absent := v.unheard(all.Gap, func(p *Peer) bool { return p.Heard })
 
 	// The cluster has gone on without a generation before the latest. And no peer has what a node has lost
 	// while it was alone.
 	lacksLatest := all.Gap.Missing != 0 && all.Gap.Missing >= latest
 	lostAlone := all.Gap.Lost && all.Gap.Missing == soleIn
-	switch {
-	case lacksLatest && !lostAlone:
-		return absent, LongestWait(failureTimeout)
-	case v.needsWitness:
-		return absent, min(successorWait, 2*failureTimeout)
+	if lacksLatest && !lostAlone {
+		return absent.Peers
 	}
-	return nil, 0
+
+	ruledOut := v.ruledOut()
+	return absent.without(func(addr string) bool { return slices.Contains(ruledOut, addr) }).Peers
+}
+
+// ruledOut returns the peers that have not taken over from the latest copy of the running nodes. That copy may
+// be a peer's, because the first node of the list need not have been the last active one.
+func (v *View) ruledOut() []string {
+	latest := v.Describe()
+	for _, p := range v.Linked {
+		switch generation := p.Copy.generation(); {
+		case generation > latest.generation():
+			latest = p.Copy
+		case generation == latest.generation():
+			latest.RuledOut = slices.Concat(latest.RuledOut, p.Copy.RuledOut)
+		}
+	}
+	return latest.RuledOut
 }

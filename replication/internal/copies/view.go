@@ -14,12 +14,16 @@ type View struct {
 	// Lineage describes the last complete copy in the node's tables. Saved describes the locks that it has
 	// yet to merge into them or to pass on, or is nil.
 	Lineage, Saved Lineage
+	// Position is how far the copy in its tables has got.
+	Position oplog.Position
 	// Starting reports whether the node has neither been active nor had the active node's copy.
 	Starting bool
 	// WasRival reports whether it has stepped down, and the active node still lacks its locks.
 	WasRival bool
 	// Followed is the last active node that it has known since it started or was active itself.
 	Followed Source
+	// Follows reports whether it still follows that node.
+	Follows bool
 	// Listed are the other nodes of the peers list, and Linked the peers to which it has links.
 	Listed []string
 	Linked []*Peer
@@ -29,6 +33,8 @@ type View struct {
 type Source struct {
 	Addr       string
 	Generation uint64
+	// StopsAt is the end of its log in its last heartbeat, if that has announced a planned stop. Otherwise it is zero.
+	StopsAt oplog.Position
 }
 
 // Describe describes the locks in the node's tables. The caller sets [Copy.Merges].
@@ -37,7 +43,14 @@ func (v *View) Describe() Copy {
 	if !gap.IsOpen() {
 		gap.Have = max(v.Lineage.lastInCluster(), v.Saved.lastInCluster())
 	}
-	return Copy{Lineage: v.Lineage, Gap: gap}
+	if v.wasLeftBehind() {
+		gap = gap.with(v.Followed.Addr).lacking(v.Followed.Generation)
+	}
+
+	if v.needsWitness {
+		return Copy{Lineage: v.Lineage, Gap: gap, RuledOut: v.away}
+	}
+	return Copy{Lineage: v.Lineage, Gap: gap, RuledOut: v.Listed}
 }
 
 // Compare narrows the gap by the copies of peers, whose locks this node has or is about to merge. A peer's
@@ -117,6 +130,8 @@ func (v *View) Promote(base oplog.Position) {
 	if source := v.unfinishedSource(base); source.Addr != "" {
 		cause = "this node took over before it had a complete copy of the locks"
 		gap = gap.with(source.Addr).lacking(source.Generation)
+	} else if v.wasLeftBehind() {
+		cause = "the active node stopped before this node had its last decisions"
 	}
 
 	report := v.NewDoubt(cause)
@@ -138,7 +153,7 @@ func (v *View) unfinishedSource(base oplog.Position) Source {
 
 	for _, p := range v.Linked {
 		if p.Heard && base.Generation < p.Position.Generation {
-			return Source{p.Addr, p.Position.Generation}
+			return Source{Addr: p.Addr, Generation: p.Position.Generation}
 		}
 	}
 	return Source{}

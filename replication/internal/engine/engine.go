@@ -66,8 +66,9 @@ type Engine interface {
 	Leaving() bool
 	// AwaitLeaving waits a limited time for Leaving to turn false.
 	AwaitLeaving(ctx context.Context)
-	// Stop ends all decisions. It describes the locks that the caller must save, or returns nil.
-	Stop() *store.Parting
+	// Stop ends all decisions. It describes the locks that the caller must save, or returns nil. The
+	// stop goes on after an error, which matches [ErrStandbyBehind].
+	Stop() (*store.Parting, error)
 	// CloseLinks closes the links to all peers, after Stop.
 	CloseLinks()
 	// CheckStopped verifies that no link or timer is left after CloseLinks.

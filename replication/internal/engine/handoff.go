@@ -10,6 +10,9 @@ import (
 	"github.com/caddylock/caddylock/replication/role"
 )
 
+// ErrStandbyBehind means that an active node has stopped while its running standbys lacked some of its decisions.
+var ErrStandbyBehind = errors.New("the node stopped before a standby had all locks")
+
 // MaxStopHandoff bounds one attempt to hand off during a stop.
 const MaxStopHandoff = time.Second
 

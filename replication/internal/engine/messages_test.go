@@ -56,9 +56,9 @@ var controlMessages = []struct {
 		`{"WantsQuorum":true,"InQuorum":true,"QuorumFormed":true,"Quorum":2,"EndedQuorum":1}`},
 	{ControlMessage{Secured: &oplog.Position{Generation: 1, Index: 2}, Copy: &copies.Copy{
 		Lineage: copies.Lineage{{Generation: 1, LogID: 2, Start: 9, Index: 3, Single: true, Seen: copies.Seen{Token: 4, Skipped: 6}}},
-		Gap:     copies.Gap{Peers: []string{"a"}, Missing: 7, Have: 5, Lost: true, Lease: 4}, Merges: true,
+		Gap:     copies.Gap{Peers: []string{"a"}, Missing: 7, Have: 5, Lost: true, Lease: 4}, Merges: true, RuledOut: []string{"b"},
 	}}, `{"Copy":{"Lineage":[{"Generation":1,"LogID":2,"Start":9,"Index":3,"Single":true,"Token":4,"Skipped":6}],` +
-		`"Gap":{"Peers":["a"],"Missing":7,"Have":5,"Lost":true,"Lease":4},"Merges":true},"Secured":{"Generation":1,"Number":2}}`},
+		`"Gap":{"Peers":["a"],"Missing":7,"Have":5,"Lost":true,"Lease":4},"Merges":true,"RuledOut":["b"]},"Secured":{"Generation":1,"Number":2}}`},
 	{ControlMessage{MergeMessage: MergeMessage{Grants: Renewals}}, `{"Grants":"renewals"}`},
 	{ControlMessage{Copy: &copies.Copy{Gap: copies.Gap{Reached: copies.Ancestor{Generation: 1}}}}, `{"Copy":{"Gap":{"Reached":{"Generation":1}}}}`},
 	{ControlMessage{Doubt: &copies.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2, Lasts: 3}, Stalled: true},

@@ -158,12 +158,17 @@ func (n *ClusterNode) Stop() {
 // StopWithin is like stop, with another limit.
 func (n *ClusterNode) StopWithin(limit time.Duration) {
 	n.T.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
-	defer cancel()
-	if err := n.Node.Shutdown(ctx); err != nil {
+	if err := n.TryStop(limit); err != nil {
 		n.T.Error(err)
 	}
-	n.close()
+}
+
+// TryStop is like StopWithin, but returns the error of the stop.
+func (n *ClusterNode) TryStop(limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	defer n.close()
+	return n.Node.Shutdown(ctx)
 }
 
 // Kill simulates a crash of the node.

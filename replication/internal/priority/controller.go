@@ -35,8 +35,9 @@ type Controller struct {
 
 	// machine is nil before Start, after Stop, and between Detach and Attach.
 	machine *role.Machine
-	// stopping reports whether a planned stop has begun.
-	stopping bool
+	// stopping reports whether a planned stop has begun, and stopBegan says when.
+	stopping  bool
+	stopBegan lockcore.Instant
 	// fitness is what the role machine was last told about this node.
 	fitness role.SelfChecked
 	// pending holds the event being applied, and those that it has caused.
@@ -152,7 +153,7 @@ func (c *Controller) observe() role.Observed {
 	awaitsPeers := c.awaitsPeers() || c.mayEnterQuorum()
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
-		StandsAside: c.standsAside, AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
+		StandsAside: c.standsAside || c.yieldsToWholeCopy(), AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
 		BeginsSlowly: c.isActive() && c.Store.Journal.BeginsSlowly(c.Shards.Tokens.Generation()),
 	}
 }
@@ -217,6 +218,7 @@ func (c *Controller) tick() {
 	c.retryJoin()
 	c.checkSync()
 	c.checkAlone()
+	c.checkAway()
 	c.announceSecured()
 	c.dropComparedPeers()
 	c.logWait()

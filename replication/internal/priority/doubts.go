@@ -13,8 +13,8 @@ import (
 // view returns what package copies needs to know of this node and its peers. Only judge keeps changes to it.
 func (c *Controller) view() *copies.View {
 	v := &copies.View{
-		Standing: new(c.Store.Doubts.Standing()), Lineage: c.lineage,
-		Starting: !c.startup.joined, WasRival: c.owesGrants, Followed: c.followed, Listed: c.otherPeers(),
+		Standing: new(c.Store.Doubts.Standing()), Lineage: c.lineage, Position: c.Receiver.Position(),
+		Starting: !c.startup.joined, WasRival: c.owesGrants, Followed: c.followed, Follows: c.following() != "", Listed: c.otherPeers(),
 	}
 	if c.own.Saved != nil {
 		v.Saved = c.own.Lineage
@@ -48,7 +48,7 @@ func (c *Controller) unsentCopy(l *link) *copies.Copy {
 // heardCopy takes what a heartbeat says about the peer's locks, before the role machine gets it.
 func (c *Controller) heardCopy(l *link, msg *engine.ControlMessage) {
 	p, h := &l.peer, msg.Heartbeat
-	p.Position, p.Doubt, p.Secured = h.Position, msg.Doubt, msg.Secured
+	p.Position, p.Stopping, p.Doubt, p.Secured = h.Position, h.Stopping, msg.Doubt, msg.Secured
 	if msg.Copy != nil {
 		p.Copy, p.Described = *msg.Copy, true
 	}

@@ -14,7 +14,7 @@ import (
 // redirect sends the clients to the active node.
 func (c *Controller) redirect(addr string, generation uint64) {
 	c.followed = copies.Source{Addr: addr, Generation: generation}
-	c.wait.ended = false
+	c.wait.ended, c.wait.logged = false, ""
 	clear(c.formerDials)
 	c.setService(service.Status{Mode: service.Redirecting, Active: addr, Generation: generation})
 	c.Clients.AnnounceActive(addr, generation)
@@ -44,6 +44,9 @@ func (c *Controller) join(addr string, generation uint64) {
 
 // heardActive is called after each heartbeat of the followed node.
 func (c *Controller) heardActive(l *link) {
+	if l.peer.Stopping {
+		c.followed.StopsAt, c.wait.stopHeardAt = l.peer.Position, c.Env.Now()
+	}
 	if l.joinDue {
 		c.join(l.Addr(), c.machine.Generation())
 	}
@@ -139,6 +142,7 @@ func (c copyListener) FetchEnded(addr string, complete bool) {
 func (c copyListener) FollowerInSync(addr string) {
 	delete(c.lostStandbys, addr)
 	c.checkAlone()
+	c.checkAway()
 	c.step(role.SyncChanged{Peer: addr, InSync: true})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -38,6 +39,7 @@ func (w *wiring) start(t *testing.T, size, slow int) []*hosttest.ClusterNode {
 		w.slowNode = nodes[slow].Addr
 	}
 	for _, n := range nodes {
+		n.Journal = new(memdisk.Dir)
 		dial := n.Dial
 		n.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
 			far, err := dial(ctx, addr)
@@ -110,6 +112,16 @@ func (p *pipeline) run(length time.Duration) {
 	}
 }
 
+// lostAt counts the granted keys that a node does not hold.
+func (p *pipeline) lostAt(n *hosttest.ClusterNode) (lost int) {
+	for _, key := range p.granted {
+		if lock, _, _ := n.Node.Lock(key); lock.Token == 0 {
+			lost++
+		}
+	}
+	return lost
+}
+
 func TestPlannedStopOnASlowLinkKeepsEveryAnsweredGrant(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -133,13 +145,7 @@ func TestPlannedStopOnASlowLinkKeepsEveryAnsweredGrant(t *testing.T) {
 			running.Wait()
 			nodes[1].AwaitStatus("the standby has taken over", func(replication.Status) bool { return nodes[1].Node.Serving() })
 
-			lost := 0
-			for _, key := range load.granted {
-				if lock, _, _ := nodes[1].Node.Lock(key); lock.Token == 0 {
-					lost++
-				}
-			}
-			if lost > 0 || len(load.granted) < 1000 {
+			if lost := load.lostAt(nodes[1]); lost > 0 || len(load.granted) < 1000 {
 				t.Errorf("%d of %d answered grants are lost, want none of at least 1000", lost, len(load.granted))
 			}
 		})

@@ -1,6 +1,7 @@
 package priority
 
 import (
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -218,6 +219,14 @@ func (c *Controller) checkAlone() {
 		place.Index = acked
 		c.own.reached = acked
 		c.Store.SetReached(place)
+	}
+}
+
+// checkAway records which peers of the active node are down. They cannot take over if it crashes, so its next
+// start does not wait for them.
+func (c *Controller) checkAway() {
+	if c.tables == promoted {
+		c.Store.SetAway(slices.DeleteFunc(c.otherPeers(), func(addr string) bool { return c.machine.Live(addr) || c.machine.ReachedByOthers(addr) }))
 	}
 }
 

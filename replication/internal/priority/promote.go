@@ -122,6 +122,7 @@ func (c *Controller) openTables(afterOutage bool) {
 		c.Shards.ProlongLeases()
 		c.checkAlone()
 	}
+	c.checkAway()
 	c.mergeOwnCopy()
 	c.Store.Journal.Begin()
 

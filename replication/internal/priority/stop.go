@@ -1,8 +1,11 @@
 package priority
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -17,7 +20,7 @@ import (
 func (c *Controller) BeginStop() {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	c.stopping = true
+	c.stopping, c.stopBegan = true, cmp.Or(c.stopBegan, c.Env.Now())
 	c.Sender.BeginStop()
 	c.step(role.StopRequested{Within: min(engine.MaxStopHandoff, c.Env.Options().FailureTimeout)})
 }
@@ -49,12 +52,12 @@ func (c *Controller) AwaitLeaving(ctx context.Context) {
 }
 
 // Stop implements [engine.Engine].
-func (c *Controller) Stop() *store.Parting {
+func (c *Controller) Stop() (*store.Parting, error) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
 	c.RefuseRequests()
 	if c.machine == nil {
-		return nil
+		return nil, nil
 	}
 
 	c.Shards.Suspend()
@@ -68,9 +71,56 @@ func (c *Controller) Stop() *store.Parting {
 		c.Env.Log().Warn("stopping during a merge: the other node may grant held keys until this node is started again", zap.String("event", "unmerged-stored"))
 	}
 
-	parting := c.parting()
-	c.finalHeartbeat, c.machine = c.machine.FinalHeartbeat(), nil
-	return parting
+	parting, behind := c.parting(), c.leftBehind()
+	c.finalHeartbeat = c.machine.FinalHeartbeat()
+	err := c.reportLeftBehind(behind)
+	c.machine = nil
+	return parting, err
+}
+
+// leftBehind returns the running peers of an active node that stops as planned, if none is known to have its
+// whole log. One is enough, because the others leave the active role to it.
+//
+// A peer runs if it was live when the stop began, so a standby that is down for good fails no stop.
+func (c *Controller) leftBehind() (addrs []string) {
+	if !c.stopping || !c.isActive() {
+		return nil
+	}
+
+	end := c.Sender.Position()
+	for _, addr := range c.otherPeers() {
+		l, info := c.links[addr], c.machine.PeerInfo(addr)
+		runs := c.machine.MayRun(addr) && info.Heard.Add(c.Env.Options().FailureTimeout) > c.stopBegan
+		isNoStandby := l != nil && (l.mode.InQuorum || l.agreement.TooOld)
+		hasAcknowledged := l != nil && c.Sender.HasWholeLog(l.Link)
+		switch {
+		case !runs, isNoStandby:
+		case hasAcknowledged, !info.Position.Before(end):
+			return nil
+		default:
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
+// reportLeftBehind tells those peers where the log ends, so that they wait for this node. That may not arrive
+// either, so it also returns an error, unless no lock is held.
+func (c *Controller) reportLeftBehind(addrs []string) error {
+	if len(addrs) == 0 {
+		return nil
+	}
+
+	c.finalHeartbeat.Position = c.Sender.Position() // The machine observed it before the last decisions.
+	for _, addr := range addrs {
+		c.send(addr, role.Message{Heartbeat: c.finalHeartbeat})
+	}
+	if c.Shards.Stats().Holders == 0 {
+		return nil
+	}
+	c.Env.Log().Error("stopping before a standby has all locks: it may grant held keys; start this node again at once",
+		zap.String("event", "standby-left-behind"), zap.Strings("peers", addrs))
+	return fmt.Errorf("%w: %s", engine.ErrStandbyBehind, strings.Join(addrs, ", "))
 }
 
 // parting describes the tables if they may be the best copy that is left, and otherwise returns nil.

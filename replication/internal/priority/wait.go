@@ -17,7 +17,7 @@ import (
 // A node that knows no active node waits for some peers before it becomes one. An operator can end each wait.
 //
 //	the peer                           a member waits        a new node waits
-//	may have later locks               see copies.View.Wait  the same
+//	may have later locks               LongestWait           the same
 //	rejects the handshake              until it accepts      the same
 //	has a name that does not resolve   no longer than usual  until it does; LongestWait once it has met a peer
 //	does not list this node            until it does         the same
@@ -30,6 +30,8 @@ import (
 type peerWait struct {
 	// began is when the role machine started.
 	began lockcore.Instant
+	// stopHeardAt is when the followed node last said that it is stopping.
+	stopHeardAt lockcore.Instant
 	// metAt is when the first heartbeat of any peer arrived, or 0.
 	metAt lockcore.Instant
 	// settled reports whether the node has been active since, or has followed a linked node and has no former
@@ -61,6 +63,7 @@ type waitKind uint8
 
 const (
 	forAbsent waitKind = iota
+	forStopped
 	forRejecting
 	forLeftOut
 	forLeftOutAndGone
@@ -71,6 +74,10 @@ var waitTexts = [...]struct{ advice, cause string }{
 	forAbsent: {
 		"to serve without their locks, run 'caddylock recover'",
 		"the latest locks may be on a node that is absent: ",
+	},
+	forStopped: {
+		"start that node again; to serve without its last grants, run 'caddylock recover'",
+		"the last grants are on a node that has stopped: ",
 	},
 	forRejecting: {
 		"correct the cause that its log names; use 'caddylock recover' only if no peer serves clients",
@@ -92,38 +99,62 @@ func (c *Controller) waitLeft(wait time.Duration) time.Duration {
 	return c.wait.began.Add(wait).Until(c.Env.Now())
 }
 
-// awaitedUnlinked returns the wait of a starting node for the peers that it does not list or cannot reach.
+// longestWaitLeft returns the rest of a wait for absent peers that began at since.
+func (c *Controller) longestWaitLeft(since lockcore.Instant) time.Duration {
+	return since.Add(copies.LongestWait(c.Env.Options().FailureTimeout)).Until(c.Env.Now())
+}
+
+// awaitedUnlinked returns the wait of a node for the peers that it does not list or cannot reach.
 func (c *Controller) awaitedUnlinked() awaited {
 	if wait := c.awaitedFormer(); len(wait.peers) > 0 {
 		return wait
 	}
 
-	// The crash of a followed node is a failover. But a node that stops before it has sent its copy saves its
-	// locks, so it counts as absent.
-	failsOver := c.followed.Addr != "" && !c.machine.PeerInfo(c.followed.Addr).Stopping
-	if c.startup.joined || failsOver || c.wait.ended {
+	switch {
+	case c.wait.ended:
+		return awaited{}
+	case c.followed.Addr != "":
+		return c.awaitedFollowed()
+	case c.startup.joined:
 		return awaited{}
 	}
-	view := c.view()
-	view.Linked = slices.DeleteFunc(view.Linked, func(p *copies.Peer) bool { return p.Addr == c.followed.Addr })
 
 	var soleIn uint64
 	if c.own.Sole {
 		soleIn = c.own.Generation
 	}
-	absent, wait := view.Wait(soleIn, c.Env.Options().FailureTimeout)
-	if left := c.waitLeft(wait); len(absent) > 0 && left > 0 {
+	absent, left := c.view().Awaited(soleIn), c.longestWaitLeft(c.wait.began)
+	if len(absent) > 0 && left > 0 {
 		return awaited{peers: absent, reason: "it may lack the latest locks", left: left}
 	}
 
 	unresolved := awaited{reason: "it is new and cannot resolve the names of its peers"}
 	if c.wait.metAt != 0 {
-		unresolved.left = c.wait.metAt.Add(copies.LongestWait(c.Env.Options().FailureTimeout)).Until(c.Env.Now())
+		unresolved.left = c.longestWaitLeft(c.wait.metAt)
 	}
 	if c.own.Generation == 0 && (c.wait.metAt == 0 || unresolved.left > 0) {
 		unresolved.peers = slices.DeleteFunc(c.otherPeers(), func(addr string) bool { return c.dialErrors[addr].why != peer.Unresolved })
 	}
 	return unresolved
+}
+
+// awaitedFollowed returns the wait of a standby for a node that has stopped without passing on all its locks. If
+// that node has crashed instead, the standby takes over at once.
+func (c *Controller) awaitedFollowed() awaited {
+	if c.followed.StopsAt.Generation == 0 {
+		return awaited{} // Nearly every step of a standby ends here, and needs no view.
+	}
+
+	left := c.longestWaitLeft(max(c.wait.began, c.wait.stopHeardAt))
+	if left <= 0 || !c.view().AwaitsFollowed() {
+		return awaited{}
+	}
+	return awaited{peers: []string{c.followed.Addr}, reason: "it lacks the last decisions of a node that has stopped", left: left, kind: forStopped}
+}
+
+// yieldsToWholeCopy reports whether this node leaves the active role to a peer during that wait.
+func (c *Controller) yieldsToWholeCopy() bool {
+	return !c.wait.ended && len(c.awaitedFollowed().peers) > 0 && c.view().YieldsToWholeCopy()
 }
 
 // awaitsPeers reports whether absent peers keep this node from becoming active. A lookup that gets no answer
@@ -139,7 +170,10 @@ func (c *Controller) awaitsPeers() bool {
 // awaitedPeers returns the wait that keeps this node from becoming active.
 func (c *Controller) awaitedPeers() awaited {
 	rejecting := c.machine.HeldBackBy()
-	if len(rejecting) == 0 || c.machine.Following() != "" {
+	switch {
+	case c.machine.Following() != "":
+		return c.awaitedFormer() // The followed node may still pass on all its locks.
+	case len(rejecting) == 0:
 		return c.awaitedUnlinked()
 	}
 	return awaited{peers: rejecting, reason: "its handshake with a peer that may be active has failed", kind: forRejecting}
@@ -167,8 +201,8 @@ func (c *Controller) logWait() {
 	if c.waitLeft(c.Env.Options().FailureTimeout) > 0 {
 		return
 	}
-	wait := c.awaitedUnlinked()
-	if len(wait.peers) == 0 || wait.reason == c.wait.logged {
+	wait := c.awaitedPeers()
+	if len(wait.peers) == 0 || wait.kind == forRejecting || wait.reason == c.wait.logged {
 		return
 	}
 

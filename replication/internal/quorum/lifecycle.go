@@ -106,7 +106,7 @@ func (e *Engine) AwaitLeaving(ctx context.Context) {
 
 // Stop stops the engine, so that the node decides nothing more. It always returns nil, because the
 // journal already has the locks.
-func (e *Engine) Stop() *store.Parting {
+func (e *Engine) Stop() (*store.Parting, error) {
 	e.Mu.Lock()
 	e.RefuseRequests()
 	if e.lead != nil {
@@ -120,7 +120,7 @@ func (e *Engine) Stop() *store.Parting {
 	if wasRunning {
 		e.raftLog.Close()
 	}
-	return nil
+	return nil, nil
 }
 
 // halt ends all work. The caller closes the log once it has released the mutex.

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/caddylock/caddylock/replication/internal/copies"
 )
 
 func TestFoundingMergesLocksThatOnlyAnotherNodeHad(t *testing.T) {
@@ -65,6 +67,7 @@ func TestDoubtAboutAbsentPeerEndsWhenAllPeersFoundQuorum(t *testing.T) {
 	}
 	a.boot()
 	b.boot()
+	o.runFor(copies.LongestWait(o.ft))
 	o.wantAllLocksAt(a)
 	o.runFor(o.ft)
 	doubt := a.proc.node.Status().Doubt

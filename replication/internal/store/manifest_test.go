@@ -48,6 +48,18 @@ func TestManifestWithPeersStaysReadable(t *testing.T) {
 	}
 }
 
+func TestManifestWithPeersThatWereDownStaysReadable(t *testing.T) {
+	t.Parallel()
+	sample := manifestMagic + `{"Floor":9,"Locks":"complete","Away":["c:7301"]}`
+	want := manifest{Floor: 9, Locks: locksComplete, Away: []string{"c:7301"}}
+	if got, err := decodeManifest([]byte(sample)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if got := string(want.encode()); got != sample {
+		t.Errorf("got %q, want %q", got, sample)
+	}
+}
+
 func TestManifestOfAnOpenJournalStaysReadable(t *testing.T) {
 	t.Parallel()
 	sample := manifestMagic + `{"Floor":9,"Locks":"unsynced","Boot":5,"Home":{"Boot":5,"Inode":77,"Path":1234},` +
@@ -126,7 +138,7 @@ func TestLargestManifestFitsIntoASlot(t *testing.T) {
 	m.UsedLease = math.MaxInt64
 	m.Gap.Lease = math.MaxInt64
 	m.Gap.Peers = slices.Repeat([]string{strings.Repeat("n", 260)}, lockcore.MaxPlaces)
-	m.Peers = m.Gap.Peers
+	m.Peers, m.Away = m.Gap.Peers, m.Gap.Peers
 
 	slots, _, err := journal.ReadSlots(new(memdisk.Dir), manifestName)
 	must(t, errors.Join(err, slots.Write(m.encode())))

@@ -228,6 +228,18 @@ func (s *Store) SetAlone(alone bool) (changed bool) {
 	return true
 }
 
+// SetAway notes the listed peers that are down while this node decides. Only a peer's return is saved at once,
+// because a start after a crash would not wait for that peer.
+func (s *Store) SetAway(addrs []string) {
+	before := s.manifest.get().Away
+	set := func(m *manifest) { m.Away = addrs }
+	if slices.ContainsFunc(before, func(addr string) bool { return !slices.Contains(addrs, addr) }) {
+		s.manifest.update(set)
+	} else if !slices.Equal(before, addrs) {
+		s.manifest.change(set)
+	}
+}
+
 // SetPeers notes the other nodes that this one has met in its cluster. They are saved with the next change, or
 // by the housekeeping.
 func (s *Store) SetPeers(addrs []string) {

@@ -328,6 +328,9 @@ func (s *Sender) Acknowledged() uint64 {
 	return acked
 }
 
+// HasWholeLog reports whether a peer is in sync, and has acknowledged the last entry.
+func (s *Sender) HasWholeLog(l *Link) bool { return l.InSync() && l.follower.acked == s.log.Last() }
+
 // Lag returns how many entries a peer lacks and the age of its copy. It reports whether the peer
 // is a follower.
 func (s *Sender) Lag(l *Link) (missing uint64, age time.Duration, ok bool) {
