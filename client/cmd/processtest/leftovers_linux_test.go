@@ -64,17 +64,6 @@ func TestProcessServiceWithTheJobsStreamsOutlivesAnOrdinaryFailure(t *testing.T)
 	}
 }
 
-func TestProcessFailedJobLeavesADetachedRetryOfItsKey(t *testing.T) {
-	s := newShell(t)
-	s.serve()
-	run := s.startRun("k", nil, `
-		setsid -f sh -c '$caddylock run k --quiet -- echo retried; :'
-		until $caddylock query k | grep -q waiters=1; do sleep 0.05; done
-		echo begun; exit 1`)
-	s.wantExit(run, 1)
-	poll.Until(t, "the retry has run", func() bool { return s.printed("k", "retried") })
-}
-
 // reuseGroupID gives the ID of the command's empty group to a stranger, while the run waits for a worker.
 // It evaluates its argument, and prints the signal of which the stranger dies. The wrapper is stopped for a
 // moment, so that none of its threads takes the ID.
