@@ -71,11 +71,14 @@ step_targets() {
 
 # overlay_without_linux DIR prints an overlay for Go that selects our files and branches for macOS. It
 # writes the changed files into DIR. The dependencies stay as they are, so Go does not compile them again.
+# A file NAME_darwin.go calls what only macOS has, so NAME_linux.go stays in its place.
 overlay_without_linux() {
 	local file replacement separator='' condition='^//go:build |runtime\.GOOS'
 	printf '{"Replace": {'
 	while read -r file; do
-		if [[ $file == *_linux.go || $file == *_linux_test.go ]]; then
+		if [[ $file == *_linux.go && -e ${file%_linux.go}_darwin.go ]]; then
+			continue
+		elif [[ $file == *_linux.go || $file == *_linux_test.go ]]; then
 			replacement='' # Go then ignores the file.
 		elif grep -qE "$condition" "$file"; then
 			replacement=$1/$file
@@ -108,6 +111,11 @@ step_windows() {
 	compile_for windows/amd64
 	build_programs "$scratch/windows"
 	go -C packaging/check test -c -o "$scratch/windows" ./system
+	go test -c -o "$scratch/windows" ./replication/internal/env
+	# Each run starts Wine anew, which is a boot. The second run finds the ID that the first has left.
+	for _ in 1 2; do
+		"$sandbox/wine.sh" run "$scratch/wine" "$scratch/windows" env.test.exe -test.v -test.run Boot -boots boots.txt
+	done
 	"$sandbox/wine.sh" run "$scratch/wine" "$scratch/windows" system.test.exe -test.v -test.timeout 15m -programs .
 }
 
