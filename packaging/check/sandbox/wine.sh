@@ -18,9 +18,6 @@ run() {
 	ip link set lo up
 	mount -t proc none "$root/proc"
 	mount --bind "$dir" "$root/mnt"
-	# Wine lacks the number by which Windows counts its starts, so a node would take a kill for a power loss.
-	wine reg add 'HKLM\SYSTEM\CurrentControlSet\Control\Session Manager\Memory Management\PrefetchParameters' \
-		/v BootId /t REG_DWORD /d 1 /f >/dev/null
 	wine "$@"
 }
 
