@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/ports"
 )
 
 // withoutDescriptors calls during while the process can open no file.
@@ -20,6 +21,16 @@ func (p *process) withoutDescriptors(during func()) {
 	must(p.t, unix.Prlimit(p.Pid(), unix.RLIMIT_NOFILE, &unix.Rlimit{Max: usual.Max}, nil))
 	during()
 	must(p.t, unix.Prlimit(p.Pid(), unix.RLIMIT_NOFILE, &usual, nil))
+}
+
+func (p *process) awaitFailedAccepts(want int) {
+	p.t.Helper()
+	caddytest.Await(p.t, func() error {
+		if got := strings.Count(p.Log(), "accept-failed"); got != want {
+			return fmt.Errorf("accept-failed was logged %d times, want %d", got, want)
+		}
+		return nil
+	})
 }
 
 func TestProcessAcceptsAgainAfterItsDescriptorsRanOut(t *testing.T) {
@@ -43,12 +54,7 @@ func TestProcessAcceptsAgainAfterItsDescriptorsRanOut(t *testing.T) {
 				var early *nodetest.Caller
 				p.withoutDescriptors(func() {
 					early = nodetest.Dial(t, h.addr)
-					caddytest.Await(t, func() error {
-						if got := strings.Count(p.Log(), "accept-failed"); got != round {
-							return fmt.Errorf("accept-failed was logged %d times, want %d", got, round)
-						}
-						return nil
-					})
+					p.awaitFailedAccepts(round)
 				})
 				early.ExpectHolder(token, "k")
 				nodetest.Dial(t, h.addr).ExpectHolder(token, "k")
@@ -56,5 +62,33 @@ func TestProcessAcceptsAgainAfterItsDescriptorsRanOut(t *testing.T) {
 			}
 			holder.Release(token, "k")
 		})
+	}
+}
+
+func TestProcessEveryServerAcceptsAgainAfterTheDescriptorsRanOut(t *testing.T) {
+	effort.SkipIfQuick(t)
+	t.Parallel()
+	h := newHome(t)
+	addrs := []string{h.addr, ports.Free(t), ports.Free(t)}
+	config := "{\n\tadmin off\n\tlayer4 {\n"
+	for _, addr := range addrs {
+		config += "\t\t" + addr + " {\n\t\t\troute {\n\t\t\t\tlock\n\t\t\t}\n\t\t}\n"
+	}
+	p := h.serve(config + "\t}\n}\n")
+	token := nodetest.Dial(t, h.addr).Acquire("3600", "k")
+	for _, addr := range addrs {
+		p.AwaitReady(addr)
+	}
+
+	var early []*nodetest.Caller
+	p.withoutDescriptors(func() {
+		for _, addr := range addrs {
+			early = append(early, nodetest.Dial(t, addr))
+		}
+		p.awaitFailedAccepts(len(addrs))
+	})
+	for i, addr := range addrs {
+		early[i].ExpectHolder(token, "k")
+		nodetest.Dial(t, addr).ExpectHolder(token, "k")
 	}
 }

@@ -19,6 +19,7 @@ func (a *App) addServers(ctx caddy.Context) error {
 	log := logline.Printable(ctx.Logger())
 	known := len(a.servers)
 	for _, server := range listeners.Find(ctx) {
+		listeners.KeepAccepting(ctx, server, log)
 		if !slices.ContainsFunc(a.servers, server.Same) {
 			a.servers = append(a.servers, server)
 		}
@@ -26,9 +27,6 @@ func (a *App) addServers(ctx caddy.Context) error {
 	added := slices.Clone(a.servers[known:])
 	if len(added) == 0 {
 		return nil
-	}
-	for _, server := range added {
-		listeners.KeepAccepting(ctx, server)
 	}
 	// This provisions the other apps, whose handlers may call addServers again.
 	others := listeners.Bindings(ctx, a.servers)

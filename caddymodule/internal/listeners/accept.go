@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -30,32 +31,39 @@ const retryingNetwork = "lock_retrying"
 
 func init() { caddy.RegisterNetwork(retryingNetwork, listenRetrying) }
 
-// KeepAccepting makes the listeners of a server outlast a failure to accept. Call it once, while a lock
-// handler is being provisioned that has found the server.
+// KeepAccepting makes the listeners of a server outlast a failure to accept. Call it whenever a lock handler
+// has found the server, because a server of layer4 has no addresses until its own handler is being provisioned.
 //
 // Reliance: The servers of layer4 and http keep the private fields listenAddrs and listenerWrappers, and read
 // them only at their start. Neither offers a way to wrap its listeners from inside a route. See
 // TestProcessAcceptsAgainAfterItsDescriptorsRanOut.
-func KeepAccepting(ctx caddy.Context, s Server) {
+func KeepAccepting(ctx caddy.Context, s Server, log *zap.Logger) {
 	for _, module := range ctx.Modules() {
 		if app, ok := module.(*layer4.App); ok && s.App == "layer4" {
-			addrs := *privateField[[]caddy.NetworkAddress](app.Servers[s.Name], "listenAddrs")
+			addrs := *privateField[[]caddy.NetworkAddress](app.Servers[s.Name], "listenAddrs", log)
 			for i, addr := range addrs {
-				addrs[i].Network, addrs[i].Host = retryingNetwork, addr.Network+"/"+addr.Host
+				if addr.Network != retryingNetwork {
+					addrs[i].Network, addrs[i].Host = retryingNetwork, addr.Network+"/"+addr.Host
+				}
 			}
 		}
 		if app, ok := module.(*caddyhttp.App); ok && s.App == "http" {
-			wrappers := privateField[[]caddy.ListenerWrapper](app.Servers[s.Name], "listenerWrappers")
-			*wrappers = append(*wrappers, retryingWrapper{}) // Caddy appends the configured ones later.
+			wrappers := privateField[[]caddy.ListenerWrapper](app.Servers[s.Name], "listenerWrappers", log)
+			if !slices.Contains(*wrappers, caddy.ListenerWrapper(retryingWrapper{})) {
+				*wrappers = append(*wrappers, retryingWrapper{}) // Caddy appends the configured ones later.
+			}
 		}
 	}
 }
 
-// privateField returns a field of the struct that owner points to. If a later version lacks the field, it
-// returns a zero value that belongs to nothing.
-func privateField[T any](owner any, name string) *T {
-	field := reflect.ValueOf(owner).Elem().FieldByName(name)
+// privateField returns a field of the server that owner points to. If a later version lacks the field, it
+// logs a warning, and returns a zero value that belongs to nothing.
+func privateField[T any](owner any, name string, log *zap.Logger) *T {
+	server := reflect.ValueOf(owner).Elem()
+	field := server.FieldByName(name)
 	if !field.IsValid() || field.Type() != reflect.TypeFor[T]() {
+		log.Warn("a lock port will stop accepting for good if the file descriptors run out: build with the versions of Caddy and caddy-l4 in caddylock's go.mod",
+			zap.String("event", "accept-unprotected"), zap.String("missing", server.Type().String()+"."+name))
 		return new(T)
 	}
 	return (*T)(field.Addr().UnsafePointer())
