@@ -20,7 +20,7 @@ import (
 // again, and in a quorum forget its votes. That harms a new machine too, so no archive may carry these files.
 //
 // Both commands filter their archive. The import does so because other builds have made archives, and the
-// export because other builds may read them.
+// export because other builds may read them. Only the monitored jobs pass, as storagejobs.go describes.
 
 // nodeFiles matches the node's files in an archive. They lie deeper if the storage contains the data directory.
 var nodeFiles = regexp.MustCompile(`(^|/)(lock/(node\.|journal/|history/)|caddylock/[A-Z2-7]{26,}/)`)
@@ -80,14 +80,14 @@ func writeArchive(file string, stdout io.Writer, from *bufio.Reader) error {
 		return err
 	}
 	if file == "-" {
-		return copyWithoutNode(stdout, from)
+		return copyWithoutNode(stdout, from, exportJobs)
 	}
 
 	to, err := os.Create(file)
 	if err != nil {
 		return fmt.Errorf("opening the output file: %w", err)
 	}
-	return errors.Join(copyWithoutNode(to, from), to.Close())
+	return errors.Join(copyWithoutNode(to, from, exportJobs), to.Close())
 }
 
 func importFrom(file string, run storageCommand) error {
@@ -113,7 +113,7 @@ func importFrom(file string, run storageCommand) error {
 	failed := make(chan error, 1)
 	go func() {
 		defer func() { _ = w.Close() }()
-		if err := copyWithoutNode(w, from); err != nil {
+		if err := copyWithoutNode(w, from, importJobs); err != nil {
 			failed <- err
 			_, _ = w.WriteString("?") // Otherwise Caddy would see a complete archive, and report success.
 		}
@@ -127,41 +127,66 @@ func importFrom(file string, run storageCommand) error {
 	}
 }
 
-// copyWithoutNode copies an archive, except for the node's files. It tells the user if it has met any.
-func copyWithoutNode(to io.Writer, from io.Reader) error {
+// copyWithoutNode copies an archive, except for the node's files. It tells the user if it has met any. The files
+// of monitored jobs come last, under the names that nameJobs gives them.
+func copyWithoutNode(to io.Writer, from io.Reader, nameJobs func([]*archivedFile)) error {
 	in, out := tar.NewReader(from), tar.NewWriter(to)
+	var jobs []*archivedFile
 	told := false
 	for {
 		header, err := in.Next()
 		if errors.Is(err, io.EOF) {
-			return out.Close()
+			break
 		}
 		if err != nil {
 			return fmt.Errorf("reading the archive: %w", err)
 		}
 
-		if !nodeFiles.MatchString(path.Clean(filepath.ToSlash(header.Name))) {
-			if err := copyFile(out, header, in); err != nil {
-				return fmt.Errorf("copying %s: %w", header.Name, err)
+		name := path.Clean(filepath.ToSlash(header.Name))
+		hasJobs := jobFiles.MatchString(name)
+		if nodeFiles.MatchString(name) && !hasJobs {
+			if !told {
+				fmt.Fprintln(os.Stderr, "Leaving out the lock node's files, except for its monitored jobs. To move its locks, stop the node and move its data directory.")
 			}
-		} else if !told {
 			told = true
-			fmt.Fprintln(os.Stderr, "Leaving out the lock node's files. To move its locks, stop the node and move its data directory.")
+			continue
+		}
+
+		file := &archivedFile{header: header}
+		file.content, err = io.ReadAll(in)
+		if err != nil {
+			return fmt.Errorf("copying %s: %w", header.Name, err)
+		}
+		if hasJobs {
+			header.Name = name
+			jobs = append(jobs, file)
+		} else if err := file.writeTo(out); err != nil {
+			return err
 		}
 	}
+
+	nameJobs(jobs)
+	for _, file := range jobs {
+		if err := file.writeTo(out); err != nil {
+			return err
+		}
+	}
+	return out.Close()
 }
 
-// copyFile reads the whole file first, as Caddy does, so that a damaged archive passes on no part of one.
-func copyFile(out *tar.Writer, header *tar.Header, in io.Reader) error {
-	content, err := io.ReadAll(in)
-	if err != nil {
-		return err
+// archivedFile is read whole, as Caddy does, so that a damaged archive passes on no part of one.
+type archivedFile struct {
+	header  *tar.Header
+	content []byte
+}
+
+func (f *archivedFile) writeTo(out *tar.Writer) error {
+	err := out.WriteHeader(f.header)
+	if err == nil {
+		_, err = out.Write(f.content)
 	}
-	if err := out.WriteHeader(header); err != nil {
-		return err
+	if err := cmp.Or(err, out.Flush()); err != nil {
+		return fmt.Errorf("copying %s: %w", f.header.Name, err)
 	}
-	if _, err := out.Write(content); err != nil {
-		return err
-	}
-	return out.Flush()
+	return nil
 }

@@ -135,6 +135,25 @@ func TestProcessImportRestoresTheSitesFilesAndNoneOfTheNode(t *testing.T) {
 	}
 }
 
+func TestProcessImportKeepsTheJobsOfSeveralNodesApart(t *testing.T) {
+	t.Parallel()
+	const first, second = "caddylock/" + nodeID + "/node/", "caddylock/" + nodeID + "2/node/"
+	home := newStorage(t, map[string]string{first + "last-grants": "current"})
+	archive := pack(t, map[string]string{first + "last-grants": "first", "./" + second + "last-grants": "second"})
+	_, stderr, err := caddyStorage(home, archive, "import", "--input", "-")
+	must(t, err)
+	wantPart(t, stderr, "at its next start")
+
+	for file, want := range map[string]string{
+		first + "last-grants": "current", first + "imported-grants": "first",
+		second + "last-grants": "", second + "imported-grants": "second", "caddylock/imported-grants": "",
+	} {
+		if got, _ := os.ReadFile(home.Path("storage/" + file)); string(got) != want {
+			t.Errorf("%s has %q, want %q", file, got, want)
+		}
+	}
+}
+
 func TestProcessImportOfADamagedArchiveFails(t *testing.T) {
 	t.Parallel()
 	for name, archive := range map[string][]byte{

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"slices"
 	"sync"
 
 	"go.uber.org/zap"
@@ -24,6 +25,15 @@ const (
 	grantsMagic    = "caddylock last-grants 1\n"
 )
 
+// "caddy storage import" brings files of the same layout. It gives them other names, so that they replace no newer
+// file. A node merges them at its start, and deletes them once its own file has their contents.
+const (
+	// importedGrantsFile is for the node whose prefix it has.
+	importedGrantsFile = "imported-grants"
+	// unclaimedGrantsKey is for a node that takes the place of the exported one, under a new prefix.
+	unclaimedGrantsKey = "caddylock/" + importedGrantsFile
+)
+
 // storedGrants says how the file relates to [shards.LastGrants].
 type storedGrants struct {
 	mu     sync.Mutex
@@ -31,6 +41,8 @@ type storedGrants struct {
 	// version is the one that was last stored, and at says where.
 	version uint64
 	at      *place
+	// imported has the keys of the imported files that are merged, but not deleted yet.
+	imported []string
 }
 
 // readLastGrants reads the file unless it has been read. Only the file names the declared jobs, so a node must
@@ -78,27 +90,41 @@ func (s *Store) syncLastGrants(ctx context.Context) error {
 		all = s.shards.LastGrants.Changes(&version)
 	}
 	err := at.Store(ctx, at.prefix+lastGrantsFile, encodeGrants(all))
-	if err == nil {
-		s.grants.version, s.grants.at = version, at
-		s.shards.LastGrants.Stored.Store(version)
-	}
-	return err
-}
-
-// loadLastGrants skips a file that it cannot decode, because no lock depends on it.
-func (s *Store) loadLastGrants(ctx context.Context, at *place) error {
-	file, err := at.Load(ctx, at.prefix+lastGrantsFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
+	s.grants.version, s.grants.at = version, at
+	s.shards.LastGrants.Stored.Store(version)
+	s.grants.imported = slices.DeleteFunc(s.grants.imported, func(key string) bool { return at.Delete(ctx, key) == nil })
+	return nil
+}
+
+// loadLastGrants merges the node's own file and the imported ones.
+func (s *Store) loadLastGrants(ctx context.Context, at *place) error {
+	s.grants.imported = nil
+	own := at.prefix + lastGrantsFile
+	for _, key := range []string{own, at.prefix + importedGrantsFile, unclaimedGrantsKey} {
+		file, err := at.Load(ctx, key)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		} else if err != nil {
+			return err
+		}
+		s.mergeLastGrants(file)
+		if key != own {
+			s.grants.imported = append(s.grants.imported, key)
+		}
+	}
+	return nil
+}
+
+// mergeLastGrants skips a file that it cannot decode, because no lock depends on it.
+func (s *Store) mergeLastGrants(file []byte) {
 	if stored, ok := decodeGrants(file); ok {
 		s.shards.MergeGrants(stored)
 	} else {
 		s.env.Log().Warn("the stored last grants are damaged or from a later release: replacing them", zap.String("event", "last-grants-unreadable"))
 	}
-	return nil
 }
 
 func encodeGrants(all shards.GrantList) []byte {
