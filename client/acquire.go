@@ -263,6 +263,7 @@ func (a *acquisition) handleResult(ctx context.Context) (l *Lock, done bool, err
 		a.opts.pool.noteInterruption()
 		return nil, false, nil
 	case a.client.router.shouldRetry(a.conn, res):
+		a.noteDoubt(res.detailsOrZero().Doubt)
 		a.noteFailure(a.conn)
 		a.conn = nil
 		a.opts.pool.noteInterruption()

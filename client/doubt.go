@@ -4,9 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
+	"github.com/caddylock/caddylock/internal/doubtwait"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
+
+func init() {
+	doubtwait.Never = Option(func(o *options) error {
+		o.skipsDoubts = true
+		return nil
+	})
+}
+
+// noteDoubt lets the acquire wait for the end of the doubt that has turned its attempt away, if any has. A time
+// that the program has set for finding a server takes precedence.
+func (a *acquisition) noteDoubt(doubt wire.Doubt) {
+	if o := &a.client.opts; !o.unavailableAfterSet && !o.skipsDoubts {
+		// The request's wait also reflects the context's deadline.
+		a.doubt.Consider(doubt, a.call.req.Wait-time.Duration(a.client.now()-a.call.sent))
+	}
+}
 
 // doubt implements [settings.CommandAPI.Doubt].
 func (c *Client) doubt() error {

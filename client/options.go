@@ -54,6 +54,8 @@ type options struct {
 	// dialTimeoutSet and unavailableAfterSet report whether the program chose these times. A slow lookup
 	// extends only the defaults.
 	dialTimeoutSet, unavailableAfterSet bool
+	// skipsDoubts reports whether acquires give up at a server in doubt, whatever their wait.
+	skipsDoubts bool
 	// maxRenewalInterval limits the time between renewals, unless it is 0.
 	maxRenewalInterval time.Duration
 	// unavailableAfterName is what errors call the option that sets unavailableAfter.
@@ -141,6 +143,10 @@ func WithDialTimeout(d time.Duration) Option {
 // at least two. The default is 5 seconds. It also ends a queued acquire, so raise it if waiters must
 // outlast a slow restart. Each outage gets the whole time. An operation fails sooner, with [ErrRefused],
 // once every address has refused the client's access token or certificate.
+//
+// Without this option, an acquire also waits for a server that grants nothing after a power cut, if
+// the end that the server names lies within its wait. An unlimited wait accepts an end within a
+// minute, once.
 //
 // If the only reachable node is an active one that a newer one has superseded, an operation may
 // wait up to 15 seconds for the newer one, and then use the older.

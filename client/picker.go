@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/caddylock/caddylock/internal/doubtwait"
 )
 
 // retryInterval is the pause, before jitter, between the attempts of an operation. The first few
@@ -21,6 +23,8 @@ type serverPicker struct {
 	timeoutOption string
 	// searchStart is when the operation first failed or found no connection. It is zero until then.
 	searchStart time.Time
+	// doubt postpones the timeout of an acquire that waits for a server in doubt.
+	doubt doubtwait.Patience
 	// failures counts the failed attempts.
 	failures int
 	// avoid is the connection of the last failed attempt.
@@ -131,7 +135,7 @@ func (r *router) refusedSince(start time.Time) bool {
 // timedOut reports whether p has passed its timeout with at least one failed attempt or dial per
 // configured link. A link that stands aside counts as failed. r.mu must be held.
 func (r *router) timedOut(p *serverPicker) bool {
-	if time.Since(p.searchStart) < p.searchTimeout {
+	if min(time.Since(p.searchStart), time.Since(p.doubt.End)) < p.searchTimeout {
 		return false
 	}
 	failures := p.failures

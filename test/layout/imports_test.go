@@ -27,8 +27,8 @@ var dependencies = map[string][]string{
 	"lockcore":                     nil,
 	"lockcore/wire":                nil,
 	"lockcore/wire/input":          {"golang.org/x/text"},
-	"client":                       {"client/internal", "internal/jobs", "internal/neterr", "lockcore/wire", "golang.org/x/text"},
-	"client/election":              {"client", "internal/campaign", "internal/jobs", "internal/neterr", "lockcore/wire", "golang.org/x/text"},
+	"client":                       {"client/internal", "internal/doubtwait", "internal/jobs", "internal/neterr", "lockcore/wire", "golang.org/x/text"},
+	"client/election":              {"client", "internal/campaign", "internal/doubtwait", "internal/jobs", "internal/neterr", "lockcore/wire", "golang.org/x/text"},
 	"client/locktest":              append([]string{"client"}, server...),
 	"client/fence":                 nil,
 	"replication":                  server,
@@ -51,14 +51,14 @@ var dependencies = map[string][]string{
 		"go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
 	},
 	"client/cmd/caddylock": {
-		"client", "lockcore/wire", "internal/adminapi", "internal/campaign", "internal/health", "internal/jobs", "internal/jobstate", "internal/keypattern", "internal/load", "internal/eventloop",
+		"client", "lockcore/wire", "internal/adminapi", "internal/campaign", "internal/doubtwait", "internal/health", "internal/jobs", "internal/jobstate", "internal/keypattern", "internal/load", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
 		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/durations", "internal/neterr", "internal/notetext", "internal/typo", "internal/version", "golang.org/x/text",
 		"packaging", "golang.org/x/crypto/bcrypt", "golang.org/x/crypto/blowfish", "golang.org/x/net/idna",
 	},
 	"caddymodule/api":            append([]string{"internal/adminapi"}, server...),
 	"caddymodule/internal/claim": {"github.com/gofrs/flock", "golang.org/x/sys"},
-	"internal/load":              {"client", "internal/jobs", "internal/neterr", "lockcore/wire", "internal/eventloop", "golang.org/x/sys", "golang.org/x/text"},
+	"internal/load":              {"client", "internal/doubtwait", "internal/jobs", "internal/neterr", "lockcore/wire", "internal/eventloop", "golang.org/x/sys", "golang.org/x/text"},
 }
 
 func TestPackagesHaveOnlyAllowedDependencies(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/memdisk"
 	"github.com/caddylock/caddylock/test/memstorage"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/watchdog"
@@ -37,6 +38,15 @@ func Options() replication.Options {
 // Settings returns the settings of a single node with an empty storage, no journal and no log.
 func Settings(options replication.Options) replication.Settings {
 	return replication.Settings{Options: options, Storage: new(memstorage.Storage), Log: zap.NewNop()}
+}
+
+// InDoubt returns a change of the settings with which a node finds a damaged journal, and so grants nothing for d.
+func InDoubt(d time.Duration) func(*replication.Settings) {
+	return func(s *replication.Settings) {
+		dir := new(memdisk.Dir)
+		dir.Put("snapshot", []byte("damaged"))
+		s.Journal, s.Options.MaxLease = dir, d
+	}
 }
 
 // Start starts a node with [Options], and shuts it down at the end of the test. change

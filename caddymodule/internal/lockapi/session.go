@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/doubtwait"
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
@@ -109,6 +110,7 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 	began := time.Now()
 	wait, lastServed := r.Wait, began
 	var doubt wire.Doubt
+	var awaited doubtwait.Patience
 	for sent, pause := began, time.Duration(0); ; sent = time.Now() {
 		if wait != wire.Forever {
 			r.Wait = max(0, wait-sent.Sub(began))
@@ -129,6 +131,12 @@ func (s *session) do(ctx context.Context, r wire.Request) (wire.Reply, error) {
 		// A waiter has been served until now, unless the node only turned it away.
 		if now := time.Now(); r.Wait > 0 && s.greeted && (reply.Kind == 0 || now.Sub(sent) > patience) {
 			lastServed = now
+		}
+		if named, ok := errors.AsType[wire.Doubt](err); ok {
+			awaited.Consider(named, wait-time.Since(began))
+		}
+		if awaited.End.After(lastServed) {
+			lastServed = awaited.End
 		}
 		s.close()
 		if errors.Is(err, wire.CodeTooManyConns) || errors.Is(err, wire.CodeNotReady) {

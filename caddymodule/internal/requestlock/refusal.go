@@ -17,6 +17,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
 	"github.com/caddylock/caddylock/caddymodule/internal/routing"
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 var (
@@ -52,6 +53,10 @@ var causes = []cause{
 	{"stopping", is(errExiting), http.StatusServiceUnavailable, "The server is stopping.", ""},
 	// SDKs repeat a request after 429 or 503, and it would queue again.
 	{"removed", is(client.ErrRemoved), http.StatusForbidden, "An operator has removed the request from the queue.", ""},
+	{
+		"unavailable", isDoubt, http.StatusServiceUnavailable,
+		"The lock server may have lost locks, as in a power cut, and grants none until they have expired.", "",
+	},
 	{"unavailable", isOutage, http.StatusServiceUnavailable, "No lock server answers.", ""},
 	{"no_upstream", is(errNoUpstream), http.StatusServiceUnavailable, "No back end is up.", ""},
 	{
@@ -150,6 +155,9 @@ func (h *hold) retryAfter(c *cause, err error) int {
 	switch {
 	case errors.Is(err, errReloaded):
 		return 1
+	case isDoubt(err):
+		doubt, _ := errors.AsType[wire.Doubt](err)
+		return retrySeconds(time.Duration(doubt).Seconds())
 	case c.status == http.StatusServiceUnavailable:
 		return retryAfterOutage
 	case c.status != http.StatusTooManyRequests:
@@ -172,8 +180,11 @@ func (h *hold) retryAfter(c *cause, err error) int {
 		queue = max(queue, l.waiting())
 		each = max(each, time.Since(l.changed)) // All running requests have taken that long already.
 	}
-	return int(max(1, min(maxRetryAfter, math.Ceil(each.Seconds()*float64(queue)/slots))))
+	return retrySeconds(each.Seconds() * float64(queue) / slots)
 }
+
+// retrySeconds rounds a time up to a value of Retry-After.
+func retrySeconds(seconds float64) int { return int(max(1, min(maxRetryAfter, math.Ceil(seconds)))) }
 
 // explainRefusal answers with the reason if err is a refusal that handle_errors does not answer. Caddy
 // would send only the status.

@@ -16,7 +16,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/internal/doubtwait"
 	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
@@ -47,6 +49,8 @@ func (s Servers) newClient(dial client.DialFunc, log slog.Handler) (*client.Clie
 	options := []client.Option{
 		client.WithName("caddy-request"), client.WithIndependentCallers(),
 		client.WithHook(reportLoss), client.WithLogger(slog.New(log)),
+		// Requests that waited for a server in doubt would lose their order, and escape max_queue.
+		doubtwait.Never.(client.Option),
 	}
 	if s.Impatient {
 		options = append(options, client.WithPing(impatientPing, impatientReply),
@@ -110,10 +114,16 @@ func resolvesToLoopback(addr string) bool {
 	return slices.ContainsFunc(ips, netip.Addr.IsLoopback)
 }
 
-// isOutage reports whether no server answered. A server that refuses the credentials, or
-// disagrees about TLS, has answered.
+// isOutage reports whether no server was ready to decide. A server that refuses the credentials, or
+// disagrees about TLS, causes no outage.
 func isOutage(err error) bool {
 	return errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrRefused) && !isTLSMismatch(err)
+}
+
+// isDoubt reports whether the cause of an outage is a server that may have lost locks.
+func isDoubt(err error) bool {
+	_, named := errors.AsType[wire.Doubt](err)
+	return named && isOutage(err)
 }
 
 // isTLSMismatch reports whether a server answered without TLS, with a certificate that is not

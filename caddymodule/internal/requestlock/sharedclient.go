@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/caddylock/caddylock/caddymodule"
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -63,8 +65,37 @@ type deadline struct {
 }
 
 type outage struct {
-	err  error
-	over chan struct{}
+	// latest is the last failure. The cause can change, as when a machine returns from a power cut.
+	latest atomic.Pointer[failure]
+	over   chan struct{}
+}
+
+type failure struct {
+	err *client.UnavailableError
+	at  time.Time
+}
+
+// record keeps the error of a call that has found no server. It drops the key, because other callers
+// will see the error.
+func (o *outage) record(err error) {
+	if unavailable, ok := errors.AsType[*client.UnavailableError](err); ok {
+		o.latest.Store(&failure{unavailable, time.Now()})
+	}
+}
+
+// err returns the last failure, with what remains of a server's doubt by now.
+func (o *outage) err() error {
+	latest := o.latest.Load()
+	if latest == nil {
+		return client.ErrUnavailable
+	}
+	addrs := slices.Clone(latest.err.Addrs)
+	for i, addr := range addrs {
+		if doubt, ok := addr.Err.(wire.Doubt); ok {
+			addrs[i].Err = max(0, doubt-wire.Doubt(time.Since(latest.at)))
+		}
+	}
+	return &client.UnavailableError{Addrs: addrs}
 }
 
 // openClients is the set of the clients that are open or still closing.
@@ -140,7 +171,7 @@ func (c *sharedClient) awaitServer(ctx context.Context, patience time.Duration) 
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-time.After(patience):
-		return o.err
+		return o.err()
 	}
 }
 
@@ -158,18 +189,16 @@ func (c *sharedClient) release(lock *client.Lock) {
 
 // beginOutage keeps asking for a server in the background, until one answers or the client closes.
 func (c *sharedClient) beginOutage(err error) {
-	// Drop the key from the error, because other callers will see it.
-	if unavailable, ok := errors.AsType[*client.UnavailableError](err); ok {
-		err = unavailable
-	}
-	o := &outage{err: err, over: make(chan struct{})}
+	o := &outage{over: make(chan struct{})}
+	o.record(err)
 	if !c.outage.CompareAndSwap(nil, o) {
 		return
 	}
-	warn("no lock server answers", zap.Error(err))
+	warn("no lock server is ready", zap.Error(o.err()))
 	go func() {
 		for isOutage(err) {
 			_, err = c.client.Query(context.Background(), "caddylock/probe") // A denial is an answer too.
+			o.record(err)
 		}
 		c.outage.Store(nil)
 		close(o.over)

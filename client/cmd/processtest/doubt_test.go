@@ -5,12 +5,15 @@ package processtest
 import (
 	"bufio"
 	"net"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/test/testnode"
 )
 
 const doubtText = "the server may have lost locks, and grants nothing for another 25s, until they have expired; 'caddylock recover' on it ends the wait"
@@ -46,6 +49,27 @@ func TestProcessErrorsExplainAServerInDoubt(t *testing.T) {
 	} {
 		_, stderr := s.want(cli.ExitUnavailable, args...)
 		wantParts(t, stderr, doubtText)
+	}
+}
+
+func TestProcessCommandsWaitForADoubtUnlessAFlagSaysOtherwise(t *testing.T) {
+	s := newShell(t)
+	node := testnode.Start(t, func(s *replication.Settings) {
+		testnode.InDoubt(time.Minute)(s)
+		s.Options.FailureTimeout = replication.DefaultOptions().FailureTimeout
+	})
+	addr := " --addr " + testnode.Listen(t, node)
+	patient := []*exec.Cmd{s.start("acquire a --lease 1m" + addr), s.start("run b" + addr + " -- true")}
+	impatient := []*exec.Cmd{s.start("acquire c --try" + addr), s.start("run d --unavailable-after 9s" + addr + " -- true")}
+	for _, p := range impatient {
+		s.wantExit(p, cli.ExitUnavailable)
+	}
+
+	if _, err := node.Recover(replication.RecoveryRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range patient {
+		s.wantExit(p, 0)
 	}
 }
 

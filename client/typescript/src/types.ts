@@ -76,7 +76,10 @@ export interface ClientOptions {
   accessToken?: string | undefined;
   /** The path of a file with the access token. It is read for each new connection. */
   accessTokenFile?: string | undefined;
-  /** How long a call looks for a usable server. The default is 5,000. */
+  /**
+   * How long a call looks for a usable server. The default is 5,000. Unless you set it, an acquire
+   * also waits for a server that grants nothing after a power cut, if its own wait covers that.
+   */
   unavailableAfter?: number | undefined;
   /**
    * Limits the dial, the TLS handshake and the first reply together. The default is 5,000, or 8,000

@@ -15,6 +15,10 @@ export const ACQUIRE_DENIED =
 
 /** A connection that breaks after an acquire has waited on it this long begins a new outage. */
 const STABLE_AFTER = 1000;
+/** The longest doubt that a power cut causes. A longer one needs an operator. */
+const DOUBT_AFTER_POWER_CUT = 60_000;
+/** A longer wait, such as a candidate's, counts as unlimited. */
+const LONGEST_LIMIT = 365 * 86_400_000;
 
 /** One acquire. Every attempt has the same tag, so it keeps its place in the queue. */
 export abstract class Acquisition<Granted> extends Operation {
@@ -118,7 +122,19 @@ export abstract class Acquisition<Granted> extends Operation {
     if (call.reply) this.turnedAway = true;
     else this.#noteUnanswered(call);
     if (call.outdated) this.restartSearch();
+    if (call.reply?.kind === "E" && this.#waitsFor(call.reply.doubt)) {
+      this.doubtEnd = this.clock.now() + call.reply.doubt;
+    }
     this.noteFailure(call.connection);
+  }
+
+  /** Reports whether to wait for a server that grants nothing for that much longer. */
+  #waitsFor(doubt: number): boolean {
+    if (doubt === 0 || this.session.settings.unavailableAfterSet) return false;
+    const wait = this.waitUntil - this.clock.now();
+    if (wait <= LONGEST_LIMIT) return doubt <= wait;
+    // A server that keeps restarting names a new end each time, so only the first counts.
+    return doubt <= DOUBT_AFTER_POWER_CUT && this.doubtEnd === -Infinity;
   }
 
   #noteUnanswered({ sent, connection }: Call): void {

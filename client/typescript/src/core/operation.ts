@@ -17,6 +17,8 @@ const ADVICE = "; to wait longer for a server, raise the client's unavailableAft
 export abstract class Operation extends Sleeper {
   /** Limits the search for a server, which begins with the first failure. */
   protected searchTimeout: number;
+  /** The end of the doubt that an acquire waits for. Its searchTimeout counts from then. */
+  protected doubtEnd = -Infinity;
   /** Limits the whole operation. */
   protected deadline = Infinity;
   /** Whether the operation continues while the client is closing. */
@@ -74,7 +76,7 @@ export abstract class Operation extends Sleeper {
   protected async awaitRoute(): Promise<void> {
     const now = this.clock.now();
     if (now >= this.deadline) throw this.session.router.unavailable();
-    const instants = [this.#retryAt, this.#searchStart + this.searchTimeout, now + RETRY_INTERVAL];
+    const instants = [this.#retryAt, this.#searchEnd(), now + RETRY_INTERVAL];
     this.session.router.watchers.add(this.wake);
     await this.sleep(Math.min(...instants.filter((instant) => instant > now)));
     this.session.router.watchers.delete(this.wake);
@@ -93,6 +95,10 @@ export abstract class Operation extends Sleeper {
     this.#failures = 0;
   }
 
+  #searchEnd(): number {
+    return Math.max(this.#searchStart, this.doubtEnd) + this.searchTimeout;
+  }
+
   /** Extends the limits by the time in which a blocked event loop kept the client from trying. */
   #forgiveStall(now: number): void {
     const overslept = now - this.#sleptUntil;
@@ -104,7 +110,7 @@ export abstract class Operation extends Sleeper {
 
   /** Reports whether the search has timed out, with a failed attempt or dial for each link. */
   #isExhausted(now: number, candidate: Connection | undefined): boolean {
-    if (now < this.#searchStart + this.searchTimeout) return false;
+    if (now < this.#searchEnd()) return false;
     const { links, configured } = this.session.router;
     const down = links.filter((link) => !link.connection && link.failedAt >= this.#searchStart);
     return this.#failures + (candidate ? 0 : down.length) >= configured.length;

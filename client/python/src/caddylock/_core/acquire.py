@@ -31,6 +31,8 @@ from .request import LATE, Request
 # An acquire that has waited on a connection for this long treats its break as a new outage.
 _STABLE_AFTER = 1.0
 _CLEANUP_TIMEOUT = 1.0  # A failed acquire waits this long for the server to confirm its cleanup.
+_DOUBT_AFTER_POWER_CUT = 60.0  # A longer doubt needs an operator.
+_LONGEST_LIMIT = 365 * 86400.0  # A longer wait, such as a candidate's, counts as unlimited.
 _NOT_REENTRANT = "locks are not reentrant"
 
 
@@ -186,6 +188,20 @@ class Acquire(Acquisition, Request):
 
     def late(self, attempt: Attempt) -> None:
         attempt.connection.close(LATE)  # The server may still answer pings.
+
+    def replied(self, attempt: Attempt, reply: wire.Reply) -> None:
+        if reply.retryable and self._waits_for(reply.doubt()):
+            self.doubt_end = self.core.now + reply.doubt()
+        super().replied(attempt, reply)
+
+    def _waits_for(self, doubt: float) -> bool:
+        """Report whether to wait for a server that grants nothing for that much longer."""
+        if not doubt or self.core.settings.unavailable_after_set:
+            return False
+        wait = (self.wait_until or 0) - self.core.now
+        if wait > _LONGEST_LIMIT:  # A server that keeps restarting names a new end each time.
+            return doubt <= _DOUBT_AFTER_POWER_CUT and self.doubt_end == -inf
+        return doubt <= wait
 
     def discount_attempt(self) -> None:
         self._last = None

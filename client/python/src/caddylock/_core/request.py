@@ -40,6 +40,7 @@ class Request(Operation):
     current: Attempt | None = None
     reply_by = inf
     search_start = inf
+    doubt_end = -inf  # An acquire that waits for a server in doubt counts its search from then.
     failures = 0
     _late: tuple[Attempt, ...] = ()
     _avoid: Connection | None = None
@@ -169,7 +170,8 @@ class Request(Operation):
             self._sleep(self._pause_until)
             return
         connection = router.pick(next(core.turns), self._avoid)
-        deadline = self.search_start + (self.search_timeout or core.settings.unavailable_after)
+        timeout = self.search_timeout or core.settings.unavailable_after
+        deadline = max(self.search_start, self.doubt_end) + timeout
         hopeless = not self.outlasts_refusal and router.all_refused_since(self.search_start)
         if hopeless or (core.now >= deadline and self._tried_all(count_dials=not connection)):
             advice = "; to wait longer for a server, raise the client's unavailable_after"

@@ -89,14 +89,19 @@ class Reply:
         """Return the note among the facts, or ""."""
         return unquote(facts(self._line).get(b"note", b""))
 
+    def doubt(self) -> float:
+        """Return how much longer the server grants nothing because it may have lost locks, or 0."""
+        left = facts(self._line).get(b"doubt", b"")
+        return float(left) if re.fullmatch(_TIME, left) else 0
+
     def reason(self) -> str:
         """Return the code of a refusal, and what its facts add."""
-        left = facts(self._line).get(b"doubt", b"")
-        if not re.fullmatch(_TIME, left):
+        left = self.doubt()
+        if not left:
             return self.code
         return (
             "the server may have lost locks, and grants nothing for another "
-            f"{math.ceil(float(left))}s, until they have expired; "
+            f"{math.ceil(left)}s, until they have expired; "
             f"'caddylock recover' on it ends the wait ({self.code})"
         )
 

@@ -192,7 +192,8 @@ public final class LockClientBuilder {
 
   /**
    * Sets how long a call looks for a usable server, by default 5 seconds. Even with zero it makes
-   * one attempt for each address.
+   * one attempt for each address. Unless you set it, an acquire also waits for a server that grants
+   * nothing after a power cut, if its own wait covers that.
    */
   public LockClientBuilder unavailableAfter(Duration time) {
     unavailableAfter = Durations.notNegative("unavailable-after time", time).toNanos();

@@ -18,6 +18,9 @@ abstract class Operation {
   /** How long to look for a server before failing as unavailable. */
   long searchTimeout;
 
+  /** The end of the doubt that an acquire waits for. Its searchTimeout counts from then. */
+  long doubtEnd = Timer.LONG_AGO;
+
   /** Tells the caller how to raise searchTimeout. It is empty if no option does that. */
   String advice = "; to wait longer for a server, raise the client's unavailableAfter";
 
@@ -100,7 +103,7 @@ abstract class Operation {
     Router router = core.router;
     router.pausing.remove(this);
     searchStart = Math.min(searchStart, core.now());
-    long left = searchTimeout - (core.now() - searchStart);
+    long left = searchTimeout - (core.now() - Math.max(searchStart, doubtEnd));
     Connection connection = router.pickOrDial(this, avoid);
     long failed = failures + (connection == null ? router.linksFailedSince(searchStart) : 0);
     if ((left <= 0 && failed >= router.configuredLinks)

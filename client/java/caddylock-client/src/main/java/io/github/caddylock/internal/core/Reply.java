@@ -68,14 +68,20 @@ final class Reply {
     return kind == 'M' || code.equals("not-ready") || outdated;
   }
 
+  /** Returns how much longer the server grants nothing because it may have lost locks, or 0. */
+  long doubt() {
+    Matcher doubt = DOUBT.matcher(line);
+    return doubt.lookingAt() ? (long) (Double.parseDouble(doubt.group(1)) * Timer.SECOND) : 0;
+  }
+
   /** Returns the code of a refusal, and what its facts add. */
   String reason() {
-    Matcher doubt = DOUBT.matcher(line);
-    if (!doubt.lookingAt()) {
+    long doubt = doubt();
+    if (doubt == 0) {
       return code;
     }
     return "the server may have lost locks, and grants nothing for another "
-        + (long) Math.ceil(Double.parseDouble(doubt.group(1)))
+        + (long) Math.ceil((double) doubt / Timer.SECOND)
         + "s, until they have expired; 'caddylock recover' on it ends the wait (not-ready)";
   }
 

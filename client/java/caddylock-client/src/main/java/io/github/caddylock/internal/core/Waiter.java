@@ -13,6 +13,12 @@ abstract class Waiter<T> extends Operation {
   /** A connection that breaks after this long starts a new outage, with a fresh search timeout. */
   private static final long STABLE_AFTER = Timer.SECOND;
 
+  /** The longest doubt that a power cut causes. A longer one needs an operator. */
+  private static final long DOUBT_AFTER_POWER_CUT = 60 * Timer.SECOND;
+
+  /** A longer wait, such as a candidate's, counts as unlimited. */
+  private static final long LONGEST_LIMIT = 365 * 86_400 * Timer.SECOND;
+
   final LockOptions options;
   final Work work;
   final long lease;
@@ -95,6 +101,9 @@ abstract class Waiter<T> extends Operation {
       if (reply.outdated) {
         resetSearch();
       }
+      if (waitsFor(reply.doubt())) {
+        doubtEnd = core.now() + reply.doubt();
+      }
       turnedAway = true;
       core.router.turnedAway(connection, reply);
       retry(connection);
@@ -105,6 +114,18 @@ abstract class Waiter<T> extends Operation {
       finish();
       decided(call, reply);
     }
+  }
+
+  /** Reports whether to wait for a server that grants nothing for that much longer. */
+  private boolean waitsFor(long doubt) {
+    if (doubt == 0 || core.settings.unavailableAfterSet()) {
+      return false;
+    }
+    if (waitEnd > core.now() + LONGEST_LIMIT) {
+      // A server that keeps restarting names a new end each time, so only the first counts.
+      return doubt <= DOUBT_AFTER_POWER_CUT && doubtEnd == Timer.LONG_AGO;
+    }
+    return doubt <= waitEnd - core.now();
   }
 
   /** Returns the note's fact, or nothing. */
