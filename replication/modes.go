@@ -55,7 +55,7 @@ func (n *Node) restoreQuorum(found *store.Found) (q *quorum.Engine, formed bool)
 		n.shards.StartClock()
 		return nil, false
 	}
-	if n.store.HasStateFileAfter(found, q.Generation()) {
+	if n.store.HasStateFileAfter(found, q.Describe().Generation) {
 		n.shards.Clear()
 		n.shards.StartClock()
 		return nil, false
@@ -76,7 +76,7 @@ func (n *Node) startEngine(ctx context.Context, found *store.Found, restored *qu
 	if restored == nil {
 		memory = n.store.Load(found, peers)
 	} else {
-		n.store.JudgeQuorumLog(found, restored.Generation(), peers)
+		restored.Bar(n.store.JudgeQuorumLog(found, restored.Describe(), peers))
 	}
 	n.store.Start()
 

@@ -28,7 +28,7 @@ func (n *Node) Start(ctx context.Context, s Settings) error {
 	}
 
 	n.phase = running
-	n.history.Open(s.History)
+	n.history.Open(s.History, n.store.CheckOwner)
 	n.sessions.IdentifyEarlyClients()
 	n.store.SyncLastGrants(ctx)
 	if n.env.Simulated || restored != nil || len(s.Cluster.Peers) < 2 || found.Size() < largeFiles {
@@ -52,11 +52,11 @@ func (n *Node) open(ctx context.Context, s Settings) (*store.Found, *quorum.Engi
 	}
 
 	n.configure(s)
-	n.parts.Dir = s.Journal
 	found, err := n.store.Open(ctx, s.Journal, n.journalBudget)
 	if err != nil {
 		return nil, nil, err
 	}
+	n.parts.Dir = n.store.Dir()
 
 	restored, formed := n.restoreQuorum(found)
 	if !formed {

@@ -12,6 +12,8 @@ type Journal struct {
 	Error string `json:"error"`
 	// Stalled reports whether the node takes no part in grants because of that.
 	Stalled bool `json:"stalled,omitempty"`
+	// Replaced reports whether the cause is other data, which has taken the place of the node's own.
+	Replaced bool `json:"replaced,omitempty"`
 }
 
 // Doubt says that the node may lack locks that clients still hold.

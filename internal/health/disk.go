@@ -21,7 +21,8 @@ func (j *judge) doubt() {
 	var problem *adminapi.Problem
 	switch {
 	case j.Quorum != nil && d.Wait > 0:
-		problem = j.report(locksInDoubt, "This node has lost its log, and does not vote until a majority has given it the locks.", d.Cause, end)
+		problem = j.report(locksInDoubt, "This node may lack locks, and does not vote until a majority has given it those or they have expired.",
+			d.Cause, "the wait lasts for another "+d.WaitText())
 		// Only a majority can remove a voter, so a change of peers would not help.
 		problem.Advice = "Start any node that is down, because it may have the locks. To accept the loss, see 'caddylock recover'."
 	case d.Wait > 0:
@@ -38,6 +39,9 @@ func (j *judge) disk() {
 	const cannotWrite = "This node cannot write the journal to its disk, so "
 	journal := &j.Journal
 	switch {
+	case journal.Replaced:
+		j.report(dataReplaced, "This node has found other data in the place of its own, so it grants no locks and writes nothing.", journal.Error)
+		return // The storage fails for the same reason.
 	case j.Quorum != nil && journal.Error != "":
 		j.report(diskStalled, cannotWrite+"it cannot store changes for the majority.", journal.Error)
 	case journal.Stalled:

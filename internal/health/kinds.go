@@ -55,6 +55,9 @@ var (
 	locksInDoubt = critical("locks-in-doubt",
 		"The node may have forgotten locks.",
 		"Start any node that is down, because it may have the locks. If it is gone for good, remove it from peers. To accept the loss, see 'caddylock recover'.")
+	dataReplaced = critical("data-replaced",
+		"Other data was mounted or unpacked over the data directory of a running node.",
+		"Restart the node to use that data. If that was a mistake, unmount or remove the data, and the node resumes by itself.")
 	diskStalled = critical("disk-stalled",
 		"A node takes no part in grants because of its disk.",
 		"Repair the disk, or free space on it. The node resumes by itself.")

@@ -9,7 +9,7 @@ import (
 
 // seenByOneNode has the kinds of problems that a node's peers cannot find in their own status.
 var seenByOneNode = []*Kind{
-	auditStalled, notServing, connectionsFull, auditFails,
+	dataReplaced, auditStalled, notServing, connectionsFull, auditFails,
 	twoHolders, journalFails, storageFails, decisionsLost, repeatedFailovers, handoffsFail, holdersDie, poolIdle,
 	limitReached, nearLimit, clientNearLimit, denialLoop, tokenGuessing, requestsRejected, requestsDenied,
 }

@@ -23,11 +23,10 @@ type HeldDir struct {
 	open map[string]*os.File
 }
 
-// Hold returns a HeldDir for an [OSDir], and otherwise nil. On Windows it always returns nil, because a directory with
-// open files cannot be moved there, and an open file cannot be replaced.
-func Hold(dir Dir, marker string) *HeldDir {
-	path, ok := dir.(OSDir)
-	if !ok || runtime.GOOS == "windows" {
+// Hold returns a HeldDir. On Windows it returns nil, because a directory with open files cannot be moved there, and an
+// open file cannot be replaced.
+func Hold(path OSDir, marker string) *HeldDir {
+	if runtime.GOOS == "windows" {
 		return nil
 	}
 	return &HeldDir{path: path, marker: marker, open: make(map[string]*os.File)}
@@ -224,20 +223,24 @@ func (d *HeldDir) Locate() Whereabouts {
 	return Renamed
 }
 
-// Inode returns the directory's number in its file system, or 0 if that is unknown. A rename keeps the number,
-// and a copy gets another.
-func (d *HeldDir) Inode() uint64 {
+// Identity returns the directory's number in its file system, and its birth time in nanoseconds since 1970. A rename
+// keeps both, and a copy gets others. Each is 0 if it is unknown.
+func (d *HeldDir) Identity() (inode uint64, birth int64) {
 	d.mu.Lock()
 	self := d.self
 	d.mu.Unlock()
 
-	stat := self.Stat
 	if self == nil {
-		stat = func() (fs.FileInfo, error) { return os.Stat(string(d.path)) }
+		opened, err := os.Open(string(d.path))
+		if err != nil {
+			return 0, 0
+		}
+		defer func() { _ = opened.Close() }()
+		self = opened
 	}
-	info, err := stat()
+	info, err := self.Stat()
 	if err != nil {
-		return 0
+		return 0, 0
 	}
-	return inodeOf(info)
+	return inodeOf(info), birthOf(self)
 }

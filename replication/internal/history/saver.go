@@ -28,6 +28,8 @@ type saver struct {
 	history  *History
 	file     file
 	counting counting
+	// checkOwner returns an error while the node must not write its data.
+	checkOwner func() error
 
 	// busySince is the instant at which the running load or save began, or lockcore.Never.
 	busySince atomic.Int64
@@ -39,8 +41,8 @@ type saver struct {
 }
 
 // Open restores the history from dir, and saves it there until the node stops. Both happen in the
-// background. Without a directory, the history stays in memory.
-func (h *History) Open(dir journal.Dir) {
+// background. Without a directory, the history stays in memory. A save fails if checkOwner does.
+func (h *History) Open(dir journal.Dir, checkOwner func() error) {
 	h.NoteStatus(service.Status{Mode: service.Buffering})
 	if dir == nil {
 		return
@@ -48,7 +50,7 @@ func (h *History) Open(dir journal.Dir) {
 
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &saver{
-		history: h, file: file{dir: dir, name: fileName}, counting: make(counting),
+		history: h, file: file{dir: dir, name: fileName}, counting: make(counting), checkOwner: checkOwner,
 		loaded: make(chan struct{}), done: make(chan struct{}), abandon: cancel,
 	}
 	s.busySince.Store(int64(h.env.Now()))
@@ -134,7 +136,10 @@ func (s *saver) save(ctx context.Context) bool {
 	s.busySince.Store(int64(s.history.env.Now()))
 	defer s.busySince.Store(int64(lockcore.Never))
 
-	err := s.appendOrReplace(ctx)
+	err := s.checkOwner()
+	if err == nil {
+		err = s.appendOrReplace(ctx)
+	}
 	if err == nil {
 		return true
 	}

@@ -27,6 +27,14 @@ func (e *Engine) configure(cfg config.Cluster) {
 // log's Raft ID then, because its data directory may be a copy of a running node's.
 func (e *Engine) moved() bool { return e.raftLog.Identity().Address != e.config.Advertise }
 
+// isBarred reports whether the log may lack what its Raft ID has promised.
+func (e *Engine) isBarred() bool {
+	return e.bar != nil && e.raftLog.Identity().Node == e.barred && e.bar.Holds(e.Env.Wall())
+}
+
+// abstains reports whether this node must not use the Raft ID of its log.
+func (e *Engine) abstains() bool { return e.moved() || e.isBarred() }
+
 // listsNoPeers reports whether the configuration names no other node.
 func (e *Engine) listsNoPeers() bool { return len(e.config.Peers) < 2 }
 
@@ -36,6 +44,11 @@ func (e *Engine) contradiction() string {
 	case e.moved():
 		return fmt.Sprintf("this node's log belongs to %s, but advertise is %s, so it does not vote; write the old address again, "+
 			"or start all nodes and run 'caddylock recover' if all addresses have changed", e.raftLog.Identity().Address, e.config.Advertise)
+	case e.isBarred() && e.bar.Until.IsZero():
+		return "this node does not vote, because " + e.bar.Cause + "; start the other nodes, or run 'caddylock recover' if no majority has a later log"
+	case e.isBarred():
+		return fmt.Sprintf("this node does not vote before %s, because %s; start the other nodes, wait, or run 'caddylock recover' to accept their loss",
+			e.bar.Until.Format(time.RFC3339), e.bar.Cause)
 	case e.listsNoPeers() && len(e.voters()) != 1:
 		return "this node belongs to a quorum, but its configuration lists no peers; restore advertise, peers and secret, " +
 			"or run 'caddylock recover' to serve alone if the other nodes are gone for good"
@@ -47,7 +60,7 @@ func (e *Engine) contradiction() string {
 // or lose the majority.
 func (e *Engine) checkConfig(cfg config.Cluster, o *config.Options) error {
 	switch {
-	case e.raftLog.Identity().Cluster == 0 && !o.Quorum, e.moved():
+	case e.raftLog.Identity().Cluster == 0 && !o.Quorum, e.abstains():
 		return nil
 	case len(cfg.Peers) < 2 && !e.listsNoPeers() && len(e.raftLog.State().Members) != 1:
 		return errors.New("this node belongs to a quorum, and could grant the same keys alone; first change replication on all nodes, then remove the peers")

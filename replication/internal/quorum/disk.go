@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/replication/internal/copies"
+	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/internal/store"
 )
 
@@ -14,6 +15,7 @@ import (
 // nodes, because a node that waits in doubt takes part in no founding. The log of an ended quorum
 // does not count, because the lost locks may be later.
 func (e *Engine) evaluateDisk() {
+	e.evaluateFiles()
 	if e.diskFailing() && e.raftLog.Err() == nil {
 		e.Env.RepeatLog().Error("the disk does not answer: this node grants no locks", zap.String("event", "disk-stalled"), zap.String("directory", e.Dir.Path("")))
 	}
@@ -30,12 +32,39 @@ func (e *Engine) evaluateDisk() {
 	}
 }
 
+// evaluateFiles writes the log again from memory if its files have been moved or deleted. A leader first stops
+// deciding and commits its last round. Otherwise it would have to reload its tables from those files. If other data
+// has replaced them, the journal fails as on a read-only disk.
+func (e *Engine) evaluateFiles() {
+	if e.Store.Journal.HasForeignData() && e.raftLog.Err() == nil {
+		e.raftLog.Fail(store.ErrForeignData)
+	}
+
+	returns := e.Store.Returns()
+	isQuiet := e.lead == nil || (e.State.Mode() == service.Frozen && e.drained())
+	if returns != e.returns && isQuiet {
+		e.returns, e.rewrites = returns, true
+		e.raftLog.Rewrite()
+	}
+
+	if e.raftLog.Writable() {
+		e.rewrites = false
+		if !e.isBarred() {
+			e.Store.LiftBar(e.returns)
+		}
+	}
+}
+
+// isRewriting reports whether the log's files have been moved or deleted, and are not written again yet.
+func (e *Engine) isRewriting() bool { return e.rewrites || e.Store.Returns() != e.returns }
+
 func (e *Engine) journalStatus() store.JournalStatus {
 	status := e.raftLog.Status()
-	if status.Stalled = e.diskFailing(); status.Stalled && status.Error == "" {
+	status.Stalled = e.diskFailing()
+	if status.Stalled && status.Error == "" {
 		status.Error = store.HangText(e.Dir.Path(""))
 	}
-	return status
+	return e.Store.Journal.WithForeignData(status)
 }
 
 // diskFailing reports whether the journal has returned an error, or a call to the disk exceeds the failure

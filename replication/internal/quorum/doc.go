@@ -14,7 +14,7 @@
 // flush, the end of a disk write, or an operator's request. If it can change a role, the engine also
 // lets each of these files make its transitions:
 //
-//	disk.go      a failing journal, and doubt about lost locks
+//	disk.go      a journal that fails or has been moved, and doubt about lost locks
 //	peers.go     which peers are alive
 //	founding.go  the first start of a cluster; gather.go merges the nodes' locks for it, and
 //	             identity.go has the rules for Raft IDs
@@ -76,7 +76,7 @@
 //   - A Raft ID is unique within one cluster, and not for all time. A node keeps its ID when a cluster
 //     that is not formed is founded again, because the founder must name all voters at once. That is safe
 //     because every message carries the cluster's ID, and a node never returns to an earlier cluster. A
-//     node takes a new ID if it was removed, moved or recovered, or has lost any part of its log.
+//     node takes a new ID if it was removed, moved or recovered, or may have lost any part of its log.
 //     (TestRemovedNodeReturnsWithNewID, TestCopiedDataDirectoryMakesNoSecondVoter)
 //   - The leader ends a quorum with a change of members that changes none, [raftlog.EndOfQuorum].
 //     (TestLeaderThatIsCutOffDoesNotLeaveQuorum)

@@ -86,7 +86,7 @@ func (e *Engine) stillLeads(p *peerState) bool {
 // the voters has no leader. The result is valid only while this node knows no leader.
 func (e *Engine) campaignRank() (rank int, possible bool) {
 	self := e.member(e.raftLog.Identity().Node)
-	if self == nil || !self.Voter || !e.raftLog.Writable() || e.diskFailing() || e.moved() {
+	if self == nil || !self.Voter || !e.raftLog.Writable() || e.diskFailing() || e.abstains() {
 		return 0, false
 	}
 	leaderless := 1

@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quorum/raftlog"
+	"github.com/caddylock/caddylock/replication/internal/store"
 	"github.com/caddylock/caddylock/replication/journal"
 	"github.com/caddylock/caddylock/replication/role"
 )
@@ -64,6 +65,13 @@ type Engine struct {
 	now lockcore.Instant
 	// waitsInDoubt reports whether this node may have lost locks, and must therefore not found a cluster.
 	waitsInDoubt bool
+	// bar keeps the Raft ID barred from voting. It may be nil.
+	bar    *store.Bar
+	barred uint64
+	// returns is the value of [store.Store.Returns] at which the log last began to rewrite its files. rewrites
+	// reports whether that is still under way.
+	returns  uint64
+	rewrites bool
 	// running is true from Start until Stop or Detach.
 	running, stopping bool
 
@@ -299,7 +307,7 @@ func (e logListener) Offer(write func(), expected time.Duration) (taken bool) {
 func (e logListener) Progressed() {
 	e.observeClocks()
 	leaderless := e.lead == nil && (e.soft.Lead == raft.None || e.soft.RaftState == raft.StateLeader)
-	if !e.raftLog.Writable() || leaderless || e.ended() || e.view.failing {
+	if !e.raftLog.Writable() || leaderless || e.ended() || e.view.failing || e.isRewriting() {
 		e.unsettled = true
 	}
 	e.advance()

@@ -65,7 +65,7 @@ func (e *Engine) found(id raftlog.Identity, members []raftlog.Member, minGenerat
 	e.newRaft()
 }
 
-const mayLackLocks = " has lost data, and waits for max_lease or for 'caddylock recover' there"
+const mayLackLocks = " may have lost locks, and waits for their expiry or for 'caddylock recover' there"
 
 // whyNotFounded returns why no cluster can be founded now, or "" if one can. A founding needs all listed
 // nodes, and none of them may belong to a formed cluster. A majority is not enough, because two nodes that

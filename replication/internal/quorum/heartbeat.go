@@ -171,7 +171,7 @@ func (e *Engine) ownStatus() *raftStatus {
 		members = append(members, m.Node)
 	}
 	switch {
-	case e.moved():
+	case e.abstains():
 		s.Node = 0
 	case e.raftLog.Formed():
 		s.Members, s.ListAgreed = members, e.listAgreed()

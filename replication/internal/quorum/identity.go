@@ -37,7 +37,7 @@ func (e *Engine) accepts(cluster uint64) bool {
 		e.resetLog(id, nil)
 		e.newRaft()
 	}
-	return cluster == id.Cluster && !e.moved()
+	return cluster == id.Cluster && !e.abstains()
 }
 
 // latestLeader returns the active peer with the latest cluster and term, or nil. Several peers can be
@@ -63,6 +63,8 @@ func (e *Engine) whyOutdatedBy(p *peerState) string {
 	case theirs.Cluster != own.Cluster || theirs.Term < e.term:
 	case e.moved():
 		return "its log belongs to " + own.Address
+	case e.isBarred():
+		return e.bar.Cause
 	case e.raftLog.Formed() && theirs.Members != nil && !slices.Contains(theirs.Members, own.Node):
 		return "it was removed from the quorum"
 	}

@@ -82,7 +82,7 @@ func (e *Engine) endLeadership() {
 	e.State.Gate.Advance(e.committedRound)
 	e.Clients.DropDelayed()
 	e.DemoteTables()
-	if e.lead.serving && e.handoffs.current == nil && !e.leaveRequested {
+	if e.lead.serving && e.handoffs.current == nil && !e.leaveRequested && !e.rewrites {
 		e.Env.Log().Warn("stepping down: this node no longer leads a majority", zap.String("event", "quorum-stepped-down"), zap.Uint64("term", e.term))
 	}
 	e.lead, e.unsettled = nil, true

@@ -22,17 +22,25 @@ func (e *Engine) Restore(c journal.Contents, cfg config.Cluster) (formed bool, e
 		e.Shards.Clear()
 		return false, err
 	}
-	if e.configure(cfg); e.moved() && !e.raftLog.Formed() {
+	e.configure(cfg)
+	if e.moved() && !e.raftLog.Formed() {
 		e.resetLog(e.newIdentity(), nil)
 	}
 	return e.raftLog.Formed(), nil
 }
 
-// Generation returns the generation that the log has reached.
-func (e *Engine) Generation() uint64 {
+// Describe describes the log that Restore has loaded.
+func (e *Engine) Describe() store.QuorumLog {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
-	return e.raftLog.State().Generation
+	return store.QuorumLog{Generation: e.raftLog.State().Generation, Votes: e.raftLog.Formed() && !e.ended()}
+}
+
+// Bar keeps the log that Restore has loaded from voting. bar may be nil. Call it before Start.
+func (e *Engine) Bar(bar *store.Bar) {
+	e.Mu.Lock()
+	defer e.Mu.Unlock()
+	e.bar, e.barred = bar, e.raftLog.Identity().Node
 }
 
 // Begin prepares a node that has no Raft log. The tables hold its copy of the locks, which becomes the
@@ -55,6 +63,7 @@ func (e *Engine) Start(cfg config.Cluster) {
 	e.Mu.Lock()
 	e.configure(cfg)
 	e.running, e.handoffs.holdOffs.Self = true, e.config.Advertise
+	e.returns = e.Store.Returns()
 	e.now = e.Env.Now()
 	e.lastTick = role.Pulse{Now: e.now, Wall: e.Env.Wall()}
 	e.view.since, e.view.leaderlessSince = e.lastTick.Wall, e.now
@@ -97,11 +106,18 @@ func (e *Engine) leaving() bool {
 	return e.running && (e.handoffs.current != nil || e.lead != nil && (e.successor() != nil || !e.drained()))
 }
 
-// AwaitLeaving implements [engine.Engine].
+// AwaitLeaving implements [engine.Engine]. If the log's files have been moved or deleted, it also waits for new ones.
 func (e *Engine) AwaitLeaving(ctx context.Context) {
+	e.waitWhile(ctx, e.leaving)
+	e.Store.CheckDir() // This comes second, because a disk that hangs must not delay the handoff.
+	e.handleChange(func() {})
+	e.waitWhile(ctx, func() bool { return e.running && e.isRewriting() && !e.diskFailing() })
+}
+
+func (e *Engine) waitWhile(ctx context.Context, condition func() bool) {
 	e.Mu.Lock()
 	defer e.Mu.Unlock()
-	e.WaitWhile(ctx, engine.MaxStopHandoff+e.timeout(), e.leaving)
+	e.WaitWhile(ctx, engine.MaxStopHandoff+e.timeout(), condition)
 }
 
 // Stop stops the engine, so that the node decides nothing more. It always returns nil, because the

@@ -29,7 +29,7 @@ func majorityOf(voters []raftlog.Member) int { return len(voters)/2 + 1 }
 // reachable counts the given voters that are alive and can write their journals.
 func (e *Engine) reachable(voters []raftlog.Member) (count int) {
 	for _, m := range voters {
-		if p := e.peerWithID(m.Node); m.Node == e.raftLog.Identity().Node && !e.diskFailing() && !e.moved() || e.alive(p) && !p.status.Failing {
+		if p := e.peerWithID(m.Node); m.Node == e.raftLog.Identity().Node && !e.diskFailing() && !e.abstains() || e.alive(p) && !p.status.Failing {
 			count++
 		}
 	}
@@ -78,7 +78,7 @@ func (e *Engine) whyRemoved() string {
 func (e *Engine) whyNoMajority() string {
 	voters := e.voters()
 	switch {
-	case e.raftLog.Formed() && e.reachesMajority(voters) && !e.moved():
+	case e.raftLog.Formed() && e.reachesMajority(voters) && !e.abstains():
 		return ""
 	case e.contradiction() != "":
 		return e.contradiction()

@@ -97,7 +97,7 @@ func (e *Engine) priority(addr string) int {
 // nodes of the peers list and the members in the log.
 func (e *Engine) configureTransport() {
 	addrs := slices.Clone(e.config.Peers)
-	if !e.moved() && len(e.config.Secrets) > 0 {
+	if !e.abstains() && len(e.config.Secrets) > 0 {
 		addrs = append(addrs, addressesOf(e.raftLog.State().Members)...)
 	}
 	slices.Sort(addrs)

@@ -60,7 +60,7 @@ func (e *Engine) checkRecovery() error {
 		return errors.New(e.whyRemoved())
 	case e.diskFailing():
 		return errors.Join(errors.New("this node cannot write its journal"), e.raftLog.Err())
-	case e.reachesMajority(e.voters()) && !e.moved():
+	case e.reachesMajority(e.voters()) && !e.abstains():
 		return errors.New("this node reaches a majority, which is about to elect a leader")
 	}
 	for _, p := range e.peers {

@@ -116,7 +116,7 @@ func (e *Engine) serveAsLeader() {
 	default:
 		v.role = role.Active
 	}
-	frozen := e.handoffs.current != nil || e.ending()
+	frozen := e.handoffs.current != nil || e.ending() || e.isRewriting()
 	if frozen && e.setService(service.Status{Mode: service.Frozen}) {
 		e.Shards.Suspend()
 	}

@@ -61,7 +61,7 @@ func (e *Engine) quorumStatus() *engine.QuorumStatus {
 		q.Needed = len(e.config.Peers)
 	}
 	active := e.peerAt(e.view.active)
-	q.Majority = q.Reachable >= q.Needed && !e.moved() || active != nil && active.mode.InQuorum
+	q.Majority = q.Reachable >= q.Needed && !e.abstains() || active != nil && active.mode.InQuorum
 	if !q.Majority || e.contradiction() != "" {
 		q.Trouble = cmp.Or(e.contradiction(), e.whyNoMajority())
 	} else if differing := difference(addressesOf(voters), e.config.Peers); len(differing) > 0 && e.raftLog.Formed() {
@@ -136,7 +136,7 @@ func (e *Engine) trouble(p *peerState) string {
 	case !p.mode.InQuorum && e.raftLog.Formed():
 		return "it does not run replication quorum, so it does not vote and could become active alone; give it 'replication quorum'"
 	case p.mode.InQuorum && p.status.Node == 0:
-		return "its log belongs to another address, so it does not vote"
+		return "its log belongs to another address or is a copy, so it does not vote"
 	case p.status.Failing:
 		return "it cannot write its journal, so it does not count for the majority"
 	case p.doubt != nil && !p.doubt.Waits() && p.Trouble() == "":

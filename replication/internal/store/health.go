@@ -22,6 +22,8 @@ type JournalStatus struct {
 	// Stalled reports whether the node grants nothing because of that: its disk hangs, or takes
 	// neither the journal nor the manifest.
 	Stalled bool
+	// Replaced reports whether the cause is other data, which has taken the place of the node's own.
+	Replaced bool
 }
 
 // Status returns the state of the journal. It does not wait for the disk.
@@ -34,6 +36,14 @@ func (r *Recorder) Status() JournalStatus {
 	} else if err := r.lastErr.Load(); err != nil {
 		status.Error = (*err).Error()
 	}
+	return r.WithForeignData(status)
+}
+
+// WithForeignData adds to a status that the node's data is foreign, if that is so.
+func (r *Recorder) WithForeignData(status JournalStatus) JournalStatus {
+	if err := r.owner.err(); err != nil {
+		status.Error, status.Stalled, status.Replaced = err.Error(), true, true
+	}
 	return status
 }
 
@@ -41,7 +51,10 @@ func (r *Recorder) Status() JournalStatus {
 func HangText(path string) string { return fmt.Sprintf("the disk of %s does not answer", path) }
 
 // Stalled reports whether the disk keeps replies from leaving.
-func (r *Recorder) Stalled() bool { return r.stale.Load() || r.hangs() }
+func (r *Recorder) Stalled() bool { return !r.mayReply() || r.hangs() }
+
+// mayReply reports whether the next start would know of a decision that is written now, or know that it lacks some.
+func (r *Recorder) mayReply() bool { return !r.stale.Load() && !r.HasForeignData() }
 
 // hangs reports whether a write or a sync hangs, or a snapshot for which the next write has to wait.
 func (r *Recorder) hangs() bool {

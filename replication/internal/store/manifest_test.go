@@ -91,6 +91,73 @@ func TestManifestWithTheLimitsOfALossStaysReadable(t *testing.T) {
 	}
 }
 
+func TestManifestWithItsWriterAndABarStaysReadable(t *testing.T) {
+	t.Parallel()
+	sample := manifestMagic + `{"Locks":"elsewhere","Home":{"Birth":1700000000000000001,"Boot":5,"Inode":77,"Path":1234},` +
+		`"Writer":18446744073709551615,"Quorum":21,"Bar":{"Cause":"cause","Until":"2027-01-05T12:00:00Z"}}`
+	want := manifest{
+		Locks: locksElsewhere, Home: home{Birth: 1700000000000000001, Boot: 5, Inode: 77, Path: 1234}, Writer: math.MaxUint64,
+		Quorum: 21, Bar: &Bar{Cause: "cause", Until: time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)},
+	}
+	if got, err := decodeManifest([]byte(sample)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if got := string(want.encode()); got != sample {
+		t.Errorf("got %q, want %q", got, sample)
+	}
+}
+
+func TestNoteOfUnsavedLocksOfVersion1StaysReadable(t *testing.T) {
+	t.Parallel()
+	until := time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)
+	got, err := readUnsavedLocks(journal.OSDir("testdata/unsaved-locks-1"), until, 0)
+	must(t, err)
+	if want := (unsavedLocks{Until: until, Left: time.Hour, Generation: 7, Alone: true, Floor: 8}); got == nil || *got != want {
+		t.Fatalf("got %+v, want %+v", got, want)
+	}
+
+	for before, want := range map[time.Duration]time.Duration{-time.Second: 0, time.Minute: time.Minute, 1000 * time.Hour: time.Hour} {
+		if left := got.leftAt(until.Add(-before)); left != want {
+			t.Errorf("%s before the expiry: got %s, want %s", before, left, want)
+		}
+	}
+}
+
+func TestDamagedNoteOfUnsavedLocksLastsForMaxLease(t *testing.T) {
+	t.Parallel()
+	dir, now := new(memdisk.Dir), time.Unix(1e9, 0)
+	must(t, journal.WriteFile(dir, unsavedName, []byte(unsavedMagic+`{"Until`)))
+	if got, err := readUnsavedLocks(dir, now, time.Hour); err != nil || got.leftAt(now) != time.Hour {
+		t.Errorf("got %+v, %v", got, err)
+	}
+}
+
+func TestDirectoryIsACopyIfItsBirthOrElseItsInodeAndPathDiffer(t *testing.T) {
+	t.Parallel()
+	known, unknown := home{Birth: 1, Boot: 1, Inode: 1, Path: 1}, home{Boot: 1, Inode: 1, Path: 1}
+	for name, c := range map[string]struct {
+		original, now home
+		want          bool
+	}{
+		"a copy at the same path, with a reused inode": {known, home{2, 1, 1, 1}, true},
+		"a copy on another machine":                    {known, home{2, 2, 2, 1}, true},
+		"a copy with the original's birth time":        {known, home{1, 1, 2, 2}, true},
+		"a copy without a birth time":                  {known, home{0, 1, 2, 2}, true},
+		"a copy of an original without one":            {unknown, home{2, 1, 2, 2}, true},
+		"a rename or a bind mount":                     {known, home{1, 1, 1, 2}, false},
+		"a remount that numbers files anew":            {known, home{1, 1, 2, 1}, false},
+		"the same without a birth time":                {unknown, home{0, 1, 2, 1}, false},
+		"a birth time that can no longer be read":      {known, unknown, false},
+		"a birth time that is new":                     {unknown, known, false},
+		"a copy of a stopped node's directory":         {home{}, known, false},
+		"the same on a system without a boot ID":       {home{}, home{0, 0, 1, 1}, false},
+	} {
+		if got := c.now.isCopyOf(c.original); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
 // A node that later leaves the quorum would otherwise look for the peers of its earlier cluster.
 func TestJoiningAQuorumForgetsThePeersAlsoAfterARestart(t *testing.T) {
 	t.Parallel()

@@ -18,14 +18,19 @@ import (
 //	renamed                        at the new path             the journal, which has followed the rename
 //	renamed                        at the old path             the last snapshot of a planned stop, or else renamedName
 //	deleted, or replaced by a copy at the old path             the journal that the node has begun there
-//	copied                         at the path of the copy     a home that differs, so it waits
+//	replaced by other data         at the old path             that data, and a note of the locks: see foreign.go
+//	copied                         in the copy                 a home that differs, so it waits
+//
+// A snapshot of the disk, and a backup that is restored into the same directory, keep the home. They go unnoticed.
 
 // renamedName is an empty file at the old path of a renamed directory. Unless a manifest is beside it, it tells a start
 // there that the node is not new.
 const renamedName = "renamed"
 
-// home identifies the directory in which a journal is open. The JSON names are part of the manifest.
+// home identifies the directory in which a node runs. The JSON names are part of the manifest.
 type home struct {
+	// Birth is the directory's birth time in nanoseconds since 1970, or 0 if that is unknown.
+	Birth int64  `json:"Birth,omitempty"`
 	Boot  uint64 `json:"Boot"`
 	Inode uint64 `json:"Inode"`
 	// Path is a checksum.
@@ -34,16 +39,37 @@ type home struct {
 
 // home returns the zero value if the directory cannot be identified.
 func (r *Recorder) home() home {
-	if r.held == nil || r.env.Boot == 0 {
+	if r.held == nil {
 		return home{}
 	}
-	return home{Boot: r.env.Boot, Inode: r.held.Inode(), Path: crc32.ChecksumIEEE([]byte(r.held.Path("")))}
+	inode, birth := r.held.Identity()
+	return home{Birth: birth, Boot: r.env.Boot, Inode: inode, Path: crc32.ChecksumIEEE([]byte(r.held.Path("")))}
 }
 
-// isCopyOf reports whether the directory was copied from the one in which the journal was open. The path alone
-// differs after a rename, and the inode alone on file systems that number their files anew at each mount.
+// isCopyOf reports whether the directory was copied from the one in which the node ran.
+//
+// A copy has another birth time. Where that is unknown, or a tool has copied it too, inode and path must both differ
+// within one boot. The path alone differs after a rename, and the inode alone on file systems that number their files
+// anew at each mount.
 func (h home) isCopyOf(original home) bool {
-	return h.Boot == original.Boot && h.Inode != original.Inode && h.Path != original.Path
+	bornApart := h.Birth != 0 && original.Birth != 0 && h.Birth != original.Birth
+	sameBoot := h.Boot != 0 && h.Boot == original.Boot
+	return bornApart || (sameBoot && h.Inode != original.Inode && h.Path != original.Path)
+}
+
+// settleIn notes in the manifest that the node runs in this directory. The caller saves it.
+func (r *Recorder) settleIn() {
+	home := r.home()
+	r.manifest.change(func(m *manifest) { m.Home = home })
+}
+
+// moveOut notes that the node has stopped as planned, so that a copy of the directory lacks nothing. The caller
+// saves it.
+func (r *Recorder) moveOut() {
+	r.manifest.change(func(m *manifest) { m.Home = home{} })
+	if r.locateDir() == journal.Renamed && !r.HasForeignData() {
+		r.markRenamed()
+	}
 }
 
 func (r *Recorder) locateDir() journal.Whereabouts {
@@ -53,11 +79,29 @@ func (r *Recorder) locateDir() journal.Whereabouts {
 	return r.held.Locate()
 }
 
+// CheckDir does at once what the housekeeping does each second: it looks whether the node's directory is still at its
+// path, and acts if not.
+func (s *Store) CheckDir() {
+	s.env.AwaitLock(&s.Journal.maintainMu)
+	defer s.Journal.maintainMu.Unlock()
+	s.Journal.checkDir()
+}
+
 // checkDir prepares the path for the next start if the directory has left it. The caller holds maintainMu.
 func (r *Recorder) checkDir() {
+	if err := r.owner.check(); err != nil {
+		r.yieldToForeignData(err)
+		return
+	}
+	r.dropUnsavedNote()
+
 	switch r.locateDir() {
 	case journal.Renamed:
-		r.markRenamed()
+		// The folder around the old path exists again after the history's next write. Until then the operator may
+		// want to put a link there.
+		if _, err := os.Stat(filepath.Dir(r.dir.Path(""))); err == nil {
+			r.markRenamed()
+		}
 	case journal.Gone:
 		r.env.AwaitLock(&r.compactMu)
 		defer r.compactMu.Unlock()
@@ -67,15 +111,14 @@ func (r *Recorder) checkDir() {
 	}
 }
 
-// markRenamed writes renamedName once the folder around the old path exists again, as it does after the history's next
-// write. Until then the operator may want to put a link there.
+// markRenamed writes renamedName, if the directory has locks.
 func (r *Recorder) markRenamed() {
-	old := journal.OSDir(r.held.Path(""))
-	_, aroundErr := os.Stat(filepath.Dir(string(old)))
-	if _, err := old.ReadFile(renamedName); err == nil || aroundErr != nil || !r.manifest.get().Locks.isOwn() {
+	old, m := r.owner.path, r.manifest.get()
+	hasLocks := m.Locks.isOwn() || m.Quorum != 0
+	if _, err := old.ReadFile(renamedName); err == nil || !hasLocks {
 		return
 	}
-	r.env.RepeatLog().Warn("the data directory was renamed: after a crash, start this node with the new path", zap.String("event", "journal-renamed"),
+	r.env.RepeatLog().Warn("the data directory was renamed: start this node with the new path", zap.String("event", "journal-renamed"),
 		zap.String("directory", string(old)), zap.Error(journal.WriteFile(old, renamedName, nil)))
 }
 
@@ -90,7 +133,11 @@ func (r *Recorder) returnToPath() {
 	r.held.Release()
 	r.manifest.recreate()
 	r.onDisk = true
+	r.barQuorumLog()
+	defer r.OnChange()
 
+	_ = r.owner.path.Create() // The manifest's write reports a failure.
+	r.settleIn()
 	var err error
 	if r.manifest.get().Locks.isOwn() {
 		err = r.markIncomplete()
@@ -109,6 +156,20 @@ func (r *Recorder) returnToPath() {
 	} else {
 		r.endRun()
 	}
+}
+
+// barQuorumLog keeps a start from voting by a log at the path, until the quorum has written its own there.
+func (r *Recorder) barQuorumLog() {
+	r.mu.Lock()
+	inQuorum := r.phase == closed
+	r.mu.Unlock()
+
+	r.manifest.change(func(m *manifest) {
+		r.returns.Add(1)
+		if inQuorum {
+			m.Bar = &Bar{Cause: "the data directory was moved, and the last process ended before it had written its log there"}
+		}
+	})
 }
 
 // releaseDir closes the directory at the end of a stop.

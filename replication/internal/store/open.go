@@ -29,6 +29,8 @@ type Found struct {
 	notes          notes
 	// renamed reports whether the directory has only taken the place of one that was renamed under a running node.
 	renamed bool
+	// unsaved is nil unless a process has found these files in the place of its own.
+	unsaved *unsavedLocks
 
 	// bound is the one in the storage, or 0.
 	bound uint64
@@ -68,6 +70,12 @@ func (s *Store) Open(ctx context.Context, dir journal.Dir, budget journal.Budget
 	if f.manifestDamage != nil {
 		m.Locks = locksIncomplete // It may have said so.
 	}
+	if owner := s.Journal.owner; owner != nil {
+		m.Writer = owner.id
+	}
+	if f.unsaved != nil {
+		m.Floor = max(m.Floor, f.unsaved.Floor)
+	}
 	if f.state != nil && f.stateGeneration != m.StateFile {
 		s.env.Log().Warn("ignored an outdated state file", zap.String("event", "state-outdated"), zap.String("file", s.stateKey()),
 			zap.Uint64("its_generation", f.stateGeneration), zap.Uint64("last_generation", m.Floor))
@@ -80,6 +88,7 @@ func (s *Store) Open(ctx context.Context, dir journal.Dir, budget journal.Budget
 
 	s.manifest.reset(m)
 	s.notes = f.notes
+	s.hasUnsavedNote = f.unsaved != nil
 	s.hasStateFile = f.stateGeneration != 0
 	s.storageHung = errors.Is(f.storageErr, context.DeadlineExceeded)
 	if !s.storageHung {
@@ -90,12 +99,12 @@ func (s *Store) Open(ctx context.Context, dir journal.Dir, budget journal.Budget
 }
 
 func (s *Store) readDir(f *Found, dir journal.Dir, budget journal.Budget) error {
-	// Only a write takes descriptors, so a start that fails leaves none.
-	held := dir
-	if h := journal.Hold(dir, manifestName); h != nil {
-		held = h
+	r := s.Journal
+	own := r.own(dir)
+	slots, err := f.read(WithProgress(own, r.noteManifestProgress))
+	if err == nil {
+		f.unsaved, err = readUnsavedLocks(dir, s.env.Wall(), s.env.Options().MaxLease)
 	}
-	slots, err := f.read(WithProgress(held, s.Journal.noteManifestProgress))
 	if err != nil {
 		s.env.Log().Error("cannot read the journal: this node does not start; check the owner and permissions of its files",
 			zap.String("event", "journal-not-read"), zap.Error(err))
@@ -114,7 +123,7 @@ func (s *Store) readDir(f *Found, dir journal.Dir, budget journal.Budget) error 
 			zap.String("directory", dir.Path("")), zap.Int("bytes", c.Torn))
 	}
 
-	s.Journal.useDir(held, slots, budget, exists)
+	r.useDir(own, slots, budget, exists)
 	return nil
 }
 

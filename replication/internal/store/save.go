@@ -118,11 +118,15 @@ func (s *Store) logSaved(e *Encoder, journalErr, stateErr error) error {
 func (s *Store) Close() {
 	s.env.AwaitLock(&s.mu)
 	defer s.mu.Unlock()
+	s.CheckDir()
 	s.Journal.seal()
 	s.Journal.discardRetired()
 	s.Journal.Close()
+	s.Journal.moveOut()
 
 	// Save has noted the state file, and whether this node stopped last, only in memory.
-	s.writeManifest()
+	if !s.Journal.HasForeignData() {
+		s.writeManifest()
+	}
 	s.Journal.releaseDir()
 }

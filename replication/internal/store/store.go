@@ -48,9 +48,9 @@ type Store struct {
 	boundErr error
 	// storageHung reports whether the storage did not answer at the start.
 	storageHung bool
-	// notes and hasStateFile are the files of the start that are not removed yet.
-	notes        notes
-	hasStateFile bool
+	// These are the files of the start that are not removed yet.
+	notes                        notes
+	hasStateFile, hasUnsavedNote bool
 }
 
 // place is a storage, and the prefix of this node's keys in it.
@@ -73,7 +73,7 @@ func New(e *env.Env, set *shards.Set, log *oplog.Log) *Store {
 // Configure sets the storage, and the prefix of this node's keys in it. It does not block.
 func (s *Store) Configure(storage Storage, prefix string) {
 	if !s.env.Simulated {
-		storage = interruptible{storage}
+		storage = interruptible{ownStorage{storage, s.CheckOwner}}
 	}
 	s.place.Store(&place{storage, prefix})
 }
@@ -90,10 +90,16 @@ func (s *Store) Stalled() bool {
 func (s *Store) Start() {
 	s.env.AwaitLock(&s.mu)
 	defer s.mu.Unlock()
+	s.Journal.settleIn()
 	s.Journal.maintain()
 	written := s.writeManifest()
-	if written {
-		s.notes.removeImported(s.Journal.dir)
+	if !written {
+		return
+	}
+
+	s.notes.removeImported(s.Journal.dir)
+	if s.hasUnsavedNote {
+		_ = s.Journal.dir.Remove(unsavedName) // If it stays, the next start only waits for what is left of its locks.
 	}
 }
 

@@ -65,7 +65,7 @@ func (r *Recorder) Synced(write uint64) bool { return r.synced.Load() >= write }
 // sync serves all decisions so far.
 func (r *Recorder) SyncUpTo(write uint64) (ok bool) {
 	if r.Synced(write) {
-		return !r.stale.Load()
+		return r.mayReply()
 	}
 
 	r.env.AwaitLock(&r.syncMu)
@@ -78,7 +78,7 @@ func (r *Recorder) SyncUpTo(write uint64) (ok bool) {
 		r.syncWrites(write)
 		r.synced.Store(write)
 	}
-	return !r.stale.Load()
+	return r.mayReply()
 }
 
 // syncWrites puts the writes up to the given one on the disk, and makes the manifest describe them. If that fails, it

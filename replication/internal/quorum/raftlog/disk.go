@@ -161,7 +161,7 @@ func (l *Log) newWrite(work func() error, done func()) (run func()) {
 		l.lastLongestCall = l.LongestCall()
 		l.writing, l.size = false, l.files.Size()+l.Budget.SnapshotBytes()
 		if err != nil {
-			l.fail(err)
+			l.Fail(err)
 		} else {
 			done()
 		}
@@ -194,17 +194,17 @@ func (l *Log) newWork(work func() error, done func(error)) (run func()) {
 	}
 }
 
-// fail records a journal error, and holds back all responses until a rewrite has succeeded. The log cannot
+// Fail records a journal error, and holds back all responses until a rewrite has succeeded. The log cannot
 // simply retry, because a file's content is unknown after a failed sync.
-func (l *Log) fail(err error) {
+func (l *Log) Fail(err error) {
 	l.err, l.needsRewrite, l.retryAt = err, true, l.Env.Now().Add(retryInterval)
 	l.Env.RepeatLog().Error("cannot use the journal: this node does not count for the majority", zap.String("event", "quorum-journal-failed"), zap.Error(err))
 }
 
-// halt is like fail for an error that a rewrite cannot repair. The log stops applying and writing.
+// halt is like Fail for an error that a rewrite cannot repair. The log stops applying and writing.
 func (l *Log) halt(err error) {
 	l.halted = true
-	l.fail(errors.Join(err, errors.New("restart this node")))
+	l.Fail(errors.Join(err, errors.New("restart this node")))
 }
 
 // Tick follows steps of the wall clock, and retries a failed load of the tables. Call it regularly.
@@ -215,6 +215,9 @@ func (l *Log) Tick() {
 		l.reload()
 	}
 }
+
+// Rewrite replaces the journal with a new one, written from the log in memory, once the tables do not lead.
+func (l *Log) Rewrite() { l.needsRewrite = true }
 
 // Err returns why the journal cannot be used, or nil.
 func (l *Log) Err() error { return l.err }

@@ -42,7 +42,7 @@ func (l *Log) finishReload(err error) {
 	case errors.Is(err, journal.ErrDamaged), errors.Is(err, errMalformed):
 		l.halt(err)
 	case err != nil:
-		l.fail(err)
+		l.Fail(err)
 	}
 }
 

@@ -106,7 +106,7 @@ func (l *Log) addShards(job *snapshotJob) {
 	}, func(err error) {
 		job.decided, job.items, job.shardsDone = decided, items, true
 		if err != nil {
-			l.fail(err)
+			l.Fail(err)
 		}
 	})
 }

@@ -61,7 +61,7 @@ func (o *Outgoing) Read(size int, done func(piece []byte, left int64, err error)
 	o.reading = true
 	o.log.inBackground(func() error { return o.readPiece(size) }, func(err error) {
 		if err != nil && !errors.Is(err, errReplaced) && o.log.Writable() {
-			o.log.fail(err) // This causes a rewrite, which replaces the damaged snapshot.
+			o.log.Fail(err) // This causes a rewrite, which replaces the damaged snapshot.
 		}
 		if o.reading = false; o.closed {
 			o.Close()

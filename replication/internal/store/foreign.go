@@ -1,0 +1,136 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+
+	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/replication/journal"
+)
+
+// A running node writes only over its own files. For example, a node starts before its volume is mounted. Once the
+// operator has mounted it, the node's empty journal must not replace the real one.
+//
+// So each start puts a random ID into the manifest. The node reads the manifest at its path each second, and before
+// it opens, renames or removes any file. While that has another ID, the data there is foreign. The node then touches
+// none of its data, and grants nothing. It only leaves a note of its locks for the next start: see unsaved.go.
+
+// ErrForeignData is the error of every access while other data has the place of the node's own.
+var ErrForeignData = errors.New("other data has taken the place of this node's")
+
+// owner decides whether the files at the node's path are its own.
+type owner struct {
+	path journal.OSDir
+	// held is nil on systems that keep no descriptors.
+	held *journal.HeldDir
+	id   uint64
+	// onForeign is called just before foreign turns true.
+	onForeign func()
+	// foreign is the result of the last check.
+	foreign atomic.Bool
+
+	mu sync.Mutex
+	// inherited is the manifest from which the node has started, until one with id has replaced it.
+	inherited []byte
+}
+
+// own returns dir as the node must use it. Only a write takes descriptors, so a start that fails leaves none.
+func (r *Recorder) own(dir journal.Dir) journal.Dir {
+	path, isReal := dir.(journal.OSDir)
+	if !isReal {
+		return dir
+	}
+
+	r.held = journal.Hold(path, manifestName)
+	if r.held != nil {
+		dir = r.held
+	}
+	r.owner = &owner{path: path, held: r.held, onForeign: func() { r.noteUnsavedLocks() }}
+	r.owner.id = rand.Uint64() | 1                                  //nolint:gosec // the ID is no secret
+	_, r.owner.inherited, _ = journal.ReadSlots(path, manifestName) // The start reads it again, and reports an error.
+	return journal.Guard(dir, r.owner.check)
+}
+
+// Dir returns the node's directory for the quorum's log, or nil. It is valid after [Store.Open].
+func (s *Store) Dir() journal.Dir { return s.Journal.dir }
+
+// check reads the manifest at the path, and returns an error if the data there is foreign. o may be nil.
+func (o *owner) check() error {
+	if o == nil {
+		return nil
+	}
+
+	_, value, err := journal.ReadSlots(o.path, manifestName)
+	isOtherFile := err != nil && o.held != nil && o.held.Locate() == journal.Gone
+	found, _ := decodeManifest(value) // A manifest that makes no sense has no ID.
+
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	switch {
+	case err != nil && !isOtherFile:
+		// The node's own file is damaged, or the process has no descriptor left. Neither is news about the path.
+	case found.Writer == o.id:
+		o.inherited = nil
+		o.foreign.Store(false)
+	case err == nil && (value == nil || bytes.Equal(value, o.inherited)):
+		o.foreign.Store(false)
+	case !o.foreign.Load():
+		o.onForeign()
+		o.foreign.Store(true)
+	}
+	return o.err()
+}
+
+// err returns the result of the last check. It does not block. o may be nil.
+func (o *owner) err() error {
+	if o == nil || !o.foreign.Load() {
+		return nil
+	}
+	return fmt.Errorf("%w in %s", ErrForeignData, o.path)
+}
+
+// HasForeignData reports whether other data has the place of the node's own. It does not block.
+func (r *Recorder) HasForeignData() bool { return r.owner != nil && r.owner.foreign.Load() }
+
+// CheckOwner returns an error if the node must not write any of its data now. It reads the disk.
+func (s *Store) CheckOwner() error { return s.Journal.owner.check() }
+
+// yieldToForeignData ends the journal, and keeps the note of the locks up to date. The caller holds maintainMu.
+func (r *Recorder) yieldToForeignData(cause error) {
+	r.env.RepeatLog().Error("other data has taken the place of this node's: it grants no locks and writes nothing; restart it to use that data",
+		zap.String("event", "data-replaced"), zap.String("directory", r.dir.Path("")))
+	r.OnChange()
+
+	r.env.AwaitLock(&r.writeMu)
+	if r.isOpen() {
+		r.check(cause)
+	}
+	r.writeMu.Unlock()
+	r.writeUnsavedNote()
+}
+
+// ownStorage refuses to write while the data is foreign. The storage is usually a part of that data.
+type ownStorage struct {
+	Storage
+	check func() error
+}
+
+func (s ownStorage) Store(ctx context.Context, key string, value []byte) error {
+	if err := s.check(); err != nil {
+		return err
+	}
+	return s.Storage.Store(ctx, key, value)
+}
+
+func (s ownStorage) Delete(ctx context.Context, key string) error {
+	if err := s.check(); err != nil {
+		return err
+	}
+	return s.Storage.Delete(ctx, key)
+}

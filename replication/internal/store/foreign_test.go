@@ -1,0 +1,276 @@
+//go:build unix
+
+package store_test
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/replication/internal/store"
+	"github.com/caddylock/caddylock/test/poll"
+)
+
+// contentOf returns all files below a directory.
+func contentOf(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := make(map[string]string)
+	must(t, filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		files[strings.TrimPrefix(path, dir)] = string(content)
+		return err
+	}))
+	return files
+}
+
+// startWithHistory starts a node whose journal and history are below dir.
+func startWithHistory(t *testing.T, dir string, mode replication.JournalMode) *hosttest.Host {
+	t.Helper()
+	h := hosttest.NewHost(t)
+	h.Options.Journal = mode
+	settings := h.Settings()
+	settings.Journal, settings.History = replication.JournalIn(filepath.Join(dir, "journal")), replication.JournalIn(filepath.Join(dir, "history"))
+	must(t, h.Node.Start(context.Background(), settings))
+	return h
+}
+
+func TestNodeThatStartedEmptyLeavesItsRealDataUntouched(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []replication.JournalMode{replication.JournalOn, replication.JournalFsync, replication.JournalOff} {
+		for name, pause := range map[string]time.Duration{"at once": 0, "later": 3 * time.Minute} {
+			hosttest.BubbleRun(t, mode.String()+", stopped "+name, func(t *testing.T) {
+				base := t.TempDir()
+				path := func(dir string) string { return filepath.Join(base, dir) }
+				real := startWithHistory(t, path("real"), replication.JournalOn)
+				real.Connect().Acquire("3600", "reserved")
+				real.MustStop()
+				before := contentOf(t, path("real"))
+
+				must(t, os.Mkdir(path("empty"), 0o700))
+				mountOver(t, path, "empty")
+				h := startWithHistory(t, path("mount"), mode)
+				synctest.Wait()
+				mountOver(t, path, "real")
+				time.Sleep(pause)
+				if status := h.Node.Status().Journal; pause > 0 && (h.Node.Serving() || !status.Replaced || !h.Warned("data-replaced")) {
+					t.Errorf("the node serves, or does not say why not: %+v", status)
+				}
+				if err := h.Stop(); !errors.Is(err, store.ErrForeignData) {
+					t.Errorf("the stop returned %v", err)
+				}
+
+				if !maps.Equal(contentOf(t, path("real")), before) {
+					t.Error("the node has changed the data")
+				}
+				if _, err := h.Storage.Load(t.Context(), "state"); !errors.Is(err, fs.ErrNotExist) {
+					t.Errorf("the node has written a state file, or its storage returned %v", err)
+				}
+				next := startWithHistory(t, path("mount"), replication.JournalOn)
+				expectKeys(t, next.Node, "reserved")
+				next.Connect().Acquire("30", "free")
+				next.MustStop()
+			})
+		}
+	}
+}
+
+// newMountedSite returns running nodes with the lock "first", whose data can be replaced by that of a stopped cluster.
+func newMountedSite(t *testing.T, mode string) *site {
+	s := newSite(t, mode)
+	s.serve("other")
+	s.acquire("other")
+	s.stop()
+	time.Sleep(5 * time.Second)
+
+	s.each(func(t *testing.T, path func(string) string) {
+		must(t, os.Mkdir(path("data"), 0o700))
+		mountOver(t, path, "data")
+	})
+	s.serve("mount")
+	s.acquire("first")
+	return s
+}
+
+func (s *site) mountAt(i int, dir string) {
+	synctest.Wait()
+	mountOver(s.t, func(dir string) string { return filepath.Join(s.folders[i], dir) }, dir)
+}
+
+func TestActiveNodeWithForeignDataHandsOffAndItsPeersBringTheLocksBack(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{"async", "sync", "quorum"} {
+		hosttest.BubbleRun(t, mode, func(t *testing.T) {
+			s := newMountedSite(t, mode)
+			s.mountAt(0, "other")
+			poll.Until(t, "the second node serves", s.nodes[1].Node.Serving)
+			s.acquire("last")
+			time.Sleep(5 * time.Second)
+			if s.serving() != s.nodes[1] {
+				t.Fatal("the role has moved on")
+			}
+			note := filepath.Join(s.folders[0], "other", "unsaved-locks")
+			_, err := os.Stat(note)
+			must(t, err)
+
+			s.nodes[0].Stop()
+			s.startNode(0, "mount")
+			if got := s.outcome(); got != serves || s.serving() != s.nodes[0] {
+				t.Errorf("the cluster %s, or the first node is not active again", got)
+			}
+			if _, err := os.Stat(note); !errors.Is(err, fs.ErrNotExist) {
+				t.Errorf("the note is still there: %v", err)
+			}
+		})
+	}
+}
+
+func TestNodesResumeOnceTheForeignDataIsUnmounted(t *testing.T) {
+	t.Parallel()
+	for mode := range siteModes {
+		hosttest.BubbleRun(t, mode, func(t *testing.T) {
+			s := newMountedSite(t, mode)
+			s.each(func(t *testing.T, path func(string) string) { mountOver(t, path, "other") })
+			time.Sleep(5 * time.Second)
+			if s.serving() != nil {
+				t.Fatal("a node serves on foreign data")
+			}
+
+			s.each(func(t *testing.T, path func(string) string) { mountOver(t, path, "data") })
+			s.acquire("last")
+			time.Sleep(15 * time.Second)
+			s.kill()
+			s.start("mount")
+			if got := s.outcome(); got != serves {
+				t.Errorf("the next start %s", got)
+			}
+		})
+	}
+}
+
+func TestWaitForUnsavedLocksOutlastsARestart(t *testing.T) {
+	t.Parallel()
+	for mode := range siteModes {
+		hosttest.BubbleRun(t, mode, func(t *testing.T) {
+			s := newMountedSite(t, mode)
+			s.each(func(t *testing.T, path func(string) string) { mountOver(t, path, "other") })
+			time.Sleep(2 * time.Second)
+			for range 2 {
+				s.kill()
+				s.start("mount")
+				if got := s.outcome(); got != waits {
+					t.Fatalf("the next start %s", got)
+				}
+			}
+		})
+	}
+}
+
+func TestRunningNodeRepairsItsOwnDamagedManifest(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		path := t.TempDir()
+		h := startIn(t, path)
+		synctest.Wait()
+		must(t, os.WriteFile(filepath.Join(path, "manifest"), make([]byte, 32<<10), 0o600))
+		time.Sleep(5 * time.Second)
+		h.Connect().Acquire("30", "k")
+		h.MustStop()
+
+		next := startIn(t, path)
+		expectKeys(t, next.Node, "k")
+		next.Connect().Acquire("30", "free")
+	})
+}
+
+func TestQuorumRewritesDeletedLogsUnderLoadAndSurvivesACrash(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		s := newSite(t, "quorum")
+		s.serve("data")
+		s.acquire("first")
+
+		locks := hosttest.NewLockClient(t, s.nodes)
+		end := time.Now().Add(3 * time.Second)
+		var callers sync.WaitGroup
+		for _, key := range []string{"a", "b", "c"} {
+			callers.Go(func() {
+				for ; time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+					if err := locks.Do(t.Context(), key, func(context.Context) error { return nil }); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		s.each(func(t *testing.T, path func(string) string) { must(t, os.RemoveAll(path("data"))) })
+		callers.Wait()
+		s.acquire("last")
+
+		s.kill()
+		s.start("data")
+		if got := s.outcome(); got != serves {
+			t.Errorf("the next start %s", got)
+		}
+	})
+}
+
+// copiedQuorum returns a stopped quorum. Its nodes have copies in "new", which lack the lock "last".
+func copiedQuorum(t *testing.T) *site {
+	s := newSite(t, "quorum")
+	s.serve("data")
+	s.acquire("first")
+	s.each(func(t *testing.T, path func(string) string) { copyApart(t, path("data"), path("new")) })
+	s.acquire("last")
+	s.stop()
+	return s
+}
+
+func TestCopyOfARunningVoterDoesNotVoteAfterARestartAndJoinsAsANewNode(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		s := copiedQuorum(t)
+		s.startNode(0, "new")
+		s.nodes[0].Stop()
+		s.startNode(0, "new")
+		s.startNode(1, "data")
+		if got := s.outcome(); got != waits || !strings.Contains(s.nodes[0].Node.Status().Quorum.Trouble, "copied") {
+			t.Fatalf("the cluster %s, and reports %+v", got, s.nodes[0].Node.Status().Quorum)
+		}
+
+		s.startNode(2, "data")
+		if got := s.outcome(); got != serves {
+			t.Fatalf("with a majority, the cluster %s", got)
+		}
+		s.kill()
+		s.startNode(0, "new")
+		s.startNode(1, "data")
+		if got := s.outcome(); got != serves {
+			t.Errorf("once the copy has joined, the cluster %s", got)
+		}
+	})
+}
+
+func TestCopiesOfAllVotersStayForARecovery(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		s := copiedQuorum(t)
+		s.start("new")
+		time.Sleep(5 * time.Second)
+		_, err := s.nodes[0].Node.Recover(replication.RecoveryRequest{})
+		must(t, err)
+		hosttest.AwaitSettled(t, s.nodes[0], s.nodes[1:]...)
+		expectKeys(t, s.nodes[0].Node, "first")
+	})
+}
