@@ -147,6 +147,13 @@ var verdicts = map[string]struct {
 		s.Doubt = &adminapi.Doubt{Wait: hour}
 		s.c.Linked = false
 	}},
+	"wait before a founding": {"locks-in-doubt", `expired\. copied\nthe wait lasts for another 30s Wait`, func(s *scene) {
+		s.quorum(3)
+		s.Doubt = &adminapi.Doubt{Cause: "copied", Wait: adminapi.Seconds(30 * time.Second), Until: now.Add(14 * day)}
+	}},
+	"replaced data": {"data-replaced", "other data.*Restart the node", func(s *scene) {
+		s.Journal, s.StorageError = adminapi.Journal{Error: "replaced", Stalled: true, Replaced: true}, "replaced"
+	}},
 	"doubt with an end": {"locks-in-doubt", "ends by itself at 2027-03-30 00:00:00", func(s *scene) { s.Doubt = &adminapi.Doubt{Until: now.Add(day)} }},
 	"failing audit log": {"audit-fails", "no space.*a: serving clients", func(s *scene) { s.AuditError = "no space" }},
 	"full audit trail": {"audit-stalled", "no space.*a: grants nothing", func(s *scene) {

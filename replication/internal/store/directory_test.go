@@ -272,3 +272,22 @@ func TestNextStartAfterAnActOnTheDirectory(t *testing.T) {
 		}
 	}
 }
+
+// A manifest needs its full size, or a full disk could not take its next change.
+func TestStandbyWritesItsWholeManifestAgainInAnEmptiedDirectory(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		s := newSite(t, "async")
+		s.serve("data")
+		time.Sleep(5 * time.Second)
+		manifest := filepath.Join(s.folders[1], "data", "manifest")
+		before, err := os.Stat(manifest)
+		must(t, err)
+		must(t, os.Remove(manifest))
+
+		time.Sleep(5 * time.Second)
+		if after, err := os.Stat(manifest); err != nil || after.Size() != before.Size() {
+			t.Errorf("got %+v, %v; want a file of %d bytes", after, err, before.Size())
+		}
+	})
+}

@@ -130,18 +130,19 @@ func (r *Recorder) returnToPath() {
 	r.env.Log().Warn("the data directory was moved or deleted: writing new files at its path", zap.String("event", "journal-displaced"),
 		zap.String("directory", r.dir.Path("")))
 	r.closeFiles()
-	r.held.Release()
-	r.manifest.recreate()
+	r.manifest.recreate(func() {
+		r.held.Release()
+		r.barQuorumLog()
+	})
 	r.onDisk = true
-	r.barQuorumLog()
 	defer r.OnChange()
 
 	_ = r.owner.path.Create() // The manifest's write reports a failure.
-	r.settleIn()
 	var err error
 	if r.manifest.get().Locks.isOwn() {
 		err = r.markIncomplete()
 	} else {
+		r.settleIn()
 		err = r.saveManifest()
 	}
 	if err != nil {

@@ -254,3 +254,25 @@ func TestSecondPowerLossDuringTheWaitBeginsItAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestGapInTheJournalIsDamageUnlessTheMachineWentDown(t *testing.T) {
+	t.Parallel()
+	for reboots, want := range []time.Duration{time.Hour, time.Minute} {
+		hosttest.Bubble(t, func(t *testing.T) {
+			h := newJournalHost(t, replication.JournalOn).start()
+			c := h.Connect()
+			c.Acquire("3600", "long")
+			earlier := h.disk.Files()["segment-0"][:journal.SectorSize]
+			c.Acquire("30", strings.Repeat("a", 1000))
+			c.Acquire("30", strings.Repeat("b", 1000))
+
+			next := h.image().host(t)
+			next.disk.Put("segment-0", append(earlier, next.disk.Files()["segment-0"][journal.SectorSize:]...))
+			next.reboots = uint64(reboots)
+			doubt := next.start().Node.Status().Doubt
+			if !doubt.Waits() || doubt.Wait != want || next.Warned("journal-damaged") != (reboots == 0) {
+				t.Errorf("after %d reboots: got the doubt %+v, want a wait of %s", reboots, doubt, want)
+			}
+		})
+	}
+}
