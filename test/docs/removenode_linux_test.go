@@ -18,11 +18,14 @@ import (
 
 func TestPrintedStepsRetireTheActiveNodeAndNoCallFails(t *testing.T) {
 	t.Parallel()
+	writeSync := func(r *reader) { r.run(`sed -i 's/^replication quorum/replication sync/' "$DIR/cluster.caddyfile"`) }
 	for name, c := range map[string]struct {
 		mode  string
 		nodes int
 		// prepare runs before the removal. It may be nil.
 		prepare func(*reader)
+		// isDown stops the node beforehand, so the reader skips that step.
+		isDown bool
 		// want is in the status afterwards.
 		want string
 	}{
@@ -30,12 +33,11 @@ func TestPrintedStepsRetireTheActiveNodeAndNoCallFails(t *testing.T) {
 			mode: "quorum", nodes: 3, want: "3 of 3 voters",
 			prepare: func(r *reader) { r.setUp("add-node", ports.FreeWithOffset(r.t, pageOffset)) },
 		},
-		"quorum that becomes a pair": {
-			mode: "quorum", nodes: 3, want: "replication sync$",
-			prepare: func(r *reader) { r.run(`sed -i 's/^replication quorum/replication sync/' "$DIR/cluster.caddyfile"`) },
-		},
-		"async pair":    {mode: "async", nodes: 2, want: "single node"},
-		"three in sync": {mode: "sync", nodes: 3, want: "replication sync$"},
+		"down in a quorum":           {mode: "quorum", nodes: 4, isDown: true, want: "3 of 3 voters"},
+		"quorum that becomes a pair": {mode: "quorum", nodes: 3, prepare: writeSync, want: "replication sync$"},
+		"down in such a quorum":      {mode: "quorum", nodes: 3, prepare: writeSync, isDown: true, want: "replication sync$"},
+		"async pair":                 {mode: "async", nodes: 2, want: "single node"},
+		"three in sync":              {mode: "sync", nodes: 3, want: "replication sync$"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -53,7 +55,12 @@ func TestPrintedStepsRetireTheActiveNodeAndNoCallFails(t *testing.T) {
 			if c.prepare != nil {
 				c.prepare(r)
 			}
-			r.takeSteps(r.run(`caddylock remove-node --dir "$DIR" `+addrs[0]), awaitCalls)
+			steps := r.run(`caddylock remove-node --dir "$DIR" ` + addrs[0])
+			if c.isDown {
+				r.run(stopCommand.FindString(steps))
+				steps = stopCommand.ReplaceAllString(steps, "")
+			}
+			r.takeSteps(steps, awaitCalls)
 
 			r.repeat(as("default", "caddylock status --check | grep '"+c.want+"'"))
 			r.run(as("default", "caddylock keep held "+token))
@@ -66,6 +73,7 @@ func TestPrintedStepsRetireTheActiveNodeAndNoCallFails(t *testing.T) {
 var (
 	stepStart    = regexp.MustCompile(`(?m)^\d\. `)
 	stepCommand  = regexp.MustCompile(`(?m)^     (.*)`)
+	stopCommand  = regexp.MustCompile(`.* caddy stop .*`)
 	votersToShow = regexp.MustCompile(`\d+ of \d+ voters`)
 	healthyRow   = regexp.MustCompile(`(?m)^\S+ +(active|standby .*\bin sync)`)
 )
