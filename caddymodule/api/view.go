@@ -8,6 +8,7 @@ import (
 	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/role"
 )
 
 // view restricts a node to one operator's rights. Every access to keys must go through it.
@@ -149,11 +150,22 @@ func (v *view) forceRelease(key string, token uint64, by replication.Requester) 
 	case errors.Is(err, replication.ErrNotHeld):
 		return lock, &Error{http.StatusNotFound, err}
 	case errors.Is(err, replication.ErrTaken), errors.Is(err, replication.ErrNotActive):
-		return lock, &Error{http.StatusConflict, err}
+		return lock, v.conflict(err)
 	case err != nil:
 		return lock, &Error{http.StatusInternalServerError, err}
 	}
 	return lock, nil
+}
+
+// conflict returns the error for a change that the node has refused. A node that waits in doubt calls itself
+// not active, but has the active role in every view, so the operator needs the cause instead.
+func (v *view) conflict(err error) error {
+	status := v.node.Status()
+	if errors.Is(err, replication.ErrNotActive) && status.Role == role.Active && status.Doubt.Waits() {
+		return errorf(http.StatusConflict, "this node may have lost locks, and changes none for another %s; wait, or see 'caddylock recover'",
+			DoubtOf(status.Doubt).WaitText())
+	}
+	return &Error{http.StatusConflict, err}
 }
 
 func (v *view) forbidden(action, right, key string) error {

@@ -117,7 +117,7 @@ func (h *Handler) removeWaiter(v *view, w http.ResponseWriter, key, id string, b
 	case errors.Is(err, replication.ErrNotWaiting):
 		return &Error{http.StatusNotFound, err}
 	case err != nil:
-		return &Error{http.StatusConflict, err}
+		return v.conflict(err)
 	}
 
 	who := &removed.Owner

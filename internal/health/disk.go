@@ -26,7 +26,7 @@ func (j *judge) doubt() {
 		// Only a majority can remove a voter, so a change of peers would not help.
 		problem.Advice = "Start any node that is down, because it may have the locks. To accept the loss, see 'caddylock recover'."
 	case d.Wait > 0:
-		problem = j.report(locksInDoubt, lost+".", d.Cause, "this node grants nothing for another "+d.WaitText(), end)
+		problem = j.report(locksInDoubt, lost+", so this node grants nothing.", d.Cause, "this node grants nothing for another "+d.WaitText(), end)
 	default:
 		problem = j.report(locksInDoubt, lost+", so their keys can be granted again.", d.Cause, end)
 	}

@@ -185,14 +185,44 @@ func TestBothButtonsOfALongConfirmationAreInView(t *testing.T) {
 		p := open(t, browser, cluster.urls[node]+"#key="+reference(key), s)
 		for action, button := range map[string]string{"release": "button[name=release]", "remove": "#queue button"} {
 			p.click(button)
-			for _, name := range []string{"cancel", "confirm"} {
-				p.awaitTrue(fmt.Sprintf(`{
-					const box = document.querySelector("button[name=%s]").getBoundingClientRect(), view = document.querySelector("#key").getBoundingClientRect();
-					view.top <= box.top && box.bottom <= Math.min(view.bottom, innerHeight);
-				}`, name))
-			}
+			p.awaitInDialogsView("button[name=cancel]")
+			p.awaitInDialogsView("button[name=confirm]")
 			p.inspect(fmt.Sprintf("long-%s-%d", action, s.width))
 			p.click("button[name=cancel]")
 		}
 	}
+}
+
+func TestResultOfAnActionIsInViewBesideALongKeyAndNote(t *testing.T) {
+	cluster, node := startOneNode(t)
+	note := url.PathEscape(strings.Repeat("Reserved for the customer demo. ", 15))
+	browser := startBrowser(t)
+	for _, s := range []screen{smallPhone, phone} {
+		key := strings.Repeat("billing/exports/", 12) + fmt.Sprint(s.width)
+		for _, name := range []string{"stuck", "next", "last"} {
+			callAs(t, node, name, "A+note="+note+" 3600 0 "+key)
+		}
+
+		p := open(t, browser, cluster.urls[node]+"#key="+reference(key), s)
+		for _, c := range []struct{ action, button, outcome, queue string }{
+			{"release", "button[name=release]", "Released the lock held by “stuck", "#queue tr:only-child td"},
+			{"remove", "#queue button", "Removed “last", "#queue table[hidden]"},
+		} {
+			p.click(c.button)
+			p.click("button[name=confirm]")
+			p.await(".outcome", c.outcome)
+			p.awaitTrue(fmt.Sprintf("document.querySelector(%q) !== null", c.queue))
+			p.awaitInDialogsView(".outcome")
+			p.inspect(fmt.Sprintf("result-%s-%d", c.action, s.width))
+		}
+	}
+}
+
+// awaitInDialogsView waits until the whole of an element is in the part of the dialog that the screen shows.
+func (p *tab) awaitInDialogsView(selector string) {
+	p.t.Helper()
+	p.awaitTrue(fmt.Sprintf(`{
+		const box = document.querySelector(%q).getBoundingClientRect(), view = document.querySelector("#key").getBoundingClientRect();
+		view.top <= box.top && box.bottom <= Math.min(view.bottom, innerHeight);
+	}`, selector))
 }

@@ -2,6 +2,8 @@ package browsertest
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -69,6 +71,42 @@ func TestBannerShowsServersProblemsAndNoOthers(t *testing.T) {
 	p.show("keys")
 	p.await("#light", "1 critical problem")
 	p.wantCleanConsole()
+}
+
+func TestNodeThatWaitsInDoubtSaysThatItGrantsNothing(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "client_timeout 1h\nfailure_timeout 2s"})
+	node := cluster.Nodes[0]
+	callAs(t, node, "ana", "A 3600 0 k")
+	node.Kill()
+	if err := os.Truncate(filepath.Join(node.DataDir(), "lock", "journal", "segment-0"), 0); err != nil {
+		t.Fatal(err)
+	}
+	node.Start()
+	defer node.Kill()
+
+	p := open(t, startBrowser(t), cluster.urls[node], desktop)
+	row := problem("locks-in-doubt")
+	p.await(row+" summary", "this node grants nothing")
+	p.inspectOnEveryScreen("doubt")
+
+	p.click(row + " summary")
+	p.run(fmt.Sprintf(`window.row = document.querySelector(%q);
+		window.before = row.innerText;
+		getSelection().selectAllChildren(row.querySelector("div p"))`, row))
+	p.awaitTrue(`row.innerText !== before`) // The countdown has moved on.
+	p.awaitTrue(`getSelection().toString().startsWith("What to do: Wait")`)
+	p.inspect("doubt-selected")
+
+	p.run(`location.hash = "key=k"`)
+	p.await("#key", "this node grants nothing", "may have a holder", "knows of no holder")
+	p.inspect("doubt-dialog")
+
+	// The node has lost all locks, so the page offers none to release.
+	for _, query := range []string{"token=1", "waiter=0123456789ab"} {
+		p.run(fmt.Sprintf(`window.refusal = "";
+			fetch(new URL("keys/k?%s", location.href), { method: "DELETE" }).then(async (answer) => { refusal = await answer.text(); })`, query))
+		p.awaitTrue(`refusal.includes("may have lost locks, and changes none for another")`)
+	}
 }
 
 func TestBannerListsJobsBetweenWarningsAndInfos(t *testing.T) {

@@ -168,6 +168,19 @@ func TestStandbyShowsHistoryOfClusterAndWhatItLacks(t *testing.T) {
 	p.await("#key .job", "it cannot tell why")
 }
 
+func TestAllRunsIncludeOneThatWasKilled(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "client_timeout 1h\nmonitor backup 1h"})
+	node := cluster.Nodes[0]
+	runJob(t, newClient(t, cluster), "report", time.Minute)
+	callAs(t, node, "killed", "A 0.2 0 backup")
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#jobs", desktop)
+	p.click("#jobs .hint a")
+	p.await("#history label:has(:checked)", "Runs")
+	p.await("#history tbody", "report", "backup", "“killed", "expired")
+	p.inspect("all-runs")
+}
+
 func TestFailedRunStaysInViewAmongRoutineRuns(t *testing.T) {
 	cluster := startPagesOf(t, clustertest.Config{Size: 1, Options: "monitor backup 1h"})
 	c := newClient(t, cluster)

@@ -177,3 +177,30 @@ func TestSearchSaysWhenItIsIncomplete(t *testing.T) {
 	p.await("#keys .incomplete", "the search failed: signal timed out")
 	p.inspect("search-failed")
 }
+
+func TestKeysPauseOnlyAfterRepeatedSlowAnswersAndSaySo(t *testing.T) {
+	cluster, node := startOneNode(t)
+	callAs(t, node, "ana", "A 3600 0 k")
+	p := open(t, startBrowser(t), cluster.urls[node]+"#cluster", desktop)
+
+	// The page's clock moves only while it reads a slow answer. No timer waits long, but the test sees what it asked for.
+	p.run(`Object.assign(window, { now: 0, slowAnswers: 1, answers: 0, longestTimer: 0 });
+		performance.now = () => now;
+		const start = setTimeout;
+		window.setTimeout = (action, delay) => {
+			longestTimer = Math.max(longestTimer, delay);
+			return start(action, Math.min(delay, 500));
+		}`)
+	p.editResponses("browse", `answers++; if (slowAnswers > 0) { slowAnswers--; now += 6000; }`)
+	p.show("keys")
+	p.awaitTrue(`answers >= 3`)
+	p.awaitTrue(`longestTimer === 4000 && !document.querySelector("#keys .slow").innerText`)
+
+	p.run(`slowAnswers = Infinity`)
+	p.await("#keys .slow", "This list is not live.", "the next update is at")
+	p.awaitTrue(`longestTimer === 30000`)
+	p.inspectOnEveryScreen("slow-keys")
+
+	p.run(`slowAnswers = 0`)
+	p.awaitTrue(`!document.querySelector("#keys .slow").innerText`)
+}

@@ -3,6 +3,7 @@ package browsertest
 import (
 	"context"
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/client"
@@ -76,6 +77,28 @@ func TestOperatorLearnsWhyPoolIdlesAndRemovesTheWaiter(t *testing.T) {
 	p.await("#history tbody", "removed", "by ops", "held by “repair", "on gpu/3", "wanted 4 of gpu/{0..3}", "queued behind “big")
 	p.awaitTrue(`!/\d m?s\b/.test(document.querySelector("#history tbody").innerText)`) // A line could break there.
 	p.inspectOnEveryScreen("removed")
+}
+
+func TestConfirmationForAMemberNamesTheWaitersOfItsPool(t *testing.T) {
+	cluster, node := startOneNode(t)
+	hold(t, newClient(t, cluster), "gpu/0", "gpu/1")
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	waiter := newClient(t, cluster, client.WithName("render"))
+	go func() { _, _ = waiter.AcquireAny(ctx, []string{"gpu/0", "gpu/1"}) }()
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#key=gpu%2F0", desktop)
+	p.click("button[name=release]")
+	p.await(".consequence", "The pool gpu/{0..1} has 1 waiter, which may get the key and start at once.")
+	if text := p.text(".consequence"); strings.Contains(text, "becomes free") {
+		t.Errorf("got %q, although the pool has a waiter", text)
+	}
+	p.inspectOnEveryScreen("release-of-member")
+
+	leave()
+	p.await(".consequence", "The key becomes free.")
+	p.editResponses("pools", "body.pools = []; body.more = true")
+	p.await(".consequence", "a waiter of a pool may get it at once")
 }
 
 func TestRemovalSparesTheWaiterThatMovesUp(t *testing.T) {

@@ -61,6 +61,45 @@ func TestNotesShowAsTheyWereWritten(t *testing.T) {
 	})
 }
 
+func TestRightToLeftKeyKeepsTheOrderOfItsWordsAndSegments(t *testing.T) {
+	cluster, node := startOneNode(t)
+	// The parts of each key as they are drawn, from left to right.
+	drawn := map[string][]string{
+		"דוח-יומי":            {"יומי", "-", "דוח"},
+		"דוח-יומי-42":         {"42", "יומי", "דוח"},
+		"a/דוח-יומי/42":       {"a", "יומי", "דוח", "42"},
+		"שכר/דוח":             {"שכר", "/", "דוח"},
+		"job:דוח_יומי:42":     {"job", "יומי", "דוח", "42"},
+		"b/تقرير يومي 7/end":  {"b", "7", "يومي", "تقرير", "end"},
+		"c/می\u200cخواهم/end": {"c", "خواهم", "U+200C", "می", "end"},
+	}
+	for key := range drawn {
+		callAs(t, node, "stuck", "A 3600 0 "+key)
+		callAs(t, node, "next", "A 3600 0 "+key)
+	}
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#keys", desktop)
+	const legend = "the same text without it is another lock"
+	p.await("footer", legend)
+	p.inspectOnEveryScreen("right-to-left")
+	for key, parts := range drawn {
+		p.awaitLeftToRight(linkTo(key), parts...)
+		p.click(linkTo(key))
+		p.await("#queue td:nth-child(3)", parts...)
+		p.awaitLeftToRight("#key-name", parts...)
+		p.awaitLeftToRight("#queue td:nth-child(3)", parts...)
+
+		hasBox := strings.Contains(key, "\u200c")
+		if strings.Contains(p.text("#key"), legend) != hasBox {
+			t.Errorf("%q: want the legend for boxes (%t) in\n%s", key, hasBox, p.text("#key"))
+		}
+		if hasBox {
+			p.inspect("right-to-left-dialog")
+		}
+		p.click("button[name=close]")
+	}
+}
+
 func TestKeyInASentenceReadsAsInTheTitle(t *testing.T) {
 	cluster, node := startOneNode(t)
 	browser := startBrowser(t)

@@ -1,6 +1,7 @@
 import { client, heldBy, noteOf } from "./clients.js";
 import { count, duration, element, visibleKey } from "./format.js";
 import { phrase } from "./phrases.js";
+import { knowsAllPools, poolsWith } from "./pools.js";
 import { forceRelease, forceReleaseThrough, removeWaiter } from "./server.js";
 
 // What an operator can do to a key. Each question names its target, because the key may have changed hands.
@@ -59,16 +60,33 @@ export const releaseOf = (lock, hold) => ({
  * @param {api.Detail} lock
  * @param {Partial<api.Hold>} hold
  */
-function consequenceOfRelease({ holders = 1, queue }, { finished, lease_left: left = 0 }) {
+function consequenceOfRelease(lock, { finished, lease_left: left = 0 }) {
 	const warning = finished
 		? `This job has finished, and its lock ends by itself in ${duration(left)}. After a release, another machine can repeat the run. `
 		: "The holder is not notified and may keep working until its next renewal fails. ";
-	if (holders > 1) {
-		return [warning, `${count(holders - 1, "other holder keeps", "other holders keep")} the key.`];
+	const others = (lock.holders ?? 1) - 1;
+	const next = lock.queue.find((waiter) => !waiter.away);
+	if (others > 0) {
+		const successor = next ? [" The free place may go to ", ...client(next), ", the next waiter."] : poolWaiters(lock);
+		return [warning, `${count(others, "other holder keeps", "other holders keep")} the key.`, ...successor];
 	}
-	const next = queue.find((waiter) => !waiter.away);
-	return [warning, ...next ? ["The lock goes to ", ...client(next), ", the next waiter."] : ["The key becomes free."]];
+	if (next) {
+		return [warning, "The lock goes to ", ...client(next), ", the next waiter."];
+	}
+	const inPools = poolWaiters(lock);
+	if (inPools.length) {
+		return [warning, ...inPools];
+	}
+	return [warning, knowsAllPools() ? "The key becomes free." : "No client waits for this key itself, but a waiter of a pool may get it at once."];
 }
+
+/**
+ * poolWaiters says which pools wait for a key. Their waiters are not in its own queue.
+ * @param {api.Key} key
+ */
+const poolWaiters = (key) => poolsWith(key).filter(({ waiters }) => waiters > 0).flatMap(({ name, waiters }) => [
+	" The pool ", keyName({ key: name }), ` has ${count(waiters, "waiter")}, ${waiters === 1 ? "which" : "and one of them"} may get the key and start at once.`,
+]);
 
 /**
  * @param {api.Key} key

@@ -1,7 +1,7 @@
 import { releaseOf, releaseOfAll, removalOf } from "./actions.js";
 import { hasSeveralHolders, heldBy, noteOf } from "./clients.js";
 import { closest, findAs, within } from "./dom.js";
-import { duration, visible, visibleKey } from "./format.js";
+import { duration, keyText, visibleKey } from "./format.js";
 import { holdersQuery, resetHolders, rewindHolders, showHolders, watchHolders } from "./holders.js";
 import { nodeLink } from "./links.js";
 import { poll } from "./poll.js";
@@ -85,7 +85,7 @@ function stateText() {
 		return "No client waits here. If this is a pool, its members may still be held: see Keys.";
 	}
 	if (!lock) {
-		return "This key is free.";
+		return at(".doubt").hidden ? "This key is free." : "This node knows of no holder.";
 	}
 	if (!lock.holder) {
 		return "This key is not held.";
@@ -157,7 +157,7 @@ watchPrompt((hasOutcome) => {
 // resetDialog clears the previous key's data.
 function resetDialog() {
 	lock = null;
-	setChildren(at("#key-name"), ...visible(decodeKey(shown)));
+	setChildren(at("#key-name"), ...keyText(decodeKey(shown)));
 	at(".state").textContent = "";
 	at(".elsewhere").textContent = "";
 	resetPrompt();

@@ -138,21 +138,34 @@ export const timestamp = (moment) => element("time", { dateTime: moment.toISOStr
 // invisible matches characters that have no glyph or disturb the text around them: control and
 // format characters, direction marks, unusual spaces, replacement characters, and combining marks
 // beyond the fourth.
-const invisible = /(?<=\p{M}{4})\p{M}+|[\p{C}\p{Zl}\p{Zp}\u115f\u1160\u3164\uffa0\ufffd]|\u034f|[\ufe00-\ufe0f]|(?! )\p{Zs}|^ +| +$/gu;
+const invisible = /(?<=\p{M}{4})\p{M}+|[\p{C}\p{Zl}\p{Zp}\u115f\u1160\u3164\uffa0\ufffd]|\u034f|[\ufe00-\ufe0f]|(?! )\p{Zs}/gu;
 
-// nonASCII matches text that may run right to left and so must be isolated. With a Hebrew name,
-// a/NAME/42 would otherwise read a/42/NAME.
-const nonASCII = /(\P{ASCII}+(?: \P{ASCII}+)*)/u;
+// outerSpaces are invisible too, unlike those between words.
+const outerSpaces = /^ +| +$/g;
+
+// Text that runs right to left must be isolated. With a Hebrew name, a/NAME/42 would otherwise read a/42/NAME.
+// rtl matches Unicode's blocks for such scripts, because a pattern cannot ask for a character's direction.
+const rtl = String.raw`[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}]`;
+
+// rtlWords matches such words together with the hyphens, digits and spaces between them. Isolating each word
+// would reverse their order.
+const rtlWords = String.raw`${rtl}(?:(?:${rtl}|[^\p{L}/])*${rtl})?\p{M}*`;
+
+// rtlSegment matches all between two slashes of a key, if its first letter runs right to left.
+const rtlSegment = String.raw`(?<=^|/)[^\p{L}/]*${rtl}[^/]*`;
+
+const rtlInText = new RegExp(`(${rtlWords})`, "u");
+const rtlInKey = new RegExp(`(${rtlSegment}|${rtlWords})`, "u");
 
 // disruptive matches the invisible characters that prose does not need: controls, line breaks, overrides
 // and isolates of the direction, and combining marks beyond the fourth.
 const disruptive = /(?<=\p{M}{4})\p{M}+|[\p{Cc}\p{Zl}\p{Zp}\u202a-\u202e\u2066-\u2069]/gu;
 
 /**
- * visible renders a key, a name or other untrusted text so that different texts look different.
+ * visible renders a name or other untrusted text so that different texts look different.
  * @param {string} text
  */
-export const visible = (text) => withCodes(text, invisible, isolated);
+export const visible = (text) => withCodes(text, outerSpaces, (inner) => isolated(inner, rtlInText));
 
 /**
  * prose renders untrusted sentences as they were written. They run in their own direction as a whole.
@@ -178,8 +191,17 @@ function withCodes(text, pattern, render) {
 	return nodes;
 }
 
-/** @param {string} text */
-const isolated = (text) => text.split(nonASCII).map((part, index) => index % 2 ? element("bdi", {}, part) : part).filter((part) => part !== "");
+/**
+ * isolated shows invisible characters as code points, and lets each match of a pattern run right to left.
+ * @param {string} text
+ * @param {RegExp} pattern
+ */
+function isolated(text, pattern) {
+	return text.split(pattern).flatMap((part, index) => {
+		const nodes = withCodes(part, invisible, (rest) => rest ? [rest] : []);
+		return index % 2 ? [element("bdi", {}, ...nodes)] : nodes;
+	});
+}
 
 /** @param {string} text */
 const codes = (text) => Array.from(text, (char) => `U+${Number(char.codePointAt(0)).toString(16).toUpperCase().padStart(4, "0")}`).join(" ");
@@ -197,10 +219,10 @@ function breakable(part) {
 }
 
 /**
- * keyText is like visible for a key, or for a text that names one.
+ * keyText is like visible for a key. Its segments run from left to right, and each in its own direction.
  * @param {string} text
  */
-export const keyText = (text) => visible(text).flatMap(breakable);
+export const keyText = (text) => withCodes(text, outerSpaces, (inner) => isolated(inner, rtlInKey)).flatMap(breakable);
 
 /**
  * visibleKey renders a key as nodes. A key that is not valid UTF-8 is shown as bytes.

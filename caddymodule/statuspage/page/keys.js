@@ -11,7 +11,7 @@ import { showSuggestions } from "./suggestions.js";
 import { keepFocus, setChildren } from "./update.js";
 
 const interval = 4000;
-// Without this bound, one request that timed out would freeze the list for many minutes.
+// Without this bound, requests that timed out would freeze the list for many minutes.
 const maxPause = 30000;
 const pageLength = 50;
 // How long a search may take, in milliseconds.

@@ -52,6 +52,8 @@ async function refresh() {
 function showStatus(status) {
 	viewer.seesAll = !status.operator || status.operator.sees_all;
 	showHealth(status);
+	// The dialog covers the banner. In a quorum, the other nodes serve while one has lost its log.
+	find("#key .doubt").hidden = !status.doubt?.wait || Boolean(status.quorum);
 	showHeldCount(status);
 	showCluster(status);
 	showDeadlocks(status.deadlocks ?? []);

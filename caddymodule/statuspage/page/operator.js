@@ -1,5 +1,5 @@
 import { find } from "./dom.js";
-import { element, visible } from "./format.js";
+import { element, keyText } from "./format.js";
 import { setChildren } from "./update.js";
 
 const line = find("#operator");
@@ -36,6 +36,6 @@ function keyList(allowed, denied) {
 		return ["nothing"];
 	}
 	/** @param {string[]} keys */
-	const list = (keys) => keys.flatMap((key, index) => [index ? ", " : "", element("span", { className: "key" }, ...visible(key))]);
+	const list = (keys) => keys.flatMap((key, index) => [index ? ", " : "", element("span", { className: "key" }, ...keyText(key))]);
 	return [...allowed.includes("*") ? ["everything"] : list(allowed), ...denied.length ? [" but not ", ...list(denied)] : []];
 }

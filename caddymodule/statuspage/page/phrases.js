@@ -17,10 +17,10 @@ export function phrase(text) {
 }
 
 /**
- * words renders the text between two keys. A key with a space at its end shows that as a code, and this must not.
+ * words renders the text between two quoted keys. Any word can be a key too, without the punctuation after it.
  * @param {string} text
  */
-const words = (text) => text.split(/(^ | $)/).flatMap((part) => part === " " ? [part] : keyText(part));
+const words = (text) => text.split(/([.,;:]?(?: |$))/).flatMap((part, index) => index % 2 ? [part] : keyText(part));
 
 /**
  * unescaped returns the key for the text between the quotes.

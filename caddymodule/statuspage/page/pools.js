@@ -1,6 +1,6 @@
 import { client, heldBy, isShared, noteOf } from "./clients.js";
 import { find } from "./dom.js";
-import { badge, count, duration, element, number, timestamp, visibleKey } from "./format.js";
+import { badge, count, duration, element, number, timestamp, viewer, visibleKey } from "./format.js";
 import { keyLink } from "./links.js";
 import { showItems, showRows } from "./rows.js";
 import { encodeKey } from "./server.js";
@@ -19,6 +19,7 @@ const membersArea = find("#members");
 let pools = [];
 // Whether the server has left out some pools. A key may then be a pool, or a member, without being listed.
 let isCut = false;
+let isLoaded = false;
 
 /**
  * poolOf returns the pool whose name is a key, if there is one.
@@ -55,12 +56,20 @@ export function holderOrPool(lock) {
 }
 
 /**
+ * poolsWith returns the listed pools that have a key as a member.
+ * @param {api.Key} key
+ */
+export const poolsWith = (key) => pools.filter(({ members }) => members.some((member) => encodeKey(member) === encodeKey(key)));
+
+// knowsAllPools reports whether a key is in no other pool than the listed ones.
+export const knowsAllPools = () => isLoaded && !isCut && viewer.seesAll;
+
+/**
  * poolsNote links from a key to the pools that have it as a member. Their waiters are not in its own queue.
  * @param {api.Key} lock
  */
-export function poolsNote({ key }) {
-	const own = pools.filter(({ members }) => members.some((member) => member.key === key));
-	const notes = own.flatMap((pool) => [" This key is a member of the pool ", keyLink({ key: pool.name }), `, with ${count(pool.waiters, "waiter")}.`]);
+export function poolsNote(lock) {
+	const notes = poolsWith(lock).flatMap((pool) => [" This key is a member of the pool ", keyLink({ key: pool.name }), `, with ${count(pool.waiters, "waiter")}.`]);
 	return isCut ? [...notes, ` The list of pools is cut after ${count(pools.length, "pool")}, so a pool's members or waiters may be missing here.`] : notes;
 }
 
@@ -71,6 +80,7 @@ export function poolsNote({ key }) {
 export function showPools(response) {
 	pools = response.pools;
 	isCut = response.more;
+	isLoaded = true;
 	section.hidden = pools.length === 0;
 	setChildren(find("h2", section), isCut ? `Pools: only the first ${number(pools.length)}` : "Pools");
 	showItems(find("ul", section), pools, ({ name }) => name, () => element("li", {}), (item, pool) => setChildren(item,

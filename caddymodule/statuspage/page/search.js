@@ -1,5 +1,5 @@
 import { closest, find, findAs } from "./dom.js";
-import { element, visible } from "./format.js";
+import { element, keyText } from "./format.js";
 import { decodeKey } from "./server.js";
 import { setChildren } from "./update.js";
 import { openView } from "./views.js";
@@ -54,7 +54,7 @@ function showPath() {
 	for (let start = 0, end = 0; start < text.length; start = end) {
 		const found = delimiter.value ? text.indexOf(delimiter.value, start) : -1;
 		end = found < 0 ? text.length : found + delimiter.value.length;
-		const part = visible(text.slice(start, end));
+		const part = keyText(text.slice(start, end));
 		links.push(" › ", end < text.length ? prefixLink(encodeURIComponent(text.slice(0, end)), ...part) : element("span", { className: "key" }, ...part));
 	}
 	setChildren(find(".path", section), ...text ? links : []);

@@ -1,6 +1,6 @@
 import { requestHistory } from "./coverage.js";
 import { find } from "./dom.js";
-import { element, visible } from "./format.js";
+import { element, keyText } from "./format.js";
 import { keyLink } from "./links.js";
 import { holderLink, queryOf, selection } from "./search.js";
 import { decodeKey, encodeKey } from "./server.js";
@@ -34,7 +34,7 @@ export async function showSuggestions(entries) {
 	setChildren(past, ...links, links.length && isPartial ? ", and perhaps others" : "");
 
 	// The text may be only a part of a key, so it is offered as a key only if the history has nothing better.
-	const text = () => element("span", { className: "key" }, ...visible(decodeKey(searched)));
+	const text = () => element("span", { className: "key" }, ...keyText(decodeKey(searched)));
 	const timeline = links.length && !isPartial ? [] : [element("a", { href: `#key=${searched}` }, "Open the timeline of ", text()), " · "];
 	setChildren(suggestions, ...searched && !holder && !entries.length ? [...timeline, holderLink(searched, "Search the holders for ", text())] : []);
 }

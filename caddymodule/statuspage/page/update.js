@@ -4,15 +4,27 @@ import { element } from "./format.js";
 // Updates that leave the operator's focus and text selection in place.
 
 /**
- * setChildren replaces an element's children, unless they would look the same.
+ * setChildren replaces an element's children, except those that would look the same in the same place.
  * @param {Element} parent
  * @param {(Child | null)[]} children
  */
 export function setChildren(parent, ...children) {
 	const next = element("div", {}, ...children);
-	if (next.innerHTML !== parent.innerHTML) {
-		keepFocus(() => parent.replaceChildren(...next.childNodes));
+	if (next.innerHTML === parent.innerHTML) {
+		return;
 	}
+	const before = Array.from(parent.childNodes), after = Array.from(next.childNodes);
+	keepFocus(() => {
+		if (before.length !== after.length) {
+			parent.replaceChildren(...after);
+			return;
+		}
+		for (const [index, node] of before.entries()) {
+			if (!node.isEqualNode(after[index])) {
+				node.replaceWith(after[index]);
+			}
+		}
+	});
 }
 
 /**
