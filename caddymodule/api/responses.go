@@ -55,7 +55,7 @@ func DoubtOf(d *replication.Doubt) *adminapi.Doubt {
 }
 
 func journalOf(j replication.JournalStatus) adminapi.Journal {
-	return adminapi.Journal{Mode: j.Mode, Bytes: j.Bytes, Error: j.Error, Stalled: j.Stalled, Replaced: j.Replaced}
+	return adminapi.Journal{Mode: j.Mode, Bytes: j.Bytes, Error: j.Error, Stalled: j.Stalled, Replaced: j.Replaced, Slow: j.Slow}
 }
 
 func quorumOf(q *replication.QuorumStatus) *adminapi.Quorum {

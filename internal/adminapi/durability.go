@@ -14,6 +14,8 @@ type Journal struct {
 	Stalled bool `json:"stalled,omitempty"`
 	// Replaced reports whether the cause is other data, which has taken the place of the node's own.
 	Replaced bool `json:"replaced,omitempty"`
+	// Slow reports whether replies about leases of over a minute wait for a flush that is overdue.
+	Slow bool `json:"slow,omitempty"`
 }
 
 // Doubt says that the node may lack locks that clients still hold.

@@ -48,6 +48,8 @@ func (j *judge) disk() {
 		j.report(diskStalled, cannotWrite+"it grants no locks.", journal.Error)
 	case journal.Error != "":
 		j.report(journalFails, cannotWrite+"a crash would lose its locks.", journal.Error)
+	case journal.Slow:
+		j.report(diskSlow, "A flush of this node's disk is overdue, so replies about leases of over a minute are delayed.")
 	}
 	if j.StorageError == "" {
 		return

@@ -133,6 +133,7 @@ var verdicts = map[string]struct {
 	"deaf standby":     {"peer-trouble", "", func(s *scene) { s.b.ShutsOutClients = true }},
 
 	"doubt":     {"locks-in-doubt", "granted again. damaged Wait until the doubt ends", func(s *scene) { s.Doubt = &adminapi.Doubt{Cause: "damaged"} }},
+	"slow disk": {"disk-slow", "", func(s *scene) { s.Journal.Slow = true }},
 	"full disk": {"journal-fails storage-fails", "", func(s *scene) { s.Journal.Error, s.StorageError = "full", "full" }},
 	"stalled active node, seen by a standby": {"disk-stalled", "b: grants nothing", func(s *scene) {
 		s.followB()

@@ -95,6 +95,9 @@ var (
 	journalFails = warning("journal-fails",
 		"The journal cannot be written, so a crash would lose locks.",
 		"Free space in Caddy's data directory, or repair it. The node retries by itself.")
+	diskSlow = warning("disk-slow",
+		"A flush takes longer than failure_timeout, and no standby has a faster disk.",
+		"Reduce the load on the disk, or move the data directory to a faster one.")
 	storageFails = warning("storage-fails",
 		"Caddy's storage cannot be written.",
 		"Repair Caddy's data directory before you restart this node.")

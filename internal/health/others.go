@@ -10,7 +10,7 @@ import (
 // seenByOneNode has the kinds of problems that a node's peers cannot find in their own status.
 var seenByOneNode = []*Kind{
 	dataReplaced, auditStalled, notServing, connectionsFull, auditFails,
-	twoHolders, journalFails, storageFails, decisionsLost, repeatedFailovers, handoffsFail, holdersDie, poolIdle,
+	twoHolders, journalFails, diskSlow, storageFails, decisionsLost, repeatedFailovers, handoffsFail, holdersDie, poolIdle,
 	limitReached, nearLimit, clientNearLimit, denialLoop, tokenGuessing, requestsRejected, requestsDenied,
 }
 

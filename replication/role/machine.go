@@ -41,6 +41,9 @@ type Observed struct {
 	// BeginsSlowly reports whether the active node's first replies still wait for a slow disk. A failback waits
 	// too, because the next node would begin again, and the clients would sit through both pauses at once.
 	BeginsSlowly bool
+	// NoBetterDisk reports whether the active node has stalled, but its successor's disk is not known to be better.
+	// The node then stays, because a successor with a slow disk would stall too, and hand the role back.
+	NoBetterDisk bool
 }
 
 func (o *Observed) pulse() Pulse { return Pulse{o.Now, o.Wall} }

@@ -33,6 +33,8 @@ func (m *Machine) automaticSuccessor() string {
 		return ""
 	case m.stopping || m.place() < 0:
 		return m.Successor()
+	case m.at.NoBetterDisk && !m.addressSilent:
+		return ""
 	case (m.noFailbackUntil > m.at.Now || m.at.BeginsSlowly) && !m.unreachable:
 		return ""
 	}

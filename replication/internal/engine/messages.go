@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/copies"
 	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/replication/internal/selfcheck"
@@ -30,6 +31,11 @@ type ControlMessage struct {
 	Stalled bool `json:"Stalled,omitempty"`
 	// QuickIn is the generation that a standby follows, if its disk has stored that quickly.
 	QuickIn uint64 `json:"QuickIn,omitempty"`
+	// LateCall goes with the heartbeats of an active node while its disk is late. It names the call, and asks the
+	// standbys to time their own disks.
+	LateCall lockcore.Instant `json:"LateCall,omitempty"`
+	// DiskTime is a standby's last answer. It goes with each of its heartbeats, unless its release is before 0.18.
+	DiskTime *DiskTime `json:"DiskTime,omitempty"`
 	// Settings goes with the first heartbeat on a link, and the first after each change.
 	Settings map[string]string `json:"Settings,omitempty"`
 	// Profile does so too.
@@ -37,6 +43,12 @@ type ControlMessage struct {
 	// LastGrants has the monitored keys that are new to the link, or have changed. It tells a node which
 	// jobs are declared, how they ended, and about the grants that it missed while it was away.
 	LastGrants shards.GrantList `json:"LastGrants,omitempty"`
+}
+
+// DiskTime is how long a standby's disk took for two syncs after the standby had heard of a late call.
+type DiskTime struct {
+	Call lockcore.Instant `json:"Call,omitempty"`
+	Took time.Duration    `json:"Took,omitempty"`
 }
 
 // ModeMessage goes with every heartbeat.

@@ -64,6 +64,7 @@ var controlMessages = []struct {
 	{ControlMessage{Doubt: &copies.Doubt{Since: time.Unix(1, 0).UTC(), Cause: "c", Wait: 2, Lasts: 3}, Stalled: true},
 		`{"Doubt":{"Since":"1970-01-01T00:00:01Z","Cause":"c","Wait":2,"Lasts":3},"Stalled":true}`},
 	{ControlMessage{QuickIn: 7}, `{"QuickIn":7}`},
+	{ControlMessage{LateCall: 7, DiskTime: &DiskTime{Call: 5, Took: 2}}, `{"LateCall":7,"DiskTime":{"Call":5,"Took":2}}`},
 	{ControlMessage{LastGrants: shards.GrantList{"d": {Runs: jobstate.Runs{Grant: jobstate.Grant{Token: 1, Time: 2}, Since: 3}}}}, `{"LastGrants":{"d":{"T":1,"G":2,"S":3}}}`},
 	{jobstate.Runs{End: jobstate.End{Token: 1, Time: 2, Outcome: 3}, Success: 4}, `{"T":0,"G":0,"S":0,"E":{"T":1,"G":2,"O":3},"K":4}`},
 	{

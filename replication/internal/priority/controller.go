@@ -74,6 +74,7 @@ type Controller struct {
 	healing          healing
 	// yieldedIn is the last generation that this node tried to leave because of its slow disk.
 	yieldedIn uint64
+	disks     diskComparison
 	// standbyDue is when a new generation gives up waiting for a standby, or 0 if it does not wait.
 	standbyDue lockcore.Instant
 	// lostStandbys says when this active node lost each standby that may have taken over since.
@@ -155,6 +156,7 @@ func (c *Controller) observe() role.Observed {
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
 		StandsAside: c.standsAside || c.yieldsToWholeCopy(), AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
 		BeginsSlowly: c.isActive() && c.Store.Journal.BeginsSlowly(c.Shards.Tokens.Generation()),
+		NoBetterDisk: c.fitness.Stalled && c.isActive() && !c.successorHasBetterDisk(c.Store.Lag()),
 	}
 }
 
@@ -211,8 +213,8 @@ func (c *Controller) tick() {
 	c.step(role.Tick{})
 	c.extendClockLease(before)
 	c.checkReachable()
-	c.checkWithholding()
 	c.yieldToQuickerDisk()
+	c.checkWithholding()
 	c.retryPostponed()
 	c.Sender.DropStalled()
 	c.retryJoin()

@@ -29,10 +29,13 @@ func (c *Controller) send(addr string, message role.Message) {
 		msg.Doubt, msg.Stalled = c.Store.Doubts.Current(), c.fitness.Stalled
 		msg.Copy = c.unsentCopy(l)
 		if msg.Heartbeat.Active == c.config.Advertise {
-			msg.Secured = c.Store.Journal.Secured()
-		} else if !msg.Heartbeat.Unreachable && c.Store.Journal.FollowsQuickly(c.followed.Generation) {
+			msg.Secured, msg.LateCall = c.Store.Journal.Secured(), c.disks.lateCall
+		} else if !msg.Heartbeat.Unreachable && !c.disks.timing && c.Store.Journal.FollowsQuickly(c.followed.Generation) {
 			// This invites a slow active node to yield. An unreachable node would hand the role straight back.
 			msg.QuickIn = c.followed.Generation
+		}
+		if !c.isActive() {
+			msg.DiskTime = new(c.disks.own)
 		}
 		c.CompleteHeartbeat(&msg, &l.agreement)
 		msg.Abilities, msg.ModeMessage = engine.OwnAbilities(), c.modeMessage()
@@ -147,6 +150,7 @@ func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 		c.wait.metAt = cmp.Or(c.wait.metAt, c.Env.Now(), 1)
 		l.mergesSaved = msg.MergesSaved
 		l.mode, l.stalled, l.quickIn = msg.ModeMessage, msg.Stalled, msg.QuickIn
+		l.diskTime = msg.DiskTime
 		c.checkQuorum()
 		c.heardCopy(l, msg)
 		c.HeardHeartbeat(msg, &l.agreement)
@@ -157,6 +161,7 @@ func (c *Controller) handleRoleMessage(l *link, msg *engine.ControlMessage) {
 	c.step(role.Received{Peer: l.Addr(), Message: msg.Message})
 	if msg.Heartbeat != nil && c.following() == l.Addr() {
 		c.heardActive(l)
+		c.timeDisk(msg.LateCall)
 	}
 }
 

@@ -30,6 +30,7 @@ type link struct {
 	peer                 copies.Peer
 	mergesSaved, stalled bool
 	quickIn              uint64
+	diskTime             *engine.DiskTime
 	mode                 engine.ModeMessage
 	agreement            engine.PeerAgreement
 }

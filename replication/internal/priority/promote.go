@@ -186,7 +186,7 @@ func (c *Controller) bumpGeneration(generation uint64) {
 func (c *Controller) demote(wasRival bool) {
 	c.State.Set(service.Status{Mode: service.Frozen})
 	c.Shards.Suspend()
-	diskIsLate := c.fitness.Stalled || c.Store.Journal.BeginsSlowly(c.Shards.Tokens.Generation())
+	diskIsLate := c.fitness.Stalled || c.Store.Lag().Overdue || c.Store.Journal.BeginsSlowly(c.Shards.Tokens.Generation())
 	if wasRival || diskIsLate {
 		// A rival lacks the decisions of the waiting replies. The successor of a handoff has them, but a
 		// grant that waits for a slow or hanging disk could leave after its lease has ended there.

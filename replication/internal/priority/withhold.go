@@ -10,13 +10,17 @@ import (
 )
 
 // An active node grants nothing while it may lack locks, or while a restart could bring ended ones
-// back. It keeps its role meanwhile, unless its disk is the reason and another node can take over.
+// back. It keeps its role meanwhile, unless its disk is the reason and its successor's is better.
 
 func (c *Controller) withholds() bool { return c.Store.Stalled() || c.Store.Doubts.Current().Waits() }
 
 // checkDisk tells readiness probes and the role machine whether the disk keeps this node from granting.
 func (c *Controller) checkDisk() {
-	stalled := c.Store.Stalled()
+	lag := c.Store.Lag()
+	c.announceLateCall(lag)
+	// An overdue flush delays few replies, so it counts only if another node can do better.
+	isOutdone := lag.Overdue && (!c.isActive() || c.successorHasBetterDisk(lag))
+	stalled := c.Store.Stalled() || isOutdone
 	c.State.SetStalled(stalled)
 	if stalled == c.fitness.Stalled {
 		return

@@ -2,13 +2,9 @@ package store
 
 import (
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
-
-	"github.com/caddylock/caddylock/lockcore"
 )
 
 // JournalStatus describes a node's journal.
@@ -24,6 +20,8 @@ type JournalStatus struct {
 	Stalled bool
 	// Replaced reports whether the cause is other data, which has taken the place of the node's own.
 	Replaced bool
+	// Slow reports whether the node grants although a flush is overdue. Only replies about long leases wait for that.
+	Slow bool
 }
 
 // Status returns the state of the journal. It does not wait for the disk.
@@ -31,6 +29,7 @@ func (r *Recorder) Status() JournalStatus {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	status := JournalStatus{Mode: r.configuredMode().String(), Bytes: r.size.Load(), Stalled: r.Stalled()}
+	status.Slow = !status.Stalled && r.flushIsOverdue()
 	if r.hangs() {
 		status.Error = HangText(r.dir.Path(""))
 	} else if err := r.lastErr.Load(); err != nil {
@@ -56,11 +55,21 @@ func (r *Recorder) Stalled() bool { return !r.mayReply() || r.hangs() }
 // mayReply reports whether the next start would know of a decision that is written now, or know that it lacks some.
 func (r *Recorder) mayReply() bool { return !r.stale.Load() && !r.HasForeignData() }
 
-// hangs reports whether a write or a sync hangs, or a snapshot for which the next write has to wait.
+// hangs reports whether a write hangs, or a snapshot for which the next write has to wait. A flush that runs beside
+// the writes counts only once it has outlasted the patience.
 func (r *Recorder) hangs() bool {
-	awaitsSnapshot := r.overfull.Load() || r.unopened.Load()
-	return r.writeMu.hangs() || r.syncing.hangs() || r.manifest.saveMu.hangs() || (awaitsSnapshot && r.compaction.hangs())
+	flushIsStuck := r.syncing.isStuck() || r.manifest.saveMu.isStuck()
+	return r.writeMu.hangs() || flushIsStuck || (r.awaitsSnapshot() && r.compaction.hangs())
 }
+
+func (r *Recorder) awaitsSnapshot() bool { return r.overfull.Load() || r.unopened.Load() }
+
+// flushIsOverdue reports whether a flush that runs beside the writes has exceeded the failure timeout.
+func (r *Recorder) flushIsOverdue() bool { return r.syncing.hangs() || r.manifest.saveMu.hangs() }
+
+// patience is how long a node goes on deciding while a single flush does not return. By default, a long lease cannot
+// end within the three flushes that its reply may wait for.
+func (r *Recorder) patience() time.Duration { return 10 * r.env.Options().FailureTimeout }
 
 // snapshotTime is how long a healthy disk may take for each lock of a snapshot.
 const snapshotTime = 20 * time.Microsecond
@@ -73,12 +82,21 @@ func (r *Recorder) watchDisk() {
 		limit = snapshotLimit
 	}
 
-	r.writeMu.watch(now, limit)
-	r.syncing.watch(now, limit)
-	r.manifest.saveMu.watch(now, limit)
-	r.compaction.watch(now, snapshotLimit)
-	if r.hangs() {
+	patience := r.patience()
+	if r.phase != deciding {
+		patience = 0 // No reply is at stake, and the peers must not take this node for a better one.
+	}
+
+	r.writeMu.watch(now, limit, patience)
+	r.syncing.watch(now, limit, patience)
+	r.manifest.saveMu.watch(now, limit, patience)
+	r.compaction.watch(now, snapshotLimit, patience)
+	switch {
+	case r.hangs():
 		r.env.RepeatLog().Error("the disk does not answer: this node grants no locks", zap.String("event", "disk-stalled"), zap.String("directory", r.dir.Path("")))
+		r.OnChange()
+	case r.flushIsOverdue():
+		r.env.RepeatLog().Warn("the disk is slow: replies about leases of over a minute are delayed", zap.String("event", "flush-overdue"), zap.String("directory", r.dir.Path("")))
 		r.OnChange()
 	}
 }
@@ -95,62 +113,4 @@ func (r *Recorder) noteProgress() {
 func (r *Recorder) noteManifestProgress() {
 	r.manifest.saveMu.progress()
 	r.noteProgress()
-}
-
-// hangWatch notices work that makes no progress. The work does not read a clock.
-type hangWatch struct {
-	// turn is odd during the work, and grows with its progress. overdue is the last turn that took too long.
-	turn, overdue atomic.Uint64
-	// seen is the turn at the last call of watch, and seenAt when it was first seen.
-	seen   uint64
-	seenAt lockcore.Instant
-}
-
-func (w *hangWatch) begin() { w.turn.Add(1) }
-func (w *hangWatch) end()   { w.turn.Add(1) }
-
-// progress restarts the time, unless the work is overdue already. A disk whose every sync exceeds the limit
-// would otherwise count as healthy between two of them.
-func (w *hangWatch) progress() {
-	if !w.hangs() {
-		w.turn.Add(2)
-	}
-}
-
-// watch is called regularly by one goroutine. It notes a turn that has exceeded the limit.
-func (w *hangWatch) watch(now lockcore.Instant, limit time.Duration) {
-	if turn := w.turn.Load(); turn != w.seen {
-		w.seen, w.seenAt = turn, now
-	} else if turn%2 == 1 && now.Since(w.seenAt) >= limit*9/10 { // Calls at whole seconds vary a little.
-		w.overdue.Store(turn)
-	}
-}
-
-func (w *hangWatch) hangs() bool {
-	turn := w.turn.Load()
-	return turn%2 == 1 && turn == w.overdue.Load()
-}
-
-// watchedMutex notices a holder that makes no progress.
-type watchedMutex struct {
-	mu sync.Mutex
-	hangWatch
-}
-
-func (m *watchedMutex) Lock() {
-	m.mu.Lock()
-	m.begin()
-}
-
-func (m *watchedMutex) Unlock() {
-	m.end()
-	m.mu.Unlock()
-}
-
-func (m *watchedMutex) TryLock() bool {
-	if !m.mu.TryLock() {
-		return false
-	}
-	m.begin()
-	return true
 }

@@ -83,8 +83,10 @@ func (s *Store) stateKey() string { return s.place.Load().prefix + stateFile }
 // Stalled reports whether the node must not decide, because of its disk or its storage. It does not
 // block.
 func (s *Store) Stalled() bool {
-	return s.Journal.Stalled() || s.staleState.Load() && !s.Journal.replaced.Load()
+	return s.Journal.Stalled() || s.trustsStaleState()
 }
+
+func (s *Store) trustsStaleState() bool { return s.staleState.Load() && !s.Journal.replaced.Load() }
 
 // Start puts the manifest on the disk, and reserves space for a stop. Call it once the start cannot fail.
 func (s *Store) Start() {
