@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
-	_ "time/tzdata" // Windows and small images have no zone files. The variable TZ needs them too.
+	_ "time/tzdata" // Windows and small images have no zone files.
 )
 
 var (
