@@ -192,6 +192,17 @@ func encoding(text string) string {
 	return "it has a character that was not written in UTF-8, so it does not match the same text from a client; the file is probably in Windows-1252 (ANSI), so save it as UTF-8"
 }
 
+// InArgument checks the encoding of a key or a prefix from the command line, which depends on the caller's locale.
+func InArgument(key string) string {
+	switch {
+	case !utf8.ValidString(key):
+		return "it is not UTF-8, so the same text from a client that uses UTF-8 is another key; set a locale such as LC_ALL=C.UTF-8, or convert it with iconv"
+	case strings.ContainsRune(key, utf8.RuneError):
+		return "it has the replacement character U+FFFD, so a program has probably misread it, and the original text is another key; give that program a locale such as LC_ALL=C.UTF-8"
+	}
+	return ""
+}
+
 // decomposed finds text that differs from the Unicode form that keyboards produce. File names from
 // macOS often do.
 func decomposed(text string) string {

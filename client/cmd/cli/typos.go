@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -134,7 +135,7 @@ func (s *System) warnOfFlag(cmd *cobra.Command, flag *pflag.Flag) {
 func (s *System) warnOfKeys(noun string, check func(string) string, args ...string) {
 	for _, arg := range args {
 		key := unquoteKey(arg)
-		if advice := check(key); advice != "" {
+		if advice := cmp.Or(typo.InArgument(key), check(key)); advice != "" {
 			s.PrintStderr(fmt.Sprintf("warning: the %s %q is used as it is: %s", noun, key, advice))
 		}
 	}
