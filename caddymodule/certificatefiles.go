@@ -22,6 +22,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/caddymodule/internal/option"
 	"github.com/caddylock/caddylock/internal/logline"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 // Certificate names the files of the certificate that this node serves.
@@ -200,7 +201,7 @@ func (c *certificateFiles) read() error {
 		return nil
 	}
 
-	pair, err := tls.X509KeyPair(certText, keyText)
+	pair, err := tls.X509KeyPair(input.DecodePEM(certText), input.DecodePEM(keyText))
 	if err != nil {
 		return err
 	}

@@ -106,8 +106,8 @@ func readSettings(source settings.Source) (addrs []string, opts []Option, err er
 		return nil, nil, err
 	}
 	// Scripts use LOCK_NAME for their own purposes, so an unusable name is not an error.
-	if name := WithName(source.Name()); name(new(options)) == nil {
-		opts = append(opts, name)
+	if name := source.Name(); settings.IsName(name) {
+		opts = append(opts, WithName(name))
 	}
 	token, err := source.AccessToken()
 	return addrs, append(opts, withCredentials(source.Follow(config, token))), err

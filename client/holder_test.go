@@ -98,9 +98,9 @@ func TestClientIsNamedAfterProgramAndHost(t *testing.T) {
 		program := strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
 		checkEqual(t, "name", c.Name(), wire.ClientName(wire.ClientID(program, host, strings.Repeat("x", 22))))
 		fx.timeQuery(fx.client([]string{nodeA}, client.WithName(strings.Repeat("LÖNG\n", 50))))
-		for _, name := range []string{"", " ", "---", "夜間"} {
+		for _, name := range []string{"", " ", "---", "⚠\ufe0f"} {
 			_, err := newClient(t, []string{nodeA}, client.WithDialer(fx.dial), client.WithName(name))
-			checkSays(t, err, "must contain an ASCII letter or digit")
+			checkSays(t, err, "must contain a letter or digit")
 		}
 	})
 }

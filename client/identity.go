@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddylock/caddylock/client/internal/settings"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
@@ -23,11 +24,12 @@ const helloTurn = 100 * time.Millisecond
 // nightly-sync on web3". The default is the name of the program. The client adds the host.
 //
 // The name travels in the client ID, which has room for 40 characters of name and host. Longer ones
-// are shortened, and characters other than ASCII letters, digits, '.', '_' and '-' are replaced.
+// are shortened, and characters other than ASCII letters, digits, '.', '_' and '-' are replaced. A name
+// that loses a letter in this way gets six digits of its hash, so put text for people in [WithNote].
 func WithName(name string) Option {
 	return func(o *options) error {
-		if !strings.ContainsAny(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789") {
-			return fmt.Errorf("the name %q must contain an ASCII letter or digit", name)
+		if !settings.IsName(name) {
+			return fmt.Errorf("the name %q must contain a letter or digit", name)
 		}
 		o.name = name
 		return nil
@@ -86,7 +88,7 @@ func newIdentity(o *options) *identity {
 	if o.detaching {
 		text = wire.WithDetaching(text)
 	}
-	return &identity{id: wire.ClientID(o.name, host, text)}
+	return &identity{id: wire.ClientID(settings.DistinctName(o.name), host, text)}
 }
 
 // newAcquireTag returns the tag for an acquire that begins now. With a counter, copies of a process

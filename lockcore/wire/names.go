@@ -12,7 +12,7 @@ const (
 	// nameRoom is the space that the name and the host share.
 	nameRoom = MaxClientID - randomLength - len("..")
 	// keptEnd is the length of the end that shortening keeps. Replicas, such as the pods of a
-	// Kubernetes Deployment, differ only there.
+	// Kubernetes Deployment, differ only there. The clients also put the hash of a name outside ASCII there.
 	keptEnd = 6
 )
 

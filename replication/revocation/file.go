@@ -28,6 +28,7 @@ func Parse(name string, data []byte) (*File, error) {
 	read := f.readDER
 	if bytes.Contains(data, []byte("-----BEGIN ")) {
 		read = f.readPEM
+		data = bytes.ReplaceAll(data, []byte("\ufeff"), nil) // Package pem skips a block after a byte order mark.
 	}
 	if err := read(data); err != nil {
 		return nil, err

@@ -120,6 +120,7 @@ func TestListRevokesOnlyItsAuthoritysCertificates(t *testing.T) {
 	for name, data := range map[string][]byte{
 		"DER":                ca.list(nil, revoked),
 		"PEM":                inPEM("X509 CRL", ca.list(nil, revoked)),
+		"byte order mark":    slices.Concat([]byte("\ufeff"), inPEM("X509 CRL", ca.list(nil, revoked))),
 		"several lists, DER": slices.Concat(other.list(nil), ca.list(nil, revoked)),
 		"several lists, PEM": slices.Concat(inPEM("X509 CRL", other.list(nil)), []byte("some text\n"), inPEM("X509 CRL", ca.list(nil, revoked))),
 	} {

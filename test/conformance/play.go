@@ -28,7 +28,7 @@ var stepKinds = map[string]func(*play, step) error{
 	"env": (*play).env, "needs": (*play).needs, "pending": (*play).pending,
 	"signal": (*play).signal, "exit": (*play).exit,
 
-	"chmod": (*play).chmod, "write": (*play).write, "reissue": (*play).reissue,
+	"chmod": (*play).chmod, "write": (*play).write, "prepend": (*play).prepend, "reissue": (*play).reissue,
 
 	"server": (*play).server, "handoff": onNode((*play).handoff), "active": onNode((*play).awaitActive),
 	"start": onNode((*play).start), "stop": onNode((*play).stop), "crash": onNode((*play).crash),

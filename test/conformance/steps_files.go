@@ -85,6 +85,18 @@ func (p *play) write(s step) error {
 	return os.WriteFile(args[0], []byte(args[1]), 0o600)
 }
 
+func (p *play) prepend(s step) error {
+	args, err := p.args(s, 2, 2)
+	if err != nil {
+		return err
+	}
+	old, err := os.ReadFile(args[0])
+	if err := errors.Join(err, p.checkOwnFile(args[0])); err != nil {
+		return err
+	}
+	return os.WriteFile(args[0], append([]byte(args[1]), old...), 0o600)
+}
+
 func (p *play) checkOwnFile(path string) error {
 	if filepath.Dir(path) != p.dir {
 		return fmt.Errorf("%s is not a file of this scenario", path)

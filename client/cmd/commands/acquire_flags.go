@@ -4,9 +4,7 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -91,10 +89,8 @@ func (f *acquireFlags) check() error {
 		return cli.UsageErrorf("--conflict-exit-code needs --try or --wait, or --max-queue, because the default is to wait forever")
 	case f.monitor != 0 && f.isPool():
 		return cli.UsageErrorf("--monitor contradicts --any and --or: a monitored job needs the same key in every run")
-	case f.set.Changed("name") && !isName(f.name):
-		return cli.UsageErrorf("--name is %q: it needs an ASCII letter or digit", f.name)
-	case strings.ContainsFunc(f.name, isLostInName):
-		return cli.UsageErrorf("--name is %q: the protocol carries only ASCII letters and digits in a name; spell it with those, and put any other text in --note", f.name)
+	case f.set.Changed("name") && !settings.IsName(f.name):
+		return cli.UsageErrorf("--name is %q: it needs a letter or digit", f.name)
 	}
 	f.note = notetext.Fit(f.note)
 	return f.checkPool()
@@ -102,13 +98,6 @@ func (f *acquireFlags) check() error {
 
 // limitsQueue reports whether the user has passed --max-queue.
 func (f *acquireFlags) limitsQueue() bool { return f.set != nil && f.set.Changed("max-queue") }
-
-// isName reports whether [client.WithName] accepts name.
-func isName(name string) bool {
-	return strings.ContainsFunc(name, func(r rune) bool {
-		return r <= unicode.MaxASCII && (unicode.IsLetter(r) || unicode.IsDigit(r))
-	})
-}
 
 // keys returns the keys from the arguments first, and then the keys from --and or --or.
 func (f *acquireFlags) keys(args []string, warn func(string)) ([]string, error) {

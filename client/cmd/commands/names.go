@@ -8,33 +8,27 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"unicode"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/internal/settings"
 )
 
 // naming returns the option for the client's name, if it has one. It skips an unusable LOCK_NAME.
 func (c *connection) naming(program string) []client.Option {
 	name := c.source().Name()
-	if !isName(name) {
+	if !settings.IsName(name) {
 		name = defaultName(c.sys.Getenv, program)
 	}
-	if !isName(name) {
+	if !settings.IsName(name) {
 		return nil
 	}
 	return []client.Option{client.WithName(name)}
 }
 
-// isLostInName reports whether r is a part of a word that a client ID cannot carry. Spaces and symbols become
-// hyphens, which leaves the name readable.
-func isLostInName(r rune) bool {
-	return r > unicode.MaxASCII && unicode.In(r, unicode.Letter, unicode.Number, unicode.Mark) && !unicode.Is(unicode.Variation_Selector, r)
-}
-
 // defaultName returns the name of a client that runs program, such as "alice-train". It leaves root out,
 // because that names no person.
 func defaultName(getenv func(string) string, program string) string {
-	if !isName(program) { // A job should not fail over the name of its file.
+	if !settings.IsName(program) { // A job should not fail over the name of its file.
 		program = strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe")
 	}
 
@@ -42,7 +36,7 @@ func defaultName(getenv func(string) string, program string) string {
 	if person == "" {
 		person = accountName()
 	}
-	if person == "root" || !isName(person) {
+	if person == "root" || !settings.IsName(person) {
 		return program
 	}
 	return person + "-" + program
@@ -66,7 +60,7 @@ var (
 	// syntax in which an argument could pass for a command, such as a here-document or a nested substitution.
 	scriptToken = regexp.MustCompile(`^(?:[ \t]|\\\n)*(#.*|[;&|\n]|(?:` + quotedPart + `|[^\s;&|'"\\()<{\x60])+)`)
 	// plainPath matches a word that the shell does not expand.
-	plainPath = regexp.MustCompile(`^[\w.+/-]+$`)
+	plainPath = regexp.MustCompile(`^[\w[:^ascii:].+/-]+$`)
 )
 
 const quotedPart = `\\.|'[^']*'|"(?:\$\([^()]*\)|\\.|[^"\\(\x60])*"|\$\([^()]*\)|\$\{[^{}]*\}`

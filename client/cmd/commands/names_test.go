@@ -26,6 +26,8 @@ func TestDefaultNameHasThePersonAndTheProgram(t *testing.T) {
 		{"root", "", []string{"sh", "-c", "A=$(b $(c) cat d)"}, "sh"},
 		{"root", "", []string{"sh", "-c", "A=`b cat d`"}, "sh"},
 		{"root", "", []string{"sh", "-c", "read a <<END\n/secret\nEND"}, "sh"},
+		{"иван", "", []string{"/opt/копия"}, "иван-копия"},
+		{"root", "", []string{"sh", "-c", "./зарплата.sh secret"}, "зарплата.sh"},
 		{"alice", "", []string{"sh", "-c", ""}, "alice-sh"},
 	} {
 		environ := map[string]string{"USER": c.user, "SUDO_USER": c.sudoUser}

@@ -54,6 +54,9 @@ type statusPages struct {
 
 // parsePages reads a list of URLs. from names its source in errors.
 func parsePages(from, list string) (pages []*url.URL, err error) {
+	if err := input.CheckNoSecret(list); err != nil {
+		return nil, fmt.Errorf("%s %w", from, err)
+	}
 	for text := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
 		if strings.Contains(text, "@") {
 			return nil, fmt.Errorf("%s has a login in a URL; set %s and %s instead", from, userVariable, passwordFileVariable)
@@ -101,6 +104,9 @@ func nodeOf(page *url.URL) string {
 // newStatusPages reads the credentials and the TLS settings from the environment.
 func newStatusPages(sys *cli.System, pages []*url.URL) (_ *statusPages, err error) {
 	source := settings.Source{Getenv: sys.Getenv, Warn: func(message string) { sys.PrintStderr("warning: " + message) }}
+	if err := source.CheckNoSecrets(userVariable, passwordFileVariable); err != nil {
+		return nil, err
+	}
 	p := &statusPages{user: input.Value(userVariable, sys.Getenv(userVariable)), authorityHint: source.UnknownAuthorityHint()}
 	p.tls, err = source.TLS()
 	if err != nil {

@@ -31,14 +31,13 @@ func TestProcessPrintsANoteAsItWasWritten(t *testing.T) {
 	wantParts(t, stderr, `--lease\u30001h`)
 }
 
-func TestProcessRefusesANameThatWouldLoseLetters(t *testing.T) {
+func TestProcessKeepsNamesOutsideASCIIApart(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	for _, name := range []string{"Zoë", "Zoe\u0308", "job-夜間", "a٣"} {
-		_, stderr := s.want(cli.ExitUsage, "acquire", "k", "--shared", "--name", name)
-		wantParts(t, stderr, "only ASCII letters and digits", "--note")
+	for name, want := range map[string]string{
+		"Zoë": "Zo-c6a126", "Zoe\u0308": "Zo-c6a126", "Zo\xeb": "Zo-db0525", "夜間": "client-341fea", "⚠\ufe0f deploy — prod": "deploy-prod",
+	} {
+		out, _ := s.want(0, append([]string{"run", "k", "--name", name, "--"}, s.caddylock("query", "k", "--who").Args...)...)
+		wantParts(t, out, "name="+want+"@")
 	}
-	s.want(0, "acquire", "j", "--name", "⚠\ufe0f deploy — prod")
-	out, _ := s.want(0, "query", "j", "--who")
-	wantParts(t, out, "deploy-prod")
 }

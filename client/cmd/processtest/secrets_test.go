@@ -76,3 +76,25 @@ func TestProcessWrongAccessTokenFailsWithoutWaiting(t *testing.T) {
 		s.wantExit(cmd, cli.ExitRefused)
 	}
 }
+
+func TestProcessDoesNotPrintATokenThatASettingHasSwallowed(t *testing.T) {
+	s := newShell(t)
+	for variable, command := range map[string]string{
+		"LOCK_ADDR=127.0.0.1:1":               "query k",
+		"LOCK_ADDR=unix//no/socket":           "ping",
+		"LOCK_NAME=job":                       "acquire k",
+		"LOCK_TLS_CA=ca.pem":                  "run k -- true",
+		"LOCK_STATUS_URL=https://127.0.0.1:1": "status",
+	} {
+		for _, separator := range []string{" ", "\r", ""} {
+			cmd := s.caddylock(strings.Fields(command)...)
+			cmd.Env = append(cmd.Env, variable+separator+"LOCK_ACCESS_TOKEN="+testToken)
+			stdout, stderr := s.wantOf(cli.ExitUsage, cmd)
+			name, _, _ := strings.Cut(variable, "=")
+			wantParts(t, stderr, name, "its own line")
+			if strings.Contains(stdout+stderr, testToken) {
+				t.Errorf("%s with %s prints the token: %q", command, name, stdout+stderr)
+			}
+		}
+	}
+}

@@ -13,6 +13,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const (
@@ -149,7 +151,7 @@ func readPair(f *folder, certName, keyName string) (pair tls.Certificate, err er
 	if err != nil {
 		return pair, err
 	}
-	pair, err = tls.X509KeyPair([]byte(cert), []byte(key))
+	pair, err = tls.X509KeyPair(input.DecodePEM([]byte(cert)), input.DecodePEM([]byte(key)))
 	if err != nil {
 		return pair, fmt.Errorf("reading %s with the key %s: %w", f.path(certName), f.path(keyName), err)
 	}

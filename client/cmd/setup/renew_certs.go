@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 const renewCertsHelp = `Issues a new certificate for every node in the folder that "caddylock init" wrote.
@@ -81,7 +82,7 @@ func prepareRenewal(f *folder, validity time.Duration) (string, error) {
 // hasOtherIssuer reports whether a node has a certificate that the CA has not signed.
 func (c *cluster) hasOtherIssuer(n node, ca *authority) bool {
 	text, _ := c.read(n.file(certFile)) // keyOf reports the error.
-	block, _ := pem.Decode([]byte(text))
+	block, _ := pem.Decode(input.DecodePEM([]byte(text)))
 	if block == nil {
 		return false
 	}
@@ -117,7 +118,7 @@ func (c *cluster) checkTrusts(n node, ca *authority) error {
 	if err != nil {
 		return err
 	}
-	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(input.DecodePEM([]byte(text))); block != nil; block, rest = pem.Decode(rest) {
 		if slices.Equal(block.Bytes, ca.pair.Leaf.Raw) {
 			return nil
 		}

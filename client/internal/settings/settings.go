@@ -56,17 +56,43 @@ func (s Source) label(of setting) string {
 	return "--" + of.flag
 }
 
+// CheckNoSecrets fails if a setting, or one of the further variables, has swallowed a secret. Call it first,
+// because errors quote paths, and other clients see the name.
+func (s Source) CheckNoSecrets(variables ...string) error {
+	all := []setting{clientName, {accessTokenFileFlag, AccessTokenFileVariable}, useTLS, caFile, certFile, keyFile, serverName}
+	for _, variable := range variables {
+		all = append(all, setting{variable: variable})
+	}
+
+	for _, of := range all {
+		label := of.variable
+		if _, set := s.Flags[of.flag]; set {
+			label = "--" + of.flag
+		}
+		if err := input.CheckNoSecret(s.value(of)); err != nil {
+			return fmt.Errorf("%s %w", label, err)
+		}
+	}
+	return nil
+}
+
+var clientName = setting{"name", "LOCK_NAME"}
+
 // Name returns the client's name, or "".
-func (s Source) Name() string { return s.value(setting{"name", "LOCK_NAME"}) }
+func (s Source) Name() string { return s.value(clientName) }
 
 // Servers returns the addresses in lists, or else in LOCK_ADDR, and the result of [Source.TLS].
 func (s Source) Servers(lists []string) ([]string, *tls.Config, error) {
-	if len(lists) == 0 {
+	if err := s.CheckNoSecrets(); err != nil {
+		return nil, nil, err
+	}
+	fromVariable := len(lists) == 0
+	if fromVariable {
 		lists = []string{cmp.Or(s.Getenv("LOCK_ADDR"), DefaultAddr)}
 	}
 	addrs, err := input.Addresses(lists...)
 	switch {
-	case err != nil && s.Flags == nil:
+	case err != nil && fromVariable:
 		return nil, nil, fmt.Errorf("LOCK_ADDR: address %w", err)
 	case err != nil:
 		return nil, nil, fmt.Errorf("address %w", err)

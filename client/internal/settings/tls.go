@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/caddylock/caddylock/lockcore/wire/input"
 )
 
 var (
@@ -116,7 +118,7 @@ func (s Source) tlsOn() (bool, error) {
 	case "false", "f", "0", "no", "off":
 		return false, nil
 	}
-	return false, fmt.Errorf("%s is %q: expected true or false", useTLS.variable, s.Getenv(useTLS.variable))
+	return false, fmt.Errorf("%s is %q: expected true or false", useTLS.variable, s.value(useTLS))
 }
 
 func (s Source) incompletePair(missing setting) error {
@@ -132,7 +134,7 @@ func (s Source) loadPair(certPath, keyPath string) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return tls.X509KeyPair(cert, key)
+	return tls.X509KeyPair(input.DecodePEM(cert), input.DecodePEM(key))
 }
 
 // HasSameCAs reports whether a PEM file has the same certificates as data, which is such a file in base64.
@@ -148,7 +150,7 @@ func loadCA(file string) (*x509.CertPool, error) {
 		return nil, fmt.Errorf("reading the CA certificates: %w", err)
 	}
 	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(pem) {
+	if !pool.AppendCertsFromPEM(input.DecodePEM(pem)) {
 		return nil, fmt.Errorf("%s has no certificate in PEM form", file)
 	}
 	return pool, nil
@@ -157,7 +159,7 @@ func loadCA(file string) (*x509.CertPool, error) {
 func decodeCA(data string) (*x509.CertPool, error) {
 	pem, err := base64.StdEncoding.DecodeString(data)
 	pool := x509.NewCertPool()
-	if err != nil || !pool.AppendCertsFromPEM(pem) {
+	if err != nil || !pool.AppendCertsFromPEM(input.DecodePEM(pem)) {
 		return nil, errors.New("the CA data is not a PEM file in base64; copy the whole value of LOCK_TLS_CA_DATA from client.env")
 	}
 	return pool, nil

@@ -7,6 +7,7 @@ from datetime import timedelta
 import pytest
 
 from caddylock import TLS, Client, _addresses
+from caddylock._names import name_and_host
 from caddylock._settings import _read_token, from_environment
 from caddylock.testing import FakeServer
 
@@ -93,6 +94,19 @@ def test_bad_addresses(given):
 def test_bad_client_options(options, text):
     with pytest.raises((ValueError, TypeError), match=text):
         FakeServer().client(**options)
+
+
+@pytest.mark.parametrize(
+    ("script", "name"),
+    [
+        ("/opt/копия.py", "client-21fb9d"),
+        ("Zo\udceb.py", "Zo-db0525"),  # the bytes of Latin-1, as the command hashes them
+        ("job\ud800.py", "job-9be7a8"),
+    ],
+)
+def test_script_outside_ascii_gets_a_hash(monkeypatch, script, name):
+    monkeypatch.setattr("sys.argv", [script])
+    assert name_and_host(None)[0] == name
 
 
 def test_options_override_variables(monkeypatch):

@@ -262,6 +262,7 @@ export class LockClient implements AsyncDisposable {
   async release(key: string, token: bigint | string): Promise<void> {
     const digits = wireToken(token);
     const release = new Release(this.#session, checkKey(key), digits);
+    this.#session.warnIfMisread(key);
     if (this.#session.state !== "open") throw new ClientClosedError();
 
     const leaseEnd = this.#core.locks.withToken(digits)?.lease.deadline ?? 0;
@@ -332,6 +333,7 @@ export class LockClient implements AsyncDisposable {
 
   #ask(op: Request["op"], key: string, args: string, options?: CallOptions): Promise<Reply> {
     const request = new Repeatable(this.#session, op, checkKey(key), args, callSignal(options));
+    this.#session.warnIfMisread(key);
     return this.#session.call(request.run());
   }
 }

@@ -65,7 +65,10 @@ export type Hook = (event: LockEvent) => unknown;
 
 /** The settings of a client. Times are in milliseconds. */
 export interface ClientOptions {
-  /** Names the client for operators and other clients. The default is the script's name. */
+  /**
+   * Names the client for operators and other clients. The default is the script's name. Letters
+   * outside ASCII give way to six digits of the name's hash.
+   */
   name?: string | undefined;
   /** Turns TLS on or off. `true` trusts Node's CA certificates. */
   tls?: boolean | TlsOptions | undefined;

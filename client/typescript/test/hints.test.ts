@@ -137,3 +137,28 @@ test("results, locks and errors have a JSON form, with tokens as strings", async
   assert.deepEqual([lost.token, lost.reason], [token, LossReason.LeaseOver]);
   assert.match(lost.message, /fake:7301: .*disconnected/);
 });
+
+test("a key with a replacement character locks, with one warning for each client", async () => {
+  const key = "depot/Malm\uFFFD";
+  await locks.request("depot/Malmö", () => {});
+  assert.deepEqual(warnings, []);
+  const uses = [
+    (client: LockClient) => client.request(key, () => {}),
+    (client: LockClient) => client.request(["a", key], () => {}),
+    (client: LockClient) => client.request({ any: ["a", key] }, () => {}),
+    (client: LockClient) => client.query(key),
+  ];
+  for (const use of uses) {
+    const client = server.client({ logger });
+    await use(client);
+    await use(client);
+    assert.equal(warnings.length, 1);
+    assert.match(String(warnings.pop()), /depot\/Malm.*U\+FFFD.*locale/);
+  }
+});
+
+test("without a logger, the warning of a replacement character goes to the console", async (t) => {
+  const warn = t.mock.method(console, "warn", () => {});
+  await server.client().request("\uFFFD", () => {});
+  assert.equal(warn.mock.callCount(), 1);
+});

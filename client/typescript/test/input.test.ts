@@ -116,6 +116,10 @@ test("long names keep their ends", () => {
   assert.equal(id.length, 64);
 });
 
+test("a lone surrogate in a name counts as a replacement character", () => {
+  assert.equal(nameInId(newClientId("job\ud800", "")), "job-9be7a8");
+});
+
 test("only defined options override the variables", () => {
   const env = { LOCK_NAME: "export LOCK_NAME='job'", LOCK_TLS: "on" };
   const { options } = readEnvironment(env, { name: undefined, tls: false });

@@ -24,6 +24,9 @@ func Addresses(texts ...string) (addrs []string, err error) {
 		if trim(text) == "" {
 			return nil, fmt.Errorf("%q is empty; %s, or leave it out", text, addressAdvice)
 		}
+		if err := CheckNoSecret(text); err != nil {
+			return nil, err
+		}
 		lines[i] = normalizeList(text)
 	}
 	if len(texts) == 0 {
@@ -82,6 +85,9 @@ func isPath(text string) bool {
 // Address parses one address: host:port, a host or [::1], optionally after tcp://, or unix/ and the
 // path of a socket.
 func Address(text string) (string, error) {
+	if err := CheckNoSecret(text); err != nil {
+		return "", err
+	}
 	text = unquote(trim(text))
 	if isPath(text) {
 		return pathAddress(text)

@@ -1,6 +1,7 @@
 package input
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 
@@ -42,4 +43,23 @@ func decodeFile(text string) string {
 func Decode(text string) string {
 	text, _, _ = transform.String(unicode.BOMOverride(transform.Nop), text) // Its decoders never fail.
 	return text
+}
+
+// DecodePEM is like [Decode] for a PEM file. It also removes the marks of files that were appended to the
+// first, because package pem would skip their blocks in silence.
+func DecodePEM(file []byte) []byte {
+	return []byte(strings.ReplaceAll(Decode(string(file)), "\ufeff", ""))
+}
+
+// secretAssignment matches the start of a line that sets a secret. A path may end in such a name.
+var secretAssignment = regexp.MustCompile(`(LOCK_(?:ACCESS_TOKEN|SECRET))["']?[\s=:]`)
+
+// CheckNoSecret fails if a value has swallowed the line of a secret, as happens when an environment file
+// loses its line ends. Call it before any message can quote the value. Its error follows the setting's name.
+func CheckNoSecret(value string) error {
+	found := secretAssignment.FindStringSubmatch(trim(value))
+	if found == nil {
+		return nil
+	}
+	return fmt.Errorf("contains the variable %s; give each variable its own line, and check the line ends of the environment file", found[1])
 }

@@ -55,3 +55,30 @@ func TestValueKeepsBytesThatAreNotUTF8(t *testing.T) {
 		}
 	}
 }
+
+func TestPEMFilesLoseTheirByteOrderMarks(t *testing.T) {
+	t.Parallel()
+	for _, file := range []string{"a\nb", "\ufeffa\nb", "\ufeffa\n\ufeffb", "\xff\xfea\x00\n\x00b\x00"} {
+		if got := string(DecodePEM([]byte(file))); got != "a\nb" {
+			t.Errorf("%q: got %q", file, got)
+		}
+	}
+}
+
+func TestAddressThatHasSwallowedASecretIsNotQuoted(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"a:1 LOCK_SECRET=hunter2", "a:1,\rOLD_LOCK_SECRET=hunter2", "unix//s LOCK_ACCESS_TOKEN: hunter2"} {
+		_, one := Address(text)
+		_, list := Addresses(text)
+		for _, err := range []error{one, list} {
+			if err == nil || strings.Contains(err.Error(), "hunter2") {
+				t.Errorf("%q: got %v, want an error without the secret", text, err)
+			}
+		}
+	}
+	for _, path := range []string{"/run/secrets/LOCK_ACCESS_TOKEN", "'/run/secrets/LOCK_SECRET'\n", "/LOCK_SECRET/file"} {
+		if err := CheckNoSecret(path); err != nil {
+			t.Errorf("%q: %v", path, err)
+		}
+	}
+}

@@ -7,7 +7,7 @@ import socket
 from collections.abc import Iterable, Iterator
 
 from ._logging import reporting
-from ._text import normalize, unquote
+from ._text import check_no_secret, normalize, unquote
 
 DEFAULT_PORT = "7301"
 _ADVICE = f"write host:port, such as lock-a.example.com:{DEFAULT_PORT}"
@@ -41,6 +41,7 @@ def _as_list(given: Iterable[object] | None) -> Iterable[object]:
 def _words(text: object) -> Iterator[str]:
     if not isinstance(text, str):
         raise TypeError(f"an address must be a str, not {type(text).__name__}; {_ADVICE}")
+    check_no_secret("an address", text)
     text = unquote(text)
     if not text.startswith(_PATHS):
         text = normalize(text).replace(";", ",")

@@ -121,6 +121,8 @@ _REFUSALS = {
     "cert-revoked": "the client certificate was revoked",
 }
 
+UNKNOWN_TOKEN = "the access token is unknown or has expired"
+
 # The server's reply does not name the rule, so this is the likely remedy.
 ACQUIRE_DENIED = (
     f"{_REFUSALS['denied']}; "

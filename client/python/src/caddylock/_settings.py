@@ -5,9 +5,7 @@ import copy
 import hashlib
 import os
 import re
-import socket
 import ssl
-import sys
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
@@ -17,20 +15,21 @@ from . import _addresses, _clock, _tls
 from ._arguments import Duration, seconds
 from ._files import Reloaded, absolute, check_private
 from ._hook import Event, check_hook
-from ._text import decode, token_of, value_of
+from ._names import is_name, name_and_host
+from ._text import check_no_secret, decode, token_of, value_of
 from ._tls import TLS
 
-_NAME_ROOM = 40  # for the name and the host in a client ID
-_KEPT_END = 6  # Replicas differ only at the end of their names.
 _MAX_TOKEN_FILE = 1 << 16
-_USABLE_NAME = re.compile("[A-Za-z0-9]")
 
 
 class ClientOptions(TypedDict, total=False):
     """The keyword arguments of `Client` and `Client.from_env`. All times default to 5 seconds."""
 
     name: str | None
-    """Names the client for operators and other clients. The default is the program's name."""
+    """Names the client for operators and other clients. The default is the program's name.
+
+    Letters outside ASCII give way to six digits of the name's hash.
+    """
     tls: bool | TLS | ssl.SSLContext | None
     """Turns TLS on or off. True trusts the system's CAs. An `SSLContext` is never read again."""
     access_token: str | None
@@ -66,12 +65,13 @@ class Settings:
             known = ", ".join(ClientOptions.__annotations__)
             raise TypeError(f"unknown client option {min(unknown)!r}; use one of {known}")
         self.addresses = _addresses.parse(addresses)
-        self.name, self.host = _name_and_host(options.get("name"))
+        self.name, self.host = name_and_host(options.get("name"))
         self.full_name = f"{self.name}@{self.host}".removesuffix("@")
         self.tls, self.server_name = _tls.load(options.get("tls"))
         self.access_token = _token_source(options)
+        self.has_access_token = bool(self.access_token.current())
         # A user who has neither turned TLS on nor off may have forgotten it.
-        self.only_loopback = bool(self.access_token.current()) and options.get("tls") is None
+        self.only_loopback = self.has_access_token and options.get("tls") is None
         self.unavailable_after = seconds(
             "unavailable_after", options.get("unavailable_after", 5), zero="0"
         )
@@ -100,7 +100,7 @@ class Settings:
         settings.addresses = [address]
         settings.tls = None
         settings.access_token = _token_source({})
-        settings.only_loopback = False
+        settings.has_access_token = settings.only_loopback = False
         return settings
 
     def new_id(self) -> str:
@@ -108,33 +108,6 @@ class Settings:
         moment = f"{time.time_ns()} {time.monotonic_ns()} {_clock.lease_clock()()} {os.getpid()}"
         digest = hashlib.sha256(os.urandom(16) + moment.encode()).digest()[:16]
         return f"{self.name}.{self.host}.{base64.urlsafe_b64encode(digest).decode().rstrip('=')}"
-
-
-def _name_and_host(name: object) -> tuple[str, str]:
-    if name is None:
-        name = _program_name()
-    elif not isinstance(name, str):
-        raise TypeError(f"name is {name!r}; write a str")
-    elif not _USABLE_NAME.search(name):
-        raise ValueError(f"name is {name!r}; write one with an ASCII letter or digit")
-    name, host = _clean(name) or "python", _clean(socket.gethostname().partition(".")[0])
-    host = _shorten(host, max(_NAME_ROOM // 2, _NAME_ROOM - len(name)))
-    return _shorten(name, _NAME_ROOM - len(host)), host
-
-
-def _program_name() -> str:
-    if not sys.argv or sys.argv[0].startswith("-"):
-        return ""
-    program = Path(sys.argv[0])
-    return program.parent.name if program.stem == "__main__" else program.stem
-
-
-def _clean(name: str) -> str:
-    return "-".join(re.findall("[A-Za-z0-9._]+", name))
-
-
-def _shorten(name: str, room: int) -> str:
-    return name if len(name) <= room else f"{name[: room - _KEPT_END - 1]}_{name[-_KEPT_END:]}"
 
 
 def _token_source(options: ClientOptions) -> Reloaded[str]:
@@ -186,7 +159,7 @@ def from_environment(overrides: ClientOptions) -> tuple[list[str], ClientOptions
         raise ValueError(f"LOCK_ADDR: {error}") from None
     options: ClientOptions = {"tls": _tls_from_environment()}
     # Scripts use LOCK_NAME for their own purposes, so an unusable name is not an error.
-    if _USABLE_NAME.search(name := _variable("LOCK_NAME")):
+    if is_name(name := _variable("LOCK_NAME")):
         options["name"] = name
     if not overrides.keys() & {"access_token", "access_token_file"}:
         options |= _token_from_environment()
@@ -206,7 +179,9 @@ def _token_from_environment() -> ClientOptions:
 
 
 def _variable(name: str) -> str:
-    return value_of(name, os.environ.get(name, ""))
+    value = value_of(name, os.environ.get(name, ""))
+    check_no_secret(name, value)
+    return value
 
 
 def _tls_from_environment() -> TLS | Literal[False] | None:

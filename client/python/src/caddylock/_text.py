@@ -33,6 +33,16 @@ def token_of(variable: str, text: str) -> str:
     return unquote(re.sub(r"(?m)(^|\s)(#|//[ \t]|;[ \t]).*", "", value))
 
 
+def check_no_secret(subject: str, value: str) -> None:
+    """Reject a value that has swallowed the line of a secret, before any message quotes it."""
+    # A path may end in such a name.
+    if found := re.search(r"(LOCK_(?:ACCESS_TOKEN|SECRET))[\"']?[\s=:]", value.strip()):
+        raise ValueError(
+            f"{subject} contains the variable {found[1]}; "
+            "give each variable its own line, and check the line ends of the environment file"
+        )
+
+
 def decode(content: bytes) -> str:
     """Return the text of a file. PowerShell writes UTF-16 with a byte order mark."""
     wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))

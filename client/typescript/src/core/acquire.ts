@@ -2,7 +2,7 @@ import { LockRefusedError, LockTimeoutError } from "../errors.js";
 import { secondsHint } from "../input/seconds.js";
 import type { Terms } from "../input/terms.js";
 import { quote } from "../text.js";
-import { ACQUIRE_DENIED, Acquisition } from "./acquisition.js";
+import { Acquisition, LOOKUP_TIMEOUT } from "./acquisition.js";
 import { Cancel } from "./cancel.js";
 import type { Call, Connection } from "./connection.js";
 import { HeldLock, type LockTable } from "./lock.js";
@@ -10,8 +10,6 @@ import type { Attempts } from "./replay.js";
 import { Reporter } from "./reporter.js";
 import { acquireArgs, CANDIDATE_WAIT, limitSuffix, type Reply, type Request } from "./wire.js";
 
-/** How long a failed acquire waits for the details of its error. */
-const LOOKUP_TIMEOUT = 500;
 /**
  * A candidate asks for offers only with a shorter lease, because a busy event loop misses them.
  * From this lease on, the server drops a dead candidate before its dead leader's lease ends.
@@ -22,6 +20,7 @@ const OWN_LOCK = "it is held by this client, and locks are not reentrant";
 /** Acquires one key, and reports that to the hook. */
 export function acquire(table: LockTable, key: string, terms: Terms): Promise<HeldLock> {
   const { session } = table;
+  session.warnIfMisread(key);
   if (terms.wait > 0 && table.keys.excludes(key, terms.limit)) {
     session.warnOnce("nested", `waiting for ${quote(key)}, but ${OWN_LOCK}`);
   }
@@ -79,7 +78,7 @@ class KeyAcquisition extends Acquisition<HeldLock> {
   protected async denied(connection: Connection, reply: Reply): Promise<Error> {
     // A refusal concerns only this attempt, so the earlier ones must still be cancelled.
     if (reply.kind === "E") {
-      if (reply.code === "denied") return new LockRefusedError(this.key, "denied", ACQUIRE_DENIED);
+      if (reply.code === "denied") return this.explainDenial(connection, this.key);
       const detail = reply.code === "bad-lease" ? this.explainAtLeast() : undefined;
       return new LockRefusedError(this.key, reply.code, detail);
     }

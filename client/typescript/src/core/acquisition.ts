@@ -1,17 +1,20 @@
-import { LockUnavailableError } from "../errors.js";
+import { LockRefusedError, LockUnavailableError } from "../errors.js";
 import type { Terms } from "../input/terms.js";
 import type { Call, Connection } from "./connection.js";
 import type { LockTable } from "./lock.js";
 import { MAX_OLD_CONNECTIONS, Operation } from "./operation.js";
 import type { Attempts } from "./replay.js";
 import { NO_REPLY } from "./router.js";
-import { formatNote, type Reply, type Request } from "./wire.js";
+import { formatNote, type Reply, type Request, UNKNOWN_TOKEN } from "./wire.js";
 
 /** The server's reply does not name the rule, so this has the likely remedy. */
-export const ACQUIRE_DENIED =
+const ACQUIRE_DENIED =
   "its access rules do not allow it, the access token has expired or was removed, " +
   "or an operator has removed the request from a queue; " +
   "check the key's prefix: a team's keys usually begin with its name, as in TEAM/KEY";
+
+/** How long a failed acquire waits for the details of its error. */
+export const LOOKUP_TIMEOUT = 500;
 
 /** A connection that breaks after an acquire has waited on it this long begins a new outage. */
 const STABLE_AFTER = 1000;
@@ -105,6 +108,18 @@ export abstract class Acquisition<Granted> extends Operation {
   protected attempts(last: Connection | undefined, key = this.key): Attempts {
     const oldConnections = this.oldConnections;
     return { key, tag: this.tag, lease: this.lease, oldConnections, last };
+  }
+
+  /** Returns the error for a denied key. Asking about any key shows whether the token is known. */
+  protected async explainDenial(connection: Connection, key: string, asked = key): Promise<Error> {
+    let detail = ACQUIRE_DENIED;
+    if (this.session.settings.accessToken) {
+      const tag = this.session.identity.nextTag();
+      const request = { op: "B", tag, args: "", key: asked } as const;
+      const reply = await connection.roundTrip(request, LOOKUP_TIMEOUT, this.signal);
+      if (reply?.kind === "B" && reply.cause === "unknown-access-token") detail = UNKNOWN_TOKEN;
+    }
+    return new LockRefusedError(key, "denied", detail);
   }
 
   /** Explains a refused lease if atLeast has lengthened it. */

@@ -20,6 +20,7 @@ import {
   type Reply,
   type Request,
   rejectsCredentials,
+  UNKNOWN_TOKEN,
 } from "./wire.js";
 
 const TOO_OLD = "the server is too old for this client; upgrade the server";
@@ -329,7 +330,7 @@ export class Connection implements Receiver, Greeter {
       this.#repeatHello();
       return;
     }
-    const detail = code === "denied" ? "the access token is unknown or has expired" : undefined;
+    const detail = code === "denied" ? UNKNOWN_TOKEN : undefined;
     this.close(new LockRefusedError(null, code, detail));
   }
 

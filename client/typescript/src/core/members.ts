@@ -4,7 +4,7 @@ import { LockRefusedError, LockTimeoutError } from "../errors.js";
 import type { Members } from "../input/members.js";
 import { secondsHint } from "../input/seconds.js";
 import type { Terms } from "../input/terms.js";
-import { ACQUIRE_DENIED, Acquisition } from "./acquisition.js";
+import { Acquisition } from "./acquisition.js";
 import { Cancel } from "./cancel.js";
 import type { Call, Connection } from "./connection.js";
 import { HeldLock, type LockTable } from "./lock.js";
@@ -22,6 +22,7 @@ export async function acquireMembers(
 ): Promise<HeldLock | HeldLocks> {
   const { session } = table;
   const { settings, clock } = session;
+  for (const key of members.keys) session.warnIfMisread(key);
   const reporter = settings.hook && new Reporter(settings, clock, members.label);
   let locks: HeldLock[] = [];
   try {
@@ -91,13 +92,13 @@ class PoolAcquisition extends Acquisition<HeldLock[]> {
     return locks;
   }
 
-  protected denied(_connection: Connection, reply: Reply): Error {
+  protected denied(connection: Connection, reply: Reply): Promise<Error> | Error {
     if (reply.kind !== "E") {
       return new LockTimeoutError(this.key, null, secondsHint("wait", this.terms.wait));
     }
 
     const key = this.members.keys.includes(reply.key) ? reply.key : this.key;
-    if (reply.code === "denied") return new LockRefusedError(key, "denied", ACQUIRE_DENIED);
+    if (reply.code === "denied") return this.explainDenial(connection, key, this.members.keys[0]);
     const detail = reply.code === "bad-lease" ? this.explainAtLeast() : undefined;
     return new LockRefusedError(key, reply.code, detail);
   }

@@ -1,5 +1,6 @@
 import { secondsHint, type TimeOption } from "../input/seconds.js";
 import type { Settings } from "../input/settings.js";
+import { misreadHint } from "../input/values.js";
 import type { Pool } from "./connection.js";
 import { Context } from "./context.js";
 import { Replay } from "./replay.js";
@@ -16,7 +17,7 @@ export class Session extends Context {
   readonly router: Router;
   readonly replay = new Replay(this);
   /** Each kind of request goes round the connections by itself. */
-  readonly turns = { A: 0, R: 0, K: 0, C: 0, Q: 0, W: 0 };
+  readonly turns = { A: 0, R: 0, K: 0, C: 0, Q: 0, W: 0, B: 0 };
 
   /** The topics of the warnings that are given only once. */
   readonly #warned = new Set<string>();
@@ -39,6 +40,14 @@ export class Session extends Context {
   warnIfSeconds(option: TimeOption, time: number): void {
     const hint = secondsHint(option, time);
     if (hint) this.warnOnce(option, hint);
+  }
+
+  /** Warns once of a key that was decoded wrongly. Even a client without a logger shows that. */
+  warnIfMisread(key: string): void {
+    const hint = misreadHint(key);
+    if (!hint || this.#warned.has("misread")) return;
+    this.#warned.add("misread");
+    this.settings.alert(hint);
   }
 
   /** Keeps the process running until unref. */

@@ -8,9 +8,9 @@ export const MAX_TIME = 2 ** 31 * 1000;
 /** A wait of ten years tells the server that a waiter is a candidate, and is not stuck. */
 export const CANDIDATE_WAIT = 3650 * 24 * 3_600_000;
 
-/** A request with a key. `W` stands for `K 0 who`. */
+/** A request with a key. `W` stands for `K 0 who`, and `B` for `Q+why`. */
 export interface Request {
-  readonly op: "A" | "R" | "K" | "C" | "Q" | "W";
+  readonly op: "A" | "R" | "K" | "C" | "Q" | "W" | "B";
   readonly tag: number;
   /** The fields between the tag and the key. */
   readonly args: string;
@@ -49,6 +49,7 @@ export type Reply = { tag: number; key: string } & (
   | { kind: "G"; tokens: ReadonlyMap<number, string> }
   | { kind: "Q"; token: string; leaseLeft: number; waiters: number }
   | { kind: "W"; holder: Holder | null }
+  | { kind: "B"; cause: string }
   | { kind: "E"; op: string; code: string; doubt: number }
   | { kind: "M"; op: string; address: string }
 );
@@ -95,6 +96,8 @@ function parseDoubt(line: string): number {
   return parseTime(/^\S*\+doubt=(\d+(?:\.\d+)?)[+ ]/.exec(line)?.[1] ?? "0");
 }
 
+export const UNKNOWN_TOKEN = "the access token is unknown or has expired";
+
 /** Explains the code not-ready. */
 export function describeNotReady(reply: Reply): string {
   if (reply.kind !== "E" || reply.doubt === 0) return "the server is not ready (not-ready)";
@@ -107,6 +110,7 @@ export function describeNotReady(reply: Reply): string {
 
 export function formatRequest({ op, tag, args, key, final, facts = "" }: Request): string {
   if (op === "Q") return `Q#${tag}${facts} ${key}\n`;
+  if (op === "B") return `Q#${tag}+why ${key}\n`;
   if (op === "W") return `K#${tag} 0 who${args} ${key}\n`;
   return `${op}#${final ? 10n ** 19n + BigInt(tag) : tag}${facts} ${args} ${key}\n`;
 }
@@ -128,6 +132,7 @@ const SHAPES: Record<string, RegExp> = {
   F: shape(" (.*)"),
   Q: shape(` (\\d+) ${TIME} (\\d+) (.+)`),
   W: shape(` (\\d+) (\\d+) ${TIME} ([!-~]+) (.+)`),
+  B: shape(" \\d+ \\d+ \\d+ (.*)"),
   E: shape(" (?:([A-Z]) ([!-~]+) (.*)|malformed ?(.*))"),
   M: shape(" (\\S+) (?:([A-Z]) (.+)|(\\d+))"),
   H: shape(" lock/1 (active|standby) (\\S+) (\\d+)"),
@@ -162,6 +167,8 @@ export function parseMessage(line: string): Message | undefined {
       const holder = note ? { ...fields, note } : fields;
       return { kind, tag, holder: holder.holders > 0 ? withJson(holder) : null, key: e };
     }
+    case "B":
+      return { kind, tag, cause: a, key: "" };
     case "E":
       if (!a) return { kind: "malformed", text: d };
       return { kind, tag, op: a, code: b, doubt: parseDoubt(line), key: keyOf(a, c) };
@@ -187,6 +194,7 @@ function keyOf(op: string, rest: string): string {
 
 /** Reports whether a reply fits the op and the key of a request. */
 export function answers(reply: Reply, { op, key, list }: Request): boolean {
+  if (op === "B") return reply.tag !== 0 && ("op" in reply ? reply.op === "Q" : reply.kind === "B");
   // The server chooses the key of its reply to a list, so only the tag can match it.
   if (list ? reply.tag === 0 : reply.key !== key) return false;
   if (reply.kind === "E" || reply.kind === "M") return reply.op === (op === "W" ? "K" : op);

@@ -1,6 +1,6 @@
 import { isIP } from "node:net";
 import { quote } from "../text.js";
-import { normalize, unquote } from "./pasted.js";
+import { checkNoSecret, normalize, unquote } from "./pasted.js";
 import { describe } from "./values.js";
 
 export const DEFAULT_PORT = 7301;
@@ -24,6 +24,7 @@ export function parseAddresses(given: unknown): string[] {
   if (lists.length === 0) throw new TypeError(`the list of addresses is empty; ${ADVICE}`);
   return lists.flatMap((list) => {
     if (typeof list !== "string") throw new TypeError(`an address is ${describe(list)}; ${ADVICE}`);
+    checkNoSecret("an address", list);
     const text = unquote(list);
     return (PATH.test(text) ? text.split(",") : normalize(text).split(/[,;]/))
       .flatMap((part) => part.trim().split(/\s*\n\s*/))

@@ -3,7 +3,7 @@ import { messageOf, quote } from "../text.js";
 import type { ClientOptions, TlsOptions } from "../types.js";
 import { DEFAULT_PORT, parseAddresses } from "./addresses.js";
 import { isName } from "./name.js";
-import { pastedValue } from "./pasted.js";
+import { checkNoSecret, pastedValue } from "./pasted.js";
 import { CLIENT_OPTIONS, type OptionNames } from "./settings.js";
 import { checkOptions } from "./values.js";
 
@@ -50,7 +50,9 @@ function readAddresses(env: Environment): string[] {
 }
 
 function lookUp(env: Environment, variable: string): string | undefined {
-  return pastedValue(variable, env[variable] ?? "") || undefined;
+  const value = pastedValue(variable, env[variable] ?? "");
+  checkNoSecret(variable, value);
+  return value || undefined;
 }
 
 /** Returns undefined if no variable turns TLS on or off. */

@@ -25,3 +25,13 @@ export function pastedToken(name: string, text: string): string {
   const value = pastedValue(name, text);
   return /\s/.test(value) ? unquote(value.replace(/(^|\s)(#|\/\/[ \t]|;[ \t]).*/gm, "")) : value;
 }
+
+/** Rejects a value that has swallowed the line of a secret, before any message quotes it. */
+export function checkNoSecret(subject: string, value: string): void {
+  // A path may end in such a name.
+  const secret = /(LOCK_(?:ACCESS_TOKEN|SECRET))["']?[\s=:]/.exec(value.trim())?.[1];
+  if (!secret) return;
+  throw new TypeError(
+    `${subject} contains the variable ${secret}; give each variable its own line, and check the line ends of the environment file`,
+  );
+}

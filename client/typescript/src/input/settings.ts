@@ -86,7 +86,7 @@ function warnOfSeconds(settings: Settings): void {
 
 function parseName(name: unknown = defaultName()): string {
   if (isName(name)) return name;
-  throw new TypeError(`name must contain an ASCII letter or digit, but is ${describe(name)}`);
+  throw new TypeError(`name must contain a letter or digit, but is ${describe(name)}`);
 }
 
 function parseHook(given: unknown): Hook | undefined {

@@ -78,6 +78,17 @@ export function checkKey(key: unknown): string {
   return checkLine("key", key, MAX_KEY_BYTES);
 }
 
+/** Returns advice for a key that was decoded wrongly. It locks, but is not the intended key. */
+export function misreadHint(key: string): string | undefined {
+  if (!key.includes("\uFFFD")) return undefined;
+  const { LC_ALL, LC_CTYPE, LANG } = process.env;
+  return (
+    `the key ${quote(key)} has the replacement character U+FFFD, so the original text is ` +
+    "another key; Node reads arguments, variables and file names as UTF-8, so write them " +
+    `under a locale such as C.UTF-8 (here it is ${quote(LC_ALL || LC_CTYPE || LANG || "C")})`
+  );
+}
+
 /** Returns the note unchanged, or "" if there is none. */
 export function checkNote(note: unknown): string {
   if (note === undefined) return "";

@@ -8,12 +8,12 @@ from math import inf
 
 from .._arguments import Terms
 from .._errors import (
-    ACQUIRE_DENIED,
     TOO_LONG,
     AcquireCancelled,
     LockError,
     LockTimeout,
     Unavailable,
+    rejection,
 )
 from .._logging import reporting, unmonitored
 from . import wire
@@ -23,7 +23,7 @@ from .declare import Declare
 from .history import Abandoned
 from .hold import Hold, Holds
 from .operation import Group, Operation
-from .queries import Lookup
+from .queries import DenialLookup, Lookup
 from .release import Cancel, ReleaseHold
 from .renewal import Renewal
 from .request import LATE, Request
@@ -233,6 +233,9 @@ class Acquire(Acquisition, Request):
             self.core.history.abandon(self._record())
             self.give_up = ()  # After a refusal, however, an earlier attempt may still wait.
         self._last = None
+        if reply.code == "denied":
+            self._fail_as_denied(self.action(), attempt.connection, self.key)
+            return
         lookup = Lookup(self.core, attempt.connection, self.key)
         lookup.limit = self.terms.limit
         if reply.kind == b"T" and self.terms.holder_lookup:
@@ -240,12 +243,22 @@ class Acquire(Acquisition, Request):
         else:
             self.fail(self._denial(reply, lookup))
 
+    def _fail_as_denied(self, action: str, connection: Connection, key: bytes) -> None:
+        """Fail with the cause of a denial. Only a client with an access token asks for it."""
+        lookup = DenialLookup(self.core, connection, key)
+
+        def fail() -> None:
+            self.fail(rejection(action, "denied", lookup.cause()))
+
+        if self.core.settings.has_access_token:
+            self._after(lookup, fail)
+        else:
+            fail()
+
     def _denial(self, reply: wire.Reply, lookup: Lookup) -> LockError:
         detail = ""
         if reply.code == "bad-lease" and self._lease > self.terms.lease:
             detail = f"at_least {TOO_LONG}"
-        if reply.code == "denied":
-            detail = ACQUIRE_DENIED
         holder = lookup.holder()
         waited = f"not granted within {self.terms.wait:g} s: " if self.terms.wait else ""
         message = f"{self.action()}: {waited}{holder or 'the key is held'}"

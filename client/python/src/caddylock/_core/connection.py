@@ -7,7 +7,7 @@ from collections.abc import Callable, Container, Iterable
 from math import inf
 from typing import Protocol
 
-from .._errors import rejection
+from .._errors import UNKNOWN_TOKEN, rejection
 from . import wire
 from .context import Context
 from .dial import DialTime
@@ -238,7 +238,7 @@ class Connection:
         elif code == "client-in-use" and self._hellos < _MAX_HELLOS:
             self.hello(self._access_token)  # A connection with a greater number overtook this one.
         elif code:
-            detail = "the access token is unknown or has expired" if code == "denied" else ""
+            detail = UNKNOWN_TOKEN if code == "denied" else ""
             self.close(rejection("connect", code, detail))
 
     def _oldest_match(self, reply: wire.Reply) -> Attempt | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from .._arguments import Members, Terms
-from .._errors import ACQUIRE_DENIED, TOO_LONG, LockError, LockTimeout, rejection
+from .._errors import TOO_LONG, LockError, LockTimeout, rejection
 from . import wire
 from .acquire import Acquire
 from .caller import Caller
@@ -52,8 +52,12 @@ class AcquireMembers(Acquire):
     def _conclude(self, attempt: Attempt, reply: wire.Reply) -> None:
         if reply.kind == b"G":
             self._take(reply.grants(), attempt.sent)
+            return
+
+        self._last = None
+        if reply.code == "denied":
+            self._fail_as_denied(self._action_in(reply), attempt.connection, self.members.keys[0])
         else:
-            self._last = None
             self.fail(self._error(reply))
 
     def _take(self, tokens: dict[int, int], sent: float) -> None:
@@ -67,17 +71,19 @@ class AcquireMembers(Acquire):
             hold.start_lease(self._lease, sent, waited=False)
         self._succeed()
 
+    def _action_in(self, reply: wire.Reply) -> str:
+        """Describe the request, and the member that a refusal names."""
+        if reply.code and reply.key in self.members.keys:
+            return f"{self.action()}: member {wire.text(reply.key)!r}"
+        return self.action()
+
     def _error(self, reply: wire.Reply) -> LockError:
-        action = self.action()
+        action = self._action_in(reply)
         if reply.kind == b"T":
             waited = f"not granted within {self.terms.wait:g} s: " if self.terms.wait else ""
             cause = "too few members are free, or other callers are ahead"
             return LockTimeout(f"{action}: {waited}{cause}", wire.text(self.key))
 
-        if reply.key in self.members.keys:
-            action += f": member {wire.text(reply.key)!r}"
-        if reply.code == "denied":
-            return rejection(action, reply.code, ACQUIRE_DENIED)
         too_long = reply.code == "bad-lease" and self._lease > self.terms.lease
         return rejection(action, reply.code, f"at_least {TOO_LONG}" if too_long else "")
 

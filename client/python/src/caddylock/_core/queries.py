@@ -1,5 +1,6 @@
 """Questions about a key."""
 
+from .._errors import ACQUIRE_DENIED, UNKNOWN_TOKEN
 from .._state import Holder, Status
 from . import wire
 from .connection import Attempt
@@ -50,3 +51,22 @@ class Lookup(Probe, Who):
     """Asks briefly who holds a key, because the answer only improves an error message."""
 
     attempt_timeout = 0.5
+
+
+class DenialLookup(Probe):
+    """Asks briefly why an acquire was denied. Any key shows whether the token is still known."""
+
+    kind, verb = b"B", "explain the denial of"
+    attempt_timeout = Lookup.attempt_timeout
+
+    def encode(self, tag: int) -> bytes:
+        return b"Q#%d+why %b\n" % (tag, self.key)
+
+    def is_answered_by(self, reply: wire.Reply) -> bool:
+        return reply.op() in (b"B", b"Q") if reply.tag else False
+
+    def cause(self) -> str:
+        """Return the cause that the server named, or else the likely ones."""
+        if self.reply and self.reply.fields[3:] == (b"unknown-access-token",):
+            return UNKNOWN_TOKEN
+        return ACQUIRE_DENIED

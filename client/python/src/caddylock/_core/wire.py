@@ -37,6 +37,7 @@ _REPLIES = {
     b"G": _line(rb"(\d{1,3}:\d{1,20}(?: \d{1,3}:\d{1,20})*)()"),
     b"Q": _line(_INTEGER, _TIME, _INTEGER, _KEY),
     b"W": _line(_INTEGER, _INTEGER, _TIME, _WORD, _KEY),
+    b"B": _line(_INTEGER, _INTEGER, _INTEGER, rb"(.*)()"),
     b"E": _line(rb"([A-Z])", _WORD, _KEY),
     b"M": _line(rb"([^ ]+)", rb"([A-Z])", _KEY),
     b"H": _line(rb"lock/1", rb"(active|standby)", rb"([^ ]+)", _INTEGER + b"()"),

@@ -11,6 +11,8 @@ import java.util.function.Consumer;
 
 /** Applies the {@code LOCK_*} variables to a builder. An empty variable counts as unset. */
 final class Environment {
+  private static final String TOKEN = "LOCK_ACCESS_TOKEN";
+
   private final Map<String, String> variables;
 
   Environment(Map<String, String> variables) {
@@ -34,12 +36,11 @@ final class Environment {
 
   private void applyAccessToken(LockClientBuilder builder) {
     Optional<Path> file = value("LOCK_ACCESS_TOKEN_FILE").map(Path::of);
-    if (file.isPresent() && value("LOCK_ACCESS_TOKEN").isPresent()) {
+    if (file.isPresent() && !Text.value(TOKEN, variables.getOrDefault(TOKEN, "")).isEmpty()) {
       throw new IllegalArgumentException(
           "both LOCK_ACCESS_TOKEN and LOCK_ACCESS_TOKEN_FILE are set; set only one");
     }
-    file.ifPresentOrElse(
-        builder::accessTokenFile, () -> pass("LOCK_ACCESS_TOKEN", builder::accessToken));
+    file.ifPresentOrElse(builder::accessTokenFile, () -> pass(TOKEN, builder::accessToken));
   }
 
   private void applyTls(LockClientBuilder builder) {
@@ -68,7 +69,7 @@ final class Environment {
 
   private Optional<String> value(String name) {
     return Optional.ofNullable(variables.get(name))
-        .map(text -> Text.value(name, text))
+        .map(text -> Text.checkNoSecret(name, Text.value(name, text)))
         .filter(text -> !text.isEmpty());
   }
 

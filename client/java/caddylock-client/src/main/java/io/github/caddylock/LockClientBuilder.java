@@ -82,7 +82,8 @@ public final class LockClientBuilder {
 
   /**
    * Names the client for operators and other clients. The default is the main class or jar. The
-   * client adds the host, replaces unusual characters, and shortens both to 40 characters.
+   * client adds the host, replaces unusual characters, and shortens both to 40 characters. Letters
+   * outside ASCII give way to six digits of the name's hash.
    */
   public LockClientBuilder name(String name) {
     this.name = ClientId.checkName(name);

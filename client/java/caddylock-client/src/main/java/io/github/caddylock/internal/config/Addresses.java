@@ -36,6 +36,7 @@ public final class Addresses {
     List<String> addresses = new ArrayList<>();
     for (String list : lists) {
       Objects.requireNonNull(list, "an address is null; " + ADVICE);
+      Text.checkNoSecret("an address", list);
       for (String part : split(Text.unquote(list))) {
         if (Text.trim(part).isEmpty()) {
           throw new IllegalArgumentException(

@@ -9,9 +9,12 @@ import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.security.SecureRandom;
+import java.text.Normalizer;
 import java.time.Instant;
 import java.util.Arrays;
 import java.util.Base64;
+import java.util.HexFormat;
+import java.util.regex.Pattern;
 
 /**
  * The identity of a client.
@@ -23,14 +26,22 @@ public record ClientId(String text, String name) {
   /** The number of characters for the name and the host together. */
   private static final int ROOM = 40;
 
-  /** A shortened name keeps its end, where replicas differ. */
+  /** A shortened name keeps its end, where replicas differ, and where a hash stands. */
   private static final int KEPT_END = 6;
 
   private static final int RANDOM_BYTES = 16;
 
+  private static final Pattern ALPHANUMERIC = Pattern.compile("[A-Za-z0-9]");
+
+  /**
+   * A part of a word, or an undecoded byte, that an ID cannot carry. U+FE0F belongs to an emoji.
+   */
+  private static final Pattern LOST_IN_ID =
+      Pattern.compile("[\\p{L}\\p{N}\\p{M}\\p{Cs}\\x{FFFD}&&[^\\p{ASCII}\\x{FE0F}]]");
+
   /** Makes a random ID. */
   public static ClientId create(String name, String host) {
-    String cleanName = clean(checkName(name));
+    String cleanName = clean(distinct(checkName(name)));
     String shortHost =
         shorten(clean(host.split("\\.", 2)[0]), Math.max(ROOM / 2, ROOM - cleanName.length()));
     String shortName = shorten(cleanName, ROOM - shortHost.length());
@@ -44,16 +55,16 @@ public record ClientId(String text, String name) {
     return new ClientId(text.substring(0, text.lastIndexOf('.') + 1) + uniqueText(), name);
   }
 
-  /** Reports whether anything of the name would be left in an ID. */
+  /** Reports whether the name has a letter or a digit, in any script. */
   public static boolean isName(String name) {
-    return name.matches("(?s).*[A-Za-z0-9].*");
+    return ALPHANUMERIC.matcher(name).find() || LOST_IN_ID.matcher(name).find();
   }
 
   /** Returns the name if it is usable. */
   public static String checkName(String name) {
     if (!isName(name)) {
       throw new IllegalArgumentException(
-          "the name is \"" + name + "\"; write one with an ASCII letter or digit");
+          "the name is \"" + name + "\"; write one with a letter or digit");
     }
     return name;
   }
@@ -92,11 +103,28 @@ public record ClientId(String text, String name) {
   /** Mixes in the clocks and the pid, because copies of a process may draw equal random bytes. */
   static String uniqueText(byte[] random) {
     String moment = Instant.now() + " " + System.nanoTime() + " " + ProcessHandle.current().pid();
+    MessageDigest hash = sha256();
+    hash.update(random);
+    byte[] mixed = Arrays.copyOf(hash.digest(moment.getBytes(UTF_8)), RANDOM_BYTES);
+    return Base64.getUrlEncoder().withoutPadding().encodeToString(mixed);
+  }
+
+  /** Adds a hash to a name that would lose letters, as the clients of all languages do. */
+  private static String distinct(String given) {
+    String name = Normalizer.normalize(given, Normalizer.Form.NFC);
+    if (!LOST_IN_ID.matcher(name).find()) {
+      return name;
+    }
+    // The JDK would encode a lone surrogate as a question mark.
+    byte[] encoded =
+        name.replaceAll("\\p{Cs}", Character.toString(Text.REPLACEMENT)).getBytes(UTF_8);
+    String hash = HexFormat.of().formatHex(sha256().digest(encoded)).substring(0, KEPT_END);
+    return (ALPHANUMERIC.matcher(name).find() ? name : "client") + "-" + hash;
+  }
+
+  private static MessageDigest sha256() {
     try {
-      MessageDigest hash = MessageDigest.getInstance("SHA-256");
-      hash.update(random);
-      byte[] mixed = Arrays.copyOf(hash.digest(moment.getBytes(UTF_8)), RANDOM_BYTES);
-      return Base64.getUrlEncoder().withoutPadding().encodeToString(mixed);
+      return MessageDigest.getInstance("SHA-256");
     } catch (NoSuchAlgorithmException e) {
       throw new IllegalStateException("this JVM lacks SHA-256", e);
     }

@@ -4,6 +4,7 @@ import io.github.caddylock.LockClientClosedException;
 import io.github.caddylock.LockLostException;
 import io.github.caddylock.LockUnavailableException;
 import io.github.caddylock.internal.config.Settings;
+import io.github.caddylock.internal.config.Text;
 import java.lang.System.Logger.Level;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -56,6 +57,7 @@ public final class Core {
   private boolean hurried;
   private boolean closed;
   private boolean outage;
+  private boolean warnedOfMisreadKey;
 
   /** Creates a client and schedules its first dials. */
   public Core(Reactor reactor, Settings settings) {
@@ -197,6 +199,22 @@ public final class Core {
    */
   long leaseCap() {
     return exitingSince == Timer.NEVER ? Timer.NEVER : SHORT_LEASE + now() - exitingSince;
+  }
+
+  /** Warns once of a key that was decoded wrongly. It locks, but is not the key that was meant. */
+  void warnIfMisread(String key) {
+    if (warnedOfMisreadKey || key.indexOf(Text.REPLACEMENT) < 0) {
+      return;
+    }
+    warnedOfMisreadKey = true;
+    reactor.log(
+        Level.WARNING,
+        "the key \""
+            + key
+            + "\" has the replacement character U+FFFD, so the original text is another key; Java"
+            + " reads arguments, variables and file names in the locale's encoding, which is "
+            + System.getProperty("native.encoding")
+            + " here, so write them in UTF-8, and set a locale such as LC_ALL=C.UTF-8");
   }
 
   /** Adds an operation, and returns why it must abort, or null. */

@@ -27,7 +27,7 @@ final class KeyWaiter extends Waiter<Grant> {
     switch (reply.kind) {
       case 'A' -> granted(call.connection(), reply);
       case 'T' -> timedOut(call.connection());
-      default -> refused(reply);
+      default -> refused(call.connection(), reply, key);
     }
   }
 
@@ -59,14 +59,9 @@ final class KeyWaiter extends Waiter<Grant> {
                     core.grants.exclude(key, options.limit()),
                     lookup == null ? "" : lookup.note));
     if (options.looksUpHolder()) {
-      HolderLookup.start(core, connection, key, options.limit(), fail);
+      Lookup.who(core, connection, key, options.limit(), fail);
     } else {
       fail.accept(null);
     }
-  }
-
-  /** Only this attempt was refused. An earlier one may still wait or hold the key. */
-  private void refused(Reply reply) {
-    withdraw(reply.isBadLease() ? Refusals.of(reply, leaseTooLong()) : Refusals.of(reply));
   }
 }

@@ -70,6 +70,7 @@ abstract class Operation {
   }
 
   final void startOn(Connection preferred) {
+    core.warnIfMisread(key);
     RuntimeException obstacle = core.register(this);
     if (obstacle != null) {
       abort(obstacle);

@@ -29,6 +29,7 @@ public final class PoolAcquisition {
               + " withMonitor");
     }
 
+    members.keys().forEach(core::warnIfMisread);
     PoolAcquisition acquisition = new PoolAcquisition(core, members, work, outcome);
     PoolWaiter waiter = new PoolWaiter(core, members, options, work, acquisition::ended);
     waiter.start();

@@ -28,7 +28,7 @@ final class PoolWaiter extends Waiter<List<Grant>> {
     switch (reply.kind) {
       case 'G' -> granted(call, reply);
       case 'T' -> withdraw(new LockTimeoutException(key, null));
-      default -> refused(reply);
+      default -> refused(call.connection(), reply);
     }
   }
 
@@ -67,10 +67,10 @@ final class PoolWaiter extends Waiter<List<Grant>> {
     outcome.accept(grants, null);
   }
 
-  private void refused(Reply reply) {
+  private void refused(Connection connection, Reply reply) {
     if (!members.keys().contains(reply.key)) {
       reply.key = key;
     }
-    withdraw(reply.isBadLease() ? Refusals.of(reply, leaseTooLong()) : Refusals.of(reply));
+    refused(connection, reply, members.keys().get(0));
   }
 }

@@ -13,6 +13,8 @@ final class Refusals {
       "its access rules do not allow it, the access token has expired or was removed, "
           + "or an operator has removed the request from a queue";
 
+  private static final String UNKNOWN_TOKEN = "the access token is unknown or has expired";
+
   /** The server's reply does not name the rule, so this is the likely remedy. */
   private static final String CHECK_PREFIX =
       "check the key's prefix: a team's keys usually begin with its name, as in TEAM/KEY";
@@ -35,6 +37,12 @@ final class Refusals {
     String subject = reply.op == 'H' ? "the client" : "the request for \"" + reply.key + "\"";
     return new LockRefusedException(
         reply.code, "the lock server refused " + subject + ": " + reason);
+  }
+
+  /** Explains a denied acquire with the answer to {@link Lookup#why}, which may be null. */
+  static LockRefusedException ofDenial(Reply denial, Reply why) {
+    boolean unknownToken = why != null && why.cause.equals("unknown-access-token");
+    return unknownToken ? of(denial, UNKNOWN_TOKEN) : of(denial);
   }
 
   /** Reports whether a link failed because a server rejects the client's token or certificate. */
@@ -60,7 +68,7 @@ final class Refusals {
       case "cert-revoked" -> "the client certificate was revoked";
       case "denied" ->
           switch (reply.op) {
-            case 'H' -> "the access token is unknown or has expired";
+            case 'H' -> UNKNOWN_TOKEN;
             case 'A' -> DENIED + "; " + CHECK_PREFIX;
             default -> DENIED;
           };

@@ -29,6 +29,9 @@ final class Reply {
   Holder holder;
   String note = "";
 
+  /** The description in the answer to Q+why. */
+  String cause = "";
+
   /** The tokens in the grant of a pool, by the indexes of their members. */
   SortedMap<Long, Long> tokens;
 
@@ -116,6 +119,7 @@ final class Reply {
       case 'Q' -> status = new KeyStatus(number(), Wire.parseTime(word()), (int) number());
       case 'G' -> readTokens();
       case 'W' -> readHolder();
+      case 'B' -> readCause();
       case 'H' -> readHello();
       case 'M' -> readMoved();
       case 'E' -> readError();
@@ -139,6 +143,15 @@ final class Reply {
     Duration age = Wire.parseTime(word());
     String name = Wire.printable(word());
     holder = holders == 0 ? null : new Holder(name.equals("-") ? "" : name, token, holders, age);
+  }
+
+  private void readCause() {
+    number(); // the place
+    number(); // the number of waiters
+    number(); // whether an operator has removed one
+    require(position < line.length());
+    cause = line.substring(position);
+    position = line.length();
   }
 
   private void readHello() {

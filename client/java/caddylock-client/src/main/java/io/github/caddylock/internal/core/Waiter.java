@@ -133,7 +133,21 @@ abstract class Waiter<T> extends Operation {
     return options.note().isEmpty() ? "" : Notes.toFact(options.note());
   }
 
-  final String leaseTooLong() {
+  /**
+   * Fails with the cause of a refusal. Only this attempt was refused, so an earlier one may still
+   * wait or hold a key.
+   */
+  final void refused(Connection connection, Reply reply, String wantedKey) {
+    if (reply.isBadLease()) {
+      withdraw(Refusals.of(reply, leaseTooLong()));
+    } else if (reply.code.equals("denied") && !core.settings.accessToken().current().isEmpty()) {
+      Lookup.why(core, connection, wantedKey, why -> withdraw(Refusals.ofDenial(reply, why)));
+    } else {
+      withdraw(Refusals.of(reply));
+    }
+  }
+
+  private String leaseTooLong() {
     return (lease > options.lease().toNanos() ? "the at-least time" : "the lease")
         + Refusals.OVER_MAX_LEASE;
   }

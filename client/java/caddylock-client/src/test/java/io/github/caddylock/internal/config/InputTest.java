@@ -62,6 +62,7 @@ class InputTest {
     "/opt/app-1.2.jar x,app-1.2",
     "app/com.example.Main,Main",
     "jdk.compiler/launcher.Main Report.java,Report",
+    "/opt/копия.jar,копия",
     "'',java"
   })
   void theDefaultNameComesFromTheLauncher(String command, String name) {
@@ -74,6 +75,11 @@ class InputTest {
         ClientId.create("nightly sync of all regions #12", "worker-5d8f7c9b6d-zone-x2k4q.example");
     assertEquals("nightly-sync-_ons-12@worker-5d8f7c_-x2k4q", id.name());
     assertThat(id.text()).hasSize(64);
+  }
+
+  @Test
+  void aLoneSurrogateInANameCountsAsAReplacementCharacter() {
+    assertEquals("job-9be7a8", ClientId.create("job" + Character.MIN_SURROGATE, "").name());
   }
 
   @Test

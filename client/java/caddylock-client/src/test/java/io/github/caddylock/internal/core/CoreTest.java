@@ -213,6 +213,17 @@ class CoreTest extends ScriptedFixture {
   }
 
   @Test
+  void aKeyWithAReplacementCharacterIsSentWithOneWarning() {
+    locks.acquireAsync("Malmö", DEFAULTS);
+    assertThat(network.warnings).isEmpty();
+    String key = "Malm" + Character.toString(0xFFFD);
+    locks.acquireAsync(key, DEFAULTS);
+    locks.acquireAsync(key + "/2", DEFAULTS);
+    assertThat(network.requests).contains("A 30 0 " + key);
+    assertThat(network.warnings).singleElement().asString().contains(key, "U+FFFD", "locale");
+  }
+
+  @Test
   void theExitShortensTheLeaseAndKeepsRenewing() {
     Lock lock = grantedAfter(0, DEFAULTS).join();
     exitAndConfirmRenewals(90);
