@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/sources"
 )
 
@@ -23,6 +24,7 @@ func inRepository(t *testing.T, scratch, script string) []string {
 }
 
 func TestOverlayForOtherSystemsSelectsTheFilesOfMacOS(t *testing.T) {
+	effort.SkipIfQuick(t)
 	t.Parallel()
 	if _, err := os.Stat("../../.git"); err != nil {
 		t.Skip("the overlay needs a clone")
