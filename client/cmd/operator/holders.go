@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
@@ -59,12 +60,15 @@ func (s *screen) holderTable(l *adminapi.Lock, limit int) string {
 	holds := holdsOf(l)
 	shown := holds[:min(len(holds), limit)]
 	rows := [][]cell{cells("TOKEN", "HOLDER", "KIND", "HELD", "LEFT")}
+	var notes strings.Builder
 	for _, h := range shown {
-		rows = append(rows, clientRow(cells(wire.FormatToken(h.Token)), &h.Holder, kindText(h.Sharing), formatDuration(h.HeldFor), leftText(&h)))
+		token := wire.FormatToken(h.Token)
+		rows = append(rows, clientRow(cells(token), &h.Holder, kindText(h.Sharing), formatDuration(h.HeldFor), leftText(&h)))
+		notes.WriteString(noteLine("token "+token, &h.Holder)) // All requests of a proxy have the same name.
 	}
 	text := s.table(rows...)
 	if len(shown) < len(holds) || l.HoldList != nil && l.MoreHolds {
 		text += fmt.Sprintf("and %d more; '%s show --all' lists them\n", l.Holders-len(shown), s.program)
 	}
-	return text + belowTable(holderNotes(l.Raw(), shown))
+	return text + belowTable(notes.String())
 }

@@ -66,3 +66,14 @@ func TestQueueOfAPoolIsNotListedAsAFreeKey(t *testing.T) {
 		wantParts(t, keyRows(&adminapi.Lock{Key: adminapi.KeyOf(key), Waiters: 1})[0][1].text, want)
 	}
 }
+
+func TestNoteOfOneAmongEqualHoldersNamesItsToken(t *testing.T) {
+	t.Parallel()
+	var holds []adminapi.Hold
+	for i, note := range []string{"", "alice", "bob"} {
+		holds = append(holds, adminapi.Hold{Token: uint64(101 + i), Holder: adminapi.Owner{ClientName: "proxy@web1", Note: note}})
+	}
+	gpu := &adminapi.Lock{Key: adminapi.KeyOf("gpu"), Holders: len(holds), HoldList: &adminapi.HoldList{Holds: holds}}
+	wantParts(t, new(screen).holderTable(gpu, len(holds)),
+		`token 102: note of "proxy@web1": "alice"`, `token 103: note of "proxy@web1": "bob"`)
+}
