@@ -113,6 +113,8 @@ type Switch struct {
 	Generation uint64
 	// Descent says from where the tables have come. It is zero after a formed quorum.
 	Descent copies.Descent
+	// Address is the node's address in the quorum that it leaves. Its configuration may no longer have one.
+	Address string
 	// OwesGrants reports whether the node was active beside the active node of its next mode.
 	OwesGrants bool
 	// EndedQuorum is the ID of the quorum that the node leaves, or 0 if it belonged to none.

@@ -59,7 +59,7 @@ type Controller struct {
 	// owesNotice reports whether the clients must be told when this node next decides. A demotion detaches
 	// their waiters, and only that notice makes a client that has stayed connected resend them.
 	owesNotice bool
-	// rejoinedAs is the address for that notice after a reload has made the node rejoin, or "". A node
+	// rejoinedAs is the address for that notice after the node has rejoined or left a quorum, or "". A node
 	// without peers sends no other notice, and may no longer have an address of its own.
 	rejoinedAs string
 	startup    startup

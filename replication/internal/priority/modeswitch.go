@@ -144,7 +144,7 @@ func (c *Controller) Detach() (s engine.Switch, ok bool) {
 func (c *Controller) Attach(cfg config.Cluster, s engine.Switch) {
 	c.Mu.Lock()
 	defer c.Mu.Unlock()
-	c.config, c.Transport = cfg, nil
+	c.config, c.Transport, c.rejoinedAs = cfg, nil, s.Address
 	c.owesGrants, c.transitions.counts = s.OwesGrants, s.Moves
 	c.Agreement.Configure(cfg)
 	c.Sender.SkipTo(s.GateIndex)

@@ -206,7 +206,7 @@ func (c *Controller) demote(wasRival bool) {
 }
 
 // announceActive tells the clients that this node decides, if it does. Without peers it does so only after it
-// has rejoined, because that has detached their waiters.
+// has rejoined or left a quorum, because that has detached their waiters.
 func (c *Controller) announceActive() {
 	decides := c.State.Mode() == service.Deciding
 	c.owesNotice = !decides

@@ -141,7 +141,7 @@ func (e *Engine) detach() (s engine.Switch, ok bool) {
 		return s, false
 	}
 
-	s.OwesGrants = e.owesGrants
+	s.Address, s.OwesGrants = e.config.Advertise, e.owesGrants
 	formed := e.raftLog.Formed()
 	if formed && !e.ended() {
 		e.Store.Doubts.ReportLoss("the quorum ended without a majority, which may have had later locks")

@@ -1,12 +1,17 @@
 package quorum_test
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 )
 
@@ -56,4 +61,49 @@ func TestForcedReleaseNeedsTheMajority(t *testing.T) {
 		}
 		nodes[2].Start() // Without a majority, the holder would try to release its lock for five seconds.
 	})
+}
+
+func TestWaiterIsServedAfterARecoveredNodeIsReloadedWithoutPeers(t *testing.T) {
+	t.Parallel()
+	for _, keepsAddress := range []bool{false, true} {
+		hosttest.BubbleRun(t, fmt.Sprint("keeps its address: ", keepsAddress), func(t *testing.T) {
+			nodes := hosttest.StartQuorum(t, 3)
+			n := nodes[0]
+			nodes[1].Kill()
+			nodes[2].Kill()
+			time.Sleep(10 * time.Second)
+			if _, err := n.Node.Recover(replication.RecoveryRequest{}); err != nil {
+				t.Fatal(err)
+			}
+
+			locks := hosttest.NewLockClient(t, nodes[:1])
+			held, err := locks.Acquire(t.Context(), "k", client.WithLease(time.Minute))
+			if err != nil {
+				t.Fatal(err)
+			}
+			granted := make(chan error, 1)
+			go func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+				defer cancel()
+				_, err := locks.Acquire(ctx, "k")
+				granted <- err
+			}()
+			time.Sleep(time.Second)
+
+			single := n.Settings()
+			single.Options.Quorum, single.Cluster.Peers = false, []string{n.Addr}
+			if !keepsAddress {
+				single.Cluster = config.Cluster{}
+			}
+			if err := n.Node.CheckReload(single); err != nil {
+				t.Fatal(err)
+			}
+			n.Node.Reconfigure(single)
+			time.Sleep(time.Second)
+			n.AwaitStatus("has left the quorum", func(s replication.Status) bool { return s.Quorum == nil })
+			if err := errors.Join(held.Release(t.Context()), <-granted); err != nil {
+				t.Error(err)
+			}
+		})
+	}
 }
