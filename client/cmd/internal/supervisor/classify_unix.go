@@ -13,6 +13,9 @@ import (
 // child a second TERM. It has no effect on KILL or on the release.
 var relays = []string{"su", "runuser", "sudo", "timeout", "tini", "dumb-init"}
 
+// quitlessShells are the programs that ignore QUIT however they were started.
+var quitlessShells = []string{"bash", "busybox", "zsh"}
+
 // process is what was read about an entry of the system's process table.
 type process struct {
 	pid, parent, group, session int
@@ -35,8 +38,10 @@ type traits struct {
 	streams [3]string
 	// launch is the value of torchrun's variable, if any.
 	launch string
-	// ignoresQuit reports whether the process ignores QUIT, as it does if a script has started it with &.
-	ignoresQuit bool
+	// program is the name of the executable file. For a script, that is its interpreter.
+	program string
+	// ignoresQuit and ignoresInterrupt report whether the process ignores QUIT and INT.
+	ignoresQuit, ignoresInterrupt bool
 }
 
 // pipes has the kernel's names of the pipes that a process has open.
@@ -194,7 +199,7 @@ func (s situation) isWorker(p process) bool {
 	switch {
 	case p.forked:
 		return false // It has detached itself, as tmux, ssh and git gc do. A launcher executes its workers.
-	case its.ignoresQuit && !ours.ignoresQuit:
+	case its.isInBackground() && !ours.isInBackground():
 		return false // A script has put it into the background, like the manual's service.
 	case p.name == s.wrapper.name:
 		return false // A detached wrapper may be queued for this run's key.
@@ -205,6 +210,16 @@ func (s situation) isWorker(p process) bool {
 	// The worker of another launcher has kept the job's streams. So has a server that pg_ctl starts without
 	// a log file, which would hold the lock for ever. An ordinary failure is therefore not enough.
 	return s.stage == crashed && its.streams[0] == ours.streams[0] && its.sharesOutput(ours)
+}
+
+// isInBackground reports whether a script has started the process with &, which makes it ignore INT and
+// QUIT. Many services then handle INT, so QUIT tells more. But some shells always ignore QUIT, and they lead
+// the session after "su -c" and "torchrun --no-python".
+func (t traits) isInBackground() bool {
+	if slices.Contains(quitlessShells, t.program) {
+		return t.ignoresQuit && t.ignoresInterrupt
+	}
+	return t.ignoresQuit
 }
 
 func (t traits) sharesOutput(other traits) bool {

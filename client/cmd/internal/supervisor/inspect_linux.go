@@ -3,6 +3,7 @@ package supervisor
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -40,11 +41,14 @@ func readTraits(pid int) *traits {
 	for fd := range t.streams {
 		t.streams[fd], _ = os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd))
 	}
-	t.ignoresQuit = ignoredBy(fmt.Sprint(pid))>>(unix.SIGQUIT-1)&1 == 1
+	mask := ignoredBy(fmt.Sprint(pid))
+	t.ignoresQuit, t.ignoresInterrupt = mask>>(unix.SIGQUIT-1)&1 == 1, mask>>(unix.SIGINT-1)&1 == 1
 
-	if _, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid)); err != nil {
+	program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
+	if err != nil {
 		return nil // An exiting process loses this link before its files.
 	}
+	t.program = strings.TrimSuffix(filepath.Base(program), " (deleted)") // An upgrade may have replaced it.
 	return t
 }
 
