@@ -20,7 +20,8 @@
 //   - A seal is an empty record. It shows that no record before it is missing.
 //   - A torn record is the last one, if some of its sectors still have their earlier content. A crash
 //     can always leave one.
-//   - Damage is anything that a crash cannot leave: an invalid or missing sector, or a missing file.
+//   - Damage is anything that a crash cannot leave: an invalid or missing sector, one of another
+//     journal, or a missing file.
 //
 // # Invariants
 //

@@ -221,6 +221,23 @@ func TestLostWriteBeforeLaterRecordsIsDamage(t *testing.T) {
 	}
 }
 
+// "cp" writes into the files that a running node has open, so that node's next record lands in the copied segment.
+func TestRecordOfAnotherJournalInASegmentIsDamage(t *testing.T) {
+	t.Parallel()
+	source, target := new(memdisk.Dir), journal.OSDir(t.TempDir())
+	newWriter(t, source, "one").append("two")
+	running := newWriter(t, target)
+	for name, content := range source.Files() {
+		must(t, os.WriteFile(target.Path(name), content, 0o600))
+	}
+	expect(t, target, "one", "two")
+
+	running.append("other")
+	if got, damage := read(t, target); damage == nil || !errors.Is(damage.Cause, journal.ErrOverwritten) {
+		t.Errorf("got %q with damage %v", got, damage)
+	}
+}
+
 func TestPowerLossWhileJournalIsReplacedLeavesOldOrNewOne(t *testing.T) {
 	t.Parallel()
 	version1 := new(memdisk.Dir)

@@ -23,6 +23,14 @@ func (e epoch) next() epoch { return epoch{e.seed, e.number + 1} }
 // salt is never 0, the content of preallocated space.
 func (e epoch) salt() uint32 { return (e.seed+e.number*0x9e3779b9)<<1 | 1 }
 
+// hasPassed reports whether a salt is that of blank space, or of this journal up to this epoch.
+func (e epoch) hasPassed(salt uint32) bool {
+	// This undoes [epoch.salt], which keeps 31 bits. The product of its factor and inverse is 1.
+	const inverse = 0x144cbc89
+	number := ((salt>>1 - e.seed) * inverse) & (1<<31 - 1)
+	return salt == 0 || number <= e.number
+}
+
 // frame fills in the header of a record.
 func (e epoch) frame(record []byte) []byte {
 	binary.LittleEndian.PutUint32(record, e.salt())

@@ -137,10 +137,14 @@ func (l *segmentLog) isEmpty() bool { return len(l.payloads) == 0 && l.torn == 0
 func (e epoch) readSectors(file []byte) (l segmentLog) {
 	records, rest := file[:0], file
 	for full := true; full; rest = rest[min(len(rest), SectorSize):] {
-		var s sector
-		if s, l.damage = parseSector(rest); l.damage == nil && s.salt != e.salt() {
-			break
+		s, err := parseSector(rest)
+		if err == nil && s.salt != e.salt() {
+			if e.hasPassed(s.salt) {
+				break
+			}
+			s, err = sector{}, ErrOverwritten
 		}
+		l.damage = err
 		if l.damage != nil {
 			l.invalidAt = int64(len(file) - len(rest))
 		}
