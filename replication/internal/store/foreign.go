@@ -5,7 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 
@@ -30,6 +33,8 @@ type owner struct {
 	// held is nil on systems that keep no descriptors.
 	held *journal.HeldDir
 	id   uint64
+	// dirs is the result of statUpwards at the start.
+	dirs []fs.FileInfo
 	// onForeign is called just before foreign turns true.
 	onForeign func()
 	// foreign is the result of the last check.
@@ -51,7 +56,7 @@ func (r *Recorder) own(dir journal.Dir) journal.Dir {
 	if r.held != nil {
 		dir = r.held
 	}
-	r.owner = &owner{path: path, held: r.held, onForeign: func() { r.noteUnsavedLocks() }}
+	r.owner = &owner{path: path, held: r.held, dirs: statUpwards(string(path)), onForeign: func() { r.noteUnsavedLocks() }}
 	r.owner.id = rand.Uint64() | 1                                  //nolint:gosec // the ID is no secret
 	_, r.owner.inherited, _ = journal.ReadSlots(path, manifestName) // The start reads it again, and reports an error.
 	return journal.Guard(dir, r.owner.check)
@@ -66,12 +71,15 @@ func (o *owner) check() error {
 		return nil
 	}
 
+	o.mu.Lock() // Otherwise a slow check could undo the result of a later one.
+	defer o.mu.Unlock()
 	_, value, err := journal.ReadSlots(o.path, manifestName)
 	isOtherFile := err != nil && o.held != nil && o.held.Locate() == journal.Gone
+	if errors.Is(err, fs.ErrPermission) && o.isBehindOtherDir() {
+		isOtherFile = true
+	}
 	found, _ := decodeManifest(value) // A manifest that makes no sense has no ID.
 
-	o.mu.Lock()
-	defer o.mu.Unlock()
 	switch {
 	case err != nil && !isOtherFile:
 		// The node's own file is damaged, or the process has no descriptor left. Neither is news about the path.
@@ -85,6 +93,26 @@ func (o *owner) check() error {
 		o.foreign.Store(true)
 	}
 	return o.err()
+}
+
+// statUpwards describes a directory and all above it. It has nil for those that are missing or out of reach.
+func statUpwards(dir string) []fs.FileInfo {
+	info, _ := os.Stat(dir)
+	if parent := filepath.Dir(dir); parent != dir {
+		return append([]fs.FileInfo{info}, statUpwards(parent)...)
+	}
+	return []fs.FileInfo{info}
+}
+
+// isBehindOtherDir is for a manifest that the node may not read. It tells another user's volume from a change of
+// permissions, by the last directory of the path that the node can see.
+func (o *owner) isBehindOtherDir() bool {
+	for i, info := range statUpwards(string(o.path)) {
+		if info != nil && o.dirs[i] != nil {
+			return !os.SameFile(info, o.dirs[i])
+		}
+	}
+	return false
 }
 
 // err returns the result of the last check. It does not block. o may be nil.

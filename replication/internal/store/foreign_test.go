@@ -195,6 +195,36 @@ func TestRunningNodeRepairsItsOwnDamagedManifest(t *testing.T) {
 	})
 }
 
+func TestNodeThatMayNotReadItsPathStopsOnlyForAnotherVolume(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() == 0 {
+		t.Skip("root may read every directory")
+	}
+	for volume, wantsService := range map[string]bool{"own": true, "other": false} {
+		hosttest.BubbleRun(t, volume, func(t *testing.T) {
+			base := t.TempDir()
+			path := func(dir string) string { return filepath.Join(base, dir) }
+			must(t, errors.Join(os.Mkdir(path("own"), 0o700), os.Mkdir(path("other"), 0o700)))
+			mountOver(t, path, "own")
+			h := startWithHistory(t, path("mount"), replication.JournalOn)
+			h.Connect().Acquire("3600", "k")
+			synctest.Wait()
+
+			must(t, os.Chmod(path(volume), 0))
+			mountOver(t, path, volume)
+			time.Sleep(5 * time.Second)
+			if status := h.Node.Status().Journal; h.Node.Serving() != wantsService || status.Replaced == wantsService {
+				t.Errorf("serving is %v, and the journal's status is %+v", h.Node.Serving(), status)
+			}
+
+			must(t, os.Chmod(path(volume), 0o700))
+			mountOver(t, path, "own")
+			poll.Until(t, "the node serves", h.Node.Serving)
+			h.MustStop()
+		})
+	}
+}
+
 func TestQuorumRewritesDeletedLogsUnderLoadAndSurvivesACrash(t *testing.T) {
 	t.Parallel()
 	hosttest.Bubble(t, func(t *testing.T) {
@@ -258,6 +288,31 @@ func TestCopyOfARunningVoterDoesNotVoteAfterARestartAndJoinsAsANewNode(t *testin
 		s.startNode(1, "data")
 		if got := s.outcome(); got != serves {
 			t.Errorf("once the copy has joined, the cluster %s", got)
+		}
+	})
+}
+
+// A storage outside the data directory is not copied, so it can have a later generation than the copy's manifest.
+func TestCopiesOfRunningVotersDoNotVoteBesideALaterStorage(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		s := newSite(t, "quorum")
+		s.serve("data")
+		s.acquire("first")
+		s.each(func(t *testing.T, path func(string) string) { copyApart(t, path("data"), path("new")) })
+		time.Sleep(time.Minute)
+		s.nodes[0].Stop()
+		s.nodes[0].Start()
+		hosttest.AwaitSettled(t, s.nodes[0], s.nodes[1:]...)
+		s.acquire("last")
+		s.stop()
+
+		for i, n := range s.nodes {
+			n.Journal = replication.JournalIn(filepath.Join(s.folders[i], "new"))
+			n.Start()
+		}
+		if got := s.outcome(); got != waits {
+			t.Errorf("the next start %s", got)
 		}
 	})
 }
