@@ -57,7 +57,7 @@ var (
 		"Start any node that is down, because it may have the locks. If it is gone for good, remove it from peers. To accept the loss, see 'caddylock recover'.")
 	dataReplaced = critical("data-replaced",
 		"Other data was mounted or unpacked over the data directory of a running node.",
-		"Restart the node to use that data. If that was a mistake, unmount or remove the data, and the node resumes by itself.")
+		"Restart the node to use that data, once all nodes have theirs. If that was a mistake, unmount or remove the data, and the node resumes by itself.")
 	diskStalled = critical("disk-stalled",
 		"A node takes no part in grants because of its disk.",
 		"Repair the disk, or free space on it. The node resumes by itself.")
