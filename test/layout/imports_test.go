@@ -39,7 +39,7 @@ var dependencies = map[string][]string{
 	"internal/jobstate":            {"internal/adminapi", "lockcore/wire"},
 	"internal/neterr":              nil,
 	"internal/arrivals":            nil,
-	"replication/journal":          nil,
+	"replication/journal":          {"golang.org/x/sys"},
 	"replication/revocation":       nil,
 	"replication/internal/service": {"lockcore"},
 	"replication/internal/oplog":   {"lockcore"},
