@@ -5,6 +5,7 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/caddylock/caddylock/internal/peer"
 	"github.com/caddylock/caddylock/lockcore"
@@ -93,7 +94,7 @@ func NewNodeIn(w World) *Node {
 		Env: e, State: n.state, Ledger: n.ledger, Shards: n.shards, Trail: n.trail, Denials: n.denials,
 		Journal: n.store.Journal, Flush: func() { n.engine().Flush() }, NoteOutcome: n.history.NoteOutcome,
 		ClientsReturned: func() { n.priority.LookForRivals() },
-		DoubtWait:       n.store.Doubts.Wait,
+		DoubtWait:       func() time.Duration { return n.priority.DoubtWait() },
 		SendHeartbeats:  func() { n.engine().SendHeartbeats() },
 	})
 	n.parts = &engine.Parts{

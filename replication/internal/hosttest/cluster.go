@@ -39,6 +39,8 @@ type ClusterNode struct {
 	SmallJournal int64
 	// LogTail is World.LogTail.
 	LogTail int
+	// Reboots counts the starts of the node's machine after its first.
+	Reboots uint64
 	// Go starts the goroutines of the node, unless it is nil.
 	Go func(func())
 	// Dial connects to peers. The default uses the cluster's network.
@@ -110,6 +112,7 @@ func (n *ClusterNode) Start() {
 	time.Sleep(time.Millisecond) // A new Raft ID comes from the clock, so virtual time must pass between starts.
 	world := RealWorld()
 	world.SmallJournal, world.LogTail = n.SmallJournal, n.LogTail
+	world.Runtime.Boot += n.Reboots
 	if n.Go != nil {
 		world.Runtime.Go = n.Go
 	}

@@ -2,6 +2,7 @@ package priority
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -64,7 +65,9 @@ type Controller struct {
 	rejoinedAs string
 	startup    startup
 	wait       peerWait
-	own        ownCopy
+	// waitEnd is the [lockcore.Instant] at which the wait for absent peers ends, or 0. Sessions read it without Mu.
+	waitEnd atomic.Int64
+	own     ownCopy
 	// lineage describes the last complete copy in the tables.
 	lineage copies.Lineage
 	// followed is the last active node that this one has known since it started or was active itself.
@@ -223,6 +226,7 @@ func (c *Controller) tick() {
 	c.checkAway()
 	c.announceSecured()
 	c.dropComparedPeers()
+	c.publishWait()
 	c.logWait()
 	c.checkQuorum()
 	c.Receiver.Tick(c.announcedPosition())

@@ -196,6 +196,24 @@ func (c *Controller) describeWait() string {
 	return fmt.Sprintf("%s, and it waits%s for %s; %s", wait.reason, bound, strings.Join(wait.peers, ", "), waitTexts[wait.kind].advice)
 }
 
+// publishWait stores the end of the wait for [Controller.DoubtWait].
+func (c *Controller) publishWait() {
+	var end lockcore.Instant
+	if wait := c.awaitedPeers(); len(wait.peers) > 0 {
+		end = c.Env.Now().Add(wait.left)
+	}
+	c.waitEnd.Store(int64(end))
+}
+
+// DoubtWait returns how much longer a node in doubt grants nothing, or 0. Clients wait for the end that it names,
+// so that includes the wait for absent peers: after a power cut, one machine often returns before the others.
+func (c *Controller) DoubtWait() time.Duration {
+	if c.Store.Doubts.Current() == nil {
+		return 0
+	}
+	return max(c.Store.Doubts.Wait(), lockcore.Instant(c.waitEnd.Load()).Until(c.Env.Now()))
+}
+
 // logWait reports each wait for unlinked peers once the start has lasted longer than an ordinary one.
 func (c *Controller) logWait() {
 	if c.waitLeft(c.Env.Options().FailureTimeout) > 0 {
