@@ -15,6 +15,7 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/operator"
 	"github.com/caddylock/caddylock/client/cmd/setup"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/internal/localzone"
 )
 
 func init() {
@@ -24,6 +25,10 @@ func init() {
 		Short: cli.Summary,
 		CobraFunc: func(lock *cobra.Command) {
 			limits.OwnProcess() // Only Caddy's Main builds the commands.
+			// The server keeps Go's zone, because its sites and logs must show the same times without this plugin.
+			if len(os.Args) > 1 && os.Args[1] == lock.Name() {
+				localzone.FollowTZ()
+			}
 			cobra.OnInitialize(func() {
 				confineValidate(lock.Root())
 				filterStorageArchives(lock.Root())

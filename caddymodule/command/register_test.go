@@ -1,22 +1,33 @@
 package command
 
 import (
+	"fmt"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	caddycmd "github.com/caddyserver/caddy/v2/cmd"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/leaks"
+	"github.com/caddylock/caddylock/test/platform"
 )
 
 func TestMain(m *testing.M) {
 	if caddytest.IsCaddy() {
+		caddycmd.RegisterCommand(caddycmd.Command{Name: "zone", Short: "Prints the local zone", Func: printZone})
 		caddycmd.Main()
 		return
 	}
 	leaks.Main(m)
+}
+
+// printZone stands for the commands of Caddy and of other plugins.
+func printZone(caddycmd.Flags) (int, error) {
+	_, err := fmt.Print(time.Now().Format("MST"))
+	return 0, err
 }
 
 // caddyLock runs a subcommand that must exit with code, and returns what it printed.
@@ -50,4 +61,24 @@ func TestProcessCaddyHasClientAndOperatorCommands(t *testing.T) {
 		_, stderr := caddyLock(t, home, cli.ExitUsage, name)
 		wantPart(t, stderr, "caddy lock "+name+": expected a key")
 	}
+}
+
+func TestProcessPOSIXZoneAppliesToLockAndNotToTheRestOfCaddy(t *testing.T) {
+	t.Parallel()
+	platform.SkipOnWindows(t, "sets TZ, which Go ignores there")
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	home := caddytest.NewHome(t)
+	home.Binary = self
+	inJapan := func(args ...string) string {
+		cmd := home.Command(args...)
+		cmd.Env = append(cmd.Env, "TZ=JST-9")
+		out, _ := cmd.CombinedOutput() // The output shows a failure.
+		return string(out)
+	}
+
+	wantPart(t, inJapan("lock", "acquire", "k", "--until", "2020-07-15 12:00 UTC"), "21:00 JST has passed")
+	wantPart(t, inJapan("zone"), "UTC")
 }

@@ -51,7 +51,7 @@ var dependencies = map[string][]string{
 		"go.uber.org/zap", "go.uber.org/multierr", "golang.org/x/sys",
 	},
 	"client/cmd/caddylock": {
-		"client", "lockcore/wire", "internal/adminapi", "internal/campaign", "internal/doubtwait", "internal/health", "internal/jobs", "internal/jobstate", "internal/keypattern", "internal/load", "internal/eventloop",
+		"client", "lockcore/wire", "internal/adminapi", "internal/campaign", "internal/doubtwait", "internal/health", "internal/jobs", "internal/jobstate", "internal/keypattern", "internal/load", "internal/localzone", "internal/eventloop",
 		"github.com/spf13", "github.com/inconshreveable/mousetrap", "golang.org/x/sys", "golang.org/x/term",
 		"github.com/mattn/go-runewidth", "github.com/clipperhouse/uax29", "internal/durations", "internal/neterr", "internal/notetext", "internal/typo", "internal/version", "golang.org/x/text",
 		"packaging", "golang.org/x/crypto/bcrypt", "golang.org/x/crypto/blowfish", "golang.org/x/net/idna",

@@ -11,12 +11,14 @@ import (
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/client/cmd/commands"
+	"github.com/caddylock/caddylock/internal/localzone"
 )
 
 // version overrides the module's version. Set it with -ldflags "-X main.version=1.2.3".
 var version string
 
 func main() {
+	localzone.FollowTZ()
 	err := commands.NewProgram(cli.NewSystem(cli.ProgramName()), version).Execute()
 	if err != nil && !cli.Wraps[*cli.QuietExit](err) {
 		os.Exit(cli.ExitUsage) // Cobra rejected the arguments of one of its own commands.

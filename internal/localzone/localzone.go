@@ -1,7 +1,5 @@
 // Package localzone makes [time.Local] follow a TZ in the POSIX form, such as JST-9 or
 // EST5EDT,M3.2.0,M11.1.0, as date does. Go knows only the names of zone files, and reads anything else as UTC.
-//
-// Import it for that effect. It acts before main, because flags such as --until read the zone.
 package localzone
 
 import (
@@ -13,9 +11,10 @@ import (
 	_ "time/tzdata" // Small images have no zone files, and a zone's name takes precedence over a rule.
 )
 
-func init() {
+// FollowTZ changes the zone of the whole process. Call it before the flags are parsed, because --until reads the zone.
+func FollowTZ() {
 	rule := strings.TrimSpace(strings.TrimPrefix(os.Getenv("TZ"), ":"))
-	if rule == "" || time.Local.String() != "UTC" {
+	if rule == "" || rule == "UTC" || time.Local.String() != "UTC" {
 		return
 	}
 	if zone, err := fromRule(rule); err == nil {
