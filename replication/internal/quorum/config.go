@@ -41,6 +41,9 @@ func (e *Engine) listsNoPeers() bool { return len(e.config.Peers) < 2 }
 // contradiction returns how the configuration contradicts the log and what the operator should do, or "".
 func (e *Engine) contradiction() string {
 	switch {
+	case slices.ContainsFunc(e.peers, e.hasLocksUnknownTo):
+		return "this node's log has locks, but its peers have since founded a quorum without any data, which grants the same keys; " +
+			"give them their data and restart them, or stop this node and delete its data if that is outdated"
 	case e.moved():
 		return fmt.Sprintf("this node's log belongs to %s, but advertise is %s, so it does not vote; write the old address again, "+
 			"or start all nodes and run 'caddylock recover' if all addresses have changed", e.raftLog.Identity().Address, e.config.Advertise)

@@ -60,6 +60,7 @@ func asVoter(id raftlog.Identity) raftlog.Member {
 func (e *Engine) found(id raftlog.Identity, members []raftlog.Member, minGeneration uint64) {
 	state := *e.raftLog.State()
 	state.Generation, state.Members = max(minGeneration, oplog.ClockGeneration(e.Env.Wall()), e.raftLog.Identity().Cluster>>founderBits+1), members
+	state.BeganEmpty = !e.raftLog.Formed() && state.Origin.Generation == 0
 	id.Cluster = state.Generation<<founderBits | id.Node&(1<<founderBits-1)
 	e.raftLog.Reset(id, state)
 	e.newRaft()

@@ -154,6 +154,8 @@ type raftStatus struct {
 	// Both are sent only once the cluster is formed, and never by earlier releases.
 	Members    []uint64 `json:"Members,omitempty"`
 	ListAgreed bool     `json:"ListAgreed,omitempty"`
+	// BeganEmpty is [raftlog.State.BeganEmpty].
+	BeganEmpty bool `json:"BeganEmpty,omitempty"`
 	// OtherRules is the result of the sender's hasOtherRules. It is sent even if false, because release 0.17
 	// ignores the rules in elections while a peer omits it.
 	OtherRules bool `json:"OtherRules"`
@@ -174,7 +176,7 @@ func (e *Engine) ownStatus() *raftStatus {
 	case e.abstains():
 		s.Node = 0
 	case e.raftLog.Formed():
-		s.Members, s.ListAgreed = members, e.listAgreed()
+		s.Members, s.ListAgreed, s.BeganEmpty = members, e.listAgreed(), state.BeganEmpty
 	default:
 		s.Origin, s.Founded = state.Origin, members
 	}

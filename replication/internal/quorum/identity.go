@@ -57,7 +57,7 @@ func (e *Engine) latestLeader() (latest *peerState) {
 func (e *Engine) whyOutdatedBy(p *peerState) string {
 	own, theirs := e.raftLog.Identity(), &p.status
 	switch {
-	case own.Cluster == 0:
+	case own.Cluster == 0, e.hasLocksUnknownTo(p):
 	case theirs.Cluster > own.Cluster || theirs.Cluster < own.Cluster && !e.raftLog.Formed():
 		return p.addr + " leads a cluster that was founded or recovered without it"
 	case theirs.Cluster != own.Cluster || theirs.Term < e.term:
@@ -69,6 +69,14 @@ func (e *Engine) whyOutdatedBy(p *peerState) string {
 		return "it was removed from the quorum"
 	}
 	return ""
+}
+
+// hasLocksUnknownTo reports whether p belongs to a later cluster that began empty, while this node's log has locks. The
+// log may then be the real one, so the node keeps it. For example, all nodes have started before their volumes were
+// mounted, and the operator now restarts one after the other.
+func (e *Engine) hasLocksUnknownTo(p *peerState) bool {
+	isLater := p.status.Cluster > e.raftLog.Identity().Cluster
+	return isLater && p.status.BeganEmpty && e.present(p) && e.raftLog.Formed() && e.Ledger.Keys.Used() > 0
 }
 
 // joinAsNew discards this node's log and locks. The node then joins the given cluster under a new Raft ID,

@@ -329,3 +329,28 @@ func TestCopiesOfAllVotersStayForARecovery(t *testing.T) {
 		expectKeys(t, s.nodes[0].Node, "first")
 	})
 }
+
+func TestVotersThatStartedEmptyKeepTheirRealLogsInARollingRestart(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		s := newSite(t, "quorum")
+		s.serve("data")
+		s.acquire("first")
+		s.acquire("last")
+		s.stop()
+		time.Sleep(5 * time.Second)
+		s.serve("empty")
+
+		for i, n := range s.nodes {
+			n.Stop()
+			s.startNode(i, "data")
+			time.Sleep(5 * time.Second)
+			if status := n.Node.Status().Quorum; i == 0 && (status.Majority || !strings.Contains(status.Trouble, "without any data")) {
+				t.Errorf("the first node reports %+v", status)
+			}
+		}
+		if got := s.outcome(); got != serves {
+			t.Errorf("the cluster %s", got)
+		}
+	})
+}

@@ -74,6 +74,9 @@ type State struct {
 	Origin oplog.Position `json:"origin"`
 	// Descent describes that copy. Until a snapshot arrives, both refer to the node's own.
 	Descent copies.Descent `json:"descent,omitzero"`
+	// BeganEmpty reports whether the cluster was founded by nodes that had no copy of any locks, and so does not go on
+	// from an earlier cluster. It is false after a recovery.
+	BeganEmpty bool `json:"began_empty,omitempty"`
 	// Ended reports whether the entry that ends the quorum is applied. No leader decides after it.
 	Ended bool `json:"ended,omitempty"`
 }

@@ -300,3 +300,12 @@ func FuzzRestore(f *testing.F) {
 		}
 	})
 }
+
+func TestStateOfAClusterThatBeganEmptyStaysReadable(t *testing.T) {
+	t.Parallel()
+	var s State
+	sample := append([]byte{kindState}, `{"index":1,"term":1,"generation":7,"began_empty":true}`...)
+	if err := s.read(sample); err != nil || !s.BeganEmpty {
+		t.Errorf("got %+v, %v", s, err)
+	}
+}
