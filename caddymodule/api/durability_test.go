@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/role"
 )
 
 // fixedStatus is an idle node with a given status.
@@ -32,6 +33,21 @@ func TestStatusDescribesJournalAndQuorum(t *testing.T) {
 	} {
 		if !strings.Contains(w.Body.String(), want) {
 			t.Errorf("missing %s in %s", want, w.Body)
+		}
+	}
+}
+
+func TestRefusalOfAnActiveNodeNamesItsDisk(t *testing.T) {
+	const disk, notActive = "this node cannot write its journal", "this node is not active"
+	for _, c := range []struct {
+		role    role.Role
+		stalled bool
+		want    string
+	}{{role.Active, true, disk}, {role.Active, false, notActive}, {role.Standby, true, notActive}} {
+		node := fixedStatus{replication.NewNode(), replication.Status{Role: c.role, Journal: replication.JournalStatus{Stalled: c.stalled}}}
+		err := (&view{node: node}).conflict(replication.ErrNotActive)
+		if !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%v, stalled %t: got %q, want %q", c.role, c.stalled, err, c.want)
 		}
 	}
 }

@@ -157,11 +157,16 @@ func (v *view) forceRelease(key string, token uint64, by replication.Requester) 
 	return lock, nil
 }
 
-// conflict returns the error for a change that the node has refused. A node that waits in doubt calls itself
-// not active, but has the active role in every view, so the operator needs the cause instead.
+// conflict returns the error for a change that the node has refused. A node that waits in doubt or for its disk
+// calls itself not active, but has the active role in every view, so the operator needs the cause instead.
 func (v *view) conflict(err error) error {
 	status := v.node.Status()
-	if errors.Is(err, replication.ErrNotActive) && status.Role == role.Active && status.Doubt.Waits() {
+	withholds := errors.Is(err, replication.ErrNotActive) && status.Role == role.Active
+	switch {
+	case withholds && status.Journal.Stalled:
+		// If the disk has only just failed, the change may have been made.
+		return errorf(http.StatusConflict, "this node cannot write its journal, so it confirms no change; see 'caddylock status', and then look at the key again")
+	case withholds && status.Doubt.Waits():
 		return errorf(http.StatusConflict, "this node may have lost locks, and changes none for another %s; wait, or see 'caddylock recover'",
 			DoubtOf(status.Doubt).WaitText())
 	}
