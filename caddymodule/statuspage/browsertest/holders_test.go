@@ -1,7 +1,9 @@
 package browsertest
 
 import (
+	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -88,4 +90,26 @@ func TestFinishedJobDiffersFromRunningOne(t *testing.T) {
 	p.await(".confirm", "another machine can repeat the run")
 	p.inspect("finished")
 	p.wantCleanConsole()
+}
+
+func TestConfirmationOffersAFreePlaceOnlyToAWaiterThatShares(t *testing.T) {
+	cluster, node := startOneNode(t)
+	readers := newClient(t, cluster)
+	share(t, readers, 1, client.Shared())
+	last := share(t, readers, 1, client.Limit(2))
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	third := newClient(t, cluster, client.WithName("third"))
+	go func() { _, _ = third.Acquire(ctx, "doc", client.Limit(2)) }()
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#key=doc", desktop)
+	p.click(buttonOf(last))
+	p.await(".consequence", "The free place may go to “third")
+
+	callAs(t, node, "writer", "A 3600 3600 doc")
+	leave()
+	p.await("#queue tr:only-child td:nth-child(2)", "“writer")
+	if text := p.text(".consequence"); !strings.HasSuffix(text, "1 other holder keeps the key.") {
+		t.Errorf("got %q, although the writer must wait for the other holder", text)
+	}
 }

@@ -1,4 +1,4 @@
-import { client, heldBy, noteOf } from "./clients.js";
+import { client, heldBy, isShared, noteOf } from "./clients.js";
 import { count, duration, element, visibleKey } from "./format.js";
 import { phrase } from "./phrases.js";
 import { knowsAllPools, poolsWith } from "./pools.js";
@@ -67,8 +67,12 @@ function consequenceOfRelease(lock, { finished, lease_left: left = 0 }) {
 	const others = (lock.holders ?? 1) - 1;
 	const next = lock.queue.find((waiter) => !waiter.away);
 	if (others > 0) {
-		const successor = next ? [" The free place may go to ", ...client(next), ", the next waiter."] : poolWaiters(lock);
-		return [warning, `${count(others, "other holder keeps", "other holders keep")} the key.`, ...successor];
+		const kept = [warning, `${count(others, "other holder keeps", "other holders keep")} the key.`];
+		if (!next) {
+			return [...kept, ...poolWaiters(lock)];
+		}
+		// An exclusive waiter needs all holders to leave.
+		return isShared(next) ? [...kept, " The free place may go to ", ...client(next), ", the next waiter."] : kept;
 	}
 	if (next) {
 		return [warning, "The lock goes to ", ...client(next), ", the next waiter."];
