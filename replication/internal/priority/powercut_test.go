@@ -32,3 +32,35 @@ func TestAcquireWaitsForANodeThatReturnsAloneFromAPowerCut(t *testing.T) {
 		})
 	}
 }
+
+// A standby has lost nothing itself, so it is not in doubt. It only waits for the node that has the locks.
+func TestAcquireWaitsAtAStandbyThatBootsBeforeTheActiveNode(t *testing.T) {
+	t.Parallel()
+	for name, activeReturns := range map[string]bool{"20 seconds before": true, "alone": false} {
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			nodes := hosttest.StartAll(t, hosttest.NewJournaledCluster(t, 2, func(o *replication.Options) {
+				o.FailureTimeout = replication.DefaultOptions().FailureTimeout
+			}))
+			nodes[0].Caller().Acquire("30", "before")
+			time.Sleep(2 * time.Second) // Both nodes save whom they have met.
+			for _, n := range nodes {
+				n.LosePower()
+				n.Reboots++
+			}
+
+			nodes[1].Start()
+			locks, result := hosttest.NewLockClient(t, nodes), make(chan error)
+			go func() {
+				_, err := locks.Acquire(t.Context(), "after")
+				result <- err
+			}()
+			time.Sleep(20 * time.Second)
+			if activeReturns {
+				nodes[0].Start()
+			}
+			if err := <-result; err != nil {
+				t.Errorf("got %v, want a grant", err)
+			}
+		})
+	}
+}

@@ -205,12 +205,10 @@ func (c *Controller) publishWait() {
 	c.waitEnd.Store(int64(end))
 }
 
-// DoubtWait returns how much longer a node in doubt grants nothing, or 0. Clients wait for the end that it names,
-// so that includes the wait for absent peers: after a power cut, one machine often returns before the others.
+// DoubtWait returns how much longer the node grants nothing because it may lack locks, or 0. Clients wait for the
+// end that it names. That includes the wait for absent peers, even without a doubt, because the first machine to
+// return from a power cut may be a standby, which has lost nothing itself.
 func (c *Controller) DoubtWait() time.Duration {
-	if c.Store.Doubts.Current() == nil {
-		return 0
-	}
 	return max(c.Store.Doubts.Wait(), lockcore.Instant(c.waitEnd.Load()).Until(c.Env.Now()))
 }
 

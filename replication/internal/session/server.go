@@ -39,7 +39,7 @@ type Parts struct {
 	// NoteOutcome gets a request that says how a job ended, with its effects. It is called under the
 	// shard's mutex, before the observers.
 	NoteOutcome func(shard int, r *wire.Request, effects []lockcore.Effect)
-	// DoubtWait returns how much longer the node grants nothing because it may have lost locks. It may be nil.
+	// DoubtWait returns how much longer the node grants nothing because it may lack locks. It may be nil.
 	DoubtWait func() time.Duration
 	// Journal may be nil.
 	Journal outbox.Committer
