@@ -76,7 +76,11 @@ func (e *Engine) whyOutdatedBy(p *peerState) string {
 // mounted, and the operator now restarts one after the other.
 func (e *Engine) hasLocksUnknownTo(p *peerState) bool {
 	isLater := p.status.Cluster > e.raftLog.Identity().Cluster
-	return isLater && p.status.BeganEmpty && e.present(p) && e.raftLog.Formed() && e.Ledger.Keys.Used() > 0
+	if !isLater || !p.status.BeganEmpty || !e.present(p) || !e.raftLog.Formed() {
+		return false
+	}
+	// After a restart, the tables lack the last entries until a leader has committed them again.
+	return e.Ledger.Keys.Used() > 0 || e.raftLog.UnappliedDecisions() > 0
 }
 
 // joinAsNew discards this node's log and locks. The node then joins the given cluster under a new Raft ID,

@@ -354,3 +354,25 @@ func TestVotersThatStartedEmptyKeepTheirRealLogsInARollingRestart(t *testing.T) 
 		}
 	})
 }
+
+// A log's last entry is applied only after an election, because its commit is not on the disk.
+func TestVoterKeepsARealLogWhoseOnlyLockIsInItsLastEntry(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		s := newSite(t, "quorum")
+		s.serve("data")
+		s.acquire("last")
+		for _, n := range s.nodes {
+			n.Kill()
+		}
+		time.Sleep(5 * time.Second)
+		s.serve("empty")
+
+		for i, n := range s.nodes {
+			n.Stop()
+			s.startNode(i, "data")
+			time.Sleep(5 * time.Second)
+		}
+		expectKeys(t, s.serving().Node, "last")
+	})
+}
