@@ -52,7 +52,7 @@ func TestDamagedNodesFoundNoQuorumUntilEachIsRecovered(t *testing.T) {
 	}
 	for _, h := range o.hosts {
 		o.wantNoService(o.hosts...)
-		o.wantTrouble(o.hosts[0], "has lost data")
+		o.wantTrouble(o.hosts[0], "may have lost locks")
 		o.must(o.recoverAt(h) == nil, "%s refuses the recovery", h.name)
 	}
 	o.await("a node is active", func() bool { return o.active() != nil })
