@@ -79,7 +79,10 @@ func (s sample) restore(t *testing.T, r *release) {
 	dir := r.unpack(t, s.dir)
 	want := readFile(t, filepath.Join("testdata", r.commit, s.list))
 	cluster := s.start(t)
-	restartAll(cluster, (*clustertest.Node).Kill, func(i int, node *clustertest.Node) { replaceDir(t, node.DataDir(), s.dataOf(dir, i)) })
+	restartAll(cluster, (*clustertest.Node).Kill, func(i int, node *clustertest.Node) {
+		replaceDir(t, node.DataDir(), s.dataOf(dir, i))
+		node.AdoptData()
+	})
 	wantLocks(t, cluster, "restored", want)
 	restartAll(cluster, (*clustertest.Node).Kill, func(int, *clustertest.Node) {})
 	wantLocks(t, cluster, "restored, and then restored after a crash", want)

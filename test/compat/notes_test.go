@@ -22,18 +22,18 @@ type situation struct {
 	options string
 	// stage brings running nodes of the release into the situation. It returns the value that check
 	// needs, if any. The nodes are then killed, and their data directories recorded. It is nil if today's
-	// nodes cannot get there. The releases up to lastToServeAfterPowerLoss have recorded such a situation.
+	// nodes cannot get there. The releases up to lastToServeAfterOwnLoss have recorded such a situation.
 	stage func(t *testing.T, cluster *clustertest.Cluster) string
 	// check gets current nodes that have the recorded data, and have not started. It looks only at
 	// their behaviour, so that it outlasts a change of the formats.
 	check func(t *testing.T, cluster *clustertest.Cluster, staged string)
 }
 
-const lastToServeAfterPowerLoss = "0.16"
+const lastToServeAfterOwnLoss = "0.16"
 
 var situations = []situation{
 	// This doubt ends after max_lease, counted from the day of the recording.
-	{"doubt-serving", "0.3", 1, "max_lease 600000h", stageDoubt, checkServesInDoubt},
+	{"doubt-serving", "0.3", 1, "max_lease 600000h", nil, checkServesInDoubt},
 	{"doubt-waiting", "0.3", 1, "journal fsync", stageDoubt, checkWaitsInDoubt},
 	{"max-lease", "0.3", 1, "journal fsync\nmax_lease 100h", stageLostJournal, checkWaitsForTheEarlierMaxLease},
 	{"served", "0.3", 1, "journal off", stageRevivedStateFile, checkIgnoresTheStateFile},
@@ -60,7 +60,7 @@ func TestRecordedNotesKeepTheirEffect(t *testing.T) {
 	for _, s := range situations {
 		recorded := since(s.since)
 		if s.stage == nil {
-			recorded = recorded[:len(recorded)-len(since(lastToServeAfterPowerLoss))+1]
+			recorded = recorded[:len(recorded)-len(since(lastToServeAfterOwnLoss))+1]
 		}
 
 		switch {
@@ -101,6 +101,7 @@ func (s situation) restore(t *testing.T, r *release) {
 	cluster := s.newCluster(t, slices.Contains(since("0.11"), r))
 	for i, node := range cluster.Nodes {
 		replaceDir(t, node.DataDir(), filepath.Join(dir, strconv.Itoa(i+1)))
+		node.AdoptData()
 	}
 	s.check(t, cluster, readFile(t, filepath.Join(dir, "staged.txt")))
 }
