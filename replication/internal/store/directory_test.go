@@ -44,6 +44,9 @@ func newSite(t *testing.T, mode string) *site {
 		s.folders = append(s.folders, t.TempDir()) // This comes first, so that the nodes end before it is removed.
 	}
 	s.nodes = hosttest.NewCluster(t, len(s.folders), siteModes[mode].change)
+	for _, n := range s.nodes {
+		n.Options.Heartbeat = n.Options.FailureTimeout / 3 // Heartbeats take most of these tests' time.
+	}
 	return s
 }
 
@@ -106,7 +109,7 @@ func (s *site) acquire(key string) {
 	c.Acquire(strconv.Itoa(int(siteLease.Seconds())), key)
 }
 
-const siteLease = 2 * time.Minute
+const siteLease = 50 * time.Second
 
 // outcome is what a start does.
 type outcome string
@@ -119,9 +122,14 @@ const (
 	servesOther outcome = "serves with the other data"
 )
 
-// outcome waits for longer than nodes wait for their peers.
+// outcomeTime is longer than nodes wait for their peers.
+const outcomeTime = 17 * time.Second
+
 func (s *site) outcome() outcome {
-	time.Sleep(20 * time.Second)
+	for end := time.Now().Add(outcomeTime - time.Second); s.serving() == nil && time.Now().Before(end); {
+		time.Sleep(time.Second)
+	}
+	time.Sleep(time.Second) // The nodes compare their copies, and the first one takes over.
 	n := s.serving()
 	if n == nil {
 		return waits
@@ -258,11 +266,11 @@ func TestNextStartAfterAnActOnTheDirectory(t *testing.T) {
 						t.Fatalf("the next start %s, but it should be that it %s", got, want)
 					}
 					if isOver && want == waits {
-						time.Sleep(siteLease - 30*time.Second)
+						time.Sleep(siteLease - outcomeTime - 5*time.Second)
 						if s.serving() != nil {
 							t.Error("a node serves before the last expiry")
 						}
-						time.Sleep(15 * time.Second)
+						time.Sleep(10 * time.Second)
 						if s.serving() == nil {
 							t.Error("no node serves after the last expiry")
 						}

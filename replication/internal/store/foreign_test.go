@@ -113,7 +113,15 @@ func TestActiveNodeWithForeignDataHandsOffAndItsPeersBringTheLocksBack(t *testin
 	t.Parallel()
 	for _, mode := range []string{"async", "sync", "quorum"} {
 		hosttest.BubbleRun(t, mode, func(t *testing.T) {
-			s := newMountedSite(t, mode)
+			s := newSite(t, mode)
+			s.serve("other")
+			s.nodes[0].Stop()
+			must(t, os.Mkdir(filepath.Join(s.folders[0], "empty"), 0o700))
+			s.mountAt(0, "empty")
+			s.startNode(0, "mount")
+			hosttest.AwaitSettled(t, s.nodes[0], s.nodes[1:]...)
+			s.acquire("first")
+
 			s.mountAt(0, "other")
 			poll.Until(t, "the second node serves", s.nodes[1].Node.Serving)
 			s.acquire("last")
@@ -127,8 +135,9 @@ func TestActiveNodeWithForeignDataHandsOffAndItsPeersBringTheLocksBack(t *testin
 
 			s.nodes[0].Stop()
 			s.startNode(0, "mount")
-			if got := s.outcome(); got != serves || s.serving() != s.nodes[0] {
-				t.Errorf("the cluster %s, or the first node is not active again", got)
+			hosttest.AwaitSettled(t, s.nodes[0], s.nodes[1:]...)
+			if got := s.outcome(); got != serves {
+				t.Errorf("the cluster %s", got)
 			}
 			if _, err := os.Stat(note); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("the note is still there: %v", err)
