@@ -173,6 +173,7 @@ func TestTLSWriteDeadline(t *testing.T) {
 		t.Errorf("got %q, want %q; %v", got, write, err)
 	}
 	_, rest := fill(here)
+	rest = append(rest, make([]byte, 64<<20)...) // A late acknowledgement can still make room for some of it.
 	_ = here.SetWriteDeadline(time.Now().Add(time.Millisecond))
 	for range 2 { // A record is incomplete, so the error is permanent.
 		var timeout net.Error
