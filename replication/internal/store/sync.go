@@ -149,7 +149,9 @@ func (r *Recorder) noteSyncedSizes(sizes journal.Sizes) (unsaved bool) {
 
 	now := r.files.Sizes() // A compaction may have trimmed them since.
 	sizes = journal.Sizes{min(sizes[0], now[0]), min(sizes[1], now[1])}
-	r.manifest.change(func(m *manifest) { m.SyncedSizes = sizes })
+	if r.manifest.get().SyncedSizes != sizes { // This follows every sync, and a change compares the whole manifest.
+		r.manifest.change(func(m *manifest) { m.SyncedSizes = sizes })
+	}
 	saved, _ := r.manifest.onDisk()
 	return saved.SyncedSizes != sizes
 }
