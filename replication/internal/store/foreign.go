@@ -20,9 +20,9 @@ import (
 // A running node writes only over its own files. For example, a node starts before its volume is mounted. Once the
 // operator has mounted it, the node's empty journal must not replace the real one.
 //
-// So each start puts a random ID into the manifest. The node reads the manifest at its path each second, and before
-// it opens, renames or removes any file. While that has another ID, the data there is foreign. The node then touches
-// none of its data, and grants nothing. It only leaves a note of its locks for the next start: see unsaved.go.
+// So each start puts a random ID into the manifest. The node reads the manifest at its path each second, and looks at
+// it before it opens, renames or removes any file. While that has another ID, the data there is foreign. The node then
+// touches none of its data, and grants nothing. It only leaves a note of its locks for the next start: see unsaved.go.
 
 // ErrForeignData is the error of every access while other data has the place of the node's own.
 var ErrForeignData = errors.New("other data has taken the place of this node's")
@@ -43,6 +43,8 @@ type owner struct {
 	mu sync.Mutex
 	// inherited is the manifest from which the node has started, until one with id has replaced it.
 	inherited []byte
+	// checked describes the manifest's file just before the last check that found id in it, or is nil.
+	checked fs.FileInfo
 }
 
 // own returns dir as the node must use it. Only a write takes descriptors, so a start that fails leaves none.
@@ -59,7 +61,7 @@ func (r *Recorder) own(dir journal.Dir) journal.Dir {
 	r.owner = &owner{path: path, held: r.held, dirs: statUpwards(string(path)), onForeign: func() { r.noteUnsavedLocks() }}
 	r.owner.id = rand.Uint64() | 1                                  //nolint:gosec // the ID is no secret
 	_, r.owner.inherited, _ = journal.ReadSlots(path, manifestName) // The start reads it again, and reports an error.
-	return journal.Guard(dir, r.owner.check)
+	return journal.Guard(dir, r.owner.checkIfChanged)
 }
 
 // Dir returns the node's directory for the quorum's log, or nil. It is valid after [Store.Open].
@@ -73,6 +75,8 @@ func (o *owner) check() error {
 
 	o.mu.Lock() // Otherwise a slow check could undo the result of a later one.
 	defer o.mu.Unlock()
+	file, _ := os.Stat(o.path.Path(manifestName))
+	o.checked = nil
 	_, value, err := journal.ReadSlots(o.path, manifestName)
 	isOtherFile := err != nil && o.held != nil && o.held.Locate() == journal.Gone
 	if errors.Is(err, fs.ErrPermission) && o.isBehindOtherDir() {
@@ -84,7 +88,7 @@ func (o *owner) check() error {
 	case err != nil && !isOtherFile:
 		// The node's own file is damaged, or the process has no descriptor left. Neither is news about the path.
 	case found.Writer == o.id:
-		o.inherited = nil
+		o.inherited, o.checked = nil, file
 		o.foreign.Store(false)
 	case err == nil && (value == nil || bytes.Equal(value, o.inherited)):
 		o.foreign.Store(false)
@@ -93,6 +97,19 @@ func (o *owner) check() error {
 		o.foreign.Store(true)
 	}
 	return o.err()
+}
+
+// checkIfChanged is like check, but it does not read a manifest again that looks unchanged. A takeover opens dozens
+// of files while its clients wait.
+func (o *owner) checkIfChanged() error {
+	file, err := os.Stat(o.path.Path(manifestName))
+	o.mu.Lock()
+	unchanged := err == nil && o.checked != nil && os.SameFile(file, o.checked) && file.ModTime().Equal(o.checked.ModTime())
+	o.mu.Unlock()
+	if unchanged {
+		return nil
+	}
+	return o.check()
 }
 
 // statUpwards describes a directory and all above it. It has nil for those that are missing or out of reach.
