@@ -23,7 +23,7 @@ func (e epoch) next() epoch { return epoch{e.seed, e.number + 1} }
 // salt is never 0, the content of preallocated space.
 func (e epoch) salt() uint32 { return (e.seed+e.number*0x9e3779b9)<<1 | 1 }
 
-// hasPassed reports whether a salt is that of blank space, or of this journal up to this epoch.
+// hasPassed reports whether a salt belongs to blank space, or to this journal up to this epoch.
 func (e epoch) hasPassed(salt uint32) bool {
 	// This undoes [epoch.salt], which keeps 31 bits. The product of its factor and inverse is 1.
 	const inverse = 0x144cbc89

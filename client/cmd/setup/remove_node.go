@@ -138,7 +138,7 @@ func withoutClusterOptions(text string) string {
 // removalSteps says how to take a node out of the running cluster.
 //
 // A quorum counts the node as a voter until the others have dropped it, so it stops last. In the other
-// modes a node that nobody lists can become active by itself, so it stops first.
+// modes a node that its peers no longer list can become active by itself, so it stops first.
 func (c *cluster) removalSteps(gone node) string {
 	inform := fmt.Sprintf("Give the teams their new client.env, and Prometheus the new %s.\n"+
 		"   Only a program that lists none of the remaining nodes must restart with it now.\n", c.path(targetsFile))
