@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// The expected values are those of GNU date.
+// GNU date prints the expected values.
 func TestPOSIXRuleGivesTheTimesOfDate(t *testing.T) {
 	t.Parallel()
 	winter, summer := time.Date(2040, 1, 15, 12, 0, 0, 0, time.UTC), time.Date(2040, 7, 15, 12, 0, 0, 0, time.UTC)

@@ -87,7 +87,7 @@ func TestNodeThatStartedEmptyLeavesItsRealDataUntouched(t *testing.T) {
 	}
 }
 
-// newMountedSite returns running nodes with the lock "first", whose data can be replaced by that of a stopped cluster.
+// newMountedSite returns running nodes with the lock "first". A stopped cluster has left its data in "other".
 func newMountedSite(t *testing.T, mode string) *site {
 	s := newSite(t, mode)
 	s.serve("other")
