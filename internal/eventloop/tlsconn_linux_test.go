@@ -138,18 +138,20 @@ func TestTLSPartialWriteResumes(t *testing.T) {
 	client, there := tlsPair(t, tls.VersionTLS13)
 	here := moveLayered(t, client)
 	sent, rest := fill(here)
-	if n := here.TryWrite(rest); n != 0 {
-		t.Errorf("%d bytes were written to a full socket", n)
+	n := here.TryWrite(rest) // The socket is full, unless a late acknowledgement has made room.
+	sent, rest = sent+n, rest[n:]
+	if got, err := io.CopyN(io.Discard, there, int64(sent)); err != nil {
+		t.Fatalf("%d bytes were reported as written, but %d arrived: %v", sent, got, err)
 	}
-	sent += len(rest) + len("the end")
+	want := len(rest) + len("the end")
 	written := make(chan error, 1)
 	go func() {
 		_, err := here.Write(append(rest, "the end"...))
 		written <- errors.Join(err, here.CloseWrite())
 	}()
 	got, err := io.ReadAll(there)
-	if err != nil || len(got) != sent || !bytes.HasSuffix(got, []byte("xthe end")) {
-		t.Errorf("got %d bytes, want %d; %v", len(got), sent, err)
+	if err != nil || len(got) != want || !bytes.HasSuffix(got, []byte("the end")) {
+		t.Errorf("got %d more bytes, want %d; %v", len(got), want, err)
 	}
 	if err := <-written; err != nil {
 		t.Error(err)
