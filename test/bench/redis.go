@@ -84,7 +84,7 @@ type redisLocker struct {
 	contended bool
 	// wait makes each batch wait for both replicas.
 	wait bool
-	// longLeases is that of the setup.
+	// longLeases makes it ask for leases of 5 minutes.
 	longLeases bool
 	// releases holds the commands that release the last batch, and want the replies that are due.
 	releases, want []byte
