@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -284,6 +285,33 @@ func TestPeerCanConnectDuringStart(t *testing.T) {
 			h.Kill()
 		}
 	})
+}
+
+// This is a test for the race detector. Operators and probes ask while the node reads its directory.
+func TestStatusCanBeReadDuringStart(t *testing.T) {
+	t.Parallel()
+	for range hosttest.RaceRounds() / 10 {
+		h := hosttest.PatientHost(t)
+		settings := h.Settings()
+		settings.Journal = replication.JournalIn(t.TempDir())
+		started := make(chan error)
+		go func() { started <- h.Node.Start(context.Background(), settings) }()
+		for starting := true; starting; {
+			if journal := h.Node.Status().Journal; journal.Stalled || journal.Error != "" {
+				t.Errorf("a healthy start has the status %+v", journal)
+			}
+			select {
+			case err := <-started:
+				starting = false
+				if err != nil {
+					t.Fatal(err)
+				}
+			default:
+				runtime.Gosched()
+			}
+		}
+		h.MustStop()
+	}
 }
 
 // closeObserver is a transport that records how many clients are connected when it is closed.

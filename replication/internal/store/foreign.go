@@ -35,10 +35,10 @@ type owner struct {
 	id   uint64
 	// dirs is the result of statUpwards at the start.
 	dirs []fs.FileInfo
-	// onForeign is called just before foreign turns true.
+	// onForeign is called just before foreign gets an error.
 	onForeign func()
-	// foreign is the result of the last check.
-	foreign atomic.Bool
+	// foreign is the recorder's field of that name.
+	foreign *atomic.Pointer[error]
 
 	mu sync.Mutex
 	// inherited is the manifest from which the node has started, until one with id has replaced it.
@@ -58,7 +58,7 @@ func (r *Recorder) own(dir journal.Dir) journal.Dir {
 	if r.held != nil {
 		dir = r.held
 	}
-	r.owner = &owner{path: path, held: r.held, dirs: statUpwards(string(path)), onForeign: func() { r.noteUnsavedLocks() }}
+	r.owner = &owner{path: path, held: r.held, dirs: statUpwards(string(path)), onForeign: func() { r.noteUnsavedLocks() }, foreign: &r.foreign}
 	r.owner.id = rand.Uint64() | 1                                  //nolint:gosec // the ID is no secret
 	_, r.owner.inherited, _ = journal.ReadSlots(path, manifestName) // The start reads it again, and reports an error.
 	return journal.Guard(dir, r.owner.checkIfChanged)
@@ -89,14 +89,18 @@ func (o *owner) check() error {
 		// The node's own file is damaged, or the process has no descriptor left. Neither is news about the path.
 	case found.Writer == o.id:
 		o.inherited, o.checked = nil, file
-		o.foreign.Store(false)
+		o.foreign.Store(nil)
 	case err == nil && (value == nil || bytes.Equal(value, o.inherited)):
-		o.foreign.Store(false)
-	case !o.foreign.Load():
+		o.foreign.Store(nil)
+	case o.foreign.Load() == nil:
 		o.onForeign()
-		o.foreign.Store(true)
+		o.foreign.Store(new(fmt.Errorf("%w in %s", ErrForeignData, o.path)))
 	}
-	return o.err()
+
+	if err := o.foreign.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // checkIfChanged is like check, but it does not read a manifest again that looks unchanged. A takeover opens dozens
@@ -132,16 +136,8 @@ func (o *owner) isBehindOtherDir() bool {
 	return false
 }
 
-// err returns the result of the last check. It does not block. o may be nil.
-func (o *owner) err() error {
-	if o == nil || !o.foreign.Load() {
-		return nil
-	}
-	return fmt.Errorf("%w in %s", ErrForeignData, o.path)
-}
-
 // HasForeignData reports whether other data has the place of the node's own. It does not block.
-func (r *Recorder) HasForeignData() bool { return r.owner != nil && r.owner.foreign.Load() }
+func (r *Recorder) HasForeignData() bool { return r.foreign.Load() != nil }
 
 // CheckOwner returns an error if the node must not write any of its data now. It reads the disk.
 func (s *Store) CheckOwner() error { return s.Journal.owner.check() }

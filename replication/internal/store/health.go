@@ -40,8 +40,8 @@ func (r *Recorder) Status() JournalStatus {
 
 // WithForeignData adds to a status that the node's data is foreign, if that is so.
 func (r *Recorder) WithForeignData(status JournalStatus) JournalStatus {
-	if err := r.owner.err(); err != nil {
-		status.Error, status.Stalled, status.Replaced = err.Error(), true, true
+	if err := r.foreign.Load(); err != nil {
+		status.Error, status.Stalled, status.Replaced = (*err).Error(), true, true
 	}
 	return status
 }
