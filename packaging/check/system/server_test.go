@@ -75,9 +75,11 @@ func (s *server) command(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(path, args...)
 	if *emulator != "" {
 		cmd = exec.Command(*emulator, cmd.Args...)
+		// After a fork, QEMU 7.2 can hang in GLib's own allocator, if another thread was using that.
+		cmd.Env = append(os.Environ(), "G_SLICE=always-malloc")
 	}
+	cmd.Env = append(cmd.Environ(), "LOCK_ADDR="+s.addr, "XDG_DATA_HOME="+s.dir, "XDG_CONFIG_HOME="+s.dir)
 	cmd.Dir = s.dir
-	cmd.Env = append(os.Environ(), "LOCK_ADDR="+s.addr, "XDG_DATA_HOME="+s.dir, "XDG_CONFIG_HOME="+s.dir)
 	return cmd
 }
 
