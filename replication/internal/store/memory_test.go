@@ -92,10 +92,14 @@ func TestWaitLastsAsLongAsTheLongestLeaseGranted(t *testing.T) {
 			h.Connect().Acquire("60", "k")
 			h.restart()
 		}, time.Minute},
-		"a grant on a full disk": {func(h *journalHost) {
+		"a long grant on a full disk": {func(h *journalHost) {
 			h.fillDisk()
 			h.Connect().Acquire("3600", "k")
 		}, time.Hour},
+		"a short grant on a full disk": {func(h *journalHost) {
+			h.fillDisk()
+			h.Connect().Acquire("59", "k")
+		}, 59 * time.Second},
 	} {
 		hosttest.BubbleRun(t, name, func(t *testing.T) {
 			h := newJournalHost(t, replication.JournalFsync).start()
