@@ -23,6 +23,10 @@ type load struct {
 // manyKeys makes every acquire insert a key that the table has forgotten.
 const manyKeys = 32768
 
+// lease is the longest one, in seconds, whose reply does not wait for the disk with journal on. The benchmarks have
+// longer ones.
+const lease = "60"
+
 var loads = []load{
 	{"pair", "on", 100, 4, pairs(1, 1)},
 	{"pair at depth 64", "on", manyKeys, 64, pairs(64, manyKeys)},
@@ -41,7 +45,7 @@ func pairs(depth, keys int) func(*driver) func(int) {
 		return func(units int) {
 			for range units / depth {
 				for range depth {
-					c.request("A", fmt.Sprintf("3600 0 orders/%05d", next%keys))
+					c.request("A", fmt.Sprintf("%s 0 orders/%05d", lease, next%keys))
 					next++
 				}
 				c.flush()
@@ -60,7 +64,7 @@ func pairs(depth, keys int) func(*driver) func(int) {
 // handovers passes one key between two clients. The holder releases it and queues again in one
 // write, so the other client always finds a waiter.
 func handovers(d *driver) func(int) {
-	const acquire = "3600 0 orders/42"
+	const acquire = lease + " 0 orders/42"
 	holder, waiter := d.connect(), d.connect()
 	holder.request("A", acquire)
 	holder.flush()
