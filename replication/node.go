@@ -191,7 +191,9 @@ type observers Node
 // Observe implements [shards.Observer]. It passes a routine decision only to the parts that need it,
 // because the calls would cost about 5% of a pipelined request.
 func (n *observers) Observe(shard int, effects []lockcore.Effect, cause shards.Cause) {
-	n.store.Journal.NoteLeases(effects)
+	if !n.store.Journal.CoversLeases(effects) {
+		n.store.Journal.NoteLeases(effects)
+	}
 
 	routine := cause.ForcedBy == nil && isRoutine(effects)
 	if !routine || n.reconciler.Tracks(&effects[0]) {

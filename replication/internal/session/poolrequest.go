@@ -219,7 +219,9 @@ type collector struct{ *Conn }
 
 // Deliver implements [shards.Receiver].
 func (c collector) Deliver(e *lockcore.Effect, requester shards.Receiver, index uint64) {
-	c.out.NoteLease(e)
+	if shards.MayNeedSync(e) {
+		c.out.NoteLease(e)
+	}
 	if e.Kind == lockcore.Refused {
 		c.Conn.Deliver(e, requester, index)
 	} else if c.server.State.Gate.Active() {

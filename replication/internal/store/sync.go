@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/shards"
 	"github.com/caddylock/caddylock/replication/journal"
 )
 
@@ -11,22 +12,12 @@ import (
 // short leases, and the next start waits until they have expired. The sync runs beside the writes, and so does a save
 // of the manifest that the lease needs, so that they delay no other reply.
 
-// maxUnsyncedLease is the longest lease that is not long. It bounds the wait after a power loss.
-const maxUnsyncedLease = time.Minute
-
-// concernsLongLease reports whether an effect begins, renews, shortens or releases a long lease. A lost release
-// would keep the key from its next holders for that long.
-func concernsLongLease(e *lockcore.Effect) bool {
-	changesLease := e.Kind == lockcore.Released || e.Kind == lockcore.Kept
-	return e.Term > maxUnsyncedLease || (changesLease && e.Wait > maxUnsyncedLease)
-}
-
 // unsyncedLease returns the value for the manifest's UnsyncedLease.
 func (r *Recorder) unsyncedLease() time.Duration {
 	if !r.isConfigured() {
 		return 0
 	}
-	return maxUnsyncedLease
+	return shards.MaxUnsyncedLease
 }
 
 // noteLongDecision takes an effect about a long lease, and those after it. The caller holds the shard's mutex, and has
@@ -47,15 +38,12 @@ func (r *Recorder) noteLongDecision(effects []lockcore.Effect) {
 }
 
 // SyncFor returns the number of the write that must be on the disk before the reply to an effect leaves, or 0. Call
-// it after NoteLeases.
+// it after NoteLeases, and only if [shards.MayNeedSync].
 func (r *Recorder) SyncFor(e *lockcore.Effect) (write uint64) {
-	switch {
-	case concernsLongLease(e):
+	if shards.ConcernsLongLease(e) {
 		return r.longWrite.Load()
-	case e.Kind == lockcore.Cancelled: // It does not show whether this cancel, or its first copy, has released a long lease.
-		return r.cancelWrite.Load()
 	}
-	return 0
+	return r.cancelWrite.Load()
 }
 
 // Synced reports whether SyncUpTo would return at once.

@@ -149,7 +149,7 @@ func (o *Outbox) NoteDecision() {
 }
 
 // NoteLease makes the next replies wait for a sync, if the journal wants one for the effect. Call it before adding
-// a reply that tells of the effect.
+// a reply that tells of the effect, and only for one that may need a sync.
 func (o *Outbox) NoteLease(e *lockcore.Effect) {
 	if o.shared.Journal == nil {
 		return
