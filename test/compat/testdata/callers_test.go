@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	_ "github.com/caddyserver/caddy/v2/modules/caddyhttp/caddyauth" // The recorder logs in to the status page.
 )
 
 // TestCompatCallers is copied into a checkout of an earlier commit to run that commit's client. It

@@ -7,5 +7,4 @@ exit 1
 END
 echo "$?: $(kill "$(cat pid)" && echo lives)"
 
-# Differs from release 0.17: it took the server for a worker, and kept the lock.
 # > 1: lives

@@ -5,6 +5,5 @@ for code in 0 3; do
 	echo "job: $?"
 done
 
-# Not in release 0.17.
 # > job: 0
 # > job: 3

@@ -7,5 +7,4 @@ kill $!
 END
 echo "job: $?"
 
-# Differs from release 0.17: it failed the job with 70.
 # > job: 0
