@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"regexp"
@@ -93,6 +94,27 @@ func TestContestRejectsSecondHolderAndOldToken(t *testing.T) {
 	}
 }
 
+func fixedOrder() *rand.Rand { return rand.New(rand.NewPCG(1, 2)) }
+
+// In a fixed or rotating order, an entrant would nearly always inherit the leftovers of the same neighbour.
+func TestEachEntrantFollowsEveryOtherAboutAsOften(t *testing.T) {
+	t.Parallel()
+	const rounds = 300
+	var order string
+	var entrants []*entrant
+	for _, name := range []string{"a", "b", "c"} {
+		entrants = append(entrants, &entrant{name: name, rounds: rounds, open: func() (turn, error) {
+			return func(*load.Histogram) (sample, error) { order += name; return sample{}, nil }, nil
+		}})
+	}
+	(&suite{ctx: t.Context(), order: fixedOrder()}).alternate("a load", entrants...)
+	for _, pair := range []string{"ab", "ba", "ac", "ca", "bc", "cb"} {
+		if count := strings.Count(order, pair); count < rounds/3 {
+			t.Errorf("the turns %s follow each other %d times in %d rounds, want at least %d", pair, count, rounds, rounds/3)
+		}
+	}
+}
+
 func TestEntrantsAlternateAndFailAlone(t *testing.T) {
 	t.Parallel()
 	var order string
@@ -106,9 +128,9 @@ func TestEntrantsAlternateAndFailAlone(t *testing.T) {
 	}
 	a, b := enter("a", 4, nil, 2, 20, 200, 6), enter("b", 4, nil, 1, 10, 100, 1)
 	c, broken := enter("c", 2, nil, 1, 2), enter("x", 4, io.EOF, 1)
-	s := &suite{ctx: t.Context()}
+	s := &suite{ctx: t.Context(), order: fixedOrder()}
 	s.alternate("a load", a, b, c, broken)
-	if want := "abcx" + "ba" + "cab" + "ab"; order != want {
+	if want := "^[abcx]{4}" + "(ab|ba)" + "[abc]{3}" + "(ab|ba)$"; !regexp.MustCompile(want).MatchString(order) {
 		t.Errorf("got the turns %s, want %s", order, want)
 	}
 	if a.median(perSecond) != 13 || ratioOf(a, b, perSecond).median != 2 || broken.measured() || s.failures != 1 {
@@ -128,7 +150,7 @@ func TestShortKeepsThreeDigits(t *testing.T) {
 
 func TestReportNamesMissingPeers(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
-	s := &suite{ctx: t.Context(), options: options{rounds: 1, only: regexp.MustCompile("")}}
+	s := &suite{ctx: t.Context(), order: fixedOrder(), options: options{rounds: 1, only: regexp.MustCompile("")}}
 	redis, loads := &row{setup: redisWith("Redis")}, connections(1)
 	s.compare(loads, redis)
 	addRates(s.table("Rates", header("", loads)...), loads, redis)

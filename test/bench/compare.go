@@ -16,8 +16,9 @@ type row struct {
 	// service is nil until compare has started it. Rows may share one.
 	service *service
 	err     error
-	before  *row
-	results map[load.Workload]*entrant
+	// before and control are as in an entrant.
+	before, control *row
+	results         map[load.Workload]*entrant
 }
 
 // compare starts the services, and lets the rows take turns under each workload. Where one pair follows
@@ -46,20 +47,23 @@ func (s *suite) startRows(rows []*row) {
 	for _, r := range rows {
 		if before, ok := s.earlier(r.setup); ok && r.service == nil {
 			r.before = &row{setup: before, generator: r.generator, warmUps: r.warmUps}
+			r.control = &row{setup: controlOf(r.setup), generator: r.generator, warmUps: r.warmUps}
 		}
+		isSelected := s.only.MatchString(r.name)
 		if r.before != nil {
-			s.startRow(r.before)
+			s.startRow(r.before, isSelected)
+			s.startRow(r.control, isSelected)
 		}
-		s.startRow(r)
+		s.startRow(r, isSelected)
 	}
 }
 
-func (s *suite) startRow(r *row) {
+func (s *suite) startRow(r *row, isSelected bool) {
 	r.results = map[load.Workload]*entrant{}
 	if r.generator == nil {
 		r.generator = ordinary
 	}
-	if !s.only.MatchString(r.name) {
+	if !isSelected {
 		r.err = errUnsupported
 	} else if r.service == nil {
 		r.service, r.err = s.start(r.setup)
@@ -85,7 +89,7 @@ func (s *suite) enter(r *row, w load.Workload) *entrant {
 		return r.generator(s, r.service, w)
 	}}
 	if r.before != nil {
-		e.before = s.enter(r.before, w)
+		e.before, e.control = s.enter(r.before, w), s.enter(r.control, w)
 	}
 	r.results[w], r.warmUps = e, 0
 	return e

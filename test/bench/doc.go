@@ -8,10 +8,10 @@
 // do not depend on the peers. benchmarks.md beside that page has the method, and -help lists the flags.
 //
 // With -against COMMIT, that commit's server takes turns in place of the peers, with its own Python,
-// TypeScript and Java clients. For a commit without pools, add -skip blocks,queues. The run fails if the
-// whole spread of a rate, a CPU time or a failover is more than a tenth worse. The section fleet also
-// builds that commit's Go client, and prints its rows beside today's. In a rush, that client also meets
-// today's server.
+// TypeScript and Java clients. A second process of today's server takes turns too, as a control. For a
+// commit without pools, add -skip blocks,queues. The run fails if the whole spread of a rate, a CPU time or
+// a failover is more than a tenth worse. The section fleet also builds that commit's Go client, and prints
+// its rows beside today's. In a rush, that client also meets today's server.
 //
 // # Vocabulary
 //
@@ -21,7 +21,7 @@
 //     each connection. It sends as fast as the service answers.
 //   - crowd: clients whose callers arrive at a given rate, however fast the service answers.
 //   - turn: one short measurement of one service, which gives a sample.
-//   - entrant: one side of a comparison. Entrants alternate, and a figure is the median of their turns.
+//   - entrant: one side of a comparison. Entrants alternate in a random order, and a figure is the median of their turns.
 //   - ratio: the median of two entrants' quotients in each round. Its spread is a confidence interval.
 //   - section: a group of services that run at the same time, and that -run selects by its name.
 //

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"regexp"
@@ -76,6 +77,8 @@ type suite struct {
 	options
 	report
 	ctx context.Context
+	// order shuffles the turns.
+	order *rand.Rand
 	// root is the repository, and dir the directory for the files of this run.
 	root, dir string
 	// program is the server to measure. before is the server of -against, or "".
@@ -180,7 +183,7 @@ func selectSections(wanted, skipped []string) (selected []section, err error) {
 
 // run measures the selected sections and prints the report, also after a failure or an interrupt.
 func run(ctx context.Context, args []string, out io.Writer) (err error) {
-	s := &suite{ctx: ctx}
+	s := &suite{ctx: ctx, order: rand.New(rand.NewPCG(rand.Uint64(), 0))}
 	if s.options, err = parseFlags(args); err != nil {
 		return err
 	}

@@ -85,11 +85,9 @@ func (s *suite) compareWithHAProxy(heading string, b *backEnds, rows ...overload
 	defer b.close()
 	var entrants []*entrant
 	for _, row := range rows {
-		e := s.overloadEntrant(row.name, row.proxies, b, func() (setup, error) { return s.proxyFor(row, b, false) })
-		if s.before != "" {
-			e.before = s.overloadEntrant(row.name+" of "+s.against, row.proxies, b, func() (setup, error) { return s.proxyFor(row, b, true) })
-		}
-		entrants = append(entrants, e)
+		entrants = append(entrants, s.enterSides(lockServer(row.name), func(u setup) *entrant {
+			return s.overloadEntrant(u.name, row.proxies, b, func() (setup, error) { return s.proxyFor(row, b, u.before) })
+		}))
 	}
 	peer := haproxyFor(b)
 	theirs := s.overloadEntrant(peer.name, 1, b, func() (setup, error) { return peer, nil })

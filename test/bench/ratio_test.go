@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -62,6 +63,17 @@ func TestOnlyAClearSlowdownFailsTheComparisonWithARelease(t *testing.T) {
 	}
 }
 
+func TestComparisonWithAReleaseShowsTheRatioToASecondProcess(t *testing.T) {
+	t.Parallel()
+	s := &suite{ctx: t.Context(), order: fixedOrder(), options: options{against: "0.4"}}
+	rates := map[string]float64{"ours": 100, "ours of 0.4": 50, "ours, control": 80}
+	s.alternate("a load", s.enterSides(lockServer("ours"), func(u setup) *entrant { return withRates(nil, rates[u.name]) }))
+	want := []string{"per second", "50", "100", "2.00 (2.00–2.00)", "1.25 (1.25–1.25)"}
+	if got := s.table(changesTitle).rows[1][1:]; !slices.Equal(got, want) {
+		t.Errorf("got the cells %q, want %q", got, want)
+	}
+}
+
 // withRates returns an entrant whose turns have the first rates, and from then on the later one.
 func withRates(first []float64, later float64) *entrant {
 	e := &entrant{name: "ours", rounds: minTurns}
@@ -90,10 +102,10 @@ func TestLoadThatSeemsSlowerIsJudgedOnMoreTurns(t *testing.T) {
 		{"slower, with one lucky turn", []float64{105}, 80, 20, 1},
 	} {
 		e := withRates(c.first, c.later)
-		e.before = withRates(nil, 100)
-		s := &suite{ctx: t.Context(), options: options{against: "0.4"}}
+		e.before, e.control = withRates(nil, 100), withRates(nil, 100)
+		s := &suite{ctx: t.Context(), order: fixedOrder(), options: options{against: "0.4"}}
 		s.alternate("a load", e)
-		if len(e.samples) != c.turns || len(e.before.samples) != c.turns || s.failures != c.failures {
+		if len(e.samples) != c.turns || len(e.before.samples) != c.turns || len(e.control.samples) != c.turns || s.failures != c.failures {
 			t.Errorf("%s: got %d and %d turns with %d failures, want %d turns with %d",
 				c.name, len(e.samples), len(e.before.samples), s.failures, c.turns, c.failures)
 		}

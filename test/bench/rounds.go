@@ -37,8 +37,9 @@ type entrant struct {
 	warmUps int
 	// open is called just before the first turn, because servers close silent connections.
 	open func() (turn, error)
-	// before is the same entrant with the server of -against, or nil.
-	before *entrant
+	// before is the same entrant with the server of -against, and control with a second process of its own server.
+	// Both are nil without that flag.
+	before, control *entrant
 
 	turn    turn
 	err     error
@@ -50,10 +51,7 @@ type entrant struct {
 func (s *suite) alternate(what string, entrants ...*entrant) {
 	var all []*entrant
 	for _, e := range entrants {
-		all = append(all, e)
-		if e.before != nil {
-			all = append(all, e.before)
-		}
+		all = append(all, e.sides()...)
 	}
 	for _, e := range all {
 		e.err = s.warmUp(e)
@@ -75,16 +73,16 @@ func (s *suite) alternate(what string, entrants ...*entrant) {
 	}
 }
 
-// playRounds gives each entrant the turns that it still lacks. A different one begins each round, and those
-// with fewer rounds sit some out.
+// playRounds gives each entrant the turns that it still lacks, and those with fewer rounds sit some out. Each round
+// has a random order, because a turn leaves work and warm caches behind for the next.
 func (s *suite) playRounds(all ...*entrant) {
 	rounds := 0
 	for _, e := range all {
 		rounds = max(rounds, e.rounds)
 	}
 	for round := range rounds {
-		for i := range all {
-			e := all[(i+round)%len(all)]
+		for _, i := range s.order.Perm(len(all)) {
+			e := all[i]
 			if e.err != nil || s.ctx.Err() != nil || len(e.samples)*rounds > round*e.rounds {
 				continue
 			}
@@ -116,35 +114,31 @@ func (s *suite) warmUp(e *entrant) (err error) {
 
 // freshEntrant returns an entrant that starts a new service for each turn.
 func (s *suite) freshEntrant(u setup, rounds int, measure func(*service) (sample, error)) *entrant {
-	e := &entrant{name: u.name, rounds: rounds, open: func() (turn, error) {
-		return func(*load.Histogram) (sample, error) {
-			v, err := s.start(u)
-			if err != nil {
-				return nil, err
-			}
-			defer v.stop()
-			return measure(v)
-		}, nil
-	}}
-	if before, ok := s.earlier(u); ok {
-		e.before = s.freshEntrant(before, rounds, measure)
-	}
-	return e
+	return s.enterSides(u, func(u setup) *entrant {
+		return &entrant{name: u.name, rounds: rounds, open: func() (turn, error) {
+			return func(*load.Histogram) (sample, error) {
+				v, err := s.start(u)
+				if err != nil {
+					return nil, err
+				}
+				defer v.stop()
+				return measure(v)
+			}, nil
+		}}
+	})
 }
 
 // lastingEntrant returns an entrant that starts one service for all its turns.
 func (s *suite) lastingEntrant(u setup, rounds int, open func(*service) (turn, error)) *entrant {
-	e := &entrant{name: u.name, rounds: rounds, warmUps: 1, open: func() (turn, error) {
-		v, err := s.start(u)
-		if err != nil {
-			return nil, err
-		}
-		return open(v)
-	}}
-	if before, ok := s.earlier(u); ok {
-		e.before = s.lastingEntrant(before, rounds, open)
-	}
-	return e
+	return s.enterSides(u, func(u setup) *entrant {
+		return &entrant{name: u.name, rounds: rounds, warmUps: 1, open: func() (turn, error) {
+			v, err := s.start(u)
+			if err != nil {
+				return nil, err
+			}
+			return open(v)
+		}}
+	})
 }
 
 // fewRounds is the number of rounds for measurements that take seconds.

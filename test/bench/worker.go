@@ -60,7 +60,7 @@ func (s *suite) librariesOf(folder string) {
 	})
 }
 
-// withWorker starts a client's worker, and that of -against. It calls measure for each language of the worker.
+// withWorker starts a client's worker, and with -against that commit's and a control. It calls measure for each language of the worker.
 func (s *suite) withWorker(folder string, loads loadSet, measure func(language string, rows []*row)) {
 	languages, rows, stop, err := s.startWorker(s.root, folder, loads, lockServer("caddylock"))
 	if err != nil {
@@ -76,8 +76,14 @@ func (s *suite) withWorker(folder string, loads loadSet, measure func(language s
 			return
 		}
 		defer stop()
+		_, controls, stop, err := s.startWorker(s.root, folder, loads, controlOf(lockServer("caddylock")))
+		if err != nil {
+			s.fail("the control of client/"+folder, "check.sh bench", err)
+			return
+		}
+		defer stop()
 		for _, language := range languages {
-			pairRows(language, rows[language], earlier[language])
+			pairRows(language, rows[language], earlier[language], controls[language])
 		}
 	}
 
@@ -86,17 +92,17 @@ func (s *suite) withWorker(folder string, loads loadSet, measure func(language s
 	}
 }
 
-// pairRows gives each row the earlier row of its name. It adds the language to both names, because the table
-// of changes has no headings.
-func pairRows(language string, rows, earlier []*row) {
-	for _, r := range rows {
+// pairRows gives each row its control, and the earlier row of its name. It adds the language to the names,
+// because the table of changes has no headings.
+func pairRows(language string, rows, earlier, controls []*row) {
+	for place, r := range rows {
 		i := slices.IndexFunc(earlier, func(e *row) bool { return e.name == r.name })
 		if i < 0 {
 			continue
 		}
 		r.name = language + ", " + r.name
-		r.before = earlier[i]
-		r.before.name = r.name + ", before"
+		r.before, r.control = earlier[i], controls[place]
+		r.before.name, r.control.name = r.name+", before", controlOf(r.setup).name
 	}
 }
 
