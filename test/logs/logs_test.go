@@ -23,7 +23,9 @@ func TestManualListsEachLineWithItsEvent(t *testing.T) {
 		if call.event == "" {
 			t.Errorf(`%s: the line lacks a zap.String("event", "name")`, call.position)
 		}
-		rows = append(rows, []string{"`" + call.message + "`", "`" + call.event + "`", call.level})
+		// The advice follows a semicolon, and its reader has the line already.
+		news, _, _ := strings.Cut(call.message, "; ")
+		rows = append(rows, []string{"`" + news + "`", "`" + call.event + "`", call.level})
 	}
 	doctable.Check(t, repository+"docs/reference/logs.md", "log lines", slices.CompactFunc(rows, slices.Equal))
 }
