@@ -96,7 +96,7 @@ var (
 		"The journal cannot be written, so a crash would lose locks.",
 		"Free space in Caddy's data directory, or repair it. The node retries by itself.")
 	diskSlow = warning("disk-slow",
-		"A flush takes longer than failure_timeout, and no standby has a faster disk.",
+		"A flush takes longer than failure_timeout. The node stays active, because the next standby's disk is not much faster.",
 		"Reduce the load on the disk, or move the data directory to a faster one.")
 	storageFails = warning("storage-fails",
 		"Caddy's storage cannot be written.",
