@@ -152,7 +152,7 @@ func peersOf(list []replication.Peer) []adminapi.Peer {
 	for i, p := range list {
 		peers[i] = adminapi.Peer{
 			Address: p.Address, This: p.This, Role: string(p.Role), Linked: p.Linked, Synced: p.Synced,
-			HeldOff: adminapi.Seconds(p.HeldOff), Error: p.Trouble, CopyWithheld: p.CopyWithheld, Voter: p.Voter,
+			HeldOff: adminapi.Seconds(p.HeldOff), Error: p.Trouble, Voter: p.Voter,
 			Version: p.Version, Journal: p.Journal, Differences: p.Differences,
 			ShutsOutClients: p.ShutsOutClients, Stalled: p.Stalled, OtherMode: p.OtherMode,
 		}

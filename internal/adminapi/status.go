@@ -98,8 +98,6 @@ type Peer struct {
 	Error string `json:"error"`
 	// BlocksShared is always false.
 	BlocksShared bool `json:"blocks_shared"`
-	// CopyWithheld reports whether the peer's release is too old to exchange locks with this node.
-	CopyWithheld bool `json:"copy_withheld"`
 	// Voter reports whether the peer counts for the majority of a quorum.
 	Voter bool `json:"voter"`
 	// Version is the peer's release, and Journal the mode of its journal. Each is empty while it is unknown.

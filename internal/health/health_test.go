@@ -124,11 +124,6 @@ var verdicts = map[string]struct {
 	"0.10 beside 0.1": {"versions-differ", "a runs v0.10.0\nb runs v0.1.0", func(s *scene) {
 		s.Version, s.a.Version, s.b.Version, s.c.Version = "v0.10.0", "v0.10.0", "v0.1.0", "v0.10.0"
 	}},
-	"old peer": {"copy-withheld", "b runs.*too old.*b: no copy", func(s *scene) { s.b.CopyWithheld = true }},
-	"old active peer": {"copy-withheld", "a: waiting for its peers", func(s *scene) {
-		s.followB()
-		s.a.Synced, s.b.CopyWithheld = false, true
-	}},
 	"deaf active node": {"clients-shut-out", "a: clients cannot connect", func(s *scene) { s.a.ShutsOutClients = true }},
 	"deaf standby":     {"peer-trouble", "", func(s *scene) { s.b.ShutsOutClients = true }},
 

@@ -119,9 +119,6 @@ var (
 	switchPending = warning("switch-pending",
 		"The configured 'replication' is not in force.",
 		"Give all nodes the same replication, and start them. The cluster then switches by itself.")
-	copyWithheld = warning("copy-withheld",
-		"A peer's release is too old to exchange locks with this node.",
-		"Stop all nodes, and upgrade them together.")
 	catchingUp = warning("catching-up",
 		"A standby has no full copy yet.",
 		"Wait before you restart another node. If it lasts, check that node's CPU, memory and network.")

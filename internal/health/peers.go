@@ -85,8 +85,6 @@ func (j *judge) stateOf(p *adminapi.Peer) (string, adminapi.Severity) {
 		return "serving clients", ""
 	case p.Stalled:
 		return "waiting for its disk", adminapi.Critical
-	case p.CopyWithheld:
-		return "no copy, needs an upgrade", adminapi.Critical
 	case q != nil && (j.Active == "" || p.This && !q.Majority):
 		return "waiting for the quorum", adminapi.Warning
 	case q != nil && !p.This && !j.joined():
@@ -112,7 +110,7 @@ func (j *judge) grantsNothing(p *adminapi.Peer) bool {
 }
 
 func (j *judge) reachesActive() bool {
-	return !slices.ContainsFunc(j.Peers, func(p adminapi.Peer) bool { return p.Address == j.Active && (isUnreachable(&p) || p.CopyWithheld) })
+	return !slices.ContainsFunc(j.Peers, func(p adminapi.Peer) bool { return p.Address == j.Active && isUnreachable(&p) })
 }
 
 // reportOf reports a problem whose summary begins with the address of p.
@@ -133,8 +131,6 @@ func (j *judge) peerFault(p *adminapi.Peer) {
 		j.reportOf(p, clientsShutOut, "is active, but clients cannot connect to it.")
 	case p.ShutsOutClients:
 		j.reportOf(p, peerTrouble, "could not serve after a failover, because clients cannot connect to it.")
-	case p.CopyWithheld:
-		j.reportOf(p, copyWithheld, "runs a release that is too old to exchange locks with this node.")
 	case trouble != "":
 		j.reportOf(p, peerTrouble, "needs attention.", trouble)
 	}

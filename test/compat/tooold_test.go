@@ -12,7 +12,7 @@ import (
 	"github.com/caddylock/caddylock/test/poll"
 )
 
-// tooOld is the last release whose nodes exchange no locks with the current ones.
+// tooOld is the last release whose nodes the current ones refuse.
 var tooOld = since("0.3")[0]
 
 // An operator upgrades one standby, and then the active node fails. The remedy in the status must keep the lock.
@@ -46,7 +46,7 @@ func failTooOldNode(t *testing.T, mode string, fail, revive func(*clustertest.No
 	current.Binary = ""
 	logged := len(current.Log())
 	current.Start()
-	awaitInStatus(t, current, `"code":"copy-withheld"`)
+	awaitInStatus(t, current, "it runs release 0.3 or earlier")
 	held := heldLock{"held", nodetest.Dial(t, old.Addr).Acquire("600", "held")}
 
 	fail(old)

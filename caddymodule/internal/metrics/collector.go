@@ -189,7 +189,6 @@ func (s sink) cluster(status *replication.Status) {
 			s.flag(metricPeerUp, p.Role != "", p.Address)
 			s.flag(metricPeerSynced, p.Synced, p.Address)
 			s.flag(metricBlocksShared, false, p.Address)
-			s.flag(metricCopyWithheld, p.CopyWithheld, p.Address)
 		}
 		if p.Linked {
 			s.flag(metricPeerAgrees, !p.Differs, p.Address)

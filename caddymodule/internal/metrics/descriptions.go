@@ -66,7 +66,6 @@ var (
 	metricTerm            = describe("quorum_term", "Raft term, which grows with each election. 0 without quorum replication.")
 
 	metricBlocksShared = describe("peer_blocks_shared", "Always 0.", "peer")
-	metricCopyWithheld = describe("peer_copy_withheld", "Whether the peer's release is too old to exchange locks with this node.", "peer")
 
 	metricHandoffs       = describe("handoff_duration_seconds", "Duration of handoffs from this node, from when it stopped granting until it learned that the successor is active.")
 	metricFailedHandoffs = describe("failed_handoffs_total", "Handoffs that failed.")

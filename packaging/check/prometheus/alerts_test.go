@@ -124,11 +124,6 @@ var scenarios = map[string]struct {
 	"a key had two holders": {
 		`caddy_lock_conflicting_grants_total{job="lock", instance="a"} 0x30 1x9`, []string{"CaddyLockTwoHolders"},
 	},
-	"an older peer has no copy": {
-		`caddy_lock_peer_copy_withheld{job="lock", instance="a", peer="c:7301"} 1x40
-		caddy_lock_peer_copy_withheld{job="lock", instance="b", peer="c:7301"} 1x40`,
-		[]string{"CaddyLockCopyWithheld"},
-	},
 	"leases expire without waiters": {`caddy_lock_expired_leases_total{job="lock", instance="a", awaited="false"} 0+100x40`, nil},
 	"the standby is gone": {
 		`caddy_lock_peer_up{job="lock", instance="a", peer="b:7301"} 0x40

@@ -23,6 +23,8 @@ type Agreement struct {
 	// configVersion counts the reloads.
 	configVersion int
 	mismatches    map[string]*mismatch
+	// refused has the addresses of the peers that [Agreement.Admit] refuses.
+	refused map[string]bool
 	// settings are the compared values of the options settingsOf.
 	settings   []setting
 	settingsOf *config.Options
@@ -33,9 +35,9 @@ type PeerAgreement struct {
 	Addr string
 	// SentGrants is the version of the last grants that the peer has been sent.
 	SentGrants uint64
-	// TooOld reports whether the peer cannot skip facts. It would misread locks, so none pass on its link.
-	TooOld bool
 
+	// judged reports whether [Agreement.Admit] has seen a heartbeat.
+	judged        bool
 	secretDiffers bool
 	settings      map[string]string
 	sentSettings  settingsVersion
@@ -47,7 +49,7 @@ type PeerAgreement struct {
 
 // NewAgreement returns an Agreement that needs Configure.
 func NewAgreement(e *env.Env) *Agreement {
-	return &Agreement{env: e, mismatches: make(map[string]*mismatch)}
+	return &Agreement{env: e, mismatches: make(map[string]*mismatch), refused: make(map[string]bool)}
 }
 
 // Configure applies a configuration. Call it at every reload.
@@ -69,10 +71,6 @@ func (a *Agreement) Heard(p *PeerAgreement, secretMark string, settings map[stri
 func (a *Agreement) describe(p *PeerAgreement, s *Peer) {
 	s.Version, s.Journal = p.profile.Version, p.settings["journal"]
 	s.ShutsOutClients = p.unreachable
-	if p.TooOld {
-		s.CopyWithheld, s.Synced, s.Trouble = true, false, tooOldTrouble
-		return // Its settings differ too, because it lacks some.
-	}
 
 	var differences []string
 	if p.secretDiffers {

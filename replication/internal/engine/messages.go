@@ -64,8 +64,8 @@ type ModeMessage struct {
 	EndedQuorum uint64 `json:"EndedQuorum,omitempty"`
 }
 
-// Abilities go with every heartbeat, so the first message on a link has them. A peer takes a node that omits one
-// for too old, and sends it no locks.
+// Abilities go with every heartbeat, so the first message on a link has them. A peer refuses a node that omits
+// SkipsFacts (see [Agreement.Admit]).
 type Abilities struct {
 	// ReadsShared reports whether the sender knows shared locks.
 	ReadsShared bool `json:"ReadsShared,omitempty"`

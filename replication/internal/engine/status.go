@@ -82,8 +82,6 @@ type Peer struct {
 	ShutsOutClients, Stalled bool
 	// OtherMode reports whether only one of it and this node runs quorum replication.
 	OtherMode bool
-	// CopyWithheld reports whether its release is too old to exchange locks with this node.
-	CopyWithheld bool
 	// Voter reports whether it counts for the majority of a quorum.
 	Voter bool
 }
@@ -161,6 +159,8 @@ func (b *Base) CompleteStatus(s *Status, addrs []string, peerStatus func(addr st
 		case p.This:
 			p.Version, p.Journal = own.Version, s.Journal.Mode
 			p.ShutsOutClients, p.Stalled = !b.SelfCheck.Reachable(), s.Journal.Stalled
+		case b.Agreement.refused[addr]:
+			p.Linked, p.Trouble = false, refusal
 		case agreement != nil:
 			b.Agreement.describe(agreement, &p)
 			s.Certificates[addr] = agreement.profile.Certificates

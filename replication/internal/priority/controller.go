@@ -82,8 +82,6 @@ type Controller struct {
 	standbyDue lockcore.Instant
 	// lostStandbys says when this active node lost each standby that may have taken over since.
 	lostStandbys map[string]lockcore.Instant
-	// standsAside reports whether the node has heard a peer that is too old while it was not active.
-	standsAside bool
 
 	// These only serve the log and the status.
 	syncWarning syncWarning
@@ -129,7 +127,6 @@ func (c *Controller) step(event role.Event) {
 	oldRole, oldActive := c.machine.Role(), c.machine.Following()
 	for ; len(c.pending) > 0; c.pending = c.pending[1:] {
 		c.transitions.notePredecessor(c.machine)
-		c.checkOldPeers()
 		outputs := c.machine.Step(c.observe(), c.pending[0])
 		c.rememberPeers() // Before the outputs, so that it needs no write of its own when they store a generation.
 		c.awaitRivalGrants()
@@ -155,9 +152,10 @@ func (c *Controller) observe() role.Observed {
 	// The switch to a quorum runs on another goroutine. Until then the node must not take over, because a peer
 	// that has switched may have later locks, and no longer offers them.
 	awaitsPeers := c.awaitsPeers() || c.mayEnterQuorum()
+	mayLackLocks := c.Agreement.RefusesPeer() && !c.isActive()
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
-		StandsAside: c.standsAside || c.yieldsToWholeCopy(), AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
+		StandsAside: mayLackLocks || c.yieldsToWholeCopy(), AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
 		BeginsSlowly: c.isActive() && c.Store.Journal.BeginsSlowly(c.Shards.Tokens.Generation()),
 		NoBetterDisk: c.fitness.Stalled && c.isActive() && !c.successorHasBetterDisk(c.Store.Lag()),
 	}

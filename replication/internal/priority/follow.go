@@ -26,7 +26,7 @@ func (c *Controller) redirect(addr string, generation uint64) {
 func (c *Controller) join(addr string, generation uint64) {
 	c.Receiver.Cancel()
 	l := c.links[addr]
-	if l == nil || l.agreement.TooOld {
+	if l == nil {
 		return
 	}
 

@@ -86,9 +86,6 @@ func (c *Controller) retryPostponed() {
 }
 
 func (c *Controller) handleFrame(l *link, kind oplog.Kind, body []byte) error {
-	if l.agreement.TooOld && kind != oplog.Control {
-		return nil
-	}
 	switch kind {
 	case oplog.Control:
 		return c.handleControl(l, body)
@@ -124,8 +121,6 @@ func (c *Controller) handleControl(l *link, body []byte) error {
 		return err
 	}
 	switch {
-	case l.agreement.TooOld:
-		c.handleRoleMessage(l, &msg)
 	case msg.Memory != nil:
 		c.Sender.SetCopyLimit(l.Link, *msg.Memory)
 	case len(msg.Released)+len(msg.Claimed) > 0:

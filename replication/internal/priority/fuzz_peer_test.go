@@ -165,7 +165,7 @@ func (i *peerFuzzer) send(frame []byte) {
 		return // Links never deliver empty frames.
 	}
 	if oplog.Kind(frame[0]) == oplog.Control && bytes.HasSuffix(frame, []byte("}")) && string(frame[1:]) != "{}" {
-		// The node would take the peer for too old, and ignore all that follows.
+		// The node would refuse the peer, and ignore all that follows.
 		frame = slices.Concat(frame[:len(frame)-1], []byte(`,"SkipsFacts":true}`))
 	}
 	link := i.links[i.turn]

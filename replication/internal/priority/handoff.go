@@ -80,8 +80,6 @@ func (c *Controller) obstacle(addr string) string {
 		return fmt.Sprintf("is unreachable (%v)", err)
 	case l == nil:
 		return "is unreachable"
-	case l.agreement.TooOld:
-		return "runs a release that is too old"
 	case !l.InSync():
 		return "is still catching up"
 	}
@@ -122,7 +120,7 @@ func (c *Controller) expectsStandby() (expects bool) {
 			expects = true // Its link has just broken.
 		case l.InSync():
 			return false
-		case !l.agreement.TooOld && !l.mode.InQuorum && c.Ledger.Memory.CopyFits(l.CopyLimit()):
+		case !l.mode.InQuorum && c.Ledger.Memory.CopyFits(l.CopyLimit()):
 			expects = true
 		}
 	}

@@ -1,6 +1,7 @@
 package priority_test
 
 import (
+	"bytes"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,12 +35,12 @@ func wantWithheld(t *testing.T, h *hosttest.Host, old *hosttest.FakePeer) {
 		}
 	}
 	for _, p := range h.Node.Status().Peers {
-		if !p.This && (!p.CopyWithheld || p.Synced || !strings.Contains(p.Trouble, "upgrade them together")) {
-			t.Errorf("got the status %+v, want a withheld copy with its remedy", p)
+		if !p.This && (p.Linked || p.Synced || !strings.Contains(p.Trouble, "upgrade them together")) {
+			t.Errorf("got the status %+v, want a refused peer with the remedy", p)
 		}
 	}
 	if h.Logged("copy-withheld") != 1 || old.Closed.Load() {
-		t.Errorf("got the warnings %q, link closed = %t; want one warning and an open link", h.Warnings(), old.Closed.Load())
+		t.Errorf("got the warnings %q, link closed = %t; want one line and an open link", h.Warnings(), old.Closed.Load())
 	}
 }
 
@@ -53,14 +54,11 @@ func TestStandbyOfATooOldNodeNeverTakesOver(t *testing.T) {
 				old := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, h.Settings())
 				linkAsOld(t, old, role.Heartbeat{Role: role.Active, Generation: 5, Active: hosttest.PeerAddr, Peers: h.Cluster.Peers, Candidate: true})
 				wantWithheld(t, h, old)
-				if active := h.Node.Status().Active; active != hosttest.PeerAddr {
-					t.Errorf("the node sends its clients to %q, want the old node", active)
-				}
 
 				end(old)
 				time.Sleep(5 * time.Minute)
-				if s := h.Node.Status(); s.Role != role.Standby || !strings.Contains(s.Peers[0].Trouble, "does not take over") {
-					t.Errorf("got the role %s and the trouble %q, want a standby that says why it waits", s.Role, s.Peers[0].Trouble)
+				if s := h.Node.Status(); s.Role == role.Active || !strings.Contains(s.Peers[1].Trouble, "does not take over") {
+					t.Errorf("got the role %s and the trouble %q, want a node that says why it waits", s.Role, s.Peers[1].Trouble)
 				}
 			})
 		})
@@ -78,8 +76,48 @@ func TestActiveNodeServesOnAndExchangesNoLocksWithATooOldNode(t *testing.T) {
 
 		linkAsOld(t, old, role.Heartbeat{Role: role.Standby, Generation: h.Node.Status().Generation, Active: hosttest.SelfAddr, Peers: h.Cluster.Peers})
 		old.SendGrants(t, h, hosttest.GrantedElsewhere(h))
+		old.Join(t, h.Node)
 		c.Expect("Q k", "Q 0 0 0 k")
 		c.Acquire("60/2", "shared")
 		wantWithheld(t, h, old)
+	})
+}
+
+// Without them, the old standby would take over beside the active node.
+func TestRefusedPeerKeepsGettingHeartbeats(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		old := hosttest.WithPeer(t, h)
+		standby := role.Message{Heartbeat: &role.Heartbeat{Role: role.Standby, Peers: []string{hosttest.SelfAddr, hosttest.PeerAddr}}}
+		for range 10 {
+			old.SendFrame(t, oplog.AppendControl(nil, standby))
+			old.Receive()
+			time.Sleep(h.Node.Options().FailureTimeout / 2)
+			if sent := old.Receive(); !bytes.Contains(sent, []byte(`"Heartbeat"`)) || old.Closed.Load() || !h.Node.Serving() {
+				t.Fatalf("the old peer was sent %q, link closed = %t; want a heartbeat of an active node", sent, old.Closed.Load())
+			}
+		}
+	})
+}
+
+func TestRefusalEndsWhenThePeerIsUpgraded(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		h := hosttest.NewHost(t)
+		h.Cluster = hosttest.ClusterOf(hosttest.PeerAddr, hosttest.SelfAddr)
+		other := hosttest.StartWithFakePeer(t, h, hosttest.NoLinks{}, h.Settings())
+		linkAsOld(t, other, role.Heartbeat{Role: role.Active, Generation: 5, Active: hosttest.PeerAddr, Peers: h.Cluster.Peers})
+		crash(other)
+
+		other.Lead(t, h)
+		if p := h.Node.Status().Peers[0]; !p.Linked || strings.Contains(p.Trouble, "refuses") {
+			t.Errorf("got the status %+v, want a linked peer", p)
+		}
+		crash(other)
+		time.Sleep(5 * time.Minute)
+		if s := h.Node.Status(); s.Role != role.Active {
+			t.Errorf("got the role %s, want a takeover", s.Role)
+		}
 	})
 }

@@ -91,7 +91,7 @@ func (c *Controller) leftBehind() (addrs []string) {
 	for _, addr := range c.otherPeers() {
 		l, info := c.links[addr], c.machine.PeerInfo(addr)
 		runs := c.machine.MayRun(addr) && info.Heard.Add(c.Env.Options().FailureTimeout) > c.stopBegan
-		isNoStandby := l != nil && (l.mode.InQuorum || l.agreement.TooOld)
+		isNoStandby := l != nil && l.mode.InQuorum
 		hasAcknowledged := l != nil && c.Sender.HasWholeLog(l.Link)
 		switch {
 		case !runs, isNoStandby:

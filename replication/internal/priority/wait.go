@@ -181,9 +181,6 @@ func (c *Controller) awaitedPeers() awaited {
 
 // describeWait says why the node does not become active, or returns "".
 func (c *Controller) describeWait() string {
-	if c.standsAside && !c.isActive() {
-		return standsAsideReason
-	}
 	wait := c.awaitedPeers()
 	if len(wait.peers) == 0 {
 		return ""

@@ -124,7 +124,7 @@ func (e *Engine) receiveControl(p *peerState, msg *message) {
 		e.view.endedQuorum = own
 	}
 	e.HeardHeartbeat(&msg.ControlMessage, &p.link.agreement)
-	p.link.greeted = !p.link.agreement.TooOld
+	p.link.greeted = true
 	e.handoffs.holdOffs.Hear(p.addr, h, e.now, p.addr == e.view.active && p.claimsActive())
 }
 

@@ -22,8 +22,7 @@ type link struct {
 	agreement engine.PeerAgreement
 	// partLimit overrides partSize in tests, unless it is 0.
 	partLimit int
-	// greeted reports whether a heartbeat has arrived on this link. It stays false for a peer that is too old, so
-	// that no Raft message passes. Raft is safe with any lost messages.
+	// greeted reports whether a heartbeat has arrived on this link.
 	greeted bool
 	// offered is the peer's last offer of its locks, and sentOffer this node's.
 	offered, sentOffer copies.Descent
