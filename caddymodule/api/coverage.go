@@ -164,7 +164,7 @@ func describeGap(gap *adminapi.Gap, role string) string {
 	case adminapi.GapUnreachable:
 		return gap.Node + role + " does not answer"
 	case adminapi.GapTooOld:
-		return gap.Node + role + " runs an earlier release, so ask it directly"
+		return gap.Node + role + " runs an earlier release, which cannot answer this question"
 	case adminapi.GapNotAsked:
 		return gap.Node + role + " was not asked"
 	case adminapi.GapLost:

@@ -11,6 +11,7 @@ import (
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/past"
 	"github.com/caddylock/caddylock/internal/typo"
+	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/lockcore/wire/input"
 	"github.com/caddylock/caddylock/replication"
 )
@@ -83,7 +84,7 @@ func (v *view) ownHistory(q replication.HistoryQuery) (*adminapi.History, error)
 		if wait := record.Wait(); v.Includes([]byte(wait.Wants.Key)) { // The record of a member names its pool.
 			row.Wait = v.waitOf(wait)
 		}
-		row.Repeats, row.OtherKeys = repeats.Count, repeats.OtherKeys
+		row.Repeats, row.OtherKeys, row.OtherNotes = repeats.Count, repeats.OtherKeys, repeats.OtherNotes
 		row.RepeatsSince = timeOf(repeats.Since)
 		response.Records[i] = row
 	}
@@ -91,12 +92,15 @@ func (v *view) ownHistory(q replication.HistoryQuery) (*adminapi.History, error)
 }
 
 func parseHistoryQuery(r *http.Request) (q replication.HistoryQuery, err error) {
-	p, err := parseParameters(r, "key", "prefix", "event", "since", "until", "limit", "before", "routine", "fold", "contains")
+	p, err := parseParameters(r, "key", "prefix", "event", "since", "until", "limit", "before", "routine", "fold", "contains", "note")
 	if err != nil {
 		return q, err
 	}
 	if q.Key = p.Get("key"); q.Key == "" && p.Has("key") {
 		return q, errorf(http.StatusBadRequest, "the key is empty; leave it out to get all keys")
+	}
+	if q.Note, err = p.note(); err != nil {
+		return q, err
 	}
 	if q.Before, err = strconv.ParseUint(cmp.Or(p.Get("before"), "0"), 10, 64); err != nil {
 		return q, errorf(http.StatusBadRequest, "invalid before %q; use the value from the previous page", p.Get("before"))
@@ -127,6 +131,19 @@ func parseHistoryQuery(r *http.Request) (q replication.HistoryQuery, err error) 
 
 	q.Limit, err = p.number("limit", defaultRecords, maxPageSize)
 	return q, err
+}
+
+// note returns the text to search for in notes. It rejects a text that no note can contain, because an
+// empty answer would hide the mistake.
+func (p parameters) note() (string, error) {
+	text := p.Get("note")
+	if text == "" && p.Has("note") {
+		return "", errorf(http.StatusBadRequest, "the note is empty; leave it out to get all records")
+	}
+	if err := wire.CheckNote(text); err != nil {
+		return "", errorf(http.StatusBadRequest, "invalid note: %w", err)
+	}
+	return text, nil
 }
 
 // pastTime parses a time, or a duration before now. It returns the zero time if the parameter is

@@ -82,7 +82,8 @@ type History struct {
 	More   bool   `json:"more"`
 	Before uint64 `json:"before,string,omitempty"`
 	// ThinnedUntil is the end of the newest record that was dropped for lack of memory. It is absent
-	// if that is before the requested time.
+	// if that is before the requested time. In a search for a note, it also covers the acquires that
+	// were only counted as [Record.Similar].
 	ThinnedUntil time.Time `json:"thinned_until,omitzero"`
 	// Bytes is the memory that the responding node's records take, and MaxBytes its limit.
 	Bytes    int `json:"bytes"`
@@ -138,10 +139,11 @@ type Record struct {
 	// own because they came too fast.
 	Similar int `json:"similar,omitempty"`
 	// Repeats counts the older records that were folded into this one. RepeatsSince is the end of the
-	// oldest, and OtherKeys the number of further keys among them.
+	// oldest. OtherKeys and OtherNotes are the numbers of further keys and notes among them.
 	Repeats      int       `json:"repeats,omitempty"`
 	RepeatsSince time.Time `json:"repeats_since,omitzero"`
 	OtherKeys    int       `json:"other_keys,omitempty"`
+	OtherNotes   int       `json:"other_notes,omitempty"`
 	// Waiters is the length of the queue when a lease expired.
 	Waiters int `json:"waiters,omitempty"`
 	// KeptFor is how long a run's key stays held after its end, to fill its at-least time.

@@ -69,10 +69,10 @@ func OwnerText(o *Owner) string {
 	}
 
 	switch {
+	case o.Address == "memory": // The client is an HTTP handler of the server.
+		return strings.TrimSpace(names + " inside Caddy")
 	case names == "":
 		return o.Address
-	case o.Address == "memory": // The client is an HTTP handler of the server.
-		return names + " inside Caddy"
 	}
 	return names + " at " + o.Address
 }

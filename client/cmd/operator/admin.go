@@ -273,6 +273,9 @@ func (a *adminClient) explain(status int, response []byte) error {
 	case http.StatusConflict:
 		code = cli.ExitRefused
 	case http.StatusBadRequest:
+		if strings.HasPrefix(message, "unknown parameter") {
+			message = "it runs an earlier release, so restart it with this one (" + message + ")"
+		}
 		code = cli.ExitUsage
 	case http.StatusServiceUnavailable:
 		code = cli.ExitUnavailable

@@ -26,6 +26,7 @@ func TestAdminErrorsMapToExitCodes(t *testing.T) {
 		{404, `not found`, cli.ExitUnavailable, "does not include the lock plugin"},
 		// A binary is often replaced before its process is restarted.
 		{404, `{"error":"there is nothing at this path; ask for status, keys, keys/…, contended or events"}`, cli.ExitOther, "an earlier release; set --address to the admin endpoint, or restart caddy"},
+		{400, `{"error":"unknown parameter \"note\"; choose from key"}`, cli.ExitUsage, `an earlier release, so restart it with this one (unknown parameter "note"`},
 		// A status page gives the same answer.
 		{404, `{"error":"there is nothing at this path"}`, cli.ExitOther, "does not offer this command, so it is a status page"},
 	} {

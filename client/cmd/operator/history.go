@@ -17,6 +17,7 @@ import (
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
+	"github.com/caddylock/caddylock/lockcore/wire"
 )
 
 const historyHelp = `Tells what happened to KEY, to a pool, or to all keys, oldest first. The causes of a wait follow it, the longest first: a holder, an earlier waiter, an outage, or unknown.
@@ -40,6 +41,7 @@ Any node answers for the whole cluster. The last lines say when the history begi
 const historyExample = `
   caddylock history nightly-sync --since 12h
   caddylock history 'gpu/{0..3}' --since 03:00
+  caddylock history --note customer-4711
   caddylock history --contended
   caddylock history --json | jq -r 'select(.event == "run").machine'`
 
@@ -50,10 +52,11 @@ func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 	h := &history{sys: sys}
 	cmd := sys.Subcommand("history [KEY] [flags]", "Lists past waits, runs, expiries and forced releases", historyHelp, historyExample, h.run)
 	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h, 03:00, yesterday, monday or 2025-01-31T22:00:00Z")
+	cmd.Flags().StringVar(&h.note, "note", "", "print only the records with this `text` in their note; it is case-sensitive and no pattern")
 	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys; --json alone prints all")
 	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day")
 	cmd.Flags().BoolVar(&h.json, "json", false, "print a JSON object for each record, or one for --contended")
-	h.limitGiven = func() bool { return cmd.Flags().Changed("limit") }
+	h.given = cmd.Flags().Changed
 	h.admin = addAdminFlags(cmd, sys, caddy)
 	cmd.ValidArgsFunction = h.admin.completeKey
 	return cmd
@@ -63,20 +66,26 @@ type history struct {
 	sys             *cli.System
 	admin           *adminClient
 	since           sinceValue
+	note            string
 	limit           int
-	limitGiven      func() bool
 	contended, json bool
+	// given reports whether the user has passed a flag.
+	given func(flag string) bool
 }
 
 func (h *history) run(ctx context.Context, args []string) error {
-	if h.json && !h.limitGiven() {
+	if h.json && !h.given("limit") {
 		h.limit = math.MaxInt
 	}
-	switch {
+	switch invalid := wire.CheckNote(h.note); {
 	case h.limit < 1:
 		return cli.UsageErrorf("--limit is %d; it must be at least 1", h.limit)
-	case h.contended && (len(args) > 0 || h.since.ago != 0):
-		return cli.UsageErrorf("--contended covers all keys in the last hour and day; leave out the key and --since")
+	case h.note == "" && h.given("note"):
+		return cli.UsageErrorf("--note is empty; leave it out to see all records")
+	case invalid != nil:
+		return cli.UsageErrorf("invalid --note: %v", invalid)
+	case h.contended && (len(args) > 0 || h.since.ago != 0 || h.note != ""):
+		return cli.UsageErrorf("--contended covers all keys in the last hour and day; leave out the key, --since and --note")
 	case h.contended:
 		return h.printContended(ctx)
 	}
@@ -91,9 +100,12 @@ func (h *history) run(ctx context.Context, args []string) error {
 	if h.since.ago != 0 {
 		query.Set("since", h.since.String())
 	}
+	if h.note != "" {
+		query.Set("note", h.note)
+	}
 
 	past, err := h.fetch(ctx, query)
-	if err == nil && past.More && answersForCluster(&past.Coverage) && !h.limitGiven() {
+	if err == nil && past.More && answersForCluster(&past.Coverage) && !h.given("limit") {
 		query.Set("fold", "true")
 		past, err = h.fetch(ctx, query)
 	}
@@ -140,7 +152,10 @@ func (h *history) printRecords(ctx context.Context, key string, past *adminapi.H
 	default:
 		err = screen.print(screen.table(recordRows(past.Records)...))
 	}
-	if slices.ContainsFunc(past.Records, func(r adminapi.Record) bool { return r.Repeats > 0 }) {
+	switch {
+	case slices.ContainsFunc(past.Records, func(r adminapi.Record) bool { return r.OtherNotes > 0 }):
+		h.remark("repeats are folded; pass --limit to see each record, or --note to find one note")
+	case slices.ContainsFunc(past.Records, func(r adminapi.Record) bool { return r.Repeats > 0 }):
 		h.remark("repeats are folded; pass --limit to see each record")
 	}
 	if past.More {
@@ -245,14 +260,30 @@ func causeRows(r *adminapi.Record) (rows [][]cell) {
 }
 
 func repeatsRow(r *adminapi.Record) []cell {
-	return cells("", "", "  repeats", "", fmt.Sprintf("%d since %s", r.Repeats, localTime(r.RepeatsSince)), otherKeys(r))
+	return cells("", "", "  repeats", "", fmt.Sprintf("%d since %s", r.Repeats, localTime(r.RepeatsSince)), foldedOthers(r))
 }
 
-func otherKeys(r *adminapi.Record) string {
-	if r.OtherKeys == 0 {
+// foldedOthers says how many other keys and notes a folded record stands for, or returns "".
+func foldedOthers(r *adminapi.Record) string {
+	var others []string
+	if r.OtherKeys > 0 {
+		others = append(others, cli.Count(r.OtherKeys, "other key", "other keys"))
+	}
+	if r.OtherNotes > 0 {
+		others = append(others, cli.Count(r.OtherNotes, "other note", "other notes"))
+	}
+	if others == nil {
 		return ""
 	}
-	return "with " + cli.Count(r.OtherKeys, "other key", "other keys")
+	return "with " + strings.Join(others, " and ")
+}
+
+// similarNotes keeps a record's note from standing for the acquires that the record only counts.
+func similarNotes(r *adminapi.Record) string {
+	if r.Who.Note == "" {
+		return ""
+	}
+	return " (their notes are not recorded)"
 }
 
 func recordNote(r *adminapi.Record) string {
@@ -273,7 +304,7 @@ func recordNote(r *adminapi.Record) string {
 	}
 	note(r.Place > 1, fmt.Sprint("in place ", r.Place))
 	note(r.Waiters > 0, cli.Count(r.Waiters, "waiter", "waiters"))
-	note(r.Similar > 0, fmt.Sprintf("and %d similar", r.Similar))
+	note(r.Similar > 0, fmt.Sprintf("and %d similar%s", r.Similar, similarNotes(r)))
 	if r.ShortenedBy != nil {
 		notes = append(notes, "shortened by "+ownerText(r.ShortenedBy))
 	}

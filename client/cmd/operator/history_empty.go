@@ -21,12 +21,20 @@ func (h *history) explainEmpty(ctx context.Context, key string, past *adminapi.H
 	if key != "" {
 		nothing += " for " + cli.QuoteKey(key)
 	}
+	if h.note != "" {
+		nothing += " with " + adminapi.NoteText(h.note) + " in its note"
+	}
 	if h.since.ago != 0 {
 		nothing += " since " + localTime(past.Now.Add(-h.since.ago).Round(time.Second))
 	}
 	h.remark(nothing)
 	if h.json {
 		return // A program needs no hints, and they can cost the server a search of all keys.
+	}
+
+	if h.note != "" {
+		h.remark("the search is case-sensitive and takes no pattern; it finds a wait or hold only after its end")
+		return
 	}
 
 	if keys := h.keysBelow(ctx, key); len(keys) > 0 {

@@ -82,7 +82,7 @@ func (t *story) tell(r *adminapi.Record, keys string) {
 		t.tellHolders(r)
 	}
 	if r.Repeats > 0 {
-		t.line(margin, strings.TrimSuffix(fmt.Sprintf("and %d more like it since %s, %s", r.Repeats, localTime(r.RepeatsSince), otherKeys(r)), ", "))
+		t.line(margin, strings.TrimSuffix(fmt.Sprintf("and %d more like it since %s, %s", r.Repeats, localTime(r.RepeatsSince), foldedOthers(r)), ", "))
 	}
 }
 
@@ -165,7 +165,7 @@ func remarks(r *adminapi.Record) (list []string) {
 	if r.ShortenedBy != nil {
 		list = append(list, "shortened by "+nameOf(r.ShortenedBy))
 	}
-	add(r.Similar > 0, fmt.Sprintf("as did %d more", r.Similar))
+	add(r.Similar > 0, fmt.Sprintf("as did %d more%s", r.Similar, similarNotes(r)))
 	add(r.Unconfirmed, unconfirmed)
 	return list
 }

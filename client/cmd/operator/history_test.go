@@ -180,3 +180,11 @@ outage of 19s: no node could grant locks from 03:00:40 to now`
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
+
+func TestNoteOfARowDoesNotStandForOtherClients(t *testing.T) {
+	t.Parallel()
+	records := []adminapi.Record{{Event: "skipped", Who: adminapi.Owner{Note: "acme"}, Similar: 7, Repeats: 9, OtherKeys: 1, OtherNotes: 8}}
+	for _, text := range []string{new(screen).table(recordRows(records)...), (&screen{width: 200}).story("", records)} {
+		wantParts(t, text, "with 1 other key and 8 other notes", "(their notes are not recorded)")
+	}
+}

@@ -3,10 +3,13 @@
 package processtest
 
 import (
+	"fmt"
+	"net/url"
 	"strings"
 	"testing"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
+	"github.com/caddylock/caddylock/test/nodetest"
 )
 
 func TestProcessPrintsANoteAsItWasWritten(t *testing.T) {
@@ -40,4 +43,34 @@ func TestProcessKeepsNamesOutsideASCIIApart(t *testing.T) {
 		out, _ := s.want(0, append([]string{"run", "k", "--name", name, "--"}, s.caddylock("query", "k", "--who").Args...)...)
 		wantParts(t, out, "name="+want+"@")
 	}
+}
+
+func TestProcessHistoryFindsOneCustomerAmongFoldedNotes(t *testing.T) {
+	const odd = "--a&b=c+%41 .* \x1b[2J"
+	o := newOperator(t)
+	caller := nodetest.Dial(t, o.addr)
+	serve := func(note string) {
+		caller.Send("A+note=" + strings.ReplaceAll(url.PathEscape(note), "+", "%2B") + " 60 0 reports")
+		caller.Release(caller.ReceiveGrant("reports"), "reports")
+	}
+	serve(odd)
+	for customer := range 120 {
+		serve(fmt.Sprintf("customer-%03d GET /report", customer))
+	}
+	caller.HangUp()
+
+	o.expectAdmin(0, "history", "with 71 other notes", "--note to find one note")
+	for _, args := range []string{"history --note customer-007", "history reports --note mer-007", "history --json --note 007"} {
+		if out := o.expectAdmin(0, args, "customer-007 GET /report"); strings.Count(out, "customer-") != 1 {
+			t.Errorf("%s: got\n%swant one customer", args, out)
+		}
+	}
+	out, _ := o.want(0, "history", "--address", o.admin, "--note", odd)
+	wantParts(t, out, `"--a&b=c+%41 .* \x1b[2J"`)
+	_, stderr := o.want(0, "history", "--address", o.admin, "--note", "customer.*\x1b")
+	wantParts(t, stderr, `nothing is recorded with "customer.*\x1b" in its note`, "takes no pattern")
+
+	o.expectAdmin(cli.ExitUsage, "history --note=", "--note is empty")
+	o.expectAdmin(cli.ExitUsage, "history --note=\xff", "not valid UTF-8")
+	o.expectAdmin(cli.ExitUsage, "history --note x --contended", "leave out the key, --since and --note")
 }

@@ -127,6 +127,8 @@ type Query struct {
 	Limit  int
 	// Contains selects the keys that have this text anywhere.
 	Contains string
+	// Note selects the records whose own client has this text anywhere in its note.
+	Note string
 }
 
 func (q *Query) selects(r *Record) bool {
@@ -173,6 +175,9 @@ func (h *History) Records(q Query) Page {
 	}
 	for i := range byLevel {
 		byLevel[i] = slices.DeleteFunc(byLevel[i], func(r *Record) bool { return !q.selects(r) })
+		if q.Note != "" {
+			byLevel[i] = page.searchNotes(byLevel[i], q.Note, h.env.Wall())
+		}
 	}
 	all := slices.Concat(byLevel[:]...)
 	slices.SortFunc(all, func(a, b *Record) int { return cmp.Compare(b.Number, a.Number) })

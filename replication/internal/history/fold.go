@@ -17,8 +17,8 @@ type Repeats struct {
 	// Count is their number, and Since the end of the oldest.
 	Count int
 	Since time.Time
-	// OtherKeys counts their keys, apart from the record's own.
-	OtherKeys int
+	// OtherKeys counts their keys, and OtherNotes their notes, apart from the record's own.
+	OtherKeys, OtherNotes int
 }
 
 // isRoutine reports whether a record is the result of everything working as it should.
@@ -51,6 +51,12 @@ type notedLikeness struct {
 	likeness
 	note       string
 	releasedBy caller
+}
+
+// foldedNote is a note among the records that a row stands for.
+type foldedNote struct {
+	row  *Record
+	note string
 }
 
 func sortOf(r *Record) likeness {
@@ -104,6 +110,7 @@ func fold(records []*Record, maxNotes int, busy map[program]bool) (rows []*Recor
 	rowOf := make(map[likeness]*Record)
 	rowOfNote := make(map[notedLikeness]*Record)
 	rowsOfSort := make(map[likeness][]*Record)
+	counted := make(map[foldedNote]bool)
 
 	for _, r := range records {
 		if r.standsAlone() {
@@ -141,6 +148,10 @@ func fold(records []*Record, maxNotes int, busy map[program]bool) (rows []*Recor
 		sum.Since = r.Until
 		if joins {
 			sum.OtherKeys++
+		}
+		if other := (foldedNote{row, r.Who.Note}); other.note != row.Who.Note && !counted[other] {
+			counted[other] = true
+			sum.OtherNotes++
 		}
 		repeats[row] = sum
 	}

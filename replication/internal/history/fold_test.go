@@ -66,9 +66,9 @@ func TestLatestNotesKeepTheirRowsAndLeaveRoomForAFailure(t *testing.T) {
 		var got []string
 		page := s.Node.History(replication.HistoryQuery{Fold: true, Limit: 8})
 		for _, r := range page.Records {
-			got = append(got, fmt.Sprint(r.Who.Note, r.Outcome.Result(), " ", page.Repeats[r].Count))
+			got = append(got, fmt.Sprint(r.Who.Note, r.Outcome.Result(), " ", page.Repeats[r].Count, page.Repeats[r].OtherNotes))
 		}
-		if want := []string{"ok 8", "g 1", "f 1", "e 0", "d 3", "failed 0"}; !slices.Equal(got, want) {
+		if want := []string{"ok 8 0", "g 1 0", "f 1 0", "e 0 0", "d 3 3", "failed 0 0"}; !slices.Equal(got, want) {
 			s.t.Errorf("got %q, want %q", got, want)
 		}
 	})
