@@ -172,8 +172,7 @@ func (a *Admin) authorize(r *http.Request, action string) (node adminNode, by re
 		err = fmt.Errorf("operator '%s' may not %s; add 'allow handoff' to the operator's block in access", operator.Name, action)
 	}
 	if err != nil {
-		a.api.LogRefusal(r, err)
-		return nil, by, apiError(http.StatusForbidden, err)
+		return nil, by, apiError(http.StatusForbidden, a.api.Refuse(r, err))
 	}
 	return node, a.api.RequesterOf(operator, r), nil
 }

@@ -24,11 +24,14 @@ type Admit struct {
 // identify returns the rights of the sender of r. rules may be nil.
 func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operator, error) {
 	admit := h.config.Admit
-	if admit == (Admit{}) {
-		if len(rules.Operators()) == 0 {
-			return h.identifyWithoutOperators(rules, r)
-		}
+	switch {
+	case admit != Admit{}:
+	case len(rules.Operators()) > 0:
 		admit.Operators = true
+	case h.isClientByDefault(rules, r):
+		admit.Clients = true
+	default:
+		return h.identifyWithoutOperators(rules, r)
 	}
 
 	var failures []error
@@ -52,12 +55,22 @@ func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operat
 	return nil, errors.Join(failures...)
 }
 
+// isClientByDefault reports whether the sender of r would have all rights, but has no login and a client's
+// certificate. One CA often signs the certificates of both the clients and the operators.
+//
+// It ignores an access token and the certificate's expiry, because neither may turn a client into an administrator.
+func (h *Handler) isClientByDefault(rules *access.Rules, r *http.Request) bool {
+	admitsEveryone := h.config.Admit == Admit{} && len(rules.Operators()) == 0
+	return admitsEveryone && !h.config.HasLogin(r) && rules.Viewer(&access.Credentials{Certificate: clientcert.FromTLS(r.TLS)}) != nil
+}
+
 // stranger has the rights of a visitor without a login, under rules that let anonymous clients query all keys.
 var stranger = &access.Operator{Client: access.Client{Grants: []access.Grant{{Right: access.Look, Prefix: true}}}}
 
 // identifyWithoutOperators gives all rights to the sender of r, unless a stranger would get around the rules.
 func (h *Handler) identifyWithoutOperators(rules *access.Rules, r *http.Request) (*access.Operator, error) {
-	if rules == nil || h.config.IsStranger == nil || !h.config.IsStranger(r) {
+	hasVerifiedCertificate := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
+	if rules == nil || hasVerifiedCertificate || h.config.HasLogin(r) {
 		return access.Administrator, nil
 	}
 

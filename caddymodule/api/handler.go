@@ -66,10 +66,10 @@ type Config struct {
 	Operator func(operators access.Operators, r *http.Request) (*access.Operator, error)
 	// Admit says who may use the API. Default: the operators, or everyone if the rules define none.
 	Admit Admit
-	// IsStranger reports whether the sender of r is unknown. Where Admit's default admits everyone, a stranger
-	// can change nothing under access rules, and is denied if they hide any key from anonymous clients.
-	// Default: no one is a stranger.
-	IsStranger func(r *http.Request) bool
+	// HasLogin reports whether a login has identified the sender of r. Where Admit's default admits everyone,
+	// the access rules limit a sender without one, unless it has a verified certificate that is no client's.
+	// Default: every sender counts as logged in.
+	HasLogin func(r *http.Request) bool
 }
 
 // Handler serves the paths listed in the package documentation. Mount it with [http.StripPrefix].
@@ -94,6 +94,9 @@ func New(config Config) *Handler {
 	}
 	if config.Operator == nil {
 		config.Operator = noOperator
+	}
+	if config.HasLogin == nil {
+		config.HasLogin = func(*http.Request) bool { return true }
 	}
 	log := config.Log
 	if log == nil {
@@ -132,14 +135,18 @@ func WriteError(w http.ResponseWriter, status int, message string) {
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request) error {
 	err := h.serve(w, r)
 	if failure, ok := errors.AsType[*Error](err); ok && failure.Status == http.StatusForbidden {
-		h.LogRefusal(r, err)
+		return &Error{http.StatusForbidden, h.Refuse(r, err)}
 	}
 	return err
 }
 
-// LogRefusal records a denied request in the audit trail and, rate-limited, in the log.
-func (h *Handler) LogRefusal(r *http.Request, err error) {
+// Refuse records a denied request in the audit trail and, rate-limited, in the log. It returns err with any
+// advice for the sender.
+func (h *Handler) Refuse(r *http.Request, err error) error {
 	if node, failure := h.config.Node(); failure == nil {
+		if h.isClientByDefault(node.Options().Access, r) {
+			err = fmt.Errorf("%w; the request's certificate is a client's, so an operator who uses it needs an operator block in access", err)
+		}
 		if audited, ok := node.(extendedNode); ok {
 			audited.AuditRefusal(replication.Requester{User: h.config.User(r), Addr: r.RemoteAddr}, r.Method+" "+r.URL.Path, err)
 		}
@@ -147,6 +154,7 @@ func (h *Handler) LogRefusal(r *http.Request, err error) {
 	h.refusals.Logger(h.config.Log()).Warn("operator request denied",
 		zap.String("event", "operator-refused"), zap.String("method", r.Method), zap.String("path", r.URL.Path),
 		zap.String("remote", r.RemoteAddr), zap.String("by_user", h.config.User(r)), zap.Error(err))
+	return err
 }
 
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {

@@ -18,8 +18,9 @@
 //
 // The page shows keys, clients and tokens, and without access rules a token is enough to release
 // a lock. Protect the route, for example with basic_auth. Under access rules, a visitor without a
-// login sees no hidden key and can change nothing. If the rules define operators, the login or client
-// certificate must identify one, and that operator's rules apply.
+// login sees no hidden key and can change nothing. A verified certificate replaces the login, unless it is
+// a client's. If the rules define operators, the login or certificate must identify one, and that
+// operator's rules apply.
 //
 // The page defends itself against other web sites and against hostile keys and client IDs:
 //

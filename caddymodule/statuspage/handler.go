@@ -31,9 +31,9 @@ func init() {
 //
 // Without access rules, every visitor sees all keys, holders and tokens, so protect the route.
 type Handler struct {
-	// Who has access. Default: the operators. If the access rules define none, it is every visitor that has
-	// logged in. The others may only look, and only if anonymous clients may query all keys. Without access
-	// rules, it is everyone.
+	// Who has access. Default: the operators. If the access rules define none, it is every visitor with a login
+	// or a verified certificate, but a client's certificate has only that client's view. The others may only
+	// look, and only if anonymous clients may query all keys. Without access rules, it is everyone.
 	Admit api.Admit `json:"admit,omitzero"`
 
 	// Allow visitors to force-release locks. Operators are limited to the keys that the access
@@ -68,13 +68,13 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 		}
 	}
 	h.api = api.New(api.Config{
-		Node:       caddymodule.RunningNode,
-		Log:        func() *zap.Logger { return caddy.Log().Named("lock") },
-		ReadOnly:   !h.ForceRelease,
-		User:       user,
-		Operator:   operator,
-		Admit:      h.Admit,
-		IsStranger: isStranger,
+		Node:     caddymodule.RunningNode,
+		Log:      func() *zap.Logger { return caddy.Log().Named("lock") },
+		ReadOnly: !h.ForceRelease,
+		User:     user,
+		Operator: operator,
+		Admit:    h.Admit,
+		HasLogin: hasLogin,
 	})
 	events, err := ctx.App("events")
 	if err != nil {
