@@ -3,22 +3,22 @@ package setup
 import (
 	"fmt"
 	"regexp"
+	"slices"
 )
 
-// The lines that list the nodes for clients, for the operator and for Prometheus begin like this.
+// The lines that list the nodes for clients and for the operator begin like this.
 const (
 	addressesStart = "LOCK_ADDR="
 	pagesStart     = "LOCK_STATUS_URL="
-	targetsStart   = "- targets: ["
 )
 
 func (c *cluster) addressesLine() string { return addressesStart + join(c.nodes, node.address, ",") }
 
 func (c *cluster) pagesLine() string { return pagesStart + join(c.nodes, node.url, ",") }
 
-func (c *cluster) targetsLine() string {
-	return targetsStart + `"` + join(c.nodes, node.page, `", "`) + `"]`
-}
+func (c *cluster) targetsList() string { return `["` + join(c.nodes, node.page, `", "`) + `"]` }
+
+func (c *cluster) targetsLine() string { return "- targets: " + c.targetsList() }
 
 // updateLists rewrites those lines in the files that are still in the folder.
 func (c *cluster) updateLists() error {
@@ -31,7 +31,6 @@ func (c *cluster) updateLists() error {
 		{team{name: "*"}.envFile(), pagesStart, c.pagesLine(), true},
 		{operatorEnvFile, addressesStart, c.addressesLine(), true},
 		{operatorEnvFile, pagesStart, c.pagesLine(), false},
-		{targetsFile, targetsStart, c.targetsLine(), false},
 	} {
 		old := regexp.MustCompile(regexp.QuoteMeta(list.start) + `[^\r\n]*`)
 		for _, name := range c.glob(list.files) {
@@ -45,5 +44,37 @@ func (c *cluster) updateLists() error {
 			c.write(name, old.ReplaceAllLiteralString(text, list.line))
 		}
 	}
+	return c.updateTargets()
+}
+
+// targetsOrComment matches a YAML comment, or the key "targets". Its group is the key's list, if that
+// ends on the same line. Brackets in quotes belong to an IPv6 address.
+const targetsOrComment = `#.*|\btargets["']?[ \t]*:[ \t]*(\[(?:"[^"\n]*"|'[^'\n]*'|[^\[\]"'#\n])*\])?`
+
+// updateTargets replaces the list in Prometheus's file, if that is still in the folder, and keeps all
+// other text. It refuses several lists, because only the operator knows to which one a node belongs.
+func (c *cluster) updateTargets() error {
+	if !c.has(targetsFile) {
+		return nil
+	}
+	text, err := c.read(targetsFile)
+	if err != nil {
+		return err
+	}
+
+	matches := regexp.MustCompile(targetsOrComment).FindAllStringSubmatchIndex(text, -1)
+	keys := slices.DeleteFunc(matches, func(match []int) bool { return text[match[0]] == '#' })
+	refuse := func(fault string) error {
+		return fmt.Errorf("%s %s, so nothing was written; list all nodes on one line like '%s', or move the file away while you run this, and edit it yourself",
+			c.path(targetsFile), fault, c.targetsLine())
+	}
+	if len(keys) != 1 {
+		return refuse(fmt.Sprintf("has %d lists of targets", len(keys)))
+	}
+	start, end := keys[0][2], keys[0][3]
+	if start < 0 {
+		return refuse("does not have its whole list in brackets on the line with 'targets:'")
+	}
+	c.write(targetsFile, text[:start]+c.targetsList()+text[end:])
 	return nil
 }
