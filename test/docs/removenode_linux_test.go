@@ -24,16 +24,16 @@ func TestPrintedStepsRetireTheActiveNodeAndNoCallFails(t *testing.T) {
 		nodes int
 		// prepare runs before the removal. It may be nil.
 		prepare func(*reader)
-		// isDown stops the node beforehand, so the reader skips that step.
+		// isReplaced adds a node before the removal.
+		isReplaced bool
+		// isDown stops the node first of all, so the reader leaves out the commands for it.
 		isDown bool
 		// want is in the status afterwards.
 		want string
 	}{
-		"replaced in a quorum": {
-			mode: "quorum", nodes: 3, want: "3 of 3 voters",
-			prepare: func(r *reader) { r.setUp("add-node", ports.FreeWithOffset(r.t, pageOffset)) },
-		},
-		"down in a quorum":           {mode: "quorum", nodes: 4, isDown: true, want: "3 of 3 voters"},
+		"replaced in a quorum":       {mode: "quorum", nodes: 3, isReplaced: true, want: "3 of 3 voters"},
+		"down in a quorum":           {mode: "quorum", nodes: 3, isReplaced: true, isDown: true, want: "3 of 3 voters"},
+		"down in a pair":             {mode: "sync", nodes: 2, isReplaced: true, isDown: true, want: "replication sync$"},
 		"quorum that becomes a pair": {mode: "quorum", nodes: 3, prepare: writeSync, want: "replication sync$"},
 		"down in such a quorum":      {mode: "quorum", nodes: 3, prepare: writeSync, isDown: true, want: "replication sync$"},
 		"async pair":                 {mode: "async", nodes: 2, want: "single node"},
@@ -52,15 +52,23 @@ func TestPrintedStepsRetireTheActiveNodeAndNoCallFails(t *testing.T) {
 
 			awaitCalls, stop := r.startCallers(addrs)
 			defer stop()
+			follow := func(command string) {
+				steps := r.run(command)
+				if c.isDown {
+					steps = regexp.MustCompile(`.* caddy .*`+folderOf(addrs[0])+`/.*`).ReplaceAllString(steps, "")
+				}
+				r.takeSteps(steps, awaitCalls)
+			}
+			if c.isDown {
+				r.run(`caddy stop --config "$DIR"/` + folderOf(addrs[0]) + "/Caddyfile")
+			}
+			if c.isReplaced {
+				follow(`caddylock add-node --dir "$DIR" ` + ports.FreeWithOffset(t, pageOffset))
+			}
 			if c.prepare != nil {
 				c.prepare(r)
 			}
-			steps := r.run(`caddylock remove-node --dir "$DIR" ` + addrs[0])
-			if c.isDown {
-				r.run(stopCommand.FindString(steps))
-				steps = stopCommand.ReplaceAllString(steps, "")
-			}
-			r.takeSteps(steps, awaitCalls)
+			follow(`caddylock remove-node --dir "$DIR" ` + addrs[0])
 
 			r.repeat(as("default", "caddylock status --check | grep '"+c.want+"'"))
 			r.run(as("default", "caddylock keep held "+token))
@@ -70,21 +78,69 @@ func TestPrintedStepsRetireTheActiveNodeAndNoCallFails(t *testing.T) {
 	}
 }
 
+func TestFirstPrintedStepFailsAfterASkippedDeployAndItsRemedyKeepsTheLocks(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		nodes int
+		// isStarted starts the new node after the removal, so that it has never been the old one's peer.
+		isStarted bool
+	}{
+		"single node":                     {nodes: 1},
+		"single node and an empty second": {nodes: 1, isStarted: true},
+		"quorum":                          {nodes: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newTrial(t)
+			var addrs []string
+			for range c.nodes {
+				addrs = append(addrs, ports.FreeWithOffset(t, pageOffset))
+			}
+			r.setUp("init", strings.Join(addrs, " "))
+			token := r.run(as("default", "caddylock acquire held --lease 10m --wait 1m"))
+
+			added := ports.FreeWithOffset(t, pageOffset)
+			skipped := r.run(`caddylock add-node --dir "$DIR" ` + added)
+			remove := `caddylock remove-node --dir "$DIR" ` + addrs[0]
+			first := stepStart.Split(r.run(remove), -1)[1]
+			if c.isStarted {
+				r.run(startCommand.FindString(skipped))
+				r.repeat(as("default", "caddylock status --check"))
+			}
+			if r.checkStatus(first, stepCommand.FindStringSubmatch(first)[1]) == nil {
+				t.Fatalf("the first step passes:\n%s", first)
+			}
+
+			r.run(remedyCommand.FindStringSubmatch(first)[1])
+			for _, addr := range slices.Concat(addrs[1:], []string{added, addrs[0]}) { // This is the order of deploy.
+				r.run(`export XDG_DATA_HOME="$DIR"/` + folderOf(addr) + `; cd "$XDG_DATA_HOME"; caddy reload || caddy start`)
+			}
+			r.takeSteps(r.run(remove), func() {})
+			r.run(as("default", "caddylock keep held --unavailable-after 1m "+token))
+		})
+	}
+}
+
+// folderOf returns the folder of a node on a loopback address.
+func folderOf(addr string) string { return "nodes/" + strings.Replace(addr, ":", "_", 1) }
+
 var (
-	stepStart    = regexp.MustCompile(`(?m)^\d\. `)
-	stepCommand  = regexp.MustCompile(`(?m)^     (.*)`)
-	stopCommand  = regexp.MustCompile(`.* caddy stop .*`)
-	votersToShow = regexp.MustCompile(`\d+ of \d+ voters`)
-	healthyRow   = regexp.MustCompile(`(?m)^\S+ +(active|standby .*\bin sync)`)
+	stepStart     = regexp.MustCompile(`(?m)^\d\. `)
+	stepCommand   = regexp.MustCompile(`(?m)^     (.*)`)
+	startCommand  = regexp.MustCompile(`.* caddy start .*`)
+	remedyCommand = regexp.MustCompile(`'(caddylock .*)'`)
+	nodesToList   = regexp.MustCompile(`table of nodes lists (\S+) beside (.*)\.`)
+	votersToShow  = regexp.MustCompile(`\d+ of \d+ voters`)
+	healthyRow    = regexp.MustCompile(`(?m)^\S+ +(active|standby .*\bin sync)`)
 )
 
-// takeSteps runs the commands in the steps that remove-node has printed, and calls between before each.
+// takeSteps runs the commands in the steps that add-node or remove-node has printed, and calls between before each.
 func (r *reader) takeSteps(printed string, between func()) {
 	r.t.Helper()
 	for _, step := range stepStart.Split(printed, -1)[1:] {
 		for _, command := range stepCommand.FindAllStringSubmatch(step, -1) {
 			between()
-			if strings.HasPrefix(step, "Repeat") {
+			if strings.HasPrefix(step, "Repeat") || strings.HasPrefix(step, "Check") {
 				poll.UntilNil(r.t, func() error { return r.checkStatus(step, command[1]) })
 			} else {
 				r.run(command[1])
@@ -95,8 +151,13 @@ func (r *reader) takeSteps(printed string, between func()) {
 
 // checkStatus returns nil if the command shows what the step waits for.
 func (r *reader) checkStatus(step, command string) error {
-	status := r.run("unset LOCK_ADDR CADDY_ADMIN; " + command)
-	if voters := votersToShow.FindString(step); voters != "" {
+	status := r.run("unset LOCK_ADDR CADDY_ADMIN; " + command + " || true")
+	if named := nodesToList.FindStringSubmatch(step); named != nil {
+		lacksRow := func(addr string) bool { return !regexp.MustCompile(`(?m)^` + addr + `  `).MatchString(status) }
+		if !slices.ContainsFunc(append(strings.Split(named[2], " and "), named[1]), lacksRow) {
+			return nil
+		}
+	} else if voters := votersToShow.FindString(step); voters != "" {
 		if strings.Contains(status, voters) && !strings.Contains(status, "voters-differ") {
 			return nil
 		}

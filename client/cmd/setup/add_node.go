@@ -48,7 +48,13 @@ func prepareNodes(f *folder, args []string, validity time.Duration) (string, err
 	if err := checkNodes(c.nodes); err != nil {
 		return "", err
 	}
+	start := "Install caddylock on the new nodes, and start them"
 	for _, n := range added {
+		if c.inPlace && c.has(n.file(identityFile)) {
+			// remove-node has left this folder, and the node may still run from it.
+			start = "Start the added nodes. For one that still runs, write reload in place of start"
+			continue
+		}
 		if err := c.copyFirstNode(n, ca); err != nil {
 			return "", err
 		}
@@ -63,13 +69,17 @@ func prepareNodes(f *folder, args []string, validity time.Duration) (string, err
 		return "", err
 	}
 
+	tell := "Tell the running nodes"
+	if len(old) > 1 {
+		tell += ". Leave out a node that is gone for good"
+	}
 	return fmt.Sprintf(`Added %s. %s
 
 Next steps, in this order:
-1. Tell the running nodes:
-%s2. Install caddylock on the new nodes, and start them:
+1. %s:
+%s2. %s:
 %s3. Give the teams their new client.env, and Prometheus the new %s.
-`, join(added, node.address, " and "), c.sizeText(), c.applyCommands("reload", old), c.applyCommands("start", added), c.path(targetsFile)), nil
+`, join(added, node.address, " and "), c.sizeText(), tell, c.applyCommands("reload", old), start, c.applyCommands("start", added), c.path(targetsFile)), nil
 }
 
 // copyFirstNode gives a new node the files that all nodes share, with the operator's edits.

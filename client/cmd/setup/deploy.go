@@ -109,7 +109,7 @@ func (c *cluster) checkDeployable(nodes []node) error {
 // load harm no node, because install.sh puts the previous ones back.
 func (c *cluster) deploy(ctx context.Context, sys *cli.System, nodes []node) error {
 	var failures []string
-	code := cli.ExitUnavailable
+	code, advice := cli.ExitUnavailable, "correct that, and deploy again"
 	for _, n := range nodes {
 		err := c.deployTo(ctx, sys, n)
 		if ctx.Err() != nil {
@@ -120,14 +120,16 @@ func (c *cluster) deploy(ctx context.Context, sys *cli.System, nodes []node) err
 		}
 
 		failures = append(failures, fmt.Sprintf("%s (%v)", n.host, err))
-		if !errors.Is(err, errUnreachable) {
+		if errors.Is(err, errUnreachable) {
+			advice = "correct that and deploy again, or name the nodes and leave out one that is gone for good"
+		} else {
 			code = cli.ExitOther
 		}
 	}
 
 	done := fmt.Sprintf("%d of %s", len(nodes)-len(failures), cli.Count(len(nodes), "node", "nodes"))
 	if len(failures) > 0 {
-		return cli.ExitErrorf(code, "deployed to %s; the old configuration and access rules stay on %s; correct that, and deploy again", done, strings.Join(failures, " and "))
+		return cli.ExitErrorf(code, "deployed to %s; the old configuration and access rules stay on %s; %s", done, strings.Join(failures, " and "), advice)
 	}
 	return sys.Print("Deployed to " + done + ".\n")
 }

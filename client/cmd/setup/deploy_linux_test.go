@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -46,6 +47,17 @@ func TestDeployPassesNodesThatFailAndNamesThem(t *testing.T) {
 	if left, _ := filepath.Glob(machines + "/*/*"); left != nil {
 		t.Errorf("the secrets remain in %s", left)
 	}
+}
+
+func TestFirstStepOfAddNodeSucceedsWithoutTheDeadMachine(t *testing.T) {
+	fakeMachines(t, "b")
+	d := newDesk(t, "init a b")
+	d.write("nodes/b/install.sh", "true")
+	printed := d.run("add-node c", cli.ExitOK, "1. Tell the running nodes. Leave out a node that is gone for good:")
+	step := "deploy" + regexp.MustCompile(`caddylock deploy --dir ".*"(.*)`).FindStringSubmatch(printed)[1]
+
+	d.run(step, cli.ExitUnavailable, "stay on a ", "leave out one that is gone for good")
+	d.run(strings.Replace(step, " a", "", 1), cli.ExitOK, "1 of 1 node")
 }
 
 func TestDeployDoesNotOpenAnEarlierSiteToEveryLogin(t *testing.T) {

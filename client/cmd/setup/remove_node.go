@@ -18,7 +18,7 @@ It contacts no machine. Take the steps that it prints in their order, which depe
 on the mode. Clients then keep their locks, even if the node is the active one.
 
 The mode stays as it is, so a quorum must keep three nodes. To replace a machine, add
-the new one first. The rest of a pair becomes a single node.`
+the new one and deploy first. The rest of a pair becomes a single node.`
 
 func newRemoveNode(sys *cli.System) *cobra.Command {
 	return newCommand(sys, "remove-node NODE [flags]", "Removes a node from a cluster's files", removeNodeHelp,
@@ -71,11 +71,11 @@ func (c *cluster) checkRemovable(n node) error {
 	case !slices.Contains(c.nodes, n):
 		return cli.UsageErrorf("the cluster has no node %s; choose from %s", n.address(), join(c.nodes, node.address, ", "))
 	case len(c.nodes) == 1:
-		return cli.UsageErrorf("%s is the last node; to replace it, first run 'caddylock add-node'", n.address())
+		return cli.UsageErrorf("%s is the last node; to replace it, first run 'caddylock add-node' and deploy", n.address())
 	case modeEffects[mode] == "":
 		return fmt.Errorf("the steps depend on the mode, but replication is %q in %s; write quorum, sync or async there", mode, settingsFile)
 	case mode == "quorum" && len(c.nodes) <= minQuorum:
-		return cli.UsageErrorf("the rest of the quorum would survive no failure, so its nodes would reject the files; first run 'caddylock add-node', "+
+		return cli.UsageErrorf("the rest of the quorum would survive no failure, so its nodes would reject the files; first run 'caddylock add-node' and deploy, "+
 			"or write 'replication sync' in %s, with which a network partition can give a key two holders", settingsFile)
 	}
 	return nil
@@ -140,9 +140,13 @@ func withoutClusterOptions(text string) string {
 // A quorum counts the node as a voter until the others have dropped it, so it stops last. In the other
 // modes a node that its peers no longer list can become active by itself, so it stops first.
 func (c *cluster) removalSteps(gone node) string {
-	inform := fmt.Sprintf("Give the teams their new client.env, and Prometheus the new %s.\n"+
-		"   Only a program that lists none of the remaining nodes must restart with it now.\n", c.path(targetsFile))
 	status := "     caddylock status --envfile " + c.word(operatorEnvFile) + "\n"
+	check := c.membershipStep(gone, status)
+	inform := fmt.Sprintf("Give the teams their new client.env, and Prometheus the new %s.\n"+
+		"   A program that lists none of the remaining nodes must restart with it now.\n", c.path(targetsFile))
+	if len(c.nodes) > 1 {
+		inform += "   A program that lists only one of them has no failover until it restarts.\n"
+	}
 	apply := "Tell the remaining nodes:\n" + c.applyCommands("reload", c.nodes)
 
 	stop := "Stop " + gone.address() + " for good. If you cannot reach it, make sure that it stays down:\n     "
@@ -156,10 +160,10 @@ func (c *cluster) removalSteps(gone node) string {
 			"   cluster's secret, and its data in /var/lib/caddylock/caddy/lock.\n"
 	}
 
-	steps := []string{inform, "Repeat this until it shows each remaining node as in sync or active:\n" + status, stop, apply, clean}
+	steps := []string{check, inform, "Repeat this until it shows each remaining node as in sync or active:\n" + status, stop, apply, clean}
 	if c.mode() == "quorum" {
 		wait := fmt.Sprintf("Repeat this until it shows \"%d of %[1]d voters\", without the problem voters-differ:\n", len(c.nodes))
-		steps = []string{inform, apply, wait + status, stop, clean}
+		steps = []string{check, inform, apply, wait + status, stop, clean}
 	}
 
 	var text strings.Builder
@@ -167,4 +171,18 @@ func (c *cluster) removalSteps(gone node) string {
 		fmt.Fprintf(&text, "%d. %s", i+1, step)
 	}
 	return text.String()
+}
+
+// membershipStep says how to check that the remaining nodes run in one cluster with the removed one.
+// A node that has never joined it starts empty and looks healthy, so it would grant held keys again.
+func (c *cluster) membershipStep(gone node, status string) string {
+	deploy := "deploy"
+	if c.inPlace {
+		deploy = "reload the nodes that run, start the others"
+	}
+	return fmt.Sprintf(`Check that the table of nodes lists %s beside %s.
+   The old node may be unreachable, but only if it is down:
+%s   If not, a deploy may have been skipped, and the next steps could lose locks. Then run
+   'caddylock add-node --dir %s %[1]s', %[5]s, and remove it again.
+`, gone.address(), join(c.nodes, node.address, " and "), status, quote(c.dir), deploy)
 }

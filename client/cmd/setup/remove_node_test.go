@@ -42,15 +42,25 @@ func TestRemovedNodeIsNamedInNoFile(t *testing.T) {
 func TestQuorumStopsTheRemovedNodeLastAndOtherModesFirst(t *testing.T) {
 	t.Parallel()
 	const deploy, status, stop = "caddylock deploy", "caddylock status", "ssh -t b sudo systemctl disable --now caddylock\n"
+	const check, inform = "1. Check that the table of nodes lists b:7301 beside a:7301 and c:7301 and d:7301.", "2. Give the teams"
 	for setting, steps := range map[string][]string{
-		"replication quorum":             {deploy, "3 of 3 voters", status, stop},
-		`replication "quorum" # for now`: {deploy, status, stop},
-		"replication sync":               {status, stop, deploy},
-		"# replication quorum":           {"mode async", status, stop, deploy},
+		"replication quorum":             {check, status, inform, deploy, "3 of 3 voters", status, stop},
+		`replication "quorum" # for now`: {inform, deploy, status, stop},
+		"replication sync":               {check, status, inform, status, stop, deploy},
+		"# replication quorum":           {"mode async", check, status, inform, status, stop, deploy},
 	} {
 		d := newDesk(t, "init a b c d")
 		d.edit("replication quorum", setting)
 		wantInOrder(t, d.run("remove-node b", cli.ExitOK), steps...)
+	}
+}
+
+func TestProgramsOfAReplacedPairAreToldThatTheyHaveNoFailover(t *testing.T) {
+	t.Parallel()
+	d := newDesk(t, "init a b", "add-node c")
+	d.run("remove-node a", cli.ExitOK, "lists only one of them has no failover until it restarts")
+	if printed := d.run("remove-node b", cli.ExitOK); strings.Contains(printed, "failover") {
+		t.Errorf("a restart gives no failover with a single node, but got\n%s", printed)
 	}
 }
 
@@ -62,14 +72,14 @@ func TestRemovalThatLeavesNoWorkingClusterIsRefused(t *testing.T) {
 		"remove-node a,b":   "expected one node",
 		"remove-node ../ca": "/ca",
 		"remove-node c":     "no node c:7301; choose from a:7301, b:7301, c:7400",
-		"remove-node a":     "would survive no failure",
+		"remove-node a":     "would survive no failure, so its nodes would reject the files; first run 'caddylock add-node' and deploy",
 	} {
 		d.run(line, cli.ExitUsage, want)
 	}
 	d.edit("replication quorum", "replication {$MODE}")
 	d.run("remove-node a", cli.ExitOther, `replication is "{$MODE}"`)
 
-	newDesk(t, "init a").run("remove-node a", cli.ExitUsage, "the last node")
+	newDesk(t, "init a").run("remove-node a", cli.ExitUsage, "the last node", "'caddylock add-node' and deploy")
 }
 
 func TestRestOfAPairGetsTheFilesOfASingleNode(t *testing.T) {
@@ -125,4 +135,10 @@ func TestNodeThatRunsInPlaceKeepsItsFolderWithTheNewSettings(t *testing.T) {
 	d.certificate("a", "a")
 	wantParts(t, d.files()["nodes/a/"+settingsFile], "# The only node is b:7301")
 	d.run("add-team x", cli.ExitOK)
+
+	key := d.files()["nodes/a/"+keyFile]
+	d.run("add-node a", cli.ExitOK, "For one that still runs, write reload")
+	if d.files()["nodes/a/"+keyFile] != key {
+		t.Error("the node that came back has another key")
+	}
 }
