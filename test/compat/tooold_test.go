@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,24 +16,25 @@ import (
 // tooOld is the last release whose nodes the current ones refuse.
 var tooOld = since("0.3")[0]
 
-// An operator upgrades one standby, and then the active node fails. The remedy in the status must keep the lock.
+// An operator upgrades one standby, and then the active node fails. The remedy in the status must keep the lock,
+// also if the standby runs on meanwhile.
 func TestRollingNodeNeverTakesOverFromATooOldRelease(t *testing.T) {
 	t.Parallel()
 	t.Run("crash", func(t *testing.T) {
 		t.Parallel()
 		eachMode(t, func(t *testing.T, mode string) {
-			failTooOldNode(t, mode, (*clustertest.Node).Kill, (*clustertest.Node).Start)
+			failTooOldNode(t, mode, (*clustertest.Node).Kill, (*clustertest.Node).Start, true)
 		})
 	})
 	t.Run("freeze", func(t *testing.T) {
 		t.Parallel()
 		freeze := func(n *clustertest.Node) { n.Signal(syscall.SIGSTOP) }
 		thaw := func(n *clustertest.Node) { n.Signal(syscall.SIGCONT) }
-		eachMode(t, func(t *testing.T, mode string) { failTooOldNode(t, mode, freeze, thaw) })
+		eachMode(t, func(t *testing.T, mode string) { failTooOldNode(t, mode, freeze, thaw, false) })
 	})
 }
 
-func failTooOldNode(t *testing.T, mode string, fail, revive func(*clustertest.Node)) {
+func failTooOldNode(t *testing.T, mode string, fail, revive func(*clustertest.Node), restartsCurrent bool) {
 	program := tooOld.program(t)
 	config := clustertest.Config{Size: 2, Binaries: []string{program, program, program}, Options: "failback_delay 1h\nreplication " + mode}
 	if mode == "quorum" {
@@ -63,12 +65,20 @@ func failTooOldNode(t *testing.T, mode string, fail, revive func(*clustertest.No
 	}
 
 	revive(old)
-	wantHeld(t, cluster.Active(), held)
-	for _, node := range cluster.Nodes {
+	poll.Until(t, "an old node is active again", func() bool { return len(cluster.ActiveNodes()) == 1 })
+	wantHeld(t, cluster.ActiveNodes()[0], held)
+
+	stopped := cluster.Nodes
+	if !restartsCurrent {
+		stopped = slices.Delete(slices.Clone(stopped), 1, 2)
+	}
+	for _, node := range stopped {
 		node.Stop()
 		node.Binary = ""
 	}
-	startAll(cluster)
+	for _, node := range stopped {
+		node.Start()
+	}
 	cluster.AwaitInSync()
 	wantHeld(t, cluster.Active(), held)
 }
