@@ -107,13 +107,23 @@ func (r *router) noteGeneration(addr string, generation uint64) (stale []*conn) 
 		r.client.count.moves.Add(1)
 		r.logLater(slog.LevelInfo, "the active lock server changed", "addr", addr, "generation", generation)
 	}
-	r.generation, r.reportedActive = generation, addr
+	r.generation, r.generationSince, r.reportedActive = generation, r.client.now(), addr
 	for cn := range r.open {
-		if cn.link.addr != addr && cn.hasPending() {
+		switch {
+		case cn.link.addr != addr && cn.hasPending():
 			stale = append(stale, cn)
+		case cn.active && cn.generation < generation:
+			cn.ping(r.generationSince) // See isStillActive.
 		}
 	}
 	return stale
+}
+
+// isStillActive reports whether the server behind cn counts as active. One of an older generation must have
+// answered since the newest appeared, because the idle connection to a dead machine stays open for seconds.
+// noteGeneration pings it at that moment, so that a live one counts after one round trip. r.mu must be held.
+func (r *router) isStillActive(cn *conn) bool {
+	return cn.active && (cn.generation >= r.generation || cn.lastRead.Load() >= r.generationSince)
 }
 
 // confirmActive records that the node behind cn has reported itself active. It returns stale connections

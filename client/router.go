@@ -30,6 +30,8 @@ type router struct {
 	// generation is the newest known generation, and generationAt is when it was last seen.
 	generation   uint64
 	generationAt time.Time
+	// generationSince is when the client learned of that generation, by its own clock.
+	generationSince int64
 	// seenGeneration is the newest generation in which a node has called itself active.
 	// While generation is newer than that, reportedActive is the address reported for it.
 	seenGeneration uint64

@@ -8,7 +8,8 @@ type Stats struct {
 	Connections, Held int
 	// Active is the number of connected servers that report being active. More than one means a
 	// partition, or servers that do not list each other as peers. Each of them then grants every
-	// key. This client uses only one, but other clients may use another.
+	// key. This client uses only one, but other clients may use another. A server that has
+	// been silent since another took over does not count.
 	Active int
 	// Acquired and TimedOut count acquires. Released and Lost count locks. Released includes
 	// releases by token.
@@ -58,7 +59,7 @@ func (r *router) count() (connections, active int) {
 	for _, l := range r.links() {
 		if l.conn != nil {
 			connections++
-			if l.conn.active {
+			if r.isStillActive(l.conn) {
 				generations[l.conn.generation] = true
 			}
 		}

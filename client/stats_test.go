@@ -47,3 +47,33 @@ func TestStatsCountActiveServers(t *testing.T) {
 		checkEqual(t, "active servers after the split", c.Stats().Active, 2)
 	})
 }
+
+// The client's idle connection to the old node stays open until its next ping has timed out.
+func TestStatsCountNoSilentServerAfterAFailover(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB})
+		fx.release(fx.acquire(c, "k"))
+		time.Sleep(time.Second)
+		fx.blackhole(nodeA)
+		fx.activate(nodeB)
+		time.Sleep(time.Second)
+		if got := c.Stats(); got.Connections != 2 || got.Active != 1 {
+			t.Errorf("got %+v, want 2 connections and 1 active server", got)
+		}
+	})
+}
+
+// A job that has lost its lock to the second server ends long before the next regular ping.
+func TestStatsCountAnIdleOlderServerAsSoonAsANewerOneAppears(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA, nodeB}, func(t *testing.T, fx *fixture) {
+		c := fx.client([]string{nodeA, nodeB}, client.WithPing(time.Hour, time.Hour))
+		fx.release(fx.acquire(c, "k"))
+		time.Sleep(time.Second)
+		fx.splitOff(nodeB, fx.generation+10)
+		fx.reset(nodeB)
+		time.Sleep(time.Second)
+		checkEqual(t, "active servers", c.Stats().Active, 2)
+	})
+}
