@@ -84,6 +84,7 @@ func NewFromEnv(opts ...Option) (*Client, error) {
 
 	o := defaultOptions()
 	o.fromEnv = true
+	o.tokenWithheld = os.Getenv(settings.WithheldVariable) != ""
 	addrs, fromEnv, err := readSettings(o.source())
 	if err != nil {
 		return nil, fmt.Errorf("lock client: %w", err)

@@ -140,6 +140,15 @@ func (c credentials) equal(other credentials) bool {
 // token or certificate.
 func rejectsCredentials(code Code) bool { return code == CodeDenied || code == CodeRevoked }
 
+// withheldAdvice returns the remedy for a denial if the client lacks the token of the enclosing "run", or "".
+func (o *options) withheldAdvice() string {
+	if !o.tokenWithheld || o.accessToken != nil {
+		return ""
+	}
+	return "; the enclosing 'caddylock run' withheld its access token: use --pass-secrets there, " +
+		"or set LOCK_ACCESS_TOKEN_FILE in place of its --access-token-file"
+}
+
 // refusesClient reports whether err is a server's refusal of the credentials in a hello.
 func refusesClient(err error) bool {
 	refused, ok := errors.AsType[*RefusedError](err)

@@ -145,7 +145,7 @@ func (e *RefusedError) Error() string {
 	}
 	if e.Code == wire.CodeDenied && e.detail == "" && (e.Op == wire.OpRelease || e.Op == wire.OpKeep) {
 		return "refused by the lock server: its access rules do not allow it; " +
-			`another client's lock requires the "release" right (denied)`
+			`another client's lock requires the "release" right (denied)` + e.advice
 	}
 	if text := e.explanation(); text != "" {
 		return fmt.Sprintf("refused by the lock server: %s (%s)%s", text, string(e.Code), e.advice)

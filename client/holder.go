@@ -201,6 +201,9 @@ func (a *acquisition) refusedError(ctx context.Context, cn *conn, code wire.Code
 				err.advice = "; the access token may have expired or been removed" + checkPrefix
 			}
 		}
+		if err.detail != removedByOperator {
+			err.advice += a.client.opts.withheldAdvice()
+		}
 	}
 	if code == wire.CodeBadLease && a.opts.firstLease() > a.opts.lease {
 		err.detail = atLeastTooLong

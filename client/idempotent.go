@@ -290,6 +290,8 @@ func (ic *idempotentCall) refusal(res *result) error {
 	refused := &RefusedError{Op: ic.op, Key: ic.key, Code: res.code}
 	if res.code == wire.CodeDenied && ic.owner != nil {
 		refused.detail = ownLockDenied
+	} else if res.code == wire.CodeDenied {
+		refused.advice = ic.client.opts.withheldAdvice()
 	}
 	return refused
 }

@@ -40,6 +40,7 @@ type options struct {
 	dial             lookupDialFunc
 	harness          harness.Harness
 	fromEnv          bool // the addresses are from LOCK_ADDR
+	tokenWithheld    bool // the enclosing "caddylock run" has kept its access token out of the environment
 	customDialer     bool // dial was set by WithDialer
 	log              *slog.Logger
 	pingInterval     time.Duration

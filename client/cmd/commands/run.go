@@ -196,6 +196,9 @@ func (r *run) newCommand(locks *client.Client, lock *client.MultiLock, keys []st
 	if !r.passSecrets {
 		environ = withoutSecrets(environ)
 	}
+	if r.connection.hasTokenFromFlag() {
+		environ = append(slices.Clip(environ), tokenWithheld)
+	}
 	environ = append(slices.DeleteFunc(slices.Clone(environ), sets(wire.ParentsVariable)), locks.ChildEnv())
 	environ = withEnclosing(environ, r.sys.Getenv(enclosingVariable), lock.Locks(), r.flags.maxHolders(), r.connection.checksum)
 

@@ -12,8 +12,8 @@ import (
 
 const (
 	accessTokenVariable = settings.AccessTokenVariable
-	// withheldVariable tells a nested caddylock that the wrapper removed the access token.
-	withheldVariable = "LOCK_WITHHELD"
+	// tokenWithheld tells a nested caddylock or library that it did not get the wrapper's access token.
+	tokenWithheld = settings.WithheldVariable + "=" + accessTokenVariable
 )
 
 // isSecret reports whether name is LOCK_ACCESS_TOKEN, LOCK_SECRET, or a prefixed form such as
@@ -35,9 +35,14 @@ func withoutSecrets(environ []string) []string {
 		withheld = withheld || name == accessTokenVariable
 	}
 	if withheld {
-		list = append(list, withheldVariable+"="+accessTokenVariable)
+		list = append(list, tokenWithheld)
 	}
 	return list
+}
+
+// hasTokenFromFlag reports whether the user has passed --access-token-file, which no child inherits.
+func (c *connection) hasTokenFromFlag() bool {
+	return c.flags != nil && c.flags.Changed("access-token-file")
 }
 
 // explainDenied adds the likely remedy to a denial. The server's reply does not name the rule.
@@ -48,11 +53,11 @@ func (c *connection) explainDenied(err error) error {
 	if c.source().AccessTokenFile() != "" || c.sys.Getenv(accessTokenVariable) != "" {
 		return mentionPrefix(err)
 	}
-	if c.sys.Getenv(withheldVariable) == "" {
+	if c.sys.Getenv(settings.WithheldVariable) == "" {
 		return err
 	}
-	return fmt.Errorf("%w; the enclosing '%s run' removed %s: use --pass-secrets there, or --envfile or --access-token-file here",
-		err, c.sys.Name, accessTokenVariable)
+	return fmt.Errorf("%w; the enclosing '%s run' withheld its access token: use --pass-secrets there, or --envfile or --access-token-file here",
+		err, c.sys.Name)
 }
 
 // mentionPrefix adds a hint to a denial that a key outside the team's prefix would cause.

@@ -63,6 +63,21 @@ func TestProcessAccessTokenFileReachesNestedRun(t *testing.T) {
 	}
 }
 
+// The libraries give their advice if LOCK_WITHHELD is set.
+func TestProcessAccessTokenFromAFlagCountsAsWithheld(t *testing.T) {
+	s := newShell(t)
+	s.serveWithToken()
+	if err := os.WriteFile(s.Path("token"), []byte(testToken+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, flags := range []string{"", "--pass-secrets"} {
+		stdout, stderr, code := s.finish(s.inShell("sh", `$caddylock run k --access-token-file token `+flags+` -- printenv LOCK_WITHHELD`))
+		if code != 0 || stdout != "LOCK_ACCESS_TOKEN\n" {
+			t.Errorf("with %q: got exit code %d, stdout %q and stderr %q", flags, code, stdout, stderr)
+		}
+	}
+}
+
 func TestProcessWrongAccessTokenFailsWithoutWaiting(t *testing.T) {
 	s := newShell(t)
 	s.serveWithToken()

@@ -23,6 +23,8 @@ const (
 	AccessTokenVariable = "LOCK_ACCESS_TOKEN"
 	// AccessTokenFileVariable names a file with the access token.
 	AccessTokenFileVariable = "LOCK_ACCESS_TOKEN_FILE"
+	// WithheldVariable is set if the enclosing "run" has an access token that its command did not get.
+	WithheldVariable = "LOCK_WITHHELD"
 )
 
 // Source supplies the settings. A flag overrides its variable.

@@ -9,12 +9,12 @@ import { Repeatable, refusal } from "./core/repeatable.js";
 import type { Runtime } from "./core/runtime.js";
 import type { Session } from "./core/session.js";
 import { codeOf, formatTime, type Reply, type Request } from "./core/wire.js";
-import { ClientClosedError, LockRefusedError, LockTimeoutError } from "./errors.js";
+import { ClientClosedError, LockTimeoutError } from "./errors.js";
 import { checkCallback, settleResult } from "./input/callback.js";
 import { readEnvironment } from "./input/environment.js";
 import { isPool, parseMembers } from "./input/members.js";
 import { nameInId } from "./input/name.js";
-import { type OptionNames, parseSettings } from "./input/settings.js";
+import { parseSettings, type Source } from "./input/settings.js";
 import { acquireTerms, callSignal, requestTerms, type Terms, tryTerms } from "./input/terms.js";
 import { checkKey, positiveTime, sortedKeys, wireToken } from "./input/values.js";
 import { withJson } from "./json.js";
@@ -81,15 +81,15 @@ export class LockClient implements AsyncDisposable {
     addresses: string | readonly string[],
     options: ClientOptions,
     runtime?: Runtime,
-    names?: OptionNames,
+    source?: Source,
   );
   constructor(
     addresses: string | readonly string[],
     options: ClientOptions = {},
     runtime?: Runtime,
-    names?: OptionNames,
+    source?: Source,
   ) {
-    const settings = parseSettings(addresses, options, names);
+    const settings = parseSettings(addresses, options, source);
     this.name = nameInId(settings.id);
     const { tls, dialTimeout, onlyLoopback } = settings;
     this.#ownCore = new Core(settings, runtime ?? new NodeRuntime(tls, dialTimeout, onlyLoopback));
@@ -106,8 +106,8 @@ export class LockClient implements AsyncDisposable {
     // A test must not reach a real server, whatever variables it has loaded since.
     const fake = installedFake();
     if (fake) return fake(options);
-    const { addresses, options: merged, names } = readEnvironment(process.env, options);
-    const client = new LockClient(addresses, merged, undefined, names);
+    const { addresses, options: merged, source } = readEnvironment(process.env, options);
+    const client = new LockClient(addresses, merged, undefined, source);
     client.#optionsForFake = { ...options, name: merged.name };
     return client;
   }
@@ -226,7 +226,7 @@ export class LockClient implements AsyncDisposable {
   /** Returns the state of a key. It can change at any time, so use it only for monitoring. */
   async query(key: string, options?: CallOptions): Promise<KeyStatus> {
     const reply = await this.#ask("Q", key, "", options);
-    if (reply.kind !== "Q") throw new LockRefusedError(key, String(codeOf(reply)));
+    if (reply.kind !== "Q") throw this.#session.refused(key, String(codeOf(reply)));
     const { token, leaseLeft, waiters } = reply;
     return withJson({ token: BigInt(token) || null, leaseLeft, waiters });
   }
@@ -235,7 +235,7 @@ export class LockClient implements AsyncDisposable {
   async holder(key: string, options?: CallOptions): Promise<Holder | null> {
     const reply = await this.#ask("W", key, "", options);
     if (reply.kind === "W") return reply.holder;
-    throw new LockRefusedError(key, String(codeOf(reply)));
+    throw this.#session.refused(key, String(codeOf(reply)));
   }
 
   /**
@@ -252,7 +252,7 @@ export class LockClient implements AsyncDisposable {
     const args = `${digits} ${formatTime(positiveTime("lease", lease))}`;
     this.#session.warnIfSeconds("lease", lease);
     const reply = await this.#ask("K", key, args, options);
-    if (reply.kind === "E") throw refusal(key, digits, reply.code);
+    if (reply.kind === "E") throw refusal(this.#session, key, digits, reply.code);
   }
 
   /**

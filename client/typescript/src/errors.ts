@@ -1,4 +1,5 @@
 import { jsonFields } from "./json.js";
+import { REFUSALS } from "./refusals.js";
 import { describeHolder, messageOf, quote } from "./text.js";
 import type { Holder } from "./types.js";
 
@@ -105,19 +106,6 @@ export class LockReleasedError extends LockError {
     super(`the lock on ${quote(key)} was released or detached`);
   }
 }
-
-const REFUSALS = new Map([
-  ["bad-lease", "the lease exceeds the max_lease of the server or of this client's quota"],
-  ["bad-limit", "the limit of holders is not the one that the access rules fix for the key"],
-  ["bad-key", "the key is longer than the server's max_key_bytes"],
-  ["old-peer", "a node is too old for shared locks; upgrade caddylock on every node"],
-  ["too-many-keys", "the key limit of this client or of the server is reached"],
-  ["too-many-waiters", "the waiter limit of the key, of this client or of the server is reached"],
-  ["too-many-conns", "the connection limit of this client is reached"],
-  ["too-many-jobs", "the job limit of this client is reached; run 'caddylock unmonitor KEY'"],
-  ["denied", "its access rules do not allow it, or the access token has expired or was removed"],
-  ["cert-revoked", "the client certificate was revoked"],
-]);
 
 /** A limit or an access rule forbids the request. The server changed nothing. */
 export class LockRefusedError extends LockError {

@@ -64,6 +64,8 @@ class BaseClient:
         addresses, merged = from_environment(options)
         client = cls(addresses, **merged)
         client._follows_fakes = True
+        if os.environ.get("LOCK_WITHHELD"):
+            client._settings.token_withheld = not client._settings.has_access_token
         return client
 
     @property

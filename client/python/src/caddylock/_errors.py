@@ -129,15 +129,21 @@ ACQUIRE_DENIED = (
     "check the key's prefix: a team's keys usually begin with its name, as in TEAM/KEY"
 )
 
+TOKEN_WITHHELD = (
+    "; the enclosing 'caddylock run' withheld its access token: use --pass-secrets there, "
+    "or set LOCK_ACCESS_TOKEN_FILE in place of its --access-token-file"
+)
+
 NOT_HELD = {
     "not-held": "the lease ran out, or the lock was released",
     "taken": "another token holds the key",
 }
 
 
-def rejection(action: str, code: str, detail: str = "") -> LockError:
-    """Return the exception for an error code from the server."""
+def rejection(action: str, code: str, detail: str = "", *, withheld: bool = False) -> LockError:
+    """Return the exception for an error code. `withheld` is `Settings.token_withheld`."""
     if code in NOT_HELD:
         return NotHeld(f"{action}: {NOT_HELD[code]}", code)
     detail = detail or _REFUSALS.get(code, "no reason given")
-    return Refused(f"{action}: refused by the lock server: {detail} ({code})", code)
+    advice = TOKEN_WITHHELD if withheld and code == "denied" else ""
+    return Refused(f"{action}: refused by the lock server: {detail} ({code}){advice}", code)

@@ -70,6 +70,7 @@ class Settings:
         self.tls, self.server_name = _tls.load(options.get("tls"))
         self.access_token = _token_source(options)
         self.has_access_token = bool(self.access_token.current())
+        self.token_withheld = False  # It has no token, because "caddylock run" has kept that back.
         # A user who has neither turned TLS on nor off may have forgotten it.
         self.only_loopback = self.has_access_token and options.get("tls") is None
         self.unavailable_after = seconds(
@@ -100,7 +101,7 @@ class Settings:
         settings.addresses = [address]
         settings.tls = None
         settings.access_token = _token_source({})
-        settings.has_access_token = settings.only_loopback = False
+        settings.has_access_token = settings.only_loopback = settings.token_withheld = False
         return settings
 
     def new_id(self) -> str:

@@ -1,4 +1,4 @@
-import { LockRefusedError, LockUnavailableError } from "../errors.js";
+import { LockUnavailableError } from "../errors.js";
 import type { Terms } from "../input/terms.js";
 import type { Call, Connection } from "./connection.js";
 import type { LockTable } from "./lock.js";
@@ -119,7 +119,7 @@ export abstract class Acquisition<Granted> extends Operation {
       const reply = await connection.roundTrip(request, LOOKUP_TIMEOUT, this.signal);
       if (reply?.kind === "B" && reply.cause === "unknown-access-token") detail = UNKNOWN_TOKEN;
     }
-    return new LockRefusedError(key, "denied", detail);
+    return this.session.refused(key, "denied", detail);
   }
 
   /** Explains a refused lease if atLeast has lengthened it. */

@@ -1,6 +1,5 @@
 // Declaring the job of a lock, so that the server raises an alert if it fails or does not run.
 
-import { LockRefusedError } from "../errors.js";
 import type { Terms } from "../input/terms.js";
 import { messageOf, quote } from "../text.js";
 import type { HeldLock } from "./lock.js";
@@ -46,7 +45,7 @@ class Declaration extends Repeatable {
   async send(): Promise<void> {
     try {
       const reply = await this.run();
-      if (reply.kind === "E") throw new LockRefusedError(this.key, reply.code);
+      if (reply.kind === "E") throw this.session.refused(this.key, reply.code);
     } catch (error) {
       if (this.signal?.aborted || this.session.state !== "open") return;
       this.session.log("warn", `could not monitor ${quote(this.key)}: ${messageOf(error)}`);

@@ -72,7 +72,7 @@ export class Release extends Repeatable {
   #finish(reply: Reply, leaseEnd: number): void {
     // "Not held" is a success if an earlier attempt may have released the lock.
     if (reply.kind === "E" && !(isNotHeld(reply.code) && this.attempts > 1)) {
-      throw refusal(this.key, this.token, reply.code);
+      throw refusal(this.session, this.key, this.token, reply.code);
     }
     if (this.keepUntil === 0) this.session.replay.noteRelease(this.key, this.token, leaseEnd);
   }

@@ -1,4 +1,4 @@
-import { LockNotHeldError, LockRefusedError } from "../errors.js";
+import { LockNotHeldError } from "../errors.js";
 import type { Call, Connection } from "./connection.js";
 import { Operation } from "./operation.js";
 import { NO_REPLY } from "./router.js";
@@ -145,7 +145,7 @@ function isDone(call: Call): boolean {
 }
 
 /** Returns the error for a refused release or renewal. */
-export function refusal(key: string, token: string, code: string): Error {
+export function refusal(session: Session, key: string, token: string, code: string): Error {
   if (isNotHeld(code)) return new LockNotHeldError(key, BigInt(token), code);
-  return new LockRefusedError(key, code);
+  return session.refused(key, code);
 }

@@ -1,6 +1,8 @@
+import { LockRefusedError } from "../errors.js";
 import { secondsHint, type TimeOption } from "../input/seconds.js";
 import type { Settings } from "../input/settings.js";
 import { misreadHint } from "../input/values.js";
+import { REFUSALS, TOKEN_WITHHELD } from "../refusals.js";
 import type { Pool } from "./connection.js";
 import { Context } from "./context.js";
 import { Replay } from "./replay.js";
@@ -30,6 +32,12 @@ export class Session extends Context {
   constructor(settings: Settings, runtime: Runtime, pool: Pool) {
     super(settings, runtime);
     this.router = new Router(this, pool, (active) => this.replay.startIfNeeded(active));
+  }
+
+  /** Returns the error for a refused request. */
+  refused(key: string, code: string, detail = REFUSALS.get(code)): LockRefusedError {
+    const withheld = code === "denied" && this.settings.tokenWithheld;
+    return new LockRefusedError(key, code, withheld ? detail + TOKEN_WITHHELD : detail);
   }
 
   warnOnce(topic: string, message: string): void {

@@ -38,7 +38,7 @@ export function readEnvironment(env: Environment, overrides: ClientOptions) {
   }
   options.tls ??= isTlsOn(env) && readTls(env);
   if (!overrides.tls) Object.assign(names, TLS_VARIABLES);
-  return { addresses, options, names };
+  return { addresses, options, source: { names, tokenWithheld: Boolean(env.LOCK_WITHHELD) } };
 }
 
 function readAddresses(env: Environment): string[] {

@@ -23,6 +23,13 @@ export const CLIENT_OPTIONS = [
 /** The variables from which options came. Errors use these names. */
 export type OptionNames = Record<string, string>;
 
+/** What the environment says besides the options. */
+export interface Source {
+  readonly names?: OptionNames;
+  /** Whether the enclosing `caddylock run` has kept its access token back. */
+  readonly tokenWithheld?: boolean;
+}
+
 /** The checked arguments of a client. */
 export interface Settings {
   readonly addresses: readonly string[];
@@ -33,6 +40,8 @@ export interface Settings {
   readonly accessToken: (() => string) | undefined;
   /** Whether there is an access token, and the user has turned TLS neither on nor off. */
   readonly onlyLoopback: boolean;
+  /** Whether there is no access token, because `caddylock run` has kept it back. */
+  readonly tokenWithheld: boolean;
   readonly unavailableAfter: number;
   readonly dialTimeout: number;
   /** Whether the program chose these two times. A slow lookup extends only the defaults. */
@@ -46,23 +55,24 @@ export interface Settings {
   readonly hook: Hook | undefined;
 }
 
-export function parseSettings(list: unknown, options: unknown, names: OptionNames = {}): Settings {
+export function parseSettings(list: unknown, options: unknown, source: Source = {}): Settings {
   const parsed = parseAddresses(list);
   const given = checkOptions(options, CLIENT_OPTIONS);
   const log = logTo(parseLogger(given.logger));
   const visibleLog = given.logger === undefined ? logTo(console) : log;
   const origin: Origin = {
-    nameOf: (option) => names[option] ?? option,
+    nameOf: (option) => source.names?.[option] ?? option,
     warn: (message) => log("warn", message),
   };
   const addresses = distinct(parsed, origin);
+  const hasToken = (given.accessToken ?? given.accessTokenFile) !== undefined;
   const settings = {
     addresses,
     id: newClientId(parseName(given.name)),
     tls: parseTls(given.tls, addresses, origin),
     accessToken: parseAccessToken(given, origin),
-    onlyLoopback:
-      given.tls === undefined && (given.accessToken ?? given.accessTokenFile) !== undefined,
+    onlyLoopback: given.tls === undefined && hasToken,
+    tokenWithheld: source.tokenWithheld === true && !hasToken,
     unavailableAfter: timeLimit("unavailableAfter", given.unavailableAfter ?? DEFAULT_TIME),
     dialTimeout: positiveTime("dialTimeout", given.dialTimeout ?? DEFAULT_TIME),
     unavailableAfterSet: given.unavailableAfter !== undefined,

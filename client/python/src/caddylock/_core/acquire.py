@@ -248,7 +248,8 @@ class Acquire(Acquisition, Request):
         lookup = DenialLookup(self.core, connection, key)
 
         def fail() -> None:
-            self.fail(rejection(action, "denied", lookup.cause()))
+            withheld = self.core.settings.token_withheld
+            self.fail(rejection(action, "denied", lookup.cause(), withheld=withheld))
 
         if self.core.settings.has_access_token:
             self._after(lookup, fail)

@@ -76,7 +76,10 @@ class Request(Operation):
 
     def rejection(self, reply: wire.Reply, detail: str = "") -> LockError | None:
         """Return the error in a reply, if it has one."""
-        return rejection(self.action(), reply.code, detail) if reply.code else None
+        if not reply.code:
+            return None
+        withheld = self.core.settings.token_withheld
+        return rejection(self.action(), reply.code, detail, withheld=withheld)
 
     def begin(self) -> None:
         if self.prefer and not self.prefer.error:

@@ -41,6 +41,7 @@ final class Environment {
           "both LOCK_ACCESS_TOKEN and LOCK_ACCESS_TOKEN_FILE are set; set only one");
     }
     file.ifPresentOrElse(builder::accessTokenFile, () -> pass(TOKEN, builder::accessToken));
+    builder.tokenWithheld = !variables.getOrDefault("LOCK_WITHHELD", "").isEmpty();
   }
 
   private void applyTls(LockClientBuilder builder) {

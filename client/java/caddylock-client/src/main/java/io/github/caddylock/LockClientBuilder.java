@@ -28,6 +28,9 @@ import javax.net.ssl.SSLContext;
 public final class LockClientBuilder {
   private static final long DEFAULT_TIME = TimeUnit.SECONDS.toNanos(5);
 
+  /** Whether the enclosing {@code caddylock run} has kept its access token back. */
+  boolean tokenWithheld;
+
   private List<String> addresses = List.of(Addresses.DEFAULT);
   private String name = ClientId.programName(System.getProperty("sun.java.command", ""));
   private String accessToken = "";
@@ -263,7 +266,8 @@ public final class LockClientBuilder {
             hook,
             dialTimeoutSet,
             unavailableAfterSet,
-            !tls && !tlsChosen && !token.current().isEmpty());
+            !tls && !tlsChosen && !token.current().isEmpty(),
+            tokenWithheld && token.current().isEmpty());
     return Client.open(settings, tls ? loadTls(warn) : null, log, shortenLeasesAtExit);
   }
 

@@ -390,6 +390,7 @@ final class Connection implements Transport.Listener {
     }
     lastEcho = Math.max(lastEcho, call.sent());
     reply.notBefore = lastEcho;
+    reply.tokenWithheld = core.settings.tokenWithheld();
     reply.outdated = Refusals.rejectsCredentials(reply.code) && isOutdated();
     if (reply.outdated) {
       core.router.replaceOutdated(this);

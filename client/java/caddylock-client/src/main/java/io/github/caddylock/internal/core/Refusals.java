@@ -19,6 +19,10 @@ final class Refusals {
   private static final String CHECK_PREFIX =
       "check the key's prefix: a team's keys usually begin with its name, as in TEAM/KEY";
 
+  private static final String TOKEN_WITHHELD =
+      "; the enclosing 'caddylock run' withheld its access token: use --pass-secrets there, "
+          + "or set LOCK_ACCESS_TOKEN_FILE in place of its --access-token-file";
+
   private Refusals() {}
 
   /** Returns the failure in the reply to a release or renewal, or null. */
@@ -30,7 +34,8 @@ final class Refusals {
   }
 
   static LockRefusedException of(Reply reply) {
-    return of(reply, explain(reply));
+    String advice = reply.tokenWithheld && reply.code.equals("denied") ? TOKEN_WITHHELD : "";
+    return of(reply, explain(reply) + advice);
   }
 
   static LockRefusedException of(Reply reply, String reason) {

@@ -41,6 +41,9 @@ final class Reply {
   /** Whether it refuses credentials that have been renewed since. The connection sets it. */
   boolean outdated;
 
+  /** Whether the client lacks the token of the enclosing run. The connection sets it. */
+  boolean tokenWithheld;
+
   private final String line;
   private int position;
 

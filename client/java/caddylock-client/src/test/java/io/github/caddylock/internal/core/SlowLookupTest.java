@@ -80,6 +80,7 @@ class SlowLookupTest {
             null,
             dialTimeoutSet,
             unavailableAfterSet,
+            false,
             false);
     Core core = network.get(() -> new Core(network, settings));
     locks = new Client(network, core, "test", () -> {});
