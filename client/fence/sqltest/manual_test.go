@@ -75,17 +75,19 @@ func TestManualHasTheStatementsOfTheGuard(t *testing.T) {
 // test/fencing runs these programs against real databases.
 func TestManualHasTheCodeOfTheHolders(t *testing.T) {
 	t.Parallel()
-	expectCode(t, guide, map[string]string{"python": "ship.py", "java": "Holder.java"})
-	expectCode(t, "../../../docs/use/transactions.md", map[string]string{"python": "django_site.py", "java": "Counters.java"})
+	expectCode(t, guide, map[string][]string{"python": {"ship.py"}, "java": {"Holder.java"}})
+	expectCode(t, "../../../docs/use/transactions.md", map[string][]string{"python": {"django_site.py"}, "java": {"SpringSite.java", "Counters.java"}})
 }
 
-// expectCode checks that the file of each language contains the page's first block in that language.
-func expectCode(t *testing.T, page string, files map[string]string) {
+// expectCode checks that the files of each language contain the page's first blocks in that language, one each.
+func expectCode(t *testing.T, page string, files map[string][]string) {
 	t.Helper()
-	for language, file := range files {
-		path := "../../../test/fencing/holders/" + file
-		if !strings.Contains(words(readFile(t, path)), codeBlocks(t, page, language, 1)[0]) {
-			t.Errorf("%s does not contain the manual's block of %s", path, language)
+	for language, names := range files {
+		for i, block := range codeBlocks(t, page, language, len(names)) {
+			path := "../../../test/fencing/holders/" + names[i]
+			if !strings.Contains(words(readFile(t, path)), block) {
+				t.Errorf("%s does not contain the manual's block of %s", path, language)
+			}
 		}
 	}
 }
