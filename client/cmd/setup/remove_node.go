@@ -182,7 +182,8 @@ func (c *cluster) membershipStep(gone node, status string) string {
 	}
 	return fmt.Sprintf(`Check that the table of nodes lists %s beside %s.
    The old node may be unreachable, but only if it is down:
-%s   If not, a deploy may have been skipped, and the next steps could lose locks. Then run
-   'caddylock add-node --dir %s %[1]s', %[5]s, and remove it again.
+%s   If this check fails, a deploy may have been skipped, and the next steps could lose locks.
+   Then run 'caddylock add-node --dir %s %[1]s',
+   %[5]s, and remove the node again.
 `, gone.address(), join(c.nodes, node.address, " and "), status, quote(c.dir), deploy)
 }
