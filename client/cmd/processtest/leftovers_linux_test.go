@@ -20,10 +20,18 @@ func TestProcessRunThatTerminatesBackgroundWorkFailsAndNamesIt(t *testing.T) {
 	s.writeExecutable("job", `(sleep 60; echo copied) & echo $! >pid`)
 	for flags, code := range map[string]int{"--grace 100ms": cli.ExitOther, "--grace 1h --at-most 3s": cli.ExitTooLong} {
 		_, stderr := s.wantOf(code, s.inShell("sh", "$caddylock run k "+flags+" -- sh job"))
-		wantParts(t, stderr, strconv.Itoa(s.pid())+` "sh"`, "has failed", `"wait"`, "setsid")
-		if strings.Contains(stderr, "--stop-helpers") != (code == cli.ExitOther) {
-			t.Errorf("%s: got %q, want the flag to be named only where it would help", flags, stderr)
-		}
+		wantParts(t, stderr, strconv.Itoa(s.pid())+` "sh"`, "has failed", `"wait"`, "--stop-helpers", "setsid")
+	}
+}
+
+func TestProcessTimeLimitEndsWorkersDespiteStopHelpers(t *testing.T) {
+	s := newShell(t)
+	s.serve()
+	run := s.startRun("k", strings.Fields("--stop-helpers --grace 1h --at-most 2s"),
+		`echo begun; TORCHELASTIC_RUN_ID=7 setsid -f sleep 600`)
+	s.wantExit(run, cli.ExitTooLong)
+	if s.printed("k", "--stop-helpers") {
+		t.Errorf("got %q, want the flag to be named only where it would help", s.read("out-k"))
 	}
 }
 
@@ -45,22 +53,41 @@ func TestProcessHelpersAreTerminatedAndFailNoRun(t *testing.T) {
 	}
 }
 
-func TestProcessDeclaredHelperMayFinishInItsGrace(t *testing.T) {
+func TestProcessDeclaredHelperMayFinishInItsGraceAfterTheTimeLimit(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	s.want(0, "run", "k", "--stop-helpers", "--grace", "1h", "--", "sh", "-c",
-		`(while kill -0 $$ 2>/dev/null; do sleep 0.05; done; sleep 0.5; echo flushed >out) &`)
+	s.want(0, "run", "k", "--stop-helpers", "--grace", "1h", "--at-most", "3s", "--", "sh", "-c", `(sleep 4; echo flushed >out) &`)
 	wantParts(t, s.read("out"), "flushed")
 }
 
 // pg_ctl without a log file starts its server in this way, and so does Python's start_new_session.
-func TestProcessServiceWithTheJobsStreamsOutlivesAnOrdinaryFailure(t *testing.T) {
+func TestProcessDetachedProcessOutlivesAnOrdinaryFailureAndIsNamedIfItHasTheJobsStreams(t *testing.T) {
 	s := newShell(t)
 	s.serve()
-	run := s.startRun("k", nil, `setsid -f sh -c 'echo $$ >pid; exec sleep 60'; `+awaitSleep+`echo begun; exit 1`)
-	s.wantExit(run, 1)
-	if syscall.Kill(s.pid(), syscall.SIGKILL) != nil {
-		t.Error("the service was terminated")
+	for name, c := range map[string]struct {
+		redirection, end string
+		code, warnings   int
+	}{
+		"a failure":                   {"", "exit 1", 1, 1},
+		"a failed ssh":                {"", "exit 255", 255, 1},
+		"a broken pipe":               {"", "exit 141", 141, 1},
+		"a failure with leftovers":    {"", "tail -f /dev/null & exit 1", 1, 1},
+		"a success":                   {"", "exit 0", 0, 0},
+		"a success with leftovers":    {"", "tail -f /dev/null &", cli.ExitOther, 0},
+		"a service with its own file": {">log 2>&1", "exit 1", 1, 0},
+	} {
+		run := s.startRun("k", []string{"--grace", "100ms"},
+			`rm -f pid; setsid -f sh -c 'echo $$ >pid; exec sleep 600' `+c.redirection+"; "+awaitSleep+"echo begun; "+c.end)
+		pid := s.pid()
+		s.wantExit(run, c.code)
+
+		if syscall.Kill(pid, syscall.SIGKILL) != nil || !s.isFree("k") {
+			t.Errorf("%s: the process was terminated, or the key is held", name)
+		}
+		warning := "that it has detached (" + strconv.Itoa(pid) + ` "sleep")`
+		if printed := s.read("out-k"); strings.Count(printed, warning) != c.warnings {
+			t.Errorf("%s: got %q, want %d warnings", name, printed, c.warnings)
+		}
 	}
 }
 

@@ -166,14 +166,22 @@ func onlySleep(work []member) bool {
 	return len(work) > 0 && !slices.ContainsFunc(work, func(m member) bool { return m.name != "sleep" })
 }
 
+// Two exit codes above 128 are common in scripts that no signal has ended. The list must stay exact, because
+// Python's sys.exit(subprocess.call(…)) reports a killed launcher as 247.
+const (
+	exitOfBrokenPipe = 141 // as after "| head" under pipefail
+	exitOfFailedSSH  = 255
+)
+
 // stageAfter returns the stage that follows the command's exit. A code above 128 tells of a signal, which
 // has left a launcher no time to end its workers. In a pool any failure counts, because its members are
 // typically GPUs, and its jobs launchers.
 func stageAfter(code int, inPool bool) stage {
+	signalled := code > cli.ExitSignal && code != exitOfBrokenPipe && code != exitOfFailedSSH
 	switch {
 	case code == 0:
 		return succeeded
-	case code > cli.ExitSignal || inPool:
+	case signalled || inPool:
 		return crashed
 	}
 	return failed

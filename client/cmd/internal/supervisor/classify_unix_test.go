@@ -155,7 +155,11 @@ func TestOnlyASignalOrAFailureInAPoolCountsAsCrash(t *testing.T) {
 	for _, c := range []struct {
 		code          int
 		plain, inPool stage
-	}{{0, succeeded, succeeded}, {1, failed, crashed}, {128, failed, crashed}, {129, crashed, crashed}} {
+	}{
+		{0, succeeded, succeeded}, {1, failed, crashed}, {128, failed, crashed}, {129, crashed, crashed},
+		{140, crashed, crashed}, {141, failed, crashed}, {142, crashed, crashed},
+		{247, crashed, crashed}, {254, crashed, crashed}, {255, failed, crashed},
+	} {
 		if plain, inPool := stageAfter(c.code, false), stageAfter(c.code, true); plain != c.plain || inPool != c.inPool {
 			t.Errorf("code %d: got the stages %d and %d, want %d and %d", c.code, plain, inPool, c.plain, c.inPool)
 		}

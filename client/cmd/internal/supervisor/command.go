@@ -17,7 +17,7 @@ type Command struct {
 	Args, Environ []string
 	// Grace is the time between TERM and KILL, unless a lease ends sooner.
 	Grace time.Duration
-	// AtMost limits how long the group may run. 0 means no limit.
+	// AtMost limits how long the group may run, apart from the grace of helpers. 0 means no limit.
 	AtMost time.Duration
 	// StopHelpers declares the leftovers to be helpers, so that a run does not fail when their grace ends.
 	StopHelpers bool
