@@ -44,10 +44,7 @@ func (c *Client) AcquireAll(ctx context.Context, keys []string, opts ...LockOpti
 		err = acquireError(sorted[last], firstErr(locks))
 	}
 	if err != nil {
-		for _, l := range locks {
-			l.setOutcome(wire.OutcomeUnstarted)
-		}
-		c.discard(ctx, locks...)
+		c.discardUnstarted(ctx, locks)
 		return nil, err
 	}
 	for _, l := range locks {

@@ -120,7 +120,9 @@ func (c *Client) acquireMembers(ctx context.Context, keys []string, take int, op
 	if err != nil {
 		return nil, acquireError(name, err)
 	}
-	if o.monitor != 0 {
+	// The command takes a pool of one key in order to wait for a job's workers. A program has no such need.
+	mayMonitor := len(keys) == 1 && c.opts.command != nil
+	if o.monitor != 0 && !mayMonitor {
 		return nil, acquireError(name, errors.New("a pool cannot be monitored, because a job needs the same key in every run"))
 	}
 	o.pool = &poolAcquisition{keys: list.keys, take: take, members: slices.Clone(list.members)}
@@ -135,6 +137,12 @@ func (c *Client) acquireMembers(ctx context.Context, keys []string, take int, op
 
 	for _, l := range o.pool.locks {
 		c.emitAcquire(ctx, l.key, began, l, nil)
+	}
+	if err := c.declareJob(ctx, keys[0], &o, o.pool.locks...); err != nil {
+		c.discardUnstarted(ctx, o.pool.locks)
+		return nil, err
+	}
+	for _, l := range o.pool.locks {
 		l.enforceBounds(o.atMost)
 	}
 	return o.pool.locks, nil

@@ -212,6 +212,14 @@ func (l *Lock) releaseLost(ctx context.Context) {
 	_ = l.sendRelease(ctx, l.currentLease())
 }
 
+// discardUnstarted is like discard, and tells the server that the grants were no run of a job.
+func (c *Client) discardUnstarted(ctx context.Context, locks []*Lock) {
+	for _, l := range locks {
+		l.setOutcome(wire.OutcomeUnstarted)
+	}
+	c.discard(ctx, locks...)
+}
+
 // discard releases the locks of a failed acquire. It waits only briefly for the replies.
 func (c *Client) discard(ctx context.Context, locks ...*Lock) {
 	released := make(chan struct{})

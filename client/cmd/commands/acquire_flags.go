@@ -87,8 +87,6 @@ func (f *acquireFlags) check() error {
 		return cli.UsageErrorf("--conflict-exit-code is %d: expected a number from 0 to %d", f.conflictCode, maxExitCode)
 	case f.set.Changed("conflict-exit-code") && !f.try && f.wait == 0 && !f.limitsQueue():
 		return cli.UsageErrorf("--conflict-exit-code needs --try or --wait, or --max-queue, because the default is to wait forever")
-	case f.monitor != 0 && f.isPool():
-		return cli.UsageErrorf("--monitor contradicts --any and --or: a monitored job needs the same key in every run")
 	case f.set.Changed("name") && !settings.IsName(f.name):
 		return cli.UsageErrorf("--name is %q: it needs a letter or digit", f.name)
 	}

@@ -58,6 +58,9 @@ func (f *acquireFlags) members(args []string, warn func(string)) (keys []string,
 	if err := wire.CheckPool(wire.MembersOf(keys, 0), f.take); err != nil {
 		return nil, cli.UsageErrorf("%w", err)
 	}
+	if f.monitor != 0 && len(keys) > 1 {
+		return nil, cli.UsageErrorf("--monitor contradicts a pool of %d keys: a monitored job needs the same key in every run", len(keys))
+	}
 	return keys, nil
 }
 

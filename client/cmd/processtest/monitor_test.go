@@ -50,6 +50,34 @@ func TestProcessJobIsDeclaredCheckedAndRetired(t *testing.T) {
 	o.expectAdmin(0, "status --check", "job-overdue", "unmonitor KEY")
 }
 
+func TestProcessPoolOfOneKeyIsMonitoredLikeThatKey(t *testing.T) {
+	effort.SkipIfQuick(t)
+	o := newOperator(t)
+	const job = "run --any train --try --monitor 25h --quiet --conflict-exit-code 0 "
+	o.match(0, job+"-- true", "")
+	o.expectAdmin(0, "status --check-jobs train", "on time")
+
+	token := o.acquire("train")
+	queued := o.start("run --any train --monitor 25h -- false")
+	poll.Until(t, "the job waits", func() bool { return strings.Contains(o.expectAdmin(0, "pools"), "1 waiting") })
+	o.want(0, "release", "train", token)
+	o.wantExit(queued, 1)
+	o.expectAlert("train", "The job train failed")
+
+	o.match(0, job+"--at-least 1h -- true", "")
+	o.match(0, job+"-- false", "") // It skips the run.
+	o.expectAdmin(0, "status --check-jobs train", "on time")
+
+	o.match(127, "run --any missing --monitor 25h -- ./missing", ".*was not found")
+	o.expectAlert("missing", "The job missing failed")
+
+	o.want(0, "acquire", "--any", "late", "--monitor", "1s")
+	poll.Until(t, "the job is overdue", func() bool {
+		stdout, _, _ := o.lock("status", "--check-jobs", "late", "--address", o.admin)
+		return strings.Contains(stdout, "overdue")
+	})
+}
+
 func TestProcessMonitorRecordsNoRunAndPostponesNoAlert(t *testing.T) {
 	effort.SkipIfQuick(t)
 	o := newOperator(t)
@@ -78,6 +106,7 @@ func TestProcessInvalidMonitorIsAUsageError(t *testing.T) {
 	for flags, want := range map[string]string{"0": "unmonitor", "10ms": "at least 1s", "1h --or b": "the same key", "1h --token 1": "contradict"} {
 		s.match(64, "run a --monitor "+flags+" -- true", "(?s).*"+want+".*")
 	}
+	s.match(64, "run --any a/{0..1} --monitor 1h -- true", "(?s).*the same key.*")
 	for args, want := range map[string]string{"a": "such as 26h", "a 0": "unmonitor", "26h a": "invalid interval", "a 600000h": "at most"} {
 		s.match(64, "monitor "+args, "(?s).*"+want+".*")
 	}
