@@ -212,14 +212,20 @@ func TestExampleGivesTheProxyAndAPythonWorkerOneKey(t *testing.T) {
 		"us-east-1:6f9619ff-8b86-d011-b42d-00c04fc964ff", "AAAAAAAAAAAAAAAAAAAAAIkzqFVrSaSaFHy782bbtaQ", "Zm9v/YmFy+w==",
 		"ann_example.com#EXT#@acme.onmicrosoft.com", `ACME\o'brien`, "CN=Ann Lee,OU=Staff,DC=example", "https://id.example.com/u?n=1&m=50%",
 		"josé", "jose\u0301", "Дмитрий", "山田太郎", "محمد\u200f", "हिन्दी", "ผู้ใช้", "👩\u200d💻", strings.Repeat("x", 2000),
+		"a\x00b", strings.Repeat("👩", 200),
 	} {
 		_, err = fmt.Fprintln(input, id)
 		l.must(err)
 		if !keys.Scan() {
 			t.Fatalf("the worker has ended at %q: %v", id, worker.Wait())
 		}
-		request := l.get("/?session_id=" + url.QueryEscape(id))
+		request := l.get("/?chat_id=" + url.QueryEscape(id))
 		l.awaitKey(keys.Text(), 1, 1)
+		lock, queue, _ := l.node().Lock(keys.Text())
+		notes := lock.Holder.Note + " " + queue[0].Owner.Note
+		if want := "'auth0|42' auth0|42"; id == "auth0|42" && notes != want {
+			t.Errorf("the worker and the proxy have the notes %q, want %q", notes, want)
+		}
 
 		_, err = fmt.Fprintln(input)
 		l.must(err)

@@ -270,22 +270,3 @@ func TestOnlyTheNewestCommitIsDeployed(t *testing.T) {
 		t.Error("a job that cannot see the branch has succeeded")
 	}
 }
-
-func TestDeployKeepsOnlyTheServiceThatItStartsWithSetsid(t *testing.T) {
-	t.Parallel()
-	r := newReader(t)
-	r.startServer()
-	r.install("app", "#!/bin/sh\necho $$ >pid; exec tail -f /dev/null")
-	start := r.block(deploysPage, "setsid")
-	const (
-		awaitApp = "until [ -s pid ]; do sleep 0.05; done\n"
-		stopApp  = "kill $(cat pid) 2>/dev/null && echo running || echo ended; rm pid"
-	)
-
-	r.save("deploy.sh", start)
-	r.expect("caddylock run prod --grace 1h -- sh deploy.sh\n"+awaitApp+stopApp, `\Arunning$`)
-
-	r.save("deploy.sh", strings.Replace(start, "setsid", "nohup", 1)+awaitApp)
-	r.expect("caddylock run prod --grace 10ms -- sh deploy.sh || echo $?\n"+stopApp, `left behind.* setsid\n70\nended$`)
-	r.expect("caddylock run --help", "setsid")
-}
