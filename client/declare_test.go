@@ -52,3 +52,14 @@ func TestFailedDeclarationWarnsOnceAndKeepsTheLock(t *testing.T) {
 		})
 	}
 }
+
+// The other languages reject it too. Only the command has a use for it.
+func TestLibraryDoesNotMonitorAPoolOfOneKey(t *testing.T) {
+	t.Parallel()
+	simulate(t, []string{nodeA}, func(t *testing.T, fx *fixture) {
+		_, err := fx.client([]string{nodeA}).AcquireAny(fx.timeout(time.Hour), []string{"k"}, client.WithMonitor(time.Hour))
+		if err == nil || !strings.Contains(err.Error(), "a pool cannot be monitored") {
+			t.Errorf("got %v, want a rejection", err)
+		}
+	})
+}
