@@ -1,6 +1,10 @@
 package replication
 
-import "context"
+import (
+	"context"
+
+	"github.com/caddylock/caddylock/replication/internal/history"
+)
 
 // Answerer answers a question that a peer has passed to [Node.Ask]. The peer has proved that it knows
 // the cluster's secret. Calls may be concurrent.
@@ -13,6 +17,9 @@ func (n *Node) Ask(ctx context.Context, peer string, question []byte) ([]byte, e
 }
 
 func (n *Node) answer(ctx context.Context, question []byte) []byte {
+	if history.IsQuestion(question) {
+		return n.history.Answer(question, history.PageBytes)
+	}
 	if answer := *n.answerer.Load(); answer != nil {
 		return answer(ctx, n, question)
 	}

@@ -1,6 +1,7 @@
 package replication_test
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -43,7 +44,9 @@ type trioNode struct {
 	settings replication.Settings
 	// A dead node refuses connections. A node that is cut off loses all traffic without a sign.
 	dead, cutOff atomic.Bool
-	accepted     atomic.Int32
+	// accepted counts the connections from other nodes. It leaves out those that bring a question, because
+	// each node asks for the history every two seconds.
+	accepted atomic.Int32
 }
 
 var trioAddrs = []string{"n:0", "n:1", "n:2"}
@@ -101,8 +104,23 @@ func (c *trio) dialFrom(from *trioNode) func(context.Context, string) (net.Conn,
 			defer conn.Close()
 			_ = to.Serve(conn)
 		}()
-		return lossyConn{near, isCut}, nil
+		return watchedConn{lossyConn{near, isCut}, func(data []byte) {
+			if bytes.Contains(data, []byte(`{"question":`)) {
+				to.accepted.Add(-1)
+			}
+		}}, nil
 	}
+}
+
+// watchedConn shows its output to a function.
+type watchedConn struct {
+	net.Conn
+	watch func(data []byte)
+}
+
+func (c watchedConn) Write(data []byte) (int, error) {
+	c.watch(data)
+	return c.Conn.Write(data)
 }
 
 // lossyConn loses its output, and the news of its end, while it is cut.
@@ -289,6 +307,7 @@ func TestDialActiveWaitersNeedNoPingsAndShareOneConnection(t *testing.T) {
 			holder.HangUp() // The release still counts.
 			holder, token = next, nodetest.TokenOf(t, next.Receive())
 		}
+		synctest.Wait()
 		if dials := c.nodes[0].accepted.Load() - before; dials != 1 {
 			t.Errorf("the standby dialled %d times, want once", dials)
 		}

@@ -101,6 +101,7 @@ func (n *Node) configure(s Settings) {
 	n.relaysOut.Configure(peer.Config{
 		Self: s.Cluster.Advertise, Peers: s.Cluster.Peers, Secrets: s.Cluster.Secrets, Dial: s.Cluster.Dial, Timeout: s.Options.FailureTimeout,
 	})
+	n.history.SetAddress(s.Cluster.Advertise)
 	n.history.Configure()
 }
 

@@ -79,6 +79,7 @@ func (n *Node) finishStart(ctx context.Context, found *store.Found, restored *qu
 	n.env.StartLoop(n.runHousekeeping)
 	n.env.StartLoop(n.store.Run)
 	n.env.StartLoop(n.spreadAlerts)
+	n.env.StartLoop(n.copyHistory)
 	n.env.StartLoop(n.parts.SelfCheck.Run)
 	n.sessions.Start()
 }

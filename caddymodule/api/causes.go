@@ -107,11 +107,10 @@ func (v *view) recordsDuring(r *http.Request, key string, span spans.Span, limit
 		"key": {key}, "since": {since.Format(time.RFC3339Nano)}, "until": {until.Format(time.RFC3339Nano)}, "limit": {strconv.Itoa(limit)},
 	}.Encode()
 
-	own, err := v.ownHistory(replication.HistoryQuery{Key: key, Since: since, Until: until, Limit: limit})
+	pages, _, err := v.historyPages(r, replication.HistoryQuery{Key: key, Since: since, Until: until, Limit: limit})
 	if err != nil {
 		return nil // The time stays unknown.
 	}
-	pages, _ := askAll(v, r, own)
 	for _, page := range pages {
 		records = append(records, page.Records...)
 	}

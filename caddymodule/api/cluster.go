@@ -74,8 +74,8 @@ func (v *view) peers(status *replication.Status) []replication.Peer {
 	return slices.DeleteFunc(slices.Clone(status.Peers), func(p replication.Peer) bool { return p.This })
 }
 
-// askAll passes r to all peers at once. It returns own with their responses, and the peers that gave none.
-func askAll[T any](v *view, r *http.Request, own *T) (all []*T, unanswered []adminapi.Gap) {
+// askPeers passes r to all peers at once. It returns their responses, and the peers that gave none.
+func askPeers[T any](v *view, r *http.Request) (all []*T, unanswered []adminapi.Gap) {
 	status := v.node.Status()
 	peers := v.peers(&status)
 	responses := make([]T, len(peers))
@@ -87,7 +87,6 @@ func askAll[T any](v *view, r *http.Request, own *T) (all []*T, unanswered []adm
 	}
 	asking.Wait()
 
-	all = []*T{own}
 	for i, err := range errs {
 		switch {
 		case err == nil:

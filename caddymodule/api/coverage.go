@@ -25,11 +25,21 @@ type timeline struct {
 	knownSince time.Time
 	answered   []string
 	unanswered []adminapi.Gap
+	// copies tell of the nodes that have not answered, and of earlier processes of those that have.
+	copies []adminapi.Copied
 }
 
 // add includes the response of one node.
 func (t *timeline) add(node string, c *adminapi.Coverage) {
 	t.answered = append(t.answered, node)
+	t.addPeriods(node, c)
+	t.copies = append(t.copies, c.Copies...)
+	for i := range c.Copies {
+		t.addPeriods(c.Copies[i].Node, &c.Copies[i].Coverage)
+	}
+}
+
+func (t *timeline) addPeriods(node string, c *adminapi.Coverage) {
 	if t.knownSince.IsZero() || !c.KnownSince.IsZero() && c.KnownSince.Before(t.knownSince) {
 		t.knownSince = c.KnownSince
 	}
@@ -99,7 +109,8 @@ func (t *timeline) gaps() (gaps []adminapi.Gap) {
 // appendParts appends a gap, divided by the nodes that were seen active during it.
 func (t *timeline) appendParts(gaps []adminapi.Gap, rest adminapi.Gap) []adminapi.Gap {
 	for _, p := range t.seen {
-		part := adminapi.Gap{From: later(p.From, rest.From), Until: earlier(p.Until, rest.Until), Node: p.Node, Reason: t.reasonFor(p.Node)}
+		part := adminapi.Gap{From: later(p.From, rest.From), Until: earlier(p.Until, rest.Until), Node: p.Node}
+		part.Reason = t.reasonFor(&part)
 		length := part.Until.Sub(part.From)
 		if length <= 0 || length < minGap && part.Reason == adminapi.GapLost {
 			continue
@@ -144,8 +155,11 @@ func appendGap(gaps []adminapi.Gap, gap adminapi.Gap) []adminapi.Gap {
 }
 
 // reasonFor says why a time is unknown in which a node was seen active.
-func (t *timeline) reasonFor(node string) string {
-	if slices.Contains(t.answered, node) {
+func (t *timeline) reasonFor(part *adminapi.Gap) string {
+	node := part.Node
+	// A later copy says as much as an answer: the node itself knows nothing of that time.
+	isLater := func(c adminapi.Copied) bool { return c.Node == node && c.Now.After(part.Until) }
+	if slices.Contains(t.answered, node) || slices.ContainsFunc(t.copies, isLater) {
 		return adminapi.GapLost
 	}
 	for _, gap := range t.unanswered {

@@ -27,6 +27,7 @@ type historyNode interface {
 	MostContended(limit int, filter func(key []byte) bool) (hour, day []*replication.Contention)
 	Load() []replication.LoadPoint
 	Coverage() replication.Coverage
+	CopiedCoverage(others func(node string) bool) []replication.CopiedCoverage
 }
 
 var _ historyNode = (*replication.Node)(nil)
@@ -51,11 +52,10 @@ func serveHistory(v *view, w http.ResponseWriter, r *http.Request) error {
 	if q.Key != "" && !v.Includes([]byte(q.Key)) {
 		return v.forbidden("look at", "look", q.Key)
 	}
-	response, err := v.ownHistory(q)
+	response, err := v.clusterHistory(r, q)
 	if err != nil {
 		return err
 	}
-	v.addPeersRecords(r, response, q)
 
 	if len(response.Records) == 0 {
 		response.Warning = cmp.Or(typo.InKey(q.Key), typo.InPrefix(q.Prefix))
@@ -65,22 +65,24 @@ func serveHistory(v *view, w http.ResponseWriter, r *http.Request) error {
 	return writeJSON(w, response)
 }
 
-// ownHistory returns the records of this node alone, without their causes.
+// ownHistory returns the records that this node has, without their causes.
 func (v *view) ownHistory(q replication.HistoryQuery) (*adminapi.History, error) {
 	node, may, err := v.history()
 	if err != nil {
 		return nil, err
 	}
 	q.May = may
+	copies := node.CopiedCoverage(q.Others) // First, so that they cover no record that arrives after the query.
 	page, options := node.History(q), v.node.Options()
 	response := adminapi.History{
 		Source: source(v.node), Coverage: coverageOf(node), LongWait: adminapi.Seconds(options.LongWait),
 		Records: make([]adminapi.Record, len(page.Records)), More: page.More,
 		ThinnedUntil: timeOf(page.ThinnedUntil), Bytes: page.Bytes, MaxBytes: options.MaxHistory,
 	}
+	response.Copies = past.CopiesOf(copies)
 	for i, record := range page.Records {
 		row, repeats := past.RecordOf(record, v.Includes), page.Repeats[record]
-		row.Node = response.Node
+		row.Node = cmp.Or(record.CopiedFrom(), response.Node)
 		if wait := record.Wait(); v.Includes([]byte(wait.Wants.Key)) { // The record of a member names its pool.
 			row.Wait = v.waitOf(wait)
 		}

@@ -24,19 +24,44 @@ type report[T any] interface {
 
 // gather returns own with the peers' responses to r. It extends the coverage in own to all these nodes.
 func gather[T any, R report[T]](v *view, r *http.Request, own R) []*T {
-	all, unanswered := askAll[T](v, r, own)
+	others, unanswered := askPeers[T](v, r)
+	all := append([]*T{own}, others...)
+	extendCoverage[T, R](all, unanswered)
+	return all
+}
 
+// extendCoverage extends the coverage of the first response to all of them.
+func extendCoverage[T any, R report[T]](all []*T, unanswered []adminapi.Gap) {
 	times := timeline{unanswered: unanswered}
 	for _, response := range all {
 		times.add(R(response).Responder(), R(response).Covered())
 	}
-	times.complete(own.Covered())
-	return all
+	times.complete(R(all[0]).Covered())
 }
 
-// addPeersRecords merges the pages of all nodes into own, and keeps the newest records.
-func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, q replication.HistoryQuery) {
-	pages := gather(v, r, own)
+// historyPages returns this node's page, and then those of the peers that answer r. Each node that answers
+// speaks for its own address, and the node that an operator has asked speaks for all others. So each record
+// comes from one node, and folded counts add up.
+func (v *view) historyPages(r *http.Request, q replication.HistoryQuery) (pages []*adminapi.History, unanswered []adminapi.Gap, err error) {
+	others, unanswered := askPeers[adminapi.History](v, r)
+	if !v.forPeer {
+		q.Others = func(node string) bool {
+			return !slices.ContainsFunc(others, func(page *adminapi.History) bool { return page.Responder() == node })
+		}
+	}
+	own, err := v.ownHistory(q)
+	return append([]*adminapi.History{own}, others...), unanswered, err
+}
+
+// clusterHistory merges the pages of all nodes, and keeps the newest records.
+func (v *view) clusterHistory(r *http.Request, q replication.HistoryQuery) (*adminapi.History, error) {
+	pages, unanswered, err := v.historyPages(r, q)
+	if err != nil {
+		return nil, err
+	}
+	extendCoverage(pages, unanswered)
+
+	own := pages[0]
 	records := []adminapi.Record{}
 	for _, page := range pages {
 		records = append(records, page.Records...)
@@ -54,13 +79,15 @@ func (v *view) addPeersRecords(r *http.Request, own *adminapi.History, q replica
 	// The asking node works out the causes itself. They can double an answer, which must arrive within askTimeout.
 	// It also cuts the page itself, because its merge would skip the records that a peer had cut off.
 	if v.forPeer {
-		return
+		return own, nil
 	}
 	v.explain(r, own, q, pages)
+	own.Copies = nil
 
 	fit := fitting(own.Records, q.Limit)
 	own.More = own.More || len(fit) < len(own.Records)
 	own.Records = fit
+	return own, nil
 }
 
 // addPeersContention adds up the rankings of all nodes in own.

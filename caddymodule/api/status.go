@@ -41,8 +41,8 @@ func (v *view) includePeers(r *http.Request, own *adminapi.Status) {
 	ctx, cancel := context.WithTimeout(r.Context(), problemsTimeout)
 	defer cancel()
 
-	all, _ := askAll(v, r.WithContext(ctx), own) // The status already reports an unreachable or older peer.
-	for _, peer := range all[1:] {
+	others, _ := askPeers[adminapi.Status](v, r.WithContext(ctx)) // The status already reports an unreachable or older peer.
+	for _, peer := range others {
 		health.Include(own, peer)
 	}
 }

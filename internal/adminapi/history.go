@@ -2,8 +2,8 @@ package adminapi
 
 import "time"
 
-// Coverage says which times a response knows about. Each node remembers what it decided itself, and
-// the responding node asks the others.
+// Coverage says which times a response knows about. The responding node asks the others. In a [History], it
+// also uses its copies of the records of those that do not answer.
 type Coverage struct {
 	// Now is the time of the response on the node's clock.
 	Now     time.Time `json:"now"`
@@ -23,6 +23,14 @@ type Coverage struct {
 	// Unanswered lists the peers whose part is missing, without times. During a partition, such a node may
 	// also have been active at a time that is not unknown.
 	Unanswered []Gap `json:"unanswered,omitempty"`
+	// Copies has the coverage of the copied records. Only a node's answer to a peer has it.
+	Copies []Copied `json:"copies,omitempty"`
+}
+
+// Copied is the coverage of one process of a node, as far as its records were copied. Now is when that was.
+type Copied struct {
+	Node string `json:"node"`
+	Coverage
 }
 
 // Covered returns the coverage of a response that embeds c.

@@ -9,7 +9,7 @@ import (
 	"github.com/caddylock/caddylock/internal/spans"
 )
 
-// The history is not replicated, and a wait is recorded only where it ends. But a hold that ended earlier
+// A wait is recorded only by the node on which it ends. But a hold that ended earlier
 // went to an earlier waiter, whose own record on the earlier node names the holder.
 
 // maxBorrowed is how many other records explain one wait. In a deep queue, each wait overlaps all the others.

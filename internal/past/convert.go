@@ -45,6 +45,14 @@ func CoverageOf(c replication.Coverage, now time.Time) adminapi.Coverage {
 	return coverage
 }
 
+// CopiesOf converts the coverage of copied records.
+func CopiesOf(copies []replication.CopiedCoverage) (all []adminapi.Copied) {
+	for _, c := range copies {
+		all = append(all, adminapi.Copied{Node: c.Node, Coverage: CoverageOf(c.Coverage, c.Until)})
+	}
+	return all
+}
+
 // RecordOf converts a record, without its causes and its blocker. It leaves out the clients of the other keys
 // that may rejects.
 func RecordOf(r *replication.Record, may func(key []byte) bool) adminapi.Record {

@@ -20,14 +20,24 @@ type Outages struct {
 }
 
 // OutagesOf takes each node's own coverage, by its address. complete says whether those are all nodes.
+//
+// Their copies only testify to what a process has seen. Every copy is cut, also after a planned stop, and that
+// of a departed node never goes on. So a cut there is no sign of a crash.
 func OutagesOf(nodes map[string]*adminapi.Coverage, complete bool) Outages {
+	var witnesses []adminapi.Copied
+	for name, c := range nodes {
+		witnesses = append(witnesses, adminapi.Copied{Node: name, Coverage: *c})
+		witnesses = append(witnesses, c.Copies...)
+	}
+
 	var anyIdle, served spans.Set
 	idle := make(map[string]spans.Set)
-	for name, c := range nodes {
-		idle[name] = timeOf(c, c.Idle...)
-		anyIdle = anyIdle.Plus(idle[name]...)
+	for _, w := range witnesses {
+		idle[w.Node] = idle[w.Node].Plus(timeOf(&w.Coverage, w.Idle...)...)
+		anyIdle = anyIdle.Plus(idle[w.Node]...)
 	}
-	for name, c := range nodes {
+	for _, w := range witnesses {
+		name, c := w.Node, &w.Coverage
 		byActive := make(map[string][]adminapi.Period)
 		for _, p := range c.Periods {
 			byActive[p.Node] = append(byActive[p.Node], p)

@@ -148,6 +148,7 @@ func (u usage) lastingGoroutines() map[string]int {
 	return map[string]int{
 		"(*Node).runHousekeeping(":  1,
 		"(*Node).spreadAlerts(":     1,
+		"(*Node).copyHistory(":      1,
 		"history.(*saver).run(":     1,
 		"(*Store).Run(":             1,
 		"selfcheck.(*Check).Run(":   1,

@@ -2,7 +2,9 @@ package history
 
 import (
 	"cmp"
+	"maps"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -16,6 +18,8 @@ type archive struct {
 	bytes, maxBytes int
 	lastNumber      uint64
 	thinnedUntil    time.Time
+	// fingerprints has those of all records. It is nil until the first one comes.
+	fingerprints map[uint64]struct{}
 }
 
 // label says which records share a shelf, and so displace each other.
@@ -29,7 +33,8 @@ type label struct {
 	identity string
 }
 
-func labelOf(r *Record, level int) label {
+func labelOf(r *Record) label {
+	level := int(r.level)
 	return label{level: level, failed: r.Outcome.Failed(), identity: r.Who.Identity}
 }
 
@@ -63,9 +68,24 @@ func (a *archive) shelfFor(l label) *shelf {
 	return s
 }
 
-func (a *archive) add(r *Record, level int) {
-	s, size := a.shelfFor(labelOf(r, level)), r.bytes()
-	s.records = append(s.records, r)
+// has reports whether the archive has a record or a copy of it.
+func (a *archive) has(r *Record) bool {
+	_, found := a.fingerprints[r.fingerprint()]
+	return found
+}
+
+func (a *archive) add(r *Record) {
+	if a.fingerprints == nil {
+		a.fingerprints = make(map[uint64]struct{})
+	}
+	a.fingerprints[r.fingerprint()] = struct{}{}
+
+	s, size := a.shelfFor(labelOf(r)), r.bytes()
+	place := len(s.records)
+	if place > 0 && s.records[place-1].made > r.made {
+		place = sort.Search(place, func(i int) bool { return s.records[i].made > r.made })
+	}
+	s.records = slices.Insert(s.records, place, r)
 	s.bytes += size
 	a.bytes += size
 	a.resize(a.maxBytes)
@@ -74,8 +94,11 @@ func (a *archive) add(r *Record, level int) {
 func (a *archive) resize(maxBytes int) {
 	for a.maxBytes = maxBytes; a.bytes > maxBytes; {
 		s := slices.MaxFunc(a.shelves, func(x, y *shelf) int { return cmp.Compare(x.bytes, y.bytes) })
-		size := s.records[0].bytes()
-		a.noteDropped(s.records[0].Until)
+		oldest := s.records[0]
+		size := oldest.bytes()
+		a.noteDropped(oldest.Until)
+		oldest.origin.index.remove(oldest)
+		delete(a.fingerprints, oldest.fingerprint())
 		s.records[0], s.records = nil, s.records[1:]
 		s.bytes -= size
 		a.bytes -= size
@@ -97,17 +120,28 @@ const routineLevel = 2
 
 // keep archives and logs a new record.
 func (h *History) keep(r *Record, level int) {
-	h.mu.Lock()
-	h.archive.add(r, level)
-	h.unsaved.records[labelOf(r, level)]++
-	h.mu.Unlock()
+	r.level = uint8(level) //nolint:gosec // it is less than levels
+	h.addOwn(r)
 	if routine := level >= routineLevel && r.Kind <= AlreadyRan && wire.IsIndependent(r.Who.Client); !routine {
 		r.log(h.env.ClientLog())
 	}
 }
 
+// addOwn archives a record that this process has made.
+func (h *History) addOwn(r *Record) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	r.made = h.env.Now()
+	h.running.adopt(r)
+	h.running.index.add(r)
+	h.archive.add(r)
+}
+
 // Query selects records.
 type Query struct {
+	// Others selects the other nodes whose records count, by their addresses. Nil selects none. The records that
+	// were made at this node's address always count.
+	Others func(node string) bool
 	// Key selects one key, and Prefix the keys that begin with it, unless they are empty.
 	Key, Prefix string
 	// Events selects values of [Kind.Event], unless it is empty.
@@ -164,7 +198,7 @@ func (h *History) Records(q Query) Page {
 	h.SettlePools()
 	h.mu.Lock()
 	page := Page{Bytes: h.archive.bytes, ThinnedUntil: h.archive.thinnedUntil}
-	undone := slices.Clone(h.undone)
+	undone, self := storePeriods(h.undone), h.address
 	var byLevel [levels][]*Record
 	for _, s := range h.archive.shelves {
 		byLevel[s.level] = append(byLevel[s.level], s.records...)
@@ -174,20 +208,47 @@ func (h *History) Records(q Query) Page {
 		page.ThinnedUntil = time.Time{}
 	}
 	for i := range byLevel {
-		byLevel[i] = slices.DeleteFunc(byLevel[i], func(r *Record) bool { return !q.selects(r) })
+		byLevel[i] = slices.DeleteFunc(byLevel[i], func(r *Record) bool {
+			return !speaksFor(cmp.Or(r.CopiedFrom(), self), self, q.Others) || !q.selects(r)
+		})
 		if q.Note != "" {
 			byLevel[i] = page.searchNotes(byLevel[i], q.Note, h.env.Wall())
 		}
 	}
 	all := slices.Concat(byLevel[:]...)
-	slices.SortFunc(all, func(a, b *Record) int { return cmp.Compare(b.Number, a.Number) })
+	slices.SortFunc(all, newestFirst)
 	all = slices.CompactFunc(all, isSameDoubt)
 	markUnconfirmed(all, undone)
 	if q.Fold { // Before paging, or a later page would repeat what an earlier one has counted.
-		all, page.Repeats = fold(all, q.Limit/2, busyPrograms(byLevel[:]))
+		all, page.Repeats = foldEachNode(all, self, q.Limit/2)
 	}
 
 	all = slices.DeleteFunc(all, func(r *Record) bool { return q.Before != 0 && r.Number >= q.Before })
 	page.Records, page.More = all[:min(len(all), q.Limit)], len(all) > q.Limit
 	return page
+}
+
+func newestFirst(a, b *Record) int { return cmp.Compare(b.Number, a.Number) }
+
+// foldEachNode folds the records of each address apart, as that node itself would. So the rows are the same
+// whichever node answers. records and rows are sorted, newest first.
+func foldEachNode(records []*Record, self string, maxNotes int) (rows []*Record, repeats map[*Record]Repeats) {
+	ofNode := make(map[string][]*Record)
+	for _, r := range records {
+		node := cmp.Or(r.CopiedFrom(), self)
+		ofNode[node] = append(ofNode[node], r)
+	}
+
+	repeats = make(map[*Record]Repeats)
+	for _, node := range slices.Sorted(maps.Keys(ofNode)) {
+		var byLevel [levels][]*Record
+		for _, r := range slices.Backward(ofNode[node]) {
+			byLevel[r.level] = append(byLevel[r.level], r)
+		}
+		folded, counts := fold(ofNode[node], maxNotes, busyPrograms(byLevel[:]))
+		rows = append(rows, folded...)
+		maps.Copy(repeats, counts)
+	}
+	slices.SortStableFunc(rows, newestFirst)
+	return rows, repeats
 }

@@ -10,14 +10,13 @@ import (
 
 // unsaved is what the history has gained since the last batch.
 type unsaved struct {
-	// records and points count from the ends of their lists.
-	records map[label]int
+	// points counts from the end of its list.
 	points  int
 	waits   summary
 	periods bool
 }
 
-func newUnsaved() unsaved { return unsaved{records: make(map[label]int), waits: make(summary)} }
+func newUnsaved() unsaved { return unsaved{waits: make(summary)} }
 
 // batch is the content of one save. Its records are encoded later, outside the history's mutex.
 type batch struct {
@@ -48,15 +47,14 @@ func (h *History) takeBatch(whole bool) *batch {
 		news = unsaved{points: maxPoints, periods: true}
 		b.addWindow(&h.hour, now, wall)
 		b.addWindow(&h.day, now, wall)
+		for _, s := range h.archive.shelves {
+			b.records[s.level] = append(b.records[s.level], s.records...)
+		}
 	}
 
-	for _, s := range h.archive.shelves {
-		records := s.records
-		if !whole {
-			records = last(records, news.records[s.label])
-		}
-		b.records[s.level] = append(b.records[s.level], records...)
-		b.notable = b.notable || len(records) > 0
+	h.describeRunning()
+	for _, p := range h.processes {
+		b.addProcess(p, whole)
 	}
 	for _, p := range last(h.series.points, news.points) {
 		b.others = append(b.others, entry{Point: storePoint(p)})
@@ -69,6 +67,27 @@ func (h *History) takeBatch(whole bool) *batch {
 		b.notable = true
 	}
 	return b
+}
+
+// addProcess adds what the file lacks of a process. A whole batch has the records already. The line of the
+// process follows them, so that a torn file never claims records that it lacks.
+func (b *batch) addProcess(p *process, whole bool) {
+	about := p.about.Load()
+	stored := &storedProcess{ID: p.id, Own: p.own, Count: p.count, description: *about}
+	if !whole {
+		if p.count == p.saved.count && about == p.saved.about {
+			return
+		}
+		for r := range p.index.between(p.saved.count, p.count) {
+			b.records[r.level] = append(b.records[r.level], r)
+			b.notable = true
+		}
+		if p.saved.about != nil && p.saved.about.Times.equal(about.Times) {
+			stored.Times = nil
+		}
+	}
+	p.saved.count, p.saved.about = p.count, about
+	b.others = append(b.others, entry{Process: stored})
 }
 
 func (b *batch) addWindow(w *window, now lockcore.Instant, wall time.Time) {
@@ -87,11 +106,11 @@ func storePeriods(periods []Period) (stored []storedPeriod) {
 
 // entries yields the lines of the batch, the mark last.
 func (b *batch) entries(yield func(*entry) bool) {
-	for level, records := range b.records {
+	for _, records := range b.records {
 		// Releases up to 0.7 have one shelf for each level, and drop its records in the file's order.
 		slices.SortFunc(records, func(x, y *Record) int { return cmp.Compare(x.Number, y.Number) })
 		for _, r := range records {
-			if !yield(&entry{Record: storeRecord(r, level)}) {
+			if !yield(entryOf(r)) {
 				return
 			}
 		}
@@ -123,7 +142,7 @@ func (c counting) update(b *batch) {
 
 	for _, records := range b.records {
 		for _, r := range records {
-			if r.similar != nil {
+			if r.similar != nil && r.origin.own {
 				c[r] = r.Similar()
 			}
 		}

@@ -14,9 +14,13 @@
 // When a long wait ends, an account divides its time among those. A lack of evidence leaves time unknown.
 // Package past adds the outages and the records of other nodes, and states the rule that both keep.
 //
-// A node records only its own decisions. Package api merges the histories of a cluster when an operator
-// asks. The saver appends a batch of news to a file every two seconds, and replaces the file at each
-// start and whenever it has grown by half.
+// A node records only its own decisions, because a standby's log lacks refused acquires and does not tell a
+// release from an expiry. Each record names its process, and has a sequence number within it. A node copies
+// what it lacks of any process from its peers, into the same archive. Package api still asks all nodes, for
+// the freshest records. It takes copies only for the addresses that do not answer.
+//
+// The saver appends a batch of news to a file every two seconds. It replaces the file at each start, whenever
+// it has grown by half, and when max_history is lowered.
 //
 // # Invariants
 //
@@ -27,4 +31,6 @@
 //  4. A shard's mutex is taken before the history's. Readers hold the history's only to copy.
 //  5. Only the saver's goroutine touches the disk, and it holds no mutex meanwhile.
 //  6. After a restart, the node's own periods cover only time whose records were saved.
+//  7. The periods of a copy cover only time whose records have arrived, or are reported as dropped.
+//  8. A node fetches no record twice, so what it has dropped or erased does not return.
 package history

@@ -7,12 +7,7 @@ import "time"
 func (h *History) NoteDoubt(since time.Time, cause string) {
 	since = since.Truncate(time.Millisecond)
 	number := uint64(max(1, since.UnixNano())) //nolint:gosec // it is positive
-	r := &Record{Number: number, Kind: Doubt, Span: Span{Until: since}, Cause: cause}
-
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.archive.add(r, 0)
-	h.unsaved.records[labelOf(r, 0)]++
+	h.addOwn(&Record{Number: number, Kind: Doubt, Span: Span{Until: since}, Cause: cause})
 }
 
 func isSameDoubt(a, b *Record) bool {

@@ -22,7 +22,7 @@ func TestDoubtThatOutlastsARestartHasOneRecord(t *testing.T) {
 	before.NoteDoubt(second, "damaged journal")
 	file := []byte(magic)
 	for _, r := range before.takeBatch(false).records[0] {
-		file = appendEntry(file, &entry{Record: storeRecord(r, 0)})
+		file = appendEntry(file, entryOf(r))
 	}
 
 	after := start()

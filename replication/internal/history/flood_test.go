@@ -21,11 +21,13 @@ import (
 type rig struct {
 	*History
 	now time.Duration
+	// skew is how far the wall clock is off.
+	skew time.Duration
 }
 
 func newRig(maxHistory int) *rig {
 	r, ledger := new(rig), new(quota.Ledger)
-	e := env.New(env.Runtime{Simulated: true, Clock: func() (time.Duration, time.Time) { return r.now, time.Unix(1e9, 0).Add(r.now) }})
+	e := env.New(env.Runtime{Simulated: true, Clock: func() (time.Duration, time.Time) { return r.now, time.Unix(1e9, 0).Add(r.now + r.skew) }})
 	o := *e.Options()
 	o.MaxHistory = maxHistory
 	e.SetOptions(o)

@@ -29,6 +29,11 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // entry has one of its fields. Only Periods, Idle and Undone go together, so that an empty list counts too.
 type entry struct {
 	Record *storedRecord `json:"record,omitempty"`
+	// Copy is the record of another node's process. A release without copies must skip it, or it would count
+	// the record as its own.
+	Copy *storedCopy `json:"copy,omitempty"`
+	// Process replaces the earlier entries with the same ID.
+	Process *storedProcess `json:"process,omitempty"`
 	// Similar updates the counts of earlier records, by their numbers.
 	Similar map[uint64]int `json:"similar,omitempty"`
 	Point   *storedPoint   `json:"point,omitempty"`
@@ -47,6 +52,38 @@ type mark struct {
 	Thinned    stamp `json:"thinned,omitempty"`
 	// Step is the part of the charts' next point that has passed.
 	Step *storedPoint `json:"step,omitempty"`
+	// More reports whether another page follows. The file never has it.
+	More bool `json:"more,omitempty"`
+}
+
+type storedProcess struct {
+	ID uint64 `json:"id"`
+	// Own is only in the file.
+	Own   bool   `json:"own,omitempty"`
+	Count uint64 `json:"count,omitempty"`
+	// Partial is only in a page. It reports whether the description also covers records after Count.
+	Partial bool `json:"partial,omitempty"`
+	description
+}
+
+type storedCopy struct {
+	storedRecord
+	// Node is repeated in each copy, because a record can outlast the entry of its process.
+	Node string `json:"node"`
+	// Age is only in a page. It says how long ago the record was made, because the nodes' clocks may differ.
+	Age time.Duration `json:"age,omitempty"`
+}
+
+func storeCopy(r *Record) *storedCopy {
+	return &storedCopy{storedRecord: *storeRecord(r), Node: r.origin.about.Load().Node}
+}
+
+// entryOf returns a record as the file has it.
+func entryOf(r *Record) *entry {
+	if r.origin.own {
+		return &entry{Record: storeRecord(r)}
+	}
+	return &entry{Copy: storeCopy(r)}
 }
 
 func appendEntry(dst []byte, e *entry) []byte {
@@ -219,16 +256,22 @@ type storedRecord struct {
 	Parts       []storedPart    `json:"parts,omitempty"`
 	ReleasedBy  *storedOwner    `json:"released_by,omitempty"`
 	Interrupted bool            `json:"interrupted,omitempty"`
+	// Process and Sequence are 0 in the files of releases up to 0.18.
+	Process  uint64 `json:"process,omitempty"`
+	Sequence uint64 `json:"sequence,omitempty"`
 }
 
-func storeRecord(r *Record, level int) *storedRecord {
+func storeRecord(r *Record) *storedRecord {
 	stored := &storedRecord{
-		Number: r.Number, Kind: r.Kind, Level: level, Key: []byte(r.Key), storedSpan: storeSpan(&r.Span),
+		Number: r.Number, Kind: r.Kind, Level: int(r.level), Key: []byte(r.Key), storedSpan: storeSpan(&r.Span),
 		Holders: storeHolds(r.Holders), PoolHolders: storeHolds(r.PoolHolders),
 		HolderCount: r.HolderCount, Behind: storeOwner(r.Behind), Waiters: r.Waiters, KeptFor: r.KeptFor,
 		Outcome: r.Outcome, By: r.By, ShortenedBy: storeOwner(r.ShortenedBy), Similar: r.Similar(),
 		Cause: r.Cause, Place: r.place, Pool: storePoolWait(r.pool),
-		ReleasedBy: storeOwner(r.ReleasedBy), Interrupted: r.interrupted,
+		ReleasedBy: storeOwner(r.ReleasedBy), Interrupted: r.interrupted, Sequence: r.sequence,
+	}
+	if r.origin != nil {
+		stored.Process = r.origin.id
 	}
 	for _, p := range r.Parts {
 		stored.Parts = append(stored.Parts, storedPart{p.From, p.Until, p.Reason, storeBlocker(p.Ahead)})
@@ -242,6 +285,7 @@ func storeRecord(r *Record, level int) *storedRecord {
 // known reports whether this release has the record's kind and level.
 func (s *storedRecord) known() bool { return s.Kind < kinds && s.Level >= 0 && s.Level < levels }
 
+// record returns the record without its origin.
 func (s *storedRecord) record() *Record {
 	r := &Record{
 		Number: s.Number, Kind: s.Kind, Key: string(s.Key), Span: s.span(),
@@ -249,6 +293,7 @@ func (s *storedRecord) record() *Record {
 		HolderCount: s.HolderCount, Behind: s.Behind.owner(), Waiters: s.Waiters, KeptFor: s.KeptFor,
 		Outcome: s.Outcome, By: s.By, Cause: s.Cause, ShortenedBy: s.ShortenedBy.owner(), place: s.Place, pool: s.Pool.wait(),
 		ReleasedBy: s.ReleasedBy.owner(), interrupted: s.Interrupted,
+		level: uint8(s.Level), sequence: s.Sequence, //nolint:gosec // callers check that it is known
 	}
 	r.restoreSimilar(s.Similar)
 	for _, p := range s.Parts {

@@ -43,7 +43,13 @@ type History struct {
 	auditFull bool
 	// undone has the times whose decisions this node has taken back.
 	undone []Period
+	// address is the node's own. running is this process, which is also in processes.
+	address   string
+	running   *process
+	processes processes
 
+	// shrunk reports whether max_history was lowered since the saver last looked.
+	shrunk atomic.Bool
 	// saver is nil if the history has no file.
 	saver atomic.Pointer[saver]
 }
@@ -55,6 +61,8 @@ func New(e *env.Env, set *shards.Set, ledger *quota.Ledger) *History {
 		hour: hourWindow(), day: dayWindow(), unsaved: newUnsaved(),
 		series: series{stepStart: e.Now()}, coverage: Coverage{Started: e.Wall()},
 	}
+	h.running = newOwnProcess(h.coverage.Started)
+	h.processes = processes{h.running}
 	h.activeSince.Store(int64(lockcore.Never))
 	h.pools.lines = make(map[string]line)
 	for i := range h.observers {
@@ -64,12 +72,21 @@ func New(e *env.Env, set *shards.Set, ledger *quota.Ledger) *History {
 	return h
 }
 
-// Configure applies the current options.
+// Configure applies the current options. A lower max_history is how an operator erases the history, because a
+// deleted file would fill again from the peers. The node still knows how far it has copied, so nothing returns.
 func (h *History) Configure() {
 	h.brief.Store(int64(max(1, min(h.longWait()/20, maxBrief))))
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.archive.resize(h.env.Options().MaxHistory)
+
+	maxBytes := h.env.Options().MaxHistory
+	if maxBytes < h.archive.maxBytes {
+		h.shrunk.Store(true)
+		if maxBytes < recordBytes { // The rankings name keys too.
+			h.hour, h.day, h.unsaved.waits = hourWindow(), dayWindow(), make(summary)
+		}
+	}
+	h.archive.resize(maxBytes)
 }
 
 func (h *History) longWait() time.Duration {

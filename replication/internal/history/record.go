@@ -124,7 +124,9 @@ type Record struct {
 	Unconfirmed bool
 	// interrupted reports whether a person released the lock of another caller.
 	interrupted bool
-	Key         string
+	// level says how frequent such records are. See [crowd].
+	level uint8
+	Key   string
 	Span
 	// Holders are the holds that delayed an acquire most, oldest first. At least HolderCount holds
 	// overlapped it.
@@ -158,6 +160,33 @@ type Record struct {
 	similar *atomic.Int64
 	// circle has the keys of a deadlock. It is nil if they are more than maxCircle.
 	circle []string
+
+	// origin is the process that made the record, and sequence counts the records of that process from 1.
+	origin   *process
+	sequence uint64
+	// made is about when that happened, on this node's monotonic clock. It decides which record is dropped first.
+	// By Number, a full archive would drop every new record after a clock was set back.
+	made lockcore.Instant
+}
+
+// wallTime returns about when the record was made, on the clock of its node.
+func (r *Record) wallTime() time.Time { return time.Unix(0, int64(r.Number)) } //nolint:gosec // it is a time
+
+// CopiedFrom returns the address of the node that made the record, or "" if that was this node.
+func (r *Record) CopiedFrom() string {
+	if r.origin.own {
+		return ""
+	}
+	return r.origin.about.Load().Node
+}
+
+// fingerprint is equal for a record and its copies, even if they name different processes. That happens after a
+// rollback, because a release without copies drops the names. Each process has its own record of a doubt.
+func (r *Record) fingerprint() uint64 {
+	if r.Kind == Doubt {
+		return r.Number ^ r.origin.id
+	}
+	return r.Number ^ uint64(hash(hash(uint32(r.Kind), r.Key), r.Who.Client))<<32
 }
 
 // visible reports whether a caller who may see only some keys may see the record. A deadlock tells

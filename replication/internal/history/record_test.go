@@ -16,7 +16,7 @@ func TestRestoredRecordCountsNoMoreThanInTheReleaseThatWroteIt(t *testing.T) {
 		930: {Holders: make([]Hold, 3), Behind: new(lockcore.Owner)},
 		590: {pool: &shards.Wait{Blocker: new(shards.Blocker)}},
 	} {
-		if got := storeRecord(r, 0).record().bytes(); got > earlier {
+		if got := storeRecord(r).record().bytes(); got > earlier {
 			t.Errorf("%+v counts %d bytes, want at most %d", r, got, earlier)
 		}
 	}
@@ -29,7 +29,7 @@ func TestManualReleaseKeepsItsStoredForm(t *testing.T) {
 	if err := json.Unmarshal([]byte(sample), &stored); err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := json.Marshal(storeRecord(stored.record(), 0)); string(got) != sample {
+	if got, _ := json.Marshal(storeRecord(stored.record())); string(got) != sample {
 		t.Errorf("got  %s\nwant %s", got, sample)
 	}
 }

@@ -18,7 +18,10 @@ type past struct {
 	now  lockcore.Instant
 	wall time.Time
 
-	archive               archive
+	archive   archive
+	processes processes
+	// unnamed gets the records and periods of a release that knew no processes.
+	unnamed               *process
 	similar               map[uint64]int
 	hour, day             window
 	points                []Point
@@ -37,8 +40,10 @@ func (h *History) Restore(file []byte) error {
 	p := &past{
 		now: h.env.Now(), wall: h.env.Wall(), similar: make(map[uint64]int),
 		archive: archive{maxBytes: h.env.Options().MaxHistory}, hour: hourWindow(), day: dayWindow(),
+		unnamed: newOwnProcess(h.env.Wall()),
 	}
 	damaged := p.read(lines)
+	p.completeProcesses()
 	h.prepend(p)
 
 	if damaged > 0 {
@@ -68,7 +73,9 @@ func (p *past) read(lines []byte) (damaged int) {
 	p.archive.noteDropped(p.mark.Thinned.time())
 	for _, s := range p.archive.shelves {
 		for _, r := range s.records {
-			r.restoreSimilar(p.similar[r.Number])
+			if r.origin.own {
+				r.restoreSimilar(p.similar[r.Number])
+			}
 		}
 	}
 	if p.mark.Step != nil {
@@ -80,7 +87,11 @@ func (p *past) read(lines []byte) (damaged int) {
 func (p *past) apply(e *entry) {
 	switch {
 	case e.Record != nil && e.Record.known():
-		p.archive.add(e.Record.record(), e.Record.Level)
+		p.addRecord(e.Record, true, "")
+	case e.Copy != nil && e.Copy.known():
+		p.addRecord(&e.Copy.storedRecord, false, e.Copy.Node)
+	case e.Process != nil:
+		p.setProcess(e.Process)
 	case e.Similar != nil:
 		maps.Copy(p.similar, e.Similar)
 	case e.Point != nil:
@@ -95,6 +106,50 @@ func (p *past) apply(e *entry) {
 	}
 }
 
+func (p *past) addRecord(stored *storedRecord, own bool, node string) {
+	r := stored.record()
+	r.made = p.now - lockcore.Instant(max(0, p.wall.Sub(r.wallTime())))
+	if stored.Process == 0 {
+		p.unnamed.adopt(r)
+	} else {
+		r.origin = p.processes.get(stored.Process, own, node)
+	}
+	if !p.archive.has(r) { // A copy comes twice if a crash has torn off the line of its process.
+		p.archive.add(r)
+	}
+}
+
+func (p *past) setProcess(stored *storedProcess) {
+	known := p.processes.get(stored.ID, stored.Own, stored.Node)
+	known.count = stored.Count
+	about := stored.description
+	about.Times = cmp.Or(about.Times, known.about.Load().Times)
+	known.about.Store(&about)
+}
+
+// completeProcesses lets the peers copy all that was read.
+func (p *past) completeProcesses() {
+	if p.unnamed.count > 0 || (len(p.processes) == 0 && p.mark.Time != 0) {
+		about := *p.unnamed.about.Load()
+		about.Version, about.Time, about.Times = 1, p.mark.Time, &times{p.periods, p.idle, p.undone}
+		p.unnamed.about.Store(&about)
+		p.processes = append(p.processes, p.unnamed)
+	}
+
+	for _, s := range p.archive.shelves {
+		for _, r := range s.records {
+			r.origin.index.slots = append(r.origin.index.slots, slot{r.sequence, r})
+			if r.origin.own { // The line of its process may be torn off, and no peer may have the record.
+				r.origin.count = max(r.origin.count, r.sequence)
+			}
+		}
+	}
+	for _, known := range p.processes {
+		slices.SortFunc(known.index.slots, func(a, b slot) int { return cmp.Compare(a.sequence, b.sequence) })
+	}
+	p.processes.prune(nil)
+}
+
 func (p *past) addWaits(waits *storedWaits) {
 	age := max(0, p.wall.Sub(waits.Time.time()))
 	for _, w := range []*window{&p.hour, &p.day} {
@@ -104,11 +159,11 @@ func (p *past) addWaits(waits *storedWaits) {
 	}
 }
 
-// endedPeriods ends a period that still went on at the last save.
-func (p *past) endedPeriods(stored []storedPeriod) (periods []Period) {
+// endedAt returns the periods, and cuts those that still went on at the last news of their process.
+func endedAt(lastNews stamp, stored []storedPeriod) (periods []Period) {
 	for _, s := range stored {
 		if s.Until == 0 {
-			s.Until = max(s.From, p.mark.Time)
+			s.Until = max(s.From, lastNews)
 			s.Cut = true
 		}
 		periods = append(periods, Period{From: s.From.time(), Until: s.Until.time(), Other: s.Other, Cut: s.Cut, restored: true})
@@ -124,19 +179,25 @@ func (h *History) prepend(p *past) {
 	p.archive.noteDropped(h.archive.thinnedUntil)
 	for _, s := range h.archive.shelves {
 		for _, r := range s.records {
-			p.archive.add(r, s.level)
+			p.archive.add(r)
 		}
 	}
 	p.archive.lastNumber = h.archive.lastNumber
 	h.archive = p.archive
 
+	h.processes = append(p.processes, h.processes...)
+	h.processes.prune(h.running)
+	for _, known := range h.processes {
+		known.moveTo(h.address)
+	}
+
 	h.hour.buckets = append(p.hour.buckets, h.hour.buckets...)
 	h.day.buckets = append(p.day.buckets, h.day.buckets...)
 	h.series.points = last(slices.Concat(p.points, h.series.points), maxPoints)
 
-	h.coverage.Periods = last(append(p.endedPeriods(p.periods), h.coverage.Periods...), maxPeriods)
-	h.coverage.Idle = last(append(p.endedPeriods(p.idle), h.coverage.Idle...), maxPeriods)
-	h.undone = last(append(p.endedPeriods(p.undone), h.undone...), maxPeriods)
+	h.coverage.Periods = last(append(endedAt(p.mark.Time, p.periods), h.coverage.Periods...), maxPeriods)
+	h.coverage.Idle = last(append(endedAt(p.mark.Time, p.idle), h.coverage.Idle...), maxPeriods)
+	h.undone = last(append(endedAt(p.mark.Time, p.undone), h.undone...), maxPeriods)
 	if p.mark.KnownSince != 0 {
 		h.coverage.KnownSince = p.mark.KnownSince.time()
 		h.coverage.AskBefore = ""

@@ -154,7 +154,8 @@ func (s *saver) save(ctx context.Context) bool {
 
 func (s *saver) appendOrReplace(ctx context.Context) error {
 	limit := maxFileBytes(s.history.env.Options().MaxHistory)
-	if s.file.limit > 0 && s.file.limit <= limit { // A reload can lower the limit.
+	shrunk := s.history.shrunk.Swap(false)
+	if s.file.limit > 0 && !shrunk {
 		err := s.file.append(ctx, s.takeBatch(false))
 		if !errors.Is(err, errMustReplace) {
 			return err

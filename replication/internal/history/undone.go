@@ -45,11 +45,16 @@ func (t *trace) forgetAfter(at time.Duration) {
 	}
 }
 
-// markUnconfirmed replaces the records that were made within the periods with marked copies.
-func markUnconfirmed(records []*Record, undone []Period) {
+// markUnconfirmed replaces the records whose decisions were taken back with marked copies. own has those times
+// for this node. They say nothing about other nodes, whose successor may have decided at the same time.
+func markUnconfirmed(records []*Record, own []storedPeriod) {
 	for i, r := range records {
-		made := time.Unix(0, int64(r.Number)) //nolint:gosec // it is a time
-		within := func(p Period) bool { return made.After(p.From) && !made.After(p.Until) }
+		undone := own
+		if !r.origin.own {
+			undone = r.origin.about.Load().Times.Undone
+		}
+		made := stampOf(r.wallTime())
+		within := func(p storedPeriod) bool { return p.From < made && made <= p.Until }
 		if r.Kind != Doubt && slices.ContainsFunc(undone, within) {
 			records[i] = new(*r)
 			records[i].Unconfirmed = true

@@ -85,15 +85,25 @@ func (w *world) answers() (all []answer, complete bool) {
 	nodes := make(map[string]*adminapi.Coverage)
 	byKey := make(map[string][]adminapi.Record)
 	everyNode, everyFile := true, true
+	var running []*host
 	for _, h := range w.hosts {
 		everyFile = everyFile && !h.disk.historyLost
 		if h.proc == nil || len(h.proc.blocked) > 0 {
 			everyNode = everyNode && h.boots == 0
 			continue
 		}
-
+		running = append(running, h)
 		nodes[h.addr] = new(past.CoverageOf(h.proc.node.Coverage(), h.wall()))
-		for _, r := range h.proc.node.History(replication.HistoryQuery{Limit: maxAnswers}).Records {
+	}
+
+	for i, h := range running {
+		// The first node is asked, and so speaks for all that do not answer.
+		others := func(node string) bool { return i == 0 && nodes[node] == nil }
+		nodes[h.addr].Copies = past.CopiesOf(h.proc.node.CopiedCoverage(others))
+		for _, r := range h.proc.node.History(replication.HistoryQuery{Limit: maxAnswers, Others: others}).Records {
+			if r.CopiedFrom() != "" {
+				w.count(sometimesCopyChecked)
+			}
 			a := answer{past.RecordOf(r, func([]byte) bool { return true }), r.Wait().Wants}
 			all = append(all, a)
 			byKey[r.Key] = append(byKey[r.Key], a.Record)

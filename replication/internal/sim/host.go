@@ -264,6 +264,7 @@ func (p *process) housekeep() {
 			p.node.Housekeep()
 			p.inHousekeeping = false
 		})
+		p.copyHistory()
 		p.housekeep()
 	})
 }

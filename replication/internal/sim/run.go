@@ -139,6 +139,7 @@ func (w *world) run() {
 	w.probe()
 	w.drain()
 	w.checkHistories()
+	w.checkCopies()
 	w.checkConservation()
 }
 

@@ -37,6 +37,8 @@ const (
 	sometimesOutageBlamed
 	sometimesCauseUnknown
 	sometimesPoolWaitChecked
+	sometimesHistoryPaged
+	sometimesCopyChecked
 	sometimesBufferedProcessed
 	sometimesBufferedTimedOut
 	sometimesBufferedNotReady
@@ -123,6 +125,8 @@ var sometimesNames = [numSometimes]string{
 	sometimesOutageBlamed:               "history blames an outage",
 	sometimesCauseUnknown:               "history leaves time unknown",
 	sometimesPoolWaitChecked:            "history has a wait for a pool",
+	sometimesHistoryPaged:               "history is copied in several pages",
+	sometimesCopyChecked:                "history answers with a copy",
 	sometimesBufferedProcessed:          "buffered request processed",
 	sometimesBufferedTimedOut:           "buffered request timed out",
 	sometimesBufferedNotReady:           "buffered request not ready",
