@@ -1,11 +1,13 @@
 package browsertest
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -40,6 +42,18 @@ var lastCaller atomic.Int64
 // proxyTo returns another URL for a page. onChange serves each DELETE, and can pass it on with forward.
 func proxyTo(t *testing.T, page string, onChange func(w http.ResponseWriter, forward func(http.ResponseWriter))) string {
 	t.Helper()
+	return proxyAll(t, page, func(w http.ResponseWriter, r *http.Request, proxy http.Handler) {
+		if r.Method != http.MethodDelete {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+		onChange(w, func(w http.ResponseWriter) { proxy.ServeHTTP(w, r) })
+	})
+}
+
+// proxyAll is like proxyTo for every request.
+func proxyAll(t *testing.T, page string, serve func(w http.ResponseWriter, r *http.Request, proxy http.Handler)) string {
+	t.Helper()
 	target, err := url.Parse(page)
 	if err != nil {
 		t.Fatal(err)
@@ -49,13 +63,7 @@ func proxyTo(t *testing.T, page string, onChange func(w http.ResponseWriter, for
 		Transport:    &http.Transport{DisableKeepAlives: true},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 	}
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method != http.MethodDelete {
-			proxy.ServeHTTP(w, r)
-			return
-		}
-		onChange(w, func(w http.ResponseWriter) { proxy.ServeHTTP(w, r) })
-	}))
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { serve(w, r, proxy) }))
 	t.Cleanup(server.Close)
 	return strings.Replace(page, target.Host, server.Listener.Addr().String(), 1)
 }
@@ -138,6 +146,47 @@ func TestActionThatNeverArrivedCanBeRepeated(t *testing.T) {
 	isCut.Store(false)
 	p.click("button[name=confirm]")
 	p.await(".outcome", "Released the lock held by “stuck")
+}
+
+func TestRemovalWithoutAnAnswerIsNotCalledASuccess(t *testing.T) {
+	cluster, node := startOneNode(t)
+	page := proxyTo(t, cluster.urls[node], func(http.ResponseWriter, func(http.ResponseWriter)) { panic(http.ErrAbortHandler) })
+	holder := nodetest.Dial(t, node.Addr)
+	token := holder.Acquire("3600", "k")
+	callAs(t, node, "next", "A+note=acme 3600 0 k")
+
+	p := open(t, startBrowser(t), page+"#key=k", phone)
+	p.click("#queue button")
+	p.click("button[name=confirm]")
+	p.await(".outcome", "may have been removed", "Confirming again removes no other waiter.")
+
+	holder.Release(token, "k")
+	p.await("#key .holder", "“next")
+	p.await(".outcome", "unless it got the lock", "Note: acme")
+	p.inspect("removal-unanswered")
+}
+
+func TestNodeThatWaitsAfterACopyOffersNoChangeUntilItTakesOne(t *testing.T) {
+	cluster, node := startOneNode(t)
+	callAs(t, node, "ana", "A 3600/2 0 k")
+	callAs(t, node, "bob", "A 3600/2 0 k")
+	callAs(t, node, "next", "A#7 3600 0 k")
+	node.Kill()
+	original := node.DataDir() + ".original"
+	if err := errors.Join(os.Rename(node.DataDir(), original), os.CopyFS(node.DataDir(), os.DirFS(original))); err != nil {
+		t.Fatal(err)
+	}
+	node.Start()
+	defer node.Kill()
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#key=k", desktop)
+	p.await("#holders", "“ana", "“bob")
+	p.await("#key .elsewhere", "To force-release it", "wait for another", "caddylock recover")
+	p.awaitTrue(`![...document.querySelectorAll("#key :is(td button, [name=release])")].some((button) => button.checkVisibility())`)
+	p.inspectOnEveryScreen("copied")
+
+	p.editResponses("status", "delete body.doubt")
+	p.do(chromedp.WaitVisible(chromedp.CSS("button[name=release]")), chromedp.WaitVisible(chromedp.CSS("#holders td button")))
 }
 
 func TestConfirmationNamesTheCurrentNextHolder(t *testing.T) {

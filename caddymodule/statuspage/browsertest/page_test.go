@@ -20,6 +20,8 @@ import (
 type pages struct {
 	*clustertest.Cluster
 	urls map[*clustertest.Node]string
+	// configs has each node's Caddyfile.
+	configs map[*clustertest.Node]string
 }
 
 const (
@@ -38,11 +40,12 @@ func startPages(t *testing.T) pages {
 // the nodes are checked for leaks.
 func startPagesOf(t *testing.T, config clustertest.Config) pages {
 	t.Helper()
-	p := pages{clustertest.Start(t, config), make(map[*clustertest.Node]string)}
+	p := pages{clustertest.Start(t, config), make(map[*clustertest.Node]string), make(map[*clustertest.Node]string)}
 	for _, node := range p.Nodes {
 		addr := ports.Free(t)
 		p.urls[node] = "http://" + operator + "@" + addr + "/"
-		node.Write(p.Config(node, p.Addrs()...) + fmt.Sprintf(`
+		p.configs[node] = p.Config(node, p.Addrs()...)
+		p.addSite(node, fmt.Sprintf(`
 http://%s {
 	basic_auth {
 		%s
@@ -52,9 +55,15 @@ http://%s {
 	}
 }
 `, addr, accounts))
-		node.Reload()
 	}
 	return p
+}
+
+// addSite adds a site block to a node's Caddyfile, and reloads it.
+func (p pages) addSite(node *clustertest.Node, site string) {
+	p.configs[node] += site
+	node.Write(p.configs[node])
+	node.Reload()
 }
 
 func newClient(t *testing.T, cluster pages, options ...client.Option) *client.Client {

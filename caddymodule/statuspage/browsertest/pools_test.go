@@ -101,6 +101,44 @@ func TestConfirmationForAMemberNamesTheWaitersOfItsPool(t *testing.T) {
 	p.await(".consequence", "a waiter of a pool may get it at once")
 }
 
+func TestConfirmationsSayWhetherAWaiterForTwoMembersCanStart(t *testing.T) {
+	cluster, node := startOneNode(t)
+	gpus := []string{"gpu/0", "gpu/1"}
+	locks := hold(t, newClient(t, cluster), gpus...)
+	waiter := newClient(t, cluster, client.WithName("render"))
+	go func() { _, _ = waiter.AcquireSome(t.Context(), gpus, 2) }()
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#key=gpu%2F0", desktop)
+	p.click("button[name=release]")
+	p.await(".consequence", "has 1 waiter. “render", "needs 2 members at once. It would still lack 1, so it goes on waiting.")
+	p.inspectOnEveryScreen("release-for-two")
+	if err := locks[1].Release(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	p.await(".consequence", "Enough will be free, so it may get them and start at once.")
+
+	p.click("button[name=cancel]")
+	p.click("#key .state a")
+	p.click("#queue tbody button")
+	p.await(".consequence", "If members were kept free for it, other waiters may get them and start at once.")
+}
+
+func TestReleaseOfAllSaysWhoGetsAMember(t *testing.T) {
+	cluster, node := startOneNode(t)
+	callAs(t, node, "ana", "A 3600/2 0 gpu/0")
+	callAs(t, node, "bob", "A 3600/2 0 gpu/0")
+	callAs(t, node, "cat", "A 3600 0 gpu/1")
+	waiter := newClient(t, cluster, client.WithName("render"))
+	go func() { _, _ = waiter.AcquireAny(t.Context(), []string{"gpu/0", "gpu/1"}) }()
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#key=gpu%2F0", desktop)
+	p.click("button[name=release]")
+	p.await(".confirm", "from all 2 holders?", "The pool gpu/{0..1} has 1 waiter, which may get the key and start at once.")
+	p.inspectOnEveryScreen("release-all-of-member")
+	callAs(t, node, "repair", "A 3600 0 gpu/0")
+	p.await(".consequence", "The lock goes to “repair")
+}
+
 func TestRemovalSparesTheWaiterThatMovesUp(t *testing.T) {
 	const key = "billing/reconciliation/europe_west/subscriptions:nightly"
 	cluster := startPagesOf(t, clustertest.Config{Size: 1})

@@ -173,6 +173,16 @@ func (p *tab) await(selector string, texts ...string) {
 	})
 }
 
+// isTrue reports whether a script evaluates to true now.
+func (p *tab) isTrue(script string) bool {
+	p.t.Helper()
+	ok, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](script))
+	if err != nil {
+		p.t.Fatalf("running %s: %v", script, err)
+	}
+	return ok
+}
+
 // awaitTrue waits until a script evaluates to true.
 func (p *tab) awaitTrue(script string) {
 	p.t.Helper()

@@ -1,5 +1,7 @@
 import { badge, element, prose, visible } from "./format.js";
 
+const inside = "inside Caddy";
+
 /**
  * nameText quotes the name that a client chose, so that it cannot pass for an identity.
  * @param {string} name
@@ -8,16 +10,18 @@ const nameText = (name) => `“${name.replace("@", " on ")}”`;
 
 /**
  * client renders a holder, a waiter or a denied client: its identity in bold, and its own name or
- * else its address. inFull adds the address to a name, or the client's ID to an address.
+ * else its address. inFull adds the address to a name, or the client's ID to an address. A client within
+ * the server's process has no address.
  * @param {api.Owner} owner
  */
 export function client({ identity, address, client: id, client_name: name }, { inFull = false } = {}) {
-	const extra = inFull && (name ? address : id);
+	const isInside = address === "memory";
+	const extra = inFull && !isInside && (name ? address : id);
 	return [
 		...identity ? [element("b", { title: "Authenticated identity" }, ...visible(identity)), " "] : [],
 		name
-			? element("span", { className: "name", title: `Chosen by the client at ${address}, not verified` }, ...visible(nameText(name)))
-			: element("span", { className: "address" }, ...visible(address)),
+			? element("span", { className: "name", title: `Chosen by the client ${isInside ? inside : `at ${address}`}, not verified` }, ...visible(nameText(name)))
+			: element("span", { className: "address" }, ...visible(isInside ? inside : address)),
 		...extra ? [" · ", element("span", { className: "client" }, ...visible(extra))] : [],
 	];
 }

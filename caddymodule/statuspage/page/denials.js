@@ -2,11 +2,13 @@ import { client } from "./clients.js";
 import { find } from "./dom.js";
 import { number, timestamp, viewer } from "./format.js";
 import { keyLink } from "./links.js";
+import { poll } from "./poll.js";
 import { showRows } from "./rows.js";
 import { request, encodeKey } from "./server.js";
 
 // The table of recent denials. Only operators that may see all keys get it.
 
+const interval = 2000;
 const maxDenials = 8;
 
 const section = find("#denials");
@@ -23,8 +25,10 @@ const reasons = {
 	"quota": "quota",
 };
 
-// showDenials fetches and renders the denials.
-export async function showDenials() {
+// watchDenials keeps the table up to date. The status reports a lost connection.
+export const watchDenials = () => poll(() => showDenials().catch(() => {}), interval, section);
+
+async function showDenials() {
 	const denials = viewer.seesAll ? (await request("denials", `limit=${maxDenials}`)).denials : [];
 	section.hidden = denials.length === 0;
 	showRows(find("tbody", section), denials, nameOf, (denial) => [

@@ -1,9 +1,10 @@
 import { releaseOf, releaseOfAll, removalOf } from "./actions.js";
 import { hasSeveralHolders, heldBy, noteOf } from "./clients.js";
 import { closest, findAs, within } from "./dom.js";
-import { duration, keyText, visibleKey } from "./format.js";
+import { duration, element, keyText, visibleKey } from "./format.js";
 import { holdersQuery, resetHolders, rewindHolders, showHolders, watchHolders } from "./holders.js";
 import { nodeLink } from "./links.js";
+import { Age } from "./live.js";
 import { poll } from "./poll.js";
 import { looksLikePool, poolOf, poolsNote, showMembers } from "./pools.js";
 import { cancelPrompt, isPrompting, resetPrompt, reviewPrompt, startPrompt, watchPrompt } from "./prompt.js";
@@ -20,6 +21,7 @@ const interval = 1000;
 
 const dialog = findAs(HTMLDialogElement, "#key");
 const at = within(dialog);
+const age = new Age(dialog);
 const release = at("button[name=release]"), close = at("button[name=close]");
 
 // shown is the percent-encoded key, or empty while the dialog is closed.
@@ -31,6 +33,27 @@ let shown = "";
 let lock = null;
 // restoreFocus returns the focus to the link that opened the dialog, which may be gone by then.
 let restoreFocus = () => {};
+/**
+ * node is the latest status, once one has arrived.
+ * @type {api.Status | undefined}
+ */
+let node;
+
+// doubtWait returns for how many more seconds the node refuses changes, because it may have lost locks.
+const doubtWait = () => node?.doubt?.wait ?? 0;
+
+/**
+ * showNodeInDialog takes the latest status. A node that waits in doubt has the active role, so only this tells of it.
+ * @param {api.Status} status
+ */
+export function showNodeInDialog(status) {
+	node = status;
+	// The dialog covers the banner. In a quorum, the other nodes serve while one has lost its log.
+	at(".doubt").hidden = !doubtWait() || Boolean(status.quorum);
+	if (lock) {
+		showActions();
+	}
+}
 
 async function refresh() {
 	const encodedKey = shown, query = holdersQuery();
@@ -42,6 +65,7 @@ async function refresh() {
 		if (encodedKey === shown && query === holdersQuery()) {
 			setChildren(at("#key-name"), ...visibleKey(response));
 			show(response);
+			age.update(response);
 		}
 	} catch (error) {
 		if (encodedKey === shown) {
@@ -55,11 +79,13 @@ function showFailure(error) {
 	const { status, message } = failureOf(error);
 	if (status === 404) {
 		show(null);
+		age.update(node?.active ? undefined : node); // An error does not name its source. Without an active node, it is this one.
 	} else if (status === 403) {
 		resetDialog();
+		age.update();
 		at(".state").textContent = `Access denied: ${message}.`;
 	} else {
-		at(".state").textContent = status ? `Could not refresh: ${message}.` : "No connection. This data is out of date.";
+		at(".state").textContent = status ? `Could not refresh: ${message}.` : "No connection.";
 	}
 }
 
@@ -69,14 +95,19 @@ function show(response) {
 	const key = lock ?? { key: decodeKey(shown) };
 	const pool = poolOf(key);
 	setChildren(at(".state"), ...pool ? [] : [stateText(), ...poolsNote(key)]);
-	setChildren(at(".elsewhere"), ...elsewhere());
 	showFacts();
 	showMembers(pool);
-	showHolders(lock, mayRelease());
-	showQueue(lock);
-	showReleaseButton();
+	showActions();
 	reviewPrompt(lock);
 	showPresent(lock);
+}
+
+// showActions renders the parts that offer a change.
+function showActions() {
+	setChildren(at(".elsewhere"), ...whyNoActions());
+	showHolders(lock, mayRelease());
+	showQueue(lock, takesChanges());
+	showReleaseButton();
 }
 
 function stateText() {
@@ -93,17 +124,23 @@ function stateText() {
 	return lock.finished && !hasSeveralHolders(lock) ? "The job has finished. The key stays held for its at-least time, so that no other machine repeats the run." : "";
 }
 
-// elsewhere sends the operator from a standby to the node that can act on the key.
-function elsewhere() {
-	if (!lock || lock.role === "active") {
+const takesChanges = () => lock?.role === "active" && node !== undefined && !doubtWait();
+
+const mayRelease = () => takesChanges() && Boolean(lock?.may_force_release);
+
+// whyNoActions tells the operator where or when to act on the key, if this node would refuse that.
+function whyNoActions() {
+	const actions = [lock?.may_force_release && lock.holder && "force-release it", lock?.may_remove_waiters && lock.waiters && "remove a waiter"].filter(Boolean);
+	if (!lock || actions.length === 0) {
 		return [];
 	}
-	const actions = [lock.may_force_release && lock.holder && "force-release it", lock.may_remove_waiters && lock.waiters && "remove a waiter"].filter(Boolean);
-	const link = lock.active ? [", ", nodeLink(lock.active, `key=${shown}`)] : [];
-	return actions.length ? [`To ${actions.join(" or ")}, open the page of the active node`, ...link, "."] : [];
-}
 
-const mayRelease = () => lock?.role === "active" && lock.may_force_release;
+	const purpose = `To ${actions.join(" or ")}`;
+	if (lock.role !== "active") {
+		return [`${purpose}, open the page of the active node`, ...lock.active ? [", ", nodeLink(lock.active, `key=${shown}`)] : [], "."];
+	}
+	return doubtWait() ? [`${purpose}, wait for another ${duration(doubtWait())}, or see `, element("code", {}, "caddylock recover"), "."] : [];
+}
 
 function showReleaseButton() {
 	setChildren(release, hasSeveralHolders(lock) ? "Force-release all…" : "Force-release…");
@@ -122,7 +159,7 @@ function showFacts() {
 	}
 }
 
-const refreshNow = poll(refresh, interval);
+const refreshNow = poll(refresh, interval, null, age);
 
 /**
  * @param {import("./prompt.js").Action} action
@@ -164,7 +201,7 @@ function resetDialog() {
 	resetHolders();
 	showFacts();
 	showMembers();
-	showQueue(null);
+	showQueue(null, false);
 	showReleaseButton();
 }
 

@@ -2,6 +2,7 @@ import { noteOf } from "./clients.js";
 import { find, within } from "./dom.js";
 import { count, duration, element, viewer } from "./format.js";
 import { keyLink } from "./links.js";
+import { Age } from "./live.js";
 import { poll } from "./poll.js";
 import { holderOrPool } from "./pools.js";
 import { isReserved, reservedUntil } from "./reservations.js";
@@ -18,13 +19,16 @@ const maxRows = 5;
 
 const section = find("#held");
 const at = within(section);
+const age = new Age(section);
 
 // refresh returns a pause. For a viewer who may see only a few keys, the server has to search all the
 // others, and the pause then keeps it idle 98% of the time.
 async function refresh() {
 	const start = performance.now();
 	try {
-		show(await request("keys", `held=true&limit=${pageLength}`));
+		const page = await request("keys", `held=true&limit=${pageLength}`);
+		show(page);
+		age.update(page);
 	} catch (error) {
 		setChildren(at(".empty"), refreshFailure("list", error));
 		return 0;
@@ -60,4 +64,4 @@ export function showHeldCount(status) {
 	setChildren(at(".heading .size"), count(status.holders, "lock"), viewer.seesAll ? "" : " of all clients");
 }
 
-poll(refresh, interval, section);
+poll(refresh, interval, section, age);

@@ -5,20 +5,20 @@ import { keyLink } from "./links.js";
 import { poll } from "./poll.js";
 import { doubtCells, recordID, spanOf, whatCell, whenCell, whoCell, whyCell } from "./records.js";
 import { showRows } from "./rows.js";
-import { queryOf } from "./search.js";
+import { queryOf, typingPause } from "./search.js";
 import { refreshFailure } from "./server.js";
 import { keepFocus, setChildren } from "./update.js";
 import { replaceFragment, viewFragment } from "./views.js";
 
 // The records of all keys, newest first. The server folds repeats, so that routine runs do not hide
-// an incident. The filters are in the URL: #history&event=…&until=…&fold=false.
+// an incident. The filters are in the URL: #history&event=…&note=…&until=…&fold=false.
 
 const interval = 4000;
 const pageLength = 20;
 
 const section = find("#history");
 const at = within(section);
-const [until, fold] = ["until", "fold"].map((name) => findAs(HTMLInputElement, `[name=${name}]`, section));
+const [note, until, fold] = ["note", "until", "fold"].map((name) => findAs(HTMLInputElement, `[name=${name}]`, section));
 const [newest, newer, older] = ["newest", "later", "earlier"].map((name) => at(`[name=${name}]`));
 
 /**
@@ -36,9 +36,14 @@ const events = () => findAs(HTMLInputElement, ".choice :checked", section).value
 // The field has no seconds, so the list includes the whole of its minute.
 const untilTime = () => until.value && new Date(new Date(until.value).getTime() + 60000).toISOString();
 
+// The text is not trimmed, because a space can tell "customer 1 " from "customer 12".
+const encodedNote = () => encodeURIComponent(note.value);
+
 const kindFilter = () => events() === "incidents" ? { routine: "false" } : { event: events() };
 
-const currentQuery = () => queryOf({ ...kindFilter(), until: untilTime(), fold: fold.checked, limit: pageLength, before: cursors.at(-1) });
+const currentQuery = () => queryOf({
+	...kindFilter(), note: encodedNote(), until: untilTime(), fold: fold.checked, limit: pageLength, before: cursors.at(-1),
+});
 
 async function refresh() {
 	const query = currentQuery();
@@ -60,7 +65,7 @@ function show(response) {
 		whenCell(record),
 		[keyLink(record, spanOf(record)), record.other_keys ? element("small", {}, `and ${count(record.other_keys, "other key")}`) : ""],
 		[...whatCell(record), " ", repeatsNote(record)],
-		whoCell(record),
+		[...whoCell(record), record.other_notes ? element("small", { className: "aside" }, `and ${count(record.other_notes, "other note")}`) : ""],
 		whyCell(record),
 	]);
 	at(".empty").textContent = records.length || !response.known_since ? "" : emptyText(response);
@@ -83,6 +88,9 @@ function repeatsNote({ repeats, repeats_since: since }) {
 /** @param {api.History} history */
 function emptyText({ long_wait: longWait }) {
 	const scope = viewer.seesAll ? "" : " for the keys that you can see";
+	if (note.value) {
+		return `No such records${scope} have this text in their note. The search is case-sensitive, and finds a wait or a hold only after its end.`;
+	}
 	return events() || until.value
 		? `No such records${scope}.`
 		: `No records yet${scope}. This list shows waits of ${duration(longWait)} or more, scheduled and skipped runs, deadlocks, expiries and force-releases.`;
@@ -122,13 +130,14 @@ function readFilters() {
 	const choices = findAll(HTMLInputElement, ".choice input", section);
 	const chosen = choices.find(({ value }) => value === filters.get("event")) ?? choices[0];
 	chosen.checked = true;
+	note.value = filters.get("note") ?? "";
 	fold.checked = filters.get("fold") !== "false";
 	until.value = /^\d{1,14}$/.test(filters.get("until") ?? "") ? localMinute(Number(filters.get("until"))) : "";
 	turnTo([]);
 }
 
 function writeFilters() {
-	const query = queryOf({ event: events(), until: new Date(until.value).getTime(), fold: fold.checked ? "" : "false" });
+	const query = queryOf({ event: events(), note: encodedNote(), until: new Date(until.value).getTime(), fold: fold.checked ? "" : "false" });
 	filtered = query ? `#history&${query}` : "#history";
 	replaceFragment(filtered);
 	turnTo([]);
@@ -137,7 +146,14 @@ function writeFilters() {
 addEventListener("hashchange", readFilters);
 readFilters();
 
-section.addEventListener("change", writeFilters);
+// The note's field also reports a change when it loses the focus, which must not turn back to the first page.
+section.addEventListener("change", ({ target }) => target !== note && writeFilters());
+let typing = 0;
+note.addEventListener("input", () => {
+	clearTimeout(typing);
+	// The operator may have left the view by then.
+	typing = setTimeout(() => location.hash.startsWith("#history") && writeFilters(), typingPause);
+});
 newest.addEventListener("click", () => {
 	until.value = "";
 	writeFilters();

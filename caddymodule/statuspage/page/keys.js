@@ -2,6 +2,7 @@ import { noteOf } from "./clients.js";
 import { find } from "./dom.js";
 import { clock, count, duration, element, noWaitersText, number, viewer, visibleKey } from "./format.js";
 import { keyLink } from "./links.js";
+import { Age } from "./live.js";
 import { poll } from "./poll.js";
 import { holderOrPool } from "./pools.js";
 import { showRows } from "./rows.js";
@@ -18,6 +19,7 @@ const pageLength = 50;
 const searchTimeout = 60000;
 
 const section = find("#keys");
+const age = new Age(section);
 const empty = find(".empty", section);
 const incomplete = find(".incomplete", section);
 const [first, previous, next] = ["first", "previous", "next"].map((name) => find(`button[name=${name}]`, section));
@@ -40,6 +42,7 @@ async function refresh() {
 	try {
 		const response = await request("browse", query, searchTimeout);
 		if (query === currentQuery()) {
+			age.update(response);
 			show(response);
 		}
 	} catch (error) {
@@ -72,7 +75,7 @@ function show(response) {
 	after = response.after ?? "";
 	showRows(find("tbody", section), entries, encodeKey, (entry) => "keys" in entry ? groupCells(entry) : lockCells(entry));
 	empty.textContent = entries.length ? "" : emptyText(response);
-	setChildren(incomplete, response.waiters_incomplete ? "This list may be incomplete. It is this node's own copy, because no active node answered the search." : "");
+	setChildren(incomplete, age.isOwnCopy || response.waiters_incomplete ? "This list may be incomplete or out of date. It is this node's own copy, because no active node answered the search." : "");
 	showSuggestions(entries);
 	// A disabled button would lose the focus.
 	first.ariaDisabled = String(cursors.length === 0);
@@ -83,7 +86,8 @@ function show(response) {
 	});
 	find(".page", section).textContent = `page ${cursors.length + 1}`;
 	section.ariaBusy = "false";
-	find(".moment", section).textContent = `${count(total, "key")} as of ${clock(new Date())}${more ? ", continued on the next page" : ""}`;
+	const moment = age.isOwnCopy ? "" : ` as of ${clock(new Date(age.time))}`;
+	find(".moment", section).textContent = `${count(total, "key")}${moment}${more ? ", continued on the next page" : ""}`;
 }
 
 /** @param {api.Directory} response */
@@ -105,7 +109,7 @@ function emptyText(response) {
 	return viewer.seesAll ? "No keys are held or waited for." : "None of the keys that you can see is held or waited for.";
 }
 
-const refreshNow = poll(refresh, interval, section);
+const refreshNow = poll(refresh, interval, section, age);
 
 /** @param {string[]} pages */
 function turnTo(pages) {

@@ -13,11 +13,13 @@ const at = within(area);
 let queue = [];
 
 /**
- * showQueue renders a key's response, or hides the queue of a free key.
+ * showQueue renders a key's response, or hides the queue of a free key. takesChanges reports whether
+ * this node would remove a waiter now.
  * @param {api.Detail | null} lock
+ * @param {boolean} takesChanges
  */
-export function showQueue(lock) {
-	const mayRemove = lock?.may_remove_waiters && lock.role === "active";
+export function showQueue(lock, takesChanges) {
+	const mayRemove = lock?.may_remove_waiters && takesChanges;
 	queue = lock?.queue ?? [];
 	const showKinds = [lock ?? {}, ...queue].some(isShared);
 	const rows = queue.map((waiter, index) => ({ place: index + 1, ...waiter }));

@@ -67,7 +67,15 @@ export const whenCell = (record) => element("a", { href: timelineURL(encodeKey(r
 export function whatCell(record) {
 	const kind = kindOf(record), [label, level] = kinds[kind] ?? [kind, ""];
 	const length = record.event === "skipped" ? "" : ` ${kind === "granted" ? "for" : "after"} ${duration(record.for)}`;
-	return [...badge(label, level), length, record.similar ? element("span", { className: "size" }, ` +\u00a0${record.similar.toLocaleString("en")}\u00a0similar`) : ""];
+	return [...badge(label, level), length, similarNote(record)];
+}
+
+/**
+ * similarNote counts the acquires that came too fast for records of their own. The record's note is not theirs.
+ * @param {api.Record} record
+ */
+function similarNote({ similar, who }) {
+	return similar ? element("span", { className: "size" }, ` +\u00a0${similar.toLocaleString("en")}\u00a0similar`, who.note ? ", whose notes are not recorded" : "") : "";
 }
 
 /** @param {api.Record} record */

@@ -8,7 +8,7 @@ import { openView } from "./views.js";
 // Back leaves a group. Values stay percent-encoded, because a prefix need not be valid UTF-8.
 
 // How long to wait for the next keystroke, in milliseconds.
-const typingPause = 200;
+export const typingPause = 200;
 
 const form = find("#search");
 const section = find("#keys");

@@ -36,5 +36,6 @@ export async function showSuggestions(entries) {
 	// The text may be only a part of a key, so it is offered as a key only if the history has nothing better.
 	const text = () => element("span", { className: "key" }, ...keyText(decodeKey(searched)));
 	const timeline = links.length && !isPartial ? [] : [element("a", { href: `#key=${searched}` }, "Open the timeline of ", text()), " · "];
-	setChildren(suggestions, ...searched && !holder && !entries.length ? [...timeline, holderLink(searched, "Search the holders for ", text())] : []);
+	const elsewhere = [holderLink(searched, "Search the holders for ", text()), " · ", element("a", { href: `#history&note=${searched}` }, "Search the history's notes")];
+	setChildren(suggestions, ...searched && !holder && !entries.length ? [...timeline, ...elsewhere] : []);
 }

@@ -14,7 +14,7 @@ import { setChildren } from "./update.js";
 // is in the URL (&at=…), so that a link leads to one incident.
 
 const interval = 3000;
-const maxRecords = 200, maxRows = 20;
+const maxRecords = 200, maxPages = 10, maxRows = 20;
 // The shortest span in view, in milliseconds.
 const shortestSpan = 4000;
 
@@ -63,17 +63,25 @@ async function refresh() {
 const oldestEnd = ({ records }) => Date.parse(records[records.length - 1].until);
 
 /**
- * fetchPast returns the newest records, and those of the chosen span if they are older.
+ * fetchPast returns the newest records. If the chosen span begins before them, it adds the newest of that span.
  * @param {string} encodedKey
  */
 async function fetchPast(encodedKey) {
 	const query = `key=${encodedKey}&limit=${maxRecords}`;
 	const newest = await requestHistory("history", query);
-	if (!newest.more || !focus || focus[1] >= oldestEnd(newest)) {
+	if (!newest.more || !focus || focus[0] > oldestEnd(newest)) {
 		return newest;
 	}
-	const older = await requestHistory("history", `${query}&until=${new Date(focus[1] + 1).toISOString()}`);
-	return { ...older, records: [...newest.records, ...older.records] };
+
+	const end = focus[1], upToEnd = `${query}&until=${new Date(end + 1).toISOString()}`;
+	let older = await requestHistory("history", upToEnd);
+	const records = [...newest.records, ...older.records];
+	// Many leases can expire in one millisecond. Earlier would never get past it with a single page.
+	for (let pages = 1; pages < maxPages && older.more && oldestEnd(older) >= end; pages++) {
+		older = await requestHistory("history", `${upToEnd}&before=${older.before}`);
+		records.push(...older.records);
+	}
+	return { ...older, records: [...new Map(records.map((record) => [recordID(record), record])).values()] };
 }
 
 // drawUnlessRead keeps the bar under a mouse, because a new one would lose its tooltip.
@@ -204,6 +212,12 @@ function spanIn({ dataset: { span = "" } }) {
  */
 const moves = { backward: [-0.75, 0.25], forward: [0.75, 1.75], in: [0.3, 0.7], out: [-1, 2] };
 
+/**
+ * undrawnUntil returns the time up to which the view lacks records, or 0. Earlier must not move past it.
+ * @param {number} end is the end of the view
+ */
+const undrawnUntil = (end) => past?.more ? Math.min(oldestEnd(past), focus?.[1] ?? end) : 0;
+
 area.addEventListener("click", ({ target }) => {
 	const bar = closest(target, ".track .bar"), name = closest(target, "button")?.getAttribute("name");
 	if (bar) {
@@ -212,7 +226,7 @@ area.addEventListener("click", ({ target }) => {
 		moveTo(null);
 	} else if (name) {
 		const [start, end] = spanIn(chart), [from, until] = moves[name].map((share) => start + share * (end - start));
-		const excess = Math.max(until - serverNow(), 0);
-		moveTo([Math.max(from - excess, 0), until - excess]);
+		const shift = name === "backward" ? Math.max(undrawnUntil(end) - until, 0) : Math.min(serverNow() - until, 0);
+		moveTo([Math.max(from + shift, 0), until + shift]);
 	}
 });

@@ -20,10 +20,11 @@ const light = find("#light");
 
 /**
  * showHealth renders the problems of a status. A job's problems do not count against the cluster, and come
- * between its warnings and its infos.
+ * between its warnings and its infos. A delayed status is never called healthy.
  * @param {api.Status} status
+ * @param {boolean} isDelayed
  */
-export function showHealth({ problems: all, active, peers, monitored }) {
+export function showHealth({ problems: all, active, peers, monitored }, isDelayed) {
 	const ofCluster = all.filter(({ job }) => !job);
 	const problems = [
 		...ofCluster.filter(({ severity }) => severity !== "info"),
@@ -34,14 +35,15 @@ export function showHealth({ problems: all, active, peers, monitored }) {
 	const warnings = total(ofCluster.filter(({ severity }) => severity === "warning"));
 	const troubled = (monitored ?? []).filter(({ severity }) => severity).length;
 	const jobs = troubled && `${count(troubled, "job")} ${troubled === 1 ? "needs" : "need"} attention`;
-	if (critical + warnings === 0) {
+	if (critical + warnings === 0 && !isDelayed) {
 		const note = peers.length ? active && `${active} is active.` : "This node is active. It has no peers, so there is no failover.";
 		showVerdict({ level: "good", headline: jobs ? `Healthy, but ${jobs}` : "Healthy", note, problems });
 		return;
 	}
 
-	const counts = [critical && count(critical, "critical problem"), warnings && count(warnings, "warning"), jobs];
-	showVerdict({ level: critical ? "bad" : "warning", headline: counts.filter(Boolean).join(", "), problems });
+	const counts = [isDelayed && "Delayed", critical && count(critical, "critical problem"), warnings && count(warnings, "warning"), jobs];
+	const note = isDelayed ? "The server or the network is slow, so the data below may be out of date." : "";
+	showVerdict({ level: critical ? "bad" : "warning", headline: counts.filter(Boolean).join(", "), note, problems });
 }
 
 /** @param {api.Problem[]} problems */

@@ -2,6 +2,8 @@ import { client, noteOf } from "./clients.js";
 import { find, within } from "./dom.js";
 import { count, duration, element, noWaitersText, number, viewer } from "./format.js";
 import { keyLink } from "./links.js";
+import { Age } from "./live.js";
+import { poll } from "./poll.js";
 import { holderOrPool, showPools } from "./pools.js";
 import { obstacle } from "./queue.js";
 import { reservedUntil } from "./reservations.js";
@@ -11,19 +13,27 @@ import { setChildren } from "./update.js";
 
 // Who waits for whom now, one key to a row.
 
+const interval = 2000;
 const rankingLength = 5;
 
-const at = within(find("#longest"));
+const section = find("#longest");
+const at = within(section);
+const age = new Age(section);
 
 /**
- * showWaits fetches and renders the pools and the keys with waiters.
- * @param {api.Status} status
+ * watchWaits keeps the pools and the keys with waiters up to date. It does so in every view, because a key's
+ * dialog needs the pools.
+ * @param {() => api.Status} latestStatus
  */
-export async function showWaits(status) {
+export const watchWaits = (latestStatus) => poll(() => refresh(latestStatus), interval, null, age);
+
+/** @param {() => api.Status} latestStatus */
+async function refresh(latestStatus) {
 	try {
 		const [pools, contended] = await Promise.all([request("pools"), request("contended", `limit=${rankingLength}`)]);
 		showPools(pools);
-		showKeys(contended, status);
+		showKeys(contended, latestStatus());
+		age.update(contended);
 	} catch (error) {
 		setChildren(at(".empty"), `Could not refresh the list: ${failureOf(error).message}.`);
 	}
@@ -81,5 +91,5 @@ function waiters(first, total) {
 	if (!first) {
 		return count(total, "client");
 	}
-	return [...client(first), " ", total > 1 ? element("small", {}, `and ${number(total - 1)} more`) : ""];
+	return [...client(first), " ", total > 1 ? element("small", {}, `and ${number(total - 1)} more`) : "", ...noteOf(first)];
 }
