@@ -84,8 +84,12 @@ func (n *Node) configure(s Settings) {
 	s.Options.Sync = s.Options.Sync || s.Options.Quorum
 	s.Options.Audited = s.Audit != nil
 	s.Options.Access = s.Options.Access.At(n.env.Wall())
+	if n.hadDoor.Load() || len(s.Cluster.Peers) > 1 {
+		s.Options.RequestLease = 0
+	}
 	n.env.SetOptions(s.Options)
 	n.env.SetLog(s.Log)
+	n.followDoors(old.Private())
 	n.answerer.Store(&s.Answer)
 	n.turnedAwayEarly.Store(&s.TurnedAway)
 	n.admittedLate.Store(&s.AdmittedLate)

@@ -66,6 +66,8 @@ type Node struct {
 	started atomic.Bool
 	// loading reports whether it does so in the background.
 	loading atomic.Bool
+	// hadDoor reports whether other programs could ever reach the node. It changes under lifecycleMu.
+	hadDoor atomic.Bool
 
 	// lifecycleMu is held during a start, a reload, a change of engine and a stop.
 	lifecycleMu   sync.Mutex

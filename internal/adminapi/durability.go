@@ -12,7 +12,7 @@ type Journal struct {
 	Error string `json:"error"`
 	// Stalled reports whether the node takes no part in grants because of that.
 	Stalled bool `json:"stalled,omitempty"`
-	// Replaced reports whether the cause is other data, which has taken the place of the node's own.
+	// Replaced reports whether the cause of Error is other data, which has taken the place of the node's own.
 	Replaced bool `json:"replaced,omitempty"`
 	// Slow reports whether replies about leases of over a minute wait for a flush that is overdue.
 	Slow bool `json:"slow,omitempty"`

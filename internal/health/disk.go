@@ -39,6 +39,10 @@ func (j *judge) disk() {
 	const cannotWrite = "This node cannot write the journal to its disk, so "
 	journal := &j.Journal
 	switch {
+	case journal.Replaced && !journal.Stalled:
+		problem := j.report(dataReplaced, "This node has found other data in the place of its own, so it writes nothing. It still limits requests.", journal.Error)
+		problem.Advice = "Restart Caddy. When you copy its data directory, leave out lock/ and caddylock/."
+		return
 	case journal.Replaced:
 		j.report(dataReplaced, "This node has found other data in the place of its own, so it grants no locks and writes nothing.", journal.Error)
 		return // The storage fails for the same reason.

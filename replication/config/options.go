@@ -62,6 +62,10 @@ type Options struct {
 	// Audited reports whether the node writes an audit trail. The node sets it when it gets a logger
 	// for one.
 	Audited bool
+	// RequestLease is the longest lease of the HTTP requests that the node's own process limits, if nothing
+	// else can take locks. It is 0 if the process has a door: a lock listener, the HTTP API or peers. After its
+	// first door, the node keeps it at 0.
+	RequestLease time.Duration
 
 	// Sync delays each reply until every standby in sync has acknowledged the change.
 	Sync bool
@@ -192,6 +196,10 @@ func (o *Options) validateModes() error {
 // Durable reports whether a lock must survive a power loss. Such a node would rather grant nothing
 // than a key that may be held.
 func (o *Options) Durable() bool { return o.Quorum || o.Journal == JournalFsync }
+
+// Private reports whether the node only limits the requests of its own process. Such a node goes on granting
+// when it cannot write its data, and waits for about one RequestLease if it may have lost locks.
+func (o *Options) Private() bool { return o.RequestLease > 0 && !o.Durable() }
 
 // LeaseFloor returns the least time left on a lease after an outage, so that its holder can renew
 // it. It never exceeds the full lease, because a dead holder's lock must still expire. It is 0 for a

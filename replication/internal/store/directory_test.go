@@ -31,11 +31,12 @@ var siteModes = map[string]struct {
 	size   int
 	change func(*replication.Options)
 }{
-	"single": {1, nil},
-	"fsync":  {1, func(o *replication.Options) { o.Journal = replication.JournalFsync }},
-	"async":  {2, nil},
-	"sync":   {2, func(o *replication.Options) { o.Sync = true }},
-	"quorum": {3, hosttest.WithQuorum},
+	"single":  {1, nil},
+	"fsync":   {1, func(o *replication.Options) { o.Journal = replication.JournalFsync }},
+	"private": {1, func(o *replication.Options) { o.RequestLease = requestLease }},
+	"async":   {2, nil},
+	"sync":    {2, func(o *replication.Options) { o.Sync = true }},
+	"quorum":  {3, hosttest.WithQuorum},
 }
 
 func newSite(t *testing.T, mode string) *site {
@@ -253,6 +254,8 @@ func TestNextStartAfterAnActOnTheDirectory(t *testing.T) {
 					}
 					if grantsLater {
 						s.acquire("last")
+					} else if state == "running" && mode == "private" {
+						s.acquire("among foreign data")
 					}
 					if state == "running" {
 						s.stop()
@@ -265,7 +268,7 @@ func TestNextStartAfterAnActOnTheDirectory(t *testing.T) {
 					if got := s.outcome(); got != want {
 						t.Fatalf("the next start %s, but it should be that it %s", got, want)
 					}
-					if isOver && want == waits {
+					if (isOver || mode == "private") && want == waits {
 						time.Sleep(siteLease - outcomeTime - 5*time.Second)
 						if s.serving() != nil {
 							t.Error("a node serves before the last expiry")

@@ -22,7 +22,8 @@ import (
 //
 // So each start puts a random ID into the manifest. The node reads the manifest at its path each second, and looks at
 // it before it opens, renames or removes any file. While that has another ID, the data there is foreign. The node then
-// touches none of its data, and grants nothing. It only leaves a note of its locks for the next start: see unsaved.go.
+// touches none of its data, and grants nothing unless it is private. It only leaves a note of its locks for the next
+// start: see unsaved.go.
 
 // ErrForeignData is the error of every access while other data has the place of the node's own.
 var ErrForeignData = errors.New("other data has taken the place of this node's")
@@ -144,8 +145,14 @@ func (s *Store) CheckOwner() error { return s.Journal.owner.check() }
 
 // yieldToForeignData ends the journal, and keeps the note of the locks up to date. The caller holds maintainMu.
 func (r *Recorder) yieldToForeignData(cause error) {
-	r.env.RepeatLog().Error("other data has taken the place of this node's: it grants no locks and writes nothing; restart it to use that data",
-		zap.String("event", "data-replaced"), zap.String("directory", r.dir.Path("")))
+	log, directory := r.env.RepeatLog(), zap.String("directory", r.dir.Path(""))
+	if r.isPrivate() {
+		log.Error("other data has taken the place of this node's: it still limits requests, but saves no slots; restart it, and leave lock/ and caddylock/ out of copies",
+			zap.String("event", "data-replaced"), directory)
+	} else {
+		log.Error("other data has taken the place of this node's: it grants no locks and writes nothing; restart it to use that data",
+			zap.String("event", "data-replaced"), directory)
+	}
 	r.OnChange()
 
 	r.env.AwaitLock(&r.writeMu)

@@ -153,8 +153,8 @@ func TestNodesResumeOnceTheForeignDataIsUnmounted(t *testing.T) {
 			s := newMountedSite(t, mode)
 			s.each(func(t *testing.T, path func(string) string) { mountOver(t, path, "other") })
 			time.Sleep(5 * time.Second)
-			if s.serving() != nil {
-				t.Fatal("a node serves on foreign data")
+			if serves := s.serving() != nil; serves != (mode == "private") {
+				t.Fatalf("serving on foreign data is %t", serves)
 			}
 
 			s.each(func(t *testing.T, path func(string) string) { mountOver(t, path, "data") })

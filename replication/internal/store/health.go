@@ -18,7 +18,7 @@ type JournalStatus struct {
 	// Stalled reports whether the node grants nothing because of that: its disk hangs, or takes
 	// neither the journal nor the manifest.
 	Stalled bool
-	// Replaced reports whether the cause is other data, which has taken the place of the node's own.
+	// Replaced reports whether the cause of Error is other data, which has taken the place of the node's own.
 	Replaced bool
 	// Slow reports whether the node grants although a flush is overdue. Only replies about long leases wait for that.
 	Slow bool
@@ -41,7 +41,8 @@ func (r *Recorder) Status() JournalStatus {
 // WithForeignData adds to a status that the node's data is foreign, if that is so.
 func (r *Recorder) WithForeignData(status JournalStatus) JournalStatus {
 	if err := r.foreign.Load(); err != nil {
-		status.Error, status.Stalled, status.Replaced = (*err).Error(), true, true
+		status.Error, status.Replaced = (*err).Error(), true
+		status.Stalled = status.Stalled || !r.isPrivate()
 	}
 	return status
 }
@@ -53,7 +54,8 @@ func HangText(path string) string { return fmt.Sprintf("the disk of %s does not 
 func (r *Recorder) Stalled() bool { return !r.mayReply() || r.hangs() }
 
 // mayReply reports whether the next start would know of a decision that is written now, or know that it lacks some.
-func (r *Recorder) mayReply() bool { return !r.stale.Load() && !r.HasForeignData() }
+// A private node replies anyway.
+func (r *Recorder) mayReply() bool { return (!r.stale.Load() && !r.HasForeignData()) || r.isPrivate() }
 
 // hangs reports whether a write hangs, or a snapshot for which the next write has to wait. A flush that runs beside
 // the writes counts only once it has outlasted the patience.

@@ -107,6 +107,22 @@ func TestManifestWithItsWriterAndABarStaysReadable(t *testing.T) {
 	}
 }
 
+func TestManifestOfAPrivateNodeStaysReadable(t *testing.T) {
+	t.Parallel()
+	sample := manifestMagic + `{"Locks":"unsynced","Doorless":true,"Doubt":{"Since":"2027-01-05T12:00:00Z","Cause":"cause"},` +
+		`"Gap":{"Lost":true},"ShortWait":true}`
+	want := manifest{
+		Locks: locksUnsynced, Doorless: true, ShortWait: true,
+		Doubt: &copies.Doubt{Since: time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC), Cause: "cause"}, Gap: copies.Gap{Lost: true},
+	}
+	if got, err := decodeManifest([]byte(sample)); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	if got := string(want.encode()); got != sample {
+		t.Errorf("got %q, want %q", got, sample)
+	}
+}
+
 func TestNoteOfUnsavedLocksOfVersion1StaysReadable(t *testing.T) {
 	t.Parallel()
 	until := time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC)

@@ -24,6 +24,8 @@ type Found struct {
 
 	manifest    manifest
 	hasManifest bool
+	// imported reports whether the last process may have run without that manifest.
+	imported bool
 	// manifestDamage is set if the file exists, but yields no manifest.
 	manifestDamage error
 	notes          notes
@@ -113,7 +115,8 @@ func (s *Store) readDir(f *Found, dir journal.Dir, budget journal.Budget) error 
 
 	c := &f.Journal
 	exists := c.Snapshot != nil || c.Damage != nil
-	if exists || s.env.Options().Journal != config.JournalOff {
+	mustWrite := exists || s.env.Options().Journal != config.JournalOff
+	if mustWrite && !r.isPrivate() {
 		if err := journal.Probe(dir); errors.Is(err, fs.ErrPermission) {
 			return fmt.Errorf("writing the journal: %w", err)
 		}

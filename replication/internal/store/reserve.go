@@ -99,6 +99,8 @@ func (r *Recorder) limitToReserve() {
 
 	switch {
 	case isClosed:
+	case r.isPrivate():
+		r.shards.LiftSizeLimit()
 	case reserve.stuck:
 		r.shards.LimitSize(reserve.room - snapshotOverhead)
 	case journalErr != nil && journal.IsFull(*journalErr) && reserve.size > 0:

@@ -104,11 +104,15 @@ func (s *Store) logSaved(e *Encoder, journalErr, stateErr error) error {
 	if !errors.Is(journalErr, errNoDir) {
 		err = fmt.Errorf("%w; writing the journal: %w", stateErr, journalErr)
 	}
-	if e.held == 0 {
-		log.Error("could not write the state file, but no locks were held", zap.String("event", "state-not-stored"), held, zap.Error(err))
-	} else {
+	if e.held > 0 {
 		log.Error("could not save the held locks; let their holders finish before you start this node",
 			zap.String("event", "state-not-stored"), held, zap.Error(err))
+		return err
+	}
+
+	log.Error("could not write the state file, but no locks were held", zap.String("event", "state-not-stored"), held, zap.Error(err))
+	if s.Journal.isPrivate() {
+		return nil // A site's Caddy must not exit with a failure if it has lost nothing.
 	}
 	return err
 }

@@ -86,13 +86,17 @@ func (s *Store) Stalled() bool {
 	return s.Journal.Stalled() || s.trustsStaleState()
 }
 
-func (s *Store) trustsStaleState() bool { return s.staleState.Load() && !s.Journal.replaced.Load() }
+// trustsStaleState reports whether the node must not decide, because its next start would go back to the state file.
+func (s *Store) trustsStaleState() bool {
+	return s.staleState.Load() && !s.Journal.replaced.Load() && !s.Journal.isPrivate()
+}
 
 // Start puts the manifest on the disk, and reserves space for a stop. Call it once the start cannot fail.
 func (s *Store) Start() {
 	s.env.AwaitLock(&s.mu)
 	defer s.mu.Unlock()
 	s.Journal.settleIn()
+	s.FollowDoors()
 	s.Journal.maintain()
 	written := s.writeManifest()
 	if !written {
@@ -140,8 +144,12 @@ func (s *Store) Activate(ctx context.Context, generation uint64) {
 	if s.Journal.dir == nil {
 		deleteErr = s.deleteState(ctx)
 	}
-	if storeErr != nil && deleteErr != nil {
-		s.staleState.Store(true)
+	if storeErr == nil || deleteErr == nil {
+		return
+	}
+
+	s.staleState.Store(true)
+	if !s.Journal.isPrivate() {
 		s.env.Log().Error("cannot write the data directory: this node grants no locks until it can", zap.String("event", "state-not-voided"),
 			zap.NamedError("storing", storeErr), zap.NamedError("deleting", deleteErr))
 	}
