@@ -192,6 +192,9 @@ type App struct {
 	servers []listeners.Server
 	// hasFrontEnd reports whether an HTTP handler uses the node.
 	hasFrontEnd bool
+	// frontEnds are those handlers, and hasHandler reports whether a layer4 route has the lock handler.
+	frontEnds  []*FrontEnd
+	hasHandler bool
 	// host is set while this app holds a reference to it.
 	host *host
 
@@ -290,6 +293,7 @@ func (a *App) Start() error {
 	if err != nil {
 		return err
 	}
+	a.settings.options.RequestLease = a.requestLease()
 	a.settings.memory.Log(&a.settings.options, a.settings.log)
 	if !a.settings.options.NoEventLoop {
 		limits.MakeRoomForEventLoop(a.settings.log)

@@ -47,7 +47,7 @@
 //	                     the layer4 modules, in the order that a connection passes them
 //	pace.go              making the guard's connections wait for their turn
 //	conn.go              a layer4 connection as the node sees it
-//	frontend.go          how HTTP handlers use the node
+//	frontend.go          how HTTP handlers use the node, and which of them are doors
 //	admin*.go            admin routes
 //	operatorauth.go      identifying the operator behind an HTTP request
 //	clientmatcher.go     routing a client's HTTP request past the operators' login

@@ -1,6 +1,7 @@
 package caddymodule
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 
+	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/replication"
 )
@@ -20,6 +22,8 @@ import (
 type FrontEnd struct {
 	host    *host
 	options replication.Options
+	// requestLease is the argument of LimitsRequests, or 0 for a door.
+	requestLease time.Duration
 }
 
 // byFrontEnd is the context key that tells App.Provision that a front end has caused the call.
@@ -35,7 +39,29 @@ func NewFrontEnd(ctx caddy.Context) (*FrontEnd, error) {
 	}
 	app := module.(*App)
 	app.hasFrontEnd = true
-	return &FrontEnd{host: app.host, options: app.settings.options}, nil
+	f := &FrontEnd{host: app.host, options: app.settings.options}
+	app.frontEnds = append(app.frontEnds, f)
+	return f, nil
+}
+
+// LimitsRequests declares that the handler takes locks only for its running requests, with this lease. Any other
+// handler is a door, through which other programs take locks. Call it in Provision.
+func (f *FrontEnd) LimitsRequests(lease time.Duration) { f.requestLease = lease }
+
+// requestLease returns the value for [replication.Options.RequestLease]. Caddy provisions all apps before it starts
+// one, so Start knows all doors.
+func (a *App) requestLease() (longest time.Duration) {
+	if a.hasHandler {
+		return 0
+	}
+
+	for _, f := range a.frontEnds {
+		if f.requestLease == 0 {
+			return 0
+		}
+		longest = max(longest, f.requestLease)
+	}
+	return cmp.Or(longest, client.DefaultLease) // A reload may add the first directive.
 }
 
 // Options returns the limits and access rules of the configuration. Do not modify them.
@@ -44,8 +70,15 @@ func (f *FrontEnd) Options() *replication.Options { return &f.options }
 // Dial connects to the active node, as [replication.Node.DialActive] does. It keeps working after a
 // reload, as long as the node runs.
 func (f *FrontEnd) Dial(ctx context.Context, caller replication.Caller) (net.Conn, error) {
-	return f.host.node.Load().DialActive(ctx, caller)
+	node := f.host.node.Load()
+	if f.requestLease == 0 {
+		node.OpenDoor() // Caddy may start the handler's server before the lock app.
+	}
+	return node.DialActive(ctx, caller)
 }
+
+// DataError returns the result of [replication.Node.DataError].
+func (f *FrontEnd) DataError() error { return f.host.node.Load().DataError() }
 
 // Exiting returns a context that ends when Caddy begins to exit. A reload does not end it.
 func (f *FrontEnd) Exiting() context.Context { return f.host.exit.began }

@@ -65,6 +65,7 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("getting the lock app: %w", err)
 	}
 	app := module.(*App)
+	app.hasHandler = true
 	h.host = app.host
 	h.limit = limits.MaxSlots()
 	h.log = logline.NewBudget().Logger(logline.Printable(ctx.Logger()))

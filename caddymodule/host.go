@@ -294,5 +294,9 @@ func (h *host) shutdownLocked(timeout time.Duration) error {
 	return err
 }
 
-// serve serves a connection until it closes.
-func (h *host) serve(conn net.Conn) error { return h.node.Load().Serve(conn) }
+// serve serves a connection from a lock listener until it closes.
+func (h *host) serve(conn net.Conn) error {
+	node := h.node.Load()
+	node.OpenDoor() // Caddy may start the listener before the lock app.
+	return node.Serve(conn)
+}

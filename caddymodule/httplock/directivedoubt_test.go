@@ -27,7 +27,7 @@ func TestRefusalAtAServerInDoubtNamesTheCauseAndTheEnd(t *testing.T) {
 		if least, most := doubt-time.Since(started), doubt-sent.Sub(ready)+2*time.Second; retry < least || retry > most {
 			t.Errorf("got a Retry-After of %s, want %s to %s", retry, least, most)
 		}
-		if want := "may have lost locks, as in a power cut"; !strings.Contains(refused.body, want) {
+		if want := "may have lost locks, as in a power cut or a copy of its data"; !strings.Contains(refused.body, want) {
 			t.Errorf("got %q, want %q in it", refused.body, want)
 		}
 	}

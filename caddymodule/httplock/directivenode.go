@@ -43,6 +43,7 @@ func (d *Directive) fitNode(s *requestlock.Settings) error {
 		return fmt.Errorf("the lease of %s exceeds the max_lease of %s; shorten it", durations.Text(s.Lease), durations.Text(maxLease))
 	}
 	s.Lease = min(s.Lease, maxLease)
+	s.Node.LimitsRequests(s.Lease)
 	if d.MaxRequests == 0 {
 		s.MaxRequests = min(s.MaxRequests, int64(d.room(node, identity, s.Key)))
 	}

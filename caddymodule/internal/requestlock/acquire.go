@@ -27,6 +27,11 @@ func (h *hold) acquire(ctx context.Context, wait time.Duration) error {
 	if err != nil && h.limiter.isExiting() {
 		return errExiting
 	}
+	if node := h.limiter.Node; node != nil && isOutage(err) {
+		if cause := node.DataError(); cause != nil {
+			return fmt.Errorf("%w: %w", cause, err)
+		}
+	}
 	return err
 }
 

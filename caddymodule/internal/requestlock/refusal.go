@@ -18,6 +18,7 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/routing"
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/replication"
 )
 
 var (
@@ -54,10 +55,19 @@ var causes = []cause{
 	// SDKs repeat a request after 429 or 503, and it would queue again.
 	{"removed", is(client.ErrRemoved), http.StatusForbidden, "An operator has removed the request from the queue.", ""},
 	{
-		"unavailable", isDoubt, http.StatusServiceUnavailable,
-		"The lock server may have lost locks, as in a power cut, and grants none until they have expired.", "",
+		"unavailable", is(replication.ErrForeignData), http.StatusServiceUnavailable,
+		"The lock server's data was replaced, so it grants no locks until it is restarted.", "",
 	},
-	{"unavailable", isOutage, http.StatusServiceUnavailable, "No lock server answers.", ""},
+	{
+		"unavailable", is(replication.ErrDiskFails), http.StatusServiceUnavailable,
+		"The lock server cannot write to its disk, so it grants no locks.", "",
+	},
+	{
+		"unavailable", isDoubt, http.StatusServiceUnavailable,
+		"The lock server may have lost locks, as in a power cut or a copy of its data, and grants none until they have expired.", "",
+	},
+	// Another process's server may be unreachable, or answer and grant nothing.
+	{"unavailable", isOutage, http.StatusServiceUnavailable, "No lock server is ready to grant locks.", ""},
 	{"no_upstream", is(errNoUpstream), http.StatusServiceUnavailable, "No back end is up.", ""},
 	{
 		"max_queue", is(client.CodeQueueFull), http.StatusTooManyRequests, "The queue is full.",
