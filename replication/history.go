@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/caddylock/caddylock/replication/internal/history"
@@ -42,40 +43,51 @@ func (n *Node) CopiedCoverage(others func(node string) bool) []CopiedCoverage {
 	return n.history.Copies(others)
 }
 
-// pageTimeout ends the question to a peer that is alive and never answers. The relay notices a dead one sooner.
-const pageTimeout = time.Minute
+// HasCopiedHistory reports whether the node had got all that its linked peers know of the past, when it last
+// asked them.
+func (n *Node) HasCopiedHistory() bool { return n.historyCopied.Load() }
+
+const (
+	// pageTimeout ends the question to a peer that is alive and never answers. The relay notices a dead one sooner.
+	pageTimeout = time.Minute
+	// minPageRest spreads a long copy on a fast link, where it would otherwise take half of a core from the locks.
+	minPageRest = 100 * time.Millisecond
+)
 
 // copyHistory fetches what the linked peers know of the past, until the node stops. It asks one peer at a time
-// for one page, and then rests as long as that took. So it leaves half of a slow link or processor to the locks.
+// for one page, and then rests as long as that took. So it leaves half of a slow link to the locks.
 func (n *Node) copyHistory() {
 	for pause := history.CopyInterval; n.rest(pause); {
 		pause = history.CopyInterval
-		for _, p := range n.Status().Peers {
-			if !p.Linked {
-				continue
-			}
+		peers := slices.DeleteFunc(slices.Clone(n.Status().Peers), func(p Peer) bool { return !p.Linked })
+		copied := len(peers) > 0
+
+		for _, p := range peers {
 			began := n.env.Now()
-			if n.copyPage(p.Address) {
-				pause = 0
+			more, err := n.copyPage(p.Address)
+			rest := n.env.Now().Since(began)
+			if more {
+				pause, rest = 0, max(rest, minPageRest)
 			}
-			if !n.rest(n.env.Now().Since(began)) {
+			// An error needs no log line, because the link reports the same trouble, and a query names what is missing.
+			copied = copied && !more && err == nil
+			if !n.rest(rest) {
 				return
 			}
 		}
+		n.historyCopied.Store(copied)
 	}
 }
 
-// copyPage reports whether the peer has more. An error needs no log line, because the link reports the same
-// trouble, the next round asks again, and a query names what is missing.
-func (n *Node) copyPage(peer string) (more bool) {
-	question := n.history.Question()
-	if question == nil {
-		return false
+// copyPage reports whether the peer has more.
+func (n *Node) copyPage(peer string) (more bool, err error) {
+	if n.history.IsLoading() { // The file may have the same records.
+		return true, nil
 	}
 	ctx, cancel := context.WithTimeout(n.env.Context, pageTimeout)
 	defer cancel()
-	page, err := n.Ask(ctx, peer, question)
-	return err == nil && n.history.Take(page)
+	page, err := n.Ask(ctx, peer, n.history.Question())
+	return err == nil && n.history.Take(page), err
 }
 
 // rest waits, and reports whether the node still runs.

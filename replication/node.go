@@ -62,6 +62,9 @@ type Node struct {
 	// answerer is Settings.Answer.
 	answerer atomic.Pointer[Answerer]
 
+	// historyCopied is what HasCopiedHistory reports.
+	historyCopied atomic.Bool
+
 	// started reports whether Start has restored the saved state.
 	started atomic.Bool
 	// loading reports whether it does so in the background.

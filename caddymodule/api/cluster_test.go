@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -137,7 +138,7 @@ func TestAnyNodeAnswersForTheHistoryOfAll(t *testing.T) {
 				t.Errorf("%s: got %+v, want a time of %s that is %s", path, unknown, b.addr, reason)
 			}
 		}
-		expectGap("/history?local=true", adminapi.GapNotAsked)
+		expectGap("/history/series?local=true", adminapi.GapNotAsked)
 		b.settings.Answer = nil
 		b.Reconfigure(b.settings)
 		expectGap("/history/series", adminapi.GapTooOld)
@@ -221,7 +222,7 @@ func TestStandbyShowsTheActiveNodesProblemsWithTheOperatorsRights(t *testing.T) 
 	})
 }
 
-func TestWaitOverAHandoffNamesTheEarlierHolderWhileItsNodeAnswers(t *testing.T) {
+func TestWaitOverAHandoffNamesTheEarlierHolderEvenAfterItsNodeHasDied(t *testing.T) {
 	inBothEngines(t, func(t *testing.T, a, b, c *member) {
 		wait := func(m *member, connection string) *nodetest.Caller {
 			caller := nodetest.Dial(t, m.addr)
@@ -260,9 +261,11 @@ func TestWaitOverAHandoffNamesTheEarlierHolderWhileItsNodeAnswers(t *testing.T) 
 		if !strings.Contains(forPeer, `"parts"`) || strings.Contains(forPeer, `"causes"`) {
 			t.Errorf("a peer got %s, want parts and no causes", forPeer)
 		}
+		want := causes()
+		b.awaitCopies()
 		a.Kill()
-		if got := causes(); !slices.ContainsFunc(got, func(c adminapi.Cause) bool { return c.Reason == adminapi.PartUnknown }) {
-			t.Errorf("without the earlier node: got %+v, want an unknown time", got)
+		if got := causes(); !reflect.DeepEqual(got, want) {
+			t.Errorf("without the earlier node: got %+v, want %+v", got, want)
 		}
 	})
 }

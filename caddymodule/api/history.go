@@ -28,6 +28,7 @@ type historyNode interface {
 	Load() []replication.LoadPoint
 	Coverage() replication.Coverage
 	CopiedCoverage(others func(node string) bool) []replication.CopiedCoverage
+	HasCopiedHistory() bool
 }
 
 var _ historyNode = (*replication.Node)(nil)
@@ -79,7 +80,11 @@ func (v *view) ownHistory(q replication.HistoryQuery) (*adminapi.History, error)
 		Records: make([]adminapi.Record, len(page.Records)), More: page.More,
 		ThinnedUntil: timeOf(page.ThinnedUntil), Bytes: page.Bytes, MaxBytes: options.MaxHistory,
 	}
-	response.Copies = past.CopiesOf(copies)
+	response.Copies, response.Uncopied = past.CopiesOf(copies), []adminapi.Gap{}
+	if !node.HasCopiedHistory() {
+		text := response.Node + " is still copying the history of the other nodes"
+		response.Uncopied = append(response.Uncopied, adminapi.Gap{Node: response.Node, Reason: adminapi.GapCopying, Text: text})
+	}
 	for i, record := range page.Records {
 		row, repeats := past.RecordOf(record, v.Includes), page.Repeats[record]
 		row.Node = cmp.Or(record.CopiedFrom(), response.Node)

@@ -82,12 +82,28 @@ func (v *view) clusterHistory(r *http.Request, q replication.HistoryQuery) (*adm
 		return own, nil
 	}
 	v.explain(r, own, q, pages)
-	own.Copies = nil
+	own.Copies, own.Uncopied = nil, uncopied(pages)
 
 	fit := fitting(own.Records, q.Limit)
 	own.More = own.More || len(fit) < len(own.Records)
 	own.Records = fit
 	return own, nil
+}
+
+// uncopied lists the nodes whose copy of the others' records is missing or incomplete.
+func uncopied(pages []*adminapi.History) []adminapi.Gap {
+	nodes := []adminapi.Gap{}
+	if len(pages) == 1 {
+		return nodes
+	}
+	for _, page := range pages {
+		nodes = append(nodes, page.Uncopied...)
+		if page.Uncopied == nil {
+			text := page.Node + " runs an earlier release, so it neither copies the history nor passes its own on"
+			nodes = append(nodes, adminapi.Gap{Node: page.Node, Reason: adminapi.GapTooOld, Text: text})
+		}
+	}
+	return nodes
 }
 
 // addPeersContention adds up the rankings of all nodes in own.

@@ -58,6 +58,7 @@ const (
 	GapUnreachable = "unreachable" // the node does not answer
 	GapTooOld      = "too-old"     // its release does not answer its peers
 	GapNotAsked    = "not-asked"   // it is no longer a peer, or the request was local
+	GapCopying     = "copying"     // it is still copying the others' records; only in [History.Uncopied]
 )
 
 // Period is a time in which one node was active.
@@ -83,6 +84,9 @@ type History struct {
 	// Outages are the times in which nodes ran and none could grant locks, oldest first. Each overlaps the
 	// requested time. One that goes on ends at Now.
 	Outages []Stretch `json:"outages,omitempty"`
+	// Uncopied lists the nodes that answer, but do not have a copy of the others' records. It is empty if only one
+	// node answers, and nil in the response of a release that keeps no copies.
+	Uncopied []Gap `json:"uncopied"`
 	// Warning says why the key or the prefix looks like a mistake, if it selects nothing.
 	Warning string `json:"warning,omitempty"`
 	// More reports whether older records were left out, because of the limit or their size. Pass Before

@@ -142,9 +142,13 @@ func (h *history) fetch(ctx context.Context, query url.Values) (*adminapi.Histor
 }
 
 func (h *history) printRecords(ctx context.Context, key string, past *adminapi.History) (err error) {
-	switch screen := newScreen(h.sys); {
-	case len(past.Records) == 0:
+	if len(past.Records) == 0 {
+		h.printGaps(past) // First, or the reader would conclude that nothing has happened.
 		h.explainEmpty(ctx, key, past)
+		return nil
+	}
+
+	switch screen := newScreen(h.sys); {
 	case h.json:
 		err = screen.print(jsonLines(past.Records))
 	case screen.width > 0:
@@ -161,6 +165,12 @@ func (h *history) printRecords(ctx context.Context, key string, past *adminapi.H
 	if past.More {
 		h.remark("there are older records; raise --limit to see them")
 	}
+	h.printGaps(past)
+	return err
+}
+
+// printGaps says what the answer lacks, and what it would lack without one of its nodes.
+func (h *history) printGaps(past *adminapi.History) {
 	if !past.ThinnedUntil.IsZero() {
 		h.remark("some records up to " + localTime(past.ThinnedUntil) + " were dropped, the most frequent ones first")
 	}
@@ -168,7 +178,9 @@ func (h *history) printRecords(ctx context.Context, key string, past *adminapi.H
 	for _, line := range outageLines(past) {
 		h.remark(line)
 	}
-	return err
+	for _, node := range past.Uncopied {
+		h.remark(printable(node.Text))
+	}
 }
 
 func (h *history) printContended(ctx context.Context) (err error) {

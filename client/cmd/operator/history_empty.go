@@ -37,12 +37,26 @@ func (h *history) explainEmpty(ctx context.Context, key string, past *adminapi.H
 		return
 	}
 
+	if h.isMonitored(ctx, key) {
+		h.remark("the key is monitored, so each run is recorded when it ends; 'caddylock status' shows the last one")
+		return
+	}
 	if keys := h.keysBelow(ctx, key); len(keys) > 0 {
 		h.remark("these keys begin so: " + strings.Join(keys, ", "))
 	}
 	h.remark("the history has waits of " + formatDuration(past.LongWait) + " or more, expiries, forced releases, " +
 		"and holds with --note or --at-least")
 	h.remark(`to record every run of a key, give its job --monitor, or add "monitor KEY" to the server's configuration`)
+}
+
+// isMonitored reports whether the server records every run of a key. It ignores errors, because the result only
+// selects a hint.
+func (h *history) isMonitored(ctx context.Context, key string) bool {
+	var status adminapi.Status
+	if key != "" {
+		_ = h.admin.get(ctx, "/lock/status", nil, &status)
+	}
+	return slices.ContainsFunc(status.Monitored, func(job adminapi.MonitoredKey) bool { return job.Raw() == key })
 }
 
 // keysBelow returns the other keys with a prefix that have records, or else those that are in use. It

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/replication/internal/env"
 )
 
 // A node copies the history of its peers in pages:
@@ -42,13 +41,8 @@ type question struct {
 // IsQuestion reports whether a peer's question is for [History.Answer].
 func IsQuestion(text []byte) bool { return bytes.HasPrefix(text, []byte(questionPrefix)) }
 
-// Question returns what to ask a peer. It returns nil while the file is still being read, because that may
-// have the same records.
+// Question returns what to ask a peer. Do not ask while the history [History.IsLoading].
 func (h *History) Question() []byte {
-	if s := h.saver.Load(); s != nil && !env.IsClosed(s.loaded) {
-		return nil
-	}
-
 	q := question{Known: make(map[uint64]progress)}
 	h.mu.Lock()
 	for _, p := range h.processes {
@@ -61,12 +55,14 @@ func (h *History) Question() []byte {
 }
 
 // Answer returns a page of up to maxBytes with what the asking node lacks, or nil for an invalid question.
+// While the file is still being read, the page says that more follows.
 func (h *History) Answer(text []byte, maxBytes int) []byte {
 	var q question
 	if json.Unmarshal(bytes.TrimPrefix(text, []byte(questionPrefix)), &q) != nil {
 		return nil
 	}
 
+	loading := h.IsLoading()
 	h.SettlePools()
 	h.mu.Lock()
 	h.describeRunning()
@@ -89,7 +85,7 @@ func (h *History) Answer(text []byte, maxBytes int) []byte {
 	}
 
 	h.mu.Lock()
-	end := mark{Time: stampOf(h.env.Wall()), Thinned: stampOf(h.archive.thinnedUntil), More: page.full}
+	end := mark{Time: stampOf(h.env.Wall()), Thinned: stampOf(h.archive.thinnedUntil), More: page.full || loading}
 	h.mu.Unlock()
 	return appendEntry(page.lines, &entry{Mark: &end})
 }

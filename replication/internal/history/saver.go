@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/caddylock/caddylock/lockcore"
+	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -75,6 +76,12 @@ func (h *History) AwaitClosed(ctx context.Context) {
 		s.await(ctx, s.done)
 		s.abandon()
 	}
+}
+
+// IsLoading reports whether the file is still being read.
+func (h *History) IsLoading() bool {
+	s := h.saver.Load()
+	return s != nil && !env.IsClosed(s.loaded)
 }
 
 // awaitLoaded lets a reader who comes right after the start see the restored history.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/history"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/service"
 	"github.com/caddylock/caddylock/test/memdisk"
@@ -267,6 +268,41 @@ func TestIdleMomentThatWasSavedDoesNotBecomeAnOutage(t *testing.T) {
 
 		if idle := s.Node.Coverage().Idle; len(idle) > 0 {
 			s.t.Errorf("got the idle times %+v, want none", idle)
+		}
+	})
+}
+
+func TestLoweredLimitErasesTheFileAndNoPeerBringsTheRecordsBack(t *testing.T) {
+	onDisk(t, func(s stage, disk *memdisk.Dir) {
+		peer := newStage(s.t)
+		peer.Node.Parts().History.SetAddress("peer")
+		peer.playNight()
+		s.Start()
+		s.playNight()
+		copyAndCount := func() int {
+			own := s.Node.Parts().History
+			own.Take(peer.Node.Parts().History.Answer(own.Question(), history.PageBytes))
+			pass(3 * time.Second)
+			return len(own.Records(history.Query{Others: func(string) bool { return true }, Events: []string{"run", "wait"}, Limit: 99}).Records)
+		}
+		if got := copyAndCount(); got != 4 {
+			s.t.Fatalf("got %d records, want two of each node", got)
+		}
+
+		for _, limit := range []int{1, s.Options.MaxHistory} { // No save comes in between.
+			s.Options.MaxHistory = limit
+			s.Reload()
+		}
+		got, file := copyAndCount(), disk.Files()["history"]
+		if got > 0 || bytes.Contains([]byte(file), []byte(`"key"`)) {
+			s.t.Errorf("got %d records and the file\n%s", got, file)
+		}
+
+		s.Kill()
+		s.Start()
+		s.records() // It waits for the file.
+		if got := copyAndCount(); got > 0 {
+			s.t.Errorf("got %d records after a restart", got)
 		}
 	})
 }
