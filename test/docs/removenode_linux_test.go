@@ -131,6 +131,7 @@ var (
 	remedyCommand = regexp.MustCompile(`'(caddylock .*)'`)
 	nodesToList   = regexp.MustCompile(`table of nodes lists (\S+) beside (.*)\.`)
 	votersToShow  = regexp.MustCompile(`\d+ of \d+ voters`)
+	wordsToVanish = regexp.MustCompile(`no longer says .*"(.*)"`)
 	healthyRow    = regexp.MustCompile(`(?m)^\S+ +(active|standby .*\bin sync)`)
 )
 
@@ -157,13 +158,17 @@ func (r *reader) checkStatus(step, command string) error {
 		if !slices.ContainsFunc(append(strings.Split(named[2], " and "), named[1]), lacksRow) {
 			return nil
 		}
+	} else if unwanted := wordsToVanish.FindStringSubmatch(step); unwanted != nil {
+		if strings.Contains(status, "begins at") && !strings.Contains(status, unwanted[1]) {
+			return nil
+		}
 	} else if voters := votersToShow.FindString(step); voters != "" {
 		if strings.Contains(status, voters) && !strings.Contains(status, "voters-differ") {
 			return nil
 		}
 	} else {
 		rows := strings.Join(healthyRow.FindAllString(status, -1), "\n")
-		remaining := strings.Split(strings.TrimSpace(r.run(as("default", "echo $LOCK_ADDR"))), ",")
+		remaining := strings.Split(strings.TrimSpace(r.run(`set -- "$DIR"/teams/*/client.env; . "$1"; echo $LOCK_ADDR`)), ",")
 		if !slices.ContainsFunc(remaining, func(addr string) bool { return !strings.Contains(rows, addr) }) {
 			return nil
 		}

@@ -160,10 +160,14 @@ func (c *cluster) removalSteps(gone node) string {
 			"   cluster's secret, and its data in /var/lib/caddylock/caddy/lock.\n"
 	}
 
-	steps := []string{check, inform, "Repeat this until it shows each remaining node as in sync or active:\n" + status, stop, apply, clean}
+	// This comes while the old node is still a peer, because nobody can copy from it afterwards.
+	copied := "Repeat this until it no longer says that a node is \"still copying\" the history:\n" +
+		"     caddylock history --limit 1 --envfile " + c.word(operatorEnvFile) + "\n"
+
+	steps := []string{check, inform, copied, "Repeat this until it shows each remaining node as in sync or active:\n" + status, stop, apply, clean}
 	if c.mode() == "quorum" {
 		wait := fmt.Sprintf("Repeat this until it shows \"%d of %[1]d voters\", without the problem voters-differ:\n", len(c.nodes))
-		steps = []string{check, inform, apply, wait + status, stop, clean}
+		steps = []string{check, inform, copied, apply, wait + status, stop, clean}
 	}
 
 	var text strings.Builder
