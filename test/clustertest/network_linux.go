@@ -87,9 +87,19 @@ func runIsolated(tb testing.TB, args []string) (printed string) {
 // ip runs ip(8) and fails the test on an error.
 func (n *Network) ip(args string) {
 	n.tb.Helper()
-	if out, err := exec.Command("ip", strings.Fields(args)...).CombinedOutput(); err != nil {
-		n.tb.Fatalf("ip %s: %v\n%s", args, err, out)
+	n.run("ip", args)
+}
+
+func (n *Network) run(program, args string) {
+	n.tb.Helper()
+	if out, err := exec.Command(program, strings.Fields(args)...).CombinedOutput(); err != nil {
+		n.tb.Fatalf("%s %s: %v\n%s", program, args, err, out)
 	}
+}
+
+// Throttle limits the traffic to a node to a rate such as "4mbit". Up to a second of it waits in a queue.
+func (n *Network) Throttle(node *Node, rate string) {
+	n.run("tc", "qdisc add dev "+node.host.port()+" root tbf rate "+rate+" burst 16kb latency 1s")
 }
 
 func (n *Network) newNode(tb testing.TB) *Node {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/test/clustertest"
+	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
@@ -80,5 +81,69 @@ func TestRollingBackKeepsTheHistory(t *testing.T) {
 		var past adminapi.History
 		getJSON(t, node, "/lock/history", &past)
 		return slices.ContainsFunc(past.Records, func(record adminapi.Record) bool { return record.ExitCode == 3 })
+	})
+}
+
+// foldedRuns returns how many runs the rows of a node's folded history stand for.
+func foldedRuns(t *testing.T, node *clustertest.Node, parameters string) (count int) {
+	t.Helper()
+	var past adminapi.History
+	getJSON(t, node, "/lock/history?event=run&fold=true"+parameters, &past)
+	for _, row := range past.Records {
+		count += 1 + row.Repeats
+	}
+	return count
+}
+
+func TestRollingUpgradeRollbackAndCrashCountEachRecordOnce(t *testing.T) {
+	t.Parallel()
+	program := lastRelease.program(t)
+	eachMode(t, func(t *testing.T, mode string) {
+		cluster := clustertest.Start(t, clustertest.Config{Binaries: []string{program, program, program}, Options: "failback_delay 1h\nreplication " + mode})
+		runs := 0
+		expectRuns := func(step, parameters string) {
+			t.Helper()
+			for _, node := range cluster.Running() {
+				poll.UntilNil(t, func() error {
+					if got := foldedRuns(t, node, parameters); got > runs {
+						t.Fatalf("%s: %s counts %d runs, want %d", step, node.Addr, got, runs)
+					} else if got < runs {
+						return fmt.Errorf("%s: %s counts only %d runs of %d", step, node.Addr, got, runs)
+					}
+					return nil
+				})
+			}
+		}
+		runOn := func(node *clustertest.Node, step string) {
+			t.Helper()
+			activate(t, cluster, node)
+			caller := nodetest.Dial(t, node.Addr)
+			defer caller.HangUp()
+			for range 3 {
+				caller.Call("R+final+outcome=ok " + caller.Acquire("60", "job") + " job")
+				runs++
+			}
+			expectRuns(step, "")
+		}
+
+		for _, node := range cluster.Nodes {
+			runOn(node, "before its upgrade")
+			replace(cluster, node, "")
+			runOn(node, "after its upgrade")
+		}
+		expectRuns("in each node's own copy", "&local=true")
+
+		first := cluster.Nodes[0]
+		replace(cluster, first, program)
+		runOn(first, "after the rollback")
+		replace(cluster, first, "")
+		runOn(first, "after the second upgrade")
+		expectRuns("in each node's second copy", "&local=true")
+
+		first.Kill()
+		expectRuns("after the crash", "")
+		first.Start()
+		cluster.AwaitInSync()
+		expectRuns("after the return", "")
 	})
 }
