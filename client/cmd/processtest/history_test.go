@@ -41,7 +41,8 @@ func TestProcessEmptyHistoryNamesItsGapFirstAndAdvisesNoMonitorThatTheJobHas(t *
 	o.admin = ports.Free(t)
 	o.server = o.serveWith(`"monitor":[{"key":"nightly"}]`)
 
-	out := o.expectAdmin(0, "history nightly", "the key is monitored")
+	_, out := o.wantAdmin(0, "history", "nightly")
+	wantParts(t, out, "the key is monitored")
 	if gap := strings.Index(out, "the history begins at"); gap < 0 || gap > strings.Index(out, "nothing is recorded") || strings.Contains(out, "--monitor") {
 		t.Errorf("got\n%swant the start of the history first, and no advice to monitor the key", out)
 	}
