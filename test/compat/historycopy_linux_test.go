@@ -189,12 +189,16 @@ func BenchmarkHistoryCopyOnASlowLink(b *testing.B) {
 		copying.longestPause.Seconds(), copying.took.Seconds(), last.longestPause.Seconds())
 }
 
+// It also reports how many cores the copy keeps busy on both nodes together.
 func BenchmarkHistoryCopyMemory(b *testing.B) {
 	p := startFullPair(b, "", nil)
 	p.joinEmpty()
+	p.await(hasBegun)
+	began, used := time.Now(), p.processorTime()
 	p.await(isFull)
 
 	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(p.processorTime()-used)/float64(time.Since(began)), "cores")
 	for name, node := range map[string]*clustertest.Node{"active": p.active, "standby": p.standby} {
 		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", node.Pid()))
 		if err != nil {
@@ -206,9 +210,17 @@ func BenchmarkHistoryCopyMemory(b *testing.B) {
 	}
 }
 
+// processorTime returns how much both nodes have computed.
+func (p *fullPair) processorTime() (used time.Duration) {
+	for _, node := range p.cluster.Nodes {
+		used += time.Duration(numberAfter(p.b, "\nprocess_cpu_seconds_total", p.get(node, "/metrics")) * float64(time.Second))
+	}
+	return used
+}
+
 func numberAfter(b *testing.B, label, text string) float64 {
 	_, rest, _ := strings.Cut(text, label)
-	number, err := strconv.ParseFloat(regexp.MustCompile(`\d+`).FindString(rest), 64)
+	number, err := strconv.ParseFloat(regexp.MustCompile(`[\d.]+`).FindString(rest), 64)
 	if err != nil {
 		b.Fatalf("%s: %v", label, err)
 	}
