@@ -107,13 +107,38 @@ func TestSubshellThatWaitsForAnotherSessionDoesNotOutliveTheLock(t *testing.T) {
 	}
 }
 
+func TestRemedyForDetachedWorkersHoldsTheKeyOfAMonitoredJob(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	r.startServer()
+	r.install("worker", "#!/bin/sh\n: >begun; until [ -e finish ]; do sleep 0.05; done; rm begun finish")
+	r.save("launch", "setsid -f worker; until [ -e begun ]; do sleep 0.05; done; exit 1")
+	warning := r.run("caddylock run train -- sh launch || : >finish; while [ -e finish ]; do sleep 0.05; done")
+
+	quoted := regexp.MustCompile(`"(run\s+--any\s+KEY)"`)
+	remedy := r.span("docs/reference/releases.md", "run --any")
+	for _, text := range []string{warning, r.run("caddylock help jobs")} {
+		if found := quoted.FindStringSubmatch(text); found == nil || strings.Join(strings.Fields(found[1]), " ") != remedy {
+			t.Errorf("got %q, want the advice %q", text, remedy)
+		}
+	}
+
+	run := r.start("caddylock " + strings.Replace(remedy, "KEY", "train", 1) + " --monitor 26h --grace 10ms -- sh launch || echo $?")
+	run.await("the lock stays held")
+	r.awaitKey("train", 1, 0)
+	r.save("finish", "")
+	run.await("^1$")
+	r.expect("caddylock status --check-jobs train || true", "train +failing")
+}
+
 func TestTroubleshootingFindsTheHolderAmongJobsOfOneName(t *testing.T) {
 	t.Parallel()
 	r := newReader(t)
 	r.borrow("ps", "ps")
 	r.startServer()
 	const job = " --quiet -- sh -c 'echo begun; read never'"
-	r.start("exec caddylock run other" + job).await("^begun$")
+	other := r.start("exec caddylock run other" + job)
+	other.await("^begun$")
 	search := r.block("docs/operate/troubleshooting.md", "LOCK_TOKEN")
 
 	for key, keys := range map[string]string{"only": "only", "second": "first --and second"} {
@@ -123,11 +148,15 @@ func TestTroubleshootingFindsTheHolderAmongJobsOfOneName(t *testing.T) {
 		r.awaitKey(key, 1, 1)
 
 		token := fencingToken.FindString(r.run("caddylock query " + key))
-		listed := strings.Split(strings.TrimSpace(r.run(fencingToken.ReplaceAllString(search, token))), "\n")
-		if len(listed) != 2 {
-			t.Fatalf("got %q, want a heading and the holder's command", listed)
+		listed := r.run(fencingToken.ReplaceAllString(search, token))
+		for run, want := range map[*process]bool{holder: true, waiter: false, other: false} {
+			// The server of another test can grant the same token, so the list may have strangers too.
+			asParent := regexp.MustCompile(fmt.Sprintf(`(?m)^\S+ +\d+ +%d `, run.shell.Process.Pid))
+			if asParent.MatchString(listed) != want {
+				t.Fatalf("got %q, want only the run %d as a parent", listed, holder.shell.Process.Pid)
+			}
 		}
-		r.run("kill " + strings.Fields(listed[1])[2]) // That is the column PPID.
+		must(t, holder.shell.Process.Signal(syscall.SIGTERM))
 		waiter.await("^begun$")
 	}
 }
