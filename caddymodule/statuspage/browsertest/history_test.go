@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -166,6 +168,36 @@ func TestStandbyShowsHistoryOfClusterAndWhatItLacks(t *testing.T) {
 	p.show("jobs")
 	p.click(`#jobs a[href="#key=never"]`)
 	p.await("#key .job", "it cannot tell why")
+}
+
+func TestStandbyShowsAndSearchesTheRecordsOfADeadNode(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Options: "replication quorum\nlong_wait 100ms\nclient_timeout 1h"})
+	dead := cluster.Active()
+	callAs(t, dead, "backup", "A+note=full%20dump 3600 0 db")
+	callAs(t, dead, "invoice", "Q db").Expect("A+note=acme 60 0.3 db", "T db")
+	for _, other := range cluster.Others(dead) {
+		poll.Until(t, "the record is copied", func() bool {
+			records, _ := other.AdminRequest(clustertest.Timeout, http.MethodGet, "/lock/history?local=true", "")
+			return strings.Contains(records, "acme")
+		})
+	}
+	dead.Kill()
+	standby := slices.DeleteFunc(cluster.Others(cluster.Active()), func(n *clustertest.Node) bool { return n == dead })[0]
+
+	p := open(t, startBrowser(t), cluster.urls[standby]+"#history&note=acme", desktop)
+	p.await("#history tbody tr:only-child", "timed out", "“invoice", "Note: acme", "held by “backup", "Note: full dump")
+	p.await("#history .coverage", "Known since", dead.Addr)
+	p.await("#contended .missing", "Waits may be missing", dead.Addr)
+	p.await("#live", "live, ")
+	p.inspectOnEveryScreen("copied-records")
+	p.editResponses("history", `body.unknown.filter((gap) => gap.node).forEach((gap) => { gap.until = gap.from; })`)
+	p.await("#history .coverage", "Not known for a moment at")
+	p.click("#history tbody a")
+	p.await("#timeline .waiters", "“invoice")
+	p.click("button[name=all]")
+	p.await("#timeline .coverage", dead.Addr)
+	p.inspectOnEveryScreen("copied-timeline")
+	p.wantCleanConsole()
 }
 
 func TestAllRunsIncludeOneThatWasKilled(t *testing.T) {

@@ -6,11 +6,10 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/test/nodetest"
-	"github.com/caddylock/caddylock/test/poll"
 )
 
 func TestEarlierDrawsEveryRecordOfABusyKey(t *testing.T) {
-	const total = 700
+	const total, maxPresses = 700, 100
 	for name, pause := range map[string]time.Duration{"in a burst": 0, "over some seconds": 12 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
 			cluster, node := startOneNode(t)
@@ -31,15 +30,10 @@ func TestEarlierDrawsEveryRecordOfABusyKey(t *testing.T) {
 				if (until && (!body.more || Date.parse(body.records.at(-1).until) < until - 1)) {
 					setTimeout(() => { window.loadedUntil = until - 1; });
 				}`)
-			poll.Until(t, "the first record is drawn", func() bool {
-				p.run(`collect()`)
-				if p.isTrue(`seen.has("run-0")`) {
-					return true
-				}
+			for presses := 0; presses < maxPresses && !p.isTrue(`collect(), seen.has("run-0")`); presses++ {
 				p.click("button[name=backward]")
 				p.awaitTrue(`location.hash.endsWith("-" + window.loadedUntil)`)
-				return false
-			})
+			}
 			p.awaitTrue(fmt.Sprintf("seen.size === %d", total))
 		})
 	}

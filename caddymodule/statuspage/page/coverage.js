@@ -1,4 +1,4 @@
-import { duration, element, timestamp, viewer, visible } from "./format.js";
+import { clock, duration, element, timestamp, viewer, visible } from "./format.js";
 import { request } from "./server.js";
 
 // Which times the cluster's history knows. The server lists the others, each with its reason.
@@ -37,9 +37,20 @@ export function coverageNote(history) {
 		...thinned ? [" Some records up to ", time(thinned), " were dropped to save space."] : [],
 		...outageNote(history),
 		...gaps.length > named.length ? [gapLine(`The history has ${gaps.length} gaps. The latest follow`)] : [],
-		...named.map(({ from, until, text }) => gapLine("Not known", ...from ? [" from ", time(from)] : [], " until ", until ? time(until) : "now", ": ", ...visible(text))),
+		...named.map((gap) => gapLine("Not known", ...gapTimes(gap), ": ", ...visible(gap.text))),
 		...silent.map(({ text }) => gapLine("Records may be missing: ", ...visible(text))),
 	];
+}
+
+/**
+ * gapTimes says when a gap was. The one at a node's death is often within one second.
+ * @param {api.Gap} gap
+ */
+function gapTimes({ from, until }) {
+	if (from && until && clock(new Date(from)) === clock(new Date(until))) {
+		return [" for a moment at ", time(from)];
+	}
+	return [...from ? [" from ", time(from)] : [], " until ", until ? time(until) : "now"];
 }
 
 /**
