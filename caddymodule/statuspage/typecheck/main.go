@@ -59,7 +59,10 @@ func (d declarations) typeOf(t reflect.Type) string {
 	case kind == reflect.Slice:
 		return d.typeOf(t.Elem()) + "[]"
 	case kind == reflect.Struct:
-		d[t.Name()] = d.structOf(t)
+		if _, isDeclared := d[t.Name()]; !isDeclared {
+			d[t.Name()] = "" // The struct may contain itself.
+			d[t.Name()] = d.structOf(t)
+		}
 		return t.Name()
 	}
 	panic(fmt.Sprintf("typeOf has no case for %s", t))

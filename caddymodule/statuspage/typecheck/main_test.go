@@ -47,6 +47,7 @@ func TestDeclarationFollowsTheJSONEncoding(t *testing.T) {
 		Until  time.Time `json:"until,omitzero"`
 		Bytes  []byte    `json:"bytes,omitempty"`
 		List   []Always  `json:"list"`
+		Parts  []Sample  `json:"parts"`
 		Secret bool      `json:"-"`
 	}
 	const want = `Always & AllOrNone<Sometimes> & {
@@ -55,6 +56,7 @@ func TestDeclarationFollowsTheJSONEncoding(t *testing.T) {
 	"until"?: string;
 	"bytes"?: string;
 	"list": Always[];
+	"parts": Sample[];
 }`
 	if got := (declarations{}).structOf(reflect.TypeFor[Sample]()); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
