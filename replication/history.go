@@ -51,7 +51,7 @@ const (
 	// pageTimeout ends the question to a peer that is alive and never answers. The relay notices a dead one sooner.
 	pageTimeout = time.Minute
 	// minPageRest spreads a long copy on a fast link, where it would otherwise take half of a core from the locks.
-	minPageRest = 100 * time.Millisecond
+	minPageRest = 150 * time.Millisecond
 )
 
 // copyHistory fetches what the linked peers know of the past, until the node stops. It asks one peer at a time

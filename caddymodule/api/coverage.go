@@ -25,6 +25,8 @@ type timeline struct {
 	knownSince time.Time
 	answered   []string
 	unanswered []adminapi.Gap
+	// askedAll reports whether the responding node has asked all its peers.
+	askedAll bool
 	// copies tell of the nodes that have not answered, and of earlier processes of those that have.
 	copies []adminapi.Copied
 }
@@ -72,6 +74,9 @@ func (t *timeline) complete(c *adminapi.Coverage) {
 	for i := range c.Unknown {
 		gap := &c.Unknown[i]
 		gap.Text = describeGap(gap, " was active and")
+		if gap.Reason == adminapi.GapNotAsked && t.askedAll {
+			gap.Text = gap.Node + " was active and has left the cluster"
+		}
 		if gap.Until.Equal(openEnd) {
 			gap.Until = time.Time{}
 		}

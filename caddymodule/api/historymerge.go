@@ -26,13 +26,13 @@ type report[T any] interface {
 func gather[T any, R report[T]](v *view, r *http.Request, own R) []*T {
 	others, unanswered := askPeers[T](v, r)
 	all := append([]*T{own}, others...)
-	extendCoverage[T, R](all, unanswered)
+	extendCoverage[T, R](v, all, unanswered)
 	return all
 }
 
 // extendCoverage extends the coverage of the first response to all of them.
-func extendCoverage[T any, R report[T]](all []*T, unanswered []adminapi.Gap) {
-	times := timeline{unanswered: unanswered}
+func extendCoverage[T any, R report[T]](v *view, all []*T, unanswered []adminapi.Gap) {
+	times := timeline{unanswered: unanswered, askedAll: !v.local}
 	for _, response := range all {
 		times.add(R(response).Responder(), R(response).Covered())
 	}
@@ -59,7 +59,7 @@ func (v *view) clusterHistory(r *http.Request, q replication.HistoryQuery) (*adm
 	if err != nil {
 		return nil, err
 	}
-	extendCoverage(pages, unanswered)
+	extendCoverage(v, pages, unanswered)
 
 	own := pages[0]
 	records := []adminapi.Record{}

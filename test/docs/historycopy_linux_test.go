@@ -58,6 +58,7 @@ func TestEveryNodeKeepsTheHistoryThroughADeathAndTheReplacementOfAllNodes(t *tes
 				addrs = append(addrs[1:], added)
 			}
 			r.expectHistories(addrs, want)
+			r.expect(as("billing", "caddylock history"), "^caddylock history: unknown .* was active and has left the cluster")
 
 			r.reloadAll(addrs, `echo "max_history 1" >>"$DIR/cluster.caddyfile"`)
 			r.reloadAll(addrs, `sed -i '/^max_history 1$/d' "$DIR/cluster.caddyfile"`)
