@@ -34,7 +34,7 @@
 // Informing operators:
 //
 //   - audit writes the audit trail and keeps recent denials, and events streams decisions to watchers.
-//   - history remembers long waits, scheduled runs and the node's load.
+//   - history remembers long waits, scheduled runs and the node's load, and copies the peers' records.
 //   - deadlock searches the tables for clients that wait for each other.
 //
 // Being a cluster:

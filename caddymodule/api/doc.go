@@ -27,8 +27,8 @@
 // # Clusters
 //
 // A standby passes the requests about keys to the active node. Every node merges the history routes with
-// the responses of its peers. The other node runs the same route, through [Answer]. With local=true, a
-// node asks no other.
+// the responses of its peers, and uses its copies of the records of those that do not answer. The other node
+// runs the same route, through [Answer]. With local=true, a node asks no other.
 //
 // # JSON
 //

@@ -20,6 +20,7 @@
 //   - Times are on the clock of the node that recorded them. It dates an inherited holder or waiter by its
 //     arrival in the copy or the journal, which can be a little late. So a wait that spans a restart can
 //     appear a second too short. A jump of that clock, or a suspended machine, shifts the times.
+//   - A time in which no node ran is unknown once a node has joined whose history begins later.
 //   - A full audit trail is an outage, although an expiry still passes its key to the next waiter.
 //   - A failed node counts as active until a peer notices. One that does not answer may have been active
 //     unseen.

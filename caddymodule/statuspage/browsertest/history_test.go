@@ -161,9 +161,14 @@ func TestStandbyShowsHistoryOfClusterAndWhatItLacks(t *testing.T) {
 	p.show("jobs")
 	p.await("#jobs", "overdue")
 
+	poll.Until(t, "the standby has copied the run", func() bool {
+		own, _ := cluster.Nodes[2].AdminRequest(clustertest.Timeout, http.MethodGet, "/lock/history?local=true", "")
+		return strings.Contains(own, "backup")
+	})
 	first.Kill()
 	p.show("history")
 	p.await("#history .coverage", "Not known", first.Addr)
+	p.await("#history tbody", "backup")
 
 	p.show("jobs")
 	p.click(`#jobs a[href="#key=never"]`)
