@@ -121,6 +121,37 @@ func TestFirstPrintedStepFailsAfterASkippedDeployAndItsRemedyKeepsTheLocks(t *te
 	}
 }
 
+// The node that was removed last is only a standby, so it alone would not bring the lock back.
+func TestRemedyKeepsTheLocksOfAPairThatWasReplacedWithoutADeploy(t *testing.T) {
+	t.Parallel()
+	r := newTrial(t)
+	var addrs []string
+	for range 4 {
+		addrs = append(addrs, ports.FreeWithOffset(t, pageOffset))
+	}
+	old, added := addrs[:2], addrs[2:]
+	r.setUp("init", strings.Join(old, " "))
+	token := r.run(as("default", "caddylock acquire held --lease 10m --wait 1m"))
+
+	r.run(`caddylock add-node --dir "$DIR" ` + strings.Join(added, " "))
+	r.run(`caddylock remove-node --dir "$DIR" ` + old[0])
+	first := stepStart.Split(r.run(`caddylock remove-node --dir "$DIR" `+old[1]), -1)[1]
+	for _, addr := range added {
+		r.run(startScript(addr))
+	}
+	r.repeat(as("default", "caddylock query held | grep free"))
+
+	remedy := remedyCommand.FindStringSubmatch(first)[1]
+	r.run(remedy)
+	if strings.Contains(first, "every other node that you have removed") {
+		r.run(strings.Replace(remedy, old[1], old[0], 1))
+	}
+	for _, addr := range slices.Concat(added, []string{old[1], old[0]}) {
+		r.run(inFolderOf(addr, "caddy reload"))
+	}
+	r.repeat(as("default", "caddylock keep held "+token))
+}
+
 // folderOf returns the folder of a node on a loopback address.
 func folderOf(addr string) string { return "nodes/" + strings.Replace(addr, ":", "_", 1) }
 

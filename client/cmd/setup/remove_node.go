@@ -188,6 +188,7 @@ func (c *cluster) membershipStep(gone node, status string) string {
    The old node may be unreachable, but only if it is down:
 %s   If this check fails, a deploy may have been skipped, and the next steps could lose locks.
    Then run 'caddylock add-node --dir %s %[1]s',
+   and do so for every other node that you have removed since the last deploy. Then
    %[5]s, and remove the node again.
 `, gone.address(), join(c.nodes, node.address, " and "), status, quote(c.dir), deploy)
 }

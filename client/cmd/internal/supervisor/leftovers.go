@@ -48,7 +48,8 @@ func (s *supervisor) recordCut(code int, action string) {
 func (s *supervisor) warnOfPossibleWorkers() {
 	if names := s.job.possibleWorkers(); len(names) > 0 {
 		s.notice("warning: the command has failed, and run does not wait for the processes that it has detached" + inBrackets(names) +
-			`; if they are services, redirect both their outputs; if they are workers, let the command wait for them, or write "run --any KEY"`)
+			`; if they are services, redirect both their outputs; if they are workers, let the command wait for them, ` +
+			`or write "run --any KEY" unless you need --and or --token`)
 	}
 }
 
