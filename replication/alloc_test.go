@@ -2,7 +2,11 @@ package replication_test
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -10,6 +14,7 @@ import (
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 )
 
 // allocFreeClient has no socket and reuses its buffers, so every allocation is the server's.
@@ -77,7 +82,17 @@ func TestRequestsDoNotAllocate(t *testing.T) {
 		standby.CatchUp(t, h.Node)
 		quiet := h.Settings() // heartbeats allocate
 		quiet.Options.Heartbeat, quiet.Cluster = time.Minute, hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
+		// So do the questions for the standby's history. The first one hangs in its dial, and keeps the others away.
+		var asked atomic.Bool
+		quiet.Cluster.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+			if addr == hosttest.PeerAddr {
+				asked.Store(true)
+				<-ctx.Done()
+			}
+			return nil, errors.ErrUnsupported
+		}
 		h.Node.Reconfigure(quiet)
+		poll.Until(t, "the node asks for the history", asked.Load)
 		requestsDoNotAllocate(t, h.Node, 1, func() { standby.Acknowledge(t, h.Node) })
 		if h.Node.Status().Position.Index == 0 {
 			t.Fatal("the node does not record entries for the standby")
