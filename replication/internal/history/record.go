@@ -126,7 +126,9 @@ type Record struct {
 	interrupted bool
 	// level says how frequent such records are. See [crowd].
 	level uint8
-	Key   string
+	// Outcome is how a run ended, if its client has said so. A Released hold has it only after a failure.
+	Outcome wire.Outcome
+	Key     string
 	Span
 	// Holders are the holds that delayed an acquire most, oldest first. At least HolderCount holds
 	// overlapped it.
@@ -142,8 +144,6 @@ type Record struct {
 	Waiters int
 	// KeptFor is how long the key stays held after a run.
 	KeptFor time.Duration
-	// Outcome is how a run ended, if its client has said so. A Released hold has it only after a failure.
-	Outcome wire.Outcome
 	// By is the operator who forced a release or removed a waiter.
 	By string
 	// Cause is the reason for a doubt.
