@@ -82,12 +82,15 @@ func (h *History) Configure() {
 	maxBytes := h.env.Options().MaxHistory
 	if maxBytes < h.archive.maxBytes {
 		h.shrunk.Store(true)
-		if maxBytes < recordBytes { // The rankings name keys too.
+		if erases(maxBytes) {
 			h.hour, h.day, h.unsaved.waits = hourWindow(), dayWindow(), make(summary)
 		}
 	}
 	h.archive.resize(maxBytes)
 }
+
+// erases reports whether a max_history fits no record. The rankings then go too, because they name keys.
+func erases(maxBytes int) bool { return maxBytes < recordBytes }
 
 func (h *History) longWait() time.Duration {
 	if long := h.env.Options().LongWait; long > 0 {

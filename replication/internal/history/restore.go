@@ -97,7 +97,7 @@ func (p *past) apply(e *entry) {
 	case e.Point != nil:
 		p.points = append(p.points, e.Point.point())
 		p.mark.Step = nil // The point includes it.
-	case e.Waits != nil:
+	case e.Waits != nil && !erases(p.archive.maxBytes):
 		p.addWaits(e.Waits)
 	case e.Periods != nil, e.Idle != nil:
 		p.periods, p.idle, p.undone = e.Periods, e.Idle, e.Undone

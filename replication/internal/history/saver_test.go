@@ -272,6 +272,21 @@ func TestIdleMomentThatWasSavedDoesNotBecomeAnOutage(t *testing.T) {
 	})
 }
 
+func TestStartWithTheLowestLimitErasesTheRankingsToo(t *testing.T) {
+	onDisk(t, func(s stage, disk *memdisk.Dir) {
+		s.Start()
+		s.playNight()
+		s.MustStop()
+
+		s.Options.MaxHistory = 1
+		s.Start()
+		pass(3 * time.Second)
+		if file := disk.Files()["history"]; bytes.Contains([]byte(file), []byte(`"key"`)) {
+			s.t.Errorf("got the file\n%s", file)
+		}
+	})
+}
+
 func TestLoweredLimitErasesTheFileAndNoPeerBringsTheRecordsBack(t *testing.T) {
 	onDisk(t, func(s stage, disk *memdisk.Dir) {
 		peer := newStage(s.t)

@@ -42,15 +42,26 @@ func TestFoldedRowCountsEachOtherNoteOnceAndASearchFindsEveryCustomer(t *testing
 	}
 }
 
+func TestSearchFindsEachOfManyCustomersWhoseWaitsTimedOutTogether(t *testing.T) {
+	t.Parallel()
+	r := newRig(config.DefaultOptions().MaxHistory)
+	for customer := range 120 {
+		r.timeOut([]byte("reports"), gatewayRequest(customer), time.Second)
+	}
+	if page := r.Records(Query{Note: "customer-", Limit: 999}); len(page.Records) != 120 || !page.ThinnedUntil.IsZero() {
+		t.Errorf("got %d records, thinned until %s; want all 120", len(page.Records), page.ThinnedUntil)
+	}
+}
+
 func TestSearchReportsTheAcquiresThatWereOnlyCountedAsDropped(t *testing.T) {
 	t.Parallel()
-	r := newRig(1 << 20)
-	for customer := range maxWaitRecords + 20 {
+	r := newRig(config.DefaultOptions().MaxHistory)
+	for customer := range maxNotedRecords + 20 {
 		r.timeOut([]byte("reports"), gatewayRequest(customer), time.Second)
 	}
 	r.now += time.Second
 
-	last := r.Records(Query{Note: gatewayRequest(maxWaitRecords - 1).Note, Limit: 9})
+	last := r.Records(Query{Note: gatewayRequest(maxNotedRecords - 1).Note, Limit: 9})
 	if len(last.Records) != 1 || last.Records[0].Similar() != 0 {
 		t.Errorf("got %+v, want the last record without the acquires of other customers", last.Records)
 	}
@@ -58,7 +69,7 @@ func TestSearchReportsTheAcquiresThatWereOnlyCountedAsDropped(t *testing.T) {
 		t.Errorf("without a search: got %d similar, thinned until %s; want 20 and nothing dropped", all.Records[0].Similar(), all.ThinnedUntil)
 	}
 
-	counted := Query{Note: gatewayRequest(maxWaitRecords).Note, Limit: 9}
+	counted := Query{Note: gatewayRequest(maxNotedRecords).Note, Limit: 9}
 	if page := r.Records(counted); len(page.Records) != 0 || !page.ThinnedUntil.Equal(r.env.Wall()) {
 		t.Errorf("got %+v, want no record, and a history that is thinned until now", page)
 	}

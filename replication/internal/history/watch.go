@@ -18,6 +18,9 @@ const (
 	burstLength    = time.Minute
 	maxWaitRecords = 100
 	maxSkipRecords = 5
+	// maxNotedRecords replaces maxWaitRecords for failed waits with a note. They leave no other record by which
+	// support could find their customers, whereas a granted wait has that of its hold.
+	maxNotedRecords = 2000
 )
 
 // watch is what a shard remembers about a key with waiters or with recent records.
@@ -126,8 +129,19 @@ func (b *burst) add(now lockcore.Instant, r *Record) {
 	}
 	b.records++
 	b.longest = max(b.longest, r.For)
-	if b.records == maxWaitRecords || r.Kind.isSkip() && b.records == maxSkipRecords {
+	if b.similar == nil && b.records >= burstLimit(r) {
 		b.similar = new(atomic.Int64)
 		r.similar = b.similar
 	}
+}
+
+// burstLimit returns the number of records with which a burst is full, if r is the last.
+func burstLimit(r *Record) int {
+	switch {
+	case r.Kind.isSkip():
+		return maxSkipRecords
+	case r.Kind != Granted && r.Who.Note != "":
+		return maxNotedRecords
+	}
+	return maxWaitRecords
 }
