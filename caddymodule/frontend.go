@@ -64,6 +64,11 @@ func (a *App) requestLease() (longest time.Duration) {
 	return cmp.Or(longest, client.DefaultLease) // A reload may add the first directive.
 }
 
+// isPrivate reports whether the app alone would make its node [replication.Options.Private]. Call it after Start has begun.
+func (a *App) isPrivate() bool {
+	return a.settings.options.Private() && len(a.settings.cluster.Peers) <= 1
+}
+
 // Options returns the limits and access rules of the configuration. Do not modify them.
 func (f *FrontEnd) Options() *replication.Options { return &f.options }
 

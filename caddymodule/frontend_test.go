@@ -61,3 +61,28 @@ func TestFirstConnectionThroughADoorEndsTheNodesPrivacy(t *testing.T) {
 		})
 	}
 }
+
+// A listener whose port is taken fails the reload after the lock app has started.
+func TestDoorOfAReloadWaitsUntilTheOldAppHasStopped(t *testing.T) {
+	freshDirs(t)
+	h := newHost()
+	site, server := appIn(t, h, 1), appIn(t, h, 2)
+	site.settings.options.RequestLease = time.Second
+	for i, step := range []struct {
+		do        func(*App) error
+		app       *App
+		isPrivate bool
+	}{
+		{h.add, site, true},
+		{h.add, server, true}, // a reload that fails
+		{h.remove, server, true},
+		{h.add, server, true}, // a reload that succeeds
+		{h.remove, site, false},
+	} {
+		must(t, step.do(step.app))
+		if options := h.node.Load().Options(); options.Private() != step.isPrivate {
+			t.Errorf("after step %d, private is %t", i, options.Private())
+		}
+	}
+	must(t, h.remove(server))
+}

@@ -1,6 +1,7 @@
 package caddymodule
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,7 +108,11 @@ func (h *host) add(a *App) error {
 		return errExiting
 	}
 	if h.fileLock != nil {
-		if err := h.node.Load().CheckReload(h.nodeSettings([]*App{a})); err != nil {
+		err := h.node.Load().CheckReload(h.nodeSettings([]*App{a}))
+		if err == nil {
+			err = lockNodeFile(h.fileLock, a.isPrivate())
+		}
+		if err != nil {
 			return fmt.Errorf("reconfiguring the lock node: %w", err)
 		}
 		h.setApps(append(slices.Clip(h.apps), a))
@@ -175,7 +180,7 @@ func (h *host) awaitAudit(a *App) {
 func (h *host) setApps(apps []*App) {
 	before := h.apps
 	h.apps = apps
-	same := newest(before) == newest(apps) && clusterApp(before) == clusterApp(apps)
+	same := newest(before) == newest(apps) && clusterApp(before) == clusterApp(apps) && requestLeaseOf(before) == requestLeaseOf(apps)
 	if !same && h.fileLock != nil {
 		h.node.Load().Reconfigure(h.nodeSettings(apps))
 	}
@@ -200,6 +205,12 @@ func clusterApp(apps []*App) *App {
 	return apps[0]
 }
 
+// requestLeaseOf returns the value for [replication.Options.RequestLease]. A door ends the node's privacy for good,
+// so it too waits until the old app has stopped. A connection that comes sooner opens the door itself.
+func requestLeaseOf(apps []*App) time.Duration {
+	return cmp.Or(newest(apps).settings.options.RequestLease, apps[0].settings.options.RequestLease)
+}
+
 // sameMembership reports whether the node has the same address in a and b, and has peers in either
 // both or neither.
 func sameMembership(a, b *replication.Cluster) bool {
@@ -210,6 +221,7 @@ func sameMembership(a, b *replication.Cluster) bool {
 func (h *host) nodeSettings(apps []*App) replication.Settings {
 	s, member := &newest(apps).settings, &clusterApp(apps).settings
 	options := s.options
+	options.RequestLease = requestLeaseOf(apps)
 	if m := &member.options; m.Quorum != options.Quorum {
 		// A quorum depends on its peers, so its modes wait together with the membership.
 		options.Quorum, options.Sync, options.Journal = m.Quorum, m.Sync, m.Journal
@@ -238,8 +250,8 @@ func (h *host) start(a *App) error {
 	if hangingNode != nil {
 		return errors.New("the previous lock node did not stop, because its disk did not answer; restart caddy")
 	}
-	file, err := lockNodeFile()
-	if err != nil {
+	file := newNodeFileLock()
+	if err := lockNodeFile(file, a.isPrivate()); err != nil {
 		return err
 	}
 	if err := h.startNode(a); err != nil {
@@ -253,7 +265,7 @@ func (h *host) start(a *App) error {
 
 // startNode starts the node, or a new one if the current one has already run.
 func (h *host) startNode(a *App) error {
-	id, err := loadNodeID()
+	id, err := loadNodeID(a.isPrivate())
 	if err != nil {
 		return err
 	}

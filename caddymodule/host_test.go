@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/gofrs/flock"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
@@ -114,7 +115,7 @@ func TestShutdownIsIdempotent(t *testing.T) {
 	}
 	must(t, h.remove(app))
 	must(t, h.remove(old))
-	file, err := lockNodeFile()
+	file, err := takeNodeFile()
 	must(t, err)
 	must(t, file.Unlock())
 }
@@ -170,7 +171,7 @@ func TestHostRecoversFromFailedStarts(t *testing.T) {
 		}
 	}
 	for range 2 { // The second time, the host has run a node before.
-		file, err := lockNodeFile()
+		file, err := takeNodeFile()
 		must(t, err)
 		wantRejected(newApp(t, h), "a locked file")
 		must(t, file.Unlock())
@@ -190,13 +191,19 @@ func TestHostRecoversFromFailedStarts(t *testing.T) {
 	}
 }
 
+// takeNodeFile locks the node's file as a lock server does.
+func takeNodeFile() (*flock.Flock, error) {
+	file := newNodeFileLock()
+	return file, lockNodeFile(file, false)
+}
+
 func TestNodeIDIsStable(t *testing.T) {
 	freshDirs(t)
-	file, err := lockNodeFile()
+	file, err := takeNodeFile()
 	must(t, err)
-	first, err := loadNodeID()
+	first, err := loadNodeID(false)
 	must(t, err)
-	second, err := loadNodeID()
+	second, err := loadNodeID(false)
 	must(t, err)
 	if first != second || !validNodeID.MatchString(first) {
 		t.Errorf("got node IDs %q and %q, want the same valid ID", first, second)

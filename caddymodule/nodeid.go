@@ -30,37 +30,44 @@ func journalDir() string { return filepath.Join(caddy.AppDataDir(), "lock", "jou
 // historyDir returns the history's directory, which is local too.
 func historyDir() string { return filepath.Join(caddy.AppDataDir(), "lock", "history") }
 
-// lockNodeFile takes the file lock that keeps a second process from running the same node. Caddy
+// newNodeFileLock returns the file lock that keeps a second process from running the same node. Caddy
 // would not notice one, because it lets processes share a port. The system releases the lock when
 // the process dies.
-func lockNodeFile() (*flock.Flock, error) {
-	path := nodeFile(".lock")
-	if err := journal.OSDir(filepath.Dir(path)).Create(); err != nil {
-		return nil, fmt.Errorf("creating the lock node's directory: %w", err)
+func newNodeFileLock() *flock.Flock { return flock.New(nodeFile(".lock"), flock.SetPermissions(0o600)) }
+
+// lockNodeFile takes that lock, unless this process has it. A private node goes on without it if its disk takes no
+// writes, and tries again at each reload. The store reports such a disk.
+func lockNodeFile(file *flock.Flock, isPrivate bool) error {
+	if file.Locked() {
+		return nil
 	}
-	file := flock.New(path, flock.SetPermissions(0o600))
-	locked, err := file.TryLock()
-	if err != nil {
-		return nil, fmt.Errorf("locking the lock node's file %s: %w", path, err)
+
+	var locked bool
+	err := journal.OSDir(filepath.Dir(file.Path())).Create()
+	if err == nil {
+		locked, err = file.TryLock()
 	}
-	if !locked {
-		return nil, fmt.Errorf("another caddy process already serves this lock node: it holds %s; stop that process first, or give this one its own data directory (XDG_DATA_HOME)", path)
+	switch {
+	case err != nil && !isPrivate:
+		return fmt.Errorf("creating the lock node's file %s: %w", file.Path(), err)
+	case err == nil && !locked:
+		return fmt.Errorf("another caddy process already serves this lock node: it holds %s; stop that process first, or give this one its own data directory (XDG_DATA_HOME)", file.Path())
 	}
-	return file, nil
+	return nil
 }
 
 var validNodeID = regexp.MustCompile(`^[A-Z2-7]{26,}$`)
 
 // loadNodeID returns the ID that separates this node's keys from other nodes' keys in a shared
-// storage, creating it on first use. The caller must hold the node's file lock.
+// storage, creating it on first use. Call lockNodeFile first.
 //
 // Caddy's instance ID is unsuitable, because on the first start several modules can each create
 // one, and the last one wins.
-func loadNodeID() (string, error) {
+func loadNodeID(isPrivate bool) (string, error) {
 	path := nodeFile(".id")
 	id, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return createNodeID(path)
+		return createNodeID(path, isPrivate)
 	}
 	if err != nil {
 		return "", fmt.Errorf("reading the node ID: %w", err)
@@ -71,10 +78,12 @@ func loadNodeID() (string, error) {
 	return string(id), nil
 }
 
-// createNodeID writes a new ID to the disk.
-func createNodeID(path string) (string, error) {
+// createNodeID writes a new ID to the disk. A private node can do without the file. Its next start then has another
+// ID, and goes on with the journal alone.
+func createNodeID(path string, isPrivate bool) (string, error) {
 	id := rand.Text()
-	if err := journal.WriteFile(journal.OSDir(filepath.Dir(path)), filepath.Base(path), []byte(id)); err != nil {
+	err := journal.WriteFile(journal.OSDir(filepath.Dir(path)), filepath.Base(path), []byte(id))
+	if err != nil && !isPrivate {
 		return "", fmt.Errorf("writing the node ID: %w", err)
 	}
 	return id, nil

@@ -152,7 +152,7 @@ func TestFailedStartReleasesFileLock(t *testing.T) {
 	if err := h.remove(app); err != nil {
 		t.Fatal(err)
 	}
-	file, err := lockNodeFile()
+	file, err := takeNodeFile()
 	if err != nil {
 		t.Fatalf("the file is still held: %v", err)
 	}
