@@ -41,7 +41,7 @@ func (j *judge) disk() {
 	switch {
 	case journal.Replaced && !journal.Stalled:
 		problem := j.report(dataReplaced, "This node has found other data in the place of its own, so it writes nothing. It still limits requests.", journal.Error)
-		problem.Advice = "Restart Caddy. When you copy its data directory, leave out lock/ and caddylock/."
+		problem.Advice = "Restart Caddy, which can cost a lease of 503s. When you copy its data directory, leave out the folders lock and caddylock."
 		return
 	case journal.Replaced:
 		j.report(dataReplaced, "This node has found other data in the place of its own, so it grants no locks and writes nothing.", journal.Error)

@@ -150,7 +150,7 @@ var verdicts = map[string]struct {
 	"replaced data": {"data-replaced", "other data.*Restart the node", func(s *scene) {
 		s.Journal, s.StorageError = adminapi.Journal{Error: "replaced", Stalled: true, Replaced: true}, "replaced"
 	}},
-	"replaced data of a private node": {"data-replaced", "still limits requests.*leave out lock/", func(s *scene) {
+	"replaced data of a private node": {"data-replaced", "still limits requests.*leave out the folders lock", func(s *scene) {
 		s.Journal, s.StorageError = adminapi.Journal{Error: "replaced", Replaced: true}, "replaced"
 	}},
 	"doubt with an end": {"locks-in-doubt", "ends by itself at 2027-03-30 00:00:00", func(s *scene) { s.Doubt = &adminapi.Doubt{Until: now.Add(day)} }},

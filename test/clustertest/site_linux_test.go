@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -163,7 +164,10 @@ func TestSiteAnswersWithADamagedManifest(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.run().await(200, "")
-	s.awaitStatus("manifest is damaged")
+	s.awaitStatus(`"problems":[]`)
+	if !strings.Contains(s.Log(), "manifest is damaged") {
+		t.Error("the log does not name the damage")
+	}
 }
 
 // failWrites makes every write of the process to a file fail, also one of root.
@@ -180,6 +184,30 @@ func TestSiteAnswersWhileItsDiskTakesNoWrites(t *testing.T) {
 	s.await(200, "")
 	s.awaitStatus("journal-fails")
 	s.await(200, "")
+}
+
+// A copy without the folder lock is what the manual advises. Not even root can create a folder in /proc.
+func TestSiteStartsAlthoughItCannotCreateItsFolder(t *testing.T) {
+	t.Parallel()
+	s := newLimitedSite(t).configure("1s", "", "")
+	folder := filepath.Join(s.DataDir(), "lock")
+	if err := errors.Join(os.MkdirAll(s.DataDir(), 0o700), os.Symlink("/proc/no-such-folder", folder)); err != nil {
+		t.Fatal(err)
+	}
+	s.run().await(200, "")
+	s.awaitStatus("journal-fails")
+
+	s.configure("1s", s.listener(), "")
+	if out, _ := s.Command("reload", "--config", s.Path("Caddyfile"), "--address", s.Admin()).CombinedOutput(); !strings.Contains(string(out), "creating the lock node's file") {
+		t.Fatalf("the node has taken a door without its file lock: %s", out)
+	}
+	s.await(200, "")
+
+	if err := os.Remove(folder); err != nil {
+		t.Fatal(err)
+	}
+	s.Reload()
+	nodetest.Dial(t, s.Addr).Acquire("5", "key")
 }
 
 func TestSiteThatIsNotPrivateNamesTheCauseOfIts503(t *testing.T) {

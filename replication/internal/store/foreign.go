@@ -147,7 +147,7 @@ func (s *Store) CheckOwner() error { return s.Journal.owner.check() }
 func (r *Recorder) yieldToForeignData(cause error) {
 	log, directory := r.env.RepeatLog(), zap.String("directory", r.dir.Path(""))
 	if r.isPrivate() {
-		log.Error("other data has taken the place of this node's: it still limits requests, but saves no slots; restart it, and leave lock/ and caddylock/ out of copies",
+		log.Error("other data has taken the place of this node's: it still limits requests, but saves no slots; restart it, and leave the folders lock and caddylock out of copies",
 			zap.String("event", "data-replaced"), directory)
 	} else {
 		log.Error("other data has taken the place of this node's: it grants no locks and writes nothing; restart it to use that data",

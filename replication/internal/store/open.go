@@ -24,8 +24,6 @@ type Found struct {
 
 	manifest    manifest
 	hasManifest bool
-	// imported reports whether the last process may have run without that manifest.
-	imported bool
 	// manifestDamage is set if the file exists, but yields no manifest.
 	manifestDamage error
 	notes          notes

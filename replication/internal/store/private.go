@@ -15,8 +15,9 @@ import (
 //   - It waits for one lease of its requests where another node waits for max_lease, unless the manifest's writer had
 //     a door. A manifest from before 0.19 does not tell, so its writer counts as one with a door.
 //
-// Without a valid manifest, the lost locks may be a lock server's after all. The doubt then outlasts the short wait,
-// and a door makes the node wait for the rest of it, also after a restart.
+// The lost locks may be a lock server's after all, because a manifest can be missing, and the original of a copy can
+// get a door later. So the doubt outlasts the short wait, and a door makes the node wait for the rest of it, also after
+// a restart. Until then the status leaves it out, because it concerns no request.
 
 func (r *Recorder) isPrivate() bool { return r.env.Options().Private() }
 
@@ -33,11 +34,12 @@ func (s *Store) shortenWait(v *verdict, e evidence, f *Found, saved *State) {
 	}
 
 	v.wait = lease
-	if f.imported {
-		s.manifest.change(func(m *manifest) { m.ShortWait = true })
-	} else {
-		v.lease = lease
-	}
+	s.manifest.change(func(m *manifest) { m.ShortWait = true })
+}
+
+// endsWithItsWait reports whether the rest of the doubt concerns only a door that the node does not have.
+func (d *Doubts) endsWithItsWait() bool {
+	return d.env.Options().Private() && d.manifest.get().ShortWait
 }
 
 // longestLeaseOf returns 0 for a state that is nil, or has no holders.

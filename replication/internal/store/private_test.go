@@ -125,18 +125,36 @@ func TestSitesCopyWaitsForMaxLeaseUnlessItsNodeIsPrivate(t *testing.T) {
 	})
 }
 
-func TestSitesCopyIsOutOfDoubtAfterOneLease(t *testing.T) {
-	t.Parallel()
-	hosttest.Bubble(t, func(t *testing.T) {
-		h := startAt(t, copyOfRunning(t, requestLease, "5"), requestLease)
-		time.Sleep(requestLease + time.Second)
-		if doubt := h.Node.Status().Doubt; doubt != nil {
-			t.Errorf("got the doubt %+v", doubt)
-		}
+// shortWaits are the directories for which a private node waits only one lease. Each can hide a reservation,
+// because the original of a site's copy may have got a door since.
+var shortWaits = map[string]func(*testing.T) string{
+	"a site's copy":      func(t *testing.T) string { return copyOfRunning(t, requestLease, "5") },
+	"a damaged manifest": func(t *testing.T) string { return damageManifest(t, copyOfRunning(t, withDoor, "5")) },
+}
 
-		h.Node.OpenDoor()
-		acquire(h, "5", "free")
-	})
+func TestSiteReportsNoDoubtAfterOneLease(t *testing.T) {
+	t.Parallel()
+	for name, newDir := range shortWaits {
+		hosttest.BubbleRun(t, name, func(t *testing.T) {
+			h := startAt(t, newDir(t), requestLease)
+			if lasts := h.Node.Status().Doubt.Lasts; (lasts - requestLease).Abs() > time.Second {
+				t.Errorf("the doubt is said to last %s, want %s", lasts, requestLease)
+			}
+
+			time.Sleep(requestLease + time.Second)
+			if doubt := h.Node.Status().Doubt; doubt != nil {
+				t.Errorf("got the doubt %+v", doubt)
+			}
+			if slices.ContainsFunc(h.Warnings(), func(line string) bool { return strings.Contains(line, "grants their keys anyway") }) {
+				t.Errorf("the log warns of a second holder: %q", h.Warnings())
+			}
+
+			_, err := h.Node.Recover(replication.RecoveryRequest{})
+			must(t, err)
+			h.Node.OpenDoor()
+			acquire(h, "5", "free")
+		})
+	}
 }
 
 // doors are the ways in which a running node stops being private.
@@ -152,18 +170,20 @@ var doors = map[string]func(*hosttest.Host){
 	"journal fsync": func(h *hosttest.Host) { withFsync(h); h.Reload() },
 }
 
-func TestDoorWaitsForTheLocksThatADamagedManifestMayHide(t *testing.T) {
+func TestDoorWaitsForTheLocksThatAShortWaitMayHide(t *testing.T) {
 	t.Parallel()
-	for name, open := range doors {
-		for _, passed := range []time.Duration{requestLease / 2, 2 * requestLease} {
-			hosttest.BubbleRun(t, name+" after "+passed.String(), func(t *testing.T) {
-				h := startAt(t, damageManifest(t, copyOfRunning(t, withDoor, "5")), requestLease)
-				time.Sleep(passed)
-				expectWait(h, max(0, requestLease-passed))
+	for data, newDir := range shortWaits {
+		for door, open := range doors {
+			for _, passed := range []time.Duration{requestLease / 2, 2 * requestLease} {
+				hosttest.BubbleRun(t, data+" and "+door+" after "+passed.String(), func(t *testing.T) {
+					h := startAt(t, newDir(t), requestLease)
+					time.Sleep(passed)
+					expectWait(h, max(0, requestLease-passed))
 
-				open(h)
-				expectWait(h, maxLease-passed)
-			})
+					open(h)
+					expectWait(h, maxLease-passed)
+				})
+			}
 		}
 	}
 }
