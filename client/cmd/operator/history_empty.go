@@ -33,7 +33,7 @@ func (h *history) explainEmpty(ctx context.Context, key string, past *adminapi.H
 	}
 
 	if h.note != "" {
-		h.remark("the search is case-sensitive and takes no pattern; it finds a wait or hold only after its end")
+		h.remark("the search is case-sensitive and takes no pattern or escapes; it finds a wait or hold only after its end")
 		return
 	}
 

@@ -18,9 +18,9 @@ const (
 	burstLength    = time.Minute
 	maxWaitRecords = 100
 	maxSkipRecords = 5
-	// maxNotedRecords replaces maxWaitRecords for failed waits with a note. They leave no other record by which
-	// support could find their customers, whereas a granted wait has that of its hold.
-	maxNotedRecords = 2000
+	// maxNotedRecords replaces maxWaitRecords for waits with a note, because support looks for each of a
+	// gateway's customers, and a wait that is only counted loses its note.
+	maxNotedRecords = 1000
 )
 
 // watch is what a shard remembers about a key with waiters or with recent records.
@@ -140,7 +140,7 @@ func burstLimit(r *Record) int {
 	switch {
 	case r.Kind.isSkip():
 		return maxSkipRecords
-	case r.Kind != Granted && r.Who.Note != "":
+	case r.Who.Note != "":
 		return maxNotedRecords
 	}
 	return maxWaitRecords
