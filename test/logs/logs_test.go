@@ -23,8 +23,8 @@ func TestManualListsEachLineWithItsEvent(t *testing.T) {
 		if call.event == "" {
 			t.Errorf(`%s: the line lacks a zap.String("event", "name")`, call.position)
 		}
-		// The advice follows a semicolon, and its reader has the line already.
-		news, _, _ := strings.Cut(call.message, "; ")
+		// The consequence and the advice follow, and their reader has the line already.
+		news := regexp.MustCompile(`[:;] `).Split(call.message, 2)[0]
 		rows = append(rows, []string{"`" + news + "`", "`" + call.event + "`", call.level})
 	}
 	doctable.Check(t, repository+"docs/reference/logs.md", "log lines", slices.CompactFunc(rows, slices.Equal))
