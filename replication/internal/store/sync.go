@@ -27,12 +27,19 @@ func (r *Recorder) noteLongDecision(effects []lockcore.Effect) {
 		return
 	}
 
+	// In a pipeline, an earlier decision of the same write has usually noted as much, and the mutex would cost 2%.
+	// A lease is noted before its write, so the order of these reads matters.
+	cancels := effects[len(effects)-1].Kind == lockcore.Cancelled
+	if !cancels && r.longWrite.Load() > r.begun.Load() && effects[0].Term <= r.longest.lastUnsynced.value() {
+		return
+	}
+
 	r.longest.mu.Lock()
 	defer r.longest.mu.Unlock()
 	write := r.begun.Load() + 1
-	r.longWrite.Store(write)
 	r.longest.noteUnsynced(write, effects[0].Term)
-	if effects[len(effects)-1].Kind == lockcore.Cancelled {
+	r.longWrite.Store(write)
+	if cancels {
 		r.cancelWrite.Store(write)
 	}
 }
