@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -64,6 +65,8 @@ type host struct {
 	apps []*App
 	// fileLock is non-nil exactly while the node runs.
 	fileLock *flock.Flock
+	// lacksFiles reports whether a private node runs without its file lock or a stored ID. It then gets no door.
+	lacksFiles bool
 	// prefix is the prefix of the node's storage keys.
 	prefix string
 	// nodeUsed reports whether node was ever started. A node cannot start twice.
@@ -109,8 +112,8 @@ func (h *host) add(a *App) error {
 	}
 	if h.fileLock != nil {
 		err := h.node.Load().CheckReload(h.nodeSettings([]*App{a}))
-		if err == nil {
-			err = lockNodeFile(h.fileLock, a.isPrivate())
+		if h.lacksFiles && !a.isPrivate() {
+			err = fmt.Errorf("it could not create its files in %s, so it only limits requests; make that writable, and restart caddy", caddy.AppDataDir())
 		}
 		if err != nil {
 			return fmt.Errorf("reconfiguring the lock node: %w", err)
@@ -258,7 +261,8 @@ func (h *host) start(a *App) error {
 		_ = file.Unlock()
 		return err
 	}
-	h.fileLock = file
+	_, idErr := os.Stat(nodeFile(".id"))
+	h.fileLock, h.lacksFiles = file, !file.Locked() || idErr != nil
 	limits.WarnOfLowFileLimit(a.settings.log)
 	return nil
 }

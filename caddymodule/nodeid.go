@@ -35,13 +35,9 @@ func historyDir() string { return filepath.Join(caddy.AppDataDir(), "lock", "his
 // the process dies.
 func newNodeFileLock() *flock.Flock { return flock.New(nodeFile(".lock"), flock.SetPermissions(0o600)) }
 
-// lockNodeFile takes that lock, unless this process has it. A private node goes on without it if its disk takes no
-// writes, and tries again at each reload. The store reports such a disk.
+// lockNodeFile takes that lock. A private node goes on without it if its disk takes no writes. The store reports
+// such a disk.
 func lockNodeFile(file *flock.Flock, isPrivate bool) error {
-	if file.Locked() {
-		return nil
-	}
-
 	var locked bool
 	err := journal.OSDir(filepath.Dir(file.Path())).Create()
 	if err == nil {

@@ -198,15 +198,16 @@ func TestSiteStartsAlthoughItCannotCreateItsFolder(t *testing.T) {
 	s.awaitStatus("journal-fails")
 
 	s.configure("1s", s.listener(), "")
-	if out, _ := s.Command("reload", "--config", s.Path("Caddyfile"), "--address", s.Admin()).CombinedOutput(); !strings.Contains(string(out), "creating the lock node's file") {
+	if out, _ := s.Command("reload", "--config", s.Path("Caddyfile"), "--address", s.Admin()).CombinedOutput(); !strings.Contains(string(out), "could not create its files") {
 		t.Fatalf("the node has taken a door without its file lock: %s", out)
 	}
 	s.await(200, "")
 
+	s.Kill()
 	if err := os.Remove(folder); err != nil {
 		t.Fatal(err)
 	}
-	s.Reload()
+	s.run()
 	nodetest.Dial(t, s.Addr).Acquire("5", "key")
 }
 
