@@ -90,10 +90,10 @@ func (c *Controller) nameUnknown(doubt *copies.Doubt) {
 // of a node whose locks are not a copy.
 func (c *Controller) Recover(dryRun bool, by string) (engine.Recovery, error) {
 	s := c.Status()
-	wait := c.endWait(dryRun)
 	if s.Doubt == nil {
 		s.Doubt = c.Store.Doubts.Current() // The status of a private node leaves out what only a door would wait for.
 	}
+	wait := c.endWait(dryRun)
 
 	switch {
 	case s.Doubt == nil && wait != nil:
