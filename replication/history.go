@@ -23,7 +23,7 @@ type (
 const LoadStep = history.Step
 
 // History returns the long waits, scheduled runs, expiries and forced releases that this node
-// remembers. They include those of other nodes only if the query asks for them.
+// remembers. It adds the other nodes' records only if the query asks for them.
 func (n *Node) History(q HistoryQuery) HistoryPage { return n.history.Records(q) }
 
 // MostContended returns up to limit keys with the greatest total wait in the last hour, and in the

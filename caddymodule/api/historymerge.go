@@ -39,7 +39,7 @@ func extendCoverage[T any, R report[T]](v *view, all []*T, unanswered []adminapi
 	times.complete(R(all[0]).Covered())
 }
 
-// historyPages returns this node's page, and then those of the peers that answer r. Each node that answers
+// historyPages returns this node's page, and then a page from each peer that answers r. Each node that answers
 // speaks for its own address, and the node that an operator has asked speaks for all others. So each record
 // comes from one node, and folded counts add up.
 func (v *view) historyPages(r *http.Request, q replication.HistoryQuery) (pages []*adminapi.History, unanswered []adminapi.Gap, err error) {

@@ -160,7 +160,7 @@ func (c *cluster) removalSteps(gone node) string {
 			"   cluster's secret, and its data in /var/lib/caddylock/caddy/lock.\n"
 	}
 
-	// This comes while the old node is still a peer, because nobody can copy from it afterwards.
+	// This comes while the old node is still a peer, because nodes copy only from their peers.
 	copied := "Repeat this until it no longer says that a node is \"still copying\" the history:\n" +
 		"     caddylock history --limit 1 --envfile " + c.word(operatorEnvFile) + "\n"
 

@@ -18,7 +18,7 @@ type archive struct {
 	bytes, maxBytes int
 	lastNumber      uint64
 	thinnedUntil    time.Time
-	// fingerprints has those of all records. It is nil until the first one comes.
+	// fingerprints has the fingerprint of each record. It is nil until the first record comes.
 	fingerprints map[uint64]struct{}
 }
 

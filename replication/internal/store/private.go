@@ -8,7 +8,7 @@ import (
 
 // A private node only limits the requests of its own process: see [config.Options.Private]. Its owner may not know of
 // it, and copies its files together with Caddy's certificates. It keeps and honours locks like any node, because its
-// data may be that of a lock server which has started without its listener. It differs in two ways:
+// data may belong to a lock server that has started without its listener. It differs in two ways:
 //
 //   - It goes on granting when it cannot write. The recorder still tracks whether it is stale, so a door stalls the
 //     node at once.
