@@ -65,7 +65,7 @@ type host struct {
 	apps []*App
 	// fileLock is non-nil exactly while the node runs.
 	fileLock *flock.Flock
-	// lacksFiles reports whether a private node runs without its file lock or a stored ID. It then gets no door.
+	// lacksFiles reports whether a private node has started without its file lock or a stored ID. It then gets no door.
 	lacksFiles bool
 	// prefix is the prefix of the node's storage keys.
 	prefix string
@@ -263,8 +263,32 @@ func (h *host) start(a *App) error {
 	}
 	_, idErr := os.Stat(nodeFile(".id"))
 	h.fileLock, h.lacksFiles = file, !file.Locked() || idErr != nil
+	if !file.Locked() {
+		go h.awaitFileLock(file)
+	}
 	limits.WarnOfLowFileLimit(a.settings.log)
 	return nil
+}
+
+// awaitFileLock takes the file lock of a running node once its disk allows that. The node then writes its
+// journal there, so a second process must not start from it.
+func (h *host) awaitFileLock(file *flock.Flock) {
+	isRunning := func() bool {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		return h.fileLock == file
+	}
+
+	for !file.Locked() {
+		time.Sleep(time.Second)
+		if !isRunning() {
+			return
+		}
+		_ = lockNodeFile(file, true) // The disk may hang, so this must not hold mu.
+	}
+	if !isRunning() {
+		_ = file.Unlock()
+	}
 }
 
 // startNode starts the node, or a new one if the current one has already run.

@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gofrs/flock"
+
 	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
@@ -203,10 +205,19 @@ func TestSiteStartsAlthoughItCannotCreateItsFolder(t *testing.T) {
 	}
 	s.await(200, "")
 
-	s.Kill()
 	if err := os.Remove(folder); err != nil {
 		t.Fatal(err)
 	}
+	caddytest.Await(t, func() error { // It now keeps a second process out.
+		file := flock.New(filepath.Join(folder, "node.lock"), flock.SetFlag(os.O_RDONLY))
+		defer file.Unlock()
+		if isFree, err := file.TryLock(); isFree || err != nil {
+			return fmt.Errorf("the file lock is free: %t, %w", isFree, err)
+		}
+		return nil
+	})
+
+	s.Kill()
 	s.run()
 	nodetest.Dial(t, s.Addr).Acquire("5", "key")
 }
