@@ -132,6 +132,13 @@ var shortWaits = map[string]func(*testing.T) string{
 	"a damaged manifest": func(t *testing.T) string { return damageManifest(t, copyOfRunning(t, withDoor, "5")) },
 }
 
+func expectNoWarningOfASecondHolder(h *hosttest.Host) {
+	h.TB.Helper()
+	if slices.ContainsFunc(h.Warnings(), func(line string) bool { return strings.Contains(line, "grants their keys anyway") }) {
+		h.TB.Errorf("the log warns of a second holder: %q", h.Warnings())
+	}
+}
+
 func TestSiteReportsNoDoubtAfterOneLease(t *testing.T) {
 	t.Parallel()
 	for name, newDir := range shortWaits {
@@ -145,9 +152,7 @@ func TestSiteReportsNoDoubtAfterOneLease(t *testing.T) {
 			if doubt := h.Node.Status().Doubt; doubt != nil {
 				t.Errorf("got the doubt %+v", doubt)
 			}
-			if slices.ContainsFunc(h.Warnings(), func(line string) bool { return strings.Contains(line, "grants their keys anyway") }) {
-				t.Errorf("the log warns of a second holder: %q", h.Warnings())
-			}
+			expectNoWarningOfASecondHolder(h)
 
 			_, err := h.Node.Recover(replication.RecoveryRequest{})
 			must(t, err)
@@ -206,7 +211,9 @@ func TestStartWithADoorWaitsForTheLocksThatADamagedManifestMayHide(t *testing.T)
 				want = 0
 			}
 			h.MustStop()
-			expectWait(startAt(t, dir, withDoor), want)
+			h = startAt(t, dir, withDoor)
+			expectWait(h, want)
+			expectNoWarningOfASecondHolder(h)
 		})
 	}
 }
