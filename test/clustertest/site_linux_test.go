@@ -218,7 +218,7 @@ func TestSiteStartsAlthoughItCannotCreateItsFolder(t *testing.T) {
 	})
 
 	s.Kill()
-	s.run()
+	s.run().await(200, "") // It waits for a lease if its journal was not open yet.
 	nodetest.Dial(t, s.Addr).Acquire("5", "key")
 }
 
