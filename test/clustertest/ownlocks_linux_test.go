@@ -103,12 +103,15 @@ func TestProcessStopWithoutFreeDescriptorsKeepsItsLocksAfterAFailedCompaction(t 
 		t.Fatal(err)
 	}
 	longKey := strings.Repeat("k", 1000)
-	poll.Until(t, "a compaction has failed", func() bool {
+	// The limit is an amount of work, because a busy machine needs more than any poll's time for it.
+	for round := 0; !strings.Contains(n.Log(), `"event":"journal-failed"`); round++ {
+		if round == 100 {
+			t.Fatal("no compaction has failed after 200 MB of requests")
+		}
 		for range 1000 {
 			ask(fmt.Sprint("R ", ask("A 30 try "+longKey), " ", longKey))
 		}
-		return strings.Contains(n.Log(), `"event":"journal-failed"`)
-	})
+	}
 	last := ask("A 600 try last")
 
 	n.Stop()
