@@ -164,11 +164,13 @@ func TestProcessCtrlZAndFgStopAndContinueCommand(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := newInteractiveShell(t)
-			p.enter(fmt.Sprintf(line, p.run+" sh "+p.script(untilContinued)) + "\n")
+			p.enter(fmt.Sprintf(line, p.run+" sh "+p.script("echo $PPID >pid; "+untilContinued)) + "\n")
 			p.awaitOutput("begun")
 			p.enter("\x1a")
 			p.enter("echo prompt >>out\n")
 			p.awaitOutput("prompt") // the shell has the terminal
+			// The wrapper stops a script around it first, and then itself. Unlike a person, a test can type in between.
+			poll.Until(t, "the wrapper is stopped", func() bool { return isStopped(p.pid()) })
 			if strings.Contains(p.read("out"), "continued") {
 				t.Error("the command continued before fg")
 			}
