@@ -264,13 +264,15 @@ func (h *host) start(a *App) error {
 	_, idErr := os.Stat(nodeFile(".id"))
 	h.fileLock, h.lacksFiles = file, !file.Locked() || idErr != nil
 	if !file.Locked() {
-		go h.awaitFileLock(file)
+		// A reader can lock a file too. Behind a read-only mount, it would keep the data's owner from restarting.
+		h.fileLock = newNodeFileLock(flock.SetFlag(os.O_CREATE | os.O_RDWR))
+		go h.awaitFileLock(h.fileLock)
 	}
 	limits.WarnOfLowFileLimit(a.settings.log)
 	return nil
 }
 
-// awaitFileLock takes the file lock of a running node once its disk allows that. The node then writes its
+// awaitFileLock takes the file lock of a running node once its disk takes writes. The node then writes its
 // journal there, so a second process must not start from it.
 func (h *host) awaitFileLock(file *flock.Flock) {
 	isRunning := func() bool {

@@ -33,7 +33,9 @@ func historyDir() string { return filepath.Join(caddy.AppDataDir(), "lock", "his
 // newNodeFileLock returns the file lock that keeps a second process from running the same node. Caddy
 // would not notice one, because it lets processes share a port. The system releases the lock when
 // the process dies.
-func newNodeFileLock() *flock.Flock { return flock.New(nodeFile(".lock"), flock.SetPermissions(0o600)) }
+func newNodeFileLock(options ...flock.Option) *flock.Flock {
+	return flock.New(nodeFile(".lock"), append(options, flock.SetPermissions(0o600))...)
+}
 
 // lockNodeFile takes that lock. A private node goes on without it if its disk takes no writes. The store reports
 // such a disk.

@@ -11,14 +11,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"golang.org/x/sys/unix"
+	"time"
 
 	"github.com/gofrs/flock"
+	"golang.org/x/sys/unix"
 
 	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -188,6 +189,14 @@ func TestSiteAnswersWhileItsDiskTakesNoWrites(t *testing.T) {
 	s.await(200, "")
 }
 
+// hasFileLock reports whether a second process would fail to start on the site's data.
+func (s *limitedSite) hasFileLock() bool {
+	file := flock.New(filepath.Join(s.DataDir(), "lock", "node.lock"), flock.SetFlag(os.O_RDONLY))
+	defer file.Unlock()
+	isFree, err := file.TryLock()
+	return !isFree && err == nil
+}
+
 // A copy without the folder lock is what the manual advises. Not even root can create a folder in /proc.
 func TestSiteStartsAlthoughItCannotCreateItsFolder(t *testing.T) {
 	t.Parallel()
@@ -208,18 +217,43 @@ func TestSiteStartsAlthoughItCannotCreateItsFolder(t *testing.T) {
 	if err := os.Remove(folder); err != nil {
 		t.Fatal(err)
 	}
-	caddytest.Await(t, func() error { // It now keeps a second process out.
-		file := flock.New(filepath.Join(folder, "node.lock"), flock.SetFlag(os.O_RDONLY))
-		defer file.Unlock()
-		if isFree, err := file.TryLock(); isFree || err != nil {
-			return fmt.Errorf("the file lock is free: %t, %w", isFree, err)
-		}
-		return nil
-	})
+	poll.Until(t, "the site has its file lock", s.hasFileLock)
 
 	s.Kill()
 	s.run().await(200, "") // It waits for a lease if its journal was not open yet.
 	nodetest.Dial(t, s.Addr).Acquire("5", "key")
+}
+
+// The site reads the certificates of another Caddy, which must be able to restart.
+func TestSiteOnAReadOnlyMountLeavesTheFileLockToTheOwner(t *testing.T) {
+	t.Parallel()
+	s, owners := newLimitedSite(t).configure("1s", "", ""), t.TempDir()
+	if err := os.MkdirAll(s.DataDir(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Mount(owners, s.DataDir(), "", unix.MS_BIND, ""); err != nil {
+		t.Skipf("a read-only view of a folder needs the right to mount: %v", err)
+	}
+	t.Cleanup(func() { _ = unix.Unmount(s.DataDir(), unix.MNT_DETACH) })
+	remount := func(flags uintptr) {
+		if err := unix.Mount("", s.DataDir(), "", unix.MS_REMOUNT|unix.MS_BIND|flags, ""); err != nil {
+			t.Fatal(err)
+		}
+	}
+	remount(unix.MS_RDONLY)
+	s.run().await(200, "")
+
+	folder := filepath.Join(owners, "lock")
+	if err := errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, "node.lock"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	time.Sleep(3 * time.Second) // The site tries each second, and a failed try leaves no trace to poll for.
+	if s.hasFileLock() {
+		t.Fatal("the site has taken the file lock of a folder in which it cannot write")
+	}
+
+	remount(0)
+	poll.Until(t, "the site has its file lock", s.hasFileLock)
 }
 
 func TestSiteThatIsNotPrivateNamesTheCauseOfIts503(t *testing.T) {
