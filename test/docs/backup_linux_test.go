@@ -1,0 +1,26 @@
+package docs
+
+import (
+	"strings"
+	"testing"
+)
+
+// The packaged data directory lies below a folder named caddylock, and a site may be named lock.
+func TestCopyOfASitesDataLeavesOutOnlyTheNodesFiles(t *testing.T) {
+	t.Parallel()
+	for program, unpack := range map[string]string{"tar": "mkdir copy && tar -xf caddy.tar -C copy", "rsync": ""} {
+		t.Run(program, func(t *testing.T) {
+			r := newReader(t)
+			r.borrow(program, program)
+			_, arguments, _ := strings.Cut(r.block("docs/use/http-limits.md", "--exclude"), program+" ")
+			arguments, _, _ = strings.Cut(arguments, "\n")
+
+			copied := r.run(`DIR=$HOME/lib/caddylock/caddy
+				for folder in lock caddylock certificates/lock; do mkdir -p "$DIR/$folder" && : >"$DIR/$folder/file"; done
+				` + program + " " + arguments + "\n" + unpack + "\nfind copy -type f")
+			if want := "copy/certificates/lock/file\n"; copied != want {
+				t.Errorf("the copy has %q, want %q", copied, want)
+			}
+		})
+	}
+}
