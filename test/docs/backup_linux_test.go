@@ -1,7 +1,7 @@
 package docs
 
 import (
-	"strings"
+	"regexp"
 	"testing"
 )
 
@@ -12,12 +12,11 @@ func TestCopyOfASitesDataLeavesOutOnlyTheNodesFiles(t *testing.T) {
 		t.Run(program, func(t *testing.T) {
 			r := newReader(t)
 			r.borrow(program, program)
-			_, arguments, _ := strings.Cut(r.block("docs/use/http-limits.md", "--exclude"), program+" ")
-			arguments, _, _ = strings.Cut(arguments, "\n")
+			recipe := regexp.MustCompile(".*" + program + " .*").FindString(r.block("docs/use/http-limits.md", "--exclude"))
 
 			copied := r.run(`DIR=$HOME/lib/caddylock/caddy
 				for folder in lock caddylock certificates/lock; do mkdir -p "$DIR/$folder" && : >"$DIR/$folder/file"; done
-				` + program + " " + arguments + "\n" + unpack + "\nfind copy -type f")
+				` + recipe + "\n" + unpack + "\nfind copy -type f")
 			if want := "copy/certificates/lock/file\n"; copied != want {
 				t.Errorf("the copy has %q, want %q", copied, want)
 			}
