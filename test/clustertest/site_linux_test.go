@@ -227,7 +227,8 @@ func TestSiteStartsAlthoughItCannotCreateItsFolder(t *testing.T) {
 // The site reads the certificates of another Caddy, which must be able to restart.
 func TestSiteOnAReadOnlyMountLeavesTheFileLockToTheOwner(t *testing.T) {
 	t.Parallel()
-	s, owners := newLimitedSite(t).configure("1s", "", ""), t.TempDir()
+	owners := t.TempDir() // This comes first, so that it is removed after the site has stopped.
+	s := newLimitedSite(t).configure("1s", "", "")
 	if err := os.MkdirAll(s.DataDir(), 0o700); err != nil {
 		t.Fatal(err)
 	}
