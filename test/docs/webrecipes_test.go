@@ -5,28 +5,36 @@ import (
 	"testing"
 )
 
-// Without this option, an acquire waits for a server in doubt, and its request occupies a worker meanwhile.
-// The conformance suite shows that the option ends that wait in every language.
-func TestRecipesForWebRequestsSetTheirUnavailableAfterTime(t *testing.T) {
+// An acquire waits for a server in doubt, unless the client has an unavailable-after time. A request
+// that occupies a worker meanwhile must give up early. One that waits in an event loop costs little,
+// so giving up would only fail it.
+func TestOnlyRecipesWhoseRequestsOccupyAWorkerGiveUpDuringAPowerCut(t *testing.T) {
 	t.Parallel()
 	var (
-		servesRequests = regexp.MustCompile(`HttpRequest|FastAPI\(|Flask\(|expressApp|fastifyApp|http\.ResponseWriter|Mapping\(`)
-		makesClient    = regexp.MustCompile(`from_env\(|[fF]romEnv(ironment)?\(|LockClient\.builder\(`)
-		setsTime       = regexp.MustCompile(`(?i)unavailable_?after`)
+		occupiesWorker   = regexp.MustCompile(`HttpRequest|Flask\(|Mapping\(|@ExceptionHandler`)
+		waitsInEventLoop = regexp.MustCompile(`FastAPI\(|expressApp|fastifyApp`)
+		makesClient      = regexp.MustCompile(`from_env\(|[fF]romEnv(ironment)?\(|LockClient\.builder\(`)
+		givesUpEarly     = regexp.MustCompile(`(?i)unavailable_?after(=5|: 5_?000|\(Duration\.ofSeconds\(5\))[,) ]`)
 	)
-	recipes := 0
+	var withWorkers, withEventLoop int
 	for _, page := range markdownFiles(t, repository) {
 		for _, block := range codeBlock.FindAllString(readFile(t, repository, page), -1) {
-			if !servesRequests.MatchString(block) || !makesClient.MatchString(block) {
-				continue
-			}
-			recipes++
-			if !setsTime.MatchString(block) {
-				t.Errorf("%s has a recipe whose requests wait out a power cut:\n%s", page, block)
+			switch {
+			case !makesClient.MatchString(block):
+			case waitsInEventLoop.MatchString(block):
+				withEventLoop++
+				if givesUpEarly.MatchString(block) {
+					t.Errorf("%s has a recipe that fails requests which could wait:\n%s", page, block)
+				}
+			case occupiesWorker.MatchString(block):
+				withWorkers++
+				if !givesUpEarly.MatchString(block) {
+					t.Errorf("%s has a recipe whose workers wait out a power cut:\n%s", page, block)
+				}
 			}
 		}
 	}
-	if recipes == 0 {
-		t.Error("found no recipe for web requests")
+	if withWorkers == 0 || withEventLoop == 0 {
+		t.Errorf("found %d recipes with workers and %d with an event loop; want some of each", withWorkers, withEventLoop)
 	}
 }
