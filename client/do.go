@@ -11,7 +11,8 @@ import (
 //
 // The context passed to fn ends with ctx. It also ends when the lock is lost, with the [*LostError]
 // as its cause, and when the client is closed. fn should then return. [Client.Close] does not
-// release the lock before it has. The writes of fn should carry the fencing token from [TokenFrom].
+// release the lock before it has. A long fn should call [Check] between its steps, and its writes
+// should carry the fencing token from [TokenFrom].
 //
 // If the acquire fails, Do returns its error without calling fn. Otherwise it returns the error of
 // fn. That error is joined with [ErrLost] if the lock was lost before fn returned, so that another

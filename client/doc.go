@@ -24,8 +24,8 @@
 // # Lost locks
 //
 // A running program learns of a loss through [Lock.Done] or the context of [Client.Do]. A paused
-// program does not. After a long garbage collection or a suspension it may write before it next
-// looks at the lock. A failover or a partition can also give a key two holders. Where
+// program does not, so long work calls [Check] between its steps. A pause can still fall between the
+// check and a write. A failover or a partition can also give a key two holders. Where
 // that matters, the protected resource must reject stale tokens. See package
 // [github.com/caddylock/caddylock/client/fence].
 //

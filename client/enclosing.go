@@ -21,6 +21,23 @@ func (c *heldContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
+// Check returns nil if the work of ctx may go on. Call it between the steps of long work, instead of
+// ctx.Err. After a pause of the process, ctx.Err can still be nil while the next holder works, because
+// the timer that ends ctx is late. Check reads the clock, like [Lock.Check].
+//
+// If ctx derives from the context of a lock that is lost, Check returns that [*LostError]. It looks at
+// every such lock: those of [Client.Do] and its variants, of [Lock.Context], and of an election's term.
+// Otherwise it returns [context.Cause], which is nil for a live context, also without any lock.
+//
+// The call that notices a loss runs the client's [Hook], so do not hold a mutex that the hook takes.
+// A lock can expire right after a check. Only a resource that checks the token is safe from that.
+func Check(ctx context.Context) error {
+	if err := checkEnclosing(ctx); err != nil {
+		return err
+	}
+	return context.Cause(ctx)
+}
+
 // checkEnclosing returns the loss of a lock under which ctx works, or nil.
 //
 // A former holder must not start an inner function, because TokenFrom would give it a fresh token,

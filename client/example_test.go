@@ -44,7 +44,7 @@ func ExampleClient_Do() {
 	// ctx ends when the lock is lost, so pass it to everything that the work calls.
 	err = locks.Do(context.Background(), "reports/daily", func(ctx context.Context) error {
 		fmt.Println("writing the report")
-		return context.Cause(ctx)
+		return client.Check(ctx)
 	}, client.WithWait(time.Minute))
 
 	switch {
@@ -56,6 +56,37 @@ func ExampleClient_Do() {
 		fmt.Println("not written:", err)
 	}
 	// Output: writing the report
+}
+
+// Long work checks its lock before each step.
+func ExampleCheck() {
+	locks, err := client.NewFromEnv()
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer locks.Close(context.Background())
+	ctx, invoices := context.Background(), []string{"2041", "2042"}
+	send := func(_ context.Context, invoice string) error {
+		fmt.Println("sent", invoice)
+		return nil
+	}
+
+	err = locks.Do(ctx, "billing/invoices", func(ctx context.Context) error {
+		for _, invoice := range invoices {
+			if err := client.Check(ctx); err != nil {
+				return err
+			}
+			if err := send(ctx, invoice); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	fmt.Println(err)
+	// Output:
+	// sent 2041
+	// sent 2042
+	// <nil>
 }
 
 // One of many machines does the work, and the others skip it.
@@ -103,7 +134,7 @@ func ExampleLock_Context() {
 	}
 	encode := func(ctx context.Context, part int) error {
 		fmt.Println("part", part) // hours may pass here
-		return context.Cause(ctx)
+		return client.Check(ctx)
 	}
 	for part := 1; part <= 3; part++ {
 		if err := encode(lock.Context(), part); err != nil {

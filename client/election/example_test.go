@@ -15,27 +15,34 @@ import (
 func Example() {
 	server := locktest.Start()
 	defer server.Close()
-	fmt.Println(leadScheduler(context.Background(), server.NewClient()))
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	fmt.Println(leadScheduler(ctx, server.NewClient(), func(_ context.Context, token uint64) error {
+		fmt.Println("scheduling with a token:", token > 0)
+		stop() // stands in for a signal
+		return nil
+	}))
 	// Output:
 	// scheduling with a token: true
-	// <nil>
+	// context canceled
 }
 
-func leadScheduler(ctx context.Context, locks *client.Client) error {
+func leadScheduler(ctx context.Context, locks *client.Client, schedule func(context.Context, uint64) error) error {
 	scheduler, err := election.New(locks, "billing/scheduler",
 		election.WithErrorHandler(func(err error) { log.Print(err) }))
 	if err != nil {
 		return err
 	}
 	return scheduler.Run(ctx, func(ctx context.Context) error {
-		// ctx ends with the term, so pass it to all the work.
-		return schedule(ctx, client.TokenFrom(ctx))
+		for {
+			if err := client.Check(ctx); err != nil {
+				return err // The term is over, or the program stops.
+			}
+			if err := schedule(ctx, client.TokenFrom(ctx)); err != nil {
+				return err
+			}
+		}
 	})
-}
-
-func schedule(ctx context.Context, token uint64) error {
-	fmt.Println("scheduling with a token:", token > 0)
-	return ctx.Err()
 }
 
 func ExampleElection_Run() {
