@@ -63,6 +63,27 @@ func TestManyReadersFormAShallowTree(t *testing.T) {
 	}
 }
 
+func TestRankCountsTheHoldersUpToAToken(t *testing.T) {
+	t.Parallel()
+	table, _ := newTestTable(t)
+	ann := dial("ann", "ann")
+	for tag := range uint64(300) {
+		expect(t, table.Acquire(0, ann.share("doc", tag, Unlimited)), Granted)
+	}
+	for token := uint64(3); token <= 300; token += 3 {
+		expect(t, table.Release(0, ann.release("doc", token)), Released)
+	}
+	for token := range 303 {
+		want := token - token/3
+		if token%3 == 0 || token > 300 {
+			want = 0
+		}
+		if got := table.Rank([]byte("doc"), uint64(token)); got != want {
+			t.Errorf("token %d has the rank %d, want %d", token, got, want)
+		}
+	}
+}
+
 // behindWriter returns a table in which a reader holds "doc". One connection has queued a writer
 // and a reader, and another one a further reader.
 func behindWriter(t *testing.T) (table *testTable, leaving, staying *testConn) {

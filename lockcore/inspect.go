@@ -62,6 +62,19 @@ func (t *Table) Glance(now Instant, key []byte) (oldest Held, holders, waiters i
 	return oldest, holders, t.waitersFor(l)
 }
 
+// Rank returns the place of a token among the holders of a key, from 1 for the smallest token. It returns 0 if
+// the token does not hold the key.
+func (t *Table) Rank(key []byte, token uint64) int {
+	switch l := t.locks.find(key); {
+	case t.holderByToken(l, token) == nil:
+		return 0
+	case l.hasGroup():
+		return t.group(l).countUpTo(token)
+	default:
+		return 1
+	}
+}
+
 // WaiterAhead describes the first waiter in line, if the key's holders would tolerate a newcomer with
 // the limit. That waiter, and no holder, then keeps the newcomer from the key.
 func (t *Table) WaiterAhead(now Instant, key []byte, limit Limit) (ahead Waiting, ok bool) {

@@ -99,6 +99,22 @@ func (s *share) find(token uint64) *share {
 	return nil
 }
 
+// countUpTo returns how many holders have a token up to token.
+func (s *share) countUpTo(token uint64) (count int) {
+	for s != nil {
+		if s.token > token {
+			s = s.left
+			continue
+		}
+		count++
+		if s.left != nil {
+			count += int(s.left.size)
+		}
+		s = s.right
+	}
+	return count
+}
+
 // newest returns the holder with the greatest token. The tree must not be empty.
 func (s *share) newest() *share {
 	for s.right != nil {

@@ -33,13 +33,15 @@ const (
 	AbilityNote = "note"
 	// AbilityMonitor says that a server acts on the fact of the same name. See [Monitor].
 	AbilityMonitor = "monitor"
+	// AbilityRank says that a server acts on the fact of the same name. See [Request.Ranked].
+	AbilityRank = "rank"
 	// AbilityDetails says that a client wants [Details] in its replies.
 	AbilityDetails = "details"
 
 	// ServerAbilities is the text of a server's answer to OpCan.
 	ServerAbilities = AbilityFacts + " " + AbilityFinal + " " + AbilityExtend + " " + AbilityOutcome +
 		" " + AbilityQueue + " " + AbilityOffer + " " + AbilityPools + " " + AbilityRaise +
-		" " + AbilityWhy + " " + AbilityNote + " " + AbilityMonitor
+		" " + AbilityWhy + " " + AbilityNote + " " + AbilityMonitor + " " + AbilityRank
 	// ClientAbilities is what the official clients name in OpCan. They send it together with the hello.
 	ClientAbilities = AbilityFacts + " " + AbilityDetails
 )
@@ -75,8 +77,8 @@ func (r *Reply) AnswersCan() bool {
 	return r.Kind == KindCan || (r.Op == OpKeep && r.Code != CodeNeedHello)
 }
 
-// CheckAbilities checks a server's answer to OpCan. One that names [AbilityMonitor] has all the other
-// abilities too, so a client can then send any fact.
+// CheckAbilities checks a server's answer to OpCan. One that names [AbilityMonitor] skips unknown facts, and
+// has all the other abilities except [AbilityRank]. A client learns of that one from the reply to the fact.
 func (r *Reply) CheckAbilities() error {
 	if !r.Can(AbilityMonitor) {
 		return ErrServerTooOld
@@ -191,7 +193,14 @@ func (s *scanner) requestWithFacts(line []byte, r *Request) error {
 			return wantMonitor
 		}
 	}
-	if err := s.fields(r); err != nil || r.Op != OpKeep || known.raise == nil {
+	err := s.fields(r)
+	if r.Op == OpWho && known.details.rank != nil {
+		r.Token, r.Ranked = parseNumber(known.details.rank)
+		if !r.Ranked {
+			return wantRank
+		}
+	}
+	if err != nil || r.Op != OpKeep || known.raise == nil {
 		return err
 	}
 	if r.Extend {

@@ -15,6 +15,9 @@ func TestUnknownFactsInARequestAreSkipped(t *testing.T) {
 		"K#1+raise=8 9 30 k":        "K#1+raise=8 9 30 k",
 		"K+raise=* 9 30 k":          "K+raise=* 9 30 k",
 		"R+raise=8 9 k":             "R 9 k",
+		"K#1+a+rank=9 0 who k":      "K#1+rank=9 0 who k",
+		"K+rank=0 0 who/2 k":        "K+rank=0 0 who/2 k",
+		"K+rank=x 9 30 k":           "K 9 30 k",
 		"R+extend 9 k":              "R 9 k",
 		"R+finally 9 k":             "R 9 k",
 		"K+a 0 can facts wings":     "K 0 can facts wings",
@@ -51,5 +54,18 @@ func TestOnlyTheReplyFNamesAbilities(t *testing.T) {
 		if r := mustParseReply(t, line); r.Can(AbilityFinal) != want {
 			t.Errorf("%q: Can = %t, want %t", line, !want, want)
 		}
+	}
+}
+
+func TestInvalidRankIsMalformedInARequestAndSkippedInAReply(t *testing.T) {
+	t.Parallel()
+	for _, value := range []string{"", "x", "01", "-1", "1x", "18446744073709551616"} {
+		if err := ParseRequest([]byte("K+rank="+value+" 0 who k"), new(Request)); err != wantRank {
+			t.Errorf("%q: got %v, want %v", value, err, wantRank)
+		}
+		expectLine(t, reply(mustParseReply(t, "W+rank="+value+" 7 1 0 - k")), "W 7 1 0 - k\n")
+	}
+	for _, line := range []string{"W+rank=0 0 0 0 - k", "W#1+left=2+rank=3 7 4 0 - k"} {
+		expectLine(t, reply(mustParseReply(t, line)), line+"\n")
 	}
 }

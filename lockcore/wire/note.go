@@ -44,10 +44,14 @@ type Details struct {
 	MaxLease time.Duration
 	// Doubt may be set in an E with [CodeNotReady].
 	Doubt Doubt
+	// Ranked reports whether W answers [Request.Ranked], which needs no [AbilityDetails]. Rank is then the place
+	// of the token among the key's holders, from 1 for the smallest token, or 0 if it does not hold the key.
+	Ranked bool
+	Rank   uint64
 }
 
 // detailFacts has the values of those facts as they were sent.
-type detailFacts struct{ note, left, maxLease, doubt []byte }
+type detailFacts struct{ note, left, maxLease, doubt, rank []byte }
 
 func (f *detailFacts) parse(fact []byte) {
 	switch name, value, _ := bytes.Cut(fact, []byte{'='}); string(name) {
@@ -59,6 +63,8 @@ func (f *detailFacts) parse(fact []byte) {
 		f.maxLease = value
 	case factDoubt:
 		f.doubt = value
+	case AbilityRank:
+		f.rank = value
 	}
 }
 
@@ -67,6 +73,9 @@ func (f *detailFacts) decode() *Details {
 	note, _ := parseNote(f.note)
 	d := Details{Note: note, Left: max(0, parseTime(f.left)), MaxLease: max(0, parseTime(f.maxLease))}
 	d.Doubt = Doubt(max(0, parseTime(f.doubt)))
+	if rank, ok := parseNumber(f.rank); ok {
+		d.Ranked, d.Rank = true, rank
+	}
 	if d == (Details{}) {
 		return nil
 	}
@@ -105,6 +114,9 @@ func appendDetails(dst []byte, d *Details) []byte {
 	}
 	if d.Doubt > 0 {
 		dst = appendTime(append(dst, "+"+factDoubt+"="...), time.Duration(d.Doubt))
+	}
+	if d.Ranked {
+		dst = appendRank(dst, d.Rank)
 	}
 	return dst
 }

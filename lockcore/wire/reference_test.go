@@ -18,6 +18,7 @@ var (
 	refHead   = regexp.MustCompile(`(?s)^([HXARKCQPL])(?:#([^ +]*))?(?:\+[a-z0-9-]+(?:=[!-*,-~]*)?)*(?: (.*))?$`)
 	refExtend = regexp.MustCompile(`^K[^ ]*\+extend[ +]`)
 	refRaise  = regexp.MustCompile(`^K[^ ]*\+raise=([^ +]*)`)
+	refRank   = regexp.MustCompile(`^K[^ ]*\+rank=([^ +]*)`)
 	refFinal  = regexp.MustCompile(`^[RK][^ ]*\+final[ +]`)
 	refManual = regexp.MustCompile(`^R[^ ]*\+manual[ +]`)
 	refNumber = regexp.MustCompile(`^(?:0|[1-9][0-9]*)$`)
@@ -67,6 +68,12 @@ func refParse(line string) (r Request, err error) {
 		return refMember(r, fields[0], fields[1])
 	}
 	r, err = refRead(r, fields)
+	if rank := refRank.FindStringSubmatch(line); rank != nil && r.Op == OpWho {
+		r.Token, r.Ranked = refUint(rank[1])
+		if !r.Ranked {
+			return r, refMalformed
+		}
+	}
 	if raise := refRaise.FindStringSubmatch(line); raise != nil && err == nil && r.Op == OpKeep {
 		r.Limit, ok = refLimit(raise[1])
 		if !ok || r.Extend {

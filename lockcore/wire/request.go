@@ -20,6 +20,8 @@ type Request struct {
 	Outcome Outcome
 	// Manual is the fact "manual" of R, which needs [AbilityFacts]. It says that a person typed the release.
 	Manual bool
+	// Ranked is the fact "rank" of OpWho, which needs [AbilityRank]. It asks for the rank of Token. See [Details].
+	Ranked bool
 	// Limit in A is the most holders that the acquire tolerates, itself included: up to MaxLimit, or
 	// Unlimited. 0 and 1 mean an exclusive lock, for which the parser always gives 0. In OpWho it is
 	// the limit of the acquire whose obstacle the client asks for.
@@ -35,7 +37,7 @@ type Request struct {
 	N uint64
 	// AccessToken authenticates the client in H. It is optional and unrelated to Token.
 	AccessToken []byte
-	// Token is the fencing token in R and K.
+	// Token is the fencing token in R and K, and in an OpWho with Ranked.
 	Token uint64
 	// Lease is the requested lease in A and K. It is at least a millisecond.
 	Lease time.Duration
@@ -353,6 +355,9 @@ func AppendRequest(dst []byte, r *Request) []byte {
 			dst = appendMonitor(dst, r.Monitor)
 		}
 	case OpWho:
+		if r.Ranked {
+			dst = appendRank(dst, r.Token)
+		}
 		dst = appendLimit(append(dst, " 0 "+whoWord...), r.Limit)
 	case OpReady:
 		dst = append(dst, " 0 "+readyWord...)

@@ -10,7 +10,7 @@ import (
 func TestServerNamesItsAbilitiesWithoutAnyRight(t *testing.T) {
 	t.Parallel()
 	h := hosttest.HostWithRules(t, twoTeams())
-	h.ConnectAs("janitor").Expect("K#1 0 can facts wings", "F#1 facts final extend outcome queue offer pools raise why note monitor")
+	h.ConnectAs("janitor").Expect("K#1 0 can facts wings", "F#1 facts final extend outcome queue offer pools raise why note monitor rank")
 }
 
 func TestRepliesDoNotRepeatFacts(t *testing.T) {

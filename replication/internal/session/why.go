@@ -15,12 +15,17 @@ const maxWhyBytes = wire.MaxLine - 100
 // answerWho names the holder or the waiter that the table has identified.
 func (c *Conn) answerWho(e *lockcore.Effect) {
 	reply := wire.Reply{Kind: wire.KindWho, Tag: e.Tag, Token: e.Token, Key: e.Key, Holders: int(e.Holders), Age: e.Age}
+	var details wire.Details
 	if e.Owner != nil {
 		reply.Name = []byte(wire.ClientName(e.Owner.Client)) // The whole ID could cancel acquires.
 		if c.wantsDetails {
-			reply.Details = &wire.Details{Note: e.Owner.Note, Left: e.Lease}
+			details.Note, details.Left = e.Owner.Note, e.Lease
 		}
 	}
+	if rank := c.batch.rank; rank != nil {
+		details.Ranked, details.Rank = true, uint64(*rank) //nolint:gosec // a rank is not negative
+	}
+	reply.Details = &details
 	c.out.Add(&reply)
 }
 
