@@ -158,8 +158,10 @@ func (o *observer) recordHold(kind Kind, e *lockcore.Effect, complete func(*Reco
 func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cause *shards.Cause) {
 	e, now := &effects[i], o.shard.Time()
 	w := o.watches.find(e.Key)
-	if w != nil && !isRemoval(e, cause) && w.bursts[kind].absorb(now, e.Age) {
-		return
+	if w != nil && !isRemoval(e, cause) {
+		if b := &w.bursts[kind]; !b.takesNote(kind, e.Owner.Note) && b.absorb(now, e.Age) {
+			return
+		}
 	}
 	r, level := o.newRecord(kind, e, false)
 	if r == nil {

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"hash/maphash"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,12 +15,12 @@ const (
 	// at its end.
 	maxWatches = 64
 	// burstLength is the time in which one key gets at most maxWaitRecords for each outcome, and
-	// maxSkipRecords for acquires that do not wait. Clients repeat those in a loop.
+	// maxSkipRecords for acquires that do not wait and bring no new note. Clients repeat those in a loop.
 	burstLength    = time.Minute
 	maxWaitRecords = 100
 	maxSkipRecords = 5
-	// maxNotedRecords replaces maxWaitRecords for waits with a note, because support looks for each of a
-	// gateway's customers, and a wait that is only counted loses its note.
+	// maxNotedRecords is the limit for a wait with a note, and for a skip with a new note. Support looks for
+	// each of a gateway's customers, and an acquire that is only counted loses its note.
 	maxNotedRecords = 1000
 )
 
@@ -103,14 +104,19 @@ func (ws *watches) prune(s *shards.Shard, pooledSince map[string]lockcore.Instan
 	})
 }
 
-// burst limits the records of one key and kind. The last record counts the acquires beyond the limit.
+// burst limits the records of one key and kind. The record that reaches a limit first counts the acquires
+// beyond it.
 type burst struct {
 	until   lockcore.Instant
 	records int
 	longest time.Duration
-	// similar is nil until the limit is reached.
+	// notes has a hash of each note that a recorded skip had. Only the other skips count towards maxSkipRecords.
+	notes map[uint64]struct{}
+	// similar is nil until a limit is reached.
 	similar *atomic.Int64
 }
+
+var noteSeed = maphash.MakeSeed()
 
 // absorb counts an acquire if the limit is reached, and reports whether it did. It leaves out a wait
 // that is much longer than the recorded ones.
@@ -122,26 +128,42 @@ func (b *burst) absorb(now lockcore.Instant, waited time.Duration) bool {
 	return true
 }
 
+// takesNote reports whether an acquire is a skip with a new note, and the burst has room for it.
+func (b *burst) takesNote(kind Kind, note string) bool {
+	if !kind.isSkip() || note == "" || b.records >= maxNotedRecords {
+		return false
+	}
+	_, repeated := b.notes[maphash.String(noteSeed, note)]
+	return !repeated
+}
+
 // add counts a new record.
 func (b *burst) add(now lockcore.Instant, r *Record) {
 	if b.records == 0 || now >= b.until {
 		*b = burst{until: now.Add(burstLength)}
 	}
+	if b.takesNote(r.Kind, r.Who.Note) {
+		if b.notes == nil {
+			b.notes = make(map[uint64]struct{})
+		}
+		b.notes[maphash.String(noteSeed, r.Who.Note)] = struct{}{}
+	}
+
 	b.records++
 	b.longest = max(b.longest, r.For)
-	if b.similar == nil && b.records >= burstLimit(r) {
+	if b.similar == nil && b.isFullWith(r) {
 		b.similar = new(atomic.Int64)
 		r.similar = b.similar
 	}
 }
 
-// burstLimit returns the number of records with which a burst is full, if r is the last.
-func burstLimit(r *Record) int {
+// isFullWith reports whether the burst has reached a limit, if r is its last record.
+func (b *burst) isFullWith(r *Record) bool {
 	switch {
+	case b.records >= maxNotedRecords:
+		return true
 	case r.Kind.isSkip():
-		return maxSkipRecords
-	case r.Who.Note != "":
-		return maxNotedRecords
+		return b.records-len(b.notes) >= maxSkipRecords
 	}
-	return maxWaitRecords
+	return r.Who.Note == "" && b.records >= maxWaitRecords
 }
