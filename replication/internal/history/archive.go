@@ -114,6 +114,13 @@ func (a *archive) noteDropped(at time.Time) {
 	}
 }
 
+// capDropped keeps a clock that ran ahead from marking the future as thinned. Every answer would report that loss.
+func (a *archive) capDropped(now time.Time) {
+	if a.thinnedUntil.After(now) {
+		a.thinnedUntil = now
+	}
+}
+
 // routineLevel is the level from which the waits of HTTP requests are not logged. It begins with the
 // 16th record of its sort in an hour. Behind a busy limit, every request waits.
 const routineLevel = 2

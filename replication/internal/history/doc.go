@@ -20,7 +20,7 @@
 // the freshest records. It takes copies only for the addresses that do not answer.
 //
 // The saver appends a batch of news to a file every two seconds. It replaces the file at each start, whenever
-// it has grown by half, and when max_history is lowered.
+// it has grown by half, and when max_history is lowered. An erasure removes the file first.
 //
 // # Invariants
 //

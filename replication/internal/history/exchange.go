@@ -154,7 +154,7 @@ func (h *History) Take(page []byte) (more bool) {
 
 	// First, so that no reader sees a time covered without learning that records of it were dropped.
 	h.mu.Lock()
-	h.archive.noteDropped(end.Thinned.time())
+	h.archive.noteDropped(min(end.Thinned, end.Time).time()) // Otherwise two nodes could pass a future time to and fro.
 	h.mu.Unlock()
 
 	for i := range entries {

@@ -421,3 +421,41 @@ func TestQuestionKeepsItsEncoding(t *testing.T) {
 		t.Errorf("got %s, want one copy that ends with %s", page, want)
 	}
 }
+
+func TestLateAnswerWithAnOlderDescriptionChangesNoCoverage(t *testing.T) {
+	t.Parallel()
+	a, b := startAt(t, "a", 1<<20, nil), startAt(t, "b", 1<<20, nil)
+	a.NoteStatus(service.Status{Mode: service.Deciding})
+	late := a.Answer(b.Question(), PageBytes)
+	a.now += time.Minute
+	a.NoteStatus(service.Status{Mode: service.Redirecting, Active: "b"})
+	b.copyFrom(a)
+
+	b.Take(late)
+	if got := b.Copies(everyNode); len(got) != 1 || len(got[0].Periods) != 2 || !got[0].Until.Equal(a.env.Wall()) {
+		t.Errorf("got %+v, want both periods, up to the later answer", got)
+	}
+}
+
+func TestRecordThatWasDroppedWhileTheClockRanAheadIsNoLossOfLaterTimes(t *testing.T) {
+	t.Parallel()
+	a, b := startAt(t, "a", 4<<10, nil), startAt(t, "b", 4<<10, nil)
+	a.skew = 365 * 24 * time.Hour
+	a.record(numbered("key/", 20)...)
+	a.skew = 0
+
+	for range 3 { // Each node asks the other between that one's chores.
+		b.copyFrom(a)
+		a.pass(time.Second)
+		a.copyFrom(b)
+		b.pass(time.Second)
+	}
+	for _, r := range []*rig{a, b, startAt(t, "a", 4<<10, a.Export(true))} {
+		if r.Records(Query{}).ThinnedUntil.IsZero() {
+			t.Errorf("%s reports no loss at all", r.address)
+		}
+		if page := r.Records(Query{Since: a.env.Wall()}); !page.ThinnedUntil.IsZero() {
+			t.Errorf("%s reports a loss until %s, at %s", r.address, page.ThinnedUntil, a.env.Wall())
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -49,6 +50,15 @@ func (f *file) replace(ctx context.Context, whole *batch, limit int64) error {
 
 	f.size = next.size
 	f.limit = min(limit, f.size+f.size/2+minGrowth)
+	return nil
+}
+
+// remove deletes the file, so that the next save replaces it.
+func (f *file) remove() error {
+	f.limit = 0
+	if err := f.dir.Remove(f.name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	return nil
 }
 

@@ -48,8 +48,9 @@ type History struct {
 	running   *process
 	processes processes
 
-	// shrunk reports whether max_history was lowered since the saver last looked.
-	shrunk atomic.Bool
+	// shrunk reports whether max_history was lowered since the saver last looked. erased reports whether it
+	// was lowered so far that the file must go.
+	shrunk, erased atomic.Bool
 	// saver is nil if the history has no file.
 	saver atomic.Pointer[saver]
 }
@@ -83,6 +84,7 @@ func (h *History) Configure() {
 	if maxBytes < h.archive.maxBytes {
 		h.shrunk.Store(true)
 		if erases(maxBytes) {
+			h.erased.Store(true)
 			h.hour, h.day, h.unsaved.waits = hourWindow(), dayWindow(), make(summary)
 		}
 	}
@@ -167,6 +169,7 @@ func (h *History) Housekeep() {
 	h.collectBriefRuns()
 	now := h.env.Now()
 	h.mu.Lock()
+	h.archive.capDropped(h.env.Wall())
 	h.series.sample(h.ledger.Waiters.Used(), h.coverage.active())
 	due := h.series.due(now)
 	h.mu.Unlock()

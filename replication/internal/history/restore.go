@@ -18,6 +18,8 @@ type past struct {
 	now  lockcore.Instant
 	wall time.Time
 
+	// records are in the order of the file, until fillArchive takes them.
+	records   []*Record
 	archive   archive
 	processes processes
 	// unnamed gets the records and periods of a release that knew no processes.
@@ -70,6 +72,7 @@ func (p *past) read(lines []byte) (damaged int) {
 		}
 	}
 
+	p.fillArchive()
 	p.archive.noteDropped(p.mark.Thinned.time())
 	for _, s := range p.archive.shelves {
 		for _, r := range s.records {
@@ -114,9 +117,19 @@ func (p *past) addRecord(stored *storedRecord, own bool, node string) {
 	} else {
 		r.origin = p.processes.get(stored.Process, own, node)
 	}
-	if !p.archive.has(r) { // A copy comes twice if a crash has torn off the line of its process.
-		p.archive.add(r)
+	p.records = append(p.records, r)
+}
+
+// fillArchive adds the records oldest first. In the file, old copies can follow new records, and each of them
+// would move all newer records of its shelf.
+func (p *past) fillArchive() {
+	slices.SortStableFunc(p.records, func(a, b *Record) int { return cmp.Compare(a.made, b.made) })
+	for _, r := range p.records {
+		if !p.archive.has(r) { // A copy comes twice if a crash has torn off the line of its process.
+			p.archive.add(r)
+		}
 	}
+	p.records = nil
 }
 
 func (p *past) setProcess(stored *storedProcess) {
@@ -175,6 +188,10 @@ func (h *History) prepend(p *past) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
+	if h.erased.Load() { // The limit may be restored already.
+		p.archive.resize(0)
+		p.hour, p.day = hourWindow(), dayWindow()
+	}
 	p.archive.resize(h.archive.maxBytes)
 	p.archive.noteDropped(h.archive.thinnedUntil)
 	for _, s := range h.archive.shelves {

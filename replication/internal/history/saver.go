@@ -105,14 +105,17 @@ func (s *saver) run(ctx context.Context) {
 	h := s.history
 
 	s.load()
-	for !h.env.Stopped() {
-		pause := saveInterval
-		if !s.save(ctx) {
-			pause = retryInterval
+	var untilRetry time.Duration
+	for ; !h.env.Stopped(); untilRetry -= saveInterval {
+		if untilRetry <= 0 || h.erased.Load() {
+			untilRetry = 0
+			if !s.save(ctx) {
+				untilRetry = retryInterval
+			}
 		}
 
 		select {
-		case <-time.After(pause):
+		case <-time.After(saveInterval):
 		case <-h.env.Context.Done():
 		}
 	}
@@ -145,6 +148,9 @@ func (s *saver) save(ctx context.Context) bool {
 
 	err := s.checkOwner()
 	if err == nil {
+		err = s.removeErased(ctx)
+	}
+	if err == nil {
 		err = s.appendOrReplace(ctx)
 	}
 	if err == nil {
@@ -157,6 +163,19 @@ func (s *saver) save(ctx context.Context) bool {
 			zap.String("event", "history-not-saved"), zap.Error(err))
 	}
 	return false
+}
+
+// removeErased removes the file after an erasure. Replacing it is not enough, because that fails on a nearly
+// full disk, and the next start would read the erased records.
+func (s *saver) removeErased(ctx context.Context) error {
+	if ctx.Err() != nil || !s.history.erased.Swap(false) {
+		return ctx.Err()
+	}
+	err := s.file.remove()
+	if err != nil {
+		s.history.erased.Store(true)
+	}
+	return err
 }
 
 func (s *saver) appendOrReplace(ctx context.Context) error {

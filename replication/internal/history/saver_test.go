@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -304,10 +306,7 @@ func TestLoweredLimitErasesTheFileAndNoPeerBringsTheRecordsBack(t *testing.T) {
 			s.t.Fatalf("got %d records, want two of each node", got)
 		}
 
-		for _, limit := range []int{1, s.Options.MaxHistory} { // No save comes in between.
-			s.Options.MaxHistory = limit
-			s.Reload()
-		}
+		s.erase()
 		got, file := copyAndCount(), disk.Files()["history"]
 		if got > 0 || bytes.Contains([]byte(file), []byte(`"key"`)) {
 			s.t.Errorf("got %d records and the file\n%s", got, file)
@@ -319,5 +318,87 @@ func TestLoweredLimitErasesTheFileAndNoPeerBringsTheRecordsBack(t *testing.T) {
 		if got := copyAndCount(); got > 0 {
 			s.t.Errorf("got %d records after a restart", got)
 		}
+	})
+}
+
+// shrinking is a disk that can become nearly full.
+type shrinking struct {
+	*memdisk.Dir
+	nearlyFull atomic.Bool
+}
+
+func (d *shrinking) Free() (uint64, error) {
+	if d.nearlyFull.Load() {
+		return 1 << 20, nil
+	}
+	return 1 << 40, nil
+}
+
+// erase takes the manual's steps, without a pause between them.
+func (s stage) erase() {
+	for _, limit := range []int{1, s.Options.MaxHistory} {
+		s.Options.MaxHistory = limit
+		s.Reload()
+	}
+}
+
+func (s stage) expectErased(disk *memdisk.Dir) {
+	s.t.Helper()
+	s.expect()
+	if _, day := s.Node.MostContended(10, nil); len(day) > 0 {
+		s.t.Errorf("the rankings still name %q", day[0].Key)
+	}
+	for name, file := range disk.Files() {
+		if bytes.Contains(file, []byte(`"key"`)) {
+			s.t.Errorf("got the file %s:\n%s", name, file)
+		}
+	}
+}
+
+func TestErasureOnANearlyFullDiskOutlastsACrash(t *testing.T) {
+	onDisk(t, func(s stage, disk *memdisk.Dir) {
+		space := &shrinking{Dir: disk}
+		s.History = space
+		s.Start()
+		s.playNight()
+		space.nearlyFull.Store(true)
+		pass(5 * time.Second) // A save fails, and the next attempt is a minute away.
+
+		s.erase()
+		pass(3 * time.Second)
+		s.Kill()
+		s.Start()
+		s.expectErased(disk)
+	})
+}
+
+func TestErasureIsRepeatedUntilTheFileCanBeRemoved(t *testing.T) {
+	onDisk(t, func(s stage, disk *memdisk.Dir) {
+		s.Start()
+		s.playNight()
+		disk.FailAll(syscall.EIO)
+		s.erase()
+		pass(5 * time.Second)
+
+		disk.FailAll(nil)
+		disk.Fill(true)
+		pass(3 * time.Second)
+		s.expectErased(disk)
+	})
+}
+
+func TestErasureWhileTheFileLoadsLeavesNothing(t *testing.T) {
+	onDisk(t, func(s stage, disk *memdisk.Dir) {
+		s.Start()
+		s.playNight()
+		s.MustStop()
+
+		thaw := make(chan struct{})
+		disk.Before(func(string, string) { <-thaw })
+		s.Start()
+		s.erase()
+		close(thaw)
+		pass(3 * time.Second)
+		s.expectErased(disk)
 	})
 }
