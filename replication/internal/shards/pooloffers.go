@@ -17,6 +17,9 @@ func (s *Shard) touchPools(effects []lockcore.Effect) {
 	for i := range effects {
 		switch e := &effects[i]; e.Kind {
 		case lockcore.Kept, lockcore.Queried, lockcore.Identified:
+		case lockcore.Cancelled:
+			// It is only the answer, and follows an effect of its own if the cancel has ended anything. A
+			// pool's cancel visits every member, so waking the pool for each would take quadratic time.
 		default:
 			s.touch(s.watchers[string(e.Key)])
 		}
