@@ -258,5 +258,22 @@ test("dials share the running lookup of a name, and keep no result", async (t) =
   assert.deepEqual(hosts(), ["a.test", "b.test", "a.test"]);
 });
 
+for (const [thrown, named] of [
+  [new (class BlockingCall extends Error {})(), "BlockingCall"],
+  [new TypeError("no lookups in tests"), "TypeError: no lookups in tests"],
+  ["forbidden", '"forbidden"'],
+] as const) {
+  test(`a call names ${named} if that exception ended its dials`, async (t) => {
+    t.mock.method(dns, "lookup", () => {
+      throw thrown;
+    });
+    await using locks = new LockClient("localhost:1", { unavailableAfter: 0 });
+    await assert.rejects(locks.acquire("k"), (error: LockUnavailableError) => {
+      assert.equal(error.message, `no lock server available: localhost:1: the dial threw ${named}`);
+      return error.failures.get("localhost:1")?.cause === thrown;
+    });
+  });
+}
+
 test("a name with several IP addresses", (t) =>
   testAddresses(t, "test/consumer", process.execPath));

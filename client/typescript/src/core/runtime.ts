@@ -4,9 +4,9 @@
 import type { Clock } from "./clock.js";
 
 /**
- * The errors of connections on which TLS failed, or whose answer was not a lock server's. They
- * point to a wrong setting, which a longer wait does not mend. This is no subclass, because callers
- * see Node's own errors, with their codes.
+ * The errors of connections whose dial threw, on which TLS failed, or whose answer was not a lock
+ * server's. They point to a wrong setting, which a longer wait does not mend. This is no subclass,
+ * because callers see Node's own errors, with their codes.
  */
 export const handshakeErrors = new WeakSet<Error>();
 

@@ -1,9 +1,12 @@
 import * as net from "node:net";
 import { StringDecoder } from "node:string_decoder";
 import * as tls from "node:tls";
+import { isNativeError } from "node:util/types";
 import { handshakeErrors, type Receiver, type Transport } from "../core/runtime.js";
+import { LockRefusedError } from "../errors.js";
 import { endpointOf } from "../input/addresses.js";
 import type { TlsSettings } from "../input/tls.js";
+import { describe } from "../input/values.js";
 import { sharedLookup } from "./lookup.js";
 import { loopbackLookup } from "./loopback.js";
 import { nextTick } from "./timers.js";
@@ -132,8 +135,16 @@ function connect(
       checkServerIdentity: (_, certificate) => checkServerIdentity(name, certificate),
     });
   } catch (error) {
-    return new net.Socket().destroy(error as Error);
+    return new net.Socket().destroy(error instanceof LockRefusedError ? error : nameThrown(error));
   }
+}
+
+/** Names an exception that ended a dial. Its message alone may be empty, or seem to be the server's. */
+function nameThrown(cause: unknown): Error {
+  const parts = isNativeError(cause) ? [cause.constructor.name, cause.message] : [describe(cause)];
+  const error = new Error(`the dial threw ${parts.filter(Boolean).join(": ")}`, { cause });
+  handshakeErrors.add(error);
+  return error;
 }
 
 /** Adds the likely cause to a failure before the first reply. */
