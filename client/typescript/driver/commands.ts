@@ -1,5 +1,11 @@
 import { once } from "node:events";
-import { Election, type Term } from "../src/election.js";
+import {
+  Election,
+  type ElectionOptions,
+  Spread,
+  type SpreadTerm,
+  type Term,
+} from "../src/election.js";
 import {
   ClientClosedError,
   type ClientOptions,
@@ -39,9 +45,10 @@ export class Commands {
     acquire: async (f, id) => this.#keep(id, await this.#acquire(f, id)),
     run: (f, id) => this.#request(f, id),
     campaign: (f, id) => this.#campaign(f, id),
+    spread: (f, id) => this.#spread(f, id),
     resign: (f) => this.#cancels.get(f.call)?.abort(),
     fake: async () => ({ addr: await new FakeLockServer().listen() }),
-    leave: (f) => this.#leaves.get(f.call)?.(f.fail === "true"),
+    leave: (f) => this.#leaves.get(f.key ? `${f.call} ${f.key}` : f.call)?.(f.fail === "true"),
     cancel: (f) => this.#cancels.get(f.call)?.abort(),
     release: (f) => this.#lock(f).release(),
     renew: (f) => this.#lock(f).renew(number(f.lease)).catch(closedAsReleased),
@@ -101,20 +108,52 @@ export class Commands {
     this.#lock(fields).check();
   }
 
-  async #campaign(fields: Fields, id: string): Promise<void> {
-    const election = new Election(this.#client, fields.key ?? "", {
+  #campaign(fields: Fields, id: string): Promise<void> {
+    const election = new Election(
+      this.#client,
+      fields.key ?? "",
+      this.#electionOptions(fields, id),
+    );
+    return this.#serve(election, (term: Term) => this.#lead(term, id), fields, id);
+  }
+
+  #spread(fields: Fields, id: string): Promise<void> {
+    const options = this.#electionOptions(fields, id);
+    const spread = new Spread(this.#client, fields.group ?? "", list(fields.keys), options);
+    const work = (term: SpreadTerm) => this.#work(term, fields.stubborn === "true", id);
+    return this.#serve(spread, work, fields, id);
+  }
+
+  #electionOptions(fields: Fields, id: string): ElectionOptions {
+    return {
       lease: number(fields.lease),
       margin: number(fields.margin),
       interval: number(fields.interval),
       note: fields.note,
       onError: (error) => this.print(id, "reported", { message: error }),
-    });
-    const resigned = aborted(this.#signal(id)).then(() => election.stop());
-    const lead = (term: Term) => this.#lead(term, id);
+    };
+  }
 
-    if (fields.background !== "true") return election.run(lead);
-    election.start(lead);
+  async #serve<Work>(
+    service: { run(work: Work): Promise<void>; start(work: Work): void; stop(): Promise<void> },
+    work: Work,
+    fields: Fields,
+    id: string,
+  ): Promise<void> {
+    const resigned = aborted(this.#signal(id)).then(() => service.stop());
+    if (fields.background !== "true") return service.run(work);
+    service.start(work);
     await resigned;
+  }
+
+  async #work({ key, token, signal }: SpreadTerm, stubborn: boolean, id: string): Promise<void> {
+    const left = new Promise<boolean>((resolve) => this.#leaves.set(`${id} ${key}`, resolve));
+    this.print(id, "entered", { key, token, at: Date.now() });
+
+    await Promise.race([left, aborted(signal)]);
+    if (signal.aborted) this.print(id, "told", { key, token, at: Date.now() });
+    if ((stubborn || !signal.aborted) && (await left)) throw new BodyError();
+    signal.throwIfAborted();
   }
 
   async #lead({ token, signal }: Term, id: string): Promise<void> {

@@ -4,10 +4,12 @@ import type { HeldLock } from "./core/lock.js";
 import { acquireMembers } from "./core/members.js";
 import { declareJob } from "./core/monitor.js";
 import { acquireAll, type HeldLocks } from "./core/multilock.js";
+import { askRank, type Standing } from "./core/rank.js";
 import { type Outcome, Release } from "./core/release.js";
 import { Repeatable, refusal } from "./core/repeatable.js";
 import type { Runtime } from "./core/runtime.js";
 import type { Session } from "./core/session.js";
+import { Sleeper } from "./core/sleeper.js";
 import { codeOf, formatTime, type Reply, type Request } from "./core/wire.js";
 import { ClientClosedError, LockTimeoutError } from "./errors.js";
 import { checkCallback, settleResult } from "./input/callback.js";
@@ -295,6 +297,17 @@ export class LockClient implements AsyncDisposable {
   /** @internal Logs an error that no caller receives, even if the client has no logger. */
   alert(message: string): void {
     this.#session.settings.alert(message);
+  }
+
+  /** @internal Asks for the rank of a token among the holders of a key. */
+  rank(key: string, token: bigint, signal: AbortSignal): Promise<Standing> {
+    return this.#session.call(askRank(this.#session, key, token, signal));
+  }
+
+  /** @internal Waits by the client's clock, which a fake moves, or until the signal aborts. */
+  sleep(time: number, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#session;
+    return new Sleeper(clock, signal).sleep(clock.now() + time);
   }
 
   async #acquire(

@@ -6,7 +6,7 @@
 //   assembly   core
 //   locks      members, monitor > multilock > acquire > acquisition > lock > lease >
 //              reporter, heldkeys
-//   requests   release, cancel > repeatable > operation > session
+//   requests   release, cancel, rank > repeatable > operation > session
 //   routing    replay > router > link > connection
 //   basics     context > identity, runtime, sleeper > clock, abort, wire, ring, churnmap
 //

@@ -48,7 +48,7 @@ export type Reply = { tag: number; key: string } & (
   | { kind: "T" | "O" }
   | { kind: "G"; tokens: ReadonlyMap<number, string> }
   | { kind: "Q"; token: string; leaseLeft: number; waiters: number }
-  | { kind: "W"; holder: Holder | null }
+  | { kind: "W"; holder: Holder | null; rank: number | undefined }
   | { kind: "B"; cause: string }
   | { kind: "E"; op: string; code: string; doubt: number }
   | { kind: "M"; op: string; address: string }
@@ -91,6 +91,12 @@ export function parseNote(line: string): string | null {
   }
 }
 
+/** Returns the rank among the facts of a line, if it has one. */
+function parseRank(line: string): number | undefined {
+  const digits = /^\S*\+rank=(\d+)[+ ]/.exec(line)?.[1];
+  return digits === undefined ? undefined : Number(digits);
+}
+
 /** Returns how much longer a server grants nothing because it may have lost locks, or 0. */
 function parseDoubt(line: string): number {
   return parseTime(/^\S*\+doubt=(\d+(?:\.\d+)?)[+ ]/.exec(line)?.[1] ?? "0");
@@ -111,7 +117,7 @@ export function describeNotReady(reply: Reply): string {
 export function formatRequest({ op, tag, args, key, final, facts = "" }: Request): string {
   if (op === "Q") return `Q#${tag}${facts} ${key}\n`;
   if (op === "B") return `Q#${tag}+why ${key}\n`;
-  if (op === "W") return `K#${tag} 0 who${args} ${key}\n`;
+  if (op === "W") return `K#${tag}${facts} 0 who${args} ${key}\n`;
   return `${op}#${final ? 10n ** 19n + BigInt(tag) : tag}${facts} ${args} ${key}\n`;
 }
 
@@ -165,7 +171,8 @@ export function parseMessage(line: string): Message | undefined {
       const fields = { name, token: BigInt(a), holders: Number(b), age: parseTime(c) };
       const note = parseNote(line);
       const holder = note ? { ...fields, note } : fields;
-      return { kind, tag, holder: holder.holders > 0 ? withJson(holder) : null, key: e };
+      const rank = parseRank(line);
+      return { kind, tag, holder: holder.holders > 0 ? withJson(holder) : null, rank, key: e };
     }
     case "B":
       return { kind, tag, cause: a, key: "" };

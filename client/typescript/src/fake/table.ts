@@ -57,7 +57,7 @@ export class Table {
       this.#servePool(peer, tag, line);
     } else if (second === "can") {
       peer.wantsDetails = words.includes("details");
-      peer.send(`F#${tag} facts outcome pools note monitor`);
+      peer.send(`F#${tag} facts outcome pools note monitor rank`);
     } else if (op === "A") {
       const claim = this.#find(peer, tag, key) ?? this.#add(peer, tag, key, first, parseNote(line));
       this.#acquire(claim, peer, second);
@@ -66,7 +66,7 @@ export class Table {
     } else if (second === "ready") {
       peer.send(head.replace("K", "P"));
     } else if (second.startsWith("who")) {
-      peer.send(`W#${tag}${this.#who(peer, key, limitIn(second))} ${key}`);
+      peer.send(`W#${tag}${this.#rank(key, start)}${this.#who(peer, key, limitIn(second))} ${key}`);
     } else if (op === "R" || op === "K") {
       const code = this.#setLease(key, first, parseTime(second));
       peer.send(code ? `E#${tag} ${op} ${code} ${key}` : `${head} ${first} ${key}`);
@@ -196,6 +196,14 @@ export class Table {
     const tokens = holders.map((claim) => claim.token).sort();
     const left = Math.max(0, ...holders.map((claim) => claim.timer.due - this.clock.now()));
     return `${tokens.at(-1) ?? 0} ${formatTime(left)} ${this.#waiters(key).length}`;
+  }
+
+  /** Returns the fact that answers a request's `+rank`, or "" if it has none. */
+  #rank(key: string, requestStart: string): string {
+    const asked = /\+rank=(\d+)/.exec(requestStart)?.[1];
+    if (asked === undefined) return "";
+    const tokens = this.#holders(key).map((claim) => claim.token);
+    return `+rank=${tokens.sort().indexOf(asked) + 1}`;
   }
 
   /** Returns the part of a W reply between its tag and its key. */

@@ -1,6 +1,6 @@
 import { checkKeys, checkOptions, describe } from "./values.js";
 
-const MAX_MEMBERS = 256;
+export const MAX_MEMBERS = 256;
 const MAX_TAKE = 128;
 
 /** The checked keys of a pool in the caller's order, and how many of them to take. */

@@ -48,6 +48,12 @@ export function checkBoolean(name: string, value: unknown): boolean {
   throw new TypeError(`${name} must be true or false, not ${describe(value)}`);
 }
 
+export function checkFunction(name: string, value: unknown): void {
+  if (typeof value !== "function") {
+    throw new TypeError(`${name} must be a function, not ${describe(value)}`);
+  }
+}
+
 /** Checks a time that may be 0 or Infinity, and rounds it up to whole milliseconds. */
 export function timeLimit(name: string, value: unknown): number {
   const time = checkNumber(name, value);
