@@ -26,7 +26,7 @@ type idempotentCall struct {
 	client         *Client
 	op             wire.Op
 	key            string
-	token          uint64
+	token          uint64 // in OpWho, the token whose rank is asked for, or 0
 	lease          time.Duration
 	limit          uint32        // of the acquire that OpWho is about, or to which a renewal raises the lock
 	target         uint64        // the tag of the acquire to cancel
@@ -204,6 +204,7 @@ func (ic *idempotentCall) newCall(tag uint64) *call {
 	cl := c.newCall(ic.op, tag, ic.key)
 	cl.req.Token, cl.req.Lease, cl.req.Target, cl.req.Limit = ic.token, ic.lease, ic.target, ic.limit
 	cl.req.Extend, cl.req.Why, cl.req.Monitor, cl.req.Outcome = ic.extends, ic.why, ic.monitor, ic.outcome
+	cl.req.Ranked = ic.op == wire.OpWho && ic.token != 0
 	cl.req.Manual = ic.op == wire.OpRelease && c.opts.manual
 	if ic.members != nil {
 		cl.req.Members, cl.req.Key = ic.members, []byte(wire.PoolKey)

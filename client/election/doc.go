@@ -9,6 +9,8 @@
 // [Election.Leader] and [Election.Observe] report the leader, also to a process that does not
 // campaign.
 //
+// A [Spread] elects a leader for each of many keys, and gives every process an equal number of them.
+//
 // A paused leader can act after its term has ended, and a partition can produce two leaders. Send
 // the term's token with every write. See package [github.com/caddylock/caddylock/client/fence].
 package election

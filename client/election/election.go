@@ -23,9 +23,11 @@ type Election struct {
 	lease, interval time.Duration
 	margin          *time.Duration // nil until New sets the default
 	onError         func(error)
+	// shared reports whether all candidates lead at once, as the members of a spread do.
+	shared bool
 }
 
-// Option configures an [Election].
+// Option configures an [Election] or a [Spread].
 type Option func(*Election)
 
 // WithLease sets the longest time for which a crashed leader stays in office. The default is
@@ -37,7 +39,7 @@ func WithLease(lease time.Duration) Option { return func(e *Election) { e.lease 
 func WithMargin(d time.Duration) Option { return func(e *Election) { e.margin = &d } }
 
 // WithInterval sets the pause between two polls of [Election.Observe], and the pause of
-// [Election.Run] and [Election.Start] after an error.
+// [Election.Run] and [Election.Start] after an error. A replica of a [Spread] adjusts its share that often.
 func WithInterval(d time.Duration) Option { return func(e *Election) { e.interval = d } }
 
 // WithNote gives the candidate a note, such as its address. While it leads, [Election.Leader] returns the
@@ -45,12 +47,20 @@ func WithInterval(d time.Duration) Option { return func(e *Election) { e.interva
 func WithNote(text string) Option { return func(e *Election) { e.note = text } }
 
 // WithErrorHandler passes handle the errors after which [Election.Run] campaigns again, and all
-// errors of [Election.Start].
+// errors of [Election.Start]. See also [Spread.Run].
 func WithErrorHandler(handle func(error)) Option { return func(e *Election) { e.onError = handle } }
 
 // New returns the election for key, without contacting a server. It fails if the lease or the
 // interval is not positive, if the margin is out of range, or if the note is invalid.
 func New(locks *client.Client, key string, opts ...Option) (*Election, error) {
+	e, err := newElection(locks, key, opts)
+	if err != nil {
+		return nil, fmt.Errorf("election %q: %w", key, err)
+	}
+	return e, nil
+}
+
+func newElection(locks *client.Client, key string, opts []Option) (*Election, error) {
 	e := &Election{locks: locks, key: key, lease: client.DefaultLease, interval: DefaultInterval}
 	for _, opt := range opts {
 		opt(e)
@@ -63,14 +73,14 @@ func New(locks *client.Client, key string, opts ...Option) (*Election, error) {
 
 	switch {
 	case e.lease <= 0:
-		return nil, fmt.Errorf("election %q: WithLease(%s): must be positive", key, e.lease)
+		return nil, fmt.Errorf("WithLease(%s): must be positive", e.lease)
 	case e.interval <= 0:
-		return nil, fmt.Errorf("election %q: WithInterval(%s): must be positive", key, e.interval)
+		return nil, fmt.Errorf("WithInterval(%s): must be positive", e.interval)
 	case *e.margin < 0 || *e.margin > maxMargin:
-		return nil, fmt.Errorf("election %q: WithMargin(%s): the margin must be from 0 to a quarter of the lease of %s", key, *e.margin, e.lease)
+		return nil, fmt.Errorf("WithMargin(%s): the margin must be from 0 to a quarter of the lease of %s", *e.margin, e.lease)
 	}
 	if err := wire.CheckNote(e.note); err != nil {
-		return nil, fmt.Errorf("election %q: invalid note: %w", key, err)
+		return nil, fmt.Errorf("invalid note: %w", err)
 	}
 	return e, nil
 }
@@ -125,6 +135,13 @@ func (e *Election) serveTerm(ctx context.Context, lead func(ctx context.Context)
 }
 
 func (e *Election) lockOptions() []client.LockOption {
+	if e.shared {
+		return append(e.candidateOptions(), client.Shared())
+	}
+	return e.candidateOptions()
+}
+
+func (e *Election) candidateOptions() []client.LockOption {
 	return []client.LockOption{
 		client.WithLease(e.lease), client.WithMargin(*e.margin), client.WithNote(e.note),
 		client.WithWait(campaign.Wait), client.WithOffer(),

@@ -20,13 +20,18 @@ import (
 // stop ends the context of lead, and waits until the candidate has resigned. So lead and the error
 // handler must cancel ctx instead of calling it.
 func (e *Election) Start(ctx context.Context, lead func(ctx context.Context) error) (stop func()) {
+	return inBackground(ctx, func(ctx context.Context) { e.keepCampaigning(ctx, lead) })
+}
+
+// inBackground calls run in a goroutine. stop cancels its context, and waits until it has returned.
+func inBackground(ctx context.Context, run func(ctx context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 
 	go func() {
 		defer close(done)
 		defer cancel()
-		e.keepCampaigning(ctx, lead)
+		run(ctx)
 	}()
 
 	return func() {
