@@ -2,18 +2,31 @@
 
 package conformance
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // mailbox is a queue that never blocks, so that a reader cannot stall the process that it reads.
 type mailbox[T any] struct {
-	mu    sync.Mutex
-	items []T
+	mu      sync.Mutex
+	items   []T
+	ignores func(T) bool // or nil
 }
 
 func (m *mailbox[T]) put(item T) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.items = append(m.items, item)
+	if m.ignores == nil || !m.ignores(item) {
+		m.items = append(m.items, item)
+	}
+}
+
+// ignore drops the items that match, now and later.
+func (m *mailbox[T]) ignore(matches func(T) bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.items, m.ignores = slices.DeleteFunc(m.items, matches), matches
 }
 
 func (m *mailbox[T]) take() (item T, ok bool) {

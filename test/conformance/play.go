@@ -25,7 +25,7 @@ type step = script.Step
 var stepKinds = map[string]func(*play, step) error{
 	"set": (*play).set, "assert": (*play).assert, "sleep": (*play).sleep, "now": (*play).now, "gap": (*play).gap,
 
-	"env": (*play).env, "needs": (*play).needs, "pending": (*play).pending,
+	"env": (*play).env, "needs": (*play).needs, "pending": onCall((*call).pending), "ignore-reports": onCall((*call).ignoreReports),
 	"signal": (*play).signal, "exit": (*play).exit,
 
 	"chmod": (*play).chmod, "write": (*play).write, "prepend": (*play).prepend, "reissue": (*play).reissue,

@@ -17,10 +17,10 @@ import (
 
 var (
 	commandVerbs = strings.Fields(`open open-env acquire run leave cancel release renew detach check watch
-		release-token renew-token query holder campaign leader resign fake close`)
+		release-token renew-token query holder campaign spread leader resign fake close`)
 	timeFields = strings.Fields("lease margin interval wait at-least at-most monitor block ping-interval ping-timeout dial-timeout unavailable-after")
 	// features are what a driver may lack.
-	features = strings.Fields("cancel exit-release election fake pools")
+	features = strings.Fields("cancel exit-release election fake pools spread")
 	// plainer undoes the escapes that the protocol does not need, for readable transcripts.
 	plainer = strings.NewReplacer("+", "%20", "%2F", "/", "%3A", ":", "%2C", ",")
 )
@@ -122,18 +122,30 @@ func (p *play) expect(c *call, want []string) error {
 	return nil
 }
 
-func (p *play) pending(s step) error {
-	args, err := p.args(s, 1, 1)
-	if err != nil {
-		return err
+// onCall makes a step whose only argument is the ID of a command.
+func onCall(do func(*call) error) func(*play, step) error {
+	return func(p *play, s step) error {
+		args, err := p.args(s, 1, 1)
+		if err != nil {
+			return err
+		}
+		c := p.calls[args[0]]
+		if c == nil {
+			return fmt.Errorf("no command has the ID %s", args[0])
+		}
+		return do(c)
 	}
-	c := p.calls[args[0]]
-	if c == nil {
-		return fmt.Errorf("no command has the ID %s", args[0])
-	}
+}
+
+func (c *call) pending() error {
 	if got, ok := c.answers.take(); ok {
 		return fmt.Errorf("want no answer yet, got %s", got)
 	}
+	return nil
+}
+
+func (c *call) ignoreReports() error {
+	c.answers.ignore(func(a answer) bool { return a.outcome == "reported" })
 	return nil
 }
 

@@ -3,6 +3,7 @@ package godriver
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/client/election"
@@ -14,15 +15,19 @@ func (c *call) campaign(locks *client.Client) error {
 	if err != nil {
 		return err
 	}
+	return c.untilResigned(func() error { return e.Run(c.ctx, c.lead) }, func() func() { return e.Start(c.ctx, c.lead) })
+}
 
+// untilResigned uses the awaited form of an election or a spread, or the one in the background.
+func (c *call) untilResigned(run func() error, start func() (stop func())) error {
 	if c.fields.Get("background") == "true" {
-		stop := e.Start(c.ctx, c.lead)
+		stop := start()
 		<-c.ctx.Done()
 		stop()
 		return nil
 	}
 
-	if err := e.Run(c.ctx, c.lead); !errors.Is(err, context.Canceled) {
+	if err := run(); !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil
@@ -44,10 +49,7 @@ func (c *call) electionOptions() []election.Option {
 		election.WithLease(c.duration("lease", client.DefaultLease)),
 		election.WithInterval(c.duration("interval", election.DefaultInterval)),
 		election.WithNote(c.fields.Get("note")),
-		election.WithErrorHandler(func(err error) {
-			c.result("message", err)
-			c.print("reported")
-		}),
+		election.WithErrorHandler(func(err error) { fmt.Println(c.id, "reported", field("message", err)) }),
 	}
 	if c.fields.Has("margin") {
 		opts = append(opts, election.WithMargin(c.duration("margin", 0)))
@@ -60,7 +62,7 @@ func (c *call) lead(ctx context.Context) error {
 	c.print("entered")
 
 	select {
-	case err := <-c.leave:
+	case err := <-c.leaveOf(""):
 		return err
 	case <-ctx.Done():
 		c.print("told")

@@ -41,6 +41,8 @@ func (c *call) execute() error {
 		return c.run(locks)
 	case "campaign":
 		return c.campaign(locks)
+	case "spread":
+		return c.spread(locks)
 	case "leader":
 		return c.leader(locks, key)
 	case "fake":
@@ -51,7 +53,7 @@ func (c *call) execute() error {
 		if c.fields.Get("fail") == "true" {
 			err = errBody
 		}
-		c.other("call").leave <- err
+		c.other("call").leaveOf(key) <- err
 		return nil
 	case "cancel", "resign":
 		c.other("call").cancel()
@@ -138,10 +140,10 @@ func (c *call) body(ctx context.Context) error {
 	c.result("token", strings.Join(tokens, ","))
 	c.print("entered")
 	if c.fields.Get("stubborn") == "true" {
-		return <-c.leave
+		return <-c.leaveOf("")
 	}
 	select {
-	case err := <-c.leave:
+	case err := <-c.leaveOf(""):
 		return err
 	case <-ctx.Done():
 		return context.Cause(ctx)

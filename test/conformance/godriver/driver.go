@@ -38,15 +38,14 @@ type call struct {
 	fields   url.Values
 	ctx      context.Context
 	cancel   context.CancelFunc
-	// leave receives the result of the body of a run.
-	leave chan error
-	held  atomic.Pointer[held]
+	leaves   sync.Map // see leaveOf
+	held     atomic.Pointer[held]
 	// results are the fields of the answer.
 	results []string
 }
 
 func (d *driver) register(line string) *call {
-	c := &call{driver: d, leave: make(chan error, 1)}
+	c := &call{driver: d}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.id, line, _ = strings.Cut(line, " ")
 	c.verb, line, _ = strings.Cut(line, " ")
@@ -64,8 +63,17 @@ func (c *call) other(field string) *call {
 	return other.(*call)
 }
 
-func (c *call) result(name string, value any) {
-	c.results = append(c.results, name+"="+strings.ReplaceAll(url.PathEscape(fmt.Sprint(value)), "+", "%2B"))
+// leaveOf returns the channel that receives the result of the work on a key of a spread. The key is empty
+// for the body of a run and for a leader.
+func (c *call) leaveOf(key string) chan error {
+	leave, _ := c.leaves.LoadOrStore(key, make(chan error, 1))
+	return leave.(chan error)
+}
+
+func (c *call) result(name string, value any) { c.results = append(c.results, field(name, value)) }
+
+func field(name string, value any) string {
+	return name + "=" + strings.ReplaceAll(url.PathEscape(fmt.Sprint(value)), "+", "%2B")
 }
 
 func (c *call) print(outcome string) {

@@ -83,7 +83,7 @@ func (v Vars) MatchLine(patterns []string, line string) (_ Vars, ok bool) {
 func (v Vars) matchOp(pattern, word string) (Vars, bool) {
 	pattern, wantFacts, needsFacts := strings.Cut(pattern, "+")
 	word, facts, _ := strings.Cut(word, "+")
-	if needsFacts && facts != wantFacts {
+	if needsFacts && facts != v.Show(wantFacts) {
 		return nil, false
 	}
 
