@@ -7,5 +7,4 @@ exit 255
 END
 echo "$?: $(kill "$(cat pid)" && echo lives)"
 
-# Differs from release 0.18: it took the server for a worker, and kept the lock.
 # > 255: lives
