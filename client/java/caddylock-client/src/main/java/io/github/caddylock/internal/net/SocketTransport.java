@@ -2,6 +2,8 @@ package io.github.caddylock.internal.net;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.github.caddylock.LockException;
+import io.github.caddylock.internal.core.Reactor;
 import io.github.caddylock.internal.core.Timer;
 import io.github.caddylock.internal.core.Transport;
 import io.github.caddylock.internal.core.Wire;
@@ -57,8 +59,14 @@ final class SocketTransport implements Transport {
     try {
       ByteStream connected = dialer.dial();
       reactor.run(() -> register(connected));
-    } catch (IOException | RuntimeException failure) {
+    } catch (IOException | LockException failure) {
       reactor.run(() -> fail(failure));
+    } catch (RuntimeException | Error failure) {
+      if (failure instanceof Error && Reactor.isOutOfMemory(failure)) {
+        throw failure; // A report would need memory too. The dial's timeout ends it.
+      }
+      // Without the exception's name, the caller's error would seem to be about the server.
+      reactor.run(() -> fail(new IOException("the dial ended with " + failure, failure)));
     }
   }
 
