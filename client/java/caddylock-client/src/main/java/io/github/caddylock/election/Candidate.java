@@ -10,7 +10,10 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 
-/** One call of {@link Election#run} or {@link Election#start}, on the thread that creates it. */
+/**
+ * One call of {@link Election#run} or {@link Election#start}, or the membership of a {@link
+ * Replica}. It runs on the thread that creates it.
+ */
 final class Candidate {
   private enum TaskFailure {
     NONE,
@@ -88,7 +91,8 @@ final class Candidate {
     }
   }
 
-  private void report(Throwable e) {
+  /** Passes an error to the handler. Any thread may call it. */
+  void report(Throwable e) {
     try {
       settings.onError().accept(e instanceof Exception plain ? plain : new ExecutionException(e));
     } catch (RuntimeException | Error failure) {
@@ -129,9 +133,14 @@ final class Candidate {
     if (taskFailure != TaskFailure.NONE) {
       return taskFailure == TaskFailure.AFTER_THE_LOCK;
     }
+    return !isLasting(e);
+  }
+
+  /** Reports whether another acquire would fail in the same way. */
+  static boolean isLasting(Throwable e) {
     if (e instanceof LockRefusedException refused) {
-      return !refused.code().matches("bad-.*|denied|cert-revoked");
+      return refused.code().matches("bad-.*|denied|cert-revoked");
     }
-    return e instanceof LockException;
+    return e instanceof LockClientClosedException || !(e instanceof LockException);
   }
 }

@@ -1,6 +1,5 @@
 package io.github.caddylock.election;
 
-import static java.lang.System.Logger.Level.ERROR;
 import static java.lang.System.Logger.Level.WARNING;
 
 import io.github.caddylock.Holder;
@@ -26,13 +25,19 @@ import java.util.function.Consumer;
 public final class Election {
   private static final System.Logger LOG = System.getLogger("io.github.caddylock");
 
-  /** What all candidates of an election share. */
+  /** What all candidates of an election share. {@code subject} names it in the log. */
   record Settings(
       LockClient locks,
+      String subject,
       String key,
       LockOptions options,
       Duration interval,
-      Consumer<? super Exception> onError) {}
+      Consumer<? super Exception> onError) {
+    /** Returns the settings for a key that all candidates hold at once. */
+    Settings shared() {
+      return new Settings(locks, subject, key, options.shared(), interval, onError);
+    }
+  }
 
   private final Settings settings;
   private final List<Candidate> candidates = new CopyOnWriteArrayList<>();
@@ -49,8 +54,7 @@ public final class Election {
 
   /** Returns a builder for an election with other settings. */
   public static Builder builder(LockClient locks, String key) {
-    Wire.checkKey(key);
-    return new Builder(Objects.requireNonNull(locks, "locks"), key);
+    return new Builder(locks, "the election for \"" + key + "\"", key);
   }
 
   /**
@@ -87,11 +91,7 @@ public final class Election {
    */
   public CompletableFuture<Void> start(LeaderTask<?> task) {
     Objects.requireNonNull(task, "task");
-    CompletableFuture<Void> outcome = new CompletableFuture<>();
-    Thread thread = new Thread(() -> runFor(outcome, task), "caddylock-election");
-    thread.setDaemon(true);
-    thread.start();
-    return outcome;
+    return Background.start("caddylock-election", settings.subject(), () -> campaign(task, true));
   }
 
   /**
@@ -114,32 +114,20 @@ public final class Election {
     return settings.locks().holderDetails(settings.key());
   }
 
-  private void runFor(CompletableFuture<Void> outcome, LeaderTask<?> task) {
-    try {
-      campaign(task, true);
-      outcome.complete(null);
-    } catch (LockClientClosedException e) {
-      outcome.completeExceptionally(e);
-    } catch (Exception | Error e) {
-      try {
-        LOG.log(ERROR, "this process has left the election for \"" + settings.key() + "\"", e);
-      } finally {
-        outcome.completeExceptionally(e);
-      }
-    }
-  }
-
   /** Collects the settings of an {@link Election}. It is not thread-safe. */
   public static final class Builder {
     private final LockClient locks;
+    private final String subject;
     private final String key;
     private LockOptions options = LockOptions.defaults().withWait(Wire.CANDIDATE_WAIT);
     private Duration margin;
     private Duration interval = Duration.ofSeconds(1);
     private Consumer<? super Exception> onError;
 
-    private Builder(LockClient locks, String key) {
-      this.locks = locks;
+    Builder(LockClient locks, String subject, String key) {
+      Wire.checkKey(key);
+      this.locks = Objects.requireNonNull(locks, "locks");
+      this.subject = subject;
       this.key = key;
       onError = this::log;
     }
@@ -186,16 +174,20 @@ public final class Election {
 
     /** Returns the election, without contacting a server. */
     public Election build() {
+      return new Election(settings());
+    }
+
+    Settings settings() {
       Duration longest = Duration.ofNanos(Durations.maxMargin(options.lease().toNanos()));
       LockOptions forTerm = options.withMargin(margin == null ? longest : margin);
       Durations.checkMargin(forTerm.margin(), forTerm.lease());
-      return new Election(new Settings(locks, key, forTerm, interval, onError));
+      return new Settings(locks, subject, key, forTerm, interval, onError);
     }
 
     private void log(Exception e) {
       Throwable ofTask = e instanceof LockException ? null : e;
       try {
-        LOG.log(WARNING, "an error in the election for \"" + key + "\": " + e, ofTask);
+        LOG.log(WARNING, "an error in " + subject + ": " + e, ofTask);
       } catch (RuntimeException | Error unreported) {
         // A broken log must not end the campaign.
       }

@@ -1,7 +1,7 @@
 package io.github.caddylock.election;
 
 /**
- * The work of a leader.
+ * The work of a leader, or the work on one key of a {@link Spread}.
  *
  * @param <E> the checked exception of the work
  */

@@ -3,7 +3,7 @@ package io.github.caddylock.election;
 import io.github.caddylock.Lock;
 import java.util.function.BooleanSupplier;
 
-/** One period of leadership. It is thread-safe. */
+/** One period of leadership, or of work on one key of a {@link Spread}. It is thread-safe. */
 public final class Term {
   private final Lock lock;
   private final BooleanSupplier stopped;
@@ -13,6 +13,11 @@ public final class Term {
     this.stopped = stopped;
   }
 
+  /** Returns the locked key. In a spread, it says which shard to work on. */
+  public String key() {
+    return lock.key();
+  }
+
   /** Returns the fencing token, which is greater than the token of every earlier term. */
   public long token() {
     return lock.token();
@@ -20,9 +25,13 @@ public final class Term {
 
   /**
    * Reports whether the work may go on. It is false after a loss, after {@link Election#stop}, and
-   * once the client closes.
+   * once the client closes. In a spread, it is also false once the key is due to be handed over.
    */
   public boolean isHeld() {
     return lock.isHeld() && !stopped.getAsBoolean();
+  }
+
+  Lock lock() {
+    return lock;
   }
 }

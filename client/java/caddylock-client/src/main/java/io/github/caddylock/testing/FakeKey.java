@@ -79,6 +79,11 @@ final class FakeKey {
     return holders.size();
   }
 
+  /** Returns the place of a token among the holders, from 1, or 0 if it does not hold the key. */
+  int rank(long token) {
+    return holders.containsKey(token) ? holders.headMap(token, true).size() : 0;
+  }
+
   /** Returns the error code for a token that does not hold the key. */
   Optional<String> refusal(long token) {
     return holders.containsKey(token)

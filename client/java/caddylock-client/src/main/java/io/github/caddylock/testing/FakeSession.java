@@ -22,6 +22,7 @@ import java.util.regex.Pattern;
 final class FakeSession implements Transport {
   private static final Pattern NAMED_ID = Pattern.compile("(.+)\\.([^.]*)\\.[^.]*");
   private static final Pattern TAKE = Pattern.compile("\\+take=(\\d+)");
+  private static final Pattern RANK = Pattern.compile("\\+rank=(\\d+)");
 
   private final Reactor reactor;
   private final Consumer<String> replies;
@@ -150,18 +151,27 @@ final class FakeSession implements Transport {
 
   private void keep(String[] fields) {
     if (fields[2].startsWith("who")) {
-      FakeKey.Blocker blocker = keys.apply(fields[3]).blocker(limitIn(fields[2]));
-      String facts = wantsDetails ? Notes.toFact(blocker.note()) : "";
-      reply("W" + tag(fields) + facts, blocker.fields(), fields[3]);
+      who(fields);
     } else if (fields[2].equals("can")) {
       wantsDetails = List.of(fields[3].split(" ")).contains("details");
-      reply("F" + tag(fields), "facts outcome pools note monitor");
+      reply("F" + tag(fields), "facts outcome pools note monitor rank");
     } else if (fields[2].equals("ready")) {
       reply("P" + tag(fields));
     } else {
       long lease = nanos(fields[2]);
       withToken(fields, (key, token) -> key.renew(token, lease));
     }
+  }
+
+  private void who(String[] fields) {
+    FakeKey key = keys.apply(fields[3]);
+    FakeKey.Blocker blocker = key.blocker(limitIn(fields[2]));
+    String facts = wantsDetails ? Notes.toFact(blocker.note()) : "";
+    Matcher ranked = RANK.matcher(fields[0]);
+    if (ranked.find()) {
+      facts += "+rank=" + key.rank(Long.parseLong(ranked.group(1)));
+    }
+    reply("W" + tag(fields) + facts, blocker.fields(), fields[3]);
   }
 
   private void withToken(String[] fields, BiConsumer<FakeKey, Long> action) {

@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 
 /** One line of the driver's input. */
 record Command(String id, String verb, Map<String, String> fields) {
@@ -67,6 +68,32 @@ record Command(String id, String verb, Map<String, String> fields) {
           };
     }
     return options;
+  }
+
+  /** Passes the fields of a campaign or a spread to its builder. */
+  void configure(
+      Consumer<Duration> lease,
+      Consumer<Duration> margin,
+      Consumer<Duration> interval,
+      Consumer<String> note) {
+    for (String name : fields.keySet()) {
+      switch (name) {
+        case "lease" -> lease.accept(time(name));
+        case "margin" -> margin.accept(time(name));
+        case "interval" -> interval.accept(time(name));
+        case "note" -> note.accept(text(name));
+        default -> {}
+      }
+    }
+  }
+
+  /** Prints an extra line before the answer. */
+  void print(String line) {
+    System.out.println(id + " " + line);
+  }
+
+  void report(Exception error) {
+    print("reported" + Answers.field("message", error));
   }
 
   LockClientBuilder builder() {

@@ -16,6 +16,7 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeoutException;
+import java.util.logging.LogManager;
 
 /** Connects the client to the conformance suite. See test/conformance/drivers.md. */
 public final class Driver {
@@ -24,10 +25,19 @@ public final class Driver {
     private static final long serialVersionUID = 1;
   }
 
+  /** A candidate of an election, or a replica of a spread. */
+  interface Participant {
+    void run() throws Exception;
+
+    void leave(String key, boolean fail);
+
+    void resign();
+  }
+
   private final Map<String, Thread> calls = new ConcurrentHashMap<>();
   private final Map<String, CompletableFuture<Boolean>> leaves = new ConcurrentHashMap<>();
   private final Map<String, Held> locks = new ConcurrentHashMap<>();
-  private final Map<String, Campaign> campaigns = new ConcurrentHashMap<>();
+  private final Map<String, Participant> participants = new ConcurrentHashMap<>();
   private volatile LockClient client;
 
   private Driver() {}
@@ -67,10 +77,11 @@ public final class Driver {
       case "open-env" -> open(LockClient.builder().environment(System.getenv()));
       case "acquire" -> fields = acquire(command);
       case "run" -> run(command);
-      case "campaign" -> campaign(command);
-      case "resign" -> campaigns.get(command.text("call")).resign();
+      case "campaign" -> participate(command, new Campaign(client, command));
+      case "spread" -> participate(command, new Shards(client, command));
+      case "resign" -> participants.get(command.text("call")).resign();
       case "fake" -> fields = Answers.field("addr", new FakeLockServer().listen());
-      case "leave" -> leave(command.text("call"), command.has("fail"));
+      case "leave" -> leave(command.text("call"), key, command.has("fail"));
       case "cancel" -> calls.get(command.text("call")).interrupt();
       case "release" -> lock(command).release();
       case "renew" -> ((Lock) lock(command)).renew(command.time("lease"));
@@ -154,15 +165,15 @@ public final class Driver {
     return null;
   }
 
-  private void campaign(Command command) throws Exception {
-    Campaign campaign = new Campaign(client, command);
-    campaigns.put(command.id(), campaign);
-    campaign.run();
+  private void participate(Command command, Participant participant) throws Exception {
+    LogManager.getLogManager().reset(); // It would log to the standard error.
+    participants.put(command.id(), participant);
+    participant.run();
   }
 
-  private void leave(String call, boolean fail) {
-    if (campaigns.containsKey(call)) {
-      campaigns.get(call).leave(fail);
+  private void leave(String call, String key, boolean fail) {
+    if (participants.containsKey(call)) {
+      participants.get(call).leave(key, fail);
     } else {
       leaves.get(call).complete(fail);
     }

@@ -202,6 +202,11 @@ public final class Grant {
     return lease.renew(length, outcome);
   }
 
+  /** Asks for the lock's place among the holders of its key. See {@link Requests#rank}. */
+  public Cancellable rank(Outcome<Rank> outcome) {
+    return Requests.rank(core, key, token, outcome);
+  }
+
   /** Ends the lock without releasing it. */
   public void detach(Outcome<Void> outcome) {
     lease.handOver(

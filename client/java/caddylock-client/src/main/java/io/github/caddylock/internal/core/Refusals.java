@@ -23,6 +23,9 @@ final class Refusals {
       "; the enclosing 'caddylock run' withheld its access token: use --pass-secrets there, "
           + "or set LOCK_ACCESS_TOKEN_FILE in place of its --access-token-file";
 
+  private static final String NEEDS_RANK =
+      "a spread needs the right \"query\" there, or else upgrade the servers";
+
   private Refusals() {}
 
   /** Returns the failure in the reply to a release or renewal, or null. */
@@ -31,6 +34,18 @@ final class Refusals {
       return new LockNotHeldException(reply.key, token, reply.isTaken());
     }
     return reply.isError() ? of(reply) : null;
+  }
+
+  /** Returns the failure in the reply to a request for a rank, or null. */
+  static LockRefusedException forRank(Reply reply) {
+    if (reply.isError()) {
+      return of(reply, explain(reply) + "; " + NEEDS_RANK);
+    }
+    if (reply.rank() == null) {
+      return new LockRefusedException(
+          "old-peer", "the lock servers are too old for a spread; upgrade the servers");
+    }
+    return null;
   }
 
   static LockRefusedException of(Reply reply) {

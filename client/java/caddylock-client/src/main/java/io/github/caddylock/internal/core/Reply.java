@@ -12,6 +12,7 @@ import java.util.regex.Pattern;
 /** A parsed line from a server. Fields that its kind lacks are zero or empty. */
 final class Reply {
   private static final Pattern DOUBT = Pattern.compile("\\S*\\+doubt=(\\d{1,10}(?:\\.\\d+)?)[+ ]");
+  private static final Pattern RANK = Pattern.compile("\\S*\\+rank=(\\d{1,9})[+ ]");
 
   final char kind;
   final long tag;
@@ -78,6 +79,15 @@ final class Reply {
   long doubt() {
     Matcher doubt = DOUBT.matcher(line);
     return doubt.lookingAt() ? (long) (Double.parseDouble(doubt.group(1)) * Timer.SECOND) : 0;
+  }
+
+  /** Returns the answer to a request for a rank, or null if the server has left it out. */
+  Rank rank() {
+    Matcher rank = RANK.matcher(line);
+    if (!rank.lookingAt()) {
+      return null;
+    }
+    return new Rank(Integer.parseInt(rank.group(1)), holder == null ? 0 : holder.holders());
   }
 
   /** Returns the code of a refusal, and what its facts add. */

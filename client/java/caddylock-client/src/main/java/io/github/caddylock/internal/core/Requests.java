@@ -15,6 +15,7 @@ public final class Requests {
         core,
         'Q',
         "",
+        "",
         key,
         outcome,
         reply -> outcome.accept(reply.status, Refusals.forToken(reply, 0)));
@@ -27,7 +28,13 @@ public final class Requests {
             outcome.accept(
                 reply.holder == null ? null : new HolderDetails(reply.holder, reply.note),
                 Refusals.forToken(reply, 0));
-    return start(core, 'W', "0 who ", key, outcome, onReply);
+    return start(core, 'W', "", "0 who ", key, outcome, onReply);
+  }
+
+  /** Asks for the rank of a token. A server that is too old to name one counts as refusing. */
+  static Cancellable rank(Core core, String key, long token, Outcome<Rank> outcome) {
+    Consumer<Reply> onReply = reply -> outcome.accept(reply.rank(), Refusals.forRank(reply));
+    return start(core, 'W', "+rank=" + token, "0 who ", key, outcome, onReply);
   }
 
   /** Renews by key and token. */
@@ -39,7 +46,7 @@ public final class Requests {
       return own.lease.renew(lease, outcome);
     }
     Consumer<Reply> onReply = reply -> outcome.accept(null, Refusals.forToken(reply, token));
-    return start(core, 'K', token + " " + Wire.time(lease) + " ", key, outcome, onReply);
+    return start(core, 'K', "", token + " " + Wire.time(lease) + " ", key, outcome, onReply);
   }
 
   /** Releases by key and token, at once or after a delay. */
@@ -64,12 +71,18 @@ public final class Requests {
   private static Cancellable start(
       Core core,
       char op,
+      String facts,
       String arguments,
       String key,
       Outcome<?> outcome,
       Consumer<Reply> onReply) {
     Repeatable request =
         new Repeatable(core, op, key) {
+          @Override
+          String facts() {
+            return facts;
+          }
+
           @Override
           String arguments() {
             return arguments;

@@ -1,0 +1,185 @@
+package io.github.caddylock.election;
+
+import io.github.caddylock.Lock;
+import io.github.caddylock.LockClientClosedException;
+import io.github.caddylock.LockException;
+import io.github.caddylock.LockRefusedException;
+import io.github.caddylock.internal.Ranks;
+import io.github.caddylock.internal.core.Rank;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
+
+/**
+ * One call of {@link Spread#run} or {@link Spread#start}, on the thread that creates it.
+ *
+ * <p>Its membership is a candidate for a key that all replicas hold at once. Its rank among those
+ * holders gives its share, and it keeps that many {@link Taker}s. Only the takers' locks exclude
+ * other replicas. So a wrong share is safe, and a lost membership stops no taker.
+ */
+final class Replica {
+  final Election.Settings settings;
+  final List<String> keys;
+  final LeaderTask<?> task;
+
+  /** The keys on which a task runs, even if their locks are lost. */
+  final Set<String> busy = ConcurrentHashMap.newKeySet();
+
+  private final Thread thread = Thread.currentThread();
+  private final CompletableFuture<Void> ended = new CompletableFuture<>();
+  private final List<Taker> takers = new CopyOnWriteArrayList<>();
+  private final AtomicReference<Throwable> failure = new AtomicReference<>();
+  private final Candidate membership;
+  private final BooleanSupplier spreadStopped;
+  private final boolean background;
+  private volatile boolean stopped;
+
+  /** Whether a server has ever named a rank. */
+  private boolean answered;
+
+  /** Whether the last poll has failed. Only the first failure of a series is reported. */
+  private boolean failing;
+
+  private int share;
+
+  Replica(
+      Election.Settings settings,
+      List<String> keys,
+      LeaderTask<?> task,
+      BooleanSupplier spreadStopped,
+      boolean background) {
+    this.settings = settings;
+    this.keys = keys;
+    this.task = task;
+    this.spreadStopped = spreadStopped;
+    this.background = background;
+    membership = new Candidate(settings.shared(), this::isStopped, background);
+  }
+
+  void run() throws InterruptedException {
+    try {
+      membership.campaign(this::serve);
+      throwFailure();
+    } finally {
+      stop();
+      takers.forEach(Taker::awaitEnd);
+      ended.complete(null);
+    }
+  }
+
+  /** Tells the takers and the membership to end, without waiting for them. */
+  void stop() {
+    stopped = true;
+    takers.forEach(Taker::stop);
+    membership.interrupt();
+  }
+
+  /** Stops the replica, which then throws the cause unless it was already stopping. */
+  void fail(Throwable cause) {
+    if (!isStopped()) {
+      failure.compareAndSet(null, cause);
+      stop();
+    }
+  }
+
+  /** Passes an error to the handler, which may throw to end the replica. */
+  void report(Throwable error) {
+    try {
+      membership.report(error);
+    } catch (RuntimeException | Error ofHandler) {
+      fail(ofHandler);
+    }
+  }
+
+  boolean isStopped() {
+    return stopped || spreadStopped.getAsBoolean();
+  }
+
+  boolean ownsCurrentThread() {
+    return thread == Thread.currentThread() || takers.stream().anyMatch(Taker::ownsCurrentThread);
+  }
+
+  void awaitEnd() {
+    ended.join();
+  }
+
+  private void serve(Term term) throws InterruptedException {
+    try {
+      while (term.isHeld()) {
+        poll(term.lock());
+        matchShare();
+        TimeUnit.NANOSECONDS.sleep(settings.interval().toNanos());
+      }
+    } catch (InterruptedException interrupt) {
+      if (term.isHeld()) {
+        fail(interrupt); // It came from elsewhere. The tasks must not wait for the release below.
+      }
+    } finally {
+      // No work runs under the membership. Without this call, the client would keep a lost one for
+      // some seconds, in which the replica would count twice. It also throws the loss.
+      term.lock().close();
+    }
+  }
+
+  /** Updates the share. It stays as it was without an answer, or with the rank 0. */
+  private void poll(Lock member) throws InterruptedException {
+    try {
+      Rank rank = Ranks.of(member);
+      answered = true;
+      failing = false;
+      if (rank.place() != 0) {
+        share = (keys.size() + rank.holders() - rank.place()) / rank.holders();
+      }
+    } catch (LockClientClosedException | UnsupportedOperationException lasting) {
+      fail(lasting);
+    } catch (LockException e) {
+      if (e instanceof LockRefusedException && !answered) {
+        fail(e);
+      } else if (!failing) {
+        failing = true;
+        report(e);
+      }
+    }
+  }
+
+  /** Starts or stops takers. Those without a key go first, and then the greatest tokens. */
+  private void matchShare() {
+    record Ranked(Taker taker, long token) {} // A token can arrive during the sort.
+
+    takers.removeIf(Taker::hasEnded);
+    List<Ranked> active =
+        takers.stream()
+            .filter(Taker::isActive)
+            .map(taker -> new Ranked(taker, taker.tokenOrMax()))
+            .sorted(Comparator.comparingLong(Ranked::token))
+            .toList();
+
+    active.stream().skip(share).forEach(surplus -> surplus.taker.stop());
+    for (int count = active.size(); count < share && !isStopped(); count++) {
+      Taker taker = new Taker(this);
+      takers.add(taker);
+      taker.start();
+    }
+  }
+
+  private void throwFailure() throws InterruptedException {
+    Throwable cause = failure.get();
+    if (background && cause instanceof LockRefusedException) {
+      report(cause);
+    }
+
+    if (cause instanceof InterruptedException interrupt) {
+      throw interrupt;
+    } else if (cause instanceof Error error) {
+      throw error;
+    } else if (cause != null) {
+      throw (RuntimeException) cause;
+    }
+  }
+}

@@ -1,0 +1,161 @@
+package io.github.caddylock.internal.core;
+
+import static io.github.caddylock.Eventually.assertSoon;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.github.caddylock.LockRefusedException;
+import io.github.caddylock.election.Spread;
+import io.github.caddylock.election.Term;
+import java.io.IOException;
+import java.io.InterruptedIOException;
+import java.net.SocketTimeoutException;
+import java.nio.channels.ClosedByInterruptException;
+import java.sql.SQLException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.LinkedBlockingQueue;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** What a replica of the key "k" sends, and how it takes the answers to its polls. */
+@Timeout(value = 120, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+class SpreadRequestsTest extends ScriptedFixture {
+  private static final String POLL = "K+rank=7 0 who g/spread-of-1";
+  private static final String NO_RANK = "W# 7 1 0 - g/spread-of-1";
+  private static final String DENIED = "E# K denied g/spread-of-1";
+
+  private final BlockingQueue<Term> terms = new LinkedBlockingQueue<>();
+  private final BlockingQueue<Exception> errors = new LinkedBlockingQueue<>();
+  private volatile String rank = "W#+rank=1 7 1 0 - g/spread-of-1";
+  private Spread spread;
+
+  @BeforeEach
+  void serve() {
+    network.server =
+        request -> {
+          if (request.equals(POLL)) {
+            return rank;
+          }
+          return request.endsWith(" -") ? "G# 0:8" : ScriptedNetwork.agree(request);
+        };
+    spread =
+        Spread.builder(locks, "g", List.of("k"))
+            .interval(Duration.ofMillis(1))
+            .onError(errors::add)
+            .build();
+  }
+
+  @AfterEach
+  void stop() {
+    spread.stop();
+  }
+
+  @Test
+  void theMembershipAndTheTakerWaitAsCandidatesAndTheFirstPollComesAtOnce() throws Exception {
+    spread = Spread.builder(locks, "g", List.of("k")).interval(Duration.ofDays(1)).build();
+    spread.start(this::work);
+    terms.take();
+    assertThat(requests())
+        .containsExactly("A+offer 30/* 315360000 g/spread-of-1", POLL, "L 1 k", "A 30 315360000 -");
+  }
+
+  static List<Exception> signsOfAStop() {
+    return List.of(
+        new InterruptedException(),
+        new InterruptedIOException(),
+        new ClosedByInterruptException(),
+        new CancellationException(),
+        new IllegalStateException(new SQLException(new InterruptedException())));
+  }
+
+  @ParameterizedTest
+  @MethodSource("signsOfAStop")
+  void theExceptionOfAHandoverIsNoFailedJob(Exception sign) throws Exception {
+    handOverWith(sign);
+    assertThat(requests()).contains("R+outcome=ok 8 k");
+    assertThat(errors).isEmpty();
+  }
+
+  static List<Exception> failures() {
+    return List.of(new IOException("disk full"), new SocketTimeoutException());
+  }
+
+  @ParameterizedTest
+  @MethodSource("failures")
+  void anotherExceptionDuringAHandoverIsAFailedJob(Exception failure) throws Exception {
+    handOverWith(failure);
+    assertThat(requests()).contains("R+outcome=failed 8 k");
+    assertThat(errors).singleElement().extracting(Exception::getCause).isSameAs(failure);
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {NO_RANK, DENIED})
+  void aMissingOrRefusedRankEndsAReplicaThatHasHadNoAnswer(String reply) {
+    rank = reply;
+    assertThatThrownBy(() -> spread.run(terms::add))
+        .isInstanceOf(LockRefusedException.class)
+        .hasMessageContaining("upgrade the servers");
+    assertThat(requests()).hasSize(3).endsWith(POLL, "R 7 g/spread-of-1");
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {NO_RANK, DENIED})
+  void aMissingOrRefusedRankAfterAnAnswerFreezesTheShare(String reply) throws Exception {
+    spread.start(this::work);
+    Term term = terms.take();
+    rank = reply;
+    assertThat(errors.take()).isInstanceOf(LockRefusedException.class);
+
+    int sent = requests().size();
+    assertSoon("the replica has polled on", () -> requests().size() > sent + 1);
+    assertThat(errors).as("the reports after the first").isEmpty();
+    assertThat(term.isHeld()).isTrue();
+  }
+
+  /** The clock stands still, so a stop that waited for the poll would never return. */
+  @Test
+  void stopDoesNotWaitForAnUnansweredPoll() throws Exception {
+    rank = null;
+    var outcome = spread.start(this::work);
+    assertSoon("the poll is sent", () -> requests().contains(POLL));
+    spread.stop();
+    outcome.get();
+    assertThat(requests()).endsWith(POLL, "R 7 g/spread-of-1");
+    assertThat(errors).isEmpty();
+  }
+
+  private void work(Term term) throws InterruptedException {
+    terms.add(term);
+    new CountDownLatch(1).await();
+  }
+
+  private void handOverWith(Exception thrown) throws InterruptedException {
+    CountDownLatch told = new CountDownLatch(1);
+    spread.start(
+        term -> {
+          try {
+            work(term);
+          } catch (InterruptedException interrupt) {
+            told.countDown();
+            throw thrown;
+          }
+        });
+    terms.take();
+    rank = "W#+rank=2 6 2 0 - g/spread-of-1";
+    told.await();
+    spread.stop();
+  }
+
+  private List<String> requests() {
+    return network.get(() -> List.copyOf(network.requests));
+  }
+}
