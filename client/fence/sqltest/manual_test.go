@@ -76,7 +76,7 @@ func TestManualHasTheStatementsOfTheGuard(t *testing.T) {
 func TestManualHasTheCodeOfTheHolders(t *testing.T) {
 	t.Parallel()
 	expectCode(t, guide, map[string][]string{"python": {"ship.py"}, "java": {"Holder.java"}})
-	expectCode(t, "../../../docs/use/transactions.md", map[string][]string{"python": {"django_site.py"}, "java": {"SpringSite.java", "Counters.java"}})
+	expectCode(t, "../../../docs/use/transactions.md", map[string][]string{"python": {"django_site.py"}, "java": {"Locking.java", "Counters.java"}})
 }
 
 // expectCode checks that the files of each language contain the page's first blocks in that language, one each.
