@@ -1,11 +1,13 @@
 """The time that a dial may take, in virtual time."""
 
+import asyncio
 import socket
 import threading
 
 import pytest
 
-from caddylock import Client, Unavailable
+from caddylock import Client, Unavailable, aio
+from caddylock._io.channel import Channel
 from stage import Stage
 
 PAST_SILENT_NAME_SERVER = 5.01
@@ -174,3 +176,29 @@ def test_an_error_names_a_lookup_that_hangs(monkeypatch):
         with pytest.raises(Unavailable, match=LOOKUP_FAILED):
             locks.query("k")
     done.set()
+
+
+@pytest.mark.parametrize("kind", ["threads", "asyncio"])
+@pytest.mark.parametrize(
+    ("owner", "name"), [(socket, "getaddrinfo"), (Channel, "_connect"), (Channel, "_establish")]
+)
+def test_an_error_names_the_exception_that_ends_a_dial_and_advises_no_longer_wait(
+    address: str, monkeypatch: pytest.MonkeyPatch, kind: str, owner: object, name: str
+) -> None:
+    def forbid(*_: object, **__: object) -> None:
+        raise RuntimeError("not in this test")
+
+    async def query_in_a_loop() -> None:
+        asyncio.get_running_loop().set_exception_handler(lambda *_: None)
+        async with aio.Client(address, unavailable_after=0) as locks:
+            await locks.query("k")
+
+    def query() -> None:
+        with Client(address, unavailable_after=0) as locks:
+            locks.query("k")
+
+    if owner is socket:
+        address = address.replace("127.0.0.1", "localhost")
+    monkeypatch.setattr(owner, name, forbid)
+    with pytest.raises(Unavailable, match=r"an exception .*: RuntimeError: not in this test$"):
+        query() if kind == "threads" else asyncio.run(query_in_a_loop())

@@ -140,6 +140,11 @@ NOT_HELD = {
 }
 
 
+def describe(error: BaseException) -> str:
+    """Return the type and the message of an exception."""
+    return f"{type(error).__name__}: {error}".removesuffix(": ")
+
+
 def rejection(action: str, code: str, detail: str = "", *, withheld: bool = False) -> LockError:
     """Return the exception for an error code. `withheld` is `Settings.token_withheld`."""
     if code in NOT_HELD:

@@ -31,7 +31,10 @@ class Reloaded(Generic[_T]):
         return [_content(path) for path in self._paths]
 
     def current(self) -> _T:
-        """Return the value for the files as they are now, or else the last good one."""
+        """Return the value for the files as they are now, or else the last good one.
+
+        The manual's allowance for blockbuster names this method and its file.
+        """
         contents = self._read()
         try:
             if contents != self._contents:

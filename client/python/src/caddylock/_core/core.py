@@ -62,14 +62,18 @@ class Core(Session):
             hold.renew_at = self.now
             hold.schedule()
 
-    def recover(self) -> None:
+    def recover(self, cause: str = "") -> None:
         """Restore order after an exception, such as KeyboardInterrupt, has cut a step short.
 
         Bytes may have been lost or half written, so this treats every connection as broken.
+        `cause` describes the exception, which a caller's error then names in place of the server.
         """
         self.express.enrol()
         for connection in list(self.pool.connections):
-            connection.close("the client was interrupted")
+            if cause:
+                connection.fail(f"an exception interrupted this client: {cause}")
+            else:
+                connection.close("the client was interrupted")
         self.router.usable = []
         for operation in list(self.operations):
             if operation.ended:

@@ -12,7 +12,7 @@ from typing import Any, cast
 
 from .. import _addresses
 from .._core.connection import Connection
-from .._errors import Refused
+from .._errors import Refused, describe
 from .runner import Runner
 
 _READ_SIZE = 1 << 16  # more than a TLS record, so that no data stays hidden inside OpenSSL
@@ -72,6 +72,9 @@ class Channel:
         except (OSError, ValueError) as error:
             reason = f"cannot resolve the host: {error}"
             self._runner.post(lambda: self._connection.close(reason))
+        except Exception as error:  # A test's guard against network access raises its own.
+            reason = f"an exception interrupted the lookup of the host: {describe(error)}"
+            self._runner.post(lambda: self._connection.fail(reason))
         else:
             self._connection.dial_time.looking_up = False
             self._runner.post(lambda: self._connect_tcp([(item[0], item[4]) for item in found]))

@@ -15,6 +15,7 @@ from .. import _clock
 from .._core.connection import Connection
 from .._core.core import Core
 from .._core.operation import Operation
+from .._errors import describe
 from .._settings import Settings
 from .channel import Channel
 from .runner import Runner
@@ -43,6 +44,8 @@ class Engine(Runner):
         self.selector.register(self._bell, selectors.EVENT_READ)
         self._step_requested = False
         self._mid_step = False  # It stays set if an exception cuts a step short.
+        # It is text, because the exception's frames would hide the end of an event loop.
+        self._interruption = ""
         self._disposed = False
         self._wall_lead = _clock.wall() - self.clock()
         self._next_look = self.core.now
@@ -79,7 +82,8 @@ class Engine(Runner):
         core = self.core
         core.now = self.clock()
         if self._mid_step:
-            core.recover()
+            core.recover(self._interruption)
+            self._interruption = ""
             core.pool.changed.update(dict.fromkeys(self._channels))
             self._fire_timers()  # Holders must be told also if every read fails.
         self._mid_step = True
@@ -99,6 +103,11 @@ class Engine(Runner):
             self._fire_timers()
         self._flush()
         self._mid_step = False
+
+    def _note_interruption(self, error: BaseException) -> None:
+        """Remember the exception that has cut a step short, for the recovery in the next one."""
+        if self._mid_step:
+            self._interruption = describe(error)
 
     def _fire_timers(self) -> None:
         core = self.core

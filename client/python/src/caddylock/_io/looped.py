@@ -84,9 +84,10 @@ class LoopEngine(Engine):
                 self._leave_loop()
             elif self._due() < self._timer_due:
                 self._set_timer()
-        except BaseException:  # The next turn recovers, and sets the timer again.
+        except BaseException as error:  # The next turn recovers, and sets the timer again.
             self._clear_timer()
             self._ring()
+            self._note_interruption(error)
             raise
 
     def _set_timer(self) -> None:

@@ -65,8 +65,8 @@ class ThreadEngine(Engine):
                     self._turn()
                 except kill:
                     raise
-                except BaseException:
-                    self._pause_after_error()
+                except BaseException as error:
+                    self._pause_after_error(error)
             except kill:
                 raise
             except BaseException:  # The pause and its report need memory too.
@@ -75,10 +75,11 @@ class ThreadEngine(Engine):
         self._rescue_callers()
         self._relay.run()
 
-    def _pause_after_error(self) -> None:
+    def _pause_after_error(self, error: BaseException) -> None:
         if not self._disposed:
             self._failed = True
             time.sleep(_PAUSE_AFTER_ERROR)
+            self._note_interruption(error)
             with reporting():
                 logging.getLogger("caddylock").exception("unexpected error: reconnecting")
 
