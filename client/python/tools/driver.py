@@ -51,7 +51,7 @@ def parse(line):
         name, _, value = word.partition("=")
         name = name.replace("-", "_")
         fields[name] = convert(name, unquote_plus(value, errors="surrogateescape"))
-    if verb in ("acquire", "run", "campaign"):
+    if verb in ("acquire", "run", "campaign", "spread"):
         fields["call"] = call
     return call, verb.replace("-", "_"), fields
 
@@ -76,6 +76,10 @@ def answer_result(call, result, outcome="ok"):
     elif isinstance(result, caddylock.Holder):
         fields = vars(result) | {"age": round(result.age * 1000)}
     answer(call, outcome, **fields)
+
+
+def answer_term(call, outcome, term):
+    answer(call, outcome, key=term.key, token=term.token, at=time.time_ns() // 1_000_000)
 
 
 def answer_error(call, error):

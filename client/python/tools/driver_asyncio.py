@@ -7,6 +7,7 @@ from contextlib import suppress
 import driver
 from caddylock import LockError, aio
 from caddylock.election import AsyncElection
+from caddylock.spread import AsyncSpread
 
 
 class Commands(driver.Commands):
@@ -46,7 +47,29 @@ class Commands(driver.Commands):
                 raise
 
         self.endings[call] = asyncio.Queue()
-        election = self.new_election(AsyncElection, call, **fields)
+        await self.serve(self.new_election(AsyncElection, call, **fields), lead, background)
+
+    async def spread(self, call, background=False, stubborn=False, **fields):
+        async def work(term):
+            driver.answer_term(call, "entered", term)
+            told = None
+            while True:
+                try:
+                    fail = await self.endings_of(call, term.key).get()
+                    break
+                except asyncio.CancelledError as error:
+                    driver.answer_term(call, "told", term)
+                    if not stubborn or self.exiting:
+                        raise
+                    told = error
+            if fail:
+                raise driver.BodyError
+            if told:
+                raise told
+
+        await self.serve(self.new_election(AsyncSpread, call, **fields), work, background)
+
+    async def serve(self, election, lead, background):
         if background:
             with suppress(LockError):  # The handler has reported it.
                 await election.start(lead)
@@ -64,8 +87,11 @@ class Commands(driver.Commands):
                 if not stubborn or self.exiting:
                     raise
 
-    def leave(self, call, fail=False):
-        self.endings[call].put_nowait(fail)
+    def endings_of(self, call, key):
+        return self.endings.setdefault((call, key) if key else call, asyncio.Queue())
+
+    def leave(self, call, key=None, fail=False):
+        self.endings_of(call, key).put_nowait(fail)
 
     def cancel(self, call):
         self.tasks[call].cancel()

@@ -44,7 +44,26 @@ class Commands(driver.Commands):
             if error := self.endings[call].get():
                 raise error
 
-        election = self.new_election(Election, call, **fields)
+        self.serve(self.new_election(Election, call, **fields), lead, background)
+
+    def spread(self, call, background=False, stubborn=False, **fields):
+        from caddylock.spread import Spread
+
+        def work(term):
+            endings = self.endings_of(call, term.key)
+            driver.answer_term(call, "entered", term)
+            while endings.empty():
+                if term.ended.wait(0.01):
+                    driver.answer_term(call, "told", term)
+                    if not stubborn:
+                        return
+                    break
+            if error := endings.get():
+                raise error
+
+        self.serve(self.new_election(Spread, call, **fields), work, background)
+
+    def serve(self, election, lead, background):
         if background:
             election.start(lead).exception()  # The handler has reported it.
         else:
@@ -59,8 +78,11 @@ class Commands(driver.Commands):
         self.locks[call].lost.wait()
         self.leave(call)
 
-    def leave(self, call, fail=False):
-        self.endings[call].put(driver.BodyError() if fail else None)
+    def endings_of(self, call, key):
+        return self.endings.setdefault((call, key) if key else call, queue.SimpleQueue())
+
+    def leave(self, call, key=None, fail=False):
+        self.endings_of(call, key).put(driver.BodyError() if fail else None)
 
     def cancel(self, call):
         self.cancellations[call].cancel()

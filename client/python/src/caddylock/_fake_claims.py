@@ -47,6 +47,10 @@ class Entry:
     def has_room(self, limit: float) -> bool:
         return len(self.holders) < min([limit, *(holder.limit for holder in self.holders)])
 
+    def rank_of(self, token: int) -> int:
+        tokens = sorted(holder.token for holder in self.holders)
+        return tokens.index(token) + 1 if token in tokens else 0
+
     def cancel(self, peer: Peer, tag: bytes) -> None:
         if claim := self.find(peer, tag):
             (self.holders if claim.token else self.waiters).remove(claim)

@@ -42,7 +42,7 @@ class Table:
             self.replies.append((peer, b"P%b\n" % head[1:]))
         elif op == b"K" and rest.startswith(b"0 can "):
             peer.wants_details = b"details" in rest.split()
-            self._reply(peer, tag, b"F", b"facts outcome pools note monitor")
+            self._reply(peer, tag, b"F", b"facts outcome pools note monitor rank")
         elif op == b"L":
             limit, key = rest.split(b" ", 1)
             peer.members[key] = float(limit.replace(b"*", b"inf"))
@@ -99,6 +99,8 @@ class Table:
             answer = b"Q 0 0 0" if b"monitor" in facts else self._status(entry)
         elif fields[-1].startswith(b"who"):
             answer = self._blocker(entry, peer, float(fields[-1][4:].replace(b"*", b"inf") or 1))
+            if b"rank" in facts:
+                answer = b"W+rank=%d%b" % (entry.rank_of(int(facts[b"rank"])), answer[1:])
         else:
             answer = self._set_lease(entry, op, *fields)
         if answer:

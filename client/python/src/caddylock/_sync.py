@@ -24,7 +24,6 @@ from ._arguments import (
 from ._base import ENDED_EARLY, BaseClient, BaseLock, OneKey, SeveralKeys, raise_failure
 from ._cancellation import Cancellation
 from ._clock import lease_clock
-from ._core.acquire import Acquisition
 from ._core.caller import Block
 from ._core.operation import Operation
 from ._core.queries import Query, Who
@@ -63,10 +62,10 @@ def _run(runner: Runner, operation: _O) -> _O:
     return operation
 
 
-def _run_until_cancelled(runner: Runner, acquisition: Acquisition, cancel: Cancellation) -> None:
+def _run_until_cancelled(runner: Runner, operation: Operation, cancel: Cancellation) -> None:
     error = AcquireCancelled("the acquire was cancelled")
-    with cancel._calling(lambda: runner.post(lambda: acquisition.fail(error))):
-        runner.run(acquisition)
+    with cancel._calling(lambda: runner.post(lambda: operation.fail(error))):
+        runner.run(operation)
 
 
 class _LostEvent(threading.Event):

@@ -4,6 +4,7 @@ from .._errors import ACQUIRE_DENIED, UNKNOWN_TOKEN
 from .._state import Holder, Status
 from . import wire
 from .connection import Attempt
+from .operation import Session
 from .request import Probe, Request
 
 
@@ -45,6 +46,29 @@ class Who(Request):
         token, holders, age, name = self.reply.fields
         shown = "" if name == b"-" else name.decode()
         return Holder(shown, int(token), int(holders), float(age), self.reply.note())
+
+
+class Rank(Who):
+    """Asks for the place of a token among the holders of a key, from 1 for the smallest token."""
+
+    verb = "ask for the rank in"
+
+    def __init__(self, core: Session, key: bytes, token: int) -> None:
+        super().__init__(core, key)
+        self._token = token
+
+    def encode(self, tag: int) -> bytes:
+        return b"K#%d+rank=%d 0 who %b\n" % (tag, self._token, self.key)
+
+    def place(self) -> tuple[int, int] | None:
+        """Return the rank and the number of holders, or None if the server has named no rank.
+
+        The rank is 0 if the token does not hold the key.
+        """
+        if not self.reply or self.reply.kind != b"W":
+            return None
+        rank = self.reply.rank()
+        return None if rank is None else (rank, int(self.reply.fields[1]))
 
 
 class Lookup(Probe, Who):

@@ -55,7 +55,7 @@ class ProtocolError(Exception):
 
 
 class HandshakeError(ProtocolError):
-    """TLS failed, or the answer was not a lock server's.
+    """TLS failed, the answer was not a lock server's, or an exception ended the dial.
 
     That points to a wrong setting, which a longer wait does not mend.
     """
@@ -89,6 +89,11 @@ class Reply:
     def note(self) -> str:
         """Return the note among the facts, or ""."""
         return unquote(facts(self._line).get(b"note", b""))
+
+    def rank(self) -> int | None:
+        """Return the rank among the facts, or None."""
+        rank = facts(self._line).get(b"rank", b"")
+        return int(rank) if re.fullmatch(_INTEGER, rank) else None
 
     def doubt(self) -> float:
         """Return how much longer the server grants nothing because it may have lost locks, or 0."""

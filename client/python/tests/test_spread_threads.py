@@ -1,0 +1,146 @@
+"""What only the spread for threads does, and its example."""
+
+import queue
+import signal
+import subprocess
+import sys
+import threading
+from pathlib import Path
+
+import pytest
+
+from caddylock import Client, ClientClosed, Refused, current_lock
+from caddylock.election import Term
+from caddylock.spread import Spread
+from caddylock.testing import FakeServer
+from support import PATIENCE, environment, run_program, until
+
+
+@pytest.mark.parametrize("caller", ["the work", "the handler"])
+def test_stop_from_within_the_replica_does_not_wait_for_itself(caller: str) -> None:
+    locks, both = FakeServer().client(), threading.Barrier(2)
+    spread = Spread(locks, "g", ["a", "b"], on_error=lambda _: spread.stop())
+
+    def work(term: Term) -> None:
+        both.wait(PATIENCE)
+        if caller == "the handler":
+            raise OSError
+        spread.stop()
+
+    assert spread.start(work).result(PATIENCE) is None
+    assert not any(map(locks.holder, ["a", "b", "g/spread-of-2"]))
+
+
+def test_stop_waits_for_all_work_and_ends_later_runs() -> None:
+    locks, begun, ended = FakeServer().client(), queue.Queue(), []
+    spread = Spread(locks, "g", (key for key in "ab"), interval=3600)
+
+    def work(term: Term) -> None:
+        begun.put(current_lock(term.key).token == term.token)
+        term.ended.wait(PATIENCE)
+        until(lambda: not locks.holder("g/spread-of-2"))
+        ended.append(term.key)
+
+    spread.start(work)
+    assert [begun.get(timeout=PATIENCE) for _ in "ab"] == [True, True]
+    spread.stop()
+    assert sorted(ended) == ["a", "b"]
+    spread.run(pytest.fail)
+
+
+def test_a_keyboard_interrupt_ends_the_run_after_its_work() -> None:
+    locks, ended = FakeServer().client(), []
+
+    def work(term: Term) -> None:
+        signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1)
+        ended.append(term.ended.wait(PATIENCE))
+
+    previous = signal.signal(signal.SIGUSR1, signal.default_int_handler)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            Spread(locks, "g", ["a"]).run(work)
+    finally:
+        signal.signal(signal.SIGUSR1, previous)
+    assert (ended, locks.holder("a"), locks.holder("g/spread-of-1")) == ([True], None, None)
+
+
+def test_sys_exit_in_the_work_ends_the_replica_and_is_logged(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    spread = Spread(FakeServer().client(), "g", ["a"], on_error=pytest.fail)
+    assert spread.start(lambda _: sys.exit(3)).exception(PATIENCE).code == 3
+    assert caplog.messages == ["this process has left the spread for 'g/spread-of-1'"]
+
+
+def test_the_refusal_that_ends_a_start_goes_to_the_handler() -> None:
+    errors: list[Exception] = []
+    spread = Spread(FakeServer(max_lease=1).client(), "g", ["a"], on_error=errors.append)
+    refusal = spread.start(pytest.fail).exception(PATIENCE)
+    assert (type(refusal), errors) == (Refused, [refusal])
+
+
+def test_closing_the_client_ends_the_replica_and_its_work() -> None:
+    server, begun = FakeServer(), threading.Event()
+    locks = server.client()
+    spread = Spread(locks, "g", ["a"], on_error=pytest.fail)
+    outcome = spread.start(lambda term: (begun.set(), term.ended.wait(PATIENCE)))
+    assert begun.wait(PATIENCE)
+    locks.close()
+    assert isinstance(outcome.exception(PATIENCE), ClientClosed)
+    assert server.client().holder("a") is None
+
+
+def test_two_copies_of_the_example_divide_the_shards_and_hand_them_over_on_sigterm(
+    address: str, rival: Client, tmp_path: Path
+) -> None:
+    def loads() -> list[int]:
+        holders = filter(None, (rival.holder(f"billing/outbox/{n}") for n in range(16)))
+        names = [holder.name.partition("@")[0] for holder in holders]
+        return [names.count("red"), names.count("blue")]
+
+    def start(name: str) -> subprocess.Popen[bytes]:
+        command, variables = [sys.executable, "-m", "outbox"], {"LOCK_NAME": name}
+        with (tmp_path / name).open("w") as output:
+            return subprocess.Popen(command, env=environment(address) | variables, stdout=output)
+
+    with start("red") as red, start("blue") as blue:
+        try:
+            until(lambda: loads() == [8, 8] and "sending a of" in (tmp_path / "red").read_text())
+            red.terminate()
+            until(lambda: loads() == [0, 16])
+            blue.terminate()
+            until(lambda: None not in (red.poll(), blue.poll()))
+        finally:
+            red.kill()
+            blue.kill()
+    assert (red.returncode, blue.returncode, loads()) == (0, 0, [0, 0])
+
+
+def test_the_example_begins_no_message_after_a_loss_and_waits_for_its_threads() -> None:
+    program = """
+        import runpy, threading
+        from unittest import mock
+        from caddylock.spread import Spread
+        from caddylock.testing import FakeServer
+
+        server, sent, both = FakeServer().install(), [], threading.Barrier(2)
+        with mock.patch.object(Spread, "run"):
+            relay = runpy.run_module("outbox")["relay"]
+
+        def send(line):
+            if both.wait() == 0:
+                server.lose("k")
+            both.wait()
+            sent.append(line.split()[1])
+
+        def work(term):
+            with mock.patch("builtins.print", send):
+                relay(term)
+            print(sorted(sent), any("Pool" in thread.name for thread in threading.enumerate()))
+            spread.stop()
+
+        spread = Spread(server.client(), "g", ["k"], interval=3600, on_error=lambda _: None)
+        spread.run(work)
+        server.close()
+    """
+    assert run_program("", program) == "['a', 'b'] False\n"
