@@ -138,10 +138,10 @@ func (t *Table) Obstacle(now Instant, key []byte, limit Limit) (o Obstacle, ok b
 	case l == nil:
 	case !t.hasRoom(l, limit):
 		h := t.describeHolder(now, t.holderAfter(l, 0))
-		return Obstacle{Claim: Claim{h.Owner, h.Limit, h.Age}, Holders: t.holderCount(l), Left: h.Left}, true
+		return Obstacle{Claim: Claim{Owner: h.Owner, Limit: h.Limit, Age: h.Age}, Holders: t.holderCount(l), Left: h.Left}, true
 	case t.waitersInLine(l) > 0:
 		w := t.queue(l).front()
-		return Obstacle{Claim: Claim{w.owner, w.limit, t.ageTime(now).Since(w.queued)}, Take: int(t.takeOf(w))}, true
+		return Obstacle{Claim: Claim{w.owner, w.limit, t.isCandidate(now, w), t.ageTime(now).Since(w.queued)}, Take: int(t.takeOf(w))}, true
 	}
 	return Obstacle{}, false
 }

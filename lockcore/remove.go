@@ -45,7 +45,7 @@ func (t *Table) Remove(now Instant, key []byte, id string) (effects []Effect, fo
 func (t *Table) withdrawal(now Instant, w *waiter) Effect {
 	return Effect{
 		Kind: Withdrawn, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Limit: t.wantedLimit(w),
-		Age: t.ageTime(now).Since(w.queued), Take: t.takeOf(w),
+		Age: t.ageTime(now).Since(w.queued), Take: t.takeOf(w), Planned: t.isCandidate(now, w),
 	}
 }
 

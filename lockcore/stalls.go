@@ -24,26 +24,31 @@ type Stall struct {
 type Claim struct {
 	Owner *Owner
 	Limit Limit
-	Age   time.Duration
+	// Candidate marks a waiter for which [Limits.IsCandidate] is true. It is listed and counted like any other,
+	// because it blocks the waiters behind it, and because reading it takes as long.
+	Candidate bool
+	Age       time.Duration
 }
 
 // Stalls is like [Table.Contended] for the keys that have a holder and a waiter of at least minAge. It
 // leaves out the younger ones, and reuses s for each key. work counts the keys and claims that it read.
 func (t *Table) Stalls(now Instant, from int, minAge time.Duration, s *Stall, visit func(*Stall)) (next, work int) {
-	now, next = t.ageTime(now), len(t.queues)-1
+	isCandidate := func(w *waiter) bool { return t.isCandidate(now, w) }
+	ageTime := t.ageTime(now)
+	next = len(t.queues) - 1
 	if from >= 0 {
 		next = min(from, next)
 	}
 	for ; next >= 0 && work < scanBudget; next-- {
 		q := t.queues[next]
 		work++
-		if w := q.front(); !q.isCopy() && (w == nil || now.Since(w.queued) < minAge) {
+		if w := q.front(); !q.isCopy() && (w == nil || ageTime.Since(w.queued) < minAge) {
 			continue
 		}
-		if s.Holders = t.appendOldHolders(s.Holders[:0], q.lock, now, minAge); len(s.Holders) == 0 {
+		if s.Holders = t.appendOldHolders(s.Holders[:0], q.lock, ageTime, minAge); len(s.Holders) == 0 {
 			continue
 		}
-		s.Key, s.Waiters = t.key(q.lock), q.appendOldWaiters(s.Waiters[:0], now, minAge)
+		s.Key, s.Waiters = t.key(q.lock), q.appendOldWaiters(s.Waiters[:0], ageTime, minAge, isCandidate)
 		work += len(s.Holders) + len(s.Waiters)
 		if q.isCopy() {
 			work += min(q.skipped, maxStallWaiters) - len(s.Waiters) // The young ones were read too.
@@ -64,17 +69,17 @@ func (t *Table) appendOldHolders(claims []Claim, l *lock, now Instant, minAge ti
 	h := t.holderAfter(l, 0)
 	for n := 0; n < maxStallHolders && h != nil && now.Since(h.granted) >= minAge; n++ {
 		if !h.lease.final() {
-			claims = append(claims, Claim{t.locks.owner(h), t.limitOf(h), now.Since(h.granted)})
+			claims = append(claims, Claim{Owner: t.locks.owner(h), Limit: t.limitOf(h), Age: now.Since(h.granted)})
 		}
 		h = t.holderAfter(l, h.token)
 	}
 	return claims
 }
 
-func (q *queue) appendOldWaiters(claims []Claim, now Instant, minAge time.Duration) []Claim {
+func (q *queue) appendOldWaiters(claims []Claim, now Instant, minAge time.Duration, isCandidate func(*waiter) bool) []Claim {
 	add := func(w *waiter) (old bool) {
 		if old = now.Since(w.queued) >= minAge; old {
-			claims = append(claims, Claim{w.owner, w.limit, now.Since(w.queued)})
+			claims = append(claims, Claim{w.owner, w.limit, isCandidate(w), now.Since(w.queued)})
 		}
 		return old
 	}

@@ -40,6 +40,10 @@ func (w *waiter) skipped() bool { return w.reconnectedPlace == outOfLine }
 
 func (t *Table) lockOf(w *waiter) *lock { return t.locks.at(w.lock) }
 
+func (t *Table) isCandidate(now Instant, w *waiter) bool {
+	return t.limits.IsCandidate != nil && t.limits.IsCandidate(w.waitEnd.Until(now))
+}
+
 // acquireID identifies a resendable acquire.
 type acquireID struct {
 	lock             *lock
@@ -151,6 +155,7 @@ func (t *Table) grantWaiter(now Instant, w *waiter) {
 	}
 	grant := t.hold(now, l, w.owner, w.tag, w.lease, w.limit)
 	grant.Age = t.ageTime(now).Since(w.queued)
+	grant.Planned = t.isCandidate(now, w)
 	t.address(w)
 	t.dequeue(w)
 }
@@ -192,7 +197,7 @@ func (t *Table) abandon(now Instant, w *waiter) {
 	left = max(t.ageTime(left), w.queued)
 	t.emit(Effect{
 		Kind: Abandoned, Owner: w.owner, Acquire: w.tag, Key: t.key(t.lockOf(w)), Limit: t.wantedLimit(w),
-		Age: left.Since(w.queued), Wait: t.ageTime(now).Since(left), Take: t.takeOf(w),
+		Age: left.Since(w.queued), Wait: t.ageTime(now).Since(left), Take: t.takeOf(w), Planned: t.isCandidate(now, w),
 	})
 	t.dequeue(w)
 }

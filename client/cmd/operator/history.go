@@ -54,7 +54,7 @@ func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h, 03:00, yesterday, monday or 2025-01-31T22:00:00Z")
 	cmd.Flags().StringVar(&h.note, "note", "", "print only the records with this `text` in their note; it is case-sensitive and no pattern")
 	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys; --json alone prints all")
-	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day")
+	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day, apart from candidates")
 	cmd.Flags().BoolVar(&h.json, "json", false, "print a JSON object for each record, or one for --contended")
 	h.given = cmd.Flags().Changed
 	h.admin = addAdminFlags(cmd, sys, caddy)

@@ -11,13 +11,13 @@
 //
 //   - a wait or a hold that is younger than [MinAge], because busy keys change hands,
 //   - a wait for a pool, or for a lock that only waits out its at-least time,
+//   - a candidate's wait, because replicas lead one election and stand by in another (see package campaign),
 //   - a client's wait for its own lock, because threads queue for one key,
 //   - the waits of a client that acts for many callers, such as a proxy (see [wire.IsIndependent]), and
 //   - a wait for a semaphore that has a place whose holder is not stuck.
 //
 // A circle that remains is still only a hint, because the thread that waits may not be the one that
-// holds. Two processes are wrongly reported if each leads one election and is a candidate in the other. A Go
-// client avoids that with WithIndependentCallers.
+// holds. A real circle that passes through a candidate's wait is not found.
 //
 // Descendants count up to three locks deep. The command and the Go client read their ancestors from
 // LOCK_PARENTS, which Client.ChildEnv sets. A child in another language needs its parent's name.

@@ -106,8 +106,13 @@ func (s *search) addWaits(stall *lockcore.Stall) {
 	var last lockcore.Claim
 	for _, w := range stall.Waiters {
 		limit = min(limit, w.Limit) // No waiter passes an earlier one.
+		if w.Candidate {
+			continue
+		}
+
 		repeated := w.Owner == last.Owner && w.Limit == last.Limit
-		if last = w; !repeated && int64(limit) <= int64(len(stall.Holders)) && s.edges < maxSize {
+		last = w
+		if !repeated && int64(limit) <= int64(len(stall.Holders)) && s.edges < maxSize {
 			s.addWait(&key, w, max(1, int(limit)))
 		}
 	}

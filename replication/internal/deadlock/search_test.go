@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/campaign"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -26,7 +27,7 @@ func (*stage) Return()        {}
 
 func newStage() *stage {
 	s := &stage{owners: make(map[string]*lockcore.Owner)}
-	s.Table = lockcore.NewTable(s, s, lockcore.Limits{MaxWaiters: 1 << 20})
+	s.Table = lockcore.NewTable(s, s, lockcore.Limits{MaxWaiters: 1 << 20, IsCandidate: campaign.IsCandidate})
 	return s
 }
 
@@ -51,7 +52,7 @@ func (s *stage) owner(path string) *lockcore.Owner {
 	return s.owners[path]
 }
 
-// play runs steps of the forms "CLIENT KEY [LIMIT]", "done KEY" and "later".
+// play runs steps of the forms "CLIENT KEY [LIMIT]", "CLIENT KEY candidate", "done KEY" and "later".
 func (s *stage) play(script string) {
 	for step := range strings.SplitSeq(script, ",") {
 		switch f := append(strings.Fields(step), "0"); f[0] {
@@ -62,8 +63,11 @@ func (s *stage) play(script string) {
 			s.Keep(s.now, &lockcore.Keep{Token: seen.Token, Lease: time.Hour, Key: []byte(f[1]), Final: true})
 		default:
 			limit, _ := strconv.Atoi(f[2])
-			o := s.owner(f[0])
-			s.Acquire(s.now, &lockcore.Acquire{Conn: o, Owner: o, Tag: s.Next(), Key: []byte(f[1]), Limit: lockcore.Limit(limit), Lease: time.Hour, Wait: time.Hour})
+			o, wait := s.owner(f[0]), time.Hour
+			if f[2] == "candidate" {
+				wait = campaign.Wait
+			}
+			s.Acquire(s.now, &lockcore.Acquire{Conn: o, Owner: o, Tag: s.Next(), Key: []byte(f[1]), Limit: lockcore.Limit(limit), Lease: time.Hour, Wait: wait})
 		}
 	}
 }
@@ -104,6 +108,12 @@ func TestOnlyStuckCirclesAreFound(t *testing.T) {
 		"threads queue for one key":  {"p a, p a, p a, q a, later", ""},
 		"threads queue for two keys": {"p a, p b, p a, p b, later", ""},
 		"threads share a semaphore":  {"p s 2, q s 2, p s 2, q s 2, later", ""},
+
+		"two replicas in two elections":       {"p a, q b, p b candidate, q a candidate, later", ""},
+		"a request behind a standby":          {"p leader, q order, q leader candidate, p order, later", ""},
+		"a candidate as a bystander":          {"p a, q b, x a candidate, p b, q a, later", "q a p, p b q"},
+		"a client that campaigns and waits":   {"p a, q b, q a candidate, q a, p b, later", "q a p, p b q"},
+		"a reader behind a waiting candidate": {"p a 99, w a candidate, q b, q a 99, p b, later", "q a p, p b q"},
 
 		"two proxies":            {"proxy@h a, proxy@i b, proxy@h b, proxy@i a, later", ""},
 		"a proxy and a program":  {"proxy@h a, q b, proxy@h b, q a, later", ""},
@@ -162,6 +172,28 @@ func TestCrowdNeitherHidesCircleNorGrowsGraph(t *testing.T) {
 	s := crowdedStage(5000)
 	if got, size := s.circles(), len(s.search().vertices); got != "q a p, p b q" || size > 20 {
 		t.Errorf("got %q with %d vertices", got, size)
+	}
+}
+
+// A step holds its shard's mutex, so it must end however many of the waiters are candidates.
+func TestCandidatesCountTowardsTheBudgetOfAStep(t *testing.T) {
+	t.Parallel()
+	const keys, waiters = 20, 500
+	firstStep := func(kind string) (next, work int) {
+		s := newStage()
+		for key := range keys {
+			s.play(fmt.Sprint("leader ", key))
+			for range waiters {
+				s.play(fmt.Sprint("standby ", key, " ", kind))
+			}
+		}
+		s.play("later")
+		return s.Stalls(s.now, -1, MinAge, new(lockcore.Stall), func(*lockcore.Stall) {})
+	}
+
+	wantNext, wantWork := firstStep("1")
+	if next, work := firstStep("candidate"); next < 0 || next != wantNext || work != wantWork {
+		t.Errorf("got the cursor %d after the work %d, want an early end at %d after %d", next, work, wantNext, wantWork)
 	}
 }
 

@@ -98,7 +98,11 @@ type recentWaits struct {
 	passed time.Duration
 }
 
+// count adds a wait that has ended. It leaves out candidates, which would outrank every key that delays anyone.
 func (r *recentWaits) count(e *lockcore.Effect) {
+	if e.Planned {
+		return
+	}
 	if r.last == nil || r.last.Key != string(e.Key) {
 		if r.last = r.find(e); r.last == nil {
 			return

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/campaign"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
 )
@@ -131,6 +132,7 @@ func (ps *Pools) takeMember(r *PoolRequest, m *lockcore.Member, waited time.Dura
 		last := &effects[len(effects)-1]
 		if last.Kind == lockcore.Granted {
 			last.Age = waited
+			last.Planned = campaign.IsCandidate(r.Acquire.Wait)
 			last.Take = uint8(r.Demand.Take) //nolint:gosec // the protocol allows 128
 			ps.set.Of(m.Key).noteGrant(m.Key, r.Acquire.Key, r.Demand)
 		}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/caddylock/caddylock/internal/campaign"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/env"
 	"github.com/caddylock/caddylock/replication/internal/quota"
@@ -73,7 +74,7 @@ func (s *Shard) limits() lockcore.Limits {
 	return lockcore.Limits{
 		MaxWaiters: o.MaxWaitersPerKey, Grace: o.ReconnectGrace,
 		Memory: &l.Memory, Waiters: &s.waiters, Accounts: l, Counted: o.Access != nil, Shortages: l,
-		HolderFits: s.holderFits,
+		HolderFits: s.holderFits, IsCandidate: campaign.IsCandidate,
 	}
 }
 
