@@ -19,8 +19,10 @@ func TestManualSnippetsComeFromExamples(t *testing.T) {
 	}
 	examples := readUnindented("example_kinds_test.go") + readUnindented("example_test.go") + readUnindented("fence/example_test.go")
 	examples += readUnindented("../docs/examples/testing/go/report_test.go")
+	examples += readUnindented("../test/recipes/gocron_test.go") + readUnindented("../test/recipes/errgroup_test.go")
+	examples += readUnindented("../test/fencing/pgx_test.go")
 	manual := readUnindented("../docs/use/go-client.md") + readUnindented("../docs/use/fencing.md") + readUnindented("../README.md")
-	manual += readUnindented("../docs/use/testing.md")
+	manual += readUnindented("../docs/use/testing.md") + readUnindented("../docs/use/blocks.md")
 	snippets := regexp.MustCompile("(?s)```go(\n.*?)```").FindAllStringSubmatch(manual, -1)
 	if len(snippets) == 0 {
 		t.Fatal("found no Go snippets in the manual")
