@@ -192,6 +192,7 @@ def test_an_error_of_the_work_is_reported_although_a_stop_cancels_its_release() 
         spread = AsyncSpread(server.aio_client(), "g", ["a"], on_error=errors.append)
 
         async def work(_: AsyncTerm) -> None:
+            server._table.execute = lambda *_: None  # The release gets no answer.
             stops.append(asyncio.create_task(spread.stop()))
             raise error
 

@@ -5,6 +5,8 @@ from datetime import timedelta
 from typing_extensions import assert_type
 
 from caddylock import Client, Holder, Lock, MultiLock, aio
+from caddylock.election import AsyncTerm
+from caddylock.spread import AsyncSpread, Spread
 
 
 def threads(locks: Client) -> None:
@@ -31,3 +33,12 @@ async def tasks() -> None:
         async with await locks.acquire("j") as other:
             assert_type(other, aio.Lock)
         assert_type(await locks.lock("j")(locks.holder)("k"), Holder | None)
+
+
+async def spreads(locks: Client, async_locks: aio.Client) -> None:
+    async def work(term: AsyncTerm) -> None:
+        assert_type(term.key, str)
+
+    Spread(locks, "g", ["a"], lease=5).run(lambda term: assert_type(term.ended.wait(), bool))
+    await AsyncSpread(async_locks, "g", ["a"]).run(work)
+    Spread(async_locks, "g", ["a"])  # type: ignore[arg-type]

@@ -134,9 +134,6 @@ class Commands:
         self.elections[call] = kind(self.client, on_error=report, **fields)
         return self.elections[call]
 
-    def resign(self, call):
-        return self.elections[call].stop()
-
     def fake(self):
         from caddylock.testing import FakeServer  # It would slow every start.
 

@@ -76,6 +76,9 @@ class Commands(driver.Commands):
         else:
             await election.run(lead)
 
+    def resign(self, call):
+        self.tasks[call, "resign"] = asyncio.create_task(self.elections[call].stop())
+
     def leader(self, key):
         return AsyncElection(self.client, key).leader()
 

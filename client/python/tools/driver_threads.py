@@ -69,6 +69,9 @@ class Commands(driver.Commands):
         else:
             election.run(lead)
 
+    def resign(self, call):
+        threading.Thread(target=self.elections[call].stop, daemon=True).start()
+
     def leader(self, key):
         from caddylock.election import Election
 
