@@ -160,7 +160,9 @@ final class Replica {
             .sorted(Comparator.comparingLong(Ranked::token))
             .toList();
 
-    active.stream().skip(share).forEach(surplus -> surplus.taker.stop());
+    for (int last = active.size() - 1; last >= share; last--) {
+      active.get(last).taker.stop();
+    }
     for (int count = active.size(); count < share && !isStopped(); count++) {
       Taker taker = new Taker(this);
       takers.add(taker);

@@ -115,9 +115,19 @@ class SpreadRequestsTest extends ScriptedFixture {
     rank = reply;
     assertThat(errors.take()).isInstanceOf(LockRefusedException.class);
 
-    int sent = requests().size();
-    assertSoon("the replica has polled on", () -> requests().size() > sent + 1);
+    awaitFurtherPolls();
     assertThat(errors).as("the reports after the first").isEmpty();
+    assertThat(term.isHeld()).isTrue();
+  }
+
+  @Test
+  void theRankZeroNeitherStartsNorStopsATaker() throws Exception {
+    spread.start(this::work);
+    Term term = terms.take();
+    rank = "W#+rank=0 6 1 0 - g/spread-of-1";
+
+    awaitFurtherPolls();
+    assertThat(requests()).containsOnlyOnce("L 1 k");
     assertThat(term.isHeld()).isTrue();
   }
 
@@ -153,6 +163,11 @@ class SpreadRequestsTest extends ScriptedFixture {
     rank = "W#+rank=2 6 2 0 - g/spread-of-1";
     told.await();
     spread.stop();
+  }
+
+  private void awaitFurtherPolls() {
+    int sent = requests().size();
+    assertSoon("the replica has polled on", () -> requests().size() > sent + 20);
   }
 
   private List<String> requests() {
