@@ -37,7 +37,9 @@ final class Shards implements Driver.Participant {
 
   @Override
   public void resign() {
-    spread.stop();
+    Thread stopping = new Thread(spread::stop); // It waits for stubborn work.
+    stopping.setDaemon(true);
+    stopping.start();
   }
 
   private void work(Term term) throws Driver.BodyFailure, InterruptedException {
