@@ -60,8 +60,7 @@ func TestEveryNodeKeepsTheHistoryThroughADeathAndTheReplacementOfAllNodes(t *tes
 			r.expectHistories(addrs, want)
 			r.expect(as("billing", "caddylock history"), "^caddylock history: unknown .* was active and has left the cluster")
 
-			r.reloadAll(addrs, `echo "max_history 1" >>"$DIR/cluster.caddyfile"`)
-			r.reloadAll(addrs, `sed -i '/^max_history 1$/d' "$DIR/cluster.caddyfile"`)
+			r.eraseHistory(addrs)
 			for _, addr := range addrs { // The erasure reaches the file, and outlasts a restart.
 				r.repeat(inFolderOf(addr, `cd caddy/lock/history; grep -q '"mark"' history; ! grep '"key"' history`))
 				r.run(inFolderOf(addr, "caddy stop --config Caddyfile"))
@@ -70,6 +69,43 @@ func TestEveryNodeKeepsTheHistoryThroughADeathAndTheReplacementOfAllNodes(t *tes
 			}
 		})
 	}
+}
+
+func TestNodeThatWasDownDuringAnErasureBringsNoRecordsBack(t *testing.T) {
+	t.Parallel()
+	r := newTrial(t)
+	down, up := ports.FreeWithOffset(t, pageOffset), ports.FreeWithOffset(t, pageOffset)
+	r.run(`caddylock init --dir "$DIR" --team billing ` + down + " " + up)
+	stop := func(addr string) { r.run(inFolderOf(addr, "caddy stop --config Caddyfile")) }
+
+	// The first node has a record that the second never copied.
+	r.run(startScript(down))
+	r.run(startScript(up))
+	r.repeat(as("billing", "caddylock status --check"))
+	stop(up)
+	r.run(as("billing", "caddylock run billing/job --note customer-4711 --wait 1m -- true"))
+	stop(down)
+	r.repeat(inFolderOf(down, "grep -q customer-4711 caddy/lock/history/history; flock -n caddy/lock/node.lock true"))
+
+	r.repeat(startScript(up)) // The old process may still have its ports.
+	r.eraseHistory([]string{up})
+	r.run(inFolderOf(down, "cd caddy; "+r.span("docs/reference/storage.md", "rm -r lock")))
+	r.repeat(startScript(down))
+
+	r.repeat(as("billing", `caddylock status --check; caddylock history >printed 2>&1; ! grep 'still copying' printed`))
+	for _, addr := range []string{up, down} {
+		if records := r.recordsKeptBy(addr); len(records) > 0 {
+			t.Errorf("%s has the records %+v", addr, records)
+		}
+	}
+}
+
+// eraseHistory takes the manual's steps on the running nodes.
+func (r *reader) eraseHistory(addrs []string) {
+	r.t.Helper()
+	option := r.span("docs/reference/storage.md", "max_history 1")
+	r.reloadAll(addrs, `echo "`+option+`" >>"$DIR/cluster.caddyfile"`)
+	r.reloadAll(addrs, `sed -i '/^`+option+`$/d' "$DIR/cluster.caddyfile"`)
 }
 
 // reloadAll runs a script that edits the settings, and reloads the nodes.
