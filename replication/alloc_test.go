@@ -2,19 +2,13 @@ package replication_test
 
 import (
 	"bytes"
-	"context"
-	"errors"
-	"net"
 	"strings"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/replication/internal/session"
 	"github.com/caddylock/caddylock/test/nodetest"
-	"github.com/caddylock/caddylock/test/poll"
 )
 
 // allocFreeClient has no socket and reuses its buffers, so every allocation is the server's.
@@ -76,23 +70,11 @@ func (c *allocFreeClient) expect(reply string) {
 // other tests. The key is longer than one byte because Go does not allocate one-byte strings.
 func TestRequestsDoNotAllocate(t *testing.T) {
 	t.Run("alone", func(t *testing.T) { requestsDoNotAllocate(t, hosttest.StartedHost(t).Node, 0, func() {}) })
-	t.Run("with a standby", func(t *testing.T) {
+	// Virtual time stands still during the requests, so no heartbeat or other chore allocates meanwhile.
+	hosttest.BubbleRun(t, "with a standby", func(t *testing.T) {
 		h := hosttest.PatientHost(t)
 		standby := hosttest.WithPeer(t, h)
 		standby.CatchUp(t, h.Node)
-		quiet := h.Settings() // heartbeats allocate
-		quiet.Options.Heartbeat, quiet.Cluster = time.Minute, hosttest.ClusterOf(hosttest.SelfAddr, hosttest.PeerAddr)
-		// So do the questions for the standby's history. The first one hangs in its dial, and keeps the others away.
-		var asked atomic.Bool
-		quiet.Cluster.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			if addr == hosttest.PeerAddr {
-				asked.Store(true)
-				<-ctx.Done()
-			}
-			return nil, errors.ErrUnsupported
-		}
-		h.Node.Reconfigure(quiet)
-		poll.Until(t, "the node asks for the history", asked.Load)
 		requestsDoNotAllocate(t, h.Node, 1, func() { standby.Acknowledge(t, h.Node) })
 		if h.Node.Status().Position.Index == 0 {
 			t.Fatal("the node does not record entries for the standby")

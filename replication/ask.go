@@ -10,8 +10,8 @@ import (
 // the cluster's secret. Calls may be concurrent.
 type Answerer func(ctx context.Context, n *Node, question []byte) []byte
 
-// Ask returns what the [Answerer] of a peer makes of a question, which must not be empty. A peer of an
-// earlier release, or one without an Answerer, returns nothing or lines of the lock protocol.
+// Ask returns what the [Answerer] of a peer makes of a question, which must not be empty. A peer without
+// an Answerer returns nothing. The peer may get the question twice.
 func (n *Node) Ask(ctx context.Context, peer string, question []byte) ([]byte, error) {
 	return n.relaysOut.Ask(ctx, peer, question)
 }

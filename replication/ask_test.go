@@ -3,6 +3,8 @@ package replication_test
 import (
 	"bytes"
 	"context"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -70,4 +72,30 @@ func TestEveryNodeShowsADeadlockAndOneRecordsIt(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestQuestionOutlivesTheEndOfTheKeptConnection(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		var breaks atomic.Bool
+		c := startTrioWith(t, "async", func(_ int, s *replication.Settings) {
+			s.Answer = func(_ context.Context, _ *replication.Node, question []byte) []byte { return question }
+			beforeQuestions(s, func(string) error {
+				if breaks.Swap(false) { // The peer's machine has restarted, and nothing has said so yet.
+					return syscall.ECONNRESET
+				}
+				return nil
+			})
+		})
+		time.Sleep(time.Second / 2)
+
+		before := c.accepted()
+		for i, wantDials := range []int32{0, 1, 1} {
+			breaks.Store(i == 1)
+			answer, err := c.nodes[1].Ask(t.Context(), trioAddrs[2], []byte("echo"))
+			if dials := c.accepted() - before; string(answer) != "echo" || dials != wantDials {
+				t.Errorf("question %d: got %q (%v) after %d dials, want %d", i, answer, err, dials, wantDials)
+			}
+		}
+	})
 }

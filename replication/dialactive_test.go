@@ -1,7 +1,6 @@
 package replication_test
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -44,14 +43,21 @@ type trioNode struct {
 	settings replication.Settings
 	// A dead node refuses connections. A node that is cut off loses all traffic without a sign.
 	dead, cutOff atomic.Bool
-	// accepted counts the connections from other nodes. It leaves out those that bring a question, because
-	// each node asks for the history every two seconds.
-	accepted atomic.Int32
+	accepted     atomic.Int32
 }
 
 var trioAddrs = []string{"n:0", "n:1", "n:2"}
 
 func startTrio(t *testing.T, mode string, change func(*replication.Options)) *trio {
+	return startTrioWith(t, mode, func(_ int, s *replication.Settings) {
+		if change != nil {
+			change(&s.Options)
+		}
+	})
+}
+
+// startTrioWith is like startTrio, but can change any setting of each node.
+func startTrioWith(t *testing.T, mode string, change func(node int, s *replication.Settings)) *trio {
 	c := &trio{t: t}
 	for i := range c.nodes {
 		c.nodes[i] = &trioNode{Node: replication.NewNode()}
@@ -60,13 +66,11 @@ func startTrio(t *testing.T, mode string, change func(*replication.Options)) *tr
 	for i, n := range c.nodes {
 		o := replication.DefaultOptions()
 		o.Sync, o.Quorum, o.FailbackDelay = mode == "sync", mode == "quorum", time.Hour
-		if change != nil {
-			change(&o)
-		}
 		n.settings = replication.Settings{
 			Options: o, Storage: new(memstorage.Storage), Journal: new(memdisk.Dir), Log: zap.NewNop(),
 			Cluster: replication.Cluster{Advertise: trioAddrs[i], Peers: trioAddrs, Secrets: []string{"the secret of the peers"}, Dial: c.dialFrom(n)},
 		}
+		change(i, &n.settings)
 		if err := n.Start(t.Context(), n.settings); err != nil {
 			t.Fatal(err)
 		}
@@ -104,23 +108,8 @@ func (c *trio) dialFrom(from *trioNode) func(context.Context, string) (net.Conn,
 			defer conn.Close()
 			_ = to.Serve(conn)
 		}()
-		return watchedConn{lossyConn{near, isCut}, func(data []byte) {
-			if bytes.Contains(data, []byte(`{"question":`)) {
-				to.accepted.Add(-1)
-			}
-		}}, nil
+		return lossyConn{near, isCut}, nil
 	}
-}
-
-// watchedConn shows its output to a function.
-type watchedConn struct {
-	net.Conn
-	watch func(data []byte)
-}
-
-func (c watchedConn) Write(data []byte) (int, error) {
-	c.watch(data)
-	return c.Conn.Write(data)
 }
 
 // lossyConn loses its output, and the news of its end, while it is cut.
@@ -307,7 +296,6 @@ func TestDialActiveWaitersNeedNoPingsAndShareOneConnection(t *testing.T) {
 			holder.HangUp() // The release still counts.
 			holder, token = next, nodetest.TokenOf(t, next.Receive())
 		}
-		synctest.Wait()
 		if dials := c.nodes[0].accepted.Load() - before; dials != 1 {
 			t.Errorf("the standby dialled %d times, want once", dials)
 		}

@@ -1,12 +1,6 @@
 package replication
 
-import (
-	"context"
-	"slices"
-	"time"
-
-	"github.com/caddylock/caddylock/replication/internal/history"
-)
+import "github.com/caddylock/caddylock/replication/internal/history"
 
 // The types that describe the past.
 type (
@@ -45,56 +39,16 @@ func (n *Node) CopiedCoverage(others func(node string) bool) []CopiedCoverage {
 
 // HasCopiedHistory reports whether the node had got all that its linked peers know of the past, when it last
 // asked them.
-func (n *Node) HasCopiedHistory() bool { return n.historyCopied.Load() }
+func (n *Node) HasCopiedHistory() bool { return n.copier.HasAll() }
 
-const (
-	// pageTimeout ends the question to a peer that is alive and never answers. The relay notices a dead one sooner.
-	pageTimeout = time.Minute
-	// minPageRest spreads a long copy on a fast link, where it would otherwise take half of a core from the locks.
-	minPageRest = 150 * time.Millisecond
-)
-
-// copyHistory fetches what the linked peers know of the past, until the node stops. It asks one peer at a time
-// for one page, and then rests as long as that took. So it leaves half of a slow link to the locks.
+// copyHistory fetches what the linked peers know of the past, until the node stops.
 func (n *Node) copyHistory() {
-	for pause := history.CopyInterval; n.rest(pause); {
-		pause = history.CopyInterval
-		peers := slices.DeleteFunc(slices.Clone(n.Status().Peers), func(p Peer) bool { return !p.Linked })
-		copied := len(peers) > 0
-
-		for _, p := range peers {
-			began := n.env.Now()
-			more, err := n.copyPage(p.Address)
-			rest := n.env.Now().Since(began)
-			if more {
-				pause, rest = 0, max(rest, minPageRest)
-			}
-			// An error needs no log line, because the link reports the same trouble, and a query names what is missing.
-			copied = copied && !more && err == nil
-			if !n.rest(rest) {
-				return
+	n.copier.Run(func() (linked []string) {
+		for _, p := range n.Status().Peers {
+			if p.Linked {
+				linked = append(linked, p.Address)
 			}
 		}
-		n.historyCopied.Store(copied)
-	}
-}
-
-// copyPage reports whether the peer has more.
-func (n *Node) copyPage(peer string) (more bool, err error) {
-	if n.history.IsLoading() { // The file may have the same records.
-		return true, nil
-	}
-	ctx, cancel := context.WithTimeout(n.env.Context, pageTimeout)
-	defer cancel()
-	page, err := n.Ask(ctx, peer, n.history.Question())
-	return err == nil && n.history.Take(page), err
-}
-
-// rest waits, and reports whether the node still runs.
-func (n *Node) rest(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-n.env.Context.Done():
-	}
-	return !n.env.Stopped()
+		return linked
+	})
 }

@@ -40,6 +40,7 @@ type Node struct {
 	trail      *audit.Trail
 	denials    *audit.Denials
 	history    *history.History
+	copier     *history.Copier
 	reconciler *reconcile.Reconciler
 	store      *store.Store
 	sessions   *session.Server
@@ -61,9 +62,6 @@ type Node struct {
 	listensAt atomic.Pointer[func(context.Context, string) bool]
 	// answerer is Settings.Answer.
 	answerer atomic.Pointer[Answerer]
-
-	// historyCopied is what HasCopiedHistory reports.
-	historyCopied atomic.Bool
 
 	// started reports whether Start has restored the saved state.
 	started atomic.Bool
@@ -92,6 +90,7 @@ func NewNodeIn(w World) *Node {
 	n.denials = audit.NewDenials(n.trail)
 	n.shards = shards.New(e, n.state, n.ledger)
 	n.history = history.New(e, n.shards, n.ledger)
+	n.copier = history.NewCopier(n.history, n.Ask)
 	n.reconciler = reconcile.New(e, n.shards, n.trail, n.hub)
 	n.deadlocks = &deadlock.Watch{Env: e, Shards: n.shards, Found: n.history.NoteDeadlock}
 	n.store = store.New(e, n.shards, log)

@@ -145,10 +145,13 @@ func (u usage) lastingGoroutines() map[string]int {
 	if u.Node == nil {
 		return nil
 	}
+	// Each peer has a relay for questions in each direction, and may have one for front ends.
+	relays := 3 * u.peers
 	return map[string]int{
 		"(*Node).runHousekeeping(":  1,
 		"(*Node).spreadAlerts(":     1,
 		"(*Node).copyHistory(":      1,
+		"(*Copier).follow(":         u.peers,
 		"history.(*saver).run(":     1,
 		"(*Store).Run(":             1,
 		"selfcheck.(*Check).Run(":   1,
@@ -159,8 +162,8 @@ func (u usage) lastingGoroutines() map[string]int {
 		"(*dialler).run(":           u.peers,
 		"(*Link).writeAll(":         u.links,
 		acceptedLink:                u.links + u.count(acceptedRelay),
-		relayWriter:                 u.peers,
-		"(*mux).readFrames(":        u.peers,
+		relayWriter:                 relays,
+		"(*mux).readFrames(":        relays - u.count(acceptedRelay),
 		"(*Dialer).run(":            1,
 	}
 }

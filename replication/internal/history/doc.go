@@ -15,8 +15,8 @@
 // Package past adds the outages and the records of other nodes, and states the rule that both keep.
 //
 // A node records only its own decisions, because a standby's log lacks refused acquires and does not tell a
-// release from an expiry. Each record names its process, and has a sequence number within it. A node copies
-// what it lacks of any process from its peers, into the same archive. Package api still asks all nodes, for
+// release from an expiry. Each record names its process, and has a sequence number within it. The copier
+// fetches what it lacks of any process from the peers, into the same archive. Package api still asks all nodes, for
 // the freshest records. It takes copies only for the addresses that do not answer.
 //
 // The saver appends a batch of news to a file every two seconds. It replaces the file at each start, whenever

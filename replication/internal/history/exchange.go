@@ -2,7 +2,9 @@ package history
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
+	"hash/fnv"
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
@@ -14,9 +16,12 @@ import (
 //
 // A question is questionPrefix and JSON. A page has the lines of the file: for each process with news, the
 // missing records in order and then the process itself, and at last a mark. Both are part of the peer protocol.
+//
+// A question grows with every start of a node, and is repeated all the time. So a brief question lists only the
+// processes that may still run, and has a digest of the others. A peer with another digest returns no page.
 
 const (
-	// CopyInterval is the pause after a node has got all that its peers know.
+	// CopyInterval is how often a node asks each peer for news.
 	CopyInterval = 2 * time.Second
 	// PageBytes is the most that a page takes, unless a single record needs more. A whole file at once would
 	// fill a slow link for seconds, and the heartbeats would wait behind it.
@@ -26,6 +31,10 @@ const (
 
 	// questionPrefix is not JSON, so a release that keeps no copies rejects the question.
 	questionPrefix = "history "
+	// briefPrefix begins a brief question. A release that knows no digest rejects it.
+	briefPrefix = "history-brief "
+	// maxSilence is how long a brief question lists a process after its last news.
+	maxSilence = time.Minute
 )
 
 // progress says how far a node knows one process.
@@ -36,28 +45,66 @@ type progress struct {
 
 type question struct {
 	Known map[uint64]progress `json:"known"`
+	// Others is the digest of a brief question.
+	Others uint64 `json:"others,omitempty"`
 }
 
 // IsQuestion reports whether a peer's question is for [History.Answer].
-func IsQuestion(text []byte) bool { return bytes.HasPrefix(text, []byte(questionPrefix)) }
+func IsQuestion(text []byte) bool {
+	return bytes.HasPrefix(text, []byte(questionPrefix)) || bytes.HasPrefix(text, []byte(briefPrefix))
+}
 
 // Question returns what to ask a peer. Do not ask while the history [History.IsLoading].
 func (h *History) Question() []byte {
+	return h.question(questionPrefix, func(*process) bool { return true })
+}
+
+// BriefQuestion is a shorter [History.Question]. Ask that one if the answer to this one is no page.
+func (h *History) BriefQuestion() []byte {
+	since := stampOf(h.env.Wall().Add(-maxSilence))
+	return h.question(briefPrefix, func(p *process) bool { return p == h.running || p.about.Load().Time > since })
+}
+
+func (h *History) question(prefix string, lists func(*process) bool) []byte {
 	q := question{Known: make(map[uint64]progress)}
 	h.mu.Lock()
 	for _, p := range h.processes {
-		q.Known[p.id] = progress{p.count, p.about.Load().Version}
+		if lists(p) {
+			q.Known[p.id] = progress{p.count, p.about.Load().Version}
+		}
 	}
+	q.Others = h.processes.digestWithout(q.Known)
 	h.mu.Unlock()
 
 	text, _ := json.Marshal(q) // Its fields cannot fail.
-	return append([]byte(questionPrefix), text...)
+	return append([]byte(prefix), text...)
 }
 
-// Answer returns a page of up to maxBytes with what the asking node lacks, or nil for an invalid question.
-// While the file is still being read, the page says that more follows.
+// digestWithout is equal on two nodes that know the same of all processes but the listed ones.
+func (list processes) digestWithout(listed map[uint64]progress) (digest uint64) {
+	var fields []byte
+	sum := fnv.New64a()
+	for _, p := range list {
+		if _, found := listed[p.id]; found {
+			continue
+		}
+		fields = fields[:0]
+		for _, field := range []uint64{p.count, p.about.Load().Version, p.id} {
+			fields = binary.BigEndian.AppendUint64(fields, field)
+		}
+		sum.Reset()
+		_, _ = sum.Write(fields) // A hash cannot fail.
+		digest += sum.Sum64()
+	}
+	return digest
+}
+
+// Answer returns a page of up to maxBytes with what the asking node lacks. It returns nil for an invalid
+// question, and for a brief one that does not suffice. While the file is still being read, the page says that
+// more follows.
 func (h *History) Answer(text []byte, maxBytes int) []byte {
 	var q question
+	text, isBrief := bytes.CutPrefix(text, []byte(briefPrefix))
 	if json.Unmarshal(bytes.TrimPrefix(text, []byte(questionPrefix)), &q) != nil {
 		return nil
 	}
@@ -65,11 +112,19 @@ func (h *History) Answer(text []byte, maxBytes int) []byte {
 	loading := h.IsLoading()
 	h.SettlePools()
 	h.mu.Lock()
+	if isBrief && q.Others != h.processes.digestWithout(q.Known) {
+		h.mu.Unlock()
+		return nil
+	}
 	h.describeRunning()
 	var news []storedProcess
 	var origins []*process
 	for _, p := range h.processes {
-		known, about := q.Known[p.id], p.about.Load()
+		known, listed := q.Known[p.id]
+		if isBrief && !listed {
+			continue
+		}
+		about := p.about.Load()
 		if p.count > known.Count || about.Version > known.Version {
 			news = append(news, storedProcess{ID: p.id, Count: p.count, description: *about})
 			origins = append(origins, p)
@@ -136,21 +191,24 @@ func (h *History) recordAfter(p *process, after, upTo uint64) *Record {
 	return nil
 }
 
-// Take adds a peer's page to the history, and reports whether the peer has more. It ignores any other
-// answer. Only one goroutine may call it.
-func (h *History) Take(page []byte) (more bool) {
+// Take adds a peer's page to the history, and reports whether the peer has more. It ignores an answer that
+// is no page.
+func (h *History) Take(page []byte) (more, isPage bool) {
 	var entries []entry
 	for line := range bytes.Lines(page) {
 		e, valid := parseEntry(line)
 		if !valid {
-			return false
+			return false, false
 		}
 		entries = append(entries, e)
 	}
 	if len(entries) == 0 || entries[len(entries)-1].Mark == nil {
-		return false
+		return false, false
 	}
 	end := entries[len(entries)-1].Mark
+
+	h.taking.Lock()
+	defer h.taking.Unlock()
 
 	// First, so that no reader sees a time covered without learning that records of it were dropped.
 	h.mu.Lock()
@@ -170,7 +228,7 @@ func (h *History) Take(page []byte) (more bool) {
 		defer h.mu.Unlock()
 		h.processes.prune(h.running)
 	}
-	return end.More
+	return end.More, true
 }
 
 // takeCopy holds the mutex for only one record, because decisions wait for it.

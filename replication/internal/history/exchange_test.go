@@ -47,7 +47,7 @@ func numbered(prefix string, count int) (keys []string) {
 func (r *rig) copyFrom(peer *rig) (pages [][]byte) {
 	for more := true; more; {
 		pages = append(pages, peer.Answer(r.Question(), PageBytes))
-		more = r.Take(pages[len(pages)-1])
+		more, _ = r.Take(pages[len(pages)-1])
 	}
 	return pages
 }
@@ -203,7 +203,7 @@ func TestFullArchiveComesInSmallPagesAndIsCoveredOnlyAtTheEnd(t *testing.T) {
 
 	for more := true; more; {
 		page := a.Answer(b.Question(), PageBytes)
-		more = b.Take(page)
+		more, _ = b.Take(page)
 		if covered := len(b.Copies(everyNode)) > 0; len(page) > PageBytes || covered == more {
 			t.Fatalf("got a page of %d bytes; more: %t, covered: %t", len(page), more, covered)
 		}
@@ -364,7 +364,7 @@ func TestAnswerThatIsNoWholePageChangesNothing(t *testing.T) {
 		nil, []byte(`{"status":400,"error":"invalid character 'h'"}`), page[:len(page)-9], page[:bytes.IndexByte(page, '\n')+1],
 		a.Answer([]byte(questionPrefix+"{"), PageBytes),
 	} {
-		if b.Take(answer) || len(b.processes) != 1 {
+		if more, isPage := b.Take(answer); more || isPage || len(b.processes) != 1 {
 			t.Errorf("the node took %q", answer)
 		}
 	}
@@ -457,5 +457,47 @@ func TestRecordThatWasDroppedWhileTheClockRanAheadIsNoLossOfLaterTimes(t *testin
 		if page := r.Records(Query{Since: a.env.Wall()}); !page.ThinnedUntil.IsZero() {
 			t.Errorf("%s reports a loss until %s, at %s", r.address, page.ThinnedUntil, a.env.Wall())
 		}
+	}
+}
+
+func TestBriefQuestionDoesNotGrowWithTheStartsAndMissesNoEndedProcess(t *testing.T) {
+	t.Parallel()
+	a, b := startAt(t, "a", 1<<20, nil), startAt(t, "b", 1<<20, nil)
+	for range 30 {
+		a = startAt(t, "a", 1<<20, a.Export(true))
+	}
+	ended := startAt(t, "c", 1<<20, nil)
+	ended.record("1")
+	a.copyFrom(ended)
+	a.now, b.now = 2*time.Hour, 2*time.Hour
+	b.copyFrom(a)
+	a.copyFrom(b)
+
+	a.record("2")
+	question := b.BriefQuestion()
+	if page := a.Answer(question, PageBytes); len(question) > 200 || bytes.Count(page, []byte("\n")) != 3 || copiesIn([][]byte{page}) != 1 {
+		t.Errorf("got the question %s and the page\n%s\nwant one record, its process and a mark", question, page)
+	}
+
+	for _, news := range []func(){func() { ended.record("3") }, func() { ended.SetAddress("moved") }} {
+		news()
+		a.copyFrom(ended)
+		if page := a.Answer(b.BriefQuestion(), PageBytes); page != nil {
+			t.Errorf("got the page\n%s\nalthough an ended process has news", page)
+		}
+		b.copyFrom(a)
+	}
+	b.expect(t, "1@moved 2@a 3@moved")
+}
+
+func TestBriefQuestionKeepsItsEncoding(t *testing.T) {
+	t.Parallel()
+	a := startAt(t, "a", 1<<20, nil)
+	a.running.id = 7
+	ended := newProcess(8, false, description{Version: 2})
+	ended.count = 3
+	a.processes = append(a.processes, ended)
+	if got, want := string(a.BriefQuestion()), `history-brief {"known":{"7":{"version":1}},"others":13556158860165216618}`; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

@@ -31,6 +31,9 @@ type History struct {
 	observers   [shards.Count]observer
 	pools       poolWaits
 
+	// taking is held while a page is added. It is taken before mu.
+	taking sync.Mutex
+
 	mu        sync.Mutex
 	archive   archive
 	crowd     crowd

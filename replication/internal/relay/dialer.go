@@ -31,6 +31,8 @@ type Dialer struct {
 	relays  map[string]*outgoing
 	// failed is the latest dial, if it has failed.
 	failed *outgoing
+	// spares has up to one relay for each peer that waits for the next question. It may have ended.
+	spares map[string]*mux
 }
 
 // Configure sets how later relays are dialled.
@@ -39,6 +41,7 @@ func (d *Dialer) Configure(config peer.Config) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.config = config
+	d.endSpares(config.Peers)
 }
 
 // Follow applies a new service status. It ends the streams to a former active node, which may be
@@ -63,6 +66,7 @@ func (d *Dialer) Stop() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.stopped = true
+	d.endSpares(nil)
 	for _, r := range d.relays {
 		if r.users == 0 {
 			d.drop(r)

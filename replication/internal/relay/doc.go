@@ -9,7 +9,7 @@
 // an ordinary client instead would lend the node's own certificate and address to every caller, and
 // would cost a port and a TLS handshake for each.
 //
-// An operator's question to any peer also travels on a relay. See [Dialer.Ask].
+// A question to any peer, from an operator or for the history's copy, also travels on a relay. See [Dialer.Ask].
 //
 // # Frames
 //
@@ -19,7 +19,7 @@
 //	open   begins a stream; the payload is a header in JSON
 //	data   bytes of the lock protocol
 //	end    no more data follows in this direction
-//	ping   shows that the sender is alive
+//	ping   shows that the sender is alive, if it has nothing else to send
 //
 // # Invariants
 //

@@ -120,6 +120,7 @@ func (m *mux) writeFrames() {
 		if _, err := m.conn.Write(out); err != nil {
 			return
 		}
+		pings.Reset(pingInterval) // Any frame shows that this side is alive.
 	}
 }
 

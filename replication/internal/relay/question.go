@@ -3,44 +3,85 @@ package relay
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
+	"slices"
 
 	"github.com/caddylock/caddylock/internal/peer"
 )
 
-// Ask sends a question to a peer, and returns all that the peer writes. A release that knows no
-// questions skips it, and so sees a client that leaves without a request.
+// Ask sends a question to a peer, and returns all that the peer writes.
 //
-// Each question has a relay of its own, so that a large answer delays no front end's requests.
+// A question has a relay to itself, so that a large answer delays no other question and no front end's requests.
+// One such relay to each peer stays open for the next question, because a handshake costs more than most answers.
 func (d *Dialer) Ask(ctx context.Context, addr string, question []byte) ([]byte, error) {
 	d.mu.Lock()
-	config := d.config
+	config, spare := d.config, d.spares[addr]
+	delete(d.spares, addr)
 	d.mu.Unlock()
 
-	conn, err := peer.DialRelay(ctx, config, addr)
-	if errors.Is(err, peer.ErrNoRelays) {
-		return nil, nil
+	if spare != nil {
+		answer, err := d.askOn(ctx, spare, addr, question)
+		if err == nil || ctx.Err() != nil {
+			return answer, err
+		}
+		// The peer may have restarted since the last question. A question only reads, so it can be repeated.
 	}
+
+	conn, err := peer.DialRelay(ctx, config, addr)
 	if err != nil {
 		return nil, err
 	}
-
 	m := newMux(conn)
 	go m.run(func(uint64, []byte) {})
-	defer m.close()
-	defer context.AfterFunc(ctx, m.close)()
+	return d.askOn(ctx, m, addr, question)
+}
 
-	s, err := m.add(1, conn.RemoteAddr(), func() {})
+// askOn keeps m as the peer's spare relay, or ends it. That end makes the peer stop working on the answer.
+func (d *Dialer) askOn(ctx context.Context, m *mux, addr string, question []byte) ([]byte, error) {
+	stop := context.AfterFunc(ctx, m.close)
+	answer, err := m.ask(d.lastID.Add(1), question)
+	if !stop() || err != nil || !d.keepSpare(addr, m) {
+		m.close()
+	}
+	return answer, err
+}
+
+// keepSpare reports whether it has kept m for the next question to addr.
+func (d *Dialer) keepSpare(addr string, m *mux) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.stopped || d.spares[addr] != nil || !slices.Contains(d.config.Peers, addr) {
+		return false
+	}
+	if d.spares == nil {
+		d.spares = make(map[string]*mux)
+	}
+	d.spares[addr] = m
+	return true
+}
+
+// endSpares ends the spare relays, except those to the given peers. The caller holds mu.
+func (d *Dialer) endSpares(except []string) {
+	for addr, m := range d.spares {
+		if !slices.Contains(except, addr) {
+			m.close()
+			delete(d.spares, addr)
+		}
+	}
+}
+
+// ask sends a question on a new stream, and reads the answer.
+func (m *mux) ask(id uint64, question []byte) ([]byte, error) {
+	s, err := m.add(id, m.conn.RemoteAddr(), func() {})
 	if err != nil {
 		return nil, err
 	}
-	encoded, _ := json.Marshal(header{Question: question}) // Its fields cannot fail.
-	_ = m.send(frameOpen, s.id, encoded)                   // After an error, the relay has ended.
-	_ = s.CloseWrite()
+	defer m.remove(id) // The peer ends the stream, and needs no frame about that.
 
+	encoded, _ := json.Marshal(header{Question: question}) // Its fields cannot fail.
+	_ = m.send(frameOpen, id, encoded)                     // After an error, the relay has ended.
 	answer, err := io.ReadAll(s)
-	if m.find(s.id) == nil {
+	if m.find(id) == nil {
 		return nil, errRelayEnded
 	}
 	return answer, err

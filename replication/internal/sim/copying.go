@@ -32,8 +32,12 @@ func (p *process) historySources() (peers []*process) {
 
 // copyPage fetches one page of a peer's history, and reports whether the peer has more.
 func (p *process) copyPage(peer *process) (more bool) {
-	own := p.node.Parts().History
-	return own.Take(peer.node.Parts().History.Answer(own.Question(), pageBytes))
+	own, other := p.node.Parts().History, peer.node.Parts().History
+	more, isPage := own.Take(other.Answer(own.BriefQuestion(), pageBytes))
+	if !isPage {
+		more, _ = own.Take(other.Answer(own.Question(), pageBytes))
+	}
+	return more
 }
 
 // copyHistory fetches one page from each peer.
