@@ -17,7 +17,7 @@ const maxSlowdown = 0.1
 const closerLook = 4
 
 // judged lists the figures that can fail a run. A latency cannot, because at full load it follows from the rate.
-var judged = []metric{perSecond, cpuMicros, bytesEach, corePct, waitMillis}
+var judged = []metric{perSecond, cpuMicros, bytesEach, corePct, waitMillis, bytesPerSecond}
 
 // earlier returns u with the server of -against, if there is one and u is a lock server.
 func (s *suite) earlier(u setup) (before setup, ok bool) {

@@ -39,6 +39,7 @@ var sections = []section{
 	{"one-core", "all docs", (*suite).oneCore},
 	{"memory", "all docs", (*suite).memory},
 	{"idle", "all docs", (*suite).idle},
+	{"idle-cluster", "all docs", (*suite).idleCluster},
 	{"failover", "all docs", (*suite).failover},
 	{"fleet", "all docs", (*suite).fleet},
 	{"go", "all docs libraries", (*suite).goLibraries},

@@ -95,19 +95,6 @@ func (v *service) addrWithDelay(roundTrip time.Duration) (string, error) {
 	}
 	v.closeLater(listener.Close)
 
-	go func() {
-		for {
-			near, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			far, err := net.Dial("tcp", v.addrs[0])
-			if err != nil {
-				_ = near.Close()
-				continue
-			}
-			go nodetest.Relay(near, far, roundTrip)
-		}
-	}()
+	go nodetest.Forward(listener, v.addrs[0], roundTrip)
 	return listener.Addr().String(), nil
 }

@@ -19,6 +19,8 @@ const (
 	waitMillis metric = "ms of waiting"
 	p50Micros  metric = "µs at the median"
 	p99Micros  metric = "µs at p99"
+
+	bytesPerSecond metric = "bytes of traffic per second"
 )
 
 func (m metric) moreIsBetter() bool { return m == perSecond }

@@ -85,7 +85,7 @@ func TestRollingBackKeepsTheHistory(t *testing.T) {
 }
 
 // foldedRuns returns how many runs the rows of a node's folded history stand for.
-func foldedRuns(t *testing.T, node *clustertest.Node, parameters string) (count int) {
+func foldedRuns(t testing.TB, node *clustertest.Node, parameters string) (count int) {
 	t.Helper()
 	var past adminapi.History
 	getJSON(t, node, "/lock/history?event=run&fold=true"+parameters, &past)

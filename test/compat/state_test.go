@@ -102,7 +102,7 @@ func locksOf(t *testing.T, n *clustertest.Node) string {
 	return strings.Join(list, "")
 }
 
-func getJSON(t *testing.T, n *clustertest.Node, route string, into any) {
+func getJSON(t testing.TB, n *clustertest.Node, route string, into any) {
 	t.Helper()
 	answer, err := n.AdminRequest(clustertest.Timeout, http.MethodGet, route, "")
 	if err == nil {

@@ -18,6 +18,22 @@ func Relay(a, b net.Conn, roundTrip time.Duration) {
 	directions.Wait()
 }
 
+// Forward relays each connection of a listener to an address, until the listener is closed.
+func Forward(listener net.Listener, to string, roundTrip time.Duration) {
+	for {
+		near, err := listener.Accept()
+		if err != nil {
+			return
+		}
+		far, err := net.Dial("tcp", to)
+		if err != nil {
+			_ = near.Close()
+			continue
+		}
+		go Relay(near, far, roundTrip)
+	}
+}
+
 // copyLate writes each read after the delay. It closes to when from has ended.
 func copyLate(to, from net.Conn, delay time.Duration) {
 	type chunk struct {
