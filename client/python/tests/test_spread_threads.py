@@ -64,6 +64,25 @@ def test_a_keyboard_interrupt_ends_the_run_after_its_work() -> None:
     assert (ended, locks.holder("a"), locks.holder("g/spread-of-1")) == ([True], None, None)
 
 
+def test_a_signal_handler_of_gevent_stops_the_run(address: str) -> None:
+    program = """
+        import gevent.monkey; gevent.monkey.patch_all()
+        import os, signal
+        from caddylock import Client
+        from caddylock.spread import Spread
+
+        def work(term):
+            os.kill(os.getpid(), signal.SIGTERM)
+            print(term.ended.wait())
+
+        with Client.from_env() as locks:
+            spread = Spread(locks, "g", ["a"])
+            gevent.signal_handler(signal.SIGTERM, spread.stop)
+            spread.run(work)
+    """
+    assert run_program(address, program) == "True\n"
+
+
 def test_sys_exit_in_the_work_ends_the_replica_and_is_logged(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
