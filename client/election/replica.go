@@ -26,8 +26,10 @@ type replica struct {
 
 	// Only the membership's goroutine uses these fields.
 	share int
-	// answered reports whether any poll has had an answer, and failing whether the last one had none.
-	answered, failing bool
+	// answered reports whether any poll has had an answer.
+	answered bool
+	// lastPoll keeps an outage or a rollback of the servers from being reported in each interval.
+	lastPoll pollResult
 
 	running sync.WaitGroup
 	// reporting makes the calls of the error handler take turns.
@@ -38,6 +40,9 @@ type replica struct {
 	// working has the keys whose work has not returned, even if their locks are lost.
 	working map[string]bool
 }
+
+// pollResult tells the ways apart in which a poll can end.
+type pollResult struct{ failed, tooOld, refused bool }
 
 // taker is one attempt to get any of the keys and to work on it. The replica's mutex guards its fields.
 type taker struct {
@@ -72,24 +77,24 @@ func (r *replica) run() error {
 func (r *replica) followRank(ctx context.Context) error {
 	for ; ctx.Err() == nil; r.membership.pause(ctx) {
 		rank, members, err := forspread.Rank(ctx, r.membership.locks, r.membership.key, client.TokenFrom(ctx))
-		tooOld := errors.Is(err, forspread.ErrNoRank)
+		poll := pollResult{failed: err != nil, tooOld: errors.Is(err, forspread.ErrNoRank), refused: isLasting(err)}
 		switch {
 		case ctx.Err() != nil, errors.Is(err, client.ErrClosed):
 			<-ctx.Done() // Close is about to end it.
 			return nil
-		case tooOld && !r.answered:
-			r.end(fmt.Errorf("the lock servers are too old for a spread; upgrade the servers: %w", err))
+		case poll.tooOld && !r.answered:
+			r.end(err)
 			return nil
-		case isLasting(err) && !r.answered:
+		case poll.refused && !r.answered:
 			r.end(fmt.Errorf(`%w; a spread needs the right "query" there, or else upgrade the servers`, err))
 			return nil
-		case err != nil && !r.failing:
+		case poll.failed && poll != r.lastPoll:
 			r.report("the replica did not learn its rank, and keeps its share", err)
 		case rank > 0:
 			r.share = (len(r.keys) + members - rank) / members
 		}
-		r.failing = err != nil
-		r.answered = r.answered || err == nil
+		r.lastPoll = poll
+		r.answered = r.answered || !poll.failed
 		r.adjustTakers()
 	}
 	return nil

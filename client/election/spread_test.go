@@ -260,7 +260,7 @@ func TestWorkWithALostLockDoesNotCountTowardsTheShare(t *testing.T) {
 
 func TestWorkThatReturnsOrFailsNeverEndsTheReplica(t *testing.T) {
 	inBubble(t, func(t *testing.T, server *locktest.Server) {
-		results := make(chan error)
+		results := make(chan error, 4)
 		r := runReplica(t, server.NewClient(), shards(2), func(ctx context.Context, key string) error {
 			if key == "shard/0" {
 				return untilTold(ctx, key)

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrNoRank means that a server has ignored the question for a rank, because it is too old.
-var ErrNoRank = errors.New("the reply has no rank")
+var ErrNoRank = errors.New("the reply has no rank, because the server is too old for a spread; upgrade the servers")
 
 // Rank takes a *client.Client, and asks for the place of a token among the holders of a key. The smallest
 // token has the rank 1, and one that does not hold the key has 0. It fails like Client.Holder, or with
