@@ -18,6 +18,7 @@ import (
 	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/languages"
 	"github.com/caddylock/caddylock/test/leaks"
+	"github.com/caddylock/caddylock/test/replicas"
 )
 
 var (
@@ -74,14 +75,11 @@ func (s *suite) build(t *testing.T, client string) []string {
 	s.building.Lock()
 	defer s.building.Unlock()
 	language, _, _ := strings.Cut(client, "-")
-	output := languages.Check(t, "../../client/"+language, "driver")
-	for line := range strings.SplitSeq(output, "\n") {
-		if command, ok := strings.CutPrefix(line, client+"\t"); ok {
-			return strings.Split(command, "\t")
-		}
+	command, err := replicas.Command(languages.Check(t, "../../client/"+language, "driver"), client)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatalf("check.sh printed no driver named %s:\n%s", client, output)
-	return nil
+	return command
 }
 
 func (s *suite) playAll(t *testing.T, client string, command []string) {
