@@ -51,6 +51,8 @@ var sections = []section{
 	{"typescript-blocks", "all docs blocks", func(s *suite) { s.blocksOf("typescript") }},
 	{"java-blocks", "all docs blocks", func(s *suite) { s.blocksOf("java") }},
 	{"queues", "all docs", (*suite).queues},
+	{"spread", "all docs spreads", (*suite).spread},
+	{"large-spread", "all docs spreads", (*suite).largeSpread},
 	{"http", "all docs", (*suite).http},
 	{"overload", "all docs", (*suite).overload},
 	{"proxies", "all docs", (*suite).proxies},

@@ -1,0 +1,6 @@
+//go:build !linux
+
+package main
+
+func (*suite) spread()      {}
+func (*suite) largeSpread() {}
