@@ -66,14 +66,15 @@ func (a *API) Provision(ctx caddy.Context) error {
 			"including the matched prefix; to leave that out, put lock_api without a matcher inside 'handle_path " + pattern + "'"})
 	}
 	a.handler = lockapi.Handler{
-		Dial:         node.Dial,
-		Caller:       caddymodule.CallerOf,
-		SentURL:      sentURL,
-		IsOwnHost:    isOwnHost,
-		DefaultLease: min(client.DefaultLease, node.Options().MaxLease),
-		MaxLease:     node.Options().MaxLease,
-		Exiting:      node.Stopping(),
-		Memory:       requestmemory.Process(),
+		Dial:               node.Dial,
+		Caller:             caddymodule.CallerOf,
+		SentURL:            sentURL,
+		IsOwnHost:          isOwnHost,
+		PauseWriteTimeouts: routing.PauseWriteTimeouts,
+		DefaultLease:       min(client.DefaultLease, node.Options().MaxLease),
+		MaxLease:           node.Options().MaxLease,
+		Exiting:            node.Stopping(),
+		Memory:             requestmemory.Process(),
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/caddyserver/caddy/v2/caddyconfig"
 
 	"github.com/caddylock/caddylock/test/caddytest"
+	"github.com/caddylock/caddylock/test/effort"
 	"github.com/caddylock/caddylock/test/platform"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
@@ -108,6 +109,21 @@ func TestAPIWaiterSurvivesAReloadAndEndsWithItsRequest(t *testing.T) {
 			t.Error("the waiter got an answer")
 		}
 		poll.Until(l.t, "the waiter has left", func() bool { return waiters() == 0 })
+	})
+}
+
+func TestAPIWaitDoesNotUseUpTheWriteTimeout(t *testing.T) {
+	effort.SkipIfQuick(t)
+	inEachProtocol(t, "", func(t *testing.T, l *lab) {
+		l.global = "servers " + l.addr + " {;protocols h1 h2 h2c;timeouts {;write 2s;};}"
+		l.load(apiDirectives)
+		l.holdByAPI("/locks/k?lease=2100ms")
+
+		a := l.callAPI(http.MethodPost, "/locks/k?wait=1m")
+		if a.Status != http.StatusOK {
+			t.Fatalf("got %+v, want the key at the end of its lease", a)
+		}
+		l.callAPI(http.MethodDelete, "/locks/k?token="+a.Token)
 	})
 }
 

@@ -34,6 +34,8 @@ type Handler struct {
 	SentURL func(*http.Request) *url.URL
 	// IsOwnHost reports whether the server's configuration names the host of a request.
 	IsOwnHost func(*http.Request) bool
+	// PauseWriteTimeouts keeps a wait from using up the time that the server allows for the answer.
+	PauseWriteTimeouts func(http.ResponseWriter, *http.Request) (resume func())
 	// DefaultLease is the lease of an acquire that names none.
 	DefaultLease time.Duration
 	// MaxLease is the max_lease of this node, for messages.
@@ -165,7 +167,10 @@ func (h *Handler) acquire(w http.ResponseWriter, r *http.Request, s *session, q 
 	if q.note != "" {
 		acquire.Note = &q.note
 	}
+	resume := h.PauseWriteTimeouts(w, r)
 	reply, err := s.do(ctx, acquire)
+	resume()
+
 	mayHoldSome := q.take > 1 && s.interrupted // A node may have stopped between two members.
 	switch {
 	case r.Context().Err() != nil:

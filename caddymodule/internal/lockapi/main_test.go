@@ -59,7 +59,8 @@ func run(t *testing.T, change func(*replication.Options), test func(s *server)) 
 
 func (s *server) newHandler() *Handler {
 	return &Handler{
-		Dial: s.node.DialActive,
+		PauseWriteTimeouts: func(http.ResponseWriter, *http.Request) func() { return func() {} },
+		Dial:               s.node.DialActive,
 		Caller: func(r *http.Request) replication.Caller {
 			return replication.Caller{Addr: netip.MustParseAddrPort(r.RemoteAddr)}
 		},

@@ -50,7 +50,7 @@ func serveArrival(w http.ResponseWriter, r *http.Request, routes caddyhttp.Handl
 	}
 
 	caddyhttp.SetVar(ctx, caddyhttp.LogSkipVar, true) // The successor logs the request.
-	w = innermost(w)
+	w = routing.Innermost(w)
 	clear(w.Header())
 	a.successor.ServeHTTP(w, a.request.WithContext(context.WithValue(ctx, outdatedKey{}, a.outdated)))
 	return nil

@@ -10,6 +10,8 @@ import (
 
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
 	"go.uber.org/zap"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/routing"
 )
 
 // errAbandoned also goes to the other callers for which the cache has sent this one request.
@@ -80,7 +82,7 @@ func (v *visit) isAbandoned() bool {
 	if v.caller.Err() == nil {
 		return false
 	}
-	_, detached := innermost(v.response.ResponseWriter).(*detachedWriter)
+	_, detached := routing.Innermost(v.response.ResponseWriter).(*detachedWriter)
 	return detached
 }
 

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/caddylock/caddylock/caddymodule/internal/routing"
 )
 
 // abortPatience is how long a handler may take to return after an abort. After that it must be
@@ -148,15 +150,8 @@ func (w *response) cut() {
 	_ = http.NewResponseController(w.ResponseWriter).SetReadDeadline(past)
 	if w.started {
 		// Only the handler's goroutine may set the write deadline of Caddy's wrappers.
-		_ = http.NewResponseController(innermost(w.ResponseWriter)).SetWriteDeadline(past)
+		_ = http.NewResponseController(routing.Innermost(w.ResponseWriter)).SetWriteDeadline(past)
 	}
-}
-
-func innermost(w http.ResponseWriter) http.ResponseWriter {
-	if wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter }); ok {
-		return innermost(wrapper.Unwrap())
-	}
-	return w
 }
 
 // finish records that the handler has returned.

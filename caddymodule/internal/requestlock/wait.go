@@ -7,8 +7,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
-
 	"github.com/caddylock/caddylock/caddymodule/internal/requestmemory"
 	"github.com/caddylock/caddylock/caddymodule/internal/routing"
 	"github.com/caddylock/caddylock/client"
@@ -81,7 +79,7 @@ func (v *visit) wait(h *hold, r *http.Request) error {
 		return errReloaded
 	}
 
-	resume := pauseWriteTimeouts(v.response.ResponseWriter, r)
+	resume := routing.PauseWriteTimeouts(v.response.ResponseWriter, r)
 	defer resume()
 	v.queued = true
 	err = h.acquire(ctx, h.mayWaitFor-h.waited)
@@ -117,27 +115,4 @@ func (h *hold) takeMemory(r *http.Request) (size int64, err error) {
 		}
 	}
 	return size, requestmemory.Take(size)
-}
-
-// pauseWriteTimeouts keeps a wait from using up the time that the server allows for an answer. The
-// back end would otherwise work for a caller to whom nothing can be written any more.
-func pauseWriteTimeouts(w http.ResponseWriter, r *http.Request) (resume func()) {
-	began := time.Now()
-	timeout := time.Duration(routing.ServerOf(r).WriteTimeout)
-	connection := http.NewResponseController(innermost(w))
-	if timeout > 0 {
-		_ = connection.SetWriteDeadline(time.Time{}) // If this is not supported, there is no deadline.
-	}
-
-	return func() {
-		var deadline time.Time
-		if timeout > 0 {
-			deadline = time.Now().Add(timeout)
-			_ = connection.SetWriteDeadline(deadline)
-		}
-		if _, writer := caddyhttp.IdleTimeoutsFromContext(r.Context()); writer != nil {
-			writer.Deadline.Start = writer.Deadline.Start.Add(time.Since(began))
-			writer.Deadline.HardDeadline = deadline
-		}
-	}
 }
