@@ -114,8 +114,9 @@ func (s *Store) readDir(f *Found, dir journal.Dir, budget journal.Budget) error 
 	c := &f.Journal
 	exists := c.Snapshot != nil || c.Damage != nil
 	mustWrite := exists || s.env.Options().Journal != config.JournalOff
-	if mustWrite && !r.isPrivate() {
-		if err := journal.Probe(dir); errors.Is(err, fs.ErrPermission) {
+	if mustWrite {
+		// A private node probes too. An overlay copies a directory at its first write, and only then does it look like a copy.
+		if err := journal.Probe(dir); errors.Is(err, fs.ErrPermission) && !r.isPrivate() {
 			return fmt.Errorf("writing the journal: %w", err)
 		}
 	}

@@ -3,6 +3,7 @@ package store
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/replication/config"
 	"github.com/caddylock/caddylock/replication/internal/copies"
 )
 
@@ -15,9 +16,13 @@ import (
 //   - It waits for one lease of its requests where another node waits for max_lease, unless the manifest's writer had
 //     a door. A manifest from before 0.19 does not tell, so its writer counts as one with a door.
 //
-// The lost locks may be a lock server's after all, because a manifest can be missing, and the original of a copy can
-// get a door later. So the doubt outlasts the short wait, and a door makes the node wait for the rest of it, also after
-// a restart. Until then the status leaves it out, because it concerns no request.
+// The lost locks may be a lock server's after all, so the doubt outlasts the short wait. The status leaves it out until
+// the node gets a door, because it concerns no request. What a door does then depends on the manifest:
+//
+//   - If that was missing or damaged, nothing tells who wrote the data. The door waits for the rest of the doubt, also
+//     after a restart.
+//   - Otherwise the data is a site's, and only its original can have got a door since the copy. The door serves at
+//     once, as it would in an empty directory.
 
 func (r *Recorder) isPrivate() bool { return r.env.Options().Private() }
 
@@ -34,12 +39,16 @@ func (s *Store) shortenWait(v *verdict, e evidence, f *Found, saved *State) {
 	}
 
 	v.wait = lease
-	s.manifest.change(func(m *manifest) { m.ShortWait = true })
+	if !f.hasManifest {
+		s.manifest.change(func(m *manifest) { m.ShortWait = true })
+	}
 }
 
-// endsWithItsWait reports whether the rest of the doubt concerns only a door that the node does not have.
+// endsWithItsWait reports whether the rest of the doubt concerns only a door that the node does not have. A
+// private node with a journal waits for every slot that it may have lost.
 func (d *Doubts) endsWithItsWait() bool {
-	return d.env.Options().Private() && d.manifest.get().ShortWait
+	o := d.env.Options()
+	return o.Private() && o.Journal != config.JournalOff
 }
 
 // longestLeaseOf returns 0 for a state that is nil, or has no holders.

@@ -177,20 +177,80 @@ var doors = map[string]func(*hosttest.Host){
 
 func TestDoorWaitsForTheLocksThatAShortWaitMayHide(t *testing.T) {
 	t.Parallel()
-	for data, newDir := range shortWaits {
-		for door, open := range doors {
-			for _, passed := range []time.Duration{requestLease / 2, 2 * requestLease} {
-				hosttest.BubbleRun(t, data+" and "+door+" after "+passed.String(), func(t *testing.T) {
-					h := startAt(t, newDir(t), requestLease)
-					time.Sleep(passed)
-					expectWait(h, max(0, requestLease-passed))
+	for door, open := range doors {
+		for _, passed := range []time.Duration{requestLease / 2, 2 * requestLease} {
+			hosttest.BubbleRun(t, door+" after "+passed.String(), func(t *testing.T) {
+				h := startAt(t, shortWaits["a damaged manifest"](t), requestLease)
+				time.Sleep(passed)
+				expectWait(h, max(0, requestLease-passed))
 
-					open(h)
-					expectWait(h, maxLease-passed)
-				})
-			}
+				open(h)
+				expectWait(h, maxLease-passed)
+			})
 		}
 	}
+}
+
+func TestDoorOnASitesOwnCopyServesAfterTheShortWaitAndReportsTheDoubt(t *testing.T) {
+	t.Parallel()
+	ways := maps.Clone(doors)
+	ways["no door"] = func(*hosttest.Host) {}
+	for way, open := range ways {
+		hosttest.BubbleRun(t, way, func(t *testing.T) {
+			dir := shortWaits["a site's copy"](t)
+			h := startAt(t, dir, requestLease)
+			time.Sleep(requestLease / 2)
+			open(h)
+			expectWait(h, requestLease/2)
+
+			time.Sleep(requestLease)
+			expectWait(h, 0)
+			if isReported := h.Node.Status().Doubt != nil; isReported == (way == "no door") {
+				t.Errorf("the doubt is reported: %t", isReported)
+			}
+
+			h.MustStop()
+			h = startAt(t, dir, withDoor)
+			acquire(h, "5", "free")
+			if h.Node.Status().Doubt == nil {
+				t.Error("a start with a door reports no doubt")
+			}
+		})
+	}
+}
+
+// The longest lease has ended for the journal, so only the manifest knows that the original grants such leases.
+func TestShortWaitCoversTheLongestLeaseOfTheManifest(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		original, dir := filepath.Join(t.TempDir(), "original"), filepath.Join(t.TempDir(), "copy")
+		h := startAt(t, original, requestLease)
+		c := h.Connect()
+		c.Release(c.Acquire("600", "long"), "long")
+		c.HangUp()
+		synctest.Wait()
+		copyApart(t, original, dir)
+		h.Kill()
+
+		h = startAt(t, dir, requestLease)
+		expectKeys(t, h.Node)
+		expectWait(h, 10*time.Minute)
+	})
+}
+
+func TestPrivateNodeWithoutAJournalReportsItsCrash(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		dir, withoutJournal := t.TempDir(), func(h *hosttest.Host) { h.Options.Journal = replication.JournalOff }
+		h := startAt(t, dir, requestLease, withoutJournal)
+		acquire(h, "30", "slot")
+		synctest.Wait()
+		h.Kill()
+
+		if h = startAt(t, dir, requestLease, withoutJournal); h.Node.Status().Doubt == nil {
+			t.Error("the node grants without its slot, and reports no doubt")
+		}
+	})
 }
 
 func TestStartWithADoorWaitsForTheLocksThatADamagedManifestMayHide(t *testing.T) {
