@@ -54,6 +54,12 @@ func (w *world) checkHangNoticed(p *process) {
 			continue
 		}
 
+		// Only the witness has long leases. A node that reports a slow flush may delay those for ten timeouts.
+		_, awaitsFlush := s.client.(*question)
+		if awaitsFlush && p.node.Status().Journal.Slow && waited < 10*h.options.FailureTimeout+noticeTime {
+			continue
+		}
+
 		w.count(sometimesHangNoticed)
 		if p.node.Parts().State.Ready() || !p.node.Status().Journal.Stalled {
 			w.fail("responsive", "%s is ready or reports a healthy disk, although a client has waited %s for that disk", h.name, waited)

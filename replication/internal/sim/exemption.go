@@ -19,6 +19,7 @@ const (
 	exemptUnaware
 	exemptRecovered
 	exemptUnprotected
+	exemptUnsaved
 	numExemptions
 )
 
@@ -29,6 +30,7 @@ var exemptionNames = [numExemptions]string{
 	exemptUnaware:      "unaware host",
 	exemptRecovered:    "recovered quorum",
 	exemptUnprotected:  "no standby in sync",
+	exemptUnsaved:      "unsaved slot",
 }
 
 // exempt records that the run has used an exemption.

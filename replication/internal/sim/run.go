@@ -24,6 +24,8 @@ type Options struct {
 	Quorum bool
 	// Lasting selects the seed's run of the class lasting. The seed then selects the mode too.
 	Lasting bool
+	// Private makes the node private, if the seed has a single one. Its clients stand for the requests of its process.
+	Private bool
 	// CheckHistory returns an error if the history of a key in a quorum run is not linearizable. It may be nil.
 	CheckHistory func([]Operation) error
 }
@@ -36,8 +38,8 @@ type Failure struct {
 	Seed  uint64
 	Class string
 	Err   error
-	// Shared, Quorum and Pools are the values of the run's [Options].
-	Shared, Quorum, Pools bool
+	// Shared, Quorum, Pools and Private are the values of the run's [Options].
+	Shared, Quorum, Pools, Private bool
 	// Trace lists the events that led to the failure.
 	Trace []string
 }
@@ -57,7 +59,7 @@ func Run(seed uint64, o Options) (Result, error) {
 	o.Trace = true
 	again, failed := runOnce(seed, o)
 	if failed == nil || failed.Error() != err.Error() {
-		return result, &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Pools: o.Pools, Err: fmt.Errorf("not reproducible (the second run returned %v): %w", failed, err), Trace: again.Trace}
+		return result, &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Pools: o.Pools, Private: o.Private, Err: fmt.Errorf("not reproducible (the second run returned %v): %w", failed, err), Trace: again.Trace}
 	}
 	return again, failed
 }
@@ -79,6 +81,9 @@ func (o *Options) plan(seed uint64) plan {
 	if o.Shared {
 		p.share()
 	}
+	if o.Private && p.nodes+p.spares == 1 {
+		p.options.RequestLease = p.longLease
+	}
 	return p
 }
 
@@ -96,7 +101,7 @@ func runOnce(seed uint64, o Options) (result Result, err error) {
 			Runs: 1, Exempted: slices.Max(w.exemptions[:]), Exemptions: w.exemptions,
 		}
 		if w.failure != nil {
-			err = &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Pools: o.Pools, Class: string(w.plan.class), Err: w.failure, Trace: w.trace}
+			err = &Failure{Seed: seed, Shared: o.Shared, Quorum: o.Quorum, Pools: o.Pools, Private: o.Private, Class: string(w.plan.class), Err: w.failure, Trace: w.trace}
 		}
 	}()
 	w.tracePlan()

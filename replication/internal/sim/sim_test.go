@@ -24,6 +24,7 @@ var (
 	flagShared   = flag.Bool("sim.shared", false, "with -sim.seed, run the workload with shared locks")
 	flagQuorum   = flag.Bool("sim.quorum", false, "run or replay only the runs with quorum replication")
 	flagPools    = flag.Bool("sim.pools", false, "with -sim.seed, add the jobs that wait for pools")
+	flagPrivate  = flag.Bool("sim.private", false, "with -sim.seed, make a single node private")
 	flagFrom     = flag.Uint64("sim.from", 0, "first fresh seed (default: fixed, or derived from the clock in a search)")
 	flagClass    = flag.String("sim.class", "", "run only fresh seeds of this class, such as restarts")
 	flagFailures = flag.Int("sim.failures", 1, "stop after this many failures")
@@ -72,8 +73,8 @@ func runSeeds(t *testing.T, runs []Options, next func() (seed uint64, ok bool)) 
 func report(t *testing.T, err error) {
 	t.Helper()
 	if f := new(Failure); errors.As(err, &f) {
-		t.Errorf("%v\nreplay: go test ./replication/internal/sim -run Fresh -sim.seed %d -sim.class %q -sim.shared=%t -sim.quorum=%t -sim.pools=%t\n%s",
-			f, f.Seed, f.Class, f.Shared, f.Quorum, f.Pools, tail(f.Trace))
+		t.Errorf("%v\nreplay: go test ./replication/internal/sim -run Fresh -sim.seed %d -sim.class %q -sim.shared=%t -sim.quorum=%t -sim.pools=%t -sim.private=%t\n%s",
+			f, f.Seed, f.Class, f.Shared, f.Quorum, f.Pools, f.Private, tail(f.Trace))
 	}
 }
 
@@ -171,7 +172,7 @@ func TestFreshSeeds(t *testing.T) {
 func replay(t *testing.T, seed uint64) {
 	result, err := Run(seed, Options{
 		Trace: true, Shared: *flagShared, Quorum: *flagQuorum, Pools: *flagPools, Lasting: *flagClass == string(lasting),
-		CheckHistory: linearizable,
+		Private: *flagPrivate, CheckHistory: linearizable,
 	})
 	for _, line := range result.Trace {
 		fmt.Fprintln(os.Stdout, line)

@@ -76,6 +76,8 @@ func (s *story) setOptions(o *replication.Options, text string) {
 			o.FailbackDelay = s.duration(value)
 		case "max_lease":
 			o.MaxLease = s.duration(value)
+		case "request_lease":
+			o.RequestLease = s.duration(value)
 		case "reconnect_grace":
 			o.ReconnectGrace = s.duration(value)
 		case "max_keys":

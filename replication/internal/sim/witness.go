@@ -39,6 +39,8 @@ type witnessed struct {
 	untraceable, givenUp bool
 	// unrecorded reports whether the process that answered has ended while no manifest named its generation.
 	unrecorded bool
+	// unsaved reports whether a private node has answered while its disk took no writes.
+	unsaved bool
 	// keepers are the hosts whose process ended while it had the lock.
 	keepers []*host
 	// reported is set once an operator was told of a loss that may include this lock.
@@ -135,6 +137,7 @@ func (c *witness) noteRefused(key string) {
 func (c *witness) record(l *witnessed, from *process, token uint64) {
 	l.token = token
 	l.from, l.generation = from, from.generation
+	l.unsaved = from.host.options.Private() && (from.host.disk.broken || from.host.disk.full)
 	if q := c.w.quorum; q != nil && q.recoveredFrom != 0 {
 		l.givenUp = from.position.Cluster == q.recoveredFrom
 	}
