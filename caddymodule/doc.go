@@ -40,7 +40,8 @@
 //	retain.go            keeping the node for running requests after its configuration has stopped
 //	exit.go              stopping the node at an exit, after the requests that need it
 //	mainthread_linux.go  keeping the main thread free for signals
-//	nodeid.go            the node's ID and lock file in Caddy's data directory
+//	nodeid.go            the node's ID and paths in Caddy's data directory
+//	filelock.go          keeping a second process out of that directory
 //	owner_*.go           naming the owner of a file that cannot be opened
 //	claims.go            when addresses are claimed against other processes
 //	matcher.go, guard.go, handler.go
@@ -59,9 +60,9 @@
 //	httplock             the lock directive and the lock_api HTTP handler
 //	statuspage           the lock_status HTTP handler
 //	command              registers the subcommands of caddylock with Caddy
-//	load                 the public API of the load generator
 //	internal/admission   the gate, which limits and evicts connections
 //	internal/claim       exclusive claims on listen addresses
+//	internal/expect      refusing a request that has sent Expect: 100-continue
 //	internal/handshake   the queue in which TLS handshakes take turns
 //	internal/inflight    the HTTP requests that an exit waits for
 //	internal/limits      open file and memory limits
@@ -70,10 +71,12 @@
 //	internal/logqueue    non-blocking logging
 //	internal/metrics     the Prometheus collector
 //	internal/option      table-driven parsing of options
+//	internal/outlier     judging which back ends fail
 //	internal/requestkey  keys made from HTTP requests
 //	internal/requestlock locks around HTTP requests
 //	internal/requestmemory
 //	                     the memory budget of waiting HTTP requests
+//	internal/routing     a handler's view of the routes around it
 //
 // # Lifecycle
 //
@@ -96,7 +99,8 @@
 //     configuration that is about to start.
 //  2. The node uses the settings of the newest running app. Only a change of membership (joining
 //     a cluster, leaving it, or a new advertised address) waits until the older apps have stopped.
-//  3. The node runs only while this process holds the node's lock file.
+//  3. The node starts only with the lock of its file, and locks each file that takes that one's place.
+//     A private node also starts if it cannot write that file, and then gets no door.
 //  4. A connection belongs to the node, so cleaning up a configuration does not affect it.
 //  5. Connections leave file descriptors for the rest of the process, unless the limit is so low
 //     that a burst exhausts it before the gate sees the connections.

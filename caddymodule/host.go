@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/caddyserver/caddy/v2"
-	"github.com/gofrs/flock"
 
 	"github.com/caddylock/caddylock/caddymodule/api"
 	"github.com/caddylock/caddylock/caddymodule/internal/limits"
@@ -63,8 +62,8 @@ type host struct {
 	mu sync.Mutex
 	// apps are the running apps, oldest first.
 	apps []*App
-	// fileLock is non-nil exactly while the node runs.
-	fileLock *flock.Flock
+	// fileLock is non-nil exactly while the node runs. It holds no file while a private node's disk takes no writes.
+	fileLock *fileLock
 	// lacksFiles reports whether a private node has started without its file lock or a stored ID. It then gets no door.
 	lacksFiles bool
 	// prefix is the prefix of the node's storage keys.
@@ -253,44 +252,21 @@ func (h *host) start(a *App) error {
 	if hangingNode != nil {
 		return errors.New("the previous lock node did not stop, because its disk did not answer; restart caddy")
 	}
-	file := newNodeFileLock()
-	if err := lockNodeFile(file, a.isPrivate()); err != nil {
+	lock, err := takeFileLock(a.isPrivate())
+	if err != nil {
 		return err
 	}
+	isLocked := lock.holdsPath()
 	if err := h.startNode(a); err != nil {
-		_ = file.Unlock()
+		_ = lock.release()
 		return err
 	}
+
 	_, idErr := os.Stat(nodeFile(".id"))
-	h.fileLock, h.lacksFiles = file, !file.Locked() || idErr != nil
-	if !file.Locked() {
-		// A reader can lock a file too. Behind a read-only mount, it would keep the data's owner from restarting.
-		h.fileLock = newNodeFileLock(flock.SetFlag(os.O_CREATE | os.O_RDWR))
-		go h.awaitFileLock(h.fileLock)
-	}
+	h.fileLock, h.lacksFiles = lock, !isLocked || idErr != nil
+	go lock.follow()
 	limits.WarnOfLowFileLimit(a.settings.log)
 	return nil
-}
-
-// awaitFileLock takes the file lock of a running node once its disk takes writes. The node then writes its
-// journal there, so a second process must not start from it.
-func (h *host) awaitFileLock(file *flock.Flock) {
-	isRunning := func() bool {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		return h.fileLock == file
-	}
-
-	for !file.Locked() {
-		time.Sleep(time.Second)
-		if !isRunning() {
-			return
-		}
-		_ = lockNodeFile(file, true) // The disk may hang, so this must not hold mu.
-	}
-	if !isRunning() {
-		_ = file.Unlock()
-	}
 }
 
 // startNode starts the node, or a new one if the current one has already run.
@@ -314,7 +290,7 @@ func (h *host) startNode(a *App) error {
 }
 
 // hangingNode keeps the file lock of a node that may still write to its directory.
-var hangingNode *flock.Flock
+var hangingNode *fileLock
 
 // shutdownLocked stops the node, if it runs, and releases the file lock. The caller holds mu and
 // has not yet removed the last app.
@@ -330,7 +306,7 @@ func (h *host) shutdownLocked(timeout time.Duration) error {
 	if errors.Is(err, replication.ErrDiskHangs) {
 		hangingNode = h.fileLock
 	} else {
-		err = errors.Join(err, h.fileLock.Unlock())
+		err = errors.Join(err, h.fileLock.release())
 	}
 	h.fileLock = nil
 	return err

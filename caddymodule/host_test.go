@@ -8,7 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gofrs/flock"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
@@ -115,9 +114,9 @@ func TestShutdownIsIdempotent(t *testing.T) {
 	}
 	must(t, h.remove(app))
 	must(t, h.remove(old))
-	file, err := takeNodeFile()
+	file, err := takeFileLock(false)
 	must(t, err)
-	must(t, file.Unlock())
+	must(t, file.release())
 }
 
 func TestHostRestartsAfterFailedSave(t *testing.T) {
@@ -171,10 +170,10 @@ func TestHostRecoversFromFailedStarts(t *testing.T) {
 		}
 	}
 	for range 2 { // The second time, the host has run a node before.
-		file, err := takeNodeFile()
+		file, err := takeFileLock(false)
 		must(t, err)
 		wantRejected(newApp(t, h), "a locked file")
-		must(t, file.Unlock())
+		must(t, file.release())
 
 		must(t, os.WriteFile(nodeFile(".id"), []byte("x"), 0o600))
 		wantRejected(newApp(t, h), "a corrupt node ID")
@@ -191,15 +190,9 @@ func TestHostRecoversFromFailedStarts(t *testing.T) {
 	}
 }
 
-// takeNodeFile locks the node's file as a lock server does.
-func takeNodeFile() (*flock.Flock, error) {
-	file := newNodeFileLock()
-	return file, lockNodeFile(file, false)
-}
-
 func TestNodeIDIsStable(t *testing.T) {
 	freshDirs(t)
-	file, err := takeNodeFile()
+	file, err := takeFileLock(false)
 	must(t, err)
 	first, err := loadNodeID(false)
 	must(t, err)
@@ -208,7 +201,7 @@ func TestNodeIDIsStable(t *testing.T) {
 	if first != second || !validNodeID.MatchString(first) {
 		t.Errorf("got node IDs %q and %q, want the same valid ID", first, second)
 	}
-	must(t, file.Unlock())
+	must(t, file.release())
 }
 
 // blockedLog returns a logger whose writes block until unblock is called.

@@ -10,7 +10,6 @@ import (
 	"regexp"
 
 	"github.com/caddyserver/caddy/v2"
-	"github.com/gofrs/flock"
 
 	"github.com/caddylock/caddylock/replication/journal"
 )
@@ -30,34 +29,10 @@ func journalDir() string { return filepath.Join(caddy.AppDataDir(), "lock", "jou
 // historyDir returns the history's directory, which is local too.
 func historyDir() string { return filepath.Join(caddy.AppDataDir(), "lock", "history") }
 
-// newNodeFileLock returns the file lock that keeps a second process from running the same node. Caddy
-// would not notice one, because it lets processes share a port. The system releases the lock when
-// the process dies.
-func newNodeFileLock(options ...flock.Option) *flock.Flock {
-	return flock.New(nodeFile(".lock"), append(options, flock.SetPermissions(0o600))...)
-}
-
-// lockNodeFile takes that lock. A private node goes on without it if its disk takes no writes. The store reports
-// such a disk.
-func lockNodeFile(file *flock.Flock, isPrivate bool) error {
-	var locked bool
-	err := journal.OSDir(filepath.Dir(file.Path())).Create()
-	if err == nil {
-		locked, err = file.TryLock()
-	}
-	switch {
-	case err != nil && !isPrivate:
-		return fmt.Errorf("creating the lock node's file %s: %w", file.Path(), err)
-	case err == nil && !locked:
-		return fmt.Errorf("another caddy process already serves this lock node: it holds %s; stop that process first, or give this one its own data directory (XDG_DATA_HOME)", file.Path())
-	}
-	return nil
-}
-
 var validNodeID = regexp.MustCompile(`^[A-Z2-7]{26,}$`)
 
 // loadNodeID returns the ID that separates this node's keys from other nodes' keys in a shared
-// storage, creating it on first use. Call lockNodeFile first.
+// storage, creating it on first use. Call takeFileLock first.
 //
 // Caddy's instance ID is unsuitable, because on the first start several modules can each create
 // one, and the last one wins.

@@ -152,11 +152,11 @@ func TestFailedStartReleasesFileLock(t *testing.T) {
 	if err := h.remove(app); err != nil {
 		t.Fatal(err)
 	}
-	file, err := takeNodeFile()
+	file, err := takeFileLock(false)
 	if err != nil {
 		t.Fatalf("the file is still held: %v", err)
 	}
-	if err := file.Unlock(); err != nil {
+	if err := file.release(); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -157,6 +157,7 @@ func (u usage) lastingGoroutines() map[string]int {
 		"selfcheck.(*Check).Run(":   1,
 		").followCertificates(":     1,
 		"(*revocations).watch(":     1,
+		"(*fileLock).follow(":       1,
 		"claim.drain(":              u.Addresses,
 		"retryingListener).Accept(": u.Addresses,
 		"(*dialler).run(":           u.peers,

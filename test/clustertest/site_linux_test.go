@@ -224,37 +224,88 @@ func TestSiteStartsAlthoughItCannotCreateItsFolder(t *testing.T) {
 	nodetest.Dial(t, s.Addr).Acquire("5", "key")
 }
 
+// mount mounts a file system at the site's data directory until the test ends.
+func (s *limitedSite) mount(source, kind string, flags uintptr, options string) {
+	s.t.Helper()
+	if err := os.MkdirAll(s.DataDir(), 0o700); err != nil {
+		s.t.Fatal(err)
+	}
+	if err := unix.Mount(source, s.DataDir(), kind, flags, options); err != nil {
+		s.t.Skipf("this test needs the right to mount: %v", err)
+	}
+	s.t.Cleanup(func() { _ = unix.Unmount(s.DataDir(), unix.MNT_DETACH) })
+}
+
+func (s *limitedSite) remount(flags uintptr) {
+	s.t.Helper()
+	if err := unix.Mount("", s.DataDir(), "", unix.MS_REMOUNT|unix.MS_BIND|flags, ""); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// startLockServer starts a site with a lock listener, at which a client holds the key "held".
+func startLockServer(t *testing.T) *limitedSite {
+	s := newLimitedSite(t)
+	s.configure("1s", s.listener(), "").run()
+	nodetest.Dial(t, s.Addr).Acquire("3600", "held")
+	return s
+}
+
 // The site reads the certificates of another Caddy, which must be able to restart.
 func TestSiteOnAReadOnlyMountLeavesTheFileLockToTheOwner(t *testing.T) {
 	t.Parallel()
-	owners := t.TempDir() // This comes first, so that it is removed after the site has stopped.
+	owner := startLockServer(t)
+	owner.Stop()
 	s := newLimitedSite(t).configure("1s", "", "")
-	if err := os.MkdirAll(s.DataDir(), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := unix.Mount(owners, s.DataDir(), "", unix.MS_BIND, ""); err != nil {
-		t.Skipf("a read-only view of a folder needs the right to mount: %v", err)
-	}
-	t.Cleanup(func() { _ = unix.Unmount(s.DataDir(), unix.MNT_DETACH) })
-	remount := func(flags uintptr) {
-		if err := unix.Mount("", s.DataDir(), "", unix.MS_REMOUNT|unix.MS_BIND|flags, ""); err != nil {
-			t.Fatal(err)
-		}
-	}
-	remount(unix.MS_RDONLY)
+	s.mount(owner.DataDir(), "", unix.MS_BIND, "")
+	s.remount(unix.MS_RDONLY)
 	s.run().await(200, "")
 
-	folder := filepath.Join(owners, "lock")
-	if err := errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(filepath.Join(folder, "node.lock"), nil, 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	time.Sleep(3 * time.Second) // The site tries each second, and a failed try leaves no trace to poll for.
-	if s.hasFileLock() {
-		t.Fatal("the site has taken the file lock of a folder in which it cannot write")
-	}
+	time.Sleep(2 * time.Second) // The site tries each second, and a failed try leaves no trace to poll for.
+	owner.run().Stop()
 
-	remount(0)
+	s.remount(0)
 	poll.Until(t, "the site has its file lock", s.hasFileLock)
+}
+
+func TestLockServerStartsOnAReadOnlyDisk(t *testing.T) {
+	t.Parallel()
+	s := startLockServer(t)
+	s.Stop()
+	s.mount(s.DataDir(), "", unix.MS_BIND, "")
+	s.remount(unix.MS_RDONLY)
+	s.run().awaitStatus("read-only file system")
+	if !s.hasFileLock() {
+		t.Error("the server runs without its file lock")
+	}
+}
+
+// A container's writable layer lies over the data of a lock server that goes on granting.
+func TestSiteInAnOverlayOverARunningServerWaitsAtItsDoor(t *testing.T) {
+	t.Parallel()
+	upper, work := t.TempDir(), t.TempDir()
+	server := startLockServer(t)
+	s := newLimitedSite(t).configure("1s", "", "")
+	s.mount("overlay", "overlay", 0, fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", server.DataDir(), upper, work))
+	s.run()
+	nodetest.Dial(t, server.Addr).Acquire("3600", "later")
+
+	s.configure("1s", s.listener(), "").Reload()
+	s.awaitStatus("was copied")
+	s.await(503, "")
+}
+
+func TestSiteOnACopyOfItsOwnDataServesAfterAReloadWithADoor(t *testing.T) {
+	t.Parallel()
+	s := newLimitedSite(t).configure("1s", "", "")
+	s.syncFrom(startLimitedSite(t))
+	s.run().await(200, "")
+	s.awaitStatus(`"problems":[]`)
+
+	s.configure("1s", s.listener(), "").Reload()
+	s.awaitStatus("was copied")
+	s.await(200, "")
+	nodetest.Dial(t, s.Addr).Acquire("5", "key")
 }
 
 func TestSiteThatIsNotPrivateNamesTheCauseOfIts503(t *testing.T) {
