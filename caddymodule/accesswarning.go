@@ -4,10 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/caddyserver/caddy/v2"
 	"go.uber.org/zap"
 
-	"github.com/caddylock/caddylock/internal/logline"
 	"github.com/caddylock/caddylock/replication/access"
 )
 
@@ -100,23 +98,4 @@ func ruleText(d *access.Decision) string {
 		text += fmt.Sprintf(" (client %s)", d.Owner)
 	}
 	return text
-}
-
-// WarnOfLostOperators warns if the configuration that is being provisioned removes the running node's
-// last operator. A handler calls it from Provision if it admits everyone while there is no operator.
-// Rules that never had an operator are ordinary, so only the reload can tell that access widens.
-func WarnOfLostOperators(ctx caddy.Context) {
-	node, err := runningNode()
-	if err != nil || len(node.Options().Access.Operators()) == 0 {
-		return
-	}
-	app, err := ctx.AppIfConfigured("lock")
-	if err != nil {
-		return
-	}
-
-	if rules := app.(*App).Access; rules == nil || len(rules.Operators) == 0 {
-		logline.Printable(ctx.Logger()).Warn("this reload removes the last operator, so everyone who can open the status page gets all its rights; add 'operator nobody' to access, or 'admit operators' to lock_status",
-			zap.String("event", "last-operator-removed"))
-	}
 }

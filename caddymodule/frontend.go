@@ -108,11 +108,5 @@ func CallerOf(r *http.Request) replication.Caller {
 	if ip, err := netip.ParseAddr(text); err == nil && ip != addr.Addr().WithZone("") {
 		addr = netip.AddrPortFrom(ip, 0)
 	}
-	caller := replication.Caller{Addr: addr}
-	if certificate := clientcert.FromTLS(r.TLS); certificate != nil {
-		if end := certificate.Expires(); end.IsZero() || time.Now().Before(end) {
-			caller.Certificate = certificate
-		}
-	}
-	return caller
+	return replication.Caller{Addr: addr, Certificate: clientcert.Current(r.TLS)}
 }

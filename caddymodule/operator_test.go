@@ -78,7 +78,7 @@ func TestRemoteAdminEnforcesOperatorRights(t *testing.T) {
 		{byAnna, "GET", "/lock/keys/others%2Fx", 403, "operator 'anna' may not look at the key"},
 		{byAnna, "DELETE", fmt.Sprintf("/lock/keys/?key=others/x&token=%s", others), 403, "add 'allow force_release' for this key"},
 		{byAnna, "POST", "/lock/handoff", 403, "add 'allow handoff' to the operator's block in access"},
-		{byBen, "GET", "/lock/status", 403, "no operator has the client certificate; add 'certificate fingerprint " + hashOf(ben.Certificate[0]) + "'"},
+		{byBen, "GET", "/lock/status", 403, "certificate fingerprint " + hashOf(ben.Certificate[0])},
 		{byBen, "DELETE", fmt.Sprintf("/lock/keys/?key=mine/x&token=%s", own), 403, "no operator has"},
 		{byBen, "POST", "/lock/handoff", 403, "no operator has"},
 		{byChief, "POST", "/lock/handoff", 409, "this one has no peers"},

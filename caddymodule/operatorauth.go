@@ -8,6 +8,9 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
 
 	"github.com/caddylock/caddylock/internal/clientcert"
 	"github.com/caddylock/caddylock/replication/access"
@@ -15,28 +18,78 @@ import (
 
 // OperatorOf identifies the operator behind an HTTP request by the authenticated login name or, if
 // login is empty, by the client certificate. state may be nil. If no operator matches, the error
-// explains how to configure one.
+// has the lines that would admit the sender.
 func OperatorOf(operators access.Operators, login string, state *tls.ConnectionState) (*access.Operator, error) {
 	if login != "" {
 		if operator := operators.ByUser(login); operator != nil {
 			return operator, nil
 		}
-		return nil, fmt.Errorf("no operator has the login %q; add it as a 'user' to an operator block in access", login)
+		return nil, fmt.Errorf("no operator has the login %q; to admit it, add this block to access:\n%s", login, blockForLogin(operators, login))
 	}
-	certificate := clientcert.FromTLS(state)
+
+	if clientcert.FromTLS(state) == nil {
+		login = "ops"
+		for n := 2; operators.ByUser(login) != nil; n++ {
+			login = fmt.Sprintf("ops-%d", n)
+		}
+		return nil, fmt.Errorf(adviceForNameless, login, blockForLogin(operators, login))
+	}
+	certificate := clientcert.Current(state)
 	if certificate == nil {
-		return nil, errors.New("only operators have access, and the request has neither a login nor a client certificate; put basic_auth before lock_status, or add client_auth to the site's tls")
+		return nil, errors.New("the client certificate has expired; get a new one")
 	}
 	if operator := operators.ByCertificate(certificate); operator != nil {
 		return operator, nil
 	}
-	return nil, fmt.Errorf("no operator has the client certificate; add 'certificate fingerprint %x', or another of its fields, to an operator block in access",
-		sha256.Sum256(state.PeerCertificates[0].Raw))
+
+	leaf := state.PeerCertificates[0]
+	block := operatorBlock(operators, leaf.Subject.CommonName, fmt.Sprintf("certificate fingerprint %x", sha256.Sum256(leaf.Raw)))
+	return nil, fmt.Errorf("no operator has the client certificate; to admit it, add this block to access:\n%s", block)
 }
 
-// adminOperator identifies the sender of a request to the admin endpoint. A local request without
-// TLS has all rights, because its sender could replace the configuration anyway.
+const adviceForNameless = `only operators have access, and the request has neither a login name nor a client certificate; put this login before lock_status, with a hash from the server's command hash-password:
+basic_auth {
+	%s HASH
+}
+and add this block to access:
+%s
+A login by forward_auth must set {http.auth.user.id}, and clients need 'admit clients' in lock_status`
+
+// plainText matches the text that a Caddyfile takes literally, at least between quotation marks. A visitor chooses
+// its login and its certificate's name, and an administrator pastes the block that has them.
+var plainText = regexp.MustCompile(`^[\pL\pN_][\pL\pN\pM_@.,:|/=+'\\ -]*[\pL\pN\pM_]$|^[\pL\pN]$`)
+
+func blockForLogin(operators access.Operators, login string) string {
+	user := login
+	switch {
+	case !plainText.MatchString(login):
+		user = "{env.OPERATOR_LOGIN} # Set this variable to the login."
+	case strings.Contains(login, " "):
+		user = `"` + login + `"`
+	}
+	return operatorBlock(operators, login, "user "+user)
+}
+
+// operatorBlock returns a block that may look at all keys. It has the wanted name if that is valid and free.
+func operatorBlock(operators access.Operators, wanted, credential string) string {
+	if !validName.MatchString(wanted) || !plainText.MatchString(wanted) {
+		wanted = "visitor"
+	}
+
+	name := wanted
+	for n := 2; slices.ContainsFunc(operators, func(o access.Operator) bool { return o.Name == name }); n++ {
+		name = fmt.Sprintf("%.50s-%d", wanted, n)
+	}
+	return fmt.Sprintf("operator %s {\n\t%s\n\tallow look *\n}", name, credential)
+}
+
+// adminOperator identifies the sender of a request to the admin endpoint. Caddy has admitted that sender, so it has
+// all rights unless the rules name operators. So has a local request without TLS, because its sender could replace
+// the configuration anyway.
 func adminOperator(operators access.Operators, r *http.Request) (*access.Operator, error) {
+	if len(operators) == 0 {
+		return access.Administrator, nil
+	}
 	if r.TLS != nil {
 		return OperatorOf(operators, "", r.TLS)
 	}

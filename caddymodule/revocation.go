@@ -176,9 +176,7 @@ func (a *App) prepareCRLs() (watch func(), err error) {
 	for _, trust := range a.tls.clientCAs {
 		r.trusted = append(r.trusted, trust.Pool)
 	}
-	if a.hasFrontEnd {
-		r.trusted = append(r.trusted, listeners.HTTPTrustPools(a.ctx)...)
-	}
+	r.trusted = append(r.trusted, listeners.HTTPTrustPools(a.ctx)...)
 	lists, err := r.lists()
 	if err != nil {
 		return nil, err

@@ -129,7 +129,7 @@ func TestCRLFileErrors(t *testing.T) {
 		{dir, "which is not a regular file; name the file that holds the list"},
 		{good + " " + write("empty.pem", nil), "empty.pem, which has no certificate revocation list; provide one in PEM or DER, for example from 'openssl ca -gencrl'"},
 		{m.clients.certFile(), "which has no certificate revocation list"},
-		{write("strange.pem", newAuthority(t).revoke()), "strange.pem, whose list from 'CN=Test CA' is not signed by an authority in a lock listener's trust_pool"},
+		{write("strange.pem", newAuthority(t).revoke()), "strange.pem, whose list from 'CN=Test CA' is not signed by an authority in the trust_pool of a lock listener or a site"},
 		{"{env.NO_SUCH_FILE}", "crl_file has {env.NO_SUCH_FILE}, which is empty"},
 	} {
 		err := load(m.withCRL("../packaging/caddyfiles/mtls.caddyfile", c.path))
@@ -138,7 +138,7 @@ func TestCRLFileErrors(t *testing.T) {
 		}
 	}
 	err := load(plainConfig(ports.Free(t), "crl_file "+good))
-	if err == nil || !strings.Contains(err.Error(), "no lock listener verifies client certificates; add client_auth with a trust_pool") {
+	if err == nil || !strings.Contains(err.Error(), "no lock listener or site verifies client certificates; add client_auth with a trust_pool") {
 		t.Errorf("crl_file without client_auth: got %v, want advice to add it", err)
 	}
 }

@@ -52,9 +52,9 @@ func TestUncommentedExampleIsValid(t *testing.T) {
 	file, err := os.ReadFile("../caddyfile.example")
 	must(t, err)
 	config := uncomment(t, string(file),
-		"journal ", "advertise ", "replication ", ":7302 ", "basic_auth ", "lock-a.example.com ")
+		"journal ", "advertise ", "replication ", "access {", ":7302 ", "basic_auth ", "lock-a.example.com ")
 	wantValidWith(t, config, `"journal":"fsync"`, `"advertise":"lock-a.example.com:7302"`,
-		`"secret":["{env.LOCK_SECRET}"]`, `"peer_tls":{`, `"replication":"quorum"`, `":7302"`, `"http_basic"`, `"lock_status"`)
+		`"secret":["{env.LOCK_SECRET}"]`, `"peer_tls":{`, `"replication":"quorum"`, `":7302"`, `"http_basic"`, `"users":["ops"]`, `"lock_status"`)
 }
 
 func TestDefaultsOfTheReferenceAreValidTogether(t *testing.T) {

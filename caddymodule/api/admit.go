@@ -21,19 +21,37 @@ type Admit struct {
 	Clients bool `json:"clients,omitempty"`
 }
 
+// onlooker may look at all keys, and change nothing.
+var onlooker = &access.Operator{Client: access.Client{Grants: []access.Grant{{Right: access.Look, Prefix: true}}}}
+
 // identify returns the rights of the sender of r. rules may be nil.
+//
+// Under access rules, only the rules give rights. A login or a certificate that they do not name gives none,
+// because deleting its line would otherwise promote it.
 func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operator, error) {
-	admit := h.config.Admit
-	switch {
-	case admit != Admit{}:
-	case len(rules.Operators()) > 0:
-		admit.Operators = true
-	case h.isClientByDefault(rules, r):
-		admit.Clients = true
-	default:
-		return h.identifyWithoutOperators(rules, r)
+	if h.config.Admit != (Admit{}) {
+		return h.identifyAmong(h.config.Admit, rules, r)
+	}
+	if rules == nil {
+		return access.Administrator, nil
 	}
 
+	operator, err := h.identifyAmong(Admit{Operators: true}, rules, r)
+	onlyLooks := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if err != nil && onlyLooks && letsEveryoneLook(rules) {
+		return onlooker, nil
+	}
+	return operator, err
+}
+
+// letsEveryoneLook reports whether the rules name no operator, and let anonymous clients query all keys. Fewer keys
+// are not enough, because a check of jobs would pass on a list that lacks the failing one.
+func letsEveryoneLook(rules *access.Rules) bool {
+	anonymous := access.Operator{Client: *rules.Identify(new(access.Credentials))}
+	return len(rules.Operators()) == 0 && anonymous.MayOnAllKeys(access.Query)
+}
+
+func (h *Handler) identifyAmong(admit Admit, rules *access.Rules, r *http.Request) (*access.Operator, error) {
 	var failures []error
 	if admit.Operators {
 		operator, err := h.config.Operator(rules.Operators(), r)
@@ -47,52 +65,11 @@ func (h *Handler) identify(rules *access.Rules, r *http.Request) (*access.Operat
 		if viewer := httpauth.Login(current, r); viewer != nil {
 			return viewer, nil
 		}
-		if viewer := current.Viewer(credentialsOf(r)); viewer != nil {
+		credentials := &access.Credentials{Token: httpauth.Bearer(r), Certificate: clientcert.Current(r.TLS)}
+		if viewer := current.Viewer(credentials); viewer != nil {
 			return viewer, nil
 		}
 		failures = append(failures, errors.New("the request has no valid access token or certificate of a client; ask the operator for a current one"))
 	}
 	return nil, errors.Join(failures...)
-}
-
-// isClientByDefault reports whether the sender of r would have all rights, but has no login and a client's
-// certificate. One CA often signs the certificates of both the clients and the operators.
-//
-// It ignores an access token and the certificate's expiry, because neither may turn a client into an administrator.
-func (h *Handler) isClientByDefault(rules *access.Rules, r *http.Request) bool {
-	admitsEveryone := h.config.Admit == Admit{} && len(rules.Operators()) == 0
-	return admitsEveryone && !h.config.HasLogin(r) && rules.Viewer(&access.Credentials{Certificate: clientcert.FromTLS(r.TLS)}) != nil
-}
-
-// stranger has the rights of a visitor without a login, under rules that let anonymous clients query all keys.
-var stranger = &access.Operator{Client: access.Client{Grants: []access.Grant{{Right: access.Look, Prefix: true}}}}
-
-// identifyWithoutOperators gives all rights to the sender of r, unless a stranger would get around the rules.
-func (h *Handler) identifyWithoutOperators(rules *access.Rules, r *http.Request) (*access.Operator, error) {
-	hasVerifiedCertificate := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
-	if rules == nil || hasVerifiedCertificate || h.config.HasLogin(r) {
-		return access.Administrator, nil
-	}
-
-	anonymous := access.Operator{Client: *rules.Identify(new(access.Credentials))}
-	if !anonymous.MayOnAllKeys(access.Query) {
-		return nil, errors.New("the access rules hide keys from strangers, and the request has no login; " +
-			"put basic_auth before lock_status, or give lock_status the option 'admit clients'")
-	}
-	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		return nil, errors.New("under access rules a change requires a login, and the request has none; put basic_auth before lock_status")
-	}
-	return stranger, nil
-}
-
-func credentialsOf(r *http.Request) *access.Credentials {
-	credentials := &access.Credentials{Token: httpauth.Bearer(r)}
-
-	// A connection can outlast its certificate.
-	if certificate := clientcert.FromTLS(r.TLS); certificate != nil {
-		if end := certificate.Expires(); end.IsZero() || time.Now().Before(end) {
-			credentials.Certificate = certificate
-		}
-	}
-	return credentials
 }

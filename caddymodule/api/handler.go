@@ -60,16 +60,12 @@ type Config struct {
 	// User returns the requester's name for the log. Default: the subject of the TLS client
 	// certificate.
 	User func(r *http.Request) string
-	// Operator returns the operator that sent r, or [access.Administrator]. It is called only if
-	// the access rules define operators, or Admit names them. An error results in status 403.
-	// Default: every request is denied.
+	// Operator returns the operator that sent r, or [access.Administrator]. operators may be empty. An error results
+	// in status 403. Default: every request is denied.
 	Operator func(operators access.Operators, r *http.Request) (*access.Operator, error)
-	// Admit says who may use the API. Default: the operators, or everyone if the rules define none.
+	// Admit says who may use the API. Default: everyone without access rules, and otherwise the operators. If the
+	// rules name none, and let anonymous clients query all keys, everyone may look.
 	Admit Admit
-	// HasLogin reports whether a login has identified the sender of r. Where Admit's default admits everyone,
-	// the access rules limit a sender without one, unless it has a verified certificate that is no client's.
-	// Default: every sender counts as logged in.
-	HasLogin func(r *http.Request) bool
 }
 
 // Handler serves the paths listed in the package documentation. Mount it with [http.StripPrefix].
@@ -94,9 +90,6 @@ func New(config Config) *Handler {
 	}
 	if config.Operator == nil {
 		config.Operator = noOperator
-	}
-	if config.HasLogin == nil {
-		config.HasLogin = func(*http.Request) bool { return true }
 	}
 	log := config.Log
 	if log == nil {
@@ -135,18 +128,14 @@ func WriteError(w http.ResponseWriter, status int, message string) {
 func (h *Handler) Serve(w http.ResponseWriter, r *http.Request) error {
 	err := h.serve(w, r)
 	if failure, ok := errors.AsType[*Error](err); ok && failure.Status == http.StatusForbidden {
-		return &Error{http.StatusForbidden, h.Refuse(r, err)}
+		return h.Refuse(r, err)
 	}
 	return err
 }
 
-// Refuse records a denied request in the audit trail and, rate-limited, in the log. It returns err with any
-// advice for the sender.
+// Refuse records a denied request in the audit trail and, rate-limited, in the log. It returns err.
 func (h *Handler) Refuse(r *http.Request, err error) error {
 	if node, failure := h.config.Node(); failure == nil {
-		if h.isClientByDefault(node.Options().Access, r) {
-			err = fmt.Errorf("%w; the request's certificate is a client's, so an operator who uses it needs an operator block in access", err)
-		}
 		if audited, ok := node.(extendedNode); ok {
 			audited.AuditRefusal(replication.Requester{User: h.config.User(r), Addr: r.RemoteAddr}, r.Method+" "+r.URL.Path, err)
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/access"
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/testnode"
@@ -53,6 +54,12 @@ func newServer(t *testing.T) *server {
 	s.handler = New(Config{
 		Node: func() (Node, error) { return s.node, nil },
 		Log:  func() *zap.Logger { return zap.New(core) },
+		Operator: func(operators access.Operators, r *http.Request) (*access.Operator, error) {
+			if len(operators) == 0 {
+				return access.Administrator, nil
+			}
+			return noOperator(operators, r)
+		},
 	})
 	mux := http.NewServeMux()
 	mux.Handle("/lock/", http.StripPrefix("/lock", s.handler))

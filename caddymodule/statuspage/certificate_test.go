@@ -22,7 +22,7 @@ const (
 	%s
 }`
 	pageWithChanges = "bind 127.0.0.1\nlock_status {\nforce_release\nhandoff\n}\n"
-	operatorAdvice  = "needs an operator block"
+	operatorAdvice  = "add this block to access"
 )
 
 // certified gives a request the method, and a verified certificate that is valid for so much longer.
@@ -33,8 +33,8 @@ func certified(method, name string, valid time.Duration) func(*http.Request) {
 	}
 }
 
-func TestWithoutOperatorsAClientsCertificateHasTheRightsOfThatClient(t *testing.T) {
-	locks, url := siteWith(t, fmt.Sprintf(backupRules, ""), pageWithChanges)
+func TestAdmittedClientsCertificateHasTheRightsOfThatClient(t *testing.T) {
+	locks, url := siteWith(t, fmt.Sprintf(backupRules, ""), strings.Replace(pageWithChanges, "handoff", "handoff\nadmit clients", 1))
 	own, other := hold(t, locks, "backup/db"), hold(t, locks, "payroll/run")
 
 	for _, c := range []struct {
@@ -42,13 +42,13 @@ func TestWithoutOperatorsAClientsCertificateHasTheRightsOfThatClient(t *testing.
 		status       int
 		want         string
 	}{
-		{"DELETE", forceReleasePath("payroll/run", other), 403, operatorAdvice},
-		{"DELETE", forceReleasePath("backup/db", own), 403, operatorAdvice},
-		{"POST", "/handoff", 403, operatorAdvice},
-		{"POST", "/drain", 403, operatorAdvice},
-		{"POST", "/recover", 403, operatorAdvice},
-		{"GET", "/keys/payroll/other", 403, operatorAdvice},
-		{"GET", "/denials", 403, operatorAdvice},
+		{"DELETE", forceReleasePath("payroll/run", other), 403, "client 'backup' may not"},
+		{"DELETE", forceReleasePath("backup/db", own), 403, "client 'backup' may not"},
+		{"POST", "/handoff", 403, "client 'backup' may not"},
+		{"POST", "/drain", 403, "client 'backup' may not"},
+		{"POST", "/recover", 403, "client 'backup' may not"},
+		{"GET", "/keys/payroll/other", 403, "client 'backup' may not"},
+		{"GET", "/denials", 403, "client 'backup' may not"},
 		{"GET", "/", 200, "<html"},
 		{"GET", "/keys", 200, "backup/db"},
 		{"GET", "/status", 200, `"sees_all":false`},
@@ -59,13 +59,13 @@ func TestWithoutOperatorsAClientsCertificateHasTheRightsOfThatClient(t *testing.
 		}
 	}
 
-	if w := visit(t, url+forceReleasePath("payroll/run", other), certified("DELETE", "anna", time.Hour)); w.Code != http.StatusOK {
-		t.Errorf("another certificate got %d %s, want the lock released", w.Code, w.Body)
+	if w := visit(t, url+forceReleasePath("payroll/run", other), certified("DELETE", "anna", time.Hour)); w.Code != http.StatusForbidden {
+		t.Errorf("another certificate got %d %s, want 403", w.Code, w.Body)
 	}
 }
 
 func TestClientsCertificateGainsNoRightsWhenItsCredentialsFail(t *testing.T) {
-	url := publicSite(t, fmt.Sprintf(backupRules, ""), "lock_status")
+	url := publicSite(t, fmt.Sprintf(backupRules, ""), "lock_status {\nadmit operators clients\n}")
 	for name, change := range map[string]func(*http.Request){
 		"the connection has outlasted the certificate": certified("GET", "backup", -time.Hour),
 		"an unknown token": func(r *http.Request) {
@@ -83,10 +83,10 @@ func TestClientsCertificateGainsNoRightsWhenItsCredentialsFail(t *testing.T) {
 	}
 }
 
-func TestOperatorWithAClientsCertificateNeedsALoginOrABlock(t *testing.T) {
+func TestOperatorWithAClientsCertificateHasTheRightsOfItsBlock(t *testing.T) {
 	for name, c := range map[string]struct{ block, login string }{
-		"a login": {login: logins},
-		"a block": {block: "operator anna {\ncertificate subject.common_name backup\nallow force_release *\n}"},
+		"by its login":       {"operator anna {\nuser ops\nallow force_release *\n}", logins},
+		"by its certificate": {block: "operator anna {\ncertificate subject.common_name backup\nallow force_release *\n}"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			locks, url := siteWith(t, fmt.Sprintf(backupRules, c.block), c.login+pageWithChanges)

@@ -17,10 +17,8 @@
 // # Security
 //
 // The page shows keys, clients and tokens, and without access rules a token is enough to release
-// a lock. Protect the route, for example with basic_auth. Under access rules, a visitor without a
-// login sees no hidden key and can change nothing. A verified certificate replaces the login, unless it is
-// a client's. If the rules define operators, the login or certificate must identify one, and that
-// operator's rules apply.
+// a lock. Protect the route, for example with basic_auth. Under access rules, the login or
+// certificate must identify an operator, whose rights then apply. [Handler.Admit] has the exceptions.
 //
 // The page defends itself against other web sites and against hostile keys and client IDs:
 //

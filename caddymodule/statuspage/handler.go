@@ -31,9 +31,8 @@ func init() {
 //
 // Without access rules, every visitor sees all keys, holders and tokens, so protect the route.
 type Handler struct {
-	// Who has access. Default: the operators. If the access rules define none, it is every visitor with a login
-	// or a verified certificate, but a client's certificate has only that client's view. The others may only
-	// look, and only if anonymous clients may query all keys. Without access rules, it is everyone.
+	// Who has access. Default: everyone without access rules, and otherwise the operators. If the rules name no
+	// operator, and let anonymous clients query all keys, every visitor may look.
 	Admit api.Admit `json:"admit,omitzero"`
 
 	// Allow visitors to force-release locks. Operators are limited to the keys that the access
@@ -74,7 +73,6 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 		User:     user,
 		Operator: operator,
 		Admit:    h.Admit,
-		HasLogin: hasLogin,
 	})
 	events, err := ctx.App("events")
 	if err != nil {
@@ -87,11 +85,9 @@ func (h *Handler) Provision(ctx caddy.Context) error {
 		return fmt.Errorf("subscribing to the event started: %w", err)
 	}
 
-	if h.Admit == (api.Admit{}) {
-		caddymodule.WarnOfLostOperators(ctx)
-		if h.ForceRelease || h.Handoff {
-			warnIfUnprotected(ctx)
-		}
+	allowsChanges := h.ForceRelease || h.Handoff
+	if allowsChanges && h.Admit == (api.Admit{}) {
+		warnIfUnprotected(ctx)
 	}
 	return nil
 }

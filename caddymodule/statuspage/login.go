@@ -1,8 +1,6 @@
 package statuspage
 
 import (
-	"net/http"
-	"strings"
 	"sync"
 
 	"github.com/caddyserver/caddy/v2"
@@ -11,14 +9,6 @@ import (
 	"github.com/caddylock/caddylock/caddymodule/internal/listeners"
 	"github.com/caddylock/caddylock/internal/logline"
 )
-
-// hasLogin reports whether the site has checked a login of the sender of r. The sender's address and the header
-// Host do not count, because a proxy on this machine gives them to anyone's request.
-func hasLogin(r *http.Request) bool {
-	// forward_auth names no user. It is a reverse_proxy that passes a request on after a status of 2xx.
-	passedForwardAuth := strings.HasPrefix(placeholder(r, "http.reverse_proxy.status_code"), "2")
-	return passedForwardAuth || placeholder(r, "http.auth.user.id") != ""
-}
 
 // warnedListeners is the set of addresses that warnIfUnprotected has logged.
 var warnedListeners sync.Map

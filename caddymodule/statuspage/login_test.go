@@ -11,7 +11,6 @@ import (
 
 	"github.com/caddylock/caddylock/test/caddytest"
 	"github.com/caddylock/caddylock/test/platform"
-	"github.com/caddylock/caddylock/test/ports"
 )
 
 func TestWarnsOfUnprotectedForceRelease(t *testing.T) {
@@ -53,40 +52,5 @@ func TestWarnsOfUnprotectedForceRelease(t *testing.T) {
 		if strings.Contains(string(text), "anyone who can open the status page") != c.warned {
 			t.Errorf("%s: want a warning: %t, with the log\n%s", what, c.warned, text)
 		}
-	}
-}
-
-func TestWarnsWhenAReloadOpensThePageToEveryLogin(t *testing.T) {
-	for name, c := range map[string]struct {
-		before, after, options string
-		warned                 bool
-	}{
-		"the last operator goes":      {operatorRules, teamRules, "", true},
-		"all rules go":                {operatorRules, "", "", true},
-		"the page admits operators":   {operatorRules, teamRules, "admit operators", false},
-		"an empty operator remains":   {operatorRules, "access {\noperator nobody\n}", "", false},
-		"there never was an operator": {teamRules, teamRules, "", false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			page := logins + "lock_status {\nforce_release\n" + c.options + "\n}"
-			siteWith(t, c.before, page)
-
-			log := filepath.Join(platform.LogDir(t), "log")
-			adapted, err := adapt("{\nadmin off\nlog {\noutput file " + log + "\n}\nlock {\n" + c.after + "\n}\n}\nhttp://" + ports.Free(t) + " {\n" + page + "\n}")
-			if err != nil {
-				t.Fatal(err)
-			}
-			var config *caddy.Config
-			if err := json.Unmarshal(adapted, &config); err != nil {
-				t.Fatal(err)
-			}
-			if err := caddy.Validate(config); err != nil {
-				t.Fatal(err)
-			}
-			text, _ := os.ReadFile(log)
-			if strings.Contains(string(text), "last-operator-removed") != c.warned {
-				t.Errorf("want a warning: %t, with the log\n%s", c.warned, text)
-			}
-		})
 	}
 }

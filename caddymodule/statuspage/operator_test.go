@@ -131,11 +131,11 @@ func TestNonOperatorIsDeniedWithAdvice(t *testing.T) {
 	locks, address := siteWith(t, operatorRules, strings.Replace(logins, "basic_auth", "basic_auth /locks/*", 1)+"handle_path /locks/* {\nlock_status\n}\nlock_status")
 	hold(t, locks, "concealed")
 	for _, path := range []string{"/", "/status", "/keys", "/keys/concealed", "/events", "/contended", "/browse", "/links"} {
-		if status, body := (session{t, address, "ben"}).request(http.MethodGet, "/locks"+path); status != http.StatusForbidden || !strings.Contains(body, "add it as a 'user' to an operator block") {
+		if status, body := (session{t, address, "ben"}).request(http.MethodGet, "/locks"+path); status != http.StatusForbidden || !strings.Contains(body, "operator ben {") {
 			t.Errorf("%s as ben: got %d %s, want 403 with advice", path, status, body)
 		}
 		// Credentials are ignored on a route that does not verify them.
-		if status, body := (session{t, address, "ops"}).request(http.MethodGet, path); status != http.StatusForbidden || !strings.Contains(body, "put basic_auth before lock_status") {
+		if status, body := (session{t, address, "ops"}).request(http.MethodGet, path); status != http.StatusForbidden || !strings.Contains(body, "put this login before lock_status") {
 			t.Errorf("%s without a login: got %d %s, want 403 with advice", path, status, body)
 		}
 	}
@@ -145,20 +145,28 @@ func TestNonOperatorIsDeniedWithAdvice(t *testing.T) {
 func TestForwardAuthIdentifiesOperator(t *testing.T) {
 	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Remote-User", "anna") }))
 	defer login.Close()
-	_, address := siteWith(t, operatorRules, strings.Replace(ssoDirectives, "localhost:9091", strings.TrimPrefix(login.URL, "http://"), 1))
+	_, address := siteWith(t, operatorRules, strings.Replace(printed(t, "docs/reference/access-rules.md", "copy_headers"), "localhost:9091", strings.TrimPrefix(login.URL, "http://"), 1))
 	resp, body := request(t, http.MethodGet, address+"/status", "Remote-User", "ops")
 	if resp.StatusCode != http.StatusOK || !strings.Contains(body, `"operator":{"name":"anna"`) {
 		t.Errorf("got %s %s, want operator anna", resp.Status, body)
 	}
 }
 
-// ssoDirectives is the single sign-on example from the docs.
-const ssoDirectives = `forward_auth localhost:9091 {
-	uri /api/authz/forward-auth
-	copy_headers Remote-User
+func TestSignOnWithoutNamesIsOneOperator(t *testing.T) {
+	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close")
+		if r.Header.Get("Cookie") == "" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
+	defer login.Close()
+	directives := printed(t, "docs/reference/access-rules.md", "default ops")
+	_, address := siteWith(t, operatorRules, strings.Replace(directives, "localhost:9091", strings.TrimPrefix(login.URL, "http://"), 1))
+
+	if resp, body := request(t, http.MethodGet, address+"/status", "Cookie", "a=b"); !strings.Contains(body, `"operator":{"name":"chief"`) {
+		t.Errorf("got %s %s, want operator chief", resp.Status, body)
+	}
+	if resp, body := request(t, http.MethodGet, address+"/status"); resp.StatusCode != http.StatusUnauthorized {
+		t.Errorf("a visitor without a session got %s %s, want 401", resp.Status, body)
+	}
 }
-map {header.Remote-User} {http.auth.user.id} {
-	default {header.Remote-User}
-}
-lock_status
-`

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/caddyserver/caddy/v2"
 	"github.com/caddyserver/caddy/v2/modules/caddyhttp"
@@ -49,7 +50,7 @@ func fromAfar(r *http.Request) { r.RemoteAddr = "192.0.2.1:50000" }
 func withCertificate(verified bool) func(*http.Request) {
 	return func(r *http.Request) {
 		fromAfar(r)
-		r.TLS = &tls.ConnectionState{HandshakeComplete: true, PeerCertificates: []*x509.Certificate{{Subject: pkix.Name{CommonName: "anna"}}}}
+		r.TLS = &tls.ConnectionState{HandshakeComplete: true, PeerCertificates: []*x509.Certificate{{Subject: pkix.Name{CommonName: "anna"}, NotAfter: time.Now().Add(time.Hour)}}}
 		if verified {
 			r.TLS.VerifiedChains = [][]*x509.Certificate{r.TLS.PeerCertificates}
 		}
@@ -59,7 +60,7 @@ func withCertificate(verified bool) func(*http.Request) {
 func wantAdmitted(t *testing.T, who string, w *httptest.ResponseRecorder, admitted bool) {
 	t.Helper()
 	body := w.Body.String()
-	refused := w.Code == http.StatusForbidden && strings.Contains(body, "basic_auth") && strings.Contains(body, "admit clients") && !strings.Contains(body, "localhost")
+	refused := w.Code == http.StatusForbidden && strings.Contains(body, "add this block to access") && !strings.Contains(body, "localhost")
 	if strings.Contains(body, "b/concealed") != admitted || refused == admitted {
 		t.Errorf("%s got %d %s, want the keys (%t) or else 403 with the remedy", who, w.Code, body, admitted)
 	}
@@ -67,7 +68,6 @@ func wantAdmitted(t *testing.T, who string, w *httptest.ResponseRecorder, admitt
 
 func TestBesideAccessRulesABarePageAdmitsNoStranger(t *testing.T) {
 	url := publicSite(t, teamRules, "lock_status")
-	wantAdmitted(t, "a verified certificate", visit(t, url+"/keys", withCertificate(true)), true)
 
 	// A proxy on the node's machine can make any request look like the first four.
 	for who, change := range map[string]func(*http.Request){
@@ -76,6 +76,7 @@ func TestBesideAccessRulesABarePageAdmitsNoStranger(t *testing.T) {
 		"a visitor of [::1]":          func(r *http.Request) { r.Host, r.RemoteAddr = "[::1]", "[::1]:50000" },
 		"a Unix socket":               func(r *http.Request) { r.Host, r.RemoteAddr = "localhost", "@" },
 		"another machine":             fromAfar,
+		"a verified certificate":      withCertificate(true),
 		"a self-made certificate":     withCertificate(false),
 		"a login that nothing checks": func(r *http.Request) { r.SetBasicAuth("ops", "night") },
 	} {
@@ -99,7 +100,7 @@ func TestStrangerIsAdmittedOnlyIfTheRulesHideNoKeyFromIt(t *testing.T) {
 	}
 }
 
-func TestVisitorThatPassedALoginIsNoStranger(t *testing.T) {
+func TestLoginThatNoOperatorHasIsNotAdmitted(t *testing.T) {
 	signOn := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Connection", "close") }))
 	defer signOn.Close()
 	for name, login := range map[string]string{"basic_auth": logins, "forward_auth": "forward_auth " + signOn.URL + " {\nuri /\n}\n"} {
@@ -108,12 +109,12 @@ func TestVisitorThatPassedALoginIsNoStranger(t *testing.T) {
 				fromAfar(r)
 				r.SetBasicAuth("ops", "night")
 			})
-			wantAdmitted(t, "a login", w, true)
+			wantAdmitted(t, "a login", w, false)
 		})
 	}
 }
 
-func TestUnderAccessRulesOnlyALoginChangesAnything(t *testing.T) {
+func TestWithoutOperatorsVisitorsOnlyLook(t *testing.T) {
 	const page = "lock_status {\nforce_release\nhandoff\n}\n"
 	locks, url := siteWith(t, "access {\nallow acquire *\nallow query *\n}", "handle_path /ops/* {\n"+logins+page+"}\n"+page)
 	lock := hold(t, locks, "deploy")
@@ -122,7 +123,7 @@ func TestUnderAccessRulesOnlyALoginChangesAnything(t *testing.T) {
 		forceReleasePath("deploy", lock): "DELETE", "/keys/deploy?through=18446744073709551615": "DELETE",
 		"/keys/deploy?waiter=0123456789ab": "DELETE", "/handoff": "POST", "/drain": "POST", "/recover": "POST",
 	} {
-		if resp, body := request(t, method, url+path); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "requires a login") {
+		if resp, body := request(t, method, url+path); resp.StatusCode != http.StatusForbidden || !strings.Contains(body, "neither a login name") {
 			t.Errorf("%s: got %d %s, want 403 for lack of a login", path, resp.StatusCode, body)
 		}
 	}
@@ -134,8 +135,8 @@ func TestUnderAccessRulesOnlyALoginChangesAnything(t *testing.T) {
 		}
 	}
 
-	if status, body := (session{t, url + "/ops", "ops"}).request(http.MethodDelete, forceReleasePath("deploy", lock)); status != http.StatusOK {
-		t.Errorf("a login got %d %s, want the lock released", status, body)
+	if status, body := (session{t, url + "/ops", "ops"}).request(http.MethodDelete, forceReleasePath("deploy", lock)); status != http.StatusForbidden {
+		t.Errorf("a login got %d %s, want 403", status, body)
 	}
 }
 

@@ -27,6 +27,18 @@ func FromTLS(state *tls.ConnectionState) access.Certificate {
 	return &certificate{state.PeerCertificates[0], state.VerifiedChains}
 }
 
+// Current is like [FromTLS], but also returns nil if the certificate has expired. A connection can outlast its certificate.
+func Current(state *tls.ConnectionState) access.Certificate {
+	certificate := FromTLS(state)
+	if certificate == nil {
+		return nil
+	}
+	if end := certificate.Expires(); !end.IsZero() && !time.Now().Before(end) {
+		return nil
+	}
+	return certificate
+}
+
 // verified reports whether a CA that the listener trusts signed the certificate.
 func (c *certificate) verified() bool { return len(c.chains) > 0 }
 

@@ -26,8 +26,8 @@ type Operator struct {
 	IsClient bool
 }
 
-// Administrator has all operator rights. It represents the machine's owner, and every user if no
-// operators are configured.
+// Administrator has all operator rights. It represents the machine's owner, and every visitor of a
+// server without access rules.
 var Administrator = &Operator{Client: Client{Grants: []Grant{{Right: Look | ForceRelease, Prefix: true}}}, Handoff: true}
 
 // MayOnAllKeys reports whether the operator has right on every key.
@@ -85,7 +85,7 @@ func viewerOf(c *Client) Operator {
 	return Operator{Client: Client{Name: c.Name, Grants: toLook(c.Grants), Denials: toLook(c.Denials)}, IsClient: true}
 }
 
-// Operators lists the configured operators. If it is empty, every user is an administrator.
+// Operators lists the configured operators.
 type Operators []Operator
 
 // Operators returns the operators, or nil if there are none. r may be nil.

@@ -94,9 +94,9 @@ func authorityOf(parsed *x509.RevocationList, intermediates *x509.CertPool, trus
 
 func unknownAuthority(file string, parsed *x509.RevocationList, trusted []*x509.CertPool) error {
 	if len(trusted) == 0 {
-		return fmt.Errorf("names %s, but no lock listener verifies client certificates; add client_auth with a trust_pool to a listener, or remove crl_file", file)
+		return fmt.Errorf("names %s, but no lock listener or site verifies client certificates; add client_auth with a trust_pool to one, or remove crl_file", file)
 	}
-	return fmt.Errorf("names %s, whose list from '%s' is not signed by an authority in a lock listener's trust_pool; "+
+	return fmt.Errorf("names %s, whose list from '%s' is not signed by an authority in the trust_pool of a lock listener or a site; "+
 		"provide the list of an authority that issues client certificates, and add an intermediate authority's certificate to the same file",
 		file, parsed.Issuer)
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -49,7 +50,7 @@ type prober struct {
 // probe starts a cluster and exercises everything except the event stream.
 func probe(t *testing.T) *prober {
 	p := &prober{t: t, found: make(features), site: ports.Free(t)}
-	cluster := clustertest.Start(t, clustertest.Config{Size: 2, Options: options, Configure: p.addSite})
+	cluster := clustertest.Start(t, clustertest.Config{Size: 2, Options: strings.Replace(options, "access {", siteOperator, 1), Configure: p.addSite})
 	p.active = cluster.Active()
 	p.standby = cluster.Others(p.active)[0]
 	p.found.addHelp(func(args ...string) string {
@@ -77,12 +78,11 @@ func (p *prober) addSite(n *clustertest.Node, base string) string {
 	return base + fmt.Sprintf(statusSite, p.site)
 }
 
-// statusSite checks a login if the request has one. The password is in siteLogin.
+// statusSite has a login, whose password is in siteLogin.
 const (
 	statusSite = `
 http://%s {
-	@login header Authorization *
-	basic_auth @login {
+	basic_auth {
 		ops $2a$04$qRxOalY0rxG6QjB8KZztK.VYjOe9mzdOd3Ybi6Yuki4mxu/WqxPcu
 	}
 	lock_status {
@@ -92,6 +92,8 @@ http://%s {
 }
 `
 	siteLogin = "ops:night@"
+	// siteOperator begins access rules that give this login all rights.
+	siteOperator = "access {\noperator ops {\nuser ops\nallow force_release *\nallow handoff\n}"
 )
 
 func (p *prober) modules() {
@@ -297,7 +299,11 @@ func (p *prober) page() {
 	}
 
 	remote := p.active.Command("lock", "ls")
-	remote.Env = append(remote.Env, "LOCK_STATUS_URL=http://"+p.site)
+	password := filepath.Join(p.t.TempDir(), "password")
+	if err := os.WriteFile(password, []byte("night"), 0o600); err != nil {
+		p.t.Fatal(err)
+	}
+	remote.Env = append(remote.Env, "LOCK_STATUS_URL=http://"+p.site, "LOCK_STATUS_USER=ops", "LOCK_STATUS_PASSWORD_FILE="+password)
 	p.found.add("LOCK_STATUS_URL caddy lock ls: exit code %d", p.exitCode(remote))
 }
 

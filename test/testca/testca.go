@@ -10,6 +10,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
+	"math/big"
 	"net"
 	"net/netip"
 	"os"
@@ -33,7 +34,7 @@ func (ca *CA) Intermediate() *CA { return &CA{root: sign(caTemplate(), ca)} }
 func (ca *CA) Expired() *CA { return &CA{root: ca.root, expired: true} }
 
 func caTemplate() *x509.Certificate {
-	return &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
+	return &x509.Certificate{IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign}
 }
 
 // Issue returns a new certificate for an IP address or a host name.
@@ -57,6 +58,16 @@ func (ca *CA) IssueFiles(ip, certFile, keyFile string) error {
 	return errors.Join(
 		os.WriteFile(certFile, encode("CERTIFICATE", cert.Leaf.Raw), 0o600),
 		os.WriteFile(keyFile, encode("PRIVATE KEY", key), 0o600))
+}
+
+// Revoke returns a revocation list of the certificates, in PEM.
+func (ca *CA) Revoke(certs ...tls.Certificate) []byte {
+	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().Add(-time.Hour), NextUpdate: ca.root.Leaf.NotAfter}
+	for _, cert := range certs {
+		entry := x509.RevocationListEntry{SerialNumber: cert.Leaf.SerialNumber, RevocationTime: list.ThisUpdate}
+		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, entry)
+	}
+	return encode("X509 CRL", must(x509.CreateRevocationList(rand.Reader, list, ca.root.Leaf, ca.root.PrivateKey.(*ecdsa.PrivateKey))))
 }
 
 // Pool returns a pool that trusts the CAs.

@@ -24,7 +24,7 @@ func startShop(t *testing.T) pages {
 		keys["checkout"] = append(keys["checkout"], fmt.Sprintf("orders/%s/%d", []string{"eu", "us"}[i%2], 48000+i))
 	}
 	tokenOf := func(name string) string { return name + strings.Repeat("x", 32) }
-	rules := "access {\nallow acquire *\n"
+	rules := "access {\nallow acquire *\noperator ops {\nuser ops\nallow force_release *\n}\n"
 	for name := range keys {
 		rules += fmt.Sprintf("client %s {\ntoken_sha256 %x\nallow acquire *\n}\n", name, sha256.Sum256([]byte(tokenOf(name))))
 	}

@@ -217,7 +217,16 @@ var errUnknownPath = errors.New("does not offer this command, so it is a status 
 // deniedError rejects the operator's login or rights, so another attempt is useless.
 type deniedError string
 
-func (e deniedError) Error() string { return string(e) }
+func (e deniedError) Error() string {
+	message, _, _ := strings.Cut(string(e), "\n")
+	return message
+}
+
+// Advice implements [cli.Adviser]. A status page sends the lines of a Caddyfile that would admit the sender.
+func (e deniedError) Advice() string {
+	_, lines, _ := strings.Cut(string(e), "\n")
+	return lines
+}
 
 // isNotHTTP reports whether a reply was in another protocol, which usually means that the address is a lock port.
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -141,6 +142,16 @@ func TestDrainDoesNotRetryWithoutLoginOrRight(t *testing.T) {
 		if err := d.run(ctx, nil); cli.ExitCode(err) != cli.ExitRefused {
 			t.Errorf("status %d: got %v, want the refusal", status, err)
 		}
+	}
+}
+
+func TestRefusalOfAPageKeepsTheLinesOfItsBlock(t *testing.T) {
+	t.Parallel()
+	page := newPage(t, http.StatusForbidden, `{"error":"add this block:\noperator a {\n\tuser a\n}"}`)
+	err := clientOf(page.URL).get(t.Context(), "/lock/keys", nil, new(adminapi.Source))
+	adviser, ok := errors.AsType[cli.Adviser](err)
+	if !ok || !strings.HasSuffix(err.Error(), "add this block:") || adviser.Advice() != "operator a {\n\tuser a\n}" {
+		t.Errorf("got %#v, want the message, and the block as its advice", err)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -83,24 +82,10 @@ func (c *cluster) selectNodes(names []string) (nodes []node, err error) {
 	return nodes, nil
 }
 
-// operatorLine matches an operator's block, or the import of a file that may have one.
-var operatorLine = regexp.MustCompile(`(?m)^\s*(operator|import)\s`)
-
 func (c *cluster) checkDeployable(nodes []node) error {
 	if c.inPlace {
 		return cli.UsageErrorf("these nodes run from their folders, so reload them instead: %s",
 			join(nodes, func(n node) string { return c.serverCommand("reload", n) }, "; "))
-	}
-
-	for _, n := range nodes {
-		text, err := c.read(n.file(mainFile))
-		if err != nil {
-			return err
-		}
-		if lacksAdmit(text) && !operatorLine.MatchString(c.settings) {
-			return fmt.Errorf("%s has no operator, so every login in %s would get all rights; add an operator block, or the line 'operator nobody', to access",
-				settingsFile, c.path(n.file(mainFile)))
-		}
 	}
 	return nil
 }

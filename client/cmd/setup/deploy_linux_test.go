@@ -60,16 +60,6 @@ func TestFirstStepOfAddNodeSucceedsWithoutTheDeadMachine(t *testing.T) {
 	d.run(strings.Replace(step, " a", "", 1), cli.ExitOK, "1 of 1 node")
 }
 
-func TestDeployDoesNotOpenAnEarlierSiteToEveryLogin(t *testing.T) {
-	fakeMachines(t)
-	d := newEarlierDesk(t)
-	d.edit("\toperator admin {\n\t\tuser admin\n\t\tallow force_release *\n\t\tallow handoff\n\t}\n", "")
-	d.run("deploy", cli.ExitOther, "would get all rights")
-
-	d.edit("access {\n", "access {\noperator nobody\n")
-	d.run("deploy", cli.ExitUnavailable, "0 of 2 nodes")
-}
-
 func TestDeployWithTheScriptOfAnEarlierFolderKeepsTheReplacedFile(t *testing.T) {
 	fakeMachines(t, "a")
 	d := newEarlierDesk(t)

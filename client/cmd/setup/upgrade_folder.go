@@ -151,12 +151,6 @@ func withCurrentSite(text string) string {
 	})
 }
 
-// lacksAdmit reports whether a Caddyfile has a status page that admits every login while there is no operator.
-func lacksAdmit(text string) bool {
-	lines := strings.Split(text, "\n")
-	return slices.ContainsFunc(lines, isOption("lock_status")) && !slices.ContainsFunc(lines, isOption("admit"))
-}
-
 // lacksTeamLogin reports whether a Caddyfile has a status page at which teams cannot log in.
 func lacksTeamLogin(text string) bool {
 	lines := strings.Split(text, "\n")
