@@ -49,6 +49,7 @@ func (v *view) explain(r *http.Request, own *adminapi.History, q replication.His
 		if record.Wants != nil {
 			others = earlier[record.Wants.Raw()]
 		}
+		outages.MarkDropped(record)
 		record.Causes = past.Explain(record, others, outages)
 		correctBlocker(record)
 	}

@@ -33,6 +33,9 @@ func TestOutageIsListedOnlyIfNoNodeCanHaveServed(t *testing.T) {
 	unsaved := adminapi.Coverage{KnownSince: at(5), Periods: periods{{From: at(5), Until: at(9), This: true, Cut: true}}}
 	standby := adminapi.Coverage{Periods: periods{{From: at(5), Node: "0"}}}
 	cutOff := adminapi.Coverage{Periods: standby.Periods, Idle: periods{night}}
+	doubting := adminapi.Coverage{KnownSince: at(5), Periods: periods{{From: at(5), Until: at(28), This: true, Cut: true}, {From: at(55), This: true}}, Idle: periods{night}}
+	stillDoubting := adminapi.Coverage{KnownSince: at(5), Periods: doubting.Periods[:1], Idle: periods{{From: at(30)}}}
+	follower := adminapi.Coverage{Periods: periods{{From: at(5), Until: at(28), Node: "0"}, {From: at(31), Node: "0"}}}
 	quorum := new(replication.QuorumStatus)
 
 	for name, c := range map[string]struct {
@@ -43,6 +46,8 @@ func TestOutageIsListedOnlyIfNoNodeCanHaveServed(t *testing.T) {
 	}{
 		"the same leader returns":         {answers: nodes{alone, standby, standby}, want: "30-55"},
 		"another leader follows":          {answers: nodes{deposed, successor, {}}, want: "30-55 explains a gap"},
+		"the active node was in doubt":    {answers: nodes{doubting, follower, follower}, want: "30-55 explains a gap"},
+		"and still is":                    {answers: nodes{stillDoubting, follower, follower}, want: "30-99 explains a gap"},
 		"a majority answers":              {answers: nodes{alone, standby}, quorum: quorum, want: "30-55"},
 		"a minority answers":              {answers: nodes{alone}, quorum: quorum},
 		"a silent node needs no majority": {answers: nodes{alone, standby}},

@@ -92,6 +92,9 @@ func (t *timeline) complete(c *adminapi.Coverage) {
 func (t *timeline) gaps() (gaps []adminapi.Gap) {
 	byStart := func(a, b adminapi.Period) int { return a.From.Compare(b.From) }
 	slices.SortStableFunc(t.known, byStart)
+	for _, idle := range t.idle {
+		t.seen = withoutIdle(t.seen, idle)
+	}
 	slices.SortStableFunc(t.seen, byStart)
 
 	next := adminapi.Gap{Reason: adminapi.GapBefore}
@@ -109,6 +112,25 @@ func (t *timeline) gaps() (gaps []adminapi.Gap) {
 	}
 	next.Until = openEnd
 	return t.appendParts(gaps, next)
+}
+
+// withoutIdle cuts a node's idle time out of the periods in which others saw it active. A node that waits in
+// doubt has the active role, but it decides nothing, so none of its records are missing.
+func withoutIdle(seen []adminapi.Period, idle adminapi.Period) (rest []adminapi.Period) {
+	end := cmp.Or(idle.Until, openEnd)
+	for _, p := range seen {
+		if p.Node != idle.Node || !p.From.Before(end) || !p.Until.After(idle.From) {
+			rest = append(rest, p)
+			continue
+		}
+		if p.From.Before(idle.From) {
+			rest = append(rest, adminapi.Period{From: p.From, Until: idle.From, Node: p.Node})
+		}
+		if p.Until.After(end) {
+			rest = append(rest, adminapi.Period{From: end, Until: p.Until, Node: p.Node})
+		}
+	}
+	return rest
 }
 
 // appendParts appends a gap, divided by the nodes that were seen active during it.

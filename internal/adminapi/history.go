@@ -104,7 +104,8 @@ type History struct {
 
 // Record is a wait or a hold that has ended.
 type Record struct {
-	// ID orders the records. Node is the node that made this one, and is empty without peers.
+	// ID orders the records. It is about the time at which the record was made, in Unix nanoseconds. Node is
+	// the node that made it, and is empty without peers.
 	ID   uint64 `json:"id,string,omitempty"`
 	Node string `json:"node,omitempty"`
 	// Event is "wait" or "skipped" for an acquire, and "run", "expired" or "forced" for a hold. An
@@ -113,6 +114,7 @@ type Record struct {
 	// "released" is a hold that is recorded only because it had a note, or because a person released it.
 	// "doubt" says that locks may have been lost. It has a Cause, and no key or client.
 	Event string `json:"event"`
+	// Cause is "outage" for a cancelled wait that lost its place because no node took its client back in time.
 	Cause string `json:"cause,omitempty"`
 	// Unconfirmed reports whether Node lost its majority before it saw this decision committed.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
@@ -167,6 +169,9 @@ type Record struct {
 	// ReleasedBy is the client of a person who typed the release, or another caller that ended a hold with a note.
 	ReleasedBy *Owner `json:"released_by,omitempty"`
 }
+
+// WasDropped reports whether an outage has ended a wait. Its client may have queued again.
+func (r *Record) WasDropped() bool { return r.Outcome == "cancelled" && r.Cause == PartOutage }
 
 // PastHold is a hold that delayed an acquire.
 type PastHold struct {

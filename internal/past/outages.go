@@ -105,6 +105,18 @@ func (o Outages) AddTo(h *adminapi.History, since, until time.Time) {
 	}
 }
 
+// MarkDropped gives its cause to a wait that an outage has ended on a node of release 0.19 or earlier. Such a
+// node records that the client left when the outage began, and makes that record only after the outage.
+func (o Outages) MarkDropped(r *adminapi.Record) {
+	if r.Outcome != "cancelled" || r.By != "" {
+		return
+	}
+	away := spans.Between(r.Until, time.Unix(0, int64(r.ID))) //nolint:gosec // it is a time
+	if idle := o.idle.Within(away); len(idle) > 0 && idle[0].From-away.From <= Resolution && idle[0].Length() >= minOutage {
+		r.Cause = adminapi.PartOutage
+	}
+}
+
 // timeOf returns the time of some of a node's periods.
 func timeOf(c *adminapi.Coverage, periods ...adminapi.Period) spans.Set {
 	var all []spans.Span

@@ -28,3 +28,23 @@ func TestCopyOfADepartedNodeKeepsItsOutageAndMakesNoLaterStopACrash(t *testing.T
 		t.Errorf("got %+v, want the copy's idle time, the later stop, and no crash", o)
 	}
 }
+
+func TestCancelledWaitOfAnEarlierReleaseCountsAsDroppedOnlyIfItsClientCouldNotReturn(t *testing.T) {
+	t.Parallel()
+	at := func(second int64) time.Time { return time.Unix(second, 0) }
+	o := OutagesOf(map[string]*adminapi.Coverage{"a": {Now: at(99), Idle: []adminapi.Period{{From: at(10), Until: at(70)}}}}, true)
+	for name, c := range map[string]struct {
+		left, recorded int64
+		want           bool
+	}{
+		"restored during the outage": {left: 11, recorded: 70, want: true},
+		"left before the outage":     {left: 7, recorded: 70},
+		"cancelled at its end":       {left: 70, recorded: 70},
+		"left afterwards":            {left: 71, recorded: 76},
+	} {
+		r := adminapi.Record{ID: uint64(at(c.recorded).UnixNano()), Outcome: "cancelled", Until: at(c.left)}
+		if o.MarkDropped(&r); r.WasDropped() != c.want {
+			t.Errorf("%s: got dropped %t, want %t", name, r.WasDropped(), c.want)
+		}
+	}
+}

@@ -42,6 +42,7 @@ type likeness struct {
 	limit   lockcore.Limit
 	length  int
 	noted   bool
+	cause   string
 	// busy keeps the notes of busy programs from standing for other notes.
 	busy bool
 }
@@ -60,7 +61,7 @@ type foldedNote struct {
 }
 
 func sortOf(r *Record) likeness {
-	sort := likeness{kind: r.Kind, outcome: r.Outcome, limit: r.Limit, noted: r.Who.Note != ""}
+	sort := likeness{kind: r.Kind, outcome: r.Outcome, limit: r.Limit, noted: r.Who.Note != "", cause: r.Cause}
 	if r.Kind <= Cancelled || r.Kind == Released { // A wait of an hour must not hide among waits of seconds.
 		sort.length = roughly(r.For)
 	}

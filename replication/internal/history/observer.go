@@ -3,6 +3,7 @@ package history
 import (
 	"time"
 
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/jobstate"
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/lockcore/wire"
@@ -79,7 +80,7 @@ func (o *observer) kindOfAcquire(e *lockcore.Effect, long time.Duration) (Kind, 
 	case e.Kind == lockcore.Granted:
 		return Granted, e.Age >= long
 	case e.Kind != lockcore.TimedOut:
-		return Cancelled, e.Age >= long
+		return Cancelled, e.Age >= long || (o.history.outageDropped(e) && e.Age+e.Wait >= long)
 	case e.Waited:
 		return TimedOut, e.Age >= long
 	}
@@ -157,6 +158,11 @@ func (o *observer) recordHold(kind Kind, e *lockcore.Effect, complete func(*Reco
 
 func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cause *shards.Cause) {
 	e, now := &effects[i], o.shard.Time()
+	dropped := o.history.outageDropped(e)
+	if dropped {
+		e = untilNow(*e)
+	}
+
 	w := o.watches.find(e.Key)
 	if w != nil && !isRemoval(e, cause) {
 		if b := &w.bursts[kind]; !b.takesNote(kind, e.Owner.Note) && b.absorb(now, e.Age) {
@@ -166,6 +172,9 @@ func (o *observer) acquireEnded(kind Kind, effects []lockcore.Effect, i int, cau
 	r, level := o.newRecord(kind, e, false)
 	if r == nil {
 		return
+	}
+	if dropped {
+		r.Cause = adminapi.PartOutage
 	}
 	if w == nil {
 		w = o.watches.add(e.Key)

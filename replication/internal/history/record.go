@@ -146,7 +146,7 @@ type Record struct {
 	KeptFor time.Duration
 	// By is the operator who forced a release or removed a waiter.
 	By string
-	// Cause is the reason for a doubt.
+	// Cause is the reason for a doubt. It is "outage" for a cancelled wait whose client had no chance to return.
 	Cause string
 	// ShortenedBy is the client of another identity that made a lease expire early, or nil.
 	ShortenedBy *lockcore.Owner
@@ -297,6 +297,9 @@ func (r *Record) acquireFields(event string, first ...zap.Field) []zap.Field {
 	for i := range r.Holders {
 		h := &r.Holders[i]
 		holders[i] = describe(&h.Who) + " for " + h.For.Round(time.Millisecond).String() + ", " + string(h.End)
+	}
+	if r.Cause != "" {
+		first = append(first, zap.String("cause", r.Cause))
 	}
 	first = append(first, r.Wait().Fields()...)
 	if r.Behind != nil {

@@ -88,6 +88,28 @@ func isRemoval(e *lockcore.Effect, cause *shards.Cause) bool {
 	return e.Kind == lockcore.Withdrawn && cause.ForcedBy != nil
 }
 
+// outageDropped reports whether e ends a waiter whose client had no chance to return. A restarted node gives
+// its waiters their grace period at once, even if it then takes no requests for much longer, as in a doubt.
+func (h *History) outageDropped(e *lockcore.Effect) bool {
+	if e.Kind != lockcore.Abandoned || e.Wait < minIdle {
+		return false
+	}
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	now := h.env.Wall()
+	left := now.Add(-e.Wait)
+	return slices.ContainsFunc(h.coverage.Idle, func(idle Period) bool {
+		return idle.From.Sub(left) < maxBrief && cmp.Or(idle.Until, now).Sub(left) >= minIdle
+	})
+}
+
+// untilNow returns the end of an abandoned wait as if its client had stayed.
+func untilNow(e lockcore.Effect) *lockcore.Effect {
+	e.Age, e.Wait = e.Age+e.Wait, 0
+	return &e
+}
+
 // openAccount adds to a record what only the effect that ends the acquire can tell.
 func (o *observer) openAccount(r *Record, level int, e *lockcore.Effect, cause *shards.Cause) *account {
 	h, now := o.history, o.now()
