@@ -99,7 +99,7 @@ func (v *view) ownHistory(q replication.HistoryQuery) (*adminapi.History, error)
 }
 
 func parseHistoryQuery(r *http.Request) (q replication.HistoryQuery, err error) {
-	p, err := parseParameters(r, "key", "prefix", "event", "since", "until", "limit", "before", "routine", "fold", "contains", "note")
+	p, err := parseParameters(r, "key", "prefix", "event", "since", "until", "overlap", "limit", "before", "routine", "fold", "contains", "note")
 	if err != nil {
 		return q, err
 	}
@@ -134,7 +134,12 @@ func parseHistoryQuery(r *http.Request) (q replication.HistoryQuery, err error) 
 	if err != nil {
 		return q, err
 	}
+	overlap, err := p.optionalBool("overlap")
+	if err != nil {
+		return q, err
+	}
 	q.Fold = fold != nil && *fold
+	q.Overlap = overlap != nil && *overlap
 
 	q.Limit, err = p.number("limit", defaultRecords, maxPageSize)
 	return q, err

@@ -77,6 +77,36 @@ func TestHistoryIsFilteredAndPaged(t *testing.T) {
 	}
 }
 
+func TestOverlapSelectsTheRecordsThatHadBegunByUntil(t *testing.T) {
+	s := newServer(t)
+	nextMoment := func() string {
+		before := time.Now()
+		poll.Until(t, "the clock has moved", func() bool { return time.Since(before) > time.Millisecond })
+		return time.Now().UTC().Format(time.RFC3339Nano)
+	}
+	release := func(lock *client.Lock) {
+		nextMoment()
+		if err := lock.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	long := s.acquire("long", client.WithNote("n"))
+	release(s.acquire("earlier", client.WithNote("n")))
+	moment := nextMoment()
+	release(long)
+	release(s.acquire("later", client.WithNote("n")))
+
+	for query, want := range map[string][]string{
+		"":                              {"released earlier"},
+		"&overlap=true":                 {"released long", "released earlier"},
+		"&overlap=true&since=" + moment: {"released long"},
+	} {
+		if _, got := s.history("until=" + moment + query); !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", query, got, want)
+		}
+	}
+}
+
 func TestJobIsARunHoweverLongItTakes(t *testing.T) {
 	s := newServer(t)
 	s.stageHistory(nil)

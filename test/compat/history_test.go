@@ -95,6 +95,16 @@ func foldedRuns(t testing.TB, node *clustertest.Node, parameters string) (count 
 	return count
 }
 
+// expectRunsOrAGap asks the question of a key's timeline, which a peer of an earlier release may not understand.
+func expectRunsOrAGap(t *testing.T, node *clustertest.Node, want int) {
+	t.Helper()
+	var past adminapi.History
+	getJSON(t, node, "/lock/history?key=job&overlap=true&until=2999-01-01T00:00:00Z", &past)
+	if got := len(past.Records); got > want || (got < want && len(past.Unanswered) == 0) {
+		t.Errorf("%s has %d runs and names the nodes %+v, want %d runs or a gap", node.Addr, got, past.Unanswered, want)
+	}
+}
+
 func TestRollingUpgradeRollbackAndCrashCountEachRecordOnce(t *testing.T) {
 	t.Parallel()
 	program := lastRelease.program(t)
@@ -130,6 +140,7 @@ func TestRollingUpgradeRollbackAndCrashCountEachRecordOnce(t *testing.T) {
 			runOn(node, "before its upgrade")
 			replace(cluster, node, "")
 			runOn(node, "after its upgrade")
+			expectRunsOrAGap(t, node, runs)
 		}
 		expectRuns("in each node's own copy", "&local=true")
 

@@ -157,6 +157,8 @@ type Query struct {
 	May func(key []byte) bool
 	// Since and Until leave out the records that ended earlier or later, unless they are zero.
 	Since, Until time.Time
+	// Overlap makes Until leave out only the records that began later.
+	Overlap bool
 	// Routine selects only the routine records, or only the others, unless it is nil.
 	Routine *bool
 	// Fold lets the newest of the records that are alike stand for them all. The latest notes keep their own
@@ -176,12 +178,22 @@ func (q *Query) selects(r *Record) bool {
 	switch {
 	case q.Key != "" && !r.isAbout(q.Key), !strings.HasPrefix(r.Key, q.Prefix), !strings.Contains(r.Key, q.Contains):
 	case len(q.Events) > 0 && !slices.Contains(q.Events, r.Kind.Event()):
-	case r.Until.Before(q.Since), !q.Until.IsZero() && r.Until.After(q.Until):
+	case r.Until.Before(q.Since), q.isTooLate(r):
 	case q.Routine != nil && *q.Routine != r.isRoutine():
 	default:
 		return q.May == nil || r.visible(q.May)
 	}
 	return false
+}
+
+func (q *Query) isTooLate(r *Record) bool {
+	switch {
+	case q.Until.IsZero():
+		return false
+	case q.Overlap:
+		return r.From().After(q.Until)
+	}
+	return r.Until.After(q.Until)
 }
 
 // Page is the result of a [Query].
