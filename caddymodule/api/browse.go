@@ -22,7 +22,7 @@ type Directory struct {
 	After string `json:"after,omitempty"`
 }
 
-// DirectoryEntry has either a lock or a group.
+// DirectoryEntry has either a lock or a group. In a search for a holder, the holds of a lock are those that match.
 type DirectoryEntry struct {
 	Lock  *adminapi.Lock `json:"lock,omitempty"`
 	Group *Group         `json:"group,omitempty"`
@@ -54,6 +54,11 @@ func serveBrowse(v *view, w http.ResponseWriter, r *http.Request) error {
 		return nil // The client is gone.
 	}
 	page := Directory{Source: source(v.node), Entries: entriesOf(found.Entries), Total: found.Total, More: found.More}
+	for _, entry := range page.Entries {
+		if entry.Lock != nil && l.Holder != nil {
+			v.addMatches(entry.Lock, l.Holder)
+		}
+	}
 	if found.More {
 		page.After = cursor.EncodeToString([]byte(found.Entries[len(found.Entries)-1].Name))
 	}

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+
+	"github.com/caddylock/caddylock/client"
 )
 
 // wantEntries checks the entries of all pages, and the total on each.
@@ -65,5 +67,27 @@ func TestContainsFindsVisibleKeysByAnyPart(t *testing.T) {
 	want := []string{"forced own/staging/db", "forced own/staging"}
 	if _, got := s.history("event=forced&contains=staging"); !slices.Equal(got, want) {
 		t.Errorf("got the records %q, want %q", got, want)
+	}
+}
+
+func TestSearchForHoldersMatchesNotesAndListsTheMatches(t *testing.T) {
+	s := newServer(t)
+	s.acquire("alone", client.WithNote("Acme GET /"))
+	for _, note := range []string{"acme 1", "bolt 1", "bolt 2", "bolt 3", "bolt 4", "core"} {
+		s.acquire("gateway", client.Shared(), client.WithNote(note))
+	}
+	s.wantEntries("holder=ACME", 2, "alone", "gateway")
+	s.wantEntries("holder=dune", 0)
+
+	for text, want := range map[string]string{"core": "[core] false", "acme+1": "[acme 1] false", "bolt": "[bolt 1 bolt 2 bolt 3] true"} {
+		var page Directory
+		s.request(http.MethodGet, "/lock/browse?holder="+text, &page)
+		lock, notes := page.Entries[0].Lock, []string{}
+		for _, hold := range lock.Holds {
+			notes = append(notes, hold.Holder.Note)
+		}
+		if got := fmt.Sprint(notes, lock.MoreHolds); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
 	}
 }

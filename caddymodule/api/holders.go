@@ -13,6 +13,9 @@ import (
 // holdsPerListedKey limits the holders of each key in a [adminapi.Page].
 const holdsPerListedKey = 10
 
+// maxMatches limits the holders of each key in a [Directory].
+const maxMatches = 3
+
 func sharingOf(limit lockcore.Limit) (s adminapi.Sharing) {
 	s.Kind, s.MaxHolders = replication.KindOf(limit)
 	return s
@@ -45,6 +48,31 @@ func (v *view) addHolds(lock *adminapi.Lock, after uint64, limit int) {
 	}
 }
 
+// addMatches adds the first holders that a search has selected to a lock that has several. The lock itself
+// describes the newest holder, which may be another client.
+func (v *view) addMatches(lock *adminapi.Lock, search replication.OwnerFilter) {
+	if lock.Holders <= 1 {
+		return
+	}
+	lock.HoldList = &adminapi.HoldList{Holds: []adminapi.Hold{}}
+	for after, more := uint64(0), true; more; {
+		page := v.holders(lock.Raw(), after, replication.MaxListedHolders)
+		for i := range page.Locks {
+			held := &page.Locks[i]
+			after = held.Token
+			if !search.Selects(&held.Holder) {
+				continue
+			}
+			if len(lock.Holds) == maxMatches {
+				lock.MoreHolds = true
+				return
+			}
+			lock.Holds = append(lock.Holds, *lockOf(held).Hold)
+		}
+		more = page.More
+	}
+}
+
 // namedHolder selects the clients that have this identity, ID, name or address.
 type namedHolder string
 
@@ -54,13 +82,13 @@ func (text namedHolder) Selects(client *lockcore.Owner) bool {
 	return o.Is(string(text)) || o.HasName(string(text))
 }
 
-// searchedHolder selects the clients whose identity, name or address contains this lower-case text. An
-// ID must be whole unless it has no name, because its random part would match short texts by chance.
+// searchedHolder selects the clients whose identity, name, address or note contains this lower-case text.
+// An ID must be whole unless it has no name, because its random part would match short texts by chance.
 type searchedHolder string
 
 // Selects implements [replication.OwnerFilter].
 func (text searchedHolder) Selects(client *lockcore.Owner) bool {
 	o := ownerOf(*client)
-	shown := strings.Join([]string{o.Identity, cmp.Or(o.ClientName, o.Client), wire.DisplayName(o.ClientName), o.Address}, "\n")
+	shown := strings.Join([]string{o.Identity, cmp.Or(o.ClientName, o.Client), wire.DisplayName(o.ClientName), o.Address, o.Note}, "\n")
 	return strings.Contains(strings.ToLower(shown), string(text)) || strings.EqualFold(o.Client, string(text))
 }
