@@ -222,6 +222,24 @@ func TestStandbyShowsTheActiveNodesProblemsWithTheOperatorsRights(t *testing.T) 
 	})
 }
 
+func TestStandbyTakesItsJobsFromTheActiveNodeAndSaysSo(t *testing.T) {
+	inBothEngines(t, func(t *testing.T, a, b, _ *member) {
+		a.settings.Options.Monitor = &replication.Monitor{"own/job": time.Millisecond}
+		a.Reconfigure(a.settings)
+		poll.Until(t, "the standby reports the active node's job", func() bool {
+			status := get[adminapi.Status](b, "/status?cluster=true", http.StatusOK)
+			isOverdue := func(p adminapi.Problem) bool { return p.Code == "job-overdue" }
+			return status.AnsweredBy == a.addr && len(status.Monitored) == 1 && slices.ContainsFunc(status.Problems, isOverdue)
+		})
+
+		a.settings.Answer = nil
+		a.Reconfigure(a.settings)
+		if status := get[adminapi.Status](b, "/status?cluster=true", http.StatusOK); status.AnsweredBy != "" {
+			t.Errorf("got an answer by %s, want the standby's own copy", status.AnsweredBy)
+		}
+	})
+}
+
 func TestWaitOverAHandoffNamesTheEarlierHolderEvenAfterItsNodeHasDied(t *testing.T) {
 	inBothEngines(t, func(t *testing.T, a, b, c *member) {
 		wait := func(m *member, connection string) *nodetest.Caller {

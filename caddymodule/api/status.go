@@ -10,6 +10,7 @@ import (
 	"github.com/caddylock/caddylock/internal/version"
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/access"
+	"github.com/caddylock/caddylock/replication/role"
 )
 
 // started approximates the start time of the process.
@@ -36,12 +37,19 @@ func serveStatus(v *view, w http.ResponseWriter, r *http.Request) error {
 // problemsTimeout is shorter than askTimeout, because the status is needed most when a peer hangs.
 const problemsTimeout = time.Second
 
-// includePeers adds the problems that only the other nodes can see.
+// includePeers adds the problems that only the other nodes can see. It takes the jobs from the active node,
+// because nothing tells how old this node's copy of them is.
 func (v *view) includePeers(r *http.Request, own *adminapi.Status) {
 	ctx, cancel := context.WithTimeout(r.Context(), problemsTimeout)
 	defer cancel()
 
 	others, _ := askPeers[adminapi.Status](v, r.WithContext(ctx)) // The status already reports an unreachable or older peer.
+	for _, peer := range others {
+		if peer.Node == own.Active && peer.Role == string(role.Active) {
+			own.Monitored, own.AnsweredBy = peer.Monitored, peer.Node
+			health.Judge(own, v.denials(), time.Now())
+		}
+	}
 	for _, peer := range others {
 		health.Include(own, peer)
 	}

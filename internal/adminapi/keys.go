@@ -12,7 +12,8 @@ type Source struct {
 	// Active is the address of the active node. It is empty if no active node is known or the node
 	// has no peers.
 	Active string `json:"active"`
-	// AnsweredBy is the active node, if a standby has passed on its response.
+	// AnsweredBy is the active node, if a standby has passed on its response. Of a status, it passes on
+	// only the monitored keys.
 	AnsweredBy string `json:"answered_by,omitempty"`
 	// WaitersIncomplete reports whether waiters may be missing. A standby knows only the resendable
 	// acquires, which come from named clients.
