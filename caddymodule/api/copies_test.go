@@ -59,6 +59,19 @@ func TestCopiesAnswerForADeadNodeOnceAndWithTheOperatorsRights(t *testing.T) {
 	})
 }
 
+func TestPeerAnswersOnlyWithItsOwnRecords(t *testing.T) {
+	inBothEngines(t, func(t *testing.T, a, b, _ *member) {
+		a.timeOut("own/1")
+		b.awaitCopies()
+
+		var reply struct{ Body adminapi.History }
+		text := Answer(t.Context(), b.Node, []byte(`{"path":"/history","grants":[{"Right":64,"Prefix":true}]}`))
+		if err := json.Unmarshal(text, &reply); err != nil || reply.Body.Node != b.addr || len(reply.Body.Records) > 0 {
+			t.Errorf("got %s (%v), want an answer without the copied record", text, err)
+		}
+	})
+}
+
 func TestNodesWithoutAWholeCopyAreNamed(t *testing.T) {
 	t.Parallel()
 	var earlier adminapi.History
