@@ -25,6 +25,7 @@ const historyHelp = `Tells what happened to KEY, to a pool, or to all keys, olde
 On a terminal, it prints sentences. Redirected output is a table with these events:
 
   granted, timed-out, cancelled  a long wait ended
+  dropped                        a waiter lost its place in an outage
   skipped                        --try found a key that had been held for long
   already-ran                    --try found it kept after a finished run
   run, failed                    a job with --at-least or a monitored key ended,
@@ -40,7 +41,7 @@ Any node answers for the whole cluster. The last lines say when the history begi
 
 const historyExample = `
   caddylock history nightly-sync --since 12h
-  caddylock history 'gpu/{0..3}' --since 03:00
+  caddylock history 'gpu/{0..3}' --since 03:00 --until 03:15
   caddylock history --note customer-4711
   caddylock history --contended
   caddylock history --json | jq -r 'select(.event == "run").machine'`
@@ -52,6 +53,7 @@ func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 	h := &history{sys: sys}
 	cmd := sys.Subcommand("history [KEY] [flags]", "Lists past waits, runs, expiries and forced releases", historyHelp, historyExample, h.run)
 	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h, 03:00, yesterday, monday or 2025-01-31T22:00:00Z")
+	cmd.Flags().Var(&h.until, "until", "leave out what ended later; it takes the same values as --since")
 	cmd.Flags().StringVar(&h.note, "note", "", "print only the records with this `text` in their note; it is case-sensitive and no pattern")
 	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys; --json alone prints all")
 	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day, apart from candidates")
@@ -65,7 +67,7 @@ func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 type history struct {
 	sys             *cli.System
 	admin           *adminClient
-	since           sinceValue
+	since, until    pastValue
 	note            string
 	limit           int
 	contended, json bool
@@ -77,6 +79,7 @@ func (h *history) run(ctx context.Context, args []string) error {
 	if h.json && !h.given("limit") {
 		h.limit = math.MaxInt
 	}
+	now := time.Now()
 	switch invalid := wire.CheckNote(h.note); {
 	case h.limit < 1:
 		return cli.UsageErrorf("--limit is %d; it must be at least 1", h.limit)
@@ -84,8 +87,10 @@ func (h *history) run(ctx context.Context, args []string) error {
 		return cli.UsageErrorf("--note is empty; leave it out to see all records")
 	case invalid != nil:
 		return cli.UsageErrorf("invalid --note: %v", invalid)
-	case h.contended && (len(args) > 0 || h.since.ago != 0 || h.note != ""):
-		return cli.UsageErrorf("--contended covers all keys in the last hour and day; leave out the key, --since and --note")
+	case h.contended && (len(args) > 0 || h.since.ago != 0 || h.until.ago != 0 || h.note != ""):
+		return cli.UsageErrorf("--contended covers all keys in the last hour and day; leave out the key, --since, --until and --note")
+	case h.since.ago != 0 && h.until.ago != 0 && h.until.end(now).Before(h.since.time(now)):
+		return cli.UsageErrorf("--until is %s, which is before --since, %s", localTime(h.until.time(now)), localTime(h.since.time(now)))
 	case h.contended:
 		return h.printContended(ctx)
 	}
@@ -99,6 +104,9 @@ func (h *history) run(ctx context.Context, args []string) error {
 	}
 	if h.since.ago != 0 {
 		query.Set("since", h.since.String())
+	}
+	if h.until.ago != 0 {
+		query.Set("until", h.until.endString())
 	}
 	if h.note != "" {
 		query.Set("note", h.note)
@@ -163,7 +171,7 @@ func (h *history) printRecords(ctx context.Context, key string, past *adminapi.H
 		h.remark("repeats are folded; pass --limit to see each record")
 	}
 	if past.More {
-		h.remark("there are older records; raise --limit to see them")
+		h.remark("there are older records; raise --limit to see them, or pass an earlier --until")
 	}
 	h.printGaps(past)
 	return err
@@ -174,7 +182,9 @@ func (h *history) printGaps(past *adminapi.History) {
 	if !past.ThinnedUntil.IsZero() {
 		h.remark("some records up to " + localTime(past.ThinnedUntil) + " were dropped, the most frequent ones first")
 	}
-	h.printCoverage(&past.Coverage, h.since.ago)
+	coverage, end := past.Coverage, h.until.end(past.Now)
+	coverage.Unknown = slices.DeleteFunc(slices.Clone(coverage.Unknown), func(g adminapi.Gap) bool { return h.until.ago != 0 && g.From.After(end) })
+	h.printCoverage(&coverage, h.since.ago)
 	for _, line := range outageLines(past) {
 		h.remark(line)
 	}
@@ -224,6 +234,9 @@ func recordRows(records []adminapi.Record) [][]cell {
 		}
 		if r.Event == "wait" && r.By != "" {
 			event = "removed"
+		}
+		if r.WasDropped() {
+			event = "dropped"
 		}
 		if r.Event == "skipped" {
 			length = ""

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
@@ -25,7 +24,10 @@ func (h *history) explainEmpty(ctx context.Context, key string, past *adminapi.H
 		nothing += " with " + adminapi.NoteText(h.note) + " in its note"
 	}
 	if h.since.ago != 0 {
-		nothing += " since " + localTime(past.Now.Add(-h.since.ago).Round(time.Second))
+		nothing += " since " + localTime(h.since.time(past.Now))
+	}
+	if h.until.ago != 0 {
+		nothing += " until " + localTime(h.until.time(past.Now))
 	}
 	h.remark(nothing)
 	if h.json {

@@ -136,6 +136,8 @@ func waitAction(r *adminapi.Record, object string) string {
 		return waited + " and timed out"
 	case r.By != "":
 		return waited + " and was removed" + byOperator(r)
+	case r.WasDropped():
+		return waited + " and lost its place in an outage"
 	}
 	return waited + " and gave up"
 }

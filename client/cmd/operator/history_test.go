@@ -188,3 +188,10 @@ func TestNoteOfARowDoesNotStandForOtherClients(t *testing.T) {
 		wantParts(t, text, "with 1 other key and 8 other notes", "(their notes are not recorded)")
 	}
 }
+
+func TestWaiterThatAnOutageDroppedDidNotGiveUp(t *testing.T) {
+	t.Parallel()
+	records := []adminapi.Record{{Event: "wait", Outcome: "cancelled", Cause: adminapi.PartOutage}}
+	wantParts(t, new(screen).table(recordRows(records)...), " dropped ")
+	wantParts(t, (&screen{width: 200}).story("", records), "lost its place in an outage")
+}

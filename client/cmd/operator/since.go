@@ -11,8 +11,8 @@ import (
 	"github.com/caddylock/caddylock/client/cmd/cli"
 )
 
-// sinceValue is a flag that takes a duration before now, or a time.
-type sinceValue struct {
+// pastValue is a flag that takes a duration before now, or a time.
+type pastValue struct {
 	// ago is 0 if the flag is not set.
 	ago time.Duration
 	// at is zero unless the user wrote a time.
@@ -28,18 +28,38 @@ var (
 	startOfClock = regexp.MustCompile(`(?i)^[0-9]{1,2}(:| ?[ap]m$)`)
 )
 
-func (s *sinceValue) Type() string { return "duration|time" }
+func (s *pastValue) Type() string { return "duration|time" }
 
 // String returns the value as the admin API takes it, or "" if it is not set.
-func (s *sinceValue) String() string {
+func (s *pastValue) String() string {
 	if !s.at.IsZero() {
 		return s.at.UTC().Format(time.RFC3339Nano)
 	}
 	return (&cli.DurationValue{Value: &s.ago}).String()
 }
 
-func (s *sinceValue) Set(text string) error {
-	*s = sinceValue{}
+// time returns the time that the flag names. now is the moment that a duration counts back from.
+func (s *pastValue) time(now time.Time) time.Time { return cmp.Or(s.at, now.Add(-s.ago)) }
+
+// end is like time for the end of a span. A time includes the whole of its second, because the history
+// prints no fractions, and a user expects the record whose time they have copied.
+func (s *pastValue) end(now time.Time) time.Time {
+	if s.at.IsZero() || s.at.Nanosecond() != 0 {
+		return s.time(now)
+	}
+	return s.at.Add(time.Second - 1)
+}
+
+// endString is like String for the end of a span.
+func (s *pastValue) endString() string {
+	if s.at.IsZero() {
+		return s.String()
+	}
+	return s.end(s.at).UTC().Format(time.RFC3339Nano)
+}
+
+func (s *pastValue) Set(text string) error {
+	*s = pastValue{}
 	if day := namedDay.FindStringSubmatch(strings.ToLower(text)); day != nil {
 		at, err := timeOnNamedDay(day[1], cmp.Or(day[2], "00:00"), time.Now())
 		if err != nil {
@@ -50,7 +70,7 @@ func (s *sinceValue) Set(text string) error {
 	if startOfClock.MatchString(text) {
 		now := time.Now()
 		at, err := lastClockTime(text, now)
-		*s = sinceValue{ago: max(1, now.Sub(at)), at: at}
+		*s = pastValue{ago: max(1, now.Sub(at)), at: at}
 		return err
 	}
 	if !startOfDate.MatchString(text) {
@@ -64,7 +84,7 @@ func (s *sinceValue) Set(text string) error {
 	return errors.New(`expected a time such as 2025-01-31T22:00:00Z, or "2025-01-31 22:00" in local time`)
 }
 
-func (s *sinceValue) setTime(at time.Time) error {
+func (s *pastValue) setTime(at time.Time) error {
 	s.at, s.ago = at, time.Since(at)
 	if s.ago <= 0 {
 		return errors.New("it is in the future; it is now " + localTime(time.Now()))

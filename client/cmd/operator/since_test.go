@@ -14,7 +14,7 @@ func TestSinceTakesDurationOrTime(t *testing.T) {
 		"12h": "12h0m0s", "2020-01-31T22:00:00+01:00": "2020-01-31T21:00:00Z", "2020-01-31 22:00:00": local, "2020-01-31T22:00": local,
 		"25:00": "a time of day", "2999-01-01": "in the future", "2020-13-01": "expected a time", "0": "leave it out", "12": "needs a unit",
 	} {
-		var since sinceValue
+		var since pastValue
 		if err := since.Set(text); err != nil {
 			wantParts(t, err.Error(), want)
 		} else if since.String() != want || since.ago <= 0 {
@@ -27,7 +27,7 @@ func TestTimeOfDayIsTheLatestInThePast(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2030, 2, 1, 9, 0, 0, 0, time.FixedZone("east", 5*3600))
 	for text, want := range map[string]time.Duration{"03:00": 6 * time.Hour, "3:00": 6 * time.Hour, "08:59:30": 30 * time.Second, "22:00": 11 * time.Hour, "10 PM": 11 * time.Hour} {
-		if at, err := lastClockTime(text, now); err != nil || now.Sub(at) != want || new(sinceValue).Set(text) != nil {
+		if at, err := lastClockTime(text, now); err != nil || now.Sub(at) != want || new(pastValue).Set(text) != nil {
 			t.Errorf("%s: got %s (%v), want %s ago", text, at, err, want)
 		}
 	}
@@ -41,13 +41,13 @@ func TestSinceTakesNamesOfDays(t *testing.T) {
 			"yesterday": 33 * time.Hour, "Today": 9 * time.Hour, "yesterday 03:00": 30 * time.Hour, "yesterday at 10pm": 11 * time.Hour,
 			"monday": 4*day + 9*time.Hour, "Wed 9am": 2 * day, "saturday at 09:00": 6 * day, "friday": 9 * time.Hour, "friday 10:00": 7*day - time.Hour,
 		} {
-			var since sinceValue
+			var since pastValue
 			if err := since.Set(text); err != nil || since.ago != want {
 				t.Errorf("%s: got %s ago (%v), want %s", text, since.ago, err, want)
 			}
 		}
-		wantParts(t, fmt.Sprint(new(sinceValue).Set("today 22:00")), "in the future")
-		wantParts(t, fmt.Sprint(new(sinceValue).Set("monday evening")), "a time of day")
-		wantParts(t, fmt.Sprint(new(sinceValue).Set("yesterday evening")), "a time of day")
+		wantParts(t, fmt.Sprint(new(pastValue).Set("today 22:00")), "in the future")
+		wantParts(t, fmt.Sprint(new(pastValue).Set("monday evening")), "a time of day")
+		wantParts(t, fmt.Sprint(new(pastValue).Set("yesterday evening")), "a time of day")
 	})
 }

@@ -8,9 +8,12 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/test/nodetest"
+	"github.com/caddylock/caddylock/test/poll"
 	"github.com/caddylock/caddylock/test/ports"
 )
 
@@ -34,6 +37,25 @@ func TestProcessFailedRunsOutlastRoutineOnesAndARestart(t *testing.T) {
 	if out := o.expectAdmin(0, "history --limit 120", "there are older records"); strings.Count(out, "routine") != 120 {
 		t.Errorf("with a limit: got\n%swant 120 records", out)
 	}
+}
+
+func TestProcessHistoryEndsWithTheSecondThatUntilNames(t *testing.T) {
+	o := newOperator(t)
+	o.want(0, "run", "first", "--at-least", "1m", "--", "true")
+	var first adminapi.Record
+	if out, _ := o.wantAdmin(0, "history", "--json"); json.Unmarshal([]byte(out), &first) != nil {
+		t.Fatalf("got %q, want one record", out)
+	}
+	poll.Until(t, "the next second has begun", func() bool { return time.Now().Unix() > first.Until.Unix() })
+	o.want(0, "run", "second", "--at-least", "1m", "--", "true")
+
+	if out := o.expectAdmin(0, "history --since 1h --until "+first.Until.Format(time.RFC3339), "first"); strings.Contains(out, "second") {
+		t.Errorf("got\n%swant only the first run", out)
+	}
+	o.expectAdmin(0, "history --until 1h", "nothing is recorded until")
+	o.expectAdmin(0, "history --until yesterday", "nothing is recorded until")
+	o.expectAdmin(cli.ExitUsage, "history --since 1h --until 2h", "which is before --since")
+	o.expectAdmin(cli.ExitUsage, "history --until 1h --contended", "leave out")
 }
 
 func TestProcessEmptyHistoryNamesItsGapFirstAndAdvisesNoMonitorThatTheJobHas(t *testing.T) {

@@ -72,5 +72,5 @@ func TestProcessHistoryFindsOneCustomerAmongFoldedNotes(t *testing.T) {
 
 	o.expectAdmin(cli.ExitUsage, "history --note=", "--note is empty")
 	o.expectAdmin(cli.ExitUsage, "history --note=\xff", "not valid UTF-8")
-	o.expectAdmin(cli.ExitUsage, "history --note x --contended", "leave out the key, --since and --note")
+	o.expectAdmin(cli.ExitUsage, "history --note x --contended", "leave out the key, --since, --until and --note")
 }
