@@ -2,9 +2,12 @@ package browsertest
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +17,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/test/clustertest"
 	"github.com/caddylock/caddylock/test/nodetest"
 	"github.com/caddylock/caddylock/test/poll"
@@ -394,4 +398,40 @@ func TestHistoryShowsAnOutageInWhichNoClientWaited(t *testing.T) {
 	p.await("#key .job", "No node could grant locks for part of that time")
 	p.awaitTrue(`Boolean(document.querySelector("#timeline .backdrop .outage"))`)
 	p.inspect("outage-of-key")
+}
+
+func TestWaiterThatADoubtDropsIsCoveredByTheOutage(t *testing.T) {
+	for name, size := range map[string]int{"single": 1, "pair": 2} {
+		t.Run(name, func(t *testing.T) {
+			cluster := startPagesOf(t, clustertest.Config{Size: size, Options: "client_timeout 1h\nreconnect_grace 1s"})
+			active := cluster.Active()
+			callAs(t, active, "backup", "A 3600 0 db")
+			callAs(t, active, "sync", "A#1 60 0 db")
+			poll.Until(t, "the history is saved", func() bool {
+				file, _ := os.ReadFile(filepath.Join(active.DataDir(), "lock", "history", "history"))
+				return strings.Contains(string(file), "known_since")
+			})
+			for _, node := range slices.Backward(cluster.Nodes) {
+				node.Kill()
+				node.ChangeBoot()
+			}
+			for _, node := range cluster.Nodes {
+				node.Start()
+			}
+			poll.Until(t, "the node is active and in doubt", func() bool {
+				text, _ := active.AdminRequest(clustertest.Timeout, http.MethodGet, "/lock/status", "")
+				var status adminapi.Status
+				return json.Unmarshal([]byte(text), &status) == nil && status.Role == "active" && status.Doubt != nil
+			})
+			time.Sleep(2 * time.Second) // The doubt must outlast the waiter's grace.
+			if _, err := active.AdminRequest(clustertest.Timeout, http.MethodPost, "/lock/recover", ""); err != nil {
+				t.Fatal(err)
+			}
+
+			p := open(t, startBrowser(t), cluster.urls[active]+"#key=db", desktop)
+			p.await("#timeline tbody", "dropped", "“sync", "lost its place in an outage", "no node could grant locks")
+			p.await("#timeline .coverage", "Outage of")
+			p.inspectOnEveryScreen("dropped-" + name)
+		})
+	}
 }

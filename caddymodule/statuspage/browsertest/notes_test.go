@@ -76,6 +76,21 @@ func TestSupportFindsOneCustomerInTheHistory(t *testing.T) {
 	p.wantCleanConsole()
 }
 
+func TestSupportFindsACustomerWhoHoldsASlot(t *testing.T) {
+	cluster, node := startOneNode(t)
+	gateway := nodetest.Dial(t, node.Addr)
+	for _, customer := range []string{"acme", "bolt", "core"} {
+		occupy(gateway, "customer-"+customer)
+	}
+
+	p := open(t, startBrowser(t), cluster.urls[node]+"#keys", desktop)
+	p.await("#keys tbody", "Note: customer-core")
+	p.do(chromedp.SendKeys(chromedp.CSS("input[name=holder]"), "Bolt"))
+	p.await("#keys tbody tr:only-child", "gateway", "3 of 4 in use", "Note: customer-bolt")
+	p.inspectOnEveryScreen("found-holder")
+	p.wantCleanConsole()
+}
+
 func TestRequestsOfAGatewayAreNamedByTheirNotesAndHaveNoAddress(t *testing.T) {
 	cluster, node := startOneNode(t)
 	site, release := ports.Free(t), make(chan struct{})

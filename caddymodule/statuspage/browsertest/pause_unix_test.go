@@ -65,6 +65,42 @@ func TestPausedNodeNeverShowsItsOldHolderAsLive(t *testing.T) {
 	}
 }
 
+func TestNoViewOfACutOffNodeIsLive(t *testing.T) {
+	cluster := startPagesOf(t, clustertest.Config{Options: "replication quorum\nclient_timeout 1h\nmonitor nightly 1h"})
+	active := cluster.Active()
+	cutOff := cluster.Others(active)[1]
+	job := nodetest.Dial(t, active.Addr)
+	job.Call("R+outcome=ok " + job.Acquire("60", "nightly") + " nightly")
+	cluster.AwaitInSync()
+	cutOff.Stop()
+	job.Call("R+outcome=3 " + job.Acquire("60", "nightly") + " nightly")
+
+	signalOthers := func(signal syscall.Signal) {
+		for _, other := range cluster.Others(cutOff) {
+			other.Signal(signal)
+		}
+	}
+	signalOthers(syscall.SIGSTOP)
+	defer signalOthers(syscall.SIGCONT)
+	cutOff.Start()
+	poll.UntilNil(t, func() error {
+		_, err := cutOff.AdminRequest(clustertest.Timeout, http.MethodGet, "/lock/status", "")
+		return err
+	})
+
+	p := open(t, startBrowser(t), cluster.urls[cutOff]+"#jobs", desktop)
+	p.await("#jobs", "nightly", "not known", "own copy")
+	p.inspectOnEveryScreen("cut-off-jobs")
+	for _, view := range []string{"history", "cluster", "keys", "overview", "jobs"} {
+		p.show(view)
+		p.await("#live", "not live")
+	}
+
+	signalOthers(syscall.SIGCONT)
+	p.await("#jobs", "failing", "exit code 3")
+	p.await("#live", "live, ")
+}
+
 func TestForceReleaseAtAPausedNodeEndsWithItsTrueResult(t *testing.T) {
 	cluster, node := startOneNode(t)
 	callAs(t, node, "stuck", "A 3600 0 k")

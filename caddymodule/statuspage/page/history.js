@@ -89,7 +89,7 @@ function repeatsNote({ repeats, repeats_since: since }) {
 function emptyText({ long_wait: longWait }) {
 	const scope = viewer.seesAll ? "" : " for the keys that you can see";
 	if (note.value) {
-		return `No such records${scope} have this text in their note. The search is case-sensitive, and finds a wait or a hold only after its end.`;
+		return `No such records${scope} have this text in their note. The search is case-sensitive, and finds a wait or a hold only after its end. To find a current holder, search Keys.`;
 	}
 	return events() || until.value
 		? `No such records${scope}.`

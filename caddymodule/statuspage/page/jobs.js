@@ -28,22 +28,29 @@ function ago(time) {
 /**
  * showJobs renders the monitored keys of a status, those with a problem first.
  * @param {api.MonitoredKey[]} monitored
+ * @param {boolean} isOwnCopy reports whether later runs may be missing
  */
-export function showJobs(monitored) {
+export function showJobs(monitored, isOwnCopy) {
 	const troubled = monitored.filter((job) => job.severity);
 	jobs = [...troubled, ...monitored.filter((job) => !job.severity)];
 	showRows(find("tbody", section), jobs, encodeKey, (job) => [
 		keyLink(job),
-		[...badge(job.state, job.severity || job.result === "ok" ? levelOf(job.severity) : ""), " ", element("small", {}, outcomeText(job))],
+		isOwnCopy && !job.severity ? badge("not known") : stateCell(job),
 		job.last_grant ? ago(job.last_grant) : ["none since ", timestamp(new Date(job.since))],
 		lastSuccess(job),
 		job.interval ? `within ${duration(job.interval)}` : "no interval set",
 	]);
-	find(".empty", section).hidden = jobs.length > 0;
+	find(".empty", section).hidden = jobs.length > 0 || isOwnCopy;
+	setChildren(find(".incomplete", section), isOwnCopy ? "This list may lack jobs and runs. It is this node's own copy, because no active node answered." : "");
 
 	tally.dataset.level = troubled.some((job) => job.severity === "critical") ? "bad" : "warning";
 	setChildren(tally, ...troubled.length ? [String(troubled.length), element("span", { className: "spoken" }, " with problems")] : []);
 }
+
+/** @param {api.MonitoredKey} job */
+const stateCell = (job) => [
+	...badge(job.state, job.severity || job.result === "ok" ? levelOf(job.severity) : ""), " ", element("small", {}, outcomeText(job)),
+];
 
 /**
  * outcomeText says what the state of a job leaves out.

@@ -1,4 +1,4 @@
-import { noteOf } from "./clients.js";
+import { client, kindBadge, noteOf } from "./clients.js";
 import { find } from "./dom.js";
 import { clock, count, duration, element, noWaitersText, number, viewer, visibleKey } from "./format.js";
 import { keyLink } from "./links.js";
@@ -52,14 +52,24 @@ async function refresh() {
 	return Math.min(maxPause, 19 * (performance.now() - start));
 }
 
-/** @param {api.Lock} lock */
-const lockCells = (lock) => [
-	keyLink(lock),
-	[...holderOrPool(lock), ...noteOf(lock.holder)],
-	lock.holder ? duration(lock.held_for) : "–",
-	lock.holder ? duration(lock.lease_left) : "–",
-	number(lock.waiters),
-];
+/**
+ * lockCells describes the newest holder of a key, or the oldest that a search has found among several.
+ * @param {api.Lock} lock
+ */
+function lockCells(lock) {
+	const [match, ...others] = lock.holds ?? [], hold = match ?? lock;
+	return [
+		keyLink(lock),
+		match ? [
+			...client(match.holder), ...kindBadge(lock, lock.holders), ...noteOf(match.holder),
+			...others.map(({ holder }) => element("div", {}, ...client(holder), ...noteOf(holder))),
+			lock.more_holds ? element("small", { className: "aside" }, "More holders match.") : "",
+		] : [...holderOrPool(lock), ...noteOf(lock.holder)],
+		hold.holder ? duration(hold.held_for) : "–",
+		hold.holder ? duration(hold.lease_left) : "–",
+		number(lock.waiters),
+	];
+}
 
 /** @param {api.Group} group */
 const groupCells = (group) => [
@@ -98,7 +108,7 @@ function emptyText(response) {
 	const { contains, prefix, holder, waiting } = selection();
 	const isNarrowed = Boolean(contains || prefix);
 	if (holder) {
-		return `No holder of ${isNarrowed || waiting ? "these keys" : viewer.seesAll ? "any key" : "a key that you can see"} has this in its name, identity or address.`;
+		return `No holder of ${isNarrowed || waiting ? "these keys" : viewer.seesAll ? "any key" : "a key that you can see"} has this in its name, identity, address or note.`;
 	}
 	if (isNarrowed && !waiting) {
 		return `No match among the keys that ${viewer.seesAll ? "" : "you can see and that "}are held or waited for. The search is case-sensitive.`;

@@ -57,7 +57,7 @@ export class Age {
 
 	/**
 	 * update notes that the area shows the answer to the latest request. Pass the response if it tells of
-	 * locks or waiters, which only the active node knows for certain.
+	 * locks, waiters or jobs, which only the active node knows for certain.
 	 * @param {api.Source} [source]
 	 */
 	update(source) {
@@ -97,8 +97,8 @@ export class Age {
 		if (isOld && this.isCounted) {
 			this.#lateAt = Date.now();
 		}
-		const isStale = isOld || this.isDelayed || this.#isOwnCopy;
-		this.area.classList.toggle("stale", isStale && this.#askedAt > 0);
+		this.area.classList.toggle("stale", (isOld || this.isDelayed) && this.#askedAt > 0);
+		this.area.classList.toggle("own-copy", this.#isOwnCopy);
 	}
 }
 

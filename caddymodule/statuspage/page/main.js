@@ -48,8 +48,8 @@ async function refresh() {
 	status = next;
 	document.body.classList.remove(failed);
 	updateLinks(status, links);
+	statusAge.update(status);
 	showStatus(status);
-	statusAge.update();
 
 	if (isFirst) {
 		// These lists need a status. A standby asks the active node for them, which must not delay the news that it is down.
@@ -68,7 +68,7 @@ function showStatus(status) {
 	showHeldCount(status);
 	showCluster(status);
 	showDeadlocks(status.deadlocks ?? []);
-	showJobs(status.monitored ?? []);
+	showJobs(status.monitored ?? [], statusAge.isOwnCopy);
 	showOperator(status.operator);
 	showReachedLimits(status.limits_reached ?? []);
 	showNearLimits(status.near_limits);

@@ -14,6 +14,7 @@ const kinds = {
 	"timed-out": ["timed out", "bad"],
 	"cancelled": ["gave up", "warning"],
 	"removed": ["removed", "warning"],
+	"dropped": ["dropped", "warning"],
 	"skipped": ["skipped", "bad"],
 	"already-ran": ["skipped", ""],
 	"deadlock": ["possible deadlock", "bad"],
@@ -30,9 +31,12 @@ const kinds = {
 const results = { ok: "succeeded", failed: "failed" };
 
 /** @param {api.Record} record */
-export function kindOf({ event, outcome, result = "", by }) {
+export function kindOf({ event, outcome, result = "", by, cause: reason }) {
 	if (outcome === "cancelled" && by) {
 		return "removed";
+	}
+	if (outcome === "cancelled" && reason === "outage") {
+		return "dropped";
 	}
 	return results[result] ?? outcome ?? event;
 }
@@ -113,6 +117,8 @@ function why(record) {
 		return [record.exit_code ? `exit code ${record.exit_code} on ` : "on ", ...visible(record.machine)];
 	case "expired":
 		return [...record.shortened_by ? ["lease shortened by ", ...client(record.shortened_by)] : ["not renewed"], record.waiters ? `, while ${count(record.waiters, "client")} waited` : ""];
+	case "dropped":
+		return ["lost its place in an outage, and may have queued again", ...cause(record), ...wish(record)];
 	case "forced":
 		return record.by ? ["by ", element("b", {}, ...visible(record.by))] : [];
 	default:

@@ -1,12 +1,13 @@
 import { causeSpans, holdBars, waitBars } from "./bars.js";
 import { drawChart } from "./chart.js";
-import { coverageNote, requestHistory, unknownSpans } from "./coverage.js";
+import { coverageNote, unknownSpans } from "./coverage.js";
 import { closest, find, within } from "./dom.js";
-import { count, duration, serverNow, timestamp } from "./format.js";
+import { count, duration, element, number, serverNow, timestamp } from "./format.js";
 import { jobNote } from "./jobs.js";
+import { fetchPast, previousEnd } from "./past.js";
 import { poll } from "./poll.js";
-import { recordID, spanOf, timelineURL, whatCell, whenCell, whoCell, whyCell } from "./records.js";
-import { showRows } from "./rows.js";
+import { timelineURL } from "./records.js";
+import { resetTable, showTable } from "./recordtable.js";
 import { failureOf, refreshFailure } from "./server.js";
 import { setChildren } from "./update.js";
 
@@ -14,7 +15,6 @@ import { setChildren } from "./update.js";
 // is in the URL (&at=…), so that a link leads to one incident.
 
 const interval = 3000;
-const maxRecords = 200, maxPages = 10, maxRows = 20;
 // The shortest span in view, in milliseconds.
 const shortestSpan = 4000;
 
@@ -30,7 +30,7 @@ let shown = "";
  * @type {api.Detail | null | undefined}
  */
 let lock;
-/** @type {api.History | null} */
+/** @type {import("./past.js").Past | null} */
 let past = null;
 /**
  * focus is the span that the operator chose, or null for everything.
@@ -44,7 +44,7 @@ async function refresh() {
 		return;
 	}
 	try {
-		const response = await fetchPast(encodedKey);
+		const response = await fetchPast(encodedKey, focus, (span) => padded(span, serverNow()));
 		if (encodedKey === shown) {
 			past = response;
 			drawUnlessRead();
@@ -59,31 +59,6 @@ async function refresh() {
 	}
 }
 
-/** @param {api.History} page */
-const oldestEnd = ({ records }) => Date.parse(records[records.length - 1].until);
-
-/**
- * fetchPast returns the newest records. If the chosen span begins before them, it adds the newest of that span.
- * @param {string} encodedKey
- */
-async function fetchPast(encodedKey) {
-	const query = `key=${encodedKey}&limit=${maxRecords}`;
-	const newest = await requestHistory("history", query);
-	if (!newest.more || !focus || focus[0] > oldestEnd(newest)) {
-		return newest;
-	}
-
-	const end = focus[1], upToEnd = `${query}&until=${new Date(end + 1).toISOString()}`;
-	let older = await requestHistory("history", upToEnd);
-	const records = [...newest.records, ...older.records];
-	// Many leases can expire in one millisecond. Earlier would never get past it with a single page.
-	for (let pages = 1; pages < maxPages && older.more && oldestEnd(older) >= end; pages++) {
-		older = await requestHistory("history", `${upToEnd}&before=${older.before}`);
-		records.push(...older.records);
-	}
-	return { ...older, records: [...new Map(records.map((record) => [recordID(record), record])).values()] };
-}
-
 // drawUnlessRead keeps the bar under a mouse, because a new one would lose its tooltip.
 function drawUnlessRead() {
 	if (!matchMedia("(hover: hover)").matches || !chart.querySelector(".track .bar:hover")) {
@@ -92,27 +67,62 @@ function drawUnlessRead() {
 }
 
 function draw() {
-	if (!past) {
+	// A busy key's records for another span would make this one look idle.
+	if (!past || (past.newest.more && past.focus !== focus)) {
 		return;
 	}
-	const confirmed = past.records.filter((record) => !record.unconfirmed);
+	const { history, partialUntil } = past;
+	const confirmed = history.records.filter((record) => !record.unconfirmed);
 	const now = serverNow(), holds = holdBars(confirmed, lock, now, shown), waits = waitBars(confirmed, lock, now);
-	const [start, end] = padded(focus ?? wholeSpan(past, [...holds, ...waits], now), now);
-	const isEmpty = holds.length + waits.length === 0, isNew = area.hidden;
+	const [start, end] = padded(focus ?? wholeSpan(history, [...holds, ...waits], now), now);
+	const isEmpty = holds.length + waits.length === 0 && !past.newest.more, isNew = area.hidden;
 	area.hidden = false;
 	chart.hidden = at(".controls").hidden = isEmpty;
 	const width = chart.querySelector(".backdrop")?.clientWidth || 0.75 * chart.clientWidth || 300;
-	const unknown = [...unknownSpans(past), ...causeSpans(confirmed, "unknown")];
-	setChildren(chart, ...drawChart({ holds, waits, unknown, outages: causeSpans(confirmed, "outage", past.outages), start, end, width }));
+	const unknown = [...unknownSpans(history), ...causeSpans(confirmed, "unknown")];
+	const outages = causeSpans(confirmed, "outage", history.outages);
+	const slots = Math.max(lock?.max_holders ?? 0, ...confirmed.map((record) => record.max_holders ?? 0));
+	setChildren(chart, ...drawChart({ holds, waits, unknown, outages, partialUntil, slots, start, end, width }));
 	chart.dataset.span = `${start} ${end}`;
 	setChildren(at(".span"), timestamp(new Date(start)), " to ", ...end < now ? [timestamp(new Date(end))] : ["now"]);
 	at("[name=all]").ariaDisabled = String(!focus);
-	showRecords(past, start, end);
-	setChildren(at(".coverage"), ...coverageNote(past));
-	setChildren(job, ...jobNote(shown, lock, past));
+	setChildren(at(".partial"), ...partialNote(past, start, end), ...presentNote());
+	setChildren(at(".note"), history.known_since
+		? `Past holds appear only if they had a note, were scheduled runs, expired, were released by hand or by force, or delayed a wait of ${duration(history.long_wait)} or more.`
+		: "");
+	setChildren(at(".coverage"), ...coverageNote(history));
+	setChildren(job, ...jobNote(shown, lock, past.newest));
 	if (isNew && focus) {
 		chart.scrollIntoView({ block: "nearest" });
 	}
+	showTable(shown, history.records, [start, end], focus ? partialUntil >= start : history.more);
+}
+
+/** @param {Child[]} children */
+const missing = (...children) => element("span", { className: "missing" }, ...children);
+
+/**
+ * partialNote says which records the chart lacks.
+ * @param {import("./past.js").Past} past
+ * @param {number} start
+ * @param {number} end
+ */
+function partialNote({ olderUntil, partialUntil }, start, end) {
+	if (partialUntil > olderUntil) {
+		return [missing("This span has too many records to draw them all. The table's pages have every one.")];
+	}
+	const isCut = focus ? olderUntil >= start : olderUntil > 0;
+	return isCut ? [missing("Records that ended before ", timestamp(new Date(Math.min(olderUntil, end))), " are not drawn. Press Earlier to see them.")] : [];
+}
+
+// presentNote says which of the key's holders and waiters the chart lacks. The dialog has only one page of each.
+function presentNote() {
+	const holders = lock?.holders ?? 0, waiters = lock?.waiters ?? 0;
+	const drawnHolders = holdBars([], lock, 0, shown).length, drawnWaiters = lock?.queue.length ?? 0;
+	return [
+		...drawnHolders < holders ? [missing(`Only ${number(drawnHolders)} of ${count(holders, "current holder")} are drawn.`)] : [],
+		...drawnWaiters < waiters ? [missing(`Only ${number(drawnWaiters)} of ${count(waiters, "current waiter")} are drawn.`)] : [],
+	];
 }
 
 /**
@@ -132,32 +142,12 @@ function wholeSpan({ records }, bars, now) {
  * padded returns a span with some room around it, but none in the future.
  * @param {Span} span
  * @param {number} now
+ * @returns {Span}
  */
 function padded([from, until], now) {
 	const room = Math.max((until - from) / 25, (shortestSpan - (until - from)) / 2);
 	const end = Math.min(until + room, now);
 	return [Math.min(from - room, end - shortestSpan), end];
-}
-
-/**
- * @param {api.History} past
- * @param {number} start
- * @param {number} end
- */
-function showRecords(past, start, end) {
-	const records = past.records.filter((record) => Date.parse(record.until) >= start && Date.parse(record.from) <= end);
-	/** @param {api.Record} record */
-	const isChosen = (record) => String(spanOf(record)) === String(focus);
-	const listed = records.filter((record, index) => index < maxRows || isChosen(record));
-	showRows(at("tbody"), listed, recordID, (record) => [whenCell(record), whatCell(record), whoCell(record), whyCell(record)]);
-	for (const [index, record] of listed.entries()) {
-		at("tbody").children[index].classList.toggle("chosen", isChosen(record));
-	}
-	const oldest = past.more && oldestEnd(past);
-	setChildren(at(".note"),
-		records.length > listed.length ? `And ${count(records.length - listed.length, "earlier record")}. Select a bar to see its time. ` : "",
-		...oldest && (!focus || oldest > start) ? ["Records before ", timestamp(new Date(oldest)), " are not drawn. Press Earlier to see them. "] : [],
-		past.known_since ? `Past holds appear only if they had a note, were scheduled runs, expired, were released by hand or by force, or delayed a wait of ${duration(past.long_wait)} or more.` : "");
 }
 
 const refreshNow = poll(refresh, interval);
@@ -177,8 +167,9 @@ export function showTimeline(encodedKey, span) {
 	}
 	shown = encodedKey;
 	focus = span;
-	draw();
+	resetTable(span);
 	chart.scrollIntoView({ block: "nearest" });
+	draw();
 	refreshNow();
 }
 
@@ -213,20 +204,47 @@ function spanIn({ dataset: { span = "" } }) {
 const moves = { backward: [-0.75, 0.25], forward: [0.75, 1.75], in: [0.3, 0.7], out: [-1, 2] };
 
 /**
- * undrawnUntil returns the time up to which the view lacks records, or 0. Earlier must not move past it.
- * @param {number} end is the end of the view
+ * moved returns the span that a button leads to from the view.
+ * @param {string} name
  */
-const undrawnUntil = (end) => past?.more ? Math.min(oldestEnd(past), focus?.[1] ?? end) : 0;
+function moved(name) {
+	const [start, end] = spanIn(chart);
+	return moves[name].map((share) => start + share * (end - start));
+}
+
+/**
+ * shiftTo moves to a span after a shift, in milliseconds.
+ * @param {number[]} span
+ * @param {number} shift
+ */
+const shiftTo = ([from, until], shift) => moveTo([Math.max(from + shift, 0), until + shift]);
+
+// moveBackward passes no record that is not drawn, and leaps over a stretch without any.
+async function moveBackward() {
+	const [from, until] = moved("backward"), [start, end] = spanIn(chart);
+	if (past && past.olderUntil >= start) {
+		// Very many leases can expire in one millisecond, and Earlier must get past it.
+		const undrawnUntil = Math.min(past.olderUntil, (focus?.[1] ?? end) - 1);
+		shiftTo([from, until], Math.max(undrawnUntil - until, 0));
+		return;
+	}
+
+	const url = location.href, previous = await previousEnd(shown, start).catch(() => 0);
+	if (location.href === url) {
+		shiftTo([from, until], previous && previous < from ? previous - start : 0);
+	}
+}
 
 area.addEventListener("click", ({ target }) => {
-	const bar = closest(target, ".track .bar"), name = closest(target, "button")?.getAttribute("name");
+	const bar = closest(target, ".track .bar"), name = closest(target, ".controls button")?.getAttribute("name");
 	if (bar) {
 		moveTo(spanIn(bar));
 	} else if (name === "all") {
 		moveTo(null);
+	} else if (name === "backward") {
+		moveBackward();
 	} else if (name) {
-		const [start, end] = spanIn(chart), [from, until] = moves[name].map((share) => start + share * (end - start));
-		const shift = name === "backward" ? Math.max(undrawnUntil(end) - until, 0) : Math.min(serverNow() - until, 0);
-		moveTo([Math.max(from + shift, 0), until + shift]);
+		const span = moved(name);
+		shiftTo(span, Math.min(serverNow() - span[1], 0));
 	}
 });
