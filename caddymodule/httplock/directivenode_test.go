@@ -4,9 +4,34 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/caddylock/caddylock/lockcore/wire"
+	"github.com/caddylock/caddylock/test/ports"
 )
+
+func TestSiteIsPrivateUntilItHasADoor(t *testing.T) {
+	for name, c := range map[string]struct {
+		hasListener bool
+		directives  string
+		want        time.Duration
+	}{
+		"only the directive": {want: 7 * time.Second},
+		"a lock listener":    {hasListener: true},
+		"lock_api":           {directives: apiDirectives},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLab(t, "")
+			if c.hasListener {
+				l.global = "layer4 {;" + ports.Free(t) + " {;route {;lock;};};}"
+			}
+			l.load("lock k {;lease 7s;};" + c.directives)
+			if got := l.node().Options().RequestLease; got != c.want {
+				t.Errorf("the node's request lease is %s, want %s", got, c.want)
+			}
+		})
+	}
+}
 
 func TestDirectiveObeysRulesForReadersAndPools(t *testing.T) {
 	l := newLab(t, "")
