@@ -116,7 +116,7 @@ func TestRemedyForDetachedWorkersHoldsTheKeyOfAMonitoredJob(t *testing.T) {
 	warning := r.run("caddylock run train -- sh launch || : >finish; while [ -e finish ]; do sleep 0.05; done")
 
 	quoted := regexp.MustCompile(`"(run\s+--any\s+KEY)"`)
-	remedy := r.span("docs/reference/releases.md", "run --any")
+	remedy := r.span(earlierReleasesPage, "run --any")
 	for _, text := range []string{warning, r.run("caddylock help jobs")} {
 		if found := quoted.FindStringSubmatch(text); found == nil || strings.Join(strings.Fields(found[1]), " ") != remedy {
 			t.Errorf("got %q, want the advice %q", text, remedy)

@@ -7,7 +7,10 @@ import (
 	"testing"
 )
 
-const releasesPage = "docs/reference/releases.md"
+const (
+	releasesPage        = "docs/reference/releases.md"
+	earlierReleasesPage = "docs/reference/earlier-releases.md"
+)
 
 // releaseName matches the ways in which the manual speaks of a release, but not a figure such as "0.7 s".
 var releaseName = regexp.MustCompile(`\b0\.\d+ (?:or|and) (?:earlier|later)|\b(?i:release|releases before|since|node of|clients of) 0\.\d+`)
@@ -22,12 +25,12 @@ func TestReleasesPageListsEveryRecordedRelease(t *testing.T) {
 	}
 }
 
-func TestOnlyOnePageNamesReleases(t *testing.T) {
+func TestOnlyThePagesOfUpgradeStepsNameReleases(t *testing.T) {
 	t.Parallel()
 	got := slices.DeleteFunc(manualPages(t), func(page string) bool {
 		return !releaseName.MatchString(readFile(t, repository, page))
 	})
-	if !slices.Equal(got, []string{releasesPage}) {
-		t.Errorf("the pages %q name releases, want only %s", got, releasesPage)
+	if want := []string{earlierReleasesPage, releasesPage}; !slices.Equal(got, want) {
+		t.Errorf("the pages %q name releases, want only %q", got, want)
 	}
 }
