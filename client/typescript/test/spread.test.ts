@@ -283,6 +283,18 @@ for (const [what, reply] of Object.entries(NO_RANK)) {
   });
 }
 
+test("a rollback of the servers is reported although an outage came before it", async () => {
+  const stage = newStage();
+  const member = new Member(stage.client, 2);
+  await stage.clock.advance(0);
+  for (const what of ["a server that is not ready", "no rank"]) {
+    stage.intercept = (line) => (isPoll(line) ? NO_RANK[what]?.(tagOf(line)) : undefined);
+    await stage.clock.advance(LEASE);
+  }
+  assert.equal(member.errors.length, 2);
+  assert.match(member.errors.join(), /no lock server available.*too old/);
+});
+
 for (const what of ["no rank", "a refusal"]) {
   test(`before the first answer, ${what} ends the replica with advice to upgrade`, async () => {
     const stage = newStage();

@@ -52,7 +52,8 @@ export class Replica {
   #fault: { readonly error: unknown } | undefined;
   /** It is undefined until a server has told the replica a rank. */
   #share: number | undefined;
-  #pollsFail = false;
+  /** The class of the last poll's error. It keeps an outage from being reported in each interval. */
+  #lastPollError: unknown;
   readonly #takers = new Map<Taker, Promise<void>>();
   /** The keys whose work is running, even if their locks are lost. */
   readonly #working = new Set<string>();
@@ -124,13 +125,13 @@ export class Replica {
       if (rank === undefined) throw new ServersTooOld();
       this.#share ??= 0;
       if (rank > 0) this.#share = Math.floor((this.keys.length + holders - rank) / holders);
-      this.#pollsFail = false;
+      this.#lastPollError = undefined;
     } catch (error) {
       if (member.held) await this.#pollFailed(error);
     }
   }
 
-  /** Ends a replica that can never get a rank. Otherwise it reports the first failure of a series. */
+  /** Ends a replica that can never get a rank. Otherwise it reports each new kind of failure. */
   async #pollFailed(error: unknown): Promise<void> {
     const neverAnswered = this.#share === undefined;
     if (neverAnswered && error instanceof ServersTooOld) {
@@ -138,8 +139,8 @@ export class Replica {
     } else if (neverAnswered && error instanceof LockRefusedError && !canPass(error, false)) {
       const detail = [REFUSALS.get(error.code), RANK_ADVICE].filter(Boolean).join("; ");
       this.#fail(new LockRefusedError(error.key, error.code, detail));
-    } else if (!this.#pollsFail) {
-      this.#pollsFail = true;
+    } else if (Object(error).constructor !== this.#lastPollError) {
+      this.#lastPollError = Object(error).constructor;
       await this.#handle("did not learn its rank, and keeps its share", { error, kind: "passing" });
     }
   }
