@@ -2,6 +2,7 @@ package docs
 
 import (
 	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -30,6 +31,9 @@ func TestOnlyRecipesWhoseRequestsOccupyAWorkerGiveUpDuringAPowerCut(t *testing.T
 				withWorkers++
 				if !givesUpEarly.MatchString(block) {
 					t.Errorf("%s has a recipe whose workers wait out a power cut:\n%s", page, block)
+				}
+				if !strings.Contains(block, "503") {
+					t.Errorf("%s has a recipe that does not answer an outage with 503:\n%s", page, block)
 				}
 			}
 		}
