@@ -217,6 +217,15 @@ def test_a_missing_or_refused_first_rank_ends_the_replica(
     assert group.rival.holder("g/spread-of-1") is None
 
 
+def test_each_new_way_in_which_polls_fail_is_reported_once(group: Group) -> None:
+    replica = group.join(["a"])
+    replica.working_on(1)
+    for answer in b"E K a-new-code", NO_RANK, None, NO_RANK:
+        group.answer_to_polls = answer
+        group.await_polls()
+    assert [error.code for error in replica.errors] == ["a-new-code", "old-peer", "old-peer"]
+
+
 def test_a_first_poll_whose_refusal_can_pass_is_tried_again(group: Group) -> None:
     group.answer_to_polls = b"E K a-new-code"
     replica = group.join(["a"])

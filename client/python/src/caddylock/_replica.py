@@ -82,7 +82,8 @@ class _Replica(Generic[_E]):
         self._failure: BaseException | None = None  # the first that has ended the replica
         self._share = 0
         self._answered = False  # Some poll has had a rank, even 0.
-        self._failing = False  # The last poll had none.
+        # How the last poll failed, so that an outage or a rollback is reported only once.
+        self._poll_failure: tuple[type, str] | None = None
         self._reporting = threading.RLock()  # The calls of the error handler take turns.
         self._takers: list[_Taker] = []
         self._working: dict[str, _Taker] = {}  # by key, also after a loss
@@ -140,18 +141,20 @@ class _Replica(Generic[_E]):
         if self._stop.cancelled or isinstance(poll.error, ClientClosed):
             return
 
-        place = poll.place()
-        if place:
+        if place := poll.place():
             rank, members = place
-            self._answered = True
+            self._answered, self._poll_failure = True, None
             if rank:
                 self._share = (len(self._keys) + members - rank) // members
         elif not self._answered and not (poll.error and _can_pass(poll.error)):
             self._end(_without_rank(poll))
             return
-        elif not self._failing:  # After a rollback of the servers, every poll fails.
-            self._report(_without_rank(poll))
-        self._failing = not place
+        else:
+            error = _without_rank(poll)
+            failure = type(error), getattr(error, "code", "")
+            if failure != self._poll_failure:
+                self._report(error)
+            self._poll_failure = failure
         self._match_share()
 
     def _match_share(self) -> None:
