@@ -50,7 +50,7 @@ type Guard struct {
 	HandshakeTimeout caddy.Duration `json:"handshake_timeout,omitempty"`
 
 	// This guard rejects new connections while the process has this many in all its lock handlers
-	// and guards. Allow two for each peer in addition to the clients. Default and maximum: as many
+	// and guards. Allow three for each peer in addition to the clients. Default and maximum: as many
 	// as fit the open file limit.
 	MaxConnections int `json:"max_connections,omitempty"`
 

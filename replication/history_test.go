@@ -173,13 +173,13 @@ func TestCrashBesideAFloodLosesOnlyTheLastTwoSecondsOfIncidents(t *testing.T) {
 		c := startTrioWith(t, "async", func(_ int, s *replication.Settings) {
 			beforeQuestions(s, func(string) error { time.Sleep(roundTrip); return nil })
 		})
-		active, steps := c.nodes[0], 0
+		active, steps, note := c.nodes[0], 0, strings.Repeat("n", 400) // Long notes show a lag sooner.
 		for ; steps < 60; steps++ {
 			caller := nodetest.NewCaller(t, active.Connect(replication.Caller{}))
 			caller.Greet(wire.ClientID(fmt.Sprintf("job%dx", steps), "host", strings.Repeat("x", 22)), 1)
 			for i := range holdsPerStep {
 				key := fmt.Sprint("order/", steps, "/", i)
-				caller.Send("A+note=customer-4711 60 0 " + key)
+				caller.Send("A+note=" + note + " 60 0 " + key)
 				caller.Release(caller.ReceiveGrant(key), key)
 			}
 			caller.HangUp()

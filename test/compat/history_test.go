@@ -158,3 +158,33 @@ func TestRollingUpgradeRollbackAndCrashCountEachRecordOnce(t *testing.T) {
 		expectRuns("after the return", "")
 	})
 }
+
+func TestMixedPairCopiesTheHistoryAndNamesTheTimeThatACrashLeavesUnknown(t *testing.T) {
+	t.Parallel()
+	eachOrder(t, func(t *testing.T, first, second string) {
+		cluster := clustertest.Start(t, clustertest.Config{Size: 2, Binaries: []string{first, second}, Options: "failback_delay 1h"})
+		active, standby := cluster.Nodes[0], cluster.Nodes[1]
+
+		const runs = 150 // They fill several pages.
+		caller := nodetest.Dial(t, active.Addr)
+		for round := 1; round <= 2; round++ { // The second round finds the connection of the first.
+			for i := range runs {
+				key := fmt.Sprintf("job/%d/%0800d", round, i)
+				caller.Call("R+final+outcome=ok " + caller.Acquire("60", key) + " " + key)
+			}
+			poll.Until(t, "the standby has a copy of every run", func() bool {
+				return foldedRuns(t, standby, "&local=true&limit=1000") == round*runs
+			})
+		}
+		caller.HangUp()
+
+		active.Kill()
+		cluster.AwaitActive(standby)
+		var past adminapi.History
+		getJSON(t, standby, "/lock/history?limit=1", &past)
+		namesActive := func(gap adminapi.Gap) bool { return gap.Node == active.Addr }
+		if got := foldedRuns(t, standby, "&limit=1000"); got != 2*runs || !slices.ContainsFunc(past.Unknown, namesActive) {
+			t.Errorf("got %d runs and the gaps %+v, want %d runs and a gap of %s", got, past.Unknown, 2*runs, active.Addr)
+		}
+	})
+}

@@ -23,7 +23,7 @@ import (
 )
 
 // These benchmarks measure what it costs a pair with "replication sync" to copy a full history to its standby.
-// Each runs once, whatever -benchtime says. A pair of the last release does the same work without copying.
+// Each runs once, whatever -benchtime says.
 
 // copyTimeout exceeds the time that a full history takes on a slow link.
 const copyTimeout = 3 * time.Minute
@@ -35,10 +35,10 @@ type fullPair struct {
 	active, standby *clustertest.Node
 }
 
-// startFullPair starts the current code if program is empty. The standby is stopped afterwards.
-func startFullPair(b *testing.B, program string, network *clustertest.Network) *fullPair {
+// startFullPair leaves the standby stopped.
+func startFullPair(b *testing.B, network *clustertest.Network) *fullPair {
 	cluster := clustertest.Start(b, clustertest.Config{
-		Size: 2, Binaries: []string{program, program}, Network: network, Options: "replication sync\nfailback_delay 1h\nfailure_timeout 2s",
+		Size: 2, Network: network, Options: "replication sync\nfailback_delay 1h\nfailure_timeout 2s",
 	})
 	p := &fullPair{b, cluster, cluster.Nodes[0], cluster.Nodes[1]}
 	p.standby.Stop()
@@ -82,7 +82,7 @@ func (p *fullPair) joinEmpty() {
 	p.cluster.AwaitInSync()
 }
 
-// await polls the standby's history twice a second, which costs both releases about the same.
+// await polls the standby's history twice a second, during a copy and without one.
 func (p *fullPair) await(done func(*adminapi.History) bool) {
 	for began := time.Now(); !done(new(p.history(p.standby))); time.Sleep(time.Second / 2) {
 		if time.Since(began) > copyTimeout {
@@ -137,35 +137,28 @@ func (p *fullPair) loadUntil(callers int, pause time.Duration, done func(*admina
 	return observed{took, slices.Max(longest), float64(pairs.Load()) / took.Seconds()}
 }
 
-func lastProgram(b *testing.B) string {
-	program, err := lastRelease.build()
-	if err != nil {
-		b.Fatal(err)
-	}
-	return program
-}
-
-// The last release runs for half of the time before and after, so that a drift of the machine cancels out.
+// The pair runs without copying before and after, so that a drift of the machine cancels out.
 func BenchmarkHistoryCopyRate(b *testing.B) {
-	const callers, half = 32, 10 * time.Second
-	last, current := startFullPair(b, lastProgram(b), nil), startFullPair(b, "", nil)
-	last.joinEmpty()
-	before := last.loadUntil(callers, 0, after(half))
+	const callers, half = 32, 5 * time.Second
+	p := startFullPair(b, nil)
+	p.joinEmpty()
+	p.await(isFull)
+	before := p.loadUntil(callers, 0, after(half))
 
-	current.joinEmpty()
-	current.await(hasBegun)
-	copying := current.loadUntil(callers, 0, isFull)
-	lastRate := (before.pairsPerSecond + last.loadUntil(callers, 0, after(half)).pairsPerSecond) / 2
+	p.standby.Stop()
+	p.joinEmpty()
+	p.await(hasBegun)
+	copying := p.loadUntil(callers, 0, isFull)
+	usualRate := (before.pairsPerSecond + p.loadUntil(callers, 0, after(half)).pairsPerSecond) / 2
 
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(copying.took.Seconds(), "s/copy")
 	b.ReportMetric(copying.pairsPerSecond, "pairs/s")
-	b.ReportMetric(lastRate, "last-release-pairs/s")
-	b.ReportMetric(copying.pairsPerSecond/lastRate, "ratio")
+	b.ReportMetric(usualRate, "usual-pairs/s")
+	b.ReportMetric(copying.pairsPerSecond/usualRate, "ratio")
 }
 
 func BenchmarkHistoryCopyOnASlowLink(b *testing.B) {
-	program := lastProgram(b)
 	network, printed := clustertest.Isolated(b, "-test.run", "^$", "-test.bench", "^"+b.Name()+"$", "-test.benchtime", "1x")
 	if network == nil {
 		b.ReportMetric(0, "ns/op")
@@ -173,25 +166,23 @@ func BenchmarkHistoryCopyOnASlowLink(b *testing.B) {
 		return
 	}
 
-	measure := func(program string, done func() func(*adminapi.History) bool) observed {
-		p := startFullPair(b, program, network)
-		network.Throttle(p.standby, "4mbit")
-		p.joinEmpty()
-		seen := p.loadUntil(4, 10*time.Millisecond, done())
-		if terms := strings.Count(p.active.Log()+p.standby.Log(), `"became-active"`); terms != 1 {
-			b.Errorf("the active node changed %d times", terms-1)
-		}
-		return seen
+	const callers, pause = 4, 10 * time.Millisecond
+	p := startFullPair(b, network)
+	network.Throttle(p.standby, "4mbit")
+	p.joinEmpty()
+	copying := p.loadUntil(callers, pause, isFull)
+	p.await(after(2 * time.Second)) // The last pages arrive.
+	usual := p.loadUntil(callers, pause, after(10*time.Second))
+	if terms := strings.Count(p.active.Log()+p.standby.Log(), `"became-active"`); terms != 1 {
+		b.Errorf("the active node changed %d times", terms-1)
 	}
-	last := measure(program, func() func(*adminapi.History) bool { return after(10 * time.Second) })
-	copying := measure("", func() func(*adminapi.History) bool { return isFull })
-	b.Logf("longest pause: %.3f s during a copy of %.0f s, and %.3f s with the last release",
-		copying.longestPause.Seconds(), copying.took.Seconds(), last.longestPause.Seconds())
+	b.Logf("longest pause: %.3f s during a copy of %.0f s, and %.3f s afterwards",
+		copying.longestPause.Seconds(), copying.took.Seconds(), usual.longestPause.Seconds())
 }
 
 // It also reports how many cores the copy keeps busy on both nodes together.
 func BenchmarkHistoryCopyMemory(b *testing.B) {
-	p := startFullPair(b, "", nil)
+	p := startFullPair(b, nil)
 	p.joinEmpty()
 	p.await(hasBegun)
 	began, used := time.Now(), p.processorTime()

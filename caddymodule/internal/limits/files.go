@@ -35,8 +35,9 @@ func WarnOfLowFileLimit(log *zap.Logger) {
 	}
 }
 
-// peerReserve is the number of slots that peers may need. Each needs one for its link, and another
-// while it replaces a broken link that this node has not closed yet.
+// peerReserve is the number of slots that peers may need. Each needs one for its link and one for
+// its questions. It needs a third while it replaces a broken link that this node has not closed yet,
+// which the reserve allows for up to ten peers at once.
 const peerReserve = 2 * lockcore.MaxPlaces
 
 // MaxClients returns how many client connections fit the open file limit.

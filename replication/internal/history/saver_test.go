@@ -402,3 +402,16 @@ func TestErasureWhileTheFileLoadsLeavesNothing(t *testing.T) {
 		s.expectErased(disk)
 	})
 }
+
+func TestLoweredLimitShrinksTheFileAtOnce(t *testing.T) {
+	onDisk(t, func(s stage, disk *memdisk.Dir) {
+		s.Start()
+		s.playNight()
+		s.Options.MaxHistory = 2 << 10
+		s.Reload()
+		pass(3 * time.Second)
+		if got, want := bytes.Count(disk.Files()["history"], []byte(`{"record":`)), len(s.records()); got != want || want == 0 || want > 4 {
+			s.t.Errorf("the file has %d records, want the %d that fit", got, want)
+		}
+	})
+}
