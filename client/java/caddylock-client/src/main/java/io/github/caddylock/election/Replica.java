@@ -43,8 +43,8 @@ final class Replica {
   /** Whether a server has ever named a rank. */
   private boolean answered;
 
-  /** Whether the last poll has failed. Only the first failure of a series is reported. */
-  private boolean failing;
+  /** How the last poll failed, or null. Only the first of several equal failures is reported. */
+  private String lastFailure;
 
   private int share;
 
@@ -132,17 +132,18 @@ final class Replica {
     try {
       Rank rank = Ranks.of(member);
       answered = true;
-      failing = false;
+      lastFailure = null;
       if (rank.place() != 0) {
         share = (keys.size() + rank.holders() - rank.place()) / rank.holders();
       }
     } catch (LockClientClosedException | UnsupportedOperationException lasting) {
       fail(lasting);
     } catch (LockException e) {
+      String kind = e instanceof LockRefusedException refused ? refused.code() : "outage";
       if (e instanceof LockRefusedException && !answered) {
         fail(e);
-      } else if (!failing) {
-        failing = true;
+      } else if (!kind.equals(lastFailure)) {
+        lastFailure = kind;
         report(e);
       }
     }

@@ -121,6 +121,16 @@ class SpreadRequestsTest extends ScriptedFixture {
   }
 
   @Test
+  void aRollbackIsReportedEvenIfItFollowsAnotherFailedPoll() throws Exception {
+    spread.start(this::work);
+    terms.take();
+    rank = DENIED;
+    assertThat(errors.take()).hasMessageContaining("denied");
+    rank = NO_RANK;
+    assertThat(errors.take()).hasMessageContaining("too old for a spread");
+  }
+
+  @Test
   void theRankZeroNeitherStartsNorStopsATaker() throws Exception {
     spread.start(this::work);
     Term term = terms.take();
