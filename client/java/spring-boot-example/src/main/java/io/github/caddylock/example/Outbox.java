@@ -32,8 +32,7 @@ class Outbox {
 
   void drain(Term term) throws InterruptedException {
     while (term.isHeld()) {
-      // A handover or a loss interrupts this thread. Unlike get, join goes on waiting for the
-      // batch.
+      // A handover or a loss interrupts this thread. Unlike get, join still waits for the batch.
       CompletableFuture.runAsync(() -> batches.send(term.key(), term.token()), senders).join();
       Thread.sleep(100);
     }
