@@ -59,6 +59,33 @@ func TestTargetsThatAreNotOnOneLineAreRefused(t *testing.T) {
 	}
 }
 
+func TestTargetThatIsNoNodeIsRefused(t *testing.T) {
+	t.Parallel()
+	d := newDesk(t, "init a b")
+	for list, stranger := range map[string]string{
+		`["a:7311", "b:7311", "db:9100"]`:     "db:9100",
+		`[a:9100,a:7311,b:7311]`:              "a:9100",
+		`[a:7311, '[2001:db8::1]:7311', b:1]`: "[2001:db8::1]:7311",
+	} {
+		d.write(targetsFile, "- targets: "+list+"\n")
+		d.run("add-node c", cli.ExitOther, `targets.yml lists "`+stranger+`"`)
+		d.run("remove-node b", cli.ExitOther, `targets.yml lists "`+stranger+`"`)
+	}
+}
+
+func TestListThatLosesNoOtherTargetIsUpdated(t *testing.T) {
+	t.Parallel()
+	d := newDesk(t, "init a b")
+	for _, list := range []string{"[]", "[b:7311]", "[B:7311, a:7311, c:7311]"} {
+		d.write(targetsFile, "- targets: "+list)
+		d.run("add-node c", cli.ExitOK)
+		if got, want := d.files()[targetsFile], `- targets: ["a:7311", "b:7311", "c:7311"]`; got != want {
+			t.Errorf("%s became %q, want %q", list, got, want)
+		}
+		d.run("remove-node c", cli.ExitOK)
+	}
+}
+
 func TestBothRemediesForRefusedTargetsWork(t *testing.T) {
 	t.Parallel()
 	d := newDesk(t, "init a b")

@@ -51,7 +51,7 @@ func prepareRemoval(f *folder, args []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := c.updateLists(); err != nil {
+	if err := c.updateLists(gone); err != nil {
 		return "", err
 	}
 
