@@ -3,13 +3,13 @@ package commands
 import (
 	"cmp"
 	"os"
-	"os/exec"
 	"os/user"
 	"path/filepath"
 	"regexp"
 	"strings"
 
 	"github.com/caddylock/caddylock/client"
+	"github.com/caddylock/caddylock/client/cmd/internal/supervisor"
 	"github.com/caddylock/caddylock/client/internal/settings"
 )
 
@@ -117,6 +117,6 @@ func isProgram(word string) bool {
 	if word == "cd" || !plainPath.MatchString(word) { // Some systems have a program cd as well.
 		return false
 	}
-	_, err := exec.LookPath(word)
+	_, err := supervisor.Find(word)
 	return err == nil || strings.Contains(word, "/")
 }

@@ -95,12 +95,13 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	path, err := supervisor.LookUp(argv[0])
-	if err != nil {
+	// A missing program must not queue. It would look like a healthy standby, and take other jobs' turns.
+	if _, err := supervisor.LookUp(argv[0]); err != nil {
+		held := false
 		if token == 0 {
-			r.reportUnusable(req, programOf(argv), err)
+			held = r.reportUnusable(req, err)
 		}
-		return err
+		return withRemedy(err, argv[0], held)
 	}
 
 	supervisor.KeepIgnoredSignals()
@@ -109,13 +110,13 @@ func (r *run) run(cmd *cobra.Command, args []string) error {
 	defer r.sys.StopNotify(r.signals)
 	return req.withClient(programOf(argv), func(locks *client.Client) error {
 		if token != 0 {
-			return r.runBorrowed(locks, req.keys[0], token, path, argv)
+			return r.runBorrowed(locks, req.keys[0], token, argv)
 		}
 		lock, err := r.acquire(locks, req)
 		if err != nil {
 			return err
 		}
-		return r.runLocked(locks, lock, req.keys, path, argv)
+		return r.runLocked(locks, lock, req.keys, argv)
 	})
 }
 
@@ -182,8 +183,8 @@ func (r *run) untilSignal(get func(context.Context) (*client.MultiLock, error)) 
 }
 
 // runLocked runs the command under lock. If the command does not start, it frees the keys.
-func (r *run) runLocked(locks *client.Client, lock *client.MultiLock, keys []string, path string, argv []string) error {
-	started, err := r.newCommand(locks, lock, keys, path, argv).Run(lock)
+func (r *run) runLocked(locks *client.Client, lock *client.MultiLock, keys []string, argv []string) error {
+	started, err := r.newCommand(locks, lock, keys, argv).Run(lock)
 	if !started {
 		r.releaseAsFailed(locks, lock, err)
 	}
@@ -191,7 +192,7 @@ func (r *run) runLocked(locks *client.Client, lock *client.MultiLock, keys []str
 }
 
 // newCommand returns the command, with the variables that describe lock.
-func (r *run) newCommand(locks *client.Client, lock *client.MultiLock, keys []string, path string, argv []string) *supervisor.Command {
+func (r *run) newCommand(locks *client.Client, lock *client.MultiLock, keys []string, argv []string) *supervisor.Command {
 	environ := r.sys.Environ
 	if !r.passSecrets {
 		environ = withoutSecrets(environ)
@@ -203,7 +204,7 @@ func (r *run) newCommand(locks *client.Client, lock *client.MultiLock, keys []st
 	environ = withEnclosing(environ, r.sys.Getenv(enclosingVariable), lock.Locks(), r.flags.maxHolders(), r.connection.checksum)
 
 	return &supervisor.Command{
-		Path: path, Args: argv, Environ: withLocks(environ, inOrder(lock, keys)),
+		Args: argv, Environ: withLocks(environ, inOrder(lock, keys)),
 		Grace: r.grace, AtMost: r.atMost, Signals: r.signals, System: r.sys, Log: r.connection.logger(),
 		StopHelpers: r.stopHelpers, InPool: r.flags.isPool(),
 		Client: locks, ReleaseWithin: r.connection.patienceFor(max(releasePatience, r.flags.wait)),

@@ -78,8 +78,8 @@ func TestCommandDoesNotStartUnderLostLock(t *testing.T) {
 	}
 	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), flags: new(acquireFlags), signals: make(chan os.Signal, maxPending)}
 	defer r.sys.StopNotify(r.signals)
-	// An attempt to start this path would return a different error.
-	if err := r.runLocked(locks, all, keys, "/nowhere", []string{"nowhere"}); !errors.Is(err, client.ErrLost) {
+	// An attempt to start this command would return a different error.
+	if err := r.runLocked(locks, all, keys, []string{"nowhere"}); !errors.Is(err, client.ErrLost) {
 		t.Errorf("got %v, want ErrLost", err)
 	}
 	wantFree(t, locks, "a")
@@ -98,7 +98,7 @@ func TestSignalBeforeStartFreesKey(t *testing.T) {
 	}
 	r := &run{sys: cli.NewSystem("caddylock"), connection: new(connection), flags: new(acquireFlags), signals: make(chan os.Signal, maxPending)}
 	r.signals <- syscall.SIGTERM
-	if err := r.runLocked(locks, all, []string{"k"}, "/nowhere", []string{"nowhere"}); cli.ExitCode(err) != cli.ExitSignal+int(syscall.SIGTERM) {
+	if err := r.runLocked(locks, all, []string{"k"}, []string{"nowhere"}); cli.ExitCode(err) != cli.ExitSignal+int(syscall.SIGTERM) {
 		t.Errorf("got %v, want the signal", err)
 	}
 	wantFree(t, locks, "k")

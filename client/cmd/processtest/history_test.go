@@ -82,7 +82,7 @@ func TestProcessCommandThatCannotStartIsAFailingJob(t *testing.T) {
 
 	// Another machine has run this job, so run neither waits nor reports.
 	o.match(0, "run elsewhere --at-least 1h -- true", "")
-	o.match(127, "run elsewhere -- ./missing", ".*was not found")
+	o.match(127, "run elsewhere -- ./missing", ".*was not found; .*")
 
 	var status adminapi.Status
 	if err := json.Unmarshal([]byte(o.expectAdmin(0, "status --json")), &status); err != nil {

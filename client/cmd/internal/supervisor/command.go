@@ -3,6 +3,7 @@ package supervisor
 import (
 	"log/slog"
 	"os"
+	"runtime"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
@@ -11,8 +12,6 @@ import (
 
 // Command is a program to run under a lock.
 type Command struct {
-	// Path is the result of [LookUp].
-	Path string
 	// Args and Environ have the format of os.Args and os.Environ.
 	Args, Environ []string
 	// Grace is the time between TERM and KILL, unless a lease ends sooner.
@@ -44,13 +43,20 @@ func (c *Command) Run(lock *client.MultiLock) (started bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	c.Log.Info("command started", "path", c.Path)
+
+	// Go aborts if it cannot start a thread, as when the job has filled its account's limit. With one
+	// processor it seldom needs another thread. This must follow the start, because a slow exec occupies a
+	// processor, and the renewals need a second one. Spare threads would break an account with a small limit.
+	runtime.GOMAXPROCS(1)
+
 	s := &supervisor{Command: c, lock: allLocks{lock, c.Client}, job: j, elapsed: startStopwatch()}
 	return true, s.supervise(j.stopped, j.ended)
 }
 
 // start starts the command, unless a signal has arrived or the lock has ended since the grant.
 func (c *Command) start(lock *client.MultiLock) (*job, error) {
+	// The previous holder may have installed another program. The lookup can be slow, so it precedes the checks.
+	path, lookUpErr := LookUp(c.Args[0])
 	if len(c.Signals) > 0 {
 		return nil, &cli.SignalError{Signal: <-c.Signals}
 	}
@@ -59,9 +65,14 @@ func (c *Command) start(lock *client.MultiLock) (*job, error) {
 	if err := lock.Err(); err != nil {
 		return nil, c.lossError(err, "was not started") // The wrapper was paused after the grant.
 	}
-	j, err := startJob(c.Path, c.Args, c.Environ, []*os.File{sys.Stdin, sys.Stdout, sys.Stderr})
-	if err != nil {
-		return nil, startError(c.Args[0], c.Path, err)
+	if lookUpErr != nil {
+		return nil, lookUpErr
 	}
+
+	j, err := startJob(path, c.Args, c.Environ, []*os.File{sys.Stdin, sys.Stdout, sys.Stderr})
+	if err != nil {
+		return nil, startError(c.Args[0], path, err)
+	}
+	c.Log.Info("command started", "path", path)
 	return j, nil
 }

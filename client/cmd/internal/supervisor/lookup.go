@@ -18,17 +18,27 @@ import (
 
 // LookUp finds a command as a shell would, with a shell's exit codes.
 func LookUp(name string) (path string, err error) {
-	path, err = exec.LookPath(name)
+	path, err = Find(name)
 	switch {
 	case err == nil:
 		return path, checkEnvInterpreter(name, path)
 	case errors.Is(err, exec.ErrDot):
-		return "", cli.ExitErrorf(cli.ExitNotFound, "%q is in the current directory, not in PATH; use ./%s", name, name)
+		return "", cli.ExitErrorf(cli.ExitNotFound, `%q was found only by a relative path; write .\%s`, name, path)
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
 		return "", cli.ExitErrorf(cli.ExitNotFound, "command %q was not found", name)
 	default:
 		return "", cli.ExitErrorf(cli.ExitNoExec, "command %q cannot be executed: %w", name, rootCause(err))
 	}
+}
+
+// Find is like [exec.LookPath], but accepts a relative folder in PATH, such as .venv/bin. It does not on
+// Windows, which searches the current directory even if the user has not asked for that.
+func Find(name string) (path string, err error) {
+	path, err = exec.LookPath(name)
+	if errors.Is(err, exec.ErrDot) && runtime.GOOS != "windows" {
+		return "./" + path, nil // A script's interpreter would take a path such as -x for an option.
+	}
+	return path, err
 }
 
 // envShebang matches a first line such as "#!/usr/bin/env python3" or "#!/usr/bin/env -S deno run".
