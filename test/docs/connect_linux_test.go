@@ -113,7 +113,7 @@ func TestCommandsOfTheGuidesRunForATeam(t *testing.T) {
 	r.env = append(r.env, "USER=ana")
 	r.install("train", "#!/bin/sh\necho \"devices $CUDA_VISIBLE_DEVICES\"")
 	r.install("ssh", "#!/bin/sh\nexec sh -c \"$3\"")
-	for _, program := range []string{"nightly-sync", "scheduler", "tini", "worker"} {
+	for _, program := range []string{"celery", "nightly-sync", "scheduler", "worker"} {
 		r.install(program, "#!/bin/sh\necho \"under $LOCK_KEY\"")
 	}
 

@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -91,6 +93,70 @@ func TestEveryRecipeForAServiceOutlivesItsDeploy(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// allServiceRecipes returns the recipes of the manual, the help and the message about leftovers.
+func (r *reader) allServiceRecipes() []string {
+	r.t.Helper()
+	inRunHelp := quotedServiceRecipe.FindStringSubmatch(strings.Join(strings.Fields(r.run("caddylock run --help")), " "))
+	if inRunHelp == nil {
+		r.t.Fatal("the help of run has no recipe for a service")
+	}
+	all := slices.Concat(
+		serviceRecipes(r.t, r.deployService("sh", "--grace 10ms", "nohup ./app >app.log 2>&1 &")),
+		serviceRecipes(r.t, r.run("caddylock help jobs")),
+		[]string{inRunHelp[1], r.span(deploysPage, "exec setsid"), r.span(deploysPage, "exec perl")},
+		[]string{strings.TrimSpace(r.block(deploysPage, "setsid")), strings.TrimSpace(r.block(deploysPage, "RUNNER_TRACKING_ID"))},
+	)
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+func TestServiceLeavesTheJobsInputAloneAndOutlivesAKilledRun(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	r.borrow("perl", "perl")
+	r.startServer()
+	recipes := r.allServiceRecipes()
+	r.install("app", "#!/bin/sh\ncat; echo $$ >>pids; : >\"started-$host\"; while [ -e hosts -a ! -e finish ]; do sleep 0.05; done; : >\"finished-$host\"")
+	r.save("hosts", "a\nb\nc\n")
+
+	for i, recipe := range recipes {
+		r.save("deploy.sh", `while read -r host; do
+			export host
+			`+recipe+`
+			until [ -e "started-$host" ]; do sleep 0.05; done
+		done <hosts
+		echo deployed; read never`)
+		run := r.start(fmt.Sprintf("rm -f started-* finish*; exec caddylock run prod%d -- sh deploy.sh", i))
+		run.await("deployed$")
+		if got := r.run("echo started-*"); got != "started-a started-b started-c\n" {
+			t.Fatalf("with %q: got %q, want a service for each host", recipe, got)
+		}
+
+		// The guard is among these, so its sweep is over when they have ended.
+		services := strings.Fields(r.run("cat pids; rm pids"))
+		work := slices.DeleteFunc(children(run.shell.Process.Pid), func(pid int) bool { return slices.Contains(services, strconv.Itoa(pid)) })
+		must(t, run.shell.Process.Kill())
+		awaitEnd(t, work)
+		r.save("finish", "")
+		r.repeat("test -e finished-a -a -e finished-b -a -e finished-c")
+	}
+}
+
+// At the end of a job, GitHub's runner kills the processes whose environment has the job's ID. See
+// FinalizeJob in src/Runner.Worker/JobExtension.cs of actions/runner.
+func TestServiceOnGitHubLacksTheJobsTrackingID(t *testing.T) {
+	t.Parallel()
+	r := newReader(t)
+	r.startServer()
+	r.env = append(r.env, "RUNNER_TRACKING_ID=github_7")
+	r.install("app", "#!/bin/sh\necho \"ID <$RUNNER_TRACKING_ID>\"")
+	for part, want := range map[string]string{"setsid": "ID <github_7>", "RUNNER_TRACKING_ID": "ID <>"} {
+		r.save("deploy.sh", r.block(deploysPage, part))
+		r.run("caddylock run prod -- sh deploy.sh")
+		r.repeat("grep '" + want + "' app.log")
 	}
 }
 

@@ -54,12 +54,19 @@ var (
 // family returns a process and then its descendants.
 func family(pid int) []int {
 	pids := []int{pid}
+	for _, child := range children(pid) {
+		pids = append(pids, family(child)...)
+	}
+	return pids
+}
+
+func children(pid int) (pids []int) {
 	files, _ := filepath.Glob("/proc/[0-9]*/status")
 	for _, file := range files {
 		status, _ := os.ReadFile(file) // The process may have exited.
 		child, err := strconv.Atoi(filepath.Base(filepath.Dir(file)))
 		if err == nil && strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", pid)) {
-			pids = append(pids, family(child)...)
+			pids = append(pids, child)
 		}
 	}
 	return pids

@@ -30,7 +30,7 @@ ended. It renews the lease meanwhile, and exits with the command's code.
 The command gets LOCK_KEY and the fencing token LOCK_TOKEN. If the lock is lost, run
 terminates the command and exits with 79. If the command leaves processes behind, run
 terminates them after --grace and fails. Pass --stop-helpers if they are only helpers,
-and start a service with "setsid -f".
+and start a service as in "setsid -f ./app </dev/null >app.log 2>&1".
 
 ` + cli.ExitHelp + `
   caddylock help jobs        Signals, outages and the command's variables`
@@ -62,6 +62,8 @@ func newRun(sys *cli.System) *cobra.Command {
 		"at-most", "terminate the command after this time")
 	cmd.Flags().Var(&cli.DurationValue{Value: &r.grace}, "grace", "how long the command has between TERM and KILL")
 	cmd.Flags().BoolVar(&r.stopHelpers, "stop-helpers", false, "terminate processes left behind after --grace without failing")
+	cmd.Flags().BoolVar(&r.signalMain, "signal-main", false,
+		"forward TERM, HUP and the like to the command alone; for a program that stops its own children, and never for a script without exec")
 	cmd.Flags().BoolVar(&r.passSecrets, "pass-secrets", false, "give the command LOCK_ACCESS_TOKEN and LOCK_SECRET")
 	r.connection = addConnectionFlags(cmd, sys)
 	return cmd
@@ -77,6 +79,8 @@ type run struct {
 	token string
 	// stopHelpers declares the processes that the command leaves behind to be helpers.
 	stopHelpers bool
+	// signalMain forwards most signals to the command alone.
+	signalMain bool
 	// passSecrets keeps the access token and other secrets in the command's environment.
 	passSecrets bool
 	signals     chan os.Signal
@@ -206,7 +210,7 @@ func (r *run) newCommand(locks *client.Client, lock *client.MultiLock, keys []st
 	return &supervisor.Command{
 		Args: argv, Environ: withLocks(environ, inOrder(lock, keys)),
 		Grace: r.grace, AtMost: r.atMost, Signals: r.signals, System: r.sys, Log: r.connection.logger(),
-		StopHelpers: r.stopHelpers, InPool: r.flags.isPool(),
+		StopHelpers: r.stopHelpers, SignalMain: r.signalMain, InPool: r.flags.isPool(),
 		Client: locks, ReleaseWithin: r.connection.patienceFor(max(releasePatience, r.flags.wait)),
 	}
 }

@@ -20,6 +20,8 @@ type Command struct {
 	AtMost time.Duration
 	// StopHelpers declares the leftovers to be helpers, so that a run does not fail when their grace ends.
 	StopHelpers bool
+	// SignalMain forwards most signals to the command alone, which must then stop its own children.
+	SignalMain bool
 	// InPool reports whether the keys are members of a pool.
 	InPool bool
 	// Client holds the lock. The caller must close it, which completes a release that is under way.
@@ -69,7 +71,7 @@ func (c *Command) start(lock *client.MultiLock) (*job, error) {
 		return nil, lookUpErr
 	}
 
-	j, err := startJob(path, c.Args, c.Environ, []*os.File{sys.Stdin, sys.Stdout, sys.Stderr})
+	j, err := startJob(path, c.Args, c.Environ, []*os.File{sys.Stdin, sys.Stdout, sys.Stderr}, c.SignalMain)
 	if err != nil {
 		return nil, startError(c.Args[0], path, err)
 	}

@@ -36,8 +36,8 @@ func (s *supervisor) recordCut(code int, action string) {
 	}
 	// A plain "setsid ./app &" is wrong advice. After "cd dir &&", bash keeps a subshell as the service's
 	// parent, so both are leftovers. No rule can spare that subshell, because it may have work left to do.
-	advice += `if one is a service that must stay, start it as in "setsid -f ./app >app.log 2>&1", ` +
-		`or with BusyBox as in "exec setsid ./app >app.log 2>&1 &"`
+	advice += `if one is a service that must stay, start it as in "setsid -f ./app </dev/null >app.log 2>&1", ` +
+		`or with BusyBox as in "exec setsid ./app </dev/null >app.log 2>&1 &"`
 
 	s.cutShort = code
 	s.notice(fmt.Sprintf("%s the processes that the command left behind%s, so the run has failed; %s", action, inBrackets(names), advice))
