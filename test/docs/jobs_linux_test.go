@@ -99,14 +99,14 @@ func TestEveryRecipeForAServiceOutlivesItsDeploy(t *testing.T) {
 // allServiceRecipes returns the recipes of the manual, the help and the message about leftovers.
 func (r *reader) allServiceRecipes() []string {
 	r.t.Helper()
-	inRunHelp := quotedServiceRecipe.FindStringSubmatch(strings.Join(strings.Fields(r.run("caddylock run --help")), " "))
-	if inRunHelp == nil {
+	inRunHelp := regexp.MustCompile("setsid .*").FindString(r.run("caddylock run --help"))
+	if inRunHelp == "" {
 		r.t.Fatal("the help of run has no recipe for a service")
 	}
 	all := slices.Concat(
 		serviceRecipes(r.t, r.deployService("sh", "--grace 10ms", "nohup ./app >app.log 2>&1 &")),
 		serviceRecipes(r.t, r.run("caddylock help jobs")),
-		[]string{inRunHelp[1], r.span(deploysPage, "exec setsid"), r.span(deploysPage, "exec perl")},
+		[]string{inRunHelp, r.span(deploysPage, "exec setsid"), r.span(deploysPage, "exec perl")},
 		[]string{strings.TrimSpace(r.block(deploysPage, "setsid")), strings.TrimSpace(r.block(deploysPage, "RUNNER_TRACKING_ID"))},
 	)
 	slices.Sort(all)

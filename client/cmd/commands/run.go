@@ -29,8 +29,10 @@ ended. It renews the lease meanwhile, and exits with the command's code.
 
 The command gets LOCK_KEY and the fencing token LOCK_TOKEN. If the lock is lost, run
 terminates the command and exits with 79. If the command leaves processes behind, run
-terminates them after --grace and fails. Pass --stop-helpers if they are only helpers,
-and start a service as in "setsid -f ./app </dev/null >app.log 2>&1".
+terminates them after --grace and fails. Pass --stop-helpers if they are only helpers.
+Start a service like this:
+
+  setsid -f ./app </dev/null >app.log 2>&1
 
 ` + cli.ExitHelp + `
   caddylock help jobs        Signals, outages and the command's variables`
