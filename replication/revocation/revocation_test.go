@@ -188,7 +188,7 @@ func TestUntrustedListIsRejected(t *testing.T) {
 	}
 	for want, pools := range map[string][]*x509.CertPool{
 		"provide the list of an authority that issues client certificates": {poolOf(ca)},
-		"add client_auth with a trust_pool to one":                  nil,
+		"add client_auth with a trust_pool to one":                         nil,
 	} {
 		if _, err := New([]*File{f}, pools); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
