@@ -61,6 +61,13 @@ func passRequests(c *nodetest.Caller, count int) {
 	}
 }
 
+// passLaterRequests fills the page's answer about the newest records, so that it has no earlier one by chance.
+func passLaterRequests(c *nodetest.Caller) {
+	for range 200 {
+		c.Release(occupy(c, "later"), "gateway")
+	}
+}
+
 // openRecord opens the timeline at the newest record with a note.
 func openRecord(t *testing.T, page, note string, s screen) *tab {
 	t.Helper()
@@ -77,9 +84,7 @@ func TestTimelineDrawsEveryHolderThatOverlapsAChosenRecord(t *testing.T) {
 	passRequests(gateway, 240)
 	time.Sleep(2500 * time.Millisecond) // The long hold must outlast the view, which has two seconds on each side.
 	gateway.Release(long, "gateway")
-	for range 200 { // These are the newest, so no answer has the long holder by chance.
-		gateway.Release(occupy(gateway, "later"), "gateway")
-	}
+	passLaterRequests(gateway)
 
 	p := openRecord(t, cluster.urls[node], "request-014", desktop)
 	for _, note := range []string{"long-export", "request-000", "request-015"} {
@@ -113,8 +118,11 @@ func TestTimelineOfTheFirstInADeepQueueHasAllSlotsInUse(t *testing.T) {
 		}
 	}
 
+	time.Sleep(2500 * time.Millisecond) // The later requests must lie outside the view.
+	passLaterRequests(gateway)
+
 	p := openRecord(t, cluster.urls[node], "customer-000", desktop)
-	for _, note := range []string{"slot-3", "customer-001", "customer-002", "customer-003"} {
+	for _, note := range []string{"slot-3", "customer-001", "customer-003", "customer-012"} {
 		p.awaitBar(note)
 	}
 	p.awaitTrue(`document.querySelectorAll("#timeline .holders .track").length === 4`)
