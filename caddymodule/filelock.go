@@ -99,8 +99,9 @@ func (l *fileLock) tryLock(options ...flock.Option) (locked bool, err error) {
 	return true, nil
 }
 
-// follow calls relock until release.
-func (l *fileLock) follow() {
+// follow locks each new file at the path, until release. It does so only while the node claims that path, because an open
+// file would keep an operator from taking back a wrong mount.
+func (l *fileLock) follow(claimsPath func() bool) {
 	ticker := time.NewTicker(relockInterval)
 	defer ticker.Stop()
 	for {
@@ -108,17 +109,17 @@ func (l *fileLock) follow() {
 		case <-l.released:
 			return
 		case <-ticker.C:
-			l.relock()
+			if !l.holdsPath() && claimsPath() {
+				l.relock()
+			}
 		}
 	}
 }
 
-// relock locks the file at the path, unless the node has done so. It creates that file but not its directory, because
-// an operator who has moved the directory may be about to put a link there.
+// relock locks the file at the path. It creates that file but not its directory, because an operator who has moved the
+// directory may be about to put a link there.
 func (l *fileLock) relock() {
-	if !l.holdsPath() {
-		_, _ = l.tryLock(forWriting) // The store reports a disk that takes no writes, and another node's data.
-	}
+	_, _ = l.tryLock(forWriting) // The store reports a disk that takes no writes, and another node's data.
 }
 
 // holdsPath reports whether the file at the path is locked by this node.

@@ -264,7 +264,7 @@ func (h *host) start(a *App) error {
 
 	_, idErr := os.Stat(nodeFile(".id"))
 	h.fileLock, h.lacksFiles = lock, !isLocked || idErr != nil
-	go lock.follow()
+	go lock.follow(h.node.Load().ClaimsPath)
 	limits.WarnOfLowFileLimit(a.settings.log)
 	return nil
 }

@@ -53,3 +53,7 @@ func (n *Node) DataError() error {
 	}
 	return ErrDiskFails
 }
+
+// ClaimsPath reports whether the node must keep other processes from the path of its journal. It need not while
+// other data hides its own, as under a mount. It reads the disk, which may hang.
+func (n *Node) ClaimsPath() bool { return !n.started.Load() || n.store.Journal.ClaimsPath() }

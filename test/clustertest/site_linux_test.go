@@ -151,6 +151,7 @@ func TestSpareProxyAnswersAfterASyncAndAfterItsRestart(t *testing.T) {
 	spare.syncFrom(startLimitedSite(t))
 	status := spare.awaitStatus("data-replaced")
 	spare.await(200, "")
+	poll.Until(t, "the site has locked the copied file", spare.hasFileLock)
 	if text := status + spare.Log(); strings.Contains(text, "grants no locks") {
 		t.Errorf("the node says that it grants no locks: %s", text)
 	}
@@ -266,6 +267,19 @@ func TestSiteOnAReadOnlyMountLeavesTheFileLockToTheOwner(t *testing.T) {
 
 	s.remount(0)
 	poll.Until(t, "the site has its file lock", s.hasFileLock)
+}
+
+func TestWrongMountOverARunningServerCanBeUndone(t *testing.T) {
+	t.Parallel()
+	other := startLockServer(t)
+	other.Stop()
+	s := startLockServer(t)
+	s.mount(other.DataDir(), "", unix.MS_BIND, "")
+	s.awaitStatus("data-replaced")
+
+	time.Sleep(2 * time.Second) // The server looks at its lock file each second, which leaves no trace to poll for.
+	poll.UntilNil(t, func() error { return unix.Unmount(s.DataDir(), 0) })
+	s.await(200, "")
 }
 
 func TestLockServerStartsOnAReadOnlyDisk(t *testing.T) {

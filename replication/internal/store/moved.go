@@ -79,6 +79,12 @@ func (r *Recorder) locateDir() journal.Whereabouts {
 	return r.held.Locate()
 }
 
+// ClaimsPath reports whether a second process that started at the node's path would grant beside it. It would not
+// while the node has followed its directory elsewhere, or has stopped granting among foreign data. It reads the disk.
+func (r *Recorder) ClaimsPath() bool {
+	return r.locateDir() == journal.AtPath || (r.isPrivate() && r.HasForeignData())
+}
+
 // CheckDir does at once what the housekeeping does each second: it looks whether the node's directory is still at its
 // path, and acts if not.
 func (s *Store) CheckDir() {
