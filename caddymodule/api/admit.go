@@ -69,6 +69,9 @@ func (h *Handler) identifyAmong(admit Admit, rules *access.Rules, r *http.Reques
 		if viewer := current.Viewer(credentials); viewer != nil {
 			return viewer, nil
 		}
+		if credentials.Token != nil {
+			failures = nil // The sender meant to be a client, so advice for operators would mislead it.
+		}
 		failures = append(failures, errors.New("the request has no valid access token or certificate of a client; ask the operator for a current one"))
 	}
 	return nil, errors.Join(failures...)

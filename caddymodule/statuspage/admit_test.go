@@ -48,7 +48,7 @@ func TestClientSeesTheKeysThatItMayQueryAndChangesNothing(t *testing.T) {
 		{"all", "GET", "/denials", 403, "operator's login"},
 		{"all", "GET", "/usages", 403, "operator's login"},
 		{"expired", "GET", "/keys", 403, "no valid access token"},
-		{"unknown", "GET", "/keys", 403, "no valid access token"},
+		{"unknown", "GET", "/keys", 403, `"error":"the request has no valid access token`},
 	} {
 		resp, body := request(t, c.method, address+c.path, "Authorization", "Bearer "+c.token)
 		reveals := strings.Contains(body, "b/concealed") || strings.Contains(body, `"key":"a/concealed"`)

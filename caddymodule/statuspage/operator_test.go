@@ -145,7 +145,7 @@ func TestNonOperatorIsDeniedWithAdvice(t *testing.T) {
 func TestForwardAuthIdentifiesOperator(t *testing.T) {
 	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Remote-User", "anna") }))
 	defer login.Close()
-	_, address := siteWith(t, operatorRules, strings.Replace(printed(t, "docs/reference/access-rules.md", "copy_headers"), "localhost:9091", strings.TrimPrefix(login.URL, "http://"), 1))
+	_, address := siteWith(t, operatorRules, strings.Replace(printed(t, "docs/reference/access-rules.md", "Remote-User"), "localhost:9091", strings.TrimPrefix(login.URL, "http://"), 1))
 	resp, body := request(t, http.MethodGet, address+"/status", "Remote-User", "ops")
 	if resp.StatusCode != http.StatusOK || !strings.Contains(body, `"operator":{"name":"anna"`) {
 		t.Errorf("got %s %s, want operator anna", resp.Status, body)
@@ -160,7 +160,7 @@ func TestSignOnWithoutNamesIsOneOperator(t *testing.T) {
 		}
 	}))
 	defer login.Close()
-	directives := printed(t, "docs/reference/access-rules.md", "default ops")
+	directives := printed(t, "docs/reference/access-rules.md", "~^2 ops")
 	_, address := siteWith(t, operatorRules, strings.Replace(directives, "localhost:9091", strings.TrimPrefix(login.URL, "http://"), 1))
 
 	if resp, body := request(t, http.MethodGet, address+"/status", "Cookie", "a=b"); !strings.Contains(body, `"operator":{"name":"chief"`) {
@@ -168,5 +168,17 @@ func TestSignOnWithoutNamesIsOneOperator(t *testing.T) {
 	}
 	if resp, body := request(t, http.MethodGet, address+"/status"); resp.StatusCode != http.StatusUnauthorized {
 		t.Errorf("a visitor without a session got %s %s, want 401", resp.Status, body)
+	}
+}
+
+func TestSignOnRecipesAdmitNoOneWithoutTheirLogin(t *testing.T) {
+	for _, text := range []string{"Remote-User", "~^2 ops"} {
+		t.Run(text, func(t *testing.T) {
+			_, withoutLogin, _ := strings.Cut(printed(t, "docs/reference/access-rules.md", text), "}\n")
+			_, address := siteWith(t, operatorRules, withoutLogin)
+			if resp, body := request(t, http.MethodGet, address+"/status", "Remote-User", "ops"); resp.StatusCode != http.StatusForbidden {
+				t.Errorf("got %s %s, want 403", resp.Status, body)
+			}
+		})
 	}
 }
