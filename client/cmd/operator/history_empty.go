@@ -27,7 +27,7 @@ func (h *history) explainEmpty(ctx context.Context, key string, past *adminapi.H
 		nothing += " since " + localTime(h.since.time(past.Now))
 	}
 	if h.until.ago != 0 {
-		nothing += " until " + localTime(h.until.time(past.Now))
+		nothing += " until " + localTime(h.until.end(past.Now))
 	}
 	h.remark(nothing)
 	if h.json {

@@ -17,6 +17,8 @@ type pastValue struct {
 	ago time.Duration
 	// at is zero unless the user wrote a time.
 	at time.Time
+	// isDay reports whether the user wrote only a day, and isClock whether only a time of day.
+	isDay, isClock bool
 }
 
 // timeLayouts are local time unless they have a zone. The tables print [time.DateTime].
@@ -41,13 +43,23 @@ func (s *pastValue) String() string {
 // time returns the time that the flag names. now is the moment that a duration counts back from.
 func (s *pastValue) time(now time.Time) time.Time { return cmp.Or(s.at, now.Add(-s.ago)) }
 
-// end is like time for the end of a span. A time includes the whole of its second, because the history
-// prints no fractions, and a user expects the record whose time they have copied.
+// end is like time for the end of a span. It includes the whole of a day. It also includes the whole of a second,
+// because the history prints no fractions, and a user expects the record whose time they have copied.
 func (s *pastValue) end(now time.Time) time.Time {
-	if s.at.IsZero() || s.at.Nanosecond() != 0 {
+	switch {
+	case s.isDay:
+		return s.at.AddDate(0, 0, 1).Add(-1)
+	case s.at.IsZero(), s.at.Nanosecond() != 0:
 		return s.time(now)
 	}
 	return s.at.Add(time.Second - 1)
+}
+
+// moveAfter moves a time of day to the next day if it is before start. The span then ends in the future.
+func (s *pastValue) moveAfter(start time.Time) {
+	if s.isClock && s.end(start).Before(start) {
+		s.at = s.at.AddDate(0, 0, 1)
+	}
 }
 
 // endString is like String for the end of a span.
@@ -65,12 +77,13 @@ func (s *pastValue) Set(text string) error {
 		if err != nil {
 			return err
 		}
+		s.isDay = day[2] == ""
 		return s.setTime(at)
 	}
 	if startOfClock.MatchString(text) {
 		now := time.Now()
 		at, err := lastClockTime(text, now)
-		*s = pastValue{ago: max(1, now.Sub(at)), at: at}
+		*s = pastValue{ago: max(1, now.Sub(at)), at: at, isClock: true}
 		return err
 	}
 	if !startOfDate.MatchString(text) {
@@ -78,6 +91,7 @@ func (s *pastValue) Set(text string) error {
 	}
 	for _, layout := range timeLayouts {
 		if at, err := time.ParseInLocation(layout, text, time.Local); err == nil {
+			s.isDay = layout == time.DateOnly
 			return s.setTime(at)
 		}
 	}

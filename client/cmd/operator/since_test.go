@@ -51,3 +51,22 @@ func TestSinceTakesNamesOfDays(t *testing.T) {
 		wantParts(t, fmt.Sprint(new(pastValue).Set("yesterday evening")), "a time of day")
 	})
 }
+
+func TestUntilIncludesAWholeDayAndMayEndLaterToday(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2030, 2, 1, 9, 0, 0, 0, time.Local))) // a Friday
+		now := time.Now()
+		for text, want := range map[string]time.Duration{
+			"today": 15 * time.Hour, "friday": 15 * time.Hour, "2030-02-01": 15 * time.Hour, "yesterday": -9 * time.Hour,
+			"today 00:00": -9*time.Hour + time.Second, "08:30": -30*time.Minute + time.Second, "10:00": time.Hour + time.Second,
+		} {
+			var until pastValue
+			err := until.Set(text)
+			until.moveAfter(now.Add(-time.Hour))
+			if got := until.end(now).Add(1).Sub(now); err != nil || got != want {
+				t.Errorf("%s: ends in %s (%v), want %s", text, got, err, want)
+			}
+		}
+	})
+}

@@ -176,3 +176,18 @@ func TestCheckOfNamedJobsReportsALastingOutage(t *testing.T) {
 		t.Errorf("got exit code %d and %q, want 69 and no verdict on the job", code, stderr)
 	}
 }
+
+func TestNodeThatIsCutOffCallsNoJobOnTime(t *testing.T) {
+	t.Parallel()
+	for active, want := range map[string]string{"b:7301": "on time", "": notKnown} {
+		state := adminapi.Status{
+			Source:    adminapi.Source{Node: "a:7301", Role: "standby", Active: active},
+			Peers:     []adminapi.Peer{{Address: "a:7301", This: true, Role: "standby"}, {Address: "b:7301", Role: "active"}},
+			Monitored: []adminapi.MonitoredKey{{State: "on time"}, {State: "failing", Severity: adminapi.Warning}},
+		}
+		hideOutdatedStates(&state)
+		if got := state.Monitored; got[0].State != want || got[1].State != "failing" {
+			t.Errorf("with the active node %q: got %+v, want %q and the failure", active, got, want)
+		}
+	}
+}
