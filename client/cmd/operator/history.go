@@ -53,7 +53,7 @@ func newHistory(sys *cli.System, caddy *Caddy) *cobra.Command {
 	h := &history{sys: sys}
 	cmd := sys.Subcommand("history [KEY] [flags]", "Lists past waits, runs, expiries and forced releases", historyHelp, historyExample, h.run)
 	cmd.Flags().Var(&h.since, "since", "go back only this far, such as 12h, 03:00, yesterday, monday or 2025-01-31T22:00:00Z")
-	cmd.Flags().Var(&h.until, "until", "leave out what ended later; it takes the same values as --since, and includes all of a day")
+	cmd.Flags().Var(&h.until, "until", "leave out what ended later; it takes the same values as --since, and includes all of a day or a minute")
 	cmd.Flags().StringVar(&h.note, "note", "", "print only the records with this `text` in their note; it is case-sensitive and no pattern")
 	cmd.Flags().IntVar(&h.limit, "limit", 100, "print at most this many records or keys; --json alone prints all")
 	cmd.Flags().BoolVar(&h.contended, "contended", false, "list the keys with the most waiting in the last hour and day, apart from candidates")

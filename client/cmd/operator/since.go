@@ -19,6 +19,8 @@ type pastValue struct {
 	at time.Time
 	// isDay reports whether the user wrote only a day, and isClock whether only a time of day.
 	isDay, isClock bool
+	// isMinute reports whether the user wrote a time without seconds.
+	isMinute bool
 }
 
 // timeLayouts are local time unless they have a zone. The tables print [time.DateTime].
@@ -43,14 +45,16 @@ func (s *pastValue) String() string {
 // time returns the time that the flag names. now is the moment that a duration counts back from.
 func (s *pastValue) time(now time.Time) time.Time { return cmp.Or(s.at, now.Add(-s.ago)) }
 
-// end is like time for the end of a span. It includes the whole of a day. It also includes the whole of a second,
-// because the history prints no fractions, and a user expects the record whose time they have copied.
+// end is like time for the end of a span. It includes the whole of a day, a minute or a second, because a user
+// expects the record whose time they have copied.
 func (s *pastValue) end(now time.Time) time.Time {
 	switch {
 	case s.isDay:
 		return s.at.AddDate(0, 0, 1).Add(-1)
 	case s.at.IsZero(), s.at.Nanosecond() != 0:
 		return s.time(now)
+	case s.isMinute:
+		return s.at.Add(time.Minute - 1)
 	}
 	return s.at.Add(time.Second - 1)
 }
@@ -71,7 +75,7 @@ func (s *pastValue) endString() string {
 }
 
 func (s *pastValue) Set(text string) error {
-	*s = pastValue{}
+	*s = pastValue{isMinute: strings.Count(text, ":") < 2}
 	if day := namedDay.FindStringSubmatch(strings.ToLower(text)); day != nil {
 		at, err := timeOnNamedDay(day[1], cmp.Or(day[2], "00:00"), time.Now())
 		if err != nil {
@@ -83,7 +87,7 @@ func (s *pastValue) Set(text string) error {
 	if startOfClock.MatchString(text) {
 		now := time.Now()
 		at, err := lastClockTime(text, now)
-		*s = pastValue{ago: max(1, now.Sub(at)), at: at, isClock: true}
+		s.ago, s.at, s.isClock = max(1, now.Sub(at)), at, true
 		return err
 	}
 	if !startOfDate.MatchString(text) {

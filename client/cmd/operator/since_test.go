@@ -59,7 +59,7 @@ func TestUntilIncludesAWholeDayAndMayEndLaterToday(t *testing.T) {
 		now := time.Now()
 		for text, want := range map[string]time.Duration{
 			"today": 15 * time.Hour, "friday": 15 * time.Hour, "2030-02-01": 15 * time.Hour, "yesterday": -9 * time.Hour,
-			"today 00:00": -9*time.Hour + time.Second, "08:30": -30*time.Minute + time.Second, "10:00": time.Hour + time.Second,
+			"today 00:00": -9*time.Hour + time.Minute, "08:30:00": -30*time.Minute + time.Second, "10:00": time.Hour + time.Minute,
 		} {
 			var until pastValue
 			err := until.Set(text)
