@@ -11,7 +11,7 @@ func TestSpreadGuidePrintsTheExampleOfEachLanguage(t *testing.T) {
 	t.Parallel()
 	examples := map[string]string{
 		"go":     "client/election/example_spread_test.go",
-		"python": "client/python/examples/outbox.py",
+		"python": "client/python/examples/outbox.py client/python/examples/outbox_asyncio.py",
 		"js":     "client/typescript/examples/spread/outbox.js",
 		"java":   "client/java/spring-boot-example/src/main/java/io/github/caddylock/example/Outbox.java",
 	}
@@ -19,7 +19,10 @@ func TestSpreadGuidePrintsTheExampleOfEachLanguage(t *testing.T) {
 
 	page := readFile(t, repository, "docs/use/spread.md")
 	for language, path := range examples {
-		source := "\n" + readFile(t, repository, path)
+		var source string
+		for file := range strings.FieldsSeq(path) {
+			source += "\n" + readFile(t, repository, file)
+		}
 		if indent, inner := oneIndent[language]; inner {
 			source = strings.ReplaceAll(source, indent, "\n")
 		}

@@ -20,6 +20,7 @@ def relay(term: Term) -> None:
 
 
 with Client.from_env() as locks:
-    spread = Spread(locks, "billing/outbox", [f"billing/outbox/{n}" for n in range(16)])
+    shards = [f"billing/outbox/{n}" for n in range(16)]
+    spread = Spread(locks, "billing/outbox", shards, on_error=print)
     signal.signal(signal.SIGTERM, lambda *_: spread.stop())
     spread.run(relay)

@@ -109,8 +109,9 @@ def test_closing_the_client_ends_the_replica_and_its_work() -> None:
     assert server.client().holder("a") is None
 
 
+@pytest.mark.parametrize("example", ["outbox", "outbox_asyncio"])
 def test_two_copies_of_the_example_divide_the_shards_and_hand_them_over_on_sigterm(
-    address: str, rival: Client, tmp_path: Path
+    address: str, rival: Client, tmp_path: Path, example: str
 ) -> None:
     def loads() -> list[int]:
         holders = filter(None, (rival.holder(f"billing/outbox/{n}") for n in range(16)))
@@ -118,7 +119,7 @@ def test_two_copies_of_the_example_divide_the_shards_and_hand_them_over_on_sigte
         return [names.count("red"), names.count("blue")]
 
     def start(name: str) -> subprocess.Popen[bytes]:
-        command, variables = [sys.executable, "-m", "outbox"], {"LOCK_NAME": name}
+        command, variables = [sys.executable, "-m", example], {"LOCK_NAME": name}
         with (tmp_path / name).open("w") as output:
             return subprocess.Popen(command, env=environment(address) | variables, stdout=output)
 
