@@ -15,7 +15,7 @@ import (
 
 // Frames of peer protocol 1.
 const (
-	standbyHeartbeat = `C{"Heartbeat":{"Role":"standby","Candidate":true},"SkipsFacts":true}`
+	standbyHeartbeat = `C{"Heartbeat":{"Role":"standby","Candidate":true}}`
 	// greatestGrant says that the key "held" has the greatest token for an hour.
 	greatestGrant = "G\x01\x04held\x00\x00\x00\xff\xff\xff\xff\xff\xff\xff\xff\x7f\x80\xc0\xe2\x85\xe3h\x80\xc0\xe2\x85\xe3h\x00"
 	// futureJoin asks to follow generation 2^40.

@@ -23,8 +23,6 @@ type Agreement struct {
 	// configVersion counts the reloads.
 	configVersion int
 	mismatches    map[string]*mismatch
-	// refused has the addresses of the peers that [Agreement.Admit] refuses.
-	refused map[string]bool
 	// settings are the compared values of the options settingsOf.
 	settings   []setting
 	settingsOf *config.Options
@@ -36,8 +34,6 @@ type PeerAgreement struct {
 	// SentGrants is the version of the last grants that the peer has been sent.
 	SentGrants uint64
 
-	// judged reports whether [Agreement.Admit] has seen a heartbeat.
-	judged        bool
 	secretDiffers bool
 	settings      map[string]string
 	sentSettings  settingsVersion
@@ -49,7 +45,7 @@ type PeerAgreement struct {
 
 // NewAgreement returns an Agreement that needs Configure.
 func NewAgreement(e *env.Env) *Agreement {
-	return &Agreement{env: e, mismatches: make(map[string]*mismatch), refused: make(map[string]bool)}
+	return &Agreement{env: e, mismatches: make(map[string]*mismatch)}
 }
 
 // Configure applies a configuration. Call it at every reload.

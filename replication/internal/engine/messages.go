@@ -64,18 +64,16 @@ type ModeMessage struct {
 	EndedQuorum uint64 `json:"EndedQuorum,omitempty"`
 }
 
-// Abilities go with every heartbeat, so the first message on a link has them. A peer refuses a node that omits
-// SkipsFacts (see [Agreement.Admit]).
+// Abilities go with every heartbeat, so the first message on a link has them.
 type Abilities struct {
-	// ReadsShared reports whether the sender knows shared locks.
-	ReadsShared bool `json:"ReadsShared,omitempty"`
-	// SkipsFacts reports whether the sender skips unknown facts in entries, records and frames.
+	// SkipsFacts reports whether the sender skips unknown facts in entries, records and frames. Release 0.19
+	// refuses a peer that omits it.
 	SkipsFacts bool `json:"SkipsFacts,omitempty"`
 }
 
 // OwnAbilities returns the abilities of this release.
 func OwnAbilities() Abilities {
-	return Abilities{ReadsShared: true, SkipsFacts: true}
+	return Abilities{SkipsFacts: true}
 }
 
 // MemoryMessage is a control message in which a standby announces the bytes that it has for a copy.

@@ -159,8 +159,6 @@ func (b *Base) CompleteStatus(s *Status, addrs []string, peerStatus func(addr st
 		case p.This:
 			p.Version, p.Journal = own.Version, s.Journal.Mode
 			p.ShutsOutClients, p.Stalled = !b.SelfCheck.Reachable(), s.Journal.Stalled
-		case b.Agreement.refused[addr]:
-			p.Linked, p.Trouble = false, refusal
 		case agreement != nil:
 			b.Agreement.describe(agreement, &p)
 			s.Certificates[addr] = agreement.profile.Certificates

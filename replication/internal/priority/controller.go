@@ -152,10 +152,9 @@ func (c *Controller) observe() role.Observed {
 	// The switch to a quorum runs on another goroutine. Until then the node must not take over, because a peer
 	// that has switched may have later locks, and no longer offers them.
 	awaitsPeers := c.awaitsPeers() || c.mayEnterQuorum()
-	mayLackLocks := c.Agreement.RefusesPeer() && !c.isActive()
 	return role.Observed{
 		Now: lockcore.Instant(mono), Wall: wall, Copy: c.position(), Seen: c.Shards.Tokens.GreatestGeneration(),
-		StandsAside: mayLackLocks || c.yieldsToWholeCopy(), AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
+		StandsAside: c.yieldsToWholeCopy(), AwaitsPeers: awaitsPeers, WaitIsOver: c.wait.ended,
 		BeginsSlowly: c.isActive() && c.Store.Journal.BeginsSlowly(c.Shards.Tokens.Generation()),
 		NoBetterDisk: c.fitness.Stalled && c.isActive() && !c.successorHasBetterDisk(c.Store.Lag()),
 	}

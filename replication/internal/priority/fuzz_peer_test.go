@@ -1,11 +1,9 @@
 package priority_test
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,7 +14,6 @@ import (
 	"github.com/caddylock/caddylock/lockcore"
 	"github.com/caddylock/caddylock/replication/internal/engine"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
-	"github.com/caddylock/caddylock/replication/internal/oplog"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -163,10 +160,6 @@ func (i *peerFuzzer) run(script []byte) {
 func (i *peerFuzzer) send(frame []byte) {
 	if len(frame) == 0 {
 		return // Links never deliver empty frames.
-	}
-	if oplog.Kind(frame[0]) == oplog.Control && bytes.HasSuffix(frame, []byte("}")) && string(frame[1:]) != "{}" {
-		// The node would refuse the peer, and ignore all that follows.
-		frame = slices.Concat(frame[:len(frame)-1], []byte(`,"SkipsFacts":true}`))
 	}
 	link := i.links[i.turn]
 	if err := i.events.Frame(link, frame); err != nil || link.Closed.Load() {

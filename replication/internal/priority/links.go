@@ -84,9 +84,6 @@ func (c linkEvents) Frame(conn peer.Conn, frame []byte) error {
 	}
 	l.HeardAt = c.Env.Now()
 	c.machine.Heard(l.HeardAt, l.Addr())
-	if !c.Agreement.Admit(&l.agreement, frame) {
-		return nil
-	}
 	return c.handleInOrder(l, frame)
 }
 

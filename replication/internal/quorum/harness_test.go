@@ -122,8 +122,6 @@ type host struct {
 	clockOrigin time.Duration
 	// rules are the access rules for the next start. They may be nil.
 	rules *access.Rules
-	// isOld makes the host's heartbeats look like those of release 0.3.
-	isOld bool
 	// node is nil while the host is down.
 	node   *replication.Node
 	events peer.Handler
@@ -244,9 +242,6 @@ func (l *link) pump() {
 		for frame := range nodetest.Frames(pulled) {
 			if r, _ := l.decoder.Receive(frame); r.Message != nil && w.passes != nil && !w.passes(l.from, to, r) {
 				continue
-			}
-			if l.from.isOld {
-				frame = bytes.Replace(frame, []byte(`,"SkipsFacts":true`), nil, 1)
 			}
 			w.after(latency, func() { l.other.deliver(frame) })
 		}

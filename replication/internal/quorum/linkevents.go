@@ -82,7 +82,6 @@ func (e linkEvents) Frame(conn peer.Conn, frame []byte) error {
 		p.Heard(e.now)
 
 		switch {
-		case !e.Agreement.Admit(&l.agreement, frame): // Raft is safe with any lost messages.
 		case oplog.Kind(frame[0]) == oplog.Control:
 			var msg message
 			if err = oplog.ReadControl(frame[1:], &msg); err == nil {
