@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -74,16 +73,12 @@ func TestPeerAnswersOnlyWithItsOwnRecords(t *testing.T) {
 
 func TestNodesWithoutAWholeCopyAreNamed(t *testing.T) {
 	t.Parallel()
-	var earlier adminapi.History
-	if err := json.Unmarshal([]byte(`{"node":"earlier"}`), &earlier); err != nil {
-		t.Fatal(err)
-	}
 	done := &adminapi.History{Uncopied: []adminapi.Gap{}}
 	copying := &adminapi.History{Uncopied: []adminapi.Gap{{Node: "new", Reason: adminapi.GapCopying}}}
 
-	got := uncopied([]*adminapi.History{done, copying, &earlier})
-	if len(got) != 2 || got[0].Node != "new" || !strings.HasPrefix(got[1].Text, "earlier runs an earlier release") {
-		t.Errorf("got %+v, want the new node and the earlier release", got)
+	got := uncopied([]*adminapi.History{done, copying})
+	if len(got) != 1 || got[0].Node != "new" {
+		t.Errorf("got %+v, want the new node", got)
 	}
 	if alone := uncopied([]*adminapi.History{copying}); len(alone) > 0 {
 		t.Errorf("got %+v for a node that has nobody to copy from", alone)

@@ -98,10 +98,6 @@ func uncopied(pages []*adminapi.History) []adminapi.Gap {
 	}
 	for _, page := range pages {
 		nodes = append(nodes, page.Uncopied...)
-		if page.Uncopied == nil {
-			text := page.Node + " runs an earlier release, so it neither copies the history nor passes its own on"
-			nodes = append(nodes, adminapi.Gap{Node: page.Node, Reason: adminapi.GapTooOld, Text: text})
-		}
 	}
 	return nodes
 }

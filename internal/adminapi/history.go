@@ -85,7 +85,7 @@ type History struct {
 	// requested time. One that goes on ends at Now.
 	Outages []Stretch `json:"outages,omitempty"`
 	// Uncopied lists the nodes that answer, but do not have a copy of the others' records. It is empty if only one
-	// node answers, and nil in the response of a release that keeps no copies.
+	// node answers.
 	Uncopied []Gap `json:"uncopied"`
 	// Warning says why the key or the prefix looks like a mistake, if it selects nothing.
 	Warning string `json:"warning,omitempty"`

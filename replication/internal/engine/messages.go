@@ -34,7 +34,7 @@ type ControlMessage struct {
 	// LateCall goes with the heartbeats of an active node while its disk is late. It names the call, and asks the
 	// standbys to time their own disks.
 	LateCall lockcore.Instant `json:"LateCall,omitempty"`
-	// DiskTime is a standby's last answer. It goes with each of its heartbeats, unless its release is before 0.18.
+	// DiskTime is a standby's last answer. It goes with each of its heartbeats.
 	DiskTime *DiskTime `json:"DiskTime,omitempty"`
 	// Settings goes with the first heartbeat on a link, and the first after each change.
 	Settings map[string]string `json:"Settings,omitempty"`

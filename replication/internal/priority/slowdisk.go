@@ -90,10 +90,8 @@ func (c *Controller) successorHasBetterDisk(lag store.Lag) bool {
 	switch {
 	case lag.Hopeless:
 		return true
-	case !lag.Overdue || successor == nil:
+	case !lag.Overdue || successor == nil || successor.diskTime == nil:
 		return false
-	case successor.diskTime == nil: // Its release times the disk only when it begins to follow.
-		return successor.quickIn == c.Shards.Tokens.Generation()
 	}
 
 	answer := successor.diskTime

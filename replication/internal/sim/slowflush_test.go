@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -80,23 +79,6 @@ func TestNodeWhoseFlushHangsHandsOffAsSoonAsItNotices(t *testing.T) {
 		o.runFor(o.noticesHangWithin())
 		o.must(b.proc.serving, "with syncs of %s, the standby has not taken over", successorsSync)
 	}
-}
-
-func TestNodeWhoseFlushHangsHandsOffToAReleaseThatDoesNotTimeItsDisk(t *testing.T) {
-	t.Parallel()
-	o := quietClusterOf(t, "async", 2)
-	a, b := o.hosts[0], o.hosts[1]
-	o.onSend = func(_ *linkEnd, frame []byte) { // Nodes ignore a field that they do not know.
-		copy(frame, bytes.ReplaceAll(frame, []byte(`"LateCall"`), []byte(`"Unknown1"`)))
-		copy(frame, bytes.ReplaceAll(frame, []byte(`"DiskTime"`), []byte(`"Unknown2"`)))
-	}
-	o.runFor(o.ft)
-	a.hangInSyncs()
-	b.onAccess = func(op, _ string) { o.must(op != "sync" || b.proc.serving, "the standby has timed its disk") }
-
-	o.acquire(a, "long", 10*time.Minute)
-	o.runFor(o.noticesHangWithin())
-	o.must(b.proc.serving, "the standby has not taken over")
 }
 
 func TestNodeWhoseDiskHangsHandsOffEvenToASlowOne(t *testing.T) {
