@@ -65,9 +65,6 @@ func (t *timeline) addPeriods(node string, c *adminapi.Coverage) {
 
 // complete extends the responding node's coverage to all nodes.
 func (t *timeline) complete(c *adminapi.Coverage) {
-	if !t.knownSince.Equal(c.KnownSince) {
-		c.AskBefore = ""
-	}
 	c.KnownSince = t.knownSince
 
 	c.Unknown = t.gaps()

@@ -10,15 +10,11 @@ type Coverage struct {
 	Started time.Time `json:"started"`
 	// KnownSince is when the first of the nodes that answered became active. It is absent if none has.
 	KnownSince time.Time `json:"known_since,omitzero"`
-	// AskBefore is the node to ask about the time before KnownSince. It is empty if this node knows
-	// of none, and then only the logs tell.
-	AskBefore string `json:"ask_before,omitempty"`
 	// Periods says which node the responding node saw active when, oldest first.
 	Periods []Period `json:"periods"`
 	// Idle has the times in which the responding node ran, but neither decided nor knew a node that did.
 	Idle []Period `json:"idle,omitempty"`
-	// Unknown lists the times of which the response knows nothing, oldest first. It is nil only in the
-	// response of a release that does not ask its peers.
+	// Unknown lists the times of which the response knows nothing, oldest first.
 	Unknown []Gap `json:"unknown"`
 	// Unanswered lists the peers whose part is missing, without times. During a partition, such a node may
 	// also have been active at a time that is not unknown.

@@ -34,7 +34,7 @@ func limitOf(s adminapi.Sharing) uint32 {
 // CoverageOf converts the coverage of one node.
 func CoverageOf(c replication.Coverage, now time.Time) adminapi.Coverage {
 	coverage := adminapi.Coverage{
-		Now: TimeOf(now), Started: TimeOf(c.Started), KnownSince: TimeOf(c.KnownSince), AskBefore: c.AskBefore, Periods: []adminapi.Period{},
+		Now: TimeOf(now), Started: TimeOf(c.Started), KnownSince: TimeOf(c.KnownSince), Periods: []adminapi.Period{},
 	}
 	for _, p := range c.Periods {
 		coverage.Periods = append(coverage.Periods, adminapi.Period{From: TimeOf(p.From), Until: TimeOf(p.Until), This: p.Other == "", Node: p.Other, Cut: p.Cut})

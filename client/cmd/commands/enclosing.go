@@ -21,8 +21,6 @@ const (
 	// enclosingFormat is one entry: the token, the limit on holders, the key, and the run's session,
 	// process and servers. Commas separate the entries.
 	enclosingFormat = "%d:%d:%x:%d:%d:%x"
-	// requiredFields ends with the session, because an earlier release writes no more.
-	requiredFields = 4
 )
 
 var errEnclosed = errors.New("held by an enclosing run, which waits for this command; locks are not reentrant, so take the key only once, or start a job that is meant to run later with setsid")
@@ -33,7 +31,7 @@ type enclosingLock struct {
 	key        string
 	token      uint64
 	maxHolders int
-	// process is the ID of the run, and servers is its connection's checksum. Both are 0 if unknown.
+	// process is the ID of the run, and servers is its connection's checksum.
 	process int
 	servers uint32
 }
@@ -60,8 +58,8 @@ func parseEnclosing(list string) (locks []enclosingLock) {
 	for entry := range strings.SplitSeq(list, ",") {
 		var lock enclosingLock
 		var session int
-		fields, _ := fmt.Sscanf(entry, enclosingFormat, &lock.token, &lock.maxHolders, &lock.key, &session, &lock.process, &lock.servers)
-		if fields >= requiredFields && session == own {
+		_, err := fmt.Sscanf(entry, enclosingFormat, &lock.token, &lock.maxHolders, &lock.key, &session, &lock.process, &lock.servers)
+		if err == nil && session == own {
 			locks = append(locks, lock)
 		}
 	}

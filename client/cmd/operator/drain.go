@@ -2,7 +2,6 @@ package operator
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"time"
 
@@ -101,10 +100,7 @@ func (d *drain) try(ctx context.Context) (message string, err error) {
 	case state.Role != "standby" || state.Active == "":
 		active, err = d.request(ctx, "/lock/handoff")
 	default:
-		// An upgrade drains the running release with the new binary.
-		if active, err = d.request(ctx, "/lock/drain"); errors.Is(err, errUnknownPath) && !d.hasFor() {
-			active, err = state.Active, nil
-		}
+		active, err = d.request(ctx, "/lock/drain")
 	}
 	if err != nil {
 		return "", err

@@ -116,7 +116,7 @@ func (h *history) run(ctx context.Context, args []string) error {
 	}
 
 	past, err := h.fetch(ctx, query)
-	if err == nil && past.More && answersForCluster(&past.Coverage) && !h.given("limit") {
+	if err == nil && past.More && !h.given("limit") {
 		query.Set("fold", "true")
 		past, err = h.fetch(ctx, query)
 	}

@@ -9,32 +9,6 @@ import (
 	"github.com/caddylock/caddylock/internal/past"
 )
 
-func TestHistorySaysWhichNodeToAsk(t *testing.T) {
-	t.Parallel()
-	at := func(hour int) time.Time { return time.Date(2030, 1, 31, hour, 0, 0, 0, time.Local) }
-	former := adminapi.Coverage{Now: at(12), Started: at(1), KnownSince: at(2), AskBefore: "a:1", Periods: []adminapi.Period{
-		{From: at(1), Until: at(2), Node: "a:1"}, {From: at(2), Until: at(3), This: true},
-		{From: at(3), Until: at(4), Node: "a:1"}, {From: at(4), Node: "c:1"},
-	}}
-	standby := adminapi.Coverage{Now: at(12), Started: at(1), AskBefore: "a:1", Periods: []adminapi.Period{{From: at(1), Node: "a:1"}}}
-	single := adminapi.Coverage{Now: at(12), Started: at(1), KnownSince: at(1), Periods: []adminapi.Period{{From: at(1), This: true}}}
-	const restarted = "|this node started or restarted at 01:00:00; for what it decided before, see its log"
-	for _, c := range []struct {
-		coverage adminapi.Coverage
-		since    time.Duration
-		want     string
-	}{
-		{former, 0, "this node's history begins at 02:00:00; ask a:1 about the time before|ask a:1 about 03:00:00 to 04:00:00, or see its log if it has restarted since|ask c:1 about the time since 04:00:00" + restarted},
-		{former, time.Hour, "this node's history begins at 02:00:00|ask c:1 about the time since 04:00:00"},
-		{standby, 0, "this node has not been active since its start at 01:00:00|ask a:1 about the time since 01:00:00" + restarted},
-		{single, day, "this node's history begins at 01:00:00; for the time before, see the log, or ask the other nodes if there are any"},
-	} {
-		if got := strings.ReplaceAll(strings.Join(coverageLines(&c.coverage, c.since), "|"), "2030-01-31 ", ""); got != c.want {
-			t.Errorf("got  %s\nwant %s", got, c.want)
-		}
-	}
-}
-
 func TestHistoryPrintsHoldersAndNamesAsText(t *testing.T) {
 	t.Parallel()
 	hostile := adminapi.Owner{Identity: "\x1b[2J", Address: "10.0.0.1:1"}

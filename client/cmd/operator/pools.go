@@ -120,14 +120,10 @@ func (a *adminClient) allPools(ctx context.Context) (all adminapi.Pools, err err
 	for all.More {
 		var page adminapi.Pools
 		query.Set("after", all.After)
-		err := a.get(ctx, "/lock/pools", query, &page)
-		lacksCursor := page.More && page.After == ""
-		switch {
-		case cli.ExitCode(err) == cli.ExitUsage, lacksCursor:
-			return all, cli.ExitErrorf(cli.ExitOther, "the server is too old to list so many pools; upgrade caddylock on every node, or leave out --json to see the first ones")
-		case err != nil:
+		if err := a.get(ctx, "/lock/pools", query, &page); err != nil {
 			return all, err
-		case page.WaitersIncomplete:
+		}
+		if page.WaitersIncomplete {
 			return all, errOnlyActiveKnowsPools
 		}
 		all.Pools, all.More, all.After = append(all.Pools, page.Pools...), page.More, page.After

@@ -102,26 +102,6 @@ func TestCutListOfPoolsNeverPassesForTheWholeList(t *testing.T) {
 	}
 }
 
-func TestPoolsInJSONFailIfTheServerHasNoNextPage(t *testing.T) {
-	t.Parallel()
-	for name, rejects := range map[string]bool{"rejects the cursor": true, "ignores the cursor": false} {
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if rejects && r.URL.Query().Has("after") {
-				http.Error(w, `{"error":"unknown parameter after"}`, http.StatusBadRequest)
-				return
-			}
-			_, _ = fmt.Fprint(w, `{"role":"active","more":true,"pools":[{"name":"a/{0..1}"}]}`)
-		}))
-		t.Cleanup(server.Close)
-
-		a := clientOf(server.URL)
-		err := (&pools{sys: a.sys, admin: a, json: true}).run(t.Context(), nil)
-		if cli.ExitCode(err) != cli.ExitOther || !strings.Contains(err.Error(), "too old") {
-			t.Errorf("a server that %s: got %v, want advice to upgrade it", name, err)
-		}
-	}
-}
-
 func TestStandbyWithoutAnAnswerDoesNotReportThatThereIsNoPool(t *testing.T) {
 	t.Parallel()
 	a := clientOf(newPage(t, http.StatusOK, `{"role":"standby","waiters_incomplete":true,"pools":[]}`).URL)

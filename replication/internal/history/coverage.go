@@ -19,8 +19,6 @@ type Coverage struct {
 	Started time.Time
 	// KnownSince is when the node first became active, or zero.
 	KnownSince time.Time
-	// AskBefore is the last node that was active before KnownSince, if this node saw any.
-	AskBefore string
 	// Periods are sorted by time, oldest first.
 	Periods []Period
 	// Idle has the times in which this node ran, but neither decided nor knew a node that did. They can
@@ -64,12 +62,8 @@ func (c *Coverage) begin(now time.Time, other string) {
 	}
 	c.end(now)
 	c.Periods = append(c.Periods[max(0, len(c.Periods)+1-maxPeriods):], Period{From: now, Other: other})
-	switch {
-	case !c.KnownSince.IsZero():
-	case other == "":
+	if c.KnownSince.IsZero() && other == "" {
 		c.KnownSince = now
-	default:
-		c.AskBefore = other
 	}
 }
 

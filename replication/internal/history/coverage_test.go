@@ -1,16 +1,18 @@
 package history_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/caddylock/caddylock/client"
 	"github.com/caddylock/caddylock/replication"
+	"github.com/caddylock/caddylock/replication/internal/history"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
 	"github.com/caddylock/caddylock/test/poll"
 )
 
-func TestNodesSayWhomToAskAfterAHandoffAndAFailover(t *testing.T) {
+func TestNodesKnowWhoWasActiveAfterAHandoffAndAFailover(t *testing.T) {
 	t.Parallel()
 	for mode, change := range map[string]func(*replication.Options){
 		"async": func(*replication.Options) {}, "sync": func(o *replication.Options) { o.Sync = true }, "quorum": hosttest.WithQuorum,
@@ -25,8 +27,9 @@ func TestNodesSayWhomToAskAfterAHandoffAndAFailover(t *testing.T) {
 					t.Fatal(err)
 				}
 				hosttest.AwaitSettled(t, b, a, c)
-				if got := b.Node.Coverage(); got.KnownSince.IsZero() || got.AskBefore != a.Addr {
-					t.Errorf("the successor: got %+v, want to be sent to %s", got, a.Addr)
+				wasFirst := func(p history.Period) bool { return p.Other == a.Addr }
+				if got := b.Node.Coverage(); got.KnownSince.IsZero() || !slices.ContainsFunc(got.Periods, wasFirst) {
+					t.Errorf("the successor: got %+v, want its own start, and a period of %s", got, a.Addr)
 				}
 				awaitLastPeriod(t, a, b.Addr)
 

@@ -217,7 +217,6 @@ func (h *History) prepend(p *past) {
 	h.undone = last(append(endedAt(p.mark.Time, p.undone), h.undone...), maxPeriods)
 	if p.mark.KnownSince != 0 {
 		h.coverage.KnownSince = p.mark.KnownSince.time()
-		h.coverage.AskBefore = ""
 	}
 }
 
