@@ -71,8 +71,7 @@ func TestAtLeastExtendsTheDeadlineOnlyWhileItLasts(t *testing.T) {
 func TestReleaseShortensLeaseToAtLeast(t *testing.T) {
 	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
 		fx.release(fx.acquire(c, "k", client.WithAtLeast(time.Second)))
-		tag := fx.requests(wire.OpKeep)[0].Tag
-		checkEqual(t, "tag", tag, wire.FinalTag(tag))
+		checkEqual(t, "final", fx.requests(wire.OpKeep)[0].Final, true)
 		fx.checkFreedAt(time.Now().Add(time.Second), "k")
 	})
 }
@@ -161,7 +160,7 @@ func TestConcurrentKeepsDoNotOutlastAtLeast(t *testing.T) {
 		start := time.Now()
 		lock := fx.acquire(c, "k", client.WithAtLeast(time.Minute))
 		fx.intercept("", sequence(wire.OpKeep, func(r *wire.Request) action {
-			return action{ignore: !wire.IsFinalTag(r.Tag) && time.Since(start) < 2*time.Second}
+			return action{ignore: !r.Final && time.Since(start) < 2*time.Second}
 		}))
 		for range 2 { // one retries, and the other waits for its turn
 			go func() { checkIs(t, lock.Renew(t.Context(), time.Hour), client.ErrReleased) }()

@@ -213,9 +213,7 @@ func (ic *idempotentCall) newCall(tag uint64) *call {
 	if ic.keepUntil != 0 {
 		cl.req.Lease = max(time.Millisecond, time.Duration(ic.keepUntil-cl.sent))
 	}
-	if ic.keepUntil != 0 || ic.endsRun {
-		cl.req.Tag = wire.FinalTag(tag)
-	}
+	cl.req.Final = ic.keepUntil != 0 || ic.endsRun
 	cl.deadline = cl.sent + int64(ic.attemptTimeout)
 	if ic.op == wire.OpCancel {
 		cl.deadline = noLimit // awaitCancellation has its own timer.

@@ -222,13 +222,6 @@ def test_a_copy_sends_nothing_for_the_locks_of_its_old_id():
     assert not stage.sent
 
 
-def test_the_tag_of_a_final_renewal_stays_in_its_range():
-    stage = Stage(ping_interval=10**9)
-    stage.advance(30 * 86400)
-    stage.start(ReleaseHold(stage.hold(at_least=60)))
-    assert 10**19 <= int(stage.lines()[-1].split()[0][2:]) < 10**19 + 10**15
-
-
 def disturb(stage, dice, operations):
     core = stage.core
     connection = dice.choice([*core.pool.connections, None])

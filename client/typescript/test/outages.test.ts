@@ -144,10 +144,3 @@ test("equal random bytes give different IDs", (t) => {
   syncBuiltinESMExports();
   assert.equal(ids.size, 2);
 });
-
-test("the tag of a final renewal stays in its range after ten years", async () => {
-  const stage = new Stage("a", { pingInterval: 1e12 });
-  await stage.clock.advance(3.2e11);
-  await stage.client.request("k", { atLeast: 60_000 }, () => {});
-  assert.match(stage.requests("K").at(-1)?.line ?? "", /^K#10000\d{15}\+outcome=ok /);
-});

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/replication"
 )
 
@@ -17,7 +16,7 @@ func TestSkipAfterAFinishedRunSaysSo(t *testing.T) {
 		ann.Send("A 300 try k").Take()
 		pass(2 * time.Second)
 		bob.Send("A 300 try k").Take()
-		ann.Send(fmt.Sprintf("K#%d %d 280 k", wire.FinalTag(1), s.token("k")))
+		ann.Send(fmt.Sprintf("K+final %d 280 k", s.token("k")))
 		pass(time.Second)
 		bob.Send("A 300 try k").Take()
 		s.expect("skipped k bob 0s, ann 2s held", "run k ann 2s", "skipped already-ran k bob 0s, ann 3s kept")
@@ -83,7 +82,7 @@ func TestEveryHoldOfAMonitoredKeyIsOneRun(t *testing.T) {
 			pass(2 * time.Second)
 		}
 		ann.Send("A 300 try k").Take()
-		ann.Send(fmt.Sprintf("K#%d %d 0.01 k", wire.FinalTag(1), s.token("k")))
+		ann.Send(fmt.Sprintf("K+final %d 0.01 k", s.token("k")))
 		pass(2 * time.Second)
 		s.expect("run k ann 0s", "run k ann 100ms", "run k ann 1m0s", "run k ann 0s")
 		if r := s.records(); r[1].From().Sub(r[0].Until) != 2*time.Second {

@@ -241,11 +241,11 @@ func TestRunsAndSkippedRunsAreRecordedOnce(t *testing.T) {
 		ann := s.client("ann")
 		ann.Send("A 300 try short", "A 9000 try stuck").Take()
 		pass(20 * time.Second)
-		final := fmt.Sprintf("K#%d %d 280 short", wire.FinalTag(1), s.token("short"))
+		final := fmt.Sprintf("K+final %d 280 short", s.token("short"))
 		ann.Send(final, final)
 		pass(time.Hour)
 		s.client("bob").Send("A 300 try stuck").Take()
-		ann.Send(fmt.Sprintf("R#%d %d stuck", wire.FinalTag(2), s.token("stuck")))
+		ann.Send(fmt.Sprintf("R+final %d stuck", s.token("stuck")))
 		s.expect("run short ann 20s", "skipped stuck bob 0s, ann 1h0m20s held", "run stuck ann 1h0m20s")
 		if r := s.records()[0]; r.Machine() != "web1" || r.KeptFor != 280*time.Second {
 			t.Errorf("got a run on %q that was kept for %s, want web1 and 280s", r.Machine(), r.KeptFor)

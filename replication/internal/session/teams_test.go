@@ -56,7 +56,6 @@ func expectDenial(t *testing.T, h *hosttest.Host, identity, reason, limit string
 
 func TestTrailAndEventsNameWhoChangesAnothersLock(t *testing.T) {
 	t.Parallel()
-	final := fmt.Sprintf("K#%d", wire.FinalTag(1))
 	for _, c := range []struct {
 		name string
 		// steps are requests without their key. T stands for the token.
@@ -64,8 +63,8 @@ func TestTrailAndEventsNameWhoChangesAnothersLock(t *testing.T) {
 		want  string
 	}{
 		{"shortened", []string{"janitor K T 0.001"}, "renewed janitor, expired janitor"},
-		{"with the tag of a planned expiry", []string{"janitor " + final + " T 1"}, "renewed janitor, expired janitor"},
-		{"after the holder was done", []string{"video " + final + " T 20", "janitor K T 1"}, "renewed janitor, expired janitor"},
+		{"with a planned expiry", []string{"janitor K+final T 1"}, "renewed janitor, expired janitor"},
+		{"after the holder was done", []string{"video K+final T 20", "janitor K T 1"}, "renewed janitor, expired janitor"},
 		{"extended", []string{"janitor K T 60"}, "renewed janitor, expired"},
 		{"partly restored", []string{"janitor K T 1", "janitor K T 2"}, "renewed janitor, renewed janitor, expired janitor"},
 		{"restored", []string{"janitor K T 1", "janitor K T 30"}, "renewed janitor, renewed janitor, expired"},
@@ -73,7 +72,7 @@ func TestTrailAndEventsNameWhoChangesAnothersLock(t *testing.T) {
 		{"resent by its holder", []string{"janitor K T 5", "video A#1 30LIMIT try"}, "renewed janitor, expired"},
 		{"released by its holder", []string{"janitor K T 5", "video R T"}, "renewed janitor, released"},
 		{"released", []string{"janitor R T"}, "released janitor"},
-		{"planned by its holder", []string{"video " + final + " T 1"}, "released"},
+		{"planned by its holder", []string{"video K+final T 1"}, "released"},
 	} {
 		for _, limit := range []string{"", "/5"} {
 			hosttest.BubbleRun(t, c.name+limit, func(t *testing.T) {

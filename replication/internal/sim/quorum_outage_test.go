@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/caddylock/caddylock/lockcore"
-	"github.com/caddylock/caddylock/lockcore/wire"
 	"github.com/caddylock/caddylock/test/nodetest"
 )
 
@@ -63,7 +62,7 @@ func TestOutageOfAQuorumCountsOnlyForAgesAndFinalLeases(t *testing.T) {
 			}
 			began := w.now
 			w.ask(t, "A 100 0 jobs/live")
-			w.ask(t, fmt.Sprintf("K#%d %s 100 jobs/done", wire.FinalTag(1), w.ask(t, "A 30 0 jobs/done")[1]))
+			w.ask(t, fmt.Sprintf("K+final %s 100 jobs/done", w.ask(t, "A 30 0 jobs/done")[1]))
 			stepClocks(c.before)
 			w.runFor(2 * time.Second)
 

@@ -54,12 +54,13 @@ export class Release extends Repeatable {
   }
 
   override request(tag: number): Request {
-    const facts = this.outcome ? `+outcome=${this.outcome}` : "";
+    const isFinal = this.endsRun || this.keepUntil !== 0;
+    const facts = (isFinal ? "+final" : "") + (this.outcome ? `+outcome=${this.outcome}` : "");
     if (this.keepUntil === 0) {
-      return { op: "R", tag, args: this.token, key: this.key, final: this.endsRun, facts };
+      return { op: "R", tag, args: this.token, key: this.key, facts };
     }
     const lease = formatTime(Math.max(1, this.keepUntil - this.clock.now()));
-    return { op: "K", tag, args: `${this.token} ${lease}`, key: this.key, final: true, facts };
+    return { op: "K", tag, args: `${this.token} ${lease}`, key: this.key, facts };
   }
 
   protected override throwIfStopped(): void {

@@ -15,8 +15,6 @@ export interface Request {
   /** The fields between the tag and the key. */
   readonly args: string;
   readonly key: string;
-  /** Marks the renewal that takes the place of a release. */
-  readonly final?: boolean;
   /** Text such as `+take=2`. */
   readonly facts?: string;
   readonly list?: MemberList | undefined;
@@ -114,15 +112,14 @@ export function describeNotReady(reply: Reply): string {
   );
 }
 
-export function formatRequest({ op, tag, args, key, final, facts = "" }: Request): string {
+export function formatRequest({ op, tag, args, key, facts = "" }: Request): string {
   if (op === "Q") return `Q#${tag}${facts} ${key}\n`;
   if (op === "B") return `Q#${tag}+why ${key}\n`;
   if (op === "W") return `K#${tag}${facts} 0 who${args} ${key}\n`;
-  return `${op}#${final ? 10n ** 19n + BigInt(tag) : tag}${facts} ${args} ${key}\n`;
+  return `${op}#${tag}${facts} ${args} ${key}\n`;
 }
 
-// The optional prefix of the tag removes the 10^19 of a final renewal.
-const TAG = "(?:#(?:1(?=\\d{19}))?(\\d+))?";
+const TAG = "(?:#(\\d+))?";
 const SKIPPED_FACTS = "(?:\\+[!-~]+)?";
 const shape = (fields: string) => new RegExp(`^.${TAG}${SKIPPED_FACTS}${fields}$`, "s");
 const TIME = "(\\d+(?:\\.\\d+)?)";

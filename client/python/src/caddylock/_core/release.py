@@ -193,16 +193,13 @@ class ReleaseHold(Release):
     def disown(self) -> None:
         self.finish(self.hold.error("copied"))
 
-    def new_tag(self) -> int:
-        tag = self.core.new_tag()
-        ends_run = self.hold.keep_until > -inf  # The tag also makes the server record a run.
-        return wire.FIRST_FINAL_TAG + tag % wire.FINAL_TAGS if ends_run else tag
-
     def encode(self, tag: int) -> bytes:
+        ends_run = self.hold.keep_until > -inf
+        facts = b"+final" + self._facts if ends_run else self._facts
         if self.kind == b"R":
-            return b"R#%d%b %d %b\n" % (tag, self._facts, self.token, self.key)
+            return b"R#%d%b %d %b\n" % (tag, facts, self.token, self.key)
         rest = wire.time(self._free_at - self.core.now)
-        return b"K#%d%b %d %b %b\n" % (tag, self._facts, self.token, rest, self.key)
+        return b"K#%d%b %d %b %b\n" % (tag, facts, self.token, rest, self.key)
 
     def rejection(self, reply: wire.Reply, detail: str = "") -> LockError | None:
         if reply.code in NOT_HELD:

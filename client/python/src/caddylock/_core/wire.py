@@ -15,9 +15,6 @@ MIN_TIME = 0.001
 MAX_TIME = float(2**31)
 # A wait of ten years tells the server that a waiter is a candidate, and is not stuck.
 CANDIDATE_WAIT = 3650 * 24 * 3600
-# A renewal with a tag from here on says that the holder leaves the lease to expire on purpose.
-FIRST_FINAL_TAG = 10**19
-FINAL_TAGS = 10**15
 
 _INTEGER = rb"(\d{1,20})"
 _TIME = rb"(\d+(?:\.\d{1,3})?)"

@@ -20,6 +20,6 @@ final class PoolWithdrawal extends Withdrawal {
 
   @Override
   Call transmit(Connection connection, BiConsumer<Call, Reply> onEnd) {
-    return connection.sendList('C', nextTag(), "", arguments(), members, 1, onEnd);
+    return connection.sendList('C', core.nextTag(), "", arguments(), members, 1, onEnd);
   }
 }

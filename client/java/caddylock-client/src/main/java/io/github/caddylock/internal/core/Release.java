@@ -61,13 +61,8 @@ final class Release extends Repeatable {
   }
 
   @Override
-  long nextTag() {
-    return endsRun ? Wire.finalTag(core.nextTag()) : core.nextTag();
-  }
-
-  @Override
   String facts() {
-    return facts;
+    return endsRun ? "+final" + facts : facts;
   }
 
   @Override

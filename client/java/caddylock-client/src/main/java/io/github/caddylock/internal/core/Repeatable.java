@@ -49,16 +49,12 @@ abstract class Repeatable extends Operation {
   /** Handles the end without such a reply. */
   abstract void failed(RuntimeException cause);
 
-  long nextTag() {
-    return core.nextTag();
-  }
-
   String facts() {
     return "";
   }
 
   Call transmit(Connection connection, BiConsumer<Call, Reply> onEnd) {
-    return connection.send(op, nextTag(), facts(), arguments(), key, onEnd);
+    return connection.send(op, core.nextTag(), facts(), arguments(), key, onEnd);
   }
 
   void countAttempt(int delta) {

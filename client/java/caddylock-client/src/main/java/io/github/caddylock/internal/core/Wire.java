@@ -19,9 +19,6 @@ public final class Wire {
   /** A wait of ten years tells the server that a waiter is a candidate, and is not stuck. */
   public static final Duration CANDIDATE_WAIT = Duration.ofDays(3650);
 
-  private static final long FIRST_FINAL_TAG = Long.parseUnsignedLong("10000000000000000000");
-  private static final long FINAL_TAGS = 1_000_000_000_000_000L;
-
   private static final int MAX_KEY = 1024;
   private static final Pattern TIME = Pattern.compile("(\\d{1,10})(?:\\.(\\d{1,3}))?");
 
@@ -87,11 +84,6 @@ public final class Wire {
     }
     String millis = (Objects.toString(time.group(2), "") + "000").substring(0, 3);
     return Duration.ofMillis(Long.parseLong(time.group(1) + millis));
-  }
-
-  /** Moves a tag into the unsigned range that marks a renewal as standing for a release. */
-  static long finalTag(long tag) {
-    return FIRST_FINAL_TAG + tag % FINAL_TAGS;
   }
 
   static String waitField(long nanos) {

@@ -103,14 +103,6 @@ class CoreTest extends ScriptedFixture {
   }
 
   @Test
-  void theTagOfAFinalRenewalStaysInItsRangeAfterWeeks() {
-    network.pause = 30 * 86_400 * Timer.SECOND;
-    pass(3000);
-    grantedAfter(0, DEFAULTS.withAtLeast(ofSeconds(9))).join().releaseAsync();
-    assertThat(network.lastTag).matches("#10000\\d{15}");
-  }
-
-  @Test
   void closingRenewsRunningWorkAndThenLeavesItToItsLease() {
     Lock lock = grantedAfter(0, BLOCK.withLease(ofSeconds(9))).join();
     network.run(() -> core.close(Core.IGNORE));

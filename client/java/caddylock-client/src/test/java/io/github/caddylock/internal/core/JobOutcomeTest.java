@@ -28,16 +28,16 @@ class JobOutcomeTest extends ScriptedFixture {
           throw new StackOverflowError();
         };
     assertThrows(StackOverflowError.class, () -> locks.withLock("k", SCHEDULED, task));
-    assertThat(network.lastRequest()).isEqualTo("K+outcome=failed 7 60 k");
+    assertThat(network.lastRequest()).isEqualTo("K+final+outcome=failed 7 60 k");
   }
 
   @Test
   void aReturnedStageDecidesTheOutcomeWhenItCompletes() throws Exception {
     locks.withLock("k", SCHEDULED, lock -> new CompletableFuture<>()).complete(null);
-    assertThat(network.lastRequest()).isEqualTo("K+outcome=ok 7 60 k");
+    assertThat(network.lastRequest()).isEqualTo("K+final+outcome=ok 7 60 k");
 
     locks.withLock("k", SCHEDULED, lock -> new CompletableFuture<>()).cancel(false);
-    assertThat(network.lastRequest()).isEqualTo("K+outcome=failed 7 60 k");
+    assertThat(network.lastRequest()).isEqualTo("K+final+outcome=failed 7 60 k");
   }
 
   @Test
@@ -45,13 +45,15 @@ class JobOutcomeTest extends ScriptedFixture {
     FutureTask<Integer> failed = new FutureTask<>(() -> Integer.parseInt("none"));
     failed.run();
     locks.withLock("k", SCHEDULED, lock -> failed);
-    assertThat(network.lastRequest()).isEqualTo("K+outcome=failed 7 60 k");
+    assertThat(network.lastRequest()).isEqualTo("K+final+outcome=failed 7 60 k");
   }
 
   @Test
   void aReleaseByTheHolderReportsNothing() throws Exception {
     locks.acquire("k", SCHEDULED).close();
     locks.withLock("k", SCHEDULED, Held::releaseAsync);
-    assertThat(network.requests).contains("K 7 60 k").noneMatch(line -> line.contains("outcome"));
+    assertThat(network.requests)
+        .contains("K+final 7 60 k")
+        .noneMatch(line -> line.contains("outcome"));
   }
 }

@@ -63,7 +63,7 @@ class JobRecipeTest extends ScriptedFixture {
     broken = true;
     assertThrows(IOException.class, () -> runJob(locks));
     assertThat(network.requests)
-        .contains("Q+monitor=93600 billing/digest", "K+outcome=failed 7 300 billing/digest");
+        .contains("Q+monitor=93600 billing/digest", "K+final+outcome=failed 7 300 billing/digest");
   }
 
   @Test
