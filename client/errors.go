@@ -67,7 +67,6 @@ const (
 	CodeTooManyWaiters = wire.CodeTooManyWaiters
 	CodeTooManyConns   = wire.CodeTooManyConns
 	CodeNotReady       = wire.CodeNotReady
-	CodeOldPeer        = wire.CodeOldPeer
 	CodeDenied         = wire.CodeDenied
 	CodeRevoked        = wire.CodeRevoked
 	CodeQueueFull      = wire.CodeQueueFull
@@ -95,8 +94,7 @@ func (e *NotHeldError) Is(target error) bool {
 }
 
 // RefusedError reports that the server refused a request, or that the client did not send a request
-// that every server would refuse. It matches [ErrRefused] and wraps Code. It also matches
-// [errors.ErrUnsupported] if a server needs an upgrade for the request.
+// that every server would refuse. It matches [ErrRefused] and wraps Code.
 type RefusedError struct {
 	// Op is the request's letter in the protocol: A, R, K, C or Q, or W for [Client.Holder]. If the
 	// server refused the client itself, Op is H and Key is empty.
@@ -125,7 +123,6 @@ const checkPrefix = "; check the key's prefix: a team's keys usually begin with 
 var refusalTexts = map[wire.Code]string{
 	wire.CodeBadLease:       "the lease exceeds the max_lease of the server or of this client's quota",
 	wire.CodeBadLimit:       "the limit of holders is not the one that the access rules fix for the key",
-	wire.CodeOldPeer:        "a node of the cluster is too old for shared locks and limits; upgrade caddylock on every node",
 	wire.CodeBadWait:        "the wait is invalid",
 	wire.CodeBadKey:         "the key is invalid or longer than the server's max_key_bytes",
 	wire.CodeTooManyKeys:    "the key limit of this client or of the server is reached",
@@ -155,11 +152,8 @@ func (e *RefusedError) Error() string {
 
 func (e *RefusedError) explanation() string { return cmp.Or(e.detail, refusalTexts[e.Code]) }
 
-// Is reports whether target is ErrRefused, ErrRemoved after a removal, or errors.ErrUnsupported if a server is too old.
+// Is reports whether target is ErrRefused, or ErrRemoved after a removal.
 func (e *RefusedError) Is(target error) bool {
-	if target == errors.ErrUnsupported {
-		return e.Code == CodeOldPeer
-	}
 	if target == ErrRemoved {
 		return e.detail == removedByOperator
 	}

@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -24,22 +23,9 @@ func TestLimitFollowsTheLease(t *testing.T) {
 }
 
 func TestRefusedSharedAcquireSaysWhy(t *testing.T) {
-	t.Parallel()
-	for want, tc := range map[string]struct {
-		server      hook
-		unsupported bool
-	}{
-		"a node of the cluster is too old": {sequence(wire.OpAcquire, refusing(client.CodeOldPeer)), true},
-		"the lease exceeds the max_lease":  {nil, false},
-	} {
-		t.Run(want, func(t *testing.T) {
-			withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
-				fx.intercept("", tc.server)
-				_, err := c.Acquire(t.Context(), "k", client.Shared(), client.WithLease(2*time.Hour))
-				checkIs(t, err, client.ErrRefused)
-				checkSays(t, err, want)
-				checkEqual(t, "unsupported", errors.Is(err, errors.ErrUnsupported), tc.unsupported)
-			})
-		})
-	}
+	withClient(t, func(t *testing.T, _ *fixture, c *client.Client) {
+		_, err := c.Acquire(t.Context(), "k", client.Shared(), client.WithLease(2*time.Hour))
+		checkIs(t, err, client.ErrRefused)
+		checkSays(t, err, "the lease exceeds the max_lease")
+	})
 }

@@ -78,7 +78,7 @@ func observeErrors(ctx context.Context, e *election.Election) (errs []error) {
 
 func TestRunAndObserveGoOnAfterRefusalsThatCanPass(t *testing.T) {
 	eachRefusal(t, []refusal{
-		{client.CodeTooManyKeys, false}, {client.CodeTooManyWaiters, false}, {client.CodeOldPeer, false},
+		{client.CodeTooManyKeys, false}, {client.CodeTooManyWaiters, false},
 		{client.CodeNotReady, false}, {"a-new-code", false}, {client.CodeTooManyConns, true}, {"a-new-code", true},
 	}, func(t *testing.T, r refusal) {
 		attempts := 0

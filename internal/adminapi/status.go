@@ -96,8 +96,6 @@ type Peer struct {
 	HeldOff Seconds `json:"held_off"`
 	// Error describes a problem with the peer, such as why there is no link.
 	Error string `json:"error"`
-	// BlocksShared is always false.
-	BlocksShared bool `json:"blocks_shared"`
 	// Voter reports whether the peer counts for the majority of a quorum.
 	Voter bool `json:"voter"`
 	// Version is the peer's release, and Journal the mode of its journal. Each is empty while it is unknown.

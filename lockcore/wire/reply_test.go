@@ -68,7 +68,6 @@ var replies = []struct {
 	{"E Q denied k", Reply{Kind: KindError, Op: OpQuery, Code: CodeDenied, Key: []byte("k")}},
 	{"E A cert-revoked k", Reply{Kind: KindError, Op: OpAcquire, Code: CodeRevoked, Key: []byte("k")}},
 	{"E A bad-limit k", Reply{Kind: KindError, Op: OpAcquire, Code: CodeBadLimit, Key: []byte("k")}},
-	{"E A old-peer k", Reply{Kind: KindError, Op: OpAcquire, Code: CodeOldPeer, Key: []byte("k")}},
 	{"E Q some-new-code k", Reply{Kind: KindError, Op: OpQuery, Code: "some-new-code", Key: []byte("k")}},
 	{"E malformed expected Q <key>", Reply{Kind: KindError, Text: []byte("expected Q <key>")}},
 }

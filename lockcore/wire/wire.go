@@ -113,7 +113,6 @@ const (
 	CodeDenied         Code = "denied"
 	CodeRevoked        Code = "cert-revoked"
 	CodeBadLimit       Code = "bad-limit"
-	CodeOldPeer        Code = "old-peer"
 )
 
 // CodeQueueFull answers only an acquire with [Request.Bounded]. It is no fault, so servers do not count it.
@@ -122,7 +121,7 @@ const CodeQueueFull Code = "queue-full"
 var codes = [...]Code{
 	CodeNotHeld, CodeTaken, CodeBadLease, CodeBadWait, CodeBadKey, CodeNeedHello,
 	CodeClientInUse, CodeTooManyKeys, CodeTooManyWaiters, CodeTooManyConns,
-	CodeNotReady, CodeDenied, CodeRevoked, CodeBadLimit, CodeOldPeer,
+	CodeNotReady, CodeDenied, CodeRevoked, CodeBadLimit,
 }
 
 // Codes returns all codes that servers count.

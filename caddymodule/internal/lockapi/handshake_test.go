@@ -18,7 +18,9 @@ func (c withoutAbilities) Write(lines []byte) (int, error) {
 func TestOldNodeGets503AndKeepsNoLock(t *testing.T) {
 	run(t, nil, func(s *server) {
 		s.intercept(func(_ int, conn net.Conn) net.Conn { return withoutAbilities{conn} })
-		s.wantProblem(503, "old-peer", "POST /k?lease=1h")
+		if got := s.wantProblem(503, "not-ready", "POST /k?lease=1h").Detail; !strings.Contains(got, "upgrade") {
+			s.Errorf("got %q, want advice to upgrade", got)
+		}
 		time.Sleep(time.Second)
 		if got := s.port().Call("Q k"); got != "Q 0 0 0 k" {
 			s.Errorf("got %q, want a free key", got)

@@ -59,7 +59,6 @@ var refusals = map[wire.Code]struct {
 	wire.CodeTooManyConns:   {http.StatusTooManyRequests, "this client has reached its limit on connections, and each open request is one; try again later"},
 	wire.CodeDenied:         {http.StatusForbidden, "the access rules do not allow this client this request"},
 	wire.CodeRevoked:        {http.StatusForbidden, "the client certificate was revoked"},
-	wire.CodeOldPeer:        {http.StatusServiceUnavailable, "a node is too old for this request; upgrade caddylock on every node"},
 }
 
 // refusal returns the problem for a code. A later release may send one that is unknown here.

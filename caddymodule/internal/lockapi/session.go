@@ -232,7 +232,7 @@ func (s *session) receive(r *wire.Request) (reply wire.Reply, err error) {
 			s.greeted = true
 		case !s.able && reply.AnswersCan():
 			if reply.CheckAbilities() != nil {
-				return reply, refusal(wire.CodeOldPeer)
+				return reply, newProblem(http.StatusServiceUnavailable, wire.CodeNotReady, "a node is too old for this request; upgrade caddylock on every node")
 			}
 			s.able = true
 		case reply.Kind == wire.KindGaveUp:

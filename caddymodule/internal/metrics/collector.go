@@ -188,7 +188,6 @@ func (s sink) cluster(status *replication.Status) {
 		if !p.This {
 			s.flag(metricPeerUp, p.Role != "", p.Address)
 			s.flag(metricPeerSynced, p.Synced, p.Address)
-			s.flag(metricBlocksShared, false, p.Address)
 		}
 		if p.Linked {
 			s.flag(metricPeerAgrees, !p.Differs, p.Address)

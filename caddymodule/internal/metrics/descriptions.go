@@ -65,8 +65,6 @@ var (
 	metricReachableVoters = describe("quorum_reachable_voters", "Voters that this node reaches, including itself. 0 without quorum replication.")
 	metricTerm            = describe("quorum_term", "Raft term, which grows with each election. 0 without quorum replication.")
 
-	metricBlocksShared = describe("peer_blocks_shared", "Always 0.", "peer")
-
 	metricHandoffs       = describe("handoff_duration_seconds", "Duration of handoffs from this node, from when it stopped granting until it learned that the successor is active.")
 	metricFailedHandoffs = describe("failed_handoffs_total", "Handoffs that failed.")
 	metricPromotions     = describe("promotion_duration_seconds", "Time this node took to become active, since the offer in a handoff, or since the last message from the failed node in a failover.", "cause")

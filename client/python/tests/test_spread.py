@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from caddylock import ClientClosed, LockLost, Refused
+from caddylock import ClientClosed, LockError, LockLost, Refused
 from caddylock._core.queries import Rank
 from caddylock.spread import AsyncSpread, Spread
 from caddylock.testing import FakeServer
@@ -205,15 +205,15 @@ def test_the_share_stays_after_a_poll_without_a_rank(
     assert (old.told, new.told, len(replica.errors)) == (0, 0, reports)
 
 
-@pytest.mark.parametrize(("answer", "code"), [(NO_RANK, "old-peer"), (b"E K denied", "denied")])
+@pytest.mark.parametrize(("answer", "code"), [(NO_RANK, None), (b"E K denied", "denied")])
 def test_a_missing_or_refused_first_rank_ends_the_replica(
-    group: Group, answer: bytes, code: str
+    group: Group, answer: bytes, code: str | None
 ) -> None:
     group.answer_to_polls = answer
     replica = group.join(["a"])
-    with pytest.raises(Refused, match="upgrade the servers") as refused:
+    with pytest.raises(LockError, match="upgrade the servers") as ended:
         replica.outcome.result(PATIENCE)
-    assert (refused.value.code, replica.jobs, replica.errors) == (code, [], [])
+    assert (getattr(ended.value, "code", None), replica.jobs, replica.errors) == (code, [], [])
     assert group.rival.holder("g/spread-of-1") is None
 
 
@@ -223,7 +223,9 @@ def test_each_new_way_in_which_polls_fail_is_reported_once(group: Group) -> None
     for answer in b"E K a-new-code", NO_RANK, None, NO_RANK:
         group.answer_to_polls = answer
         group.await_polls()
-    assert [error.code for error in replica.errors] == ["a-new-code", "old-peer", "old-peer"]
+    refusal, *rollbacks = replica.errors
+    assert refusal.code == "a-new-code"
+    assert ["too old for a spread" in str(error) for error in rollbacks] == [True, True]
 
 
 def test_a_first_poll_whose_refusal_can_pass_is_tried_again(group: Group) -> None:

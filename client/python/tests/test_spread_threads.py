@@ -13,6 +13,7 @@ from caddylock import Client, ClientClosed, Refused, current_lock
 from caddylock.election import Term
 from caddylock.spread import Spread
 from caddylock.testing import FakeServer
+from replicas import Group
 from support import PATIENCE, environment, run_program, until
 
 
@@ -96,6 +97,15 @@ def test_the_refusal_that_ends_a_start_goes_to_the_handler() -> None:
     spread = Spread(FakeServer(max_lease=1).client(), "g", ["a"], on_error=errors.append)
     refusal = spread.start(pytest.fail).exception(PATIENCE)
     assert (type(refusal), errors) == (Refused, [refusal])
+
+
+def test_a_start_at_servers_without_ranks_tells_the_handler() -> None:
+    errors: list[Exception] = []
+    group = Group("threads")
+    group.answer_to_polls = b"W 1 1 0 -"
+    spread = Spread(group.server.client(), "g", ["a"], on_error=errors.append)
+    failure = spread.start(pytest.fail).exception(PATIENCE)
+    assert ("upgrade the servers" in str(failure), errors) == (True, [failure])
 
 
 def test_closing_the_client_ends_the_replica_and_its_work() -> None:

@@ -3,7 +3,6 @@ export const REFUSALS = new Map([
   ["bad-lease", "the lease exceeds the max_lease of the server or of this client's quota"],
   ["bad-limit", "the limit of holders is not the one that the access rules fix for the key"],
   ["bad-key", "the key is longer than the server's max_key_bytes"],
-  ["old-peer", "a node is too old for shared locks; upgrade caddylock on every node"],
   ["too-many-keys", "the key limit of this client or of the server is reached"],
   ["too-many-waiters", "the waiter limit of the key, of this client or of the server is reached"],
   ["too-many-conns", "the connection limit of this client is reached"],

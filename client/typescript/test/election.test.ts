@@ -110,7 +110,7 @@ test("run goes on through a loss, an outage and an error that a loss caused", as
 });
 
 test("a refusal that can pass is tried again", async () => {
-  const codes = ["too-many-keys", "too-many-waiters", "too-many-conns", "old-peer", "a-new-code"];
+  const codes = ["too-many-keys", "too-many-waiters", "too-many-conns", "a-new-code"];
   for (const code of codes) {
     const seen: string[] = [];
     const onError = (error: unknown) => seen.push(Object(error).code);

@@ -110,7 +110,6 @@ _REFUSALS = {
     "bad-limit": "the limit of holders is not the one that the access rules fix for the key",
     "bad-wait": "the wait is invalid",
     "bad-key": "the key is invalid or longer than the server's max_key_bytes",
-    "old-peer": "a node of the cluster is too old for this request; upgrade every node",
     "too-many-keys": "the key limit of this client or of the server is reached",
     "too-many-waiters": "the waiter limit of the key, of this client or of the server is reached",
     "too-many-conns": "the connection limit of this client's quota or fair share is reached",

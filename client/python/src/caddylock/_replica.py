@@ -22,7 +22,7 @@ from . import aio
 from ._arguments import encode_key
 from ._cancellation import Cancellation
 from ._core.queries import Rank
-from ._errors import AcquireCancelled, ClientClosed, Refused
+from ._errors import AcquireCancelled, ClientClosed, LockError, Refused
 from ._io.looped import start
 from ._logging import reporting
 from ._sync import Client, Lock, _run_until_cancelled
@@ -40,6 +40,10 @@ _enclosing: contextvars.ContextVar[tuple[object, ...]] = contextvars.ContextVar(
 def is_inside(spread: object) -> bool:
     """Report whether a replica of the spread waits for the running code."""
     return spread in _enclosing.get()
+
+
+class _ServersTooOld(LockError):
+    """A server has ignored the question for a rank."""
 
 
 class _Taker:
@@ -108,8 +112,10 @@ class _Replica(Generic[_E]):
         try:
             with spread._stop._calling(self._end):
                 yield
-            if self._background and spread._on_error and isinstance(self._failure, Refused):
-                spread._on_error(self._failure)
+            failure = self._failure
+            on_error = spread._on_error if self._background else None
+            if on_error and isinstance(failure, Refused | _ServersTooOld):
+                on_error(failure)
         finally:
             with suppress(ValueError):  # The garbage collector runs in another context.
                 _enclosing.reset(mark)
@@ -218,7 +224,7 @@ def _without_rank(poll: Rank) -> Exception:
     error = poll.error
     if not error:
         advice = "the lock servers are too old for a spread; upgrade the servers"
-        return Refused(f"{poll.action()}: {advice}", "old-peer")
+        return _ServersTooOld(f"{poll.action()}: {advice}")
     if isinstance(error, Refused) and not _can_pass(error):
         advice = 'a spread needs the right "query" there, or else upgrade the servers'
         return Refused(f"{error}; {advice}", error.code)

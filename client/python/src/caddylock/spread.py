@@ -73,8 +73,8 @@ class Spread(_BaseSpread[Client, "tuple[int, Future[None]]"], _InThreads):
         takes a key again. But an error that does not derive from `Exception`, as from `sys.exit`,
         ends the replica.
 
-        `run` ends after `stop`, when all work has returned. It raises `ClientClosed`, and `Refused`
-        for the keys, the lease, the credentials, or servers that are too old.
+        `run` ends after `stop`, when all work has returned. It raises `ClientClosed`, `Refused` for
+        the keys, the lease or the credentials, and `LockError` if the servers are too old.
         """
         self._check_plain_function("work", work)
         self._replicate(work, background=False)

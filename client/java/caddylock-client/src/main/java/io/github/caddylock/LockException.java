@@ -4,7 +4,8 @@ package io.github.caddylock;
 public abstract class LockException extends RuntimeException {
   private static final long serialVersionUID = 1;
 
-  LockException(String message) {
+  /** Creates the exception. */
+  protected LockException(String message) {
     super(message);
   }
 }

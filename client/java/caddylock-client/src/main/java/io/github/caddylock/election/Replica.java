@@ -6,6 +6,7 @@ import io.github.caddylock.LockException;
 import io.github.caddylock.LockRefusedException;
 import io.github.caddylock.internal.Ranks;
 import io.github.caddylock.internal.core.Rank;
+import io.github.caddylock.internal.core.ServersTooOldException;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
@@ -139,14 +140,19 @@ final class Replica {
     } catch (LockClientClosedException | UnsupportedOperationException lasting) {
       fail(lasting);
     } catch (LockException e) {
-      String kind = e instanceof LockRefusedException refused ? refused.code() : "outage";
-      if (e instanceof LockRefusedException && !answered) {
+      String kind =
+          e instanceof LockRefusedException refused ? refused.code() : e.getClass().getName();
+      if (isRefusedOrTooOld(e) && !answered) {
         fail(e);
       } else if (!kind.equals(lastFailure)) {
         lastFailure = kind;
         report(e);
       }
     }
+  }
+
+  private static boolean isRefusedOrTooOld(Throwable error) {
+    return error instanceof LockRefusedException || error instanceof ServersTooOldException;
   }
 
   /** Starts or stops takers. Those without a key go first, and then the greatest tokens. */
@@ -173,7 +179,7 @@ final class Replica {
 
   private void throwFailure() throws InterruptedException {
     Throwable cause = failure.get();
-    if (background && cause instanceof LockRefusedException) {
+    if (background && isRefusedOrTooOld(cause)) {
       report(cause);
     }
 

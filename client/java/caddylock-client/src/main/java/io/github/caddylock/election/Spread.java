@@ -78,8 +78,8 @@ public final class Spread {
    * #stop} or with one of the exceptions below, and always waits for its tasks.
    *
    * @throws LockClientClosedException if the client is closed
-   * @throws LockRefusedException if the server refuses a key, the lease or the credentials, or is
-   *     too old for a spread
+   * @throws LockRefusedException if the server refuses a key, the lease or the credentials
+   * @throws io.github.caddylock.LockException if the servers are too old for a spread
    * @throws InterruptedException if something else interrupts the thread
    */
   public void run(LeaderTask<?> task) throws InterruptedException {

@@ -154,7 +154,7 @@ class ElectionTest {
   }
 
   @ParameterizedTest
-  @ValueSource(strings = {"too-many-keys", "too-many-waiters", "too-many-conns", "old-peer", "new"})
+  @ValueSource(strings = {"too-many-keys", "too-many-waiters", "too-many-conns", "new"})
   void aRefusalThatCanPassIsTriedAgain(String code) throws Exception {
     election(refusedTwice(code)).build().run(terms::add);
     assertThat(errors).hasSize(2);

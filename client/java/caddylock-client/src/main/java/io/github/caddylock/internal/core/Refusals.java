@@ -37,15 +37,11 @@ final class Refusals {
   }
 
   /** Returns the failure in the reply to a request for a rank, or null. */
-  static LockRefusedException forRank(Reply reply) {
+  static LockException forRank(Reply reply) {
     if (reply.isError()) {
       return of(reply, explain(reply) + "; " + NEEDS_RANK);
     }
-    if (reply.rank() == null) {
-      return new LockRefusedException(
-          "old-peer", "the lock servers are too old for a spread; upgrade the servers");
-    }
-    return null;
+    return reply.rank() == null ? new ServersTooOldException() : null;
   }
 
   static LockRefusedException of(Reply reply) {
@@ -79,7 +75,6 @@ final class Refusals {
       case "bad-lease" -> "the lease" + OVER_MAX_LEASE;
       case "bad-key" -> "the key is longer than the server's max_key_bytes";
       case "bad-limit" -> "the access rules fix another limit of holders for the key";
-      case "old-peer" -> "a node is too old for this request; upgrade caddylock on every node";
       case "too-many-keys" -> "the key limit of this client or of the server is reached";
       case "too-many-waiters" -> "the waiter limit of the key, client or server is reached";
       case "too-many-conns" -> "the connection limit of this client is reached";

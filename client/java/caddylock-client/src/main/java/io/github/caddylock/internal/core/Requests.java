@@ -31,7 +31,7 @@ public final class Requests {
     return start(core, 'W', "", "0 who ", key, outcome, onReply);
   }
 
-  /** Asks for the rank of a token. A server that is too old to name one counts as refusing. */
+  /** Asks for the rank of a token. It fails at a server that is too old to name one. */
   static Cancellable rank(Core core, String key, long token, Outcome<Rank> outcome) {
     Consumer<Reply> onReply = reply -> outcome.accept(reply.rank(), Refusals.forRank(reply));
     return start(core, 'W', "+rank=" + token, "0 who ", key, outcome, onReply);

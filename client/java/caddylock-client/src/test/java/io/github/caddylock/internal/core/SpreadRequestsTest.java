@@ -102,7 +102,7 @@ class SpreadRequestsTest extends ScriptedFixture {
   void aMissingOrRefusedRankEndsAReplicaThatHasHadNoAnswer(String reply) {
     rank = reply;
     assertThatThrownBy(() -> spread.run(terms::add))
-        .isInstanceOf(LockRefusedException.class)
+        .isInstanceOf(failureOf(reply))
         .hasMessageContaining("upgrade the servers");
     assertThat(requests()).hasSize(3).endsWith(POLL, "R 7 g/spread-of-1");
   }
@@ -113,11 +113,18 @@ class SpreadRequestsTest extends ScriptedFixture {
     spread.start(this::work);
     Term term = terms.take();
     rank = reply;
-    assertThat(errors.take()).isInstanceOf(LockRefusedException.class);
+    assertThat(errors.take()).isInstanceOf(failureOf(reply));
 
     awaitFurtherPolls();
     assertThat(errors).as("the reports after the first").isEmpty();
     assertThat(term.isHeld()).isTrue();
+  }
+
+  @Test
+  void aMissingRankThatEndsABackgroundReplicaIsReported() throws Exception {
+    rank = NO_RANK;
+    assertThatThrownBy(spread.start(terms::add)::get).hasCauseInstanceOf(failureOf(NO_RANK));
+    assertThat(errors).singleElement().isInstanceOf(failureOf(NO_RANK));
   }
 
   @Test
@@ -151,6 +158,10 @@ class SpreadRequestsTest extends ScriptedFixture {
     outcome.get();
     assertThat(requests()).endsWith(POLL, "R 7 g/spread-of-1");
     assertThat(errors).isEmpty();
+  }
+
+  private static Class<? extends Throwable> failureOf(String reply) {
+    return reply.equals(NO_RANK) ? ServersTooOldException.class : LockRefusedException.class;
   }
 
   private void work(Term term) throws InterruptedException {
