@@ -25,9 +25,9 @@ func (c *heldContext) Value(key any) any {
 // ctx.Err. After a pause of the process, ctx.Err can still be nil while the next holder works, because
 // the timer that ends ctx is late. Check reads the clock, like [Lock.Check].
 //
-// If ctx derives from the context of a lock that is lost, Check returns that [*LostError]. It looks at
-// every such lock: those of [Client.Do] and its variants, of [Lock.Context], and of an election's term.
-// Otherwise it returns [context.Cause], which is nil for a live context, also without any lock.
+// If ctx derives from the context of a lock that is lost, Check returns that [*LostError]. Such a
+// context comes from [Client.Do] and its variants, from [Lock.Context], or from an election's term.
+// Otherwise Check returns [context.Cause], which is nil for a live context, also without any lock.
 //
 // The call that notices a loss runs the client's [Hook], so do not hold a mutex that the hook takes.
 // A lock can expire right after a check. Only a resource that checks the token is safe from that.

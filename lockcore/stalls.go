@@ -45,7 +45,8 @@ func (t *Table) Stalls(now Instant, from int, minAge time.Duration, s *Stall, vi
 		if w := q.front(); !q.isCopy() && (w == nil || ageTime.Since(w.queued) < minAge) {
 			continue
 		}
-		if s.Holders = t.appendOldHolders(s.Holders[:0], q.lock, ageTime, minAge); len(s.Holders) == 0 {
+		s.Holders = t.appendOldHolders(s.Holders[:0], q.lock, ageTime, minAge)
+		if len(s.Holders) == 0 {
 			continue
 		}
 		s.Key, s.Waiters = t.key(q.lock), q.appendOldWaiters(s.Waiters[:0], ageTime, minAge, isCandidate)

@@ -39,7 +39,8 @@ func WithLease(lease time.Duration) Option { return func(e *Election) { e.lease 
 func WithMargin(d time.Duration) Option { return func(e *Election) { e.margin = &d } }
 
 // WithInterval sets the pause between two polls of [Election.Observe], and the pause of
-// [Election.Run] and [Election.Start] after an error. A replica of a [Spread] adjusts its share that often.
+// [Election.Run] and [Election.Start] after an error. It is also the pause between two polls
+// by which a replica of a [Spread] adjusts its share.
 func WithInterval(d time.Duration) Option { return func(e *Election) { e.interval = d } }
 
 // WithNote gives the candidate a note, such as its address. While it leads, [Election.Leader] returns the

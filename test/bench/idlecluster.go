@@ -12,7 +12,7 @@ import (
 const chorePeriod = 2 * time.Second
 
 // idleCluster measures what three nodes cost together while no client calls. Each turn has a new cluster, because
-// the traffic is that of the whole loopback interface.
+// it counts all traffic on the loopback interface.
 func (s *suite) idleCluster() {
 	window := chorePeriod * time.Duration(math.Ceil(float64(50*s.slice)/float64(chorePeriod)))
 	quorum := setup{name: "a quorum as `caddylock init` writes it", product: initialized, replication: "quorum"}

@@ -45,7 +45,7 @@ func BenchmarkHistoryLostInAFlood(b *testing.B) {
 	}
 }
 
-// holdWithNotes makes records of a new program, because a node skips those of a program that floods it for long.
+// holdWithNotes uses a new program name, because a node stops recording a program that floods it for long.
 func holdWithNotes(b *testing.B, addr string, program, count int) {
 	caller := nodetest.Dial(b, addr)
 	defer caller.HangUp()

@@ -14,7 +14,7 @@ import (
 	"github.com/caddylock/caddylock/test/poll"
 )
 
-// Group is the replicas of one spread. Only one goroutine may call its methods and those of its replicas.
+// Group holds the replicas of one spread. Only one goroutine may use a group and its replicas.
 type Group struct {
 	// Addrs are the lock servers.
 	Addrs []string
