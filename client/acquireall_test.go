@@ -206,7 +206,7 @@ func TestAcquireAllFailsIfItLosesAKeyWhileExtendingAnother(t *testing.T) {
 	})
 }
 
-// The command line relies on this for "acquire KEY --lease 1ms".
+// The command line relies on this for "acquire KEY --try --lease 1ms".
 func TestAcquireAllOfOneKeyReturnsAnExpiredGrantLikeAcquire(t *testing.T) {
 	withClient(t, func(t *testing.T, fx *fixture, c *client.Client) {
 		fx.intercept("", sequence(wire.OpAcquire, withAction(action{delay: 2 * time.Millisecond})))

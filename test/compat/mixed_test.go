@@ -111,7 +111,7 @@ func runCommands(t *testing.T, server, cli string) {
 	for _, c := range []struct{ args, want string }{
 		{"status", "2 keys are held"}, {"status --json", `"held":2`}, {"ls", "held"}, {"ls --waiting --json", `"key":"held"`},
 		{"show held", "holder.........."}, {"show held --json", "waiter.........."}, {"query held", "held"},
-		{"ping --ready", ""}, {"acquire free --lease 1ms", ""}, {"run free -- echo done", "done"},
+		{"ping --ready", ""}, {"acquire free --try --lease 1ms", ""}, {"run free -- echo done", "done"},
 		{"bench --workload 1x1 --duration 10ms", ""}, {"force-release held --yes", "held"},
 	} {
 		if out, err := p.lock(c.args).CombinedOutput(); err != nil || !strings.Contains(string(out), c.want) {

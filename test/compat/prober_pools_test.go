@@ -22,7 +22,7 @@ func (p *prober) pools() {
 		p.request(node, http.MethodGet, route, "")
 	}
 	single.command("pools")
-	single.command("acquire --any db/{1..3} --take 2 --lease 1ms")
+	single.command("acquire --any db/{1..3} --take 2 --try --lease 1ms")
 	for _, args := range []string{
 		"run --any gpu/{0..2} --try -- true", "run gpu/0 --or spare --try -- true", "run --any db/{1..3} --take 4 -- true",
 	} {

@@ -155,7 +155,7 @@ func (p *prober) converse(requests ...string) {
 // commands records the JSON output of the commands, and the environment that run sets.
 func (p *prober) commands() {
 	for _, args := range []string{
-		"acquire free --lease 1ms", "acquire one --and other --limit 2", "query held", "query pool/a",
+		"acquire free --try --lease 1ms", "acquire one --and other --limit 2", "query held", "query pool/a",
 		"bench --workload 1x1 --duration 10ms", "status", "ls", "show held", "show pool/a", "denials", "may known acquire held",
 	} {
 		p.command(args)

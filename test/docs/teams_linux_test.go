@@ -43,7 +43,7 @@ func TestTeamSeesItsOwnKeysAndNoOthers(t *testing.T) {
 	r.run(`for node in cluster/nodes/*; do caddy reload --config $node/Caddyfile; done`)
 	for team, key := range map[string]string{"billing": "billing/gpu", "search": "search/concealed"} {
 		r.run(asTeam(team, fmt.Sprintf(`for i in 0 1; do caddylock acquire --any '%s{0..1}' --lease 10m; done
-			caddylock acquire %[1]s-expired --lease 1ms`, key)))
+			caddylock acquire %[1]s-expired --try --lease 1ms`, key)))
 	}
 	r.start(asTeam("search", "caddylock acquire --any '{billing/gpu0,search/concealed0}'"))
 	r.repeat(as("search", "caddylock ls --waiting | grep concealed"))
