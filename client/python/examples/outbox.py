@@ -21,6 +21,6 @@ def relay(term: Term) -> None:
 
 with Client.from_env() as locks:
     shards = [f"billing/outbox/{n}" for n in range(16)]
-    spread = Spread(locks, "billing/outbox", shards, on_error=print)
+    spread = Spread(locks, "billing/outbox", shards)
     signal.signal(signal.SIGTERM, lambda *_: spread.stop())
     spread.run(relay)

@@ -19,7 +19,7 @@ async def main() -> None:
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminated.set)
     async with Client.from_env() as locks:
         shards = [f"billing/outbox/{n}" for n in range(16)]
-        spread = AsyncSpread(locks, "billing/outbox", shards, on_error=print)
+        spread = AsyncSpread(locks, "billing/outbox", shards)
         replica = spread.start(relay)
         replica.add_done_callback(lambda _: terminated.set())
         await terminated.wait()
