@@ -79,8 +79,8 @@ func (r *Recorder) locateDir() journal.Whereabouts {
 	return r.held.Locate()
 }
 
-// ClaimsPath reports whether a second process that started at the node's path would grant beside it. It would not
-// while the node has followed its directory elsewhere, or has stopped granting among foreign data. It reads the disk.
+// ClaimsPath reports whether the node still serves from its path. It does not while it has followed its directory
+// elsewhere, or has stopped granting among foreign data. It reads the disk.
 func (r *Recorder) ClaimsPath() bool {
 	return r.locateDir() == journal.AtPath || (r.isPrivate() && r.HasForeignData())
 }
