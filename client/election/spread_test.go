@@ -300,6 +300,23 @@ func TestFailureDuringAHandoverIsReported(t *testing.T) {
 	})
 }
 
+// The next holder may have worked beside the cleanup, although the work itself reports no failure.
+func TestLossDuringAHandoverIsReportedWithItsKey(t *testing.T) {
+	inBubble(t, func(t *testing.T, server *locktest.Server) {
+		r := runReplica(t, server.NewClient(), shards(2), slowToStop)
+		runReplica(t, server.NewClient(), shards(2), untilTold)
+		surplus := r.keys()[1]
+		server.Lose(surplus)
+		time.Sleep(time.Minute)
+
+		err := r.wantState(t, 1, 2, 1)[0]
+		want(t, err, client.ErrLost)
+		if !strings.Contains(err.Error(), fmt.Sprintf("work on %q", surplus)) {
+			t.Errorf("%q does not name the work on %s", err, surplus)
+		}
+	})
+}
+
 func TestReplicaLeavesAtOnceAndReturnsAfterItsWork(t *testing.T) {
 	for name, cause := range map[string]error{"cancelled": context.Canceled, "closed": client.ErrClosed} {
 		t.Run(name, func(t *testing.T) {

@@ -1,10 +1,13 @@
 package operator
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/caddylock/caddylock/client/cmd/cli"
 	"github.com/caddylock/caddylock/internal/adminapi"
 	"github.com/caddylock/caddylock/internal/past"
 )
@@ -72,6 +75,30 @@ func TestHistoryNamesTheUnknownTimesThatWereAskedFor(t *testing.T) {
 			t.Errorf("got  %s\nwant %s", got, want)
 		}
 	}
+}
+
+func TestHistoryNamesEachUnknownTimeThatBeginsBeforeUntil(t *testing.T) {
+	t.Parallel()
+	stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stderr.Close()
+
+	at := func(hour int) time.Time { return time.Date(2030, 1, 31, hour, 0, 0, 0, time.UTC) }
+	h := &history{sys: &cli.System{Stdout: stderr, Stderr: stderr}, until: pastValue{ago: 7 * time.Hour}}
+	h.printGaps(&adminapi.History{Coverage: adminapi.Coverage{Now: at(12), KnownSince: at(1), Unknown: []adminapi.Gap{
+		{From: at(2), Until: at(3), Text: "gap before the end"},
+		{From: at(4), Until: at(6), Text: "gap across the end"},
+		{From: at(7), Until: at(8), Text: "later gap"},
+		{From: at(9), Text: "later gap that goes on"},
+	}}})
+
+	printed, err := os.ReadFile(stderr.Name())
+	if err != nil || strings.Contains(string(printed), "later gap") {
+		t.Errorf("got %q (%v), want no gap that begins after the end", printed, err)
+	}
+	wantParts(t, string(printed), "gap before the end", "gap across the end")
 }
 
 func TestHistoryDoesNotClaimToBeginAfterTheTimeOfASilentNode(t *testing.T) {

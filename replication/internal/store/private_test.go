@@ -358,6 +358,31 @@ func TestPrivateNodeGrantsAmongForeignDataUntilItGetsADoor(t *testing.T) {
 	}
 }
 
+// A node that grants must keep a second process from its path. One that has stopped must not keep a wrong mount busy.
+func TestNodeAmongForeignDataClaimsItsPathOnlyWhileItGrants(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		base := t.TempDir()
+		path := func(dir string) string { return filepath.Join(base, dir) }
+		startAt(t, path("other"), withDoor).MustStop()
+		h := startAt(t, path("data"), requestLease)
+		unpackOver(t, path)
+		time.Sleep(2 * time.Second)
+
+		acquire(h, "30", "slot")
+		if !h.Node.Status().Journal.Replaced || !h.Node.ClaimsPath() {
+			t.Errorf("the private node claims its path: %t; its journal is %+v", h.Node.ClaimsPath(), h.Node.Status().Journal)
+		}
+
+		h.Node.OpenDoor()
+		expectStall(h, replication.ErrForeignData)
+		if h.Node.ClaimsPath() {
+			t.Error("the node grants nothing, but claims its path")
+		}
+		h.Kill()
+	})
+}
+
 func TestPrivateNodeGrantsOnAFailingDiskUntilItGetsADoor(t *testing.T) {
 	t.Parallel()
 	for name, open := range doors {
