@@ -115,7 +115,7 @@ write_tarball() {
 # server's package 3 MB larger. One thread gives the same bytes with any number of cores.
 compress_deb() {
 	ar x "$1"
-	xz -4 --threads=1 data.tar
+	xz -5 --threads=1 data.tar
 	ar rcD "$work/dist/$1" debian-binary control.tar.gz data.tar.xz
 }
 
