@@ -73,6 +73,7 @@ func (n *Node) Kill() {
 		n.stopBackground()
 		n.engine().CloseLinks()
 		n.store.Journal.Close()
+		n.store.Journal.ReleaseDir()
 		n.sessions.Close(n.env.Context)
 	}
 }

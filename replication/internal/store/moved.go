@@ -179,8 +179,8 @@ func (r *Recorder) barQuorumLog() {
 	})
 }
 
-// releaseDir closes the directory at the end of a stop.
-func (r *Recorder) releaseDir() {
+// ReleaseDir closes the directory. Call it at the end of a stop.
+func (r *Recorder) ReleaseDir() {
 	defer r.lockFiles()()
 	if r.held != nil {
 		r.held.Release()

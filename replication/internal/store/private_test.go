@@ -16,6 +16,7 @@ import (
 
 	"github.com/caddylock/caddylock/replication"
 	"github.com/caddylock/caddylock/replication/internal/hosttest"
+	"github.com/caddylock/caddylock/test/leaks"
 	"github.com/caddylock/caddylock/test/memstorage"
 )
 
@@ -438,5 +439,22 @@ func TestPrivateNodeGrantsOnADiskThatWasAlwaysFull(t *testing.T) {
 		h.start()
 		time.Sleep(5 * time.Second)
 		acquire(h.Host, "30", "slot")
+	})
+}
+
+// The garbage collector would close them too, but perhaps only after the check for leaks.
+func TestKilledNodeLeavesNoFileOpen(t *testing.T) {
+	t.Parallel()
+	hosttest.Bubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		h := startAt(t, dir, requestLease)
+		acquire(h, "5", "held")
+		h.Kill()
+
+		for _, open := range leaks.Descriptors() {
+			if strings.Contains(open, dir) {
+				t.Errorf("descriptor %s is still open", open)
+			}
+		}
 	})
 }

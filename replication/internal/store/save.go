@@ -132,5 +132,5 @@ func (s *Store) Close() {
 	if !s.Journal.HasForeignData() {
 		s.writeManifest()
 	}
-	s.Journal.releaseDir()
+	s.Journal.ReleaseDir()
 }
